@@ -1,7 +1,7 @@
 package schema
 
 import (
-	"strconv"
+	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
 )
@@ -27,21 +27,29 @@ func appendDate(dst []byte, days int64) []byte {
 		dst = append(dst, '-')
 		year = -year
 	}
-	dst = appendPadded(dst, year, 4)
-	dst = appendPadded(append(dst, '-'), month, 2)
-	return appendPadded(append(dst, '-'), day, 2)
+	dst = appendDigits(dst, uint64(year), 4)
+	return appendPair(appendPair(dst, '-', uint32(month)), '-', uint32(day))
 }
 
-// appendPadded writes v, which is not negative, with at least width digits.
-func appendPadded(dst []byte, v int64, width int) []byte {
-	start := len(dst)
-	dst = strconv.AppendInt(dst, v, 10)
-	for pad := width - (len(dst) - start); pad > 0; pad-- {
-		dst = append(dst, 0)
-		copy(dst[start+1:], dst[start:])
-		dst[start] = '0'
+// appendPair writes a separator and two digits.
+func appendPair(dst []byte, separator byte, v uint32) []byte {
+	return append(dst, separator, '0'+byte(v/10), '0'+byte(v%10))
+}
+
+// splitSeconds returns the whole seconds, rounded down, and the fraction of a time that is counted in 1/perSecond. It divides by constants,
+// because that is several times as fast.
+func splitSeconds(v, perSecond int64) (seconds, fraction int64) {
+	switch perSecond {
+	case 1e3:
+		seconds = floorDiv(v, 1e3)
+	case 1e6:
+		seconds = floorDiv(v, 1e6)
+	case 1e9:
+		seconds = floorDiv(v, 1e9)
+	default:
+		seconds = floorDiv(v, perSecond)
 	}
-	return dst
+	return seconds, v - seconds*perSecond
 }
 
 // unitDigits is how many digits of fraction a unit has.
@@ -50,13 +58,14 @@ var unitDigits = map[arrow.TimeUnit]int{arrow.Second: 0, arrow.Millisecond: 3, a
 // appendClock writes a time of day, counted in 1/perSecond, as HH:MM:SS with
 // a fraction only where there is one.
 func appendClock(dst []byte, v, perSecond int64, fracDigits int) []byte {
-	seconds := v / perSecond
-	frac := v % perSecond
-	dst = appendPadded(dst, seconds/3600, 2)
-	dst = appendPadded(append(dst, ':'), seconds/60%60, 2)
-	dst = appendPadded(append(dst, ':'), seconds%60, 2)
+	if v < 0 {
+		return appendClock(append(dst, '-'), -max(v, -math.MaxInt64), perSecond, fracDigits)
+	}
+	seconds, frac := splitSeconds(v, perSecond)
+	dst = appendDigits(dst, uint64(seconds/3600), 2)
+	dst = appendPair(appendPair(dst, ':', uint32(seconds/60%60)), ':', uint32(seconds%60))
 	if frac != 0 {
-		dst = appendPadded(append(dst, '.'), frac, fracDigits)
+		dst = appendDigits(append(dst, '.'), uint64(frac), fracDigits)
 	}
 	return dst
 }
@@ -65,7 +74,8 @@ func appendClock(dst []byte, v, perSecond int64, fracDigits int) []byte {
 // written in UTC with a Z: local time would need a zone database, and those
 // differ between hosts.
 func appendStamp(dst []byte, v, perSecond int64, fracDigits int, zoned bool) []byte {
-	days := floorDiv(v, 86400*perSecond)
+	seconds, _ := splitSeconds(v, perSecond)
+	days := floorDiv(seconds, 86400)
 	dst = append(appendDate(dst, days), ' ')
 	dst = appendClock(dst, v-days*86400*perSecond, perSecond, fracDigits)
 	if zoned {

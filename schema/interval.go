@@ -68,7 +68,7 @@ func AppendHours(dst []byte, nanos int64) []byte {
 	if fraction == 0 {
 		return dst
 	}
-	return bytes.TrimRight(appendPadded(append(dst, '.'), fraction, 9), "0")
+	return bytes.TrimRight(appendDigits(append(dst, '.'), uint64(fraction), 9), "0")
 }
 
 // intervals returns the values of Arrow's three types of intervals as type want,

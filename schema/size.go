@@ -1,6 +1,8 @@
 package schema
 
 import (
+	"unsafe"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
@@ -85,4 +87,33 @@ func wholeBuffers(a arrow.Array) int64 {
 		child.Release()
 	}
 	return total
+}
+
+// FileBounds are upper bounds for the bytes that columns take in files without compression.
+type FileBounds struct {
+	Parquet int64 `json:"parquet,omitempty"`
+	Arrow   int64 `json:"arrow,omitempty"`
+}
+
+// Plus returns the sum of two bounds.
+func (b FileBounds) Plus(c FileBounds) FileBounds {
+	return FileBounds{b.Parquet + c.Parquet, b.Arrow + c.Arrow}
+}
+
+// FileSizes describes a segment in other formats. The zero value means that nothing is known.
+type FileSizes struct {
+	Bounds FileBounds `json:"bounds,omitzero"` // of its text columns and nested columns; the others follow from their types
+	Text   TextSize   `json:"text"`            // of all its values
+}
+
+// BytesAt returns value i of strings or binary, without a copy.
+func BytesAt(a arrow.Array, i int) []byte {
+	switch a := a.(type) {
+	case *array.String:
+		v := a.Value(i)
+		return unsafe.Slice(unsafe.StringData(v), len(v))
+	case *array.Binary:
+		return a.Value(i)
+	}
+	panic("BUG: schema: values of " + a.DataType().String() + " are no bytes")
 }

@@ -22,21 +22,21 @@ func TextOf(a arrow.Array) AppendText {
 	case *array.Boolean:
 		return func(dst []byte, i int) []byte { return strconv.AppendBool(dst, a.Value(i)) }
 	case *array.Int8:
-		return intText(a.Value)
+		return intText(a.Int8Values())
 	case *array.Int16:
-		return intText(a.Value)
+		return intText(a.Int16Values())
 	case *array.Int32:
-		return intText(a.Value)
+		return intText(a.Int32Values())
 	case *array.Int64:
-		return intText(a.Value)
+		return intText(a.Int64Values())
 	case *array.Uint8:
-		return intText(a.Value)
+		return intText(a.Uint8Values())
 	case *array.Uint16:
-		return intText(a.Value)
+		return intText(a.Uint16Values())
 	case *array.Uint32:
-		return intText(a.Value)
+		return intText(a.Uint32Values())
 	case *array.Uint64:
-		return func(dst []byte, i int) []byte { return strconv.AppendUint(dst, a.Value(i), 10) }
+		return func(dst []byte, i int) []byte { return appendDigits(dst, a.Value(i), 1) }
 	case *array.Float16:
 		return func(dst []byte, i int) []byte { return appendFloat(dst, HalfFloat(a.Value(i)), 32) }
 	case *array.Float32:
@@ -97,12 +97,24 @@ func unit(u arrow.TimeUnit) (perSecond int64, fracDigits int) {
 	return int64(1e9) / int64(u.Multiplier()), unitDigits[u]
 }
 
-func intText[T int8 | int16 | int32 | int64 | uint8 | uint16 | uint32](value func(int) T) AppendText {
-	return func(dst []byte, i int) []byte { return strconv.AppendInt(dst, int64(value(i)), 10) }
+func intText[T int8 | int16 | int32 | int64 | uint8 | uint16 | uint32](values []T) AppendText {
+	return func(dst []byte, i int) []byte {
+		if values[i] < 0 {
+			dst = append(dst, '-')
+		}
+		return appendDigits(dst, magnitude(int64(values[i])), 1)
+	}
 }
 
 // appendFloat writes the shortest text that reads back as the same float.
 func appendFloat(dst []byte, v float64, bits int) []byte {
+	if whole, fraction, places, short := shortFloat(v); short && bits == 64 {
+		if math.Signbit(v) {
+			dst = append(dst, '-')
+		}
+		return appendPoint(dst, whole, fraction, places)
+	}
+
 	switch {
 	case math.IsNaN(v):
 		return append(dst, "NaN"...)
@@ -121,10 +133,14 @@ func appendFloat(dst []byte, v float64, bits int) []byte {
 // appendDecimal writes all digits of the scale: 2.50 of decimal(9,2).
 func appendDecimal(dst []byte, v decimal128.Num, scale int32) []byte {
 	start := len(dst)
-	if v.Sign() < 0 {
+	if v.HighBits() < 0 {
 		dst = append(dst, '-')
 		start++
 	}
+	if n, small := smallDecimal(v); small && scale >= 0 {
+		return withPoint(appendDigits(dst, n, int(scale)+1), start, scale)
+	}
+
 	dst = appendUnscaled(dst, v)
 	if v.Sign() != 0 {
 		for ; scale < 0; scale++ {
@@ -156,7 +172,9 @@ func withPoint(dst []byte, start int, scale int32) []byte {
 	}
 	point := len(dst) - int(scale)
 	dst = append(dst, 0)
-	copy(dst[point+1:], dst[point:])
+	for i := len(dst) - 1; i > point; i-- { // faster than copy for a few digits
+		dst[i] = dst[i-1]
+	}
 	dst[point] = '.'
 	return dst
 }

@@ -1,10 +1,10 @@
 package sink
 
 import (
-	"bytes"
 	"io"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // csvSink writes CSV with a header, commas and LF. Null is an empty cell, and the empty text is "".
@@ -18,15 +18,56 @@ type csvSink struct {
 const flushBytes = 256 << 10
 
 func newCSV(w io.Writer, s *arrow.Schema, opts Options) (*csvSink, error) {
-	c := &csvSink{w: w, null: opts.Null}
+	c := &csvSink{w: w, null: opts.Null, buf: CSVHeader(s, opts.Null)}
+	return c, c.flush(0)
+}
+
+// CSVHeader returns the first line of CSV. null is the text of null.
+func CSVHeader(s *arrow.Schema, null string) (line []byte) {
 	for i, f := range s.Fields() {
 		if i > 0 {
-			c.buf = append(c.buf, ',')
+			line = append(line, ',')
 		}
-		c.quote(append(c.buf, f.Name...), len(c.buf))
+		line = schema.QuoteCell(append(line, f.Name...), len(line), f.Name == null)
 	}
-	c.buf = append(c.buf, '\n')
-	return c, c.flush(0)
+	return append(line, '\n')
+}
+
+// csvColumn writes the cells of a column.
+type csvColumn struct {
+	text   schema.AppendText
+	nulls  arrow.Array // nil: there are none
+	quotes bool        // a cell may need them
+}
+
+// CSVRows returns the line of each row of a batch with types of results, without its line break. null is the text of null.
+func CSVRows(b arrow.RecordBatch, null string) schema.AppendText {
+	columns := make([]csvColumn, b.NumCols())
+	for i, a := range b.Columns() {
+		_, fixed := a.DataType().(arrow.FixedWidthDataType)
+		columns[i] = csvColumn{text: schema.CellOf(a), quotes: !fixed || null != ""}
+		if a.NullN() > 0 {
+			columns[i].nulls = a
+		}
+	}
+	return func(dst []byte, row int) []byte {
+		for i := range columns {
+			c := &columns[i]
+			if i > 0 {
+				dst = append(dst, ',')
+			}
+			if c.nulls != nil && c.nulls.IsNull(row) {
+				dst = append(dst, null...)
+				continue
+			}
+			start := len(dst)
+			dst = c.text(dst, row)
+			if c.quotes {
+				dst = schema.QuoteCell(dst, start, string(dst[start:]) == null)
+			}
+		}
+		return dst
+	}
 }
 
 // flush writes the collected text if it is longer than limit.
@@ -39,36 +80,10 @@ func (c *csvSink) flush(limit int) error {
 	return err
 }
 
-// quote puts the last field of buf, which begins at start, in quotes if that is necessary, and sets the
-// buffer.
-func (c *csvSink) quote(buf []byte, start int) {
-	field := buf[start:]
-	c.buf = buf
-	if len(field) > 0 && string(field) != c.null && !bytes.ContainsAny(field, "\",\r\n") {
-		return
-	}
-	inner := bytes.ReplaceAll(field, []byte{'"'}, []byte(`""`)) // always a copy
-	c.buf = append(append(append(buf[:start], '"'), inner...), '"')
-}
-
 func (c *csvSink) Write(b arrow.RecordBatch) error {
-	cells := make([]cell, b.NumCols())
-	for i, col := range b.Columns() {
-		cells[i] = textOf(col)
-	}
+	line := CSVRows(b, c.null)
 	for row := range int(b.NumRows()) {
-		for i, text := range cells {
-			if i > 0 {
-				c.buf = append(c.buf, ',')
-			}
-			if b.Column(i).IsNull(row) {
-				c.buf = append(c.buf, c.null...)
-				continue
-			}
-			start := len(c.buf)
-			c.quote(text(c.buf, row), start)
-		}
-		c.buf = append(c.buf, '\n')
+		c.buf = append(line(c.buf, row), '\n')
 		if err := c.flush(flushBytes); err != nil {
 			return err
 		}

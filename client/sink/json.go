@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // jsonSink writes an object for each row: each on its own line (NDJSON), or all in one array.
@@ -21,7 +22,7 @@ func newJSON(w io.Writer, s *arrow.Schema, opening, sep, ending string) *jsonSin
 }
 
 func (j *jsonSink) Write(b arrow.RecordBatch) error {
-	row := jsonOf(array.RecordToStructArray(b))
+	row := schema.JSONOf(array.RecordToStructArray(b))
 	for i := range int(b.NumRows()) {
 		j.rows++
 		if j.rows > 1 {

@@ -30,6 +30,19 @@ type parquetSink struct {
 }
 
 func newParquet(w io.Writer, s *arrow.Schema) (*parquetSink, error) {
+	s, err := ParquetSchema(s)
+	if err != nil {
+		return nil, err
+	}
+	p := &parquetSink{schema: s}
+	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd), parquet.WithStats(true),
+		parquet.WithVersion(parquet.V2_LATEST), parquet.WithCreatedBy("tarn"), parquet.WithMaxRowGroupLength(groupRows), parquet.WithAllocator(mem))
+	p.file, err = pqarrow.NewFileWriter(p.schema, unclosed{w}, props, pqarrow.NewArrowWriterProperties(pqarrow.WithAllocator(mem)))
+	return p, err
+}
+
+// ParquetSchema returns the columns with the types in which Parquet stores them. The error names a column that it cannot store.
+func ParquetSchema(s *arrow.Schema) (*arrow.Schema, error) {
 	fields := make([]arrow.Field, s.NumFields())
 	for i, f := range s.Fields() {
 		t, err := parquetType(f.Type)
@@ -39,12 +52,7 @@ func newParquet(w io.Writer, s *arrow.Schema) (*parquetSink, error) {
 		f.Type = t
 		fields[i] = f
 	}
-	p := &parquetSink{schema: arrow.NewSchema(fields, nil)}
-	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd), parquet.WithStats(true),
-		parquet.WithVersion(parquet.V2_LATEST), parquet.WithCreatedBy("tarn"), parquet.WithMaxRowGroupLength(groupRows), parquet.WithAllocator(mem))
-	var err error
-	p.file, err = pqarrow.NewFileWriter(p.schema, unclosed{w}, props, pqarrow.NewArrowWriterProperties(pqarrow.WithAllocator(mem)))
-	return p, err
+	return arrow.NewSchema(fields, nil), nil
 }
 
 // unclosed hides a Close of the writer below.
@@ -124,6 +132,9 @@ func parquetStruct(t *arrow.StructType) (arrow.DataType, error) {
 	}
 	return arrow.StructOf(fields...), nil
 }
+
+// ToParquet returns a column with the type that ParquetSchema gave it.
+func ToParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) { return toParquet(a, t) }
 
 // toParquet returns a under the type that parquetType gave.
 func toParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {

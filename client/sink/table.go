@@ -92,9 +92,9 @@ func (t *tableSink) Write(b arrow.RecordBatch) error {
 		show = max(0, min(show, int64(t.opts.MaxRows)-t.rows))
 	}
 	t.rows += b.NumRows()
-	cells := make([]cell, b.NumCols())
+	cells := make([]schema.AppendText, b.NumCols())
 	for i, col := range b.Columns() {
-		cells[i] = textOf(col)
+		cells[i] = schema.CellOf(col)
 	}
 	for row := range int(show) {
 		line := make([]string, len(cells))
@@ -106,7 +106,7 @@ func (t *tableSink) Write(b arrow.RecordBatch) error {
 	return nil
 }
 
-func (t *tableSink) cell(a arrow.Array, c cell, row int) string {
+func (t *tableSink) cell(a arrow.Array, c schema.AppendText, row int) string {
 	if a.IsNull(row) {
 		return t.dim(t.opts.Null)
 	}

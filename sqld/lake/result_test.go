@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/sink"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
@@ -87,5 +87,5 @@ func textOf(a arrow.Array) string {
 	if a.IsNull(0) {
 		return "null"
 	}
-	return string(sink.Text(a)(nil, 0))
+	return string(schema.CellOf(a)(nil, 0))
 }

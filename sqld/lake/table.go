@@ -11,7 +11,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client/sink"
 	"github.com/tarnlake/tarn/client/sql"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
@@ -146,7 +145,7 @@ func keptAsText(batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.Rec
 func asText(a arrow.Array) arrow.Array {
 	b := array.NewStringBuilder(memory.DefaultAllocator)
 	defer b.Release()
-	text := sink.Text(a)
+	text := schema.CellOf(a)
 	var value []byte
 	for i := range a.Len() {
 		if a.IsNull(i) {

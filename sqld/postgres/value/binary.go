@@ -7,7 +7,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/client/sink"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -53,7 +52,7 @@ func binaryOf(a arrow.Array) schema.AppendText {
 		ids := a.Storage().(*array.FixedSizeBinary)
 		return func(dst []byte, i int) []byte { return append(dst, ids.Value(i)...) }
 	case *array.Map: // before list, which it also is
-		return sink.Text(a)
+		return schema.CellOf(a)
 	case *array.List:
 		if t := TypeOf(a.DataType()); t.OID != JSON {
 			return arrayBinary(a, elements[t.OID])
@@ -93,7 +92,7 @@ func timeBinary(a arrow.Array) schema.AppendText {
 	case *array.MonthDayNanoInterval:
 		return func(dst []byte, i int) []byte { return appendInterval(dst, a.Value(i)) }
 	}
-	return sink.Text(a)
+	return schema.CellOf(a)
 }
 
 // numericBinary writes groups of four decimal digits: 12345.67 is 1, 2345, 6700 with the weight 1, because

@@ -9,7 +9,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/client/sink"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -28,7 +27,7 @@ func Cells(a arrow.Array, format int16) schema.AppendText {
 	return textOf(a)
 }
 
-// textOf is sink.Text with the differences of PostgreSQL.
+// textOf is schema.CellOf with the differences of PostgreSQL.
 func textOf(a arrow.Array) schema.AppendText {
 	switch a := a.(type) {
 	case *array.Boolean:
@@ -48,13 +47,13 @@ func textOf(a arrow.Array) schema.AppendText {
 	case *array.MonthDayNanoInterval:
 		return func(dst []byte, i int) []byte { return appendIntervalText(dst, a.Value(i)) }
 	case *array.Map:
-		return sink.Text(a)
+		return schema.CellOf(a)
 	case *array.List:
 		if TypeOf(a.DataType()).OID != JSON {
 			return arrayText(a)
 		}
 	}
-	return sink.Text(a)
+	return schema.CellOf(a)
 }
 
 func bit(b bool) int {

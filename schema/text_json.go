@@ -1,38 +1,30 @@
-package sink
+package schema
 
 import (
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/schema"
 )
 
-// cell appends the text of the value in row i, which is not null.
-type cell = schema.AppendText
-
-// Text returns the text of the values of an array of a type of results, as in tables and CSV. Nested values
-// are JSON.
-func Text(a arrow.Array) schema.AppendText { return textOf(a) }
-
-// textOf is Text.
-func textOf(a arrow.Array) cell {
-	if text := schema.TextOf(a); text != nil {
+// CellOf returns the text of the values of an array of a type of results, as in tables and CSV: that of TextOf, and JSON for nested values.
+func CellOf(a arrow.Array) AppendText {
+	if text := TextOf(a); text != nil {
 		return text
 	}
-	return jsonOf(a)
+	return JSONOf(a)
 }
 
-// jsonOf returns the JSON of the values of an array of a type of results. Numbers have all their digits, also
+// JSONOf returns the JSON of the values of an array of a type of results. Numbers have all their digits, also
 // decimals. NaN and infinities, which JSON does not have, are the strings "NaN", "inf" and "-inf". Types of
 // time are strings, and so is binary, in hexadecimal.
-func jsonOf(a arrow.Array) cell {
+func JSONOf(a arrow.Array) AppendText {
 	switch a := a.(type) {
 	case *array.Boolean, *array.Int8, *array.Int16, *array.Int32, *array.Int64,
 		*array.Uint8, *array.Uint16, *array.Uint32, *array.Uint64, *array.Decimal128, *array.Decimal256:
-		return textOf(a)
+		return TextOf(a)
 	case *array.Float16, *array.Float32, *array.Float64:
-		return jsonFloat(textOf(a))
+		return jsonFloat(TextOf(a))
 	case *array.String:
 		return func(dst []byte, i int) []byte { return appendJSONString(dst, a.Value(i)) }
 	case *array.Struct:
@@ -42,12 +34,15 @@ func jsonOf(a arrow.Array) cell {
 	case *array.List:
 		return jsonList(a)
 	}
-	text := textOf(a)
+	text := TextOf(a)
 	return func(dst []byte, i int) []byte { return append(text(append(dst, '"'), i), '"') }
 }
 
 // orNull makes nulls null.
-func orNull(a arrow.Array, c cell) cell {
+func orNull(a arrow.Array, c AppendText) AppendText {
+	if a.NullN() == 0 {
+		return c
+	}
 	return func(dst []byte, i int) []byte {
 		if a.IsNull(i) {
 			return append(dst, "null"...)
@@ -56,7 +51,7 @@ func orNull(a arrow.Array, c cell) cell {
 	}
 }
 
-func jsonFloat(text cell) cell {
+func jsonFloat(text AppendText) AppendText {
 	return func(dst []byte, i int) []byte {
 		start := len(dst)
 		dst = text(dst, i)
@@ -70,12 +65,12 @@ func jsonFloat(text cell) cell {
 	}
 }
 
-func jsonStruct(a *array.Struct) cell {
+func jsonStruct(a *array.Struct) AppendText {
 	t := a.DataType().(*arrow.StructType)
-	fields := make([]cell, a.NumField())
+	fields := make([]AppendText, a.NumField())
 	names := make([][]byte, a.NumField())
 	for f := range fields {
-		fields[f] = orNull(a.Field(f), jsonOf(a.Field(f)))
+		fields[f] = orNull(a.Field(f), JSONOf(a.Field(f)))
 		names[f] = append(appendJSONString(nil, t.Field(f).Name), ':')
 	}
 	return func(dst []byte, i int) []byte {
@@ -90,8 +85,8 @@ func jsonStruct(a *array.Struct) cell {
 	}
 }
 
-func jsonList(a *array.List) cell {
-	elem := orNull(a.ListValues(), jsonOf(a.ListValues()))
+func jsonList(a *array.List) AppendText {
+	elem := orNull(a.ListValues(), JSONOf(a.ListValues()))
 	return func(dst []byte, i int) []byte {
 		start, end := a.ValueOffsets(i)
 		dst = append(dst, '[')
@@ -107,9 +102,9 @@ func jsonList(a *array.List) cell {
 
 // jsonMap writes a map with unique string keys as an object, and any other as an array of {"key": …, "value":
 // …}.
-func jsonMap(a *array.Map) cell {
-	key := jsonOf(a.Keys())
-	item := orNull(a.Items(), jsonOf(a.Items()))
+func jsonMap(a *array.Map) AppendText {
+	key := JSONOf(a.Keys())
+	item := orNull(a.Items(), JSONOf(a.Items()))
 	keys, isText := a.Keys().(*array.String)
 	entries := func(dst []byte, i int, first, second, last string) []byte {
 		start, end := a.ValueOffsets(i)
@@ -148,8 +143,9 @@ const hexDigits = "0123456789abcdef"
 
 // appendJSONString escapes only the characters for which RFC 8259 requires it. Invalid UTF-8 becomes U+FFFD.
 func appendJSONString(dst []byte, s string) []byte {
-	dst = append(dst, '"')
-	for i := 0; i < len(s); {
+	plain := plainPrefix(s)
+	dst = append(append(dst, '"'), s[:plain]...)
+	for i := plain; i < len(s); {
 		c := s[i]
 		if c < utf8.RuneSelf {
 			dst = appendJSONByte(dst, c)

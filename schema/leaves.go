@@ -1,0 +1,173 @@
+package schema
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+)
+
+// Leaf is a column without children, or one in a nested column, with the levels that say where its values belong: those of Dremel
+// (Melnik et al., VLDB 2010), which Parquet stores. A list [[1,2],null] has the entries 1, 2 and null, with the repetition levels 0, 2 and 1.
+type Leaf struct {
+	Values  arrow.Array // the array of the leaf; some of its values may have no entry
+	Entries int         // values, nulls and empty lists
+	Rows    []int32     // positions in Values of the entries that are not null, in order; nil: all of Values
+
+	// One for each entry. Def is nil if all are MaxDef, and Rep if all are 0.
+	Def, Rep       []uint8
+	MaxDef, MaxRep int
+}
+
+// Count returns the number of entries that are not null.
+func (l *Leaf) Count() int {
+	if l.Rows == nil {
+		return l.Values.Len()
+	}
+	return len(l.Rows)
+}
+
+// Leaves returns the leaves of a column, from left to right. The type must be canonical. Fields of structs, elements of lists and values
+// of maps can be null, keys of maps cannot; nullable says whether the column can. The leaves share the memory of a.
+func Leaves(a arrow.Array, nullable bool) []Leaf {
+	if _, nested := a.(interface{ NumField() int }); a.NullN() == 0 && !nested && !isList(a) {
+		l := Leaf{Values: a, Entries: a.Len()}
+		if nullable {
+			l.MaxDef = 1
+		}
+		return []Leaf{l}
+	}
+	top := slots{at: make([]int32, a.Len())}
+	for i := range top.at {
+		top.at[i] = int32(i)
+	}
+	var s splitter
+	s.split(a, nullable, top)
+	return s.leaves
+}
+
+func isList(a arrow.Array) bool {
+	_, is := a.(array.ListLike)
+	return is
+}
+
+// slots are the entries of one level of a nested column, in order. An entry without a value has the position -1; its levels say why.
+type slots struct {
+	at             []int32
+	def, rep       []uint8 // nil: all are 0
+	maxDef, maxRep int
+}
+
+type splitter struct{ leaves []Leaf }
+
+func (s *splitter) split(a arrow.Array, nullable bool, in slots) {
+	if nullable {
+		in = in.nulls(a)
+	}
+	switch a := a.(type) {
+	case *array.Struct:
+		for i := range a.NumField() {
+			s.split(a.Field(i), true, in)
+		}
+	case *array.Map: // before list, which it also is
+		elems := in.elements(a)
+		s.split(a.Keys(), false, elems)
+		s.split(a.Items(), true, elems)
+	case *array.List:
+		s.split(a.ListValues(), true, in.elements(a))
+	default:
+		s.leaves = append(s.leaves, leafOf(a, in))
+	}
+}
+
+func leafOf(a arrow.Array, in slots) Leaf {
+	rows := make([]int32, 0, len(in.at))
+	for _, at := range in.at {
+		if at >= 0 {
+			rows = append(rows, at)
+		}
+	}
+	return Leaf{Values: a, Entries: len(in.at), Rows: rows, Def: in.def, Rep: in.rep, MaxDef: in.maxDef, MaxRep: in.maxRep}
+}
+
+// nulls returns the same entries, with one more definition level for those that are not null.
+func (s slots) nulls(a arrow.Array) slots {
+	out := slots{at: s.at, def: make([]uint8, len(s.at)), rep: s.rep, maxDef: s.maxDef + 1, maxRep: s.maxRep}
+	copy(out.def, s.def)
+	if a.NullN() > 0 {
+		out.at = make([]int32, len(s.at))
+		copy(out.at, s.at)
+	}
+	for i, at := range s.at {
+		switch {
+		case at < 0:
+		case a.IsNull(int(at)):
+			out.at[i] = -1
+		default:
+			out.def[i]++
+		}
+	}
+	return out
+}
+
+// elements returns the elements of lists, and an entry for each list without elements.
+func (s slots) elements(a array.ListLike) slots {
+	out := slots{maxDef: s.maxDef + 1, maxRep: s.maxRep + 1}
+	for i, at := range s.at {
+		def := uint8(0)
+		if s.def != nil {
+			def = s.def[i]
+		}
+		rep := uint8(0)
+		if s.rep != nil {
+			rep = s.rep[i]
+		}
+		n := len(out.at)
+		if at >= 0 {
+			for at, end := a.ValueOffsets(int(at)); at < end; at++ {
+				out.add(int32(at), def+1, rep)
+				rep = uint8(out.maxRep)
+			}
+		}
+		if len(out.at) == n {
+			out.add(-1, def, rep)
+		}
+	}
+	return out
+}
+
+func (s *slots) add(at int32, def, rep uint8) {
+	s.at = append(s.at, at)
+	s.def = append(s.def, def)
+	s.rep = append(s.rep, rep)
+}
+
+// HasLeaves reports whether the size of a column depends on its values, because it is text, binary or nested.
+func HasLeaves(t arrow.DataType) bool {
+	_, fixed := t.(arrow.FixedWidthDataType)
+	return !fixed && !IsUUID(t)
+}
+
+// EachLeaf calls visit for each leaf of a canonical type, from left to right. A column without children has depth 1.
+func EachLeaf(t arrow.DataType, visit func(leaf arrow.DataType, depth int)) {
+	nested, ok := t.(arrow.NestedType)
+	if !ok || IsUUID(t) {
+		visit(t, 1)
+		return
+	}
+	for _, f := range nested.Fields() {
+		EachLeaf(f.Type, func(leaf arrow.DataType, depth int) { visit(leaf, depth+1) })
+	}
+}
+
+// CountLeaves returns the number of leaves of a canonical type.
+func CountLeaves(t arrow.DataType) (n int) {
+	EachLeaf(t, func(arrow.DataType, int) { n++ })
+	return n
+}
+
+// BitWidth returns the bits of a value in Arrow's memory, for a canonical type without HasLeaves.
+func BitWidth(t arrow.DataType) int {
+	if IsUUID(t) {
+		return 128
+	}
+	return t.(arrow.FixedWidthDataType).BitWidth()
+}

@@ -1,0 +1,275 @@
+package schema
+
+import (
+	"math"
+	"math/bits"
+	"unicode/utf8"
+	"unsafe"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+)
+
+// TextSize is the length in bytes of values in CSV and in JSON, with their quotes and without separators. The values 7, null and -12 have
+// 4 bytes in CSV and 8 in JSON.
+//
+// Segments store these lengths, so the text of a value must never change.
+type TextSize struct {
+	CSV  int64 `json:"csv"`
+	JSON int64 `json:"json"`
+}
+
+// Plus returns the sum of two sizes.
+func (s TextSize) Plus(t TextSize) TextSize { return TextSize{s.CSV + t.CSV, s.JSON + t.JSON} }
+
+// NullsSize returns the size of n nulls.
+func NullsSize(n int64) TextSize { return TextSize{JSON: n * int64(len("null"))} }
+
+// TextSizeOf returns the length of all values of an array of a canonical type. It computes the length of common values without writing them.
+func TextSizeOf(a arrow.Array) TextSize {
+	size, known := computedSize(a)
+	if !known {
+		size = writtenSize(a)
+	}
+	return size.Plus(NullsSize(int64(a.NullN())))
+}
+
+// writtenSize writes each value that is not null, and counts the bytes.
+func writtenSize(a arrow.Array) (size TextSize) {
+	nested := TextOf(a) == nil
+	cell := CellOf(a)
+	json := JSONOf(a)
+	var text []byte
+	for i := range a.Len() {
+		if a.IsNull(i) {
+			continue
+		}
+		text = json(text[:0], i)
+		size.JSON += int64(len(text))
+		if !nested {
+			text = cell(text[:0], i)
+		}
+		size.CSV += int64(len(QuoteCell(text, 0, false)))
+	}
+	return size
+}
+
+func computedSize(a arrow.Array) (size TextSize, known bool) {
+	switch a := a.(type) {
+	case *array.Boolean:
+		return sumLengths(a, 0, func(i int) int { return len("false") - oneIf(a.Value(i)) }), true
+	case *array.Int8:
+		return intsSize(a, a.Int8Values()), true
+	case *array.Int16:
+		return intsSize(a, a.Int16Values()), true
+	case *array.Int32:
+		return intsSize(a, a.Int32Values()), true
+	case *array.Int64:
+		return intsSize(a, a.Int64Values()), true
+	case *array.Uint8:
+		return intsSize(a, a.Uint8Values()), true
+	case *array.Uint16:
+		return intsSize(a, a.Uint16Values()), true
+	case *array.Uint32:
+		return intsSize(a, a.Uint32Values()), true
+	case *array.Uint64:
+		return sumLengths(a, 0, func(i int) int { return countDigits(a.Value(i)) }), true
+	case *array.Float32:
+		return floatsSize(a, a.Float32Values(), 32), true
+	case *array.Float64:
+		return floatsSize(a, a.Float64Values(), 64), true
+	case *array.Decimal128:
+		return decimalsSize(a), true
+	case *array.Date32:
+		return datesSize(a), true
+	case *array.Timestamp:
+		return stampsSize(a), true
+	case *array.String:
+		return stringsSize(a)
+	case *array.Binary:
+		size = sumLengths(a, 2, func(i int) int { return 2 * a.ValueLen(i) })
+		return size.Plus(TextSize{CSV: sumLengths(a, 0, func(i int) int { return 2 * oneIf(a.ValueLen(i) == 0) }).CSV}), true
+	case array.ExtensionArray: // of UUIDs
+		return sumLengths(a, 2, func(int) int { return 36 }), true
+	}
+	return size, false
+}
+
+func oneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// sumLengths adds the lengths of the values that are not null. In JSON each has so many quotes more.
+func sumLengths(a arrow.Array, quotes int, length func(i int) int) TextSize {
+	nulls := a.NullN()
+	n := 0
+	for i := range a.Len() {
+		if nulls == 0 || a.IsValid(i) {
+			n += length(i)
+		}
+	}
+	return TextSize{int64(n), int64(n + quotes*(a.Len()-nulls))}
+}
+
+func intLength(v int64) int { return countDigits(magnitude(v)) + int(uint64(v)>>63) }
+
+func intsSize[T int8 | int16 | int32 | int64 | uint8 | uint16 | uint32](a arrow.Array, values []T) TextSize {
+	if a.NullN() > 0 {
+		return sumLengths(a, 0, func(i int) int { return intLength(int64(values[i])) })
+	}
+	n := 0
+	for _, v := range values {
+		n += intLength(int64(v))
+	}
+	return TextSize{int64(n), int64(n)}
+}
+
+func floatsSize[T float32 | float64](a arrow.Array, values []T, bits int) TextSize {
+	var text []byte
+	quotes := int64(0)
+	size := sumLengths(a, 0, func(i int) int {
+		v := float64(values[i])
+		if whole, _, places, short := shortFloat(v); short && bits == 64 {
+			return oneIf(math.Signbit(v)) + countDigits(whole) + oneIf(places > 0) + places
+		}
+		if math.IsNaN(v) || math.IsInf(v, 0) {
+			quotes += 2
+		}
+		text = appendFloat(text[:0], v, bits)
+		return len(text)
+	})
+	return size.Plus(TextSize{JSON: quotes})
+}
+
+func decimalsSize(a *array.Decimal128) TextSize {
+	scale := a.DataType().(*arrow.Decimal128Type).Scale
+	values := a.Values()
+	var text []byte
+	return sumLengths(a, 0, func(i int) int {
+		if n, small := smallDecimal(values[i]); small && scale >= 0 {
+			return oneIf(values[i].HighBits() < 0) + max(countDigits(n), int(scale)+1) + oneIf(scale > 0)
+		}
+		text = appendDecimal(text[:0], values[i], scale)
+		return len(text)
+	})
+}
+
+// dateLength returns the length of the text of a day.
+func dateLength(days int64) int {
+	const first, last = -719528, 2932896 // 0000-01-01 and 9999-12-31
+	if first <= days && days <= last {
+		return len("2006-01-02")
+	}
+	return len(appendDate(nil, days))
+}
+
+func datesSize(a *array.Date32) TextSize {
+	values := a.Date32Values()
+	return sumLengths(a, 2, func(i int) int { return dateLength(int64(values[i])) })
+}
+
+func stampsSize(a *array.Timestamp) TextSize {
+	t := a.DataType().(*arrow.TimestampType)
+	perSecond, places := unit(t.Unit)
+	clock := len(" 15:04:05") + oneIf(t.TimeZone != "")
+	values := a.TimestampValues()
+	return sumLengths(a, 2, func(i int) int {
+		seconds, fraction := splitSeconds(int64(values[i]), perSecond)
+		return dateLength(floorDiv(seconds, 86400)) + clock + oneIf(fraction != 0)*(1+places)
+	})
+}
+
+// stringsSize looks at the bytes of all strings together, because few of them need quotes or escapes.
+func stringsSize(a *array.String) (size TextSize, known bool) {
+	if a.Len() == 0 {
+		return size, true
+	}
+	offsets := a.ValueOffsets()
+	size = sumLengths(a, 2, func(i int) int { return int(offsets[i+1] - offsets[i]) })
+	size.CSV += sumLengths(a, 0, func(i int) int { return 2 * oneIf(offsets[i+1] == offsets[i]) }).CSV
+
+	all := textOfBytes(a.ValueBytes())
+	row := 0
+	for at := plainPrefix(all); at < len(all); at += plainPrefix(all[at:]) {
+		for int(offsets[row+1]-offsets[0]) <= at {
+			row++
+		}
+		end := int(offsets[row+1] - offsets[0])
+		if a.IsValid(row) {
+			if !utf8.ValidString(all[at:end]) {
+				return size, false
+			}
+			size = size.Plus(escapesSize(all[at:end]))
+		}
+		at = end
+	}
+	return size, true
+}
+
+// escapesSize returns the bytes that quotes and escapes add to a string.
+func escapesSize(s string) (size TextSize) {
+	var escaped [6]byte
+	quoted := false
+	for i := range len(s) {
+		if c := s[i]; c < ' ' || c == '"' || c == ',' || c == '\\' {
+			quoted = quoted || endsCell(c)
+			size.CSV += int64(oneIf(c == '"'))
+			size.JSON += int64(len(appendJSONByte(escaped[:0], c)) - 1)
+		}
+	}
+	return size.Plus(TextSize{CSV: int64(2 * oneIf(quoted))})
+}
+
+// plainPrefix returns the length of the beginning of s that has only printable ASCII without quotes, commas and backslashes. It tests eight
+// bytes at once. Source: Warren, Hacker's Delight, section 6-1.
+func plainPrefix(s string) (n int) {
+	const ones = 0x01010101_01010101
+	for ; len(s)-n >= 8; n += 8 {
+		b := s[n : n+8]
+		w := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 | uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
+		found := (w | (w - ' '*ones) | (w ^ '"'*ones - ones) | (w ^ ','*ones - ones) | (w ^ '\\'*ones - ones)) & (0x80 * ones)
+		if found != 0 {
+			return n + bits.TrailingZeros64(found)/8
+		}
+	}
+	for n < len(s) && s[n] >= ' ' && s[n] < utf8.RuneSelf && s[n] != '"' && s[n] != ',' && s[n] != '\\' {
+		n++
+	}
+	return n
+}
+
+func textOfBytes(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+func endsCell(c byte) bool { return c == '"' || c == ',' || c == '\r' || c == '\n' }
+
+// QuoteCell puts the cell of CSV at the end of buf, which begins at start, in quotes if it is empty or has a quote, a comma or a line break,
+// or if always is set. Source: RFC 4180.
+func QuoteCell(buf []byte, start int, always bool) []byte {
+	cell := buf[start:]
+	needed := always || len(cell) == 0
+	quotes := 0
+	for _, c := range cell[plainPrefix(textOfBytes(cell)):] {
+		needed = needed || endsCell(c)
+		quotes += oneIf(c == '"')
+	}
+	if !needed {
+		return buf
+	}
+
+	from := len(buf) - 1
+	buf = append(buf, make([]byte, quotes+2)...)
+	buf[len(buf)-1] = '"'
+	for to := len(buf) - 2; from >= start; from-- {
+		buf[to] = buf[from]
+		to--
+		if buf[from] == '"' {
+			buf[to] = '"'
+			to--
+		}
+	}
+	buf[start] = '"'
+	return buf
+}
