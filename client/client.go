@@ -142,6 +142,11 @@ func (c *Client) Segments(ctx context.Context, name string, at expr.At) (wire.Se
 	return ask[wire.SegmentList](ctx, c, wire.ActionSegments, wire.GetTable{Name: name, At: at})
 }
 
+// Layout describes the rows that a version of a table has in a segment.
+func (c *Client) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+	return ask[wire.Layout](ctx, c, wire.ActionLayout, req)
+}
+
 // VerifySegments reads segments on the node and verifies all checksums.
 func (c *Client) VerifySegments(ctx context.Context, req wire.VerifySegments) (wire.SegmentReport, error) {
 	return ask[wire.SegmentReport](ctx, c, wire.ActionSegment, req)

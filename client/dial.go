@@ -291,3 +291,10 @@ func (d *dialer) connect(call context.Context, conn *grpc.ClientConn) error {
 		}
 	}
 }
+
+// NextNode sends further calls to the next address given to Dial, and reports whether there is one. Running calls continue at the old one.
+// It is for a caller that has found out that the node hangs.
+func (c *Client) NextNode() bool {
+	c.dialer.skip(c.dialer.address())
+	return len(c.dialer.addrs) > 1
+}

@@ -16,10 +16,12 @@ import (
 	"github.com/tarnlake/tarn/client/sql"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/layout"
 	"github.com/tarnlake/tarn/daemon/repair"
 	"github.com/tarnlake/tarn/daemon/statement"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -44,6 +46,7 @@ func (s *service) actions() []action {
 		{wire.ActionClone, "create a table with the rows of another one, without a copy", handler(s.cloneTable)},
 		{wire.ActionDiff, "find two versions of a table to compare", handler(s.diffVersions)},
 		{wire.ActionSegments, "list a table's segments", handler(s.segments)},
+		{wire.ActionLayout, "describe the blocks of a segment", handler(s.layout)},
 		{wire.ActionSegment, "read segments from disk and verify them", handler(s.verify)},
 		{wire.ActionCancel, "cancel a running query", handler(s.cancelQuery)},
 		{wire.ActionExplain, "show what a query would read", handler(s.explain)},
@@ -629,7 +632,7 @@ func (s *service) segments(ctx context.Context, req wire.GetTable) (wire.Segment
 			Archived: archived,
 			ID:       seg.ID.String(), Partition: seg.Partition, Rows: seg.LiveRows(), Bytes: seg.Bytes, Level: seg.Level,
 			SchemaID: seg.SchemaID, Added: int64(seg.Added), Committed: committed(commits, seg.Since()), Hash: seg.Hash, Deleted: deleted,
-			Path: s.n.engine.Shards.Path(view, seg.ID),
+			Path: s.n.engine.Shards.Path(view, seg.ID), Blocks: format.BlocksOf(seg.Rows), Bounds: layout.Bounds(t, seg), Text: layout.Text(t, seg),
 		})
 	}
 

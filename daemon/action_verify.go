@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/layout"
 	"github.com/tarnlake/tarn/daemon/shards"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -109,4 +112,45 @@ func (s *service) verifyCopy(ctx context.Context, seg *catalog.Segment, disk str
 	}
 
 	return r.Verify(ctx)
+}
+
+// layout describes a segment for files in other formats.
+func (s *service) layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+	view, err := s.n.engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.Layout{}, err
+	}
+	t, err := view.Snapshot(req.Table, req.At)
+	if err != nil {
+		return wire.Layout{}, err
+	}
+	segments, err := t.Named([]string{req.Segment})
+	if err != nil {
+		return wire.Layout{}, err
+	}
+
+	s.n.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true) // the rows are read next
+	source := layout.Source{Open: s.n.engine.Readers.OpenSegment, Rows: s.rows}
+	if req.Text {
+		return source.Text(ctx, t, segments[0])
+	}
+	return source.Columns(ctx, t, segments[0])
+}
+
+// rows runs a query for this node itself, with the memory and the share of the caller.
+func (s *service) rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+	return func(yield func(arrow.RecordBatch, error) bool) {
+		ctx, end := context.WithCancelCause(ctx)
+		defer end(nil)
+		p, _, err := s.plan(ctx, q, end)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		for batch, err := range p.Run(ctx, s.n.engine.Readers) {
+			if !yield(batch, err) {
+				return
+			}
+		}
+	}
 }

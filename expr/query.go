@@ -23,6 +23,15 @@ type Query struct {
 	// it to show one segment as one file. A segment that is not part of the
 	// snapshot is an error.
 	Segments []string `json:"segments,omitempty"`
+
+	// Blocks, where set, narrows the scan to some blocks of the only segment in Segments. Such a query has no aggregates.
+	Blocks *Blocks `json:"blocks,omitempty"`
+}
+
+// Blocks are the blocks First ≤ n < End of a segment, each with 65,536 rows.
+type Blocks struct {
+	First int `json:"first"`
+	End   int `json:"end"`
 }
 
 // Item is one output column. If As is empty, its name is that of the column, or the text of the expression.

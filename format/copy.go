@@ -2,6 +2,7 @@ package format
 
 import (
 	"context"
+	"errors"
 	"io"
 )
 
@@ -35,10 +36,12 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 	out.write(end.append(nil))
 
 	columns := r.Schema()
-	return summaryOf(columns, r.Rows(), out.at, func(i int) []page {
+	s := summaryOf(columns, r.Rows(), out.at, func(i int) []page {
 		place, _ := r.columns.find(columns.Fields[i].ID)
 		return metas[place].pages
-	}), out.err
+	})
+	s.Sizes, err = r.FileSizes(ctx)
+	return s, errors.Join(err, out.err)
 }
 
 // copySections copies the sections of the footer, also unknown ones, with another Info.

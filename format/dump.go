@@ -270,7 +270,7 @@ func (d *dumper) index(s *Reader, p part) {
 	}
 
 	kind := "index "
-	if p.index == sectionDictionary {
+	if p.index == sectionDictionary || p.index == sectionSizes {
 		kind = ""
 	}
 
@@ -294,6 +294,9 @@ func (d *dumper) index(s *Reader, p part) {
 		d.field(4, "values", "")
 		d.field(4, "reserved", "zero")
 		d.pageBody()
+	case sectionSizes:
+		d.sizes(s.Blocks(), storedLeaves(f.Type))
+		return
 	case sectionBloom, sectionLocate, sectionTokens:
 		d.field(4, "bytes of the head", "")
 		d.field(4, "pages", "")
@@ -333,5 +336,20 @@ func (d *dumper) info(s *Reader) {
 	for range s.info.Properties {
 		d.text("key")
 		d.text("value")
+	}
+}
+
+// sizes prints the section with the sizes of a column in other formats.
+func (d *dumper) sizes(blocks, leaves int) {
+	d.field(4, "leaves", "")
+	d.field(4, "reserved", "zero")
+	for range blocks {
+		d.field(8, "bytes in CSV", "")
+		d.field(8, "bytes in JSON", "")
+		for range leaves {
+			for _, name := range []string{"entries", "values", "bytes", "distinct values", "bytes of distinct values"} {
+				d.field(4, name, "")
+			}
+		}
 	}
 }

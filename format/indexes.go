@@ -256,7 +256,7 @@ func (r *Reader) badIndex(place int, id sectionID, err error) error {
 	}
 	f := r.field(place)
 	kind := " index"
-	if id == sectionDictionary {
+	if id == sectionDictionary || id == sectionSizes {
 		kind = ""
 	}
 	return fmt.Errorf("%w: %s%s of column %q: %w", ErrCorrupt, id, kind, f.Name, err)

@@ -18,6 +18,7 @@ type indexCheck struct {
 	text    *index.TextIndexBuilder
 	columns []section // sections of the column
 	next    int       // next block
+	sizes   []Sizes   // nil in segments of older builds
 	scratch index.Scratch
 }
 
@@ -37,6 +38,11 @@ func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexC
 		return nil, r.badIndex(place, sectionDictionary, fmt.Errorf("a column of type %s cannot have it", f.Type))
 	}
 
+	var err error
+	c.sizes, err = r.sizes(ctx, place)
+	if err != nil {
+		return nil, err
+	}
 	v, err := r.values(ctx, place)
 	if err != nil {
 		return nil, err
@@ -82,6 +88,11 @@ func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexC
 // not stored in order, which the format allows, because the indexes can only be
 // rebuilt in order.
 func (c *indexCheck) add(block int, a arrow.Array) error {
+	if c.sizes != nil {
+		if err := checkSizes(a, c.sizes[block]); err != nil {
+			return err
+		}
+	}
 	if block != c.next {
 		c.values = nil
 		c.lookup = nil

@@ -168,7 +168,7 @@ const (
 	sectionInfo    sectionID = 3
 )
 
-// Sections of a column's meta: its indexes and its dictionary. The numbers are
+// Sections of a column's meta: its indexes, its dictionary and its sizes in other formats. The numbers are
 // stored in files and never change.
 const (
 	sectionValues     sectionID = 16 // index.Values
@@ -176,6 +176,7 @@ const (
 	sectionLocate     sectionID = 18 // index.Locator
 	sectionTokens     sectionID = 19 // index.TextIndex
 	sectionDictionary sectionID = 20 // codec.SharedTexts
+	sectionSizes      sectionID = 21 // Sizes
 )
 
 func (id sectionID) String() string {
@@ -190,6 +191,8 @@ func (id sectionID) String() string {
 		return "tokens"
 	case sectionDictionary:
 		return "dictionary"
+	case sectionSizes:
+		return "sizes"
 	case sectionSchema:
 		return "schema"
 	case sectionColumns:

@@ -184,5 +184,8 @@ func (p page) check(rows int, limit uint64, required Features) error {
 
 func blocksOf(rows int64) int64 { return (rows + BlockRows - 1) / BlockRows }
 
+// BlocksOf returns the number of blocks of a segment with so many rows.
+func BlocksOf(rows int64) int { return int(blocksOf(rows)) }
+
 // rowsOf returns the rows of block b.
 func rowsOf(rows int64, b int) int { return int(min(rows-int64(b)*BlockRows, BlockRows)) }

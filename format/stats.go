@@ -61,6 +61,9 @@ func (r *Reader) Stats() ([]ColumnStats, error) {
 
 func (r *Reader) indexStats(place int, m *meta) (out []IndexStats, err error) {
 	for _, s := range m.sections {
+		if s.id == sectionSizes {
+			continue
+		}
 		x := IndexStats{Name: s.id.String(), Bytes: int64(s.len)}
 		x.Holds, err = r.holds(place, s.id)
 		if err != nil {

@@ -77,6 +77,7 @@ type Summary struct {
 	Rows    int64
 	Bytes   int64           // size of the file
 	Columns []ColumnSummary // in the order of the schema
+	Sizes   schema.FileSizes
 }
 
 // ColumnSummary describes one column of a written segment.
@@ -108,6 +109,7 @@ type Writer struct {
 	err          error
 
 	dictionaries []*codec.SharedBuilder // by column; nil unless it is text
+	sizes        [][]Sizes              // by column and block
 }
 
 // output counts bytes and keeps the first error, so that offsets stay correct.
@@ -149,7 +151,7 @@ func NewWriter(w io.Writer, s *schema.Schema, info Info, opts Options) (*Writer,
 		pending: make([][]arrow.Array, len(s.Fields)), metas: make([]meta, len(s.Fields)),
 		memory:  opts.Choices.clone(len(s.Fields)),
 		indexes: make([]*columnIndexes, len(s.Fields)), unlisted: make([]bool, len(s.Fields)), opts: opts,
-		dictionaries: newDictionaries(s),
+		dictionaries: newDictionaries(s), sizes: make([][]Sizes, len(s.Fields)),
 	}
 	if err := opts.check(s); err != nil {
 		return nil, err
@@ -280,6 +282,7 @@ func (w *Writer) makePage(m *maker, i int) error {
 	if err := putColumn(m.encoder, col); err != nil {
 		return err
 	}
+	w.sizes[i] = append(w.sizes[i], sizesOf(col, m.encoder.Distinct()))
 
 	var p page
 	m.page, p.encodings = m.encoder.Page(m.page[:0])
@@ -324,6 +327,7 @@ func (w *Writer) Close() (Summary, error) {
 	if w.err == nil {
 		w.putDictionaries()
 		w.err = w.putIndexes()
+		w.putSizes()
 	}
 	if w.err == nil {
 		w.finish()
@@ -362,7 +366,11 @@ func (w *Writer) finish() {
 }
 
 func (w *Writer) summary() Summary {
-	return summaryOf(w.schema, w.rows, w.out.at, func(i int) []page { return w.metas[i].pages })
+	s := summaryOf(w.schema, w.rows, w.out.at, func(i int) []page { return w.metas[i].pages })
+	for i, f := range w.schema.Fields {
+		addSizes(&s.Sizes, f.Type, w.sizes[i])
+	}
+	return s
 }
 
 // summaryOf summarises a segment. pagesOf returns the pages of the column at a position in the schema.

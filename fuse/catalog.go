@@ -2,7 +2,6 @@ package fuse
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -27,8 +26,6 @@ type catalog struct {
 	asking singleflight.Group
 
 	mu      sync.Mutex
-	failed  error     // of the last request that took long
-	retryAt time.Time // until then requests fail with failed
 	listing *listing
 	tables  map[string]*table    // newest loaded snapshots, by directory
 	leases  map[string]leaseHold // by path within a tree, from its "/"
@@ -50,7 +47,7 @@ type leaseHold struct {
 func newCatalog(life context.Context, lake Lake, maxAge time.Duration, now func() time.Time) *catalog {
 	return &catalog{
 		lake: lake, life: life, maxAge: maxAge, now: now,
-		tables: map[string]*table{}, leases: map[string]leaseHold{},
+		listing: &listing{}, tables: map[string]*table{}, leases: map[string]leaseHold{},
 	}
 }
 
@@ -63,61 +60,19 @@ func (c *catalog) list(ctx context.Context) (*listing, error) {
 		if l := c.fresh(); l != nil { // another caller has refreshed the listing meanwhile
 			return l, nil
 		}
-		return request(c, c.relist)
+		return c.relist()
 	})
-}
-
-// shortFailure is how long a request may take to fail without consequences for
-// the next one.
-const shortFailure = 100 * time.Millisecond
-
-// request sends a request to the cluster. If no node answers for some time,
-// further ones fail at once for as long. Otherwise a program that visits many
-// directories would wait for a node that hangs at each of them.
-func request[T any](c *catalog, send func() (T, error)) (T, error) {
-	if err := c.recentFailure(); err != nil {
-		var none T
-		return none, err
-	}
-
-	begun := c.now()
-	answer, err := send()
-	if errors.Is(err, context.DeadlineExceeded) || fault.IsCode(err, fault.Unavailable) {
-		c.noteFailure(err, begun)
-	}
-	return answer, err
-}
-
-func (c *catalog) noteFailure(err error, begun time.Time) {
-	now := c.now()
-	took := now.Sub(begun)
-	if took < shortFailure {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.failed = err
-	c.retryAt = now.Add(took)
-}
-
-func (c *catalog) recentFailure() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.now().Before(c.retryAt) {
-		return c.failed
-	}
-	return nil
 }
 
 // fresh returns the newest listing, or nil if it is older than maxAge.
 func (c *catalog) fresh() *listing {
-	if l := c.latest(); l != nil && c.now().Sub(l.at) < c.maxAge {
+	if l := c.latest(); !l.at.IsZero() && c.now().Sub(l.at) < c.maxAge {
 		return l
 	}
 	return nil
 }
 
-// latest returns the newest listing without a request, or nil before the first.
+// latest returns the newest listing without a request; an empty one before the first.
 func (c *catalog) latest() *listing {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -125,10 +80,8 @@ func (c *catalog) latest() *listing {
 }
 
 func (c *catalog) relist() (*listing, error) {
-	ctx, cancel := context.WithTimeout(c.life, metadataTimeout)
-	defer cancel()
 	l := &listing{at: c.now(), infos: map[string]wire.TableInfo{}}
-	infos, err := c.lake.Tables(ctx)
+	infos, err := c.lake.Tables(c.life)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +124,7 @@ func (c *catalog) table(ctx context.Context, dir string) (*table, error) {
 		if t := c.loaded(dir, info); t != nil {
 			return t, nil
 		}
-		return request(c, func() (*table, error) { return c.load(dir, info) })
+		return c.load(dir, info)
 	})
 }
 
@@ -188,15 +141,13 @@ func (c *catalog) loaded(dir string, info wire.TableInfo) *table {
 
 // load requests the snapshot that the listing names.
 func (c *catalog) load(dir string, info wire.TableInfo) (*table, error) {
-	ctx, cancel := context.WithTimeout(c.life, metadataTimeout)
-	defer cancel()
 	at := expr.At{Version: info.Version}
-	list, err := c.lake.Segments(ctx, info.Name, at)
+	list, err := c.lake.Segments(c.life, info.Name, at)
 	if err != nil {
 		return nil, err
 	}
 
-	same, err := c.lake.Table(ctx, info.Name, at) // a new table may have taken this name in between
+	same, err := c.lake.Table(c.life, info.Name, at) // a new table may have taken this name in between
 	if err != nil {
 		return nil, err
 	}
@@ -207,6 +158,7 @@ func (c *catalog) load(dir string, info wire.TableInfo) (*table, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.tables[dir]
+	same.Name = info.Name // an older version may have had another one
 	t, err := newTable(same, list, old)
 	if err != nil {
 		return nil, err

@@ -103,12 +103,12 @@ func TestRecreatedTable(t *testing.T) {
 	l.create("log", nil, "at int64", "line string")
 	l.add("log", 1)
 	at.advance(time.Second)
-	after, err := c.find(t.Context(), "/"+logPart)
+	after, err := c.find(t.Context(), "/log/"+l.partName("log", 0))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if before.part.key == after.part.key {
-		t.Error("both tables' parts have one key")
+	if before.part.key == after.part.key || before.part.name == after.part.name {
+		t.Error("both tables' parts have one key or one name")
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -16,39 +17,49 @@ import (
 func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	if d.path == "" {
 		entries, err := d.tables(ctx)
-		return &dirHandle{entries: entries, end: d.m.fail("list", "/", err)}, 0, 0
+		return &dirHandle{d: d, entries: entries, end: d.m.fail("list", "/", err)}, 0, 0
 	}
 
 	f, leave, err := d.visit(ctx)
 	if err != nil {
 		return nil, 0, d.m.fail("list", d.path, err)
 	}
-	return &dirHandle{entries: d.entries(f), end: errnoOf(f.cause), leave: leave}, 0, 0
+	d.measureLater(f)
+	h := &dirHandle{d: d, folder: f, end: errnoOf(f.cause), leave: leave}
+
+	// Directories with directories are listed each time, because that brings the attributes of all entries at once.
+	h.kept = len(f.folders) == 0 && len(f.parts) > 0 && f.cause == nil &&
+		d.kept.use(f.order, time.Now(), func() bool { return d.NotifyContent(0, 0) == 0 })
+	if !h.kept {
+		return h, 0, 0
+	}
+	h.finish() // no request may come for its entries
+	return h, fuse.FOPEN_CACHE_DIR, 0
 }
 
 // visit returns the directory as the calling process sees it: at the snapshot
 // that the process is going through, or else at the newest one.
 func (d *dirNode) visit(ctx context.Context) (f *folder, leave func(), err error) {
 	names := strings.Split(d.path[1:], "/")
-	process, thread := callerOf(ctx)
+	process, thread := d.m.threads.callerOf(ctx)
 	at := place{process: process, format: d.format, table: names[0]}
-	if f, leave := d.m.walks.join(at, thread, names[1:]); f != nil {
+	if f, leave := d.view.walks.join(at, thread, names[1:]); f != nil {
 		return f, leave, nil
 	}
 
-	t, err := d.m.catalog.tableOrOutage(ctx, names[0])
+	t, err := d.view.catalog.tableOrOutage(ctx, names[0])
 	if err != nil {
 		return nil, nil, err
 	}
 	d.m.fail("list", d.path, t.root.cause)
 	if len(names) == 1 {
-		f, leave := d.m.walks.begin(at, thread, t.root)
+		f, leave := d.view.walks.begin(at, thread, t.root)
 		return f, leave, nil
 	}
 
 	f = t.root.find(names[1:]).folder
 	if f == nil {
-		f = d.m.catalog.outageAt(d.path)
+		f = d.view.catalog.outageAt(d.path)
 	}
 	if f == nil {
 		return nil, nil, syscall.ENOENT
@@ -60,9 +71,9 @@ func (d *dirNode) entries(f *folder) []fuse.DirEntry {
 	entries := make([]fuse.DirEntry, 0, len(f.order))
 	for _, name := range f.order {
 		if p := f.parts[name]; p != nil {
-			entries = append(entries, fuse.DirEntry{Name: name + d.format.ext(), Mode: syscall.S_IFREG, Ino: stable(syscall.S_IFREG, d.format, p.key).Ino})
+			entries = append(entries, fuse.DirEntry{Name: name + extension(d.format), Mode: syscall.S_IFREG, Ino: d.view.stablePart(d.format, p).Ino})
 		} else {
-			entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: stableDir(d.format, d.path+"/"+name).Ino})
+			entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(d.format, d.path+"/"+name).Ino})
 		}
 	}
 	return entries
@@ -71,19 +82,24 @@ func (d *dirNode) entries(f *folder) []fuse.DirEntry {
 // tables lists the root of a tree. With an error, these are the tables that were
 // known before.
 func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
-	l, err := d.m.catalog.list(ctx)
+	l, err := d.view.catalog.list(ctx)
 	if err != nil {
-		l = d.m.catalog.latest()
+		l = d.view.catalog.latest()
 	}
 
 	var entries []fuse.DirEntry
 	if d.IsRoot() {
+		entries = append(entries,
+			fuse.DirEntry{Name: pastName, Mode: syscall.S_IFDIR, Ino: stable(syscall.S_IFDIR, pastName).Ino},
+			fuse.DirEntry{Name: statusName, Mode: syscall.S_IFREG, Ino: stable(syscall.S_IFREG, statusName).Ino})
+	}
+	if d.isTop() {
 		for _, name := range slices.Sorted(maps.Keys(hiddenTrees)) {
-			entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: stableDir(hiddenTrees[name], "").Ino})
+			entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(hiddenTrees[name], "").Ino})
 		}
 	}
 	for _, name := range l.order {
-		entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: stableDir(d.format, "/"+name).Ino})
+		entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(d.format, "/"+name).Ino})
 	}
 	return entries, err
 }
@@ -91,7 +107,11 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 // dirHandle is an open directory. If its listing is not complete, it ends with
 // an error.
 type dirHandle struct {
-	entries []fuse.DirEntry
+	d      *dirNode
+	folder *folder // nil at the root of a tree
+	kept   bool    // uses d.kept
+
+	entries []fuse.DirEntry // of folder, when the first one is read
 	next    int
 	ended   bool // a request has got the last entry
 	end     syscall.Errno
@@ -100,18 +120,44 @@ type dirHandle struct {
 
 var (
 	_ fs.FileReaddirenter   = (*dirHandle)(nil)
+	_ fs.FileLookuper       = (*dirHandle)(nil)
 	_ fs.FileSeekdirer      = (*dirHandle)(nil)
 	_ fs.FileReleasedirer   = (*dirHandle)(nil)
 	_ fs.NodeOpendirHandler = (*dirNode)(nil)
 )
 
+func (h *dirHandle) all() []fuse.DirEntry {
+	if h.entries == nil && h.folder != nil {
+		h.entries = h.d.entries(h.folder)
+	}
+	return h.entries
+}
+
+// Lookup returns the attributes of an entry with the listing, if they are known without a request. Otherwise the kernel asks for them when
+// a program does.
+func (h *dirHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	d := h.d
+	if h.folder == nil || h.folder.cause != nil {
+		return nil, syscall.ENOENT
+	}
+	if sub := h.folder.folders[name]; sub != nil {
+		return d.child(ctx, d.format, d.path+"/"+name, sub.mtime, out), 0
+	}
+
+	p := h.folder.parts[strings.TrimSuffix(name, extension(d.format))]
+	if _, known := (partFile{d.view, p, d.format}).size(); !known {
+		return nil, syscall.ENOENT
+	}
+	return d.partChild(ctx, p, out), 0
+}
+
 // Readdirent returns the next entry, or nil after the last one. Programs ask
 // until a request gets no entry at all, or an error. Then they are done with the
 // directory: Releasedir comes later, and may come after the next listing.
-func (h *dirHandle) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
-	if h.next == len(h.entries) {
+func (h *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
+	if h.next == len(h.all()) {
 		if h.ended || h.next == 0 || h.end != 0 {
-			h.Releasedir(ctx, 0)
+			h.finish()
 		}
 		h.ended = true
 		return nil, h.end
@@ -124,7 +170,7 @@ func (h *dirHandle) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Err
 
 // Seekdir continues after the entry whose Off it gets, or at the beginning.
 func (h *dirHandle) Seekdir(_ context.Context, off uint64) syscall.Errno {
-	if off > uint64(len(h.entries)) {
+	if off > uint64(len(h.all())) {
 		return syscall.EINVAL
 	}
 	h.next = int(off)
@@ -132,8 +178,16 @@ func (h *dirHandle) Seekdir(_ context.Context, off uint64) syscall.Errno {
 	return 0
 }
 
-// Releasedir ends the visit of the directory. It may be called twice.
+// Releasedir closes the directory.
 func (h *dirHandle) Releasedir(context.Context, uint32) {
+	h.finish()
+	if h.kept {
+		h.d.kept.done()
+	}
+}
+
+// finish ends the visit of the directory. It may be called twice.
+func (h *dirHandle) finish() {
 	if h.leave != nil {
 		h.leave()
 	}

@@ -29,24 +29,15 @@ func errnoOf(err error) syscall.Errno {
 	switch {
 	case err == nil:
 		return 0
-	case err == syscall.ENOENT, err == syscall.EINTR: // set by this package; errors of cache files have another meaning
+	case err == syscall.ENOENT, err == syscall.EINTR: // set by this package
 		return err.(syscall.Errno)
 	case errors.Is(err, context.DeadlineExceeded):
 		return syscall.ETIMEDOUT
 	}
 
-	for _, no := range localTrouble {
-		if errors.Is(err, no) {
-			return no
-		}
-	}
 	if no, ok := errnos[fault.FromError(err).Code]; ok {
 		return no
 	}
 
 	return syscall.EIO
 }
-
-// localTrouble lists the errors of cache files that users can fix, so they are
-// returned unchanged.
-var localTrouble = []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM}

@@ -41,9 +41,7 @@ func TestErrnoOf(t *testing.T) {
 		{fmt.Errorf("around: %w", fault.Errorf(fault.TableNotFound, "")), syscall.ENOENT},
 		{context.DeadlineExceeded, syscall.ETIMEDOUT},
 		{errors.New("anything"), syscall.EIO},
-		{&fs.PathError{Op: "write", Err: syscall.ENOSPC}, syscall.ENOSPC},
-		{&fs.PathError{Op: "open", Err: syscall.EMFILE}, syscall.EMFILE},
-		{&fs.PathError{Op: "open", Err: syscall.ENOENT}, syscall.EIO}, // of the cache, not of the mount
+		{&fs.PathError{Op: "open", Err: syscall.ENOENT}, syscall.EIO}, // of a local file, not of the mount
 		{os.ErrNotExist, syscall.EIO},
 		{&fs.PathError{Op: "read", Err: syscall.EAGAIN}, syscall.EIO},
 	} {

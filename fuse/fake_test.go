@@ -14,9 +14,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	segments "github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -26,12 +28,15 @@ type fakeLake struct {
 	tables map[string]*fakeTable
 	nextID int
 	down   error // what every call answers while set
-	broken error // what every scan answers while set
+	broken error // what every scan and every request for a layout answers while set
+	older  bool  // segments are of an older build, without sizes
 
-	scans   atomic.Int64
-	started chan string   // where set, gets the segment of every scan
-	hold    chan struct{} // where set, scans wait until it is closed
-	extra   atomic.Int64  // scans give the first row this many times more
+	scans    atomic.Int64
+	layouts  atomic.Int64
+	started  chan string   // where set, gets the segment of every scan
+	measured chan string   // where set, gets the segment of every request for a layout
+	hold     chan struct{} // where set, scans wait until it is closed
+	extra    atomic.Int64  // scans give the first row this many times more
 }
 
 type fakeTable struct {
@@ -102,9 +107,45 @@ func (l *fakeLake) add(name string, n int, partition ...schema.PartitionValue) s
 		ID: fmt.Sprintf("%08x-%08x", 1, len(f.segments)+1), Partition: partition, Rows: int64(n), Bytes: int64(n) * 8,
 		SchemaID: info.Schema.ID, Added: v, Committed: info.Committed, Hash: fmt.Sprintf("%032x", int(v)*1000+n),
 	}
-	f.segments = append(f.segments, fakeSegment{Segment: seg, rows: makeRows(info.Schema.Schema().Arrow(), n, int(v))})
+	rows := makeRows(info.Schema.Schema().Arrow(), n, int(v))
+	seg.Blocks = segments.BlocksOf(seg.Rows)
+	if !l.older {
+		seg.Bounds = &schema.FileBounds{}
+		seg.Text = &schema.TextSize{}
+		for _, a := range rows.Columns() {
+			*seg.Text = seg.Text.Plus(schema.TextSizeOf(a))
+			for _, leaf := range segments.LeafSizesOf(a) {
+				*seg.Bounds = seg.Bounds.Plus(segments.BoundsOf(a.DataType(), leaf, seg.Blocks))
+			}
+		}
+	}
+	f.segments = append(f.segments, fakeSegment{Segment: seg, rows: rows})
 	return seg.ID
 }
+
+// partName returns the name of segment i of a table, in its newest version.
+func (l *fakeLake) partName(table string, i int) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f := l.tables[table]
+	namer, err := part.NewNamer(f.newest())
+	if err != nil {
+		panic(err)
+	}
+	name, _ := namer.Name(f.segments[i].in(f.newest()))
+	return name
+}
+
+// in returns the segment as a version lists it.
+func (s fakeSegment) in(info wire.TableInfo) wire.Segment {
+	if s.SchemaID != info.Schema.ID {
+		s.Bounds = nil
+		s.Text = nil
+	}
+	return s.Segment
+}
+
+func (*fakeLake) NextNode() bool { return false }
 
 // remove takes segments out of the newest version, as a merge would.
 func (l *fakeLake) remove(name string, ids ...string) {
@@ -184,6 +225,14 @@ func (l *fakeLake) at(name string, at expr.At) (*fakeTable, wire.TableInfo, erro
 	if f == nil {
 		return nil, wire.TableInfo{}, fault.Errorf(fault.TableNotFound, "no table %q", name)
 	}
+	if !at.Time.IsZero() {
+		for _, info := range slices.Backward(f.versions) {
+			if !info.Committed.After(at.Time) {
+				return f, info, nil
+			}
+		}
+		return nil, wire.TableInfo{}, fault.Errorf(fault.VersionNotFound, "table %q is newer", name)
+	}
 	if at.Version == 0 {
 		return f, f.newest(), nil
 	}
@@ -229,7 +278,7 @@ func (l *fakeLake) Segments(_ context.Context, name string, at expr.At) (wire.Se
 	}
 	list := wire.SegmentList{Version: info.Version}
 	for _, s := range f.live(info.Version) {
-		list.Segments = append(list.Segments, s.Segment)
+		list.Segments = append(list.Segments, s.in(info))
 	}
 	return list, nil
 }
@@ -249,7 +298,7 @@ func (l *fakeLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Reco
 			}
 		}
 		batch, err := l.read(q)
-		if err != nil {
+		if err := cmp.Or(ctx.Err(), err); err != nil {
 			yield(nil, err)
 			return
 		}
@@ -285,9 +334,58 @@ func (l *fakeLake) read(q *expr.Query) (arrow.RecordBatch, error) {
 			columns = append(columns, array.MakeArrayOfNull(memory.DefaultAllocator, want.Field(i).Type, int(s.rows.NumRows())))
 		}
 		plain := arrow.NewSchema(stripMetadata(want.Fields()), nil) // as a scan may give it
-		return array.NewRecordBatch(plain, columns, s.rows.NumRows()), nil
+		return selected(array.NewRecordBatch(plain, columns, s.rows.NumRows()), q), nil
 	}
 	return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not in version %d of table %q", q.Segments[0], info.Version, q.Table)
+}
+
+// selected returns the columns and blocks that a query asks for.
+func selected(rows arrow.RecordBatch, q *expr.Query) arrow.RecordBatch {
+	if q.Blocks != nil {
+		rows = rows.NewSlice(min(rows.NumRows(), int64(q.Blocks.First)*segments.BlockRows), min(rows.NumRows(), int64(q.Blocks.End)*segments.BlockRows))
+	}
+	if len(q.Select) == 0 {
+		return rows
+	}
+	var fields []arrow.Field
+	var columns []arrow.Array
+	for _, item := range q.Select {
+		i := rows.Schema().FieldIndices(item.Expr.Name)[0]
+		fields = append(fields, rows.Schema().Field(i))
+		columns = append(columns, rows.Column(i))
+	}
+	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, rows.NumRows())
+}
+
+// Layout measures the rows of a segment.
+func (l *fakeLake) Layout(_ context.Context, req wire.GetLayout) (out wire.Layout, err error) {
+	l.layouts.Add(1)
+	if l.measured != nil {
+		l.measured <- req.Segment
+	}
+	rows, err := l.read(&expr.Query{Table: req.Table, At: req.At, Segments: []string{req.Segment}})
+	if err != nil {
+		return out, err
+	}
+	for range rows.NumCols() {
+		out.Columns = append(out.Columns, wire.ColumnLayout{})
+	}
+	for from := int64(0); from < rows.NumRows(); from += segments.BlockRows {
+		block := rows.NewSlice(from, min(from+segments.BlockRows, rows.NumRows()))
+		out.Rows = append(out.Rows, int(block.NumRows()))
+		var text schema.TextSize
+		for i, a := range block.Columns() {
+			c := &out.Columns[i]
+			c.Nulls = append(c.Nulls, a.NullN())
+			text = text.Plus(schema.TextSizeOf(a))
+			for _, l := range segments.LeafSizesOf(a) { // one at most
+				c.Leaves = append(c.Leaves, []wire.LeafSize{{Entries: l.Entries, Values: l.Values, Bytes: l.Bytes}})
+			}
+		}
+		out.Text = append(out.Text, text)
+	}
+	out.Measured = l.older
+	return out, nil
 }
 
 func stripMetadata(fields []arrow.Field) []arrow.Field {

@@ -1,17 +1,15 @@
 // Package fuse mounts the tables of a cluster as a read-only filesystem, so
 // that any program that opens files can read them.
 //
-//	DIR/TABLE/KEY=VALUE/…/part-SEGMENT[-sSCHEMA].parquet
-//	DIR/.csv/TABLE/…/part-….csv        the same rows as CSV
-//	DIR/.arrow/TABLE/…/part-….arrow    the same rows as Arrow IPC files
+//	DIR/TABLE/KEY=VALUE/…/part-SEGMENT-HASH.parquet
+//	DIR/.csv/TABLE/…/part-….csv    the same rows as CSV; likewise .ndjson and .arrow
+//	DIR/.at/42/…                   all of these at an older version, or at a time
+//	DIR/.status                    the state of the mount, as JSON
 //
-// Each of the three formats has a tree of its own. A part is one segment with
-// one schema, and one file in each tree. It never changes: other rows or
-// another schema give it another name.
-//
-// A rendering is the contents of a part in one format. It is written to a local
-// cache when a program first needs the size or the contents of the file. So
-// every size is exact, and every read is a read of a local file.
+// Each format has a tree of its own. A part is one segment with one schema, and
+// one file in each tree. It never changes: other rows or another schema give it
+// another name. Package part tells its size and makes its bytes when they are
+// read; nothing of it is written to a disk.
 //
 // The package reads tables through a Lake, such as a *client.Client, and never
 // writes to it.
@@ -19,20 +17,24 @@ package fuse
 
 import (
 	"context"
-	"iter"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 )
 
 // Lake is the access to a cluster that the mount needs; *client.Client
 // implements it. It must be safe for concurrent use. A scan of one segment must
-// return the same rows in the same order each time. Otherwise a part that has
-// left the cache fails with EIO, because its contents must not change.
+// return the same rows in the same order each time.
 type Lake interface {
+	part.Lake
+
 	// Tables returns the newest snapshot of every table.
 	Tables(ctx context.Context) ([]wire.TableInfo, error)
 
@@ -42,21 +44,19 @@ type Lake interface {
 	// Segments lists the segments of the table called name at the snapshot at.
 	Segments(ctx context.Context, name string, at expr.At) (wire.SegmentList, error)
 
-	// Scan runs q. A batch is valid until the next iteration.
-	Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error]
+	// NextNode sends further calls to another node, and reports whether there is one.
+	NextNode() bool
 }
 
 // Options are the settings of a mount. A zero field means its default.
 type Options struct {
-	// CacheDir is the directory for renderings; the default is tarn/mount below
-	// os.UserCacheDir. Several mounts may share it. A user who can write to it
-	// can change the contents of the mount until the next check of a file's
-	// hash.
+	// CacheDir is the directory for the sizes of parts that a node had to measure;
+	// the default is tarn/mount below os.UserCacheDir. Several mounts may share it.
 	CacheDir string
 
-	// CacheBytes limits the size of the cache; the default is 10 GiB. Open files
-	// and the newest file stay even above the limit.
-	CacheBytes int64
+	// MemoryBytes limits the memory for the contents of files; the default is
+	// DefaultMemoryBytes.
+	MemoryBytes int64
 
 	// Logger receives one line for each failed operation; the default is
 	// slog.Default.
@@ -69,23 +69,20 @@ type Options struct {
 	// Refresh is the maximum age of a listing; the default is 1 second.
 	Refresh time.Duration
 
-	// For tests: without the kernel's own read-only lock, and without
-	// passthrough.
-	writable, plain bool
+	// For tests: without the kernel's own read-only lock.
+	writable bool
 }
 
+// DefaultMemoryBytes is the default of Options.MemoryBytes.
+const DefaultMemoryBytes = 256 << 20
+
 const (
-	defaultCacheBytes = 10 << 30
-	defaultRefresh    = time.Second
+	defaultRefresh = time.Second
 
 	// lease is how long a part can still be opened by its exact name after it
 	// has left the listing, because query engines list files first and open them
 	// later.
 	lease = 15 * time.Minute
-
-	// metadataTimeout limits one request for tables or segments, so that a node
-	// that hangs does not block every `ls`.
-	metadataTimeout = 10 * time.Second
 )
 
 func (o Options) withDefaults() (Options, error) {
@@ -96,8 +93,8 @@ func (o Options) withDefaults() (Options, error) {
 		}
 		o.CacheDir = dir
 	}
-	if o.CacheBytes <= 0 {
-		o.CacheBytes = defaultCacheBytes
+	if o.MemoryBytes <= 0 {
+		o.MemoryBytes = DefaultMemoryBytes
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
@@ -108,3 +105,32 @@ func (o Options) withDefaults() (Options, error) {
 
 	return o, nil
 }
+
+func defaultCacheDir() (string, error) {
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		return "", fault.Errorf(fault.InvalidArgument, "cannot find a directory for the cache of the mount: %w", err).WithHint("set XDG_CACHE_HOME or HOME, or name a cache directory")
+	}
+	return filepath.Join(dir, "tarn", "mount"), nil
+}
+
+// openCache returns the cache of a mount. It removes layouts that nobody has used for a month, and the whole files that older releases
+// have left.
+func openCache(o Options) (*part.Cache, error) {
+	layouts := filepath.Join(o.CacheDir, "layouts")
+	if err := os.MkdirAll(layouts, 0o700); err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "cache of the mount: %w", err).WithHint("name another directory with --cache-dir")
+	}
+	cache := part.NewCache(o.MemoryBytes, layouts)
+	cache.DropLayouts(time.Now().AddDate(0, -1, 0))
+
+	files, _ := os.ReadDir(o.CacheDir) // they only take space
+	for _, f := range files {
+		if oldCacheFile.MatchString(f.Name()) {
+			_ = os.Remove(filepath.Join(o.CacheDir, f.Name()))
+		}
+	}
+	return cache, nil
+}
+
+var oldCacheFile = regexp.MustCompile(`^v[12]-[0-9a-f]{32}\.[0-9]+\.[0-9a-f]+\.(parquet|csv|arrow)$`)

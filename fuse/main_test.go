@@ -154,14 +154,18 @@ func readRandom(f *os.File, size int64) ([]byte, error) {
 
 // helperServe mounts a lake of one table at args[0] until it is killed.
 func helperServe(args []string) error {
-	lake := newFakeLake()
-	lake.create("t", nil, "a int64")
-	lake.add("t", 1000)
-	if _, err := Mount(context.Background(), args[0], lake, Options{CacheDir: args[1], Logger: quiet}); err != nil {
+	if _, err := Mount(context.Background(), args[0], helperLake(), Options{CacheDir: args[1], Logger: quiet}); err != nil {
 		return err
 	}
 	fmt.Println("mounted")
 	select {}
+}
+
+func helperLake() *fakeLake {
+	lake := newFakeLake()
+	lake.create("t", nil, "a int64")
+	lake.add("t", 1000)
+	return lake
 }
 
 var quiet = slog.New(slog.DiscardHandler)

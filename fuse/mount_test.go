@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/csv"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -40,17 +42,20 @@ func shopLake() *fakeLake {
 	return l
 }
 
-const (
-	sePart  = "orders/country=SE/part-00000001-00000001"
-	dePart  = "orders/country=DE/part-00000001-00000002"
-	logPart = "log/part-00000001-00000001"
+var (
+	sePart  = "orders/country=SE/" + shopLake().partName("orders", 0)
+	dePart  = "orders/country=DE/" + shopLake().partName("orders", 1)
+	logPart = "log/" + shopLake().partName("log", 0)
 )
 
 // files are the shopLake's parts in every tree.
 func files(dir string) []string {
 	var all []string
 	for _, p := range []string{sePart, dePart, logPart} {
-		all = append(all, filepath.Join(dir, p+".parquet"), filepath.Join(dir, ".csv", p+".csv"), filepath.Join(dir, ".arrow", p+".arrow"))
+		all = append(all, filepath.Join(dir, p+".parquet"))
+		for _, tree := range []string{".csv", ".ndjson", ".arrow"} {
+			all = append(all, filepath.Join(dir, tree, p+tree))
+		}
 	}
 	return all
 }
@@ -72,22 +77,23 @@ func TestLayout(t *testing.T) {
 	l := shopLake()
 	dir := mountLake(t, l, Options{})
 	for path, want := range map[string][]string{
-		"":                         {".arrow", ".csv", "empty", "log", "orders"},
+		"":                         {".arrow", ".at", ".csv", ".ndjson", ".status", "empty", "log", "orders"},
 		".csv":                     {"empty", "log", "orders"},
-		"empty":                    nil,
-		"log":                      {"part-00000001-00000001.parquet"},
+		".at":                      nil,
+		"log":                      {filepath.Base(logPart) + ".parquet"},
 		"orders":                   {"country=DE", "country=SE"},
-		".arrow/orders/country=SE": {"part-00000001-00000001.arrow"},
+		".arrow/orders/country=SE": {filepath.Base(sePart) + ".arrow"},
 	} {
 		if got := names(t, filepath.Join(dir, path)); !slices.Equal(got, want) {
 			t.Errorf("%q lists %q; want %q", path, got, want)
 		}
 	}
-	if n := l.scans.Load(); n != 0 {
-		t.Errorf("listing rendered %d parts; want none", n)
+	treeOf(t, dir)
+	if n := l.scans.Load() + l.layouts.Load(); n != 0 {
+		t.Errorf("listing with sizes made %d requests for parts; want none", n)
 	}
 	for _, missing := range []string{
-		"none", "orders/country=FI", "log/part-00000001-00000001", "log/part-00000001-00000001.csv", "orders/.csv", ".csv/.arrow", "..csv",
+		"none", "orders/country=FI", logPart, logPart + ".csv", ".csv/.at", ".csv/.status", "orders/.csv", ".csv/.arrow", "..csv",
 	} {
 		if _, err := os.Stat(filepath.Join(dir, missing)); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("stat %s: %v; want that it is not there", missing, err)
@@ -167,18 +173,22 @@ func TestXattrs(t *testing.T) {
 	}
 }
 
-// TestSizesAreExact reads every file by every pattern, through the kernel
-// alone and through this process.
+// TestSizesAreExact reads every file by every pattern, also those of segments
+// that must be measured.
 func TestSizesAreExact(t *testing.T) {
-	for _, plain := range []bool{false, true} {
-		t.Run(fmt.Sprintf("plain=%t", plain), func(t *testing.T) {
-			dir := mountLake(t, shopLake(), Options{plain: plain})
-			text, err := helper("read", files(dir)...).Output()
+	for _, older := range []bool{false, true} {
+		t.Run(fmt.Sprintf("older=%t", older), func(t *testing.T) {
+			l := shopLake()
+			l.older = older
+			l.add("log", 70_000)
+			dir := mountLake(t, l, Options{})
+			files := append(files(dir), logFiles(dir, l.partName("log", 1))...)
+			text, err := helper("read", files...).Output()
 			if err != nil {
 				t.Fatal(err)
 			}
 			out := strings.NewReader(string(text))
-			for _, name := range files(dir) {
+			for _, name := range files {
 				want := ""
 				for _, pattern := range readPatterns {
 					var size, n int64
@@ -201,29 +211,53 @@ func TestSizesAreExact(t *testing.T) {
 	}
 }
 
-// TestOverlappingOpens: the kernel requires that all opens of an inode have one
-// kind, and otherwise returns EIO.
-func TestOverlappingOpens(t *testing.T) {
-	for _, plain := range []bool{false, true} {
-		name := filepath.Join(mountLake(t, shopLake(), Options{plain: plain, CacheBytes: 1}), dePart+".parquet")
-		var open []*os.File
-		for i := range 6 {
-			f, err := os.Open(name)
-			if err != nil {
-				t.Fatalf("plain=%t: open %d: %v", plain, i, err)
-			}
-			open = append(open, f)
-			if i%2 == 1 { // one of two stays open, then none
-				open[0].Close()
-				open = open[1:]
-			}
-			if _, err := open[0].ReadAt(make([]byte, 10), 0); err != nil {
-				t.Errorf("plain=%t: read %d: %v", plain, i, err)
-			}
+// logFiles returns the files of a part of the table log.
+func logFiles(dir, name string) []string {
+	all := []string{filepath.Join(dir, "log", name+".parquet")}
+	for _, tree := range []string{".csv", ".ndjson", ".arrow"} {
+		all = append(all, filepath.Join(dir, tree, "log", name+tree))
+	}
+	return all
+}
+
+// TestHole: the unused bytes of a Parquet file are a hole of zeros, and CSV has none.
+func TestHole(t *testing.T) {
+	dir := mountLake(t, shopLake(), Options{})
+	for name, sparse := range map[string]bool{dePart + ".parquet": true, ".csv/" + dePart + ".csv": false} {
+		f, err := os.Open(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
 		}
-		for _, f := range open {
-			f.Close()
+		defer f.Close()
+		all, err := io.ReadAll(f)
+		if err != nil {
+			t.Fatal(err)
 		}
+		hole, err := f.Seek(0, unix.SEEK_HOLE)
+		if err != nil || (hole < int64(len(all))) != sparse {
+			t.Fatalf("%s: a hole at %d of %d bytes, %v", name, hole, len(all), err)
+		}
+		data, err := f.Seek(hole, unix.SEEK_DATA)
+		if sparse && (err != nil || data <= hole || len(bytes.Trim(all[hole:data], "\x00")) > 0) || !sparse && !errors.Is(err, unix.ENXIO) {
+			t.Errorf("%s: data at %d behind the hole at %d, %v", name, data, hole, err)
+		}
+	}
+}
+
+// TestEmptyTable: a file without rows tells the columns, until the table has rows.
+func TestEmptyTable(t *testing.T) {
+	l := shopLake()
+	dir := filepath.Join(mountLake(t, l, Options{}), ".csv", "empty")
+	got := names(t, dir)
+	if len(got) != 1 {
+		t.Fatalf("an empty table lists %q", got)
+	}
+	if text, err := os.ReadFile(filepath.Join(dir, got[0])); err != nil || string(text) != "a\n" {
+		t.Errorf("%s has %q, %v; want the header", got[0], text, err)
+	}
+	l.add("empty", 1)
+	if got, want := names(t, dir), []string{l.partName("empty", 0) + ".csv"}; !slices.Equal(got, want) {
+		t.Errorf("with a row it lists %q; want %q", got, want)
 	}
 }
 
@@ -316,7 +350,7 @@ func TestNewCommitsShow(t *testing.T) {
 	}
 	l.add("log", 10)
 	l.create("another", nil, "a int64")
-	if got, want := names(t, filepath.Join(dir, "log")), []string{"part-00000001-00000001.parquet", "part-00000001-00000002.parquet"}; !slices.Equal(got, want) {
+	if got, want := names(t, filepath.Join(dir, "log")), []string{l.partName("log", 0) + ".parquet", l.partName("log", 1) + ".parquet"}; !slices.Equal(got, want) {
 		t.Errorf("after a commit log lists %q; want %q", got, want)
 	}
 	if got := names(t, dir); !slices.Contains(got, "another") {
@@ -340,14 +374,14 @@ func TestEvolvedSchemaIsAnotherFile(t *testing.T) {
 	l.addColumn("log", "level", arrow.PrimitiveTypes.Int64)
 	l.add("log", 2)
 	got := names(t, filepath.Join(dir, ".csv/log"))
-	want := []string{"part-00000001-00000001-s2.csv", "part-00000001-00000002.csv"}
-	if !slices.Equal(got, want) {
+	want := []string{l.partName("log", 0) + ".csv", l.partName("log", 1) + ".csv"}
+	if !slices.Equal(got, want) || want[0] == filepath.Base(old) {
 		t.Errorf("log lists %q; want %q", got, want)
 	}
 	if after, err := os.ReadFile(old); err != nil || !bytes.Equal(before, after) {
 		t.Errorf("the old file now reads %q, %v; want %q", after, err, before)
 	}
-	after, err := os.ReadFile(filepath.Join(dir, ".csv/log/part-00000001-00000001-s2.csv"))
+	after, err := os.ReadFile(filepath.Join(dir, ".csv/log", want[0]))
 	if err != nil || !strings.HasPrefix(string(after), "at,line,level\n") {
 		t.Errorf("the new file reads %q, %v", after, err)
 	}
@@ -363,7 +397,7 @@ func TestGoneFromTheListingStaysReadable(t *testing.T) {
 	se = strings.Replace(se, dir, dir+"/.csv", 1)
 	names(t, filepath.Join(dir, "orders"))
 	l.remove("orders", "00000001-00000001", "00000001-00000002")
-	if got := names(t, filepath.Join(dir, "orders")); len(got) != 0 {
+	if got := names(t, filepath.Join(dir, "orders")); len(got) != 1 || !strings.HasPrefix(got[0], "part-empty-") {
 		t.Errorf("orders lists %q after all was removed", got)
 	}
 	if _, err := os.ReadFile(se); err != nil {
@@ -428,7 +462,7 @@ func TestWrongRowsAreAnError(t *testing.T) {
 
 func TestConcurrentReaders(t *testing.T) {
 	l := shopLake()
-	dir := mountLake(t, l, Options{plain: true, CacheBytes: 1}) // everything evicts everything
+	dir := mountLake(t, l, Options{MemoryBytes: 1}) // everything evicts everything
 	sums := sync.Map{}
 	var wg sync.WaitGroup
 	for range 4 {
@@ -466,13 +500,13 @@ func TestOneRenderForAll(t *testing.T) {
 	l.started = make(chan string, 10)
 	l.hold = make(chan struct{})
 	dir := mountLake(t, l, Options{})
-	name := filepath.Join(dir, logPart+".parquet")
-	killed := exec.Command("stat", name)
+	name := filepath.Join(dir, ".csv", logPart+".csv")
+	killed := exec.Command("cat", name)
 	if err := killed.Start(); err != nil {
 		t.Fatal(err)
 	}
 	<-l.started
-	patient := exec.Command("stat", name)
+	patient := exec.Command("cat", name)
 	if err := patient.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -487,23 +521,115 @@ func TestOneRenderForAll(t *testing.T) {
 	}
 }
 
-func TestRenderAhead(t *testing.T) {
+// TestMeasuredOnce: a listing has parts of older builds measured in the background, and the next mount knows their sizes.
+func TestMeasuredOnce(t *testing.T) {
 	l := newFakeLake()
+	l.older = true
 	l.create("t", nil, "a int64")
 	for range 8 {
 		l.add("t", 10)
 	}
-	l.started = make(chan string, 100)
+	l.measured = make(chan string, 100)
+	opts := Options{CacheDir: t.TempDir()}
+	dir := filepath.Join(mountLake(t, l, opts), ".csv")
+	for range names(t, filepath.Join(dir, "t")) {
+		<-l.measured
+	}
+
+	first := treeOf(t, dir)
+	if again := treeOf(t, filepath.Join(mountLake(t, l, opts), ".csv")); !slices.Equal(first, again) {
+		t.Errorf("the next mount has %q; want %q", again, first)
+	}
+	if n := l.layouts.Load(); n != 8 {
+		t.Errorf("%d requests for layouts; want 8", n)
+	}
+}
+
+// TestOlderVersions reads the tree .at by version and by time.
+func TestOlderVersions(t *testing.T) {
+	l := shopLake()
 	dir := mountLake(t, l, Options{})
-	parts := names(t, filepath.Join(dir, "t"))
-	for _, name := range parts[:2] {
-		if _, err := os.Stat(filepath.Join(dir, "t", name)); err != nil {
-			t.Fatal(err)
+	want, err := os.ReadFile(filepath.Join(dir, ".csv", sePart+".csv"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.remove("orders", "00000001-00000001")
+	l.addColumn("orders", "later", arrow.PrimitiveTypes.Int64)
+
+	for path, want := range map[string][]string{
+		"3":                             {".arrow", ".csv", ".ndjson", "orders"},
+		"3/orders":                      {"country=DE", "country=SE"},
+		"4/orders":                      {"country=DE"},
+		"2025-03-01T12:00:02.5Z/orders": {"country=SE"},
+		"2025-02-01/.csv":               nil,
+	} {
+		if got := names(t, filepath.Join(dir, ".at", path)); !slices.Equal(got, want) {
+			t.Errorf(".at/%s lists %q; want %q", path, got, want)
 		}
 	}
-	seen := map[string]bool{}
-	for len(seen) < 3 { // two asked for, at least one ahead
-		seen[<-l.started] = true
+	if got, err := os.ReadFile(filepath.Join(dir, ".at/2/.csv", sePart+".csv")); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("a part of version 2 has %d bytes, %v; want the %d of then", len(got), err, len(want))
+	}
+	for _, missing := range []string{"0", "-1", "soon", "9999-01-01", "0001-01-01", "99/orders", "3/.at", "3/.status"} {
+		if _, err := os.Stat(filepath.Join(dir, ".at", missing)); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("stat .at/%s: %v; want that it is not there", missing, err)
+		}
+	}
+}
+
+// TestStatus: the file has its size, and tells what went wrong.
+func TestStatus(t *testing.T) {
+	l := shopLake()
+	dir := mountLake(t, l, Options{})
+	read := func() (s status) {
+		t.Helper()
+		text, err := os.ReadFile(filepath.Join(dir, statusName))
+		if err == nil {
+			err = json.Unmarshal(text, &s)
+		}
+		if err != nil || len(text) != statusBytes {
+			t.Fatalf("%d bytes, %v", len(text), err)
+		}
+		return s
+	}
+	if s := read(); s.Cluster != "ok" || s.Tables != 3 || s.Failures != 0 {
+		t.Errorf("status %+v", s)
+	}
+
+	l.setDown(fault.Errorf(fault.Unavailable, "no node %s", strings.Repeat("\x01", statusBytes)))
+	if _, err := os.ReadDir(dir); err == nil {
+		t.Error("a listing without a node")
+	}
+	if s := read(); !strings.Contains(s.Cluster, "no node") || s.Failures == 0 || s.LastFailure.Operation != "list" {
+		t.Errorf("status without a node: %+v", s)
+	}
+}
+
+// TestKeptListings: the kernel keeps the listing of a partition, but each handle has the names of its own time.
+func TestKeptListings(t *testing.T) {
+	l := shopLake()
+	dir := filepath.Join(mountLake(t, l, Options{}), "log")
+	var open []*os.File
+	for i := 1; i <= 20; i++ {
+		for range 3 {
+			if got := names(t, dir); len(got) != i {
+				t.Fatalf("%d parts are listed; want %d", len(got), i)
+			}
+		}
+		if i > 10 {
+			f, err := os.Open(dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.Close()
+			open = append(open, f)
+		}
+		l.add("log", 1)
+	}
+	for i, f := range open {
+		if got, err := f.Readdirnames(0); err != nil || len(got) != 11+i {
+			t.Errorf("an open directory lists %d parts, %v; want %d", len(got), err, 11+i)
+		}
 	}
 }
 

@@ -138,7 +138,7 @@ func TestOddNames(t *testing.T) {
 	}
 	l.add("values", 1, null)
 	dir := mountLake(t, l, Options{})
-	tables := slices.DeleteFunc(names(t, dir), func(n string) bool { return n == ".csv" || n == ".arrow" })
+	tables := slices.DeleteFunc(names(t, dir), func(n string) bool { return hiddenTrees[n] != "" || n == pastName || n == statusName })
 	if got, want := len(tables), len(l.tables); got != want {
 		t.Errorf("%d tables; want %d", got, want)
 	}

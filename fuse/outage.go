@@ -1,11 +1,9 @@
 package fuse
 
 import (
-	"fmt"
-
+	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/zeebo/xxh3"
 )
 
 // unavailable is the name of a partition and, after "part-", of a part that
@@ -36,11 +34,10 @@ func newOutage(info wire.TableInfo, old *table, cause error) *table {
 	return t
 }
 
-func unavailablePart(info wire.TableInfo, keys int, cause error) *part {
-	h := xxh3.HashString128(info.ID + "\x00" + unavailable)
-	p := &part{
-		table: info.Name, dir: tableDir(info.Name), name: "part-" + unavailable, schema: info.Schema,
-		key: fmt.Sprintf("%016x%016x", h.Hi, h.Lo), cause: cause,
+func unavailablePart(info wire.TableInfo, keys int, cause error) *tablePart {
+	p := &tablePart{
+		table: info.Name, dir: tableDir(info.Name), name: "part-" + unavailable, identity: unavailable + info.ID, cause: cause,
+		files: func(part.Format) (*part.Files, error) { return nil, cause },
 	}
 	p.segment.Committed = info.Committed
 	for range keys {
@@ -51,7 +48,7 @@ func unavailablePart(info wire.TableInfo, keys int, cause error) *part {
 
 // withOnly returns the directories of f, with p as the only part of each
 // partition.
-func (f *folder) withOnly(p *part) *folder {
+func (f *folder) withOnly(p *tablePart) *folder {
 	same := newFolder()
 	same.mtime = f.mtime
 	for name, sub := range f.folders {

@@ -1,7 +1,6 @@
 package fuse
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -10,7 +9,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -43,20 +41,21 @@ func readAll(files []string) error {
 }
 
 // TestUnreadablePartIsListed: a part that cannot be rendered has attributes, so
-// that engines do not skip it, and its open fails. The reason may be damage, a
-// dead node, or a full disk of the cache.
+// that engines do not skip it, and its open fails. The reason may be damage or
+// a dead node.
 func TestUnreadablePartIsListed(t *testing.T) {
-	for _, plain := range []bool{false, true} {
+	for _, older := range []bool{false, true} {
 		l := shopLake()
-		dir := mountLake(t, l, Options{plain: plain})
+		l.older = older
+		l.add("orders", 10, val("DE"))
+		dir := mountLake(t, l, Options{})
 		for cause, want := range map[error]syscall.Errno{
 			fault.Errorf(fault.Corrupt, "checksum mismatch"): syscall.EIO, fault.Errorf(fault.Unavailable, "no node"): syscall.EIO,
-			&os.PathError{Op: "write", Path: "tmp-1", Err: syscall.ENOSPC}: syscall.ENOSPC,
 		} {
 			l.setBroken(cause)
 			files := globbed(filepath.Join(dir, "orders"))
-			if len(files) != 2 {
-				t.Errorf("%v: a glob finds %q; want both parts", cause, files)
+			if len(files) != 3 {
+				t.Errorf("%v: a glob finds %q; want all parts", cause, files)
 			}
 			if err := readAll(files); !errors.Is(err, want) {
 				t.Errorf("%v: reading: %v; want %v", cause, err, want)
@@ -114,8 +113,8 @@ func TestOutageIsNotSkipped(t *testing.T) {
 			t.Errorf("%s: listing: %v; want EIO", path, err)
 		}
 	}
-	if got, err := os.ReadDir(dir); len(got) != 5 || !errors.Is(err, syscall.EIO) {
-		t.Errorf("the mount lists %d entries, %v; want the 5 that were known, and EIO", len(got), err)
+	if got, err := os.ReadDir(dir); len(got) != 8 || !errors.Is(err, syscall.EIO) {
+		t.Errorf("the mount lists %d entries, %v; want the 8 that were known, and EIO", len(got), err)
 	}
 
 	l.setDown(nil)
@@ -150,49 +149,6 @@ func TestPartitionsOfOneVersion(t *testing.T) {
 	}
 }
 
-// TestSlowFailuresAreShared: a walk over many directories does not wait for a
-// node that hangs at each of them.
-func TestSlowFailuresAreShared(t *testing.T) {
-	at := &clock{now: epoch}
-	l := &hangingLake{fakeLake: shopLake(), clock: at}
-	c := newCatalog(t.Context(), l, 1, at.Now)
-	if _, err := c.list(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	l.hangs = true
-	for range 5 {
-		at.advance(1)
-		if _, err := c.tableOrOutage(t.Context(), "orders"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if l.asked != 1 {
-		t.Errorf("a node that hangs was asked %d times; want 1", l.asked)
-	}
-	at.advance(metadataTimeout)
-	l.hangs = false
-	if tb, err := c.table(t.Context(), "orders"); err != nil || len(tb.root.folders) != 2 {
-		t.Errorf("after a while: %v; want the table", err)
-	}
-}
-
-// hangingLake lets requests for tables time out while hangs is set.
-type hangingLake struct {
-	*fakeLake
-	clock *clock
-	hangs bool
-	asked int
-}
-
-func (l *hangingLake) Tables(ctx context.Context) ([]wire.TableInfo, error) {
-	if l.hangs {
-		l.asked++
-		l.clock.advance(metadataTimeout)
-		return nil, context.DeadlineExceeded
-	}
-	return l.fakeLake.Tables(ctx)
-}
-
 // TestArchivedPartIsListed: rows in vaults are listed without a scan, and opening them is an error.
 func TestArchivedPartIsListed(t *testing.T) {
 	l := newFakeLake()
@@ -204,8 +160,8 @@ func TestArchivedPartIsListed(t *testing.T) {
 	if err != nil || len(files) != 1 {
 		t.Fatalf("%v, %v; want one file", files, err)
 	}
-	if _, err := os.Stat(files[0]); err != nil {
-		t.Errorf("stat: %v", err)
+	if info, err := os.Stat(files[0]); err != nil || info.Size() == placeholderSize {
+		t.Errorf("stat: %v, %v; want its size", info, err)
 	}
 	if _, err := os.ReadFile(files[0]); !errors.Is(err, syscall.ENOMEDIUM) {
 		t.Errorf("read: %v; want ENOMEDIUM", err)

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/tarnlake/tarn/client/part"
 	"golang.org/x/sys/unix"
 )
 
@@ -71,12 +72,12 @@ func TestEveryWriteIsRefused(t *testing.T) {
 			}
 			dir := mountLake(t, shopLake(), Options{writable: writable})
 			before := treeOf(t, dir)
-			for _, tree := range []format{formatParquet, formatCSV, formatArrow} {
+			for _, tree := range part.Formats() {
 				root := dir
-				if tree != formatParquet {
+				if tree != part.Parquet {
 					root = filepath.Join(dir, "."+string(tree))
 				}
-				file := filepath.Join(root, sePart+tree.ext())
+				file := filepath.Join(root, sePart+extension(tree))
 				table := filepath.Join(root, "orders")
 				for name, mutate := range mutations {
 					for _, missing := range []string{filepath.Join(root, "new"), filepath.Join(table, "new"), file + "2"} {
@@ -134,8 +135,8 @@ func TestToolsChangeNothing(t *testing.T) {
 		before := treeOf(t, dir)
 		for _, line := range []string{
 			"rm -rf $M/orders $M/.csv $M/log/*", "rm -rf $M/*", "mv $M/orders $M/orders2", "mv $M/orders /tmp/tarn-never",
-			"touch $M/log/*.parquet", "touch $M/new", "cp /etc/hostname $M/log/", "cp /etc/hostname $M/log/part-00000001-00000001.parquet",
-			"echo hi >> $M/.csv/log/part-00000001-00000001.csv", "mkdir -p $M/a/b", "ln -s x $M/y", "chmod -R 777 $M/log", "truncate -s 0 $M/log/*.parquet",
+			"touch $M/log/*.parquet", "touch $M/new", "cp /etc/hostname $M/log/", "cp /etc/hostname $M/" + logPart + ".parquet",
+			"echo hi >> $M/.csv/" + logPart + ".csv", "echo hi > $M/.status", "mkdir $M/.at/new", "mkdir -p $M/a/b", "ln -s x $M/y", "chmod -R 777 $M/log", "truncate -s 0 $M/log/*.parquet",
 		} {
 			cmd := exec.Command("sh", "-c", line)
 			cmd.Env = append(os.Environ(), "M="+dir)

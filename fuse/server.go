@@ -7,13 +7,13 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -22,7 +22,8 @@ type Server struct {
 	dir    string
 	source string
 	kernel *fuse.Server
-	cache  *cache
+	cache  *part.Cache
+	log    *slog.Logger
 	stop   context.CancelFunc // cancels running operations
 	ending sync.Once
 	gone   chan struct{} // closed when everything has ended
@@ -66,8 +67,13 @@ func Mount(ctx context.Context, dir string, lake Lake, opts Options) (*Server, e
 }
 
 func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Server, error) {
-	catalog := newCatalog(life, lake, opts.Refresh/2, time.Now) // the kernel caches for the other half
-	if _, err := catalog.list(ctx); err != nil {
+	m := &lakeFS{
+		lake: watch(life, lake), life: life, unsized: make(chan []partFile, 1024), opts: opts, log: opts.Logger, started: time.Now(),
+		owner:      fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
+		dirTimeout: opts.Refresh / 2,
+	}
+	m.newest = m.newView("", m.lake, opts.Refresh-m.dirTimeout) // the kernel caches for the rest
+	if _, err := m.newest.catalog.list(ctx); err != nil {
 		return nil, err
 	}
 
@@ -75,38 +81,29 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 	if err != nil {
 		return nil, err
 	}
-
-	cache, err := openCache(life, opts.CacheDir, opts.CacheBytes, opts.Logger)
+	m.cache, err = openCache(opts)
 	if err != nil {
 		return nil, err
 	}
 
-	m := &lakeFS{
-		catalog: catalog, cache: cache, log: opts.Logger, started: time.Now(), dirTimeout: opts.Refresh / 2,
-		walks: &walks{pause: opts.Refresh / 2, now: time.Now, of: map[place]*walk{}},
-		owner: fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
-	}
-
 	source := sourceName()
-	kernel, err := m.serve(point, opts, source)
+	kernel, err := m.serve(point, source)
 	if err != nil {
-		cache.close()
 		return nil, fault.Errorf(fault.Unsupported, "mount %s: %w", point, err)
 	}
 
-	return &Server{dir: point, source: source, kernel: kernel, cache: cache, gone: make(chan struct{})}, nil
+	go m.measure()
+	return &Server{dir: point, source: source, kernel: kernel, cache: m.cache, log: m.log, gone: make(chan struct{})}, nil
 }
 
-// serve mounts the filesystem and starts to serve it. In between, before the
-// first open, it decides how files are read.
-func (m *lakeFS) serve(point string, opts Options, source string) (*fuse.Server, error) {
-	o := mountOptions(opts, source)
-	root := fs.NewNodeFS(&dirNode{m: m, format: formatParquet}, o)
+// serve mounts the filesystem and starts to serve it.
+func (m *lakeFS) serve(point, source string) (*fuse.Server, error) {
+	o := mountOptions(m.opts, source)
+	root := fs.NewNodeFS(m.newest.newDir(part.Parquet, ""), o)
 	kernel, err := fuse.NewServer(root, point, &o.MountOptions)
 	if err != nil {
 		return nil, err
 	}
-	m.passthrough = !opts.plain && passesThrough(kernel, opts.CacheDir, opts.Logger)
 	go kernel.Serve()
 	if err := kernel.WaitMount(); err != nil {
 		return nil, errors.Join(err, unmountOnce(point, true))
@@ -133,12 +130,11 @@ func mountOptions(opts Options, source string) *fs.Options {
 	o.FsName = source
 	o.Name = fsType
 	o.AllowOther = opts.AllowOther
-	o.Options = []string{"default_permissions"}
-	o.MaxWrite = 1 << 20
+	o.MaxWrite = 256 << 10 // also the largest read; each request under way has a buffer of this size
 	o.MaxBackground = 64
-	o.MaxInflightRequestBytes = 256 << 20
-	o.DisableReadDirPlus = true // a listing must not render every part for its size
-	o.DisableSplice = true      // slower than a plain copy for random reads
+	o.MaxInflightRequestBytes = 64 << 20
+	o.ExplicitDataCacheControl = true // contents never change, so a read needs no fresh attributes
+	o.DisableSplice = true            // slower than a plain copy for random reads
 	o.MountOptions.Logger = o.Logger
 	if os.Geteuid() == 0 {
 		o.DirectMountStrict = true
@@ -155,25 +151,6 @@ func mountOptions(opts Options, source string) *fs.Options {
 
 func logTo(l *slog.Logger) *log.Logger { return slog.NewLogLogger(l.Handler(), slog.LevelWarn) }
 
-// passesThrough tests whether the kernel can read cached files directly. This
-// needs Linux 6.9 and CAP_SYS_ADMIN, and a cache that is not on a stacked
-// filesystem. Without this test go-fuse would find out at the first open, and
-// change the kind of open while files are in use.
-func passesThrough(kernel *fuse.Server, cacheDir string, log *slog.Logger) bool {
-	probe, err := os.Open(filepath.Join(cacheDir, lockFile))
-	if err != nil {
-		return false
-	}
-	defer probe.Close()
-	id, no := kernel.RegisterBackingFd(&fuse.BackingMap{Fd: int32(probe.Fd())})
-	if no != 0 {
-		log.Info("mount: the kernel cannot read cached files directly; reads go through this process", "cause", no.Error())
-		return false
-	}
-	kernel.UnregisterBackingFd(id)
-	return true
-}
-
 // Dir returns the absolute path of the mount.
 func (s *Server) Dir() string { return s.dir }
 
@@ -187,10 +164,10 @@ func (s *Server) serveToEnd() {
 func (s *Server) finish() {
 	s.ending.Do(func() {
 		s.stop()
+		s.cache.Close()
 		if err := s.removeMount(); err != nil {
-			s.cache.log.Error("mount: cleanup failed", "dir", s.dir, "cause", err)
+			s.log.Error("mount: cleanup failed", "dir", s.dir, "cause", err)
 		}
-		s.cache.close()
 		close(s.gone)
 	})
 }
@@ -209,7 +186,7 @@ func (s *Server) removeMount() error {
 	return nil
 }
 
-// Wait blocks until the filesystem is unmounted and all renderings have ended.
+// Wait blocks until the filesystem is unmounted.
 // It returns the error of Unmount, if that was called.
 func (s *Server) Wait() error {
 	<-s.gone
@@ -219,8 +196,8 @@ func (s *Server) Wait() error {
 }
 
 // Unmount unmounts the filesystem. If files are still open, the mount
-// disappears from the directory tree immediately, and the files stay readable
-// while this process runs. Later calls return the same result.
+// disappears from the directory tree immediately. What is cached of the files
+// stays readable while this process runs. Later calls return the same result.
 func (s *Server) Unmount() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -63,7 +64,7 @@ func TestMountDirectory(t *testing.T) {
 	if err := os.Symlink(odd, link); err != nil {
 		t.Fatal(err)
 	}
-	if got := names(t, link); len(got) != 5 {
+	if got := names(t, link); len(got) != 8 {
 		t.Errorf("through a symlink: %q", got)
 	}
 	if err := Unmount(link); err != nil {
@@ -110,37 +111,46 @@ func TestContextEndsTheMount(t *testing.T) {
 	}
 }
 
-// TestUnmountWhileOpen: the mount disappears immediately; the open file stays
-// readable.
+// TestUnmountWhileOpen: the mount disappears immediately; an open file that was read stays
+// readable, and one that is not is an error.
 func TestUnmountWhileOpen(t *testing.T) {
-	for _, plain := range []bool{false, true} {
-		needMount(t)
-		s, err := Mount(context.Background(), filepath.Join(t.TempDir(), "m"), shopLake(), Options{CacheDir: t.TempDir(), Logger: quiet, plain: plain})
-		if err != nil {
-			t.Fatal(err)
-		}
-		f, err := os.Open(filepath.Join(s.Dir(), dePart+".parquet"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := s.Unmount(); err != nil {
-			t.Error(err)
-		}
-		if mountsAt(t, s.Dir()) != 0 {
-			t.Error("still mounted")
-		}
-		if err := s.Wait(); err != nil {
-			t.Error(err)
-		}
-		info, err := f.Stat()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n, err := io.Copy(io.Discard, f); n != info.Size() || err != nil {
-			t.Errorf("read %d bytes, %v; want %d", n, err, info.Size())
-		}
-		f.Close()
+	needMount(t)
+	s, err := Mount(context.Background(), filepath.Join(t.TempDir(), "m"), shopLake(), Options{CacheDir: t.TempDir(), Logger: quiet})
+	if err != nil {
+		t.Fatal(err)
 	}
+	f, err := os.Open(filepath.Join(s.Dir(), ".csv", dePart+".csv"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.Copy(io.Discard, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
+		t.Fatal(err)
+	}
+	unread, err := os.Open(filepath.Join(s.Dir(), dePart+".parquet"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Unmount(); err != nil {
+		t.Error(err)
+	}
+	if mountsAt(t, s.Dir()) != 0 {
+		t.Error("still mounted")
+	}
+	if err := s.Wait(); err != nil {
+		t.Error(err)
+	}
+	info, err := f.Stat()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n, err := io.Copy(io.Discard, f); n != info.Size() || err != nil {
+		t.Errorf("read %d bytes, %v; want %d", n, err, info.Size())
+	}
+	f.Close()
+	if _, err := io.Copy(io.Discard, unread); !errors.Is(err, syscall.EIO) {
+		t.Errorf("a file that nobody has read: %v; want EIO", err)
+	}
+	unread.Close()
 }
 
 func TestUnmountWhileRendering(t *testing.T) {
@@ -181,7 +191,7 @@ func TestKilledServer(t *testing.T) {
 	})
 	for range 3 {
 		server := startServer(t, dir, cache)
-		name := filepath.Join(dir, logPartOfHelper)
+		name := filepath.Join(dir, "t", helperLake().partName("t", 0)+".parquet")
 		open, err := os.Open(name)
 		if err != nil {
 			t.Fatal(err)
@@ -202,7 +212,7 @@ func TestKilledServer(t *testing.T) {
 	if n := mountsAt(t, s.Dir()); n != 1 {
 		t.Errorf("%d mounts at one place; want 1", n)
 	}
-	if got := names(t, dir); len(got) != 5 {
+	if got := names(t, dir); len(got) != 8 {
 		t.Errorf("the new mount lists %q", got)
 	}
 	if err := s.Unmount(); err != nil {
@@ -219,8 +229,6 @@ func TestKilledServer(t *testing.T) {
 		t.Error("the dead mount is still there")
 	}
 }
-
-const logPartOfHelper = "t/part-00000001-00000001.parquet"
 
 func TestParseMountInfo(t *testing.T) {
 	text := `22 1 254:0 / / rw,relatime - ext4 /dev/root rw

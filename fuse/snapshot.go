@@ -1,42 +1,32 @@
 package fuse
 
 import (
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/zeebo/xxh3"
 )
 
-// format is a file format, and so one tree of the mount. The values are the
-// names in client/sink and the extensions of the files.
-type format string
-
-const (
-	formatParquet format = "parquet"
-	formatCSV     format = "csv"
-	formatArrow   format = "arrow"
-)
-
-// hiddenTrees maps directory names to the formats other than Parquet.
-var hiddenTrees = map[string]format{".arrow": formatArrow, ".csv": formatCSV}
-
-func (f format) ext() string { return "." + string(f) }
-
-// part is one segment with one schema.
-type part struct {
+// tablePart is one segment with one schema.
+type tablePart struct {
 	table   string // name of the table
+	tableID string
 	dir     string // its directory, see tableDir
 	name    string // file name without its extension
-	key     string // what the rendering depends on besides the format
+	key     string // identifies its bytes
 	segment wire.Segment
-	schema  wire.SchemaInfo
 	cause   error // why nothing can be read: see newOutage, and newPart for archived rows
+
+	// identity tells parts with the same bytes from each other, if they are read in different ways.
+	identity string
+
+	files    func(part.Format) (*part.Files, error)
+	measured sync.Map // sizes of its files that the catalog does not tell, by format
 
 	// version is the newest known version of the table that holds the part:
 	// older ones go first when retention drops versions.
@@ -47,9 +37,9 @@ type part struct {
 type folder struct {
 	mtime   time.Time
 	folders map[string]*folder
-	parts   map[string]*part // by name, without extension
-	order   []string         // all names, sorted
-	cause   error            // why the listing is not complete, see newOutage
+	parts   map[string]*tablePart // by name, without extension
+	order   []string              // all names, sorted
+	cause   error                 // why the listing is not complete, see newOutage
 }
 
 // table is one snapshot of a table as a tree of folders.
@@ -63,22 +53,31 @@ type table struct {
 func newTable(info wire.TableInfo, list wire.SegmentList, old *table) (*table, error) {
 	t := &table{info: info, root: newFolder()}
 	keys := partitionKeys(info.Schema.Schema(), info.PartitionBy)
-	text, err := fingerprint(info)
+	namer, err := part.NewNamer(info)
 	if err != nil {
 		return nil, err
 	}
 
+	files := filesOf(info.Schema)
 	known := old.parts()
-	for _, seg := range list.Segments {
-		if len(seg.Partition) != len(keys) {
-			return nil, fault.Errorf(fault.Internal, "segment %s of table %q has %d partition values; the table has %d partition expressions", seg.ID, info.Name, len(seg.Partition), len(keys))
-		}
-		p := newPart(info, seg, text)
-		if same := known[p.key]; same != nil {
+	add := func(seg wire.Segment, keys []partitionKey) {
+		p := newPart(info, seg, namer, files)
+		if same := known[p.identity]; same != nil {
 			p = same
 		}
 		p.version.Store(info.Version)
 		t.add(p, keys)
+	}
+	for _, seg := range list.Segments {
+		if len(seg.Partition) != len(keys) {
+			return nil, fault.Errorf(fault.Internal, "segment %s of table %q has %d partition values; the table has %d partition expressions", seg.ID, info.Name, len(seg.Partition), len(keys))
+		}
+		add(seg, keys)
+	}
+	if len(list.Segments) == 0 { // engines take a pattern without files for a mistake
+		empty := part.Empty()
+		empty.Committed = info.Committed
+		add(empty, nil)
 	}
 
 	t.root.sort()
@@ -86,18 +85,11 @@ func newTable(info wire.TableInfo, list wire.SegmentList, old *table) (*table, e
 	return t, nil
 }
 
-func newPart(info wire.TableInfo, seg wire.Segment, schemaText string) *part {
-	name := "part-" + escape(seg.ID)
-	if seg.SchemaID != info.Schema.ID {
-		name += fmt.Sprintf("-s%d", info.Schema.ID)
-	}
-	if seg.Deleted != "" { // a name never changes its rows
-		name += "-d" + escape(seg.Deleted)
-	}
-	h := xxh3.HashString128(info.ID + "\x00" + seg.ID + "\x00" + seg.Hash + seg.Deleted + "\x00" + schemaText)
-	p := &part{
-		table: info.Name, dir: tableDir(info.Name), name: name, segment: seg, schema: info.Schema,
-		key: fmt.Sprintf("%016x%016x", h.Hi, h.Lo),
+func newPart(info wire.TableInfo, seg wire.Segment, namer part.Namer, files func(part.Format) (*part.Files, error)) *tablePart {
+	name, key := namer.Name(seg)
+	p := &tablePart{
+		table: info.Name, tableID: info.ID, dir: tableDir(info.Name), name: escape(name), key: key, segment: seg, files: files,
+		identity: key + info.Name + "\x00" + strings.Join(seg.Archived, "\x00"),
 	}
 	if len(seg.Archived) > 0 {
 		p.cause = fault.Errorf(fault.Archived, "the rows are archived in vault %s", strings.Join(seg.Archived, " and ")).WithHint("tarn tier restore %s --for 7d", info.Name)
@@ -105,22 +97,20 @@ func newPart(info wire.TableInfo, seg wire.Segment, schemaText string) *part {
 	return p
 }
 
-// fingerprint returns the text of a schema. Equal texts mean equal renderings.
-// The cache cannot rely on the ids of tables, segments and schemas, because
-// they are unique only within one cluster, and caches outlive clusters.
-func fingerprint(info wire.TableInfo) (string, error) {
-	b, err := json.Marshal(info.Schema)
-	if err != nil {
-		return "", fault.Errorf(fault.Internal, "table %q: schema: %w", info.Name, err)
+// filesOf returns the files with these columns, by format. A format is prepared when it is first used.
+func filesOf(columns wire.SchemaInfo) func(part.Format) (*part.Files, error) {
+	all := map[part.Format]func() (*part.Files, error){}
+	for _, f := range part.Formats() {
+		all[f] = sync.OnceValues(func() (*part.Files, error) { return part.NewFiles(f, columns.Schema()) })
 	}
-	return string(b), nil
+	return func(f part.Format) (*part.Files, error) { return all[f]() }
 }
 
 func newFolder() *folder {
-	return &folder{folders: map[string]*folder{}, parts: map[string]*part{}}
+	return &folder{folders: map[string]*folder{}, parts: map[string]*tablePart{}}
 }
 
-func (t *table) add(p *part, keys []partitionKey) {
+func (t *table) add(p *tablePart, keys []partitionKey) {
 	at := t.root
 	for i, k := range keys {
 		name := k.dir(p.segment.Partition[i])
@@ -157,12 +147,6 @@ func (f *folder) eachFolder(visit func(*folder)) {
 	}
 }
 
-// index returns the position of p in the order.
-func (f *folder) index(p *part) (int64, bool) {
-	i, ok := slices.BinarySearch(f.order, p.name)
-	return int64(i), ok
-}
-
 // walk calls visit for everything below f, with its path below path.
 func (f *folder) walk(path string, visit func(path string, e entry)) {
 	for name, sub := range f.folders {
@@ -174,13 +158,13 @@ func (f *folder) walk(path string, visit func(path string, e entry)) {
 	}
 }
 
-// parts returns the parts of t by key.
-func (t *table) parts() map[string]*part {
-	parts := map[string]*part{}
+// parts returns the parts of t by identity.
+func (t *table) parts() map[string]*tablePart {
+	parts := map[string]*tablePart{}
 	if t != nil {
 		t.root.walk("", func(_ string, e entry) {
 			if e.part != nil {
-				parts[e.part.key] = e.part
+				parts[e.part.identity] = e.part
 			}
 		})
 	}
@@ -190,7 +174,7 @@ func (t *table) parts() map[string]*part {
 // entry is the target of a path: either a folder or a part.
 type entry struct {
 	folder *folder
-	part   *part
+	part   *tablePart
 }
 
 func (e entry) ok() bool { return e.folder != nil || e.part != nil }

@@ -17,25 +17,32 @@ import (
 // continues for the others.
 func share[T any](ctx context.Context, group *singleflight.Group, key string, do func() (T, error)) (T, error) {
 	answer := group.DoChan(key, func() (any, error) { return do() })
-	var none T
-	interrupted := ctx.Done()
-	var tick <-chan time.Time
-	for {
+	return patiently(ctx, func(ctx context.Context) (none T, _ error) {
 		select {
 		case a := <-answer:
 			if a.Err != nil {
 				return none, a.Err
 			}
 			return a.Val.(T), nil
-		case <-interrupted:
-		case <-tick:
+		case <-ctx.Done():
+			return none, ctx.Err()
 		}
+	})
+}
+
+// patiently calls wait until it returns for another reason than the end of its context, or until the caller of a system call is killed. wait
+// must wait for work that goes on without it.
+func patiently[T any](ctx context.Context, wait func(context.Context) (T, error)) (T, error) {
+	answer, err := wait(ctx)
+	for interrupted := ctx.Err(); err != nil && err == interrupted; interrupted = context.DeadlineExceeded {
 		if err := leaves(ctx); err != nil {
-			return none, err
+			return answer, err
 		}
-		interrupted = nil // the kernel does not report a second signal, so keep checking
-		tick = time.After(100 * time.Millisecond)
+		moment, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond) // the kernel does not report a second signal
+		answer, err = wait(moment)
+		cancel()
 	}
+	return answer, err
 }
 
 // deadly lists the signals that end the wait of a caller.

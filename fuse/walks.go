@@ -6,9 +6,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/tarnlake/tarn/client/part"
 )
 
 // walks keeps the snapshots that processes are going through. DuckDB lists the
@@ -30,7 +32,7 @@ type walks struct {
 // place is one tree of a table, as a process sees it.
 type place struct {
 	process int // 0: of another pid namespace
-	format  format
+	format  part.Format
 	table   string // directory of the table
 }
 
@@ -176,18 +178,34 @@ func (k *walk) finished() bool {
 	return all
 }
 
+// threads finds the processes of threads. It remembers the last one for a moment, because reading /proc takes longer than listing a
+// directory. It is safe for concurrent use.
+type threads struct{ last atomic.Pointer[knownThread] }
+
+type knownThread struct {
+	thread, process int
+	at              time.Time
+}
+
 // callerOf returns the thread that makes a system call, and its process, or
 // severalThreads of process 0 if they are not known.
-func callerOf(ctx context.Context) (process, thread int) {
+func (t *threads) callerOf(ctx context.Context) (process, thread int) {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok || caller.Pid == 0 {
 		return 0, severalThreads
 	}
-	status, err := os.ReadFile("/proc/" + strconv.Itoa(int(caller.Pid)) + "/status")
+	thread = int(caller.Pid)
+	if last := t.last.Load(); last != nil && last.thread == thread && time.Since(last.at) < 100*time.Millisecond {
+		return last.process, thread
+	}
+
+	status, err := os.ReadFile("/proc/" + strconv.Itoa(thread) + "/status")
 	if err != nil {
 		return 0, severalThreads
 	}
-	return threadGroup(string(status)), int(caller.Pid)
+	process = threadGroup(string(status))
+	t.last.Store(&knownThread{thread, process, time.Now()})
+	return process, thread
 }
 
 // threadGroup returns the Tgid in the text of a /proc/PID/status.

@@ -22,7 +22,7 @@ func treeAt(version string) *folder {
 	root := newFolder()
 	for _, name := range []string{"a", "b"} {
 		sub := newFolder()
-		sub.parts[version] = &part{name: version}
+		sub.parts[version] = &tablePart{name: version}
 		root.folders[name] = sub
 	}
 	root.sort()

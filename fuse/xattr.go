@@ -10,13 +10,13 @@ import (
 // xattrs lists the extended attributes of a part, in the order of Listxattr.
 var xattrs = []struct {
 	name  string
-	value func(p *part) string
+	value func(p *tablePart) string
 }{
-	{"user.tarn.table", func(p *part) string { return p.table }},
-	{"user.tarn.segment", func(p *part) string { return p.segment.ID }},
-	{"user.tarn.rows", func(p *part) string { return strconv.FormatInt(p.segment.Rows, 10) }},
-	{"user.tarn.version", func(p *part) string { return strconv.FormatInt(p.segment.Added, 10) }}, // version that added the segment
-	{"user.tarn.checksum", func(p *part) string { return p.segment.Hash }},                        // hash of the segment file
+	{"user.tarn.table", func(p *tablePart) string { return p.table }},
+	{"user.tarn.segment", func(p *tablePart) string { return p.segment.ID }},
+	{"user.tarn.rows", func(p *tablePart) string { return strconv.FormatInt(p.segment.Rows, 10) }},
+	{"user.tarn.version", func(p *tablePart) string { return strconv.FormatInt(p.segment.Added, 10) }}, // version that added the segment
+	{"user.tarn.checksum", func(p *tablePart) string { return p.segment.Hash }},                        // hash of the segment file
 }
 
 // Getxattr returns one attribute.
@@ -29,8 +29,8 @@ func (n *partNode) Getxattr(_ context.Context, name string, dest []byte) (uint32
 	return noXattr(name)
 }
 
-// Getxattr finds nothing, because directories have no attributes.
-func (*dirNode) Getxattr(_ context.Context, name string, _ []byte) (uint32, syscall.Errno) {
+// Getxattr finds nothing, because only parts have attributes.
+func (*node) Getxattr(_ context.Context, name string, _ []byte) (uint32, syscall.Errno) {
 	return noXattr(name)
 }
 

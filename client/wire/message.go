@@ -22,6 +22,7 @@ const (
 	ActionClone       = "tarn.table.clone"       // CloneTable → TableInfo
 	ActionDiff        = "tarn.table.diff"        // Diff → DiffVersions
 	ActionSegments    = "tarn.segment.list"      // GetTable → SegmentList
+	ActionLayout      = "tarn.segment.layout"    // GetLayout → Layout
 	ActionSegment     = "tarn.segment.verify"    // VerifySegments → SegmentReport
 	ActionCancel      = "tarn.query.cancel"      // CancelQuery → Canceled
 	ActionExplain     = "tarn.query.explain"     // expr.Query → Explanation
@@ -287,6 +288,11 @@ type Segment struct {
 	Deleted   string                  `json:"deleted,omitempty"`  // id of the file with its deleted rows; "": none. Rows does not count them.
 	Path      string                  `json:"path"`               // on the node that has it
 	Archived  []string                `json:"archived,omitempty"` // the vaults that have its rows, which are on no disk
+
+	// The sizes of its files in other formats follow from these, with the columns of the version. nil: only its Layout tells.
+	Blocks int                `json:"blocks,omitempty"`
+	Bounds *schema.FileBounds `json:"bounds,omitempty"` // of text columns and nested columns
+	Text   *schema.TextSize   `json:"text,omitempty"`   // of all values
 }
 
 // SegmentList lists the segments of one version of a table, in commit order.

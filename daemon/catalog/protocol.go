@@ -74,6 +74,9 @@ const (
 	// ProtocolLegalHolds introduced Command.SetHold and ReleaseHold.
 	ProtocolLegalHolds Protocol = 5
 
+	// ProtocolSizes introduced Segment.Sizes.
+	ProtocolSizes Protocol = 5
+
 	// ProtocolTransactions introduced Transaction.
 	ProtocolTransactions Protocol = 5
 
@@ -127,6 +130,19 @@ func (c CommitSegments) RequiredProtocol() Protocol {
 		return ProtocolContent
 	}
 	return 0
+}
+
+// WithoutSizes returns the commit for a cluster that does not use ProtocolSizes yet.
+func (c *CommitSegments) WithoutSizes() *CommitSegments {
+	if c == nil {
+		return nil
+	}
+	older := *c
+	older.Segments = slices.Clone(c.Segments)
+	for i := range older.Segments {
+		older.Segments[i].Sizes = schema.FileSizes{}
+	}
+	return &older
 }
 
 // RequiredByChange returns the protocol that the cluster must use for a change of a table; 0: any.

@@ -28,6 +28,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -85,6 +86,9 @@ type Segment struct {
 	Deleted   *Deleted                `json:"deleted,omitempty"` // nil: all rows are there
 	Archived  *Archived               `json:"archived,omitempty"`
 	Source    *Source                 `json:"source,omitempty"` // of a copy from another cluster
+
+	// Sizes describes the segment in other formats, as it was written. It needs ProtocolSizes.
+	Sizes schema.FileSizes `json:"sizes,omitzero"`
 
 	// Except is the entry of another version, whose rows are left out. Only Snapshot.Except sets it.
 	Except *Segment `json:"-"`
@@ -171,6 +175,31 @@ func (t *Snapshot) Segments() []*Segment {
 		return nil
 	}
 	return t.segments()
+}
+
+// Named returns the segments with these ids, in the order of the table. It fails with fault.InvalidArgument if the snapshot lacks one.
+func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
+	missing := map[SegmentID]bool{}
+	for _, text := range ids {
+		id, _ := ParseSegmentID(text) // no segment has id 0
+		missing[id] = true
+	}
+
+	var found []*Segment
+	for _, seg := range t.Segments() {
+		if missing[seg.ID] {
+			found = append(found, seg)
+			delete(missing, seg.ID)
+		}
+	}
+
+	for _, text := range ids {
+		if id, _ := ParseSegmentID(text); missing[id] {
+			return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not part of table %s at version %d", text, t.Name, t.Version).
+				WithHint("tarn segment list %s", t.Name)
+		}
+	}
+	return found, nil
 }
 
 // On returns the table as if all of its rows belonged on a tier. profile is the compression of new segments; "": that of

@@ -240,7 +240,7 @@ func (s *openSegment) commit() (_ *newSegment, err error) {
 func NewSegment(t *catalog.Snapshot, values []schema.PartitionValue, m catalog.Shard, s format.Summary) catalog.Segment {
 	return catalog.Segment{
 		ID: m.Segment, SchemaID: t.Schema.ID, Partition: values,
-		Rows: s.Rows, Bytes: m.Bytes, Hash: m.Hash, Zones: zonesOf(s),
+		Rows: s.Rows, Bytes: m.Bytes, Hash: m.Hash, Zones: zonesOf(s), Sizes: s.Sizes,
 	}
 }
 

@@ -249,6 +249,10 @@ func describe(src tiering.Source, m catalog.Shard) (f catalog.FoundSegment, err 
 	}
 
 	f.Zones, err = zonesOf(r)
+	if err != nil {
+		return f, err
+	}
+	f.Sizes, err = r.FileSizes(context.Background())
 	return f, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/deletion"
 	"github.com/tarnlake/tarn/daemon/scan/eval"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -177,7 +178,11 @@ func (p *Plan) blockTasks(ctx context.Context, seg *catalog.Segment, r *format.R
 	indexed := indexes{pred: p.older[seg.SchemaID].indexed(pred), r: r}
 	zones := p.zonesOf(seg, r, 0)
 	zoneOf := zones.of
-	for b := range r.Blocks() {
+	blocks := expr.Blocks{End: r.Blocks()}
+	if p.q.Blocks != nil {
+		blocks = expr.Blocks{First: max(0, p.q.Blocks.First), End: min(p.q.Blocks.End, r.Blocks())}
+	}
+	for b := blocks.First; b < blocks.End; b++ {
 		if err := ctx.Err(); err != nil {
 			yield(task{}, err)
 			return false

@@ -175,6 +175,9 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	if err := c.compile(q); err != nil {
 		return nil, err
 	}
+	if q.Blocks != nil && (len(q.Segments) != 1 || p.grouped) {
+		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: blocks need one segment and no aggregates")
+	}
 	numberSegments(p)
 	p.opts.SliceRows = cmp.Or(p.opts.SliceRows, sliceRows(p))
 	p.opts.BatchRows = min(p.opts.BatchRows, p.opts.SliceRows)

@@ -126,28 +126,7 @@ func (p *Plan) requestedSegments() ([]*catalog.Segment, error) {
 	if len(p.q.Segments) == 0 {
 		return p.snap.Segments(), nil
 	}
-
-	named := map[string]bool{}
-	for _, id := range p.q.Segments {
-		named[id] = true
-	}
-
-	var out []*catalog.Segment
-	for _, seg := range p.snap.Segments() {
-		if id := seg.ID.String(); named[id] {
-			out = append(out, seg)
-			delete(named, id)
-		}
-	}
-
-	for _, id := range p.q.Segments {
-		if named[id] {
-			return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not part of table %s at version %d", id, p.snap.Name, p.snap.Version).
-				WithHint("tarn segment list %s", p.snap.Name)
-		}
-	}
-
-	return out, nil
+	return p.snap.Named(p.q.Segments)
 }
 
 // zones returns the zone map of a field, and whether it is known.

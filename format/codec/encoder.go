@@ -25,7 +25,18 @@ type Encoder struct {
 	puts   int            // into this page
 	shared *SharedBuilder // of the strings put next, or nil
 	more   bool           // blocks come after this one
+	texts  Distinct       // of the strings put last
 }
+
+// Distinct counts the values of a dictionary.
+type Distinct struct {
+	Values int
+	Bytes  int // of all values
+}
+
+// Distinct describes the dictionary of the strings that were put last: each value that a row has, once. It is zero if they were written
+// without a dictionary.
+func (e *Encoder) Distinct() Distinct { return e.texts }
 
 // span is a buffer in the arena.
 type span struct{ off, n int }

@@ -84,6 +84,7 @@ func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 	if ok && v.sharePays(all, e.more) && e.dictionaryPays(c, s, v.numbers(all)+v.freshNumbers(all), v.fresh) {
 		b.keep(v)
 		e.putNumbers(b, c, v)
+		e.texts = Distinct{v.distinct, v.text}
 		return true
 	}
 

@@ -47,6 +47,7 @@ func (s Strings) withoutGarbage() Strings {
 // PutStrings appends byte strings. In a dictionary, a null row repeats the code
 // of the row before it; otherwise it is empty.
 func (e *Encoder) PutStrings(s Strings) error {
+	e.texts = Distinct{}
 	if s.rows() > MaxElements {
 		return ErrTooLarge
 	}
@@ -54,7 +55,13 @@ func (e *Encoder) PutStrings(s Strings) error {
 		e.putConstantBytes(0, nil)
 		return nil
 	}
+	top := len(e.nodes)
 	e.putStrings(e.recall(), s.withoutGarbage(), e.root())
+	switch Encoding(e.nodes[top]) {
+	case Constant, Dictionary, Shared:
+	default:
+		e.texts = Distinct{} // of a part
+	}
 	return nil
 }
 
@@ -74,6 +81,7 @@ func (e *Encoder) putStrings(c *choice, s Strings, r limits) {
 	if t := &e.strings; t.fill(s) {
 		if len(t.keys) == 1 {
 			e.putConstantBytes(s.rows(), t.keys[0].value)
+			e.texts = Distinct{1, len(t.keys[0].value)}
 			return
 		}
 		if e.dictionaryPays(c, s, packedCodes(s.rows(), len(t.keys))+len(t.keys), t.stored) {
@@ -222,6 +230,7 @@ func (e *Encoder) putDictionaryStrings(c *choice, rows int) {
 	e.node(Dictionary, Bytes, rows, uint64(len(order)))
 	planCodes(e, nth(&c.parts, 1), t.codes, rank, len(rank), e.root()).write()
 	e.putValues(nth(&c.parts, 0), values, e.root().below(Patched, FSST))
+	e.texts = Distinct{len(t.keys), len(values.Data)}
 }
 
 // putText writes strings with many distinct values: as fields, with symbols, or

@@ -62,6 +62,9 @@ func (c *Catalog) proposeWhole(ctx context.Context, cmd catalog.Command) (catalo
 	if c.View().Protocol() >= catalog.ProtocolAudit { // older nodes cannot read it
 		cmd.By = audit.CallersOf(ctx)
 	}
+	if c.View().Protocol() < catalog.ProtocolSizes {
+		cmd.CommitSegments = cmd.CommitSegments.WithoutSizes()
+	}
 
 	for {
 		r, err := c.proposeOnce(ctx, cmd)

@@ -58,6 +58,7 @@ var actions = map[string]Role{
 	wire.ActionClone:       Writer,
 	wire.ActionDiff:        Reader,
 	wire.ActionSegments:    Reader,
+	wire.ActionLayout:      Reader,
 	wire.ActionSegment:     Reader, // same data as a scan
 	wire.ActionCancel:      Reader, // only calls of the same caller
 	wire.ActionExplain:     Reader,

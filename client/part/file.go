@@ -1,0 +1,128 @@
+package part
+
+import (
+	"context"
+	"io"
+	"sort"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow"
+)
+
+// plan says which bytes are where in a file:
+//
+//	head │ piece │ piece │ … │ unused │ footer
+type plan struct {
+	head   []byte
+	pieces []piece
+	end    int64  // of the last piece
+	footer []byte // nil: the file has no unused bytes either
+
+	// encode appends the bytes of a piece, given its rows in its column.
+	encode func(dst []byte, piece int, rows []arrow.RecordBatch) ([]byte, error)
+}
+
+// piece is a column of a block, or all of them. It is made at once.
+type piece struct {
+	at, size      int64
+	block, column int
+}
+
+const allColumns = -1
+
+func newPlan(head []byte) *plan { return &plan{head: head, end: int64(len(head))} }
+
+func (p *plan) add(block, column int, size int64) {
+	p.pieces = append(p.pieces, piece{at: p.end, size: size, block: block, column: column})
+	p.end += size
+}
+
+// File is a part in one format. It is safe for concurrent use, and needs no Close.
+type File struct {
+	*file
+	lake Lake
+	part Part
+}
+
+// file is what all who have opened a file share.
+type file struct {
+	*plan
+	files *Files
+	cache *Cache
+	rows  []int // of each block
+	size  int64
+
+	mu      sync.Mutex
+	streams map[int]stream // by column
+}
+
+// Size returns the size of the file in bytes.
+func (f *File) Size() int64 { return f.size }
+
+// footerAt returns the offset of the footer, which ends the file.
+func (f *file) footerAt() int64 { return f.size - int64(len(f.footer)) }
+
+// SeekData returns the offset of the next data at or after an offset, or that of the next hole, like lseek(2). The unused bytes are a hole,
+// and so is the end of the file. It returns false for an offset outside the file.
+func (f *File) SeekData(off int64, hole bool) (int64, bool) {
+	inHole := f.end <= off && off < f.footerAt()
+	switch {
+	case off < 0 || off >= f.size:
+		return 0, false
+	case inHole == hole:
+		return off, true
+	case inHole:
+		return f.footerAt(), true
+	case off < f.end && f.end < f.footerAt():
+		return f.end, true
+	}
+	return f.size, true
+}
+
+// ReadAt fills b from an offset. Only at the end of the file it reads less, and then returns io.EOF. Its other errors are those of BytesAt.
+func (f *File) ReadAt(ctx context.Context, b []byte, off int64) (n int, err error) {
+	for n < len(b) {
+		some, err := f.BytesAt(ctx, off+int64(n), len(b)-n)
+		if err != nil {
+			return n, err
+		}
+		n += copy(b[n:], some)
+	}
+	return n, nil
+}
+
+var zeros [64 << 10]byte
+
+// BytesAt returns 1 to most bytes from an offset that is not negative, without a copy: the caller must not change them. At the end of the file
+// it returns io.EOF. Besides the errors of the lake, it fails with fault.Corrupt if the rows do not fit the layout.
+func (f *File) BytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
+	var b []byte
+	switch {
+	case off >= f.size:
+		return nil, io.EOF
+	case off < int64(len(f.head)):
+		b = f.head[off:]
+	case off >= f.footerAt():
+		b = f.footer[off-f.footerAt():]
+	case off >= f.end:
+		b = zeros[:min(int64(len(zeros)), f.footerAt()-off)]
+	default:
+		return f.pieceAt(ctx, off, most)
+	}
+	return b[:min(len(b), most)], nil
+}
+
+func (f *File) pieceAt(ctx context.Context, off int64, most int) ([]byte, error) {
+	i := sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].at+f.pieces[i].size > off })
+	e, err := f.cache.get(ctx, f.cache.pieces, f.key(i), f.pieces[i].size, func(ctx context.Context, e *entry) { f.make(ctx, i, e) })
+	if err != nil {
+		return nil, err
+	}
+
+	b := e.value.([]byte)[off-f.pieces[i].at:]
+	b = b[:min(len(b), most)]
+	f.cache.pieces.release(e, int64(len(b)))
+	return b, nil
+}
+
+func (f *File) key(piece int) pieceKey { return pieceKey{f.part.Key, f.files.format, piece} }

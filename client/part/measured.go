@@ -1,0 +1,60 @@
+package part
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/zeebo/xxh3"
+)
+
+// layout returns the layout of a part. One that a node had to measure is kept on disk, so that it is measured only once. The files are only a
+// cache: if one is damaged or cannot be written, the node measures again.
+func (c *Cache) layout(ctx context.Context, lake Lake, p Part, text bool) (wire.Layout, error) {
+	path := filepath.Join(c.layouts, p.Key+".columns")
+	if text {
+		path = filepath.Join(c.layouts, p.Key+".text")
+	}
+	if c.layouts != "" {
+		if layout, ok := readLayout(path); ok {
+			return layout, nil
+		}
+	}
+
+	layout, err := lake.Layout(ctx, wire.GetLayout{Table: p.Table, At: p.At(ctx), Segment: p.Segment.ID, Text: text})
+	if err == nil && layout.Measured && c.layouts != "" {
+		writeLayout(path, layout)
+	}
+	return layout, err
+}
+
+// writeLayout writes the hash of the JSON of a layout, and the JSON.
+func writeLayout(path string, layout wire.Layout) {
+	if text, err := json.Marshal(layout); err == nil {
+		_ = os.WriteFile(path, append(binary.LittleEndian.AppendUint64(nil, xxh3.Hash(text)), text...), 0o600)
+	}
+}
+
+func readLayout(path string) (layout wire.Layout, ok bool) {
+	b, err := os.ReadFile(path)
+	if err != nil || len(b) < 8 || binary.LittleEndian.Uint64(b) != xxh3.Hash(b[8:]) || json.Unmarshal(b[8:], &layout) != nil {
+		return wire.Layout{}, false
+	}
+	_ = os.Chtimes(path, time.Time{}, time.Now()) // see DropLayouts
+	return layout, true
+}
+
+// DropLayouts removes the layouts on disk that nobody has used since a time.
+func (c *Cache) DropLayouts(since time.Time) {
+	files, _ := os.ReadDir(c.layouts) // without a directory there is nothing to remove
+	for _, f := range files {
+		ext := filepath.Ext(f.Name())
+		if info, err := f.Info(); err == nil && info.ModTime().Before(since) && (ext == ".text" || ext == ".columns") {
+			_ = os.Remove(filepath.Join(c.layouts, f.Name()))
+		}
+	}
+}

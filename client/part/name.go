@@ -1,0 +1,41 @@
+package part
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/zeebo/xxh3"
+)
+
+// revision is part of every name. Raise it whenever a part gets other bytes in any format; TestNamesKeepTheirBytes notices that.
+const revision = 1
+
+// Namer names the parts of one version of a table:
+//
+//	part-00000003-00000001-5f0c2a9e71d4
+//
+// After the id of the segment comes a hash of everything that the bytes of its files depend on. So other rows, other columns and a release
+// that writes other bytes give another name. A Namer is immutable.
+type Namer struct{ table string }
+
+// NewNamer returns the Namer for a version of a table.
+func NewNamer(info wire.TableInfo) (Namer, error) {
+	columns, err := json.Marshal(info.Schema)
+	if err != nil {
+		return Namer{}, fault.Errorf(fault.Internal, "table %q: schema: %w", info.Name, err)
+	}
+	return Namer{fmt.Sprintf("%d %s %x", revision, info.ID, xxh3.Hash128(columns).Bytes())}, nil
+}
+
+// Name returns the name of the files of a segment, without an extension, and the whole hash. That identifies their bytes, also among
+// clusters.
+func (n Namer) Name(s wire.Segment) (name, key string) {
+	text := fmt.Appendf(nil, "%s %s %s %s %d", n.table, s.ID, s.Hash, s.Deleted, s.Rows)
+	if s.Bounds != nil {
+		text = fmt.Appendf(text, " %d %d", s.Bounds.Parquet, s.Bounds.Arrow)
+	}
+	key = fmt.Sprintf("%x", xxh3.Hash128(text).Bytes())
+	return "part-" + s.ID + "-" + key[:12], key
+}

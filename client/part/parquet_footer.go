@@ -1,0 +1,167 @@
+package part
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/apache/arrow-go/v18/arrow"
+)
+
+// placed is a chunk at its offset in the file, with the bounds of its values in Parquet's plain encoding; nil: unknown.
+type placed struct {
+	chunk
+	at       int64
+	min, max []byte
+}
+
+// rowGroup is a block of the segment.
+type rowGroup struct {
+	rows   int
+	chunks []placed
+}
+
+// appendFooter writes the FileMetaData and the end of a file.
+func (s *parquetSchema) appendFooter(b []byte, groups []rowGroup) []byte {
+	start := len(b)
+	rows := int64(0)
+	leaves := 0
+	for _, g := range groups {
+		rows += int64(g.rows)
+	}
+	for _, l := range s.leaves {
+		leaves += len(l)
+	}
+
+	c := compact{b: b}
+	c.begin()
+	c.i32(1, 2)
+	c.structures(2, len(s.elements)+1, func(i int) {
+		if i == 0 {
+			c.i32(3, required)
+			c.bytes(4, []byte("schema"))
+			c.i32(5, int32(len(s.leaves)))
+			return
+		}
+		s.elements[i-1].write(&c)
+	})
+	c.i64(3, rows)
+	c.structures(4, len(groups), func(i int) { groups[i].write(&c) })
+	c.bytes(6, []byte("tarn"))
+	c.structures(7, leaves, func(int) { c.structure(1, func() {}) }) // the order of each type, for min_value and max_value
+	c.end()
+	b = le.AppendUint32(c.b, uint32(len(c.b)-start))
+	return append(b, parquetMagic...)
+}
+
+const parquetMagic = "PAR1"
+
+func (g *rowGroup) write(c *compact) {
+	size := int64(0)
+	for i := range g.chunks {
+		dictionary, data := g.chunks[i].sizes()
+		size += int64(dictionary + data)
+	}
+	c.structures(1, len(g.chunks), func(i int) {
+		c.i64(2, 0)
+		c.structure(3, func() { g.chunks[i].write(c) })
+	})
+	c.i64(2, size)
+	c.i64(3, int64(g.rows))
+}
+
+// write writes the ColumnMetaData.
+func (p *placed) write(c *compact) {
+	dictionary, data := p.sizes()
+	c.i32(1, p.leaf.physical)
+	if p.Distinct > 0 {
+		c.i32s(2, plain, rle, rleDictionary)
+	} else {
+		c.i32s(2, plain, rle)
+	}
+	c.texts(3, p.leaf.path)
+	c.i32(4, 0) // uncompressed
+	c.i64(5, int64(p.Entries))
+	c.i64(6, int64(dictionary+data))
+	c.i64(7, int64(dictionary+data))
+	c.i64(9, p.at+int64(dictionary))
+	if p.Distinct > 0 {
+		c.i64(11, p.at)
+	}
+	if p.leaf.maxRep > 0 {
+		return
+	}
+	c.structure(12, func() {
+		c.i64(3, int64(p.Entries-p.Values))
+		if p.min != nil && p.max != nil {
+			c.bytes(5, p.max)
+			c.bytes(6, p.min)
+		}
+	})
+}
+
+// plainBound returns a bound in Parquet's plain encoding, given its key (see index.AppendKey); nil: unknown. t is the type of the column in
+// the table, and upper says which bound it is.
+func (l *leaf) plainBound(t arrow.DataType, key []byte, upper bool) []byte {
+	if len(key) == 0 && l.physical != typeByteArray || key == nil {
+		return nil
+	}
+	switch t.ID() {
+	case arrow.BOOL:
+		return key
+	case arrow.STRING, arrow.BINARY, arrow.FIXED_SIZE_BINARY:
+		return key
+	case arrow.FLOAT32, arrow.FLOAT64:
+		return floatBound(t, key, upper)
+	case arrow.UINT64:
+		return le.AppendUint64(nil, binary.BigEndian.Uint64(key))
+	case arrow.DECIMAL128:
+		return l.decimalBound(t.(*arrow.Decimal128Type), key)
+	case arrow.FLOAT16, arrow.EXTENSION, arrow.TIME32: // no order, or stored in another unit
+		return nil
+	case arrow.TIMESTAMP:
+		if t.(*arrow.TimestampType).Unit == arrow.Second {
+			return nil
+		}
+	}
+	v := binary.BigEndian.Uint64(key) ^ 1<<63
+	if l.physical == typeInt32 {
+		return le.AppendUint32(nil, uint32(v))
+	}
+	return le.AppendUint64(nil, v)
+}
+
+// floatBound undoes index.FloatKey. Zero is the smaller one of both zeros as a lower bound, and the larger one as an upper bound.
+func floatBound(t arrow.DataType, key []byte, upper bool) []byte {
+	order := binary.BigEndian.Uint64(key)
+	if order == math.MaxUint64 { // NaN
+		return nil
+	}
+	bits := ^order
+	if order>>63 == 1 {
+		bits = order ^ 1<<63
+	}
+	v := math.Float64frombits(bits)
+	if v == 0 && !upper {
+		v = math.Copysign(0, -1)
+	}
+	if t.ID() == arrow.FLOAT32 {
+		return le.AppendUint32(nil, math.Float32bits(float32(v)))
+	}
+	return le.AppendUint64(nil, math.Float64bits(v))
+}
+
+func (l *leaf) decimalBound(t *arrow.Decimal128Type, key []byte) []byte {
+	if t.Scale < 0 || len(key) != 16 {
+		return nil
+	}
+	low := binary.BigEndian.Uint64(key[8:])
+	switch l.physical {
+	case typeInt32:
+		return le.AppendUint32(nil, uint32(low))
+	case typeInt64:
+		return le.AppendUint64(nil, low)
+	}
+	wide := append([]byte(nil), key...)
+	wide[0] ^= 0x80
+	return wide[16-l.width:]
+}

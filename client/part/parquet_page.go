@@ -1,0 +1,198 @@
+package part
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math/bits"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Encodings of Parquet.
+const (
+	plain         = 0
+	rle           = 3
+	rleDictionary = 8
+)
+
+// chunk is a leaf of one block: a dictionary page, if it has one, and a data page. Its size follows from the layout of the segment, because
+// nothing is compressed, and levels and codes are bit-packed.
+type chunk struct {
+	leaf *leaf
+	wire.LeafSize
+}
+
+// sizes returns the bytes of the dictionary page and of the data page, with their headers.
+func (c *chunk) sizes() (dictionary, data int) {
+	if c.Distinct > 0 {
+		n := 4*c.Distinct + c.DistinctBytes
+		dictionary = len(pageHeader(true, n, c.Distinct, plain)) + n
+	}
+	n := c.dataBytes()
+	return dictionary, len(pageHeader(false, n, c.Entries, c.encoding())) + n
+}
+
+func (c *chunk) encoding() int32 {
+	if c.Distinct > 0 {
+		return rleDictionary
+	}
+	return plain
+}
+
+func (c *chunk) dataBytes() int {
+	n := levelBytes(c.leaf.maxRep, c.Entries, false) + levelBytes(c.leaf.maxDef, c.Entries, c.isFlat())
+	switch {
+	case c.Distinct > 0:
+		return n + 1 + packedBytes(c.Values, codeBits(c.Distinct))
+	case c.leaf.physical == typeBoolean:
+		return n + (c.Values+7)/8
+	case c.leaf.physical == typeByteArray:
+		return n + 4*c.Values + c.Bytes
+	}
+	return n + c.Values*c.leaf.plainWidth()
+}
+
+func (l *leaf) plainWidth() int {
+	switch l.physical {
+	case typeInt32, typeFloat:
+		return 4
+	case typeInt64, typeDouble:
+		return 8
+	}
+	return l.width
+}
+
+// isFlat reports whether all entries have the same level, because the column is not nested and all or none of its values are null.
+func (c *chunk) isFlat() bool {
+	return c.leaf.maxDef == 1 && c.leaf.maxRep == 0 && (c.Values == 0 || c.Values == c.Entries)
+}
+
+// pageHeader returns the PageHeader of a dictionary page or a data page of the first version.
+func pageHeader(dictionary bool, size, n int, encoding int32) []byte {
+	c := compact{b: make([]byte, 0, 32)}
+	c.begin()
+	if dictionary {
+		c.i32(1, 2)
+	} else {
+		c.i32(1, 0)
+	}
+	c.i32(2, int32(size))
+	c.i32(3, int32(size))
+	if dictionary {
+		c.structure(7, func() {
+			c.i32(1, int32(n))
+			c.i32(2, encoding)
+		})
+	} else {
+		c.structure(5, func() {
+			c.i32(1, int32(n))
+			c.i32(2, encoding)
+			c.i32(3, rle)
+			c.i32(4, rle)
+		})
+	}
+	c.end()
+	return c.b
+}
+
+// levelBytes returns the size of levels up to most, with their length: one run if they are all the same, otherwise packed.
+func levelBytes(most, n int, same bool) int {
+	switch {
+	case most == 0:
+		return 0
+	case same:
+		return 4 + uvarintBytes(uint64(n)<<1) + 1
+	}
+	return 4 + packedBytes(n, bits.Len(uint(most)))
+}
+
+// packedBytes returns the size of n numbers in one bit-packed run of Parquet's hybrid encoding.
+func packedBytes(n, width int) int {
+	groups := (n + 7) / 8
+	return uvarintBytes(uint64(groups)<<1|1) + groups*width
+}
+
+func uvarintBytes(v uint64) int { return max(1, (bits.Len64(v)+6)/7) }
+
+// codeBits returns the width of codes below n. Some readers do not accept a width of 0.
+func codeBits(n int) int { return max(1, bits.Len(uint(n-1))) }
+
+// append writes the chunk, given its leaf in consecutive parts of a block.
+func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
+	var have wire.LeafSize
+	for _, l := range parts {
+		have.Entries += l.Entries
+		have.Values += l.Count()
+	}
+	if have.Entries != c.Entries || have.Values != c.Values {
+		return nil, fmt.Errorf("%d values of %d entries; the layout has %d of %d", have.Values, have.Entries, c.Values, c.Entries)
+	}
+	if c.Distinct == 0 {
+		return appendValues(c.appendLevels(b, parts), c.leaf, parts), nil
+	}
+
+	d, codes, ok := encodeTexts(parts, c.Distinct, c.Values)
+	if !ok || len(d.texts) != c.Distinct || d.bytes != c.DistinctBytes {
+		return nil, fmt.Errorf("other distinct values than the %d of %d bytes in the layout", c.Distinct, c.DistinctBytes)
+	}
+	b = append(b, pageHeader(true, 4*c.Distinct+c.DistinctBytes, c.Distinct, plain)...)
+	for _, text := range d.texts {
+		b = appendText(b, text)
+	}
+	width := codeBits(c.Distinct)
+	return appendPacked(append(c.appendLevels(b, parts), byte(width)), codes, width), nil
+}
+
+// appendLevels writes the header of the data page, and each kind of levels with its length.
+func (c *chunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
+	b = append(b, pageHeader(false, c.dataBytes(), c.Entries, c.encoding())...)
+	if most := c.leaf.maxRep; most > 0 {
+		var levels []uint8
+		for _, l := range parts {
+			levels = append(levels, l.Rep...)
+		}
+		b = le.AppendUint32(b, uint32(levelBytes(most, c.Entries, false)-4))
+		b = appendPacked(b, levels, bits.Len(uint(most)))
+	}
+
+	most := c.leaf.maxDef
+	if most == 0 {
+		return b
+	}
+	b = le.AppendUint32(b, uint32(levelBytes(most, c.Entries, c.isFlat())-4))
+	if c.isFlat() {
+		return append(binary.AppendUvarint(b, uint64(c.Entries)<<1), uint8(min(1, c.Values)))
+	}
+	levels := make([]uint8, 0, c.Entries)
+	for _, l := range parts {
+		if l.Def == nil {
+			l.Def = bytes.Repeat([]byte{uint8(most)}, l.Entries)
+		}
+		levels = append(levels, l.Def...)
+	}
+	return appendPacked(b, levels, bits.Len(uint(most)))
+}
+
+// appendPacked writes numbers as one bit-packed run, the lowest bit first.
+func appendPacked[T uint8 | uint32](b []byte, values []T, width int) []byte {
+	groups := (len(values) + 7) / 8
+	b = binary.AppendUvarint(b, uint64(groups)<<1|1)
+	end := len(b) + groups*width
+	word := uint64(0)
+	have := uint(0)
+	for _, v := range values {
+		word |= uint64(v) << (have & 63)
+		have += uint(width)
+		if have >= 32 {
+			b = le.AppendUint32(b, uint32(word))
+			word >>= 32
+			have -= 32
+		}
+	}
+	for ; len(b) < end; word >>= 8 {
+		b = append(b, byte(word))
+	}
+	return b
+}

@@ -1,0 +1,155 @@
+// Package part presents a segment as a Parquet, CSV, NDJSON or Arrow file. The size of a file is known before anything of it is made, and
+// each piece is made when it is read.
+//
+//	files, err := part.NewFiles(part.Parquet, table.Schema.Schema())
+//	…
+//	size, known := files.Size(segment) // for a listing
+//	file, err := files.Open(ctx, lake, part.Part{…}, cache)
+//	…
+//	n, err := file.ReadAt(ctx, buffer, offset)
+//
+// No file is compressed, so the size of each piece follows from what the segment stores about its values: its layout. The size of a
+// Parquet or Arrow file is an upper bound, which follows from the catalog; the unused bytes are in front of the footer.
+//
+// A file depends on nothing but the segment, its deleted rows and the columns of the table, so it has the same bytes on every node. See
+// [Namer] for what keeps that true from release to release, and docs/decisions/0152-files-without-rendering.md for the reasons.
+package part
+
+import (
+	"context"
+	"iter"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Format is a file format. Its value is the extension of its files.
+type Format string
+
+// The formats. Arrow is the IPC file format, also called Feather 2.
+const (
+	Parquet Format = "parquet"
+	CSV     Format = "csv"
+	NDJSON  Format = "ndjson"
+	Arrow   Format = "arrow"
+)
+
+// Formats returns all formats.
+func Formats() []Format { return []Format{Parquet, CSV, NDJSON, Arrow} }
+
+func (f Format) isText() bool { return f == CSV || f == NDJSON }
+
+// Lake is the access to a cluster that parts need; *client.Client implements it. It must be safe for concurrent use.
+type Lake interface {
+	// Layout describes the rows of a segment.
+	Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error)
+
+	// Scan runs q. A batch is valid until the next iteration, unless it is retained.
+	Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error]
+}
+
+// Part is a segment in a version of its table.
+type Part struct {
+	Key     string // from Namer.Name
+	Table   string
+	Segment wire.Segment
+
+	// At returns a version of the table that has the segment with these rows and columns. It is called for each request.
+	At func(context.Context) expr.At
+}
+
+// Empty returns a segment without rows. Its files tell the columns of a table that has no segments.
+func Empty() wire.Segment {
+	return wire.Segment{ID: emptyID, Bounds: &schema.FileBounds{}, Text: &schema.TextSize{}}
+}
+
+const emptyID = "empty"
+
+// Files describes the files of a table in one format. It is immutable.
+type Files struct {
+	format  Format
+	columns *arrow.Schema
+	encoding
+}
+
+// encoding is the code of a format.
+type encoding interface {
+	// size returns the size of the file of a segment, if the catalog tells.
+	size(wire.Segment) (size int64, known bool)
+
+	// plan says where each piece of a file is.
+	plan(wire.Layout) (*plan, error)
+}
+
+// NewFiles returns the description for the columns s. It fails with fault.Unsupported if the format cannot hold the type of a column.
+func NewFiles(format Format, s *schema.Schema) (*Files, error) {
+	f := &Files{format: format, columns: s.Arrow()}
+	var err error
+	switch format {
+	case Parquet:
+		f.encoding, err = newParquetFiles(f.columns)
+	case Arrow:
+		f.encoding, err = newArrowFiles(f.columns)
+	case CSV, NDJSON:
+		f.encoding = newTextFiles(format, f.columns)
+	default:
+		err = fault.Errorf(fault.InvalidArgument, "%q is not a format of parts", format)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// Size returns the size of the file of a segment, without any request. If it is not known, the file must be opened: that is so for
+// segments of older builds, and for CSV and NDJSON after rows were deleted, or columns were dropped or got other types.
+func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s) }
+
+// Open returns the file of a part. It asks for the layout of the segment, unless the cache has the file or its layout. Besides the errors of
+// lake, it fails with fault.Internal if the layout does not fit the catalog.
+func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*File, error) {
+	const pieceBytes, fileBytes = 400, 1 << 10 // of the plan and the footer; estimates
+	pieces := p.Segment.Blocks
+	if !f.format.isText() {
+		pieces *= f.columns.NumFields()
+	}
+
+	e, err := cache.get(ctx, cache.plans, pieceKey{part: p.Key, format: f.format}, int64(fileBytes+pieces*pieceBytes), func(ctx context.Context, e *entry) {
+		file, err := f.open(ctx, lake, p, cache)
+		cache.plans.fill(e, file, err)
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer cache.plans.release(e, e.bytes)
+	return &File{e.value.(*file), lake, p}, nil
+}
+
+func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*file, error) {
+	layout := wire.Layout{Columns: make([]wire.ColumnLayout, f.columns.NumFields())}
+	if p.Segment.ID != emptyID {
+		var err error
+		layout, err = cache.layout(ctx, lake, p, f.format.isText())
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	plan, err := f.plan(layout)
+	if err != nil {
+		return nil, fault.Errorf(fault.Internal, "segment %s of table %q: %w", p.Segment.ID, p.Table, err)
+	}
+
+	needed := plan.end + int64(len(plan.footer))
+	size, known := f.Size(p.Segment)
+	if !known {
+		size = needed
+	}
+	if size < needed || size > needed && plan.footer == nil {
+		return nil, fault.Errorf(fault.Internal, "segment %s of table %q: its %s file has %d bytes, but was listed with %d", p.Segment.ID, p.Table, f.format, needed, size)
+	}
+	return &file{plan: plan, files: f, cache: cache, rows: layout.Rows, size: size, streams: map[int]stream{}}, nil
+}

@@ -1,0 +1,183 @@
+package part
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"time"
+)
+
+// pool keeps entries up to a number of bytes. It is safe for concurrent use.
+//
+// Entries that were read to their end leave first. One that is still being read stays for a moment even if others wait for memory, because
+// many readers would otherwise evict each other's pieces at every read.
+type pool struct {
+	limit int64
+
+	mu     sync.Mutex
+	used   int64
+	freed  chan struct{} // closed when an entry may be evicted; nil: nobody waits
+	all    map[pieceKey]*entry
+	read   list.List // of *entry without users that were read to their end, oldest first
+	unread list.List // of the other *entry without users, oldest first
+}
+
+func newPool(limit int64) *pool { return &pool{limit: limit, all: map[pieceKey]*entry{}} }
+
+// grace is how long a piece that was not read to its end stays after a read.
+const grace = 200 * time.Millisecond
+
+// pieceKey identifies a piece of a file.
+type pieceKey struct {
+	part   string
+	format Format
+	piece  int
+}
+
+// entry is a piece. value and err are set before ready is closed.
+type entry struct {
+	key   pieceKey
+	bytes int64
+	ready chan struct{}
+	value any
+	err   error
+
+	// Guarded by pool.mu.
+	users  int
+	copied int64     // bytes that readers have taken
+	idle   time.Time // since then it has no users
+	place  *list.Element
+}
+
+func (p *pool) bytes() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.used
+}
+
+// take returns the entry of a key, when there is memory for it. A new one has two users: the caller, and whoever fills it.
+func (p *pool) take(ctx context.Context, key pieceKey, bytes int64) (e *entry, isNew bool, err error) {
+	for {
+		e, isNew, freed := p.tryTake(key, bytes)
+		if e != nil {
+			return e, isNew, nil
+		}
+		select {
+		case <-freed:
+		case <-time.After(grace / 4):
+		case <-ctx.Done():
+			return nil, false, ctx.Err()
+		}
+	}
+}
+
+func (p *pool) tryTake(key pieceKey, bytes int64) (e *entry, isNew bool, freed <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	e = p.all[key]
+	if e == nil {
+		e = p.add(key, bytes)
+		isNew = true
+	}
+	if e == nil {
+		if p.freed == nil {
+			p.freed = make(chan struct{})
+		}
+		return nil, false, p.freed
+	}
+	e.users++
+	p.unlist(e)
+	return e, isNew, nil
+}
+
+// takeNew returns a new entry for the caller to fill, or nil if the piece exists or if readers wait for memory.
+func (p *pool) takeNew(key pieceKey, bytes int64) *entry {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.all[key] != nil || p.freed != nil {
+		return nil
+	}
+	return p.add(key, bytes)
+}
+
+// add evicts pieces until there is room, and adds an entry with one user. It returns nil if there is no room yet.
+func (p *pool) add(key pieceKey, bytes int64) *entry {
+	for p.used > 0 && p.used+bytes > p.limit {
+		oldest := p.evictable()
+		if oldest == nil {
+			return nil
+		}
+		p.unlist(oldest)
+		delete(p.all, oldest.key)
+		p.used -= oldest.bytes
+	}
+	p.freed = wake(p.freed)
+	e := &entry{key: key, bytes: bytes, ready: make(chan struct{}), users: 1}
+	p.all[key] = e
+	p.used += bytes
+	return e
+}
+
+// evictable returns the entry that leaves next, or nil.
+func (p *pool) evictable() *entry {
+	const abandoned = time.Minute
+	unread := p.unread.Front()
+	switch {
+	case p.read.Len() > 0 && (unread == nil || time.Since(unread.Value.(*entry).idle) < abandoned):
+		return p.read.Front().Value.(*entry)
+	case unread != nil && time.Since(unread.Value.(*entry).idle) >= grace:
+		return unread.Value.(*entry)
+	}
+	return nil
+}
+
+func (p *pool) unlist(e *entry) {
+	if e.place != nil { // a list ignores the elements of others
+		p.read.Remove(e.place)
+		p.unread.Remove(e.place)
+		e.place = nil
+	}
+}
+
+// fill ends the making of a piece. After an error the next reader tries again.
+func (p *pool) fill(e *entry, value any, err error) {
+	p.mu.Lock()
+	e.value = value
+	e.err = err
+	if err != nil {
+		delete(p.all, e.key)
+	}
+	p.mu.Unlock()
+
+	close(e.ready)
+	p.release(e, 0)
+}
+
+// release ends the use of an entry, of which the user has read so many bytes.
+func (p *pool) release(e *entry, copied int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	e.copied += copied
+	e.users--
+	switch {
+	case e.users > 0:
+		return
+	case e.err != nil:
+		p.used -= e.bytes
+	case e.copied >= e.bytes:
+		e.place = p.read.PushBack(e)
+	default:
+		e.idle = time.Now()
+		e.place = p.unread.PushBack(e)
+		return
+	}
+	p.freed = wake(p.freed)
+}
+
+// wake lets those who wait for memory try again.
+func wake(freed chan struct{}) (none chan struct{}) {
+	if freed != nil {
+		close(freed)
+	}
+	return nil
+}

@@ -1,0 +1,171 @@
+package part
+
+import (
+	"context"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+)
+
+// Limits for the pieces of one scan.
+const (
+	firstBytes = 1 << 20 // a request costs as much as making so many
+	mostPieces = 32
+)
+
+// stream is how a program reads a column.
+type stream struct {
+	next  int   // the piece after those that were made last
+	bytes int64 // to make at once
+}
+
+// make makes a piece and, with the same scan, the next ones of its column.
+func (f *File) make(ctx context.Context, first int, e *entry) {
+	f.cache.workers <- struct{}{}
+	defer func() { <-f.cache.workers }()
+
+	entries := f.takeAhead(first, e)
+	made := 0
+	err := f.render(ctx, first, first+len(entries), func(data []byte) {
+		f.cache.pieces.fill(entries[made], data, nil)
+		made++
+	})
+	for _, e := range entries[made:] {
+		f.cache.pieces.fill(e, nil, err)
+	}
+}
+
+// takeAhead returns the entries to fill, beginning with e: more and more while a program reads a column in order.
+func (f *File) takeAhead(first int, e *entry) []*entry {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	column := f.pieces[first].column
+	s := f.streams[column]
+	if s.next != first || s.bytes == 0 {
+		s.bytes = firstBytes / 4
+	}
+	s.bytes = min(4*s.bytes, f.cache.scanBytes())
+
+	entries := []*entry{e}
+	bytes := e.bytes
+	for s.next = first + 1; s.next < len(f.pieces) && len(entries) < mostPieces; s.next++ {
+		p := f.pieces[s.next]
+		bytes += p.size
+		if p.column != column || bytes > s.bytes {
+			break
+		}
+		ahead := f.cache.pieces.takeNew(f.key(s.next), p.size)
+		if ahead == nil {
+			break
+		}
+		entries = append(entries, ahead)
+	}
+	f.streams[column] = s
+	return entries
+}
+
+// render scans the rows of the pieces from first to end-1, and yields the bytes of each. The last one waits for the end of the scan, in
+// case there are too many rows.
+func (f *File) render(ctx context.Context, first, end int, yield func([]byte)) error {
+	var rows []arrow.RecordBatch // of the next piece
+	defer func() { release(rows) }()
+	next := first
+	missing := int64(f.rows[f.pieces[next].block])
+
+	for batch, err := range f.lake.Scan(ctx, f.query(ctx, first, end)) {
+		if err == nil {
+			err = f.checkColumns(batch, f.pieces[first].column)
+		}
+		if err != nil {
+			return err
+		}
+		for from := int64(0); from < batch.NumRows(); {
+			if missing == 0 {
+				return f.damaged("more rows than its layout")
+			}
+			n := min(batch.NumRows()-from, missing)
+			rows = append(rows, batch.NewSlice(from, from+n))
+			from += n
+			missing -= n
+			if missing > 0 || next == end-1 {
+				continue
+			}
+			if err := f.finish(next, rows, yield); err != nil {
+				return err
+			}
+			rows = release(rows)
+			next++
+			missing = int64(f.rows[f.pieces[next].block])
+		}
+	}
+
+	if missing > 0 {
+		return f.damaged("fewer rows than its layout")
+	}
+	return f.finish(next, rows, yield)
+}
+
+func (f *File) query(ctx context.Context, first, end int) *expr.Query {
+	q := &expr.Query{
+		Table: f.part.Table, At: f.part.At(ctx), Segments: []string{f.part.Segment.ID},
+		Blocks: &expr.Blocks{First: f.pieces[first].block, End: f.pieces[end-1].block + 1},
+	}
+	if column := f.pieces[first].column; column != allColumns {
+		q.Select = []expr.Item{{Expr: expr.Col(f.files.columns.Field(column).Name)}}
+	}
+	return q
+}
+
+// checkColumns fails if a scan returns other types than the table has.
+func (f *File) checkColumns(batch arrow.RecordBatch, column int) error {
+	want := f.files.columns.NumFields()
+	if column != allColumns {
+		want = 1
+	}
+	same := int(batch.NumCols()) == want
+	for i := 0; same && i < want; i++ {
+		same = arrow.TypeEqual(batch.Column(i).DataType(), f.files.columns.Field(max(i, column)).Type)
+	}
+	if !same {
+		return fault.Errorf(fault.Internal, "a scan of table %q returned the columns %s", f.part.Table, batch.Schema())
+	}
+	return nil
+}
+
+// finish encodes a piece.
+func (f *File) finish(i int, rows []arrow.RecordBatch, yield func([]byte)) error {
+	const slack = 64 // encoders write whole words
+	size := f.pieces[i].size
+	data, err := f.encode(format.Unzeroed.Allocate(int(size) + slack)[:0], i, rows)
+	if err != nil {
+		return f.damaged("block %d: %v", f.pieces[i].block, err)
+	}
+	if int64(len(data)) != size {
+		return f.damaged("block %d has %d bytes as %s, and %d by its layout", f.pieces[i].block, len(data), f.files.format, size)
+	}
+	yield(data)
+	return nil
+}
+
+func release(rows []arrow.RecordBatch) (empty []arrow.RecordBatch) {
+	for _, r := range rows {
+		r.Release()
+	}
+	clear(rows)
+	return rows[:0]
+}
+
+func (f *File) damaged(text string, args ...any) error {
+	return fault.Errorf(fault.Corrupt, "segment %s of table %q: "+text, append([]any{f.part.Segment.ID, f.part.Table}, args...)...).WithHint("tarn segment verify")
+}
+
+// columnOf returns one column of several batches.
+func columnOf(rows []arrow.RecordBatch, column int) []arrow.Array {
+	parts := make([]arrow.Array, len(rows))
+	for i, r := range rows {
+		parts[i] = r.Column(column)
+	}
+	return parts
+}

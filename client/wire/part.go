@@ -1,0 +1,48 @@
+package wire
+
+import (
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// GetLayout requests the layout of a segment in a version of a table.
+type GetLayout struct {
+	Table   string  `json:"table"`
+	At      expr.At `json:"at,omitzero"`
+	Segment string  `json:"segment"`
+	Text    bool    `json:"text,omitempty"` // the answer has Text instead of Columns
+}
+
+// Layout describes the rows that a version of a table has in a segment, block by block. The size of a file with these rows follows from it,
+// if the file is not compressed. It depends on nothing but the segment, its deleted rows and the columns of the table.
+type Layout struct {
+	Rows    []int             `json:"rows"`              // in each block
+	Columns []ColumnLayout    `json:"columns,omitempty"` // in the order of the schema
+	Text    []schema.TextSize `json:"text,omitempty"`    // of all values of each block
+
+	// Measured is set if the node had to read rows, so the answer is worth keeping.
+	Measured bool `json:"measured,omitempty"`
+}
+
+// ColumnLayout describes a column in each block.
+type ColumnLayout struct {
+	Nulls []int `json:"nulls,omitempty"` // nil: there are none
+
+	// Leaves has the sizes of all leaves of text and of nested columns, one after the other.
+	Leaves [][]LeafSize `json:"leaves,omitempty"`
+
+	// Min and Max are the smallest and the largest value as keys (see index.AppendKey); empty where they are unknown.
+	Min [][]byte `json:"min,omitempty"`
+	Max [][]byte `json:"max,omitempty"`
+}
+
+// LeafSize describes the values of a leaf (see schema.Leaves) in a block.
+type LeafSize struct {
+	Entries int `json:"n"`
+	Values  int `json:"v,omitempty"` // entries that are not null
+	Bytes   int `json:"b,omitempty"` // of all values, if they are text
+
+	// The values of the dictionary, and their bytes; 0: the file has none.
+	Distinct      int `json:"d,omitempty"`
+	DistinctBytes int `json:"db,omitempty"`
+}

@@ -1,0 +1,62 @@
+package layout
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Bounds returns the most bytes that the text columns and nested columns of a segment of t take in files. It reads nothing but the catalog,
+// and returns nil if that does not tell.
+func Bounds(t *catalog.Snapshot, seg *catalog.Segment) *schema.FileBounds {
+	written := t.Schemas[seg.SchemaID]
+	if written == nil {
+		return nil
+	}
+
+	rows := int(seg.LiveRows())
+	blocks := format.BlocksOf(seg.Rows)
+	sum := seg.Sizes.Bounds
+	for _, f := range t.Schema.Fields {
+		if !schema.HasLeaves(f.Type) {
+			continue
+		}
+		switch before := typeIn(written, f.ID); {
+		case before == nil: // all rows are null
+			sum = sum.Plus(format.BoundsOf(f.Type, format.LeafSize{Entries: rows}, blocks))
+		case !schema.HasLeaves(before):
+			sum = sum.Plus(format.BoundsOf(f.Type, format.LeafSize{Entries: rows, Values: rows, Bytes: rows * longestText(before)}, blocks))
+		case seg.Sizes == schema.FileSizes{}, !arrow.TypeEqual(before, f.Type):
+			return nil
+		}
+	}
+	return &sum
+}
+
+// longestText returns more bytes than a value of a type with a fixed width has as text, also after it was converted to wider types.
+func longestText(t arrow.DataType) int { return 48 + schema.BitWidth(t)/2 }
+
+// Text returns the length of all values of a segment of t. It reads nothing but the catalog, and returns nil if that does not tell.
+func Text(t *catalog.Snapshot, seg *catalog.Segment) *schema.TextSize {
+	written := t.Schemas[seg.SchemaID]
+	if written == nil || seg.Sizes == (schema.FileSizes{}) || !seg.IsWhole() {
+		return nil
+	}
+	for _, f := range written.Fields {
+		if now := typeIn(t.Schema, f.ID); now == nil || !arrow.TypeEqual(now, f.Type) {
+			return nil
+		}
+	}
+
+	added := int64(len(t.Schema.Fields) - len(written.Fields))
+	sum := seg.Sizes.Text.Plus(schema.NullsSize(added * seg.Rows))
+	return &sum
+}
+
+func typeIn(s *schema.Schema, field int32) arrow.DataType {
+	if i := s.ByID(field); i >= 0 {
+		return s.Fields[i].Type
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package layout
+
+import (
+	"context"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Text returns the layout of a segment of t for CSV and NDJSON.
+func (s Source) Text(ctx context.Context, t *catalog.Snapshot, entry *catalog.Segment) (wire.Layout, error) {
+	seg, err := s.open(ctx, t, entry)
+	if err != nil {
+		return wire.Layout{}, err
+	}
+
+	out := wire.Layout{Rows: seg.rows, Text: make([]schema.TextSize, len(seg.rows))}
+	for _, f := range t.Schema.Fields {
+		if err := seg.addText(ctx, f, out.Text); err != nil {
+			return wire.Layout{}, err
+		}
+	}
+	out.Measured, err = seg.measure(ctx)
+	return out, err
+}
+
+// addText adds the length of a column to that of each block, or notes that it must be measured.
+func (s *segment) addText(ctx context.Context, f schema.Field, blocks []schema.TextSize) error {
+	if !s.r.Has(f.ID) { // the table got the column later
+		for b, rows := range s.rows {
+			blocks[b] = blocks[b].Plus(schema.NullsSize(int64(rows)))
+		}
+		return nil
+	}
+
+	stored, err := s.stored(ctx, f)
+	if err != nil {
+		return err
+	}
+	for b := range blocks {
+		if stored != nil && s.isWhole(b) {
+			blocks[b] = blocks[b].Plus(stored[b].Text)
+			continue
+		}
+		s.unknown[b] = append(s.unknown[b], measure{f.Name, func(a arrow.Array) { blocks[b] = blocks[b].Plus(schema.TextSizeOf(a)) }})
+	}
+	return nil
+}

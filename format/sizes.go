@@ -1,0 +1,227 @@
+package format
+
+import (
+	"context"
+	"fmt"
+	"math/bits"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Sizes describes one column of one block in files of other formats, so that their sizes are known before they are made.
+type Sizes struct {
+	Text   schema.TextSize
+	Leaves []LeafSize // nil unless schema.HasLeaves
+}
+
+// LeafSize describes the values of a leaf (see schema.Leaves) without compression.
+type LeafSize struct {
+	Entries int
+	Values  int // entries that are not null
+	Bytes   int // of all values, if they are text
+
+	// Distinct describes the dictionary of the page. It is zero without one, and for nested columns.
+	Distinct codec.Distinct
+}
+
+// headerRoom is more than the headers and the padding of one level of a column in one block take in any file format.
+const headerRoom = 192
+
+// bounds returns the most bytes that a leaf takes in so many blocks. In Parquet, a page has a dictionary if it has one here.
+func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds {
+	levelBits := 1
+	if depth > 1 {
+		levelBits = 16
+	}
+	inParquet := blocks*headerRoom + l.Entries*levelBits/8
+	inArrow := depth * (blocks*headerRoom + 4*l.Entries + l.Entries/8) // offsets and validity
+
+	switch {
+	case !isText(t):
+		width := (schema.BitWidth(t) + 7) / 8
+		inParquet += l.Values * max(4, width)
+		inArrow += l.Entries * width
+	case l.Distinct.Values > 0:
+		inParquet += 4*l.Distinct.Values + l.Distinct.Bytes + l.Values*bits.Len(uint(l.Distinct.Values))/8
+	default:
+		inParquet += 4*l.Values + l.Bytes
+	}
+	return schema.FileBounds{Parquet: int64(inParquet), Arrow: int64(inArrow + l.Bytes)}
+}
+
+// BoundsOf returns the most bytes that a column with leaves takes, if each of them has the size l in all blocks together.
+func BoundsOf(t arrow.DataType, l LeafSize, blocks int) (sum schema.FileBounds) {
+	schema.EachLeaf(t, func(leaf arrow.DataType, depth int) { sum = sum.Plus(l.bounds(leaf, depth, blocks)) })
+	return sum
+}
+
+// addSizes adds the blocks of a column to the sizes of its segment.
+func addSizes(sum *schema.FileSizes, t arrow.DataType, blocks []Sizes) {
+	for _, b := range blocks {
+		sum.Text = sum.Text.Plus(b.Text)
+		leaves := b.Leaves
+		if leaves == nil {
+			continue
+		}
+		schema.EachLeaf(t, func(leaf arrow.DataType, depth int) {
+			sum.Bounds = sum.Bounds.Plus(leaves[0].bounds(leaf, depth, 1))
+			leaves = leaves[1:]
+		})
+	}
+}
+
+// sizesOf returns the sizes of a block of a column, whose page has the dictionary distinct.
+func sizesOf(a arrow.Array, distinct codec.Distinct) Sizes {
+	s := Sizes{Text: schema.TextSizeOf(a), Leaves: LeafSizesOf(a)}
+	if isText(a.DataType()) && s.Leaves[0].Values > 0 {
+		s.Leaves[0].Distinct = distinct
+	}
+	return s
+}
+
+// LeafSizesOf returns the sizes of the leaves of some rows, without a dictionary. It returns nil unless schema.HasLeaves.
+func LeafSizesOf(a arrow.Array) []LeafSize {
+	switch {
+	case !schema.HasLeaves(a.DataType()):
+		return nil
+	case isText(a.DataType()):
+		return []LeafSize{{Entries: a.Len(), Values: a.Len() - a.NullN(), Bytes: textBytes(a, nil)}}
+	}
+
+	leaves := schema.Leaves(a, true)
+	out := make([]LeafSize, len(leaves))
+	for i, l := range leaves {
+		out[i] = LeafSize{Entries: l.Entries, Values: l.Count()}
+		if isText(l.Values.DataType()) {
+			out[i].Bytes = textBytes(l.Values, l.Rows)
+		}
+	}
+	return out
+}
+
+// textBytes returns the length of the values of some rows, or of all that are not null.
+func textBytes(a arrow.Array, rows []int32) (n int) {
+	text := a.(interface{ ValueOffsets() []int32 }).ValueOffsets()
+	if rows == nil && a.NullN() == 0 && a.Len() > 0 {
+		return int(text[a.Len()] - text[0])
+	}
+	if rows != nil {
+		for _, i := range rows {
+			n += int(text[i+1] - text[i])
+		}
+		return n
+	}
+	for i := range a.Len() {
+		if a.IsValid(i) {
+			n += int(text[i+1] - text[i])
+		}
+	}
+	return n
+}
+
+// appendSizes writes the section of a column:
+//
+//	u32 leaves, u32 zero
+//	for each block: u64 bytes in CSV, u64 bytes in JSON, and five u32 for each leaf
+func appendSizes(b []byte, blocks []Sizes) []byte {
+	b = le.AppendUint32(b, uint32(len(blocks[0].Leaves)))
+	b = le.AppendUint32(b, 0)
+	for _, s := range blocks {
+		b = le.AppendUint64(b, uint64(s.Text.CSV))
+		b = le.AppendUint64(b, uint64(s.Text.JSON))
+		for _, l := range s.Leaves {
+			for _, n := range []int{l.Entries, l.Values, l.Bytes, l.Distinct.Values, l.Distinct.Bytes} {
+				b = le.AppendUint32(b, uint32(n))
+			}
+		}
+	}
+	return b
+}
+
+// storedLeaves returns the number of leaves whose sizes a column stores.
+func storedLeaves(t arrow.DataType) int {
+	if !schema.HasLeaves(t) {
+		return 0
+	}
+	return schema.CountLeaves(t)
+}
+
+func parseSizes(b []byte, blocks, leaves int) ([]Sizes, error) {
+	c := cursor{b: b}
+	stored := int(c.u32())
+	c.zero(4)
+	if c.err == nil && (stored != leaves || len(c.b) != blocks*(2*8+leaves*5*4)) {
+		return nil, fmt.Errorf("%d bytes for %d leaves; the column has %d leaves and %d blocks", len(c.b), stored, leaves, blocks)
+	}
+
+	out := make([]Sizes, blocks)
+	for i := range out {
+		out[i].Text = schema.TextSize{CSV: int64(c.u64()), JSON: int64(c.u64())}
+		for range leaves {
+			l := LeafSize{Entries: int(c.u32()), Values: int(c.u32()), Bytes: int(c.u32())}
+			l.Distinct = codec.Distinct{Values: int(c.u32()), Bytes: int(c.u32())}
+			out[i].Leaves = append(out[i].Leaves, l)
+		}
+	}
+	return out, c.done()
+}
+
+// putSizes writes the sizes of all columns.
+func (w *Writer) putSizes() {
+	for i, blocks := range w.sizes {
+		if len(blocks) > 0 {
+			w.metas[i].sections = append(w.metas[i].sections, section{id: sectionSizes, span: w.out.put(appendSizes(nil, blocks), partAlign)})
+		}
+	}
+}
+
+// Sizes returns the sizes of a column in each block, or nil for a segment of an older build. The caller must not change them.
+func (r *Reader) Sizes(ctx context.Context, fieldID int32) ([]Sizes, error) {
+	places, err := r.places([]int32{fieldID})
+	if err != nil {
+		return nil, err
+	}
+	return r.sizes(ctx, places[0])
+}
+
+func (r *Reader) sizes(ctx context.Context, place int) ([]Sizes, error) {
+	all, err := indexOf(ctx, r, place, sectionSizes, func(_ *meta, s indexBytes) (*[]Sizes, int, error) {
+		b, err := s.all()
+		if err != nil {
+			return nil, 0, err
+		}
+		blocks, err := parseSizes(b, r.Blocks(), storedLeaves(r.field(place).Type))
+		return &blocks, 3 * len(b), err
+	})
+	if all == nil || err != nil {
+		return nil, err
+	}
+	return *all, nil
+}
+
+// FileSizes returns Summary.Sizes of the Writer of the segment.
+func (r *Reader) FileSizes(ctx context.Context) (sum schema.FileSizes, err error) {
+	for place := range r.columns.len() {
+		blocks, err := r.sizes(ctx, place)
+		if blocks == nil || err != nil {
+			return schema.FileSizes{}, err
+		}
+		addSizes(&sum, r.field(place).Type, blocks)
+	}
+	return sum, nil
+}
+
+// checkSizes compares the stored sizes of a block with its values. The dictionary is compared when a file is made.
+func checkSizes(a arrow.Array, stored Sizes) error {
+	distinct := codec.Distinct{}
+	if stored.Leaves != nil {
+		distinct = stored.Leaves[0].Distinct
+	}
+	if got := sizesOf(a, distinct); got.Text != stored.Text || !slices.Equal(got.Leaves, stored.Leaves) || distinct.Values > a.Len() {
+		return fmt.Errorf("the stored sizes are %v; the values have %v", stored, got)
+	}
+	return nil
+}

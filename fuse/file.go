@@ -1,0 +1,216 @@
+package fuse
+
+import (
+	"context"
+	"io"
+	"path"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/tarnlake/tarn/client/part"
+	"github.com/tarnlake/tarn/expr"
+	"golang.org/x/sys/unix"
+)
+
+// partTimeout is how long the kernel may cache a part. Its contents never
+// change; its name disappears some time after it was last listed.
+const partTimeout = time.Minute
+
+// partFile is a part in one format. Nothing of it is on the local disk: its size follows from the listing, and its pieces are made when they
+// are read. The page cache of the kernel keeps them.
+type partFile struct {
+	view   *view
+	part   *tablePart
+	format part.Format
+}
+
+func (f partFile) path() string {
+	return path.Join("/", f.view.dir, f.part.dir, "…", f.part.name+extension(f.format))
+}
+
+// size returns the size of the file, if it is known without a request.
+func (f partFile) size() (size int64, known bool) {
+	if files, err := f.part.files(f.format); err == nil {
+		size, known = files.Size(f.part.segment)
+	}
+	if known {
+		return size, true
+	}
+	if measured, ok := f.part.measured.Load(f.format); ok {
+		return measured.(int64), true
+	}
+	return 0, false
+}
+
+// open returns the contents. From then on the size is known.
+func (f partFile) open(ctx context.Context) (*part.File, error) {
+	p := f.part
+	if p.cause != nil {
+		return nil, p.cause
+	}
+	files, err := p.files(f.format)
+	if err != nil {
+		return nil, err
+	}
+
+	file, err := patiently(ctx, func(ctx context.Context) (*part.File, error) {
+		return files.Open(ctx, f.view.lake, part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: f.at}, f.view.cache)
+	})
+	if _, known := f.size(); err == nil && !known {
+		p.measured.Store(f.format, file.Size())
+	}
+	return file, err
+}
+
+// at returns the newest known version of the table that has the part, because retention drops the oldest ones.
+func (f partFile) at(ctx context.Context) expr.At {
+	_, _ = f.view.catalog.table(ctx, f.part.dir) // updates it
+	return expr.At{Version: f.part.version.Load(), Table: f.part.tableID}
+}
+
+// measureLater has the files of a directory measured whose sizes are not known, because a program that lists files asks for their sizes
+// next. If too many directories wait, stat measures them.
+func (d *dirNode) measureLater(in *folder) {
+	var unsized []partFile
+	for _, name := range in.order {
+		f := partFile{d.view, in.parts[name], d.format}
+		if f.part == nil || f.part.cause != nil {
+			continue
+		}
+		if _, known := f.size(); !known {
+			unsized = append(unsized, f)
+		}
+	}
+	if unsized == nil {
+		return
+	}
+
+	select {
+	case d.m.unsized <- unsized:
+	default:
+	}
+}
+
+// measure measures files one after the other, until the mount ends.
+func (m *lakeFS) measure() {
+	for {
+		select {
+		case files := <-m.unsized:
+			for _, f := range files {
+				if _, known := f.size(); !known && m.life.Err() == nil {
+					_, _ = f.open(m.life) // stat tries again, and reports the error
+				}
+			}
+		case <-m.life.Done():
+			return
+		}
+	}
+}
+
+// partNode is the node of a partFile.
+type partNode struct {
+	node
+	partFile
+}
+
+var (
+	_ fs.NodeGetattrer   = (*partNode)(nil)
+	_ fs.NodeOpener      = (*partNode)(nil)
+	_ fs.NodeGetxattrer  = (*partNode)(nil)
+	_ fs.NodeListxattrer = (*partNode)(nil)
+)
+
+// placeholderSize is the size of a part while its real size cannot be found
+// out. It is larger than any part: whoever reads that many bytes finds the end.
+const placeholderSize = 1 << 40
+
+// fill sets the attributes, and reports whether the size is exact. It never
+// fails, because query engines skip a file without attributes, and return the
+// rows of the others. They report the error of Open, which comes next.
+func (n *partNode) fill(ctx context.Context, out *fuse.Attr) (exact bool) {
+	if _, known := n.size(); !known && n.part.cause == nil {
+		_, err := n.open(ctx)
+		n.m.fail("stat", n.path(), err)
+	}
+	size, exact := n.size()
+	if !exact {
+		size = placeholderSize
+	}
+
+	n.m.attr(out, 0o444, size, n.part.segment.Committed)
+	out.Blksize = 4096
+	out.Blocks = uint64(max(1, n.part.segment.Bytes)+511) / 512 // in the lake
+	return exact
+}
+
+// Getattr returns size and time.
+func (n *partNode) Getattr(ctx context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+	if n.fill(ctx, &out.Attr) {
+		out.SetTimeout(partTimeout)
+	}
+	return 0
+}
+
+// failed returns the errno for an error of a file. The file was listed, so a reader must not take it for missing.
+func (n *partNode) failed(op string, err error) syscall.Errno {
+	if no := n.m.fail(op, n.path(), err); no != syscall.ENOENT {
+		return no
+	}
+	return syscall.ESTALE
+}
+
+// Open opens the file for reading.
+func (n *partNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
+	if writes(flags) {
+		return nil, 0, syscall.EROFS
+	}
+	file, err := n.open(ctx)
+	if err != nil {
+		return nil, 0, n.failed("open", err)
+	}
+	return &handle{n, file}, fuse.FOPEN_KEEP_CACHE | fuse.FOPEN_NOFLUSH, 0
+}
+
+func writes(flags uint32) bool {
+	return flags&syscall.O_ACCMODE != syscall.O_RDONLY || flags&syscall.O_TRUNC != 0
+}
+
+// handle is an open part.
+type handle struct {
+	n    *partNode
+	file *part.File
+}
+
+var (
+	_ fs.FileReader  = (*handle)(nil)
+	_ fs.FileLseeker = (*handle)(nil)
+)
+
+// Read returns as many bytes as dest has, and fewer only at the end of the file.
+func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
+	b, err := patiently(ctx, func(ctx context.Context) ([]byte, error) {
+		first, err := h.file.BytesAt(ctx, off, len(dest))
+		if err != nil || len(first) == len(dest) { // within one piece, so nothing is copied
+			return first, err
+		}
+		n := copy(dest, first)
+		more, err := h.file.ReadAt(ctx, dest[n:], off+int64(n))
+		return dest[:n+more], err
+	})
+	if err != nil && err != io.EOF {
+		return nil, h.n.failed("read", err)
+	}
+	h.n.m.tally.bytes.Add(int64(len(b)))
+	return fuse.ReadResultData(b), 0
+}
+
+// Lseek finds the unused bytes in front of a footer, so that cp and rsync do not copy them.
+func (h *handle) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
+	at, ok := h.file.SeekData(int64(off), whence == unix.SEEK_HOLE)
+	if !ok {
+		return 0, syscall.ENXIO
+	}
+	return uint64(at), 0
+}

@@ -1,0 +1,44 @@
+package fuse
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// keptListing is the listing of a directory that the kernel keeps, so that reading it again needs no request. The kernel has one for all
+// processes, but they may see different versions (see walks). So a handle may use it only if it has the same names. It is safe for
+// concurrent use.
+type keptListing struct {
+	mu      sync.Mutex
+	names   []string // nil: the kernel has none
+	since   time.Time
+	handles int // that use it
+}
+
+// use reports whether a new handle with these names may use the kernel's listing; then the caller calls done when the handle is closed.
+// forget makes the kernel drop its listing, and reports success.
+func (k *keptListing) use(names []string, now time.Time, forget func() bool) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	same := slices.Equal(k.names, names)
+	stale := now.Sub(k.since) >= partTimeout/2 // a new listing brings all attributes at once, before they expire one by one
+	if k.handles == 0 && (!same || stale) {
+		if k.names != nil && !forget() {
+			return false
+		}
+		k.names = names
+		k.since = now
+		same = true
+	}
+	if same {
+		k.handles++
+	}
+	return same
+}
+
+func (k *keptListing) done() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.handles--
+}

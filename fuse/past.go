@@ -1,0 +1,100 @@
+package fuse
+
+import (
+	"context"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/tarnlake/tarn/client/part"
+	"github.com/tarnlake/tarn/client/sql"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// pastName is the directory with older versions:
+//
+//	.at/42/orders/…                    version 42 of each table that has one
+//	.at/2026-03-01T12:00:00Z/orders/…  each table as it was then
+//	.at/2026-03-01/.csv/orders/…
+//
+// It lists nothing, because find and rsync would otherwise read every version.
+const pastName = ".at"
+
+// pastNode is the directory pastName.
+type pastNode struct{ node }
+
+var (
+	_ fs.NodeLookuper  = (*pastNode)(nil)
+	_ fs.NodeReaddirer = (*pastNode)(nil)
+	_ fs.NodeGetattrer = (*pastNode)(nil)
+)
+
+// Lookup returns the view of a point in time. The view lives as long as the kernel knows its directory.
+func (n *pastNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	at, ok := parsePoint(name, time.Now())
+	if !ok {
+		return nil, syscall.ENOENT
+	}
+
+	child := n.GetChild(name)
+	if child == nil {
+		const slower = 10 // than the newest versions are listed, because only retention changes the past
+		v := n.m.newView("/"+pastName+"/"+name, pastLake{n.m.lake, at}, slower*n.m.dirTimeout)
+		child = n.NewInode(ctx, v.newDir(part.Parquet, ""), v.stableDir(part.Parquet, ""))
+	}
+	n.m.attr(&out.Attr, 0o555, 0, child.Operations().(*dirNode).view.treeTime())
+	out.SetEntryTimeout(partTimeout)
+	return child, 0
+}
+
+// Readdir lists nothing.
+func (*pastNode) Readdir(context.Context) (fs.DirStream, syscall.Errno) {
+	return fs.NewListDirStream(nil), 0
+}
+
+// Getattr returns the attributes.
+func (n *pastNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+	n.m.attr(&out.Attr, 0o555, 0, n.m.started)
+	return 0
+}
+
+// parsePoint reads a version, or a time that has passed.
+func parsePoint(name string, now time.Time) (at expr.At, ok bool) {
+	if version, err := strconv.ParseInt(name, 10, 64); err == nil {
+		return expr.At{Version: version}, version > 0
+	}
+	t, err := sql.ParseTime(name)
+	return expr.At{Time: t}, err == nil && !t.IsZero() && !t.After(now)
+}
+
+// pastLake is a lake whose newest versions are those of a point in time.
+type pastLake struct {
+	Lake
+	at expr.At
+}
+
+// Tables returns the tables that have the point.
+func (l pastLake) Tables(ctx context.Context) (then []wire.TableInfo, _ error) {
+	now, err := l.Lake.Tables(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, info := range now {
+		if info.Version < l.at.Version {
+			continue
+		}
+		old, err := l.Table(ctx, info.Name, l.at)
+		switch {
+		case err == nil:
+			old.Name = info.Name
+			then = append(then, old)
+		case !fault.IsCode(err, fault.VersionNotFound) && !fault.IsCode(err, fault.TableNotFound):
+			return nil, err
+		}
+	}
+	return then, nil
+}

@@ -1,0 +1,113 @@
+package fuse
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
+)
+
+const (
+	// statusName is the file that describes the mount, as JSON.
+	statusName = ".status"
+
+	// statusBytes is its size. Spaces fill it up, so that stat is right although the text changes.
+	statusBytes = 8 << 10
+)
+
+// status is the contents of statusName.
+type status struct {
+	Cluster     string    `json:"cluster"` // "ok", or why the tables cannot be listed
+	Tables      int       `json:"tables"`
+	Listed      time.Time `json:"listed"` // when a node last sent the list of tables
+	Process     int       `json:"pid"`
+	Started     time.Time `json:"started"`
+	MemoryBytes int64     `json:"memory_bytes"`
+	MemoryLimit int64     `json:"memory_limit"`
+	ReadBytes   int64     `json:"read_bytes"`
+	Failures    int64     `json:"failures"`
+	LastFailure *failure  `json:"last_failure,omitempty"`
+}
+
+// failure is an operation that failed.
+type failure struct {
+	At        time.Time `json:"at"`
+	Operation string    `json:"operation"`
+	Path      string    `json:"path"`
+	Error     string    `json:"error"`
+}
+
+// tally counts what the mount does. It is safe for concurrent use.
+type tally struct {
+	bytes    atomic.Int64
+	failures atomic.Int64
+	last     atomic.Pointer[failure]
+}
+
+func (t *tally) fail(op, path string, err error) {
+	t.failures.Add(1)
+	t.last.Store(&failure{time.Now().UTC(), op, brief(path), brief(err.Error())})
+}
+
+// brief cuts a text, so that four of them fit statusBytes, also if JSON needs six bytes for each character.
+func brief(text string) string { return fmt.Sprintf("%.300s", text) }
+
+func (m *lakeFS) status(ctx context.Context) status {
+	s := status{
+		Cluster: "ok", Process: os.Getpid(), Started: m.started.UTC(), MemoryBytes: m.cache.Bytes(), MemoryLimit: m.opts.MemoryBytes,
+		ReadBytes: m.tally.bytes.Load(), Failures: m.tally.failures.Load(), LastFailure: m.tally.last.Load(),
+	}
+	if _, err := m.newest.catalog.list(ctx); err != nil {
+		s.Cluster = brief(err.Error())
+	}
+	l := m.newest.catalog.latest()
+	s.Tables = len(l.order)
+	s.Listed = l.at.UTC()
+	return s
+}
+
+// statusNode is the file statusName.
+type statusNode struct{ node }
+
+var (
+	_ fs.NodeOpener    = (*statusNode)(nil)
+	_ fs.NodeGetattrer = (*statusNode)(nil)
+	_ fs.FileReader    = statusHandle(nil)
+)
+
+// Getattr returns the attributes.
+func (n *statusNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+	n.m.attr(&out.Attr, 0o444, statusBytes, n.m.started)
+	return 0
+}
+
+// Open takes the status, which stays the same for the handle.
+func (n *statusNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
+	if writes(flags) {
+		return nil, 0, syscall.EROFS
+	}
+	text, err := json.MarshalIndent(n.m.status(ctx), "", "  ")
+	if err != nil {
+		return nil, 0, n.m.fail("open", statusName, err)
+	}
+
+	file := append(bytes.Repeat([]byte{' '}, statusBytes-1), '\n')
+	copy(file, text)
+	return statusHandle(file), fuse.FOPEN_DIRECT_IO, 0
+}
+
+// statusHandle is the open file statusName.
+type statusHandle []byte
+
+// Read returns bytes of the status.
+func (h statusHandle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
+	n := copy(dest, h[min(off, int64(len(h))):])
+	return fuse.ReadResultData(dest[:n]), 0
+}

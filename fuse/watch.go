@@ -1,0 +1,193 @@
+package fuse
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"sync"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"golang.org/x/sync/singleflight"
+)
+
+const (
+	// patience is how long a call runs before the node is probed. A call may take any time as long as the node answers probes, because its
+	// disk may be slow.
+	patience = time.Second
+
+	// probeTimeout is how long a node may take to list its tables.
+	probeTimeout = 10 * time.Second
+
+	// shortFailure is how long a probe may take to fail without consequences for other calls.
+	shortFailure = 100 * time.Millisecond
+)
+
+// watchedLake is a Lake whose node may hang. Programs wait for such a node once. Then their calls go to another node. If there is none, all
+// calls fail at once, until a probe in the background gets an answer. Otherwise a program that visits many files would wait at each of them.
+// It is safe for concurrent use.
+type watchedLake struct {
+	lake    Lake
+	life    context.Context
+	probing singleflight.Group
+
+	mu     sync.Mutex
+	outage error           // nil: calls are sent
+	calls  context.Context // ends when the node is given up
+	giveUp context.CancelCauseFunc
+}
+
+// errNextNode ends the calls of a node that hangs, so that they are sent to another one.
+var errNextNode = fault.Errorf(fault.Unavailable, "the node does not answer")
+
+func watch(life context.Context, lake Lake) *watchedLake {
+	w := &watchedLake{lake: lake, life: life}
+	w.calls, w.giveUp = context.WithCancelCause(life)
+	return w
+}
+
+// run runs a call, and again if another node takes over.
+func (w *watchedLake) run(ctx context.Context, call func(context.Context) error) error {
+	for {
+		if err := w.runOnce(ctx, call); err != errNextNode {
+			return err
+		}
+	}
+}
+
+func (w *watchedLake) runOnce(ctx context.Context, call func(context.Context) error) error {
+	w.mu.Lock()
+	outage := w.outage
+	calls := w.calls
+	w.mu.Unlock()
+	if outage != nil {
+		return outage
+	}
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(calls, cancel)()
+	defer time.AfterFunc(patience, func() { w.watchCall(ctx) }).Stop()
+	err := call(ctx)
+	if err != nil && calls.Err() != nil {
+		return context.Cause(calls)
+	}
+	return err
+}
+
+// watchCall probes the node until a slow call has ended.
+func (w *watchedLake) watchCall(call context.Context) {
+	for call.Err() == nil {
+		_, _, _ = w.probing.Do("", func() (any, error) {
+			w.check()
+			return nil, nil
+		})
+		select {
+		case <-call.Done():
+		case <-time.After(patience):
+		}
+	}
+}
+
+// check returns when a node answers. If this one does not, it ends the running calls.
+func (w *watchedLake) check() {
+	err := w.probe()
+	if err == nil {
+		return
+	}
+	if w.lake.NextNode() && w.probe() == nil {
+		w.restart(errNextNode, nil)
+		return
+	}
+
+	w.restart(err, err)
+	for w.lake.NextNode(); w.probe() != nil; w.lake.NextNode() {
+	}
+	w.restart(errNextNode, nil)
+}
+
+// restart ends the running calls with an error, and sets the outage for the next ones.
+func (w *watchedLake) restart(running, outage error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.giveUp(running)
+	w.calls, w.giveUp = context.WithCancelCause(w.life)
+	w.outage = outage
+}
+
+// probe returns an error if the node lets a caller wait in vain.
+func (w *watchedLake) probe() error {
+	ctx, cancel := context.WithTimeout(w.life, probeTimeout)
+	defer cancel()
+	begun := time.Now()
+	_, err := w.lake.Tables(ctx)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil:
+		return fault.Errorf(fault.DeadlineExceeded, "the node has not answered for %s", probeTimeout).WithHint("tarn status")
+	case fault.IsCode(err, fault.Unavailable) && time.Since(begun) >= shortFailure:
+		return err
+	}
+	return nil
+}
+
+func ask[T any](ctx context.Context, w *watchedLake, call func(context.Context) (T, error)) (answer T, err error) {
+	err = w.run(ctx, func(ctx context.Context) error {
+		answer, err = call(ctx)
+		return err
+	})
+	return answer, err
+}
+
+// Tables implements Lake.
+func (w *watchedLake) Tables(ctx context.Context) ([]wire.TableInfo, error) {
+	return ask(ctx, w, w.lake.Tables)
+}
+
+// Table implements Lake.
+func (w *watchedLake) Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error) {
+	return ask(ctx, w, func(ctx context.Context) (wire.TableInfo, error) { return w.lake.Table(ctx, name, at) })
+}
+
+// Segments implements Lake.
+func (w *watchedLake) Segments(ctx context.Context, name string, at expr.At) (wire.SegmentList, error) {
+	return ask(ctx, w, func(ctx context.Context) (wire.SegmentList, error) { return w.lake.Segments(ctx, name, at) })
+}
+
+// Layout implements Lake.
+func (w *watchedLake) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+	return ask(ctx, w, func(ctx context.Context) (wire.Layout, error) { return w.lake.Layout(ctx, req) })
+}
+
+// NextNode implements Lake.
+func (w *watchedLake) NextNode() bool { return w.lake.NextNode() }
+
+// Scan implements Lake. At another node it continues behind the rows that it has yielded.
+func (w *watchedLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+	return func(yield func(arrow.RecordBatch, error) bool) {
+		yielded := int64(0)
+		err := w.run(ctx, func(ctx context.Context) error {
+			skip := yielded
+			for batch, err := range w.lake.Scan(ctx, q) {
+				if err != nil {
+					return err
+				}
+				old := min(skip, batch.NumRows())
+				skip -= old
+				if old > 0 {
+					batch = batch.NewSlice(old, batch.NumRows())
+				}
+				yielded += batch.NumRows()
+				if !yield(batch, nil) {
+					break
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			yield(nil, err)
+		}
+	}
+}

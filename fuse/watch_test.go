@@ -1,0 +1,119 @@
+package fuse
+
+import (
+	"context"
+	"iter"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// hangingLake answers nothing while hangs is set, also in the middle of a scan. Each batch takes slow.
+type hangingLake struct {
+	*fakeLake
+	hangs atomic.Bool
+	spare bool // another node answers
+	slow  time.Duration
+}
+
+func (l *hangingLake) wait(ctx context.Context) error {
+	if l.hangs.Load() {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+func (l *hangingLake) NextNode() bool {
+	if l.spare {
+		l.hangs.Store(false)
+	}
+	return l.spare
+}
+
+func (l *hangingLake) Tables(ctx context.Context) ([]wire.TableInfo, error) {
+	if err := l.wait(ctx); err != nil {
+		return nil, err
+	}
+	return l.fakeLake.Tables(ctx)
+}
+
+func (l *hangingLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+	return func(yield func(arrow.RecordBatch, error) bool) {
+		for batch, err := range l.fakeLake.Scan(ctx, q) {
+			time.Sleep(l.slow)
+			if err == nil {
+				err = l.wait(ctx)
+			}
+			if !yield(batch, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// scanOrders returns the rows of a segment with 3,000, and calls first after the first batch.
+func scanOrders(t *testing.T, w *watchedLake, first func()) (rows int64, _ error) {
+	for batch, err := range w.Scan(t.Context(), &expr.Query{Table: "orders", Segments: []string{"00000001-00000001"}}) {
+		if err != nil {
+			return rows, err
+		}
+		if rows == 0 {
+			first()
+		}
+		rows += batch.NumRows()
+	}
+	return rows, nil
+}
+
+// TestHangingNodeDelaysOnce uses the fake clock of synctest.
+func TestHangingNodeDelaysOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &hangingLake{fakeLake: shopLake()}
+		w := watch(t.Context(), l)
+		begun := time.Now()
+		if _, err := scanOrders(t, w, func() { l.hangs.Store(true) }); errnoOf(err) != syscall.ETIMEDOUT {
+			t.Fatalf("a scan of a node that hangs: %v; want ETIMEDOUT", err)
+		}
+		if waited := time.Since(begun); waited != patience+probeTimeout {
+			t.Errorf("it waited for %s", waited)
+		}
+
+		for range 100 {
+			time.Sleep(time.Second)
+			begun := time.Now()
+			if _, err := w.Tables(t.Context()); errnoOf(err) != syscall.ETIMEDOUT || time.Since(begun) > 0 {
+				t.Fatalf("a later call: %v after %s; want ETIMEDOUT at once", err, time.Since(begun))
+			}
+		}
+
+		l.hangs.Store(false)
+		time.Sleep(probeTimeout + time.Second)
+		if _, err := w.Tables(t.Context()); err != nil {
+			t.Errorf("after the node has come back: %v", err)
+		}
+	})
+}
+
+func TestAnotherNodeTakesOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &hangingLake{fakeLake: shopLake(), spare: true}
+		if rows, err := scanOrders(t, watch(t.Context(), l), func() { l.hangs.Store(true) }); rows != 3000 || err != nil {
+			t.Errorf("%d rows, %v; want 3000", rows, err)
+		}
+	})
+}
+
+func TestSlowScansGoOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &hangingLake{fakeLake: shopLake(), slow: 10 * probeTimeout}
+		if rows, err := scanOrders(t, watch(t.Context(), l), func() {}); rows != 3000 || err != nil || l.scans.Load() != 1 {
+			t.Errorf("%d rows of %d scans, %v; want 3000 of one", rows, l.scans.Load(), err)
+		}
+	})
+}
