@@ -98,6 +98,9 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 			entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(hiddenTrees[name], "").Ino})
 		}
 	}
+	if d.IsRoot() && d.m.box != nil {
+		entries = append(entries, d.m.box.Entry())
+	}
 	for _, name := range l.order {
 		entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(d.format, "/"+name).Ino})
 	}

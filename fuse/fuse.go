@@ -11,8 +11,8 @@
 // another name. Package part tells its size and makes its bytes when they are
 // read; nothing of it is written to a disk.
 //
-// The package reads tables through a Lake, such as a *client.Client, and never
-// writes to it.
+// The package reads tables through a Lake, such as a *client.Client. Only the
+// drop box, package dropbox, writes to them.
 package fuse
 
 import (
@@ -27,6 +27,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/fuse/dropbox"
 )
 
 // Lake is the access to a cluster that the mount needs; *client.Client
@@ -65,6 +66,13 @@ type Options struct {
 	// AllowOther lets other users read the mount. Without it only the user who
 	// mounts has access, not even root.
 	AllowOther bool
+
+	// Ingest receives the files of the drop box DIR/.ingest, which keeps them
+	// below CacheDir until then. nil: the mount has no drop box.
+	Ingest dropbox.Lake
+
+	// Addr is the address of the cluster, as Mounts reports it.
+	Addr string
 
 	// Refresh is the maximum age of a listing; the default is 1 second.
 	Refresh time.Duration

@@ -21,7 +21,7 @@ const fsType = "tarn"
 // mountEntry is a Tarn mount as listed by the kernel.
 type mountEntry struct {
 	point  string // absolute, without symbolic links
-	source string // see sourceName
+	source string // see sourceOf
 }
 
 // sourceName is the device name of mounts of this process: tarn:PID:START. It
@@ -51,7 +51,7 @@ func startOf(pid int) string {
 // server returns the process that serves the mount, and whether it is running.
 func (m mountEntry) server() (pid int, alive bool) {
 	words := strings.Split(m.source, ":")
-	if len(words) != 3 {
+	if len(words) < 3 {
 		return 0, true // unknown form: treat the mount as alive
 	}
 	pid, err := strconv.Atoi(words[1])

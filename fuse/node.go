@@ -10,7 +10,9 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"github.com/tarnlake/tarn/client/part"
+	"github.com/tarnlake/tarn/fuse/dropbox"
 	"github.com/zeebo/xxh3"
+	"golang.org/x/sys/unix"
 )
 
 // lakeFS is the state that all nodes of the filesystem share.
@@ -19,6 +21,7 @@ type lakeFS struct {
 	life    context.Context // ends with the mount
 	newest  *view
 	cache   *part.Cache
+	box     *dropbox.Box    // nil: the mount has no drop box
 	unsized chan []partFile // to be measured in the background
 	threads threads
 	tally   tally
@@ -92,7 +95,21 @@ type node struct {
 	m *lakeFS
 }
 
-var _ fs.NodeStatfser = (*node)(nil)
+var (
+	_ fs.NodeStatfser = (*node)(nil)
+	_ fs.NodeAccesser = (*node)(nil)
+)
+
+// Access allows everything but writing, and running files. The kernel lets no other user in, unless the mount allows others.
+func (n *node) Access(_ context.Context, mask uint32) syscall.Errno {
+	switch {
+	case mask&unix.W_OK != 0:
+		return syscall.EROFS
+	case mask&unix.X_OK != 0 && !n.IsDir():
+		return syscall.EACCES
+	}
+	return 0
+}
 
 // Statfs returns the size of all tables. The filesystem is full, like every
 // read-only one.
@@ -151,6 +168,8 @@ func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.Entry
 	switch {
 	case isTree && d.isTop():
 		return d.child(ctx, format, "", d.view.treeTime(), out)
+	case name == dropbox.Name && d.IsRoot() && d.m.box != nil:
+		return d.m.box.Root(ctx, &d.Inode, out)
 	case name == pastName && d.IsRoot():
 		d.m.attr(&out.Attr, 0o555, 0, d.m.started)
 		return d.NewInode(ctx, &pastNode{node{m: d.m}}, stable(syscall.S_IFDIR, name))

@@ -9,8 +9,8 @@ import (
 )
 
 // readOnly rejects every modifying operation with EROFS. The kernel mounts the
-// filesystem read-only, too. This is the second protection, because some
-// defaults of go-fuse report success (unlink and rmdir).
+// filesystem read-only, too, unless it has a drop box. Some defaults of go-fuse
+// report success (unlink and rmdir).
 type readOnly struct{}
 
 var (

@@ -15,6 +15,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/fuse/dropbox"
 )
 
 // Server is one mount. It is safe for concurrent use.
@@ -23,6 +24,7 @@ type Server struct {
 	source string
 	kernel *fuse.Server
 	cache  *part.Cache
+	box    *dropbox.Box // nil: the mount has no drop box
 	log    *slog.Logger
 	stop   context.CancelFunc // cancels running operations
 	ending sync.Once
@@ -86,14 +88,20 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 		return nil, err
 	}
 
-	source := sourceName()
+	m.box, err = openDropBox(ctx, m.newest.catalog, point, opts)
+	if err != nil {
+		return nil, err
+	}
+
+	source := sourceOf(opts)
 	kernel, err := m.serve(point, source)
 	if err != nil {
+		m.box.Close()
 		return nil, fault.Errorf(fault.Unsupported, "mount %s: %w", point, err)
 	}
 
 	go m.measure()
-	return &Server{dir: point, source: source, kernel: kernel, cache: m.cache, log: m.log, gone: make(chan struct{})}, nil
+	return &Server{dir: point, source: source, kernel: kernel, cache: m.cache, box: m.box, log: m.log, gone: make(chan struct{})}, nil
 }
 
 // serve mounts the filesystem and starts to serve it.
@@ -136,13 +144,14 @@ func mountOptions(opts Options, source string) *fs.Options {
 	o.ExplicitDataCacheControl = true // contents never change, so a read needs no fresh attributes
 	o.DisableSplice = true            // slower than a plain copy for random reads
 	o.MountOptions.Logger = o.Logger
+	writable := opts.writable || opts.Ingest != nil
 	if os.Geteuid() == 0 {
 		o.DirectMountStrict = true
 		o.DirectMountFlags = syscall.MS_NOSUID | syscall.MS_NODEV
-		if !opts.writable {
+		if !writable {
 			o.DirectMountFlags |= syscall.MS_RDONLY
 		}
-	} else if !opts.writable {
+	} else if !writable {
 		o.Options = append(o.Options, "ro")
 	}
 
@@ -164,6 +173,7 @@ func (s *Server) serveToEnd() {
 func (s *Server) finish() {
 	s.ending.Do(func() {
 		s.stop()
+		s.box.Close()
 		s.cache.Close()
 		if err := s.removeMount(); err != nil {
 			s.log.Error("mount: cleanup failed", "dir", s.dir, "cause", err)

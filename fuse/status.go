@@ -12,6 +12,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/tarnlake/tarn/fuse/dropbox"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 	statusName = ".status"
 
 	// statusBytes is its size. Spaces fill it up, so that stat is right although the text changes.
-	statusBytes = 8 << 10
+	statusBytes = 12 << 10
 )
 
 // status is the contents of statusName.
@@ -34,6 +35,8 @@ type status struct {
 	ReadBytes   int64     `json:"read_bytes"`
 	Failures    int64     `json:"failures"`
 	LastFailure *failure  `json:"last_failure,omitempty"`
+
+	Ingest *dropbox.Stats `json:"ingest,omitempty"`
 }
 
 // failure is an operation that failed.
@@ -56,7 +59,7 @@ func (t *tally) fail(op, path string, err error) {
 	t.last.Store(&failure{time.Now().UTC(), op, brief(path), brief(err.Error())})
 }
 
-// brief cuts a text, so that four of them fit statusBytes, also if JSON needs six bytes for each character.
+// brief cuts a text, so that five of them fit statusBytes, also if JSON needs six bytes for each character.
 func brief(text string) string { return fmt.Sprintf("%.300s", text) }
 
 func (m *lakeFS) status(ctx context.Context) status {
@@ -67,6 +70,12 @@ func (m *lakeFS) status(ctx context.Context) status {
 	if _, err := m.newest.catalog.list(ctx); err != nil {
 		s.Cluster = brief(err.Error())
 	}
+	if m.box != nil {
+		s.Ingest = new(m.box.Stats())
+		s.Ingest.LastError = brief(s.Ingest.LastError)
+		s.Ingest.Spool = brief(s.Ingest.Spool)
+	}
+
 	l := m.newest.catalog.latest()
 	s.Tables = len(l.order)
 	s.Listed = l.at.UTC()

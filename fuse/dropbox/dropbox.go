@@ -1,0 +1,183 @@
+// Package dropbox is the writable directory of a mount. A file that a program
+// writes to .ingest/TABLE/ is loaded into that table, once and in one commit.
+//
+//	.ingest/orders/may.csv             being written, waiting, or rejected
+//	.ingest/orders/may.csv.done        the receipt of a loaded file
+//	.ingest/orders/may.csv.rejected    the reasons why it was not loaded
+//
+// The files are kept in the spool, a local directory that outlives the mount.
+// The name of a file is the idempotency key of its load, so every attempt can
+// be repeated. docs/drop-box.md has the rules for users.
+//
+// The drop box depends on FLUSH requests. No file of the same mount may answer
+// one with ENOSYS, because the kernel then sends none for any file.
+package dropbox
+
+import (
+	"cmp"
+	"container/list"
+	"context"
+	"iter"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// Name is the name of the drop box in the root of a mount.
+const Name = ".ingest"
+
+// Lake is the access to a cluster that the drop box needs; *client.Client
+// implements it. It must be safe for concurrent use.
+type Lake interface {
+	// Status returns the id of the cluster, among other things.
+	Status(ctx context.Context) (wire.Status, error)
+
+	// Table describes the table called name at the snapshot at.
+	Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error)
+
+	// History returns the versions that retention keeps, oldest first.
+	History(ctx context.Context, name string) ([]wire.Commit, error)
+
+	// Loaded returns the receipt of an earlier load with the same key.
+	Loaded(ctx context.Context, table string, once client.Once) (before wire.Receipt, known bool, err error)
+
+	// LoadOnce adds all batches in one commit, unless the key is known.
+	LoadOnce(ctx context.Context, table string, once client.Once, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error)
+}
+
+// Options are the settings of a drop box. Only Delay may be zero.
+type Options struct {
+	// CacheDir is the directory below which the spool is.
+	CacheDir string
+
+	// MountDir is the absolute path of the mount. Together with the id of the
+	// cluster it selects the spool.
+	MountDir string
+
+	// Tables returns the tables by the names of their directories. While the
+	// cluster is down it returns the last known ones. The map is only read.
+	Tables func(ctx context.Context) map[string]wire.TableInfo
+
+	// Logger receives a line for each rejected file and each failure.
+	Logger *slog.Logger
+
+	// Delay is the time between closing a file and loading it; the default is 1
+	// second. Programs need it to set the mode of a file or to rename it.
+	Delay time.Duration
+}
+
+const (
+	defaultDelay = time.Second
+
+	// loaders is the number of concurrent loads. Each one streams its file, so
+	// this also limits the memory.
+	loaders = 4
+
+	// maxFiles limits the files in the spool, apart from receipts, because each
+	// has an entry in memory.
+	maxFiles = 100_000
+)
+
+// Box is the drop box of one mount. It is safe for concurrent use.
+type Box struct {
+	lake    Lake
+	opts    Options
+	spool   *spool
+	owner   uint32 // user id
+	opened  time.Time
+	stop    context.CancelFunc
+	workers sync.WaitGroup
+
+	mu      sync.Mutex // also guards all folders, files and handles
+	ready   *sync.Cond // signals a new file in queue, or closed
+	queue   list.List  // of *file, whose delay is over
+	folders map[string]*folder
+	files   int    // in all folders
+	lastID  uint64 // of files
+	stats   Stats
+	closed  bool
+}
+
+// Stats are the counters of a drop box.
+type Stats struct {
+	Waiting     int       `json:"waiting"`                // closed files that wait for a first or another attempt
+	Loading     int       `json:"loading"`                // files that are being loaded
+	Done        int64     `json:"done"`                   // since the start of the mount, with duplicates
+	Rejected    int64     `json:"rejected"`               // since the start of the mount
+	LastError   string    `json:"last_error,omitempty"`   // of the last failed attempt or rejected file
+	LastErrorAt time.Time `json:"last_error_at,omitzero"` // when it happened
+	Spool       string    `json:"spool"`                  // the directory with the files
+}
+
+// Open opens the spool and continues with the files that an earlier mount has
+// left there. ctx limits only this call. The caller must close the box.
+func Open(ctx context.Context, lake Lake, opts Options) (*Box, error) {
+	status, err := lake.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	spool, err := openSpool(ctx, opts.CacheDir, status.Cluster, opts.MountDir)
+	if err != nil {
+		return nil, err
+	}
+
+	opts.Delay = cmp.Or(opts.Delay, defaultDelay)
+	b := &Box{lake: lake, opts: opts, spool: spool, owner: uint32(os.Geteuid()), opened: time.Now(), folders: map[string]*folder{}}
+	b.ready = sync.NewCond(&b.mu)
+	b.stats.Spool = spool.dir
+	if err := b.readSpool(); err != nil {
+		spool.close()
+		return nil, spoolError(spool.dir, err)
+	}
+
+	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	b.stop = stop
+	for range loaders {
+		b.workers.Go(func() { b.work(life) })
+	}
+	b.workers.Go(func() { b.expireReceipts(life) })
+	return b, nil
+}
+
+// Stats returns the counters. It makes no request and reads no file.
+func (b *Box) Stats() Stats {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.stats
+}
+
+// Close cancels the running loads and releases the spool. The next mount of
+// the same directory loads the remaining files. Files that are still open can
+// no longer be written. Close may be called twice, and on nil.
+func (b *Box) Close() {
+	if b == nil {
+		return
+	}
+
+	b.mu.Lock()
+	b.closed = true
+	b.ready.Broadcast()
+	b.mu.Unlock()
+
+	b.stop()
+	b.workers.Wait()
+	b.spool.close()
+}
+
+// noteError logs an error about a file, and keeps it for Stats. The caller
+// holds b.mu.
+func (b *Box) noteError(what string, f *file, err error) {
+	path := f.folder.name + "/" + f.name
+	cause := fault.FromError(err).Message
+	b.stats.LastError = path + ": " + what + ": " + cause
+	b.stats.LastErrorAt = time.Now()
+	b.opts.Logger.Warn("drop box: "+what, "file", path, "cause", cause)
+}

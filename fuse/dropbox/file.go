@@ -1,0 +1,141 @@
+package dropbox
+
+import (
+	"container/list"
+	"errors"
+	"io/fs"
+	"os"
+	"time"
+)
+
+// file is a file in the spool that is not a receipt. The callers of its methods
+// hold the mutex of the box.
+//
+//	incomplete --close--> complete --load--> removed, with NAME.done
+//	    |                    |
+//	    +---> rejected <-----+               with NAME.rejected
+//
+// A write makes any file incomplete again.
+type file struct {
+	folder  *folder
+	id      uint64
+	name    string
+	mark    mark
+	removed bool
+
+	writers map[*handle]bool // handles that are open for writing
+	changed bool             // by these writers
+	changes int              // counts writes, to notice one during an fsync
+	damage  string           // why the contents may be cut short; "": no reason is known
+
+	timer    *time.Timer   // runs during the delay
+	queued   *list.Element // in the queue of the box
+	loading  bool          // a loader owns the file; nothing else changes it
+	failures int           // failed attempts in a row
+	first    *attempt      // nil: no rows were sent yet
+}
+
+func (f *file) path() string { return f.folder.path(f.name) }
+
+// busy reports whether the rows of the file may be in the table already. Then
+// its name and its contents must stay, so that the next attempt finds them.
+func (f *file) busy() bool { return f.loading || f.first != nil }
+
+// setMark changes the state. It is durable after the next fsync of the file.
+func (f *file) setMark(m mark) error {
+	if !f.removed {
+		if err := os.Chmod(f.path(), fs.FileMode(m)); err != nil {
+			return err
+		}
+	}
+	f.mark = m
+	return nil
+}
+
+// beginChange makes the file durably incomplete, before its contents change.
+func (f *file) beginChange() error {
+	if !f.changed {
+		f.damage = "" // a new writer continues or corrects the file
+	}
+	f.changed = true
+	f.changes++
+	if f.mark == incomplete || f.removed {
+		return nil
+	}
+
+	f.folder.removeReceipts(f.name)
+	return errors.Join(f.setMark(incomplete), syncPath(f.path()))
+}
+
+// spoil records why the file may lack some of its contents.
+func (f *file) spoil(why string) error {
+	err := f.beginChange()
+	f.damage = why
+	return err
+}
+
+// retry takes a rejected file again, as it is.
+func (f *file) retry() error {
+	f.damage = ""
+	f.folder.removeReceipts(f.name)
+	if err := errors.Join(f.setMark(complete), syncPath(f.path())); err != nil {
+		return err
+	}
+	f.schedule(f.folder.box.opts.Delay)
+	return nil
+}
+
+// forget removes the file from memory, after it has left the spool.
+func (f *file) forget() {
+	f.unschedule()
+	f.removed = true
+	f.folder.box.files--
+	delete(f.folder.files, f.name)
+}
+
+// isDue reports whether a loader has to load or to reject the file.
+func (f *file) isDue() bool {
+	if f.removed || f.mark == rejected || len(f.writers) > 0 || isTemporary(f.name) {
+		return false
+	}
+
+	// Some programs create a file, and open it again to write it.
+	info, err := os.Stat(f.path())
+	return err != nil || info.Size() > 0 || f.mark == incomplete
+}
+
+// schedule puts the file into the queue after a delay, if it is due.
+func (f *file) schedule(delay time.Duration) {
+	f.unschedule()
+	b := f.folder.box
+	if b.closed || !f.isDue() {
+		return
+	}
+
+	b.stats.Waiting++
+	var timer *time.Timer
+	timer = time.AfterFunc(delay, func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if f.timer == timer {
+			f.queued = b.queue.PushBack(f)
+			b.ready.Signal()
+		}
+	})
+	f.timer = timer
+}
+
+func (f *file) unschedule() {
+	if f.timer == nil {
+		return
+	}
+
+	b := f.folder.box
+	b.stats.Waiting--
+	f.timer.Stop()
+	f.timer = nil
+	if f.queued != nil {
+		b.queue.Remove(f.queued)
+		f.queued = nil
+	}
+}

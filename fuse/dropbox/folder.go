@@ -1,0 +1,226 @@
+package dropbox
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// folder is the directory of one table. Unless a comment says otherwise, the
+// callers of its methods hold the mutex of the box.
+type folder struct {
+	box    *Box
+	name   string // in the mount
+	table  string
+	stored bool             // it exists in the spool
+	files  map[string]*file // without receipts
+}
+
+// folderOf returns the folder with this name, which it creates in memory.
+func (b *Box) folderOf(name, table string) *folder {
+	if b.folders[name] == nil {
+		b.folders[name] = &folder{box: b, name: name, table: table, files: map[string]*file{}}
+	}
+	return b.folders[name]
+}
+
+func (d *folder) spoolPath(names ...string) string {
+	return filepath.Join(d.box.spool.tablesDir(), d.name, filepath.Join(names...))
+}
+
+// path returns where a file or a receipt is stored; for "", their directory.
+func (d *folder) path(name string) string { return d.spoolPath("files", name) }
+
+func (d *folder) attemptPath(name string) string { return d.spoolPath("attempts", name) }
+
+// store creates the folder in the spool. The name of the table comes last, so
+// a folder without it has no files.
+func (d *folder) store() error {
+	if d.stored {
+		return nil
+	}
+	if err := errors.Join(makeDirs(d.path("")), makeDirs(d.attemptPath(""))); err != nil {
+		return err
+	}
+
+	err := d.box.spool.write(d.spoolPath("table"), []byte(d.table))
+	d.stored = err == nil
+	return err
+}
+
+// isEmpty reports whether the folder has neither files nor receipts.
+func (d *folder) isEmpty() bool {
+	dir, err := os.Open(d.path(""))
+	if err != nil {
+		return true
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(1) // an error leaves none
+	return len(names) == 0
+}
+
+func (d *folder) add(name string, m mark) *file {
+	d.box.lastID++
+	d.box.files++
+	f := &file{folder: d, id: d.box.lastID, name: name, mark: m, writers: map[*handle]bool{}}
+	d.files[name] = f
+	return f
+}
+
+// create makes an empty file, and returns it opened.
+func (d *folder) create(name string) (*file, *os.File, error) {
+	if d.box.files >= maxFiles {
+		return nil, nil, syscall.ENOSPC
+	}
+	if err := d.store(); err != nil {
+		return nil, nil, err
+	}
+
+	data, err := os.OpenFile(d.path(name), os.O_CREATE|os.O_EXCL|os.O_RDWR, fs.FileMode(incomplete))
+	if err != nil {
+		return nil, nil, err
+	}
+
+	f := d.add(name, incomplete)
+	f.changed = true
+	d.removeReceipts(name)
+	return f, data, nil
+}
+
+// removeReceipts removes the receipts of an earlier file with this name, so
+// that nobody takes them for those of the new one.
+func (d *folder) removeReceipts(name string) {
+	os.Remove(d.path(name + doneSuffix)) // most names have none
+	os.Remove(d.path(name + rejectedSuffix))
+}
+
+// remove removes a file or a receipt.
+func (d *folder) remove(name string) error {
+	f := d.files[name]
+	if f != nil && f.loading {
+		return syscall.EBUSY
+	}
+	if err := os.Remove(d.path(name)); err != nil || f == nil {
+		return err
+	}
+
+	f.forget()
+	return removeIfExists(d.attemptPath(name))
+}
+
+// rename gives a file another name, and replaces a file with that name. A
+// rejected file is tried again.
+func (d *folder) rename(from, to string) error {
+	f := d.files[from]
+	replaced := d.files[to]
+	switch {
+	case f == nil:
+		return syscall.ENOENT
+	case f.busy() || replaced != nil && replaced.busy():
+		return syscall.EBUSY
+	}
+	if err := os.Rename(d.path(from), d.path(to)); err != nil {
+		return err
+	}
+
+	if replaced != nil {
+		replaced.forget()
+	}
+	delete(d.files, from)
+	d.files[to] = f
+	f.name = to
+	d.removeReceipts(to)
+	if f.mark == rejected {
+		d.removeReceipts(from)
+		return f.retry()
+	}
+
+	f.schedule(d.box.opts.Delay)
+	return nil
+}
+
+// readSpool finds the files of earlier mounts, and schedules them.
+func (b *Box) readSpool() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	dirs, err := os.ReadDir(b.spool.tablesDir())
+	if err != nil {
+		return err
+	}
+
+	for _, dir := range dirs {
+		table, err := os.ReadFile(filepath.Join(b.spool.tablesDir(), dir.Name(), "table"))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+
+		d := b.folderOf(dir.Name(), string(table))
+		d.stored = true
+		if err := errors.Join(d.readFiles(), d.readAttempts()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *folder) readFiles() error {
+	entries, err := os.ReadDir(d.path(""))
+	if err != nil {
+		return err
+	}
+
+	for _, e := range entries {
+		if isReceipt(e.Name()) {
+			continue
+		}
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+
+		m := mark(info.Mode())
+		if m != complete && m != rejected {
+			m = incomplete
+		}
+		d.add(e.Name(), m).schedule(d.box.opts.Delay)
+	}
+	return nil
+}
+
+// readAttempts gives the files their attempts, and removes those of finished files.
+func (d *folder) readAttempts() error {
+	entries, err := os.ReadDir(d.attemptPath(""))
+	if err != nil {
+		return err
+	}
+
+	for _, e := range entries {
+		path := d.attemptPath(e.Name())
+		if f := d.files[e.Name()]; f != nil && f.mark == complete {
+			err = readJSON(path, &f.first)
+		} else {
+			err = os.Remove(path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func readJSON(path string, v any) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(data, v); err != nil {
+		return &fs.PathError{Op: "read", Path: path, Err: err}
+	}
+	return nil
+}

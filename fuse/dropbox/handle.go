@@ -1,0 +1,203 @@
+package dropbox
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path"
+	"syscall"
+
+	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
+)
+
+// handle is an open file or receipt.
+//
+// The kernel sends FLUSH at each close(2), which waits for the answer, and
+// RELEASE some time after the last one. So a file becomes durable and complete
+// at the FLUSH that seems to be the last one, but is loaded only after RELEASE.
+type handle struct {
+	box  *Box
+	data *os.File
+	file *file // nil: the handle only reads
+
+	opener    uint32          // process
+	processes map[uint32]bool // the opener, and those that have written
+	thread    uint32          // of the last write
+	closed    bool            // the opener has no descriptor left, and nobody has written since
+}
+
+var (
+	_ fs.FileReader   = (*handle)(nil)
+	_ fs.FileWriter   = (*handle)(nil)
+	_ fs.FileFlusher  = (*handle)(nil)
+	_ fs.FileFsyncer  = (*handle)(nil)
+	_ fs.FileReleaser = (*handle)(nil)
+)
+
+// Handles bypass the page cache, so that each write arrives with its process,
+// and none arrives after close.
+const (
+	writeFlags = fuse.FOPEN_DIRECT_IO
+	readFlags  = fuse.FOPEN_DIRECT_IO | fuse.FOPEN_NOFLUSH
+)
+
+// addWriter returns a handle that writes to data. The caller holds the mutex.
+func (f *file) addWriter(ctx context.Context, data *os.File) *handle {
+	h := &handle{box: f.folder.box, data: data, file: f, thread: threadOf(ctx)}
+	h.opener = inspect(h.thread).process
+	h.processes = map[uint32]bool{h.opener: true}
+	f.writers[h] = true
+	f.unschedule()
+	return h
+}
+
+func threadOf(ctx context.Context) uint32 {
+	if caller, ok := fuse.FromContext(ctx); ok {
+		return caller.Pid
+	}
+	return 0
+}
+
+// Read fills dest. It returns less only at the end of the file.
+func (h *handle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
+	n, err := h.data.ReadAt(dest, off)
+	if err != nil && err != io.EOF {
+		return nil, errnoOf(err)
+	}
+	return fuse.ReadResultData(dest[:n]), 0
+}
+
+// Write writes to the spool.
+func (h *handle) Write(ctx context.Context, data []byte, off int64) (uint32, syscall.Errno) {
+	err := h.change(ctx, func() error {
+		_, err := h.data.WriteAt(data, off)
+		return err
+	})
+	if err != nil {
+		return 0, errnoOf(err)
+	}
+	return uint32(len(data)), 0
+}
+
+// truncate changes the size. An empty file is a new start.
+func (h *handle) truncate(ctx context.Context, size int64) error {
+	if err := h.change(ctx, func() error { return h.data.Truncate(size) }); err != nil || size > 0 {
+		return err
+	}
+	return h.box.locked(func() error {
+		h.file.damage = ""
+		return nil
+	})
+}
+
+// change runs an operation that changes the contents.
+func (h *handle) change(ctx context.Context, operation func() error) error {
+	err := h.box.locked(func() error {
+		if id := threadOf(ctx); id != h.thread {
+			h.thread = id
+			h.processes[inspect(id).process] = true
+		}
+		h.closed = false
+		return h.file.beginChange()
+	})
+	if err == nil {
+		err = operation()
+	}
+	return h.spoilAfter(err)
+}
+
+// spoilAfter keeps a file from being loaded after an error, which it returns.
+func (h *handle) spoilAfter(err error) error {
+	if err == nil {
+		return nil
+	}
+	why := "it could not be stored: " + errnoOf(err).Error()
+	return errors.Join(err, h.box.locked(func() error { return h.file.spoil(why) }))
+}
+
+// Fsync makes the contents durable. The file stays incomplete.
+func (h *handle) Fsync(context.Context, uint32) syscall.Errno {
+	if h.file == nil {
+		return 0
+	}
+	return errnoOf(h.spoilAfter(h.data.Sync()))
+}
+
+// Flush notices a writer that has failed, and seals the file at its last close.
+func (h *handle) Flush(ctx context.Context) syscall.Errno {
+	if h.file == nil {
+		return 0
+	}
+
+	sender := inspect(threadOf(ctx))
+	failure := sender.failure()
+	var suffix string
+	err := h.box.locked(func() error {
+		suffix = path.Join("/", h.file.folder.name, h.file.name)
+		if failure != "" && h.file.changed && h.processes[sender.process] {
+			return h.file.spoil(failure)
+		}
+		return nil
+	})
+	if err != nil || hasOpen(h.opener, suffix) {
+		return errnoOf(err)
+	}
+
+	return errnoOf(h.seal())
+}
+
+// seal makes the file durable and complete, if all its writers have closed it.
+// The contents are durable before the mark.
+func (h *handle) seal() error {
+	f := h.file
+	var changes int
+	var sealable bool
+	err := h.box.locked(func() error {
+		h.closed = true
+		changes = f.changes
+		sealable = f.isSealable()
+		return nil
+	})
+	if err != nil || !sealable {
+		return err
+	}
+	if err := h.data.Sync(); err != nil {
+		return h.spoilAfter(err)
+	}
+
+	err = h.box.locked(func() error {
+		if f.changes != changes {
+			return nil
+		}
+		return f.setMark(complete)
+	})
+	return h.spoilAfter(errors.Join(err, h.data.Sync(), syncPath(f.folder.path(""))))
+}
+
+func (f *file) isSealable() bool {
+	for h := range f.writers {
+		if !h.closed {
+			return false
+		}
+	}
+	return f.changed && f.mark == incomplete && f.damage == "" && !f.removed
+}
+
+// Release closes the handle. After the last writer the delay begins.
+func (h *handle) Release(context.Context) syscall.Errno {
+	defer h.data.Close()
+	f := h.file
+	if f == nil {
+		return 0
+	}
+
+	err := h.seal()
+	return errnoOf(errors.Join(err, h.box.locked(func() error {
+		delete(f.writers, h)
+		f.changed = f.changed && len(f.writers) > 0
+		f.schedule(h.box.opts.Delay)
+		return nil
+	})))
+}

@@ -1,0 +1,61 @@
+package dropbox
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// Receipts have the name of their file and one of these suffixes.
+const (
+	doneSuffix     = ".done"
+	rejectedSuffix = ".rejected"
+)
+
+// maxName is the longest file name in Linux, in bytes.
+const maxName = 255
+
+// Programs give such names to files that they have not finished, and to files
+// without rows.
+var (
+	temporaryPrefixes = []string{".", "_", "#", "~", "tmp_"}
+	temporarySuffixes = []string{"~", ".tmp", ".temp", ".part", ".partial", ".filepart", ".crdownload", ".swp", ".bak", ".crc", "._copying_"}
+)
+
+// isTemporary reports whether a file stays until it gets another name.
+func isTemporary(name string) bool {
+	name = strings.ToLower(name)
+	return slices.ContainsFunc(temporaryPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) ||
+		slices.ContainsFunc(temporarySuffixes, func(s string) bool { return strings.HasSuffix(name, s) })
+}
+
+func isReceipt(name string) bool {
+	return strings.HasSuffix(name, doneSuffix) || strings.HasSuffix(name, rejectedSuffix)
+}
+
+// checkName rejects the name of a receipt, and a name too long to have one.
+func checkName(name string) syscall.Errno {
+	switch {
+	case isReceipt(name):
+		return syscall.EPERM
+	case !isTemporary(name) && len(name)+len(rejectedSuffix) > maxName:
+		return syscall.ENAMETOOLONG
+	}
+	return 0
+}
+
+// keyOf returns the idempotency key of a file. It is the same in every mount,
+// and is valid UTF-8, because keys travel in JSON.
+func keyOf(name string) string {
+	return Name + "/" + url.PathEscape(name)
+}
+
+// quote returns s as one word for a shell.
+func quote(s string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./=+,:@%"
+	if strings.Trim(s, plain) == "" {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

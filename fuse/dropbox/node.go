@@ -1,0 +1,134 @@
+package dropbox
+
+import (
+	"context"
+	"errors"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/zeebo/xxh3"
+)
+
+// node has what all nodes of the drop box have in common. The kernel caches
+// nothing about them, because loaders remove files at any time.
+type node struct {
+	fs.Inode
+	box *Box
+}
+
+var (
+	_ fs.NodeAccesser   = (*node)(nil)
+	_ fs.NodeStatfser   = (*node)(nil)
+	_ fs.NodeSetxattrer = (*node)(nil)
+)
+
+// admit rejects all users but the one who mounts, and root, because files are
+// loaded with the credentials of the mount.
+func (b *Box) admit(ctx context.Context) syscall.Errno {
+	if caller, ok := fuse.FromContext(ctx); !ok || caller.Uid != b.owner && caller.Uid != 0 {
+		return syscall.EACCES
+	}
+	return 0
+}
+
+// locked runs f with the mutex. After Close it fails, because the spool may
+// belong to another mount.
+func (b *Box) locked(f func() error) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.closed {
+		return syscall.ENOTCONN
+	}
+	return f()
+}
+
+// serve runs f with the mutex, if the caller is admitted.
+func (b *Box) serve(ctx context.Context, f func() error) syscall.Errno {
+	if no := b.admit(ctx); no != 0 {
+		return no
+	}
+	return errnoOf(b.locked(f))
+}
+
+// errnoOf returns the errno in an error; 0 for nil. It never returns ENOSYS,
+// after which the kernel would stop sending that kind of request.
+func errnoOf(err error) syscall.Errno {
+	var no syscall.Errno
+	if err != nil && (!errors.As(err, &no) || no == syscall.ENOSYS) {
+		return syscall.EIO
+	}
+	return no
+}
+
+// inodeOf returns the identity of a node. Bit 1 of the number is clear; in the
+// numbers of the rest of the mount it is set.
+func inodeOf(mode uint32, name string) fs.StableAttr {
+	h := xxh3.HashString128(name)
+	return fs.StableAttr{Mode: mode, Ino: h.Lo>>1&^2 | 4, Gen: h.Hi}
+}
+
+func (b *Box) setAttr(out *fuse.Attr, mode uint32, size int64, mtime time.Time) {
+	out.Mode = mode
+	out.Size = uint64(size)
+	out.Nlink = 1
+	out.Owner = fuse.Owner{Uid: b.owner, Gid: uint32(os.Getegid())}
+	out.SetTimes(&mtime, &mtime, &mtime)
+}
+
+// Access answers access(2) and chdir(2).
+func (n *node) Access(ctx context.Context, mask uint32) syscall.Errno {
+	if mask&fuse.X_OK != 0 && !n.IsDir() {
+		return syscall.EACCES
+	}
+	return n.box.admit(ctx)
+}
+
+// Statfs returns the free space of the spool.
+func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
+	var s syscall.Statfs_t
+	if err := syscall.Statfs(n.box.spool.dir, &s); err != nil {
+		return errnoOf(err)
+	}
+	out.FromStatfsT(&s)
+	return 0
+}
+
+// Setxattr returns EOPNOTSUPP, which cp and mv accept.
+func (*node) Setxattr(context.Context, string, []byte, uint32) syscall.Errno {
+	return syscall.EOPNOTSUPP
+}
+
+// directory rejects everything but plain files.
+type directory struct{ node }
+
+// Mkdir returns EPERM.
+func (*directory) Mkdir(context.Context, string, uint32, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	return nil, syscall.EPERM
+}
+
+// Rmdir returns EPERM.
+func (*directory) Rmdir(context.Context, string) syscall.Errno { return syscall.EPERM }
+
+// Mknod returns EPERM.
+func (*directory) Mknod(context.Context, string, uint32, uint32, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	return nil, syscall.EPERM
+}
+
+// Symlink returns EPERM.
+func (*directory) Symlink(context.Context, string, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	return nil, syscall.EPERM
+}
+
+// Link returns EPERM.
+func (*directory) Link(context.Context, fs.InodeEmbedder, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	return nil, syscall.EPERM
+}
+
+// Fsync succeeds, because new names are durable already.
+func (*directory) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno { return 0 }
+
+// Opendir checks the user.
+func (d *directory) Opendir(ctx context.Context) syscall.Errno { return d.box.admit(ctx) }

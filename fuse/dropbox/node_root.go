@@ -1,0 +1,99 @@
+package dropbox
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"syscall"
+
+	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
+)
+
+// rootNode is .ingest. It has a directory for each table, and for each dropped
+// table that still has files or receipts.
+type rootNode struct{ directory }
+
+var (
+	_ fs.NodeGetattrer = (*rootNode)(nil)
+	_ fs.NodeLookuper  = (*rootNode)(nil)
+	_ fs.NodeOpendirer = (*rootNode)(nil)
+	_ fs.NodeReaddirer = (*rootNode)(nil)
+	_ fs.NodeRmdirer   = (*rootNode)(nil)
+)
+
+// Root returns the node of the drop box as a child of parent, and sets out. It
+// is the answer to a lookup of Name.
+func (b *Box) Root(ctx context.Context, parent *fs.Inode, out *fuse.EntryOut) *fs.Inode {
+	root := &rootNode{}
+	root.box = b
+	b.setAttr(&out.Attr, 0o500, 0, b.opened)
+	return parent.NewInode(ctx, root, inodeOf(syscall.S_IFDIR, ""))
+}
+
+// Entry returns the entry of the drop box in the listing of its parent.
+func (b *Box) Entry() fuse.DirEntry {
+	return fuse.DirEntry{Name: Name, Mode: syscall.S_IFDIR, Ino: inodeOf(syscall.S_IFDIR, "").Ino}
+}
+
+// Getattr returns the attributes to any user, so that ls -la works in the mount.
+func (r *rootNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+	r.box.setAttr(&out.Attr, 0o500, 0, r.box.opened)
+	return 0
+}
+
+// Lookup finds the directory of a table.
+func (r *rootNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	if no := r.box.admit(ctx); no != 0 {
+		return nil, no
+	}
+	d := r.box.findFolder(ctx, name)
+	if d == nil {
+		return nil, syscall.ENOENT
+	}
+
+	child := &folderNode{folder: d}
+	child.box = r.box
+	child.fill(&out.Attr)
+	return r.NewInode(ctx, child, inodeOf(syscall.S_IFDIR, name)), 0
+}
+
+// findFolder returns a folder, or nil. One with entries needs no request, so a
+// cluster that hangs does not delay its writers.
+func (b *Box) findFolder(ctx context.Context, name string) *folder {
+	b.mu.Lock()
+	d := b.folders[name]
+	b.mu.Unlock()
+	if d != nil && !d.isEmpty() {
+		return d
+	}
+
+	info, ok := b.opts.Tables(ctx)[name]
+	if !ok {
+		return nil
+	}
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.folderOf(name, info.Name)
+}
+
+// Readdir lists the directories.
+func (r *rootNode) Readdir(ctx context.Context) (fs.DirStream, syscall.Errno) {
+	names := slices.Collect(maps.Keys(r.box.opts.Tables(ctx)))
+	no := r.box.serve(ctx, func() error {
+		for name, d := range r.box.folders {
+			if !d.isEmpty() {
+				names = append(names, name)
+			}
+		}
+		return nil
+	})
+
+	slices.Sort(names)
+	var entries []fuse.DirEntry
+	for _, name := range slices.Compact(names) {
+		entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: inodeOf(syscall.S_IFDIR, name).Ino})
+	}
+	return fs.NewListDirStream(entries), no
+}

@@ -1,0 +1,124 @@
+package dropbox
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/fault"
+)
+
+// doneAge is how long NAME.done stays. Rejected files stay until they are removed.
+const doneAge = 7 * 24 * time.Hour
+
+// receipt builds lines of the form "key: value".
+type receipt struct{ strings.Builder }
+
+func (r *receipt) add(key string, value any) {
+	fmt.Fprintf(r, "%s: %s\n", key, strings.ReplaceAll(fmt.Sprint(value), "\n", "\n  "))
+}
+
+func (l *load) newReceipt() *receipt {
+	r := &receipt{}
+	r.add("file", l.file.name)
+	r.add("table", l.file.folder.table)
+	r.add("time", time.Now().UTC().Format(time.RFC3339))
+	return r
+}
+
+func (l *load) doneText(done result) string {
+	r := l.newReceipt()
+	if done.rows >= 0 {
+		r.add("rows", done.rows)
+	}
+	if done.version > 0 {
+		r.add("version", done.version)
+	}
+	if done.comments > 0 {
+		r.add("comments", done.comments)
+	}
+	r.add("duplicate", done.duplicate)
+	return r.String()
+}
+
+func (l *load) rejectedText(err error) string {
+	e := fault.FromError(err)
+	r := l.newReceipt()
+	r.add("code", e.Code)
+	r.add("reason", e.Message)
+	for _, x := range l.rejects {
+		where := fmt.Sprintf("line %d", x.Line)
+		if x.Column != "" {
+			where += fmt.Sprintf(", column %q", x.Column)
+		}
+		r.add(where, x.Reason)
+	}
+	for _, hint := range l.hints(e) {
+		r.add("try", hint)
+	}
+	return r.String()
+}
+
+// hints returns the next commands for a rejected file. Hints of package source
+// are options of tarn ingest, so they get their command.
+func (l *load) hints(e *fault.Error) []string {
+	ingest := "tarn ingest " + quote(l.file.folder.table) + " " + l.shellPath()
+	correct := "correct " + l.shellPath() + ", which is then taken again"
+	touch := "touch " + l.shellPath() + "   (to try again, after a change of the table)"
+	switch {
+	case strings.Contains(e.Hint, l.shellPath()):
+		return strings.Split(e.Hint, "\n")
+	case len(l.rejects) > 0:
+		return []string{correct, ingest + " --max-rejects N   (to load the other rows)"}
+	case e.Code == fault.TableNotFound:
+		return []string{ingest + " --create"}
+	case e.Code == fault.KeyExists:
+		return []string{correct, ingest + " --mode upsert"}
+	case e.Code == fault.SchemaMismatch || e.Code == fault.ColumnNotFound:
+		return []string{correct, ingest + " --evolve", touch}
+	case strings.HasPrefix(e.Hint, "--"):
+		return []string{correct, ingest + " " + e.Hint}
+	case strings.Contains(e.Hint, " --") && e.Code == fault.BadInput:
+		return []string{correct, ingest + "   (" + e.Hint + ")"}
+	case e.Hint != "":
+		return append(strings.Split(e.Hint, "\n"), touch)
+	}
+	return []string{correct, touch}
+}
+
+// expireReceipts removes old receipts once an hour, until ctx ends.
+func (b *Box) expireReceipts(ctx context.Context) {
+	for {
+		b.removeDoneBefore(time.Now().Add(-doneAge))
+		if !pause(ctx, time.Hour) {
+			return
+		}
+	}
+}
+
+func (b *Box) removeDoneBefore(limit time.Time) {
+	b.mu.Lock()
+	folders := slices.Collect(maps.Values(b.folders))
+	b.mu.Unlock()
+
+	for _, d := range folders {
+		entries, _ := os.ReadDir(d.path("")) // what fails is tried again in an hour
+		for _, e := range entries {
+			if strings.HasSuffix(e.Name(), doneSuffix) {
+				_ = b.locked(func() error { return removeIfBefore(d.path(e.Name()), limit) })
+			}
+		}
+	}
+}
+
+func removeIfBefore(path string, limit time.Time) error {
+	info, err := os.Stat(path)
+	if err != nil || !info.ModTime().Before(limit) {
+		return err
+	}
+	return os.Remove(path)
+}

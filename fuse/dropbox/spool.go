@@ -1,0 +1,185 @@
+package dropbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/tarnlake/tarn/fault"
+	"github.com/zeebo/xxh3"
+)
+
+// spool is the local directory of one drop box:
+//
+//	CACHE/ingest/CLUSTER-HASH/
+//	    lock                       locked by the mount; has the path of the mount
+//	    tmp/                       emptied at each start
+//	    tables/DIR/table           the name of the table
+//	    tables/DIR/files/NAME      what .ingest/DIR shows: files and receipts
+//	    tables/DIR/attempts/NAME   see attempt
+type spool struct {
+	dir  string
+	lock *os.File
+}
+
+// mark is the durable state of a file. It is stored as the mode of the file in
+// the spool, so that one rename moves name, contents and state together. The
+// bits give no access, because the spool is closed to other users.
+type mark fs.FileMode
+
+const (
+	incomplete mark = 0o600 // being written, or its writer has failed
+	complete   mark = 0o640 // closed and durable
+	rejected   mark = 0o644 // not loaded, until the user changes it
+)
+
+// lockWait is how long a mount waits for the end of the one before it.
+const lockWait = 10 * time.Second
+
+func openSpool(ctx context.Context, cacheDir, cluster, mountDir string) (*spool, error) {
+	dir, err := filepath.Abs(filepath.Join(cacheDir, "ingest", fmt.Sprintf("%s-%016x", url.PathEscape(cluster), xxh3.HashString(mountDir))))
+	if err != nil {
+		return nil, spoolError(cacheDir, err)
+	}
+
+	s := &spool{dir: dir}
+	if err := makeDirs(s.tablesDir()); err != nil {
+		return nil, spoolError(dir, err)
+	}
+	if err := s.acquire(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.prepare(mountDir); err != nil {
+		s.close()
+		return nil, spoolError(dir, err)
+	}
+
+	return s, nil
+}
+
+func spoolError(dir string, err error) error {
+	return fault.Errorf(fault.InvalidArgument, "the drop box cannot keep its files in %s: %w", dir, err).
+		WithHint("--cache-dir DIR, with a directory of yours on a local disk")
+}
+
+func (s *spool) tablesDir() string { return filepath.Join(s.dir, "tables") }
+
+func (s *spool) tmpDir() string { return filepath.Join(s.dir, "tmp") }
+
+// acquire locks the spool.
+func (s *spool) acquire(ctx context.Context) (err error) {
+	s.lock, err = os.OpenFile(filepath.Join(s.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return spoolError(s.dir, err)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, lockWait)
+	defer cancel()
+	for {
+		err := syscall.Flock(int(s.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if err == nil {
+			return nil
+		}
+		if err != syscall.EWOULDBLOCK || !pause(ctx, 20*time.Millisecond) {
+			s.close()
+			return fault.Errorf(fault.Conflict, "the drop box cannot lock %s, which another mount may be using: %w", s.dir, err).WithHint("tarn mount list")
+		}
+	}
+}
+
+// prepare empties tmp, and checks that the filesystem stores marks.
+func (s *spool) prepare(mountDir string) error {
+	_, err := s.lock.WriteAt([]byte(mountDir+"\n"), 0)
+	if err := errors.Join(err, os.Chmod(s.dir, 0o700), os.RemoveAll(s.tmpDir()), os.Mkdir(s.tmpDir(), 0o700)); err != nil {
+		return err
+	}
+
+	for _, m := range []mark{complete, incomplete} {
+		if err := s.lock.Chmod(fs.FileMode(m)); err != nil {
+			return err
+		}
+		if info, err := s.lock.Stat(); err != nil || mark(info.Mode()) != m {
+			return errors.Join(err, errors.New("its filesystem does not store the modes of files"))
+		}
+	}
+	return nil
+}
+
+func (s *spool) close() { s.lock.Close() }
+
+// stage writes a durable file in tmp, which the caller renames.
+func (s *spool) stage(data []byte) (path string, err error) {
+	f, err := os.CreateTemp(s.tmpDir(), "")
+	if err != nil {
+		return "", err
+	}
+
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		os.Remove(f.Name())
+		return "", err
+	}
+	return f.Name(), nil
+}
+
+// write replaces a small file atomically and durably.
+func (s *spool) write(path string, data []byte) error {
+	staged, err := s.stage(data)
+	if err != nil {
+		return err
+	}
+	if err := os.Rename(staged, path); err != nil {
+		os.Remove(staged)
+		return err
+	}
+	return syncPath(filepath.Dir(path))
+}
+
+// makeDirs is os.MkdirAll with durable directories.
+func makeDirs(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+
+	parent := filepath.Dir(dir)
+	if err := makeDirs(parent); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return syncPath(parent)
+}
+
+// syncPath makes a file or a directory durable.
+func syncPath(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+// removeIfExists is os.Remove, for which a missing file is no error.
+func removeIfExists(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// pause waits for d, and reports false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

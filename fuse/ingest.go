@@ -1,0 +1,25 @@
+package fuse
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fuse/dropbox"
+)
+
+// openDropBox opens the drop box of the mount at point. It returns nil if the
+// mount has none.
+func openDropBox(ctx context.Context, c *catalog, point string, opts Options) (*dropbox.Box, error) {
+	if opts.Ingest == nil {
+		return nil, nil
+	}
+
+	tables := func(ctx context.Context) map[string]wire.TableInfo {
+		l, err := c.list(ctx)
+		if err != nil {
+			l = c.latest() // files are accepted while the cluster is down
+		}
+		return l.infos
+	}
+	return dropbox.Open(ctx, opts.Ingest, dropbox.Options{CacheDir: opts.CacheDir, MountDir: point, Tables: tables, Logger: opts.Logger})
+}
