@@ -86,7 +86,7 @@ test-s3: bin/versitygw ## vaults in a bucket of a real S3 server, which it build
 bin/versitygw: test/s3/go.mod
 	cd test/s3 && $(GO) build -buildvcs=false -o $(CURDIR)/$@ github.com/versity/versitygw/cmd/versitygw
 
-test-mount: deps build ## 200 queries of DuckDB and of ClickHouse through a mount, while commits go on and nodes are killed; installs ClickHouse with npm
+test-mount: deps build ## 200 queries of DuckDB and of ClickHouse through a mount, while commits go on and nodes are killed; 1,000 files into the drop box; installs ClickHouse with npm
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_MOUNT_QUERIES=200 TARN_CLICKHOUSE=1 $(GO) test -timeout 60m -count=1 -v -run 'Mount|PartitionValues' ./...
 
 test-cluster: build ## real nodes in network namespaces: killed, frozen, cut off, wiped, filled, replaced; needs root

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	_ "time/tzdata" // zones of timestamps, on machines that have none
 
+	"github.com/tarnlake/tarn/fuse/service"
 	"golang.org/x/term"
 )
 
@@ -33,7 +34,7 @@ func start() int {
 	if err != nil {
 		width = 0 // not a terminal
 	}
-	return run(ctx, os.Args[1:], streams{
+	return run(ctx, service.Args(os.Args), streams{
 		in: os.Stdin, out: os.Stdout, err: os.Stderr, getenv: os.Getenv,
 		inTerminal:  term.IsTerminal(int(os.Stdin.Fd())),
 		outTerminal: term.IsTerminal(int(os.Stdout.Fd())),

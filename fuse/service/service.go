@@ -1,0 +1,78 @@
+// Package service makes a mount a part of the system. It starts the mount in
+// the background, reports to systemd that it is ready, and translates the
+// options of mount(8) and fstab to flags.
+package service
+
+import (
+	"encoding/json"
+	"errors"
+	"net"
+	"os"
+	"syscall"
+
+	"github.com/tarnlake/tarn/fault"
+)
+
+// childVariable is set in the environment of a process that Start has started.
+// Such a process writes one report to reportFD.
+const (
+	childVariable = "TARN_MOUNT_CHILD"
+	reportFD      = 3
+)
+
+// report is the message of a child to Start.
+type report struct {
+	Error *fault.Error `json:"error,omitempty"` // nil: the mount is ready
+}
+
+// Supervisor is whoever waits for the start of this mount: systemd, a process
+// in Start, or nobody.
+type Supervisor struct {
+	socket string   // of systemd
+	pipe   *os.File // to Start; nil after the report
+}
+
+// FindSupervisor returns the supervisor of this process. Call it once.
+func FindSupervisor(getenv func(string) string) *Supervisor {
+	s := &Supervisor{socket: getenv("NOTIFY_SOCKET")}
+	if getenv(childVariable) != "" {
+		syscall.CloseOnExec(reportFD) // fusermount3 must not keep it open
+		s.pipe = os.NewFile(reportFD, "report")
+	}
+	return s
+}
+
+// Ready reports that the mount can be used. A process in the background then
+// leaves its working directory, so that its filesystem can be unmounted.
+func (s *Supervisor) Ready() error {
+	if s.pipe != nil {
+		return errors.Join(os.Chdir("/"), s.report(report{}))
+	}
+	if s.socket == "" {
+		return nil
+	}
+
+	conn, err := net.Dial("unixgram", s.socket)
+	if err == nil {
+		defer conn.Close()
+		_, err = conn.Write([]byte("READY=1"))
+	}
+	if err != nil {
+		return fault.Errorf(fault.Unavailable, "cannot notify systemd: %w", err).WithHint("unset NOTIFY_SOCKET, unless systemd starts this command")
+	}
+	return nil
+}
+
+// Failed passes the error of a mount that is not ready yet to Start. systemd
+// needs only the exit status.
+func (s *Supervisor) Failed(err error) {
+	if s.pipe != nil && err != nil {
+		_ = s.report(report{Error: fault.FromError(err)}) // the log has the error, too
+	}
+}
+
+func (s *Supervisor) report(r report) error {
+	err := errors.Join(json.NewEncoder(s.pipe).Encode(r), s.pipe.Close())
+	s.pipe = nil
+	return err
+}
