@@ -24,7 +24,9 @@ type Cache struct {
 func NewCache(memory int64, layouts string) *Cache {
 	const workerBytes = 32 << 20 // of memory
 	workers := min(max(memory/workerBytes, 2), 2*int64(runtime.GOMAXPROCS(0)))
-	c := &Cache{plans: newPool(memory / 8), pieces: newPool(memory * 3 / 8), layouts: layouts, workers: make(chan struct{}, workers)}
+	c := &Cache{layouts: layouts, workers: make(chan struct{}, workers)}
+	c.plans = newPool(memory/8, memory/8)
+	c.pieces = newPool(memory*3/8, memory/32) // readers keep what they have read, and memory that is used again needs no page faults
 	c.work, c.stop = context.WithCancel(context.Background())
 	return c
 }

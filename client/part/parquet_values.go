@@ -2,15 +2,12 @@ package part
 
 import (
 	"encoding/binary"
-	"math/bits"
 	"slices"
-	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/zeebo/xxh3"
 )
 
 // appendValues writes the values of a leaf that are not null, in Parquet's plain encoding.
@@ -34,8 +31,10 @@ func appendValues(b []byte, l *leaf, parts []schema.Leaf) []byte {
 		case *array.Decimal128:
 			b = appendDecimals(b, l, present(a.Values(), part))
 		case *array.String, *array.Binary:
-			for text := range textsOf(part) {
-				b = appendText(b, text)
+			offsets, all := textsOf(part)
+			for i := range part.Count() {
+				row := rowOf(part.Rows, i)
+				b = appendText(b, all[offsets[row]:offsets[row+1]])
 			}
 		default:
 			b = appendMemory(b, part, l.plainWidth())
@@ -93,13 +92,10 @@ func appendBools(b []byte, parts []schema.Leaf) []byte {
 	for _, part := range parts {
 		values := part.Values.(*array.Boolean)
 		for i := range part.Count() {
-			if part.Rows != nil {
-				i = int(part.Rows[i])
-			}
 			if n%8 == 0 {
 				b = append(b, 0)
 			}
-			if values.Value(i) {
+			if values.Value(rowOf(part.Rows, i)) {
 				b[len(b)-1] |= 1 << (n % 8)
 			}
 			n++
@@ -130,82 +126,22 @@ func appendDecimals(b []byte, l *leaf, values []decimal128.Num) []byte {
 	return b
 }
 
-// textsOf yields the strings or binaries of a leaf that are not null. They share the memory of the array.
-func textsOf(l schema.Leaf) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		if l.Count() == 0 {
-			return
-		}
-		offsets := offsetsOf(run{l.Values, 0, l.Values.Len()})
-		var all string
-		if data := l.Values.Data().Buffers()[2]; data != nil {
-			all = unsafe.String(unsafe.SliceData(data.Bytes()), data.Len())
-		}
-		for i := range l.Count() {
-			if l.Rows != nil {
-				i = int(l.Rows[i])
-			}
-			if !yield(all[offsets[i]:offsets[i+1]]) {
-				return
-			}
-		}
+// rowOf returns the position of value i of a leaf in its array, given its Rows.
+func rowOf(rows []int32, i int) int {
+	if rows == nil {
+		return i
 	}
+	return int(rows[i])
 }
 
-func appendText(b []byte, text string) []byte {
+// textsOf returns the buffers of the strings or binaries of a leaf that has values.
+func textsOf(l schema.Leaf) (offsets []int32, all []byte) {
+	if data := l.Values.Data().Buffers()[2]; data != nil {
+		all = data.Bytes()
+	}
+	return offsetsOf(run{l.Values, 0, l.Values.Len()}), all
+}
+
+func appendText(b, text []byte) []byte {
 	return append(le.AppendUint32(b, uint32(len(text))), text...)
-}
-
-// dictionary numbers texts in the order in which they first come. It is a hash table with linear probing, because a map takes three times as
-// long, and every row of a column passes through it.
-type dictionary struct {
-	texts []string // by code
-	bytes int      // of all texts
-	slots []slot   // at most a quarter is in use
-}
-
-// slot has the key of a text, and its code plus 1; 0: it is free.
-type slot struct {
-	key  uint64
-	code uint32
-}
-
-// encodeTexts returns the dictionary of a leaf, and the code of each value. It returns false if there are more than so many distinct ones.
-func encodeTexts(parts []schema.Leaf, distinct, values int) (d *dictionary, codes []uint32, ok bool) {
-	d = &dictionary{texts: make([]string, 0, distinct), slots: make([]slot, 4<<bits.Len(uint(distinct)))}
-	codes = make([]uint32, 0, values)
-	for _, part := range parts {
-		for text := range textsOf(part) {
-			if len(d.texts) > distinct {
-				return nil, nil, false
-			}
-			codes = append(codes, d.codeOf(text))
-		}
-	}
-	return d, codes, true
-}
-
-// codeOf returns the code of a text, and adds the text if it is new. The key of a text below 8 bytes is the text itself with its length, so
-// it needs no comparison. Other keys are hashes with their highest bit set.
-func (d *dictionary) codeOf(text string) uint32 {
-	key := uint64(len(text))
-	if len(text) < 8 {
-		for i := range len(text) {
-			key = key<<8 | uint64(text[i])
-		}
-	} else {
-		key = xxh3.HashString(text) | 1<<63
-	}
-
-	for at := key * 0x9e3779b97f4a7c15 >> (64 - bits.TrailingZeros(uint(len(d.slots)))); ; at++ {
-		s := &d.slots[at&uint64(len(d.slots)-1)]
-		if s.code == 0 {
-			d.texts = append(d.texts, text)
-			d.bytes += len(text)
-			*s = slot{key, uint32(len(d.texts))}
-		}
-		if s.key == key && (len(text) < 8 || d.texts[s.code-1] == text) {
-			return s.code - 1
-		}
-	}
 }

@@ -13,16 +13,20 @@ import (
 // many readers would otherwise evict each other's pieces at every read.
 type pool struct {
 	limit int64
+	keep  int64 // most bytes of entries that were read to their end
 
-	mu     sync.Mutex
-	used   int64
-	freed  chan struct{} // closed when an entry may be evicted; nil: nobody waits
-	all    map[pieceKey]*entry
-	read   list.List // of *entry without users that were read to their end, oldest first
-	unread list.List // of the other *entry without users, oldest first
+	mu        sync.Mutex
+	used      int64
+	readBytes int64         // of read
+	freed     chan struct{} // closed when an entry may be evicted; nil: nobody waits
+	all       map[pieceKey]*entry
+	read      list.List // of *entry without users that were read to their end, oldest first
+	unread    list.List // of the other *entry without users, oldest first
 }
 
-func newPool(limit int64) *pool { return &pool{limit: limit, all: map[pieceKey]*entry{}} }
+func newPool(limit, keep int64) *pool {
+	return &pool{limit: limit, keep: keep, all: map[pieceKey]*entry{}}
+}
 
 // grace is how long a piece that was not read to its end stays after a read.
 const grace = 200 * time.Millisecond
@@ -102,7 +106,7 @@ func (p *pool) takeNew(key pieceKey, bytes int64) *entry {
 
 // add evicts pieces until there is room, and adds an entry with one user. It returns nil if there is no room yet.
 func (p *pool) add(key pieceKey, bytes int64) *entry {
-	for p.used > 0 && p.used+bytes > p.limit {
+	for p.used > 0 && p.used+bytes > p.limit || p.readBytes > p.keep {
 		oldest := p.evictable()
 		if oldest == nil {
 			return nil
@@ -132,11 +136,15 @@ func (p *pool) evictable() *entry {
 }
 
 func (p *pool) unlist(e *entry) {
-	if e.place != nil { // a list ignores the elements of others
+	switch {
+	case e.place == nil:
+	case e.copied >= e.bytes:
 		p.read.Remove(e.place)
+		p.readBytes -= e.bytes
+	default:
 		p.unread.Remove(e.place)
-		e.place = nil
 	}
+	e.place = nil
 }
 
 // fill ends the making of a piece. After an error the next reader tries again.
@@ -166,6 +174,7 @@ func (p *pool) release(e *entry, copied int64) {
 		p.used -= e.bytes
 	case e.copied >= e.bytes:
 		e.place = p.read.PushBack(e)
+		p.readBytes += e.bytes
 	default:
 		e.idle = time.Now()
 		e.place = p.unread.PushBack(e)

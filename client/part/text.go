@@ -2,10 +2,9 @@ package part
 
 import (
 	"fmt"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/sink"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/schema"
@@ -17,35 +16,19 @@ type textFiles struct {
 	head       []byte
 	separators int64 // bytes of a line besides its values
 	values     func(schema.TextSize) int64
-	lines      func(arrow.RecordBatch) schema.AppendText
+	lines      sync.Pool // of *sink.Lines
 }
 
 func newTextFiles(format Format, columns *arrow.Schema) *textFiles {
+	t := &textFiles{values: func(s schema.TextSize) int64 { return s.JSON }}
+	t.lines.New = func() any { return sink.NewJSONLines(columns) }
 	if format == CSV {
-		return &textFiles{
-			head: sink.CSVHeader(columns, ""), separators: int64(columns.NumFields()),
-			values: func(s schema.TextSize) int64 { return s.CSV },
-			lines:  func(rows arrow.RecordBatch) schema.AppendText { return sink.CSVRows(rows, "") },
-		}
+		t.head = sink.CSVHeader(columns, "")
+		t.values = func(s schema.TextSize) int64 { return s.CSV }
+		t.lines.New = func() any { return sink.NewCSVLines(columns, "") }
 	}
-
-	t := &textFiles{
-		values: func(s schema.TextSize) int64 { return s.JSON },
-		lines: func(rows arrow.RecordBatch) schema.AppendText { // a scan may spell the names otherwise
-			return schema.JSONOf(array.RecordToStructArray(array.NewRecordBatch(columns, rows.Columns(), rows.NumRows())))
-		},
-	}
-	t.separators = int64(len("{}\n")-len(",")) + keysSize(columns)
+	t.separators = int64(t.lines.New().(*sink.Lines).Separators())
 	return t
-}
-
-// keysSize returns the length of the keys of a JSON object, each with a colon and a comma.
-func keysSize(columns *arrow.Schema) int64 {
-	names := array.NewStringBuilder(memory.DefaultAllocator)
-	for _, f := range columns.Fields() {
-		names.Append(f.Name)
-	}
-	return schema.TextSizeOf(names.NewArray()).JSON + int64(len(":,")*columns.NumFields())
 }
 
 func (t *textFiles) size(s wire.Segment) (int64, bool) {
@@ -70,11 +53,10 @@ func (t *textFiles) plan(layout wire.Layout) (*plan, error) {
 }
 
 func (t *textFiles) encode(dst []byte, _ int, batches []arrow.RecordBatch) ([]byte, error) {
+	lines := t.lines.Get().(*sink.Lines)
+	defer t.lines.Put(lines)
 	for _, rows := range batches {
-		line := t.lines(rows)
-		for i := range int(rows.NumRows()) {
-			dst = append(line(dst, i), '\n')
-		}
+		dst = lines.Append(dst, rows)
 	}
 	return dst, nil
 }

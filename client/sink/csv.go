@@ -4,22 +4,24 @@ import (
 	"io"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/schema"
 )
 
-// csvSink writes CSV with a header, commas and LF. Null is an empty cell, and the empty text is "".
-type csvSink struct {
-	w    io.Writer
-	null string
-	buf  []byte
-}
-
-// flushBytes is the amount of text that is collected before it is written.
+// flushBytes is about the amount of text that is collected before it is written.
 const flushBytes = 256 << 10
 
-func newCSV(w io.Writer, s *arrow.Schema, opts Options) (*csvSink, error) {
-	c := &csvSink{w: w, null: opts.Null, buf: CSVHeader(s, opts.Null)}
-	return c, c.flush(0)
+// lineSink writes CSV or NDJSON.
+type lineSink struct {
+	w     io.Writer
+	lines *Lines
+	buf   []byte
+}
+
+// newCSV returns a sink for CSV with a header, commas and LF. Null is an empty cell, and the empty text is "".
+func newCSV(w io.Writer, s *arrow.Schema, opts Options) (*lineSink, error) {
+	_, err := w.Write(CSVHeader(s, opts.Null))
+	return &lineSink{w: w, lines: NewCSVLines(s, opts.Null)}, err
 }
 
 // CSVHeader returns the first line of CSV. null is the text of null.
@@ -33,62 +35,17 @@ func CSVHeader(s *arrow.Schema, null string) (line []byte) {
 	return append(line, '\n')
 }
 
-// csvColumn writes the cells of a column.
-type csvColumn struct {
-	text   schema.AppendText
-	nulls  arrow.Array // nil: there are none
-	quotes bool        // a cell may need them
-}
-
-// CSVRows returns the line of each row of a batch with types of results, without its line break. null is the text of null.
-func CSVRows(b arrow.RecordBatch, null string) schema.AppendText {
-	columns := make([]csvColumn, b.NumCols())
-	for i, a := range b.Columns() {
-		_, fixed := a.DataType().(arrow.FixedWidthDataType)
-		columns[i] = csvColumn{text: schema.CellOf(a), quotes: !fixed || null != ""}
-		if a.NullN() > 0 {
-			columns[i].nulls = a
-		}
-	}
-	return func(dst []byte, row int) []byte {
-		for i := range columns {
-			c := &columns[i]
-			if i > 0 {
-				dst = append(dst, ',')
-			}
-			if c.nulls != nil && c.nulls.IsNull(row) {
-				dst = append(dst, null...)
-				continue
-			}
-			start := len(dst)
-			dst = c.text(dst, row)
-			if c.quotes {
-				dst = schema.QuoteCell(dst, start, string(dst[start:]) == null)
-			}
-		}
-		return dst
-	}
-}
-
-// flush writes the collected text if it is longer than limit.
-func (c *csvSink) flush(limit int) error {
-	if len(c.buf) <= limit {
+func (s *lineSink) Write(b arrow.RecordBatch) error {
+	if b.NumRows() == 0 {
 		return nil
 	}
-	_, err := c.w.Write(c.buf)
-	c.buf = c.buf[:0]
-	return err
-}
-
-func (c *csvSink) Write(b arrow.RecordBatch) error {
-	line := CSVRows(b, c.null)
-	for row := range int(b.NumRows()) {
-		c.buf = append(line(c.buf, row), '\n')
-		if err := c.flush(flushBytes); err != nil {
+	for some := range wire.Slices(b, 4*flushBytes) {
+		s.buf = s.lines.Append(s.buf[:0], some)
+		if _, err := s.w.Write(s.buf); err != nil {
 			return err
 		}
 	}
-	return c.flush(0)
+	return nil
 }
 
-func (c *csvSink) Close() error { return nil }
+func (s *lineSink) Close() error { return nil }

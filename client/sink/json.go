@@ -8,17 +8,11 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// jsonSink writes an object for each row: each on its own line (NDJSON), or all in one array.
+// jsonSink writes one array with an object for each row.
 type jsonSink struct {
-	w                    io.Writer
-	schema               *arrow.Schema
-	opening, sep, ending string
-	buf                  []byte
-	rows                 int64
-}
-
-func newJSON(w io.Writer, s *arrow.Schema, opening, sep, ending string) *jsonSink {
-	return &jsonSink{w: w, schema: s, opening: opening, sep: sep, ending: ending, buf: []byte(opening)}
+	w    io.Writer
+	buf  []byte
+	rows int64
 }
 
 func (j *jsonSink) Write(b arrow.RecordBatch) error {
@@ -26,7 +20,7 @@ func (j *jsonSink) Write(b arrow.RecordBatch) error {
 	for i := range int(b.NumRows()) {
 		j.rows++
 		if j.rows > 1 {
-			j.buf = append(j.buf, j.sep...)
+			j.buf = append(j.buf, ",\n "...)
 		}
 		j.buf = row(j.buf, i)
 		if len(j.buf) > flushBytes {
@@ -45,9 +39,6 @@ func (j *jsonSink) flush() error {
 }
 
 func (j *jsonSink) Close() error {
-	j.buf = append(j.buf, j.ending...)
-	if j.ending == "" && j.rows > 0 {
-		j.buf = append(j.buf, '\n')
-	}
+	j.buf = append(j.buf, "]\n"...)
 	return j.flush()
 }

@@ -66,9 +66,9 @@ func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error
 	case "csv":
 		out, err = newCSV(w, s, opts)
 	case "ndjson":
-		out = newJSON(w, s, "", "\n", "")
+		out = &lineSink{w: w, lines: NewJSONLines(s)}
 	case "json":
-		out = newJSON(w, s, "[", ",\n ", "]\n")
+		out = &jsonSink{w: w, buf: []byte("[")}
 	case "arrow":
 		out, err = newArrow(w, s)
 	case "parquet":

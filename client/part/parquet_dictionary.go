@@ -1,0 +1,98 @@
+package part
+
+import (
+	"bytes"
+	"math/bits"
+
+	"github.com/tarnlake/tarn/schema"
+	"github.com/zeebo/xxh3"
+)
+
+// dictionary numbers texts in the order in which they first come. It is a hash table with linear probing, because a map takes five times as
+// long, and every row of a column passes through it.
+type dictionary struct {
+	texts [][]byte // by code; they share the memory of the arrays
+	bytes int      // of all texts
+	slots []slot   // at most a quarter is in use
+	shift uint     // makes a hash the index of a slot
+}
+
+// slot has the key and the code of a text. The key of a text below 8 bytes is the text itself with its length, so it needs no comparison.
+// Other keys are hashes. No key is 0, which marks a free slot.
+type slot struct {
+	key  uint64
+	code uint32
+}
+
+// encodeTexts returns the dictionary of a leaf, and the code of each value. It returns false if there are more than so many distinct ones.
+func encodeTexts(parts []schema.Leaf, distinct, values int) (d *dictionary, codes []uint32, ok bool) {
+	width := uint(max(6, 2+bits.Len(uint(distinct))))
+	d = &dictionary{texts: make([][]byte, 0, distinct), slots: make([]slot, 1<<width), shift: 64 - width}
+	codes = make([]uint32, values)
+	rest := codes
+	for _, part := range parts {
+		if part.Count() > 0 && !d.encode(rest[:part.Count()], part) {
+			return nil, nil, false
+		}
+		rest = rest[part.Count():]
+	}
+	return d, codes, true
+}
+
+// encode sets the codes of the values of a leaf. The common case, a short text in the slot of its hash, needs no call.
+func (d *dictionary) encode(codes []uint32, l schema.Leaf) (ok bool) {
+	offsets, all := textsOf(l)
+	slots := d.slots
+	for i := range codes {
+		row := rowOf(l.Rows, i)
+		from := int(offsets[row])
+		n := int(offsets[row+1]) - from
+		if n < 8 && from+8 <= len(all) {
+			key := shortKey(le.Uint64(all[from:]), n)
+			if s := &slots[d.home(key)]; s.key == key {
+				codes[i] = s.code
+				continue
+			}
+		}
+		codes[i], ok = d.codeOf(all[from : from+n])
+		if !ok {
+			return false
+		}
+	}
+	return true
+}
+
+// shortKey returns the key of the first n bytes of a word.
+func shortKey(word uint64, n int) uint64 {
+	end := uint64(1) << (8 * uint(n) & 63)
+	return word&(end-1) | end
+}
+
+func (d *dictionary) home(key uint64) uint64 { return key * 0x9e3779b97f4a7c15 >> (d.shift & 63) }
+
+// codeOf returns the code of a text, and adds the text if it is new. It returns false if the dictionary is full.
+func (d *dictionary) codeOf(text []byte) (code uint32, ok bool) {
+	var key uint64
+	if len(text) < 8 {
+		var word [8]byte
+		copy(word[:], text)
+		key = shortKey(le.Uint64(word[:]), len(text))
+	} else {
+		key = xxh3.Hash(text) | 1<<63
+	}
+
+	for at := d.home(key); ; at++ {
+		s := &d.slots[at&uint64(len(d.slots)-1)]
+		if s.key == 0 {
+			if len(d.texts) == cap(d.texts) {
+				return 0, false
+			}
+			*s = slot{key, uint32(len(d.texts))}
+			d.texts = append(d.texts, text)
+			d.bytes += len(text)
+		}
+		if s.key == key && (len(text) < 8 || bytes.Equal(d.texts[s.code], text)) {
+			return s.code, true
+		}
+	}
+}
