@@ -131,18 +131,21 @@ func (n *node) stop() {
 // peak returns the most memory that the node's process has had, in bytes.
 func (n *node) peak() int64 { return peakOf(n.t, n.cmd.Process.Pid) }
 
-func peakOf(t testing.TB, pid int) (bytes int64) {
+func peakOf(t testing.TB, pid int) int64 { return memoryOf(t, pid, "VmHWM") }
+
+// memoryOf returns a figure of /proc/PID/status, in bytes.
+func memoryOf(t testing.TB, pid int, figure string) (bytes int64) {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(status)) {
-		if _, err := fmt.Sscanf(line, "VmHWM: %d kB", &bytes); err == nil {
+		if _, err := fmt.Sscanf(line, figure+": %d kB", &bytes); err == nil {
 			return bytes << 10
 		}
 	}
-	t.Fatal("no VmHWM in /proc")
+	t.Fatalf("no %s in /proc", figure)
 	return 0
 }
 
@@ -225,13 +228,20 @@ func plainDecimals(cells string) string { return endingZeros.ReplaceAllString(ce
 // mount shows the lake in a directory until the test ends.
 func (n *node) mount() string {
 	n.t.Helper()
+	dir, _ := n.startMount()
+	return dir
+}
+
+// startMount is mount with flags. It also returns the id of the process.
+func (n *node) startMount(flags ...string) (dir string, pid int) {
+	n.t.Helper()
 	if f, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0); err != nil {
 		n.t.Skipf("no mount here: %v", err)
 	} else {
 		f.Close()
 	}
-	dir := filepath.Join(n.t.TempDir(), "mnt")
-	cmd := exec.Command(bin, "mount", dir, "--cache-dir", filepath.Join(n.t.TempDir(), "cache"))
+	dir = filepath.Join(n.t.TempDir(), "mnt")
+	cmd := exec.Command(bin, append([]string{"mount", dir, "--cache-dir", filepath.Join(n.t.TempDir(), "cache")}, flags...)...)
 	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.addr)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // unmounts if the tests are killed
 	var log bytes.Buffer
@@ -251,12 +261,12 @@ func (n *node) mount() string {
 	})
 	for range 200 {
 		if mounted(dir) {
-			return dir
+			return dir, cmd.Process.Pid
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
 	n.t.Fatalf("the mount did not come up:\n%s", &log)
-	return ""
+	return "", 0
 }
 
 func mounted(dir string) bool {
