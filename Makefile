@@ -23,7 +23,7 @@ export GOFLAGS += -trimpath
 # without it: GOEXPERIMENT= make build.
 export GOEXPERIMENT ?= simd
 
-.PHONY: build sql test long plain kern quick race sim failpoints e2e fuzz-node kill test-sql test-tools test-s3 test-mount test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-tiers bench-vaults clean help
+.PHONY: build sql test long plain kern quick race sim failpoints e2e fuzz-node kill test-sql test-tools test-s3 test-mount test-files test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
 
 build: ## bin/tarn
 	$(GO) build -buildvcs=false -ldflags '-X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
@@ -89,6 +89,9 @@ bin/versitygw: test/s3/go.mod
 test-mount: deps build ## 200 queries of DuckDB and of ClickHouse through a mount, while commits go on and nodes are killed; 1,000 files into the drop box; installs ClickHouse with npm
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_MOUNT_QUERIES=200 TARN_CLICKHOUSE=1 $(GO) test -timeout 60m -count=1 -v -run 'Mount|PartitionValues' ./...
 
+test-files: deps build bin/readers/installed ## the files of a mount in DuckDB, ClickHouse, pandas, Polars, pyarrow, Spark, Go and JavaScript, which it installs; their sizes; 64 readers
+	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_READERS=$(CURDIR)/bin/readers $(GO) test -timeout 30m -count=1 -v -run '^TestFiles' $(E2EFLAGS) ./...
+
 test-cluster: build ## real nodes in network namespaces: killed, frozen, cut off, wiped, filled, replaced; needs root
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 60m -count=1 -v ./...
 
@@ -142,6 +145,10 @@ bench: sql ## side by side with the peers; WORK=name,… ROWS=n BENCHFLAGS=… n
 	  TARN_BIN=$(CURDIR)/bin/tarn ../bin/tarn-bench $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS)
 	$(if $(ROWS),,cd bench && CGO_ENABLED=0 $(GO) run ./report)
 endif
+
+bench-files: deps build ## the mount beside Parquet files on the local disk; WORK=name,… ROWS=n narrow it down; BENCHFLAGS=-fresh loads the lake again
+	cd bench && CGO_ENABLED=1 $(GO) build -buildvcs=false -o ../bin/tarn-bench-files ./files
+	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-files $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS)
 
 bench-vaults: ## backup, restore and archive with a vault of 50 MB/s
 	$(GO) test -run '^$$' -bench '^BenchmarkVault' -benchtime 1x -timeout 30m ./daemon
@@ -206,6 +213,19 @@ tools:
 	fi
 	python3 -m venv bin/tools && bin/tools/bin/pip install -q -r test/e2e/testdata/tools.txt
 	python3 -m venv bin/superset && bin/superset/bin/pip install -q -r test/e2e/testdata/superset/requirements.txt
+
+# The readers of test-files. The files with versions say which ones the list of their limits is for.
+READERS := default-jre-headless nodejs npm python3-venv
+bin/readers/installed: test/e2e/testdata/files/requirements.txt test/e2e/testdata/files/package.json
+	@command -v java >/dev/null && command -v npm >/dev/null && python3 -c 'import ensurepip' 2>/dev/null && exit 0; \
+	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(READERS) >/dev/null; \
+	else \
+	  echo 'this needs Java, Node.js and virtual environments of Python: sudo apt-get install $(READERS)'; exit 1; \
+	fi
+	python3 -m venv bin/readers && bin/readers/bin/pip install -q --disable-pip-version-check -r test/e2e/testdata/files/requirements.txt
+	cp test/e2e/testdata/files/package.json bin/readers && npm install --silent --no-audit --no-fund --prefix bin/readers
+	touch $@
 
 clean: ## what builds and demos leave
 	rm -rf bin demo-lake

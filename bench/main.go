@@ -166,7 +166,7 @@ func (b *bench) setUp() error {
 
 // locatePrograms finds tarn and the folders, and keeps other runs out of the cache.
 func (b *bench) locatePrograms() (err error) {
-	b.cache, err = cacheDir()
+	b.cache, err = engine.CacheDir()
 	if err != nil {
 		return err
 	}
@@ -227,14 +227,3 @@ func (b *bench) findClickHouse() {
 }
 
 func (b *bench) say(format string, args ...any) { fmt.Printf("· "+format+"\n", args...) }
-
-func cacheDir() (string, error) {
-	if dir := os.Getenv("TARN_BENCH_CACHE"); dir != "" {
-		return filepath.Abs(dir)
-	}
-	base, err := os.UserCacheDir()
-	if err != nil {
-		base = os.TempDir()
-	}
-	return filepath.Join(base, "tarn-bench"), nil
-}

@@ -16,7 +16,7 @@ import (
 func (e *Engine) CPU() (time.Duration, error) { return treeCPU(e.cmd.Process.Pid) }
 
 func treeCPU(pid int) (total time.Duration, err error) {
-	total, err = processCPU(pid)
+	total, err = ProcessCPU(pid)
 	if err != nil {
 		return 0, err
 	}
@@ -34,8 +34,8 @@ func treeCPU(pid int) (total time.Duration, err error) {
 	return total, nil
 }
 
-// processCPU reads the clock of a process, which counts nanoseconds; /proc/PID/stat counts hundredths of a second.
-func processCPU(pid int) (time.Duration, error) {
+// ProcessCPU reads the clock of a process, which counts nanoseconds; /proc/PID/stat counts hundredths of a second.
+func ProcessCPU(pid int) (time.Duration, error) {
 	const schedulerClock = 2 // CPUCLOCK_SCHED of the kernel
 	var used unix.Timespec
 	if err := unix.ClockGettime(int32(^pid<<3|schedulerClock), &used); err != nil {

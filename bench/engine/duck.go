@@ -79,6 +79,15 @@ func (d *Duck) Integers(text string) ([]int64, error) {
 	return out, rows.Err()
 }
 
+// Answer returns the rows of a query.
+func (d *Duck) Answer(ctx context.Context, text string) (Answer, error) {
+	rows, err := d.ask(ctx, text)
+	if err != nil {
+		return nil, err
+	}
+	return rows.answer()
+}
+
 // Version is what DuckDB says it is.
 func (d *Duck) Version() string { return d.version() }
 

@@ -28,6 +28,9 @@ func (*Duck) LoadExtension(context.Context, string, string) error { return errNo
 // Integers returns an error.
 func (*Duck) Integers(string) ([]int64, error) { return nil, errNoDuck }
 
+// Answer returns an error.
+func (*Duck) Answer(context.Context, string) (Answer, error) { return nil, errNoDuck }
+
 // Version returns no version.
 func (*Duck) Version() string { return "" }
 

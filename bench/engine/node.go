@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strconv"
 	"syscall"
+	"time"
 
 	"github.com/tarnlake/tarn/client"
 )
@@ -49,6 +50,9 @@ func StartNode(ctx context.Context, bin, lake string, threads int) (*Node, error
 	}
 	return nil, fmt.Errorf("the node did not get ready: %v", n.cmd.Wait())
 }
+
+// CPU returns the CPU time, user and system, that the node has used since it began.
+func (n *Node) CPU() (time.Duration, error) { return ProcessCPU(n.cmd.Process.Pid) }
 
 // Close stops the node.
 func (n *Node) Close() error {

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/bench/engine"
+	"golang.org/x/sys/unix"
+)
+
+// query is a query of DuckDB. LINES and PARTS stand for the files of those tables.
+type query struct {
+	name, text string
+	firstTouch float64 // target
+}
+
+const warmTarget = 1.5
+
+var queries = []query{
+	{"group-by", "SELECT return_flag, line_status, count(*), sum(quantity), sum(extended_price) FROM LINES GROUP BY ALL", 2.5},
+	{"filter", "SELECT count(*), sum(extended_price) FROM LINES WHERE shipped BETWEEN '2019-01-01' AND '2019-12-31' AND quantity < 24 AND mode = 'rail'", 2.5},
+	{"join", "SELECT brand, count(*), sum(extended_price) FROM LINES JOIN PARTS USING (part_key) WHERE size < 20 GROUP BY ALL", 2.5},
+	{"one of 40 partitions", "SELECT mode, count(*), sum(quantity), sum(extended_price) FROM LINES WHERE region = 'r07' GROUP BY ALL", 1.5},
+}
+
+// allColumns reads every byte of the table.
+var allColumns = query{name: "all columns", text: "SELECT bit_xor(hash(COLUMNS(*))) FROM LINES"}
+
+// on returns the text for the tables below a directory.
+func (q query) on(root string) string {
+	files := func(t table) string { return fmt.Sprintf("read_parquet('%s/%s/**/*.parquet')", root, t.name) }
+	return strings.NewReplacer("LINES", files(lines), "PARTS", files(parts)).Replace(q.text)
+}
+
+// trial has the times of a query on the mount and on the local files.
+type trial struct {
+	*bench
+	query
+	want        engine.Answer
+	ours, local timings
+}
+
+// newTrial takes the right answer from the local files, which also brings them into the page cache.
+func (b *bench) newTrial(ctx context.Context, q query) (*trial, error) {
+	want, err := b.duck.Answer(ctx, q.on(b.path("local")))
+	return &trial{bench: b, query: q, want: want}, err
+}
+
+// ask runs the query on the tables below root, adds its time, and checks its answer.
+func (t *trial) ask(ctx context.Context, root string, times *timings) error {
+	var got engine.Answer
+	err := times.add(func() (err error) {
+		got, err = t.duck.Answer(ctx, t.on(root))
+		return err
+	})
+	if err == nil {
+		err = engine.Same(got, t.want, false, -1)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", t.name, err)
+	}
+	return nil
+}
+
+// askBoth runs the query once on each side, so that a busy machine slows both.
+func (t *trial) askBoth(ctx context.Context, m mount) error {
+	return errors.Join(t.ask(ctx, m.dir, &t.ours), t.ask(ctx, t.path("local"), &t.local))
+}
+
+// repeat calls once for each run.
+func (b *bench) repeat(once func() error) error {
+	for range b.runs {
+		if err := once(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// warm measures queries that have run on the mount before.
+func (b *bench) warm(ctx context.Context) error {
+	return b.withMount(ctx, func(m mount) error {
+		for _, q := range queries {
+			if err := b.warmQuery(ctx, m, q); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (b *bench) warmQuery(ctx context.Context, m mount, q query) error {
+	t, err := b.newTrial(ctx, q)
+	if err != nil {
+		return err
+	}
+	if err := t.ask(ctx, m.dir, new(timings)); err != nil {
+		return err
+	}
+	if err := b.repeat(func() error { return t.askBoth(ctx, m) }); err != nil {
+		return err
+	}
+	b.addRatio(q.name+", warm / local", t.ours.median(), t.local.median(), warmTarget)
+	return nil
+}
+
+// firstTouch measures each run on a new mount. The node keeps running, and the local files stay in the page cache.
+func (b *bench) firstTouch(ctx context.Context) error {
+	for _, q := range queries {
+		t, err := b.newTrial(ctx, q)
+		if err != nil {
+			return err
+		}
+		err = b.repeat(func() error {
+			return b.withMount(ctx, func(m mount) error { return t.askBoth(ctx, m) })
+		})
+		if err != nil {
+			return err
+		}
+		b.addRatio(q.name+", first touch / local", t.ours.median(), t.local.median(), q.firstTouch)
+	}
+	return nil
+}
+
+// smallCache repeats a query of all columns on a mount whose memory limit is a tenth of the table. The page cache may still
+// hold the table, so the query also runs after the kernel has dropped it: that is the work of the first touch again.
+func (b *bench) smallCache(ctx context.Context) error {
+	t, err := b.newTrial(ctx, allColumns)
+	if err != nil {
+		return err
+	}
+	size, err := b.mountedBytes(ctx, lines)
+	if err != nil {
+		return err
+	}
+
+	limit := max(1, size/10>>20)
+	var first, again, dropped timings
+	err = b.repeat(func() error {
+		return b.withMount(ctx, func(m mount) error {
+			return errors.Join(t.ask(ctx, m.dir, &first), t.ask(ctx, m.dir, &again), dropPages(m.table("parquet", lines.name)), t.ask(ctx, m.dir, &dropped))
+		}, "--memory-limit", fmt.Sprintf("%dMiB", limit))
+	})
+	if err != nil {
+		return err
+	}
+
+	name := fmt.Sprintf("%d MiB with a cache of %d MiB", size>>20, limit)
+	b.addRatio(name+": slowest repetition / first touch", slices.Max(again), first.median(), 1)
+	b.addRatio(name+": without the page cache / first touch", dropped.median(), first.median(), 0)
+	return nil
+}
+
+// mountedBytes returns the bytes of a table's Parquet files in the mount, without their holes.
+func (b *bench) mountedBytes(ctx context.Context, t table) (size int64, err error) {
+	err = b.withMount(ctx, func(m mount) error {
+		return eachExtentBelow(m.table("parquet", t.name), func(_ *os.File, start, end int64) error {
+			size += end - start
+			return nil
+		})
+	})
+	return size, err
+}
+
+// dropPages removes the files below dir from the page cache.
+func dropPages(dir string) error {
+	return eachExtentBelow(dir, func(f *os.File, _, _ int64) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) })
+}
+
+func eachExtentBelow(dir string, use func(f *os.File, start, end int64) error) error {
+	files, err := filesBelow(dir)
+	for _, f := range files {
+		err = errors.Join(err, f.eachExtent(use))
+	}
+	return err
+}

@@ -1,0 +1,199 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/tarnlake/tarn/bench/engine"
+	"github.com/tarnlake/tarn/bench/result"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+)
+
+var formats = []string{"parquet", "csv", "ndjson", "arrow"}
+
+// firstRow measures the time from the name of the largest file to its first row, on a new mount.
+func (b *bench) firstRow(ctx context.Context) error {
+	list, err := b.node.Client.Segments(ctx, large.name, expr.At{})
+	if err != nil {
+		return err
+	}
+	rows := slices.MaxFunc(list.Segments, func(a, b wire.Segment) int { return cmp.Compare(a.Rows, b.Rows) }).Rows
+	for _, format := range formats {
+		f, err := b.firstRowOf(ctx, format)
+		if err != nil {
+			return fmt.Errorf("%s: %w", format, err)
+		}
+		f.name = "first of " + strconv.FormatInt(rows, 10) + " rows, " + format
+		b.figures = append(b.figures, f)
+	}
+	return nil
+}
+
+func (b *bench) firstRowOf(ctx context.Context, format string) (figure, error) {
+	name, err := b.largestFile(ctx, format)
+	if err != nil {
+		return figure{}, err
+	}
+	var ours timings
+	err = b.repeat(func() error {
+		return b.withMount(ctx, func(m mount) error {
+			return ours.add(func() error { return b.readFirstRow(ctx, format, filepath.Join(m.table(format, large.name), name)) })
+		})
+	})
+	f := figure{ours: millis(ours.median()), target: "≤ 100 ms", missed: ours.median() > 0.1}
+	if err != nil || format != "parquet" {
+		return f, err
+	}
+
+	var local timings
+	err = b.repeat(func() error {
+		return local.add(func() error { return b.readFirstRow(ctx, format, b.path("local", large.name, "rows.parquet")) })
+	})
+	f.base = millis(local.median())
+	f.ratio = fmt.Sprintf("%.2f", ours.median()/local.median())
+	return f, err
+}
+
+// largestFile returns the name of the largest file of the large table. Names are the same in every mount.
+func (b *bench) largestFile(ctx context.Context, format string) (name string, err error) {
+	err = b.withMount(ctx, func(m mount) error {
+		files, err := filesBelow(m.table(format, large.name))
+		if err == nil {
+			name = filepath.Base(slices.MaxFunc(files, func(a, b file) int { return cmp.Compare(a.size, b.size) }).path)
+		}
+		return err
+	})
+	return name, err
+}
+
+func (b *bench) readFirstRow(ctx context.Context, format, path string) error {
+	if format == "parquet" {
+		_, err := b.duck.Answer(ctx, fmt.Sprintf("FROM read_parquet('%s') LIMIT 1", path))
+		return err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if format == "arrow" {
+		return readFirstBatch(f)
+	}
+
+	text := bufio.NewReader(f)
+	_, err = text.ReadString('\n')
+	if err == nil && format == "csv" { // that was the header
+		_, err = text.ReadString('\n')
+	}
+	return err
+}
+
+func readFirstBatch(f *os.File) error {
+	r, err := ipc.NewFileReader(f)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	_, err = r.RecordBatch(0)
+	return err
+}
+
+// streamTargets are in MB for each CPU second of the mount.
+var streamTargets = map[string]float64{"csv": 250, "arrow": 1000}
+
+// stream reads the first files of the lines from start to end, each time on a new mount.
+func (b *bench) stream(ctx context.Context) error {
+	for _, format := range formats {
+		var ours, both, wall []float64
+		err := b.repeat(func() error {
+			return b.withMount(ctx, func(m mount) error {
+				u, err := b.streamOnce(m, format)
+				ours = append(ours, u.rate(u.mount))
+				both = append(both, u.rate(u.mount+u.node))
+				wall = append(wall, u.rate(u.wall))
+				return err
+			})
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", format, err)
+		}
+		b.addRates(format, result.Median(ours), result.Median(both), result.Median(wall))
+	}
+	return nil
+}
+
+func (b *bench) addRates(format string, ours, both, wall float64) {
+	f := figure{
+		name: fmt.Sprintf("%s for each core of the mount / of mount and node (%.0f MB/s by the clock)", format, wall),
+		ours: fmt.Sprintf("%.0f MB/s", ours), base: fmt.Sprintf("%.0f MB/s", both),
+	}
+	if target := streamTargets[format]; target > 0 {
+		f.target = fmt.Sprintf("≥ %g MB/s", target)
+		f.missed = ours < target
+	}
+	b.figures = append(b.figures, f)
+}
+
+// usage is what reading some files has taken.
+type usage struct {
+	bytes             int64 // without holes
+	mount, node, wall time.Duration
+}
+
+func (u usage) rate(d time.Duration) float64 { return float64(u.bytes) / 1e6 / d.Seconds() }
+
+func (b *bench) streamOnce(m mount, format string) (usage, error) {
+	files, err := filesBelow(m.table(format, lines.name))
+	if err != nil {
+		return usage{}, err
+	}
+	before, err := b.clocks(m)
+	if err != nil {
+		return usage{}, err
+	}
+
+	start := time.Now()
+	bytes, err := readFiles(files[:(len(files)+7)/8])
+	if err != nil {
+		return usage{}, err
+	}
+	after, err := b.clocks(m)
+	return usage{bytes: bytes, mount: after.mount - before.mount, node: after.node - before.node, wall: time.Since(start)}, err
+}
+
+// clocks returns the CPU times of the mount and the node so far.
+func (b *bench) clocks(m mount) (usage, error) {
+	mount, mountErr := engine.ProcessCPU(m.pid)
+	node, nodeErr := b.node.CPU()
+	return usage{mount: mount, node: node}, errors.Join(mountErr, nodeErr)
+}
+
+// readFiles reads files as cp does, without their holes, and returns the number of bytes.
+func readFiles(files []file) (total int64, err error) {
+	buffer := make([]byte, 128<<10)
+	read := func(f *os.File, start, end int64) error {
+		for start < end {
+			n, err := f.ReadAt(buffer[:min(int64(len(buffer)), end-start)], start)
+			if err != nil {
+				return err
+			}
+			start += int64(n)
+			total += int64(n)
+		}
+		return nil
+	}
+	for _, f := range files {
+		err = errors.Join(err, f.eachExtent(read))
+	}
+	return total, err
+}

@@ -1,0 +1,150 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+
+	"github.com/tarnlake/tarn/client/sink"
+	"github.com/tarnlake/tarn/generate"
+)
+
+// table is a table of the lake. DuckDB writes its local files, and Tarn loads those.
+type table struct {
+	name        string
+	partitionBy string
+	write       func(b *bench, dir string) error
+}
+
+var (
+	lines = table{"lines", "region", (*bench).writeLines}
+	parts = table{"parts", "", (*bench).writeParts}
+	many  = table{"many", "shop", (*bench).writeMany}
+	large = table{"large", "", (*bench).writeLarge}
+)
+
+const regions = 40
+
+// prepare writes the local files of a table and loads them, unless an earlier run has.
+func (b *bench) prepare(ctx context.Context, t table) error {
+	local := b.path("local", t.name)
+	if !exists(local) {
+		say("writing the local files of %s", t.name)
+		if err := b.writeLocal(t, local); err != nil {
+			return err
+		}
+	}
+
+	stamp := b.path("loaded", t.name)
+	if exists(stamp) {
+		return nil
+	}
+	say("loading %s", t.name)
+	if err := b.load(ctx, t, local); err != nil {
+		return err
+	}
+	return os.WriteFile(stamp, nil, 0o644)
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+func (b *bench) writeLocal(t table, dir string) error {
+	unfinished := dir + ".tmp"
+	if err := errors.Join(os.RemoveAll(unfinished), os.Mkdir(unfinished, 0o755)); err != nil {
+		return err
+	}
+	if err := t.write(b, unfinished); err != nil {
+		return err
+	}
+	return os.Rename(unfinished, dir)
+}
+
+func (b *bench) load(ctx context.Context, t table, dir string) error {
+	if out, err := b.tarn(ctx, "query", "DROP TABLE IF EXISTS "+t.name).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	args := []string{"ingest", t.name, dir, "--create", "--atomic"}
+	if t.partitionBy != "" {
+		args = append(args, "--partition-by", t.partitionBy)
+	}
+	if out, err := b.tarn(ctx, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
+// tarn returns a command for the node.
+func (b *bench) tarn(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, b.bin, args...)
+	cmd.Env = append(os.Environ(), "TARN_ADDR="+b.node.Addr)
+	return cmd
+}
+
+func (b *bench) copyTo(file, query string) error {
+	return b.duck.Exec(fmt.Sprintf("COPY (%s) TO '%s' (FORMAT parquet, COMPRESSION zstd)", query, file))
+}
+
+// writeLines cuts the order lines of the other benchmarks into regions of equal size, each with one file.
+func (b *bench) writeLines(dir string) error {
+	all := b.path("lines.parquet")
+	defer os.Remove(all)
+	if err := writeGenerated(all, generate.Wholesale(42, b.rows)); err != nil {
+		return err
+	}
+
+	for i := range int64(regions) {
+		partition := fmt.Sprintf("%s/region=r%02d", dir, i)
+		if err := os.Mkdir(partition, 0o755); err != nil {
+			return err
+		}
+		query := fmt.Sprintf(`SELECT * EXCLUDE (file_row_number), 'r%02d' AS region FROM read_parquet('%s', file_row_number = true)
+			WHERE file_row_number >= %d AND file_row_number < %d`, i, all, b.rows*i/regions, b.rows*(i+1)/regions)
+		if err := b.copyTo(partition+"/rows.parquet", query); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func writeGenerated(path string, t generate.Table) error {
+	f, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	s, err := sink.New("parquet", f, t.Schema, sink.Options{})
+	if err != nil {
+		return err
+	}
+	for batch := range t.Batches() {
+		if err := s.Write(batch); err != nil {
+			return err
+		}
+	}
+	return s.Close()
+}
+
+// writeParts writes one row for each part_key of the lines.
+func (b *bench) writeParts(dir string) error {
+	return b.copyTo(dir+"/rows.parquet", fmt.Sprintf(`SELECT i AS part_key, 'brand ' || hash(i) %% 25 AS brand, (hash(i, 1) %% 50)::INTEGER AS size
+		FROM range(1, %d) AS keys(i)`, b.rows/30+2))
+}
+
+// partitions is 5,000, or fewer with few rows.
+func (b *bench) partitions() int64 { return min(5000, b.rows/1000) }
+
+// writeMany writes a single file. The listing compares with a copy of the mount's tree, which has the same names.
+func (b *bench) writeMany(dir string) error {
+	return b.copyTo(dir+"/rows.parquet", fmt.Sprintf("SELECT i // 4 AS shop, i AS id FROM range(%d) AS ids(i)", 4*b.partitions()))
+}
+
+// writeLarge writes rows so narrow that 12 million fit one segment.
+func (b *bench) writeLarge(dir string) error {
+	return b.copyTo(dir+"/rows.parquet", fmt.Sprintf(`SELECT i AS id, TIMESTAMP '2024-01-01' + to_seconds(i) AS seen, (hash(i) %% 1000000)::BIGINT AS customer,
+		'country ' || hash(i, 1) %% 40 AS country, (hash(i, 2) %% 100000 * 0.01)::DECIMAL(12, 2) AS amount FROM range(%d) AS ids(i)`, 2*b.rows))
+}
