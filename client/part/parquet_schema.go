@@ -2,6 +2,7 @@ package part
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -226,7 +227,7 @@ func (e *element) decimal(t *arrow.Decimal128Type) {
 // decimalWidth returns the number of bytes that hold all integers of so many digits.
 func decimalWidth(digits int32) int {
 	bits := float64(digits)*3.321928094887363 + 1 // log2(10)
-	return min(16, int(bits+7)/8)
+	return int(math.Ceil(bits / 8))
 }
 
 // time sets the unit of a time (logical type 7) or a timestamp (8).
