@@ -169,10 +169,10 @@ func (e *element) setType(t arrow.DataType) error {
 		e.logical = func(c *compact) { c.structure(6, func() {}) }
 	case *arrow.Time32Type:
 		e.physical = typeInt32
-		e.time(7, arrow.Millisecond, true)
+		e.time(7, arrow.Millisecond, false)
 	case *arrow.Time64Type:
 		e.physical = typeInt64
-		e.time(7, t.Unit, true)
+		e.time(7, t.Unit, false)
 	case *arrow.TimestampType:
 		e.physical = typeInt64
 		e.time(8, t.Unit, t.TimeZone != "")

@@ -374,7 +374,7 @@ func TestNamesKeepTheirBytes(t *testing.T) {
 	c := startLake(t)
 	createTable(t, c, "t", rowsOfAllTypes(t, 100))
 	for format, want := range map[part.Format]string{
-		part.Parquet: "7ac1f3ea597132e6", part.CSV: "bf258c97328cbaa4", part.NDJSON: "cb3b78767b9dbeb1", part.Arrow: "a0721ee68aff192d",
+		part.Parquet: "b62fdc1f351047fa", part.CSV: "bf258c97328cbaa4", part.NDJSON: "cb3b78767b9dbeb1", part.Arrow: "a0721ee68aff192d",
 	} {
 		files, _ := openParts(t, c, "t", format, newCache())
 		if got := fmt.Sprintf("%016x", xxh3.Hash(contents(t, files[0]))); got != want {

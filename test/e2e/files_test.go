@@ -28,6 +28,7 @@ func TestFilesInEveryReader(t *testing.T) {
 	for _, r := range fileReaders {
 		t.Run(r.name, func(t *testing.T) { l.checkReader(t, r, controls) })
 	}
+	t.Run("duckdb-types", l.checkTypes)
 	t.Run("duckdb-filters", l.checkFilters)
 	t.Run("csv", func(t *testing.T) { l.checkText(t, "csv") })
 	t.Run("ndjson", func(t *testing.T) { l.checkText(t, "ndjson") })
@@ -166,16 +167,44 @@ func checkLimits(t *testing.T, table string, differences map[string]string, limi
 	}
 }
 
-// checkFilters lets DuckDB look for the least and the greatest value and the nulls of each column. It skips row groups by their
-// statistics, so it finds fewer rows in the files than in a copy if those are wrong.
-func (l *sampleLake) checkFilters(t *testing.T) {
+// checkTypes compares the types that DuckDB finds in the mount with those in the Parquet file of tarn query. Equal values
+// can still differ in their meaning, as a time of day with and without a zone does.
+func (l *sampleLake) checkTypes(t *testing.T) {
+	db := openDuck(t)
+	types := func(from string) []string {
+		return texts(t, db, "SELECT column_name || ' ' || column_type FROM (DESCRIBE FROM "+from+")")
+	}
+	for _, table := range typeTables {
+		path := filepath.Join(t.TempDir(), "query.parquet")
+		if err := os.WriteFile(path, []byte(l.node.tarn("query", "--output", "parquet", "SELECT * FROM "+table.name+" LIMIT 1")), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got := types(duckFiles(treeDir(l.mount, "parquet", table.name)))
+		if want := types(duckText(path)); !slices.Equal(got, want) {
+			t.Errorf("%s has the columns\n%q; want\n%q", table.name, got, want)
+		}
+	}
+}
+
+// openDuck returns a DuckDB with one connection, to which its variables belong.
+func openDuck(t *testing.T) *sql.DB {
+	t.Helper()
 	db, err := sql.Open("duckdb", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer db.Close()
-	db.SetMaxOpenConns(1) // variables belong to a connection
+	t.Cleanup(func() { db.Close() })
+	db.SetMaxOpenConns(1)
+	return db
+}
 
+// checkFilters lets DuckDB look for the least and the greatest value and the nulls of each column. It skips row groups by their
+// statistics, so it finds fewer rows in the files than in a copy if those are wrong.
+func (l *sampleLake) checkFilters(t *testing.T) {
+	if testing.Short() {
+		t.Skip("hundreds of queries: make test-files runs them")
+	}
+	db := openDuck(t)
 	for _, table := range l.tables {
 		files := duckFiles(treeDir(l.mount, "parquet", table.name))
 		execute(t, db, "CREATE OR REPLACE TABLE copied AS FROM "+files)
