@@ -202,7 +202,7 @@ func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadRes
 	if err != nil && err != io.EOF {
 		return nil, h.n.failed("read", err)
 	}
-	h.n.m.tally.bytes.Add(int64(len(b)))
+	h.n.m.counters.bytes.Add(int64(len(b)))
 	return fuse.ReadResultData(b), 0
 }
 

@@ -17,18 +17,18 @@ import (
 
 // lakeFS is the state that all nodes of the filesystem share.
 type lakeFS struct {
-	lake    *watchedLake
-	life    context.Context // ends with the mount
-	newest  *view
-	cache   *part.Cache
-	box     *dropbox.Box    // nil: the mount has no drop box
-	unsized chan []partFile // to be measured in the background
-	threads threads
-	tally   tally
-	opts    Options
-	log     *slog.Logger
-	started time.Time
-	owner   fuse.Owner
+	lake     *watchedLake
+	life     context.Context // ends with the mount
+	newest   *view
+	cache    *part.Cache
+	box      *dropbox.Box    // nil: the mount has no drop box
+	unsized  chan []partFile // to be measured in the background
+	threads  threads
+	counters counters
+	opts     Options
+	log      *slog.Logger
+	started  time.Time
+	owner    fuse.Owner
 
 	dirTimeout time.Duration
 }
@@ -74,7 +74,7 @@ func (m *lakeFS) fail(op, path string, err error) syscall.Errno {
 	no := errnoOf(err)
 	if no != 0 && no != syscall.ENOENT && no != syscall.EINTR {
 		m.log.Error("mount: "+op+" failed", "path", path, "errno", no.Error(), "cause", err)
-		m.tally.fail(op, path, err)
+		m.counters.fail(op, path, err)
 	}
 	return no
 }

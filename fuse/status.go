@@ -47,16 +47,16 @@ type failure struct {
 	Error     string    `json:"error"`
 }
 
-// tally counts what the mount does. It is safe for concurrent use.
-type tally struct {
+// counters describe the work of the mount. They are safe for concurrent use.
+type counters struct {
 	bytes    atomic.Int64
 	failures atomic.Int64
 	last     atomic.Pointer[failure]
 }
 
-func (t *tally) fail(op, path string, err error) {
-	t.failures.Add(1)
-	t.last.Store(&failure{time.Now().UTC(), op, brief(path), brief(err.Error())})
+func (c *counters) fail(op, path string, err error) {
+	c.failures.Add(1)
+	c.last.Store(&failure{time.Now().UTC(), op, brief(path), brief(err.Error())})
 }
 
 // brief cuts a text, so that five of them fit statusBytes, also if JSON needs six bytes for each character.
@@ -65,7 +65,7 @@ func brief(text string) string { return fmt.Sprintf("%.300s", text) }
 func (m *lakeFS) status(ctx context.Context) status {
 	s := status{
 		Cluster: "ok", Process: os.Getpid(), Started: m.started.UTC(), MemoryBytes: m.cache.Bytes(), MemoryLimit: m.opts.MemoryBytes,
-		ReadBytes: m.tally.bytes.Load(), Failures: m.tally.failures.Load(), LastFailure: m.tally.last.Load(),
+		ReadBytes: m.counters.bytes.Load(), Failures: m.counters.failures.Load(), LastFailure: m.counters.last.Load(),
 	}
 	if _, err := m.newest.catalog.list(ctx); err != nil {
 		s.Cluster = brief(err.Error())
