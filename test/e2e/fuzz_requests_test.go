@@ -21,6 +21,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -61,7 +62,7 @@ func newFuzzer(t *testing.T, n *node, seed uint64, worker int) *fuzzer {
 		f.query, f.query, f.brokenQuery, f.hugeQuery, f.ticket, f.stopReading,
 		f.append, f.append, f.largeAppend, f.inflatingAppend, f.load, f.abandonedLoad, f.manyPartitions,
 		f.damagedPut, f.paddedPut, f.slowPut, f.wideSchema, f.compressedPut,
-		f.action, f.brokenAction, f.changeTables, f.changeRows, f.garbage, f.http,
+		f.action, f.brokenAction, f.changeTables, f.changeRows, f.garbage, f.http, f.readPart,
 	}
 	return f
 }
@@ -358,6 +359,20 @@ func (f *fuzzer) do(ctx context.Context, name string, body []byte) {
 	stream, err := f.flight.DoAction(ctx, &flight.Action{Type: name, Body: body})
 	for err == nil {
 		_, err = stream.Recv()
+	}
+}
+
+// readPart sends the requests of a mount: the layout of a segment, and some of its blocks.
+func (f *fuzzer) readPart(ctx context.Context) {
+	table := one(f, "base", f.table())
+	list, err := f.tarn.Segments(ctx, table, expr.At{})
+	if err != nil || len(list.Segments) == 0 {
+		return
+	}
+	id := one(f, one(f, list.Segments...).ID, "", "ffffffff-ffffffff", list.Segments[0].ID)
+	_, _ = f.tarn.Layout(ctx, wire.GetLayout{Table: table, Segment: id, Text: f.pick(2) == 0})
+	blocks := &expr.Blocks{First: one(f, 0, 1, -1, 1<<40), End: one(f, 1, 3, -1, 1<<62)}
+	for range f.tarn.Scan(ctx, &expr.Query{Table: table, Segments: []string{id}, Blocks: blocks}) {
 	}
 }
 
