@@ -7,6 +7,8 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -90,6 +92,18 @@ func (c *Client) Loaded(ctx context.Context, table string, once Once) (before wi
 		return wire.Receipt{}, false, err
 	}
 	return before, true, once.compare(before)
+}
+
+// IsUndone reports whether rollbacks have taken a table back to a time before a version, given its history. The newest version lacks the
+// rows of such a load, and its key keeps them from being added again.
+func IsUndone(history []wire.Commit, version int64) bool {
+	at := int64(math.MaxInt64) // the newest version descends from this one
+	for _, c := range slices.Backward(history) {
+		if to, rolledBack := c.RolledBackTo(); rolledBack && version < c.Version && c.Version <= at {
+			at = to
+		}
+	}
+	return at < version
 }
 
 // compare compares the hash of the content with that of the earlier load. Loads by older

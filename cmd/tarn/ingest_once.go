@@ -93,13 +93,7 @@ func (in *ingest) undone(ctx context.Context, path string, before wire.Receipt) 
 	if err != nil {
 		return err
 	}
-	there := true
-	for _, c := range commits {
-		if to, rolledBack := c.RolledBackTo(); rolledBack && c.Version > before.Version {
-			there = to >= before.Version
-		}
-	}
-	if there {
+	if !client.IsUndone(commits, before.Version) {
 		return nil
 	}
 	return fault.Errorf(fault.BadInput, "%s: was loaded with --key %s in version %d, but the table was rolled back to an earlier one since", path, in.flags.key, before.Version).

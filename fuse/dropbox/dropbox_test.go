@@ -106,6 +106,7 @@ func TestFailedWriter(t *testing.T) {
 		"killed":       {`bash -c 'printf "n\n1\n"; kill -9 $$' > a.csv`, "signal 9"},
 		"exit status":  {`bash -c 'printf "n\n1\n"; exit 3' > a.csv`, "status 3"},
 		"in a group":   {`{ echo n; bash -c 'echo 1; kill $$' || true; } > a.csv`, "signal 15"},
+		"then longer":  {`bash -c 'printf "n\n1"; kill -9 $$' > a.tmp || echo >> a.tmp; mv a.tmp a.csv`, "signal 9"},
 		"then renamed": {`bash -c 'printf "n\n1\n"; kill -9 $$' > a.tmp || mv a.tmp a.csv`, "signal 9"},
 	} {
 		t.Run(name, func(t *testing.T) {

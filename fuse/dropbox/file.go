@@ -37,9 +37,12 @@ type file struct {
 
 func (f *file) path() string { return f.folder.path(f.name) }
 
-// busy reports whether the rows of the file may be in the table already. Then
-// its name and its contents must stay, so that the next attempt finds them.
-func (f *file) busy() bool { return f.loading || f.first != nil }
+// busy reports whether the file was taken. Then its name and its contents must
+// stay, because its rows may be in the table already, and because the spool may
+// have their only copy while the cluster is down.
+func (f *file) busy() bool {
+	return f.loading || f.first != nil || f.mark == complete && (f.queued != nil || f.failures > 0)
+}
 
 // setMark changes the state. It is durable after the next fsync of the file.
 func (f *file) setMark(m mark) error {
@@ -54,9 +57,6 @@ func (f *file) setMark(m mark) error {
 
 // beginChange makes the file durably incomplete, before its contents change.
 func (f *file) beginChange() error {
-	if !f.changed {
-		f.damage = "" // a new writer continues or corrects the file
-	}
 	f.changed = true
 	f.changes++
 	if f.mark == incomplete || f.removed {

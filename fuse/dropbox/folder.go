@@ -188,7 +188,11 @@ func (d *folder) readFiles() error {
 		if m != complete && m != rejected {
 			m = incomplete
 		}
-		d.add(e.Name(), m).schedule(d.box.opts.Delay)
+		f := d.add(e.Name(), m)
+		if m == incomplete && info.Size() > 0 {
+			f.damage = notClosed
+		}
+		f.schedule(d.box.opts.Delay)
 	}
 	return nil
 }

@@ -50,6 +50,9 @@ const (
 
 	// shownRejects is the number of bad rows after which a load stops.
 	shownRejects = 20
+
+	// notClosed is the damage of a file that never became complete.
+	notClosed = "its writer or the mount was stopped before it was closed"
 )
 
 // run makes one attempt.
@@ -58,6 +61,9 @@ func (l *load) run(ctx context.Context) (result, error) {
 		return result{}, err
 	}
 	table, err := l.box.lake.Table(ctx, l.file.folder.table, expr.At{})
+	if fault.IsCode(err, fault.TableNotFound) && l.file.first != nil {
+		return result{}, l.unknownOutcome("the table was renamed or dropped")
+	}
 	if err != nil {
 		return result{}, err
 	}
@@ -93,7 +99,7 @@ func (l *load) checkComplete() error {
 		return nil
 	}
 
-	why := cmp.Or(l.file.damage, "its writer or the mount was stopped before it was closed")
+	why := cmp.Or(l.file.damage, notClosed)
 	return fault.Errorf(fault.BadInput, "the file may be incomplete: %s", why).
 		WithHint("write the file again\ntouch %s   (to load it as it is)", l.shellPath())
 }
@@ -188,16 +194,12 @@ func (l *load) earlier(ctx context.Context, version int64) (result, error) {
 	}
 
 	r := result{version: version, rows: -1, duplicate: l.file.first == nil || version <= l.file.first.Version}
-	present := true
 	for _, c := range commits {
 		if c.Version == version && c.Key == keyOf(l.file.name) {
 			r.rows = c.Rows
 		}
-		if to, rolledBack := c.RolledBackTo(); rolledBack && c.Version > version {
-			present = to >= version
-		}
 	}
-	if !present {
+	if client.IsUndone(commits, version) {
 		return r, fault.Errorf(fault.BadInput, "the file was loaded in version %d, but the table was rolled back to an earlier one since", version).
 			WithHint("%s", l.renameHint("to load it again"))
 	}
