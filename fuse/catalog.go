@@ -51,6 +51,15 @@ func newCatalog(life context.Context, lake Lake, maxAge time.Duration, now func(
 	}
 }
 
+// clear drops all that was loaded.
+func (c *catalog) clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.listing = &listing{}
+	c.tables = map[string]*table{}
+	c.leases = map[string]leaseHold{}
+}
+
 // list returns the tables of the cluster; the list is at most maxAge old.
 func (c *catalog) list(ctx context.Context) (*listing, error) {
 	if l := c.fresh(); l != nil {

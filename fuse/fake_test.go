@@ -32,6 +32,7 @@ type fakeLake struct {
 	older  bool  // segments are of an older build, without sizes
 
 	scans    atomic.Int64
+	lists    atomic.Int64 // of segments
 	layouts  atomic.Int64
 	started  chan string   // where set, gets the segment of every scan
 	measured chan string   // where set, gets the segment of every request for a layout
@@ -270,6 +271,7 @@ func (l *fakeLake) Table(_ context.Context, name string, at expr.At) (wire.Table
 }
 
 func (l *fakeLake) Segments(_ context.Context, name string, at expr.At) (wire.SegmentList, error) {
+	l.lists.Add(1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f, info, err := l.at(name, at)

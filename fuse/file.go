@@ -66,7 +66,10 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 
 // at returns the newest known version of the table that has the part, because retention drops the oldest ones.
 func (f partFile) at(ctx context.Context) expr.At {
-	_, _ = f.view.catalog.table(ctx, f.part.dir) // updates it
+	// The part may have left and come back, by a rollback for example, while the kernel kept its inode.
+	if t, err := f.view.catalog.table(ctx, f.part.dir); err == nil && t.parts[f.part.identity] != nil {
+		f.part.version.Store(t.info.Version)
+	}
 	return expr.At{Version: f.part.version.Load(), Table: f.part.tableID}
 }
 

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -574,6 +575,46 @@ func TestOlderVersions(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir, ".at", missing)); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("stat .at/%s: %v; want that it is not there", missing, err)
 		}
+	}
+}
+
+// TestManyOlderVersions: a view that has dropped its snapshots loads them again.
+func TestManyOlderVersions(t *testing.T) {
+	l := shopLake()
+	for range 2 * loadedViews {
+		l.add("log", 1)
+	}
+	dir := mountLake(t, l, Options{Refresh: time.Hour})
+	for round := 1; round <= 2; round++ {
+		for version := 2; version < 2+2*loadedViews; version++ {
+			if got := names(t, filepath.Join(dir, ".at", fmt.Sprint(version), "log")); len(got) != version-1 {
+				t.Errorf("version %d lists %q", version, got)
+			}
+		}
+		if n := l.lists.Load(); n != int64(round*2*loadedViews) {
+			t.Errorf("%d lists of segments after round %d; want one for each version and round", n, round)
+		}
+	}
+}
+
+// TestPartComesBack: after a rollback a part is read at its new version, although the kernel has kept its inode.
+func TestPartComesBack(t *testing.T) {
+	l := shopLake()
+	dir := mountLake(t, l, Options{})
+	name := filepath.Join(dir, logPart+".parquet")
+	if _, err := os.Stat(name); err != nil {
+		t.Fatal(err)
+	}
+	l.remove("log", "00000001-00000001")
+	names(t, filepath.Join(dir, "log"))
+
+	l.mu.Lock()
+	f := l.tables["log"]
+	f.segments[0].removed = 0
+	f.segments[0].Added = f.commit(nil) // older versions no longer have it
+	l.mu.Unlock()
+	if _, err := os.ReadFile(name); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 type lakeFS struct {
 	lake     *watchedLake
 	life     context.Context // ends with the mount
+	past     pastViews
 	newest   *view
 	cache    *part.Cache
 	box      *dropbox.Box    // nil: the mount has no drop box

@@ -2,7 +2,9 @@ package fuse
 
 import (
 	"context"
+	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -43,7 +45,8 @@ func (n *pastNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 	child := n.GetChild(name)
 	if child == nil {
 		const slower = 10 // than the newest versions are listed, because only retention changes the past
-		v := n.m.newView("/"+pastName+"/"+name, pastLake{n.m.lake, at}, slower*n.m.dirTimeout)
+		var v *view
+		v = n.m.newView("/"+pastName+"/"+name, pastLake{n.m.lake, at, func() { n.m.past.use(v) }}, slower*n.m.dirTimeout)
 		child = n.NewInode(ctx, v.newDir(part.Parquet, ""), v.stableDir(part.Parquet, ""))
 	}
 	n.m.attr(&out.Attr, 0o555, 0, child.Operations().(*dirNode).view.treeTime())
@@ -71,14 +74,36 @@ func parsePoint(name string, now time.Time) (at expr.At, ok bool) {
 	return expr.At{Time: t}, err == nil && !t.IsZero() && !t.After(now)
 }
 
+// pastViews bounds the memory of the views below pastName, because the kernel may know any number of them. It is safe for concurrent use.
+type pastViews struct {
+	mu     sync.Mutex
+	loaded []*view // that may have snapshots, the one that was used last at the end
+}
+
+const loadedViews = 8
+
+// use notes that a view loads snapshots. The view that was used first drops its own, and loads them again when it needs them.
+func (p *pastViews) use(v *view) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.loaded = append(slices.DeleteFunc(p.loaded, func(other *view) bool { return other == v }), v)
+	if len(p.loaded) > loadedViews {
+		p.loaded[0].catalog.clear()
+		p.loaded[0].walks.clear()
+		p.loaded = slices.Delete(p.loaded, 0, 1)
+	}
+}
+
 // pastLake is a lake whose newest versions are those of a point in time.
 type pastLake struct {
 	Lake
-	at expr.At
+	at   expr.At
+	used func() // is called for each listing
 }
 
 // Tables returns the tables that have the point.
 func (l pastLake) Tables(ctx context.Context) (then []wire.TableInfo, _ error) {
+	l.used()
 	now, err := l.Lake.Tables(ctx)
 	if err != nil {
 		return nil, err

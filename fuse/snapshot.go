@@ -44,14 +44,15 @@ type folder struct {
 
 // table is one snapshot of a table as a tree of folders.
 type table struct {
-	info wire.TableInfo
-	root *folder
+	info  wire.TableInfo
+	root  *folder
+	parts map[string]*tablePart // by identity
 }
 
 // newTable builds the directory tree of a snapshot. It reuses the parts that
 // are also in old.
 func newTable(info wire.TableInfo, list wire.SegmentList, old *table) (*table, error) {
-	t := &table{info: info, root: newFolder()}
+	t := &table{info: info, root: newFolder(), parts: map[string]*tablePart{}}
 	keys := partitionKeys(info.Schema.Schema(), info.PartitionBy)
 	namer, err := part.NewNamer(info)
 	if err != nil {
@@ -59,12 +60,12 @@ func newTable(info wire.TableInfo, list wire.SegmentList, old *table) (*table, e
 	}
 
 	files := filesOf(info.Schema)
-	known := old.parts()
 	add := func(seg wire.Segment, keys []partitionKey) {
 		p := newPart(info, seg, namer, files)
-		if same := known[p.identity]; same != nil {
-			p = same
+		if old != nil && old.parts[p.identity] != nil {
+			p = old.parts[p.identity]
 		}
+		t.parts[p.identity] = p
 		p.version.Store(info.Version)
 		t.add(p, keys)
 	}
@@ -156,19 +157,6 @@ func (f *folder) walk(path string, visit func(path string, e entry)) {
 	for name, p := range f.parts {
 		visit(path+"/"+name, entry{part: p})
 	}
-}
-
-// parts returns the parts of t by identity.
-func (t *table) parts() map[string]*tablePart {
-	parts := map[string]*tablePart{}
-	if t != nil {
-		t.root.walk("", func(_ string, e entry) {
-			if e.part != nil {
-				parts[e.part.identity] = e.part
-			}
-		})
-	}
-	return parts
 }
 
 // entry is the target of a path: either a folder or a part.

@@ -114,6 +114,13 @@ func (w *walks) find(path string) entry {
 	return entry{}
 }
 
+// clear ends all walks.
+func (w *walks) clear() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	clear(w.of)
+}
+
 // enter notes that a directory is opened. The caller holds w.mu.
 func (w *walks) enter(k *walk, f *folder, thread int) (leave func()) {
 	if f == k.root {

@@ -135,7 +135,7 @@ func (p *parquetFiles) encode(dst []byte, f arrow.Field, chunks []chunk, rows []
 	for _, a := range rows {
 		a, err := sink.ToParquet(a, f.Type)
 		if err != nil {
-			return nil, fmt.Errorf("column %q: %w", f.Name, err)
+			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err).WithHint("read the table as Arrow, CSV or NDJSON")
 		}
 		for i, l := range schema.Leaves(a, f.Nullable) {
 			leaves[i] = append(leaves[i], l)

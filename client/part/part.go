@@ -118,8 +118,12 @@ func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*Fil
 	}
 
 	e, err := cache.get(ctx, cache.plans, pieceKey{part: p.Key, format: f.format}, int64(fileBytes+pieces*pieceBytes), func(ctx context.Context, e *entry) {
-		file, err := f.open(ctx, lake, p, cache)
-		cache.plans.fill(e, file, err)
+		var opened *file
+		err := guarded(p, func() (err error) {
+			opened, err = f.open(ctx, lake, p, cache)
+			return err
+		})
+		cache.plans.fill(e, opened, err)
 	})
 	if err != nil {
 		return nil, err

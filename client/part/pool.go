@@ -10,26 +10,31 @@ import (
 // pool keeps entries up to a number of bytes. It is safe for concurrent use.
 //
 // Entries that were read to their end leave first. One that is still being read stays for a moment even if others wait for memory, because
-// many readers would otherwise evict each other's pieces at every read.
+// many readers would otherwise evict each other's pieces at every read. Readers get memory in the order in which they ask for it.
 type pool struct {
 	limit int64
-	keep  int64 // most bytes of entries that were read to their end
+	keep  int64         // most bytes of entries that were read to their end
+	freed chan struct{} // gets an element when an entry may be evicted
+	turn  chan struct{} // has an element while a reader waits for memory
 
 	mu        sync.Mutex
 	used      int64
-	readBytes int64         // of read
-	freed     chan struct{} // closed when an entry may be evicted; nil: nobody waits
+	readBytes int64     // of read
+	blocked   time.Time // since then no waiting reader got memory; zero: none waits
 	all       map[pieceKey]*entry
 	read      list.List // of *entry without users that were read to their end, oldest first
 	unread    list.List // of the other *entry without users, oldest first
 }
 
 func newPool(limit, keep int64) *pool {
-	return &pool{limit: limit, keep: keep, all: map[pieceKey]*entry{}}
+	return &pool{limit: limit, keep: keep, freed: make(chan struct{}, 1), turn: make(chan struct{}, 1), all: map[pieceKey]*entry{}}
 }
 
-// grace is how long a piece that was not read to its end stays after a read.
-const grace = 200 * time.Millisecond
+// grace is how long a piece that was not read to its end stays after a read, unless no waiting reader got memory for mostBlocked.
+const (
+	grace       = 200 * time.Millisecond
+	mostBlocked = time.Second
+)
 
 // pieceKey identifies a piece of a file.
 type pieceKey struct {
@@ -61,13 +66,22 @@ func (p *pool) bytes() int64 {
 
 // take returns the entry of a key, when there is memory for it. A new one has two users: the caller, and whoever fills it.
 func (p *pool) take(ctx context.Context, key pieceKey, bytes int64) (e *entry, isNew bool, err error) {
+	if e := p.find(key); e != nil {
+		return e, false, nil
+	}
+	select {
+	case p.turn <- struct{}{}:
+		defer func() { <-p.turn }()
+	case <-ctx.Done():
+		return nil, false, ctx.Err()
+	}
+
 	for {
-		e, isNew, freed := p.tryTake(key, bytes)
-		if e != nil {
+		if e, isNew := p.findOrAdd(key, bytes); e != nil {
 			return e, isNew, nil
 		}
 		select {
-		case <-freed:
+		case <-p.freed:
 		case <-time.After(grace / 4):
 		case <-ctx.Done():
 			return nil, false, ctx.Err()
@@ -75,30 +89,42 @@ func (p *pool) take(ctx context.Context, key pieceKey, bytes int64) (e *entry, i
 	}
 }
 
-func (p *pool) tryTake(key pieceKey, bytes int64) (e *entry, isNew bool, freed <-chan struct{}) {
+func (p *pool) find(key pieceKey) *entry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	e = p.all[key]
-	if e == nil {
-		e = p.add(key, bytes)
-		isNew = true
+	return p.use(p.all[key])
+}
+
+func (p *pool) findOrAdd(key pieceKey, bytes int64) (e *entry, isNew bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if e := p.all[key]; e != nil {
+		return p.use(e), false
 	}
-	if e == nil {
-		if p.freed == nil {
-			p.freed = make(chan struct{})
-		}
-		return nil, false, p.freed
+
+	e = p.add(key, bytes)
+	if e != nil {
+		p.blocked = time.Time{}
+	} else if p.blocked.IsZero() {
+		p.blocked = time.Now()
 	}
-	e.users++
-	p.unlist(e)
-	return e, isNew, nil
+	return p.use(e), true
+}
+
+// use adds a user to an entry, unless that is nil.
+func (p *pool) use(e *entry) *entry {
+	if e != nil {
+		e.users++
+		p.unlist(e)
+	}
+	return e
 }
 
 // takeNew returns a new entry for the caller to fill, or nil if the piece exists or if readers wait for memory.
 func (p *pool) takeNew(key pieceKey, bytes int64) *entry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.all[key] != nil || p.freed != nil {
+	if p.all[key] != nil || !p.blocked.IsZero() {
 		return nil
 	}
 	return p.add(key, bytes)
@@ -115,7 +141,6 @@ func (p *pool) add(key pieceKey, bytes int64) *entry {
 		delete(p.all, oldest.key)
 		p.used -= oldest.bytes
 	}
-	p.freed = wake(p.freed)
 	e := &entry{key: key, bytes: bytes, ready: make(chan struct{}), users: 1}
 	p.all[key] = e
 	p.used += bytes
@@ -129,7 +154,7 @@ func (p *pool) evictable() *entry {
 	switch {
 	case p.read.Len() > 0 && (unread == nil || time.Since(unread.Value.(*entry).idle) < abandoned):
 		return p.read.Front().Value.(*entry)
-	case unread != nil && time.Since(unread.Value.(*entry).idle) >= grace:
+	case unread != nil && (time.Since(unread.Value.(*entry).idle) >= grace || !p.blocked.IsZero() && time.Since(p.blocked) >= mostBlocked):
 		return unread.Value.(*entry)
 	}
 	return nil
@@ -178,15 +203,10 @@ func (p *pool) release(e *entry, copied int64) {
 	default:
 		e.idle = time.Now()
 		e.place = p.unread.PushBack(e)
-		return
 	}
-	p.freed = wake(p.freed)
-}
 
-// wake lets those who wait for memory try again.
-func wake(freed chan struct{}) (none chan struct{}) {
-	if freed != nil {
-		close(freed)
+	select {
+	case p.freed <- struct{}{}:
+	default:
 	}
-	return nil
 }

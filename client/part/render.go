@@ -2,6 +2,7 @@ package part
 
 import (
 	"context"
+	"runtime/debug"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
@@ -28,13 +29,25 @@ func (f *File) make(ctx context.Context, first int, e *entry) {
 
 	entries := f.takeAhead(first, e)
 	made := 0
-	err := f.render(ctx, first, first+len(entries), func(data []byte) {
-		f.cache.pieces.fill(entries[made], data, nil)
-		made++
+	err := guarded(f.part, func() error {
+		return f.render(ctx, first, first+len(entries), func(data []byte) {
+			f.cache.pieces.fill(entries[made], data, nil)
+			made++
+		})
 	})
 	for _, e := range entries[made:] {
 		f.cache.pieces.fill(e, nil, err)
 	}
+}
+
+// guarded turns a panic into an error, so that one part with a wrong layout does not end the process with all its other files.
+func guarded(p Part, work func() error) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fault.Errorf(fault.Internal, "segment %s of table %q: %v\n%s", p.Segment.ID, p.Table, cause, debug.Stack())
+		}
+	}()
+	return work()
 }
 
 // takeAhead returns the entries to fill, beginning with e: more and more while a program reads a column in order.
@@ -139,6 +152,9 @@ func (f *File) finish(i int, rows []arrow.RecordBatch, yield func([]byte)) error
 	const slack = 64 // encoders write whole words
 	size := f.pieces[i].size
 	data, err := f.encode(format.Unzeroed.Allocate(int(size) + slack)[:0], i, rows)
+	if fault.IsCode(err, fault.Unsupported) {
+		return err
+	}
 	if err != nil {
 		return f.damaged("block %d: %v", f.pieces[i].block, err)
 	}
