@@ -211,12 +211,21 @@ func (v *view) find(ctx context.Context, path string) (entry, error) {
 
 func (d *dirNode) child(ctx context.Context, f part.Format, path string, mtime time.Time, out *fuse.EntryOut) *fs.Inode {
 	d.m.attr(&out.Attr, 0o555, 0, mtime)
-	out.SetAttrTimeout(d.m.dirTimeout)
+	out.SetAttrTimeout(d.m.attrTimeout(path))
 	out.SetEntryTimeout(d.m.dirTimeout)
 	if d.path != "" { // the name of a partition has a lease, like that of a part
 		out.SetEntryTimeout(partTimeout)
 	}
 	return d.NewInode(ctx, d.view.newDir(f, path), d.view.stableDir(f, path))
+}
+
+// attrTimeout returns how long the kernel may cache the time of a directory. That of a partition stays longer, because ls -lR would otherwise
+// ask for it again before it opens the directory.
+func (m *lakeFS) attrTimeout(path string) time.Duration {
+	if strings.Count(path, "/") > 1 {
+		return 10 * m.dirTimeout
+	}
+	return m.dirTimeout
 }
 
 func (d *dirNode) partChild(ctx context.Context, p *tablePart, out *fuse.EntryOut) *fs.Inode {
@@ -235,7 +244,7 @@ func (d *dirNode) Getattr(ctx context.Context, _ fs.FileHandle, out *fuse.AttrOu
 		return d.m.fail("stat", d.path, err)
 	}
 	d.m.attr(&out.Attr, 0o555, 0, mtime)
-	out.SetTimeout(d.m.dirTimeout)
+	out.SetTimeout(d.m.attrTimeout(d.path))
 	return 0
 }
 
