@@ -51,7 +51,7 @@ func TestMountShowsOneVersion(t *testing.T) {
 	for appendBook(ctx, books, 0) != nil && ctx.Err() == nil {
 		within(ctx.Done(), 200*time.Millisecond)
 	}
-	awaitFiles(t, filepath.Join(dir, "books"))
+	awaitPartitions(t, filepath.Join(dir, "books"))
 	writer.Go(func() { writeBooks(ctx, books) })
 	for table, ask := range engines {
 		readers.Go(func() { readBooks(t, table, ask) })
@@ -69,11 +69,11 @@ func TestMountShowsOneVersion(t *testing.T) {
 	writer.Wait()
 }
 
-// awaitFiles waits until a directory of the mount has entries: DuckDB reports an
-// empty table as an error, and the mount may show new rows a second late.
-func awaitFiles(t *testing.T, dir string) {
+// awaitPartitions waits until a table in the mount has partitions, because the
+// mount may show the version without rows for another second.
+func awaitPartitions(t *testing.T, dir string) {
 	for t.Context().Err() == nil {
-		if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+		if entries, _ := os.ReadDir(dir); len(entries) > 0 && entries[0].IsDir() {
 			return
 		}
 		within(t.Context().Done(), 100*time.Millisecond)
