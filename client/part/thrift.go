@@ -14,7 +14,6 @@ const (
 	compactTrue   = 1
 	compactFalse  = 2
 	compactByte   = 3
-	compactI16    = 4
 	compactI32    = 5
 	compactI64    = 6
 	compactBinary = 8
@@ -47,11 +46,6 @@ func (c *compact) i32(id int16, v int32) {
 func (c *compact) i64(id int16, v int64) {
 	c.field(id, compactI64)
 	c.b = binary.AppendVarint(c.b, v)
-}
-
-func (c *compact) i16(id int16, v int16) {
-	c.field(id, compactI16)
-	c.b = binary.AppendVarint(c.b, int64(v))
 }
 
 func (c *compact) bool(id int16, v bool) {
