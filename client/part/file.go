@@ -11,11 +11,11 @@ import (
 
 // plan says which bytes are where in a file:
 //
-//	head │ piece │ piece │ … │ unused │ footer
+//	head │ piece │ piece │ unused │ piece │ … │ unused │ footer
 type plan struct {
 	head   []byte
 	pieces []piece
-	end    int64  // of the last piece
+	end    int64  // of the last piece, or of the unused bytes behind it
 	footer []byte // nil: the file has no unused bytes either
 
 	// encode appends the bytes of a piece, given its rows in its column.
@@ -62,21 +62,36 @@ func (f *File) Size() int64 { return f.size }
 // footerAt returns the offset of the footer, which ends the file.
 func (f *file) footerAt() int64 { return f.size - int64(len(f.footer)) }
 
-// SeekData returns the offset of the next data at or after an offset, or that of the next hole, like lseek(2). The unused bytes are a hole,
+// extent returns the range of the file that has an offset: the head, the piece i, the footer, or unused bytes.
+func (f *file) extent(off int64) (end int64, i int, unused bool) {
+	i = sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].at+f.pieces[i].size > off })
+	switch {
+	case off < int64(len(f.head)):
+		return int64(len(f.head)), -1, false
+	case off >= f.footerAt():
+		return f.size, -1, false
+	case i == len(f.pieces):
+		return f.footerAt(), -1, true
+	case off < f.pieces[i].at:
+		return f.pieces[i].at, -1, true
+	}
+	return f.pieces[i].at + f.pieces[i].size, i, false
+}
+
+// SeekData returns the offset of the next data at or after an offset, or that of the next hole, like lseek(2). Unused bytes are a hole,
 // and so is the end of the file. It returns false for an offset outside the file.
 func (f *File) SeekData(off int64, hole bool) (int64, bool) {
-	inHole := f.end <= off && off < f.footerAt()
-	switch {
-	case off < 0 || off >= f.size:
+	if off < 0 || off >= f.size {
 		return 0, false
-	case inHole == hole:
-		return off, true
-	case inHole:
-		return f.footerAt(), true
-	case off < f.end && f.end < f.footerAt():
-		return f.end, true
 	}
-	return f.size, true
+	for off < f.size {
+		end, _, unused := f.extent(off)
+		if unused == hole {
+			break
+		}
+		off = end
+	}
+	return off, true
 }
 
 // ReadAt fills b from an offset. Only at the end of the file it reads less, and then returns io.EOF. Its other errors are those of BytesAt.
@@ -91,38 +106,49 @@ func (f *File) ReadAt(ctx context.Context, b []byte, off int64) (n int, err erro
 	return n, nil
 }
 
-var zeros [64 << 10]byte
+var zeros [256 << 10]byte
 
 // BytesAt returns 1 to most bytes from an offset that is not negative, without a copy: the caller must not change them. At the end of the file
 // it returns io.EOF. Besides the errors of the lake, it fails with fault.Corrupt if the rows do not fit the layout.
 func (f *File) BytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
-	var b []byte
-	switch {
-	case off >= f.size:
+	if off >= f.size {
 		return nil, io.EOF
-	case off < int64(len(f.head)):
-		b = f.head[off:]
-	case off >= f.footerAt():
-		b = f.footer[off-f.footerAt():]
-	case off >= f.end:
-		b = zeros[:min(int64(len(zeros)), f.footerAt()-off)]
-	default:
-		return f.pieceAt(ctx, off, most)
 	}
-	return b[:min(len(b), most)], nil
+	end, piece, unused := f.extent(off)
+	n := min(end-off, int64(most))
+	switch {
+	case unused:
+		return zeros[:min(n, int64(len(zeros)))], nil
+	case piece >= 0:
+		return f.pieceAt(ctx, piece, off-f.pieces[piece].at, n)
+	case off < int64(len(f.head)):
+		return f.head[off:][:n], nil
+	}
+	return f.footer[off-f.footerAt():][:n], nil
 }
 
-func (f *File) pieceAt(ctx context.Context, off int64, most int) ([]byte, error) {
-	i := sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].at+f.pieces[i].size > off })
+// pieceAt returns n bytes of piece i.
+func (f *File) pieceAt(ctx context.Context, i int, from, n int64) ([]byte, error) {
 	e, err := f.cache.get(ctx, f.cache.pieces, f.key(i), f.pieces[i].size, func(ctx context.Context, e *entry) { f.make(ctx, i, e) })
 	if err != nil {
 		return nil, err
 	}
 
-	b := e.value.([]byte)[off-f.pieces[i].at:]
-	b = b[:min(len(b), most)]
-	f.cache.pieces.release(e, int64(len(b)))
-	return b, nil
+	defer f.cache.pieces.release(e, n)
+	if half := f.pieces[i].size / 2; from <= half && half < from+n && f.pieces[i].column == allColumns {
+		f.makeNext(i + 1)
+	}
+	return e.value.([]byte)[from:][:n], nil
+}
+
+// makeNext makes a piece in the background while a program reads the one before it.
+func (f *File) makeNext(i int) {
+	if i == len(f.pieces) {
+		return
+	}
+	if e := f.cache.pieces.takeNew(f.key(i), f.pieces[i].size); e != nil {
+		go f.make(f.cache.work, i, e)
+	}
 }
 
 func (f *File) key(piece int) pieceKey { return pieceKey{f.part.Key, f.files.format, piece} }

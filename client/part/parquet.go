@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/client/sink"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -54,6 +55,18 @@ func (p *parquetFiles) largestGroup() int64 {
 	return int64(len(p.schema.appendFooter(nil, []rowGroup{g})))
 }
 
+// columnGap is the number of unused bytes behind each column of a large file. Linux reads up to so many beyond what a program asks for, and
+// whole pages. Without the gaps, a query of one column would have pieces of both neighbors made.
+const columnGap = 256 << 10
+
+// gapOf returns the gap for a file with so many rows.
+func gapOf(rows int64) int64 {
+	if rows < format.BlockRows/2 {
+		return 0
+	}
+	return columnGap
+}
+
 func (p *parquetFiles) size(s wire.Segment) (int64, bool) {
 	const chunkRoom, footerRoom = 48, 16 // for the header of a page; for counts of rows and row groups
 	if s.Bounds == nil {
@@ -62,6 +75,7 @@ func (p *parquetFiles) size(s wire.Segment) (int64, bool) {
 	blocks := int64(s.Blocks)
 	size := int64(len(parquetMagic)) + s.Bounds.Parquet + p.footer + blocks*p.perGroup + footerRoom
 	for i, leaves := range p.schema.leaves {
+		size += gapOf(s.Rows)
 		if !schema.HasLeaves(p.stored.Field(i).Type) {
 			size += s.Rows*int64(leaves[0].maxDef+max(1, 8*leaves[0].plainWidth()))/8 + blocks*chunkRoom
 		}
@@ -75,7 +89,9 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 	}
 	var blocks []int
 	var groups []rowGroup
+	total := int64(0)
 	for block, rows := range layout.Rows {
+		total += int64(rows)
 		if rows > 0 {
 			blocks = append(blocks, block)
 			groups = append(groups, rowGroup{rows: rows})
@@ -96,13 +112,29 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 			out.add(block, column, at-out.end)
 			chunks = append(chunks, piece)
 		}
+		out.end += gapOf(total)
 	}
 
 	out.footer = p.schema.appendFooter(nil, groups)
 	out.encode = func(dst []byte, i int, rows []arrow.RecordBatch) ([]byte, error) {
 		return p.encode(dst, p.file.Field(out.pieces[i].column), chunks[i], columnOf(rows, 0))
 	}
+	if len(blocks) == 1 && gapOf(total) == 0 && out.end <= columnGap { // the kernel reads all of it anyway
+		p.join(out, chunks)
+	}
 	return out, nil
+}
+
+// join makes the columns of a file with one block a single piece, which needs only one scan.
+func (p *parquetFiles) join(out *plan, chunks [][]chunk) {
+	first := out.pieces[0]
+	out.pieces = []piece{{at: first.at, size: out.end - first.at, block: first.block, column: allColumns}}
+	out.encode = func(dst []byte, _ int, rows []arrow.RecordBatch) (_ []byte, err error) {
+		for i := 0; i < len(chunks) && err == nil; i++ {
+			dst, err = p.encode(dst, p.file.Field(i), chunks[i], columnOf(rows, i))
+		}
+		return dst, err
+	}
 }
 
 // chunksOf returns the chunks of a column in a block.

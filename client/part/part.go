@@ -9,7 +9,7 @@
 //	n, err := file.ReadAt(ctx, buffer, offset)
 //
 // No file is compressed, so the size of each piece follows from what the segment stores about its values: its layout. The size of a
-// Parquet or Arrow file is an upper bound, which follows from the catalog; the unused bytes are in front of the footer.
+// Parquet or Arrow file is an upper bound, which follows from the catalog; the rest is unused bytes.
 //
 // A file depends on nothing but the segment, its deleted rows and the columns of the table, so it has the same bytes on every node. See
 // [Namer] for what keeps that true from release to release, and docs/decisions/0152-files-without-rendering.md for the reasons.

@@ -336,6 +336,27 @@ func TestBlocks(t *testing.T) {
 	checkTable(t, c, "t")
 }
 
+// TestHoles copies a file with gaps between its columns as cp does.
+func TestHoles(t *testing.T) {
+	c := startLake(t)
+	createTable(t, c, "t", orders(format.BlockRows+100))
+	files, _ := openParts(t, c, "t", part.Parquet, newCache())
+	f := files[0]
+
+	copied := make([]byte, f.Size())
+	extents := 0
+	for from, more := f.SeekData(0, false); more; extents++ {
+		to, _ := f.SeekData(from, true)
+		if _, err := f.ReadAt(t.Context(), copied[from:to], from); err != nil {
+			t.Fatal(err)
+		}
+		from, more = f.SeekData(to, false)
+	}
+	if !bytes.Equal(copied, contents(t, f)) || extents != 6 {
+		t.Errorf("the copy of %d extents differs, or they are not five columns and the footer", extents)
+	}
+}
+
 // TestReadersShareLittleMemory reads ranges in any order, with room for one piece.
 func TestReadersShareLittleMemory(t *testing.T) {
 	c := startLake(t)

@@ -12,7 +12,7 @@ import (
 
 // Limits for the pieces of one scan.
 const (
-	firstBytes = 1 << 20 // a request costs as much as making so many
+	fewBytes   = 2 << 20 // are made at once, because a request costs as much as half of them
 	mostPieces = 32
 )
 
@@ -56,10 +56,15 @@ func (f *File) takeAhead(first int, e *entry) []*entry {
 	defer f.mu.Unlock()
 	column := f.pieces[first].column
 	s := f.streams[column]
-	if s.next != first || s.bytes == 0 {
-		s.bytes = firstBytes / 4
+	switch {
+	case f.restOfColumn(first) <= fewBytes:
+		s.bytes = fewBytes
+	case s.next == first && s.bytes > 0:
+		s.bytes *= 4
+	default:
+		s.bytes = e.bytes
 	}
-	s.bytes = min(4*s.bytes, f.cache.scanBytes())
+	s.bytes = min(s.bytes, f.cache.scanBytes())
 
 	entries := []*entry{e}
 	bytes := e.bytes
@@ -77,6 +82,17 @@ func (f *File) takeAhead(first int, e *entry) []*entry {
 	}
 	f.streams[column] = s
 	return entries
+}
+
+// restOfColumn returns the bytes of a piece and of the following ones of its column.
+func (f *file) restOfColumn(first int) (bytes int64) {
+	for _, p := range f.pieces[first:] {
+		if p.column != f.pieces[first].column {
+			break
+		}
+		bytes += p.size
+	}
+	return bytes
 }
 
 // render scans the rows of the pieces from first to end-1, and yields the bytes of each. The last one waits for the end of the scan, in
