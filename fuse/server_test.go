@@ -115,7 +115,9 @@ func TestContextEndsTheMount(t *testing.T) {
 // readable, and one that is not is an error.
 func TestUnmountWhileOpen(t *testing.T) {
 	needMount(t)
-	s, err := Mount(context.Background(), filepath.Join(t.TempDir(), "m"), shopLake(), Options{CacheDir: t.TempDir(), Logger: quiet})
+	l := shopLake()
+	l.add("log", 50_000) // too many to be made at open
+	s, err := Mount(context.Background(), filepath.Join(t.TempDir(), "m"), l, Options{CacheDir: t.TempDir(), Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +128,7 @@ func TestUnmountWhileOpen(t *testing.T) {
 	if _, err := io.Copy(io.Discard, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
 		t.Fatal(err)
 	}
-	unread, err := os.Open(filepath.Join(s.Dir(), dePart+".parquet"))
+	unread, err := os.Open(filepath.Join(s.Dir(), "log", l.partName("log", 1)+".parquet"))
 	if err != nil {
 		t.Fatal(err)
 	}

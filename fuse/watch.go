@@ -38,6 +38,7 @@ type watchedLake struct {
 	outage error           // nil: calls are sent
 	calls  context.Context // ends when the node is given up
 	giveUp context.CancelCauseFunc
+	down   time.Time // since then no node was available; zero: the last call had one
 }
 
 // errNextNode ends the calls of a node that hangs, so that they are sent to another one.
@@ -72,10 +73,40 @@ func (w *watchedLake) runOnce(ctx context.Context, call func(context.Context) er
 	defer context.AfterFunc(calls, cancel)()
 	defer time.AfterFunc(patience, func() { w.watchCall(ctx) }).Stop()
 	err := call(ctx)
+	if err == nil {
+		w.mu.Lock()
+		w.down = time.Time{}
+		w.mu.Unlock()
+	}
 	if err != nil && calls.Err() != nil {
 		return context.Cause(calls)
 	}
 	return err
+}
+
+// persist is run, and repeats the call while a node restarts or the cluster elects a leader. Only the first calls wait for that.
+func (w *watchedLake) persist(ctx context.Context, call func(context.Context) error) error {
+	for begun := time.Now(); ; {
+		err := w.run(ctx, call)
+		if !fault.IsCode(err, fault.Unavailable) || max(w.downFor(), time.Since(begun)) >= probeTimeout {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(patience / 4):
+		}
+	}
+}
+
+// downFor notes that no node is available, and returns for how long.
+func (w *watchedLake) downFor() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.down.IsZero() {
+		w.down = time.Now()
+	}
+	return time.Since(w.down)
 }
 
 // watchCall probes the node until a slow call has ended.
@@ -164,11 +195,12 @@ func (w *watchedLake) Layout(ctx context.Context, req wire.GetLayout) (wire.Layo
 // NextNode implements Lake.
 func (w *watchedLake) NextNode() bool { return w.lake.NextNode() }
 
-// Scan implements Lake. At another node it continues behind the rows that it has yielded.
+// Scan implements Lake. It waits for a node longer than other calls, because a failed read kills a program that has mapped the file. At
+// another node it continues behind the rows that it has yielded.
 func (w *watchedLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		yielded := int64(0)
-		err := w.run(ctx, func(ctx context.Context) error {
+		err := w.persist(ctx, func(ctx context.Context) error {
 			skip := yielded
 			for batch, err := range w.lake.Scan(ctx, q) {
 				if err != nil {

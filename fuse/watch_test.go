@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 )
 
 // hangingLake answers nothing while hangs is set, also in the middle of a scan. Each batch takes slow.
@@ -114,6 +115,28 @@ func TestSlowScansGoOn(t *testing.T) {
 		l := &hangingLake{fakeLake: shopLake(), slow: 10 * probeTimeout}
 		if rows, err := scanOrders(t, watch(t.Context(), l), func() {}); rows != 3000 || err != nil || l.scans.Load() != 1 {
 			t.Errorf("%d rows of %d scans, %v; want 3000 of one", rows, l.scans.Load(), err)
+		}
+	})
+}
+
+// TestScansWaitForARestart: a scan outlives a short outage. In a long one, only the first scan waits.
+func TestScansWaitForARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := shopLake()
+		w := watch(t.Context(), l)
+		down := fault.Errorf(fault.Unavailable, "no leader")
+		l.setDown(down)
+		time.AfterFunc(probeTimeout/2, func() { l.setDown(nil) })
+		if rows, err := scanOrders(t, w, func() {}); rows != 3000 || err != nil {
+			t.Errorf("%d rows, %v; want 3000", rows, err)
+		}
+
+		l.setDown(down)
+		for _, want := range []time.Duration{probeTimeout, 0} {
+			begun := time.Now()
+			if _, err := scanOrders(t, w, func() {}); errnoOf(err) != syscall.EIO || time.Since(begun) != want {
+				t.Errorf("%v after %s; want EIO after %s", err, time.Since(begun), want)
+			}
 		}
 	})
 }

@@ -119,7 +119,7 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 	out.encode = func(dst []byte, i int, rows []arrow.RecordBatch) ([]byte, error) {
 		return p.encode(dst, p.file.Field(out.pieces[i].column), chunks[i], columnOf(rows, 0))
 	}
-	if len(blocks) == 1 && gapOf(total) == 0 && out.end <= columnGap { // the kernel reads all of it anyway
+	if len(blocks) == 1 && gapOf(total) == 0 && out.end <= smallFile {
 		p.join(out, chunks)
 	}
 	return out, nil

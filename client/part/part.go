@@ -108,8 +108,8 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 // segments of older builds, and for CSV and NDJSON after rows were deleted, or columns were dropped or got other types.
 func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s) }
 
-// Open returns the file of a part. It asks for the layout of the segment, unless the cache has the file or its layout. Besides the errors of
-// lake, it fails with fault.Internal if the layout does not fit the catalog.
+// Open returns the file of a part. It asks for the layout of the segment, unless the cache has the file or its layout, and for the rows of a
+// small file. Besides the errors of File.BytesAt, it fails with fault.Internal if the layout does not fit the catalog.
 func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*File, error) {
 	const pieceBytes, fileBytes = 400, 1 << 10 // of the plan and the footer; estimates
 	pieces := p.Segment.Blocks
@@ -131,6 +131,10 @@ func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*Fil
 	defer cache.plans.release(e, e.bytes)
 	return &File{e.value.(*file), lake, p}, nil
 }
+
+// smallFile is the size up to which a file is made when it is opened, because the kernel reads all of it anyway. Programs that map files
+// survive an error of open, but not one of a read.
+const smallFile = 256 << 10
 
 func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*file, error) {
 	layout := wire.Layout{Columns: make([]wire.ColumnLayout, f.columns.NumFields())}
@@ -155,5 +159,10 @@ func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*fil
 	if size < needed || size > needed && plan.footer == nil {
 		return nil, fault.Errorf(fault.Internal, "segment %s of table %q: its %s file has %d bytes, but was listed with %d", p.Segment.ID, p.Table, f.format, needed, size)
 	}
-	return &file{plan: plan, files: f, cache: cache, rows: layout.Rows, size: size, streams: map[int]stream{}}, nil
+
+	opened := &file{plan: plan, files: f, cache: cache, rows: layout.Rows, size: size, streams: map[int]stream{}}
+	if len(plan.pieces) == 1 && plan.end <= smallFile {
+		_, err = (&File{opened, lake, p}).pieceAt(ctx, 0, 0, 0)
+	}
+	return opened, err
 }
