@@ -118,7 +118,7 @@ func (b *schemaBuilder) column(f arrow.Field, at leaf) error {
 	return nil
 }
 
-// group adds an element and returns its place for what is below it.
+// group adds an element and returns the place of its children.
 func (b *schemaBuilder) group(e element, at leaf) leaf {
 	b.out.elements = append(b.out.elements, e)
 	at.path = append(at.path[:len(at.path):len(at.path)], e.name)
