@@ -16,7 +16,7 @@ func aligned(n int) int { return (n + alignment - 1) &^ (alignment - 1) }
 
 func pad(b []byte) []byte { return append(b, make([]byte, aligned(len(b))-len(b))...) }
 
-// arrowBody writes the buffers of a record batch. Arrow leaves open what is stored for a null, and scans differ in that. So a null is written
+// arrowBody writes the buffers of a record batch. In Arrow the bytes of a null are undefined, and differ between scans. So a null is written
 // as zeros, an empty text or an empty list, and the same rows always give the same bytes.
 type arrowBody struct {
 	b       []byte

@@ -26,7 +26,7 @@ func NewCache(memory int64, layouts string) *Cache {
 	workers := min(max(memory/workerBytes, 2), 2*int64(runtime.GOMAXPROCS(0)))
 	c := &Cache{layouts: layouts, workers: make(chan struct{}, workers)}
 	c.plans = newPool(memory/8, memory/8)
-	c.pieces = newPool(memory*3/8, memory/32) // readers keep what they have read, and memory that is used again needs no page faults
+	c.pieces = newPool(memory*3/8, memory/32) // few finished pieces: the page cache has them, and reused memory needs no page faults
 	c.work, c.stop = context.WithCancel(context.Background())
 	return c
 }

@@ -105,7 +105,8 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 }
 
 // Size returns the size of the file of a segment, without any request. If it is not known, the file must be opened: that is so for
-// segments of older builds, and for CSV and NDJSON after rows were deleted, or columns were dropped or got other types.
+// segments of older builds, after a nested column got another type, and for CSV and NDJSON after rows were deleted, or columns were dropped
+// or got other types.
 func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s) }
 
 // Open returns the file of a part. It asks for the layout of the segment, unless the cache has the file or its layout, and for the rows of a

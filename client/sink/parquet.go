@@ -65,7 +65,7 @@ func (p *parquetSink) Write(b arrow.RecordBatch) error {
 	cols := make([]arrow.Array, b.NumCols())
 	for i, f := range p.schema.Fields() {
 		var err error
-		cols[i], err = toParquet(b.Column(i), f.Type)
+		cols[i], err = ToParquet(b.Column(i), f.Type)
 		if err != nil {
 			return fmt.Errorf("column %q: %w", f.Name, err)
 		}
@@ -133,11 +133,8 @@ func parquetStruct(t *arrow.StructType) (arrow.DataType, error) {
 	return arrow.StructOf(fields...), nil
 }
 
-// ToParquet returns a column with the type that ParquetSchema gave it.
-func ToParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) { return toParquet(a, t) }
-
-// toParquet returns a under the type that parquetType gave.
-func toParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
+// ToParquet converts a column to the type that ParquetSchema gave it.
+func ToParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
 	if arrow.TypeEqual(a.DataType(), t) {
 		return a, nil
 	}
@@ -168,7 +165,7 @@ func toParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
 		return schema.Canonicalize(mem, a)
 	}
 	return withChildren(a, t, func(child arrow.Array, i int) (arrow.Array, error) {
-		return toParquet(child, childType(t, i))
+		return ToParquet(child, childType(t, i))
 	})
 }
 
