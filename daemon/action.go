@@ -17,11 +17,11 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/layout"
+	"github.com/tarnlake/tarn/daemon/ledger"
 	"github.com/tarnlake/tarn/daemon/repair"
 	"github.com/tarnlake/tarn/daemon/statement"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -34,6 +34,7 @@ type action struct {
 }
 
 func (s *service) actions() []action {
+	ledgers := ledger.Service{Read: s.n.engine.Catalog.Read, Open: s.n.engine.Readers.OpenSegment}
 	return []action{
 		{wire.ActionCreateTable, "create a table", handler(s.createTable)},
 		{wire.ActionListTables, "list tables", handler(s.listTables)},
@@ -97,6 +98,14 @@ func (s *service) actions() []action {
 		{wire.ActionIssueCert, "issue a client certificate", handler(s.issueCertificate)},
 		{wire.ActionListCerts, "list client certificates", handler(s.certificates)},
 		{wire.ActionRevokeCert, "revoke a client certificate", handler(s.revokeCertificate)},
+		{wire.ActionAccessKey, "return the S3 key of an access token", handler(s.accessKey)},
+		{wire.ActionHello, "describe the cluster to a gateway", handler(s.helloGateway)},
+		{wire.ActionIdentify, "find the user of a gateway", handler(s.identifyUser)},
+		{wire.ActionSession, "create temporary credentials for the user of a gateway", handler(s.newSession)},
+		{wire.ActionKeep, "keep versions that the users of a gateway read", handler(s.keepVersions)},
+		{wire.ActionLedger, "list the segments of all kept versions of a table", handler(ledgers.Ledger)},
+		{wire.ActionStored, "describe segments with all their rows", handler(ledgers.Stored)},
+		{wire.ActionDeleted, "return the deleted rows of a segment", handler(ledgers.Deleted)},
 	}
 }
 
@@ -515,7 +524,7 @@ func (s *service) getTable(ctx context.Context, req wire.GetTable) (wire.TableIn
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	if v, ok := view.View(req.Name); ok {
+	if v, ok := view.View(req.Name); ok && req.At.Table == "" {
 		return s.describeView(ctx, v)
 	}
 
@@ -613,27 +622,17 @@ func (s *service) segments(ctx context.Context, req wire.GetTable) (wire.Segment
 		return wire.SegmentList{}, err
 	}
 
-	commits, err := view.History(req.Name)
+	commits, err := view.History(t.Name)
 	if err != nil {
 		return wire.SegmentList{}, err
 	}
 
 	list := wire.SegmentList{Version: int64(t.Version)}
 	for _, seg := range t.Segments() {
-		deleted := ""
-		if seg.Deleted != nil {
-			deleted = seg.Deleted.File.String()
-		}
-		var archived []string
-		if seg.IsArchived() {
-			archived = seg.Archived.Vaults
-		}
-		list.Segments = append(list.Segments, wire.Segment{
-			Archived: archived,
-			ID:       seg.ID.String(), Partition: seg.Partition, Rows: seg.LiveRows(), Bytes: seg.Bytes, Level: seg.Level,
-			SchemaID: seg.SchemaID, Added: int64(seg.Added), Committed: committed(commits, seg.Since()), Hash: seg.Hash, Deleted: deleted,
-			Path: s.n.engine.Shards.Path(view, seg.ID), Blocks: format.BlocksOf(seg.Rows), Bounds: layout.Bounds(t, seg), Text: layout.Text(t, seg),
-		})
+		one := layout.Describe(t, seg)
+		one.Committed = committed(commits, seg.Since())
+		one.Path = s.n.engine.Shards.Path(view, seg.ID)
+		list.Segments = append(list.Segments, one)
 	}
 
 	return list, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"strconv"
 	"time"
 
 	"github.com/tarnlake/tarn/client/credential"
@@ -109,7 +110,7 @@ func (s *service) createToken(ctx context.Context, req wire.CreateToken) (wire.S
 	if err != nil {
 		return wire.Secret{}, err
 	}
-	if _, err := s.n.propose(ctx, catalog.Command{CreateToken: &token}); err != nil {
+	if _, err := s.n.propose(ctx, catalog.Command{CreateToken: &token, Needs: protocolOf(role)}); err != nil {
 		return wire.Secret{}, err
 	}
 	return wire.Secret{Text: text, ID: token.ID, Expires: token.Expires}, nil
@@ -149,7 +150,7 @@ func (s *service) issueCertificate(ctx context.Context, req wire.IssueCertificat
 		return wire.IssuedCertificate{}, err
 	}
 
-	if _, err := s.n.propose(ctx, catalog.Command{IssueCertificate: &issued}); err != nil {
+	if _, err := s.n.propose(ctx, catalog.Command{IssueCertificate: &issued, Needs: protocolOf(role)}); err != nil {
 		return wire.IssuedCertificate{}, err
 	}
 
@@ -170,4 +171,68 @@ func (s *service) certificates(ctx context.Context, _ struct{}) (list wire.Certi
 func (s *service) revokeCertificate(ctx context.Context, req wire.Revoke) (struct{}, error) {
 	_, err := s.n.propose(ctx, catalog.Command{RevokeCertificate: &catalog.RevokeCertificate{Certificate: req.Name, Force: req.Force}})
 	return struct{}{}, err
+}
+
+// protocolOf returns the protocol that has introduced a role; 0: the first.
+func protocolOf(role trust.Role) catalog.Protocol {
+	if role == trust.Gateway {
+		return catalog.ProtocolGateways
+	}
+	return 0
+}
+
+// trustWithS3 is trustState with a root for S3 keys. The first call creates it.
+func (s *service) trustWithS3(ctx context.Context) (trust.State, error) {
+	t, err := s.trustState(ctx)
+	if err != nil || t.S3Root != nil {
+		return t, err
+	}
+	root, err := trust.NewS3Root(rand.Reader)
+	if err != nil {
+		return t, err
+	}
+	if _, err := s.n.propose(ctx, catalog.Command{SetS3Root: &catalog.SetS3Root{Root: root}, Needs: catalog.ProtocolGateways}); err != nil {
+		return t, err
+	}
+	return s.trustState(ctx)
+}
+
+func (s *service) accessKey(ctx context.Context, req wire.GetAccessKey) (wire.AccessKey, error) {
+	t, err := s.trustWithS3(ctx)
+	if err != nil {
+		return wire.AccessKey{}, err
+	}
+	caller, _ := trust.PrincipalOf(ctx)
+	return t.AccessKey(time.Now(), caller, req.Token)
+}
+
+func (s *service) helloGateway(context.Context, struct{}) (wire.Hello, error) {
+	return wire.Hello{Cluster: s.n.id.Cluster, Open: s.n.network == nil}, nil
+}
+
+func (s *service) identifyUser(ctx context.Context, claim wire.Claim) (wire.User, error) {
+	t, err := s.trustWithS3(ctx)
+	if err != nil {
+		return wire.User{}, err
+	}
+	return t.Identify(time.Now(), claim), nil
+}
+
+func (s *service) newSession(ctx context.Context, req wire.NewSession) (wire.Session, error) {
+	t, err := s.trustWithS3(ctx)
+	if err != nil {
+		return wire.Session{}, err
+	}
+	return t.NewSession(time.Now(), req)
+}
+
+func (s *service) keepVersions(_ context.Context, req wire.KeepVersions) (struct{}, error) {
+	if len(req.Versions) > wire.MaxKeepVersions {
+		return struct{}{}, fault.Errorf(fault.LimitExceeded, "%d versions to keep; the limit is %d", len(req.Versions), wire.MaxKeepVersions)
+	}
+	for _, v := range req.Versions {
+		id, _ := strconv.ParseInt(v.Table, 10, 64) // no table has id 0
+		s.n.engine.InUse.Begin(catalog.TableVersion{Table: catalog.TableID(id), Version: catalog.Version(v.Version)})(true)
+	}
+	return struct{}{}, nil
 }

@@ -120,7 +120,7 @@ func (s *service) layout(ctx context.Context, req wire.GetLayout) (wire.Layout, 
 	if err != nil {
 		return wire.Layout{}, err
 	}
-	t, err := view.Snapshot(req.Table, req.At)
+	t, err := view.Queried(req.Table, &expr.Query{At: req.At, Segments: []string{req.Segment}, Stored: req.Stored})
 	if err != nil {
 		return wire.Layout{}, err
 	}

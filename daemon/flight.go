@@ -17,10 +17,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	gen "github.com/apache/arrow-go/v18/arrow/flight/gen/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/inherit"
 	"github.com/tarnlake/tarn/client/sql"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/archive"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/cluster/trust"
 	"github.com/tarnlake/tarn/daemon/peer"
 	"github.com/tarnlake/tarn/daemon/progress"
 	"github.com/tarnlake/tarn/daemon/receive"
@@ -67,17 +69,32 @@ func (n *Node) newGRPC() *grpc.Server {
 
 // serveSidecar answers the calls of tarn-sqld, which may do what the caller of its statement may do.
 func (n *Node) serveSidecar(l net.Listener) {
+	n.serveLocal(l, func(g *trust.Guard) { g.Delegates = &n.delegates })
+}
+
+// Connect returns a connection for a client in this process, such as a gateway; see client.WithConnection. It has all rights. Close it
+// before the node.
+func (n *Node) Connect() (net.Conn, error) {
+	ours, theirs, err := inherit.Both()
+	if err == nil {
+		go n.serveLocal(inherit.Listener(ours), func(g *trust.Guard) { g.Own = &trust.Principal{Name: n.id.Node, Role: trust.Node} })
+	}
+	return theirs, err
+}
+
+// serveLocal answers calls without TLS, until their connection ends. identify tells the guard who calls.
+func (n *Node) serveLocal(l net.Listener, identify func(*trust.Guard)) {
 	options := append(n.serverOptions(), grpc.WaitForHandlers(true))
 	if n.network != nil {
 		guard := *n.network.guard
-		guard.Delegates = &n.delegates
+		identify(&guard)
 		options = append(options, grpc.ChainUnaryInterceptor(guard.Unary), grpc.ChainStreamInterceptor(guard.Stream))
 	}
 	options = append(options, n.transactionOptions()...)
 
 	s := grpc.NewServer(options...)
 	s.RegisterService(n.puts.messages.Service(gen.FlightService_ServiceDesc), &service{n: n})
-	_ = s.Serve(l) // until the process ends
+	_ = s.Serve(l) // until the listener is closed
 	s.Stop()
 }
 

@@ -26,6 +26,10 @@ type Query struct {
 
 	// Blocks, where set, narrows the scan to some blocks of the only segment in Segments. Such a query has no aggregates.
 	Blocks *Blocks `json:"blocks,omitempty"`
+
+	// Stored, where set, is the id of a schema. The query reads all rows of the only segment in Segments, also deleted ones, with these
+	// columns. Any kept version may have the segment. Iceberg's data files are read so, because they never change.
+	Stored int `json:"stored,omitempty"`
 }
 
 // Blocks are the blocks First ≤ n < End of a segment, each with 65,536 rows.

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -96,7 +97,7 @@ func (c *catalog) relist() (*listing, error) {
 	}
 
 	for _, info := range infos {
-		l.infos[tableDir(info.Name)] = info
+		l.infos[part.TableDir(info.Name)] = info
 	}
 
 	l.order = slices.Sorted(maps.Keys(l.infos))

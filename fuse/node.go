@@ -118,7 +118,7 @@ func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	const block = 4096
 	out.Bsize = block
 	out.Frsize = block
-	out.NameLen = maxName
+	out.NameLen = unix.NAME_MAX
 	for _, info := range n.m.newest.catalog.latest().infos {
 		out.Blocks += uint64(info.Bytes+block-1) / block
 		out.Files += uint64(info.Segments)

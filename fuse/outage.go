@@ -20,7 +20,7 @@ const unavailable = "unavailable"
 // be listed, and return the rows of the others. But they report a file that
 // cannot be opened.
 func newOutage(info wire.TableInfo, old *table, cause error) *table {
-	keys := partitionKeys(info.Schema.Schema(), info.PartitionBy)
+	keys := part.NewPartitions(info)
 	p := unavailablePart(info, len(keys), cause)
 	t := &table{info: info, root: newFolder()}
 	if old != nil {
@@ -36,7 +36,7 @@ func newOutage(info wire.TableInfo, old *table, cause error) *table {
 
 func unavailablePart(info wire.TableInfo, keys int, cause error) *tablePart {
 	p := &tablePart{
-		table: info.Name, dir: tableDir(info.Name), name: "part-" + unavailable, identity: unavailable + info.ID, cause: cause,
+		table: info.Name, dir: part.TableDir(info.Name), name: "part-" + unavailable, identity: unavailable + info.ID, cause: cause,
 		files: func(part.Format) (*part.Files, error) { return nil, cause },
 	}
 	p.segment.Committed = info.Committed

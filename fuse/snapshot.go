@@ -16,7 +16,7 @@ import (
 type tablePart struct {
 	table   string // name of the table
 	tableID string
-	dir     string // its directory, see tableDir
+	dir     string // its directory, see part.TableDir
 	name    string // file name without its extension
 	key     string // identifies its bytes
 	segment wire.Segment
@@ -53,14 +53,14 @@ type table struct {
 // are also in old.
 func newTable(info wire.TableInfo, list wire.SegmentList, old *table) (*table, error) {
 	t := &table{info: info, root: newFolder(), parts: map[string]*tablePart{}}
-	keys := partitionKeys(info.Schema.Schema(), info.PartitionBy)
+	keys := part.NewPartitions(info)
 	namer, err := part.NewNamer(info)
 	if err != nil {
 		return nil, err
 	}
 
 	files := filesOf(info.Schema)
-	add := func(seg wire.Segment, keys []partitionKey) {
+	add := func(seg wire.Segment, keys part.Partitions) {
 		p := newPart(info, seg, namer, files)
 		if old != nil && old.parts[p.identity] != nil {
 			p = old.parts[p.identity]
@@ -89,7 +89,7 @@ func newTable(info wire.TableInfo, list wire.SegmentList, old *table) (*table, e
 func newPart(info wire.TableInfo, seg wire.Segment, namer part.Namer, files func(part.Format) (*part.Files, error)) *tablePart {
 	name, key := namer.Name(seg)
 	p := &tablePart{
-		table: info.Name, tableID: info.ID, dir: tableDir(info.Name), name: escape(name), key: key, segment: seg, files: files,
+		table: info.Name, tableID: info.ID, dir: part.TableDir(info.Name), name: name, key: key, segment: seg, files: files,
 		identity: key + info.Name + "\x00" + strings.Join(seg.Archived, "\x00"),
 	}
 	if len(seg.Archived) > 0 {
@@ -111,10 +111,9 @@ func newFolder() *folder {
 	return &folder{folders: map[string]*folder{}, parts: map[string]*tablePart{}}
 }
 
-func (t *table) add(p *tablePart, keys []partitionKey) {
+func (t *table) add(p *tablePart, keys part.Partitions) {
 	at := t.root
-	for i, k := range keys {
-		name := k.dir(p.segment.Partition[i])
+	for _, name := range keys.Dirs(p.segment.Partition) {
 		next := at.folders[name]
 		if next == nil {
 			next = newFolder()

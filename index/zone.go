@@ -24,6 +24,7 @@ package index
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -225,4 +226,13 @@ func IntKey(dst []byte, v int64) []byte {
 // FloatKey appends the key of a float of any width.
 func FloatKey(dst []byte, v float64) []byte {
 	return binary.BigEndian.AppendUint64(dst, floatOrder(v))
+}
+
+// FloatOfKey returns the float of a result of FloatKey.
+func FloatOfKey(key []byte) float64 {
+	order := binary.BigEndian.Uint64(key)
+	if order>>63 == 1 {
+		return math.Float64frombits(order ^ 1<<63)
+	}
+	return math.Float64frombits(^order)
 }

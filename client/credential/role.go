@@ -17,18 +17,24 @@ const (
 	Node   Role = "node"   // is part of the cluster; only certificates have it
 )
 
+// Gateway is outside this order. It reads nothing in its own name, only for the users who come to it. Admins and nodes may do that, too.
+const Gateway Role = "gateway"
+
 var ranks = map[Role]int{Reader: 1, Writer: 2, Admin: 3, Node: 4}
 
 // May reports whether r may do all that the role least may. An unknown role may do nothing.
 func (r Role) May(least Role) bool {
+	if least == Gateway {
+		return r == Gateway || r.May(Admin)
+	}
 	need, known := ranks[least]
 	return known && ranks[r] >= need
 }
 
-// ParseClientRole reads the role of a client: reader, writer or admin.
+// ParseClientRole reads the role of a client: reader, writer, admin or gateway.
 func ParseClientRole(text string) (Role, error) {
-	if r := Role(text); r == Reader || r == Writer || r == Admin {
+	if r := Role(text); r == Reader || r == Writer || r == Admin || r == Gateway {
 		return r, nil
 	}
-	return "", fault.Errorf(fault.InvalidArgument, "%s is not a role of a client", Quote(text)).WithHint("reader, writer or admin")
+	return "", fault.Errorf(fault.InvalidArgument, "%s is not a role of a client", Quote(text)).WithHint("reader, writer, admin or gateway")
 }

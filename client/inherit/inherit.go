@@ -27,6 +27,19 @@ func Pair() (ours net.Conn, theirs *os.File, err error) {
 	return ours, theirs, err
 }
 
+// Both returns the ends of a new connection, for two parts of this process.
+func Both() (one, other net.Conn, err error) {
+	one, file, err := Pair()
+	if err != nil {
+		return nil, nil, err
+	}
+	other, err = connOf(file)
+	if err != nil {
+		one.Close()
+	}
+	return one, other, err
+}
+
 // Conn returns the connection that this process has inherited as file descriptor fd. The first of
 // exec.Cmd.ExtraFiles is 3.
 func Conn(fd int) (net.Conn, error) {

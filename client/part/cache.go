@@ -31,6 +31,13 @@ func NewCache(memory int64, layouts string) *Cache {
 	return c
 }
 
+// NewServerCache is NewCache for a program whose readers have no page cache. It keeps pieces after they were read.
+func NewServerCache(memory int64) *Cache {
+	c := NewCache(memory, "")
+	c.pieces = newPool(memory*5/8, memory*5/8)
+	return c
+}
+
 // Close ends everything that is being made. Reads that need the lake fail from now on.
 func (c *Cache) Close() { c.stop() }
 

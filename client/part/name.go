@@ -9,8 +9,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// revision is part of every name. Raise it whenever a part gets other bytes in any format; TestNamesKeepTheirBytes notices that.
-const revision = 1
+// Revision is part of every name. Raise it whenever a part gets other bytes in any format; TestNamesKeepTheirBytes notices that.
+const Revision = 1
 
 // Namer names the parts of one version of a table:
 //
@@ -26,7 +26,7 @@ func NewNamer(info wire.TableInfo) (Namer, error) {
 	if err != nil {
 		return Namer{}, fault.Errorf(fault.Internal, "table %q: schema: %w", info.Name, err)
 	}
-	return Namer{fmt.Sprintf("%d %s %x", revision, info.ID, xxh3.Hash128(columns).Bytes())}, nil
+	return Namer{fmt.Sprintf("%d %s %x", Revision, info.ID, xxh3.Hash128(columns).Bytes())}, nil
 }
 
 // Name returns the name of the files of a segment, without an extension, and the whole hash. That identifies their bytes, also among

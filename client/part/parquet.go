@@ -23,7 +23,7 @@ type parquetFiles struct {
 	perGroup int64 // most bytes of a row group in the footer
 }
 
-func newParquetFiles(columns *arrow.Schema) (*parquetFiles, error) {
+func newParquetFiles(columns *arrow.Schema, ids []int32) (*parquetFiles, error) {
 	file, err := sink.ParquetSchema(columns)
 	if err != nil {
 		return nil, err
@@ -32,6 +32,9 @@ func newParquetFiles(columns *arrow.Schema) (*parquetFiles, error) {
 	p.schema, err = newParquetSchema(file)
 	if err != nil {
 		return nil, fault.Errorf(fault.Unsupported, "%w", err)
+	}
+	if ids != nil {
+		p.schema.number(ids)
 	}
 	p.footer = int64(len(p.schema.appendFooter(nil, nil)))
 	p.perGroup = p.largestGroup() - p.footer

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/index"
 )
 
 // placed is a chunk at its offset in the file, with the bounds of its values in Parquet's plain encoding; nil: unknown.
@@ -130,17 +131,12 @@ func (l *leaf) plainBound(t arrow.DataType, key []byte, upper bool) []byte {
 	return le.AppendUint64(nil, v)
 }
 
-// floatBound undoes index.FloatKey. Zero is the smaller one of both zeros as a lower bound, and the larger one as an upper bound.
+// floatBound is plainBound for floats. Zero is the smaller one of both zeros as a lower bound, and the larger one as an upper bound.
 func floatBound(t arrow.DataType, key []byte, upper bool) []byte {
-	order := binary.BigEndian.Uint64(key)
-	if order == math.MaxUint64 { // NaN
+	v := index.FloatOfKey(key)
+	if math.IsNaN(v) {
 		return nil
 	}
-	bits := ^order
-	if order>>63 == 1 {
-		bits = order ^ 1<<63
-	}
-	v := math.Float64frombits(bits)
 	if v == 0 && !upper {
 		v = math.Copysign(0, -1)
 	}

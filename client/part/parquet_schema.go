@@ -66,6 +66,16 @@ func newParquetSchema(s *arrow.Schema) (*parquetSchema, error) {
 	return out, nil
 }
 
+// number gives the elements these field ids. Repeated groups have none, because they are only Parquet's way to write lists and maps.
+func (s *parquetSchema) number(ids []int32) {
+	for i := range s.elements {
+		if s.elements[i].repetition != repeated {
+			s.elements[i].id = ids[0]
+			ids = ids[1:]
+		}
+	}
+}
+
 type schemaBuilder struct {
 	out    *parquetSchema
 	leaves []leaf

@@ -59,6 +59,8 @@ type Part struct {
 
 	// At returns a version of the table that has the segment with these rows and columns. It is called for each request.
 	At func(context.Context) expr.At
+
+	Stored int // see expr.Query.Stored
 }
 
 // Empty returns a segment without rows. Its files tell the columns of a table that has no segments.
@@ -90,7 +92,7 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	var err error
 	switch format {
 	case Parquet:
-		f.encoding, err = newParquetFiles(f.columns)
+		f.encoding, err = newParquetFiles(f.columns, nil)
 	case Arrow:
 		f.encoding, err = newArrowFiles(f.columns)
 	case CSV, NDJSON:
@@ -102,6 +104,17 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 		return nil, err
 	}
 	return f, nil
+}
+
+// NewNumberedFiles is NewFiles for Parquet with field ids at all levels. ids has those of all columns and of the fields, elements, keys
+// and values in them, each before those that it contains.
+func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
+	columns := s.Arrow()
+	p, err := newParquetFiles(columns, ids)
+	if err != nil {
+		return nil, err
+	}
+	return &Files{format: Parquet, columns: columns, encoding: p}, nil
 }
 
 // Size returns the size of the file of a segment, without any request. If it is not known, the file must be opened: that is so for

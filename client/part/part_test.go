@@ -381,7 +381,7 @@ func TestReadersShareLittleMemory(t *testing.T) {
 	readers.Wait()
 }
 
-// TestNamesKeepTheirBytes fails if a release would give a name other bytes. Then raise revision in name.go, and replace the name and the
+// TestNamesKeepTheirBytes fails if a release would give a name other bytes. Then raise Revision in name.go, and replace the name and the
 // hashes here together.
 func TestNamesKeepTheirBytes(t *testing.T) {
 	namer, err := part.NewNamer(wire.TableInfo{ID: "1"})

@@ -138,7 +138,7 @@ func (f *File) render(ctx context.Context, first, end int, yield func([]byte)) e
 
 func (f *File) query(ctx context.Context, first, end int) *expr.Query {
 	q := &expr.Query{
-		Table: f.part.Table, At: f.part.At(ctx), Segments: []string{f.part.Segment.ID},
+		Table: f.part.Table, At: f.part.At(ctx), Segments: []string{f.part.Segment.ID}, Stored: f.part.Stored,
 		Blocks: &expr.Blocks{First: f.pieces[first].block, End: f.pieces[end-1].block + 1},
 	}
 	if column := f.pieces[first].column; column != allColumns {

@@ -101,7 +101,7 @@ type Change struct {
 // CreateToken requests an access token. A zero For means that it never expires.
 type CreateToken struct {
 	Name string        `json:"name"`
-	Role string        `json:"role"` // reader, writer or admin
+	Role string        `json:"role"` // reader, writer, admin or gateway
 	For  time.Duration `json:"for,omitempty"`
 }
 
@@ -136,7 +136,7 @@ type Token struct {
 // client. A zero For means a year.
 type IssueCertificate struct {
 	Name string        `json:"name"`
-	Role string        `json:"role"` // reader, writer or admin
+	Role string        `json:"role"` // reader, writer, admin or gateway
 	CSR  []byte        `json:"csr"`  // DER
 	For  time.Duration `json:"for,omitempty"`
 }

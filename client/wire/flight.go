@@ -64,6 +64,9 @@ const (
 // UserHeader is the header in which a node names the user for whom another node scans.
 const UserHeader = "tarn-user-bin"
 
+// ForHeader is the header in which a gateway names the access token for whose owner it reads. The node then applies the role of that token.
+const ForHeader = "tarn-for"
+
 // DelegateHeader is the header in which tarn-sqld names the call for which it reads. The node then
 // treats it as the caller of that call.
 const DelegateHeader = "tarn-delegate"

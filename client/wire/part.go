@@ -10,7 +10,8 @@ type GetLayout struct {
 	Table   string  `json:"table"`
 	At      expr.At `json:"at,omitzero"`
 	Segment string  `json:"segment"`
-	Text    bool    `json:"text,omitempty"` // the answer has Text instead of Columns
+	Text    bool    `json:"text,omitempty"`   // the answer has Text instead of Columns
+	Stored  int     `json:"stored,omitempty"` // see expr.Query.Stored
 }
 
 // Layout describes the rows that a version of a table has in a segment, block by block. The size of a file with these rows follows from it,

@@ -193,7 +193,7 @@ func (c Command) Count() int {
 		c.RegisterNode != nil, c.SetNodeState != nil, c.RemoveNode != nil, c.SetDiskState != nil, c.DescribeDisk != nil, c.AddDisk != nil, c.RemoveDisk != nil, c.ReplaceDisk != nil,
 		c.SetGroup != nil, c.RemoveGroup != nil, c.PlaceShards != nil, c.MissShards != nil, c.QuarantineShard != nil, c.ReadmitShards != nil, c.UpgradeProtocol != nil, c.SetClock != nil,
 		c.InitTrust != nil, c.CreateJoin != nil, c.RevokeJoin != nil, c.AdmitNode != nil,
-		c.CreateToken != nil, c.RevokeToken != nil, c.IssueCertificate != nil, c.RevokeCertificate != nil, c.SetGossipKeys != nil, c.RotateAuthority != nil,
+		c.CreateToken != nil, c.RevokeToken != nil, c.IssueCertificate != nil, c.RevokeCertificate != nil, c.SetGossipKeys != nil, c.RotateAuthority != nil, c.SetS3Root != nil,
 	} {
 		if set {
 			n++

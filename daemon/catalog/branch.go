@@ -203,6 +203,9 @@ func (t *table) optionsFor(older *schema.Schema) wire.TableOptions {
 
 // Queried returns the version of a table that a query reads, as Snapshot does.
 func (s *State) Queried(name string, q *expr.Query) (*Snapshot, error) {
+	if q.Stored != 0 {
+		return s.Stored(name, q.At.Table, q.Stored, q.Segments)
+	}
 	t, err := s.Snapshot(name, q.At)
 	if err != nil || q.Except == (expr.At{}) {
 		return t, err

@@ -108,6 +108,7 @@ type Command struct {
 	RevokeCertificate *RevokeCertificate `json:"revoke_certificate,omitempty"`
 	SetGossipKeys     *SetGossipKeys     `json:"set_gossip_keys,omitempty"`
 	RotateAuthority   *RotateAuthority   `json:"rotate_authority,omitempty"`
+	SetS3Root         *SetS3Root         `json:"set_s3_root,omitempty"`
 }
 
 // OpenEpoch starts a new epoch of a node and closes its previous one.

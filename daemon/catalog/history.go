@@ -1,11 +1,13 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/fault"
 )
 
 // Old versions keep segments that were merged away, so a table takes more space than its rows. For
@@ -167,4 +169,69 @@ func (h *history) space(kept []bool) (total int64) {
 		}
 	}
 	return total
+}
+
+// Entries returns the newest snapshot of a table, its kept versions, and the entries that these have, in order. The table is found by its
+// id, or by its name if the id is "". Do not change the results, because they are shared.
+func (s *State) Entries(name, id string) (*Snapshot, []Commit, immutable.Sorted[*Segment], error) {
+	t, err := s.tableOf(name, id)
+	if err != nil {
+		return nil, nil, immutable.Sorted[*Segment]{}, err
+	}
+	return t.newest, t.commits.View(), t.all, nil
+}
+
+// EntriesOf returns the entries of one segment in a table, oldest first. It fails with fault.VersionNotFound if there are none.
+func (s *State) EntriesOf(table *Snapshot, segment string) (found []*Segment, _ error) {
+	id, _ := ParseSegmentID(segment) // no segment has id 0
+	ref, onDisk := s.segments.Get(id)
+	if t, ok := s.tables.Get(table.ID); ok {
+		for seg := range t.all.From(&Segment{ID: id, Added: ref.added}) {
+			if seg.ID == id {
+				found = append(found, seg)
+			} else if onDisk || found != nil {
+				break
+			}
+		}
+	}
+	if found == nil {
+		return nil, fault.Errorf(fault.VersionNotFound, "no kept version of table %q has segment %.40q", table.Name, segment).
+			WithHint("read a newer version; to keep versions longer: tarn table alter %s set retain-for=TIME", table.Name)
+	}
+	return found, nil
+}
+
+// Stored returns a table with the columns of a schema and with all rows of some segments, also deleted ones. Its version is the newest
+// that has the last of them. The table is found as in Entries. See expr.Query.Stored.
+func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snapshot, error) {
+	t, err := s.tableOf(name, id)
+	if err := cmp.Or(err, s.CheckNeeds(Command{Needs: ProtocolGateways})); err != nil {
+		return nil, err
+	}
+	if t.schemas[schemaID] == nil || len(segments) == 0 {
+		return nil, fault.Errorf(fault.InvalidArgument, "stored rows of table %q need segments and one of its schemas", t.name)
+	}
+
+	whole := make([]*Segment, len(segments))
+	for i, id := range segments {
+		entries, err := s.EntriesOf(t.newest, id)
+		if err != nil {
+			return nil, err
+		}
+		seg := *entries[len(entries)-1]
+		if seg.SchemaID > schemaID {
+			return nil, fault.Errorf(fault.InvalidArgument, "segment %s of table %q is younger than schema %d", id, t.name, schemaID)
+		}
+		seg.Deleted = nil
+		whole[i] = &seg
+	}
+
+	commit := t.lastCommit()
+	if i, _ := findVersion(t.commits.View(), whole[len(whole)-1].Removed); i > 0 {
+		commit = t.commits.View()[i-1]
+	}
+	commit.SchemaID = schemaID
+	stored := t.snapshot(commit, func() []*Segment { return whole })
+	stored.Stored = true
+	return stored, nil
 }

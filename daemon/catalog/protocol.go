@@ -77,6 +77,9 @@ const (
 	// ProtocolSizes introduced Segment.Sizes.
 	ProtocolSizes Protocol = 5
 
+	// ProtocolGateways introduced SetS3Root, the role gateway and expr.Query.Stored.
+	ProtocolGateways Protocol = 5
+
 	// ProtocolTransactions introduced Transaction.
 	ProtocolTransactions Protocol = 5
 

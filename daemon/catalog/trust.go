@@ -107,6 +107,8 @@ func (s *State) changeTrust(cmd Command) (trust.State, error) {
 		return s.trust.WithCertificate(s.time, *cmd.IssueCertificate)
 	case cmd.RotateAuthority != nil:
 		return s.trust.WithRotation(s.time, cmd.RotateAuthority.To, cmd.RotateAuthority.Next)
+	case cmd.SetS3Root != nil:
+		return s.trust.WithS3Root(cmd.SetS3Root.Root)
 	case cmd.SetGossipKeys != nil:
 		return s.trust.WithGossipKeys(cmd.SetGossipKeys.Old, cmd.SetGossipKeys.Keys)
 	}
@@ -170,7 +172,7 @@ func (s *State) admitNode(c AdmitNode) (trust.State, error) {
 
 // changesTrust reports whether applyTrust handles the command.
 func (c Command) changesTrust() bool {
-	return c.InitTrust != nil || c.CreateJoin != nil || c.AdmitNode != nil || c.CreateToken != nil || c.IssueCertificate != nil || c.SetGossipKeys != nil || c.RotateAuthority != nil || c.revokes()
+	return c.InitTrust != nil || c.CreateJoin != nil || c.AdmitNode != nil || c.CreateToken != nil || c.IssueCertificate != nil || c.SetGossipKeys != nil || c.RotateAuthority != nil || c.SetS3Root != nil || c.revokes()
 }
 
 func (c Command) revokes() bool {
@@ -190,6 +192,11 @@ type SetGossipKeys struct {
 	Keys [][]byte `json:"keys"`
 }
 
+// SetS3Root sets trust.State.S3Root, unless the cluster has one.
+type SetS3Root struct {
+	Root []byte `json:"root"`
+}
+
 // trustRecord is the part of trust.State in a snapshot that has no records of its own.
 type trustRecord struct {
 	Cluster    string     `json:"cluster"`
@@ -197,6 +204,7 @@ type trustRecord struct {
 	GossipKeys [][]byte   `json:"gossip_keys"`
 
 	Rotation trust.Rotation `json:"rotation,omitempty"` // since protocol 3
+	S3Root   []byte         `json:"s3_root,omitempty"`  // since protocol 5
 }
 
 func (e *encoder) trust(t trust.State) {
@@ -204,7 +212,7 @@ func (e *encoder) trust(t trust.State) {
 		return
 	}
 
-	e.put(record{Trust: &trustRecord{t.Cluster, t.CAs, t.GossipKeys, t.Rotation}})
+	e.put(record{Trust: &trustRecord{t.Cluster, t.CAs, t.GossipKeys, t.Rotation, t.S3Root}})
 	for _, id := range slices.Sorted(maps.Keys(t.Joins)) {
 		j := t.Joins[id]
 		e.put(record{Join: &j})
@@ -229,7 +237,7 @@ func (d *decoder) takeTrust(r record) error {
 	}
 	switch {
 	case r.Trust != nil:
-		*t = trust.State{Cluster: r.Trust.Cluster, CAs: r.Trust.CAs, GossipKeys: r.Trust.GossipKeys, Rotation: r.Trust.Rotation}
+		*t = trust.State{Cluster: r.Trust.Cluster, CAs: r.Trust.CAs, GossipKeys: r.Trust.GossipKeys, Rotation: r.Trust.Rotation, S3Root: r.Trust.S3Root}
 		return CheckText("cluster id", t.Cluster, MaxIDBytes)
 	case r.Join != nil:
 		return takeNew(&t.Joins, r.Join.ID, *r.Join)

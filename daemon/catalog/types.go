@@ -163,6 +163,7 @@ type Snapshot struct {
 	PartitionBy []schema.Transform
 	SortBy      []schema.SortKey
 	Options     wire.TableOptions
+	Stored      bool // it is a result of State.Stored
 
 	segments func() []*Segment  // nil: none
 	declared *wire.TableOptions // of the table, if Options are those of On

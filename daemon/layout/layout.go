@@ -94,6 +94,9 @@ func (s *segment) measure(ctx context.Context) (measured bool, err error) {
 			Table: s.table.Name, At: expr.At{Version: int64(s.table.Version), Table: fmt.Sprint(s.table.ID)},
 			Segments: []string{s.entry.ID.String()}, Blocks: &expr.Blocks{First: block, End: block + 1},
 		}
+		if s.table.Stored {
+			q.Stored = s.table.Schema.ID
+		}
 		for _, m := range columns {
 			q.Select = append(q.Select, expr.Item{Expr: expr.Col(m.column)})
 		}

@@ -2,10 +2,26 @@ package layout
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
 )
+
+// Describe returns what the catalog says about a segment of t, without its time and its path.
+func Describe(t *catalog.Snapshot, seg *catalog.Segment) wire.Segment {
+	out := wire.Segment{
+		ID: seg.ID.String(), Partition: seg.Partition, Rows: seg.LiveRows(), Bytes: seg.Bytes, Level: seg.Level, SchemaID: seg.SchemaID,
+		Added: int64(seg.Added), Hash: seg.Hash, Blocks: format.BlocksOf(seg.Rows), Bounds: Bounds(t, seg), Text: Text(t, seg),
+	}
+	if seg.Deleted != nil {
+		out.Deleted = seg.Deleted.File.String()
+	}
+	if seg.IsArchived() {
+		out.Archived = seg.Archived.Vaults
+	}
+	return out
+}
 
 // Bounds returns the most bytes that the text columns and nested columns of a segment of t take in files. It reads nothing but the catalog,
 // and returns nil if that does not tell.

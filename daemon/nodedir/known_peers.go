@@ -46,6 +46,9 @@ type KnownPeersFile struct {
 
 	// Rotation says which of them signs.
 	Rotation trust.Rotation `json:"rotation,omitempty"`
+
+	// S3Root is here for a recovery, because checkpoints on disks have no keys.
+	S3Root []byte `json:"s3_root,omitempty"`
 }
 
 // KnownPeersName is the name of the file. It stays the same, because older nodes read it.
@@ -95,7 +98,7 @@ func (f *KnownPeers) Update(view *catalog.State) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	known := KnownPeersFile{Keys: keys, CAs: view.Trust().CAs, Rotation: view.Trust().Rotation}
+	known := KnownPeersFile{Keys: keys, CAs: view.Trust().CAs, Rotation: view.Trust().Rotation, S3Root: view.Trust().S3Root}
 	for _, n := range view.Nodes() {
 		if n.State != catalog.NodeLost && n.Address != "" {
 			known.Nodes = append(known.Nodes, knownPeer{n.ID, n.Address, n.Gossip})
@@ -133,7 +136,7 @@ func (f *KnownPeers) NodesExcept(but string) []string {
 func (f *KnownPeers) Trust(cluster string) (t trust.State, known bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return trust.State{Cluster: cluster, CAs: f.known.CAs, Rotation: f.known.Rotation, GossipKeys: f.known.Keys}, len(f.known.CAs) > 0
+	return trust.State{Cluster: cluster, CAs: f.known.CAs, Rotation: f.known.Rotation, GossipKeys: f.known.Keys, S3Root: f.known.S3Root}, len(f.known.CAs) > 0
 }
 
 // KeysIn returns the keys of the cluster that the directory of a stopped node has. They are empty

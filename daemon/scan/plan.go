@@ -178,6 +178,9 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	if q.Blocks != nil && (len(q.Segments) != 1 || p.grouped) {
 		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: blocks need one segment and no aggregates")
 	}
+	if q.Stored != 0 && len(q.Segments) != 1 {
+		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: stored rows need one segment")
+	}
 	numberSegments(p)
 	p.opts.SliceRows = cmp.Or(p.opts.SliceRows, sliceRows(p))
 	p.opts.BatchRows = min(p.opts.BatchRows, p.opts.SliceRows)

@@ -110,7 +110,7 @@ func (s State) Authenticate(now time.Time, text string) (Principal, error) {
 type Principal struct {
 	Name string // of the client or token; the UUID of a node
 	Role Role
-	Via  string // ViaCertificate or ViaToken
+	Via  string // ViaCertificate, ViaToken or ViaGateway
 	ID   string // the certificate's serial, or the token's id
 }
 
@@ -118,4 +118,5 @@ type Principal struct {
 const (
 	ViaCertificate = "certificate"
 	ViaToken       = "token"
+	ViaGateway     = "gateway" // which has named the id of a token
 )

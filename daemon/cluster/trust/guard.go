@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
@@ -29,6 +30,9 @@ type Guard struct {
 	// Delegates makes this the guard of calls from tarn-sqld, which have neither a certificate nor a
 	// token. Nil: of all other calls.
 	Delegates *Delegates
+
+	// Own makes this the guard of calls from the node's own process, which is this principal.
+	Own *Principal
 }
 
 // Limits for one connection.
@@ -96,6 +100,9 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 		return ctx, nil // Tap has checked the call
 	}
 	p, err := g.caller(ctx)
+	if users := metadata.ValueFromIncomingContext(ctx, wire.ForHeader); err == nil && len(users) > 0 {
+		p, err = g.known(g.State().actFor(g.Now(), p, users[0]))
+	}
 	if err == nil {
 		err = allow(p, calls, method)
 	}
@@ -117,6 +124,9 @@ func (g *Guard) refuse(ctx context.Context, what string, p Principal, err error)
 // caller returns the principal of a call: the owner of its token if it has one, otherwise of its
 // connection's certificate.
 func (g *Guard) caller(ctx context.Context) (Principal, error) {
+	if g.Own != nil {
+		return *g.Own, nil
+	}
 	if g.Delegates != nil {
 		return g.Delegates.caller(ctx)
 	}
@@ -220,7 +230,7 @@ func (s State) recheck(now time.Time, p Principal) error {
 	switch {
 	case p.Role == Node:
 		return nil // Splitter.Recheck closes the connections of removed nodes
-	case p.Via == ViaToken:
+	case p.Via == ViaToken || p.Via == ViaGateway:
 		if t, ok := s.Tokens[p.ID]; !ok || expired(t.Expires, now) {
 			return fault.Errorf(fault.Unauthenticated, "access token %s was revoked or has expired", p.ID)
 		}

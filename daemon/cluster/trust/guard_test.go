@@ -359,7 +359,7 @@ func TestEveryCallHasARule(t *testing.T) {
 
 func actionNames(t *testing.T) (names []string) {
 	t.Helper()
-	for _, file := range []string{"message.go", "cluster.go"} {
+	for _, file := range []string{"message.go", "cluster.go", "gateway.go"} {
 		names = append(names, actionsIn(t, "../../../client/wire/"+file)...)
 	}
 	return names

@@ -27,6 +27,8 @@ const (
 	Writer = credential.Writer
 	Admin  = credential.Admin
 	Node   = credential.Node
+
+	Gateway = credential.Gateway
 )
 
 // Functions of client/credential.

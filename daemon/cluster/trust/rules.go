@@ -112,6 +112,15 @@ var actions = map[string]Role{
 	wire.ActionIssueCert:   Admin,
 	wire.ActionListCerts:   Admin,
 	wire.ActionRevokeCert:  Admin,
+
+	wire.ActionAccessKey: Reader, // only an admin gets those of others
+	wire.ActionLedger:    Reader,
+	wire.ActionStored:    Reader,
+	wire.ActionDeleted:   Reader,
+	wire.ActionHello:     Gateway,
+	wire.ActionIdentify:  Gateway,
+	wire.ActionSession:   Gateway,
+	wire.ActionKeep:      Gateway,
 }
 
 // CheckWriter rejects a statement of SQL if its caller may not write, or not any more. what names the
@@ -134,7 +143,7 @@ func allow(p Principal, rules map[string]Role, what string) error {
 	if !listed {
 		return fault.Errorf(fault.PermissionDenied, "there is no permission for %s", credential.Quote(what))
 	}
-	if p.Role.May(least) {
+	if p.Role.May(least) || what == doAction && p.Role == Gateway {
 		return nil
 	}
 	return fault.Errorf(fault.PermissionDenied, "%s has the role %s; %s needs the role %s", p.Name, p.Role, what, least).

@@ -19,6 +19,7 @@ type State struct {
 	CAs          []CA                   `json:"cas"`                // the newest first; all are trusted
 	Rotation     Rotation               `json:"rotation,omitempty"` // which of them signs; see WithRotation
 	GossipKeys   [][]byte               `json:"gossip_keys"`        // AES-256; the first encrypts, all decrypt
+	S3Root       []byte                 `json:"s3_root,omitempty"`  // all S3 keys are derived from it; nil until the first one is needed
 	Joins        map[string]JoinSecret  `json:"joins,omitempty"`
 	Tokens       map[string]AccessToken `json:"tokens,omitempty"`
 	Certificates map[string]Certificate `json:"certificates,omitempty"` // of clients, by serial
@@ -79,8 +80,8 @@ func (s State) Roots() (*Roots, error) {
 	return r, err
 }
 
-// WithoutKeys returns s without the keys that impersonate nodes: those of the authorities and of
-// gossip. What remains may leave with a disk: certificates, and hashes of random tokens.
+// WithoutKeys returns s without the keys that impersonate nodes or users: those of the authorities, of
+// gossip and of S3. What remains may leave with a disk: certificates, and hashes of random tokens.
 func (s State) WithoutKeys() State {
 	public := make([]CA, len(s.CAs))
 	for i, ca := range s.CAs {
@@ -88,6 +89,7 @@ func (s State) WithoutKeys() State {
 	}
 	s.CAs = public
 	s.GossipKeys = nil
+	s.S3Root = nil
 	return s
 }
 
@@ -96,11 +98,12 @@ func (s State) HasKeys() bool {
 	return len(s.CAs) > 0 && len(s.CAs[0].Key) > 0 && len(s.GossipKeys) > 0
 }
 
-// WithKeysOf returns s with the authorities and gossip keys of other.
+// WithKeysOf returns s with the authorities and the keys of other.
 func (s State) WithKeysOf(other State) State {
 	s.CAs = other.CAs
 	s.Rotation = other.Rotation
 	s.GossipKeys = other.GossipKeys
+	s.S3Root = other.S3Root
 	return s
 }
 

@@ -1,4 +1,4 @@
-package fuse
+package part
 
 import (
 	"fmt"
@@ -6,9 +6,19 @@ import (
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/zeebo/xxh3"
 )
+
+// TableDir returns the name of the directory of a table.
+func TableDir(table string) string {
+	name := escapeVisible(table)
+	if len(name) > maxName {
+		return cut(name)
+	}
+	return name
+}
 
 // maxName is the longest file name in Linux, in bytes.
 const maxName = 255
@@ -53,15 +63,6 @@ func escapeVisible(s string) string {
 	return escape(s)
 }
 
-// tableDir is the directory name of a table.
-func tableDir(table string) string {
-	name := escapeVisible(table)
-	if len(name) > maxName {
-		return cut(name)
-	}
-	return name
-}
-
 // cut shortens a long name to a prefix and a hash of the whole name.
 func cut(name string) string {
 	h := xxh3.HashString128(name)
@@ -74,6 +75,27 @@ func cut(name string) string {
 		end = i // not half of a %XX
 	}
 	return name[:end] + tail
+}
+
+// Partitions names the directories of the partitions of a table, one below the other:
+//
+//	country=SE/ts_day=2026-03-01
+//
+// It is immutable.
+type Partitions []partitionKey
+
+// NewPartitions returns the Partitions of a version of a table.
+func NewPartitions(info wire.TableInfo) Partitions {
+	return partitionKeys(info.Schema.Schema(), info.PartitionBy)
+}
+
+// Dirs returns the directories of a partition, given at most one value for each partition expression.
+func (p Partitions) Dirs(values []schema.PartitionValue) []string {
+	dirs := make([]string, len(values))
+	for i, v := range values {
+		dirs[i] = p[i].dir(v)
+	}
+	return dirs
 }
 
 // partitionKey defines the directory names for one partition expression of a

@@ -1,0 +1,133 @@
+package wire
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+
+	"github.com/tarnlake/tarn/schema"
+)
+
+// GetLedger requests the ledger of a table.
+type GetLedger struct {
+	Name  string `json:"name,omitempty"`
+	Table string `json:"table,omitempty"` // id; it replaces the name
+	Known string `json:"known,omitempty"` // the Tag of a ledger that the caller has
+}
+
+// Ledger says which segments each kept version of a table has. If its Tag is the known one, it has nothing but the first three fields.
+type Ledger struct {
+	Table string `json:"table"` // id
+	Name  string `json:"name"`
+	Tag   string `json:"tag"` // changes with the ledger
+
+	Schemas     []SchemaInfo       `json:"schemas,omitempty"` // all that the table ever had, by id
+	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
+	Kept        []Span             `json:"kept,omitempty"`    // in order
+	Commits     []Commit           `json:"commits,omitempty"` // the newest 100 and the last of each minute, oldest first; at most 1,000
+	Entries     Entries            `json:"entries,omitempty"`
+}
+
+// Span is the versions from First to Last, which all have one schema.
+type Span struct {
+	First  int64 `json:"first"`
+	Last   int64 `json:"last"`
+	Schema int   `json:"schema"`
+}
+
+// Entry is a segment in the versions from Since to Until-1. A segment gets another entry if rows of it are deleted, or if a rollback
+// brings it back.
+type Entry struct {
+	Segment uint64
+	Schema  int64 // with which it was written
+	Added   int64 // the version that has written it
+	Since   int64
+	Until   int64 // 0: the newest version has it
+	Rows    int64 // including the deleted ones
+	Deleted int64
+}
+
+// Entries are varints in JSON, because a table may have millions.
+type Entries []Entry
+
+func (e *Entry) numbers() [6]*int64 {
+	return [...]*int64{&e.Schema, &e.Added, &e.Since, &e.Until, &e.Rows, &e.Deleted}
+}
+
+// MarshalJSON implements json.Marshaler.
+func (all Entries) MarshalJSON() ([]byte, error) {
+	var b []byte
+	for _, e := range all {
+		b = binary.AppendUvarint(b, e.Segment)
+		for _, n := range e.numbers() {
+			b = binary.AppendUvarint(b, uint64(*n))
+		}
+	}
+	return json.Marshal(b)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (all *Entries) UnmarshalJSON(text []byte) error {
+	var b []byte
+	err := json.Unmarshal(text, &b)
+	next := func() uint64 {
+		v, n := binary.Uvarint(b)
+		if n <= 0 {
+			err = errors.New("an entry of the ledger is cut short")
+			return 0
+		}
+		b = b[n:]
+		return v
+	}
+
+	*all = nil
+	for len(b) > 0 && err == nil {
+		e := Entry{Segment: next()}
+		for _, n := range e.numbers() {
+			*n = int64(next())
+		}
+		*all = append(*all, e)
+	}
+	return err
+}
+
+// GetStored requests segments with all their rows, and with the columns of a schema. See expr.Query.Stored.
+type GetStored struct {
+	Table    string   `json:"table"` // id
+	Schema   int      `json:"schema"`
+	Segments []string `json:"segments"`
+}
+
+// MaxStoredZones limits the segments of a GetStored, multiplied by the columns.
+const MaxStoredZones = 50_000
+
+// StoredList has the segments in the order of the request.
+type StoredList struct {
+	Segments []Stored `json:"segments"`
+}
+
+// Stored is a segment with all its rows.
+type Stored struct {
+	Segment
+	Zones []Zone `json:"zones"` // of each column
+}
+
+// Zone is the zone map of a column in a segment; see index.Zone.
+type Zone struct {
+	Known bool   `json:"k,omitempty"`
+	Nulls int64  `json:"n,omitempty"`
+	Min   []byte `json:"a,omitzero"` // nil: no bound
+	Max   []byte `json:"z,omitzero"`
+}
+
+// GetDeleted requests the deleted rows of an Entry.
+type GetDeleted struct {
+	Table   string `json:"table"` // id
+	Segment string `json:"segment"`
+	Since   int64  `json:"since"`
+}
+
+// DeletedRows has row numbers as a roaring bitmap in its portable format.
+type DeletedRows struct {
+	Bitmap []byte `json:"bitmap"`
+}
