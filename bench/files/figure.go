@@ -55,7 +55,7 @@ func (b *bench) print(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "\n%d rows, %d cores, medians of %d runs\n\n", b.rows, runtime.NumCPU(), b.runs)
-	fmt.Fprintln(w, "| | mount | compared with | ratio | target | |")
+	fmt.Fprintln(w, "| | Tarn | compared with | ratio | target | |")
 	fmt.Fprintln(w, "|---|---:|---:|---:|---:|---|")
 	for _, f := range b.figures {
 		fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s |\n", f.name, f.ours, f.base, f.ratio, f.target, f.verdict())

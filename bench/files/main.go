@@ -1,5 +1,5 @@
 // Command files measures the mount beside Parquet files with zstd on the local disk, which have the same rows in the same
-// partitions. It prints a table in Markdown. "make bench-files" runs it.
+// partitions, and the gateway beside plain servers. It prints a table in Markdown. "make bench-files" runs it.
 //
 // The rows are generated once, and later runs reuse the local files and the lake.
 package main
@@ -36,6 +36,8 @@ var works = []work{
 	{"row", []table{large}, (*bench).firstRow},
 	{"stream", []table{lines}, (*bench).stream},
 	{"cache", []table{lines}, (*bench).smallCache},
+	{"serve", []table{lines}, (*bench).serve},
+	{"engines", []table{lines, parts}, (*bench).engines},
 }
 
 type bench struct {

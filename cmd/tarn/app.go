@@ -104,7 +104,7 @@ add --cert, or --token and --ca.`,
 	root.AddCommand(
 		a.serverCommand(), a.tableCommand(), a.segmentCommand(), a.stripeCommand(), a.diskCommand(), a.tierCommand(), a.vaultCommand(), a.backupCommand(), a.holdCommand(), a.nodeCommand(),
 		a.clusterCommand(), a.tokenCommand(), a.ingestCommand(),
-		a.scanCommand(), a.queryCommand(), a.sqlCommand(), a.mountCommand(), a.mountHelperCommand(), a.umountCommand(),
+		a.scanCommand(), a.queryCommand(), a.sqlCommand(), a.mountCommand(), a.mountHelperCommand(), a.umountCommand(), a.gatewayCommand(),
 		a.statusCommand(), a.generateCommand(), a.fsckCommand(), a.recoverCommand(), a.checkpointCommand(), a.versionCommand(),
 	)
 	group(root)

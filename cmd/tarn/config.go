@@ -42,10 +42,17 @@ type serverFile struct {
 	Advertise   string   `toml:"advertise"`
 	Zone        string   `toml:"zone"`
 	Join        string   `toml:"join"`
+	S3          string   `toml:"s3"`
+	S3Cert      string   `toml:"s3_cert"`
+	S3Key       string   `toml:"s3_key"`
+	S3PlainHTTP string   `toml:"s3_plain_http"`
+	S3URL       string   `toml:"s3_url"`
+	S3Memory    any      `toml:"s3_memory"` // text, or a number of bytes
+	S3AccessLog string   `toml:"s3_access_log"`
 }
 
 // serverKeys are the keys of serverFile.
-var serverKeys = []string{"dir", "name", "disk", "listen", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "gossip", "advertise", "zone", "join"}
+var serverKeys = []string{"dir", "name", "disk", "listen", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "gossip", "advertise", "zone", "join", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
 // value returns the value of a key.
 func (f *serverFile) value(key string) string {
@@ -54,6 +61,7 @@ func (f *serverFile) value(key string) string {
 		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
 		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache),
 		"gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
+		"s3": f.S3, "s3_cert": f.S3Cert, "s3_key": f.S3Key, "s3_plain_http": f.S3PlainHTTP, "s3_url": f.S3URL, "s3_memory": sizeText(f.S3Memory), "s3_access_log": f.S3AccessLog,
 	}[key]
 }
 

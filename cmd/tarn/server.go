@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -62,6 +63,7 @@ environment, and that over the file.`,
 	flags.String("read-cache", "10GiB", "`SIZE` space in DIR for rows on slower disks that are read again and again, or none")
 	flags.String("log-level", "info", "`LEVEL` debug, info, warn or error")
 	flags.String("config", a.getenv("TARN_CONFIG"), "`FILE` configuration in TOML (TARN_CONFIG)")
+	addS3Flags(c)
 	_ = c.MarkFlagDirname("dir")
 	_ = c.MarkFlagFilename("config", "toml")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -74,8 +76,14 @@ environment, and that over the file.`,
 	return c
 }
 
+// nodeConfig is a node with its gateway; nil: none.
+type nodeConfig struct {
+	daemon.Config
+	s3 *gatewayConfig
+}
+
 // serverConfig combines flags, environment and configuration file.
-func (a *app) serverConfig(c *cobra.Command) (cfg daemon.Config, err error) {
+func (a *app) serverConfig(c *cobra.Command) (cfg nodeConfig, err error) {
 	file := &serverFile{}
 	if path, _ := c.Flags().GetString("config"); path != "" {
 		file, err = a.readConfig(c.Context(), path)
@@ -171,6 +179,10 @@ func (a *app) serverConfig(c *cobra.Command) (cfg daemon.Config, err error) {
 			err = fault.FromError(err).WithHint("read_cache = 10GiB, or none")
 			return cfg, about("read_cache", err)
 		}
+	}
+	cfg.s3, err = s3Settings(get)
+	if err != nil {
+		return cfg, err
 	}
 	cfg.Logger, err = a.logger(get("log_level"))
 	return cfg, err
@@ -294,21 +306,27 @@ func (a *app) logger(level string) (*slog.Logger, error) {
 func privateFiles() { unix.Umask(0o077) }
 
 // serve runs a node until ctx ends or the node fails.
-func (a *app) serve(ctx context.Context, cfg daemon.Config) error {
+func (a *app) serve(ctx context.Context, cfg nodeConfig) error {
 	privateFiles()
-	node, err := daemon.Start(ctx, cfg)
+	node, err := daemon.Start(ctx, cfg.Config)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(a.out, "tarn: ready at %s%s, lake in %s\n", node.Addr(), httpPart(node.HTTPAddr()), cfg.Dir)
-	stopped := make(chan error, 1)
-	go func() { stopped <- node.Wait() }()
-	select {
-	case err := <-stopped:
-		return err
-	case <-ctx.Done(): // Ctrl-C or SIGTERM
+
+	ctx, stop := context.WithCancel(ctx) // it ends with Ctrl-C or SIGTERM, or with the node
+	defer stop()
+	go func() {
+		_ = node.Wait() // Close returns the same error
+		stop()
+	}()
+	if cfg.s3 == nil {
+		<-ctx.Done()
 		return node.Close()
 	}
+	cfg.s3.Logger = cfg.Logger
+	err = a.runGatewayOf(ctx, node, *cfg.s3)
+	return cmp.Or(node.Close(), err)
 }
 
 func httpPart(addr string) string {

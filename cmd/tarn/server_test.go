@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-	"github.com/tarnlake/tarn/daemon"
 )
 
 // TestServer starts a node, connects to it, and stops it as a signal does.
@@ -42,7 +41,7 @@ func TestServer(t *testing.T) {
 }
 
 // configOf runs the server command and returns the configuration with which it would start.
-func configOf(t *testing.T, env map[string]string, args ...string) (cfg daemon.Config, err error) {
+func configOf(t *testing.T, env map[string]string, args ...string) (cfg nodeConfig, err error) {
 	t.Helper()
 	a := &app{streams: streams{out: io.Discard, err: io.Discard, getenv: func(name string) string { return env[name] }}}
 	c := a.serverCommand()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,7 +13,7 @@ import (
 
 func (a *app) tokenCommand() *cobra.Command {
 	c := a.connectFlags(&cobra.Command{Use: "token", Short: "Create, list and revoke access tokens"})
-	c.AddCommand(a.tokenCreate(), a.tokenList(), a.tokenRevoke())
+	c.AddCommand(a.tokenCreate(), a.tokenKey(), a.tokenList(), a.tokenRevoke())
 	return group(c)
 }
 
@@ -42,10 +43,31 @@ keeps no copy. Clients use it with --token and --ca: see "tarn cluster ca".`,
 	return withRole(c, &role)
 }
 
+func (a *app) tokenKey() *cobra.Command {
+	return &cobra.Command{
+		Use:   "key [NAME]",
+		Short: "Print the S3 key of an access token",
+		Long: `Print the S3 key of an access token, as variables of the environment. The key has
+the role of the token, and ends with it. Without NAME, it is the key of the token
+of this call. The keys of other tokens need the role admin.`,
+		Example: "  export $(tarn token key dashboard)",
+		Args:    args(cobra.MaximumNArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.withClient(c.Context(), func(n *client.Client) error {
+				key, err := n.AccessKey(c.Context(), strings.Join(args, ""))
+				if err != nil {
+					return err
+				}
+				return a.printLine("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s", key.ID, key.Secret)
+			})
+		},
+	}
+}
+
 // withRole adds the flag --role to a command.
 func withRole(c *cobra.Command, role *string) *cobra.Command {
-	c.Flags().StringVar(role, "role", string(credential.Reader), "`ROLE` reader, writer or admin")
-	roles := []cobra.Completion{string(credential.Reader), string(credential.Writer), string(credential.Admin)}
+	c.Flags().StringVar(role, "role", string(credential.Reader), "`ROLE` reader, writer, admin or gateway")
+	roles := []cobra.Completion{string(credential.Reader), string(credential.Writer), string(credential.Admin), string(credential.Gateway)}
 	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp)) // the flag is there
 	return c
 }

@@ -1,0 +1,204 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// withGateway calls use with the URL of a new gateway, which has memory for all files.
+func (b *bench) withGateway(ctx context.Context, use func(url string) error, flags ...string) error {
+	cmd := b.tarn(ctx, append([]string{"gateway", "--listen", "127.0.0.1:0", "--memory-limit", "4GiB"}, flags...)...)
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	return withProcess(cmd, func() error {
+		line, err := bufio.NewReader(out).ReadString('\n')
+		if err != nil {
+			return fmt.Errorf("the gateway did not start: %w", err)
+		}
+		return use(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]))
+	})
+}
+
+// withPlainS3 calls use with the URL of Versity's S3 server, which has the directories in root as its buckets.
+func withPlainS3(ctx context.Context, root string, use func(url string) error) error {
+	free := httptest.NewServer(nil)
+	free.Close()
+	address := free.Listener.Addr().String()
+	program := cmp.Or(os.Getenv("TARN_S3_SERVER"), "bin/versitygw")
+	cmd := exec.CommandContext(ctx, program, "--quiet", "--access", "anyone", "--secret", "anyone", "--region", "tarn", "--port", address, "posix", root)
+	return withProcess(cmd, func() error {
+		for range 1000 {
+			if conn, err := net.Dial("tcp", address); err == nil {
+				conn.Close()
+				return use(free.URL)
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+		return errors.New("the plain S3 server did not start")
+	})
+}
+
+func withProcess(cmd *exec.Cmd, use func() error) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stderr = os.Stderr
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	err := use()
+	_ = cmd.Process.Kill()
+	_ = cmd.Wait() // it was killed
+	return err
+}
+
+// get writes the answer to a request to w. span is a range; "": all.
+func get(w io.Writer, url, span string, buffer []byte) error {
+	r, err := http.NewRequest(http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	if span != "" {
+		r.Header.Set("Range", span)
+	}
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode >= http.StatusMultipleChoices {
+		return fmt.Errorf("%s: %s", url, answer.Status)
+	}
+	_, err = io.CopyBuffer(struct{ io.Writer }{w}, answer.Body, buffer)
+	return err
+}
+
+// namedKey finds the keys in a listing, and in Iceberg's metadata.
+var namedKey = regexp.MustCompile(`(?:<Key>|s3://lake/)([-\w./=]+\.(?:parquet|avro|json))`)
+
+// copyNamed copies the objects that an answer of the gateway names to root/lake, and those that these name.
+func copyNamed(gateway, path, root string) (files []file, _ error) {
+	var body strings.Builder
+	if err := get(&body, gateway+path, "", nil); err != nil {
+		return nil, err
+	}
+	if strings.HasPrefix(path, "/lake/") {
+		files = append(files, file{path, int64(body.Len())})
+		if err := errors.Join(os.MkdirAll(filepath.Dir(root+path), 0o755), os.WriteFile(root+path, []byte(body.String()), 0o644)); err != nil {
+			return nil, err
+		}
+	}
+	if strings.HasSuffix(path, ".parquet") {
+		return files, nil
+	}
+
+	for _, match := range namedKey.FindAllStringSubmatch(body.String(), -1) {
+		if next := "/lake/" + match[1]; !exists(root + next) {
+			more, err := copyNamed(gateway, next, root)
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, more...)
+		}
+	}
+	return files, nil
+}
+
+// withCopy calls use with a gateway, and with a directory that has a copy of the answers to some paths.
+func (b *bench) withCopy(ctx context.Context, paths []string, use func(gateway, root string, files []file) error) error {
+	root, err := os.MkdirTemp(b.dir, "copy")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(root)
+	return b.withGateway(ctx, func(gateway string) error {
+		var files []file
+		for _, path := range paths {
+			more, err := copyNamed(gateway, path, root)
+			if err != nil {
+				return err
+			}
+			files = append(files, more...)
+		}
+		syscall.Sync()
+		return use(gateway, root, files)
+	})
+}
+
+// serve compares the gateway with Go's file server, for files that both have in memory.
+func (b *bench) serve(ctx context.Context) error {
+	const target = 0.7
+	return b.withCopy(ctx, []string{"/lake?prefix=lines/"}, func(gateway, root string, files []file) error {
+		plain := httptest.NewServer(http.FileServer(http.Dir(root)))
+		defer plain.Close()
+		var bytes int64
+		for _, f := range files {
+			bytes += f.size
+		}
+
+		for _, size := range []int64{0, 1 << 20, 64 << 10} {
+			var ours, base timings
+			err := b.repeat(func() error {
+				return errors.Join(ours.add(func() error { return download(gateway, files, size) }), base.add(func() error { return download(plain.URL, files, size) }))
+			})
+			if err != nil {
+				return err
+			}
+			name := fmt.Sprintf("S3, ranges of %d KiB / `http.FileServer`", size>>10)
+			if size == 0 {
+				name = "S3, whole files / `http.FileServer`"
+			}
+			rate := func(t timings) string { return fmt.Sprintf("%.0f MB/s", float64(bytes)/t.median()/1e6) }
+			ratio := base.median() / ours.median()
+			b.figures = append(b.figures, figure{name, rate(ours), rate(base), fmt.Sprintf("%.2f", ratio), fmt.Sprintf("≥ %g", target), ratio < target})
+		}
+		return nil
+	})
+}
+
+// download reads all files with one client for each core, in ranges of a size; 0: whole.
+func download(server string, files []file, size int64) error {
+	clients := runtime.NumCPU()
+	done := make(chan error)
+	for c := range clients {
+		go func() {
+			var err error
+			buffer := make([]byte, 1<<20)
+			for i := c; i < len(files) && err == nil; i += clients {
+				err = downloadFile(server, files[i], size, buffer)
+			}
+			done <- err
+		}()
+	}
+
+	var err error
+	for range clients {
+		err = errors.Join(err, <-done)
+	}
+	return err
+}
+
+func downloadFile(server string, f file, size int64, buffer []byte) (err error) {
+	if size == 0 {
+		return get(io.Discard, server+f.path, "", buffer)
+	}
+	for off := int64(0); off < f.size && err == nil; off += size {
+		err = get(io.Discard, server+f.path, fmt.Sprintf("bytes=%d-%d", off, off+size-1), buffer)
+	}
+	return err
+}

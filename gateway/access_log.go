@@ -1,0 +1,48 @@
+package gateway
+
+import (
+	"io"
+	"log/slog"
+	"net/http"
+	"time"
+)
+
+// recorder notes the status and the size of an answer.
+type recorder struct {
+	http.ResponseWriter
+	status int
+	bytes  int64
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (r *recorder) WriteHeader(status int) {
+	r.status = status
+	r.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (r *recorder) Write(b []byte) (int, error) {
+	n, err := r.ResponseWriter.Write(b)
+	r.bytes += int64(n)
+	return n, err
+}
+
+// Unwrap is for http.ResponseController.
+func (r *recorder) Unwrap() http.ResponseWriter { return r.ResponseWriter }
+
+func newAccessLog(w io.Writer) *slog.Logger {
+	return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.LevelKey || a.Key == slog.MessageKey {
+			return slog.Attr{}
+		}
+		return a
+	}}))
+}
+
+// logRequest leaves out the query, because that of a presigned URL lets anyone read.
+func (g *Gateway) logRequest(r *request, start time.Time) {
+	if g.log != nil {
+		g.log.Info("", "method", r.Method, "path", r.URL.Path, "status", r.w.status, "bytes", r.w.bytes,
+			"user", r.user.Name, "client", r.RemoteAddr, "ms", time.Since(start).Milliseconds())
+	}
+}

@@ -1,0 +1,149 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/part"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/gateway/iceberg"
+	"github.com/tarnlake/tarn/gateway/s3"
+	"golang.org/x/sync/errgroup"
+)
+
+// bucket is the lake as a user sees it over S3:
+//
+//	orders/country=SE/part-….parquet       as in the mount
+//	orders@42/country=SE/part-….parquet    version 42
+//	.csv/orders/…, .ndjson/…, .arrow/…     other formats
+//	.iceberg/7/…                           Iceberg's files of the table with the id 7
+//
+// Only the first kind is in every listing. The others are listed if the prefix names them, so that a copy of the bucket has each row once.
+type bucket struct{ reader }
+
+// Open implements s3.Bucket.
+func (b *bucket) Open(ctx context.Context, key string) (s3.Object, error) {
+	if err := b.checkScope(key); err != nil {
+		return s3.Object{}, err
+	}
+	if table, name, is := splitIceberg(key); is {
+		return b.openIceberg(ctx, table, name)
+	}
+	return b.openPart(ctx, key)
+}
+
+// List implements s3.Bucket.
+func (b *bucket) List(ctx context.Context, page *s3.Page) error {
+	if err := b.checkScope(page.Prefix); err != nil {
+		return err
+	}
+	if table, _, is := splitIceberg(page.Prefix); is {
+		return b.listIceberg(ctx, table, page)
+	}
+	return b.listParts(ctx, page)
+}
+
+// checkScope rejects a key or a prefix beyond the table for which the catalog has given out the user's key.
+func (b *bucket) checkScope(key string) error {
+	if prefix := iceberg.Prefix(b.user.Table); b.user.Table != "" && !strings.HasPrefix(key, prefix) {
+		return s3.Errorf(s3.AccessDenied, "this temporary key may read only below %s", prefix)
+	}
+	return nil
+}
+
+// splitIceberg returns the id of a table and the rest of a key below its iceberg.Prefix.
+func splitIceberg(key string) (table, name string, is bool) {
+	rest, isBelow := strings.CutPrefix(key, iceberg.Root)
+	table, name, hasTable := strings.Cut(rest, "/")
+	return table, name, isBelow && hasTable && isNumber(table)
+}
+
+// isNumber reports whether a text is a positive number, in its only spelling.
+func isNumber(text string) bool {
+	const mostDigits = 18
+	return text != "" && text[0] != '0' && len(text) <= mostDigits && strings.Trim(text, "0123456789") == ""
+}
+
+func noSuchKey(format string, args ...any) error {
+	return s3.Errorf(s3.NoSuchKey, "The specified key does not exist: %s", fmt.Sprintf(format, args...))
+}
+
+// Layout implements part.Lake.
+func (r reader) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+	return ask(ctx, r.user, r.lake.Layout, req)
+}
+
+// Scan implements part.Lake.
+func (r reader) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+	return r.lake.Scan(client.For(ctx, r.user), q)
+}
+
+// lazyFile is a file of a part that is opened only if its bytes are needed, or if the catalog does not tell its size.
+type lazyFile struct {
+	files *part.Files
+	lake  part.Lake
+	part  part.Part
+	cache *part.Cache
+	file  *part.File
+}
+
+func (f *lazyFile) open(ctx context.Context) (err error) {
+	if f.file == nil {
+		f.file, err = patiently(ctx, func() (*part.File, error) { return f.files.Open(ctx, f.lake, f.part, f.cache) })
+	}
+	return err
+}
+
+// size returns the size of the file. That of archived rows may be a guess, because nobody can read them.
+func (f *lazyFile) size(ctx context.Context) (int64, error) {
+	size, known := f.files.Size(f.part.Segment)
+	switch {
+	case known:
+		return size, nil
+	case len(f.part.Segment.Archived) > 0:
+		return f.part.Segment.Bytes, nil
+	}
+	if err := f.open(ctx); err != nil {
+		return 0, err
+	}
+	return f.file.Size(), nil
+}
+
+func (f *lazyFile) bytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
+	if vaults := f.part.Segment.Archived; len(vaults) > 0 {
+		return nil, s3.Errorf(s3.InvalidObjectState, "the rows are archived in vault %s (tarn tier restore %s --for 7d)", strings.Join(vaults, " and "), f.part.Table)
+	}
+	if err := f.open(ctx); err != nil {
+		return nil, err
+	}
+	return patiently(ctx, func() ([]byte, error) { return f.file.BytesAt(ctx, off, most) })
+}
+
+// object returns the file as an object. It is for one request at a time.
+func (f *lazyFile) object(ctx context.Context, contentType string) (s3.Object, error) {
+	size, err := f.size(ctx)
+	info := s3.Info{Size: size, ETag: f.part.Key, Modified: f.part.Segment.Committed, Archived: len(f.part.Segment.Archived) > 0}
+	return s3.Object{Info: info, Type: contentType, BytesAt: f.bytesAt}, err
+}
+
+// inParallel calls work for the numbers below n, some at a time, until one fails.
+func inParallel(ctx context.Context, n int, work func(ctx context.Context, i int) error) error {
+	const atOnce = 8
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(atOnce)
+	for i := range n {
+		g.Go(func() (err error) {
+			defer recoverInto(&err)
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			return work(ctx, i)
+		})
+	}
+	return g.Wait()
+}

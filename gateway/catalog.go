@@ -1,0 +1,289 @@
+package gateway
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/gateway/iceberg"
+	"github.com/tarnlake/tarn/gateway/s3"
+)
+
+// This file is the REST catalog of Apache Iceberg. Source: its rest-catalog-open-api.yaml, version 1.10.
+
+// defaultNamespace has the tables that are in no schema. It has PostgreSQL's name, because DuckDB never asks a catalog for main.
+const defaultNamespace = "public"
+
+type object = map[string]any
+
+// call is a request to the catalog.
+type call struct {
+	reader
+	*http.Request
+	namespace, table string
+}
+
+// route is an operation of the catalog. One without a function is rejected by its name.
+type route struct {
+	name, method, path string
+	serve              func(call) (object, error)
+}
+
+const (
+	namespacePath = "namespaces/{namespace}"
+	tablePath     = namespacePath + "/tables/{table}"
+)
+
+var routes = []route{
+	{"listNamespaces", "GET", "namespaces", call.listNamespaces},
+	{"loadNamespaceMetadata", "GET", namespacePath, call.loadNamespace},
+	{"namespaceExists", "HEAD", namespacePath, call.loadNamespace},
+	{"listTables", "GET", namespacePath + "/tables", call.listTables},
+	{"loadTable", "GET", tablePath, call.loadTable},
+	{"tableExists", "HEAD", tablePath, call.tableExists},
+	{"loadCredentials", "GET", tablePath + "/credentials", call.loadCredentials},
+
+	{"createNamespace", "POST", "namespaces", nil},
+	{"dropNamespace", "DELETE", namespacePath, nil},
+	{"updateProperties", "POST", namespacePath + "/properties", nil},
+	{"createTable", "POST", namespacePath + "/tables", nil},
+	{"registerTable", "POST", namespacePath + "/register", nil},
+	{"updateTable", "POST", tablePath, nil},
+	{"dropTable", "DELETE", tablePath, nil},
+	{"reportMetrics", "POST", tablePath + "/metrics", nil},
+	{"planTableScan", "POST", tablePath + "/plan", nil},
+	{"renameTable", "POST", "tables/rename", nil},
+	{"commitTransaction", "POST", "transactions/commit", nil},
+	{"listViews", "GET", namespacePath + "/views", nil},
+	{"createView", "POST", namespacePath + "/views", nil},
+}
+
+// serveCatalog answers a request below /v1/.
+func (g *Gateway) serveCatalog(r *request) (err error) {
+	path := strings.TrimPrefix(r.URL.EscapedPath(), "/v1/")
+	if r.Method == http.MethodPost && path == "oauth/tokens" {
+		return g.login(r)
+	}
+	r.user, err = g.catalogUser(r.Request)
+	if err != nil {
+		return err
+	}
+
+	c := call{reader: g.readerFor(r.user), Request: r.Request}
+	found := c.route(path)
+	if found.serve == nil {
+		return &catalogError{http.StatusNotAcceptable, "UnsupportedOperationException", "Tarn does not support " + found.name + ": its Iceberg catalog only reads tables"}
+	}
+	answer, err := found.serve(c)
+	switch {
+	case err != nil:
+		return err
+	case r.Method == http.MethodHead:
+		r.w.WriteHeader(http.StatusNoContent)
+	default:
+		writeJSON(r.w, http.StatusOK, answer)
+	}
+	return nil
+}
+
+// route returns the operation of a path, and sets the names in it.
+func (c *call) route(path string) route {
+	if c.Method == http.MethodGet && path == "config" {
+		return route{serve: call.config}
+	}
+	steps := strings.Split(strings.Trim(path, "/"), "/")
+	for i, name := range map[int]*string{1: &c.namespace, 3: &c.table} {
+		if i < len(steps) && steps[0] == "namespaces" {
+			*name, _ = url.PathUnescape(steps[i]) // the server has parsed the path
+			steps[i] = strings.Split(tablePath, "/")[i]
+		}
+	}
+	for _, r := range routes {
+		if r.method == c.Method && r.path == strings.Join(steps, "/") {
+			return r
+		}
+	}
+	return route{name: fmt.Sprintf("%s /v1/%.200s", c.Method, path)}
+}
+
+// config advertises the operations. Clients call no others.
+func (c call) config() (object, error) {
+	var endpoints []string
+	for _, r := range routes {
+		if r.serve != nil {
+			endpoints = append(endpoints, r.method+" /v1/{prefix}/"+r.path)
+		}
+	}
+	return object{"defaults": c.whereS3(), "overrides": object{}, "endpoints": endpoints}, nil
+}
+
+// whereS3 returns the properties that lead to the bucket.
+func (c call) whereS3() map[string]string {
+	return map[string]string{"s3.endpoint": c.endpoint(c.Request), "s3.path-style-access": "true", "s3.region": s3.Region, "client.region": s3.Region}
+}
+
+// namespaces returns the names of the tables in each namespace.
+func (c call) namespaces() (map[string][]string, error) {
+	list, err := c.list(c.Context())
+	all := map[string][]string{defaultNamespace: nil}
+	for _, name := range list.Schemas {
+		all[name] = nil
+	}
+	for _, info := range list.Tables {
+		in, name := wire.SplitName(info.Name)
+		if in == "" {
+			in = defaultNamespace
+		}
+		all[in] = append(all[in], name)
+	}
+	return all, err
+}
+
+// tablesOf returns the names of the tables in a namespace.
+func (c call) tablesOf(namespace string) ([]string, error) {
+	all, err := c.namespaces()
+	names, exists := all[namespace]
+	if err == nil && !exists {
+		message := fmt.Sprintf("Namespace does not exist: %.300s; tables without a schema are in %s", strings.ReplaceAll(namespace, "\x1f", "."), defaultNamespace)
+		err = &catalogError{http.StatusNotFound, "NoSuchNamespaceException", message}
+	}
+	return names, err
+}
+
+func (c call) listNamespaces() (object, error) {
+	if parent := c.URL.Query().Get("parent"); parent != "" {
+		_, err := c.tablesOf(parent)
+		return object{"namespaces": []any{}}, err
+	}
+	all, err := c.namespaces()
+	return c.page("namespaces", slices.Collect(maps.Keys(all)), func(name string) any { return []string{name} }), err
+}
+
+func (c call) loadNamespace() (object, error) {
+	_, err := c.tablesOf(c.namespace)
+	return object{"namespace": []string{c.namespace}, "properties": object{}}, err
+}
+
+func (c call) listTables() (object, error) {
+	names, err := c.tablesOf(c.namespace)
+	return c.page("identifiers", names, func(name string) any { return object{"namespace": []string{c.namespace}, "name": name} }), err
+}
+
+// page returns the page of names that a request wants. Its token is the last name of the page before.
+func (c call) page(field string, names []string, show func(string) any) object {
+	query := c.URL.Query()
+	slices.Sort(names)
+	names = slices.DeleteFunc(names, func(name string) bool { return name <= query.Get("pageToken") })
+	answer := object{}
+	if size, _ := strconv.Atoi(query.Get("pageSize")); 0 < size && size < len(names) && query.Has("pageToken") {
+		names = names[:size]
+		answer["next-page-token"] = names[size-1]
+	}
+
+	shown := make([]any, len(names))
+	for i, name := range names {
+		shown[i] = show(name)
+	}
+	answer[field] = shown
+	return answer
+}
+
+// theTable returns the table of the request, with all commits up to now.
+func (c call) theTable() (*iceberg.Table, error) {
+	t, err := c.newest(c.Context(), wire.GetLedger{Name: wire.JoinName(c.namespace, c.table)})
+	switch {
+	case fault.IsCode(err, fault.TableNotFound):
+		return nil, &catalogError{http.StatusNotFound, "NoSuchTableException", "Table does not exist: " + fault.FromError(err).Message}
+	case fault.IsCode(err, fault.Unsupported):
+		return nil, &catalogError{http.StatusNotFound, "NoSuchTableException", fault.FromError(err).Message + "; the catalog shows no views"}
+	}
+	return t, err
+}
+
+func (c call) tableExists() (object, error) {
+	_, err := c.theTable()
+	return nil, err
+}
+
+func (c call) loadTable() (object, error) {
+	t, err := c.theTable()
+	if err != nil {
+		return nil, err
+	}
+	name, metadata, err := t.Metadata(t.Newest(), false)
+	if err != nil {
+		return nil, err
+	}
+	c.bodies.put(iceberg.Prefix(t.Table)+name, newBody(metadata), c.cfg.now()) // ClickHouse reads it again
+	c.leases.begin(t.Table, t.Newest(), c.cfg.now())
+	if c.URL.Query().Get("snapshots") == "refs" {
+		_, metadata, _ = t.Metadata(t.Newest(), true) // the version is kept
+	}
+
+	keys, err := c.vend(t)
+	return object{
+		"metadata-location": t.Location() + "/" + name, "metadata": json.RawMessage(metadata),
+		"config": keys, "storage-credentials": c.storageCredentials(t, keys),
+	}, err
+}
+
+func (c call) loadCredentials() (object, error) {
+	t, err := c.theTable()
+	if err != nil {
+		return nil, err
+	}
+	keys, err := c.vend(t)
+	return object{"storage-credentials": c.storageCredentials(t, keys)}, err
+}
+
+// storageCredentials adds the endpoint to keys. The config of a table must not have it, because ClickHouse then doubles the path.
+func (c call) storageCredentials(t *iceberg.Table, keys map[string]string) []object {
+	all := c.whereS3()
+	maps.Copy(all, keys)
+	return []object{{"prefix": t.Location() + "/", "config": all}}
+}
+
+// catalogError is an error for a client of the catalog.
+type catalogError struct {
+	Code    int    `json:"code"`
+	Type    string `json:"type"`
+	Message string `json:"message"`
+}
+
+// Error implements error.
+func (e *catalogError) Error() string { return e.Type + ": " + e.Message }
+
+// exceptions are the types of errors by their status.
+var exceptions = map[int]string{
+	http.StatusBadRequest: "BadRequestException", http.StatusForbidden: "ForbiddenException", http.StatusNotFound: "NoSuchTableException",
+	http.StatusInternalServerError: "ServiceFailureException", http.StatusNotImplemented: "UnsupportedOperationException",
+	http.StatusServiceUnavailable: "ServiceUnavailableException",
+}
+
+func catalogErrorOf(err error) *catalogError {
+	if e, is := errors.AsType[*catalogError](err); is {
+		return e
+	}
+	e := s3.ErrorOf(err)
+	return &catalogError{e.Code.Status, exceptions[e.Code.Status], e.Message}
+}
+
+func writeCatalogError(w http.ResponseWriter, err error) {
+	e := catalogErrorOf(err)
+	writeJSON(w, e.Code, object{"error": e})
+}
+
+func writeJSON(w http.ResponseWriter, status int, answer object) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store") // answers have keys
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(answer) // the client may have left
+}

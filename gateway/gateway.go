@@ -1,0 +1,251 @@
+// Package gateway serves the tables of a cluster to engines on other machines: as files over S3, and as tables of an Iceberg REST catalog,
+// on one port.
+//
+//	g, err := gateway.Start(ctx, lake, gateway.Config{Listen: ":9000", CertFile: "cert.pem", KeyFile: "key.pem"})
+//	…
+//	defer g.Close()
+//
+// A gateway is a client of its cluster. It holds nothing that a node does not have, so any number of them may run, and each request may go to
+// another one. It only reads, and it does so for a user: the node applies the role of that user.
+//
+//	users.go                          who asks
+//	bucket.go, parts.go, listing.go   the files of the mount as objects
+//	catalog.go, login.go              the REST catalog
+//	objects.go, files.go, deletes.go  Iceberg's files as objects
+//	ledgers.go, leases.go             which versions a table has, and that they stay
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/part"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/gateway/iceberg"
+	"github.com/tarnlake/tarn/gateway/s3"
+)
+
+// Bucket is the name of the only bucket.
+const Bucket = "lake"
+
+// Config has the options of a gateway. Only Listen is required.
+type Config struct {
+	Listen            string // host:port; port 0: any free port. If the node has no tokens, an empty host is loopback.
+	CertFile, KeyFile string // the certificate for HTTPS, with its chain, and its key, in PEM; they are read again when they change
+	PlainHTTP         bool   // allows HTTP beyond loopback
+	URL               string // under which engines reach the gateway; default: the one that each request has used
+	MemoryBytes       int64  // for the contents of files and for metadata; default 256 MiB
+
+	AccessLog io.Writer    // gets a line of JSON for each request; nil: none
+	Logger    *slog.Logger // default: slog.Default()
+
+	now func() time.Time // default: time.Now
+}
+
+// Gateway is a running gateway. It is safe for concurrent use.
+type Gateway struct {
+	cfg     Config
+	lake    *client.Client
+	cluster wire.Hello
+	url     string // of the listener
+
+	users     *memo[wire.User]
+	ledgers   *memo[*iceberg.Table] // the newest one of each table, by id
+	seen      *memo[string]         // ids of tables, by user and by what the user has asked for
+	versions  *memo[*version]
+	pins      *memo[string]       // of listings, by where their last page has ended
+	segments  *memo[wire.Segment] // of data files
+	formats   *memo[dataFormat]
+	bodies    *memo[body] // files that are made at once
+	summaries *memo[iceberg.Summary]
+	pieces    *part.Cache
+	leases    leases
+	log       *slog.Logger // of requests; nil: none
+
+	server *http.Server
+	stop   context.CancelFunc
+	work   sync.WaitGroup
+	ended  chan error
+}
+
+// Start serves a cluster until Close. lake must have the role gateway or admin, and stay open until then. ctx limits only the start.
+func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, error) {
+	hello, err := lake.Hello(ctx)
+	if fault.IsCode(err, fault.PermissionDenied) {
+		err = fault.FromError(err).WithHint("tarn token create NAME --role gateway")
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	g := newGateway(lake, hello, cfg)
+	listener, err := g.listen()
+	if err != nil {
+		return nil, err
+	}
+
+	var life context.Context
+	life, g.stop = context.WithCancel(context.Background())
+	g.work.Go(func() { g.renewLeases(life) })
+	g.work.Go(func() {
+		if err := g.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+			g.ended <- fault.Errorf(fault.Unavailable, "serving %s: %w", g.url, err)
+		}
+	})
+	return g, nil
+}
+
+func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
+	cfg.MemoryBytes = cmp.Or(cfg.MemoryBytes, 256<<20)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
+	if cfg.now == nil {
+		cfg.now = time.Now
+	}
+
+	share := cfg.MemoryBytes / 64
+	g := &Gateway{
+		cfg: cfg, lake: lake, cluster: cluster, ended: make(chan error, 1),
+		users:     newMemo(cfg.now, share/4, constant[wire.User](1000)),
+		seen:      newMemo(cfg.now, share/4, constant[string](200)),
+		pins:      newMemo(cfg.now, share/4, constant[string](200)),
+		ledgers:   newMemo(cfg.now, 4*share, ledgerBytes),
+		versions:  newMemo(cfg.now, 4*share, versionBytes),
+		segments:  newMemo(cfg.now, share, constant[wire.Segment](500)),
+		formats:   newMemo(cfg.now, share/4, dataFormatBytes),
+		bodies:    newMemo(cfg.now, 4*share, func(b body) int64 { return int64(len(b.bytes)) }),
+		summaries: newMemo(cfg.now, share, constant[iceberg.Summary](300)),
+		pieces:    part.NewServerCache(48 * share),
+	}
+	g.server = &http.Server{
+		Handler: g, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 32 << 10,
+		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+	}
+	if cfg.AccessLog != nil {
+		g.log = newAccessLog(cfg.AccessLog)
+	}
+	return g
+}
+
+// URL returns the URL of the listener, such as https://127.0.0.1:9000.
+func (g *Gateway) URL() string { return g.url }
+
+// Failed gets an error if the gateway cannot accept connections any more.
+func (g *Gateway) Failed() <-chan error { return g.ended }
+
+// Close stops the gateway. Running requests have five seconds to end.
+func (g *Gateway) Close() {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	if g.server.Shutdown(ctx) != nil {
+		_ = g.server.Close() // the listener is closed already
+	}
+	g.stop()
+	g.pieces.Close()
+	g.work.Wait()
+}
+
+// request is a request with its answer.
+type request struct {
+	*http.Request
+	w    *recorder
+	user wire.User
+}
+
+// ServeHTTP implements http.Handler.
+func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	const readTime, answerTime = time.Minute, 15 * time.Minute // objects extend the second
+	control := http.NewResponseController(w)
+	_ = control.SetWriteDeadline(time.Now().Add(answerTime)) // the server of Start has deadlines
+	if r.ContentLength != 0 {
+		_ = control.SetReadDeadline(time.Now().Add(readTime))
+	}
+	req := &request{Request: r, w: &recorder{ResponseWriter: w, status: http.StatusOK}}
+	defer g.logRequest(req, time.Now())
+
+	err := g.serve(req)
+	if fault.IsCode(err, fault.Unauthenticated) { // a token was just revoked: this user's, or that of one who needed the same bytes
+		g.users.clear()
+		err = g.serve(req)
+	}
+	if err != nil {
+		g.fail(req, err)
+	}
+}
+
+func (r *request) isForCatalog() bool { return strings.HasPrefix(r.URL.Path, "/v1/") }
+
+func (g *Gateway) serve(r *request) error {
+	if err := g.checkHost(r.Request); err != nil {
+		return err
+	}
+	if r.isForCatalog() {
+		return g.serveCatalog(r)
+	}
+	return g.serveS3(r)
+}
+
+// fail answers a request with an error, and logs it if it is not the client's.
+func (g *Gateway) fail(r *request, err error) {
+	_, broken := errors.AsType[*s3.Broken](err)
+	status := catalogErrorOf(err).Code
+	if r.Context().Err() == nil && (broken || status >= http.StatusInternalServerError && status != http.StatusNotImplemented) {
+		g.cfg.Logger.Warn("a request has failed", "method", r.Method, "path", r.URL.Path, "user", r.user.Name, "error", err)
+	}
+	switch {
+	case broken:
+		panic(http.ErrAbortHandler)
+	case r.isForCatalog():
+		writeCatalogError(r.w, err)
+	default:
+		s3.WriteError(r.w, r.Request, err)
+	}
+}
+
+func (g *Gateway) serveS3(r *request) (err error) {
+	r.user, err = g.signer(r.Request)
+	if err != nil {
+		return err
+	}
+	return s3.Serve(r.w, r.Request, Bucket, &bucket{g.readerFor(r.user)})
+}
+
+// reader reads the lake for a user.
+type reader struct {
+	*Gateway
+	user wire.User
+}
+
+func (g *Gateway) readerFor(user wire.User) reader { return reader{g, user} }
+
+// patience is how long a request waits for a cluster that does not answer, for example while it elects a leader.
+const patience = 20 * time.Second
+
+// patiently repeats a read while the cluster is unavailable, because most engines give up the whole query after a few errors.
+func patiently[T any](ctx context.Context, read func() (T, error)) (T, error) {
+	start := time.Now()
+	for {
+		result, err := read()
+		if !fault.IsCode(err, fault.Unavailable) || time.Since(start) > patience {
+			return result, err
+		}
+		select {
+		case <-ctx.Done():
+			return result, err
+		case <-time.After(patience / 100):
+		}
+	}
+}
+
+// ask calls a method of the client for a user, patiently.
+func ask[Req, Res any](ctx context.Context, user wire.User, method func(context.Context, Req) (Res, error), req Req) (Res, error) {
+	return patiently(ctx, func() (Res, error) { return method(client.For(ctx, user), req) })
+}

@@ -1,0 +1,276 @@
+package gateway
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"math/big"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// TestSnapshots reads each version through a gateway that has not named any of its files.
+func TestSnapshots(t *testing.T) {
+	l := newTestLake(t)
+	l.create("t")
+	l.append("t", 0, 75_000, "a")
+	l.append("t", 100_000, 100_100, "a", "b/c")
+	l.sql("DELETE FROM t WHERE id % 20 <> 0") // more positions than a block has
+	l.sql("ALTER TABLE t ADD COLUMN n INTEGER")
+	must(l.admin.AlterTable(t.Context(), wire.AlterTable{Name: "t", Widen: &wire.Widen{Column: "id", Type: "decimal(12,1)"}}))
+	must(l.admin.RollbackTable(t.Context(), "t", expr.At{Version: 2}))
+	must(l.admin.AlterTable(t.Context(), wire.AlterTable{Name: "t", RenameTo: "u"}))
+
+	loaded := l.load("u")
+	if len(loaded.Metadata.Snapshots) != 8 {
+		t.Fatalf("%d snapshots", len(loaded.Metadata.Snapshots))
+	}
+	var files [][]string
+	for i, snapshot := range loaded.Metadata.Snapshots {
+		values, paths := l.vended(l.startGateway(), loaded).scan(snapshot.List)
+		if want := l.values("u", i+1); !slices.Equal(values, want) {
+			t.Errorf("version %d has %d rows, or other ones; want %d", i+1, len(values), len(want))
+		}
+		files = append(files, paths)
+	}
+	if !slices.Equal(files[3], files[4]) || slices.Equal(files[4], files[5]) || !slices.Equal(files[6], files[7]) {
+		t.Errorf("only the conversion may give data files other names: %q", files)
+	}
+
+	one := l.vended(l.Gateway, loaded)
+	other := l.vended(l.startGateway(), loaded)
+	list := loaded.Metadata.Snapshots[3].List
+	for _, key := range []string{one.avro(list)[1]["manifest_path"].(string), list, loaded.Location} {
+		if !bytes.Equal(must(one.get(key)), must(other.get(key))) {
+			t.Errorf("two gateways have other bytes for %s", key)
+		}
+	}
+	if got := fmt.Sprint(one.list(".iceberg/1/metadata/", true)); got != "[.iceberg/1/metadata/v8.metadata.json .iceberg/1/metadata/version-hint.text]" {
+		t.Errorf("listing: %s", got)
+	}
+}
+
+func TestListings(t *testing.T) {
+	l := newTestLake(t)
+	for _, table := range []string{"t", "t-1", "shop.empty"} {
+		l.create(table)
+	}
+	l.append("t", 0, 9, "a", "b c", "d+/%")
+	l.sql("DELETE FROM t WHERE id = 1")
+	c := l.ana()
+
+	dirs := func(keys []string) (dirs []string) {
+		for _, key := range keys {
+			dirs = append(dirs, path.Dir(key)+path.Ext(path.Base(strings.TrimSuffix(key, "/"))))
+		}
+		return dirs
+	}
+	for prefix, want := range map[string]string{
+		"":             "[shop.empty.parquet t-1.parquet t/p-text=d+%2F%25.parquet t/p=a.parquet t/p=b c.parquet]",
+		"t/p=":         "[t/p=a.parquet t/p=b c.parquet]",
+		"t@1/":         "[t@1.parquet]",
+		".csv/t@3/p=b": "[.csv/t@3/p=b c.csv]",
+		".arrow/t-":    "[.arrow/t-1.arrow]",
+		"u/":           "[]",
+		".iceberg/":    "[]",
+	} {
+		if got := fmt.Sprint(dirs(c.list(prefix, true))); got != want {
+			t.Errorf("prefix %q: %s; want %s", prefix, got, want)
+		}
+	}
+	if got := fmt.Sprint(c.list("", false)); got != "[shop.empty/ t-1/ t/]" {
+		t.Errorf("the root has %s", got)
+	}
+
+	old := c.list(".csv/t@2/p=b", true)[0]
+	if got := must(l.s3(l.startGateway(), l.key.ID, l.key.Secret, "").get(strings.Replace(old, "@2", "", 1))); string(got) != "id,p\n1,b c\n4,b c\n7,b c\n" {
+		t.Errorf("a file of an earlier listing has %q", got)
+	}
+	c.wantCode(strings.Replace(old, "@2", "@3", 1), "NoSuchKey")
+	c.wantCode(strings.Replace(old, "@2", "@99", 1), "NoSuchKey")
+}
+
+// TestPagesHaveOneVersion: a commit between two pages renames all files.
+func TestPagesHaveOneVersion(t *testing.T) {
+	l := newTestLake(t)
+	l.create("t")
+	l.append("t", 0, 8, "a", "b", "c", "d")
+	want := l.ana().list("t/", true)
+
+	v1 := must(l.ana().Core.ListObjects(Bucket, "t/", "", "", 2))
+	v2 := must(l.ana().ListObjectsV2(Bucket, "t/", "", "", "", 2))
+	l.sql("DELETE FROM t WHERE id < 4")
+	v1 = must(l.ana().Core.ListObjects(Bucket, "t/", v1.NextMarker, "", 2))
+	v2 = must(l.s3(l.startGateway(), l.key.ID, l.key.Secret, "").ListObjectsV2(Bucket, "t/", "", v2.NextContinuationToken, "", 2))
+	if got := []string{v1.Contents[0].Key, v2.Contents[1].Key}; !slices.Equal(got, want[2:]) {
+		t.Errorf("the second pages have %q; want %q", got, want[2:])
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	l := newTestLake(t)
+	l.create("t")
+	l.create("u")
+	file := l.ana().list("t/", true)[0]
+	loaded := l.load("t")
+	vended := l.vended(l.Gateway, loaded)
+	must(vended.get(loaded.Location))
+
+	l.s3(l.Gateway, l.key.ID, "wrong", "").wantCode(file, "SignatureDoesNotMatch")
+	l.s3(l.Gateway, "AKIAIOSFODNN7EXAMPLE", "wrong", "").wantCode(file, "InvalidAccessKeyId")
+	l.s3(l.Gateway, "", "", "").wantCode(file, "AccessDenied")
+	vended.wantCode(file, "AccessDenied")
+	vended.wantCode(l.load("u").Location, "AccessDenied")
+
+	must(0, l.admin.DropTable(t.Context(), "t"))
+	l.aSecondLater()
+	vended.wantCode(loaded.Location, "NoSuchKey")
+	l.ana().wantCode(file, "NoSuchKey")
+
+	must(0, l.admin.RevokeToken(t.Context(), "ana"))
+	l.ana().wantCode("v/part.parquet", "InvalidAccessKeyId") // at once, because the node is asked
+	l.aSecondLater()
+	vended.wantCode(loaded.Location, "InvalidAccessKeyId")
+	l.ana().wantCode(file, "InvalidAccessKeyId")
+	if status, answer := rest(l.Gateway, l.token, "GET config", ""); status != http.StatusUnauthorized || !strings.Contains(answer, "revoked") {
+		t.Errorf("a revoked token: %d %s", status, answer)
+	}
+}
+
+func TestCatalog(t *testing.T) {
+	l := newTestLake(t)
+	for _, table := range []string{"a", "b", "shop.orders"} {
+		l.create(table)
+	}
+	_, answer := rest(l.Gateway, "", "POST oauth/tokens", "grant_type=client_credentials&client_id="+l.key.ID+"&client_secret="+l.key.Secret)
+	var login struct {
+		Token string `json:"access_token"`
+	}
+	must(0, json.Unmarshal([]byte(answer), &login))
+
+	for _, c := range []struct {
+		request, form string
+		status        int
+		has           string
+	}{
+		{"GET config", "", 200, `"HEAD /v1/{prefix}/namespaces/{namespace}/tables/{table}"`},
+		{"GET namespaces", "", 200, `[["public"],["shop"]]`},
+		{"GET namespaces?parent=shop", "", 200, `[]`},
+		{"GET namespaces/pond", "", 404, "NoSuchNamespaceException"},
+		{"HEAD namespaces/shop", "", 204, ""},
+		{"GET namespaces/public/tables?pageToken=&pageSize=1", "", 200, `[{"name":"a","namespace":["public"]}],"next-page-token":"a"`},
+		{"GET namespaces/public/tables?pageToken=a&pageSize=1", "", 200, `[{"name":"b","namespace":["public"]}]}`},
+		{"HEAD namespaces/shop/tables/orders", "", 204, ""},
+		{"GET namespaces/shop/tables/orders/credentials", "", 200, `"prefix":"s3://lake/.iceberg/3/"`},
+		{"GET namespaces/shop/tables/a", "", 404, "NoSuchTableException"},
+		{"POST namespaces/public/tables/a", "{}", 406, "support updateTable"},
+		{"DELETE namespaces/public/tables/a", "", 406, "support dropTable"},
+		{"POST oauth/tokens", "grant_type=client_credentials&client_id=x&client_secret=" + l.token, 200, "tarn_session_"},
+		{"POST oauth/tokens", "grant_type=urn:ietf:params:oauth:grant-type:token-exchange&subject_token=" + login.Token, 200, "tarn_session_"},
+		{"POST oauth/tokens", "grant_type=client_credentials&client_id=" + l.key.ID, 401, "invalid_client"},
+		{"POST oauth/tokens", "grant_type=password", 400, "unsupported_grant_type"},
+	} {
+		if status, answer := rest(l.Gateway, login.Token, c.request, c.form); status != c.status || !strings.Contains(answer, c.has) {
+			t.Errorf("%s: %d %s; want %d %s", c.request, status, answer, c.status, c.has)
+		}
+	}
+	for _, token := range []string{"", " ", l.load("a").Config["s3.session-token"]} {
+		if status, answer := rest(l.Gateway, token, "GET namespaces", ""); status != http.StatusUnauthorized {
+			t.Errorf("token %q: %d %s", token, status, answer)
+		}
+	}
+}
+
+// TestWithoutTokens: the gateway of a node that is alone serves everyone on its machine, and nobody else.
+func TestWithoutTokens(t *testing.T) {
+	node := startNode(t, t.TempDir())
+	lake := dial(t, node, client.WithConnection(must(node.Connect())))
+	if _, err := Start(t.Context(), lake, Config{Listen: "0.0.0.0:0", PlainHTTP: true}); !fault.IsCode(err, fault.InvalidArgument) {
+		t.Errorf("on all addresses: %v", err)
+	}
+
+	g := must(Start(t.Context(), lake, Config{Listen: ":0"}))
+	defer g.Close()
+	for host, want := range map[string]int{"localhost:9000": http.StatusOK, "[::1]": http.StatusOK, "example.com": http.StatusForbidden} {
+		r := must(http.NewRequest(http.MethodGet, g.URL()+"/lake", nil))
+		r.Host = host
+		answer := must(http.DefaultClient.Do(r))
+		answer.Body.Close()
+		if answer.StatusCode != want || !strings.HasPrefix(g.URL(), "http://127.0.0.1:") {
+			t.Errorf("%s at %s: %s", host, g.URL(), answer.Status)
+		}
+	}
+}
+
+func TestCertificateIsReloaded(t *testing.T) {
+	l := newTestLake(t)
+	if _, err := Start(t.Context(), l.own, Config{Listen: ":0"}); !fault.IsCode(err, fault.InvalidArgument) {
+		t.Errorf("on all addresses without a certificate: %v", err)
+	}
+
+	cfg := Config{Listen: "127.0.0.1:0", CertFile: filepath.Join(t.TempDir(), "cert"), KeyFile: filepath.Join(t.TempDir(), "key"), Logger: quiet}
+	write := func(path, kind string, der []byte) {
+		must(0, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
+	}
+	renew := func(serial int64) (writeKey func()) {
+		key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+		template := &x509.Certificate{SerialNumber: big.NewInt(serial)}
+		write(cfg.CertFile, "CERTIFICATE", must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)))
+		return func() { write(cfg.KeyFile, "PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(key))) }
+	}
+	renew(1)()
+	g := must(Start(t.Context(), l.own, cfg))
+	defer g.Close()
+	serial := func() int64 {
+		conn := must(tls.Dial("tcp", strings.TrimPrefix(g.URL(), "https://"), &tls.Config{InsecureSkipVerify: true}))
+		defer conn.Close()
+		return conn.ConnectionState().PeerCertificates[0].SerialNumber.Int64()
+	}
+
+	writeKey := renew(2)
+	between := serial()
+	writeKey()
+	if after := serial(); between != 1 || after != 2 {
+		t.Errorf("certificate %d while the key is old, and %d afterwards", between, after)
+	}
+}
+
+func TestLeases(t *testing.T) {
+	var l leases
+	start := time.Unix(0, 0)
+	for version := range int64(1000) {
+		l.begin("1", version+1, start)
+	}
+	kept := l.running(start)
+	for i, v := range kept[1:] {
+		if v.Version-kept[i].Version > 40 {
+			t.Errorf("no lease between the versions %d and %d", kept[i].Version, v.Version)
+		}
+	}
+	if len(kept) != wire.MaxKeepVersions || kept[0].Version != 1 || kept[len(kept)-1].Version != 1000 {
+		t.Errorf("leases: %v", kept)
+	}
+
+	l.extend("1", wire.Entry{Added: 1}, start.Add(time.Minute))
+	l.extend("1", wire.Entry{Added: 1, Until: 2}, start.Add(time.Minute))
+	if kept := l.running(start.Add(leaseTime)); len(kept) != 1 || kept[0].Version != 1 {
+		t.Errorf("after their time: %v", kept)
+	}
+}

@@ -1,0 +1,139 @@
+package iceberg
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"unicode/utf8"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/index"
+)
+
+// Values are keys here, as in zone maps (see index.AppendKey), until they are written.
+
+var be, le = binary.BigEndian, binary.LittleEndian
+
+// FileKey returns the key that a value of a stored type has in its FileType, or nil if it has none.
+func FileKey(stored arrow.DataType, key []byte) []byte {
+	if len(key) == 0 {
+		return key
+	}
+	switch t := stored.(type) {
+	case *arrow.Float16Type: // its keys are not reliable
+		return nil
+	case *arrow.Uint64Type:
+		return decimalKey(decimal128.FromU64(be.Uint64(key)))
+	case *arrow.Decimal128Type:
+		if v, fits := withZeros(decimalOf(key), max(0, -t.Scale)); fits {
+			return decimalKey(v)
+		}
+		return nil
+	case *arrow.Time32Type:
+		return microsKey(intOf(key), t.Unit)
+	case *arrow.TimestampType:
+		return microsKey(intOf(key), min(t.Unit, arrow.Microsecond))
+	}
+	return key
+}
+
+func microsKey(v int64, unit arrow.TimeUnit) []byte {
+	factor := int64(unit.Multiplier() / arrow.Microsecond.Multiplier())
+	if v > math.MaxInt64/factor || v < math.MinInt64/factor {
+		return nil
+	}
+	return index.IntKey(nil, v*factor)
+}
+
+func intOf(key []byte) int64 { return int64(be.Uint64(key) ^ 1<<63) }
+
+func decimalOf(key []byte) decimal128.Num { return decimal128.New(intOf(key), be.Uint64(key[8:])) }
+
+func decimalKey(v decimal128.Num) []byte {
+	return be.AppendUint64(index.IntKey(nil, v.HighBits()), v.LowBits())
+}
+
+// twosComplement returns the 16 bytes of a decimal, the highest first.
+func twosComplement(key []byte) []byte { return append([]byte{key[0] ^ 0x80}, key[1:]...) }
+
+// single returns a value of a FileType in Iceberg's "binary single-value serialization".
+func single(t arrow.DataType, key []byte) []byte {
+	switch t.ID() {
+	case arrow.INT32, arrow.DATE32:
+		return le.AppendUint32(nil, uint32(intOf(key)))
+	case arrow.INT64, arrow.TIME64, arrow.TIMESTAMP:
+		return le.AppendUint64(nil, uint64(intOf(key)))
+	case arrow.DECIMAL128:
+		b := twosComplement(key)
+		for len(b) > 1 && int8(b[0]) == int8(b[1])>>7 { // it only repeats the sign
+			b = b[1:]
+		}
+		return b
+	}
+	return key
+}
+
+// bounds returns the lower and the upper bound of a column in a data file; nil: none.
+func bounds(stored arrow.DataType, z wire.Zone) (lower, upper []byte) {
+	if len(z.Max) == 0 { // also if all texts are empty, because nodes do not tell that from no bound
+		return nil, nil
+	}
+	t := FileType(stored)
+	low := FileKey(stored, z.Min)
+	high := FileKey(stored, z.Max)
+	switch t.ID() {
+	case arrow.STRING:
+		return append([]byte{}, validPrefix(low)...), upperText(high)
+	case arrow.BINARY:
+		return append([]byte{}, low...), high
+	}
+
+	fixed, isFixed := t.(*arrow.FixedSizeBinaryType)
+	switch {
+	case low == nil, high == nil, isFixed && fixed.ByteWidth > index.MaxBoundBytes:
+		return nil, nil
+	case arrow.IsFloating(t.ID()):
+		return floatBounds(t, index.FloatOfKey(low), index.FloatOfKey(high))
+	}
+	return single(t, low), single(t, high)
+}
+
+// floatBounds has no bounds for a column with NaN, because its zone map does not have the largest number.
+func floatBounds(t arrow.DataType, low, high float64) (lower, upper []byte) {
+	if math.IsNaN(high) {
+		return nil, nil
+	}
+	if low == 0 {
+		low = math.Copysign(0, -1)
+	}
+	if t.ID() == arrow.FLOAT32 {
+		return le.AppendUint32(nil, math.Float32bits(float32(low))), le.AppendUint32(nil, math.Float32bits(float32(high)))
+	}
+	return le.AppendUint64(nil, math.Float64bits(low)), le.AppendUint64(nil, math.Float64bits(high))
+}
+
+// validPrefix returns the beginning of b that is UTF-8. Zone maps cut texts at any byte, and Java cannot plan with such a bound.
+func validPrefix(b []byte) []byte {
+	for !utf8.Valid(b) {
+		b = b[:len(b)-1]
+	}
+	return b
+}
+
+// upperText returns a text in UTF-8 that is not below b, or nil if there is none.
+func upperText(b []byte) []byte {
+	prefix := validPrefix(b)
+	if len(prefix) == len(b) {
+		return b
+	}
+	for len(prefix) > 0 {
+		r, n := utf8.DecodeLastRune(prefix)
+		prefix = prefix[:len(prefix)-n]
+		if utf8.ValidRune(r + 1) {
+			return utf8.AppendRune(bytes.Clone(prefix), r+1)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,47 @@
+package iceberg
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Field ids that Iceberg has reserved.
+const (
+	pathField        = 2147483546
+	positionField    = 2147483545
+	rowPositionField = 2147483645
+)
+
+// PositionColumns are the columns of a file of PositionDeletes: the DataURL, and the number of a row in it. Do not change them.
+var PositionColumns = &schema.Schema{Fields: []schema.Field{
+	{ID: pathField, Name: "file_path", Type: arrow.BinaryTypes.String},
+	{ID: positionField, Name: "pos", Type: arrow.PrimitiveTypes.Int64},
+}}
+
+const (
+	puffinMagic  = "PFA1"
+	vectorMagic  = "\xd1\xd3\x39\x64"
+	vectorOffset = int64(len(puffinMagic))
+)
+
+// Puffin returns the file of a DeletionVector, and the size of the vector in it. bitmap has the deleted rows, as a roaring bitmap of 32 bits
+// in its portable format. Source: the Puffin Spec, "deletion-vector-v1".
+func (t *Table) Puffin(f File, bitmap []byte) (file []byte, vectorSize int64) {
+	vector := le.AppendUint64([]byte(vectorMagic), 1) // one bitmap,
+	vector = le.AppendUint32(vector, 0)               // for the rows below 2^32
+	vector = append(vector, bitmap...)
+	blob := slices.Concat(be.AppendUint32(nil, uint32(len(vector))), vector, be.AppendUint32(nil, crc32.ChecksumIEEE(vector)))
+
+	footer := jsonText(object{"blobs": []object{{
+		"type": "deletion-vector-v1", "fields": []int{rowPositionField}, "snapshot-id": -1, "sequence-number": -1, "offset": vectorOffset, "length": len(blob),
+		"properties": object{"referenced-data-file": t.DataURL(f), "cardinality": fmt.Sprint(f.Entry.Deleted)},
+	}}})
+	file = slices.Concat([]byte(puffinMagic), blob, []byte(puffinMagic+footer))
+	file = le.AppendUint32(file, uint32(len(footer)))
+	file = le.AppendUint32(file, 0) // flags
+	return append(file, puffinMagic...), int64(len(blob))
+}

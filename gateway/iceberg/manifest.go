@@ -1,0 +1,262 @@
+package iceberg
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// boundedColumns is the number of columns for which manifests have counts and bounds. Iceberg's own default is 100.
+const boundedColumns = 256
+
+// Details is what a manifest says about a file, and the ledger does not.
+type Details struct {
+	Segment wire.Stored // with the schema of the file
+	Size    int64       // of the file
+	Vector  int64       // size of the deletion vector in it
+}
+
+// Summary is what a manifest list says about a manifest, and its files do not.
+type Summary struct {
+	length     int
+	partitions []valueRange // of each partition field
+}
+
+// valueRange has keys; nil: there are only nulls.
+type valueRange struct {
+	null      bool
+	low, high []byte
+}
+
+func (r *valueRange) add(key []byte) {
+	if key == nil {
+		r.null = true
+		return
+	}
+	if r.low == nil || bytes.Compare(key, r.low) < 0 {
+		r.low = key
+	}
+	if r.high == nil || bytes.Compare(key, r.high) > 0 {
+		r.high = key
+	}
+}
+
+// Manifest returns the bytes of a manifest, given the details of each of its files. It fails with fault.Unsupported for a partition value that
+// Iceberg's type does not hold.
+func (t *Table) Manifest(m Manifest, details []Details) ([]byte, Summary, error) {
+	s := m.Files[0].Schema
+	sum := Summary{partitions: make([]valueRange, len(t.spec))}
+	entries := items{n: int64(len(m.Files))}
+	for i, f := range m.Files {
+		var partition avro
+		for j, p := range t.spec {
+			key, err := p.key(s, details[i].Segment.Partition[p.position])
+			if err != nil {
+				return nil, sum, fault.Errorf(fault.Unsupported, "table %q: %w", t.Name, err)
+			}
+			sum.partitions[j].add(key)
+			if partition.present(key != nil) {
+				partition.value(p.resultType(s), key)
+			}
+		}
+		t.writeEntry(&entries.avro, m.group, f, details[i], partition)
+	}
+
+	file := container(t.entrySchema(s, m.format), map[string]string{
+		"schema": jsonText(s.json()), "schema-id": fmt.Sprint(s.ID), "partition-spec": jsonText(t.specJSON(s)), "partition-spec-id": "0",
+		"format-version": fmt.Sprint(m.format), "content": []string{"data", "deletes"}[m.kind.content()],
+	}, entries)
+	sum.length = len(file)
+	return file, sum, nil
+}
+
+// content returns Iceberg's number for data files, or for files that delete by position.
+func (k Kind) content() int64 { return int64(min(k, 1)) }
+
+func (f File) records() int64 {
+	if f.Kind == Data {
+		return f.Entry.Rows
+	}
+	return f.Entry.Deleted
+}
+
+// snapshotOf returns the snapshot that has added a file. For a file with converted values it is one that does not exist, because ClickHouse
+// takes the columns of a file from its snapshot, and otherwise from its manifest.
+func (g group) snapshotOf(f File) int64 {
+	if g.addedBy == 0 && int64(f.Schema.ID) != f.Entry.Schema {
+		return 0
+	}
+	return f.sequence()
+}
+
+func (t *Table) entrySchema(s *Schema, format int) object {
+	var partition []object
+	var names []string
+	for i, name := range t.partitionNames(s) {
+		name = avroName(name)
+		for slices.Contains(names, name) {
+			name += "_"
+		}
+		names = append(names, name)
+		p := t.spec[i]
+		partition = append(partition, optional(p.id, name, avroType(p.resultType(s), p.id)))
+	}
+
+	file := []object{
+		required(134, "content", "int"), required(100, "file_path", "string"), required(101, "file_format", "string"),
+		required(102, "partition", record("r102", partition...)), required(103, "record_count", "long"), required(104, "file_size_in_bytes", "long"),
+		optional(108, "column_sizes", byField(117, "long")), optional(109, "value_counts", byField(119, "long")),
+		optional(110, "null_value_counts", byField(121, "long")), optional(137, "nan_value_counts", byField(138, "long")),
+		optional(125, "lower_bounds", byField(126, "bytes")), optional(128, "upper_bounds", byField(129, "bytes")),
+		optional(131, "key_metadata", "bytes"), optional(132, "split_offsets", arrayOf(133, "long")),
+		optional(135, "equality_ids", arrayOf(136, "int")), optional(140, "sort_order_id", "int"), optional(143, "referenced_data_file", "string"),
+	}
+	if format == 3 {
+		file = append(file, optional(142, "first_row_id", "long"), optional(144, "content_offset", "long"), optional(145, "content_size_in_bytes", "long"))
+	}
+	return record("manifest_entry", required(0, "status", "int"), optional(1, "snapshot_id", "long"), optional(3, "sequence_number", "long"),
+		optional(4, "file_sequence_number", "long"), required(2, "data_file", record("r2", file...)))
+}
+
+// writeEntry writes the fields of entrySchema.
+func (t *Table) writeEntry(a *avro, g group, f File, d Details, partition avro) {
+	a.long(min(g.addedBy, 1)) // EXISTING or ADDED
+	a.someLong(g.snapshotOf(f))
+	a.someLong(f.sequence())
+	a.someLong(f.sequence())
+
+	a.long(f.Kind.content())
+	a.text(t.Location() + "/" + t.FileName(f))
+	a.text([]string{"PARQUET", "PARQUET", "PUFFIN"}[f.Kind])
+	*a = append(*a, partition...)
+	a.long(f.records())
+	a.long(d.Size)
+	a.nulls(1)
+	m := t.metricsOf(f, d)
+	for _, byField := range []items{m.values, m.nulls, m.nans, m.lower, m.upper} {
+		a.someArray(byField)
+	}
+	a.nulls(4)
+	if a.present(f.Kind != Data) {
+		a.text(t.DataURL(f))
+	}
+
+	switch {
+	case f.Kind == DeletionVector:
+		a.nulls(1)
+		a.someLong(vectorOffset)
+		a.someLong(d.Vector)
+	case g.format == 3:
+		a.nulls(3)
+	}
+}
+
+// metrics are the counts and bounds of the columns of a file.
+type metrics struct{ values, nulls, nans, lower, upper items }
+
+func (t *Table) metricsOf(f File, d Details) (m metrics) {
+	if f.Kind == PositionDeletes { // older engines find the data file by these bounds
+		m.lower.add(pathField).text(t.DataURL(f))
+		m.upper.add(pathField).text(t.DataURL(f))
+	}
+	if f.Kind != Data {
+		return m
+	}
+
+	for i, z := range d.Segment.Zones[:min(len(d.Segment.Zones), boundedColumns)] {
+		c := f.Schema.columns[i]
+		if !z.Known || isNested(c.typ) {
+			continue
+		}
+		m.values.add(c.id).long(f.Entry.Rows)
+		m.nulls.add(c.id).long(z.Nulls)
+		lower, upper := bounds(f.Schema.Stored.Fields[i].Type, z)
+		if lower == nil || upper == nil {
+			continue
+		}
+		m.lower.add(c.id).text(string(lower))
+		m.upper.add(c.id).text(string(upper))
+		if arrow.IsFloating(c.typ.ID()) {
+			m.nans.add(c.id).long(0)
+		}
+	}
+	return m
+}
+
+// ManifestList returns the bytes of the manifest list of a version, given its Manifests and the summary of each.
+func (t *Table) ManifestList(version int64, manifests []Manifest, summaries []Summary) ([]byte, error) {
+	s, err := t.SchemaAt(version)
+	if err != nil {
+		return nil, err
+	}
+	list := items{n: int64(len(manifests))}
+	for i, m := range manifests {
+		t.writeListed(&list.avro, s, m, summaries[i])
+	}
+	header := map[string]string{
+		"snapshot-id": fmt.Sprint(version), "parent-snapshot-id": fmt.Sprint(version - 1), "sequence-number": fmt.Sprint(version), "format-version": fmt.Sprint(s.Format),
+	}
+	if version == 1 {
+		header["parent-snapshot-id"] = "null"
+	}
+	return container(listSchema(s.Format), header, list), nil
+}
+
+func listSchema(format int) object {
+	summary := record("r508", required(509, "contains_null", "boolean"), optional(518, "contains_nan", "boolean"),
+		optional(510, "lower_bound", "bytes"), optional(511, "upper_bound", "bytes"))
+	fields := []object{
+		required(500, "manifest_path", "string"), required(501, "manifest_length", "long"), required(502, "partition_spec_id", "int"),
+		required(517, "content", "int"), required(515, "sequence_number", "long"), required(516, "min_sequence_number", "long"),
+		required(503, "added_snapshot_id", "long"),
+		required(504, "added_files_count", "int"), required(505, "existing_files_count", "int"), required(506, "deleted_files_count", "int"),
+		required(512, "added_rows_count", "long"), required(513, "existing_rows_count", "long"), required(514, "deleted_rows_count", "long"),
+		optional(507, "partitions", arrayOf(508, summary)), optional(519, "key_metadata", "bytes"),
+	}
+	if format == 3 {
+		fields = append(fields, optional(520, "first_row_id", "long"))
+	}
+	return record("manifest_file", fields...)
+}
+
+// writeListed writes the fields of listSchema.
+func (t *Table) writeListed(a *avro, s *Schema, m Manifest, sum Summary) {
+	var rows, newest int64
+	oldest := int64(math.MaxInt64)
+	for _, f := range m.Files {
+		rows += f.records()
+		oldest = min(oldest, f.sequence())
+		newest = max(newest, f.sequence())
+	}
+	made := cmp.Or(m.addedBy, newest+1) // the first version that may have the manifest
+
+	a.text(t.Location() + "/" + t.ManifestName(m))
+	for _, n := range []int64{int64(sum.length), 0, m.kind.content(), made, oldest, made} {
+		a.long(n)
+	}
+	added := min(m.addedBy, 1)
+	for _, n := range []int64{int64(len(m.Files)), rows} {
+		a.long(n * added)
+		a.long(n * (1 - added))
+		a.long(0)
+	}
+
+	ranges := items{n: int64(len(t.spec))}
+	for i, r := range sum.partitions {
+		ranges.avro = append(ranges.avro, map[bool]byte{true: 1}[r.null])
+		ranges.someLong(0) // false, because floats are never partition values
+		for _, key := range [][]byte{r.low, r.high} {
+			if ranges.present(key != nil) {
+				ranges.text(string(single(t.spec[i].resultType(s), key)))
+			}
+		}
+	}
+	a.someArray(ranges)
+	a.nulls(s.Format - 1)
+}

@@ -1,0 +1,110 @@
+package iceberg
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/part"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/zeebo/xxh3"
+)
+
+// The files of the table with the id 7 are below .iceberg/7/, so they keep their names if the table gets another one:
+//
+//	metadata/00042-HASH.metadata.json                  version 42, with the snapshots up to it
+//	metadata/snap-42-SEAL.avro                         the manifest list of version 42
+//	metadata/manifest-…-FIRST-LAST-HASH-SEAL.avro      a manifest; see Table.ManifestName
+//	data/part-SEGMENT-3-SEAL.parquet                   all rows of a segment, with the columns of schema 3
+//	data/deletes-SEGMENT-3-42-SEAL.parquet or .puffin  those of them that are deleted since version 42
+//
+// A SEAL is a hash of what else the bytes depend on, because engines cache files by their names.
+
+// Root is the prefix of the files of all tables in a bucket.
+const Root = ".iceberg/"
+
+// revision is part of every name. Raise it whenever a file gets other bytes; TestFilesKeepTheirBytes notices that.
+const revision = 1
+
+// Prefix returns the prefix of the files of the table with an id.
+func Prefix(table string) string { return Root + table + "/" }
+
+// Location returns the URL of the table, without a final slash.
+func (t *Table) Location() string { return "s3://" + t.bucket + "/" + Root + t.Table }
+
+func (t *Table) seal(s *Schema) string {
+	text := fmt.Sprint(revision, part.Revision, t.cluster, " ", t.Table, " ", s.hash())
+	return fmt.Sprintf("%016x", xxh3.HashString(text))[:12]
+}
+
+// ListName returns the name of the manifest list of a version with a schema.
+func (t *Table) ListName(version int64, s *Schema) string {
+	return fmt.Sprintf("metadata/snap-%d-%s.avro", version, t.seal(s))
+}
+
+// FindList returns the version of a manifest list. It returns false unless that is kept.
+func (t *Table) FindList(name string) (version int64, ok bool) {
+	_, _ = fmt.Sscanf(name, "metadata/snap-%d-", &version) // no table has version 0
+	s, err := t.SchemaAt(version)
+	return version, err == nil && name == t.ListName(version, s)
+}
+
+// Kind is what a file says about a segment.
+type Kind int
+
+// The kinds of files. Position deletes are Parquet files of format 2, and deletion vectors are Puffin files of format 3.
+const (
+	Data Kind = iota
+	PositionDeletes
+	DeletionVector
+)
+
+// File is a data file or a delete file.
+type File struct {
+	Kind   Kind
+	Entry  wire.Entry
+	Schema *Schema // of the data file
+}
+
+// FileName returns the name of a file, below Prefix.
+func (t *Table) FileName(f File) string {
+	switch f.Kind {
+	case Data:
+		return fmt.Sprintf("data/part-%s-%d-%s.parquet", SegmentID(f.Entry.Segment), f.Schema.ID, t.seal(f.Schema))
+	case PositionDeletes:
+		return t.deletesName(f) + ".parquet"
+	}
+	return t.deletesName(f) + ".puffin"
+}
+
+func (t *Table) deletesName(f File) string {
+	return fmt.Sprintf("data/deletes-%s-%d-%d-%s", SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, t.seal(f.Schema))
+}
+
+// DataURL returns the URL of a data file, or of the one whose rows a file deletes.
+func (t *Table) DataURL(f File) string {
+	f.Kind = Data
+	return t.Location() + "/" + t.FileName(f)
+}
+
+// FindFile returns the file with a name. It returns false unless a kept version has its segment.
+func (t *Table) FindFile(name string) (File, bool) {
+	_, rest, _ := strings.Cut(name, "-")
+	segment, _ := ParseSegmentID(rest) // no segment has id 0
+	var schemaID int
+	_, _ = fmt.Sscanf(strings.TrimPrefix(rest, SegmentID(segment)), "-%d-", &schemaID)
+	s := t.Schema(schemaID)
+	if s == nil {
+		return File{}, false
+	}
+
+	for _, e := range slices.Backward(t.EntriesOf(segment, segment)) {
+		for _, kind := range []Kind{Data, PositionDeletes, DeletionVector} {
+			f := File{kind, e, s}
+			if e.Schema <= int64(s.ID) && (kind == Data || e.Deleted > 0) && t.FileName(f) == name {
+				return f, true
+			}
+		}
+	}
+	return File{}, false
+}

@@ -1,0 +1,180 @@
+package iceberg
+
+import (
+	"fmt"
+	"math"
+	"math/big"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+)
+
+const firstPartitionID = 1000
+
+// partitionField is a partition expression that Iceberg has, too.
+type partitionField struct {
+	schema.Transform
+	id        int
+	transform string // as Iceberg spells it
+	position  int    // of its value in the partition of a segment
+}
+
+// periods are the transforms of times, from coarse to fine.
+var periods = []schema.TransformKind{schema.Year, schema.Month, schema.Day, schema.Hour}
+
+// newSpec returns the partition expressions of Iceberg. It leaves out those for which engines would compute other values, because they
+// would then skip files with rows that they need: buckets have another hash function. It also leaves out what follows from another
+// expression, because Iceberg forbids that.
+func newSpec(s *schema.Schema, by []schema.Transform) (spec []partitionField) {
+	for i, t := range by {
+		period := slices.Index(periods, t.Kind)
+		finer := func(other schema.Transform) bool {
+			return other.FieldID == t.FieldID && period >= 0 && slices.Index(periods, other.Kind) > period
+		}
+		name := transformName(s, t)
+		if name != "" && !slices.Contains(by[:i], t) && !slices.ContainsFunc(by, finer) {
+			spec = append(spec, partitionField{t, firstPartitionID + len(spec), name, i})
+		}
+	}
+	return spec
+}
+
+// transformName returns "" if Iceberg has no such transform.
+func transformName(s *schema.Schema, t schema.Transform) string {
+	if t.Kind == schema.Bucket {
+		return ""
+	}
+	if t.Kind != schema.Truncate {
+		return string(t.Kind)
+	}
+
+	width := float64(t.N)
+	most := float64(math.MaxInt32)
+	stored := s.Fields[s.ByID(t.FieldID)].Type
+	if d, is := stored.(*arrow.Decimal128Type); is { // Iceberg counts units of the last place
+		width *= math.Pow10(int(max(d.Scale, -d.Scale)))
+		most = min(most, math.Pow10(int(FileType(d).(*arrow.Decimal128Type).Precision))/4) // so that every value fits the bytes of its type
+	}
+	if width > most {
+		return ""
+	}
+	return fmt.Sprintf("truncate[%d]", int64(width))
+}
+
+// specJSON returns the fields of the partition spec, with their names and sources in a schema.
+func (t *Table) specJSON(s *Schema) []object {
+	fields := []object{}
+	for i, name := range t.partitionNames(s) {
+		p := t.spec[i]
+		fields = append(fields, object{"source-id": p.source(s).id, "field-id": p.id, "name": name, "transform": p.transform})
+	}
+	return fields
+}
+
+// partitionNames returns names that are unique. Only an identity may have the name of a column.
+func (t *Table) partitionNames(s *Schema) (names []string) {
+	for _, p := range t.spec {
+		name := p.Name(s.Stored)
+		for slices.Contains(names, name) || s.Stored.Index(name) >= 0 && (p.Kind != schema.Identity || name != p.source(s).name) {
+			name += "_"
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
+func (p partitionField) source(s *Schema) column { return s.columns[s.Stored.ByID(p.FieldID)] }
+
+// resultType returns the FileType of the values.
+func (p partitionField) resultType(s *Schema) arrow.DataType {
+	switch p.Kind {
+	case schema.Year, schema.Month, schema.Hour:
+		return arrow.PrimitiveTypes.Int32
+	case schema.Day:
+		return arrow.FixedWidthTypes.Date32
+	}
+	return p.source(s).typ
+}
+
+// key returns a value as a key of the resultType; nil: null.
+func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) {
+	if v.Null {
+		return nil, nil
+	}
+	t := p.resultType(s)
+	var n *big.Int
+	switch {
+	case t.ID() == arrow.STRING:
+		return append([]byte{}, v.Text...), nil
+	case t.ID() == arrow.BOOL && v.Text == "true":
+		return []byte{1}, nil
+	case t.ID() == arrow.BOOL:
+		return []byte{0}, nil
+	case slices.Contains(periods, p.Kind), t.ID() == arrow.DATE32, t.ID() == arrow.TIMESTAMP:
+		n = p.count(t, v.Text)
+	default:
+		n, _ = new(big.Int).SetString(strings.Replace(v.Text, ".", "", 1), 10)
+	}
+
+	switch {
+	case n == nil:
+	case t.ID() == arrow.DECIMAL128 && n.BitLen() < 128:
+		return decimalKey(decimal128.FromBigInt(n)), nil
+	case n.IsInt64() && (schema.BitWidth(t) == 64 || n.Int64() == int64(int32(n.Int64()))):
+		return index.IntKey(nil, n.Int64()), nil
+	case p.Kind == schema.Truncate: // the multiple is below the smallest int
+		return index.IntKey(nil, math.MinInt32), nil
+	}
+	return nil, fmt.Errorf("partition %s=%s is beyond Iceberg's type %s", p.Name(s.Stored), v.Text, primitiveName(t))
+}
+
+// count returns the years, months, days, hours or units of a timestamp from 1970 to the text of a time, or nil if it is none.
+func (p partitionField) count(t arrow.DataType, text string) *big.Int {
+	year, rest, ok := parseTime(text)
+	if !ok {
+		return nil
+	}
+	const secondsPerEra = 146097 * 24 * 60 * 60 // after 400 years the calendar repeats
+	nanos := big.NewInt((year - int64(rest.Year())) / 400)
+	nanos.Mul(nanos, big.NewInt(secondsPerEra)).Add(nanos, big.NewInt(rest.Unix()))
+	nanos.Mul(nanos, big.NewInt(1e9)).Add(nanos, big.NewInt(int64(rest.Nanosecond())))
+
+	unit := 24 * time.Hour
+	switch {
+	case p.Kind == schema.Year:
+		return big.NewInt(year - 1970)
+	case p.Kind == schema.Month:
+		return big.NewInt((year-1970)*12 + int64(rest.Month()) - 1)
+	case p.Kind == schema.Hour:
+		unit = time.Hour
+	case t.ID() == arrow.TIMESTAMP:
+		unit = t.(*arrow.TimestampType).Unit.Multiplier()
+	}
+	return nanos.Div(nanos, big.NewInt(int64(unit)))
+}
+
+// parseTime reads a partition value such as -0044-03 or 2026-03-01T12:00:00.5Z. rest has the same date in a year near 2000, because
+// time.Time does not hold all years.
+func parseTime(text string) (year int64, rest time.Time, ok bool) {
+	end := len(text)
+	if i := strings.IndexByte(text[min(1, end):], '-'); i >= 0 {
+		end = 1 + i
+	}
+	year, err := strconv.ParseInt(text[:end], 10, 64)
+	if err != nil {
+		return 0, rest, false
+	}
+	near := fmt.Sprint(2000+year%400) + text[end:]
+	for _, layout := range []string{"2006-01-02", "2006-01-02-15", "2006-01", "2006", time.RFC3339, time.DateTime} {
+		if rest, err := time.Parse(layout, near); err == nil {
+			return year, rest, true
+		}
+	}
+	return 0, rest, false
+}

@@ -1,0 +1,215 @@
+package iceberg
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/schema"
+	"github.com/zeebo/xxh3"
+)
+
+// Iceberg finds everything by field id, also within nested columns. The catalog of Tarn keeps all schemas that a table ever had, so the ids
+// follow from going through them in order:
+//
+//	schema 1  a int32, s struct<x int32>             a 1, s 2, x 3
+//	schema 2  a int64, s struct<x int32, y string>   y 4; Iceberg reads an int as a long
+//	schema 3  a string, …                            a 5; Iceberg cannot read a long as a string
+//
+// So for Iceberg, schema 3 has dropped a column and added another one. Older segments get other data files, which have that column.
+
+// Schema is a schema of a table. It is immutable.
+type Schema struct {
+	ID     int
+	Stored *schema.Schema // as Tarn has it
+	File   *schema.Schema // as data files have it
+	Format int            // the version of the table format: 3 if the table has or had nanoseconds, otherwise 2
+
+	columns []column // in the order of Stored
+	lastID  int32
+	hash    func() uint64 // of the columns
+}
+
+// column is a field at the top of a schema.
+type column struct {
+	field
+	since    int // the schema in which it got its id
+	required bool
+}
+
+// field is a column, a field of a struct, the element of a list, or the key or the value of a map.
+type field struct {
+	id       int32
+	name     string
+	typ      arrow.DataType // a FileType
+	children []field
+}
+
+func numberSchemas(all []wire.SchemaInfo) (numbered []*Schema) {
+	before := &Schema{Stored: &schema.Schema{}, Format: 2}
+	for _, info := range all {
+		before = before.next(info.Schema())
+		numbered = append(numbered, before)
+	}
+	return numbered
+}
+
+// next returns the schema that follows s.
+func (s *Schema) next(stored *schema.Schema) *Schema {
+	next := &Schema{ID: stored.ID, Stored: stored, File: &schema.Schema{ID: stored.ID}, Format: s.Format, lastID: s.lastID}
+	next.hash = sync.OnceValue(func() uint64 { return xxh3.HashString(jsonText(next.json())) })
+	older := make(map[int32]int, len(s.columns))
+	for i, f := range s.Stored.Fields {
+		older[f.ID] = i
+	}
+
+	for _, f := range stored.Fields {
+		c := column{since: next.ID, required: !f.Nullable && s.ID == 0}
+		var old *field
+		if i, was := older[f.ID]; was {
+			c.required = s.columns[i].required && !f.Nullable // a column that gets a primary key may have nulls in deleted rows
+			if evolves(s.Stored.Fields[i].Type, f.Type) {
+				old = &s.columns[i].field
+				c.since = s.columns[i].since
+			}
+		}
+		f.Type = FileType(f.Type)
+		f.Nullable = !c.required
+		c.field = next.number(f.Name, f.Type, old)
+		next.columns = append(next.columns, c)
+		next.File.Fields = append(next.File.Fields, f)
+	}
+	return next
+}
+
+// number returns a field with the ids of an older one, unless that is nil, and with new ids for the rest.
+func (s *Schema) number(name string, t arrow.DataType, old *field) field {
+	if old == nil {
+		s.lastID++
+		old = &field{id: s.lastID}
+	}
+	if stamp, is := t.(*arrow.TimestampType); is && stamp.Unit == arrow.Nanosecond {
+		s.Format = 3
+	}
+
+	f := field{id: old.id, name: name, typ: t}
+	for _, child := range childrenOf(t) {
+		var same *field
+		if i := slices.IndexFunc(old.children, func(c field) bool { return c.name == child.Name }); i >= 0 {
+			same = &old.children[i]
+		}
+		f.children = append(f.children, s.number(child.Name, child.Type, same))
+	}
+	return f
+}
+
+func childrenOf(t arrow.DataType) []arrow.Field {
+	switch t := t.(type) {
+	case *arrow.MapType:
+		return []arrow.Field{{Name: "key", Type: t.KeyType()}, {Name: "value", Type: t.ItemType()}}
+	case *arrow.ListType:
+		return []arrow.Field{{Name: "element", Type: t.Elem()}}
+	case *arrow.StructType:
+		return t.Fields()
+	}
+	return nil
+}
+
+// evolves reports whether engines get the right values if they read a data file for one stored type as that of another one.
+func evolves(from, to arrow.DataType) bool {
+	if isNested(from) || isNested(to) {
+		return from.ID() == to.ID() && childrenEvolve(from, to)
+	}
+	if countsUnits(from) || countsUnits(to) {
+		return arrow.TypeEqual(from, to)
+	}
+	from = FileType(from)
+	to = FileType(to)
+	return primitiveName(from) == primitiveName(to) || !schema.IsUUID(to) && schema.Widens(from, to)
+}
+
+func childrenEvolve(from, to arrow.DataType) bool {
+	if m, is := from.(*arrow.MapType); is && !arrow.TypeEqual(FileType(m.KeyType()), FileType(to.(*arrow.MapType).KeyType())) {
+		return false
+	}
+	children := childrenOf(to)
+	for _, old := range childrenOf(from) {
+		i := slices.IndexFunc(children, func(c arrow.Field) bool { return c.Name == old.Name })
+		if i < 0 || !evolves(old.Type, children[i].Type) {
+			return false
+		}
+	}
+	return true
+}
+
+// countsUnits reports whether data files have a time as a number without its unit.
+func countsUnits(t arrow.DataType) bool {
+	return !arrow.IsInteger(t.ID()) && FileType(t).ID() == arrow.INT64
+}
+
+// fileSchema returns the id of the schema of a data file, in a snapshot with the schema s. It is the one with which the segment was
+// written, unless one of these columns has got another id since.
+func (s *Schema) fileSchema(written *Schema) int {
+	id := written.ID
+	had := make(map[int32]bool, len(written.columns))
+	for _, f := range written.Stored.Fields {
+		had[f.ID] = true
+	}
+	for i, c := range s.columns {
+		if had[s.Stored.Fields[i].ID] {
+			id = max(id, c.since)
+		}
+	}
+	return id
+}
+
+// FieldIDs returns the ids of all fields, each before those that it contains.
+func (s *Schema) FieldIDs() (ids []int32) {
+	var add func(field)
+	add = func(f field) {
+		ids = append(ids, f.id)
+		for _, child := range f.children {
+			add(child)
+		}
+	}
+	for _, c := range s.columns {
+		add(c.field)
+	}
+	return ids
+}
+
+// object is an object of JSON. Its keys are written in order, so its bytes are always the same.
+type object = map[string]any
+
+func (s *Schema) json() object {
+	fields := make([]object, len(s.columns))
+	for i, c := range s.columns {
+		fields[i] = c.json(c.required)
+		if doc := s.Stored.Fields[i].Doc; doc != "" {
+			fields[i]["doc"] = doc
+		}
+	}
+	return object{"type": "struct", "schema-id": s.ID, "fields": fields}
+}
+
+func (f field) json(required bool) object {
+	return object{"id": f.id, "name": f.name, "required": required, "type": f.typeJSON()}
+}
+
+func (f field) typeJSON() any {
+	in := f.children
+	switch f.typ.ID() {
+	case arrow.MAP:
+		return object{"type": "map", "key-id": in[0].id, "key": in[0].typeJSON(), "value-id": in[1].id, "value": in[1].typeJSON(), "value-required": false}
+	case arrow.LIST:
+		return object{"type": "list", "element-id": in[0].id, "element": in[0].typeJSON(), "element-required": false}
+	case arrow.STRUCT:
+		fields := make([]object, len(in))
+		for i, child := range in {
+			fields[i] = child.json(false)
+		}
+		return object{"type": "struct", "fields": fields}
+	}
+	return primitiveName(f.typ)
+}

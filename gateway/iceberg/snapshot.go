@@ -1,0 +1,197 @@
+package iceberg
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"math/bits"
+	"slices"
+	"sort"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/zeebo/xxh3"
+)
+
+// manifestFiles is the most files in a manifest. Each commit makes one of them again.
+const manifestFiles = 1000
+
+// Manifest says which files a manifest has. The files that a version adds are in manifests of their own, so that an incremental scan finds
+// each file once. All other manifests are the same in every version that has their files.
+type Manifest struct {
+	group
+	Files []File // ordered by segment
+}
+
+// group is what the files of a manifest have in common.
+type group struct {
+	kind    Kind
+	format  int
+	schema  int   // of the data files
+	addedBy int64 // the version that adds the files; 0: earlier versions have
+}
+
+// sequence returns the version that has made a file.
+func (f File) sequence() int64 {
+	if f.Kind == Data {
+		return f.Entry.Added
+	}
+	return f.Entry.Since
+}
+
+// hash identifies a file within its group. The hash of a manifest is the sum of these, so that FindManifest can follow it through the versions.
+func (f File) hash() uint64 {
+	return xxh3.Hash(le.AppendUint64(le.AppendUint64(make([]byte, 0, 16), f.Entry.Segment), uint64(f.sequence())))
+}
+
+func (m Manifest) hash() (sum uint64) {
+	for _, f := range m.Files {
+		sum += f.hash()
+	}
+	return sum
+}
+
+const manifestName = "metadata/manifest-%d-%d-%d-%d-%x-%x-%x-%s"
+
+// ManifestName returns the name of a manifest, below Prefix: its group, its first and last segment, and the hash of its files.
+func (t *Table) ManifestName(m Manifest) string {
+	first := m.Files[0]
+	return fmt.Sprintf(manifestName, m.kind, m.format, m.schema, m.addedBy, first.Entry.Segment, m.Files[len(m.Files)-1].Entry.Segment, m.hash(), t.seal(first.Schema)+".avro")
+}
+
+func has(e wire.Entry, version int64) bool {
+	return e.Since <= version && (e.Until == 0 || version < e.Until)
+}
+
+// Manifests returns the manifests of a version. It fails with fault.VersionNotFound unless the version is kept.
+func (t *Table) Manifests(version int64) (all []Manifest, _ error) {
+	s, err := t.SchemaAt(version)
+	if err != nil {
+		return nil, err
+	}
+	groups := map[group][]File{}
+	add := func(f File) {
+		g := group{kind: f.Kind, format: s.Format, schema: f.Schema.ID}
+		if f.sequence() == version {
+			g.addedBy = version
+		}
+		groups[g] = append(groups[g], f)
+	}
+
+	deletes := map[int]Kind{2: PositionDeletes, 3: DeletionVector}[s.Format]
+	fileSchemas := map[int64]*Schema{} // by the written one
+	for _, e := range t.Entries {
+		if !has(e, version) {
+			continue
+		}
+		if fileSchemas[e.Schema] == nil {
+			fileSchemas[e.Schema] = t.Schema(s.fileSchema(t.Schema(int(e.Schema))))
+		}
+		add(File{Data, e, fileSchemas[e.Schema]})
+		if e.Deleted > 0 {
+			add(File{deletes, e, fileSchemas[e.Schema]})
+		}
+	}
+
+	order := func(a, b group) int {
+		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.addedBy, b.addedBy), cmp.Compare(a.schema, b.schema))
+	}
+	for _, g := range slices.SortedFunc(maps.Keys(groups), order) {
+		all = divide(all, Manifest{g, groups[g]})
+	}
+	return all, nil
+}
+
+// divide appends m in pieces that are small enough. It cuts at the highest bit in which the ids of segments differ, so files that come or
+// go elsewhere do not move the cuts.
+func divide(all []Manifest, m Manifest) []Manifest {
+	if len(m.Files) <= manifestFiles {
+		return append(all, m)
+	}
+	bit := bits.Len64(m.Files[0].Entry.Segment^m.Files[len(m.Files)-1].Entry.Segment) - 1
+	cut := sort.Search(len(m.Files), func(i int) bool { return m.Files[i].Entry.Segment>>bit&1 == 1 })
+	return divide(divide(all, Manifest{m.group, m.Files[:cut]}), Manifest{m.group, m.Files[cut:]})
+}
+
+// member is a file that belongs to a group in the versions from since to until-1.
+type member struct {
+	File
+	since, until int64
+}
+
+// FindManifest returns the manifest with a name. It returns false unless the table still has all its files.
+func (t *Table) FindManifest(name string) (m Manifest, ok bool) {
+	var first, last, hash uint64
+	_, err := fmt.Sscanf(name, manifestName, &m.kind, &m.format, &m.schema, &m.addedBy, &first, &last, &hash, new(string))
+	valid := m.format == 2 && (m.kind == Data || m.kind == PositionDeletes) || m.format == 3 && (m.kind == Data || m.kind == DeletionVector)
+	if err != nil || !valid || t.Schema(m.schema) == nil {
+		return m, false
+	}
+
+	members := t.members(m.group, t.EntriesOf(first, last))
+	changes := map[int64]uint64{} // of the hash, by version
+	for _, f := range members {
+		changes[f.since] += f.hash()
+		changes[f.until] -= f.hash()
+	}
+
+	sum := uint64(0)
+	for _, version := range slices.Sorted(maps.Keys(changes)) {
+		sum += changes[version]
+		if sum != hash {
+			continue
+		}
+		for _, f := range members {
+			if f.since <= version && version < f.until {
+				m.Files = append(m.Files, f.File)
+			}
+		}
+		return m, len(m.Files) > 0 && len(m.Files) <= manifestFiles && t.ManifestName(m) == name
+	}
+	return m, false
+}
+
+// members returns the files of entries that belong to a group in some version.
+func (t *Table) members(g group, entries []wire.Entry) (members []member) {
+	spans := map[int64][]wire.Span{} // by written schema
+	for _, e := range entries {
+		if g.kind != Data && e.Deleted == 0 {
+			continue
+		}
+		if _, known := spans[e.Schema]; !known {
+			spans[e.Schema] = t.spansWith(int(e.Schema), g.schema)
+		}
+
+		f := File{g.kind, e, t.Schema(g.schema)}
+		since := max(e.Since, f.sequence()+1)
+		until := cmp.Or(e.Until, math.MaxInt64)
+		if g.addedBy != 0 {
+			since = max(e.Since, g.addedBy)
+			until = min(until, f.sequence()+1, g.addedBy+1)
+		}
+		for _, span := range spans[e.Schema] {
+			if m := (member{f, max(since, span.First), min(until, span.Last+1)}); m.since < m.until {
+				members = append(members, m)
+			}
+		}
+	}
+	return members
+}
+
+// spansWith returns the versions in which segments that were written with one schema have data files with another one.
+func (t *Table) spansWith(written, file int) (spans []wire.Span) {
+	same := false
+	for i, span := range t.Kept {
+		before := same
+		if i == 0 || span.Schema != t.Kept[i-1].Schema {
+			same = t.Schema(span.Schema).fileSchema(t.Schema(written)) == file
+		}
+		switch {
+		case same && before:
+			spans[len(spans)-1].Last = span.Last
+		case same:
+			spans = append(spans, span)
+		}
+	}
+	return spans
+}

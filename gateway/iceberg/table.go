@@ -1,0 +1,84 @@
+// Package iceberg presents a table of Tarn as a table of Apache Iceberg. It is pure: a ledger goes in, and the bytes of metadata come out,
+// the same on every node.
+//
+//	t, err := iceberg.New(cluster, bucket, ledger)
+//	metadata, err := t.Metadata(t.Newest())        // names a manifest list for each version
+//	manifests, err := t.Manifests(version)         // what that list has
+//	body, summary, err := t.Manifest(m, files)     // one of them
+//	list, err := t.ManifestList(version, manifests, summaries)
+//
+// A version is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored: the name of each file says
+// how to make it again (see name.go).
+//
+// Source: the Iceberg Table Spec, versions 2 and 3. docs/decisions/0154-iceberg-from-the-ledger.md has the reasons.
+package iceberg
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// Table is a table with its kept versions. It is immutable.
+type Table struct {
+	wire.Ledger // Entries are ordered by segment, then by version
+
+	cluster, bucket string
+	schemas         []*Schema // by id
+	spec            []partitionField
+}
+
+// New returns the table of a complete ledger, and takes over its memory. Its files are in a bucket, below Prefix.
+func New(cluster, bucket string, ledger wire.Ledger) (*Table, error) {
+	if len(ledger.Schemas) == 0 || len(ledger.Kept) == 0 || len(ledger.Commits) == 0 {
+		return nil, fault.Errorf(fault.Internal, "the ledger of table %q has no version", ledger.Name)
+	}
+	slices.SortFunc(ledger.Entries, func(a, b wire.Entry) int {
+		return cmp.Or(cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Since, b.Since))
+	})
+	t := &Table{Ledger: ledger, cluster: cluster, bucket: bucket, schemas: numberSchemas(ledger.Schemas)}
+	t.spec = newSpec(t.schemas[0].Stored, ledger.PartitionBy)
+	return t, nil
+}
+
+// Newest returns the newest version.
+func (t *Table) Newest() int64 { return t.Kept[len(t.Kept)-1].Last }
+
+// Schema returns the schema with an id, or nil.
+func (t *Table) Schema(id int) *Schema {
+	i, found := slices.BinarySearchFunc(t.schemas, id, func(s *Schema, id int) int { return cmp.Compare(s.ID, id) })
+	if !found {
+		return nil
+	}
+	return t.schemas[i]
+}
+
+// SchemaAt returns the schema of a version. It fails with fault.VersionNotFound unless the version is kept.
+func (t *Table) SchemaAt(version int64) (*Schema, error) {
+	i := sort.Search(len(t.Kept), func(i int) bool { return t.Kept[i].Last >= version })
+	if i == len(t.Kept) || version < t.Kept[i].First {
+		return nil, fault.Errorf(fault.VersionNotFound, "table %q does not keep version %d", t.Name, version).WithHint("tarn table history %s", t.Name)
+	}
+	return t.Schema(t.Kept[i].Schema), nil
+}
+
+// EntriesOf returns the entries of the segments from first to last. Do not change them.
+func (t *Table) EntriesOf(first, last uint64) []wire.Entry {
+	from := sort.Search(len(t.Entries), func(i int) bool { return t.Entries[i].Segment >= first })
+	end := sort.Search(len(t.Entries), func(i int) bool { return t.Entries[i].Segment > last })
+	return t.Entries[from:max(from, end)]
+}
+
+// SegmentID returns the text of the id of a segment.
+func SegmentID(segment uint64) string { return fmt.Sprintf("%08x-%08x", segment>>32, uint32(segment)) }
+
+// ParseSegmentID reads the id of a segment at the start of a text.
+func ParseSegmentID(text string) (segment uint64, ok bool) {
+	var epoch, n uint32
+	_, err := fmt.Sscanf(text, "%8x-%8x", &epoch, &n)
+	return uint64(epoch)<<32 | uint64(n), err == nil
+}

@@ -1,0 +1,139 @@
+package iceberg
+
+import (
+	"fmt"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/schema"
+)
+
+const maxDigits = 38
+
+// FileType returns the type in which a data file has the values of a canonical type. Iceberg has no small and no unsigned numbers, no
+// negative scales and no durations, and its times are in microseconds.
+func FileType(t arrow.DataType) arrow.DataType {
+	switch t := t.(type) {
+	case *arrow.Int8Type, *arrow.Int16Type, *arrow.Uint8Type, *arrow.Uint16Type:
+		return arrow.PrimitiveTypes.Int32
+	case *arrow.Uint32Type, *arrow.DurationType:
+		return arrow.PrimitiveTypes.Int64
+	case *arrow.Uint64Type:
+		return &arrow.Decimal128Type{Precision: 20}
+	case *arrow.Float16Type:
+		return arrow.PrimitiveTypes.Float32
+	case *arrow.Decimal128Type:
+		if t.Scale < 0 {
+			return &arrow.Decimal128Type{Precision: min(maxDigits, t.Precision-t.Scale)}
+		}
+	case *arrow.Time32Type:
+		return arrow.FixedWidthTypes.Time64us
+	case *arrow.Time64Type:
+		if t.Unit == arrow.Nanosecond {
+			return arrow.PrimitiveTypes.Int64
+		}
+	case *arrow.TimestampType:
+		return &arrow.TimestampType{Unit: max(t.Unit, arrow.Microsecond), TimeZone: t.TimeZone}
+	case *arrow.MapType:
+		return arrow.MapOf(FileType(t.KeyType()), FileType(t.ItemType()))
+	case *arrow.ListType:
+		element := t.ElemField()
+		element.Type = FileType(element.Type)
+		return arrow.ListOfField(element)
+	case *arrow.StructType:
+		fields := t.Fields()
+		for i := range fields {
+			fields[i].Type = FileType(fields[i].Type)
+		}
+		return arrow.StructOf(fields...)
+	}
+	return t
+}
+
+// primitiveName returns Iceberg's name for a FileType that is not nested.
+func primitiveName(t arrow.DataType) string {
+	switch t := t.(type) {
+	case *arrow.Decimal128Type:
+		return fmt.Sprintf("decimal(%d, %d)", t.Precision, t.Scale)
+	case *arrow.FixedSizeBinaryType:
+		return fmt.Sprintf("fixed[%d]", t.ByteWidth)
+	case *arrow.TimestampType:
+		name := "timestamp"
+		if t.TimeZone != "" {
+			name += "tz"
+		}
+		if t.Unit == arrow.Nanosecond {
+			name += "_ns"
+		}
+		return name
+	}
+	return primitiveNames[t.ID()]
+}
+
+var primitiveNames = map[arrow.Type]string{
+	arrow.BOOL: "boolean", arrow.INT32: "int", arrow.INT64: "long", arrow.FLOAT32: "float", arrow.FLOAT64: "double", arrow.DATE32: "date",
+	arrow.TIME64: "time", arrow.STRING: "string", arrow.BINARY: "binary", arrow.EXTENSION: "uuid",
+}
+
+func isNested(t arrow.DataType) bool { return arrow.IsNested(t.ID()) }
+
+// ToFile returns a column as its FileType. It fails for a value that this type does not hold, such as a second after the year 294,247. The
+// caller releases the result.
+func ToFile(a arrow.Array) (arrow.Array, error) {
+	from := a.DataType()
+	to := FileType(from)
+	switch {
+	case arrow.TypeEqual(from, to):
+		a.Retain()
+		return a, nil
+	case isNested(from), from.ID() == arrow.DURATION, from.ID() == arrow.TIME64:
+		return withType(a, to)
+	case from.ID() == arrow.DECIMAL128:
+		return unscaled(a.(*array.Decimal128), to)
+	}
+	return schema.Convert(memory.DefaultAllocator, a, to)
+}
+
+// withType returns the buffers of a as another type, with converted children.
+func withType(a arrow.Array, to arrow.DataType) (arrow.Array, error) {
+	d := a.Data()
+	var children []arrow.ArrayData
+	for _, data := range d.Children() {
+		stored := array.MakeFromData(data)
+		child, err := ToFile(stored)
+		stored.Release()
+		if err != nil {
+			return nil, err
+		}
+		defer child.Release()
+		children = append(children, child.Data())
+	}
+	data := array.NewData(to, d.Len(), d.Buffers(), children, d.NullN(), d.Offset())
+	defer data.Release()
+	return array.MakeFromData(data), nil
+}
+
+// unscaled returns decimals with a negative scale as whole numbers.
+func unscaled(a *array.Decimal128, to arrow.DataType) (arrow.Array, error) {
+	b := array.NewBuilder(memory.DefaultAllocator, to).(*array.Decimal128Builder)
+	defer b.Release()
+	for i := range a.Len() {
+		if a.IsNull(i) {
+			b.AppendNull()
+			continue
+		}
+		v, ok := withZeros(a.Value(i), -a.DataType().(*arrow.Decimal128Type).Scale)
+		if !ok {
+			return nil, fmt.Errorf("%s has more than %d digits", schema.TextOf(a)(nil, i), maxDigits)
+		}
+		b.Append(v)
+	}
+	return b.NewArray(), nil
+}
+
+// withZeros appends zeros to the digits of v, and reports whether a decimal holds the result.
+func withZeros(v decimal128.Num, zeros int32) (decimal128.Num, bool) {
+	return v.IncreaseScaleBy(zeros), v.Sign() == 0 || zeros < maxDigits && v.FitsInPrecision(maxDigits-zeros)
+}

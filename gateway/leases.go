@@ -1,0 +1,98 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+)
+
+// An engine plans a query once, and reads its files much later. Meanwhile merges replace segments, and retention may drop these after ten
+// seconds. So a version that an engine has planned with is kept for a while.
+const (
+	leaseTime  = 15 * time.Minute
+	renewEvery = 3 * time.Second
+)
+
+// leases are the versions that engines may be reading. The zero value has none. It is safe for concurrent use.
+type leases struct {
+	mu    sync.Mutex
+	until map[wire.TableVersion]time.Time
+}
+
+// begin starts or extends the lease of a version.
+func (l *leases) begin(table string, version int64, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.until == nil {
+		l.until = map[wire.TableVersion]time.Time{}
+	}
+	l.until[wire.TableVersion{Table: table, Version: version}] = now.Add(leaseTime)
+	if len(l.until) > wire.MaxKeepVersions {
+		delete(l.until, l.leastNeeded())
+	}
+}
+
+// extend extends the leases of the versions that have an entry which the newest version lacks: some engine still reads one of them.
+func (l *leases) extend(table string, e wire.Entry, now time.Time) {
+	if e.Until == 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for v := range l.until {
+		if v.Table == table && e.Added <= v.Version && v.Version < e.Until {
+			l.until[v] = now.Add(leaseTime)
+		}
+	}
+}
+
+// leastNeeded returns the version with the nearest neighbors, because these have most of its segments. If no version is between two others,
+// it is the one whose lease ends first.
+func (l *leases) leastNeeded() wire.TableVersion {
+	all := l.sorted()
+	least := slices.MinFunc(all, func(a, b wire.TableVersion) int { return l.until[a].Compare(l.until[b]) })
+	nearest := int64(math.MaxInt64)
+	for i := 1; i+1 < len(all); i++ {
+		if gap := all[i+1].Version - all[i-1].Version; all[i-1].Table == all[i+1].Table && gap < nearest {
+			least = all[i]
+			nearest = gap
+		}
+	}
+	return least
+}
+
+func (l *leases) sorted() []wire.TableVersion {
+	return slices.SortedFunc(maps.Keys(l.until), func(a, b wire.TableVersion) int {
+		return cmp.Or(cmp.Compare(a.Table, b.Table), cmp.Compare(a.Version, b.Version))
+	})
+}
+
+// running returns the versions whose leases have not ended.
+func (l *leases) running(now time.Time) []wire.TableVersion {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.until, func(_ wire.TableVersion, until time.Time) bool { return !now.Before(until) })
+	return l.sorted()
+}
+
+// renewLeases tells a node about the leases again and again, because it forgets them, and because it may be another one next time.
+func (g *Gateway) renewLeases(ctx context.Context) {
+	tick := time.NewTicker(renewEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if versions := g.leases.running(g.cfg.now()); len(versions) > 0 {
+			_ = g.lake.KeepVersions(ctx, versions) // requests report a cluster that does not answer
+		}
+	}
+}

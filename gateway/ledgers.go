@@ -1,0 +1,64 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/gateway/iceberg"
+)
+
+// ledgerBytes is an estimate.
+func ledgerBytes(t *iceberg.Table) int64 {
+	bytes := 64*len(t.Entries) + 200*len(t.Commits) + 24*len(t.Kept)
+	for _, s := range t.Schemas {
+		bytes += 300 * len(s.Fields)
+	}
+	return int64(bytes)
+}
+
+func (r reader) seenKey(which wire.GetLedger) string {
+	return fmt.Sprintf("%s/%s/%s", r.user.ID, which.Table, which.Name)
+}
+
+// newest returns a table with all commits up to now.
+func (r reader) newest(ctx context.Context, which wire.GetLedger) (*iceberg.Table, error) {
+	start := r.cfg.now()
+	id, found := r.seen.find(r.seenKey(which), forever)
+	if !found {
+		id = which.Table
+	}
+	t, found := r.ledgers.find(id, forever)
+	if found {
+		which.Known = t.Tag
+	}
+
+	ledger, err := ask(ctx, r.user, r.lake.Ledger, which)
+	if err == nil && ledger.Tag != which.Known {
+		t, err = iceberg.New(r.cluster.Cluster, Bucket, ledger)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.ledgers.put(t.Table, t, start)
+	r.seen.put(r.seenKey(which), t.Table, start)
+	return t, nil
+}
+
+// recent returns a table as the user has seen it within the last second.
+func (r reader) recent(ctx context.Context, which wire.GetLedger) (*iceberg.Table, error) {
+	id, err := r.seen.get(ctx, r.seenKey(which), recently, func(ctx context.Context) (string, error) {
+		t, err := r.newest(ctx, which)
+		if err != nil {
+			return "", err
+		}
+		return t.Table, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if t, found := r.ledgers.find(id, forever); found {
+		return t, nil
+	}
+	return r.newest(ctx, which)
+}

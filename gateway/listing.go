@@ -1,0 +1,129 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/gateway/s3"
+)
+
+// pinTime is how long the gateway waits for the next page of a ListObjects.
+const pinTime = time.Minute
+
+// listParts fills a page with files of the mount. All pages of a listing have the same version of a table, because a merge between two pages
+// would otherwise double or lose rows. ListObjectsV2 carries that version in its token. For ListObjects the gateway remembers it.
+func (r reader) listParts(ctx context.Context, page *s3.Page) error {
+	at := placeOf(page.Prefix)
+	dirs, err := r.tableDirs(ctx, at, page.Prefix)
+	if err != nil {
+		return err
+	}
+	pinKey := func(last string) string {
+		return fmt.Sprintf("%q", []string{r.user.ID, page.Prefix, page.Delimiter, last})
+	}
+	if page.Pin == "" {
+		page.Pin, _ = r.pins.find(pinKey(page.After), pinTime)
+	}
+
+	for _, dir := range dirs {
+		if !page.Enter(dir) {
+			continue
+		}
+		v, err := r.versionToList(ctx, dir, page)
+		if err == nil {
+			err = r.listVersion(ctx, dir, v, page)
+		}
+		if err != nil && !fault.IsCode(err, fault.TableNotFound) {
+			return err
+		}
+	}
+	if page.Full {
+		r.pins.put(pinKey(page.Last), page.Pin, r.cfg.now())
+	}
+	return nil
+}
+
+// tableDirs returns the directories of the tables that a prefix may match, in order, each with its slash.
+func (r reader) tableDirs(ctx context.Context, at place, prefix string) (dirs []string, _ error) {
+	if at.table != "" {
+		return []string{strings.TrimSuffix(prefix, at.rest)}, nil
+	}
+	list, err := r.list(ctx)
+	for _, info := range list.Tables {
+		dirs = append(dirs, at.tree+info.Name+"/")
+	}
+	slices.Sort(dirs)
+	return dirs, err
+}
+
+func (r reader) list(ctx context.Context) (wire.TableList, error) {
+	return ask(ctx, r.user, func(ctx context.Context, _ struct{}) (wire.TableList, error) { return r.lake.List(ctx) }, struct{}{})
+}
+
+// versionToList returns the version of a directory: the one in its name, the one of the page before, or the newest.
+func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (*version, error) {
+	at := placeOf(dir)
+	which := wire.GetLedger{Name: at.table}
+	var pinned wire.TableVersion
+	_, err := fmt.Sscan(page.Pin, &pinned.Table, &pinned.Version)
+	continues := err == nil && strings.HasPrefix(page.After, dir)
+	if continues {
+		which = wire.GetLedger{Table: pinned.Table}
+		at.version = pinned.Version
+	}
+
+	t, err := r.newest(ctx, which)
+	if continues && fault.IsCode(err, fault.TableNotFound) { // a short listing would look complete
+		return nil, noSuchKey("table %q was dropped during the listing", at.table)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if at.version == 0 {
+		at.version = t.Newest()
+	}
+	v, err := r.version(ctx, t, at.version)
+	if err == nil {
+		r.leases.begin(t.Table, at.version, r.cfg.now())
+	}
+	return v, err
+}
+
+// listVersion offers the parts of a version, which are in dir.
+func (r reader) listVersion(ctx context.Context, dir string, v *version, page *s3.Page) error {
+	format := placeOf(dir).format
+	keyOf := func(p placedPart) string { return dir + p.path + string(format) }
+	first, _ := slices.BinarySearchFunc(v.parts, max(page.Prefix, page.After), func(p placedPart, text string) int { return strings.Compare(keyOf(p), text) })
+	before := page.Last
+
+	var listed []placedPart
+	for _, p := range v.parts[first:] {
+		key := keyOf(p)
+		if page.Full || !strings.HasPrefix(key, page.Prefix) {
+			break
+		}
+		if page.Offer(key) {
+			listed = append(listed, p)
+		}
+	}
+	if page.Last != before {
+		page.Pin = fmt.Sprint(v.info.ID, " ", v.info.Version)
+	}
+
+	infos := make([]s3.Info, len(listed))
+	err := inParallel(ctx, len(listed), func(ctx context.Context, i int) error {
+		o, err := r.partObject(ctx, v, listed[i], format)
+		infos[i] = o.Info
+		infos[i].Key = keyOf(listed[i])
+		return err
+	})
+	if err == nil {
+		page.Objects = append(page.Objects, infos...)
+	}
+	return err
+}

@@ -1,0 +1,124 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/gateway/iceberg"
+	"github.com/tarnlake/tarn/gateway/s3"
+)
+
+// anyone stands for all credentials if the cluster has no tokens, because clients insist on some.
+const anyone = "anyone"
+
+// catalogUser returns the user of a request to the catalog, which has a bearer token or a signature.
+func (g *Gateway) catalogUser(r *http.Request) (user wire.User, err error) {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	switch {
+	case g.cluster.Open:
+		return user, nil
+	case scheme == "":
+		return user, notAuthorized(`the request has no token; "tarn token create NAME" prints one`)
+	case strings.EqualFold(scheme, "bearer"):
+		user, err = g.identify(r.Context(), wire.Claim{Bearer: cmp.Or(strings.TrimSpace(token), anyone)})
+	default:
+		user, err = g.signer(r)
+	}
+
+	if refusal, is := errors.AsType[*s3.Error](err); is {
+		return user, notAuthorized(refusal.Message)
+	}
+	if user.Table != "" {
+		return user, notAuthorized("a temporary key for the files of a table is not valid for the catalog")
+	}
+	return user, err
+}
+
+func notAuthorized(message string) error {
+	return &catalogError{http.StatusUnauthorized, "NotAuthorizedException", message}
+}
+
+// login gives out a bearer token for an hour. It has the grants for client credentials (RFC 6749) and for the exchange of a token (RFC 8693).
+func (g *Gateway) login(r *request) error {
+	const maxForm = 16 << 10
+	refuse := func(status int, code, description string) error {
+		writeJSON(r.w, status, object{"error": code, "error_description": description})
+		return nil
+	}
+
+	r.Body = http.MaxBytesReader(r.w, r.Body, maxForm)
+	if err := r.ParseForm(); err != nil {
+		return refuse(http.StatusBadRequest, "invalid_request", "the body is not a form: "+err.Error())
+	}
+	claim, known := claimOf(r.Request)
+	if !known {
+		return refuse(http.StatusBadRequest, "unsupported_grant_type", "grant_type is neither client_credentials nor the exchange of a token")
+	}
+
+	session, err := g.sessionFor(r, claim)
+	if refusal, is := errors.AsType[*s3.Error](err); is {
+		return refuse(http.StatusUnauthorized, "invalid_client", refusal.Message)
+	}
+	if err != nil {
+		return err
+	}
+	writeJSON(r.w, http.StatusOK, object{
+		"access_token": session.Token, "token_type": "bearer", "issued_token_type": "urn:ietf:params:oauth:token-type:access_token",
+		"expires_in": int(session.Expires.Sub(g.cfg.now()).Seconds()),
+	})
+	return nil
+}
+
+// claimOf returns what a login shows. A client's secret is an access token, with any id, or the secret of a key.
+func claimOf(r *http.Request) (claim wire.Claim, known bool) {
+	switch r.Form.Get("grant_type") {
+	case "urn:ietf:params:oauth:grant-type:token-exchange":
+		return wire.Claim{Bearer: cmp.Or(r.Form.Get("subject_token"), anyone)}, true
+	case "client_credentials":
+		id, secret, isBasic := r.BasicAuth()
+		if !isBasic {
+			id = r.Form.Get("client_id")
+			secret = r.Form.Get("client_secret")
+		}
+		if id == "" || strings.HasPrefix(secret, "tarn_token_") {
+			return wire.Claim{Bearer: cmp.Or(secret, anyone)}, true
+		}
+		return wire.Claim{KeyID: id, Secret: secret}, true
+	}
+	return claim, false
+}
+
+func (g *Gateway) sessionFor(r *request, claim wire.Claim) (session wire.Session, err error) {
+	if !g.cluster.Open {
+		r.user, err = g.identify(r.Context(), claim)
+	}
+	if err != nil {
+		return session, err
+	}
+	return g.readerFor(r.user).newSession(r.Context(), "")
+}
+
+// newSession returns credentials for the user: for the files of the table with an id, or without one for the catalog.
+func (r reader) newSession(ctx context.Context, table string) (wire.Session, error) {
+	if r.cluster.Open {
+		return wire.Session{Token: anyone, Key: wire.AccessKey{ID: anyone, Secret: anyone}, Expires: r.cfg.now().Add(time.Hour)}, nil
+	}
+	return ask(ctx, wire.User{}, r.lake.NewSession, wire.NewSession{User: r.user.ID, Table: table})
+}
+
+// vend returns the properties with a temporary key for the files of a table.
+func (c call) vend(t *iceberg.Table) (map[string]string, error) {
+	session, err := c.newSession(c.Context(), t.Table)
+	return map[string]string{
+		"s3.access-key-id": session.Key.ID, "s3.secret-access-key": session.Key.Secret, "s3.session-token": session.Token,
+		"s3.session-token-expires-at-ms": fmt.Sprint(session.Expires.UnixMilli()), "s3.region": s3.Region, "client.region": s3.Region,
+		"client.refresh-credentials-endpoint": "v1/namespaces/" + url.PathEscape(c.namespace) + "/tables/" + url.PathEscape(c.table) + "/credentials",
+	}, err
+}

@@ -1,0 +1,128 @@
+package gateway
+
+import (
+	"container/list"
+	"context"
+	"math"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/fault"
+	"golang.org/x/sync/singleflight"
+)
+
+// Ages of values in a memo.
+const (
+	forever = time.Duration(math.MaxInt64)
+
+	// recently is how long the gateway believes that a key is valid and that a table exists.
+	recently = time.Second
+)
+
+// memo keeps the values that were used last, up to a number of bytes, and at least one. It is safe for concurrent use.
+type memo[V any] struct {
+	now     func() time.Time
+	limit   int64
+	bytesOf func(V) int64
+	loading singleflight.Group
+
+	mu    sync.Mutex
+	used  int64
+	byKey map[string]*list.Element
+	order list.List // of memoEntry, the one that was used last at the front
+}
+
+type memoEntry[V any] struct {
+	key   string
+	value V
+	bytes int64
+	at    time.Time // the value was right then
+}
+
+func newMemo[V any](now func() time.Time, limit int64, bytesOf func(V) int64) *memo[V] {
+	return &memo[V]{now: now, limit: limit, bytesOf: bytesOf, byKey: map[string]*list.Element{}}
+}
+
+// constant is for values of about the same size.
+func constant[V any](bytes int64) func(V) int64 { return func(V) int64 { return bytes } }
+
+// find returns a value that is younger than maxAge.
+func (m *memo[V]) find(key string, maxAge time.Duration) (value V, found bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	place := m.byKey[key]
+	if place == nil || m.now().Sub(place.Value.(memoEntry[V]).at) >= maxAge {
+		return value, false
+	}
+	m.order.MoveToFront(place)
+	return place.Value.(memoEntry[V]).value, true
+}
+
+// put adds a value that was right at a time, unless the memo has a newer one.
+func (m *memo[V]) put(key string, value V, at time.Time) {
+	e := memoEntry[V]{key, value, int64(len(key)) + m.bytesOf(value), at}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if old := m.byKey[key]; old != nil {
+		if old.Value.(memoEntry[V]).at.After(at) {
+			return
+		}
+		m.remove(old)
+	}
+	for m.used > 0 && m.used+e.bytes > m.limit {
+		m.remove(m.order.Back())
+	}
+	m.byKey[key] = m.order.PushFront(e)
+	m.used += e.bytes
+}
+
+func (m *memo[V]) clear() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for m.order.Len() > 0 {
+		m.remove(m.order.Back())
+	}
+}
+
+func (m *memo[V]) remove(place *list.Element) {
+	e := m.order.Remove(place).(memoEntry[V])
+	delete(m.byKey, e.key)
+	m.used -= e.bytes
+}
+
+// get returns a value that is younger than maxAge, or loads one. Callers share a load, so it goes on when its first caller leaves.
+// Errors are not kept.
+func (m *memo[V]) get(ctx context.Context, key string, maxAge time.Duration, load func(context.Context) (V, error)) (V, error) {
+	const loadTime = 10 * time.Minute // older segments have to be measured
+	value, found := m.find(key, maxAge)
+	if found {
+		return value, nil
+	}
+
+	loaded := m.loading.DoChan(key, func() (_ any, err error) {
+		defer recoverInto(&err)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTime)
+		defer cancel()
+		start := m.now()
+		value, err := load(ctx)
+		if err == nil {
+			m.put(key, value, start)
+		}
+		return value, err
+	})
+	select {
+	case result := <-loaded:
+		value, _ = result.Val.(V)
+		return value, result.Err
+	case <-ctx.Done():
+		return value, ctx.Err()
+	}
+}
+
+// recoverInto turns a panic into an error, because a gateway may share its process with a node. It must be deferred.
+func recoverInto(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fault.Errorf(fault.Internal, "internal error in the gateway: %v\n%s", cause, debug.Stack())
+	}
+}

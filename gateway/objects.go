@@ -1,0 +1,163 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/gateway/iceberg"
+	"github.com/tarnlake/tarn/gateway/s3"
+	"github.com/zeebo/xxh3"
+)
+
+// body is a file that is made at once.
+type body struct {
+	bytes []byte
+	etag  string
+}
+
+func newBody(b []byte) body { return body{b, fmt.Sprintf("%x", xxh3.Hash128(b).Bytes())} }
+
+// icebergTime is the time of all of Iceberg's files, because the times of commits expire, and that of a file must not change.
+var icebergTime = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+
+const binaryType = "application/octet-stream"
+
+func (b body) object() s3.Object {
+	return s3.Object{
+		Info: s3.Info{Size: int64(len(b.bytes)), ETag: b.etag, Modified: icebergTime}, Type: binaryType,
+		BytesAt: func(_ context.Context, off int64, most int) ([]byte, error) { return b.bytes[off:][:most], nil },
+	}
+}
+
+var errUnknownFile = fault.Errorf(fault.VersionNotFound, "no kept version of the table has this file").WithHint("load the table again")
+
+// openIceberg returns a file below the iceberg.Prefix of a table.
+func (r reader) openIceberg(ctx context.Context, table, name string) (s3.Object, error) {
+	which := wire.GetLedger{Table: table}
+	if name != iceberg.HintName {
+		t, err := r.recent(ctx, which)
+		if err != nil {
+			return s3.Object{}, err
+		}
+		if o, err := r.icebergObject(ctx, t, name); !fault.IsCode(err, fault.VersionNotFound) {
+			return o, err
+		}
+	}
+
+	t, err := r.newest(ctx, which) // another gateway may have named a file of the last second
+	if err != nil {
+		return s3.Object{}, err
+	}
+	return r.icebergObject(ctx, t, name)
+}
+
+func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, name string) (s3.Object, error) {
+	if f, is := t.FindFile(name); is {
+		r.leases.extend(t.Table, f.Entry, r.cfg.now())
+		return r.fileObject(ctx, t, f)
+	}
+	if name == iceberg.HintName {
+		return newBody(fmt.Append(nil, t.Newest())).object(), nil
+	}
+
+	render := r.renderMetadata
+	if version, is := t.FindList(name); is {
+		r.leases.begin(t.Table, version, r.cfg.now())
+		render = r.renderList
+	} else if strings.HasSuffix(name, ".avro") {
+		render = r.renderManifest
+	}
+	b, err := r.bodies.get(ctx, iceberg.Prefix(t.Table)+name, forever, func(ctx context.Context) (body, error) {
+		bytes, err := render(ctx, t, name)
+		return newBody(bytes), err
+	})
+	return b.object(), err
+}
+
+func (r reader) renderMetadata(_ context.Context, t *iceberg.Table, name string) ([]byte, error) {
+	version, err := t.FindMetadata(name)
+	if err != nil {
+		return nil, err
+	}
+	_, text, err := t.Metadata(version, false)
+	return text, err
+}
+
+func (r reader) renderList(ctx context.Context, t *iceberg.Table, name string) ([]byte, error) {
+	version, _ := t.FindList(name) // the caller has found it
+	manifests, err := t.Manifests(version)
+	if err != nil {
+		return nil, err
+	}
+
+	summaries := make([]iceberg.Summary, len(manifests))
+	err = inParallel(ctx, len(manifests), func(ctx context.Context, i int) (err error) {
+		key := iceberg.Prefix(t.Table) + t.ManifestName(manifests[i])
+		summaries[i], err = r.summaries.get(ctx, key, forever, func(ctx context.Context) (iceberg.Summary, error) {
+			bytes, summary, err := r.manifest(ctx, t, manifests[i])
+			if err == nil {
+				r.bodies.put(key, newBody(bytes), r.cfg.now())
+			}
+			return summary, err
+		})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return t.ManifestList(version, manifests, summaries)
+}
+
+func (r reader) renderManifest(ctx context.Context, t *iceberg.Table, name string) ([]byte, error) {
+	m, found := t.FindManifest(name)
+	if !found {
+		return nil, errUnknownFile
+	}
+	bytes, _, err := r.manifest(ctx, t, m)
+	return bytes, err
+}
+
+// manifest asks for the details of the files of a manifest, and returns its bytes.
+func (r reader) manifest(ctx context.Context, t *iceberg.Table, m iceberg.Manifest) ([]byte, iceberg.Summary, error) {
+	segments, err := r.stored(ctx, t, m.Files)
+	if err != nil {
+		return nil, iceberg.Summary{}, err
+	}
+	details := make([]iceberg.Details, len(m.Files))
+	err = inParallel(ctx, len(details), func(ctx context.Context, i int) (err error) {
+		details[i], err = r.details(ctx, t, m.Files[i], segments[i])
+		return err
+	})
+	if err != nil {
+		return nil, iceberg.Summary{}, err
+	}
+	return t.Manifest(m, details)
+}
+
+// listIceberg lists what engines without a catalog look for: the newest metadata.
+func (r reader) listIceberg(ctx context.Context, table string, page *s3.Page) error {
+	t, err := r.newest(ctx, wire.GetLedger{Table: table})
+	if fault.IsCode(err, fault.TableNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{iceberg.HintedName(t.Newest()), iceberg.HintName} {
+		key := iceberg.Prefix(table) + name
+		if !page.Offer(key) {
+			continue
+		}
+		o, err := r.icebergObject(ctx, t, name)
+		if err != nil {
+			return err
+		}
+		o.Key = key
+		page.Objects = append(page.Objects, o.Info)
+	}
+	return nil
+}

@@ -1,0 +1,195 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/tarnlake/tarn/client/part"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/gateway/iceberg"
+	"github.com/tarnlake/tarn/gateway/s3"
+)
+
+// version is a version of a table, with the paths of its parts. It is immutable.
+type version struct {
+	info  wire.TableInfo
+	parts []placedPart // ordered by path
+	files map[part.Format]func() (*part.Files, error)
+}
+
+// placedPart is a segment with its path in the directory of its table. The path ends with the dot before the extension.
+type placedPart struct {
+	path, key string
+	segment   wire.Segment
+}
+
+func versionBytes(v *version) int64 { return int64(600*len(v.parts) + 1000*len(v.info.Schema.Fields)) }
+
+// version returns a version of a table.
+func (r reader) version(ctx context.Context, t *iceberg.Table, number int64) (*version, error) {
+	if _, err := t.SchemaAt(number); err != nil {
+		return nil, err
+	}
+	return r.versions.get(ctx, fmt.Sprint(t.Table, "@", number), forever, func(ctx context.Context) (*version, error) {
+		at := expr.At{Table: t.Table, Version: number}
+		list, err := ask(ctx, r.user, func(ctx context.Context, at expr.At) (wire.SegmentList, error) {
+			return r.lake.Segments(ctx, t.Name, at)
+		}, at)
+		if err != nil {
+			return nil, err
+		}
+		info, err := ask(ctx, r.user, func(ctx context.Context, at expr.At) (wire.TableInfo, error) { return r.lake.Table(ctx, t.Name, at) }, at)
+		if err != nil {
+			return nil, err
+		}
+		return newVersion(info, list.Segments)
+	})
+}
+
+func newVersion(info wire.TableInfo, segments []wire.Segment) (*version, error) {
+	namer, err := part.NewNamer(info)
+	if err != nil {
+		return nil, err
+	}
+	if len(segments) == 0 { // engines take a pattern without files for a mistake
+		segments = []wire.Segment{part.Empty()}
+		segments[0].Committed = info.Committed
+	}
+
+	v := &version{info: info, files: map[part.Format]func() (*part.Files, error){}}
+	partitions := part.NewPartitions(info)
+	for _, seg := range segments {
+		name, key := namer.Name(seg)
+		v.parts = append(v.parts, placedPart{strings.Join(append(partitions.Dirs(seg.Partition), name+"."), "/"), key, seg})
+	}
+	slices.SortFunc(v.parts, func(a, b placedPart) int { return strings.Compare(a.path, b.path) })
+	for _, f := range part.Formats() {
+		v.files[f] = sync.OnceValues(func() (*part.Files, error) { return part.NewFiles(f, info.Schema.Schema()) })
+	}
+	return v, nil
+}
+
+// search returns the position of the first part whose path is not below a text.
+func (v *version) search(text string) (int, bool) {
+	return slices.BinarySearchFunc(v.parts, text, func(p placedPart, text string) int { return strings.Compare(p.path, text) })
+}
+
+// place is the beginning of a key or a prefix, such as .csv/orders@42/.
+type place struct {
+	tree    string // with its slash; "": Parquet
+	format  part.Format
+	table   string // "": the text ends before the slash behind the table
+	version int64  // 0: the newest
+	rest    string
+}
+
+func placeOf(key string) place {
+	p := place{format: part.Parquet}
+	for _, f := range part.Formats() {
+		if tree := "." + string(f) + "/"; f != part.Parquet && strings.HasPrefix(key, tree) {
+			p = place{tree: tree, format: f}
+		}
+	}
+	if dir, rest, complete := strings.Cut(key[len(p.tree):], "/"); complete {
+		p.table = dir // names of tables have nothing to escape
+		p.rest = rest
+	}
+	if table, number, _ := strings.Cut(p.table, "@"); isNumber(number) {
+		p.table = table
+		p.version, _ = strconv.ParseInt(number, 10, 64)
+	}
+	return p
+}
+
+var contentTypes = map[part.Format]string{
+	part.Parquet: "application/vnd.apache.parquet", part.CSV: "text/csv; charset=utf-8", part.NDJSON: "application/x-ndjson", part.Arrow: "application/vnd.apache.arrow.file",
+}
+
+// partObject returns the file of a part of v.
+func (r reader) partObject(ctx context.Context, v *version, p placedPart, format part.Format) (s3.Object, error) {
+	files, err := v.files[format]()
+	if err != nil {
+		return s3.Object{}, err
+	}
+	at := func(context.Context) expr.At { return expr.At{Table: v.info.ID, Version: v.info.Version} }
+	f := lazyFile{files: files, lake: r, cache: r.pieces, part: part.Part{Key: p.key, Table: v.info.Name, Segment: p.segment, At: at}}
+	return f.object(ctx, contentTypes[format])
+}
+
+// openPart returns a file of the mount. It may be of any kept version, because merges replace segments while engines read a listing.
+func (r reader) openPart(ctx context.Context, key string) (s3.Object, error) {
+	at := placeOf(key)
+	stem, isFile := strings.CutSuffix(at.rest, string(at.format))
+	if at.table == "" || !isFile {
+		return s3.Object{}, noSuchKey("it is not the name of a file of a table")
+	}
+
+	for _, load := range []func(context.Context, wire.GetLedger) (*iceberg.Table, error){r.recent, r.newest} {
+		t, err := load(ctx, wire.GetLedger{Name: at.table})
+		if err != nil {
+			return s3.Object{}, err
+		}
+		for _, c := range candidates(t, at) {
+			v, err := r.version(ctx, t, c.version)
+			if fault.IsCode(err, fault.VersionNotFound) {
+				continue
+			}
+			if err != nil {
+				return s3.Object{}, err
+			}
+			if i, found := v.search(stem); found {
+				r.leases.extend(t.Table, c.entry, r.cfg.now())
+				return r.partObject(ctx, v, v.parts[i], at.format)
+			}
+		}
+	}
+	return s3.Object{}, noSuchKey("no kept version of table %q has this file", at.table)
+}
+
+// candidate is a version with an entry.
+type candidate struct {
+	version int64
+	entry   wire.Entry
+}
+
+// candidates returns the versions that may have a file: for each entry of its segment the newest one of each schema.
+func candidates(t *iceberg.Table, at place) (found []candidate) {
+	const most = 8
+	if at.version != 0 {
+		return []candidate{{version: at.version}}
+	}
+	segment, ok := iceberg.ParseSegmentID(strings.TrimPrefix(path.Base(at.rest), "part-"))
+	if !ok {
+		return emptyVersions(t)
+	}
+
+	for _, e := range slices.Backward(t.EntriesOf(segment, segment)) {
+		schema := 0
+		for _, span := range slices.Backward(t.Kept) {
+			last := min(span.Last, cmp.Or(e.Until, math.MaxInt64)-1)
+			if last >= max(span.First, e.Since) && span.Schema != schema && len(found) < most {
+				schema = span.Schema
+				found = append(found, candidate{last, e})
+			}
+		}
+	}
+	return found
+}
+
+// emptyVersions returns the versions that may have the file of a table without rows: the newest one, and the one before the first rows.
+func emptyVersions(t *iceberg.Table) []candidate {
+	first := t.Newest() + 1
+	for _, e := range t.Entries {
+		first = min(first, e.Since)
+	}
+	return []candidate{{version: t.Newest()}, {version: first - 1}}
+}

@@ -1,0 +1,156 @@
+// Package s3 speaks the reading part of the protocol of Amazon S3, for one bucket in path style:
+//
+//	GET /                                     ListBuckets
+//	GET /lake?list-type=2&prefix=orders/      ListObjectsV2, and ListObjects without list-type
+//	GET /lake/orders/part-….parquet           GetObject and HeadObject, with ranges and conditions
+//
+// It knows nothing about tables: a [Bucket] has the objects. [ParseSignature] reads who asks. Source: the Amazon S3 API Reference.
+package s3
+
+import (
+	"context"
+	"encoding/xml"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// Region is the region that Tarn names. Signatures may have any.
+const Region = "tarn"
+
+// Bucket has objects. Its errors are an *Error, or of package fault.
+type Bucket interface {
+	// List fills a page.
+	List(context.Context, *Page) error
+
+	// Open returns the object with a key.
+	Open(ctx context.Context, key string) (Object, error)
+}
+
+// Info describes an object.
+type Info struct {
+	Key      string
+	Size     int64
+	ETag     string // without quotes
+	Modified time.Time
+	Archived bool // it cannot be read now
+}
+
+// Object is an object that can be read.
+type Object struct {
+	Info
+	Type string // of its content
+
+	// BytesAt returns 1 to most bytes from an offset in the object. The caller does not change them.
+	BytesAt func(ctx context.Context, off int64, most int) ([]byte, error)
+}
+
+// Serve answers a request for the bucket with a name. The caller has checked who asks. An error is for WriteError, unless the answer has
+// begun: then it is a *Broken.
+func Serve(w http.ResponseWriter, r *http.Request, name string, b Bucket) error {
+	bucket, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	query := r.URL.Query()
+	if operation := unsupported(r, key); operation != "" {
+		return Errorf(NotImplemented, "Tarn does not support %s: its S3 endpoint only reads; load rows with tarn ingest", operation)
+	}
+
+	switch {
+	case bucket == "" && key == "":
+		return writeXML(w, bucketList{Owner: theOwner, Buckets: []bucketEntry{{name, stamp(time.Unix(0, 0))}}})
+	case bucket != name:
+		return Errorf(NoSuchBucket, "bucket %.80q does not exist: the only one is %q, and clients must use path style", bucket, name)
+	case key != "":
+		return serveObject(w, r, b, key)
+	case r.Method == http.MethodHead:
+		w.Header().Set("X-Amz-Bucket-Region", Region)
+		return nil
+	case query.Has("location"):
+		return writeXML(w, location{Region: Region})
+	case query.Has("versioning"):
+		return writeXML(w, versioning{})
+	}
+	return serveList(w, r, name, b)
+}
+
+// subresources are the parameters that select other operations.
+var subresources = strings.Fields(`accelerate acl analytics attributes cors delete encryption intelligent-tiering inventory legal-hold lifecycle
+	logging metrics notification object-lock ownershipControls partNumber policy policyStatus publicAccessBlock replication requestPayment
+	restore retention select tagging torrent uploadId uploads versions website`)
+
+// operations are the names of operations by method, target and subresource, where they do not follow from these.
+var operations = map[string]string{
+	"POST Object uploads": "CreateMultipartUpload", "PUT Object partNumber": "UploadPart", "POST Object uploadId": "CompleteMultipartUpload",
+	"DELETE Object uploadId": "AbortMultipartUpload", "GET Object uploadId": "ListParts", "GET Bucket uploads": "ListMultipartUploads",
+	"POST Bucket delete": "DeleteObjects", "PUT Bucket ": "CreateBucket", "GET Bucket versions": "ListObjectVersions",
+	"POST Object restore": "RestoreObject", "POST Object select": "SelectObjectContent",
+}
+
+// unsupported returns the name of the operation of a request, or "" if Serve has it.
+func unsupported(r *http.Request, key string) string {
+	target := "Object"
+	if key == "" {
+		target = "Bucket"
+	}
+	query := r.URL.Query()
+	sub := ""
+	for _, name := range subresources {
+		if sub == "" && query.Has(name) {
+			sub = name
+		}
+	}
+
+	switch {
+	case sub == "" && (r.Method == http.MethodGet || r.Method == http.MethodHead):
+		return ""
+	case sub == "" && r.Header.Get("X-Amz-Copy-Source") != "":
+		return "CopyObject"
+	}
+	if name, known := operations[r.Method+" "+target+" "+sub]; known {
+		return name
+	}
+	return capital(strings.ToLower(r.Method)) + target + capital(sub)
+}
+
+func capital(word string) string {
+	first := min(1, len(word))
+	return strings.ToUpper(word[:first]) + word[first:]
+}
+
+type owner struct{ ID, DisplayName string }
+
+var theOwner = owner{"tarn", "tarn"}
+
+type bucketEntry struct{ Name, CreationDate string }
+
+type bucketList struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListAllMyBucketsResult"`
+	Owner   owner
+	Buckets []bucketEntry `xml:"Buckets>Bucket"`
+}
+
+type location struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ LocationConstraint"`
+	Region  string   `xml:",chardata"`
+}
+
+type versioning struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`
+}
+
+// stamp has whole seconds, as Last-Modified has.
+func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05") + ".000Z" }
+
+func writeXML(w http.ResponseWriter, v any) error {
+	w.Header().Set("Content-Type", "application/xml")
+	return encode(w, v)
+}
+
+// encode writes quotes as S3 does, because DuckDB and some other clients know no other way.
+func encode(w io.Writer, v any) error {
+	text, err := xml.Marshal(v)
+	if err == nil {
+		_, _ = io.WriteString(w, xml.Header+strings.ReplaceAll(string(text), "&#34;", "&quot;")) // the client may have left
+	}
+	return err
+}
