@@ -1,0 +1,109 @@
+"""Spark with three workers reads from a cluster of three nodes, and one of the nodes is killed."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+import numpy as np
+import pyarrow as pa
+import pytest
+
+import engine_spark
+import jvm
+from harness import Lake, Process, until
+
+WORKERS = 3
+FILES = 96
+ROWS = 96_000
+SUMS = "SELECT kind, count(*), sum(id), sum(amount) FROM {} GROUP BY kind ORDER BY kind"
+
+
+@pytest.fixture
+def spark_environment() -> dict[str, str]:
+    if missing := jvm.missing("spark"):
+        pytest.skip(f"Spark needs {missing}")
+
+    import pyspark
+
+    return os.environ | engine_spark.ENVIRONMENT | {"SPARK_HOME": pyspark.__path__[0], "SPARK_DAEMON_JAVA_OPTS": " ".join(jvm.QUICK)}
+
+
+@pytest.fixture
+def master(spark_environment: dict[str, str], tmp_path: Path) -> Iterator[str]:
+    """Starts a master and its workers, and returns its address."""
+    properties = tmp_path / "spark.properties"
+    properties.write_text("spark.master.rest.enabled false\n")
+
+    with ExitStack() as stack:
+        def start(name: str, main: str, *args: object) -> Process:
+            flags = ["--host", "127.0.0.1", "--port", "0", "--webui-port", "0", "--properties-file", properties]
+            command = [f"{spark_environment['SPARK_HOME']}/bin/spark-class", f"org.apache.spark.deploy.{main}", *flags, *args]
+            process = Process(command, tmp_path / f"{name}.log", spark_environment)
+            stack.callback(process.stop)  # a worker ends its executors
+            return process
+
+        address = start("master", "master.Master").expect(r"Starting Spark master at (\S+)\n")[1]
+        flags = ["--cores", "1", "--memory", "1g", "--work-dir"]
+        for worker in [start(f"worker{i}", "worker.Worker", *flags, tmp_path / f"worker{i}", address) for i in range(WORKERS)]:
+            worker.expect("Successfully registered")
+        yield address
+
+    until(lambda: not is_in_use(tmp_path), "the end of the driver and the executors")
+
+
+def is_in_use(directory: Path) -> bool:
+    """Reports whether the command line of any process names the directory."""
+    for command in Path("/proc").glob("[0-9]*/cmdline"):
+        with suppress(OSError):  # the process has ended
+            if bytes(directory) in command.read_bytes():
+                return True
+    return False
+
+
+def remote_ports(process: Process) -> set[int]:
+    """Returns the ports that a process has TCP connections to."""
+    proc = Path("/proc", str(process.process.pid))
+    sockets = {os.path.realpath(link).rpartition("/")[2] for link in (proc / "fd").iterdir()}
+    connections = [line.split() for line in (proc / "net" / "tcp").read_text().splitlines()[1:]]
+    return {int(words[2].partition(":")[2], 16) for words in connections if f"socket:[{words[9]}]" in sockets}
+
+
+def load_sales(lake: Lake) -> None:
+    ids = np.arange(ROWS)
+    lake.create("sales", "id int64 not null, store int64, kind int64, amount int64", "--partition-by", "store")
+    lake.load("sales", pa.table({"id": ids, "store": ids % FILES, "kind": ids % 7, "amount": np.random.default_rng(1).integers(10**9, size=ROWS)}))
+    lake.tarn("query", "DELETE FROM sales WHERE id % 11 = 0")
+
+
+def test_spark_workers_outlive_a_node(master: str, spark_environment: dict[str, str], tmp_path: Path) -> None:
+    with Lake(tmp_path, nodes=3) as lake, ExitStack() as stack:
+        load_sales(lake)
+        want = [list(row) for row in zip(*(column.to_pylist() for column in lake.query(SUMS.format("sales")).columns))]
+        gateway = lake.start_gateway()
+
+        settings = engine_spark.settings(tmp_path) | engine_spark.catalog_settings("tarn", gateway.url, lake.reader) | {
+            "spark.master": master,
+            "spark.cores.max": str(WORKERS),
+            "spark.scheduler.minRegisteredResourcesRatio": "1",
+            "spark.scheduler.maxRegisteredResourcesWaitingTime": "10min",
+        }
+        command = [sys.executable, jvm.HERE / "spark_job.py", json.dumps(settings), SUMS.format("tarn.public.sales")]
+        job = Process(command, tmp_path / "job.log", spark_environment)
+        stack.callback(job.stop)
+
+        until(lambda: gateway.requests() or job.process.poll() is not None, "the start of the query")
+        until(lambda: len(gateway.data_files("reader")) >= 2 * WORKERS or job.process.poll() is not None, "reads of data files")
+        assert int(lake.addresses[0].partition(":")[2]) in remote_ports(gateway.process), "the gateway does not use the first node"
+        lake.nodes[0].kill()
+        read_before = gateway.data_files("reader")
+
+        assert json.loads(job.expect(r"rows: (.*)\n")[1]) == want
+        assert 0 < len(read_before) < FILES == len(gateway.data_files("reader")), "the node was not killed in the middle of the read"
+        for worker in range(WORKERS):
+            assert any("Finished task" in log.read_text() for log in tmp_path.glob(f"worker{worker}/*/*/stderr")), f"worker {worker} has run no task"
+        job.process.wait()
