@@ -23,7 +23,7 @@ export GOFLAGS += -trimpath
 # without it: GOEXPERIMENT= make build.
 export GOEXPERIMENT ?= simd
 
-.PHONY: build sql test long plain kern quick race sim failpoints e2e fuzz-node kill test-sql test-tools test-s3 test-mount test-files test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
+.PHONY: build sql test long plain kern quick race sim failpoints e2e fuzz-node kill test-sql test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
 
 build: ## bin/tarn
 	$(GO) build -buildvcs=false -ldflags '-X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
@@ -34,7 +34,7 @@ sql: deps build ## bin/tarn-sqld, for joins and all other SQL; installs a C comp
 
 test: deps lint build ## every test: unit, plain build, race, fuzz seeds, end to end beside DuckDB, the Python package; random tests with fewer rounds than in make long
 	$(GO) test -short -timeout 30m $(SLOW) ./...
-	$(MAKE) plain race e2e test-python cluster-short test-s3 E2EFLAGS=-short S3FLAGS=-short
+	$(MAKE) plain race e2e test-python engines-short cluster-short test-s3 E2EFLAGS=-short S3FLAGS=-short
 
 long: deps build ## the random tests with all their rounds: half an hour
 	$(GO) test -timeout 60m $(SLOW) ./...
@@ -91,6 +91,14 @@ test-mount: deps build ## 200 queries of DuckDB and of ClickHouse through a moun
 
 test-files: deps build bin/readers/installed ## the files of a mount in DuckDB, ClickHouse, pandas, Polars, pyarrow, Spark, Go and JavaScript, which it installs; their sizes; 64 readers
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_READERS=$(CURDIR)/bin/readers $(GO) test -timeout 30m -count=1 -v -run '^TestFiles' $(E2EFLAGS) ./...
+
+ENGINE_TESTS = cd test/engines && TARN_BIN=$(CURDIR)/bin/tarn $(CURDIR)/bin/engines/bin/pytest
+
+test-engines: build engine-tools jvm-engines bin/engines/installed ## real engines and S3 clients on the gateway, which it installs; FLAGS='--engines duckdb -k NAME' narrows them down
+	$(ENGINE_TESTS) $(FLAGS)
+
+engines-short: build bin/engines/installed-short
+	$(ENGINE_TESTS) -m short --engines duckdb
 
 test-cluster: build ## real nodes in network namespaces: killed, frozen, cut off, wiped, filled, replaced; needs root
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 60m -count=1 -v ./...
@@ -226,6 +234,54 @@ bin/readers/installed: test/e2e/testdata/files/requirements.txt test/e2e/testdat
 	python3 -m venv bin/readers && bin/readers/bin/pip install -q --disable-pip-version-check -r test/e2e/testdata/files/requirements.txt
 	cp test/e2e/testdata/files/package.json bin/readers && npm install --silent --no-audit --no-fund --prefix bin/readers
 	touch $@
+
+# The engines of test-engines. The files with versions are complete. uv installs them in half the time of pip.
+ENGINE_PIP := bin/python/bin/uv pip install -q --python bin/engines --no-deps
+bin/engines/installed-short: test/engines/requirements-short.txt | bin/python/bin/pip
+	bin/python/bin/pip install -q --disable-pip-version-check uv==0.13.15
+	python3 -m venv --without-pip bin/engines && $(ENGINE_PIP) -r $<
+	touch $@
+
+bin/engines/installed: test/engines/requirements.txt bin/engines/installed-short
+	$(ENGINE_PIP) -r $<
+	touch $@
+
+# Without root, the tests that need a missing program are skipped.
+ENGINE_TOOLS := fuse3 openssl rclone
+.PHONY: engine-tools
+engine-tools:
+	@command -v fusermount3 >/dev/null && command -v openssl >/dev/null && command -v rclone >/dev/null && exit 0; \
+	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(ENGINE_TOOLS) >/dev/null; \
+	else \
+	  echo 'to test rclone, TLS and copies of a mount, too: sudo apt-get install $(ENGINE_TOOLS)'; \
+	fi
+
+# Spark, Trino, and Iceberg's clients in Java and Go. Their versions are in test/engines/jars and test/engines/iceberg-go.
+JAVA_TOOLS := default-jdk-headless maven
+JAVA25     ?= $(firstword $(wildcard /usr/lib/jvm/*-25-*/bin/java))
+.PHONY: jvm-engines java-tools
+jvm-engines: java-tools bin/iceberg-go
+	@if command -v mvn >/dev/null && command -v javac >/dev/null; then \
+	  $(MAKE) --silent $(patsubst %,bin/jars/%.installed,iceberg spark $(if $(JAVA25),trino trino-iceberg)); \
+	fi
+	@$(if $(JAVA25),mkdir -p bin/jars && ln -sf $(abspath $(JAVA25)) bin/jars/java25,echo 'to test Trino too: install JDK 25 and set JAVA25=JDK/bin/java')
+
+java-tools:
+	@command -v mvn >/dev/null && command -v javac >/dev/null && exit 0; \
+	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(JAVA_TOOLS) >/dev/null; \
+	else \
+	  echo 'to test Spark, Trino and the Java client of Iceberg, too: sudo apt-get install $(JAVA_TOOLS)'; \
+	fi
+
+bin/jars/%.installed: test/engines/jars/%/pom.xml test/engines/jars/pom.xml
+	rm -rf bin/jars/$*
+	mvn --batch-mode --quiet -f test/engines/jars -pl $* -Dto=$(CURDIR)/bin/jars validate
+	touch $@
+
+bin/iceberg-go: $(wildcard test/engines/iceberg-go/*)
+	cd test/engines/iceberg-go && $(GO) build -buildvcs=false -o $(CURDIR)/$@ .
 
 clean: ## what builds and demos leave
 	rm -rf bin demo-lake
