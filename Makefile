@@ -11,7 +11,7 @@ FUZZTIME    ?= 30s
 SLOW := ./daemon ./daemon/scan ./daemon/catalog ./daemon/sim
 
 # Packages in which goroutines meet: the race detector runs over these.
-RACE := $(SLOW) ./tiering ./client ./client/source/... ./client/sql/... ./client/wire/... ./client/credential/... ./daemon/... ./fuse/... ./tiering/...
+RACE := $(SLOW) ./tiering ./client ./client/source/... ./client/sql/... ./client/wire/... ./client/credential/... ./daemon/... ./fuse/... ./gateway ./tiering/...
 
 export CGO_ENABLED ?= 0
 
@@ -154,7 +154,7 @@ bench: sql ## side by side with the peers; WORK=name,… ROWS=n BENCHFLAGS=… n
 	$(if $(ROWS),,cd bench && CGO_ENABLED=0 $(GO) run ./report)
 endif
 
-bench-files: deps build ## the mount beside Parquet files on the local disk; WORK=name,… ROWS=n narrow it down; BENCHFLAGS=-fresh loads the lake again
+bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/engines/installed ## the mount beside local Parquet files, and the gateway beside plain servers; WORK=name,… ROWS=n narrow it down; BENCHFLAGS=-fresh loads the lake again
 	cd bench && CGO_ENABLED=1 $(GO) build -buildvcs=false -o ../bin/tarn-bench-files ./files
 	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-files $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS)
 

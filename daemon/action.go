@@ -34,7 +34,7 @@ type action struct {
 }
 
 func (s *service) actions() []action {
-	ledgers := ledger.Service{Read: s.n.engine.Catalog.Read, Open: s.n.engine.Readers.OpenSegment}
+	ledgers := ledger.Service{Cluster: s.n.id.Cluster, Read: s.n.engine.Catalog.Read, Open: s.n.engine.Readers.OpenSegment}
 	return []action{
 		{wire.ActionCreateTable, "create a table", handler(s.createTable)},
 		{wire.ActionListTables, "list tables", handler(s.listTables)},
@@ -576,16 +576,12 @@ func (s *service) listTables(ctx context.Context, _ struct{}) (wire.TableList, e
 }
 
 func tableInfo(t *catalog.Snapshot) wire.TableInfo {
-	partitions := map[string]bool{}
-	for _, seg := range t.Segments() {
-		partitions[fmt.Sprint(seg.Partition)] = true
-	}
 	return wire.TableInfo{
 		Name: t.Name, ID: fmt.Sprint(t.ID),
 		Schema:      wire.SchemaInfo{ID: t.Schema.ID, Fields: t.Schema.Fields},
 		PartitionBy: t.PartitionBy, SortBy: t.SortBy, Options: t.Options,
 		Version: int64(t.Version), Committed: t.Commit.Time,
-		Rows: t.Commit.TotalRows, Bytes: bytesOf(t), Segments: len(t.Segments()), Partitions: len(partitions),
+		Rows: t.Commit.TotalRows, Bytes: bytesOf(t), Segments: len(t.Segments()), Partitions: t.Partitions(),
 	}
 }
 

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"strconv"
 	"time"
 
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/trust"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -207,7 +207,7 @@ func (s *service) accessKey(ctx context.Context, req wire.GetAccessKey) (wire.Ac
 }
 
 func (s *service) helloGateway(context.Context, struct{}) (wire.Hello, error) {
-	return wire.Hello{Cluster: s.n.id.Cluster, Open: s.n.network == nil}, nil
+	return wire.Hello{Open: s.n.network == nil}, nil
 }
 
 func (s *service) identifyUser(ctx context.Context, claim wire.Claim) (wire.User, error) {
@@ -231,8 +231,9 @@ func (s *service) keepVersions(_ context.Context, req wire.KeepVersions) (struct
 		return struct{}{}, fault.Errorf(fault.LimitExceeded, "%d versions to keep; the limit is %d", len(req.Versions), wire.MaxKeepVersions)
 	}
 	for _, v := range req.Versions {
-		id, _ := strconv.ParseInt(v.Table, 10, 64) // no table has id 0
-		s.n.engine.InUse.Begin(catalog.TableVersion{Table: catalog.TableID(id), Version: catalog.Version(v.Version)})(true)
+		if t, err := s.n.engine.Catalog.View().Snapshot("", expr.At{Table: v.Table, Version: v.Version}); err == nil { // else it is too late
+			s.n.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true)
+		}
 	}
 	return struct{}{}, nil
 }

@@ -116,7 +116,7 @@ func (f *lazyFile) size(ctx context.Context) (int64, error) {
 
 func (f *lazyFile) bytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
 	if vaults := f.part.Segment.Archived; len(vaults) > 0 {
-		return nil, s3.Errorf(s3.InvalidObjectState, "the rows are archived in vault %s (tarn tier restore %s --for 7d)", strings.Join(vaults, " and "), f.part.Table)
+		return nil, s3.Errorf(s3.InvalidObjectState, "the rows are archived in vault %s (tarn tier restore %s --for 7d; then read the newest version)", strings.Join(vaults, " and "), f.part.Table)
 	}
 	if err := f.open(ctx); err != nil {
 		return nil, err

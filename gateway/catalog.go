@@ -222,7 +222,7 @@ func (c call) loadTable() (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.bodies.put(iceberg.Prefix(t.Table)+name, newBody(metadata), c.cfg.now()) // ClickHouse reads it again
+	c.bodies.put(memoKey(t, name), newBody(metadata), c.cfg.now()) // ClickHouse reads it again
 	c.leases.begin(t.Table, t.Newest(), c.cfg.now())
 	if c.URL.Query().Get("snapshots") == "refs" {
 		_, metadata, _ = t.Metadata(t.Newest(), true) // the version is kept

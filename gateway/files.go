@@ -52,10 +52,6 @@ func (r reader) details(ctx context.Context, t *iceberg.Table, f iceberg.File, s
 		var file []byte
 		file, d.Vector, err = r.deletionVector(ctx, t, f)
 		d.Size = int64(len(file))
-		if fault.IsCode(err, fault.Archived) { // queries of other rows must still work
-			file, d.Vector = t.Puffin(f, nil)
-			return iceberg.Details{Segment: seg, Size: int64(len(file)), Vector: d.Vector}, nil
-		}
 	}
 	return d, err
 }
@@ -106,7 +102,7 @@ func dataFormatBytes(f dataFormat) int64 { return int64(1000 * f.columns.NumFiel
 
 func (r reader) dataFile(ctx context.Context, t *iceberg.Table, f iceberg.File, seg wire.Segment) (*lazyFile, error) {
 	s := f.Schema
-	format, err := r.formats.get(ctx, t.Table+"/"+t.ListName(int64(s.ID), s), forever, func(context.Context) (format dataFormat, err error) {
+	format, err := r.formats.get(ctx, memoKey(t, fmt.Sprint(s.ID)), forever, func(context.Context) (format dataFormat, err error) {
 		format.columns = s.File.Arrow()
 		format.widens = slices.ContainsFunc(s.Stored.Fields, func(f schema.Field) bool {
 			return schema.HasLeaves(f.Type) && !arrow.TypeEqual(f.Type, iceberg.FileType(f.Type))

@@ -20,8 +20,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -117,10 +119,41 @@ func TestPagesHaveOneVersion(t *testing.T) {
 	v1 := must(l.ana().Core.ListObjects(Bucket, "t/", "", "", 2))
 	v2 := must(l.ana().ListObjectsV2(Bucket, "t/", "", "", "", 2))
 	l.sql("DELETE FROM t WHERE id < 4")
-	v1 = must(l.ana().Core.ListObjects(Bucket, "t/", v1.NextMarker, "", 2))
-	v2 = must(l.s3(l.startGateway(), l.key.ID, l.key.Secret, "").ListObjectsV2(Bucket, "t/", "", v2.NextContinuationToken, "", 2))
-	if got := []string{v1.Contents[0].Key, v2.Contents[1].Key}; !slices.Equal(got, want[2:]) {
-		t.Errorf("the second pages have %q; want %q", got, want[2:])
+	other := l.s3(l.startGateway(), l.key.ID, l.key.Secret, "")
+	for name, second := range map[string][]minio.ObjectInfo{
+		"token":    must(other.ListObjectsV2(Bucket, "t/", "", v2.NextContinuationToken, "", 2)).Contents,
+		"marker":   must(other.Core.ListObjects(Bucket, "t/", v1.NextMarker, "", 2)).Contents,
+		"last key": must(l.ana().Core.ListObjects(Bucket, "t/", want[1], "", 2)).Contents,
+	} {
+		if len(second) != 2 || second[0].Key != want[2] || second[1].Key != want[3] {
+			t.Errorf("after the %s: %v; want %q", name, second, want[2:])
+		}
+	}
+}
+
+// TestAnotherLake: a gateway outlives its node, and a new lake has the same address, table ids and versions.
+func TestAnotherLake(t *testing.T) {
+	cfg := daemon.Config{Listen: "127.0.0.1:0", Logger: quiet}
+	l := &testLake{T: t, token: anyone}
+	for _, first := range []int{1, 7} {
+		cfg.Dir = t.TempDir()
+		l.node = must(daemon.Start(t.Context(), cfg))
+		cfg.Listen = l.node.Addr()
+		l.admin = dial(t, l.node)
+		if l.Gateway == nil {
+			l.own = l.admin
+			l.Gateway = l.startGateway()
+		}
+		l.create("t")
+		l.append("t", first, first+1, "a")
+
+		c := l.s3(l.Gateway, anyone, anyone, "")
+		values, _ := c.scan(l.load("t").Metadata.Snapshots[1].List)
+		values = append(values, c.column(must(c.get(c.list("t/", true)[0])), 0)...)
+		if got := fmt.Sprint(values); got != fmt.Sprint([]int{first, first}) {
+			t.Errorf("Iceberg and S3 have %s; want %d", got, first)
+		}
+		must(0, l.node.Close())
 	}
 }
 

@@ -35,7 +35,7 @@ func (r reader) newest(ctx context.Context, which wire.GetLedger) (*iceberg.Tabl
 
 	ledger, err := ask(ctx, r.user, r.lake.Ledger, which)
 	if err == nil && ledger.Tag != which.Known {
-		t, err = iceberg.New(r.cluster.Cluster, Bucket, ledger)
+		t, err = iceberg.New(Bucket, ledger)
 	}
 	if err != nil {
 		return nil, err

@@ -5,18 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway/s3"
 )
 
-// pinTime is how long the gateway waits for the next page of a ListObjects.
-const pinTime = time.Minute
-
 // listParts fills a page with files of the mount. All pages of a listing have the same version of a table, because a merge between two pages
-// would otherwise double or lose rows. ListObjectsV2 carries that version in its token. For ListObjects the gateway remembers it.
+// would otherwise double or lose rows. The token or the marker has that version. For clients that go on with the last key, the gateway remembers it.
 func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 	at := placeOf(page.Prefix)
 	dirs, err := r.tableDirs(ctx, at, page.Prefix)
@@ -27,7 +23,7 @@ func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 		return fmt.Sprintf("%q", []string{r.user.ID, page.Prefix, page.Delimiter, last})
 	}
 	if page.Pin == "" {
-		page.Pin, _ = r.pins.find(pinKey(page.After), pinTime)
+		page.Pin, _ = r.pins.find(pinKey(page.After), leaseTime)
 	}
 
 	for _, dir := range dirs {
@@ -69,12 +65,11 @@ func (r reader) list(ctx context.Context) (wire.TableList, error) {
 func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (*version, error) {
 	at := placeOf(dir)
 	which := wire.GetLedger{Name: at.table}
-	var pinned wire.TableVersion
-	_, err := fmt.Sscan(page.Pin, &pinned.Table, &pinned.Version)
-	continues := err == nil && strings.HasPrefix(page.After, dir)
+	pinned := placeOf(page.Pin + "/") // it has the id of the table instead of its name
+	continues := pinned.version != 0 && strings.HasPrefix(page.After, dir)
 	if continues {
-		which = wire.GetLedger{Table: pinned.Table}
-		at.version = pinned.Version
+		which = wire.GetLedger{Table: pinned.table}
+		at.version = pinned.version
 	}
 
 	t, err := r.newest(ctx, which)
@@ -112,7 +107,7 @@ func (r reader) listVersion(ctx context.Context, dir string, v *version, page *s
 		}
 	}
 	if page.Last != before {
-		page.Pin = fmt.Sprint(v.info.ID, " ", v.info.Version)
+		page.Pin = fmt.Sprint(v.info.ID, "@", v.info.Version)
 	}
 
 	infos := make([]s3.Info, len(listed))

@@ -78,21 +78,20 @@ func (g *Gateway) login(r *request) error {
 
 // claimOf returns what a login shows. A client's secret is an access token, with any id, or the secret of a key.
 func claimOf(r *http.Request) (claim wire.Claim, known bool) {
-	switch r.Form.Get("grant_type") {
-	case "urn:ietf:params:oauth:grant-type:token-exchange":
-		return wire.Claim{Bearer: cmp.Or(r.Form.Get("subject_token"), anyone)}, true
-	case "client_credentials":
-		id, secret, isBasic := r.BasicAuth()
-		if !isBasic {
-			id = r.Form.Get("client_id")
-			secret = r.Form.Get("client_secret")
-		}
-		if id == "" || strings.HasPrefix(secret, "tarn_token_") {
-			return wire.Claim{Bearer: cmp.Or(secret, anyone)}, true
-		}
-		return wire.Claim{KeyID: id, Secret: secret}, true
+	id, secret, isBasic := r.BasicAuth()
+	if !isBasic {
+		id = r.Form.Get("client_id")
+		secret = r.Form.Get("client_secret")
 	}
-	return claim, false
+	switch grant := r.Form.Get("grant_type"); {
+	case grant != "client_credentials" && grant != "urn:ietf:params:oauth:grant-type:token-exchange":
+		return claim, false
+	case secret == "": // Java adds its secret to an exchange if its token has expired
+		return wire.Claim{Bearer: cmp.Or(r.Form.Get("subject_token"), anyone)}, true
+	case id == "" || strings.HasPrefix(secret, "tarn_token_"):
+		return wire.Claim{Bearer: secret}, true
+	}
+	return wire.Claim{KeyID: id, Secret: secret}, true
 }
 
 func (g *Gateway) sessionFor(r *request, claim wire.Claim) (session wire.Session, err error) {
@@ -102,20 +101,19 @@ func (g *Gateway) sessionFor(r *request, claim wire.Claim) (session wire.Session
 	if err != nil {
 		return session, err
 	}
-	return g.readerFor(r.user).newSession(r.Context(), "")
+	return g.newSession(r.Context(), wire.NewSession{Login: claim})
 }
 
-// newSession returns credentials for the user: for the files of the table with an id, or without one for the catalog.
-func (r reader) newSession(ctx context.Context, table string) (wire.Session, error) {
-	if r.cluster.Open {
-		return wire.Session{Token: anyone, Key: wire.AccessKey{ID: anyone, Secret: anyone}, Expires: r.cfg.now().Add(time.Hour)}, nil
+func (g *Gateway) newSession(ctx context.Context, req wire.NewSession) (wire.Session, error) {
+	if g.cluster.Open {
+		return wire.Session{Token: anyone, Key: wire.AccessKey{ID: anyone, Secret: anyone}, Expires: g.cfg.now().Add(time.Hour)}, nil
 	}
-	return ask(ctx, wire.User{}, r.lake.NewSession, wire.NewSession{User: r.user.ID, Table: table})
+	return ask(ctx, wire.User{}, g.lake.NewSession, req)
 }
 
 // vend returns the properties with a temporary key for the files of a table.
 func (c call) vend(t *iceberg.Table) (map[string]string, error) {
-	session, err := c.newSession(c.Context(), t.Table)
+	session, err := c.newSession(c.Context(), wire.NewSession{User: c.user.ID, Table: t.Table})
 	return map[string]string{
 		"s3.access-key-id": session.Key.ID, "s3.secret-access-key": session.Key.Secret, "s3.session-token": session.Token,
 		"s3.session-token-expires-at-ms": fmt.Sprint(session.Expires.UnixMilli()), "s3.region": s3.Region, "client.region": s3.Region,

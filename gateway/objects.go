@@ -33,6 +33,11 @@ func (b body) object() s3.Object {
 	}
 }
 
+// memoKey identifies a file of a table.
+func memoKey(t *iceberg.Table, name string) string {
+	return t.Cluster + t.Lineage + iceberg.Prefix(t.Table) + name
+}
+
 var errUnknownFile = fault.Errorf(fault.VersionNotFound, "no kept version of the table has this file").WithHint("load the table again")
 
 // openIceberg returns a file below the iceberg.Prefix of a table.
@@ -71,7 +76,7 @@ func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, name string
 	} else if strings.HasSuffix(name, ".avro") {
 		render = r.renderManifest
 	}
-	b, err := r.bodies.get(ctx, iceberg.Prefix(t.Table)+name, forever, func(ctx context.Context) (body, error) {
+	b, err := r.bodies.get(ctx, memoKey(t, name), forever, func(ctx context.Context) (body, error) {
 		bytes, err := render(ctx, t, name)
 		return newBody(bytes), err
 	})
@@ -96,7 +101,7 @@ func (r reader) renderList(ctx context.Context, t *iceberg.Table, name string) (
 
 	summaries := make([]iceberg.Summary, len(manifests))
 	err = inParallel(ctx, len(manifests), func(ctx context.Context, i int) (err error) {
-		key := iceberg.Prefix(t.Table) + t.ManifestName(manifests[i])
+		key := memoKey(t, t.ManifestName(manifests[i]))
 		summaries[i], err = r.summaries.get(ctx, key, forever, func(ctx context.Context) (iceberg.Summary, error) {
 			bytes, summary, err := r.manifest(ctx, t, manifests[i])
 			if err == nil {

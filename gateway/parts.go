@@ -39,7 +39,7 @@ func (r reader) version(ctx context.Context, t *iceberg.Table, number int64) (*v
 	if _, err := t.SchemaAt(number); err != nil {
 		return nil, err
 	}
-	return r.versions.get(ctx, fmt.Sprint(t.Table, "@", number), forever, func(ctx context.Context) (*version, error) {
+	return r.versions.get(ctx, memoKey(t, fmt.Sprint(number)), forever, func(ctx context.Context) (*version, error) {
 		at := expr.At{Table: t.Table, Version: number}
 		list, err := ask(ctx, r.user, func(ctx context.Context, at expr.At) (wire.SegmentList, error) {
 			return r.lake.Segments(ctx, t.Name, at)

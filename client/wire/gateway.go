@@ -25,10 +25,9 @@ type AccessKey struct {
 	Secret string `json:"secret"`
 }
 
-// Hello tells a gateway which cluster it serves.
+// Hello tells a gateway how the cluster knows its users.
 type Hello struct {
-	Cluster string `json:"cluster"`
-	Open    bool   `json:"open,omitempty"` // the node has no tokens, so everyone on its machine may read
+	Open bool `json:"open,omitempty"` // the node has no tokens, so everyone on its machine may read
 }
 
 // Claim is what a user has shown to a gateway: a bearer token, a key with its secret, or a key with the scope of a signature.
@@ -61,10 +60,12 @@ type User struct {
 	Expired bool   `json:"expired,omitempty"` // it was true once
 }
 
-// NewSession requests credentials for an hour, which end with the access token of a user.
+// NewSession requests credentials for an hour, which end with the access token of a user: a key for a table, or else a bearer token. That
+// can be renewed, so it needs proof that the user has come.
 type NewSession struct {
-	User  string `json:"user"`            // User.ID
+	User  string `json:"user,omitempty"`  // User.ID
 	Table string `json:"table,omitempty"` // id
+	Login Claim  `json:"login,omitzero"`  // instead of both; it has no Scope
 }
 
 // Session is a bearer token, or for a table a key with its session token.

@@ -21,10 +21,15 @@ type Ledger struct {
 	Name  string `json:"name"`
 	Tag   string `json:"tag"` // changes with the ledger
 
+	// Cluster is its UUID, and Lineage the id of the last recovery of its catalog. Numbers of tables, schemas and versions are unique only
+	// within both, because a recovery uses those of lost commits again.
+	Cluster string `json:"cluster,omitempty"`
+	Lineage string `json:"lineage,omitempty"`
+
 	Schemas     []SchemaInfo       `json:"schemas,omitempty"` // all that the table ever had, by id
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
 	Kept        []Span             `json:"kept,omitempty"`    // in order
-	Commits     []Commit           `json:"commits,omitempty"` // the newest 100 and the last of each minute, oldest first; at most 1,000
+	Commits     []Commit           `json:"commits,omitempty"` // the newest 500 and the last of each minute, oldest first; at most 1,000
 	Entries     Entries            `json:"entries,omitempty"`
 }
 

@@ -326,6 +326,9 @@ func (a *app) serve(ctx context.Context, cfg nodeConfig) error {
 	}
 	cfg.s3.Logger = cfg.Logger
 	err = a.runGatewayOf(ctx, node, *cfg.s3)
+	if ctx.Err() != nil { // perhaps during the start of the gateway
+		err = nil
+	}
 	return cmp.Or(node.Close(), err)
 }
 

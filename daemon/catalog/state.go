@@ -149,7 +149,9 @@ func (t *table) setSegments(all []*Segment) {
 // publish creates the snapshot of the newest version. Its cost does not depend on the size of the
 // table.
 func (t *table) publish() *table {
-	t.newest = t.snapshot(t.lastCommit(), t.live.View)
+	live := t.live.View
+	t.newest = t.snapshot(t.lastCommit(), live)
+	t.newest.partitions = sync.OnceValue(func() int { return countPartitions(live()) }) // each mount asks twice a second
 	return t
 }
 

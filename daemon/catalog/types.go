@@ -165,8 +165,9 @@ type Snapshot struct {
 	Options     wire.TableOptions
 	Stored      bool // it is a result of State.Stored
 
-	segments func() []*Segment  // nil: none
-	declared *wire.TableOptions // of the table, if Options are those of On
+	segments   func() []*Segment  // nil: none
+	partitions func() int         // nil: they are counted each time
+	declared   *wire.TableOptions // of the table, if Options are those of On
 }
 
 // Segments returns what the version consists of, ordered by Added, then ID. The first call needs time for each of them.
@@ -176,6 +177,22 @@ func (t *Snapshot) Segments() []*Segment {
 		return nil
 	}
 	return t.segments()
+}
+
+// Partitions returns the number of partitions that have segments. The first call needs time for each segment.
+func (t *Snapshot) Partitions() int {
+	if t.partitions == nil {
+		return countPartitions(t.Segments())
+	}
+	return t.partitions()
+}
+
+func countPartitions(segments []*Segment) int {
+	seen := map[string]bool{}
+	for _, seg := range segments {
+		seen[schema.PartitionKey(seg.Partition)] = true
+	}
+	return len(seen)
 }
 
 // Named returns the segments with these ids, in the order of the table. It fails with fault.InvalidArgument if the snapshot lacks one.
@@ -219,6 +236,7 @@ func (t *Snapshot) On(tier, profile string) *Snapshot {
 func (t *Snapshot) WithSegments(segments []*Segment) *Snapshot {
 	next := *t
 	next.segments = func() []*Segment { return segments }
+	next.partitions = nil
 	return &next
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/deletion"
@@ -21,8 +22,9 @@ import (
 
 // Service answers from the newest state of the catalog. It is safe for concurrent use.
 type Service struct {
-	Read func(context.Context) (*catalog.State, error)
-	Open func(context.Context, *catalog.Segment) (*format.Reader, error)
+	Cluster string // UUID
+	Read    func(context.Context) (*catalog.State, error)
+	Open    func(context.Context, *catalog.Segment) (*format.Reader, error)
 }
 
 // Ledger returns the ledger of a table.
@@ -37,12 +39,14 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 	}
 
 	// Without a commit, versions and entries only become fewer.
-	tag := fmt.Sprint(t.ID, t.Version, t.Commit.Index, len(commits), entries.Len())
+	tag := fmt.Sprint(t.ID, t.Version, len(commits), entries.Len(), " ", s.Cluster, view.Recovery().ID)
 	out := wire.Ledger{Table: fmt.Sprint(t.ID), Name: t.Name, Tag: tag}
 	if req.Known == tag {
 		return out, nil
 	}
 
+	out.Cluster = s.Cluster
+	out.Lineage = view.Recovery().ID
 	out.PartitionBy = t.PartitionBy
 	out.Kept = spans(commits)
 	out.Commits = shown(commits)
@@ -74,7 +78,7 @@ func spans(commits []catalog.Commit) (all []wire.Span) {
 // shown chooses the commits of a ledger. Steady appends make 48,000 versions in the time for which all are kept, and engines read the
 // whole list for each query.
 func shown(commits []catalog.Commit) (some []wire.Commit) {
-	const newest, most = 100, 1000
+	const newest, most = 500, 1000
 	for i := len(commits) - 1; i >= 0 && len(some) < most; i-- {
 		c := commits[i]
 		if len(some) < newest || commits[i+1].Time.Truncate(time.Minute).After(c.Time) {
@@ -131,7 +135,8 @@ func zoneOf(t *catalog.Snapshot, seg *catalog.Segment, f schema.Field) wire.Zone
 	return wire.Zone{Known: known, Nulls: z.Nulls, Min: z.Min, Max: z.Max}
 }
 
-// Deleted returns the deleted rows of an entry.
+// Deleted returns the deleted rows of an entry. For an archived segment it returns as many other ones, because DuckDB also reads the delete
+// files of partitions that it skips. They never meet their segment: a restore gives its rows another id.
 func (s Service) Deleted(ctx context.Context, req wire.GetDeleted) (out wire.DeletedRows, _ error) {
 	view, err := s.Read(ctx)
 	if err != nil {
@@ -151,7 +156,10 @@ func (s Service) Deleted(ctx context.Context, req wire.GetDeleted) (out wire.Del
 	case i < 0:
 		return out, fault.Errorf(fault.VersionNotFound, "table %q does not keep rows of segment %s that were deleted in version %d", t.Name, req.Segment, req.Since)
 	case entries[i].DeletedFile() == 0:
-		return out, fault.Errorf(fault.Archived, "segment %s of table %q is archived", req.Segment, t.Name).WithHint("tarn tier restore %s --for 7d", t.Name)
+		first := roaring.New()
+		first.AddRange(0, uint64(entries[i].Deleted.Rows))
+		out.Bitmap, err = index.NewRowNumbers(nil, first)
+		return out, err
 	}
 	files := deletion.Files{Open: s.Open}
 	out.Bitmap, err = files.Rows(ctx, entries[i])

@@ -30,7 +30,7 @@ func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []by
 	}
 	snapshots, log := t.snapshots(commits)
 	metadata := object{
-		"format-version": s.Format, "table-uuid": nameUUID([]byte(t.cluster + "/" + t.Table)), "location": t.Location(),
+		"format-version": s.Format, "table-uuid": nameUUID([]byte(t.Cluster + "/" + t.Table)), "location": t.Location(),
 		"last-sequence-number": version, "last-updated-ms": commits[len(commits)-1].Time.UnixMilli(),
 		"last-column-id": s.lastID, "current-schema-id": s.ID, "schemas": schemas,
 		"default-spec-id": 0, "partition-specs": []object{{"spec-id": 0, "fields": t.specJSON(s)}}, "last-partition-id": firstPartitionID + len(t.spec) - 1,

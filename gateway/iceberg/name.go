@@ -33,7 +33,7 @@ func Prefix(table string) string { return Root + table + "/" }
 func (t *Table) Location() string { return "s3://" + t.bucket + "/" + Root + t.Table }
 
 func (t *Table) seal(s *Schema) string {
-	text := fmt.Sprint(revision, part.Revision, t.cluster, " ", t.Table, " ", s.hash())
+	text := fmt.Sprint(revision, part.Revision, t.Cluster, t.Lineage, " ", t.Table, " ", s.hash())
 	return fmt.Sprintf("%016x", xxh3.HashString(text))[:12]
 }
 

@@ -123,15 +123,24 @@ func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) 
 	}
 
 	switch {
-	case n == nil:
-	case t.ID() == arrow.DECIMAL128 && n.BitLen() < 128:
+	case n == nil, n.BitLen() >= 128:
+		return nil, fmt.Errorf("partition %s=%s is no value of Iceberg's type %s", p.Name(s.Stored), v.Text, primitiveName(t))
+	case t.ID() == arrow.DECIMAL128:
 		return decimalKey(decimal128.FromBigInt(n)), nil
-	case n.IsInt64() && (schema.BitWidth(t) == 64 || n.Int64() == int64(int32(n.Int64()))):
-		return index.IntKey(nil, n.Int64()), nil
-	case p.Kind == schema.Truncate: // the multiple is below the smallest int
-		return index.IntKey(nil, math.MinInt32), nil
 	}
-	return nil, fmt.Errorf("partition %s=%s is beyond Iceberg's type %s", p.Name(s.Stored), v.Text, primitiveName(t))
+	return index.IntKey(nil, nearest(n, schema.BitWidth(t))), nil
+}
+
+// nearest returns the nearest integer with so many bits. So the hour of a time that stands for infinity is still after all others.
+func nearest(n *big.Int, bits int) int64 {
+	most := int64(math.MaxInt64) >> (64 - bits)
+	switch {
+	case n.Cmp(big.NewInt(most)) > 0:
+		return most
+	case n.Cmp(big.NewInt(-most)) < 0:
+		return -most - 1
+	}
+	return n.Int64()
 }
 
 // count returns the years, months, days, hours or units of a timestamp from 1970 to the text of a time, or nil if it is none.

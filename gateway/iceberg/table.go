@@ -1,7 +1,7 @@
 // Package iceberg presents a table of Tarn as a table of Apache Iceberg. It is pure: a ledger goes in, and the bytes of metadata come out,
 // the same on every node.
 //
-//	t, err := iceberg.New(cluster, bucket, ledger)
+//	t, err := iceberg.New(bucket, ledger)
 //	metadata, err := t.Metadata(t.Newest())        // names a manifest list for each version
 //	manifests, err := t.Manifests(version)         // what that list has
 //	body, summary, err := t.Manifest(m, files)     // one of them
@@ -27,20 +27,20 @@ import (
 type Table struct {
 	wire.Ledger // Entries are ordered by segment, then by version
 
-	cluster, bucket string
-	schemas         []*Schema // by id
-	spec            []partitionField
+	bucket  string
+	schemas []*Schema // by id
+	spec    []partitionField
 }
 
 // New returns the table of a complete ledger, and takes over its memory. Its files are in a bucket, below Prefix.
-func New(cluster, bucket string, ledger wire.Ledger) (*Table, error) {
+func New(bucket string, ledger wire.Ledger) (*Table, error) {
 	if len(ledger.Schemas) == 0 || len(ledger.Kept) == 0 || len(ledger.Commits) == 0 {
 		return nil, fault.Errorf(fault.Internal, "the ledger of table %q has no version", ledger.Name)
 	}
 	slices.SortFunc(ledger.Entries, func(a, b wire.Entry) int {
 		return cmp.Or(cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Since, b.Since))
 	})
-	t := &Table{Ledger: ledger, cluster: cluster, bucket: bucket, schemas: numberSchemas(ledger.Schemas)}
+	t := &Table{Ledger: ledger, bucket: bucket, schemas: numberSchemas(ledger.Schemas)}
 	t.spec = newSpec(t.schemas[0].Stored, ledger.PartitionBy)
 	return t, nil
 }

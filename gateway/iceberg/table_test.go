@@ -37,7 +37,7 @@ type history struct {
 }
 
 func newHistory(first wire.SchemaInfo, by ...schema.Transform) *history {
-	h := &history{Ledger: wire.Ledger{Table: "7", Name: "t", Schemas: []wire.SchemaInfo{first}, PartitionBy: by}, rows: map[int64]map[uint64]int64{}}
+	h := &history{Ledger: wire.Ledger{Cluster: "cluster", Table: "7", Name: "t", Schemas: []wire.SchemaInfo{first}, PartitionBy: by}, rows: map[int64]map[uint64]int64{}}
 	h.commit("create", func(int64) {})
 	return h
 }
@@ -91,7 +91,7 @@ func (h *history) table(t *testing.T, dropped func(version int64) bool) *Table {
 	l.Entries = slices.DeleteFunc(slices.Clone(l.Entries), func(e wire.Entry) bool {
 		return !slices.ContainsFunc(l.Kept, func(s wire.Span) bool { return has(e, s.First) })
 	})
-	return must(New("cluster", "lake", l))
+	return must(New("lake", l))
 }
 
 func none(int64) bool { return false }
@@ -293,7 +293,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 }
 
 func FuzzNames(f *testing.F) {
-	table := must(New("cluster", "lake", randomHistory(1).Ledger))
+	table := must(New("lake", randomHistory(1).Ledger))
 	manifests, files := names(table, table.Newest())
 	for _, name := range slices.Concat(manifests, files, []string{HintedName(3), table.ListName(1, table.Schema(1))}) {
 		f.Add(name)

@@ -96,6 +96,7 @@ func TestPartitionValues(t *testing.T) {
 		{"date", "a", "2147483647", "identity 2147483647"},
 		{"timestamp[s]", "hour(a)", "-3601", "hour -2"},
 		{"timestamp[ms, +02:00]", "a", "-1", "identity -1000"},
+		{"timestamp[us]", "hour(a)", "9223372036854775807", "hour 2147483647"},
 		{"timestamp[ns]", "a", "1234567891", "identity 1234567891"},
 		{"int8", "truncate(10, a)", "-128", "truncate[10] -130"},
 		{"int32", "truncate(10, a)", "-2147483648", "truncate[10] -2147483648"},

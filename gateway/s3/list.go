@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -23,7 +24,8 @@ type Page struct {
 	After             string // only keys and common prefixes above it are listed
 	Max               int
 
-	// Pin is for the bucket. It gets the value back with the next page of ListObjectsV2, and can then list the same snapshot.
+	// Pin is for the bucket. It gets the value back with the next page, and can then list the same snapshot. It is digits and "@".
+	// Clients of ListObjects lose it if they go on with the last key instead of NextMarker.
 	Pin string
 
 	Objects []Info
@@ -135,9 +137,9 @@ func serveList(w http.ResponseWriter, r *http.Request, name string, b Bucket) er
 	}
 
 	if !isV2(query) {
-		out.Marker = new(text(p.After))
+		out.Marker = new(text(query.Get("marker")))
 		if p.Full {
-			out.NextMarker = text(p.Last)
+			out.NextMarker = text(p.marker())
 		}
 		return writeXML(w, out)
 	}
@@ -145,15 +147,34 @@ func serveList(w http.ResponseWriter, r *http.Request, name string, b Bucket) er
 	out.StartAfter = text(query.Get("start-after"))
 	out.ContinuationToken = query.Get("continuation-token")
 	if p.Full {
-		out.NextContinuationToken = base64.RawURLEncoding.EncodeToString([]byte(p.Pin + "\x00" + p.Last))
+		out.NextContinuationToken = base64.RawURLEncoding.EncodeToString([]byte(p.marker()))
 	}
 	return writeXML(w, out)
+}
+
+// marker returns the last key with the pin. It sorts directly behind that key.
+func (p *Page) marker() string {
+	if p.Pin == "" {
+		return p.Last
+	}
+	return p.Last + "!" + p.Pin
+}
+
+var pinned = regexp.MustCompile(`(?s)^(.*)!([0-9@]{1,40})$`)
+
+// resume makes p the page after a marker.
+func (p *Page) resume(marker string) {
+	p.After = marker
+	if parts := pinned.FindStringSubmatch(marker); parts != nil {
+		p.After = parts[1]
+		p.Pin = parts[2]
+	}
 }
 
 func isV2(query url.Values) bool { return query.Get("list-type") == "2" }
 
 func pageOf(query url.Values) (*Page, error) {
-	p := &Page{Prefix: query.Get("prefix"), Delimiter: query.Get("delimiter"), After: query.Get("marker"), Max: maxKeys}
+	p := &Page{Prefix: query.Get("prefix"), Delimiter: query.Get("delimiter"), Max: maxKeys}
 	if encoding := query.Get("encoding-type"); encoding != "" && encoding != "url" {
 		return nil, Errorf(InvalidArgument, "encoding-type %.40q is not url", encoding)
 	}
@@ -165,15 +186,15 @@ func pageOf(query url.Values) (*Page, error) {
 		p.Max = min(n, maxKeys)
 	}
 	if !isV2(query) {
+		p.resume(query.Get("marker"))
 		return p, nil
 	}
 
 	p.After = query.Get("start-after")
 	if token := query.Get("continuation-token"); token != "" {
 		text, err := base64.RawURLEncoding.DecodeString(token)
-		var valid bool
-		p.Pin, p.After, valid = strings.Cut(string(text), "\x00")
-		if err != nil || !valid {
+		p.resume(string(text))
+		if err != nil {
 			return nil, Errorf(InvalidArgument, "the continuation token is not one of Tarn")
 		}
 	}

@@ -222,6 +222,7 @@ func TestSignature(t *testing.T) {
 		"early URL":       {presigned("", ""), -time.Hour, AccessDenied},
 		"longer URL":      {presigned("86400", "96400"), 25 * time.Hour, SignatureDoesNotMatch},
 		"URL for a month": {presigned("86400", "2592000"), 0, MalformedPresignedURL},
+		"header twice":    {presigned("=host", "=host%3Ba%3BA"), 0, MalformedPresignedURL},
 		"other key":       {presigned("test.txt", "best.txt"), 0, SignatureDoesNotMatch},
 		"escaped twice":   {presigned("test.txt", "test%252Etxt"), 0, SignatureDoesNotMatch},
 	} {

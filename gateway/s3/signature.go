@@ -95,13 +95,16 @@ func (s *Signature) complete(credential string, malformed Code) (time.Time, erro
 	const longest = 256
 	signed, err := time.Parse(timeLayout, s.time)
 	fields := strings.Split(credential, "/")
+	headers := strings.Split(strings.ToLower(s.headers), ";")
 	switch {
 	case len(fields) != 5 || fields[4] != "aws4_request" || len(credential) > longest || len(s.SessionToken) > longest:
 		return signed, Errorf(malformed, "the credential is not KEY/DATE/REGION/SERVICE/aws4_request of a key of Tarn")
 	case err != nil || fields[1] != signed.Format("20060102"):
 		return signed, Errorf(malformed, "X-Amz-Date is not a time on the date of the credential")
-	case !slices.Contains(strings.Split(s.headers, ";"), "host"):
+	case !slices.Contains(headers, "host"):
 		return signed, Errorf(malformed, "the header Host is not signed")
+	case len(slices.Compact(slices.Sorted(slices.Values(headers)))) < len(headers): // each would be copied
+		return signed, Errorf(malformed, "a header is signed twice")
 	}
 	s.KeyID = fields[0]
 	s.Date = fields[1]

@@ -95,18 +95,22 @@ func (s State) AccessKey(now time.Time, caller Principal, idOrName string) (wire
 
 // NewSession returns temporary credentials. s must have an S3Root. It fails with fault.Unauthenticated if the user's token is not valid.
 func (s State) NewSession(now time.Time, req wire.NewSession) (wire.Session, error) {
-	if refused := s.user(now, req.User).Refusal; refused != "" {
-		return wire.Session{}, fault.Errorf(fault.Unauthenticated, "%s", refused)
+	user := s.user(now, req.User)
+	if req.Table == "" {
+		user = s.Identify(now, wire.Claim{Bearer: req.Login.Bearer, KeyID: req.Login.KeyID, Secret: req.Login.Secret})
+	}
+	if user.Refusal != "" {
+		return wire.Session{}, fault.Errorf(fault.Unauthenticated, "%s", user.Refusal)
 	}
 	if strings.Trim(req.Table, "0123456789") != "" {
 		return wire.Session{}, fault.Errorf(fault.InvalidArgument, "%s is not the id of a table", credential.Quote(req.Table))
 	}
 
 	out := wire.Session{Expires: now.Add(sessionLife).Truncate(time.Second).UTC()}
-	fields := fmt.Sprintf("%s.%s.%d", req.User, req.Table, out.Expires.Unix())
+	fields := fmt.Sprintf("%s.%s.%d", user.ID, req.Table, out.Expires.Unix())
 	out.Token = sessionPrefix + fields + "." + s.derive("session", fields)
 	if req.Table != "" {
-		out.Key = wire.AccessKey{ID: keyID(req.User), Secret: s.derive("session key", out.Token)}
+		out.Key = wire.AccessKey{ID: keyID(user.ID), Secret: s.derive("session key", out.Token)}
 	}
 	return out, nil
 }

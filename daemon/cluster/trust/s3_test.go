@@ -48,7 +48,7 @@ func (c s3Cluster) key(t testing.TB, of Role) wire.AccessKey {
 
 func (c s3Cluster) session(t testing.TB, of Role, table string) wire.Session {
 	t.Helper()
-	session, err := c.NewSession(noon, wire.NewSession{User: c.ids[of], Table: table})
+	session, err := c.NewSession(noon, wire.NewSession{User: c.ids[of], Table: table, Login: wire.Claim{Bearer: c.texts[of]}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,6 +180,11 @@ func TestGatewayRole(t *testing.T) {
 	}
 	_, err := callSchema(as(c.texts[Gateway]), lake)
 	wantError(t, err, fault.PermissionDenied)
+
+	for _, login := range []wire.Claim{{}, {KeyID: keyID(c.ids[Reader]), Scope: today}} {
+		_, err = c.NewSession(noon, wire.NewSession{User: c.ids[Reader], Login: login})
+		wantError(t, err, fault.Unauthenticated)
+	}
 
 	user, _ := c.actFor(noon, Principal{Role: Gateway}, c.ids[Reader])
 	_, err = c.AccessKey(noon, user, "")
