@@ -54,7 +54,6 @@ type file struct {
 
 	mu      sync.Mutex
 	streams map[int]stream // by column
-	read    map[int]bool   // the columns that programs have asked for
 }
 
 // Size returns the size of the file in bytes.
@@ -130,7 +129,6 @@ func (f *File) BytesAt(ctx context.Context, off int64, most int) ([]byte, error)
 
 // pieceAt returns n bytes of piece i.
 func (f *File) pieceAt(ctx context.Context, i int, from, n int64) ([]byte, error) {
-	f.makeLikely(i)
 	e, err := f.cache.get(ctx, f.cache.pieces, f.key(i), f.pieces[i].size, func(ctx context.Context, e *entry) { f.make(ctx, i, e) })
 	if err != nil {
 		return nil, err
@@ -138,13 +136,13 @@ func (f *File) pieceAt(ctx context.Context, i int, from, n int64) ([]byte, error
 
 	defer f.cache.pieces.release(e, n)
 	if half := f.pieces[i].size / 2; from <= half && half < from+n && f.pieces[i].column == allColumns {
-		f.makeInBackground(i + 1)
+		f.makeNext(i + 1)
 	}
 	return e.value.([]byte)[from:][:n], nil
 }
 
-// makeInBackground makes a piece while a program reads others, if there is memory for it.
-func (f *File) makeInBackground(i int) {
+// makeNext makes a piece in the background while a program reads the one before it.
+func (f *File) makeNext(i int) {
 	if i == len(f.pieces) {
 		return
 	}

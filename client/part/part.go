@@ -70,11 +70,10 @@ func Empty() wire.Segment {
 
 const emptyID = "empty"
 
-// Files describes the files of a table in one format. It is safe for concurrent use.
+// Files describes the files of a table in one format. It is immutable.
 type Files struct {
 	format  Format
 	columns *arrow.Schema
-	habit   habit
 	encoding
 }
 
@@ -175,7 +174,7 @@ func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*fil
 		return nil, fault.Errorf(fault.Internal, "segment %s of table %q: its %s file has %d bytes, but was listed with %d", p.Segment.ID, p.Table, f.format, needed, size)
 	}
 
-	opened := &file{plan: plan, files: f, cache: cache, rows: layout.Rows, size: size, streams: map[int]stream{}, read: map[int]bool{}}
+	opened := &file{plan: plan, files: f, cache: cache, rows: layout.Rows, size: size, streams: map[int]stream{}}
 	if len(plan.pieces) == 1 && plan.end <= smallFile {
 		_, err = (&File{opened, lake, p}).pieceAt(ctx, 0, 0, 0)
 	}
