@@ -5,8 +5,12 @@ import (
 	"context"
 	_ "embed"
 	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 )
 
@@ -18,10 +22,26 @@ func (b *bench) engines(ctx context.Context) error {
 	paths := []string{"/lake?prefix=lines/", "/lake?prefix=parts/", "/v1/namespaces/public/tables/lines", "/v1/namespaces/public/tables/parts"}
 	return b.withCopy(ctx, paths, func(gateway, root string, _ []file) error {
 		return withPlainS3(ctx, root, func(plain string) error {
-			// A plain server has no catalog. So a second gateway names the tables, and sends engines there for all files.
-			return b.withGateway(ctx, func(catalog string) error { return b.runEngines(ctx, gateway, plain, catalog) }, "--url", plain)
+			catalog := httptest.NewServer(catalogFor(plain, gateway))
+			defer catalog.Close()
+			return b.runEngines(ctx, gateway, plain, catalog.URL)
 		})
 	})
+}
+
+// temporary finds the properties of temporary keys, which a plain server does not know.
+var temporary = regexp.MustCompile(`"(s3.session-token|client.refresh)[^,]*,|,"s3.session-token[^,}]*`)
+
+// catalogFor returns a catalog for a plain server, which has none: that of a gateway, with another endpoint for all files.
+func catalogFor(plain, gateway string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var answer strings.Builder
+		if err := get(&answer, gateway+r.URL.RequestURI(), "", nil); err != nil {
+			http.Error(w, err.Error(), http.StatusNotFound)
+			return
+		}
+		fmt.Fprint(w, temporary.ReplaceAllString(strings.ReplaceAll(answer.String(), gateway, plain), ""))
+	}
 }
 
 func (b *bench) runEngines(ctx context.Context, gateway, plain, plainCatalog string) error {

@@ -21,8 +21,8 @@ import (
 )
 
 // withGateway calls use with the URL of a new gateway, which has memory for all files.
-func (b *bench) withGateway(ctx context.Context, use func(url string) error, flags ...string) error {
-	cmd := b.tarn(ctx, append([]string{"gateway", "--listen", "127.0.0.1:0", "--memory-limit", "4GiB"}, flags...)...)
+func (b *bench) withGateway(ctx context.Context, use func(url string) error) error {
+	cmd := b.tarn(ctx, "gateway", "--listen", "127.0.0.1:0", "--memory-limit", "4GiB")
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
