@@ -18,7 +18,7 @@ import (
 func typeOf(text string) arrow.DataType { return must(schema.ParseType(text)) }
 
 func arrayFrom(typ, values string) arrow.Array {
-	a, _, err := array.FromJSON(memory.DefaultAllocator, typeOf(typ), strings.NewReader("["+values+"]"), array.WithUseNumber())
+	a, _, err := array.FromJSON(memory.DefaultAllocator, typeOf(typ), strings.NewReader("["+values+"]"))
 	return must(a, err)
 }
 
