@@ -60,7 +60,7 @@ type Gateway struct {
 
 	users     *memo[wire.User]
 	ledgers   *memo[*iceberg.Table] // the newest one of each table, by id
-	seen      *memo[string]         // ids of tables, by user and by what the user has asked for
+	seen      *memo[string]         // table ids, by user and requested table name or id
 	versions  *memo[*version]
 	pins      *memo[string]       // of listings, by where their last page has ended
 	segments  *memo[wire.Segment] // of data files

@@ -86,7 +86,7 @@ func claimOf(r *http.Request) (claim wire.Claim, known bool) {
 	switch grant := r.Form.Get("grant_type"); {
 	case grant != "client_credentials" && grant != "urn:ietf:params:oauth:grant-type:token-exchange":
 		return claim, false
-	case secret == "": // Java adds its secret to an exchange if its token has expired
+	case secret == "": // a secret takes precedence, because Java sends one when it exchanges an expired token
 		return wire.Claim{Bearer: cmp.Or(r.Form.Get("subject_token"), anyone)}, true
 	case id == "" || strings.HasPrefix(secret, "tarn_token_"):
 		return wire.Claim{Bearer: secret}, true

@@ -135,8 +135,8 @@ func zoneOf(t *catalog.Snapshot, seg *catalog.Segment, f schema.Field) wire.Zone
 	return wire.Zone{Known: known, Nulls: z.Nulls, Min: z.Min, Max: z.Max}
 }
 
-// Deleted returns the deleted rows of an entry. For an archived segment it returns as many other ones, because DuckDB also reads the delete
-// files of partitions that it skips. They never meet their segment: a restore gives its rows another id.
+// Deleted returns the deleted rows of an entry. For an archived segment it returns a placeholder with the same count, because DuckDB also
+// reads the delete files of pruned partitions. The placeholder is never applied, because a restored segment has another id.
 func (s Service) Deleted(ctx context.Context, req wire.GetDeleted) (out wire.DeletedRows, _ error) {
 	view, err := s.Read(ctx)
 	if err != nil {

@@ -119,7 +119,7 @@ func (s *Signature) Verify(r *http.Request, key []byte) error {
 	given, _ := hex.DecodeString(s.value) // a part of it matches nothing
 	rest := s.canonicalRest(r)
 
-	// Most clients sign the canonical path, some what they send, and for services other than S3 they escape that again.
+	// Clients sign the canonical path or the raw path. For services other than S3, they encode the raw path twice.
 	sent, _, _ := strings.Cut(r.RequestURI, "?")
 	for _, path := range []string{escape(r.URL.Path, "/"), sent, escape(sent, "/")} {
 		request := sha256.Sum256([]byte(r.Method + "\n" + path + "\n" + rest))
