@@ -39,6 +39,8 @@ type prefetcher struct {
 	limit int64 // for the bytes of a block
 	rows  *wire.RowReader
 
+	unexpanded bool // see wire.Decoding
+
 	shared *format.Dictionaries // of the next blocks
 
 	queue   chan *pending // in the order of the rows
@@ -70,6 +72,12 @@ func (d decoded) release() {
 func (c *Client) decodeBlocks(rows *rows, next wire.Rows, out *delivery) error {
 	ctx := rows.ctx
 	p := &prefetcher{mem: c.blockMem, limit: c.maxBlock, rows: rows.RowReader, queue: make(chan *pending, runtime.GOMAXPROCS(0)), memory: semaphore.NewWeighted(maxPrefetchBytes)}
+	options := wire.DecodingOf(ctx)
+	p.unexpanded = options.Unexpanded
+	if options.Recycle {
+		p.mem = format.Recycled
+	}
+
 	p.largest.Store(guessedBytes)
 	p.group.Go(func() { p.feed(ctx, next) })
 	defer p.end(rows.cancel)
@@ -178,7 +186,11 @@ func blockError(err error) error {
 }
 
 func (p *prefetcher) decode(b *wire.Block, shared *format.Dictionaries) decoded {
-	batch, err := format.DecodePages(p.mem, p.rows.Schema(), b.Rows, b.Pages, shared, p.limit)
+	decode := format.DecodePages
+	if p.unexpanded && b.Mask == nil { // schema.Keep needs the types of the table
+		decode = format.DecodeUnexpanded
+	}
+	batch, err := decode(p.mem, p.rows.Schema(), b.Rows, b.Pages, shared, p.limit)
 	if err != nil {
 		return decoded{err: blockError(err)}
 	}

@@ -23,13 +23,20 @@ type columnReader struct {
 // shared, the dictionary of the column. The result takes at most budget bytes.
 // The returned decoder reports which encodings were used.
 func decodePage(mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arrow.DataType, rows int, budget int64) (arrow.Array, *codec.Decoder, error) {
+	return readColumn(columnReader.column).page(mem, b, shared, t, rows, budget)
+}
+
+// readColumn reads n values of type t.
+type readColumn func(c columnReader, t arrow.DataType, n int) (*array.Data, error)
+
+// page is decodePage with this way to read the column.
+func (read readColumn) page(mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arrow.DataType, rows int, budget int64) (arrow.Array, *codec.Decoder, error) {
 	d, err := codec.NewDecoder(b, budget)
 	if err != nil {
 		return nil, nil, err
 	}
 	d.Share(shared)
-	c := columnReader{d, mem}
-	data, err := c.column(t, rows)
+	data, err := read(columnReader{d, mem}, t, rows)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -46,7 +53,11 @@ func (c columnReader) column(t arrow.DataType, n int) (*array.Data, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.values(t, n, validity, nulls)
+}
 
+// values reads what follows the validity of a column.
+func (c columnReader) values(t arrow.DataType, n int, validity *memory.Buffer, nulls int) (_ *array.Data, err error) {
 	bufs := []*memory.Buffer{validity}
 	var children []arrow.ArrayData
 	switch t := t.(type) {

@@ -1,7 +1,9 @@
 package format
 
 import (
+	"math/bits"
 	"strings"
+	"sync"
 	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -41,4 +43,55 @@ func (u unzeroed) Reallocate(size int, old []byte) []byte {
 	b := u.Allocate(size)
 	copy(b, old)
 	return b
+}
+
+// Recycled is Unzeroed for a program that releases its arrays. It gives out freed buffers again, because those are still in the caches of the
+// processor, and need no page faults. Nothing may refer to a buffer after it is freed. Safe for concurrent use.
+var Recycled memory.Allocator = new(recycled)
+
+// recycled has a pool for each size class. The garbage collector empties those that are not in use.
+type recycled struct {
+	classes [bits.UintSize * classesPerDoubling]sync.Pool // of *byte
+}
+
+const classesPerDoubling = 8
+
+// classOf returns the smallest size class for at least zeroedBelow bytes, and the size of its buffers.
+func classOf(size int) (class, bytes int) {
+	shift := bits.Len(uint(size-1)) - bits.Len(classesPerDoubling)
+	steps := (size-1)>>shift + 1
+	return shift*classesPerDoubling + steps, steps << shift
+}
+
+// Allocate implements memory.Allocator.
+func (r *recycled) Allocate(size int) []byte {
+	if size < zeroedBelow {
+		return Unzeroed.Allocate(size)
+	}
+	class, bytes := classOf(size)
+	if start, found := r.classes[class].Get().(*byte); found {
+		return unsafe.Slice(start, bytes)[:size]
+	}
+	return Unzeroed.Allocate(bytes)[:size]
+}
+
+// Reallocate implements memory.Allocator.
+func (r *recycled) Reallocate(size int, old []byte) []byte {
+	if size <= cap(old) {
+		return old[:size]
+	}
+	b := r.Allocate(size)
+	copy(b, old)
+	r.Free(old)
+	return b
+}
+
+// Free implements memory.Allocator.
+func (r *recycled) Free(b []byte) {
+	if cap(b) < zeroedBelow {
+		return
+	}
+	if class, bytes := classOf(cap(b)); bytes == cap(b) {
+		r.classes[class].Put(unsafe.SliceData(b))
+	}
 }

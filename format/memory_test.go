@@ -1,6 +1,7 @@
 package format
 
 import (
+	"math/bits"
 	"testing"
 	"unsafe"
 
@@ -34,6 +35,21 @@ func TestUnzeroed(t *testing.T) {
 		buf.Resize(10)
 		if buf.Len() != 10 {
 			t.Errorf("shrunk: %d bytes; want 10", buf.Len())
+		}
+	}
+}
+
+// TestSizeClasses: a buffer is large enough, wastes at most an eighth, and goes back to the class that it came from.
+func TestSizeClasses(t *testing.T) {
+	sizes := map[int]int{} // by class
+	for size := zeroedBelow; size < 1<<30; size += size / 61 {
+		for _, size := range []int{size, 1 << bits.Len(uint(size)), 1<<bits.Len(uint(size)) + 1} {
+			class, bytes := classOf(size)
+			again, same := classOf(bytes)
+			if bytes < size || bytes > size+size/8 || again != class || same != bytes || sizes[class] != 0 && sizes[class] != bytes {
+				t.Fatalf("%d bytes: class %d of %d bytes, which are in class %d of %d; that class had %d", size, class, bytes, again, same, sizes[class])
+			}
+			sizes[class] = bytes
 		}
 	}
 }

@@ -174,6 +174,10 @@ func (d *Dictionaries) of(column int) *codec.SharedTexts {
 // the column's type, the error wraps ErrCorrupt, or ErrTooLarge if that would
 // take more than budget bytes.
 func DecodePages(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
+	return decodePages(columnReader.column, mem, s, rows, pages, shared, budget)
+}
+
+func decodePages(read readColumn, mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
 	if rows < 0 || rows > BlockRows || len(pages) != s.NumFields() {
 		return nil, fmt.Errorf("%w: %d pages of %d rows for %d columns", ErrCorrupt, len(pages), rows, s.NumFields())
 	}
@@ -185,7 +189,7 @@ func DecodePages(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte
 		}
 	}()
 	for i, f := range s.Fields() {
-		a, d, err := decodePage(mem, pages[i], shared.of(i), f.Type, rows, budget)
+		a, d, err := read.page(mem, pages[i], shared.of(i), f.Type, rows, budget)
 		switch {
 		case errors.Is(err, ErrTooLarge):
 			return nil, fmt.Errorf("page of column %s: %w", f.Name, err)
@@ -199,5 +203,19 @@ func DecodePages(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte
 		}
 	}
 
-	return array.NewRecordBatch(s, columns, int64(rows)), nil
+	return array.NewRecordBatch(withTypesOf(columns, s), columns, int64(rows)), nil
+}
+
+// withTypesOf returns s, or a copy if one of the columns has another type.
+func withTypesOf(columns []arrow.Array, s *arrow.Schema) *arrow.Schema {
+	fields := s.Fields()
+	same := true
+	for i, a := range columns {
+		same = same && a.DataType().ID() == fields[i].Type.ID()
+		fields[i].Type = a.DataType()
+	}
+	if same {
+		return s
+	}
+	return arrow.NewSchema(fields, nil)
 }

@@ -283,5 +283,10 @@ func FuzzDecodePages(f *testing.F) {
 		if err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, codec.ErrTooLarge) {
 			t.Errorf("error %v is of neither kind", err)
 		}
+
+		unexpanded, failed := DecodeUnexpanded(memory.DefaultAllocator, one, int(rows), [][]byte{page}, shared, fuzzBudget)
+		if failed == nil && err == nil && !identical(expand(unexpanded.Column(0)), batch.Column(0)) {
+			t.Error("the unexpanded rows differ")
+		}
 	})
 }

@@ -94,6 +94,12 @@ func (t *Text) Read(rows []int32) Strings {
 	return t.plain.read(rows)
 }
 
+// NextHasCodes reports whether the next run has byte strings whose view has codes.
+func (d *Decoder) NextHasCodes() bool {
+	next, err := d.peek()
+	return err == nil && (next.enc == Constant || next.enc == Dictionary || next.enc == Shared)
+}
+
 // ViewStrings reads the next n byte strings as a view. Before values are read,
 // Check or CheckRows must succeed.
 func (d *Decoder) ViewStrings(n int) (*Text, error) {

@@ -80,3 +80,21 @@ func getSplit(d *Decoder, dst []uint64) error {
 	}
 	return nil
 }
+
+// NextIsNarrow reports whether the next run has 128-bit integers that all fit 64 bits.
+func (d *Decoder) NextIsNarrow() bool {
+	next, err := d.peek()
+	return err == nil && next.enc == Narrow
+}
+
+// GetNarrow reads the low words of the next len(dst) 128-bit integers. NextIsNarrow must be true.
+func (d *Decoder) GetNarrow(dst []uint64) error {
+	n, err := d.node(Wide, len(dst), 1)
+	if err != nil {
+		return err
+	}
+	if err := n.noParam(); err != nil {
+		return err
+	}
+	return getInts(d, dst, 1)
+}

@@ -1,0 +1,25 @@
+package wire
+
+import "context"
+
+// Decoding tells a client how to decode the stored pages of a result. It is for programs that write the rows in another format at once.
+type Decoding struct {
+	// Recycle decodes into format.Recycled. The caller must not refer to a value, such as a string, after it has released its batch.
+	Recycle bool
+
+	// Unexpanded lets a batch have the types of format.DecodeUnexpanded, instead of those of the result.
+	Unexpanded bool
+}
+
+type decodingKey struct{}
+
+// WithDecoding returns a context whose queries have these options.
+func WithDecoding(ctx context.Context, d Decoding) context.Context {
+	return context.WithValue(ctx, decodingKey{}, d)
+}
+
+// DecodingOf returns the options in ctx.
+func DecodingOf(ctx context.Context) Decoding {
+	d, _ := ctx.Value(decodingKey{}).(Decoding)
+	return d
+}

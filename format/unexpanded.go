@@ -1,0 +1,91 @@
+package format
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/format/kern"
+)
+
+// DecodeUnexpanded is DecodePages for a reader that would shrink the values again. It leaves two kinds of columns as they are stored:
+//
+//	string, binary    an *array.Dictionary with uint16 codes, if the page has codes. Some of its values may have no row.
+//	decimal(p, s)     an *array.Decimal64, if p is at most 18, and s is from 0 to p
+//
+// So the schema of the batch may differ from s, and from block to block. [Expanded] gives the types of s.
+func DecodeUnexpanded(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
+	return decodePages(columnReader.unexpanded, mem, s, rows, pages, shared, budget)
+}
+
+// Expanded returns the type of a column, given that of its array from [DecodeUnexpanded] or [DecodePages].
+func Expanded(t arrow.DataType) arrow.DataType {
+	switch t := t.(type) {
+	case *arrow.DictionaryType:
+		return t.ValueType
+	case *arrow.Decimal64Type:
+		return &arrow.Decimal128Type{Precision: t.Precision, Scale: t.Scale}
+	}
+	return t
+}
+
+// unexpanded is column for DecodeUnexpanded.
+func (c columnReader) unexpanded(t arrow.DataType, n int) (*array.Data, error) {
+	validity, nulls, err := c.validity(n)
+	if err != nil {
+		return nil, err
+	}
+
+	d, isDecimal := t.(*arrow.Decimal128Type)
+	switch {
+	case isText(t) && c.NextHasCodes():
+		return c.coded(t, n, validity, nulls)
+	case isDecimal && 0 <= d.Scale && d.Scale <= d.Precision && d.Precision <= 18 && c.NextIsNarrow():
+		return c.narrow(d, n, validity, nulls)
+	}
+	return c.values(t, n, validity, nulls)
+}
+
+func (c columnReader) narrow(t *arrow.Decimal128Type, n int, validity *memory.Buffer, nulls int) (*array.Data, error) {
+	b, err := c.buffer(n * 8)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.GetNarrow(wordsOf[uint64](b)); err != nil {
+		return nil, err
+	}
+	return owned(&arrow.Decimal64Type{Precision: t.Precision, Scale: t.Scale}, n, []*memory.Buffer{validity, b}, nil, nulls), nil
+}
+
+func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nulls int) (*array.Data, error) {
+	text, err := c.ViewStrings(n)
+	if err != nil {
+		return nil, err
+	}
+	values, codes, _ := text.Codes()
+	distinct := len(values.Offsets) - 1
+	if distinct > math.MaxUint16+1 {
+		return nil, fmt.Errorf("a dictionary of %d values for %d rows", distinct, n)
+	}
+	if shared, _, _ := text.Shared(); shared == nil { // they may be in the page, which is the caller's
+		values.Data = slices.Clone(values.Data)
+	}
+
+	vectors := (n + kern.Vector - 1) / kern.Vector
+	b, err := c.buffer(vectors * kern.Vector * 2)
+	if err != nil {
+		return nil, err
+	}
+	for k := range vectors {
+		codes.ReadCodes((*[kern.Vector]uint16)(wordsOf[uint16](b)[k*kern.Vector:]), k, 0)
+	}
+
+	dictionary := owned(t, distinct, []*memory.Buffer{nil, memory.NewBufferBytes(arrow.GetBytes(values.Offsets)), memory.NewBufferBytes(values.Data)}, nil, 0)
+	defer dictionary.Release()
+	data := owned(&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: t}, n, []*memory.Buffer{validity, b}, nil, nulls)
+	data.SetDictionary(dictionary)
+	return data, nil
+}
