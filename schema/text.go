@@ -43,6 +43,10 @@ func TextOf(a arrow.Array) AppendText {
 		return func(dst []byte, i int) []byte { return appendFloat(dst, float64(a.Value(i)), 32) }
 	case *array.Float64:
 		return func(dst []byte, i int) []byte { return appendFloat(dst, a.Value(i), 64) }
+	case *array.Decimal64:
+		scale := a.DataType().(*arrow.Decimal64Type).Scale
+		values := a.Values()
+		return func(dst []byte, i int) []byte { return appendSmallDecimal(dst, int64(values[i]), scale) }
 	case *array.Decimal128:
 		scale := a.DataType().(*arrow.Decimal128Type).Scale
 		return func(dst []byte, i int) []byte { return appendDecimal(dst, a.Value(i), scale) }
@@ -132,15 +136,15 @@ func appendFloat(dst []byte, v float64, bits int) []byte {
 
 // appendDecimal writes all digits of the scale: 2.50 of decimal(9,2).
 func appendDecimal(dst []byte, v decimal128.Num, scale int32) []byte {
+	if _, small := smallDecimal(v); small && scale >= 0 {
+		return appendSmallDecimal(dst, int64(v.LowBits()), scale)
+	}
+
 	start := len(dst)
 	if v.HighBits() < 0 {
 		dst = append(dst, '-')
 		start++
 	}
-	if n, small := smallDecimal(v); small && scale >= 0 {
-		return withPoint(appendDigits(dst, n, int(scale)+1), start, scale)
-	}
-
 	dst = appendUnscaled(dst, v)
 	if v.Sign() != 0 {
 		for ; scale < 0; scale++ {
@@ -148,6 +152,20 @@ func appendDecimal(dst []byte, v decimal128.Num, scale int32) []byte {
 		}
 	}
 	return withPoint(dst, start, scale)
+}
+
+// appendSmallDecimal is appendDecimal for 64 bits and a scale that is not negative.
+func appendSmallDecimal(dst []byte, v int64, scale int32) []byte {
+	if v < 0 {
+		dst = append(dst, '-')
+	}
+	start := len(dst)
+	dst = appendDigits(dst, magnitude(v), int(scale)+1)
+	if scale != 2 {
+		return withPoint(dst, start, scale)
+	}
+	cents := dst[len(dst)-2:] // most decimals are money
+	return append(dst[:len(dst)-2], '.', cents[0], cents[1])
 }
 
 // appendWideDecimal is appendDecimal for decimal256, whose scale is not negative.

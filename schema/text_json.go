@@ -21,7 +21,7 @@ func CellOf(a arrow.Array) AppendText {
 func JSONOf(a arrow.Array) AppendText {
 	switch a := a.(type) {
 	case *array.Boolean, *array.Int8, *array.Int16, *array.Int32, *array.Int64,
-		*array.Uint8, *array.Uint16, *array.Uint32, *array.Uint64, *array.Decimal128, *array.Decimal256:
+		*array.Uint8, *array.Uint16, *array.Uint32, *array.Uint64, *array.Decimal64, *array.Decimal128, *array.Decimal256:
 		return TextOf(a)
 	case *array.Float16, *array.Float32, *array.Float64:
 		return jsonFloat(TextOf(a))

@@ -1,7 +1,7 @@
 package sink
 
 import (
-	"encoding/binary"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/schema"
@@ -9,69 +9,70 @@ import (
 
 const (
 	memoBits    = 12
-	memoRows    = 128 // are fetched at once
-	memoColumns = 64  // wider rows are written without memos, which take 133 KiB each
+	memoBytes   = 64 << 10 // of texts; then a memo begins again
+	memoRows    = 512      // smaller batches are written without memos
+	memoColumns = 64       // and so are wider rows, because a memo takes up to 150 KiB
 )
 
-// memo remembers the texts of recent values of a column, because copying a date or a price is several times as fast as writing it. The key
+// memo remembers the cells of recent values of a column, because finding a date or a price is several times as fast as writing it. The key
 // of a value is its bits.
 type memo struct {
-	cells [1 << memoBits]memoCell // by hash
-
-	keys [memoRows]uint64   // of the next rows
-	near [memoRows]memoCell // the cells of these keys
+	slots [1 << memoBits]memoSlot // by hash
+	texts []byte
+	keys  [runRows]uint64 // of the next rows
 
 	rows, misses int
 }
 
-type memoCell struct {
-	key  uint64
-	text short // its last byte is the length; 0: none
+// memoSlot says where the text of a key is. No text is empty, so the zero value has none.
+type memoSlot struct {
+	key        uint64
+	start, end uint32
 }
 
-func (c *memoCell) length() int { return int(c.text.c >> 56) }
-
-// short is a text in words, so that copying it needs no call.
-type short struct{ a, b, c uint64 }
-
-const shortBytes = 24
-
-func shortOf(b []byte) short {
-	return short{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])}
-}
-
-func (s short) put(b []byte) {
-	binary.LittleEndian.PutUint64(b, s.a)
-	binary.LittleEndian.PutUint64(b[8:], s.b)
-	binary.LittleEndian.PutUint64(b[16:], s.c)
-}
-
-func (m *memo) cellOf(key uint64) *memoCell { return &m.cells[key*0x9e3779b97f4a7c15>>(64-memoBits)] }
-
-// fetch looks up some rows together, so that the processor waits for their cells at the same time. It returns false if the values do not
-// fit a key, or if most of them are new.
+// fetch reads the keys of the next rows. It returns false if the values do not fit a key, or if most of them are new.
 func (m *memo) fetch(a arrow.Array, from, to int) bool {
-	if m.misses > 2*len(m.cells)+m.rows/2 || !m.readKeys(a, from, to) {
+	if m.misses > 2*len(m.slots)+m.rows/2 || !m.readKeys(a, from, to) {
 		return false
 	}
-	m.rows += to - from
-	for i, key := range m.keys[:to-from] {
-		cell := m.cellOf(key)
-		m.near[i].key = cell.key
-		m.near[i].text = cell.text
+	if len(m.texts) > memoBytes {
+		clear(m.slots[:])
+		m.texts = m.texts[:0]
 	}
+	m.rows += to - from
 	return true
 }
 
-// remember notes the text of fetched row i.
-func (m *memo) remember(i int, text []byte) {
-	m.misses++
-	if len(text) < shortBytes && cap(text) >= shortBytes {
-		s := shortOf(text[:shortBytes])
-		s.c = s.c<<8>>8 | uint64(len(text))<<56
-		*m.cellOf(m.keys[i]) = memoCell{m.keys[i], s}
+// setCells sets the cells of the fetched rows that are not null. They are valid until the next fetch.
+func (m *memo) setCells(r run, c *lineColumn) {
+	for i := m.setKnown(r, 0); i < r.to-r.from; i = m.setKnown(r, i+1) {
+		if c.nulls != nil && c.nulls.IsNull(r.from+i) {
+			continue
+		}
+		m.misses++
+		start := len(m.texts)
+		m.texts = slices.Grow(c.appendCell(m.texts, r.from+i), shortBytes)
+		*m.slotOf(m.keys[i]) = memoSlot{m.keys[i], uint32(start), uint32(len(m.texts))}
+		r.cells[i*r.width] = m.texts[start:]
 	}
 }
+
+// setKnown sets cells from position i on, and returns the position of the first one whose key is new. It has no calls; see joinShort.
+//
+//go:noinline
+func (m *memo) setKnown(r run, i int) int {
+	texts := m.texts
+	for keys := m.keys[:r.to-r.from]; i < len(keys); i++ {
+		s := m.slotOf(keys[i])
+		if s.key != keys[i] || s.end == 0 {
+			break
+		}
+		r.cells[i*r.width] = texts[s.start:s.end]
+	}
+	return i
+}
+
+func (m *memo) slotOf(key uint64) *memoSlot { return &m.slots[key*0x9e3779b97f4a7c15>>(64-memoBits)] }
 
 func (m *memo) readKeys(a arrow.Array, from, to int) bool {
 	values := a.Data().Buffers()[1].Bytes()
