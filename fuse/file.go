@@ -193,21 +193,39 @@ var (
 
 // Read returns as many bytes as dest has, and fewer only at the end of the file.
 func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
-	b, err := patiently(ctx, func(ctx context.Context) ([]byte, error) {
-		first, err := h.file.BytesAt(ctx, off, len(dest))
-		if err != nil || len(first) == len(dest) { // within one piece, so nothing is copied
+	l, err := patiently(ctx, func(ctx context.Context) (part.Loan, error) {
+		first, err := h.file.Borrow(ctx, off, len(dest))
+		if err != nil || len(first.Bytes) == len(dest) { // within one piece, so nothing is copied
 			return first, err
 		}
-		n := copy(dest, first)
+		n := copy(dest, first.Bytes)
+		first.Return()
 		more, err := h.file.ReadAt(ctx, dest[n:], off+int64(n))
-		return dest[:n+more], err
+		return part.Loan{Bytes: dest[:n+more]}, err
 	})
 	if err != nil && err != io.EOF {
 		return nil, h.n.failed("read", err)
 	}
-	h.n.m.counters.bytes.Add(int64(len(b)))
-	return fuse.ReadResultData(b), 0
+	h.n.m.counters.bytes.Add(int64(len(l.Bytes)))
+	return lentResult{l}, 0
 }
+
+// lentResult is the answer to a read, with bytes of the cache.
+type lentResult struct{ loan part.Loan }
+
+// Size implements fuse.ReadResult.
+func (r lentResult) Size() int { return len(r.loan.Bytes) }
+
+// Slices returns the bytes without a copy. go-fuse prefers it to Bytes, and calls Done when the kernel has them.
+func (r lentResult) Slices() ([][]byte, fuse.Status) { return [][]byte{r.loan.Bytes}, fuse.OK }
+
+// Bytes implements fuse.ReadResult. It copies, because go-fuse calls Done before it writes this result.
+func (r lentResult) Bytes(dest []byte) ([]byte, fuse.Status) {
+	return dest[:copy(dest, r.loan.Bytes)], fuse.OK
+}
+
+// Done implements fuse.ReadResult.
+func (r lentResult) Done() { r.loan.Return() }
 
 // Lseek finds the unused bytes in front of a footer, so that cp and rsync do not copy them.
 func (h *handle) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {

@@ -4,14 +4,17 @@ import (
 	"context"
 	"runtime"
 
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
 )
 
 // Cache keeps the plans and the pieces of files in memory, and bounds the work that makes them. It may serve any number of files. It is safe
 // for concurrent use.
 type Cache struct {
 	plans, pieces *pool
-	layouts       string // directory
+	memory        memory.Allocator // for pieces
+	layouts       string           // directory
 
 	work    context.Context // of everything that is being made
 	stop    context.CancelFunc
@@ -24,9 +27,10 @@ type Cache struct {
 func NewCache(memory int64, layouts string) *Cache {
 	const workerBytes = 32 << 20 // of memory
 	workers := min(max(memory/workerBytes, 2), 2*int64(runtime.GOMAXPROCS(0)))
-	c := &Cache{layouts: layouts, workers: make(chan struct{}, workers)}
+	c := &Cache{memory: format.Recycled, layouts: layouts, workers: make(chan struct{}, workers)}
 	c.plans = newPool(memory/8, memory/8)
 	c.pieces = newPool(memory*3/8, memory/32) // few finished pieces: the page cache has them, and reused memory needs no page faults
+	c.pieces.free = func(piece any) { format.Recycled.Free(piece.([]byte)) }
 	c.work, c.stop = context.WithCancel(context.Background())
 	return c
 }
@@ -34,6 +38,7 @@ func NewCache(memory int64, layouts string) *Cache {
 // NewServerCache is NewCache for a program whose readers have no page cache. It keeps pieces after they were read.
 func NewServerCache(memory int64) *Cache {
 	c := NewCache(memory, "")
+	c.memory = format.Unzeroed
 	c.pieces = newPool(memory*5/8, memory*5/8)
 	return c
 }

@@ -94,51 +94,75 @@ func (f *File) SeekData(off int64, hole bool) (int64, bool) {
 	return off, true
 }
 
-// ReadAt fills b from an offset. Only at the end of the file it reads less, and then returns io.EOF. Its other errors are those of BytesAt.
+// ReadAt fills b from an offset. Only at the end of the file it reads less, and then returns io.EOF. Its other errors are those of Borrow.
 func (f *File) ReadAt(ctx context.Context, b []byte, off int64) (n int, err error) {
 	for n < len(b) {
-		some, err := f.BytesAt(ctx, off+int64(n), len(b)-n)
+		some, err := f.Borrow(ctx, off+int64(n), len(b)-n)
 		if err != nil {
 			return n, err
 		}
-		n += copy(b[n:], some)
+		n += copy(b[n:], some.Bytes)
+		some.Return()
 	}
 	return n, nil
 }
 
+// BytesAt is Borrow for a caller that may need the bytes for long. They stay valid, but do not count for the memory of the cache any more.
+func (f *File) BytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
+	l, err := f.Borrow(ctx, off, most)
+	if l.piece != nil {
+		l.piece.shared.Store(true)
+	}
+	l.Return()
+	return l.Bytes, err
+}
+
+// Loan has bytes of a file, without a copy. They must not be changed.
+type Loan struct {
+	Bytes []byte
+
+	piece *entry // nil: the bytes are not those of a piece
+	pool  *pool
+}
+
+// Return ends the loan; the memory may then get other bytes. It must be called once, and soon, because other readers may wait for memory.
+func (l Loan) Return() {
+	if l.piece != nil {
+		l.pool.release(l.piece, int64(len(l.Bytes)))
+	}
+}
+
 var zeros [256 << 10]byte
 
-// BytesAt returns 1 to most bytes from an offset that is not negative, without a copy: the caller must not change them. At the end of the file
-// it returns io.EOF. Besides the errors of the lake, it fails with fault.Corrupt if the rows do not fit the layout.
-func (f *File) BytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
+// Borrow returns 1 to most bytes from an offset that is not negative. At the end of the file it returns io.EOF. Besides the errors of the
+// lake, it fails with fault.Corrupt if the rows do not fit the layout. A caller that has a loan must not ask for another one.
+func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 	if off >= f.size {
-		return nil, io.EOF
+		return Loan{}, io.EOF
 	}
 	end, piece, unused := f.extent(off)
 	n := min(end-off, int64(most))
 	switch {
 	case unused:
-		return zeros[:min(n, int64(len(zeros)))], nil
+		return Loan{Bytes: zeros[:min(n, int64(len(zeros)))]}, nil
 	case piece >= 0:
-		return f.pieceAt(ctx, piece, off-f.pieces[piece].at, n)
+		return f.borrowPiece(ctx, piece, off-f.pieces[piece].at, n)
 	case off < int64(len(f.head)):
-		return f.head[off:][:n], nil
+		return Loan{Bytes: f.head[off:][:n]}, nil
 	}
-	return f.footer[off-f.footerAt():][:n], nil
+	return Loan{Bytes: f.footer[off-f.footerAt():][:n]}, nil
 }
 
-// pieceAt returns n bytes of piece i.
-func (f *File) pieceAt(ctx context.Context, i int, from, n int64) ([]byte, error) {
+// borrowPiece returns n bytes of piece i.
+func (f *File) borrowPiece(ctx context.Context, i int, from, n int64) (Loan, error) {
 	e, err := f.cache.get(ctx, f.cache.pieces, f.key(i), f.pieces[i].size, func(ctx context.Context, e *entry) { f.make(ctx, i, e) })
 	if err != nil {
-		return nil, err
+		return Loan{}, err
 	}
-
-	defer f.cache.pieces.release(e, n)
 	if half := f.pieces[i].size / 2; from <= half && half < from+n && f.pieces[i].column == allColumns {
 		f.makeNext(i + 1)
 	}
-	return e.value.([]byte)[from:][:n], nil
+	return Loan{e.value.([]byte)[from:][:n], e, f.cache.pieces}, nil
 }
 
 // makeNext makes a piece in the background while a program reads the one before it.

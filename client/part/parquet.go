@@ -168,7 +168,9 @@ func (p *parquetFiles) place(c chunk, at int64, column int, layout wire.Layout, 
 func (p *parquetFiles) encode(dst []byte, f arrow.Field, chunks []chunk, rows []arrow.Array) (_ []byte, err error) {
 	leaves := make([][]schema.Leaf, len(chunks))
 	for _, a := range rows {
-		a, err := sink.ToParquet(a, f.Type)
+		if !arrow.TypeEqual(format.Expanded(a.DataType()), f.Type) {
+			a, err = sink.ToParquet(a, f.Type)
+		}
 		if err != nil {
 			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", f.Name, err).WithHint("read the table as Arrow, CSV or NDJSON")
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/bits"
 
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/zeebo/xxh3"
 )
@@ -24,19 +25,38 @@ type slot struct {
 	code uint32
 }
 
-// encodeTexts returns the dictionary of a leaf, and the code of each value. It returns false if there are more than so many distinct ones.
-func encodeTexts(parts []schema.Leaf, distinct, values int) (d *dictionary, codes []uint32, ok bool) {
+// encodeTexts returns the dictionary of a leaf, and sets the code of each value. It returns false if there are more than so many distinct ones.
+func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *dictionary, ok bool) {
 	width := uint(max(6, 2+bits.Len(uint(distinct))))
 	d = &dictionary{texts: make([][]byte, 0, distinct), slots: make([]slot, 1<<width), shift: 64 - width}
-	codes = make([]uint32, values)
-	rest := codes
 	for _, part := range parts {
-		if part.Count() > 0 && !d.encode(rest[:part.Count()], part) {
-			return nil, nil, false
+		encode := d.encode
+		if _, hasCodes := part.Values.(*array.Dictionary); hasCodes {
+			encode = d.recode
 		}
-		rest = rest[part.Count():]
+		if part.Count() > 0 && !encode(codes[:part.Count()], part) {
+			return nil, false
+		}
+		codes = codes[part.Count():]
 	}
-	return d, codes, true
+	return d, true
+}
+
+// recode is encode for a leaf that has the codes of its page. It looks up each of their texts once.
+func (d *dictionary) recode(codes []uint32, l schema.Leaf) bool {
+	a := l.Values.(*array.Dictionary)
+	known := make([]uint32, a.Dictionary().Len()) // the code plus 1, by that of the page
+	for i, stored := range present(codesOf(a), l)[:len(codes)] {
+		if known[stored] == 0 {
+			code, ok := d.codeOf(schema.BytesAt(a.Dictionary(), int(stored)))
+			if !ok {
+				return false
+			}
+			known[stored] = code + 1
+		}
+		codes[i] = known[stored] - 1
+	}
+	return true
 }
 
 // encode sets the codes of the values of a leaf. The common case, a short text in the slot of its hash, needs no call.

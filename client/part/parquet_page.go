@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"math/bits"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -133,7 +135,10 @@ func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 		return appendValues(c.appendLevels(b, parts), c.leaf, parts), nil
 	}
 
-	d, codes, ok := encodeTexts(parts, c.Distinct, c.Values)
+	scratch := format.Recycled.Allocate(4 * c.Values)
+	defer format.Recycled.Free(scratch)
+	codes := arrow.GetData[uint32](scratch)
+	d, ok := encodeTexts(codes, parts, c.Distinct)
 	if !ok || len(d.texts) != c.Distinct || d.bytes != c.DistinctBytes {
 		return nil, fmt.Errorf("other distinct values than the %d of %d bytes in the layout", c.Distinct, c.DistinctBytes)
 	}

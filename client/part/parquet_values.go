@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/decimal"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -30,6 +31,16 @@ func appendValues(b []byte, l *leaf, parts []schema.Leaf) []byte {
 			b = appendWords(b, present(a.Uint16Values(), part))
 		case *array.Decimal128:
 			b = appendDecimals(b, l, present(a.Values(), part))
+		case *array.Decimal64:
+			if l.physical == typeInt32 {
+				b = appendWords(b, present(a.Values(), part))
+			} else {
+				b = appendMemory(b, part, 8)
+			}
+		case *array.Dictionary:
+			for _, code := range present(codesOf(a), part) {
+				b = appendText(b, schema.BytesAt(a.Dictionary(), int(code)))
+			}
 		case *array.String, *array.Binary:
 			offsets, all := textsOf(part)
 			for i := range part.Count() {
@@ -79,7 +90,7 @@ func appendMemory(b []byte, l schema.Leaf, width int) []byte {
 	return b
 }
 
-func appendWords[T int8 | int16 | uint8 | uint16](b []byte, values []T) []byte {
+func appendWords[T int8 | int16 | uint8 | uint16 | decimal.Decimal64](b []byte, values []T) []byte {
 	b, words := extend(b, 4*len(values))
 	for i, v := range values {
 		le.PutUint32(words[4*i:], uint32(int32(v)))
@@ -141,6 +152,8 @@ func textsOf(l schema.Leaf) (offsets []int32, all []byte) {
 	}
 	return offsetsOf(run{l.Values, 0, l.Values.Len()}), all
 }
+
+func codesOf(a *array.Dictionary) []uint16 { return a.Indices().(*array.Uint16).Values() }
 
 func appendText(b, text []byte) []byte {
 	return append(le.AppendUint32(b, uint32(len(text))), text...)

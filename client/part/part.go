@@ -47,7 +47,7 @@ type Lake interface {
 	// Layout describes the rows of a segment.
 	Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error)
 
-	// Scan runs q. A batch is valid until the next iteration, unless it is retained.
+	// Scan runs q. A batch is valid until the next iteration, unless it is retained. It may have the types that wire.Decoding in ctx allows.
 	Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 }
 
@@ -123,7 +123,7 @@ func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
 func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s) }
 
 // Open returns the file of a part. It asks for the layout of the segment, unless the cache has the file or its layout, and for the rows of a
-// small file. Besides the errors of File.BytesAt, it fails with fault.Internal if the layout does not fit the catalog.
+// small file. Besides the errors of File.Borrow, it fails with fault.Internal if the layout does not fit the catalog.
 func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*File, error) {
 	const pieceBytes, fileBytes = 400, 1 << 10 // of the plan and the footer; estimates
 	pieces := p.Segment.Blocks
@@ -176,7 +176,9 @@ func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*fil
 
 	opened := &file{plan: plan, files: f, cache: cache, rows: layout.Rows, size: size, streams: map[int]stream{}}
 	if len(plan.pieces) == 1 && plan.end <= smallFile {
-		_, err = (&File{opened, lake, p}).pieceAt(ctx, 0, 0, 0)
+		var none Loan
+		none, err = (&File{opened, lake, p}).borrowPiece(ctx, 0, 0, 0)
+		none.Return()
 	}
 	return opened, err
 }

@@ -327,6 +327,57 @@ func TestFiles(t *testing.T) {
 	}
 }
 
+// pageRows is enough rows for a block that a node sends as stored pages.
+const pageRows = 9000
+
+// TestFilesFromPages reads every type from stored pages, whose dictionaries and narrow decimals are not expanded.
+func TestFilesFromPages(t *testing.T) {
+	c := startLake(t)
+	createTable(t, c, "t", rowsOfAllTypes(t, pageRows))
+	checkTable(t, c, "t")
+}
+
+// plainLake has layouts without dictionaries, as a node may measure them for a segment of an older build.
+type plainLake struct{ part.Lake }
+
+func (l plainLake) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+	layout, err := l.Lake.Layout(ctx, req)
+	for _, c := range layout.Columns {
+		for _, leaves := range c.Leaves {
+			leaves[0].Distinct = 0
+			leaves[0].DistinctBytes = 0
+		}
+	}
+	return layout, err
+}
+
+// TestPlainChunksFromCodes: the layout decides whether a chunk has a dictionary, not the page.
+func TestPlainChunksFromCodes(t *testing.T) {
+	c := startLake(t)
+	createTable(t, c, "t", rowsOfAllTypes(t, pageRows))
+	coded, _ := openParts(t, c, "t", part.Parquet, newCache())
+
+	info, err := c.Table(t.Context(), "t", expr.At{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := c.Segments(t.Context(), "t", expr.At{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, err := part.NewFiles(part.Parquet, info.Schema.Schema())
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := part.Part{Table: "t", Segment: list.Segments[0], At: func(context.Context) expr.At { return expr.At{} }}
+	p.Segment.Bounds = nil
+	plain, err := files.Open(t.Context(), plainLake{c}, p, newCache())
+	if err != nil {
+		t.Fatal(err)
+	}
+	sameRows(t, part.Parquet, rowsOf(t, contents(t, plain)), rowsOf(t, contents(t, coded[0])))
+}
+
 // TestBlocks reads files of several blocks: whole ones, one with deleted rows, and one without any.
 func TestBlocks(t *testing.T) {
 	c := startLake(t)
@@ -379,6 +430,29 @@ func TestReadersShareLittleMemory(t *testing.T) {
 		})
 	}
 	readers.Wait()
+}
+
+// TestBytesOutliveTheirPiece: the memory of pieces is reused, but not that of a loan, or of the result of BytesAt.
+func TestBytesOutliveTheirPiece(t *testing.T) {
+	c := startLake(t)
+	createTable(t, c, "t", orders(12*format.BlockRows))
+	files, _ := openParts(t, c, "t", part.Arrow, newCache())
+	f := files[0]
+
+	const n = 64 << 10
+	loan, err := f.Borrow(t.Context(), n, n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer loan.Return()
+	kept, err := f.BytesAt(t.Context(), f.Size()/8, n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := contents(t, f)
+	if !bytes.Equal(loan.Bytes, all[n:][:n]) || !bytes.Equal(kept, all[f.Size()/8:][:n]) {
+		t.Error("bytes have changed while the rest of the file was read")
+	}
 }
 
 // TestNamesKeepTheirBytes fails if a release would give a name other bytes. Then raise Revision in name.go, and replace the name and the

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,9 +14,10 @@ import (
 // many readers would otherwise evict each other's pieces at every read. Readers get memory in the order in which they ask for it.
 type pool struct {
 	limit int64
-	keep  int64         // most bytes of entries that were read to their end
-	freed chan struct{} // gets an element when an entry may be evicted
-	turn  chan struct{} // has an element while a reader waits for memory
+	keep  int64           // most bytes of entries that were read to their end
+	free  func(value any) // is called for an evicted entry, unless that is shared; may be nil
+	freed chan struct{}   // gets an element when an entry may be evicted
+	turn  chan struct{}   // has an element while a reader waits for memory
 
 	mu        sync.Mutex
 	used      int64
@@ -50,6 +52,8 @@ type entry struct {
 	ready chan struct{}
 	value any
 	err   error
+
+	shared atomic.Bool // someone refers to value without being a user
 
 	// Guarded by pool.mu.
 	users  int
@@ -140,6 +144,9 @@ func (p *pool) add(key pieceKey, bytes int64) *entry {
 		p.unlist(oldest)
 		delete(p.all, oldest.key)
 		p.used -= oldest.bytes
+		if p.free != nil && !oldest.shared.Load() {
+			p.free(oldest.value)
+		}
 	}
 	e := &entry{key: key, bytes: bytes, ready: make(chan struct{}), users: 1}
 	p.all[key] = e

@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
@@ -103,7 +104,8 @@ func (f *File) render(ctx context.Context, first, end int, yield func([]byte)) e
 	next := first
 	missing := int64(f.rows[f.pieces[next].block])
 
-	for batch, err := range f.lake.Scan(ctx, f.query(ctx, first, end)) {
+	decoding := wire.Decoding{Recycle: true, Unexpanded: f.files.format != Arrow}
+	for batch, err := range f.lake.Scan(wire.WithDecoding(ctx, decoding), f.query(ctx, first, end)) {
 		if err == nil {
 			err = f.checkColumns(batch, f.pieces[first].column)
 		}
@@ -155,7 +157,7 @@ func (f *File) checkColumns(batch arrow.RecordBatch, column int) error {
 	}
 	same := int(batch.NumCols()) == want
 	for i := 0; same && i < want; i++ {
-		same = arrow.TypeEqual(batch.Column(i).DataType(), f.files.columns.Field(max(i, column)).Type)
+		same = arrow.TypeEqual(format.Expanded(batch.Column(i).DataType()), f.files.columns.Field(max(i, column)).Type)
 	}
 	if !same {
 		return fault.Errorf(fault.Internal, "a scan of table %q returned the columns %s", f.part.Table, batch.Schema())
@@ -167,7 +169,7 @@ func (f *File) checkColumns(batch arrow.RecordBatch, column int) error {
 func (f *File) finish(i int, rows []arrow.RecordBatch, yield func([]byte)) error {
 	const slack = 64 // encoders write whole words
 	size := f.pieces[i].size
-	data, err := f.encode(format.Unzeroed.Allocate(int(size) + slack)[:0], i, rows)
+	data, err := f.encode(f.cache.memory.Allocate(int(size) + slack)[:0], i, rows)
 	if fault.IsCode(err, fault.Unsupported) {
 		return err
 	}

@@ -80,6 +80,7 @@ when the mount is ready.`,
 // mount serves a mount until it ends.
 func (a *app) mount(ctx context.Context, dir string, opts fuse.Options, ingest bool) error {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(opts.MemoryBytes + programBytes))
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and the limit bounds it
 	supervisor := service.FindSupervisor(a.getenv)
 	opts.Logger = slog.New(slog.NewTextHandler(a.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	err := a.withClient(ctx, func(n *client.Client) error {
