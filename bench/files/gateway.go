@@ -22,7 +22,27 @@ import (
 
 // withGateway calls use with the URL of a new gateway, which has memory for all files.
 func (b *bench) withGateway(ctx context.Context, use func(url string) error) error {
-	cmd := b.tarn(ctx, "gateway", "--listen", "127.0.0.1:0", "--memory-limit", "4GiB")
+	return withServer(b.tarn(ctx, "gateway", "--listen", "127.0.0.1:0", "--memory-limit", "4GiB"), use)
+}
+
+// withFileServer calls use with the URL of Go's file server for root. Like the gateway it has a process of its own, because a client wakes
+// a goroutine of its own process sooner than another process.
+func withFileServer(ctx context.Context, root string, use func(url string) error) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	return withServer(exec.CommandContext(ctx, self, "-file-server", root), use)
+}
+
+// serveFiles is the process of withFileServer.
+func serveFiles(root string) {
+	fmt.Println("serving at", httptest.NewServer(http.FileServer(http.Dir(root))).URL)
+	select {}
+}
+
+// withServer calls use with the URL at the end of the first line that a new process prints.
+func withServer(cmd *exec.Cmd, use func(url string) error) error {
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
@@ -30,7 +50,7 @@ func (b *bench) withGateway(ctx context.Context, use func(url string) error) err
 	return withProcess(cmd, func() error {
 		line, err := bufio.NewReader(out).ReadString('\n')
 		if err != nil {
-			return fmt.Errorf("the gateway did not start: %w", err)
+			return fmt.Errorf("%s did not start: %w", cmd, err)
 		}
 		return use(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]))
 	})
@@ -142,33 +162,35 @@ func (b *bench) withCopy(ctx context.Context, paths []string, use func(gateway, 
 
 // serve compares the gateway with Go's file server, for files that both have in memory.
 func (b *bench) serve(ctx context.Context) error {
-	const target = 0.7
 	return b.withCopy(ctx, []string{"/lake?prefix=lines/"}, func(gateway, root string, files []file) error {
-		plain := httptest.NewServer(http.FileServer(http.Dir(root)))
-		defer plain.Close()
-		var bytes int64
-		for _, f := range files {
-			bytes += f.size
-		}
-
-		for _, size := range []int64{0, 1 << 20, 64 << 10} {
-			var ours, base timings
-			err := b.repeat(func() error {
-				return errors.Join(ours.add(func() error { return download(gateway, files, size) }), base.add(func() error { return download(plain.URL, files, size) }))
-			})
-			if err != nil {
-				return err
-			}
-			name := fmt.Sprintf("S3, ranges of %d KiB / `http.FileServer`", size>>10)
-			if size == 0 {
-				name = "S3, whole files / `http.FileServer`"
-			}
-			rate := func(t timings) string { return fmt.Sprintf("%.0f MB/s", float64(bytes)/t.median()/1e6) }
-			ratio := base.median() / ours.median()
-			b.figures = append(b.figures, figure{name, rate(ours), rate(base), fmt.Sprintf("%.2f", ratio), fmt.Sprintf("≥ %g", target), ratio < target})
-		}
-		return nil
+		return withFileServer(ctx, root, func(plain string) error { return b.compareServers(gateway, plain, files) })
 	})
+}
+
+func (b *bench) compareServers(gateway, plain string, files []file) error {
+	const target = 0.7
+	var bytes int64
+	for _, f := range files {
+		bytes += f.size
+	}
+
+	for _, size := range []int64{0, 1 << 20, 64 << 10} {
+		var ours, base timings
+		err := b.repeat(func() error {
+			return errors.Join(ours.add(func() error { return download(gateway, files, size) }), base.add(func() error { return download(plain, files, size) }))
+		})
+		if err != nil {
+			return err
+		}
+		name := fmt.Sprintf("S3, ranges of %d KiB / `http.FileServer`", size>>10)
+		if size == 0 {
+			name = "S3, whole files / `http.FileServer`"
+		}
+		rate := func(t timings) string { return fmt.Sprintf("%.0f MB/s", float64(bytes)/t.median()/1e6) }
+		ratio := base.median() / ours.median()
+		b.figures = append(b.figures, figure{name, rate(ours), rate(base), fmt.Sprintf("%.2f", ratio), fmt.Sprintf("≥ %g", target), ratio < target})
+	}
+	return nil
 }
 
 // download reads all files with one client for each core, in ranges of a size; 0: whole.

@@ -58,7 +58,11 @@ func main() {
 	flag.Int64Var(&b.rows, "rows", generate.WholesaleRows, "`number` of rows for the queries; the large file has twice as many")
 	flag.IntVar(&b.runs, "runs", 5, "`number` of runs of which the median counts")
 	flag.BoolVar(&b.fresh, "fresh", false, "load the lake again, for example after a change of the segment format")
+	root := flag.String("file-server", "", "only serve this `directory`; the work serve starts such a process")
 	flag.Parse()
+	if *root != "" {
+		serveFiles(*root)
+	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := b.run(ctx, *names)
