@@ -290,8 +290,8 @@ func TestBucketVault(t *testing.T) {
 	}
 }
 
-// newArchivingNode returns a node with three rows in vault tape, which were new ten years ago.
-func newArchivingNode(t *testing.T, f *fakeClock, policy string) *testNode {
+// newArchivingNode returns a node with the rows 1 to 3 in vault tape, without the deleted ones. They were new ten years ago.
+func newArchivingNode(t *testing.T, f *fakeClock, policy string, deleted ...int) *testNode {
 	t.Helper()
 	r := &testNode{t: t, dir: t.TempDir(), clock: f.config()}
 	r.addDisks(2)
@@ -300,9 +300,12 @@ func newArchivingNode(t *testing.T, f *fakeClock, policy string) *testNode {
 	r.query("CREATE TABLE t (id BIGINT, at DATE)")
 	today := r.node.clock.Now().UTC().Format(time.DateOnly)
 	r.query(fmt.Sprintf("INSERT INTO t VALUES (1, DATE '%s'), (2, DATE '%[1]s'), (3, DATE '%[1]s')", today))
+	for _, id := range deleted {
+		r.query(fmt.Sprint("DELETE FROM t WHERE id = ", id))
+	}
 	r.alter(wire.TableOptions{StoragePolicy: policy})
 	f.passed.Store(int64(10 * 365 * 24 * time.Hour))
-	r.untilArchived(3)
+	r.untilArchived(int64(3 - len(deleted)))
 	return r
 }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -15,18 +14,7 @@ import (
 
 // TestLedgerOfArchivedRows: a gateway can make every file but the data file, so queries of other rows still work.
 func TestLedgerOfArchivedRows(t *testing.T) {
-	var f fakeClock
-	r := &testNode{t: t, dir: t.TempDir(), clock: f.config()}
-	r.addDisks(2)
-	r.start()
-	r.addVault("tape")
-	r.query("CREATE TABLE t (id BIGINT, at DATE)")
-	today := r.node.clock.Now().UTC().Format(time.DateOnly)
-	r.query(fmt.Sprintf("INSERT INTO t VALUES (1, DATE '%s'), (2, DATE '%[1]s'), (3, DATE '%[1]s')", today))
-	r.query("DELETE FROM t WHERE id = 2")
-	r.alter(wire.TableOptions{StoragePolicy: "hot for 1 year, then vault tape; by at"})
-	f.passed.Store(int64(10 * 365 * 24 * time.Hour))
-	r.untilArchived(2)
+	r := newArchivingNode(t, &fakeClock{}, "hot for 1 year, then vault tape; by at", 2)
 
 	ledger, err := r.c.Ledger(t.Context(), wire.GetLedger{Name: "t"})
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 // deleted returns the rows that a file deletes.
 func (r reader) deleted(ctx context.Context, t *iceberg.Table, f iceberg.File) (index.RowNumbers, error) {
 	b, err := r.bodies.get(ctx, "rows of "+fileKey(t, f), forever, func(ctx context.Context) (body, error) {
-		bitmap, err := ask(ctx, r.user, r.lake.Deleted, wire.GetDeleted{Table: t.Table, Segment: iceberg.SegmentID(f.Entry.Segment), Since: f.Entry.Since})
+		bitmap, err := ask(ctx, r.user, r.lake.Deleted, wire.GetDeleted{Table: t.Table, Segment: wire.SegmentID(f.Entry.Segment), Since: f.Entry.Since})
 		return body{bytes: bitmap}, err
 	})
 	return b.bytes, err
@@ -46,7 +46,7 @@ func (r reader) positionDeletes(t *iceberg.Table, f iceberg.File) *lazyFile {
 	lake := positions{url: t.DataURL(f), count: f.Entry.Deleted, load: func(ctx context.Context) (index.RowNumbers, error) { return r.deleted(ctx, t, f) }}
 	blocks := format.BlocksOf(lake.count)
 	seg := wire.Segment{
-		ID: iceberg.SegmentID(f.Entry.Segment), Rows: lake.count, Blocks: blocks, Committed: icebergTime,
+		ID: wire.SegmentID(f.Entry.Segment), Rows: lake.count, Blocks: blocks, Committed: icebergTime,
 		Bounds: &schema.FileBounds{Parquet: int64(blocks*(blockRoom+len(lake.url))) + lake.count/8},
 	}
 	p := part.Part{Key: fileKey(t, f), Table: t.Name, Segment: seg, At: func(context.Context) expr.At { return expr.At{} }}

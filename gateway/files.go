@@ -24,7 +24,7 @@ func (r reader) stored(ctx context.Context, t *iceberg.Table, files []iceberg.Fi
 	for some := range slices.Chunk(files, wire.MaxStoredZones/len(s.Stored.Fields)) {
 		req := wire.GetStored{Table: t.Table, Schema: s.ID}
 		for _, f := range some {
-			req.Segments = append(req.Segments, iceberg.SegmentID(f.Entry.Segment))
+			req.Segments = append(req.Segments, wire.SegmentID(f.Entry.Segment))
 		}
 		segments, err := ask(ctx, r.user, r.lake.Stored, req)
 		if err != nil {
@@ -94,16 +94,16 @@ func (r reader) fileObject(ctx context.Context, t *iceberg.Table, f iceberg.File
 // dataFormat is the format of the data files of a schema.
 type dataFormat struct {
 	*part.Files
-	columns *arrow.Schema
+	columns int
 	widens  bool // a nested column has wider values than the stored ones
 }
 
-func dataFormatBytes(f dataFormat) int64 { return int64(1000 * f.columns.NumFields()) }
+func dataFormatBytes(f dataFormat) int64 { return int64(1000 * f.columns) }
 
 func (r reader) dataFile(ctx context.Context, t *iceberg.Table, f iceberg.File, seg wire.Segment) (*lazyFile, error) {
 	s := f.Schema
 	format, err := r.formats.get(ctx, memoKey(t, fmt.Sprint(s.ID)), forever, func(context.Context) (format dataFormat, err error) {
-		format.columns = s.File.Arrow()
+		format.columns = len(s.File.Fields)
 		format.widens = slices.ContainsFunc(s.Stored.Fields, func(f schema.Field) bool {
 			return schema.HasLeaves(f.Type) && !arrow.TypeEqual(f.Type, iceberg.FileType(f.Type))
 		})

@@ -129,6 +129,11 @@ func TestPagesHaveOneVersion(t *testing.T) {
 			t.Errorf("after the %s: %v; want %q", name, second, want[2:])
 		}
 	}
+
+	l.sql("DROP TABLE t")
+	if _, err := other.ListObjectsV2(Bucket, "t/", "", v2.NextContinuationToken, "", 2); err == nil || !strings.Contains(err.Error(), "dropped during the listing") {
+		t.Errorf("the next page of a dropped table: %v", err)
+	}
 }
 
 // TestAnotherLake: a gateway outlives its node, and a new lake has the same address, table ids and versions.

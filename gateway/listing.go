@@ -30,16 +30,29 @@ func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 		if !page.Enter(dir) {
 			continue
 		}
-		v, err := r.versionToList(ctx, dir, page)
-		if err == nil {
-			err = r.listVersion(ctx, dir, v, page)
-		}
-		if err != nil && !fault.IsCode(err, fault.TableNotFound) {
+		if err := r.listTable(ctx, dir, page); err != nil {
 			return err
 		}
 	}
 	if page.Full {
 		r.pins.put(pinKey(page.Last), page.Pin, r.cfg.now())
+	}
+	return nil
+}
+
+// listTable offers the files of a table, if it exists. It fails if the table is dropped after some of them were offered, because a short
+// listing would look complete.
+func (r reader) listTable(ctx context.Context, dir string, page *s3.Page) error {
+	v, begun, err := r.versionToList(ctx, dir, page)
+	if err == nil {
+		begun = true
+		err = r.listVersion(ctx, dir, v, page)
+	}
+	switch {
+	case !fault.IsCode(err, fault.TableNotFound):
+		return err
+	case begun:
+		return noSuchKey("table %q was dropped during the listing", placeOf(dir).table)
 	}
 	return nil
 }
@@ -61,23 +74,21 @@ func (r reader) list(ctx context.Context) (wire.TableList, error) {
 	return ask(ctx, r.user, func(ctx context.Context, _ struct{}) (wire.TableList, error) { return r.lake.List(ctx) }, struct{}{})
 }
 
-// versionToList returns the version of a directory: the one in its name, the one of the page before, or the newest.
-func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (*version, error) {
+// versionToList returns the version of a directory: the one in its name, the one of the page before, or the newest. It also reports
+// whether the page before has ended in the directory.
+func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_ *version, continues bool, _ error) {
 	at := placeOf(dir)
 	which := wire.GetLedger{Name: at.table}
 	pinned := placeOf(page.Pin + "/") // it has the id of the table instead of its name
-	continues := pinned.version != 0 && strings.HasPrefix(page.After, dir)
+	continues = pinned.version != 0 && strings.HasPrefix(page.After, dir)
 	if continues {
 		which = wire.GetLedger{Table: pinned.table}
 		at.version = pinned.version
 	}
 
 	t, err := r.newest(ctx, which)
-	if continues && fault.IsCode(err, fault.TableNotFound) { // a short listing would look complete
-		return nil, noSuchKey("table %q was dropped during the listing", at.table)
-	}
 	if err != nil {
-		return nil, err
+		return nil, continues, err
 	}
 	if at.version == 0 {
 		at.version = t.Newest()
@@ -86,7 +97,7 @@ func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (*
 	if err == nil {
 		r.leases.begin(t.Table, at.version, r.cfg.now())
 	}
-	return v, err
+	return v, continues, err
 }
 
 // listVersion offers the parts of a version, which are in dir.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 
 	"github.com/tarnlake/tarn/schema"
 )
@@ -136,3 +137,6 @@ type GetDeleted struct {
 type DeletedRows struct {
 	Bitmap []byte `json:"bitmap"`
 }
+
+// SegmentID returns the id of a segment as text, such as 00000001-0000002a.
+func SegmentID(segment uint64) string { return fmt.Sprintf("%08x-%08x", segment>>32, uint32(segment)) }

@@ -50,7 +50,7 @@ func NewSegmentID(epoch Epoch, n uint32) SegmentID { return SegmentID(epoch)<<32
 func (id SegmentID) Epoch() Epoch { return Epoch(id >> 32) }
 
 // String returns the id as in file names: "0000000a-0000002f".
-func (id SegmentID) String() string { return fmt.Sprintf("%08x-%08x", uint32(id>>32), uint32(id)) }
+func (id SegmentID) String() string { return wire.SegmentID(uint64(id)) }
 
 // ParseSegmentID parses the text of SegmentID.String.
 func ParseSegmentID(s string) (SegmentID, error) {

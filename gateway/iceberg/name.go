@@ -70,7 +70,7 @@ type File struct {
 func (t *Table) FileName(f File) string {
 	switch f.Kind {
 	case Data:
-		return fmt.Sprintf("data/part-%s-%d-%s.parquet", SegmentID(f.Entry.Segment), f.Schema.ID, t.seal(f.Schema))
+		return fmt.Sprintf("data/part-%s-%d-%s.parquet", wire.SegmentID(f.Entry.Segment), f.Schema.ID, t.seal(f.Schema))
 	case PositionDeletes:
 		return t.deletesName(f) + ".parquet"
 	}
@@ -78,7 +78,7 @@ func (t *Table) FileName(f File) string {
 }
 
 func (t *Table) deletesName(f File) string {
-	return fmt.Sprintf("data/deletes-%s-%d-%d-%s", SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, t.seal(f.Schema))
+	return fmt.Sprintf("data/deletes-%s-%d-%d-%s", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, t.seal(f.Schema))
 }
 
 // DataURL returns the URL of a data file, or of the one whose rows a file deletes.
@@ -92,7 +92,7 @@ func (t *Table) FindFile(name string) (File, bool) {
 	_, rest, _ := strings.Cut(name, "-")
 	segment, _ := ParseSegmentID(rest) // no segment has id 0
 	var schemaID int
-	_, _ = fmt.Sscanf(strings.TrimPrefix(rest, SegmentID(segment)), "-%d-", &schemaID)
+	_, _ = fmt.Sscanf(strings.TrimPrefix(rest, wire.SegmentID(segment)), "-%d-", &schemaID)
 	s := t.Schema(schemaID)
 	if s == nil {
 		return File{}, false

@@ -73,9 +73,6 @@ func (t *Table) EntriesOf(first, last uint64) []wire.Entry {
 	return t.Entries[from:max(from, end)]
 }
 
-// SegmentID returns the text of the id of a segment.
-func SegmentID(segment uint64) string { return fmt.Sprintf("%08x-%08x", segment>>32, uint32(segment)) }
-
 // ParseSegmentID reads the id of a segment at the start of a text.
 func ParseSegmentID(text string) (segment uint64, ok bool) {
 	var epoch, n uint32
