@@ -16,7 +16,8 @@ import (
 //	string, binary    an *array.Dictionary with uint16 codes, if the page has codes. Some of its values may have no row.
 //	decimal(p, s)     an *array.Decimal64, if p is at most 18, and s is from 0 to p
 //
-// So the schema of the batch may differ from s, and from block to block. [Expanded] gives the types of s.
+// So the schema of the batch may differ from s, and from block to block. [Expanded] gives the types of s. The text of all rows counts for
+// the budget, because the reader will write it.
 func DecodeUnexpanded(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
 	return decodePages(columnReader.unexpanded, mem, s, rows, pages, shared, budget)
 }
@@ -82,10 +83,21 @@ func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nu
 	for k := range vectors {
 		codes.ReadCodes((*[kern.Vector]uint16)(wordsOf[uint16](b)[k*kern.Vector:]), k, 0)
 	}
+	if err := c.Spend(expandedBytes(values.Offsets, wordsOf[uint16](b)[:n])); err != nil {
+		return nil, err
+	}
 
 	dictionary := owned(t, distinct, []*memory.Buffer{nil, memory.NewBufferBytes(arrow.GetBytes(values.Offsets)), memory.NewBufferBytes(values.Data)}, nil, 0)
 	defer dictionary.Release()
 	data := owned(&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: t}, n, []*memory.Buffer{validity, b}, nil, nulls)
 	data.SetDictionary(dictionary)
 	return data, nil
+}
+
+// expandedBytes returns the bytes of the texts of all rows.
+func expandedBytes(offsets []int32, codes []uint16) (bytes int64) {
+	for _, code := range codes {
+		bytes += int64(offsets[int(code)+1] - offsets[code])
+	}
+	return bytes
 }

@@ -1,6 +1,8 @@
 package format
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -85,4 +87,19 @@ func compareUnexpanded(t *testing.T, r *Reader, block int, seen map[arrow.Type]b
 		same = append(same, identical(expand(a), want[i]))
 	}
 	return same
+}
+
+// TestUnexpandedTextCounts: a small page must not make its reader write more than the budget.
+func TestUnexpandedTextCounts(t *testing.T) {
+	b := array.NewStringBuilder(memory.DefaultAllocator)
+	for range 1000 {
+		b.Append(strings.Repeat("x", 1000))
+	}
+	pages := [][]byte{encodePage(t, b.NewArray(), ProfileDefault)}
+	s := arrow.NewSchema([]arrow.Field{{Name: "text", Type: arrow.BinaryTypes.String}}, nil)
+	for budget, want := range map[int64]error{500_000: ErrTooLarge, 2_000_000: nil} {
+		if _, err := DecodeUnexpanded(memory.DefaultAllocator, s, 1000, pages, nil, budget); !errors.Is(err, want) {
+			t.Errorf("a budget of %d: %v; want %v", budget, err, want)
+		}
+	}
 }

@@ -193,6 +193,9 @@ var (
 
 // Read returns as many bytes as dest has, and fewer only at the end of the file.
 func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
+	if len(dest) == 0 { // go-fuse does not call Done for an empty answer
+		return fuse.ReadResultData(nil), 0
+	}
 	l, err := patiently(ctx, func(ctx context.Context) (part.Loan, error) {
 		first, err := h.file.Borrow(ctx, off, len(dest))
 		if err != nil || len(first.Bytes) == len(dest) { // within one piece, so nothing is copied

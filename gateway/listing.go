@@ -43,16 +43,18 @@ func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 // listTable offers the files of a table, if it exists. It fails if the table is dropped after some of them were offered, because a short
 // listing would look complete.
 func (r reader) listTable(ctx context.Context, dir string, page *s3.Page) error {
-	v, begun, err := r.versionToList(ctx, dir, page)
+	const dropped = "table %q was dropped during the listing"
+	v, continues, err := r.versionToList(ctx, dir, page)
 	if err == nil {
-		begun = true
 		err = r.listVersion(ctx, dir, v, page)
 	}
 	switch {
 	case !fault.IsCode(err, fault.TableNotFound):
 		return err
-	case begun:
-		return noSuchKey("table %q was dropped during the listing", placeOf(dir).table)
+	case continues:
+		return noSuchKey(dropped, placeOf(dir).table)
+	case v != nil: // the client has seen none of them, and asks for the page again
+		return fault.Errorf(fault.Unavailable, dropped, placeOf(dir).table)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ type Cache struct {
 }
 
 // NewCache returns a cache that needs about memory bytes: half for pieces and plans, and half for the rows that they are made from and for
-// garbage. A piece that is larger is made while no other one is in memory. Layouts that a node had to measure are kept in the directory
+// garbage. A piece that is larger is made while the cache has no other one. Layouts that a node had to measure are kept in the directory
 // layouts, unless that is "".
 func NewCache(memory int64, layouts string) *Cache {
 	const workerBytes = 32 << 20 // of memory

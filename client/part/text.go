@@ -54,9 +54,9 @@ func (t *textFiles) plan(layout wire.Layout) (*plan, error) {
 
 func (t *textFiles) encode(dst []byte, _ int, batches []arrow.RecordBatch) ([]byte, error) {
 	lines := t.lines.Get().(*sink.Lines)
-	defer t.lines.Put(lines)
 	for _, rows := range batches {
 		dst = lines.Append(dst, rows)
 	}
+	t.lines.Put(lines) // not after a panic, because it would still have the state of these rows
 	return dst, nil
 }

@@ -86,11 +86,12 @@ func needsNoQuotes(text []byte) bool {
 	return !slices.ContainsFunc([]byte("\",\r\n"), func(c byte) bool { return bytes.IndexByte(text, c) >= 0 })
 }
 
-// useCodes writes the cells of a dictionary, unless it is large for its rows. text is that of its values.
+// useCodes writes the cells of a dictionary, unless it is large. text is that of its values.
 func (c *lineColumn) useCodes(a *array.Dictionary, text schema.AppendText) {
+	const mostBytes = 64 << 10
 	codes := a.Indices().(*array.Uint16).Values()
 	distinct := a.Dictionary().Len()
-	if distinct > a.Len()/2 {
+	if distinct > a.Len()/2 || schema.Bytes(a.Dictionary()) > mostBytes {
 		c.text = func(dst []byte, row int) []byte { return text(dst, int(codes[row])) }
 		return
 	}
@@ -100,10 +101,14 @@ func (c *lineColumn) useCodes(a *array.Dictionary, text schema.AppendText) {
 	c.coded = make([][]byte, distinct)
 	c.text = text
 	var all []byte
-	for code := range c.coded {
-		start := len(all)
-		all = slices.Grow(c.appendCell(all, code), shortBytes)
-		c.coded[code] = all[start:]
+	offsets := make([]int, distinct+1)
+	for code := range distinct {
+		all = c.appendCell(all, code)
+		offsets[code+1] = len(all)
+	}
+	all = slices.Grow(all, shortBytes)
+	for code := range distinct {
+		c.coded[code] = all[offsets[code]:offsets[code+1]]
 	}
 }
 
