@@ -56,6 +56,7 @@ quick: ## the tests of one module, without the race detector and the oracle
 race: deps ## the concurrent packages under the race detector
 	GOEXPERIMENT= CGO_ENABLED=1 $(GO) test -race -short -timeout 40m $(RACE)
 	GOEXPERIMENT= CGO_ENABLED=1 $(GO) test -race -short -run 'Cache|Concurrent|InOrder|Goroutines' ./format
+	GOEXPERIMENT= CGO_ENABLED=1 $(GO) test -race -short -run 'Piece|Readers' ./client/part
 
 sim: ## whole clusters in one process: SEEDS=n of them, from FROM=n on, TIERS=1 for those with two tiers, or SEED=n alone with what the nodes log
 	TARN_SIM_SEED='$(SEED)' TARN_SIM_SEEDS='$(SEEDS)' TARN_SIM_FROM='$(FROM)' TARN_SIM_TIERS='$(TIERS)' $(GO) test -count=1 -timeout 24h -run TestSeeds $(if $(SEED),-v) ./daemon/sim
