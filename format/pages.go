@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -206,16 +207,14 @@ func decodePages(read readColumn, mem memory.Allocator, s *arrow.Schema, rows in
 	return array.NewRecordBatch(withTypesOf(columns, s), columns, int64(rows)), nil
 }
 
-// withTypesOf returns s, or a copy if one of the columns has another type.
+// withTypesOf returns s, or a copy if one of the columns is not expanded.
 func withTypesOf(columns []arrow.Array, s *arrow.Schema) *arrow.Schema {
-	fields := s.Fields()
-	same := true
-	for i, a := range columns {
-		same = same && a.DataType().ID() == fields[i].Type.ID()
-		fields[i].Type = a.DataType()
-	}
-	if same {
+	if !slices.ContainsFunc(columns, func(a arrow.Array) bool { return Expanded(a.DataType()).ID() != a.DataType().ID() }) {
 		return s
+	}
+	fields := s.Fields()
+	for i, a := range columns {
+		fields[i].Type = a.DataType()
 	}
 	return arrow.NewSchema(fields, nil)
 }

@@ -83,7 +83,7 @@ func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nu
 	for k := range vectors {
 		codes.ReadCodes((*[kern.Vector]uint16)(wordsOf[uint16](b)[k*kern.Vector:]), k, 0)
 	}
-	if err := c.Spend(expandedBytes(values.Offsets, wordsOf[uint16](b)[:n])); err != nil {
+	if err := c.Spend(values.SizeOf(wordsOf[uint16](b)[:n])); err != nil {
 		return nil, err
 	}
 
@@ -92,12 +92,4 @@ func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nu
 	data := owned(&arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Uint16, ValueType: t}, n, []*memory.Buffer{validity, b}, nil, nulls)
 	data.SetDictionary(dictionary)
 	return data, nil
-}
-
-// expandedBytes returns the bytes of the texts of all rows.
-func expandedBytes(offsets []int32, codes []uint16) (bytes int64) {
-	for _, code := range codes {
-		bytes += int64(offsets[int(code)+1] - offsets[code])
-	}
-	return bytes
 }

@@ -221,7 +221,7 @@ func (e *element) decimal(t *arrow.Decimal128Type) {
 		e.physical = typeInt64
 	default:
 		e.physical = typeFixed
-		e.width = decimalWidth(t.Precision)
+		e.width = DecimalWidth(t.Precision)
 	}
 	e.converted = 5
 	e.scale = t.Scale
@@ -234,8 +234,8 @@ func (e *element) decimal(t *arrow.Decimal128Type) {
 	}
 }
 
-// decimalWidth returns the number of bytes that hold all integers of so many digits.
-func decimalWidth(digits int32) int {
+// DecimalWidth returns the number of bytes that hold all integers of so many digits.
+func DecimalWidth(digits int32) int {
 	bits := float64(digits)*3.321928094887363 + 1 // log2(10)
 	return int(math.Ceil(bits / 8))
 }

@@ -24,6 +24,9 @@ func sizeOfCodes[C kern.Uint](codes []C, values Strings) (total int64) {
 	return total
 }
 
+// SizeOf returns the total size of the values of valid codes, in bytes.
+func (s Strings) SizeOf(codes []uint16) int64 { return sizeOfCodes(codes, s) }
+
 // sizeOfBytes is sizeOfCodes for codes and value lengths of one byte, which can
 // be added up like symbols. There may be more values than codes can express,
 // because a dictionary can have grown since.

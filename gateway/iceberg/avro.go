@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/part"
 	"github.com/zeebo/xxh3"
 )
 
@@ -73,14 +73,10 @@ func (a *avro) value(t arrow.DataType, key []byte) {
 	case *arrow.StringType:
 		a.text(string(key))
 	case *arrow.Decimal128Type:
-		*a = append(*a, twosComplement(key)[16-decimalBytes(t):]...)
+		*a = append(*a, twosComplement(key)[16-part.DecimalWidth(t.Precision):]...)
 	default:
 		a.long(intOf(key))
 	}
-}
-
-func decimalBytes(t *arrow.Decimal128Type) int {
-	return int(math.Ceil((float64(t.Precision)*math.Log2(10) + 1) / 8))
 }
 
 // container returns a file of records, without compression.
@@ -148,7 +144,7 @@ func avroType(t arrow.DataType, id int) any {
 		return object{"type": "long", "logicalType": logical, "adjust-to-utc": t.TimeZone != ""}
 	case *arrow.Decimal128Type:
 		return object{
-			"type": "fixed", "name": fmt.Sprintf("decimal_%d", id), "size": decimalBytes(t), "logicalType": "decimal", "precision": t.Precision, "scale": t.Scale,
+			"type": "fixed", "name": fmt.Sprintf("decimal_%d", id), "size": part.DecimalWidth(t.Precision), "logicalType": "decimal", "precision": t.Precision, "scale": t.Scale,
 		}
 	}
 	return primitiveName(t)
