@@ -8,10 +8,10 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 FUZZTIME    ?= 30s
 
 # The packages whose tests take longest begin first, so that no core waits for them at the end.
-SLOW := ./daemon ./daemon/scan ./daemon/catalog ./daemon/sim
+SLOW := ./daemon ./daemon/query/scan ./daemon/catalog ./daemon/sim
 
 # Packages in which goroutines meet: the race detector runs over these.
-RACE := $(SLOW) ./tiering ./client ./client/source/... ./client/sql/... ./client/wire/... ./client/credential/... ./daemon/... ./fuse/... ./gateway ./tiering/...
+RACE := $(SLOW) ./tiering ./client ./internal/files/source/... ./internal/sql/... ./client/wire/... ./client/credential/... ./daemon/... ./fuse/... ./gateway ./tiering/...
 
 export CGO_ENABLED ?= 0
 
@@ -56,7 +56,7 @@ quick: ## the tests of one module, without the race detector and the oracle
 race: deps ## the concurrent packages under the race detector
 	GOEXPERIMENT= CGO_ENABLED=1 $(GO) test -race -short -timeout 40m $(RACE)
 	GOEXPERIMENT= CGO_ENABLED=1 $(GO) test -race -short -run 'Cache|Concurrent|InOrder|Goroutines' ./format
-	GOEXPERIMENT= CGO_ENABLED=1 $(GO) test -race -short -run 'Piece|Readers' ./client/part
+	GOEXPERIMENT= CGO_ENABLED=1 $(GO) test -race -short -run 'Piece|Readers' ./internal/files/part
 
 sim: ## whole clusters in one process: SEEDS=n of them, from FROM=n on, TIERS=1 for those with two tiers, or SEED=n alone with what the nodes log
 	TARN_SIM_SEED='$(SEED)' TARN_SIM_SEEDS='$(SEEDS)' TARN_SIM_FROM='$(FROM)' TARN_SIM_TIERS='$(TIERS)' $(GO) test -count=1 -timeout 24h -run TestSeeds $(if $(SEED),-v) ./daemon/sim
@@ -114,14 +114,14 @@ steady: build ## three nodes for an hour, with ten appends a second: disk space,
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 90m -count=1 -v -run '^TestSteady$$' -steady 1h ./...
 
 scale: ## the tables of docs/scale.md: placement, repair, nines, metadata, gossip; minutes, for 1,000 nodes
-	$(GO) run ./scale -write docs/scale.md
+	$(GO) run ./tools/scale -write docs/scale.md
 
 lint: ## gofmt, vet, staticcheck (on the plain build: it does not know SIMD), import order, documented exports, vocabulary
 	@test -z "$$(gofmt -l . | tee /dev/stderr)" || { echo 'run: gofmt -w .'; exit 1; }
 	$(GO) vet ./... && GOEXPERIMENT= $(GO) vet ./format/...
 	GOEXPERIMENT= $(GO) run $(STATICCHECK) -checks all,-ST1000,-ST1003,-ST1005,-ST1016,-ST1020,-ST1021,-ST1022 ./...
 	$(GO) test -run 'TestImportOrder|TestExportedDocs' .
-	$(GO) run ./lint check
+	$(GO) run ./tools/lint check
 
 figures: ## sizes of functions, packages and binaries, and start-up time; BASE=commit adds a column for that commit
 	@set -e; base=; \
@@ -129,7 +129,7 @@ figures: ## sizes of functions, packages and binaries, and start-up time; BASE=c
 	  base=$$(mktemp -d); trap 'git worktree remove --force '$$base EXIT; \
 	  git worktree add --quiet --detach $$base '$(BASE)'; \
 	fi; \
-	$(GO) run ./lint -base "$$base" figures
+	$(GO) run ./tools/lint -base "$$base" figures
 
 # Go would look for a smaller input that reaches the same code for up to a
 # minute, each time one reaches new code: all of FUZZTIME, for some targets.

@@ -33,16 +33,15 @@ func TestImportOrder(t *testing.T) {
 		if !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 			return nil
 		}
-		pkg := path.Dir(filepath.ToSlash(file))
-		may, ok := allowed[pkg]
-		if !ok {
-			t.Errorf("%s: package %s has no line in the import table of docs/architecture.md", file, pkg)
+		group := allowed.groupOf(path.Dir(filepath.ToSlash(file)))
+		if group == "" {
+			t.Errorf("%s: the import table of docs/architecture.md has no group for this file", file)
 			return nil
 		}
-		seen[pkg] = true
+		seen[group] = true
 		for _, imp := range importsOf(t, file) {
-			if !may[imp] {
-				t.Errorf("%s: %s may not import %s", file, pkg, imp)
+			if other := allowed.groupOf(imp); other != group && !allowed[group][other] {
+				t.Errorf("%s: %s may not import %s", file, group, imp)
 			}
 		}
 		return nil
@@ -50,11 +49,24 @@ func TestImportOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pkg := range allowed {
-		if !seen[pkg] {
-			t.Errorf("docs/architecture.md: package %s of the import table is not there", pkg)
+	for group := range allowed {
+		if !seen[group] {
+			t.Errorf("docs/architecture.md: group %s of the import table has no code", group)
 		}
 	}
+}
+
+// importTable maps each group to the set of groups that it may import.
+type importTable map[string]map[string]bool
+
+// groupOf returns the innermost group that contains a package, or "".
+func (table importTable) groupOf(pkg string) string {
+	for ; pkg != "."; pkg = path.Dir(pkg) {
+		if table[pkg] != nil {
+			return pkg
+		}
+	}
+	return ""
 }
 
 // TestClientIsLight: a program that uses the Go client links neither the parser nor
@@ -69,7 +81,7 @@ func TestClientIsLight(t *testing.T) {
 		t.Fatalf("go list gave %d packages without the client", len(deps))
 	}
 	for _, dep := range deps {
-		for _, heavy := range []string{module + "client/sql", module + "daemon", "arrow/compute", "/parquet", "prometheus", "hashicorp"} {
+		for _, heavy := range []string{module + "internal/sql", module + "daemon", "arrow/compute", "/parquet", "prometheus", "hashicorp"} {
 			if strings.Contains(dep, heavy) {
 				t.Errorf("client depends on %s", dep)
 			}
@@ -90,15 +102,14 @@ func skipOtherModules(dir string, d fs.DirEntry) error {
 	return nil
 }
 
-// readImportTable returns, for each package, the set of packages it may import.
-func readImportTable(t *testing.T) map[string]map[string]bool {
+func readImportTable(t *testing.T) importTable {
 	t.Helper()
 	f, err := os.Open("docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	table := map[string]map[string]bool{}
+	table := importTable{}
 	inside := false
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		line := strings.TrimSpace(lines.Text())

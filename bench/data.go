@@ -13,10 +13,10 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/bench/engine"
-	"github.com/tarnlake/tarn/client/sink"
-	"github.com/tarnlake/tarn/client/source"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/generate"
+	"github.com/tarnlake/tarn/internal/files/sink"
+	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/internal/generate"
 	"github.com/tarnlake/tarn/schema"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client/sink"
+	"github.com/tarnlake/tarn/internal/files/sink"
 )
 
 // numbers are rows of three small integers, as sensors and logs have them: run ascends, place repeats every

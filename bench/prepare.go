@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/tarnlake/tarn/bench/engine"
-	"github.com/tarnlake/tarn/generate"
+	"github.com/tarnlake/tarn/internal/generate"
 	"golang.org/x/sys/unix"
 )
 

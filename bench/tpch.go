@@ -10,9 +10,9 @@ import (
 
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/result"
-	"github.com/tarnlake/tarn/client/source"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/generate"
+	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/internal/generate"
 )
 
 // mostCPU is the CPU time that TPC-H may take, in times of DuckDB's on its own storage.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/bench/engine"
-	"github.com/tarnlake/tarn/generate"
+	"github.com/tarnlake/tarn/internal/generate"
 )
 
 // side is one of the two binaries of a comparison. Its lakes are its own,

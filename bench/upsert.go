@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/result"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/source"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/files/source"
 )
 
 // The customers of the works that change rows: a table with a primary key, and files of 100,000 rows in any order, of

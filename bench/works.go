@@ -6,7 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/result"
-	"github.com/tarnlake/tarn/generate"
+	"github.com/tarnlake/tarn/internal/generate"
 )
 
 // The queries that more than one work asks.

@@ -20,7 +20,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc"
@@ -32,26 +32,26 @@ type authority struct {
 	t *testing.T
 
 	mu    sync.Mutex
-	state trust.State
+	state auth.State
 }
 
 func newAuthority(t *testing.T) *authority {
 	t.Helper()
-	s, err := trust.NewState(uuid.NewString(), time.Now(), rand.Reader)
+	s, err := auth.NewState(uuid.NewString(), time.Now(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return &authority{t: t, state: s}
 }
 
-func (a *authority) State() trust.State {
+func (a *authority) State() auth.State {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.state
 }
 
 // change has the cluster agree on another state.
-func (a *authority) change(f func(trust.State) (trust.State, error)) {
+func (a *authority) change(f func(auth.State) (auth.State, error)) {
 	a.t.Helper()
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -62,7 +62,7 @@ func (a *authority) change(f func(trust.State) (trust.State, error)) {
 	a.state = next
 }
 
-func (a *authority) roots() *trust.Roots {
+func (a *authority) roots() *auth.Roots {
 	a.t.Helper()
 	r, err := a.State().Roots()
 	if err != nil {
@@ -72,24 +72,24 @@ func (a *authority) roots() *trust.Roots {
 }
 
 // certificate issues one to a client at a moment, for a day.
-func (a *authority) certificate(name string, role trust.Role, at time.Time) *tls.Certificate {
+func (a *authority) certificate(name string, role auth.Role, at time.Time) *tls.Certificate {
 	a.t.Helper()
 	key, csr := a.request()
 	chain, record, err := a.State().SignClient(at, csr, name, role, 24*time.Hour)
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	a.change(func(s trust.State) (trust.State, error) { return s.WithCertificate(at, record) })
+	a.change(func(s auth.State) (auth.State, error) { return s.WithCertificate(at, record) })
 	return a.pair(key, chain)
 }
 
-func (a *authority) token(name string, role trust.Role) string {
+func (a *authority) token(name string, role auth.Role) string {
 	a.t.Helper()
-	text, token, err := trust.NewAccessToken(time.Now(), rand.Reader, name, role, time.Hour)
+	text, token, err := auth.NewAccessToken(time.Now(), rand.Reader, name, role, time.Hour)
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	a.change(func(s trust.State) (trust.State, error) { return s.WithToken(time.Now(), token) })
+	a.change(func(s auth.State) (auth.State, error) { return s.WithToken(time.Now(), token) })
 	return text
 }
 
@@ -115,7 +115,7 @@ type rows struct {
 }
 
 func (l *lake) called(ctx context.Context, method string) (dies bool) {
-	who, _ := trust.PrincipalOf(ctx)
+	who, _ := auth.PrincipalOf(ctx)
 	l.mu.Lock()
 	l.callers = append(l.callers, string(who.Role)+" "+who.Name)
 	l.suspect += len(metadata.ValueFromIncomingContext(ctx, wire.SuspectHeader))
@@ -239,11 +239,11 @@ func (a *authority) node(name string) (addr string, l *lake) {
 
 func (a *authority) request() (key *ecdsa.PrivateKey, csr []byte) {
 	a.t.Helper()
-	k, err := trust.NewKey()
+	k, err := auth.NewKey()
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	csr, err = trust.NewCSR(k)
+	csr, err = auth.NewCSR(k)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -252,7 +252,7 @@ func (a *authority) request() (key *ecdsa.PrivateKey, csr []byte) {
 
 func (a *authority) pair(key *ecdsa.PrivateKey, chain [][]byte) *tls.Certificate {
 	a.t.Helper()
-	cert, err := trust.NewCertificate(key, chain)
+	cert, err := auth.NewCertificate(key, chain)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -266,13 +266,13 @@ func (a *authority) serve(name string, cert *tls.Certificate) (addr string, l *l
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	side := trust.Side{Roots: a.roots, Certificate: func() *tls.Certificate { return cert }, Now: time.Now}
-	refusals := trust.NewRefusals(slog.New(slog.DiscardHandler), time.Now)
-	splitter := trust.NewSplitter(port, side, refusals, trust.SplitConfig{})
-	guard := &trust.Guard{State: a.State, Now: time.Now, Refusals: refusals}
+	side := auth.Side{Roots: a.roots, Certificate: func() *tls.Certificate { return cert }, Now: time.Now}
+	refusals := auth.NewRefusals(slog.New(slog.DiscardHandler), time.Now)
+	splitter := auth.NewSplitter(port, side, refusals, auth.SplitConfig{})
+	guard := &auth.Guard{State: a.State, Now: time.Now, Refusals: refusals}
 	go splitter.Serve()
 	a.t.Cleanup(func() { splitter.Close() })
-	return port.Addr().String(), startLake(a.t, name, splitter.Listener(trust.ProtocolGRPC), newRows(), guard.ServerOptions()...)
+	return port.Addr().String(), startLake(a.t, name, splitter.Listener(auth.ProtocolGRPC), newRows(), guard.ServerOptions()...)
 }
 
 // startPlain starts a node without TLS.
@@ -296,7 +296,7 @@ func startLake(t *testing.T, name string, port net.Listener, r *rows, options ..
 
 func pemOf(t *testing.T, cert *tls.Certificate) []byte {
 	t.Helper()
-	text, err := trust.MarshalPEM(cert)
+	text, err := auth.MarshalPEM(cert)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -322,8 +322,8 @@ func TestCertificateAndToken(t *testing.T) {
 		option client.Option
 		want   string
 	}{
-		{client.WithCertificate(pemOf(t, a.certificate("etl", trust.Writer, time.Now()))), "writer etl"},
-		{client.WithToken(a.token("dashboard", trust.Reader), a.roots().PEM()), "reader dashboard"},
+		{client.WithCertificate(pemOf(t, a.certificate("etl", auth.Writer, time.Now()))), "writer etl"},
+		{client.WithToken(a.token("dashboard", auth.Reader), a.roots().PEM()), "reader dashboard"},
 	} {
 		if got, err := statusBy(t, addr, test.option); err != nil || got != "n1" {
 			t.Fatalf("%q, %v; want n1", got, err)
@@ -343,7 +343,7 @@ func TestFrozenNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	cert := client.WithCertificate(pemOf(t, newAuthority(t).certificate("etl", trust.Writer, time.Now())))
+	cert := client.WithCertificate(pemOf(t, newAuthority(t).certificate("etl", auth.Writer, time.Now())))
 	for _, options := range [][]client.Option{{}, {cert}} {
 		_, err = statusBy(t, l.Addr().String(), append(options, client.WithDialTimeout(100*time.Millisecond))...)
 		if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "does not answer") {
@@ -359,13 +359,13 @@ func TestRefusals(t *testing.T) {
 	other := newAuthority(t)
 	addr, _ := a.node("n1")
 	plain, _ := startPlain(t, "p1", newRows())
-	noNode, _ := a.serve("impostor", a.certificate("mallory", trust.Admin, time.Now()))
-	good := pemOf(t, a.certificate("etl", trust.Writer, time.Now()))
-	old := pemOf(t, a.certificate("old", trust.Writer, time.Now().Add(-48*time.Hour)))
-	gone := pemOf(t, a.certificate("gone", trust.Writer, time.Now()))
-	a.change(func(s trust.State) (trust.State, error) { return s.WithoutCertificate("gone") })
-	revoked := a.token("revoked", trust.Reader)
-	a.change(func(s trust.State) (trust.State, error) { return s.WithoutToken("revoked") })
+	noNode, _ := a.serve("impostor", a.certificate("mallory", auth.Admin, time.Now()))
+	good := pemOf(t, a.certificate("etl", auth.Writer, time.Now()))
+	old := pemOf(t, a.certificate("old", auth.Writer, time.Now().Add(-48*time.Hour)))
+	gone := pemOf(t, a.certificate("gone", auth.Writer, time.Now()))
+	a.change(func(s auth.State) (auth.State, error) { return s.WithoutCertificate("gone") })
+	revoked := a.token("revoked", auth.Reader)
+	a.change(func(s auth.State) (auth.State, error) { return s.WithoutToken("revoked") })
 	cas := a.roots().PEM()
 	leaf := bytes.SplitAfter(good, []byte("-----END CERTIFICATE-----\n"))[0]
 	for _, test := range []struct {
@@ -379,7 +379,7 @@ func TestRefusals(t *testing.T) {
 		{"revoked certificate", addr, client.WithCertificate(gone), fault.Unauthenticated, "was revoked"},
 		{"revoked token", addr, client.WithToken(revoked, cas), fault.Unauthenticated, "was revoked"},
 		{"mistyped token", addr, client.WithToken(revoked[:30], cas), fault.Unauthenticated, "cut short"},
-		{"other cluster", addr, client.WithCertificate(pemOf(t, other.certificate("etl", trust.Writer, time.Now()))), fault.Unauthenticated, "of cluster " + a.state.Cluster},
+		{"other cluster", addr, client.WithCertificate(pemOf(t, other.certificate("etl", auth.Writer, time.Now()))), fault.Unauthenticated, "of cluster " + a.state.Cluster},
 		{"other authority", addr, client.WithToken(revoked, other.roots().PEM()), fault.Unauthenticated, "of cluster " + a.state.Cluster},
 		{"not a node", noNode, client.WithCertificate(good), fault.Unauthenticated, "not for this side"},
 		{"TLS to a plain node", plain, client.WithCertificate(good), fault.Unavailable, "does not speak TLS"},
@@ -416,7 +416,7 @@ func TestSeveralAddresses(t *testing.T) {
 	first, _ := a.node("n1")
 	second, l := a.node("n2")
 	foreign, _ := other.node("f1")
-	cert := client.WithCertificate(pemOf(t, a.certificate("etl", trust.Writer, time.Now())))
+	cert := client.WithCertificate(pemOf(t, a.certificate("etl", auth.Writer, time.Now())))
 	for addrs, want := range map[string]string{
 		first + "," + second:                          "n1",
 		"127.0.0.1:1, " + second:                      "n2",

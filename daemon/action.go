@@ -13,16 +13,16 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client/sql"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/layout"
+	"github.com/tarnlake/tarn/daemon/api/ledger"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/layout"
-	"github.com/tarnlake/tarn/daemon/ledger"
-	"github.com/tarnlake/tarn/daemon/repair"
 	"github.com/tarnlake/tarn/daemon/statement"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/schema"
 )
 

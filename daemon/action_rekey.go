@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
-	"github.com/tarnlake/tarn/daemon/peer"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -32,7 +32,7 @@ func (s *service) rekey(ctx context.Context, _ struct{}) (struct{}, error) {
 		return struct{}{}, err
 	}
 
-	fresh, err := trust.NewGossipKey(rand.Reader)
+	fresh, err := auth.NewGossipKey(rand.Reader)
 	if err != nil {
 		return struct{}{}, err
 	}
@@ -64,12 +64,12 @@ func (s *service) rotateAuthority(ctx context.Context, req wire.RotateAuthority)
 	}
 
 	switch {
-	case req.Finish && t.Rotation == trust.RotateNot:
+	case req.Finish && t.Rotation == auth.RotateNot:
 		return out, fault.Errorf(fault.Conflict, "the cluster has no new authority yet, or the old one was already removed").
 			WithHint("tarn cluster rotate-authority")
 	case req.Finish:
 		return out, s.finishRotation(ctx, t, req.Force)
-	case t.Rotation == trust.RotateNot:
+	case t.Rotation == auth.RotateNot:
 		t, err = s.beginRotation(ctx, t)
 	}
 
@@ -84,19 +84,19 @@ func (s *service) rotateAuthority(ctx context.Context, req wire.RotateAuthority)
 }
 
 // beginRotation creates the new authority.
-func (s *service) beginRotation(ctx context.Context, t trust.State) (trust.State, error) {
+func (s *service) beginRotation(ctx context.Context, t auth.State) (auth.State, error) {
 	next, err := t.NewAuthority(time.Now())
 	if err != nil {
 		return t, err
 	}
-	if _, err := s.rotate(ctx, trust.RotateClients, &next); err != nil {
+	if _, err := s.rotate(ctx, auth.RotateClients, &next); err != nil {
 		return t, err
 	}
 	return s.trustState(ctx)
 }
 
 // rotate commits one step, and returns its index in the catalog.
-func (s *service) rotate(ctx context.Context, to trust.Rotation, next *trust.CA) (uint64, error) {
+func (s *service) rotate(ctx context.Context, to auth.Rotation, next *auth.CA) (uint64, error) {
 	cmd := catalog.Command{RotateAuthority: &catalog.RotateAuthority{To: to, Next: next}, Needs: catalog.ProtocolRotation}
 	r, err := s.n.propose(ctx, cmd)
 	return r.Index, err
@@ -105,7 +105,7 @@ func (s *service) rotate(ctx context.Context, to trust.Rotation, next *trust.CA)
 // finishRotation gives all nodes new certificates, changes the gossip key, and then removes the old
 // authority. All nodes must be up, because a node that returns with an old certificate would be
 // refused.
-func (s *service) finishRotation(ctx context.Context, t trust.State, force bool) error {
+func (s *service) finishRotation(ctx context.Context, t auth.State, force bool) error {
 	if old := t.OutdatedClients(time.Now()); len(old) > 0 && !force {
 		return outdatedClients(old)
 	}
@@ -114,11 +114,11 @@ func (s *service) finishRotation(ctx context.Context, t trust.State, force bool)
 		return err
 	}
 
-	if t.Rotation == trust.RotateClients {
+	if t.Rotation == auth.RotateClients {
 		if err := s.untilKeys(ctx, s.n.engine.Catalog.View().Index()); err != nil {
 			return err
 		}
-		if _, err := s.rotate(ctx, trust.RotateNodes, nil); err != nil {
+		if _, err := s.rotate(ctx, auth.RotateNodes, nil); err != nil {
 			return err
 		}
 	}
@@ -131,11 +131,11 @@ func (s *service) finishRotation(ctx context.Context, t trust.State, force bool)
 		return err
 	}
 
-	_, err := s.rotate(ctx, trust.RotateNot, nil)
+	_, err := s.rotate(ctx, auth.RotateNot, nil)
 	return err
 }
 
-func outdatedClients(old []trust.Certificate) error {
+func outdatedClients(old []auth.Certificate) error {
 	names := make([]string, 0, len(old))
 	for _, c := range old {
 		names = append(names, c.Name)

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -91,7 +91,7 @@ func TestRotateAuthority(t *testing.T) {
 	if err := service.untilKeys(t.Context(), service.n.engine.Catalog.View().Index()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := service.rotate(t.Context(), trust.RotateNodes, nil); err != nil {
+	if _, err := service.rotate(t.Context(), auth.RotateNodes, nil); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(at)

@@ -12,13 +12,13 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/tarnlake/tarn/client/sql"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/repair"
-	"github.com/tarnlake/tarn/daemon/tiers"
+	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
@@ -43,7 +43,7 @@ func (s *service) tiers(ctx context.Context, req wire.GetTable) (list wire.TierL
 		problem := repair.CheckStorageClass(view, wire.TableOptions{Tier: g.Tier})
 		list.Places = append(list.Places, placesOf(view, t, g, by, s.n.clock.Now(), problem)...)
 	}
-	prices := tiers.Prices(view)
+	prices := lifecycle.Prices(view)
 	obstacles := s.obstacles(ctx, by.Vaults)
 	for i := range list.Places {
 		p := &list.Places[i]
@@ -75,7 +75,7 @@ func costOf(view *catalog.State, bytes int64, tier string, prices map[string]flo
 }
 
 // placeOf returns where a segment is, and where its group belongs: a tier, or vaults.
-func placeOf(view *catalog.State, g *tiers.Group, seg *catalog.Segment) (tier, target string) {
+func placeOf(view *catalog.State, g *lifecycle.Group, seg *catalog.Segment) (tier, target string) {
 	if seg.IsArchived() {
 		tier = vaultText(seg.Archived.Vaults)
 		return tier, tier
@@ -92,7 +92,7 @@ func placeOf(view *catalog.State, g *tiers.Group, seg *catalog.Segment) (tier, t
 
 // placesOf describes a group: one place for each tier on which it has segments. It stays there if there is a problem with the
 // tier where it belongs.
-func placesOf(view *catalog.State, t *catalog.Snapshot, g *tiers.Group, by *policy.Policy, now time.Time, problem error) (all []wire.TierPlace) {
+func placesOf(view *catalog.State, t *catalog.Snapshot, g *lifecycle.Group, by *policy.Policy, now time.Time, problem error) (all []wire.TierPlace) {
 	at := map[string]int{}
 	for _, seg := range g.Segments {
 		tier, target := placeOf(view, g, seg)
@@ -152,7 +152,7 @@ func (s *service) tierReport(ctx context.Context, _ struct{}) (wire.TierReport, 
 	if err != nil {
 		return wire.TierReport{}, err
 	}
-	return tiers.Report(view), nil
+	return lifecycle.Report(view), nil
 }
 
 // expireRowsEvery is the time between two deletions of rows that are older than the storage policy of their table allows.

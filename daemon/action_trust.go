@@ -8,8 +8,8 @@ import (
 
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -22,13 +22,13 @@ const (
 
 // trustState returns the authorities, tokens and certificates of the cluster. A node
 // without a cluster has none.
-func (s *service) trustState(ctx context.Context) (trust.State, error) {
+func (s *service) trustState(ctx context.Context) (auth.State, error) {
 	view, err := s.n.engine.Catalog.Read(ctx)
 	if err != nil {
-		return trust.State{}, err
+		return auth.State{}, err
 	}
 	if view.Trust().Cluster == "" {
-		return trust.State{}, fault.Errorf(fault.Unsupported, "this node is not in a cluster: it has no certificates or tokens").
+		return auth.State{}, fault.Errorf(fault.Unsupported, "this node is not in a cluster: it has no certificates or tokens").
 			WithHint("stop it, and make it the first node of a cluster: tarn cluster init --dir DIR")
 	}
 	return view.Trust(), nil
@@ -106,7 +106,7 @@ func (s *service) createToken(ctx context.Context, req wire.CreateToken) (wire.S
 	if err != nil {
 		return wire.Secret{}, err
 	}
-	text, token, err := trust.NewAccessToken(time.Now(), rand.Reader, req.Name, role, req.For)
+	text, token, err := auth.NewAccessToken(time.Now(), rand.Reader, req.Name, role, req.For)
 	if err != nil {
 		return wire.Secret{}, err
 	}
@@ -174,20 +174,20 @@ func (s *service) revokeCertificate(ctx context.Context, req wire.Revoke) (struc
 }
 
 // protocolOf returns the protocol that has introduced a role; 0: the first.
-func protocolOf(role trust.Role) catalog.Protocol {
-	if role == trust.Gateway {
+func protocolOf(role auth.Role) catalog.Protocol {
+	if role == auth.Gateway {
 		return catalog.ProtocolGateways
 	}
 	return 0
 }
 
 // trustWithS3 is trustState with a root for S3 keys. The first call creates it.
-func (s *service) trustWithS3(ctx context.Context) (trust.State, error) {
+func (s *service) trustWithS3(ctx context.Context) (auth.State, error) {
 	t, err := s.trustState(ctx)
 	if err != nil || t.S3Root != nil {
 		return t, err
 	}
-	root, err := trust.NewS3Root(rand.Reader)
+	root, err := auth.NewS3Root(rand.Reader)
 	if err != nil {
 		return t, err
 	}
@@ -202,7 +202,7 @@ func (s *service) accessKey(ctx context.Context, req wire.GetAccessKey) (wire.Ac
 	if err != nil {
 		return wire.AccessKey{}, err
 	}
-	caller, _ := trust.PrincipalOf(ctx)
+	caller, _ := auth.PrincipalOf(ctx)
 	return t.AccessKey(time.Now(), caller, req.Token)
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
-	"github.com/tarnlake/tarn/daemon/health"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
 )
 
 // fakeClock is a clock with an error and a time that the test sets.

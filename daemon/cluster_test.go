@@ -18,10 +18,10 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
-	"github.com/tarnlake/tarn/daemon/nodedir"
-	"github.com/tarnlake/tarn/daemon/offline"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
@@ -309,11 +309,11 @@ func TestExpiredCertificates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		chain, err := state.SignNode(time.Now().Add(-trust.NodeLife-time.Hour), csr, id.Node)
+		chain, err := state.SignNode(time.Now().Add(-auth.NodeLife-time.Hour), csr, id.Node)
 		if err != nil {
 			t.Fatal(err)
 		}
-		cert, err := trust.NewCertificate(key, chain)
+		cert, err := auth.NewCertificate(key, chain)
 		if err == nil {
 			err = nodedir.WriteCertificate(c.dirs[i], cert)
 		}

@@ -30,23 +30,23 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/archive"
-	"github.com/tarnlake/tarn/daemon/backup"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
 	"github.com/tarnlake/tarn/daemon/engine"
-	"github.com/tarnlake/tarn/daemon/nodedir"
-	"github.com/tarnlake/tarn/daemon/progress"
-	"github.com/tarnlake/tarn/daemon/relay"
-	"github.com/tarnlake/tarn/daemon/scan"
-	"github.com/tarnlake/tarn/daemon/sidecar"
-	"github.com/tarnlake/tarn/daemon/transaction"
-	"github.com/tarnlake/tarn/daemon/vaults"
+	"github.com/tarnlake/tarn/daemon/jobs/archive"
+	"github.com/tarnlake/tarn/daemon/jobs/backup"
+	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/statement/relay"
+	"github.com/tarnlake/tarn/daemon/statement/sidecar"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/net/netutil"
 	"google.golang.org/grpc"
@@ -206,7 +206,7 @@ type Node struct {
 	archiver  *archive.Archiver
 	sidecar   *sidecar.Sidecar // nil: there is none
 	relay     *relay.Relay     // nil without a sidecar
-	delegates trust.Delegates  // for whom it works
+	delegates auth.Delegates   // for whom it works
 
 	grpc     *grpc.Server
 	listener net.Listener
@@ -389,7 +389,7 @@ func (n *Node) openStorage(background context.Context) error {
 	}
 	n.archiver = archive.New(n.engine, n.id.Cluster, n.cfg.Logger)
 	n.archiver.Committed = n.saveCheckpoint // because a recovery would miss the rows on the disks
-	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.beginMeter, Places: vaults.StoreOf}
+	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.beginMeter, Places: transfer.StoreOf}
 
 	if n.id.Fresh {
 		err = n.id.MarkInitialized(n.cfg.Dir)
@@ -423,7 +423,7 @@ func (n *Node) startNetwork(background context.Context) {
 		}
 	})
 	n.wg.Go(func() {
-		trust.ServeJoins(background, w.splitter.Listener(trust.ProtocolJoin), w.refusals, n.admit)
+		auth.ServeJoins(background, w.splitter.Listener(auth.ProtocolJoin), w.refusals, n.admit)
 	})
 	n.wg.Go(func() { w.renewer.Run(background) })
 	n.wg.Go(func() { w.maintain(background) })

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/health"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/tiering"
 )
 

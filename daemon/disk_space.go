@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/shards"
-	"github.com/tarnlake/tarn/daemon/tiers"
+	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -106,7 +106,7 @@ func (ds *disks) pollOthers(ctx context.Context) {
 	ds.evaluateLatencies(view, reports)
 	fills := map[string]tiering.Fill{}
 	slow := map[string]bool{}
-	var reads [][]tiers.PartitionReads
+	var reads [][]lifecycle.PartitionReads
 	for node, r := range reports {
 		if node != ds.n.id.Node {
 			reads = append(reads, r.Reads)

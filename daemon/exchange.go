@@ -10,10 +10,10 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/peer"
-	"github.com/tarnlake/tarn/daemon/progress"
-	"github.com/tarnlake/tarn/daemon/relay"
-	"github.com/tarnlake/tarn/daemon/scan"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/statement/relay"
+	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/zeebo/xxh3"
 	"google.golang.org/grpc/metadata"
 )

@@ -17,19 +17,19 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	gen "github.com/apache/arrow-go/v18/arrow/flight/gen/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client/inherit"
-	"github.com/tarnlake/tarn/client/sql"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/archive"
+	"github.com/tarnlake/tarn/daemon/api/receive"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
-	"github.com/tarnlake/tarn/daemon/peer"
-	"github.com/tarnlake/tarn/daemon/progress"
-	"github.com/tarnlake/tarn/daemon/receive"
-	"github.com/tarnlake/tarn/daemon/scan"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/jobs/archive"
+	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/inherit"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
@@ -69,7 +69,7 @@ func (n *Node) newGRPC() *grpc.Server {
 
 // serveSidecar answers the calls of tarn-sqld, which may do what the caller of its statement may do.
 func (n *Node) serveSidecar(l net.Listener) {
-	n.serveLocal(l, func(g *trust.Guard) { g.Delegates = &n.delegates })
+	n.serveLocal(l, func(g *auth.Guard) { g.Delegates = &n.delegates })
 }
 
 // Connect returns a connection for a client in this process, such as a gateway; see client.WithConnection. It has all rights. Close it
@@ -77,13 +77,13 @@ func (n *Node) serveSidecar(l net.Listener) {
 func (n *Node) Connect() (net.Conn, error) {
 	ours, theirs, err := inherit.Both()
 	if err == nil {
-		go n.serveLocal(inherit.Listener(ours), func(g *trust.Guard) { g.Own = &trust.Principal{Name: n.id.Node, Role: trust.Node} })
+		go n.serveLocal(inherit.Listener(ours), func(g *auth.Guard) { g.Own = &auth.Principal{Name: n.id.Node, Role: auth.Node} })
 	}
 	return theirs, err
 }
 
 // serveLocal answers calls without TLS, until their connection ends. identify tells the guard who calls.
-func (n *Node) serveLocal(l net.Listener, identify func(*trust.Guard)) {
+func (n *Node) serveLocal(l net.Listener, identify func(*auth.Guard)) {
 	options := append(n.serverOptions(), grpc.WaitForHandlers(true))
 	if n.network != nil {
 		guard := *n.network.guard

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
-	"github.com/tarnlake/tarn/daemon/health"
-	"github.com/tarnlake/tarn/daemon/repair"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -60,7 +60,7 @@ func (mo *monitor) health(ctx context.Context) wire.Health {
 	f := health.Facts{
 		Now: time.Now(), Ahead: view.Time().Sub(mo.n.clock.Wall()), Nodes: view.Nodes(), Disks: view.Disks(),
 		Votes: mo.votes(), Held: mo.heldNodes(), Reports: mo.reports(ctx, view),
-		Recovered: view.Recovery().Time, Rotating: view.Trust().Rotation != trust.RotateNot,
+		Recovered: view.Recovery().Time, Rotating: view.Trust().Rotation != auth.RotateNot,
 	}
 	f.Shards = mo.healthCache.of(view, f.Silent())
 	return health.Of(f)

@@ -12,10 +12,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
-	"github.com/tarnlake/tarn/daemon/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -35,7 +35,7 @@ func (j Join) clusterOf(dir string) (string, error) {
 		return "", fault.Errorf(fault.InvalidArgument, "to join a cluster takes both the address of a node and a token").
 			WithHint("tarn server --join HOST:PORT --token TOKEN; tarn cluster token makes one")
 	}
-	t, err := trust.ParseJoinToken(j.Token)
+	t, err := auth.ParseJoinToken(j.Token)
 	return t.Cluster, err
 }
 
@@ -60,8 +60,8 @@ func (n *Node) join(ctx context.Context, address string) error {
 		return err
 	}
 
-	facts := trust.NodeFacts{Node: n.id.Node, Name: n.cfg.Name, Addr: address, Zone: n.cfg.Zone, Version: n.cfg.Version, Protocols: n.cfg.protocols.String()}
-	joiner, err := trust.NewJoiner(time.Now(), n.cfg.Join.Token, facts, key)
+	facts := auth.NodeFacts{Node: n.id.Node, Name: n.cfg.Name, Addr: address, Zone: n.cfg.Zone, Version: n.cfg.Version, Protocols: n.cfg.protocols.String()}
+	joiner, err := auth.NewJoiner(time.Now(), n.cfg.Join.Token, facts, key)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (n *Node) join(ctx context.Context, address string) error {
 }
 
 // keepJoined saves the answer of the cluster durably.
-func (n *Node) keepJoined(j trust.Joined) error {
+func (n *Node) keepJoined(j auth.Joined) error {
 	f, err := nodedir.LoadKnownPeers(n.cfg.Dir)
 	if err != nil {
 		return err
@@ -130,7 +130,7 @@ func joinKey(dir string) (*ecdsa.PrivateKey, error) {
 }
 
 func newJoinKey(at string) (*ecdsa.PrivateKey, error) {
-	key, err := trust.NewKey()
+	key, err := auth.NewKey()
 	if err != nil {
 		return nil, err
 	}
@@ -141,32 +141,32 @@ func newJoinKey(at string) (*ecdsa.PrivateKey, error) {
 	return key, nodedir.ReplaceFile(at, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), 0o600)
 }
 
-// admit adds a node with a valid join token to the cluster; see trust.ServeJoins.
-func (n *Node) admit(ctx context.Context, r trust.JoinRequest) (trust.JoinAnswer, error) {
+// admit adds a node with a valid join token to the cluster; see auth.ServeJoins.
+func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, error) {
 	if !n.serving.Load() {
-		return trust.JoinAnswer{}, errStarting
+		return auth.JoinAnswer{}, errStarting
 	}
 
 	view, err := n.engine.Catalog.Read(ctx)
 	if err != nil {
-		return trust.JoinAnswer{}, err
+		return auth.JoinAnswer{}, err
 	}
 
 	protocols, err := catalog.ParseProtocolRange(r.Facts.Protocols)
 	if err != nil {
-		return trust.JoinAnswer{}, fault.Errorf(fault.InvalidArgument, "%w", err)
+		return auth.JoinAnswer{}, fault.Errorf(fault.InvalidArgument, "%w", err)
 	}
 
 	a, err := view.Trust().Admit(time.Now(), r)
 	if err != nil {
-		return trust.JoinAnswer{}, err
+		return auth.JoinAnswer{}, err
 	}
 
 	if _, err := n.propose(ctx, catalog.Command{AdmitNode: &catalog.AdmitNode{Join: a.Join, Use: a.Use, Node: catalog.RegisterNode{
 		Node: a.Facts.Node, Name: a.Facts.Name, Address: a.Facts.Addr, Gossip: a.Facts.Gossip, Zone: a.Facts.Zone, Version: a.Facts.Version,
 		Protocols: protocols,
 	}}}); err != nil {
-		return trust.JoinAnswer{}, err
+		return auth.JoinAnswer{}, err
 	}
 
 	n.cfg.Logger.Info("a node has joined", "node", a.Facts.Node, "name", a.Facts.Name, "address", a.Facts.Addr, "token", a.Join)

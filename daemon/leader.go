@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
-	"github.com/tarnlake/tarn/daemon/health"
 	"github.com/tarnlake/tarn/fault"
 )
 

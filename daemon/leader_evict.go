@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
-	"github.com/tarnlake/tarn/daemon/health"
-	"github.com/tarnlake/tarn/daemon/repair"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/fault"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
-	"github.com/tarnlake/tarn/daemon/health"
 )
 
 // TestDiskStaysDown expects the announced eviction of a disk that stays down, and the

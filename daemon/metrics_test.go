@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/health"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
 )
 
 // TestMetricsAreDocumented compares names, labels and help texts with the table in

@@ -17,12 +17,12 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
-	"github.com/tarnlake/tarn/daemon/nodedir"
-	"github.com/tarnlake/tarn/daemon/peer"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -37,12 +37,12 @@ type network struct {
 	ready   func() bool                     // reports whether the start is complete
 	catalog atomic.Pointer[replica.Catalog] // nil until it is open
 
-	own           *trust.Roots // of node.pem
-	renewer       *trust.Renewer
-	side          trust.Side
-	refusals      *trust.Refusals
-	guard         *trust.Guard
-	splitter      *trust.Splitter
+	own           *auth.Roots // of node.pem
+	renewer       *auth.Renewer
+	side          auth.Side
+	refusals      *auth.Refusals
+	guard         *auth.Guard
+	splitter      *auth.Splitter
 	closeSplitter func() error // closes splitter, once
 	transport     replica.Transport
 	peers         *peer.Client
@@ -53,7 +53,7 @@ type network struct {
 // openNetwork starts TLS and gossip on an open port. gRPC calls are answered when the
 // caller serves w.listener.
 func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, epoch func() catalog.Epoch, ready func() bool) (_ *network, err error) {
-	w := &network{cfg: cfg, cluster: id.Cluster, node: id.Node, address: advertised(cfg, l), ready: ready, refusals: trust.NewRefusals(cfg.Logger, time.Now)}
+	w := &network{cfg: cfg, cluster: id.Cluster, node: id.Node, address: advertised(cfg, l), ready: ready, refusals: auth.NewRefusals(cfg.Logger, time.Now)}
 	w.known, err = nodedir.LoadKnownPeers(cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -64,19 +64,19 @@ func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, epoch func() catal
 		return nil, err
 	}
 
-	w.renewer = trust.NewRenewer(cert, trust.RenewerConfig{
+	w.renewer = auth.NewRenewer(cert, auth.RenewerConfig{
 		Now: time.Now, Logger: cfg.Logger, Roots: w.roots, Issue: w.issue, Outdated: w.isOutdated,
 		Keep: func(next *tls.Certificate) error { return nodedir.WriteCertificate(cfg.Dir, next) },
 	})
-	w.side = trust.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: time.Now, Check: w.check}
-	w.guard = &trust.Guard{State: func() trust.State { return w.view().Trust() }, Ready: ready, Now: time.Now, Refusals: w.refusals, Check: w.check}
-	w.splitter = trust.NewSplitter(l, w.side, w.refusals, trust.SplitConfig{})
+	w.side = auth.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: time.Now, Check: w.check}
+	w.guard = &auth.Guard{State: func() auth.State { return w.view().Trust() }, Ready: ready, Now: time.Now, Refusals: w.refusals, Check: w.check}
+	w.splitter = auth.NewSplitter(l, w.side, w.refusals, auth.SplitConfig{})
 	w.closeSplitter = sync.OnceValue(w.splitter.Close)
-	streams := trust.NewRaftLayer(w.splitter.Listener(trust.ProtocolRaft), w.side, w.locateServer, (&net.Dialer{}).DialContext)
+	streams := auth.NewRaftLayer(w.splitter.Listener(auth.ProtocolRaft), w.side, w.locateServer, (&net.Dialer{}).DialContext)
 	w.transport = replica.NewTransport(replica.FencedStreams(streams, w.hello), cfg.Logger)
 	w.peers = peer.NewClient(peer.ClientConfig{
 		Cluster: id.Cluster, Node: id.Node, Epoch: epoch, View: w.view, Locate: w.locate, Hello: w.knownHello,
-		TLS: func(node string) *tls.Config { return w.side.Client(trust.ProtocolGRPC, node) },
+		TLS: func(node string) *tls.Config { return w.side.Client(auth.ProtocolGRPC, node) },
 	})
 	w.gossip, err = gossip.Start(gossip.Config{
 		Cluster: id.Cluster, Keys: w.gossipKeys, Bind: cfg.Gossip, Advertise: gossipAdvertised(cfg, w.address),
@@ -90,7 +90,7 @@ func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, epoch func() catal
 }
 
 // listener returns the listener for gRPC.
-func (w *network) listener() net.Listener { return w.splitter.Listener(trust.ProtocolGRPC) }
+func (w *network) listener() net.Listener { return w.splitter.Listener(auth.ProtocolGRPC) }
 
 // leave announces the stop in gossip and accepts no more connections. Existing ones
 // continue. The last known addresses of the other nodes are saved, because they may just
@@ -149,7 +149,7 @@ var emptyState = catalog.NewState()
 // roots returns the trusted certificate authorities: those in the catalog, or, before it
 // is known, those in the certificate file of the node. While the node starts, its catalog
 // may be older than a new authority, so those of the known peers count as well.
-func (w *network) roots() *trust.Roots {
+func (w *network) roots() *auth.Roots {
 	t := w.view().Trust()
 	if saved, known := w.known.Trust(w.cluster); known && !w.ready() {
 		t.Cluster = w.cluster
@@ -198,9 +198,9 @@ func (w *network) issue(ctx context.Context, csr []byte) ([][]byte, error) {
 
 // check rejects nodes that were removed from the cluster, or evicted by an operator. The code
 // fault.PermissionDenied tells a starting node that it cannot return; see watchLockout.
-func (w *network) check(p trust.Peer) error {
+func (w *network) check(p auth.Peer) error {
 	view := w.view()
-	if p.Role != trust.Node || len(view.Nodes()) == 0 {
+	if p.Role != auth.Node || len(view.Nodes()) == 0 {
 		return nil
 	}
 	switch n, known := view.Node(p.Name); {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -13,7 +13,7 @@ import (
 func TestUnknownNodesDuringStart(t *testing.T) {
 	c := newTestCluster(t, 1)
 	n := c.nodes[0]
-	stranger := trust.Peer{Identity: trust.Identity{Role: trust.Node, Name: uuid.NewString()}}
+	stranger := auth.Peer{Identity: auth.Identity{Role: auth.Node, Name: uuid.NewString()}}
 	if err := n.network.check(stranger); !fault.IsCode(err, fault.Unauthenticated) {
 		t.Errorf("got %v; want that the stranger was removed", err)
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/daemon/nodedir"
-	"github.com/tarnlake/tarn/daemon/offline"
-	"github.com/tarnlake/tarn/daemon/recovery"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/fault"
 )
 

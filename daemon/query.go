@@ -10,10 +10,10 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
-	"github.com/tarnlake/tarn/daemon/progress"
-	"github.com/tarnlake/tarn/daemon/scan"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/progress"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -50,8 +50,8 @@ func (s *service) progress(_ context.Context, req wire.GetProgress) (wire.Progre
 // userOf returns the user with whom a call shares memory and workers: the owner of its
 // token or certificate. A node calls for the user that it names.
 func userOf(ctx context.Context) string {
-	caller, _ := trust.PrincipalOf(ctx)
-	if caller.Role != trust.Node {
+	caller, _ := auth.PrincipalOf(ctx)
+	if caller.Role != auth.Node {
 		return caller.Name
 	}
 	return headerOf(ctx, wire.UserHeader)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/repair"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/tiering"
 )
 

@@ -3,7 +3,7 @@ package daemon
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/daemon/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/tiering"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
-	"github.com/tarnlake/tarn/daemon/transaction"
+	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc"
 )
@@ -115,5 +115,5 @@ func mayAskOthers(ctx context.Context) bool {
 
 // checkWriter rejects a caller who may not write, or not any more.
 func checkWriter(ctx context.Context) error {
-	return trust.CheckWriter(ctx, "a statement that changes tables")
+	return auth.CheckWriter(ctx, "a statement that changes tables")
 }

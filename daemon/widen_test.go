@@ -13,7 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/merge"
+	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/schema"
 )
 

@@ -4,7 +4,7 @@ import "strings"
 
 // keywords are the words of SQL that name a column only in double quotes.
 // Many more words mean something in one dialect or another; the parser (see
-// client/sql) takes those as names.
+// internal/sql) takes those as names.
 var keywords = map[string]bool{}
 
 func init() {

@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/files/part"
 	"golang.org/x/sync/singleflight"
 )
 

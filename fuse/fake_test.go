@@ -14,11 +14,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	segments "github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/schema"
 )
 

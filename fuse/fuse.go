@@ -23,11 +23,11 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/fuse/dropbox"
+	"github.com/tarnlake/tarn/internal/files/part"
 )
 
 // Lake is the access to a cluster that the mount needs; *client.Client

@@ -1,8 +1,8 @@
 package fuse
 
 import (
-	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/schema"
 )
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/part"
+	"github.com/tarnlake/tarn/internal/files/part"
 	"golang.org/x/sys/unix"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
-	"github.com/tarnlake/tarn/client/part"
+	"github.com/tarnlake/tarn/internal/files/part"
 )
 
 // walks keeps the snapshots that processes are going through. DuckDB lists the

@@ -27,11 +27,11 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway/iceberg"
 	"github.com/tarnlake/tarn/gateway/s3"
+	"github.com/tarnlake/tarn/internal/files/part"
 )
 
 // Bucket is the name of the only bucket.

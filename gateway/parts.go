@@ -11,12 +11,12 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tarnlake/tarn/client/part"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway/iceberg"
 	"github.com/tarnlake/tarn/gateway/s3"
+	"github.com/tarnlake/tarn/internal/files/part"
 )
 
 // version is a version of a table, with the paths of its parts. It is immutable.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
-	"github.com/tarnlake/tarn/generate/extension"
+	"github.com/tarnlake/tarn/internal/generate/extension"
 )
 
 // Duck is DuckDB, on its own storage or with a view of a Parquet file in the

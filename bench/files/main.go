@@ -19,7 +19,7 @@ import (
 	"syscall"
 
 	"github.com/tarnlake/tarn/bench/engine"
-	"github.com/tarnlake/tarn/generate"
+	"github.com/tarnlake/tarn/internal/generate"
 )
 
 // work is a group of measurements.

@@ -7,8 +7,8 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/tarnlake/tarn/client/sink"
-	"github.com/tarnlake/tarn/generate"
+	"github.com/tarnlake/tarn/internal/files/sink"
+	"github.com/tarnlake/tarn/internal/generate"
 )
 
 // table is a table of the lake. DuckDB writes its local files, and Tarn loads those.

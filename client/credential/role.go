@@ -1,5 +1,5 @@
 // Package credential has the identities of nodes and clients: certificates, the authorities that sign them,
-// and their files. A client uses it to verify the node that it calls. Package daemon/cluster/trust
+// and their files. A client uses it to verify the node that it calls. Package daemon/auth
 // authenticates the callers of a cluster and checks their rights.
 package credential
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
@@ -98,13 +98,13 @@ type Command struct {
 	UpgradeProtocol *UpgradeProtocol `json:"raise_protocol,omitempty"`
 	SetClock        *SetClock        `json:"set_clock,omitempty"`
 
-	InitTrust         *trust.State       `json:"init_trust,omitempty"` // once for each cluster, see trust.NewState
-	CreateJoin        *trust.JoinSecret  `json:"create_join,omitempty"`
+	InitTrust         *auth.State        `json:"init_trust,omitempty"` // once for each cluster, see auth.NewState
+	CreateJoin        *auth.JoinSecret   `json:"create_join,omitempty"`
 	RevokeJoin        *RevokeJoin        `json:"revoke_join,omitempty"`
 	AdmitNode         *AdmitNode         `json:"admit_node,omitempty"`
-	CreateToken       *trust.AccessToken `json:"create_token,omitempty"`
+	CreateToken       *auth.AccessToken  `json:"create_token,omitempty"`
 	RevokeToken       *RevokeToken       `json:"revoke_token,omitempty"`
-	IssueCertificate  *trust.Certificate `json:"issue_certificate,omitempty"`
+	IssueCertificate  *auth.Certificate  `json:"issue_certificate,omitempty"`
 	RevokeCertificate *RevokeCertificate `json:"revoke_certificate,omitempty"`
 	SetGossipKeys     *SetGossipKeys     `json:"set_gossip_keys,omitempty"`
 	RotateAuthority   *RotateAuthority   `json:"rotate_authority,omitempty"`

@@ -8,8 +8,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/failpoint"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 // OperationMerge is CommitSegments.Operation of merges: the table has the same rows before and after.

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tarnlake/tarn/daemon/failpoint"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 // Rows are deleted without a change of their segment. For example, if version 7 deletes rows of the

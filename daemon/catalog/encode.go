@@ -10,8 +10,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
 	"github.com/zeebo/xxh3"
 )
 
@@ -69,10 +69,10 @@ type record struct {
 	Copies *copiesRecord `json:"copies,omitempty"`
 	Part   *partRecord   `json:"part,omitempty"`
 
-	Trust       *trustRecord       `json:"trust,omitempty"`
-	Join        *trust.JoinSecret  `json:"join,omitempty"`
-	Token       *trust.AccessToken `json:"token,omitempty"`
-	Certificate *trust.Certificate `json:"certificate,omitempty"`
+	Trust       *trustRecord      `json:"trust,omitempty"`
+	Join        *auth.JoinSecret  `json:"join,omitempty"`
+	Token       *auth.AccessToken `json:"token,omitempty"`
+	Certificate *auth.Certificate `json:"certificate,omitempty"`
 }
 
 type metaRecord struct {

@@ -3,8 +3,8 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/daemon/failpoint"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tidwall/btree"
 )

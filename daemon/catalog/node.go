@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/daemon/failpoint"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tidwall/btree"
 )

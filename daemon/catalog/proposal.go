@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/failpoint"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 // Proposal identifies one attempt to change the catalog. Its entry has one effect even if it is in

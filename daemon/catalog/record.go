@@ -1,8 +1,8 @@
 package catalog
 
 import (
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
 )
 
 // AuditLog returns who changed tables, tokens, certificates, nodes and disks, oldest first.
@@ -92,8 +92,8 @@ func describeTrust(c Command) audit.Entry {
 	return audit.Entry{}
 }
 
-var rotationSteps = map[trust.Rotation]string{
-	trust.RotateClients: "a new authority for clients", trust.RotateNodes: "new certificates for nodes", trust.RotateNot: "the old authority is refused",
+var rotationSteps = map[auth.Rotation]string{
+	auth.RotateClients: "a new authority for clients", auth.RotateNodes: "new certificates for nodes", auth.RotateNot: "the old authority is refused",
 }
 
 func (s *State) describeStorage(c Command) audit.Entry {

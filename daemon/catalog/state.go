@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/immutable"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
-	"github.com/tarnlake/tarn/daemon/failpoint"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tidwall/btree"
 )
@@ -56,7 +56,7 @@ type State struct {
 	follow *Follow                          // nil: the tables are not those of another cluster
 	parts  *btree.Map[string, parts]        // of large commands, by id
 
-	trust trust.State // zero before InitTrust
+	trust auth.State // zero before InitTrust
 
 	nodes      *btree.Map[string, *Node]
 	disks      *btree.Map[string, *Disk]

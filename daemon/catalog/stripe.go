@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/daemon/failpoint"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tidwall/btree"
 )
 

@@ -4,16 +4,16 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tidwall/btree"
 )
 
 // AdmitNode adds a node to the cluster: the use of its join token and its entry, both or neither.
-// Its certificate was signed before (trust.State.Admit) and is handed out afterwards.
+// Its certificate was signed before (auth.State.Admit) and is handed out afterwards.
 type AdmitNode struct {
 	Join string       `json:"join"` // id of the token
-	Use  trust.Use    `json:"use"`
+	Use  auth.Use     `json:"use"`
 	Node RegisterNode `json:"node"` // without disks, which the node registers when it starts
 }
 
@@ -38,7 +38,7 @@ type RevokeCertificate struct {
 
 // Trust returns the authority, tokens and certificates of the cluster, or the zero State before
 // InitTrust. It contains secrets. Do not change it, because it is shared.
-func (s *State) Trust() trust.State { return s.trust }
+func (s *State) Trust() auth.State { return s.trust }
 
 // ForDisks returns the state as checkpoints on disks have it: without the keys of the cluster,
 // because disks are lost, sold and sent in for repair. KeysFrom brings them back.
@@ -60,12 +60,12 @@ func (s *State) ForDisks() *State {
 
 // KeysFrom returns the state of a checkpoint with the keys that a node has kept elsewhere. If there
 // are none, the result has no authority, tokens and certificates, and needs InitTrust.
-func (s *State) KeysFrom(kept trust.State) *State {
+func (s *State) KeysFrom(kept auth.State) *State {
 	if s.trust.Cluster == "" || s.trust.HasKeys() {
 		return s
 	}
 	next := *s
-	next.trust = trust.State{}
+	next.trust = auth.State{}
 	if kept.HasKeys() {
 		next.trust = s.trust.WithKeysOf(kept)
 	}
@@ -90,7 +90,7 @@ func (s *State) applyTrust(cmd Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (s *State) changeTrust(cmd Command) (trust.State, error) {
+func (s *State) changeTrust(cmd Command) (auth.State, error) {
 	switch {
 	case cmd.CreateJoin != nil:
 		return s.trust.WithJoin(s.time, *cmd.CreateJoin)
@@ -118,7 +118,7 @@ func (s *State) changeTrust(cmd Command) (trust.State, error) {
 }
 
 // requireAdmin rejects a revocation after which no admin is left, unless force is set.
-func (s *State) requireAdmin(next trust.State, err error, force bool) (trust.State, error) {
+func (s *State) requireAdmin(next auth.State, err error, force bool) (auth.State, error) {
 	if err != nil || force {
 		return next, err
 	}
@@ -127,7 +127,7 @@ func (s *State) requireAdmin(next trust.State, err error, force bool) (trust.Sta
 
 // initTrust sets the authority of a new cluster, once. Another authority later would lock out
 // everyone who trusts the first.
-func (s *State) initTrust(t trust.State) error {
+func (s *State) initTrust(t auth.State) error {
 	if s.trust.Cluster != "" {
 		return fault.Errorf(fault.Conflict, "the cluster already has a certificate authority")
 	}
@@ -143,7 +143,7 @@ func (s *State) initTrust(t trust.State) error {
 
 // admitNode adds a node. If the same node with the same key asks again, it succeeds without a
 // change. Another node with the same UUID is rejected.
-func (s *State) admitNode(c AdmitNode) (trust.State, error) {
+func (s *State) admitNode(c AdmitNode) (auth.State, error) {
 	if c.Use.Node != c.Node.Node || len(c.Node.Disks) > 0 {
 		return s.trust, fault.Errorf(fault.InvalidArgument, "the join token is for node %q without disks, but the new node is %q with %d disks", c.Use.Node, c.Node.Node, len(c.Node.Disks))
 	}
@@ -179,10 +179,10 @@ func (c Command) revokes() bool {
 	return c.RevokeJoin != nil || c.RevokeToken != nil || c.RevokeCertificate != nil
 }
 
-// RotateAuthority does one step of the replacement of the authority; see trust.State.WithRotation.
+// RotateAuthority does one step of the replacement of the authority; see auth.State.WithRotation.
 type RotateAuthority struct {
-	To   trust.Rotation `json:"to,omitempty"`
-	Next *trust.CA      `json:"next,omitempty"`
+	To   auth.Rotation `json:"to,omitempty"`
+	Next *auth.CA      `json:"next,omitempty"`
 }
 
 // SetGossipKeys changes the gossip keys, if the current ones are still Old. The first key encrypts,
@@ -192,22 +192,22 @@ type SetGossipKeys struct {
 	Keys [][]byte `json:"keys"`
 }
 
-// SetS3Root sets trust.State.S3Root, unless the cluster has one.
+// SetS3Root sets auth.State.S3Root, unless the cluster has one.
 type SetS3Root struct {
 	Root []byte `json:"root"`
 }
 
-// trustRecord is the part of trust.State in a snapshot that has no records of its own.
+// trustRecord is the part of auth.State in a snapshot that has no records of its own.
 type trustRecord struct {
-	Cluster    string     `json:"cluster"`
-	CAs        []trust.CA `json:"cas"`
-	GossipKeys [][]byte   `json:"gossip_keys"`
+	Cluster    string    `json:"cluster"`
+	CAs        []auth.CA `json:"cas"`
+	GossipKeys [][]byte  `json:"gossip_keys"`
 
-	Rotation trust.Rotation `json:"rotation,omitempty"` // since protocol 3
-	S3Root   []byte         `json:"s3_root,omitempty"`  // since protocol 5
+	Rotation auth.Rotation `json:"rotation,omitempty"` // since protocol 3
+	S3Root   []byte        `json:"s3_root,omitempty"`  // since protocol 5
 }
 
-func (e *encoder) trust(t trust.State) {
+func (e *encoder) trust(t auth.State) {
 	if t.Cluster == "" {
 		return
 	}
@@ -237,7 +237,7 @@ func (d *decoder) takeTrust(r record) error {
 	}
 	switch {
 	case r.Trust != nil:
-		*t = trust.State{Cluster: r.Trust.Cluster, CAs: r.Trust.CAs, GossipKeys: r.Trust.GossipKeys, Rotation: r.Trust.Rotation, S3Root: r.Trust.S3Root}
+		*t = auth.State{Cluster: r.Trust.Cluster, CAs: r.Trust.CAs, GossipKeys: r.Trust.GossipKeys, Rotation: r.Trust.Rotation, S3Root: r.Trust.S3Root}
 		return CheckText("cluster id", t.Cluster, MaxIDBytes)
 	case r.Join != nil:
 		return takeNew(&t.Joins, r.Join.ID, *r.Join)

@@ -9,18 +9,18 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/fault"
 )
 
 // trustOf is what a test cluster believes, made once: its keys are random.
 type trustOf struct {
-	state       trust.State
-	join        trust.JoinSecret
+	state       auth.State
+	join        auth.JoinSecret
 	joinText    string
-	token       trust.AccessToken
+	token       auth.AccessToken
 	tokenText   string
-	certificate trust.Certificate
+	certificate auth.Certificate
 }
 
 var testTrust = sync.OnceValue(func() (t *trustOf) {
@@ -31,24 +31,24 @@ var testTrust = sync.OnceValue(func() (t *trustOf) {
 		}
 	}
 	var err error
-	t.state, err = trust.NewState(uuid.NewString(), testStart, rand.Reader)
+	t.state, err = auth.NewState(uuid.NewString(), testStart, rand.Reader)
 	must(err)
 	t.joinText, t.join, err = t.state.NewJoinToken(testStart, rand.Reader, 2, time.Hour)
 	must(err)
-	t.tokenText, t.token, err = trust.NewAccessToken(testStart, rand.Reader, "loader", trust.Writer, time.Hour)
+	t.tokenText, t.token, err = auth.NewAccessToken(testStart, rand.Reader, "loader", auth.Writer, time.Hour)
 	must(err)
-	key, err := trust.NewKey()
+	key, err := auth.NewKey()
 	must(err)
-	csr, err := trust.NewCSR(key)
+	csr, err := auth.NewCSR(key)
 	must(err)
-	_, t.certificate, err = t.state.SignClient(testStart, csr, "ana", trust.Reader, 0)
+	_, t.certificate, err = t.state.SignClient(testStart, csr, "ana", auth.Reader, 0)
 	must(err)
 	return t
 })
 
 // admit lets a node in by the test's join token.
 func admit(node, key string) Command {
-	use := trust.Use{Node: node, Key: []byte(key), At: testStart}
+	use := auth.Use{Node: node, Key: []byte(key), At: testStart}
 	return Command{AdmitNode: &AdmitNode{Join: testTrust().join.ID, Use: use, Node: RegisterNode{Node: node, Name: "name-of-" + node}}}
 }
 
@@ -63,7 +63,7 @@ func TestTrustIsMadeOnce(t *testing.T) {
 	w := newWorld(t)
 	w.refuse(Command{CreateToken: &testTrust().token}, fault.Unavailable)
 	other := testTrust().state
-	other.Tokens = map[string]trust.AccessToken{"a": {}}
+	other.Tokens = map[string]auth.AccessToken{"a": {}}
 	w.refuse(Command{InitTrust: &other}, fault.InvalidArgument)
 	other = testTrust().state
 	other.Cluster = uuid.NewString()
@@ -155,22 +155,22 @@ func TestGossipKeys(t *testing.T) {
 // TestLastAdmin: the last way in of an admin is not taken back by mistake.
 func TestLastAdmin(t *testing.T) {
 	w := trustedWorld(t)
-	issue := func(serial, name string, role trust.Role, expires time.Time) {
+	issue := func(serial, name string, role auth.Role, expires time.Time) {
 		c := testTrust().certificate
 		c.Serial, c.Name, c.Role, c.Expires = serial, name, role, expires
 		w.must(Command{IssueCertificate: &c})
 	}
 	good := testStart.Add(24 * time.Hour)
-	issue("1", "root", trust.Admin, good)
-	issue("2", "etl", trust.Writer, good)
-	issue("3", "old", trust.Admin, testStart.Add(time.Hour))
+	issue("1", "root", auth.Admin, good)
+	issue("2", "etl", auth.Writer, good)
+	issue("3", "old", auth.Admin, testStart.Add(time.Hour))
 	token := testTrust().token
-	token.Name, token.Role, token.Expires = "robot", trust.Admin, good
+	token.Name, token.Role, token.Expires = "robot", auth.Admin, good
 	w.must(Command{CreateToken: &token})
 	w.must(Command{RevokeCertificate: &RevokeCertificate{Certificate: "root"}}) // the token is left
 	w.must(Command{RevokeCertificate: &RevokeCertificate{Certificate: "etl"}, Time: testStart.Add(2 * time.Hour)})
 	w.refuse(Command{RevokeToken: &RevokeToken{Token: "robot"}}, fault.Conflict) // "old" has expired
-	issue("4", "next", trust.Admin, good)
+	issue("4", "next", auth.Admin, good)
 	w.must(Command{RevokeToken: &RevokeToken{Token: "robot"}})
 	w.refuse(Command{RevokeCertificate: &RevokeCertificate{Certificate: "4"}}, fault.Conflict)
 	w.must(Command{RevokeCertificate: &RevokeCertificate{Certificate: "4", Force: true}})
@@ -194,11 +194,11 @@ func TestExpiredTrustIsForgotten(t *testing.T) {
 func TestFullJoinTokensFitASnapshot(t *testing.T) {
 	s := withDisk()
 	s.trust = testTrust().state
-	s.trust.Joins = map[string]trust.JoinSecret{}
-	use := trust.Use{Node: uuid.NewString(), Key: make([]byte, 32), At: testStart}
+	s.trust.Joins = map[string]auth.JoinSecret{}
+	use := auth.Use{Node: uuid.NewString(), Key: make([]byte, 32), At: testStart}
 	for range 3 {
 		id := uuid.NewString()
-		s.trust.Joins[id] = trust.JoinSecret{ID: id, Uses: trust.MaxJoinUses, Used: slices.Repeat([]trust.Use{use}, trust.MaxJoinUses)}
+		s.trust.Joins[id] = auth.JoinSecret{ID: id, Uses: auth.MaxJoinUses, Used: slices.Repeat([]auth.Use{use}, auth.MaxJoinUses)}
 	}
 	if err := checkDecoded(t)(DecodeState(bytes.NewReader(encoded(t, s)))); err != nil {
 		t.Error(err)

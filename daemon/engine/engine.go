@@ -21,12 +21,12 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/daemon/ingest"
-	"github.com/tarnlake/tarn/daemon/merge"
-	"github.com/tarnlake/tarn/daemon/recovery"
-	"github.com/tarnlake/tarn/daemon/repair"
-	"github.com/tarnlake/tarn/daemon/shards"
-	"github.com/tarnlake/tarn/daemon/tiers"
+	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
+	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -117,9 +117,9 @@ type Engine struct {
 	Readers *Readers
 	Sweeper *repair.Sweeper
 	Rebuild *repair.Rebuilder
-	Rebuilt *repair.Meter // bytes of shards
-	InUse   VersionsInUse // of queries of this node
-	Places  *tiers.Places // of segments by the storage policies
+	Rebuilt *repair.Meter     // bytes of shards
+	InUse   VersionsInUse     // of queries of this node
+	Places  *lifecycle.Places // of segments by the storage policies
 
 	cfg    Config
 	epoch  atomic.Uint32 // of this life of the node; 0 before Register
@@ -173,7 +173,7 @@ func Open(cfg Config) (*Engine, error) {
 	}
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
 	e.Readers.blocks = cfg.Blocks
-	e.Places = &tiers.Places{Open: e.Readers.OpenSegment, Now: e.Catalog.Now, Logger: cfg.Logger, Reads: tiers.Reads{Now: e.Catalog.Now}}
+	e.Places = &lifecycle.Places{Open: e.Readers.OpenSegment, Now: e.Catalog.Now, Logger: cfg.Logger, Reads: lifecycle.Reads{Now: e.Catalog.Now}}
 	e.Sweeper = &repair.Sweeper{
 		Shards: e.Shards, Logger: cfg.Logger, Read: e.Catalog.Read, View: e.Catalog.View, Propose: e.Must, Forget: e.Readers.Forget,
 	}

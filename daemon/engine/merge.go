@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/ingest"
-	"github.com/tarnlake/tarn/daemon/merge"
-	"github.com/tarnlake/tarn/daemon/repair"
-	"github.com/tarnlake/tarn/daemon/shards"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/index"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/repair"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
 )
 
 // repairEvery is how often the node checks placement groups and missing shards.

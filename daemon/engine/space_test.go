@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/merge"
-	"github.com/tarnlake/tarn/daemon/repair"
-	"github.com/tarnlake/tarn/daemon/shards/shardstest"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
+	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/tiering"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/repair"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
 )
 
 // config is what a seed chooses once.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/daemon/failpoint"
+	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 // caughtFault says how a failpoint is caught: by a seed of the simulation, or, where
@@ -43,7 +43,7 @@ var failpoints = map[failpoint.Fault]caughtFault{
 	failpoint.AckOneCopy:     {what: "commit with one durable copy", by: "I7", seed: 1, fit: several},
 	failpoint.AckEarly:       {what: "acknowledge before the commit", by: "I1", seed: 1, fit: whichever},
 	failpoint.CommitAnyEpoch: {what: "commit in a closed epoch", pkg: "catalog", test: "TestEpochsOfOneNodeCloseEachOther", says: "got <nil>; want CONFLICT"},
-	failpoint.DiscardUnknown: {what: "trash files of a commit of unknown outcome", pkg: "ingest", test: "TestUnknownOutcomeKeepsFiles", says: "counts on a file that is not there"},
+	failpoint.DiscardUnknown: {what: "trash files of a commit of unknown outcome", pkg: "write/ingest", test: "TestUnknownOutcomeKeepsFiles", says: "counts on a file that is not there"},
 	failpoint.ForgetBatches:  {what: "forget which batches were committed", by: "I2", seed: 1, fit: with(rough)},
 	failpoint.ForgetKeys:     {what: "forget which loads were committed", by: "I2", seed: 11, fit: with(rough)},
 	failpoint.ApplyTwice:     {what: "apply an entry twice", pkg: "catalog", test: "TestProposalsAgainstAModel", says: "took effect true; want false", args: []string{"-rapid.nofailfile"}},
@@ -57,7 +57,7 @@ var failpoints = map[failpoint.Fault]caughtFault{
 	failpoint.TrustReceipt:   {what: "do not compare a copy's receipt", by: "I7", seed: 13, fit: with(rough)},
 	failpoint.ReadUnverified: {what: "lead without asking", pkg: "catalog/replica", test: "TestALeaderThatHangsIsNotBelieved|TestANewLeaderCatchesUp", says: "a stale read"},
 	failpoint.ReadReplica:    {what: "read from the own replica", by: "I6", seed: 1, fit: several},
-	failpoint.SealBlind:      {what: "drop small segments before their stripe is read back", pkg: "shards", test: "TestStripeIsReadBack", says: "read back wrong was taken"},
+	failpoint.SealBlind:      {what: "drop small segments before their stripe is read back", pkg: "storage/shards", test: "TestStripeIsReadBack", says: "read back wrong was taken"},
 	failpoint.MergeAgain:     {what: "merge what was merged already", pkg: "catalog", test: "TestCommitRefuses", says: "got <nil>; want CONFLICT"},
 	failpoint.ScrubDataOnly:  {what: "scrub without parity and second copies", by: "I14", seed: 3, fit: with(permanent)},
 }

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/repair"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
 )
 
 // keepScrub saves the progress of a scrub, if the node has power.

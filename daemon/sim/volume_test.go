@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/daemon/failpoint"
+	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 // volume is what Raft has on its disk: each change is durable when its call

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/tarnlake/tarn/client/sql"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // createIndex adds columns to those with an index for single values. Of two statements at the same moment, the second may

@@ -3,11 +3,11 @@ package statement
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/client/sql"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // checkSchema rejects a new table or view in a schema that does not exist, which is most likely misspelled.

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/sql"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/ingest"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // upsert runs INSERT … ON CONFLICT, INSERT OR REPLACE and INSERT OR IGNORE. They are a MERGE on the primary key.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/part"
+	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/zeebo/xxh3"
 )
 

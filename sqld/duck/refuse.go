@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	duckdb "github.com/duckdb/duckdb-go-bindings"
-	"github.com/tarnlake/tarn/client/sql/syntax"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // DuckDB already acts when it prepares a statement: EXPORT DATABASE creates a directory, and read_csv looks into the file.

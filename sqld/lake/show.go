@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/client/sql/syntax"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // asQuery returns SHOW SCHEMAS and SHOW TABLES FROM shop as queries, because DuckDB does not know the schemas of a lake.

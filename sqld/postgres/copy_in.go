@@ -7,10 +7,10 @@ import (
 	"io"
 
 	"github.com/jackc/pgx/v5/pgproto3"
-	"github.com/tarnlake/tarn/client/sql/syntax"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/postgres/catalog"
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	files "github.com/tarnlake/tarn/client/source"
-	"github.com/tarnlake/tarn/client/source/dialect"
 	"github.com/tarnlake/tarn/fault"
+	files "github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/internal/files/source/dialect"
 	"github.com/tarnlake/tarn/schema"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/sql/syntax"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // declare plans DECLARE name [NO SCROLL] CURSOR [WITH HOLD] FOR query. It starts the query, so that

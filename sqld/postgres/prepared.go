@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/jackc/pgx/v5/pgproto3"
-	"github.com/tarnlake/tarn/client/sql/syntax"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/client/sql/syntax"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // A temporary table is a table of the cluster, in a schema that belongs to the session and ends with it:

@@ -3,7 +3,7 @@ package postgres
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/client/sql/syntax"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 func TestChangeTag(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/offline"
-	"github.com/tarnlake/tarn/daemon/recovery"
+	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/daemon/storage/recovery"
 )
 
 // oldBuild is the commit whose clusters can be upgraded to this build node by

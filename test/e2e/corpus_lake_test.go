@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/sink"
-	"github.com/tarnlake/tarn/client/source"
+	"github.com/tarnlake/tarn/internal/files/sink"
+	"github.com/tarnlake/tarn/internal/files/source"
 )
 
 // TestCorpusInTables loads one file of each kind into a table. What a scan

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
-	"github.com/tarnlake/tarn/client/source"
+	"github.com/tarnlake/tarn/internal/files/source"
 )
 
 // TestCorpus reads the files of DuckDB's own tests, many of which came with a

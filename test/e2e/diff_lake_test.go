@@ -6,12 +6,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/sql"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/scan"
+	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/schema"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/generate"
+	"github.com/tarnlake/tarn/internal/generate"
 	"github.com/tarnlake/tarn/schema"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/generate/extension"
+	"github.com/tarnlake/tarn/internal/generate/extension"
 )
 
 // sqlSuite is a benchmark of analytical SQL. DuckDB makes its tables.

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tidwall/btree"
 )
 
@@ -40,12 +40,12 @@ func CallersOf(ctx context.Context) []Caller {
 	if all, ok := ctx.Value(callersKey{}).([]Caller); ok {
 		return all
 	}
-	p, ok := trust.PrincipalOf(ctx)
+	p, ok := auth.PrincipalOf(ctx)
 	if !ok {
 		return nil
 	}
 	name := p.Name
-	if p.Role == trust.Node {
+	if p.Role == auth.Node {
 		name = nodePrefix + p.Name
 	}
 	return []Caller{{Name: name, Via: p.Via + " " + p.ID}}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/failpoint"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 // Read returns a state with all commands that any node acknowledged before the call (a linearizable

@@ -21,7 +21,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -33,7 +33,7 @@ type Config struct {
 	Advertise string          // host:port for other nodes; empty: Bind, which must then be a single address
 	Meta      Meta
 	Logger    *slog.Logger
-	Refusals  *trust.Refusals      // logs rejected messages
+	Refusals  *auth.Refusals       // logs rejected messages
 	Transport memberlist.Transport // nil: the network. Otherwise Bind is ignored, and Close shuts the transport down
 }
 

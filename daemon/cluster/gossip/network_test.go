@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
+	"github.com/tarnlake/tarn/daemon/auth"
 )
 
 // network is a network in memory. Its packets get lost where nobody takes
@@ -147,7 +147,7 @@ func (c *cluster) config(node string, transport memberlist.Transport) Config {
 	return Config{
 		Cluster: c.id, Keys: c.currentKeys, Transport: transport,
 		Meta:   Meta{Node: node, Address: "192.0.2.9:7460", Epoch: 7, Version: "v1", Zone: "a"},
-		Logger: slog.New(slog.DiscardHandler), Refusals: trust.NewRefusals(slog.New(slog.DiscardHandler), time.Now),
+		Logger: slog.New(slog.DiscardHandler), Refusals: auth.NewRefusals(slog.New(slog.DiscardHandler), time.Now),
 	}
 }
 

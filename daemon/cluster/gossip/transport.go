@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
-	"github.com/tarnlake/tarn/daemon/cluster/trust"
+	"github.com/tarnlake/tarn/daemon/auth"
 )
 
 // Limits for connections that may not belong to the cluster.
@@ -27,11 +27,11 @@ const (
 type sealedTransport struct {
 	memberlist.Transport
 	box      *sealer
-	refusals *trust.Refusals
+	refusals *auth.Refusals
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	waiting trust.Limiter
+	waiting auth.Limiter
 
 	garbage, foreign, wrongKey atomic.Uint64
 
@@ -41,7 +41,7 @@ type sealedTransport struct {
 	work sync.WaitGroup
 }
 
-func newSealedTransport(below memberlist.Transport, b *sealer, refusals *trust.Refusals) *sealedTransport {
+func newSealedTransport(below memberlist.Transport, b *sealer, refusals *auth.Refusals) *sealedTransport {
 	t := &sealedTransport{Transport: below, box: b, refusals: refusals,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{})}
 	t.waiting.Limit = streamsAtOnce

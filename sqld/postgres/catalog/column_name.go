@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/tarnlake/tarn/client/sql/syntax"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // nameColumns gives columns without an alias the names that PostgreSQL gives them, because clients read values by

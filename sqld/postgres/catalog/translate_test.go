@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/sql/syntax"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 var session = Session{User: "ana", Database: "shop", Settings: map[string]string{"search_path": "public"}}

@@ -1,0 +1,167 @@
+// Package ledger answers the questions of gateways about tables: which segments each kept version has, what these hold, and which of their
+// rows are deleted. Iceberg's metadata follows from the answers.
+package ledger
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/layout"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Service answers from the newest state of the catalog. It is safe for concurrent use.
+type Service struct {
+	Cluster string // UUID
+	Read    func(context.Context) (*catalog.State, error)
+	Open    func(context.Context, *catalog.Segment) (*format.Reader, error)
+}
+
+// Ledger returns the ledger of a table.
+func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, error) {
+	view, err := s.Read(ctx)
+	if err != nil {
+		return wire.Ledger{}, err
+	}
+	t, commits, entries, err := view.Entries(req.Name, req.Table)
+	if err != nil {
+		return wire.Ledger{}, err
+	}
+
+	// Without a commit, versions and entries only become fewer.
+	tag := fmt.Sprint(t.ID, t.Version, len(commits), entries.Len(), " ", s.Cluster, view.Recovery().ID)
+	out := wire.Ledger{Table: fmt.Sprint(t.ID), Name: t.Name, Tag: tag}
+	if req.Known == tag {
+		return out, nil
+	}
+
+	out.Cluster = s.Cluster
+	out.Lineage = view.Recovery().ID
+	out.PartitionBy = t.PartitionBy
+	out.Kept = spans(commits)
+	out.Commits = shown(commits)
+	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
+		out.Schemas = append(out.Schemas, wire.SchemaInfo{ID: id, Fields: t.Schemas[id].Fields})
+	}
+	out.Entries = make(wire.Entries, 0, entries.Len())
+	for seg := range entries.All() {
+		out.Entries = append(out.Entries, wire.Entry{
+			Segment: uint64(seg.ID), Schema: int64(seg.SchemaID), Added: int64(seg.Added), Since: int64(seg.Since()), Until: int64(seg.Removed),
+			Rows: seg.Rows, Deleted: seg.Rows - seg.LiveRows(),
+		})
+	}
+	return out, nil
+}
+
+func spans(commits []catalog.Commit) (all []wire.Span) {
+	for _, c := range commits {
+		v := int64(c.Version)
+		if last := len(all) - 1; last >= 0 && all[last].Last == v-1 && all[last].Schema == c.SchemaID {
+			all[last].Last = v
+			continue
+		}
+		all = append(all, wire.Span{First: v, Last: v, Schema: c.SchemaID})
+	}
+	return all
+}
+
+// shown chooses the commits of a ledger. Steady appends make 48,000 versions in the time for which all are kept, and engines read the
+// whole list for each query.
+func shown(commits []catalog.Commit) (some []wire.Commit) {
+	const newest, most = 500, 1000
+	for i := len(commits) - 1; i >= 0 && len(some) < most; i-- {
+		c := commits[i]
+		if len(some) < newest || commits[i+1].Time.Truncate(time.Minute).After(c.Time) {
+			some = append(some, wire.Commit{Version: int64(c.Version), Time: c.Time, Operation: c.Operation, SchemaID: c.SchemaID})
+		}
+	}
+	slices.Reverse(some)
+	return some
+}
+
+// Stored describes segments with all their rows.
+func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.StoredList, _ error) {
+	view, err := s.Read(ctx)
+	if err != nil {
+		return list, err
+	}
+	if len(req.Segments) > wire.MaxStoredZones {
+		return list, errTooMany
+	}
+	t, err := view.Stored("", req.Table, req.Schema, req.Segments)
+	if err != nil {
+		return list, err
+	}
+	if len(req.Segments)*len(t.Schema.Fields) > wire.MaxStoredZones {
+		return list, errTooMany
+	}
+
+	for _, seg := range t.Segments() {
+		stored := wire.Stored{Segment: layout.Describe(t, seg)}
+		for _, f := range t.Schema.Fields {
+			stored.Zones = append(stored.Zones, zoneOf(t, seg, f))
+		}
+		list.Segments = append(list.Segments, stored)
+	}
+	return list, nil
+}
+
+var errTooMany = fault.Errorf(fault.LimitExceeded, "the request is for more than %d zone maps", wire.MaxStoredZones).WithHint("split the request")
+
+// zoneOf returns the zone map of a column, for the type that it has in t.
+func zoneOf(t *catalog.Snapshot, seg *catalog.Segment, f schema.Field) wire.Zone {
+	written := t.Schemas[seg.SchemaID]
+	i := written.ByID(f.ID)
+	if i < 0 {
+		return wire.Zone{Known: true, Nulls: seg.Rows}
+	}
+	z, known := seg.Zones.Of(f.ID)
+	if t.Schema != written {
+		types := t.TypesSince(seg.SchemaID, f.ID)
+		if len(types) > 1 {
+			z, _ = index.ConvertZone(z, types...) // after an error it has no bounds
+		}
+	}
+	return wire.Zone{Known: known, Nulls: z.Nulls, Min: z.Min, Max: z.Max}
+}
+
+// Deleted returns the deleted rows of an entry. For an archived segment it returns a placeholder with the same count, because DuckDB also
+// reads the delete files of pruned partitions. The placeholder is never applied, because a restored segment has another id.
+func (s Service) Deleted(ctx context.Context, req wire.GetDeleted) (out wire.DeletedRows, _ error) {
+	view, err := s.Read(ctx)
+	if err != nil {
+		return out, err
+	}
+	t, _, _, err := view.Entries("", req.Table)
+	if err != nil {
+		return out, err
+	}
+	entries, err := view.EntriesOf(t, req.Segment)
+	if err != nil {
+		return out, err
+	}
+
+	i := slices.IndexFunc(entries, func(seg *catalog.Segment) bool { return int64(seg.Since()) == req.Since && seg.Deleted != nil })
+	switch {
+	case i < 0:
+		return out, fault.Errorf(fault.VersionNotFound, "table %q does not keep rows of segment %s that were deleted in version %d", t.Name, req.Segment, req.Since)
+	case entries[i].DeletedFile() == 0:
+		first := roaring.New()
+		first.AddRange(0, uint64(entries[i].Deleted.Rows))
+		out.Bitmap, err = index.NewRowNumbers(nil, first)
+		return out, err
+	}
+	files := deletion.Files{Open: s.Open}
+	out.Bitmap, err = files.Rows(ctx, entries[i])
+	return out, err
+}

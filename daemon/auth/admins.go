@@ -1,0 +1,32 @@
+package auth
+
+import (
+	"time"
+
+	"github.com/tarnlake/tarn/fault"
+)
+
+// CheckAdminLeft returns fault.Conflict if the change from s to next removes the last valid
+// certificate or token with the role admin, because nobody could then issue or revoke anything.
+// Certificates of nodes do not count.
+func (s State) CheckAdminLeft(next State, now time.Time) error {
+	if !s.hasAdmin(now) || next.hasAdmin(now) {
+		return nil
+	}
+	return fault.Errorf(fault.Conflict, "this would revoke the last admin, and nobody could issue or revoke anything afterwards").
+		WithHint("first create another admin: tarn cluster cert issue NAME --role admin --out FILE; to revoke it anyway: --force")
+}
+
+func (s State) hasAdmin(now time.Time) bool {
+	for _, c := range s.Certificates {
+		if c.Role == Admin && !c.Revoked && now.Before(c.Expires) {
+			return true
+		}
+	}
+	for _, t := range s.Tokens {
+		if t.Role == Admin && (t.Expires.IsZero() || now.Before(t.Expires)) {
+			return true
+		}
+	}
+	return false
+}

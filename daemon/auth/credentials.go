@@ -1,0 +1,62 @@
+package auth
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+)
+
+// Credentials returns gRPC server credentials for connections of a Splitter, whose TLS handshake is
+// already done. They reject other connections. Guard gets the identity of the peer from them.
+func Credentials() credentials.TransportCredentials { return handshakeDone{} }
+
+// handshakeDone are credentials without a handshake.
+type handshakeDone struct{}
+
+// connInfo gives calls access to their connection.
+type connInfo struct {
+	credentials.CommonAuthInfo
+	conn *Conn
+}
+
+// AuthType implements credentials.AuthInfo.
+func (connInfo) AuthType() string { return "tls" }
+
+var errNotSplit = errors.New("the connection does not come from a Splitter")
+
+func (handshakeDone) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, ok := raw.(*Conn)
+	if !ok {
+		return nil, nil, errNotSplit
+	}
+	common := credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}
+	return conn, connInfo{CommonAuthInfo: common, conn: conn}, nil
+}
+
+func (handshakeDone) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return nil, nil, errors.New("these credentials are only for servers")
+}
+
+func (handshakeDone) Info() credentials.ProtocolInfo {
+	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
+}
+
+func (s handshakeDone) Clone() credentials.TransportCredentials { return s }
+
+func (handshakeDone) OverrideServerName(string) error { return nil }
+
+// connOf returns the connection of a call, or nil if it did not come through a Splitter.
+func connOf(ctx context.Context) *Conn {
+	p, ok := peer.FromContext(ctx)
+	if !ok {
+		return nil
+	}
+	info, ok := p.AuthInfo.(connInfo)
+	if !ok {
+		return nil
+	}
+	return info.conn
+}

@@ -1,0 +1,243 @@
+package auth
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/tap"
+)
+
+// Guard authenticates and authorizes gRPC calls. Tap checks a call before gRPC allocates anything
+// for it. The interceptors check what Tap cannot see: the name of an action, and a revocation
+// during a long stream. Without Tap they check everything. It is safe for concurrent use.
+type Guard struct {
+	State    func() State
+	Ready    func() bool // whether State is up to date; nil: always
+	Now      func() time.Time
+	Refusals *Refusals
+
+	// Check may reject a caller with a valid certificate; see Side.Check. It is called for each call,
+	// so that a node is locked out at once and not only on its next connection. Nil accepts all.
+	Check func(Peer) error
+
+	// Delegates makes this the guard of calls from tarn-sqld, which have neither a certificate nor a
+	// token. Nil: of all other calls.
+	Delegates *Delegates
+
+	// Own makes this the guard of calls from the node's own process, which is this principal.
+	Own *Principal
+}
+
+// Limits for one connection.
+const (
+	maxHeaderBytes = 64 << 10
+	maxStreams     = 1024
+	prefaceTime    = 10 * time.Second
+	pingPause      = 10 * time.Second // the minimum between two keepalive pings
+)
+
+// ServerOptions returns the options that protect a gRPC server. It then accepts only connections of
+// a Splitter. Interceptors that are added before these see the calls that the interceptors reject,
+// but not those that Tap rejects; Refusals counts both.
+func (g *Guard) ServerOptions() []grpc.ServerOption {
+	return []grpc.ServerOption{
+		grpc.Creds(Credentials()),
+		grpc.InTapHandle(g.Tap),
+		grpc.ChainUnaryInterceptor(g.Unary),
+		grpc.ChainStreamInterceptor(g.Stream),
+		grpc.MaxHeaderListSize(maxHeaderBytes),
+		grpc.MaxConcurrentStreams(maxStreams),
+		grpc.ConnectionTimeout(prefaceTime),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingPause}),
+	}
+}
+
+type principalKey struct{}
+type guardKey struct{}
+
+// PrincipalOf returns the caller of the call with this context. ok is false if no Guard has
+// accepted the call.
+func PrincipalOf(ctx context.Context) (Principal, bool) {
+	p, ok := ctx.Value(principalKey{}).(Principal)
+	return p, ok
+}
+
+// Tap implements tap.ServerInHandle. gRPC calls it before it creates a stream.
+func (g *Guard) Tap(ctx context.Context, info *tap.Info) (context.Context, error) {
+	return g.authorize(ctx, info.FullMethodName)
+}
+
+// Unary implements grpc.UnaryServerInterceptor.
+func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	ctx, err := g.authorize(ctx, info.FullMethod)
+	if err != nil {
+		return nil, err
+	}
+	return handle(ctx, req)
+}
+
+// Stream implements grpc.StreamServerInterceptor.
+func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+	ctx, err := g.authorize(stream.Context(), info.FullMethod)
+	if err != nil {
+		return err
+	}
+	p, _ := PrincipalOf(ctx)
+	return handle(srv, &guarded{ServerStream: stream, ctx: ctx, guard: g, who: p, method: info.FullMethod})
+}
+
+// authorize authenticates the caller of method and checks its role. The returned context has the
+// principal.
+func (g *Guard) authorize(ctx context.Context, method string) (context.Context, error) {
+	if _, done := PrincipalOf(ctx); done {
+		return ctx, nil // Tap has checked the call
+	}
+	p, err := g.caller(ctx)
+	if users := metadata.ValueFromIncomingContext(ctx, wire.ForHeader); err == nil && len(users) > 0 {
+		p, err = g.known(g.State().actFor(g.Now(), p, users[0]))
+	}
+	if err == nil {
+		err = allow(p, calls, method)
+	}
+	if err != nil {
+		return ctx, g.refuse(ctx, method, p, err)
+	}
+	return context.WithValue(context.WithValue(ctx, guardKey{}, g), principalKey{}, p), nil
+}
+
+func (g *Guard) refuse(ctx context.Context, what string, p Principal, err error) error {
+	from := "unknown"
+	if at, ok := peer.FromContext(ctx); ok && at.Addr != nil {
+		from = at.Addr.String()
+	}
+	g.Refusals.Note(what, from, err, p.Name)
+	return err
+}
+
+// caller returns the principal of a call: the owner of its token if it has one, otherwise of its
+// connection's certificate.
+func (g *Guard) caller(ctx context.Context) (Principal, error) {
+	if g.Own != nil {
+		return *g.Own, nil
+	}
+	if g.Delegates != nil {
+		return g.Delegates.caller(ctx)
+	}
+
+	conn := connOf(ctx)
+	md, _ := metadata.FromIncomingContext(ctx)
+	if header := md.Get("authorization"); len(header) > 0 {
+		p, err := g.bearer(header)
+		if err == nil && conn != nil {
+			conn.markAuthenticated()
+		}
+		return p, err
+	}
+
+	switch {
+	case conn == nil || conn.refused == nil && !conn.known:
+		return Principal{}, fault.Errorf(fault.Unauthenticated, "the call has neither a certificate nor a token").
+			WithHint("create a token with tarn token create, or a certificate with tarn cluster cert issue")
+	case conn.refused != nil:
+		return Principal{}, conn.refused
+	}
+
+	p, err := g.State().Recognize(conn.peer)
+	if err == nil && g.Check != nil {
+		err = g.Check(conn.peer)
+	}
+
+	return g.known(p, err)
+}
+
+// known turns rejections into fault.Unavailable while this node is catching up, because the
+// caller's token or certificate may be new.
+func (g *Guard) known(p Principal, err error) (Principal, error) {
+	if err != nil && g.Ready != nil && !g.Ready() {
+		err = fault.Errorf(fault.Unavailable, "the node is starting and does not know all tokens and certificates yet").WithHint("try again, or use another node")
+	}
+	return p, err
+}
+
+func (g *Guard) bearer(header []string) (Principal, error) {
+	if len(header) > 1 {
+		return Principal{}, fault.Errorf(fault.Unauthenticated, "the call has %d authorization headers", len(header))
+	}
+	scheme, text, _ := strings.Cut(header[0], " ")
+	if !strings.EqualFold(scheme, "bearer") {
+		return Principal{}, fault.Errorf(fault.Unauthenticated, "the authorization header has no bearer token").
+			WithHint("authorization: Bearer %s…", AccessPrefix)
+	}
+	return g.known(g.State().Authenticate(g.Now(), strings.TrimSpace(text)))
+}
+
+// guarded is a stream that checks its caller again with each message. So a writer that is revoked
+// cannot append more rows.
+type guarded struct {
+	grpc.ServerStream
+	ctx    context.Context
+	guard  *Guard
+	who    Principal
+	method string
+}
+
+func (s *guarded) Context() context.Context { return s.ctx }
+
+// SendMsg ends a query if its caller was revoked. Other responses are still sent, because their
+// work is done.
+func (s *guarded) SendMsg(m any) error {
+	if s.method == doGet {
+		if err := s.guard.State().recheck(s.guard.Now(), s.who); err != nil {
+			return s.guard.refuse(s.ctx, s.method, s.who, err)
+		}
+	}
+	return s.ServerStream.SendMsg(m)
+}
+
+func (s *guarded) RecvMsg(m any) error {
+	if err := s.ServerStream.RecvMsg(m); err != nil {
+		return err
+	}
+	what := s.method
+	err := s.guard.State().recheck(s.guard.Now(), s.who)
+	if err == nil && s.method == doAction {
+		what, err = s.action(m)
+	}
+	if err != nil {
+		return s.guard.refuse(s.ctx, what, s.who, err)
+	}
+	return nil
+}
+
+// action checks the role for the action in a DoAction message.
+func (s *guarded) action(m any) (string, error) {
+	named, ok := m.(interface{ GetType() string })
+	if !ok {
+		return s.method, fault.Errorf(fault.Internal, "an action without a name")
+	}
+	return named.GetType(), allow(s.who, actions, named.GetType())
+}
+
+// recheck rejects a principal that was accepted earlier and is no longer valid.
+func (s State) recheck(now time.Time, p Principal) error {
+	switch {
+	case p.Role == Node:
+		return nil // Splitter.Recheck closes the connections of removed nodes
+	case p.Via == ViaToken || p.Via == ViaGateway:
+		if t, ok := s.Tokens[p.ID]; !ok || expired(t.Expires, now) {
+			return fault.Errorf(fault.Unauthenticated, "access token %s was revoked or has expired", p.ID)
+		}
+	default:
+		if c, ok := s.Certificates[p.ID]; !ok || c.Revoked {
+			return fault.Errorf(fault.Unauthenticated, "certificate %s of client %s was revoked", p.ID, p.Name)
+		}
+	}
+	return nil
+}

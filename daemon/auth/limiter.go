@@ -1,0 +1,38 @@
+package auth
+
+import (
+	"container/list"
+	"sync"
+)
+
+// Limiter limits the number of unauthenticated connections. Beyond the limit the oldest one is
+// closed, because a legitimate client authenticates quickly, and an attacker with many idle
+// connections only evicts its own. It is safe for concurrent use.
+type Limiter struct {
+	Limit int // set before the first Enter
+
+	mu    sync.Mutex
+	evict list.List // functions that close a connection, the oldest first
+}
+
+// Enter adds a connection. evict must close it; it is called at most once, by the Enter of another
+// connection, and never after leave.
+func (c *Limiter) Enter(evict func()) (leave func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.evict.Len() >= c.Limit {
+		c.evict.Remove(c.evict.Front()).(func())()
+	}
+	e := c.evict.PushBack(evict)
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.evict.Remove(e) // does nothing after an eviction
+	}
+}
+
+func (c *Limiter) len() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.evict.Len()
+}

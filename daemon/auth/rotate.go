@@ -1,0 +1,133 @@
+package auth
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/hex"
+	"maps"
+	"time"
+
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// The authority of a running cluster is replaced in three steps, so that each side of a connection
+// always trusts the other:
+//
+//	               authorities   clients are signed by   nodes are signed by
+//	before         A             A                       A
+//	RotateClients  B, A          B                       A
+//	RotateNodes    B, A          B                       B
+//	after          B             B                       B
+//
+// In the first step clients get new files, which trust both authorities. Old files still work,
+// because they trust A, and so do all certificates of nodes. An operator ends this step. In the
+// second step the nodes renew their certificates. It takes seconds.
+
+// Rotation is the current step of the replacement of the authority, or RotateNot.
+type Rotation string
+
+// Steps of a rotation.
+const (
+	RotateNot     Rotation = ""
+	RotateClients Rotation = "clients"
+	RotateNodes   Rotation = "nodes"
+)
+
+// NewAuthority creates the next authority of the cluster.
+func (s State) NewAuthority(now time.Time) (CA, error) { return newCA(s.Cluster, now) }
+
+// WithRotation returns s in the next step. next is the new authority for RotateClients, and nil for
+// the others. At the end the certificates of clients that the old authority has signed count as
+// revoked, and join tokens as expired, because they name the old authority.
+func (s State) WithRotation(now time.Time, to Rotation, next *CA) (State, error) {
+	switch {
+	case s.Rotation == RotateNot && to == RotateClients && next != nil:
+		if _, _, err := next.parse(); err != nil {
+			return s, err
+		}
+		s.CAs = append([]CA{*next}, s.CAs...)
+	case s.Rotation == RotateClients && to == RotateNodes:
+	case s.Rotation == RotateNodes && to == RotateNot:
+		s = s.withoutOldAuthorities(now)
+	default:
+		return s, fault.Errorf(fault.Conflict, "the replacement of the authority has gone on meanwhile").WithHint("tarn cluster rotate-authority")
+	}
+
+	s.Rotation = to
+	_, err := s.Roots()
+	return s, err
+}
+
+func (s State) withoutOldAuthorities(now time.Time) State {
+	s.CAs = s.CAs[:1:1]
+	newest := s.CAs[0].name()
+	s.Certificates = maps.Clone(s.Certificates)
+	for serial, c := range s.Certificates {
+		c.Revoked = c.Revoked || c.Authority != newest
+		s.Certificates[serial] = c
+	}
+
+	s.Joins = maps.Clone(s.Joins)
+	for id, j := range s.Joins {
+		j.Expires = earlier(j.Expires, now.UTC())
+		s.Joins[id] = j
+	}
+
+	return s
+}
+
+// OutdatedClients returns the certificates that stop working at the end of the rotation.
+func (s State) OutdatedClients(now time.Time) (old []Certificate) {
+	newest := s.CAs[0].name()
+	for _, c := range s.ClientCertificates() {
+		if !c.Revoked && !expired(c.Expires, now) && c.Authority != newest {
+			old = append(old, c)
+		}
+	}
+	return old
+}
+
+// name identifies an authority in records of certificates.
+func (ca CA) name() string {
+	cert, err := x509.ParseCertificate(ca.Certificate)
+	if err != nil {
+		return ""
+	}
+	print := credential.Fingerprint(cert)
+	return hex.EncodeToString(print[:8])
+}
+
+// authorityFor returns the authority that signs certificates with a role.
+func (s State) authorityFor(r Role) (CA, error) {
+	if len(s.CAs) == 0 {
+		return CA{}, fault.Errorf(fault.Unavailable, "the cluster has no certificate authority yet").
+			WithHint("wait until the node has caught up; if it has always been alone: tarn cluster init --dir DIR")
+	}
+	if r == Node && s.Rotation == RotateClients {
+		return s.CAs[len(s.CAs)-1], nil
+	}
+	return s.CAs[0], nil
+}
+
+// NodeIsOutdated reports whether the certificate of a node is not of the authority that signs for
+// nodes now, so that the node must renew it.
+func (s State) NodeIsOutdated(leaf *x509.Certificate) bool {
+	ca, err := s.authorityFor(Node)
+	if err != nil {
+		return false
+	}
+	signer, err := x509.ParseCertificate(ca.Certificate)
+	return err == nil && !bytes.Equal(leaf.AuthorityKeyId, signer.SubjectKeyId)
+}
+
+// otherAuthorities returns the certificates of all authorities except one, for the chain of a new
+// certificate: its owner then trusts them all.
+func (s State) otherAuthorities(but CA) (others [][]byte) {
+	for _, ca := range s.CAs {
+		if !bytes.Equal(ca.Certificate, but.Certificate) {
+			others = append(others, ca.Certificate)
+		}
+	}
+	return others
+}

@@ -1,0 +1,349 @@
+package auth
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/fault"
+)
+
+// SplitConfig limits connections that are not authenticated. Zeros mean the defaults.
+type SplitConfig struct {
+	Handshake       time.Duration // time for a handshake and for Accept; default 10 seconds
+	Handshakes      int           // at the same time; default 256
+	Unauthenticated int           // connections without a valid certificate or token; default 256
+}
+
+func (c SplitConfig) withDefaults() SplitConfig {
+	if c.Handshake <= 0 {
+		c.Handshake = 10 * time.Second
+	}
+	if c.Handshakes <= 0 {
+		c.Handshakes = 256
+	}
+	if c.Unauthenticated <= 0 {
+		c.Unauthenticated = 256
+	}
+	return c
+}
+
+// Splitter serves several protocols on one port. It does the TLS handshake of each connection and
+// passes it to the listener of its protocol (ALPN). No client can block it: each handshake has its
+// own goroutine and a deadline, and beyond the limits the oldest connection is closed.
+type Splitter struct {
+	side            Side
+	cfg             SplitConfig
+	tls             *tls.Config
+	refusals        *Refusals
+	raw             net.Listener
+	listeners       map[string]*listener
+	handshakes      Limiter
+	unauthenticated Limiter
+
+	mu       sync.Mutex
+	known    map[*Conn]struct{} // open connections of verified peers
+	roots    string             // authorities at the last Recheck
+	rejected map[*Conn]struct{} // open connections with a valid certificate that Side.Check has rejected
+
+	ctx  context.Context // canceled by Close
+	stop context.CancelFunc
+	work sync.WaitGroup
+}
+
+// NewSplitter returns a Splitter for l, which it closes in the end. Call Serve to start it.
+func NewSplitter(l net.Listener, side Side, refusals *Refusals, cfg SplitConfig) *Splitter {
+	s := &Splitter{side: side, cfg: cfg.withDefaults(), tls: side.Server(), refusals: refusals, raw: l,
+		listeners: map[string]*listener{}, known: map[*Conn]struct{}{}, rejected: map[*Conn]struct{}{}}
+	for _, protocol := range []string{ProtocolGRPC, ProtocolRaft, ProtocolJoin} {
+		s.listeners[protocol] = &listener{addr: l.Addr(), conns: make(chan net.Conn), closed: make(chan struct{})}
+	}
+	s.handshakes.Limit = s.cfg.Handshakes
+	s.unauthenticated.Limit = s.cfg.Unauthenticated
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	return s
+}
+
+// Listener returns the listener of a protocol. Its connections are of type *Conn. Connections that
+// are not accepted in time are closed.
+func (s *Splitter) Listener(protocol string) net.Listener {
+	l, ok := s.listeners[protocol]
+	if !ok {
+		panic("BUG: no protocol " + protocol)
+	}
+	return l
+}
+
+// Serve accepts connections until Close, and then returns nil.
+func (s *Splitter) Serve() error {
+	var pause time.Duration
+	for {
+		raw, err := s.raw.Accept()
+		if err == nil {
+			pause = 0
+			s.receive(raw)
+			continue
+		}
+		if s.ctx.Err() != nil {
+			return nil
+		}
+		if errors.Is(err, net.ErrClosed) {
+			return fmt.Errorf("the port is closed: %w", err)
+		}
+		pause = min(max(2*pause, 5*time.Millisecond), time.Second) // usually there are too many open files
+		s.refusals.Note("connections", s.raw.Addr().String(), err, "")
+		select {
+		case <-time.After(pause):
+		case <-s.ctx.Done():
+		}
+	}
+}
+
+// Close closes the port and its listeners, and aborts handshakes. Accepted connections stay open.
+func (s *Splitter) Close() error {
+	s.mu.Lock()
+	s.stop()
+	s.mu.Unlock()
+	err := s.raw.Close()
+	for _, l := range s.listeners {
+		l.Close()
+	}
+	s.work.Wait()
+	return err
+}
+
+var (
+	errSlow    = errors.New("the TLS handshake took too long")
+	errEvicted = errors.New("there are too many TLS handshakes, and this one was the oldest")
+)
+
+// receive starts the handshake of a connection. Connections enter the limiter in the order of
+// arrival.
+func (s *Splitter) receive(raw net.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil { // Close is waiting for running handshakes
+		raw.Close()
+		return
+	}
+	ctx, cancel := context.WithCancelCause(s.ctx)
+	leave := s.handshakes.Enter(func() { cancel(errEvicted) })
+	s.work.Go(func() {
+		defer cancel(nil)
+		defer leave()
+		s.take(ctx, cancel, raw)
+	})
+}
+
+// take passes a connection to the listener of its protocol, or closes it.
+func (s *Splitter) take(ctx context.Context, cancel context.CancelCauseFunc, raw net.Conn) {
+	defer time.AfterFunc(s.cfg.Handshake, func() { cancel(errSlow) }).Stop()
+	if err := s.deliver(ctx, raw); err != nil {
+		raw.Close()
+		s.noteRefused(raw, err)
+	}
+}
+
+func (s *Splitter) noteRefused(raw net.Conn, err error) {
+	if s.ctx.Err() != nil || errors.Is(err, io.EOF) {
+		return // shutting down, or only a probe of the port
+	}
+	s.refusals.Note("a connection", raw.RemoteAddr().String(), err, "")
+}
+
+func (s *Splitter) deliver(ctx context.Context, raw net.Conn) error {
+	inner := tls.Server(raw, s.tls)
+	if err := inner.HandshakeContext(ctx); err != nil {
+		return shakeError(ctx, err)
+	}
+
+	state := inner.ConnectionState()
+	l, ok := s.listeners[state.NegotiatedProtocol]
+	if !ok {
+		return fault.Errorf(fault.InvalidArgument, "it requests no known protocol (ALPN)")
+	}
+
+	conn := &Conn{Conn: inner, raw: raw, leave: func() {}}
+	s.recognize(conn, state)
+	select {
+	case l.conns <- conn:
+		return nil
+	case <-l.closed:
+		err := fault.Errorf(fault.Unavailable, "%s is no longer served", state.NegotiatedProtocol)
+		conn.Close()
+		return err
+	case <-ctx.Done():
+		conn.Close()
+		return context.Cause(ctx)
+	}
+}
+
+// shakeError returns the reason for a failed handshake.
+func shakeError(ctx context.Context, err error) error {
+	var plain tls.RecordHeaderError
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.As(err, &plain):
+		return fault.Errorf(fault.InvalidArgument, "it does not use TLS")
+	}
+	return err
+}
+
+// recognize identifies the peer. A connection without a valid certificate counts as unauthenticated
+// until a call has a valid token.
+func (s *Splitter) recognize(c *Conn, state tls.ConnectionState) {
+	if len(state.PeerCertificates) > 0 {
+		c.peer, c.refused = s.side.caller(state.PeerCertificates)
+		c.known = c.refused == nil
+	}
+	if c.known {
+		c.leave = s.watchKnown(c)
+		return
+	}
+	c.leave = s.unauthenticated.Enter(c.abort)
+	if c.peer.Name != "" {
+		c.leave = s.watchRejected(c, c.leave)
+	}
+}
+
+// watchRejected registers the connection of a peer that only Side.Check has rejected. That may be
+// wrong, because this node's catalog may be behind; see Recheck.
+func (s *Splitter) watchRejected(c *Conn, leave func()) (forget func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rejected[c] = struct{}{}
+	return func() {
+		leave()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.rejected, c)
+	}
+}
+
+// watchKnown registers the connection of a verified peer until it is closed. It is also closed when
+// its certificate expires.
+func (s *Splitter) watchKnown(c *Conn) (forget func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.known[c] = struct{}{}
+	end := time.AfterFunc(c.peer.Expires.Sub(s.side.Now()), c.abort)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.known, c)
+		end.Stop()
+	}
+}
+
+// Recheck checks the peers of all connections again and closes those with a different result. This
+// is necessary because the result applies to the whole life of a connection, and gRPC keeps
+// connections open. Call it when nodes or authorities may have been added or removed. The signatures
+// of certificates are verified again only after a change of the authorities.
+func (s *Splitter) Recheck() {
+	recheck := s.recheckPeer
+	if s.rootsChanged() {
+		recheck = s.recheckCertificate
+	}
+
+	for _, c := range s.living(s.known) {
+		if err := recheck(c); err != nil {
+			s.noteRefused(c, err)
+			c.abort()
+		}
+	}
+
+	for _, c := range s.living(s.rejected) {
+		if recheck(c) == nil {
+			c.abort() // the peer connects again and is then accepted
+		}
+	}
+}
+
+func (s *Splitter) recheckPeer(c *Conn) error {
+	if s.side.Check == nil {
+		return nil
+	}
+	return s.side.Check(c.peer)
+}
+
+func (s *Splitter) recheckCertificate(c *Conn) error {
+	_, err := s.side.caller(c.ConnectionState().PeerCertificates)
+	return err
+}
+
+// rootsChanged reports whether the authorities are others than at the last call.
+func (s *Splitter) rootsChanged() bool {
+	now := string(s.side.Roots().PEM())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	changed := s.roots != "" && s.roots != now
+	s.roots = now
+	return changed
+}
+
+func (s *Splitter) living(conns map[*Conn]struct{}) []*Conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(conns))
+}
+
+// Conn is a connection after its TLS handshake. It is closed when the peer's certificate expires.
+type Conn struct {
+	*tls.Conn
+	raw     net.Conn
+	peer    Peer
+	known   bool   // whether peer is verified
+	refused error  // why the certificate was rejected; nil if there was none
+	leave   func() // removes the connection from the splitter's lists
+}
+
+// Peer returns the verified peer. ok is false without a valid certificate.
+func (c *Conn) Peer() (Peer, bool) { return c.peer, c.known }
+
+// markAuthenticated is called after a call with a valid token.
+func (c *Conn) markAuthenticated() {
+	if !c.known {
+		c.leave()
+	}
+}
+
+// abort closes the connection immediately, also during calls. Its user must still call Close.
+func (c *Conn) abort() { c.raw.Close() }
+
+// Close closes the connection.
+func (c *Conn) Close() error {
+	c.leave()
+	return c.Conn.Close()
+}
+
+// listener is the listener of one protocol.
+type listener struct {
+	addr   net.Addr
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.conns:
+		return c, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *listener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return nil
+}
+
+func (l *listener) Addr() net.Addr { return l.addr }

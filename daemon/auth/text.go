@@ -1,0 +1,125 @@
+package auth
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/base32"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"strings"
+
+	"github.com/tarnlake/tarn/fault"
+)
+
+// tokenKind is the text format of a kind of token: a prefix, and the base32 of a version byte, the
+// fields, and a CRC-32C over the prefix and all of these. So a double click selects the whole
+// token, scanners for leaked secrets can recognize it, and typing errors are detected.
+type tokenKind struct {
+	name   string // for messages, with an article
+	prefix string
+	size   int // bytes of version, fields and checksum
+}
+
+const (
+	tokenVersion = 1
+	idSize       = 5  // eight letters
+	secretSize   = 20 // 160 random bits
+	checksumSize = 4
+)
+
+// letters is base32 of RFC 4648 in lower case. It avoids the digits 0, 1, 8 and 9, which look like
+// letters.
+var letters = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func (k tokenKind) checksum(payload []byte) uint32 {
+	return crc32.Update(crc32.Checksum([]byte(k.prefix), castagnoli), castagnoli, payload)
+}
+
+// write returns the text of a token with these fields.
+func (k tokenKind) write(fields []byte) string {
+	payload := append([]byte{tokenVersion}, fields...)
+	payload = binary.BigEndian.AppendUint32(payload, k.checksum(payload))
+	if len(payload) != k.size {
+		panic(fmt.Sprintf("BUG: %s of %d bytes; want %d", k.name, len(payload), k.size))
+	}
+	return k.prefix + letters.EncodeToString(payload)
+}
+
+// read returns the fields of a token's text. Errors never repeat the text, because it may be almost
+// correct.
+func (k tokenKind) read(text string) ([]byte, error) {
+	body, ok := strings.CutPrefix(text, k.prefix)
+	if !ok {
+		return nil, k.wrongKind(text)
+	}
+	if i := strings.IndexFunc(body, notALetter); i >= 0 {
+		return nil, k.bad("is mistyped: character %d cannot be in one", len(k.prefix)+i+1)
+	}
+	if want := letters.EncodedLen(k.size); len(body) < want {
+		return nil, k.bad("is cut short: %d of %d characters", len(text), len(k.prefix)+want)
+	} else if len(body) > want {
+		return nil, k.bad("is too long: %d characters instead of %d", len(text), len(k.prefix)+want)
+	}
+
+	payload, err := letters.DecodeString(body)
+	if err != nil || letters.EncodeToString(payload) != body {
+		return nil, k.bad("is mistyped")
+	}
+
+	fields := payload[:k.size-checksumSize]
+	sum := payload[k.size-checksumSize:]
+	if binary.BigEndian.Uint32(sum) != k.checksum(fields) {
+		return nil, k.bad("is mistyped: its checksum does not match")
+	}
+	if fields[0] != tokenVersion {
+		return nil, fault.Errorf(fault.Unsupported, "the %s has version %d; this build reads %d", k.noun(), fields[0], tokenVersion).WithHint("use a newer tarn")
+	}
+
+	return fields[1:], nil
+}
+
+// noun returns the name without its article.
+func (k tokenKind) noun() string {
+	_, noun, _ := strings.Cut(k.name, " ")
+	return noun
+}
+
+func notALetter(r rune) bool { return !(r >= 'a' && r <= 'z' || r >= '2' && r <= '7') }
+
+func (k tokenKind) bad(format string, args ...any) error {
+	return fault.Errorf(fault.InvalidArgument, "the %s %s", k.noun(), fmt.Sprintf(format, args...)).WithHint("copy the complete token again, or create a new one")
+}
+
+func (k tokenKind) wrongKind(text string) error {
+	for _, other := range []tokenKind{joinKind, accessKind} {
+		if strings.HasPrefix(text, other.prefix) {
+			return fault.Errorf(fault.InvalidArgument, "this is %s; expected %s, which begins with %s", other.name, k.name, k.prefix)
+		}
+	}
+	return fault.Errorf(fault.InvalidArgument, "this is not %s: those begin with %s", k.name, k.prefix)
+}
+
+// randomBytes returns n bytes from random.
+func randomBytes(random io.Reader, n int) ([]byte, error) {
+	b := make([]byte, n)
+	if _, err := io.ReadFull(random, b); err != nil {
+		return nil, fault.Errorf(fault.Unavailable, "no randomness: %w", err)
+	}
+	return b, nil
+}
+
+// hashText returns the hash that the state keeps of a token. A plain hash is enough, because the
+// secret is random and too long to guess.
+func hashText(text string) []byte {
+	sum := sha256.Sum256([]byte(text))
+	return sum[:]
+}
+
+// hashMatches reports whether hash is the hash of text, in constant time.
+func hashMatches(text string, hash []byte) bool {
+	return subtle.ConstantTimeCompare(hashText(text), hash) == 1
+}

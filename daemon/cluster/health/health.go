@@ -1,0 +1,196 @@
+// Package health describes the state of a cluster for operators: what can be lost now,
+// what is being repaired, which problems there are, and the next command for each of
+// them. It is behind "tarn status" and the health endpoint. For example:
+//
+//	disk 7f3a… of node n2 is down (not mounted): …
+//	next: mount it and restart its node; …
+//
+// The result is a pure function of Facts. The package measures and repairs nothing.
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// Facts is the state of a cluster, from the catalog and from reports of its nodes.
+type Facts struct {
+	Now       time.Time
+	Ahead     time.Duration // of the time of the catalog, compared with the clocks of the nodes
+	Shards    repair.Health
+	Nodes     []*catalog.Node
+	Disks     []*catalog.Disk
+	Votes     map[string]string // by node: leader, voter or learner
+	Held      map[string]string // by node: why a node that seems to be down is not marked as down
+	Reports   map[string]Report // by node; a node that is up and has none did not answer
+	Recovered time.Time         // the last recovery of the cluster; zero: never
+	Rotating  bool              // the authority is being replaced
+}
+
+// Report is the part of the state that only the node itself has. Nodes send it to each
+// other, so fields may be added, but their names in JSON never change.
+type Report struct {
+	Node      string            `json:"node"`
+	Rate      int64             `json:"rate"`              // speed of rebuilds over the last minute, in bytes per second
+	Rebuilt   int64             `json:"rebuilt"`           // bytes since it started
+	Backlog   int               `json:"backlog"`           // fresh segments that wait for a merge
+	Log       time.Duration     `json:"log,omitempty"`     // latency of a write to the catalog's log; 0: unknown
+	Clock     string            `json:"clock,omitempty"`   // what is wrong with its clock
+	Unready   string            `json:"unready,omitempty"` // why it accepts no calls
+	Disks     []DiskReport      `json:"disks"`
+	Evictions []PendingEviction `json:"fates,omitempty"` // disks that are down, on any node; only from the leader
+
+	// Reads has the partitions that queries of the node read most; see lifecycle.Reads.
+	Reads []lifecycle.PartitionReads `json:"reads,omitempty"`
+
+	// Copies has the addresses of second processes with the identity of a node, by node.
+	Copies map[string]string `json:"copies,omitempty"`
+}
+
+// PendingEviction says when a disk that stays down will be evicted.
+type PendingEviction struct {
+	Disk    string `json:"disk"`
+	Seconds int64  `json:"seconds"`        // until it is evicted
+	Held    string `json:"held,omitempty"` // why it is not evicted although the time has passed
+}
+
+// DiskReport is the state of a disk as its node sees it.
+type DiskReport struct {
+	ID     string        `json:"id"`
+	Path   string        `json:"path"`
+	Tier   string        `json:"tier,omitempty"` // given to the node at its start; the disk may be of another one
+	Total  int64         `json:"total"`          // bytes; 0: unknown
+	Free   int64         `json:"free"`           // likewise
+	Fill   tiering.Fill  `json:"fill"`
+	Sync   time.Duration `json:"sync"`           // latency of an fsync; 0: unknown
+	Slow   bool          `json:"slow,omitempty"` // slower than comparable disks
+	Reason string        `json:"doubt,omitempty"`
+	Scrub  wire.Scrub    `json:"scrub"`
+
+	Speed *tiering.Speed `json:"speed,omitempty"` // nil: never measured
+}
+
+// Of returns the health of the cluster.
+func Of(f Facts) wire.Health {
+	h := wire.Health{
+		Summary: f.Shards.String(), NextLoss: nextLoss(f.Shards),
+		Writing:  f.writing(),
+		Survives: wire.Survives{Disks: f.Shards.Spare.Disks, Nodes: f.Shards.Spare.Nodes, Zones: f.Shards.Spare.Zones},
+		Work:     f.work(), Quarantined: f.Shards.Quarantined, Problems: f.problems(), Votes: f.votes(),
+	}
+	for _, c := range f.Shards.Classes {
+		h.Risk = append(h.Risk, wire.Risk{Spare: c.Spare, Stripes: c.Stripes, Rows: c.Rows, Bytes: c.Bytes})
+	}
+	for _, a := range f.Shards.QuarantinedShards {
+		h.QuarantinedShards = append(h.QuarantinedShards, wire.QuarantinedShard{
+			Stripe: a.Stripe.String(), Slot: a.Slot, Disk: a.Disk, Node: f.nodeOf(a.Disk), Reason: a.Reason, Since: a.Since,
+		})
+	}
+	h.Level = level(h)
+	h.Next = next(h.Problems)
+	return h
+}
+
+// level returns the level of the worst problem.
+func level(h wire.Health) string {
+	switch {
+	case len(h.Problems) > 0:
+		return h.Problems[0].Level // the worst comes first
+	case h.Summary != "" && moves(h.Work):
+		return wire.LevelBusy
+	}
+	return wire.LevelOK
+}
+
+func moves(work []wire.Work) bool {
+	for _, w := range work {
+		if w.Kind != wire.WorkScrub && w.Kind != wire.WorkMerge {
+			return true
+		}
+	}
+	return false
+}
+
+// votes counts the voters and finds the leader.
+func (f Facts) votes() (v wire.Votes) {
+	for _, n := range f.Nodes {
+		switch f.Votes[n.ID] {
+		case "leader":
+			v.Leader = n.Name
+			fallthrough
+		case "voter":
+			v.Voters++
+			if n.State == catalog.NodeUp && !f.silent(n) {
+				v.Up++
+			}
+		}
+	}
+	return v
+}
+
+// votersAway returns the names of voters that are down or do not answer.
+func (f Facts) votersAway() (names []string) {
+	for _, n := range f.Nodes {
+		if n.LockedOut() { // it cannot return; its vote goes to another node within seconds
+			continue
+		}
+		if vote := f.Votes[n.ID]; (vote == "voter" || vote == "leader") && (n.State != catalog.NodeUp || f.silent(n)) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// Silent returns the ids of nodes that did not answer and are still marked as up. It
+// takes at least ten seconds to mark a node as down, and a minute for each further one;
+// until then their disks should not be relied on.
+func (f Facts) Silent() (all []string) {
+	for _, n := range f.Nodes {
+		if n.State == catalog.NodeUp && f.silent(n) {
+			all = append(all, n.ID)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+func (f Facts) silent(n *catalog.Node) bool {
+	_, reported := f.Reports[n.ID]
+	return f.Held[n.ID] != "" || !reported
+}
+
+func (f Facts) node(id string) *catalog.Node {
+	for _, n := range f.Nodes {
+		if n.ID == id {
+			return n
+		}
+	}
+	return nil
+}
+
+func (f Facts) disk(id string) *catalog.Disk {
+	for _, d := range f.Disks {
+		if d.ID == id {
+			return d
+		}
+	}
+	return nil
+}
+
+// nodeOf returns the name of the node that has a disk.
+func (f Facts) nodeOf(disk string) string {
+	d := f.disk(disk)
+	if d == nil {
+		return ""
+	}
+	if n := f.node(d.Node); n != nil {
+		return n.Name
+	}
+	return d.Node
+}

@@ -1,0 +1,527 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// Codes of problems. They are for programs, and in the table of
+// docs/operations/health.md.
+const (
+	RowsOutOfReach    = "rows_out_of_reach"
+	RowsAtRisk        = "rows_at_risk"
+	NoLeader          = "no_leader"
+	VotesShort        = "votes_short"
+	NodeDown          = "node_down"
+	NodeLost          = "node_lost"
+	NodeHeld          = "node_held"
+	NodeSilent        = "node_silent"
+	NodeUnready       = "node_unready"
+	NodeCopied        = "node_copied"
+	DiskSuspect       = "disk_suspect"
+	DiskDown          = "disk_down"
+	DiskLost          = "disk_lost"
+	DiskDrained       = "disk_drained"
+	DiskNoPlace       = "disk_no_place"
+	DiskFilling       = "disk_filling"
+	DiskBad           = "disk_bad"
+	DiskTier          = "disk_tier"
+	ShardsQuarantined = "members_parked"
+	MergeBacklog      = "merge_backlog"
+	CatalogClock      = "catalog_clock"
+	OldAuthority      = "old_authority"
+)
+
+// Codes lists the codes of all problems.
+var Codes = []string{
+	RowsOutOfReach, RowsAtRisk, NoLeader, VotesShort, NodeDown, NodeLost, NodeHeld, NodeSilent, NodeUnready, NodeCopied,
+	DiskSuspect, DiskDown, DiskLost, DiskDrained, DiskNoPlace, DiskFilling, DiskBad, DiskTier, ShardsQuarantined, MergeBacklog, CatalogClock, OldAuthority,
+}
+
+const (
+	// fillingPercent is the fill level at which a disk should be added: a disk gets no
+	// more slots of placement groups from here on.
+	fillingPercent = 85
+	// manyFreshSegments is half of the number at which a table rejects rows.
+	manyFreshSegments = 1024
+)
+
+// problems returns all problems, the worst first.
+func (f Facts) problems() []wire.Problem {
+	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.clock(), f.authority())
+	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
+	return all
+}
+
+// authority returns a problem while the replacement of the authority is not finished.
+func (f Facts) authority() []wire.Problem {
+	if !f.Rotating {
+		return nil
+	}
+	return []wire.Problem{{Code: OldAuthority, Level: wire.LevelWarning,
+		Text: "the cluster has a new authority, and still trusts the old one",
+		Next: "give clients new certificates, then: tarn cluster rotate-authority --finish"}}
+}
+
+func rank(level string) int {
+	if level == wire.LevelDanger {
+		return 0
+	}
+	return 1
+}
+
+// consequences are problems that end when their cause is fixed, which is another problem.
+var consequences = []string{RowsOutOfReach, RowsAtRisk, VotesShort, ShardsQuarantined}
+
+// causes are the usual causes of these, the first to fix first.
+var causes = []string{NodeDown, NodeSilent, NodeHeld, NodeLost, DiskDown, DiskSuspect, NodeUnready}
+
+// next returns what to do first. It is the answer to the cause of the worst problem, because
+// an operator can do one thing at a time.
+func next(problems []wire.Problem) string {
+	if len(problems) == 0 {
+		return ""
+	}
+	if slices.Contains(consequences, problems[0].Code) && !stopsWriting(problems[0]) {
+		for _, cause := range causes {
+			for _, p := range problems {
+				if p.Code == cause {
+					return p.Next
+				}
+			}
+		}
+	}
+	return problems[0].Next
+}
+
+// stopsWriting reports whether there is no majority. That problem names all nodes to start.
+func stopsWriting(p wire.Problem) bool { return p.Code == VotesShort && p.Level == wire.LevelDanger }
+
+// rows returns a problem if rows cannot be read, or will be lost with the next disk
+// although there is redundancy. Older versions of tables are no reason for alarm.
+func (f Facts) rows() (all []wire.Problem) {
+	for _, c := range f.Shards.Classes {
+		switch {
+		case c.Spare < 0 && c.Rows == 0:
+			all = append(all, wire.Problem{Code: RowsOutOfReach, Level: wire.LevelWarning,
+				Text: fmt.Sprintf("older versions of tables cannot be read (%s in %s); the newest ones are complete", Bytes(c.Bytes), count(int64(c.Stripes), "stripe", "stripes")),
+				Next: "bring back disks and nodes if you need these versions: tarn disk list"})
+		case c.Spare < 0:
+			all = append(all, wire.Problem{Code: RowsOutOfReach, Level: wire.LevelDanger,
+				Text: amount(c) + " cannot be read: too many of their disks are unreachable or lost; evict and remove none",
+				Next: "bring back disks and nodes, in any order: tarn disk list"})
+		case c.Spare == 0 && c.Rows > 0 && f.redundant():
+			all = append(all, wire.Problem{Code: RowsAtRisk, Level: wire.LevelDanger,
+				Text: amount(c) + " are lost if one more of their disks fails; change no other disk or node until they are rebuilt",
+				Next: "wait until they are rebuilt: tarn status"})
+		}
+	}
+	return all
+}
+
+// redundant reports whether there are enough disks to survive the loss of one. With a
+// single disk on each tier there is nothing to repair.
+func (f Facts) redundant() bool {
+	disks := map[string]int{}
+	for _, d := range f.Disks {
+		if d.State != catalog.DiskLost {
+			disks[d.Tier]++
+		}
+		if disks[d.Tier] > 1 {
+			return true
+		}
+	}
+	return false
+}
+
+func amount(c repair.Class) string {
+	return fmt.Sprintf("%s (%s in %s)", count(c.Rows, "row", "rows"), Bytes(c.Bytes), count(int64(c.Stripes), "stripe", "stripes"))
+}
+
+// losesRows reports whether rows of the newest versions cannot be read.
+func (f Facts) losesRows() bool {
+	return slices.ContainsFunc(f.Shards.Classes, func(c repair.Class) bool { return c.Spare < 0 && c.Rows > 0 })
+}
+
+// agreement returns a problem if the voters have no majority, or lose it with the next
+// node.
+func (f Facts) agreement() (all []wire.Problem) {
+	v := f.votes()
+	next := "check the network between the nodes: tarn node list"
+	if slices.ContainsFunc(f.Nodes, func(n *catalog.Node) bool { return n.LockedOut() && f.Votes[n.ID] != "" }) {
+		next = "wait until the vote of the evicted node has gone to another one: tarn status"
+	}
+	if away := f.votersAway(); len(away) > 0 {
+		next = "start node " + strings.Join(away, " or ") + " again, as it was; delete and initialize nothing"
+	}
+
+	switch majority := v.Voters/2 + 1; {
+	case v.Leader == "":
+		all = append(all, wire.Problem{Code: NoLeader, Level: wire.LevelDanger, Next: next,
+			Text: fmt.Sprintf("there is no known leader: nothing can be written until a majority of the voters (%d of %d) is connected", majority, v.Voters)})
+	case v.Up < majority:
+		all = append(all, wire.Problem{Code: VotesShort, Level: wire.LevelDanger, Next: next,
+			Text: fmt.Sprintf("%d of %d voters are up, which is no majority: nothing can be written until %d are", v.Up, v.Voters, majority)})
+	case v.Voters > 1 && v.Up == majority:
+		all = append(all, wire.Problem{Code: VotesShort, Level: wire.LevelWarning, Next: next,
+			Text: fmt.Sprintf("%d of %d voters are up: if one more fails, nothing can be written", v.Up, v.Voters)})
+	}
+
+	return all
+}
+
+// nodes returns the problems of nodes. Only the catalog's states have a known beginning: a node
+// that is silent has been up in the catalog for long.
+func (f Facts) nodes() (all []wire.Problem) {
+	for _, n := range f.Nodes {
+		p := wire.Problem{Level: wire.LevelWarning, Node: n.Name}
+		report, reported := f.Reports[n.ID]
+		switch {
+		case n.State == catalog.NodeDown:
+			p.Code = NodeDown
+			p.Since = n.Since
+			p.Text = fmt.Sprintf("node %s is down%s: its rows are read and written elsewhere", n.Name, because(n.Reason))
+			p.Next = f.restart(n)
+			if !f.losesRows() { // otherwise its disks may be needed
+				p.Next += "; if it will not come back: tarn node evict " + n.Name
+			}
+		case n.State == catalog.NodeLost:
+			p.Code = NodeLost
+			p.Since = n.Since
+			p.Text = fmt.Sprintf("node %s was evicted%s: its shards are rebuilt on other nodes", n.Name, because(n.Reason))
+			p.Next = f.restart(n) + "; if it is gone for good: tarn node evict " + n.ID
+			if n.LockedOut() {
+				f.lockedOut(n, &p)
+			}
+		case f.Held[n.ID] != "":
+			p.Code = NodeHeld
+			p.Text = fmt.Sprintf("node %s seems to be down, but is not marked as down: %s", n.Name, f.Held[n.ID])
+			p.Next = "check the network first; then: tarn node list"
+		case !reported:
+			p.Code = NodeSilent
+			p.Text = fmt.Sprintf("node %s did not answer within two seconds and counts as unreachable", n.Name)
+			p.Next = fmt.Sprintf("if node %s has stopped, start it again; otherwise read its log", n.Name)
+		case report.Unready != "":
+			p.Code = NodeUnready
+			p.Text = fmt.Sprintf("node %s is running but not ready%s", n.Name, because(report.Unready))
+			p.Next = fmt.Sprintf("wait until it has caught up; if it does not, read the log of node %s", n.Name)
+		default:
+			continue
+		}
+		all = append(all, p)
+	}
+
+	return all
+}
+
+// lockedOut completes the problem of a node that cannot return. It can be removed only when other
+// nodes have its shards, and with three nodes there may be none that can take them.
+func (f Facts) lockedOut(n *catalog.Node, p *wire.Problem) {
+	held := 0
+	unplaceable := 0
+	for _, d := range f.Disks {
+		if d.Node == n.ID {
+			held += f.Shards.Held[d.ID].Slots
+			unplaceable += f.Shards.Unplaceable[d.ID]
+		}
+	}
+
+	remove := "tarn node remove " + n.ID
+	switch {
+	case unplaceable > 0:
+		p.Text = fmt.Sprintf("node %s was evicted%s: its shards wait for a new node, because the others cannot take them", n.Name, because(n.Reason))
+		p.Next = "let a new node join: tarn cluster token; then: tarn node replace " + n.ID + " NEW"
+	case held > 0:
+		p.Next = "wait until its shards are rebuilt; then: " + remove
+	default:
+		p.Text = fmt.Sprintf("node %s was evicted%s, and its shards are on other nodes now", n.Name, because(n.Reason))
+		p.Next = remove
+	}
+}
+
+// copied returns a problem for each node of which a copy runs. The copy waits, because the
+// original has the connections, and takes its place as soon as the original stops.
+func (f Facts) copied() (all []wire.Problem) {
+	for _, n := range f.Nodes {
+		at := ""
+		for _, r := range f.Reports {
+			at = max(at, r.Copies[n.ID])
+		}
+		if at != "" {
+			all = append(all, wire.Problem{Code: NodeCopied, Level: wire.LevelDanger, Node: n.Name,
+				Text: fmt.Sprintf("a copy of node %s runs at %s, with the same identity: it takes the place of the node when that stops, and rows may be missing then", n.Name, at),
+				Next: fmt.Sprintf("stop the node at %s and delete its directory; a new node needs an empty one: tarn cluster token", at)})
+		}
+	}
+	return all
+}
+
+// restart says how to bring a node back. A node that was not part of a recovery has an
+// old catalog and refuses to start with it; it must rejoin.
+func (f Facts) restart(n *catalog.Node) string {
+	again := fmt.Sprintf("start node %s again", n.Name)
+	if !f.Recovered.IsZero() && !n.Since.After(f.Recovered) {
+		return fmt.Sprintf("run on the machine of node %s: tarn recover --rejoin --dir DIR, and start it again", n.Name)
+	}
+	return again
+}
+
+func (f Facts) disks() (all []wire.Problem) {
+	for _, d := range f.Disks {
+		report, reported := f.report(d)
+		for _, p := range []wire.Problem{f.stateOf(d, report), badOf(d, report), f.fillOf(d, report, reported), tierOf(d, report)} {
+			if p.Code == "" {
+				continue
+			}
+			p.Node = f.nodeOf(d.ID)
+			p.Disk = d.ID
+			p.Level = cmp.Or(p.Level, wire.LevelWarning)
+			p.Text = fmt.Sprintf("disk %s of node %s %s", d.ID, p.Node, p.Text)
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+func (f Facts) report(d *catalog.Disk) (DiskReport, bool) {
+	for _, r := range f.Reports[d.Node].Disks {
+		if r.ID == d.ID {
+			return r, true
+		}
+	}
+	return DiskReport{}, false
+}
+
+// stateOf returns the problem of a disk that follows from its state, if any.
+func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
+	why := because(cmp.Or(report.Reason, d.Reason))
+	switch unplaceable := f.Shards.Unplaceable[d.ID]; {
+	case unplaceable > 0:
+		return f.noPlace(d, unplaceable)
+	case d.Leaves() && f.Shards.Held[d.ID].Slots == 0:
+		return wire.Problem{Code: DiskDrained, Text: "is drained and empty", Next: "tarn disk remove " + d.ID}
+	case d.State == catalog.DiskLost && !d.LostWithNode:
+		return f.evicted(d)
+	case d.Leaves():
+		return leaving(d, why)
+	case d.State == catalog.DiskUp && report.Slow:
+		return wire.Problem{Code: DiskSuspect, Text: "is slower than other disks" + why + ": it is used last",
+			Next: "check dmesg and other users of the disk; to remove it: tarn disk drain " + d.ID}
+	case d.State == catalog.DiskSuspect, d.State == catalog.DiskUp && report.Reason != "":
+		return wire.Problem{Code: DiskSuspect, Since: sinceFailure(d), Text: "failed or stalled" + why + ": it is read, but accepts no new data",
+			Next: "check dmesg; if the disk is fine, restart its node; otherwise: tarn disk replace " + d.ID + " PATH"}
+	case d.State == catalog.DiskDown:
+		return wire.Problem{Code: DiskDown, Since: d.Since, Text: "is down" + because(d.Reason) + f.evictionOf(d.ID),
+			Next: "mount it and restart its node; if it will not come back: tarn disk replace " + d.ID + " PATH"}
+	}
+
+	return wire.Problem{}
+}
+
+// noPlace returns the problem of a disk with slots that no other disk can have.
+func (f Facts) noPlace(d *catalog.Disk, slots int) wire.Problem {
+	ofTier := ""
+	withTier := ""
+	if slices.Index(tiering.Tiers, d.Tier) > 0 {
+		ofTier = " of tier " + d.Tier
+		withTier = ",tier=" + d.Tier
+	}
+	return wire.Problem{Code: DiskNoPlace, Since: d.Since,
+		Text: fmt.Sprintf("cannot be emptied (it is %s): there is no other disk%s for %s in placement groups, because their stripes need all disks", d.State, ofTier, count(int64(slots), "slot", "slots")),
+		Next: "add a disk or a node: tarn disk add PATH" + withTier + f.takeBack(d)}
+}
+
+// sinceFailure returns since when a disk has failed, or zero if the catalog has not noticed it:
+// then its state is older.
+func sinceFailure(d *catalog.Disk) time.Time {
+	if d.State == catalog.DiskUp {
+		return time.Time{}
+	}
+	return d.Since
+}
+
+func (f Facts) evicted(d *catalog.Disk) wire.Problem {
+	p := wire.Problem{Code: DiskLost, Since: d.Since, Text: "was evicted" + because(d.Reason) + ": its shards are rebuilt on " + destination(d),
+		Next: "when it is empty: tarn disk remove " + d.ID}
+	if f.Shards.Held[d.ID].Slots == 0 {
+		p.Text = "was evicted" + because(d.Reason) + ", and its shards are on other disks now"
+		p.Next = "tarn disk remove " + d.ID
+	}
+	if d.Returns() {
+		p.Next = "mount it and restart its node to use it again; or, if it is gone for good: tarn disk remove " + d.ID
+	}
+	return p
+}
+
+// leaving returns the problem of a disk that fails while it is drained or replaced. The operator
+// has given the right command already.
+func leaving(d *catalog.Disk, why string) wire.Problem {
+	p := wire.Problem{Since: d.Since, Text: "is down" + why + ": its shards are rebuilt on " + destination(d),
+		Next: "wait until it is empty; then: tarn disk remove " + d.ID}
+	switch d.State {
+	case catalog.DiskDown:
+		p.Code = DiskDown
+		return p
+	case catalog.DiskSuspect:
+		p.Code = DiskSuspect
+		p.Text = "failed or stalled" + why + ": its shards move to " + destination(d)
+		return p
+	}
+	return wire.Problem{}
+}
+
+// destination says where the shards of a disk go.
+func destination(d *catalog.Disk) string {
+	if d.ReplacedBy != "" {
+		return "disk " + d.ReplacedBy
+	}
+	return "other disks"
+}
+
+// evictionOf says when a disk that is down will be evicted, as reported by the leader.
+func (f Facts) evictionOf(disk string) string {
+	for _, r := range f.Reports {
+		for _, eviction := range r.Evictions {
+			switch {
+			case eviction.Disk != disk:
+			case eviction.Held != "":
+				return "; it is not evicted automatically: " + eviction.Held
+			default:
+				return fmt.Sprintf("; unless it comes back, it is evicted in %v and its shards are rebuilt on other disks", time.Duration(eviction.Seconds)*time.Second)
+			}
+		}
+	}
+	return ""
+}
+
+// takeBack says how a disk can be kept that was to be removed.
+func (f Facts) takeBack(d *catalog.Disk) string {
+	if slices.ContainsFunc(f.Nodes, func(n *catalog.Node) bool { return n.ID == d.Node && n.LockedOut() }) {
+		return "; the disk itself may go into another node"
+	}
+	if d.LostWithNode || d.Returns() {
+		return "; or restart its node with this disk"
+	}
+	return "; or use it again: tarn disk use " + d.ID
+}
+
+// badOf returns a problem if shards are damaged now.
+func badOf(d *catalog.Disk, r DiskReport) wire.Problem {
+	damaged := count(r.Scrub.Damaged, "shard that is", "shards that are")
+	switch {
+	case r.Scrub.Unrecoverable > 0:
+		return wire.Problem{Code: DiskBad, Level: wire.LevelDanger,
+			Text: fmt.Sprintf("has %s damaged or missing, and %d of them cannot be rebuilt now", damaged, r.Scrub.Unrecoverable),
+			Next: "bring back disks and nodes that are down: tarn disk list"}
+	case r.Scrub.Damaged > 0 && d.Leaves():
+		return wire.Problem{}
+	case r.Scrub.Damaged > 0:
+		return wire.Problem{Code: DiskBad, Text: fmt.Sprintf("has %s damaged or missing, and being rebuilt", damaged),
+			Next: "wait; if that happens again: tarn disk replace " + r.ID + " PATH"}
+	}
+	return wire.Problem{}
+}
+
+func (f Facts) fillOf(d *catalog.Disk, r DiskReport, reported bool) wire.Problem {
+	used := r.Total - r.Free
+	if !reported || r.Total <= 0 || float64(used) < float64(r.Total)/100*fillingPercent {
+		return wire.Problem{}
+	}
+
+	p := wire.Problem{Code: DiskFilling,
+		Text: fmt.Sprintf("is %d%% full: %s of %s are free", int(float64(used)/float64(r.Total)*100), Bytes(r.Free), Bytes(r.Total)),
+		Next: "add a disk or a node: tarn disk add PATH; or drop tables, whose space is free within minutes once the disk is 90 % full: tarn table list"}
+	if own := f.Shards.Held[d.ID].Bytes; own < used/2 {
+		p.Text += fmt.Sprintf("; tables use only %s", Bytes(own))
+		p.Next = fmt.Sprintf("look for other large files on the file system of %s, on the machine of node %s; deleted tables are in %s", r.Path, f.nodeOf(d.ID), path.Join(r.Path, "trash"))
+	}
+	return p
+}
+
+// tierOf returns a problem if the node was started with another tier for a disk. The disk keeps its
+// own.
+func tierOf(d *catalog.Disk, r DiskReport) wire.Problem {
+	if r.Tier == "" || r.Tier == d.Tier || d.Leaves() {
+		return wire.Problem{}
+	}
+	return wire.Problem{Code: DiskTier, Text: fmt.Sprintf("is of tier %s, although its node was started with --disk %s,tier=%s", d.Tier, r.Path, r.Tier),
+		Next: fmt.Sprintf("start the node without that tier; or change that of the disk: tarn disk set %s tier=%s", d.ID, r.Tier)}
+}
+
+func (f Facts) quarantined() []wire.Problem {
+	if f.Shards.Quarantined == 0 {
+		return nil
+	}
+	p := wire.Problem{Code: ShardsQuarantined, Level: wire.LevelWarning,
+		Text: count(int64(f.Shards.Quarantined), "shard was", "shards were") + " quarantined, because rebuilding failed, and would fail again",
+		Next: "fix the reason; then: tarn stripe retry"}
+	if len(f.Shards.QuarantinedShards) > 0 {
+		first := f.Shards.QuarantinedShards[0]
+		p.Text += fmt.Sprintf(". The first one, of stripe %s: %s", first.Stripe, shorten(first.Reason))
+		p.Next = fmt.Sprintf("fix the reason (tarn stripe show %s); then: tarn stripe retry", first.Stripe)
+	}
+	return []wire.Problem{p}
+}
+
+// shorten returns the first line of a reason, which may be a list of errors.
+func shorten(reason string) string {
+	const most = 160
+	line, _, more := strings.Cut(reason, "\n")
+	if runes := []rune(line); len(runes) > most {
+		line = string(runes[:most])
+		more = true
+	}
+	if more {
+		line += "…"
+	}
+	return line
+}
+
+func (f Facts) merges() []wire.Problem {
+	waiting := f.backlog()
+	if waiting < manyFreshSegments {
+		return nil
+	}
+	p := wire.Problem{Code: MergeBacklog, Level: wire.LevelWarning,
+		Text: fmt.Sprintf("%d fresh segments wait to be merged: writers are slowed down, and rejected at %d", waiting, 2*manyFreshSegments),
+		Next: "append larger batches, or raise the flush interval: tarn table alter TABLE set flush-interval=200ms"}
+	if f.tooFullToMerge() {
+		p.Next = "free disk space first, because some disks are too full for merges: add a disk or a node, or drop tables"
+	}
+	return []wire.Problem{p}
+}
+
+// clock returns a problem if the time of the catalog is far ahead, because of a command from a node
+// with a wrong clock.
+func (f Facts) clock() []wire.Problem {
+	if f.Ahead <= catalog.ClockLag {
+		return nil
+	}
+	return []wire.Problem{{Code: CatalogClock, Level: wire.LevelWarning,
+		Text: fmt.Sprintf("the time of the catalog is %v ahead of the clocks: until then new versions get the wrong time, and old ones do not expire", f.Ahead.Round(time.Second)),
+		Next: "check the clocks (date, on each machine); then: tarn cluster clock --set"}}
+}
+
+func (f Facts) tooFullToMerge() bool {
+	return slices.ContainsFunc(f.Disks, func(d *catalog.Disk) bool {
+		r, _ := f.report(d)
+		return r.Fill >= tiering.FillNoMerges
+	})
+}
+
+// because formats a reason in parentheses, if there is one.
+func because(reason string) string {
+	if reason == "" {
+		return ""
+	}
+	return " (" + strings.TrimSuffix(reason, ".") + ")"
+}

@@ -1,0 +1,109 @@
+package health
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// nextLoss says what is lost if one more disk fails.
+func nextLoss(h repair.Health) string {
+	if h.Stripes == 0 || h.Spare.Disks > 0 {
+		return "if one more disk fails, nothing is lost"
+	}
+	for _, c := range h.Classes {
+		if c.Spare == 0 && c.Rows == 0 {
+			return "if one more disk fails, only older versions of tables lose rows"
+		}
+		if c.Spare == 0 {
+			return fmt.Sprintf("if one more disk fails, up to %s are lost", amount(c))
+		}
+	}
+	return "if one more disk fails, more rows may be lost"
+}
+
+// writing says how many nodes may fail so that rows are still accepted. That is another number
+// than that of nodes that may be lost without losing a row.
+func (f Facts) writing() string {
+	v := f.votes()
+	spare := v.Up - (v.Voters/2 + 1)
+	switch {
+	case f.isFull():
+		return "stopped: no disk has space for new rows"
+	case len(f.Nodes) < 2:
+		return f.ownLog()
+	case v.Leader == "" || spare < 0:
+		return fmt.Sprintf("stopped: %d of %d voters are needed", v.Voters/2+1, v.Voters)
+	case v.Voters == 1:
+		return "stops if node " + v.Leader + " fails, which has the only vote"
+	case spare == 0:
+		return "stops if one more voter fails"
+	}
+	return "goes on if any " + count(int64(spare), "node fails", "nodes fail")
+}
+
+// isFull reports whether all known disks are too full for new rows.
+func (f Facts) isFull() bool {
+	full := 0
+	for _, d := range f.Disks {
+		r, reported := f.report(d)
+		switch {
+		case !reported || d.State != catalog.DiskUp:
+		case r.Fill < tiering.FillNoWrites:
+			return false
+		default:
+			full++
+		}
+	}
+	return full > 0
+}
+
+// ownLog returns a warning for clusters of one node: the rows are on several disks, but the
+// catalog's log is on one only.
+func (f Facts) ownLog() string {
+	if f.Shards.Stripes == 0 || f.Shards.Spare.Disks == 0 {
+		return ""
+	}
+	return "stops if the disk of --dir fails; then rebuild the catalog from the others: tarn recover --from-disks"
+}
+
+// RemainingText says what still has to leave a disk or node before it can be removed.
+// leaves means that the shards are moving, at rate bytes per second.
+func RemainingText(what string, held repair.Held, leaves bool, rate int64) string {
+	text := fmt.Sprintf("%s still has slots in %s, with %s", what, count(int64(held.Slots), "placement group", "placement groups"), Bytes(held.Bytes))
+	switch {
+	case !leaves:
+		return text + " that are not being moved"
+	case held.Bytes == 0:
+		return text + " left to move: the last shards are being moved"
+	case rate <= 0:
+		return text + " left to move: nothing has moved for a minute"
+	}
+	return fmt.Sprintf("%s left to move: about %v at %s/s", text, time.Duration(seconds(held.Bytes, rate))*time.Second, Bytes(rate))
+}
+
+func count(n int64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
+
+// Bytes formats a size, as in "12.3 MiB".
+func Bytes(n int64) string {
+	if n < 1024 {
+		return fmt.Sprintf("%d B", n)
+	}
+	v := float64(n)
+	unit := ""
+	for _, unit = range []string{"KiB", "MiB", "GiB", "TiB", "PiB"} {
+		v /= 1024
+		if v < 1024 {
+			break
+		}
+	}
+	return fmt.Sprintf("%.1f %s", v, unit)
+}

@@ -1,0 +1,116 @@
+package health
+
+import (
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
+)
+
+// work returns the repairs, scrubs and merges in progress.
+func (f Facts) work() (all []wire.Work) {
+	for _, kind := range []repair.Kind{repair.Rebuild, repair.Replace, repair.Drain, repair.Rebalance} {
+		if w := f.pendingWork(kind); w.Count > 0 {
+			all = append(all, w)
+		}
+	}
+	if w := f.scrub(); w.Count > 0 {
+		all = append(all, w)
+	}
+	if waiting := f.backlog(); waiting > 0 {
+		all = append(all, wire.Work{Kind: wire.WorkMerge, Count: waiting})
+	}
+	return all
+}
+
+// pendingWork sums up the pending shards of one kind. Each node writes the shards for its
+// own disks, all kinds in one queue, so the slowest node determines the remaining time.
+func (f Facts) pendingWork(kind repair.Kind) wire.Work {
+	w := wire.Work{Kind: string(kind)}
+	nodes := map[string]bool{}
+	for _, l := range f.Shards.Pending {
+		if l.Kind != kind {
+			continue
+		}
+		w.Count += l.Shards
+		w.Bytes += l.Bytes
+		if !f.accepts(l.Disk) {
+			w.Waiting += l.Shards
+			continue
+		}
+		nodes[f.disk(l.Disk).Node] = true
+	}
+
+	known := w.Waiting == 0
+	for node := range nodes {
+		rate := f.Reports[node].Rate
+		w.Rate += rate
+		known = known && rate > 0
+		if known {
+			w.Seconds = max(w.Seconds, seconds(f.leftOn(node), rate))
+		}
+	}
+
+	if !known {
+		w.Seconds = 0
+	}
+
+	return w
+}
+
+// accepts reports whether a disk accepts shards now.
+func (f Facts) accepts(disk string) bool {
+	d := f.disk(disk)
+	if d == nil || d.State != catalog.DiskUp && d.State != catalog.DiskDraining {
+		return false
+	}
+	n := f.node(d.Node)
+	return n != nil && n.State == catalog.NodeUp
+}
+
+// leftOn returns how many bytes a node still has to write.
+func (f Facts) leftOn(node string) (bytes int64) {
+	for _, l := range f.Shards.Pending {
+		if d := f.disk(l.Disk); d != nil && d.Node == node {
+			bytes += l.Bytes
+		}
+	}
+	return bytes
+}
+
+// seconds returns how long bytes take at a rate, but at least 1.
+func seconds(bytes, rate int64) int64 {
+	return max(1, (bytes+rate-1)/rate)
+}
+
+// scrub sums up the running scrubs.
+func (f Facts) scrub() wire.Work {
+	w := wire.Work{Kind: wire.WorkScrub}
+	for _, r := range f.Reports {
+		for _, d := range r.Disks {
+			s := d.Scrub
+			if !s.Running {
+				continue
+			}
+			rate := int64(float64(s.Bytes) / max(f.Now.Sub(s.Started), time.Second).Seconds())
+			w.Count++
+			w.Bytes += s.Left
+			w.Rate += rate
+			if rate > 0 && s.Left > 0 {
+				w.Seconds = max(w.Seconds, seconds(s.Left, rate))
+			}
+		}
+	}
+
+	return w
+}
+
+// backlog returns how many fresh segments wait for a merge. Every node reports the total,
+// so the largest number counts.
+func (f Facts) backlog() (most int) {
+	for _, r := range f.Reports {
+		most = max(most, r.Backlog)
+	}
+	return most
+}

@@ -1,0 +1,291 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+	"google.golang.org/grpc"
+)
+
+// disk is a disk of another node. If it could not be reached or was too slow, further
+// calls fail at once until retryAt.
+type disk struct {
+	client  *Client
+	id      string
+	retryAt atomic.Int64 // until, in Unix nanoseconds
+}
+
+var _ shards.Disk = (*disk)(nil)
+
+func (d *disk) header(file catalog.ShardFile) shardHeader {
+	return shardHeader{Disk: d.id, File: file.String()}
+}
+
+// node returns the node to call, or an error before retryAt.
+func (d *disk) node() (string, error) {
+	if left := time.Duration(d.retryAt.Load() - d.client.cfg.Now().UnixNano()); left > 0 {
+		return "", fault.Errorf(fault.Unavailable, "disk %s did not answer; it is asked again in %v", d.id, left.Round(time.Millisecond))
+	}
+	return d.client.nodeOf(d.id)
+}
+
+// checkError converts the error of a call to one of shards.Disk, and sets retryAt if the
+// disk did not answer. ctx is the context of the caller: if it has ended, the disk is not
+// to blame, unless the caller ended it because of the disk.
+func (d *disk) checkError(ctx context.Context, err error) error {
+	err = decodeError(err)
+	if !errors.Is(err, shards.ErrUnreachable) {
+		return err
+	}
+	code := fault.FromError(err).Code
+	silent := ctx.Err() == nil && (code == fault.Unavailable || code == fault.DeadlineExceeded)
+	if silent || errors.Is(context.Cause(ctx), shards.ErrUnreachable) {
+		d.retryAt.Store(d.client.cfg.Now().Add(d.client.cfg.RetryDelay).UnixNano())
+	}
+	return err
+}
+
+// callDisk is a call about the disk with a time limit.
+func callDisk[A any](ctx context.Context, d *disk, name string, header any, limit time.Duration) (a A, err error) {
+	node, err := d.node()
+	if err != nil {
+		return a, decodeError(err)
+	}
+	bounded, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	a, err = call[A](bounded, d.client, node, name, header, nil)
+	return a, d.checkError(ctx, err)
+}
+
+func (d *disk) Open(ctx context.Context, file catalog.ShardFile) (shards.File, error) {
+	a, err := callDisk[receiptHeader](ctx, d, statShard, d.header(file), d.client.cfg.Stall)
+	if err != nil {
+		return nil, err
+	}
+	return &remoteFile{disk: d, file: file, size: a.Size}, nil
+}
+
+// hashTime is enough to hash the largest shard on a slow disk.
+const hashTime = time.Hour
+
+func (d *disk) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
+	a, err := callDisk[receiptHeader](ctx, d, hashShard, d.header(file), hashTime)
+	return tiering.Receipt{Size: a.Size, Hash: a.Hash}, err
+}
+
+func (d *disk) Trash(ctx context.Context, file catalog.ShardFile, index uint64) error {
+	_, err := callDisk[empty](ctx, d, trashShard, trashHeader{d.header(file), index}, d.client.cfg.Stall)
+	return err
+}
+
+// remoteFile is a shard on another node. It keeps no state there, because each read is a
+// call of its own.
+type remoteFile struct {
+	disk *disk
+	file catalog.ShardFile
+	size int64
+}
+
+func (f *remoteFile) Size() int64  { return f.size }
+func (f *remoteFile) Close() error { return nil }
+
+// ReadAt reads a range; a large one in several calls.
+func (f *remoteFile) ReadAt(p []byte, off int64) (int, error) {
+	if off < 0 {
+		return 0, errors.New("read at a negative offset")
+	}
+	want := p[:min(int64(len(p)), max(f.size-off, 0))]
+	done := 0
+	for done < len(want) {
+		n, err := f.read(want[done:min(done+maxRead, len(want))], off+int64(done))
+		done += n
+		if err != nil {
+			return done, err
+		}
+	}
+	if done < len(p) {
+		return done, io.EOF
+	}
+	return done, nil
+}
+
+func (f *remoteFile) read(p []byte, off int64) (int, error) {
+	node, err := f.disk.node()
+	if err != nil {
+		return 0, decodeError(err)
+	}
+	c := f.disk.client
+	ctx, cancel := context.WithTimeout(context.Background(), c.readTime(int64(len(p))))
+	defer cancel()
+	n, err := c.readRange(ctx, node, rangeHeader{f.disk.header(f.file), off, int64(len(p))}, p)
+	return n, f.disk.checkError(context.Background(), err)
+}
+
+// readRange fills p with a range of a shard.
+func (c *Client) readRange(ctx context.Context, node string, h rangeHeader, p []byte) (int, error) {
+	stream, err := c.stream(ctx, node, &grpc.StreamDesc{ServerStreams: true}, readShard)
+	if err != nil {
+		return 0, err
+	}
+	in, err := newFrame(h, nil)
+	if err == nil {
+		err = sent(stream, stream.SendMsg(in))
+	}
+	if err == nil {
+		err = stream.CloseSend()
+	}
+	n := 0
+	for err == nil && n < len(p) {
+		f := new(frame)
+		err = stream.RecvMsg(f)
+		if err == nil {
+			if len(f.DataBody) == 0 || len(f.DataBody) > len(p)-n {
+				return n, fault.Errorf(fault.Internal, "node %s sent %d bytes of a range that misses %d", node, len(f.DataBody), len(p)-n)
+			}
+			n += copy(p[n:], f.DataBody)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return n, fault.Errorf(fault.Corrupt, "%s ends at byte %d", h.File, h.Offset+int64(n)) // it was longer when it was opened
+	}
+	if err != nil {
+		return n, fault.FromError(err)
+	}
+	return n, nil
+}
+
+// sent returns the actual error of a stream after a failed send: the one that the other
+// side has returned.
+func sent(stream grpc.ClientStream, err error) error {
+	if errors.Is(err, io.EOF) {
+		if err := stream.RecvMsg(new(frame)); err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		return fault.Errorf(fault.Unavailable, "the stream ended early")
+	}
+	return err
+}
+
+func (c *Client) stream(ctx context.Context, node string, desc *grpc.StreamDesc, name string) (grpc.ClientStream, error) {
+	conn, err := c.connect(node)
+	if err != nil {
+		return nil, err
+	}
+	stream, err := conn.NewStream(c.withCaller(ctx, node), desc, method(name))
+	if err != nil {
+		return nil, fault.FromError(err)
+	}
+	return stream, nil
+}
+
+// Create begins a shard. Each step is limited by ClientConfig.Stall; Commit, which waits
+// for the disk, has three times as long.
+func (d *disk) Create(ctx context.Context, file catalog.ShardFile) (shards.NewShard, error) {
+	node, err := d.node()
+	if err != nil {
+		return nil, decodeError(err)
+	}
+	streaming, cancel := context.WithCancelCause(ctx)
+	w := &remoteWriter{disk: d, asked: ctx, streaming: streaming, cancel: cancel}
+	err = w.step(d.client.cfg.Stall, func() (err error) {
+		w.stream, err = d.client.stream(streaming, node, &grpc.StreamDesc{ClientStreams: true}, createShard)
+		if err != nil {
+			return err
+		}
+		return w.send(d.header(file), nil)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return w, nil
+}
+
+// remoteWriter is a shard that is sent to another node. It is not safe for concurrent
+// use.
+type remoteWriter struct {
+	disk      *disk
+	asked     context.Context // the caller's
+	streaming context.Context // done: it has ended
+	cancel    context.CancelCauseFunc
+	stream    grpc.ClientStream
+	size      int64
+}
+
+// step runs a part of the transfer with a time limit, and ends the stream if it fails.
+func (w *remoteWriter) step(limit time.Duration, do func() error) error {
+	if w.streaming.Err() != nil { // what is sent now might wait somewhere, and seem to be sent
+		return w.disk.checkError(w.asked, fault.Errorf(fault.Canceled, "the write of the shard was canceled"))
+	}
+	late := time.AfterFunc(limit, func() { w.cancel(shards.ErrUnreachable) })
+	err := do()
+	if !late.Stop() && err != nil {
+		err = w.disk.client.timeoutError(createShard)
+	}
+	if err == nil {
+		return nil
+	}
+	w.cancel(nil)
+	return w.disk.checkError(w.asked, err)
+}
+
+func (w *remoteWriter) send(header any, body []byte) error {
+	f, err := newFrame(header, body)
+	if err != nil {
+		return err
+	}
+	return sent(w.stream, w.stream.SendMsg(f))
+}
+
+// Write sends bytes in chunks. Writing no bytes sends an empty chunk as a heartbeat.
+func (w *remoteWriter) Write(p []byte) (int, error) {
+	done := 0
+	err := w.step(w.disk.client.cfg.Stall, func() error {
+		for {
+			n := min(len(p)-done, maxChunk)
+			if err := w.send(nil, p[done:done+n]); err != nil {
+				return err
+			}
+			done += n
+			if done == len(p) {
+				return nil
+			}
+		}
+	})
+	w.size += int64(done)
+	return done, err
+}
+
+// Commit ends the shard, and returns size and hash of what the other node has on its
+// disk.
+func (w *remoteWriter) Commit() (receipt tiering.Receipt, err error) {
+	err = w.step(3*w.disk.client.cfg.Stall, func() error {
+		if err := w.send(endHeader{w.size}, nil); err != nil {
+			return err
+		}
+		if err := w.stream.CloseSend(); err != nil {
+			return err
+		}
+		out := new(frame)
+		if err := w.stream.RecvMsg(out); err != nil {
+			return err
+		}
+		a, err := decode[receiptHeader](out, 0)
+		receipt = tiering.Receipt{Size: a.Size, Hash: a.Hash}
+		return err
+	})
+	w.cancel(nil)
+	return receipt, err
+}
+
+// Abort ends the stream early, so that the other node discards the shard.
+func (w *remoteWriter) Abort() error {
+	w.cancel(context.Canceled)
+	return nil
+}

@@ -1,0 +1,58 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+	"google.golang.org/grpc/status"
+)
+
+// encodeError gives an error the code from which decodeError restores it.
+func encodeError(err error) error {
+	if _, wired := err.(*fault.Error); wired || err == nil {
+		return err
+	}
+	code := fault.Corrupt // what is left is a disk that does not give its bytes
+	var wired *fault.Error
+	var isStatus interface{ GRPCStatus() *status.Status }
+	switch {
+	case errors.As(err, &wired), errors.As(err, &isStatus):
+		code = fault.FromError(err).Code
+	case tiering.IsNotExist(err):
+		code = fault.MemberNotFound
+	case errors.Is(err, fs.ErrExist):
+		code = fault.Conflict
+	case errors.Is(err, tiering.ErrDiskFull):
+		code = fault.DiskFull
+	case errors.Is(err, tiering.ErrSuspect), errors.Is(err, shards.ErrUnreachable), shards.NoFilesLeft(err):
+		code = fault.Unavailable
+	case errors.Is(err, context.DeadlineExceeded):
+		code = fault.DeadlineExceeded
+	case errors.Is(err, context.Canceled):
+		code = fault.Canceled
+	}
+	return fault.Errorf(code, "%w", err)
+}
+
+// decodeError converts the error of a call to one of shards.Disk: the file does not
+// exist, the disk is full, or the data is corrupt. All other errors wrap ErrUnreachable.
+func decodeError(err error) error {
+	if err == nil {
+		return nil
+	}
+	e := fault.FromError(err)
+	switch e.Code {
+	case fault.MemberNotFound:
+		return fmt.Errorf("%w: %w", fs.ErrNotExist, e)
+	case fault.DiskFull:
+		return fmt.Errorf("%w: %w", tiering.ErrDiskFull, e)
+	case fault.Corrupt:
+		return fmt.Errorf("%w: %w", tiering.ErrCorrupt, e)
+	}
+	return fmt.Errorf("%w: %w", shards.ErrUnreachable, e)
+}

@@ -1,0 +1,205 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/progress"
+	"google.golang.org/grpc"
+)
+
+// Size limits of the messages of package scan.
+const (
+	maxFragment = 32 << 20
+	maxFrame    = 256 << 20
+)
+
+// heartbeatInterval is how often a scanning node sends a heartbeat, which also has its progress.
+const heartbeatInterval = 500 * time.Millisecond
+
+// ErrLost is in the error of a call whose node went away, or fell silent, while it worked on
+// it.
+var ErrLost = errors.New("the node was lost while it worked")
+
+// Scan makes a node execute a fragment of a scan, and yields the frames of its result,
+// which belong to the caller. The last element may be an error of the node or of the
+// connection. A node that sends nothing for ClientConfig.Stall has failed. The meter, which may
+// be nil, gets the rows that the node reads.
+func (c *Client) Scan(ctx context.Context, node string, share []byte, meter *progress.Meter) iter.Seq2[[]byte, error] {
+	return c.work(ctx, node, scanFragment, share, meter)
+}
+
+// Statement makes a node run a statement in its tarn-sqld, and yields the frames of its result as Scan
+// does.
+func (c *Client) Statement(ctx context.Context, node string, request []byte, meter *progress.Meter) iter.Seq2[[]byte, error] {
+	return c.work(ctx, node, runStatement, request, meter)
+}
+
+// work makes a node answer a request that may take long.
+func (c *Client) work(ctx context.Context, node, name string, request []byte, meter *progress.Meter) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		remote := &remoteProgress{meter: meter}
+		asked, cancel := context.WithTimeout(ctx, maxCall/2)
+		defer cancel()
+		silent := time.AfterFunc(c.cfg.Stall, cancel)
+		defer silent.Stop()
+		stream, err := c.askWork(asked, node, name, request)
+		reached := err == nil
+		for err == nil {
+			f := new(frame)
+			err = stream.RecvMsg(f)
+			if err != nil {
+				break
+			}
+			silent.Stop() // who takes the frame may take its time
+			remote.read(f)
+			if len(f.DataBody) > 0 && !yield(f.DataBody, nil) {
+				return
+			}
+			silent.Reset(c.cfg.Stall)
+		}
+
+		if !errors.Is(err, io.EOF) {
+			remote.set(workHeader{}) // another node does the work again
+		}
+		switch {
+		case errors.Is(err, io.EOF):
+		case ctx.Err() == nil && asked.Err() != nil:
+			yield(nil, fmt.Errorf("%w: %w", ErrLost, c.timeoutError(name)))
+		case reached && isLost(fault.FromError(err)):
+			yield(nil, fmt.Errorf("%w: %w", ErrLost, fault.FromError(err)))
+		default:
+			yield(nil, fault.FromError(err))
+		}
+	}
+}
+
+// remoteProgress adds the progress of another node to a meter.
+type remoteProgress struct {
+	meter *progress.Meter
+	last  workHeader
+}
+
+// read reads the header of a message. Older nodes send none.
+func (p *remoteProgress) read(f *frame) {
+	if p.meter == nil || len(f.DataHeader) == 0 {
+		return
+	}
+	if h, err := decode[workHeader](f, maxFrame); err == nil {
+		p.set(h)
+	}
+}
+
+func (p *remoteProgress) set(now workHeader) {
+	p.meter.Done(now.Rows - p.last.Rows)
+	p.meter.Expect(now.Expected - p.last.Expected)
+	p.last = now
+}
+
+// isLost distinguishes the loss of a connection from an answer of the node.
+func isLost(e *fault.Error) bool { return e.Code == fault.Unavailable && e.Unwrap() != nil }
+
+func (c *Client) askWork(ctx context.Context, node, name string, request []byte) (grpc.ClientStream, error) {
+	conn, err := c.connect(node)
+	if err != nil {
+		return nil, err
+	}
+	stream, err := conn.NewStream(c.withCaller(ctx, node), &grpc.StreamDesc{ServerStreams: true}, method(name), grpc.MaxCallRecvMsgSize(maxFrame+maxHeader))
+	if err != nil {
+		return nil, err
+	}
+	in, err := newFrame(empty{}, request)
+	if err != nil {
+		return nil, err
+	}
+	if err := sent(stream, stream.SendMsg(in)); err != nil {
+		return nil, err
+	}
+	return stream, stream.CloseSend()
+}
+
+// scan executes a fragment for another node.
+func (s *Server) scan(stream grpc.ServerStream) error {
+	if s.cfg.Scan == nil {
+		return fault.Errorf(fault.Unavailable, "node %s does not scan for other nodes", s.cfg.Node)
+	}
+	return answerWork(stream, s.cfg.Scan)
+}
+
+// statement runs a statement for another node.
+func (s *Server) statement(stream grpc.ServerStream) error {
+	if s.cfg.Statement == nil {
+		return fault.Errorf(fault.Unsupported, "node %s runs no statements", s.cfg.Node)
+	}
+	return answerWork(stream, s.cfg.Statement)
+}
+
+// answerWork passes the request of a stream to serve, and sends heartbeats until that returns.
+func answerWork(stream grpc.ServerStream, serve func(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error) error {
+	if err := bounded(stream.Context()); err != nil {
+		return err
+	}
+	in := new(frame)
+	if err := stream.RecvMsg(in); err != nil {
+		return err
+	}
+	if _, err := decode[empty](in, maxFragment); err != nil {
+		return err
+	}
+	out := &heartbeatStream{stream: stream}
+	defer out.beat(stream.Context())()
+	return serve(stream.Context(), in.DataBody, &out.meter, out.send)
+}
+
+// heartbeatStream is a stream with heartbeats. It is safe for concurrent use.
+type heartbeatStream struct {
+	mu     sync.Mutex
+	stream grpc.ServerStream
+	meter  progress.Meter // each message has its rows
+}
+
+func (b *heartbeatStream) send(body []byte) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var h workHeader
+	h.Rows, h.Expected = b.meter.Rows()
+	f, err := newFrame(h, body)
+	if err != nil {
+		return err
+	}
+	return b.stream.SendMsg(f)
+}
+
+// beat sends empty messages until stop is called.
+func (b *heartbeatStream) beat(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		tick := time.NewTicker(heartbeatInterval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+				if b.send(nil) != nil {
+					return // whoever sends rows hears of it
+				}
+			}
+		}
+	}()
+	return func() {
+		cancel()
+		if b.mu.TryLock() { // otherwise a send hangs, and ends with the stream
+			b.mu.Unlock()
+			<-done
+		}
+	}
+}

@@ -1,0 +1,309 @@
+package peer
+
+import (
+	"context"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/progress"
+	"google.golang.org/grpc"
+)
+
+// Catalog is the part of this node's catalog that other nodes call.
+type Catalog interface {
+	View() *catalog.State
+	// StateAt returns a state that includes an index, and waits for it if necessary.
+	StateAt(ctx context.Context, index uint64) (*catalog.State, error)
+	// ApplyEntry appends an encoded command to the log and returns the index at which
+	// it was applied. It fails if this node is not the leader.
+	ApplyEntry(ctx context.Context, entry []byte) (index uint64, err error)
+	// ReadIndex returns an index that includes everything acknowledged before the call.
+	// It fails if this node is not the leader.
+	ReadIndex(ctx context.Context) (index uint64, err error)
+}
+
+// ServerConfig has the dependencies and options of a Server.
+type ServerConfig struct {
+	Cluster, Node string               // UUIDs
+	Version       string               // of this build
+	Epoch         func() catalog.Epoch // the current one
+	Shards        *shards.Store
+	Catalog       Catalog
+
+	// Hello describes this node, and calls of incompatible nodes are rejected; default:
+	// a node without a catalog. Foreign, if not nil, receives each rejection.
+	Hello   func() replica.Hello
+	Foreign func(other replica.Hello, why error)
+
+	// Now is the wall clock; default time.Now. ObserveClock, if not nil, receives how
+	// far this clock is ahead, as measured by other nodes.
+	Now          func() time.Time
+	ObserveClock func(ahead time.Duration)
+
+	// InUse returns the versions that queries of this node read; nil: none.
+	InUse func() []catalog.TableVersion
+
+	// Keys returns Pong.Keys; nil: the node has no certificate.
+	Keys func() uint64
+
+	// Scan executes a fragment of a scan and sends its result. The meter gets the rows that it reads. Nil
+	// rejects such calls.
+	Scan func(ctx context.Context, share []byte, meter *progress.Meter, send func([]byte) error) error
+
+	// Statement runs a statement in the tarn-sqld of this node and sends its result, like Scan.
+	Statement func(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error
+
+	// Moved returns where a merge of this node has put rows of a segment; nil: it does not merge.
+	Moved func(id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
+
+	// Report returns the health report of the node. Scrub starts to scrub a disk. Nil
+	// rejects such calls.
+	Report func(ctx context.Context) ([]byte, error)
+	Scrub  func(disk string) error
+
+	// Plug makes a directory a disk of the node. nil: it takes none.
+	AttachDisk func(AttachDisk) (catalog.DiskFacts, error)
+
+	// Idle is how long a shard may receive nothing from its writer; default 2 minutes,
+	// which is several heartbeats.
+	Idle time.Duration
+}
+
+// Server answers the calls of other nodes. It is safe for concurrent use. The gRPC server
+// must use wire.Codec.
+type Server struct{ cfg ServerConfig }
+
+// Register adds a Server to a gRPC server.
+func Register(to grpc.ServiceRegistrar, cfg ServerConfig) {
+	if cfg.Hello == nil {
+		cfg.Hello = func() replica.Hello { return replica.Hello{Protocols: catalog.BuildProtocols()} }
+	}
+	if cfg.Foreign == nil {
+		cfg.Foreign = func(replica.Hello, error) {}
+	}
+	if cfg.Idle <= 0 {
+		cfg.Idle = 2 * time.Minute
+	}
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	to.RegisterService(&service, &Server{cfg})
+}
+
+var service = grpc.ServiceDesc{
+	ServiceName: ServiceName,
+	HandlerType: (*any)(nil),
+	Methods: []grpc.MethodDesc{
+		unary(ping, 0, (*Server).ping),
+		unary(propose, maxEntry, (*Server).propose),
+		unary(readIndex, 0, (*Server).readIndex),
+		unary(statShard, 0, (*Server).statShard),
+		unary(hashShard, 0, (*Server).hashShard),
+		unary(trashShard, 0, (*Server).trashShard),
+		unary(report, 0, (*Server).report),
+		unary(scrubDisk, 0, (*Server).scrubDisk),
+		unary(attachDisk, 0, (*Server).attachDisk),
+		unary(movedRows, maxRowNumbers, (*Server).moved),
+	},
+	Streams: []grpc.StreamDesc{
+		{StreamName: createShard, ClientStreams: true, Handler: streamed((*Server).createShard)},
+		{StreamName: readShard, ServerStreams: true, Handler: streamed((*Server).readShard)},
+		{StreamName: scanFragment, ServerStreams: true, Handler: streamed((*Server).scan)},
+		{StreamName: runStatement, ServerStreams: true, Handler: streamed((*Server).statement)},
+	},
+}
+
+// unary describes a call with one message in each direction. The request may have up to
+// maxBody bytes of body.
+func unary[Q, A any](name string, maxBody int, serve func(*Server, context.Context, Q, []byte) (A, error)) grpc.MethodDesc {
+	handle := func(srv any, ctx context.Context, in any) (any, error) {
+		s := srv.(*Server)
+		f := in.(*frame)
+		if err := s.admit(ctx, beforeEpoch[name]); err != nil {
+			return nil, err
+		}
+		if err := bounded(ctx); err != nil {
+			return nil, err
+		}
+		q, err := decode[Q](f, maxBody)
+		if err != nil {
+			return nil, err
+		}
+		a, err := serve(s, ctx, q, f.DataBody)
+		if err != nil {
+			return nil, encodeError(err)
+		}
+		if body, ok := any(a).(raw); ok {
+			return newFrame(empty{}, body)
+		}
+		return newFrame(a, nil)
+	}
+	return grpc.MethodDesc{MethodName: name, Handler: func(srv any, ctx context.Context, read func(any) error, around grpc.UnaryServerInterceptor) (any, error) {
+		in := new(frame)
+		if err := read(in); err != nil {
+			return nil, err
+		}
+		if around == nil {
+			return handle(srv, ctx, in)
+		}
+		info := &grpc.UnaryServerInfo{Server: srv, FullMethod: method(name)}
+		return around(ctx, in, info, func(ctx context.Context, in any) (any, error) { return handle(srv, ctx, in) })
+	}}
+}
+
+func streamed(serve func(*Server, grpc.ServerStream) error) grpc.StreamHandler {
+	return func(srv any, stream grpc.ServerStream) error {
+		s := srv.(*Server)
+		if err := s.admit(stream.Context(), false); err != nil {
+			return err
+		}
+		return encodeError(serve(s, stream))
+	}
+}
+
+// beforeEpoch has the calls that a node needs before it can begin an epoch.
+var beforeEpoch = map[string]bool{ping: true, propose: true, readIndex: true}
+
+// admit rejects calls that are not from an active node of the cluster, or not for this
+// node.
+func (s *Server) admit(ctx context.Context, lifeless bool) error {
+	c, err := callerOf(ctx)
+	if err != nil {
+		return err
+	}
+	if p, known := auth.PrincipalOf(ctx); known && (p.Role != auth.Node || p.Name != c.node) {
+		return fault.Errorf(fault.PermissionDenied, "the call says to be of node %s, its certificate is that of %s", c.node, p.Name)
+	}
+	switch {
+	case c.cluster != s.cfg.Cluster:
+		return fault.Errorf(fault.Conflict, "the call is of cluster %s; this node is of %s", c.cluster, s.cfg.Cluster)
+	case c.to != s.cfg.Node:
+		return fault.Errorf(fault.Conflict, "the call is for node %s; this is %s", c.to, s.cfg.Node)
+	}
+	if err := s.cfg.Hello().CheckPeer(c.hello); err != nil {
+		s.cfg.Foreign(c.hello, err)
+		return err
+	}
+	switch {
+	case c.epoch == 0 && lifeless:
+		return nil
+	case c.epoch == 0:
+		return fault.Errorf(fault.Conflict, "node %s calls before its life has begun", c.node)
+	case isClosed(s.cfg.Catalog.View(), c.epoch):
+		return fault.Errorf(fault.Conflict, "epoch %d of node %s is over", c.epoch, c.node)
+	}
+	return nil
+}
+
+// isClosed reports whether the catalog has closed an epoch, because the node has begun
+// another one or was evicted. Every file of a closed epoch that is not committed is
+// garbage, so the verdict on segment 0, which is never used, tells.
+func isClosed(view *catalog.State, epoch catalog.Epoch) bool {
+	return view.Verdict("", catalog.SegmentFile(catalog.NewSegmentID(epoch, 0))) == catalog.Trash
+}
+
+// maxCall limits every call other than writing a shard.
+const maxCall = 2 * time.Hour
+
+// bounded rejects calls without a deadline.
+func bounded(ctx context.Context) error {
+	if d, ok := ctx.Deadline(); !ok || time.Until(d) > maxCall {
+		return fault.Errorf(fault.InvalidArgument, "the call has no deadline within %v", maxCall)
+	}
+	return nil
+}
+
+func (s *Server) ping(_ context.Context, h pingHeader, _ []byte) (Pong, error) {
+	if s.cfg.ObserveClock != nil && h.Known {
+		s.cfg.ObserveClock(time.Duration(h.Ahead))
+	}
+	pong := Pong{
+		Node: s.cfg.Node, Epoch: s.cfg.Epoch(), Version: s.cfg.Version, Protocols: s.cfg.Hello().Protocols, Index: s.cfg.Catalog.View().Index(), Clock: s.cfg.Now().UnixNano(),
+	}
+	if s.cfg.InUse != nil {
+		pong.InUse = s.cfg.InUse()
+	}
+	if s.cfg.Keys != nil {
+		pong.Keys = s.cfg.Keys()
+	}
+	return pong, nil
+}
+
+func (s *Server) propose(ctx context.Context, _ empty, entry []byte) (a indexHeader, err error) {
+	a.Index, err = s.cfg.Catalog.ApplyEntry(ctx, entry)
+	return a, catalogError(err)
+}
+
+func (s *Server) readIndex(ctx context.Context, _ empty, _ []byte) (a indexHeader, err error) {
+	a.Index, err = s.cfg.Catalog.ReadIndex(ctx)
+	return a, catalogError(err)
+}
+
+// catalogError gives an error of the catalog a code, in case it has none.
+func catalogError(err error) error {
+	if err != nil {
+		return fault.FromError(err)
+	}
+	return nil
+}
+
+// find returns the disk and the file that a call is about.
+func (s *Server) find(h shardHeader) (shards.Disk, catalog.ShardFile, error) {
+	file, err := h.shard()
+	if err != nil {
+		return nil, file, err
+	}
+	disk, here := s.cfg.Shards.Local(h.Disk)
+	if !here {
+		return nil, file, fault.Errorf(fault.Unavailable, "disk %.64q is not in node %s", h.Disk, s.cfg.Node)
+	}
+	return disk, file, nil
+}
+
+func (s *Server) statShard(ctx context.Context, h shardHeader, _ []byte) (receiptHeader, error) {
+	disk, file, err := s.find(h)
+	if err != nil {
+		return receiptHeader{}, err
+	}
+	f, err := disk.Open(ctx, file)
+	if err != nil {
+		return receiptHeader{}, err
+	}
+	return receiptHeader{Size: f.Size()}, f.Close()
+}
+
+func (s *Server) hashShard(ctx context.Context, h shardHeader, _ []byte) (receiptHeader, error) {
+	disk, file, err := s.find(h)
+	if err != nil {
+		return receiptHeader{}, err
+	}
+	got, err := disk.Hash(ctx, file)
+	return receiptHeader{got.Size, got.Hash}, err
+}
+
+// trashShard moves a shard to the trash if the state of this node calls it garbage. If
+// the state cannot know that yet, the caller may still trash the files that its own
+// current epoch has written.
+func (s *Server) trashShard(ctx context.Context, h trashHeader, _ []byte) (empty, error) {
+	disk, file, err := s.find(h.shardHeader)
+	if err != nil {
+		return empty{}, err
+	}
+	view, err := s.cfg.Catalog.StateAt(ctx, h.Index)
+	if err != nil {
+		return empty{}, err
+	}
+	c, err := callerOf(ctx)
+	if err != nil {
+		return empty{}, err
+	}
+	if view.Verdict(h.Disk, file) != catalog.Trash && !view.OwnedBy(c.node, c.epoch, file) {
+		return empty{}, fault.Errorf(fault.Conflict, "%s is not trash on disk %s", file, h.Disk)
+	}
+	return empty{}, disk.Trash(ctx, file, view.Index())
+}

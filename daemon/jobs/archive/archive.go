@@ -1,0 +1,266 @@
+// Package archive moves old rows to vaults, and brings them back:
+//
+//	a := archive.New(e, id, logger)
+//	go a.Run(ctx)
+//
+// Storage policies say what belongs in which vaults ("… cold until 7 years, then vault tape and bucket"). Every node looks for vaults that
+// it can reach, because a disk may be connected to any of them. In four steps, each of which can be interrupted:
+//
+//	copy.go      a node copies segments to a vault and reads them back; the catalog notes that
+//	commit.go    when all vaults of the policy have a segment, the leader replaces it by an entry without files
+//	restore.go   a node brings back segments that somebody wants to read
+//	commit.go    when their time is over, the leader replaces them again by entries without files
+//
+// See docs/decisions/0150-archives.md.
+package archive
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering/policy"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// Archiver works for the policies of all tables. It is safe for concurrent use.
+type Archiver struct {
+	Engine  *engine.Engine
+	Cluster string // id of the cluster
+	Logger  *slog.Logger
+	Every   time.Duration   // between two looks; default 20 seconds
+	Places  transfer.Places // default transfer.StoreOf
+
+	// Committed, if not nil, is called after rows have left the disks, which a recovery has to know.
+	Committed func()
+
+	wake chan struct{}
+	step sync.Mutex
+
+	mu       sync.Mutex
+	busy     map[catalog.Vault]bool // at which a goroutine works
+	problems map[string]string      // why a vault has to wait, by its name
+}
+
+const defaultEvery = 20 * time.Second
+
+// New returns an archiver.
+func New(e *engine.Engine, cluster string, logger *slog.Logger) *Archiver {
+	return &Archiver{Engine: e, Cluster: cluster, Logger: logger, Places: transfer.StoreOf, wake: make(chan struct{}, 1), busy: map[catalog.Vault]bool{}, problems: map[string]string{}}
+}
+
+// Run works until ctx ends.
+func (a *Archiver) Run(ctx context.Context) {
+	every := a.Every
+	if every <= 0 {
+		every = defaultEvery
+	}
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		case <-a.wake:
+		}
+		a.Step(ctx)
+	}
+}
+
+// Wake makes Run look again soon, because somebody waits.
+func (a *Archiver) Wake() {
+	select {
+	case a.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Step does what can be done now. Errors are logged, and the next step tries again.
+func (a *Archiver) Step(ctx context.Context) {
+	a.step.Lock()
+	defer a.step.Unlock()
+	view := a.Engine.Catalog.View()
+	if len(view.Vaults()) == 0 || a.Engine.Ingester() == nil {
+		return
+	}
+	a.serveAll(ctx, view)
+	if a.Engine.Catalog.Leads() {
+		if err := a.commit(ctx); err != nil && ctx.Err() == nil {
+			a.Logger.Warn("rows stay on the disks, although vaults have them", "error", err)
+		}
+	}
+}
+
+// maxWait is how long a step waits for its vaults. One that hangs, such as a directory of a dead server, keeps its goroutine and no other.
+const maxWait = time.Minute
+
+func (a *Archiver) serveAll(ctx context.Context, view *catalog.State) {
+	missing := a.missing(ctx, view)
+	var group sync.WaitGroup
+	for _, v := range view.Vaults() {
+		if !a.begin(v) {
+			continue
+		}
+		group.Go(func() {
+			err := a.serve(ctx, view, v, missing[v.Name])
+			a.end(v, err)
+			if err != nil && ctx.Err() == nil {
+				a.Logger.Warn("a vault has to wait", "vault", v.Name, "error", err)
+			}
+		})
+	}
+	done := make(chan struct{})
+	go func() {
+		group.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-time.After(maxWait):
+	}
+}
+
+// begin reports whether nobody works at a vault yet.
+func (a *Archiver) begin(v catalog.Vault) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	free := !a.busy[v]
+	a.busy[v] = true
+	return free
+}
+
+func (a *Archiver) end(v catalog.Vault, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.busy, v)
+	delete(a.problems, v.Name)
+	if err != nil {
+		a.problems[v.Name] = fault.FromError(err).Message
+	}
+}
+
+// problem returns why a vault has to wait, as far as this node knows, or "".
+func (a *Archiver) problem(name string) string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.problems[name]
+}
+
+// serve restores from a vault and copies to it, if this node can reach it and there is something to do.
+func (a *Archiver) serve(ctx context.Context, view *catalog.State, v catalog.Vault, missing missing) error {
+	if view.Following() != nil { // the vault belongs to the other cluster, which checks and fills it
+		missing.segments = nil
+		missing.archived = nil
+	}
+	toRestore := wantedFrom(view, v.Name, a.Engine.Catalog.Now())
+	if missing.isEmpty() && len(toRestore) == 0 || transfer.IsBucket(v) && !a.Engine.Catalog.Leads() || !a.Places.Reachable(ctx, v) {
+		return nil
+	}
+	var restored error
+	if len(toRestore) > 0 {
+		restored = a.restoreAll(ctx, view, v.Name, toRestore)
+	}
+	return errors.Join(restored, a.complete(ctx, view, v, missing))
+}
+
+// complete gives a vault what it is to have.
+func (a *Archiver) complete(ctx context.Context, view *catalog.State, v catalog.Vault, missing missing) error {
+	if missing.isEmpty() {
+		return nil
+	}
+	if view.Following() != nil {
+		open, err := a.Places.Read(ctx, view, v.Name)
+		if err != nil {
+			return err
+		}
+		return a.noteOrigins(ctx, open, v, missing.restored)
+	}
+
+	open, leave, err := a.Places.Open(ctx, view, v.Name, false)
+	if fault.IsCode(err, fault.Conflict) { // a backup is being written: next time
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if err := transfer.Claim(open, a.Cluster, false); err != nil {
+		return err
+	}
+	if err := a.confirm(ctx, open, v, missing.restored); err != nil {
+		return err
+	}
+	if err := a.copyArchived(ctx, view, open, v, missing.archived); err != nil {
+		return err
+	}
+	return a.copy(ctx, view, open, v, missing.segments)
+}
+
+// inTable are segments of a table.
+type inTable struct {
+	table    *catalog.Snapshot
+	segments []*catalog.Segment
+}
+
+// archivable calls f for the segments that belong in vaults, also for those that are there only, and says in which vaults.
+func (a *Archiver) archivable(ctx context.Context, view *catalog.State, f func(t *catalog.Snapshot, seg *catalog.Segment, names []string)) {
+	now := a.Engine.Catalog.Now()
+	for _, t := range view.Tables() {
+		by := catalog.PolicyOf(t.Options)
+		if by == nil || by.Vaults == nil {
+			continue
+		}
+		a.eachOld(ctx, t, by, func(seg *catalog.Segment) {
+			isWanted := seg.Archived != nil && now.Before(seg.Archived.Until)
+			if seg.IsArchived() || !isWanted {
+				f(t, seg, by.Vaults)
+			}
+		})
+	}
+}
+
+func (a *Archiver) eachOld(ctx context.Context, t *catalog.Snapshot, by *policy.Policy, f func(*catalog.Segment)) {
+	for _, g := range a.Engine.Places.Of(ctx, t, by) {
+		if g.Err != nil || g.Vaults == nil || g.Expired {
+			continue
+		}
+		for _, seg := range g.Segments {
+			f(seg)
+		}
+	}
+}
+
+// hasOrigin reports whether a segment was restored from files that vaults should still have, with the same rows. Then it can leave the
+// disks again without a copy.
+func hasOrigin(seg *catalog.Segment, names []string) bool {
+	return seg.Archived != nil && seg.IsCopied() && containsAll(seg.Archived.Vaults, names)
+}
+
+// hasAll reports whether vaults have copies of a segment and its deleted rows.
+func hasAll(view *catalog.State, seg *catalog.Segment, names ...string) bool {
+	for _, id := range []catalog.SegmentID{seg.ID, seg.DeletedFile()} {
+		if id == 0 {
+			continue
+		}
+		if !containsAll(view.CopiesOf(id), names) {
+			return false
+		}
+	}
+	return true
+}
+
+func refOf(view *catalog.State, id catalog.SegmentID) (ref vault.Ref, ok bool) {
+	at, ok := view.Locate(id)
+	if !ok {
+		return ref, false
+	}
+	shard := at.Data[at.DataIndex()]
+	return transfer.RefOf(id, shard.Hash), true
+}

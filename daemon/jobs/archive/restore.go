@@ -1,0 +1,97 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// wantedFrom returns the archived segments that somebody still wants to read and that a vault has.
+func wantedFrom(view *catalog.State, name string, now time.Time) (all []inTable) {
+	wanted := view.Wanted()
+	if len(wanted) == 0 {
+		return nil
+	}
+	for _, t := range view.Tables() {
+		for _, seg := range t.Segments() {
+			if now.Before(wanted[seg.ID]) && seg.IsArchived() && slices.Contains(seg.Archived.Vaults, name) {
+				all = appendTo(all, t, seg)
+			}
+		}
+	}
+	return all
+}
+
+// restoreAll reads a vault without a lock, so that it can be write-protected, or that of a cluster that is lost.
+func (a *Archiver) restoreAll(ctx context.Context, view *catalog.State, name string, all []inTable) error {
+	v, err := a.Places.Read(ctx, view, name)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, t := range all {
+		errs = append(errs, a.restore(ctx, v, name, t))
+	}
+	return errors.Join(errs...)
+}
+
+// restoredBytes is how much is restored in one commit, so that there is progress to see, and little to repeat.
+const restoredBytes = 1 << 30
+
+// restore brings segments of a table back, some in each commit.
+func (a *Archiver) restore(ctx context.Context, v *vault.Vault, name string, in inTable) error {
+	var errs []error
+	for len(in.segments) > 0 && ctx.Err() == nil {
+		n := 0
+		for bytes := int64(0); n < min(len(in.segments), maxAtOnce) && bytes < restoredBytes; n++ {
+			bytes += in.segments[n].Archived.Bytes
+		}
+		errs = append(errs, a.restoreSome(ctx, v, name, in.table, in.segments[:n]))
+		in.segments = in.segments[n:]
+	}
+	return errors.Join(errs...)
+}
+
+// restoreSome brings segments back in one commit, except those that are damaged in this vault.
+func (a *Archiver) restoreSome(ctx context.Context, v *vault.Vault, name string, t *catalog.Snapshot, segments []*catalog.Segment) error {
+	wanted := a.Engine.Catalog.View().Wanted()
+	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge, Detail: "restored from vault " + name}
+	f := transfer.NewFetcher(a.Engine.Ingester(), v, t)
+	var damaged []error
+	for _, seg := range segments {
+		until, still := wanted[seg.ID]
+		if !still {
+			continue
+		}
+		source := transfer.SourceOf(seg)
+		source.Replaces = seg.ID
+		next, err := f.Fetch(ctx, source)
+		if fault.IsCode(err, fault.Corrupt) {
+			damaged = append(damaged, err)
+			continue
+		}
+		if err != nil {
+			f.Discard()
+			return err
+		}
+		from := *seg.Archived
+		from.Until = until
+		next.Archived = &from
+		next.Source = seg.Source
+		cmd.Remove = append(cmd.Remove, seg.ID)
+	}
+	if len(cmd.Remove) == 0 {
+		return errors.Join(damaged...)
+	}
+	_, err := f.Commit(ctx, cmd)
+	if fault.IsCode(err, fault.Conflict) { // the next step looks again
+		err = nil
+	}
+	return errors.Join(append(damaged, err)...)
+}

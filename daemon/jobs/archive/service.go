@@ -1,0 +1,288 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/tiering/vault/encrypted"
+)
+
+// List is wire.ActionVaults.
+func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, err error) {
+	view, err := a.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return list, err
+	}
+	missing := a.missing(ctx, view)
+	for _, v := range view.Vaults() {
+		out := wire.Vault{Name: v.Name, Place: v.Place, Durable: v.Durable, Encrypted: v.Key != "", Connected: a.reachesSoon(ctx, v)}
+		for _, t := range view.Tables() {
+			for _, seg := range t.Segments() {
+				if seg.IsArchived() && slices.Contains(seg.Archived.Vaults, v.Name) {
+					out.Rows += seg.LiveRows()
+					out.Bytes += seg.Archived.Bytes
+				}
+			}
+		}
+		out.Problem = a.problem(v.Name)
+		out.Waiting = bytesOf(missing[v.Name].segments)
+		out.Restoring = bytesOf(wantedFrom(view, v.Name, a.Engine.Catalog.Now()))
+		list.Vaults = append(list.Vaults, out)
+	}
+	return list, nil
+}
+
+// reachesSoon reports whether this node reaches a vault within some seconds.
+func (a *Archiver) reachesSoon(ctx context.Context, v catalog.Vault) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	return a.Places.Reachable(ctx, v)
+}
+
+func bytesOf(all []inTable) (bytes int64) {
+	for _, in := range all {
+		for _, seg := range in.segments {
+			bytes += seg.Bytes
+		}
+	}
+	return bytes
+}
+
+// Add is wire.ActionAddVault.
+func (a *Archiver) Add(ctx context.Context, req wire.AddVault) (added wire.AddedVault, err error) {
+	v := catalog.Vault{Name: req.Name, Place: req.Place, Durable: req.Durable, Key: req.Key}
+	if req.Encrypt && v.Key == "" {
+		v.Key = encrypted.NewKey()
+	}
+	v.Place = strings.TrimSuffix(v.Place, "/")
+	open, leave, err := a.Places.OpenPlace(ctx, v, false)
+	if err != nil {
+		return added, err
+	}
+	defer leave()
+	err = transfer.Claim(open, a.Cluster, true)
+	added.Foreign = errors.Is(err, transfer.ErrForeign)
+	if err != nil && !added.Foreign {
+		return added, err
+	}
+	v.ID, err = transfer.Identify(open)
+	if err != nil {
+		return added, err
+	}
+	err = a.Engine.Must(ctx, catalog.Command{AddVault: &v, Needs: catalog.ProtocolVaults})
+	added.Key = v.Key
+	return added, err
+}
+
+// Remove is wire.ActionRemoveVault. The files stay where they are.
+func (a *Archiver) Remove(ctx context.Context, req wire.VaultName) (struct{}, error) {
+	return struct{}{}, a.Engine.Must(ctx, catalog.Command{RemoveVault: &catalog.RemoveVault{Name: req.Vault}, Needs: catalog.ProtocolVaults})
+}
+
+// DefaultFor is how long restored rows stay on the disks if nobody says it.
+const DefaultFor = 7 * 24 * time.Hour
+
+// maxFor is the longest time for which rows can be restored.
+const maxFor = 10 * 365 * 24 * time.Hour
+
+// Restore brings archived rows back for a while. If req.Wait is set, it returns when they are there.
+func (a *Archiver) Restore(ctx context.Context, req wire.RestoreRows, meter *progress.Meter) (done wire.RestoredRows, err error) {
+	if req.For <= 0 || req.For > maxFor {
+		return done, fault.Errorf(fault.InvalidArgument, "rows cannot be restored for %v", req.For).WithHint("tarn tier restore %s --for 7d", req.Table)
+	}
+	view, err := a.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return done, err
+	}
+	t, err := view.Table(req.Table)
+	if err != nil {
+		return done, err
+	}
+	needed, restored, err := archivedIn(ctx, t, req.Where)
+	if err != nil {
+		return done, err
+	}
+	var ids []catalog.SegmentID
+	for _, seg := range restored {
+		ids = append(ids, seg.ID)
+	}
+	if err := a.want(ctx, ids, a.Engine.Catalog.Now().Add(req.For)); err != nil {
+		return done, err
+	}
+	done, err = a.RestoreSegments(ctx, needed, req.For, req.Wait, meter)
+	for _, seg := range restored {
+		done.Rows += seg.LiveRows()
+		done.Bytes += seg.Bytes
+	}
+	return done, err
+}
+
+// archivedIn returns the archived segments that may have rows for which a condition is true, and those that were restored before.
+func archivedIn(ctx context.Context, t *catalog.Snapshot, where *expr.Expr) (needed, restored []*catalog.Segment, err error) {
+	q := &expr.Query{Table: t.Name, Where: where}
+	p, err := scan.New(ctx, t, q, scan.Options{SkipArchived: true})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, seg := range p.Segments() {
+		if seg.Archived != nil {
+			restored = append(restored, seg)
+		}
+	}
+	_, err = scan.New(ctx, t, q, scan.Options{})
+	if archived, is := errors.AsType[*scan.ArchivedError](err); is {
+		return archived.Segments, restored, nil
+	}
+	return nil, restored, err
+}
+
+// want asks for segments up to a time.
+func (a *Archiver) want(ctx context.Context, ids []catalog.SegmentID, until time.Time) error {
+	for some := range slices.Chunk(ids, maxAtOnce) {
+		want := &catalog.WantSegments{Segments: some, Until: until}
+		if err := a.Engine.Must(ctx, catalog.Command{WantSegments: want, Needs: catalog.ProtocolVaults}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nowArchived returns the entries that archived segments of any version have in the newest versions, without those that are restored.
+func nowArchived(view *catalog.State, segments []*catalog.Segment) (now []*catalog.Segment) {
+	wanted := map[catalog.FileHash]bool{}
+	for _, seg := range segments {
+		wanted[catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}] = true
+	}
+	for _, t := range view.Tables() {
+		for _, seg := range t.Segments() {
+			if seg.IsArchived() && wanted[catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}] {
+				now = append(now, seg)
+			}
+		}
+	}
+	return now
+}
+
+// Explain returns the error for a query that needs archived rows of t. A restore brings back those of the newest version. If t is an older
+// one with others, only a clone gets them.
+func Explain(view *catalog.State, t *catalog.Snapshot, needed *scan.ArchivedError) error {
+	newest, err := view.Table(t.Name)
+	if err != nil || newest.Version == t.Version {
+		return needed
+	}
+	there := map[catalog.SegmentID]bool{}
+	for _, seg := range newest.Segments() {
+		there[seg.ID] = true
+	}
+	if !slices.ContainsFunc(needed.Segments, func(seg *catalog.Segment) bool { return !there[seg.ID] }) {
+		return needed
+	}
+	clone := fmt.Sprintf("%s_%d", t.Name, t.Version)
+	return fault.Errorf(fault.Archived, "version %d of table %q has archived rows that the newest version does not have", t.Version, t.Name).
+		WithHint("tarn table clone %s %s --at %d; then query %[2]s with --archived=restore", t.Name, clone, t.Version)
+}
+
+// patience is how long a call waits for the first rows. Later, they have to come from a vault that nobody has connected. If this node knows
+// that no vault can give them, it waits only shortly.
+const (
+	patience = time.Minute
+	shortly  = 5 * time.Second
+)
+
+// mayCome reports whether rows may still come from one of some vaults.
+func (a *Archiver) mayCome(ctx context.Context, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return a.Obstacle(ctx, name) == "" })
+}
+
+// Obstacle returns why nothing can be written to a vault or read from it now, as far as this node knows, or "".
+func (a *Archiver) Obstacle(ctx context.Context, name string) string {
+	view := a.Engine.Catalog.View()
+	v, err := view.VaultNamed(name)
+	if err != nil {
+		return fault.FromError(err).Message
+	}
+	if p := a.problem(name); p != "" {
+		return p
+	}
+	if len(view.Nodes()) == 1 && !a.reachesSoon(ctx, v) { // another node may reach it
+		return "it is not connected"
+	}
+	return ""
+}
+
+// RestoreSegments brings archived segments back for a while.
+func (a *Archiver) RestoreSegments(ctx context.Context, segments []*catalog.Segment, span time.Duration, wait bool, meter *progress.Meter) (done wire.RestoredRows, err error) {
+	done.Until = a.Engine.Catalog.Now().Add(span)
+	left := map[catalog.SegmentID]*catalog.Segment{}
+	var ids []catalog.SegmentID
+	for _, seg := range nowArchived(a.Engine.Catalog.View(), segments) {
+		done.Rows += seg.LiveRows()
+		done.Bytes += seg.Archived.Bytes
+		left[seg.ID] = seg
+		ids = append(ids, seg.ID)
+		for _, name := range seg.Archived.Vaults {
+			if !slices.Contains(done.Vaults, name) {
+				done.Vaults = append(done.Vaults, name)
+			}
+		}
+	}
+	if err := a.want(ctx, ids, done.Until); err != nil {
+		return done, err
+	}
+	a.Wake()
+	if wait {
+		err = a.await(ctx, left, done.Vaults, meter)
+	}
+	for _, seg := range left {
+		done.Pending += seg.Archived.Bytes
+	}
+	return done, err
+}
+
+// await waits until segments are on the disks again, and removes them from left.
+func (a *Archiver) await(ctx context.Context, left map[catalog.SegmentID]*catalog.Segment, names []string, meter *progress.Meter) error {
+	for _, seg := range left {
+		meter.Expect(seg.LiveRows())
+	}
+	last := time.Now()
+	look := time.NewTicker(100 * time.Millisecond)
+	defer look.Stop()
+	for len(left) > 0 {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-look.C:
+		}
+		wanted := a.Engine.Catalog.View().Wanted()
+		for id, seg := range left {
+			if _, still := wanted[id]; !still {
+				meter.Done(seg.LiveRows())
+				delete(left, id)
+				last = time.Now()
+			}
+		}
+		waited := time.Since(last).Round(time.Second)
+		if len(left) > 0 && (waited > patience || waited == shortly && !a.mayCome(ctx, names)) {
+			why := ""
+			for _, name := range names {
+				if p := a.problem(name); p != "" {
+					why += fmt.Sprintf("; vault %s: %s", name, p)
+				}
+			}
+			return fault.Errorf(fault.Unavailable, "no rows have come from vault %s for %v%s", strings.Join(names, " or "), waited, why).
+				WithHint("connect it to a node: the rows then come back by themselves; tarn vault list")
+		}
+	}
+	return nil
+}

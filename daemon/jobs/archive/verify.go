@@ -1,0 +1,196 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// Verify reads the archived rows in a vault, and copies damaged and missing files from another vault. The report has the files that
+// were so, with what became of them.
+func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultReport, err error) {
+	view, err := a.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return report, err
+	}
+	needed := archivedFiles(view, name)
+	onDisks := copiesOf(view, name)
+	if len(needed)+len(onDisks) == 0 {
+		return report, nil
+	}
+	at, err := view.VaultNamed(name)
+	if err != nil {
+		return report, err
+	}
+	v, leave, err := a.Places.OpenToVerify(ctx, view, name)
+	if err != nil {
+		return report, err
+	}
+	defer leave()
+	if _, err := v.Verify(func(r vault.Ref) bool { return needed[r] != nil || onDisks[r] != 0 }, func(f vault.File) error {
+		report.Files++
+		report.Bytes += f.Size
+		return ctx.Err()
+	}); err != nil && !vault.IsReadOnly(err) {
+		return report, err
+	}
+
+	var lost []catalog.SegmentID // that are still on the disks, and will be copied again
+	for ref, id := range onDisks {
+		if !v.HasArchived(ref) {
+			lost = append(lost, id)
+		}
+	}
+	if err := a.noteCopies(ctx, at, catalog.NoteCopies{Damaged: true}, lost); err != nil {
+		return report, err
+	}
+
+	if err := a.noteOrigins(ctx, v, at, restoredFrom(view, name)); err != nil {
+		return report, err
+	}
+
+	var missing []vault.Ref
+	for ref := range needed {
+		if !v.Has(ref) { // missing, or noted as damaged
+			missing = append(missing, ref)
+		}
+	}
+	slices.SortFunc(missing, func(a, b vault.Ref) int { return cmp.Compare(a.Base, b.Base) })
+	report.Problems, err = a.copyAgain(ctx, view, v, name, missing, needed)
+	return report, err
+}
+
+// restoredFrom returns the segments on the disks that were restored from files which a vault should still have.
+func restoredFrom(view *catalog.State, name string) (all []*catalog.Segment) {
+	for _, t := range view.Tables() {
+		for _, seg := range t.Segments() {
+			if seg.Archived != nil && !seg.IsArchived() && slices.Contains(seg.Archived.Vaults, name) {
+				all = append(all, seg)
+			}
+		}
+	}
+	return all
+}
+
+// copiesOf returns the segments on the disks of which a vault has copies, by their files there.
+func copiesOf(view *catalog.State, name string) map[vault.Ref]catalog.SegmentID {
+	all := map[vault.Ref]catalog.SegmentID{}
+	for _, t := range view.Tables() {
+		for _, seg := range t.Segments() {
+			if !slices.Contains(view.CopiesOf(seg.ID), name) {
+				continue
+			}
+			if ref, ok := refOf(view, seg.ID); ok {
+				all[ref] = seg.ID
+			}
+		}
+	}
+	return all
+}
+
+// archivedFile is a file of an archived segment.
+type archivedFile struct {
+	folder string // in volumes
+	vaults []string
+}
+
+// archivedFiles returns the files that a vault must have for the newest versions of all tables.
+func archivedFiles(view *catalog.State, name string) map[vault.Ref]*archivedFile {
+	all := map[vault.Ref]*archivedFile{}
+	for _, t := range view.Tables() {
+		for _, seg := range t.Segments() {
+			if seg.Archived == nil || !slices.Contains(seg.Archived.Vaults, name) {
+				continue
+			}
+			f := &archivedFile{transfer.FolderOf(t, seg), seg.Archived.Vaults}
+			all[transfer.RefOf(seg.Archived.File, seg.Archived.Hash)] = f
+			if d := seg.Archived.Deleted; d != nil {
+				all[transfer.RefOf(d.File, d.Hash)] = f
+			}
+		}
+	}
+	return all
+}
+
+// copyAgain copies files to a vault from others that have them.
+func (a *Archiver) copyAgain(ctx context.Context, view *catalog.State, v *vault.Vault, name string, missing []vault.Ref, needed map[vault.Ref]*archivedFile) (problems []string, err error) {
+	if len(missing) == 0 {
+		return nil, nil
+	}
+	volume, err := v.Begin(true)
+	if vault.IsReadOnly(err) {
+		return []string{fmt.Sprintf("%d files with archived rows are damaged or missing, and the vault is write-protected", len(missing))}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer volume.Abort()
+	for _, ref := range missing {
+		from := a.copyFrom(ctx, view, volume, ref, needed[ref], name)
+		if from == "" {
+			problems = append(problems, fmt.Sprintf("%s/%s is damaged, and no other vault that is connected has it", needed[ref].folder, ref.Base))
+			continue
+		}
+		problems = append(problems, fmt.Sprintf("%s/%s was damaged, and was copied again from vault %s", needed[ref].folder, ref.Base, from))
+	}
+	return problems, volume.Close()
+}
+
+// copyArchived copies the files of archived segments to a vault from others, because the policy names this one now.
+func (a *Archiver) copyArchived(ctx context.Context, view *catalog.State, open *vault.Vault, v catalog.Vault, all []inTable) error {
+	needed := map[vault.Ref]*archivedFile{}
+	var missing []vault.Ref
+	var segments []*catalog.Segment
+	for _, in := range all {
+		for _, seg := range in.segments {
+			segments = append(segments, seg)
+			for _, ref := range refsOf(seg) {
+				if needed[ref] == nil && !open.HasArchived(ref) {
+					needed[ref] = &archivedFile{transfer.FolderOf(in.table, seg), seg.Archived.Vaults}
+					missing = append(missing, ref)
+				}
+			}
+		}
+	}
+	if len(segments) == 0 {
+		return nil
+	}
+	if _, err := a.copyAgain(ctx, view, open, v.Name, missing, needed); err != nil {
+		return err
+	}
+	there := slices.DeleteFunc(segments, func(seg *catalog.Segment) bool {
+		return slices.ContainsFunc(refsOf(seg), func(ref vault.Ref) bool { return !open.HasArchived(ref) })
+	})
+	return a.confirm(ctx, open, v, there)
+}
+
+// copyFrom copies a file from the first other vault with an intact copy, and returns its name, or "".
+func (a *Archiver) copyFrom(ctx context.Context, view *catalog.State, to *vault.Volume, ref vault.Ref, file *archivedFile, not string) string {
+	for _, name := range file.vaults {
+		if name == not {
+			continue
+		}
+		from, err := a.Places.Read(ctx, view, name)
+		if err != nil {
+			continue
+		}
+		src, err := from.File(ref)
+		if err != nil {
+			continue
+		}
+		err = to.Add(vault.File{Name: path.Join(file.folder, ref.Base), Size: src.Size(), Hash: ref.Hash}, io.NewSectionReader(src, 0, src.Size()))
+		src.Close()
+		if err == nil {
+			return name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,185 @@
+// Package backup writes the tables of a cluster to a vault, and brings them back:
+//
+//	done, err := backup.Create(ctx, engine, v, backup.Options{Cluster: id, Now: now})
+//	b, err := backup.Find(v, "2026-12-23")
+//	tables, err := backup.Restore(ctx, engine, v, b, []backup.Choice{{Table: "orders", As: "orders_before"}}, nil)
+//
+// A backup is one state of the catalog, so it has one version of all tables together. Its segments are copied byte by byte. Those that
+// the vault has from earlier backups are not copied again, because segments never change. See docs/decisions/0147-backups.md.
+package backup
+
+import (
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/vault"
+	"github.com/tarnlake/tarn/tiering/vault/encrypted"
+	"github.com/zeebo/xxh3"
+)
+
+// Backup is the description of a backup. It is part of the format of vaults as JSON: names may be added but never changed.
+type Backup struct {
+	Name    string       `json:"name"` // its time
+	Cluster string       `json:"cluster"`
+	Time    time.Time    `json:"time"`
+	Index   uint64       `json:"index"` // of the catalog
+	Tables  []Table      `json:"tables"`
+	Views   []*wire.View `json:"views,omitempty"`
+	Schemas []string     `json:"schemas,omitempty"`
+
+	Vaults []catalog.Vault `json:"vaults,omitempty"` // in which archived rows are, without keys
+	Holds  []wire.Hold     `json:"holds,omitempty"`
+}
+
+// Table is a table of a backup, with its segments.
+type Table struct {
+	catalog.TableDefinition
+	Version  catalog.Version    `json:"version"`
+	Rows     int64              `json:"rows"`
+	Segments []*catalog.Segment `json:"segments"`
+	Deleted  map[string]string  `json:"deleted,omitempty"` // hashes of the files with deleted rows, by name
+}
+
+const (
+	folder     = "backups"
+	suffix     = ".json"
+	nameLayout = "2006-01-02T15-04-05.000Z"
+)
+
+// describe returns the backup of a state.
+func describe(view *catalog.State, cluster string, now time.Time) *Backup {
+	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Views(), Schemas: view.Schemas(), Holds: view.LegalHolds()}
+	for _, v := range view.Vaults() {
+		v.Key = ""
+		b.Vaults = append(b.Vaults, v)
+	}
+	for _, t := range view.Tables() {
+		out := Table{TableDefinition: view.Definition(t.ID), Version: t.Version, Rows: t.Commit.TotalRows, Segments: t.Segments(), Deleted: map[string]string{}}
+		for _, seg := range out.Segments {
+			if at, ok := view.Locate(seg.DeletedFile()); ok {
+				out.Deleted[baseOf(seg.Deleted.File)] = at.Data[at.DataIndex()].Hash
+			}
+		}
+		b.Tables = append(b.Tables, out)
+	}
+	return b
+}
+
+// sourceOf says where a segment is in a vault.
+func (t Table) sourceOf(seg *catalog.Segment) transfer.Source {
+	if seg.IsArchived() {
+		return transfer.SourceOf(seg)
+	}
+	s := transfer.Source{Segment: seg, File: catalog.FileHash{File: seg.ID, Hash: seg.Hash}}
+	if id := seg.DeletedFile(); id != 0 {
+		s.Deleted = &catalog.FileHash{File: id, Hash: t.Deleted[baseOf(id)]}
+	}
+	return s
+}
+
+// files calls f for each file that a table needs: its segments, and the files with their deleted rows, each once. rows is 0 for the latter.
+func (t Table) files(f func(file catalog.FileHash, of *catalog.Segment, rows int64) error) error {
+	seen := map[catalog.FileHash]bool{}
+	for _, seg := range t.Segments {
+		s := t.sourceOf(seg)
+		if err := f(s.File, seg, seg.LiveRows()); err != nil {
+			return err
+		}
+		if s.Deleted != nil && !seen[*s.Deleted] {
+			seen[*s.Deleted] = true
+			if err := f(*s.Deleted, seg, 0); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// baseOf returns the name of a file in a vault, without its folders.
+func baseOf(id catalog.SegmentID) string { return catalog.SegmentFile(id).String() }
+
+// sealed is a backup with a hash, as it is stored.
+type sealed struct {
+	Hash   string          `json:"hash"` // xxh3-128 of the rest, hexadecimal
+	Backup json.RawMessage `json:"backup"`
+}
+
+func (b *Backup) write(v *vault.Vault) error {
+	text, err := json.Marshal(b)
+	if err != nil {
+		return err
+	}
+	text, err = json.Marshal(sealed{tiering.HashText(xxh3.Hash128(text)), text})
+	if err != nil {
+		return err
+	}
+	return v.Write(path.Join(folder, b.Name+suffix), text)
+}
+
+func read(v *vault.Vault, name string) (*Backup, error) {
+	text, err := v.Read(path.Join(folder, name+suffix))
+	if err != nil {
+		return nil, err
+	}
+	var s sealed
+	b := &Backup{}
+	err = json.Unmarshal(text, &s)
+	if err == nil && tiering.HashText(xxh3.Hash128(s.Backup)) != s.Hash {
+		err = fmt.Errorf("its hash does not match")
+	}
+	if err == nil {
+		err = json.Unmarshal(s.Backup, b)
+	}
+	if err != nil {
+		return nil, fault.Errorf(fault.Corrupt, "the description of backup %s is damaged: %w", name, err).
+			WithHint("restore another one, by its name: tarn backup list VAULT; to do without this one, remove %s from the vault", path.Join(folder, name+suffix))
+	}
+	return b, nil
+}
+
+// Names returns the names of the backups in a vault, the newest first.
+func Names(v *vault.Vault) ([]string, error) {
+	all, err := v.List(folder)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, name := range all {
+		if strings.HasSuffix(name, suffix+encrypted.Suffix) {
+			return nil, fault.Errorf(fault.InvalidArgument, "the vault is encrypted").WithHint("tarn vault add NAME PLACE --key-file FILE; then use its name")
+		}
+		name, ok := strings.CutSuffix(name, suffix)
+		if _, err := time.Parse(nameLayout, name); ok && err == nil { // others are not of Tarn
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	slices.Reverse(names)
+	return names, nil
+}
+
+// Find reads the newest backup whose name begins with prefix.
+func Find(v *vault.Vault, prefix string) (*Backup, error) {
+	names, err := Names(v)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if strings.HasPrefix(name, prefix) {
+			return read(v, name)
+		}
+	}
+	if len(names) == 0 {
+		return nil, fault.Errorf(fault.InvalidArgument, "the vault has no backup").WithHint("tarn backup create VAULT --new")
+	}
+	return nil, fault.Errorf(fault.InvalidArgument, "the vault has no backup %q; the newest is %s", prefix, names[0]).WithHint("tarn backup list VAULT")
+}

@@ -1,0 +1,82 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// Options are those of Create.
+type Options struct {
+	Cluster string          // id of the cluster
+	Now     time.Time       // the name of the backup
+	Meter   *progress.Meter // may be nil
+	New     bool            // the vault may be a directory without backups
+}
+
+// Done is what a call has done.
+type Done struct {
+	Backup *Backup
+	Files  int // that were copied
+	Bytes  int64
+}
+
+// maxTries is how often a backup begins again with newer versions, because those that it copies have expired.
+const maxTries = 5
+
+// Create writes a backup of all tables while the cluster keeps working. After an error, the next backup reuses all complete volumes.
+func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (done Done, err error) {
+	if err := transfer.Claim(v, o.Cluster, o.New); err != nil {
+		return done, err
+	}
+	for try := 1; ; try++ {
+		view, err := e.Catalog.Read(ctx)
+		if err != nil {
+			return done, err
+		}
+		done.Backup = describe(view, o.Cluster, o.Now)
+		c := &transfer.Copier{Engine: e, Vault: v, View: view}
+		err = copyTables(ctx, c, done.Backup, o.Meter)
+		done.Files += c.Files
+		done.Bytes += c.Bytes
+		if expired := (*transfer.ExpiredError)(nil); errors.As(err, &expired) && try < maxTries {
+			continue
+		}
+		if err != nil {
+			return done, err
+		}
+		return done, done.Backup.write(v)
+	}
+}
+
+// copyTables copies the files of a backup that the vault does not have.
+func copyTables(ctx context.Context, c *transfer.Copier, b *Backup, meter *progress.Meter) error {
+	defer c.Engine.InUse.Keep(c.View)()
+	defer c.Abort()
+	for _, t := range b.Tables {
+		meter.Expect(t.Rows)
+	}
+	for _, t := range b.Tables {
+		in, err := c.View.Table(t.Name)
+		if err != nil {
+			return err
+		}
+		err = t.files(func(file catalog.FileHash, of *catalog.Segment, rows int64) error {
+			defer meter.Done(rows)
+			if of.IsArchived() { // its vaults have it
+				return nil
+			}
+			return c.Copy(ctx, file.File, transfer.FolderOf(in, of))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return c.End()
+}

@@ -1,0 +1,169 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// List describes the backups in a vault, the newest first.
+func List(v *vault.Vault) (list []wire.Backup, err error) {
+	names, err := Names(v)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		b, err := read(v, name)
+		if err != nil {
+			list = append(list, wire.Backup{Name: name, Problem: err.Error()})
+			continue
+		}
+		list = append(list, b.summary())
+	}
+	return list, nil
+}
+
+func (b *Backup) summary() wire.Backup {
+	s := wire.Backup{Name: b.Name, Cluster: b.Cluster, Time: b.Time, Archived: archivedIn(b.Tables)}
+	for _, t := range b.Tables {
+		s.Tables = append(s.Tables, t.Name)
+		s.Rows += t.Rows
+		for _, seg := range t.Segments {
+			s.Bytes += seg.Bytes
+		}
+	}
+	return s
+}
+
+// archivedIn returns which rows of some tables are only in vaults of their storage policies.
+func archivedIn(tables []Table) (a wire.ArchivedElsewhere) {
+	for _, t := range tables {
+		for _, seg := range t.Segments {
+			if !seg.IsArchived() {
+				continue
+			}
+			a.Rows += seg.LiveRows()
+			for _, name := range seg.Archived.Vaults {
+				if !slices.Contains(a.Vaults, name) {
+					a.Vaults = append(a.Vaults, name)
+				}
+			}
+		}
+	}
+	return a
+}
+
+// Verify reads back the files of one backup, or of all backups if name is "", and reports missing and damaged files.
+func Verify(ctx context.Context, v *vault.Vault, name string, meter *progress.Meter) (report wire.VaultReport, err error) {
+	names, err := Names(v)
+	if err != nil {
+		return report, err
+	}
+	needed := map[vault.Ref][]string{} // the backups, by file
+	rows := map[vault.Ref]int64{}
+	for _, n := range names {
+		if name != "" && n != name {
+			continue
+		}
+		b, err := read(v, n)
+		if err != nil {
+			report.Problems = append(report.Problems, err.Error())
+			continue
+		}
+		for file, need := range b.needs() {
+			if need.elsewhere && !v.Has(file) {
+				continue
+			}
+			needed[file] = append(needed[file], n)
+			rows[file] = need.rows
+		}
+	}
+	for file := range needed {
+		report.Files++
+		meter.Expect(rows[file])
+		if !v.Has(file) {
+			report.Problems = append(report.Problems, fmt.Sprintf("%s is missing; %s", file.Base, needers(needed[file])))
+		}
+	}
+
+	damaged, err := v.Verify(func(f vault.Ref) bool { return needed[f] != nil }, func(f vault.File) error {
+		meter.Done(rows[f.Ref()])
+		report.Bytes += f.Size
+		return ctx.Err()
+	})
+	for _, d := range damaged {
+		if d.Name == "" {
+			report.Problems = append(report.Problems, fmt.Sprintf("volume %s cannot be read: %v", d.Volume, d.Err))
+			continue
+		}
+		report.Problems = append(report.Problems, fmt.Sprintf("%s in volume %s is damaged: %v; %s", d.Name, d.Volume, d.Err, needers(needed[d.Ref()])))
+	}
+	slices.Sort(report.Problems)
+	if vault.IsReadOnly(err) {
+		report.Problems = append(report.Problems, "the vault is write-protected, so the next backup will not copy these files again: repeat this command when it can be written")
+		err = nil
+	}
+	return report, err
+}
+
+// needers says which backups need a file, the newest first.
+func needers(backups []string) string {
+	if len(backups) == 1 {
+		return "backup " + backups[0] + " needs it"
+	}
+	return fmt.Sprintf("%d backups need it, the newest is %s", len(backups), backups[0])
+}
+
+// need is a file that a backup needs.
+type need struct {
+	rows      int64 // 0 for a file with deleted rows
+	elsewhere bool  // it was archived, perhaps in other vaults
+}
+
+func (b *Backup) needs() map[vault.Ref]need {
+	all := map[vault.Ref]need{}
+	for _, t := range b.Tables {
+		_ = t.files(func(file catalog.FileHash, of *catalog.Segment, rows int64) error {
+			all[transfer.RefOf(file.File, file.Hash)] = need{rows, of.IsArchived()}
+			return nil
+		})
+	}
+	return all
+}
+
+// Prune removes the backups from before a time, but never the newest one, and the volumes that neither another backup nor the archive of
+// a state needs. Volumes with archived rows stay in any case, unless archives is set: backups in other vaults may count on them.
+func Prune(v *vault.Vault, view *catalog.State, before time.Time, archives bool) (pruned wire.PrunedBackups, err error) {
+	names, err := Names(v)
+	if err != nil {
+		return pruned, err
+	}
+	needed := map[vault.Ref]bool{}
+	view.EachInVaults(func(f catalog.FileHash) { needed[transfer.RefOf(f.File, f.Hash)] = true })
+	for i, name := range names {
+		b, err := read(v, name)
+		if err != nil {
+			return pruned, err // its files are not known
+		}
+		if i > 0 && b.Time.Before(before) {
+			if err := v.Remove(path.Join(folder, name+suffix)); err != nil {
+				return pruned, err
+			}
+			pruned.Backups = append(pruned.Backups, name)
+			continue
+		}
+		for file := range b.needs() {
+			needed[file] = true
+		}
+	}
+	pruned.Volumes, err = v.Prune(func(f vault.Ref) bool { return needed[f] }, archives)
+	return pruned, err
+}

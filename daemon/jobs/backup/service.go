@@ -1,0 +1,142 @@
+package backup
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// Service answers the administrative calls about backups. It is safe for concurrent use.
+type Service struct {
+	Engine  *engine.Engine
+	Cluster string
+	Now     func() time.Time
+	Meter   func(context.Context) (m *progress.Meter, end func()) // of a call
+	Places  transfer.Places
+}
+
+func (s *Service) open(ctx context.Context, name string, shared bool) (v *vault.Vault, leave func(), err error) {
+	return s.Places.Open(ctx, s.Engine.Catalog.View(), name, shared)
+}
+
+// Create is wire.ActionCreateBackup.
+func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wire.CreatedBackup, err error) {
+	v, leave, err := s.open(ctx, req.Vault, false)
+	if err != nil {
+		return created, err
+	}
+	defer leave()
+	meter, end := s.Meter(ctx)
+	defer end()
+	done, err := Create(ctx, s.Engine, v, Options{Cluster: s.Cluster, Now: s.Now(), Meter: meter, New: req.New})
+	if err != nil {
+		return created, err
+	}
+	return wire.CreatedBackup{Backup: done.Backup.summary(), CopiedFiles: done.Files, CopiedBytes: done.Bytes}, nil
+}
+
+// List is wire.ActionBackups.
+func (s *Service) List(ctx context.Context, req wire.VaultName) (list wire.BackupList, err error) {
+	v, leave, err := s.open(ctx, req.Vault, true)
+	if err != nil {
+		return list, err
+	}
+	defer leave()
+	list.Backups, err = List(v)
+	return list, err
+}
+
+// Verify is wire.ActionVerifyBackup.
+func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wire.VaultReport, err error) {
+	v, leave, err := s.Places.OpenToVerify(ctx, s.Engine.Catalog.View(), req.Vault)
+	if err != nil {
+		return report, err
+	}
+	defer leave()
+	name := ""
+	if req.Backup != "" {
+		b, err := Find(v, req.Backup)
+		if err != nil {
+			return report, err
+		}
+		name = b.Name
+	}
+	meter, end := s.Meter(ctx)
+	defer end()
+	return Verify(ctx, v, name, meter)
+}
+
+// Prune is wire.ActionPruneBackups.
+func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire.PrunedBackups, err error) {
+	if req.Keep <= 0 {
+		return pruned, fault.Errorf(fault.InvalidArgument, "backups cannot be kept for %v", req.Keep).WithHint("tarn backup prune VAULT --keep 30d")
+	}
+	v, leave, err := s.open(ctx, req.Vault, false)
+	if err != nil {
+		return pruned, err
+	}
+	defer leave()
+	if err := transfer.Claim(v, s.Cluster, false); err != nil {
+		return pruned, err
+	}
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return pruned, err
+	}
+	return Prune(v, view, s.Now().Add(-req.Keep), req.Archives)
+}
+
+// Restore is wire.ActionRestoreBackup.
+func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wire.RestoredBackup, err error) {
+	if req.As != "" && req.Table == "" {
+		return done, fault.Errorf(fault.InvalidArgument, "only one table can get a new name").WithHint("--table orders --as %s", req.As)
+	}
+	v, leave, err := s.open(ctx, req.Vault, true)
+	if err != nil {
+		return done, err
+	}
+	defer leave()
+	if s.Engine.Catalog.View().Following() != nil {
+		return done, fault.Errorf(fault.Conflict, "the cluster follows another one, so its tables come from there").WithHint("tarn backup promote")
+	}
+	b, err := Find(v, req.Backup)
+	if err != nil {
+		return done, err
+	}
+	var choices []Choice
+	if req.Table != "" {
+		choices = []Choice{{req.Table, req.As}}
+	}
+	meter, end := s.Meter(ctx)
+	defer end()
+	done.Backup = b.Name
+	done.Tables, err = Restore(ctx, s.Engine, v, b, choices, meter)
+	done.Archived = archivedIn(slices.DeleteFunc(slices.Clone(b.Tables), func(t Table) bool { return req.Table != "" && t.Name != req.Table }))
+	return done, err
+}
+
+// Follow is wire.ActionFollow. It does not lock the vault, so that the other cluster can write its next backup meanwhile.
+func (s *Service) Follow(ctx context.Context, req wire.VaultName) (done wire.Followed, err error) {
+	v, err := s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
+	if err != nil {
+		return done, err
+	}
+	meter, end := s.Meter(ctx)
+	defer end()
+	return Follow(ctx, s.Engine, v, req.Vault, meter)
+}
+
+// Promote is wire.ActionPromote.
+func (s *Service) Promote(ctx context.Context, _ struct{}) (wire.Promoted, error) {
+	return Promote(ctx, s.Engine, s.Now(), func() error {
+		_, err := s.Follow(ctx, wire.VaultName{Vault: s.Engine.Catalog.View().Following().Vault})
+		return err
+	})
+}

@@ -1,0 +1,164 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"path"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// volumeBytes is the size from which on the next volume begins.
+const volumeBytes = 4 << 30
+
+// Copier copies segments of a state to volumes of a vault. Files that the vault has are not copied again.
+type Copier struct {
+	Engine *engine.Engine
+	Vault  *vault.Vault
+	View   *catalog.State
+
+	Archive bool // the rows will be in vaults only
+
+	Files int // that were copied
+	Bytes int64
+
+	volume *vault.Volume // nil: none has begun
+	copied map[vault.Ref]bool
+}
+
+// ExpiredError says that a version was let go before all of it was copied.
+type ExpiredError struct{ id catalog.SegmentID }
+
+// Error names the segment.
+func (e *ExpiredError) Error() string {
+	return fmt.Sprintf("segment %s has expired before it was copied: raise retain-for of its table", e.id)
+}
+
+// SourceError says that a segment cannot be read from the disks. The copier can go on with others.
+type SourceError struct{ error }
+
+// Unwrap returns the reason.
+func (e *SourceError) Unwrap() error { return e.error }
+
+// RefOf names a file of the cluster in vaults.
+func RefOf(id catalog.SegmentID, hash string) vault.Ref {
+	return vault.Ref{Base: catalog.SegmentFile(id).String(), Hash: hash}
+}
+
+// Copy copies a segment, or a file with deleted rows, unless the vault has it. folder is where it is in the volume. After other errors than
+// an ExpiredError and a SourceError, only Abort may be called.
+func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) (err error) {
+	at, ok := c.View.Locate(id)
+	if !ok {
+		return &ExpiredError{id}
+	}
+	shard := at.Data[at.DataIndex()]
+	ref := RefOf(id, shard.Hash)
+	has := c.Vault.Has
+	if c.Archive {
+		has = c.Vault.HasArchived
+	}
+	if c.copied[ref] || has(ref) { // a clone has it, too, or an earlier backup
+		return nil
+	}
+	if c.volume == nil {
+		c.volume, err = c.Vault.Begin(c.Archive)
+		if err != nil {
+			return err
+		}
+	}
+	src, err := c.Engine.Shards.Open(c.View, id, c.Engine.ReportDamage)
+	if err != nil {
+		if !c.Engine.Catalog.View().IsReferenced(id) {
+			return &ExpiredError{id}
+		}
+		return &SourceError{err}
+	}
+	if err := c.add(ctx, vault.File{Name: path.Join(folder, ref.Base), Size: shard.Bytes, Hash: shard.Hash}, src); err != nil {
+		return err
+	}
+	if c.copied == nil {
+		c.copied = map[vault.Ref]bool{}
+	}
+	c.copied[ref] = true
+	c.Files++
+	c.Bytes += shard.Bytes
+	if c.volume.Size() >= volumeBytes {
+		return c.End()
+	}
+	return nil
+}
+
+// FolderOf returns where a segment is in a volume, such as "orders/country=DE".
+func FolderOf(t *catalog.Snapshot, seg *catalog.Segment) string {
+	folders := []string{t.Name}
+	for i, v := range seg.Partition {
+		name := url.PathEscape(t.PartitionBy[i].Name(t.Schema) + "=" + v.Text)
+		folders = append(folders, name[:min(len(name), maxFolder)])
+	}
+	return path.Join(folders...)
+}
+
+// maxFolder is how long the name of a folder may be, in bytes, so that every file system takes it.
+const maxFolder = 200
+
+// add writes the first copy of a file that is intact.
+func (c *Copier) add(ctx context.Context, f vault.File, src *shards.Segment) error {
+	var errs []error
+	for n := range src.Copies() {
+		err := c.volume.Add(f, untilDone{ctx, io.NewSectionReader(copyOf{src, n}, 0, f.Size)})
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, vault.ErrWrongBytes) || ctx.Err() != nil {
+			return errors.Join(err, ctx.Err())
+		}
+		errs = append(errs, err)
+	}
+	return &SourceError{fault.Errorf(fault.Corrupt, "no copy of %s can be read: %w", f.Name, errors.Join(errs...)).WithHint("tarn status")}
+}
+
+// End completes the last volume. Without it, the files in this volume are lost.
+func (c *Copier) End() error {
+	if c.volume == nil {
+		return nil
+	}
+	w := c.volume
+	c.volume = nil
+	return w.Close()
+}
+
+// Abort removes an unfinished volume. After End it does nothing.
+func (c *Copier) Abort() {
+	if c.volume != nil {
+		_ = c.volume.Abort() // the next one who has the vault alone removes the rest
+	}
+}
+
+// copyOf reads one copy of a segment.
+type copyOf struct {
+	*shards.Segment
+	n int
+}
+
+func (c copyOf) ReadAt(p []byte, off int64) (int, error) { return c.ReadCopy(c.n, p, off) }
+
+// untilDone reads until ctx ends.
+type untilDone struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (u untilDone) Read(p []byte) (int, error) {
+	if u.ctx.Err() != nil {
+		return 0, context.Cause(u.ctx)
+	}
+	return u.r.Read(p)
+}

@@ -1,0 +1,159 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// Fetcher brings segments back from a vault to the disks of the cluster, for a commit of its table:
+//
+//	f := transfer.NewFetcher(ingester, v, t)
+//	next, err := f.Fetch(ctx, seg)      // for each segment
+//	res, err := f.Commit(ctx, cmd)      // with the other fields of cmd
+//
+// After an error, call Discard.
+type Fetcher struct {
+	ingest *ingest.Ingester
+	vault  *vault.Vault
+	table  *catalog.Snapshot
+
+	segments []catalog.Segment
+	stripes  []catalog.NewStripe
+	gone     map[catalog.SegmentID]*roaring.Bitmap // deleted rows of the new segments
+	files    deletion.Files
+	hashes   map[catalog.SegmentID]string // of files with deleted rows
+}
+
+// NewFetcher returns a fetcher for a commit to t.
+func NewFetcher(g *ingest.Ingester, v *vault.Vault, t *catalog.Snapshot) *Fetcher {
+	f := &Fetcher{ingest: g, vault: v, table: t, gone: map[catalog.SegmentID]*roaring.Bitmap{}, hashes: map[catalog.SegmentID]string{}}
+	f.files.Open = f.openDeleted
+	return f
+}
+
+// Source is a segment in a vault.
+type Source struct {
+	Segment *catalog.Segment // its entry in a table
+	File    catalog.FileHash
+	Deleted *catalog.FileHash // the file with its deleted rows, or nil
+
+	Replaces catalog.SegmentID // the entry in the same table that the copy replaces; 0: none
+}
+
+// SourceOf returns an archived segment.
+func SourceOf(seg *catalog.Segment) Source {
+	return Source{Segment: seg, File: catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}, Deleted: seg.Archived.Deleted}
+}
+
+// Fetch writes a segment to the disks of the cluster, under a new id. The caller may change the result before the next call. After
+// fault.Corrupt, which means that the vault has no intact copy, it may go on with others.
+func (f *Fetcher) Fetch(ctx context.Context, s Source) (*catalog.Segment, error) {
+	src, err := f.open(s.File)
+	if err != nil {
+		return nil, err
+	}
+	defer src.Close()
+	from, err := format.Open(src, src.Size())
+	if err != nil {
+		return nil, damagedFile(s.File.File, err)
+	}
+	var gone *roaring.Bitmap
+	if s.Deleted != nil {
+		gone, err = f.deletedRows(ctx, s)
+		if err != nil {
+			return nil, damagedFile(s.Deleted.File, err)
+		}
+	}
+	next, stripe, err := f.ingest.Restore(ctx, f.table, s.Segment, from, s.Replaces)
+	if err != nil {
+		return nil, damagedFile(s.File.File, err)
+	}
+	f.segments = append(f.segments, next)
+	f.stripes = append(f.stripes, stripe)
+	if gone != nil {
+		f.gone[next.ID] = gone
+	}
+	return &f.segments[len(f.segments)-1], nil
+}
+
+// Keep adds an entry for a segment that stays in its vaults.
+func (f *Fetcher) Keep(seg *catalog.Segment) error {
+	id, err := f.ingest.NewSegmentID()
+	next := *seg
+	next.ID = id
+	next.Added = 0
+	next.From = 0
+	next.Removed = 0
+	f.segments = append(f.segments, next)
+	return err
+}
+
+// deletedRows returns the rows of a segment that were deleted.
+func (f *Fetcher) deletedRows(ctx context.Context, s Source) (*roaring.Bitmap, error) {
+	f.hashes[s.Deleted.File] = s.Deleted.Hash
+	entry := &catalog.Segment{ID: s.File.File, Rows: s.Segment.Rows, Deleted: &catalog.Deleted{File: s.Deleted.File, Rows: s.Segment.Rows - s.Segment.LiveRows()}}
+	rows, err := f.files.Rows(ctx, entry)
+	if err != nil {
+		return nil, err
+	}
+	return rows.Bitmap()
+}
+
+// openDeleted opens a file with deleted rows. It is small, so it is read into memory.
+func (f *Fetcher) openDeleted(_ context.Context, seg *catalog.Segment) (*format.Reader, error) {
+	src, err := f.open(catalog.FileHash{File: seg.ID, Hash: f.hashes[seg.ID]})
+	if err != nil {
+		return nil, err
+	}
+	defer src.Close()
+	text, err := io.ReadAll(io.NewSectionReader(src, 0, src.Size()))
+	if err != nil {
+		return nil, err
+	}
+	return format.Open(bytes.NewReader(text), int64(len(text)))
+}
+
+func (f *Fetcher) open(file catalog.FileHash) (vault.Source, error) {
+	ref := RefOf(file.File, file.Hash)
+	src, err := f.vault.File(ref)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fault.Errorf(fault.Corrupt, "the vault has no intact file %s", ref.Base).WithHint("%s", TryAnother)
+	}
+	return src, err
+}
+
+// TryAnother is the hint for a damaged vault.
+const TryAnother = "tarn backup verify VAULT; then restore another backup, or from another vault"
+
+// damagedFile explains an error that comes from a damaged file of the vault.
+func damagedFile(id catalog.SegmentID, err error) error {
+	if !errors.Is(err, format.ErrCorrupt) {
+		return err
+	}
+	return fault.Errorf(fault.Corrupt, "file %s in the vault is damaged: %w", catalog.SegmentFile(id), err).WithHint("%s", TryAnother)
+}
+
+// Commit adds the segments to a commit and makes it.
+func (f *Fetcher) Commit(ctx context.Context, cmd catalog.CommitSegments) (catalog.Result, error) {
+	cmd.Segments = append(cmd.Segments, f.segments...)
+	cmd.Stripes = append(cmd.Stripes, f.stripes...)
+	if err := f.ingest.DeleteNew(ctx, &cmd, f.table, f.gone); err != nil {
+		f.Discard()
+		return catalog.Result{}, err
+	}
+	return f.ingest.Commit(ctx, cmd)
+}
+
+// Discard removes the new segments, which no version refers to.
+func (f *Fetcher) Discard() { f.ingest.Discard(f.stripes) }

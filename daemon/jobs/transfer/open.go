@@ -1,0 +1,231 @@
+// Package transfer moves segments between the disks of a cluster and vaults, which are directories and buckets outside of it. Backups
+// and archives are built on it:
+//
+//	v, leave, err := transfer.Places(transfer.StoreOf).Open(ctx, view, "shelf", false)
+//	c := &transfer.Copier{Engine: e, Vault: v, View: view}
+//	err = c.Copy(ctx, seg.ID, "orders/country=DE")
+//	err = c.End()
+//	f := transfer.NewFetcher(ingester, v, table)
+//	next, err := f.Fetch(ctx, transfer.SourceOf(seg))
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strings"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering/vault"
+	"github.com/tarnlake/tarn/tiering/vault/bucket"
+	"github.com/tarnlake/tarn/tiering/vault/encrypted"
+)
+
+// Places returns where a vault is. Tests have others than StoreOf.
+type Places func(context.Context, catalog.Vault) (vault.Store, error)
+
+// Open opens a vault by its name in the catalog, or by its place. shared says that the caller does not change it. The caller calls leave
+// in the end, and ctx must not end before.
+func (p Places) Open(ctx context.Context, view *catalog.State, name string, shared bool) (v *vault.Vault, leave func(), err error) {
+	at, err := find(view, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	return p.OpenPlace(ctx, at, shared)
+}
+
+// OpenToVerify is Open for a caller that changes what is damaged. The vault may be write-protected; then it changes nothing.
+func (p Places) OpenToVerify(ctx context.Context, view *catalog.State, name string) (v *vault.Vault, leave func(), err error) {
+	at, err := find(view, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !p.Reachable(ctx, at) {
+		_, err := p.Read(ctx, view, name) // which may say why
+		return nil, nil, cmp.Or(err, error(fault.Errorf(fault.Unavailable, "there is no vault at %s: it has no %s", at.Place, ownerName).WithHint("is the right disk mounted?")))
+	}
+	v, leave, err = p.Open(ctx, view, name, false)
+	if vault.IsReadOnly(err) {
+		return p.Open(ctx, view, name, true)
+	}
+	return v, leave, err
+}
+
+// Read opens a vault without a lock. Another call may remove volumes while they are read.
+func (p Places) Read(ctx context.Context, view *catalog.State, name string) (*vault.Vault, error) {
+	at, err := find(view, name)
+	if err != nil {
+		return nil, err
+	}
+	store, err := p(ctx, at)
+	if err == nil {
+		err = p.checkKey(ctx, at)
+	}
+	if err != nil {
+		return nil, explained(name, err)
+	}
+	v, err := vault.Open(store)
+	if err == nil {
+		err = checkID(v, at)
+	}
+	return v, explained(name, err)
+}
+
+const idName = "id.txt"
+
+// Identify returns the id of a vault, which it gets when it is added. It is "" if the vault has none and is write-protected.
+func Identify(v *vault.Vault) (string, error) {
+	id, err := v.Read(idName)
+	if err == nil || !errors.Is(err, fs.ErrNotExist) {
+		return string(id), err
+	}
+	fresh := rand.Text()
+	err = v.Write(idName, []byte(fresh))
+	if vault.IsReadOnly(err) {
+		return "", nil
+	}
+	return fresh, err
+}
+
+// checkID rejects another vault in the place of the one that is wanted, such as another disk at the same mount point.
+func checkID(v *vault.Vault, wanted catalog.Vault) error {
+	if wanted.ID == "" {
+		return nil
+	}
+	id, err := v.Read(idName)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if string(id) != wanted.ID {
+		return fault.Errorf(fault.Unavailable, "what is at %s is not vault %s", wanted.Place, wanted.Name).WithHint("is the right disk mounted? if the vault has moved: tarn vault add %s NEWPLACE", wanted.Name)
+	}
+	return nil
+}
+
+// checkKey rejects a key for a vault that is not encrypted, and a missing key for one that is.
+func (p Places) checkKey(ctx context.Context, at catalog.Vault) error {
+	plain := at
+	plain.Key = ""
+	store, err := p(ctx, plain)
+	if err != nil {
+		return err
+	}
+	other := ownerName
+	if at.Key == "" {
+		other += encrypted.Suffix
+	}
+	src, err := store.Open(other)
+	switch {
+	case err != nil: // as it should be, or the next call has the same error
+		return nil
+	case at.Key == "":
+		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is encrypted", at.Place).WithHint("tarn vault add NAME %s --key-file FILE; then use its name", at.Place)
+	default:
+		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is not encrypted", at.Place).WithHint("leave out the key; or use another directory, which may be beside it")
+	}
+	src.Close()
+	return err
+}
+
+func find(view *catalog.State, name string) (catalog.Vault, error) {
+	if isPlace(name) {
+		return catalog.Vault{Place: name}, nil
+	}
+	return view.VaultNamed(name)
+}
+
+func explained(name string, err error) error {
+	if _, is := errors.AsType[*fault.Error](err); err == nil || is {
+		return err
+	}
+	return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).WithHint("mount it, or make the directory on the node")
+}
+
+// OpenPlace is Open for a vault that the catalog may not know.
+func (p Places) OpenPlace(ctx context.Context, at catalog.Vault, shared bool) (v *vault.Vault, leave func(), err error) {
+	name := cmp.Or(at.Name, at.Place)
+	store, err := p(ctx, at)
+	if err == nil {
+		err = p.checkKey(ctx, at)
+	}
+	if err != nil {
+		return nil, nil, explained(name, err)
+	}
+	leave, err = store.Lock(shared)
+	if errors.Is(err, vault.ErrInUse) {
+		return nil, nil, fault.Errorf(fault.Conflict, "vault %s is in use by another backup, restore or prune", name).WithHint("try again when that has ended")
+	}
+	if err == nil {
+		v, err = vault.Open(store)
+		if err == nil {
+			err = checkID(v, at)
+		}
+		if err != nil {
+			leave()
+		}
+	}
+	return v, leave, explained(name, err)
+}
+
+// StoreOf returns the directory or the bucket of a vault.
+func StoreOf(ctx context.Context, v catalog.Vault) (store vault.Store, err error) {
+	switch {
+	case IsBucket(v):
+		store, err = bucket.Open(ctx, v.Place)
+	case filepath.IsAbs(v.Place):
+		store = vault.Dir(v.Place)
+	default:
+		err = fault.Errorf(fault.InvalidArgument, "%q is not the place of a vault", v.Place).WithHint("name a directory of the node, such as /mnt/shelf, or a bucket: s3://BUCKET/FOLDER")
+	}
+	if err != nil || v.Key == "" {
+		return store, err
+	}
+	return encrypted.New(store, v.Key)
+}
+
+// isPlace reports whether a text is the place of a vault, and not a name.
+func isPlace(text string) bool { return filepath.IsAbs(text) || strings.HasPrefix(text, bucketPrefix) }
+
+const bucketPrefix = "s3://"
+
+// IsBucket reports whether a vault is a bucket, which all nodes reach.
+func IsBucket(v catalog.Vault) bool { return strings.HasPrefix(v.Place, bucketPrefix) }
+
+// Reachable reports whether this node reaches a vault: a directory may be a disk that is connected to another node, or to none.
+func (p Places) Reachable(ctx context.Context, v catalog.Vault) bool {
+	store, err := p(ctx, v)
+	if err != nil {
+		return false
+	}
+	src, err := store.Open(ownerName)
+	if err != nil {
+		return false
+	}
+	return src.Close() == nil
+}
+
+// ownerName is the object with the id of the cluster whose backups are in a vault.
+const ownerName = "cluster.txt"
+
+// ErrForeign is in the error of Claim for the vault of another cluster.
+var ErrForeign = errors.New("the vault has backups of another cluster")
+
+// Claim makes sure that a vault has backups of this cluster only. Others may have segments with the same ids.
+func Claim(v *vault.Vault, cluster string, isNew bool) error {
+	owner, err := v.Read(ownerName)
+	if errors.Is(err, fs.ErrNotExist) {
+		if !isNew || !v.IsEmpty() {
+			return fault.Errorf(fault.Conflict, "the directory is not a vault of this cluster: it has no %s", ownerName).
+				WithHint("is the right disk mounted? for the first backup in an empty directory: tarn backup create VAULT --new")
+		}
+		return v.Write(ownerName, []byte(cluster))
+	}
+	if err == nil && string(owner) != cluster {
+		return fault.Errorf(fault.Conflict, "%w, %s", ErrForeign, owner).WithHint("name another directory; it may be beside this one")
+	}
+	return err
+}

@@ -1,0 +1,333 @@
+// Package ordered processes tasks in parallel and yields their results in order.
+package ordered
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// Sized is a result that knows its memory in bytes.
+type Sized interface{ Size() int64 }
+
+// job is a task that has started.
+type job[T, R any] struct {
+	task   T
+	done   bool
+	result R
+	err    error
+}
+
+// Workers processes tasks with the workers of a pool, and yields the results in the
+// order of the tasks. While the consumer waits for the next result, it processes a task
+// itself. So a query with many short tasks rarely waits for another thread to wake up.
+//
+// Other workers run ahead of the consumer by a limited number of tasks. No task starts while
+// finished results have more than HeldBytes, or while the pool is full. The run ends with the
+// first error in the order of tasks, when the consumer stops, or with ctx. Then all goroutines
+// have ended.
+type Workers[T any, R Sized] struct {
+	HeldBytes int64        // of finished results that may wait
+	TaskBytes int64        // memory of a task while it runs
+	Budget    *quota.Query // also counts the memory of finished results
+	Work      func(ctx context.Context, task T) (R, error)
+
+	pulling sync.Mutex  // locked while a task is taken; locked before mu
+	isIdle  func() bool // idle; made once, because each use of a method as a value allocates
+	next    func() (T, error, bool)
+	peeked  *pulled[T] // a task that was taken early, see pull
+
+	mu      sync.Mutex
+	changed sync.Cond    // signals changes of the fields below
+	queue   []*job[T, R] // started tasks whose results were not yielded, in order; short
+	free    []*job[T, R] // for reuse
+	ended   bool         // there are no more tasks
+	held    int64        // bytes of results that the consumer has not processed
+	helpers int
+	group   sync.WaitGroup
+}
+
+// pulled is the next item of the sequence of tasks.
+type pulled[T any] struct {
+	task T
+	err  error
+	more bool
+}
+
+// Run yields the results of all tasks. It may be called once.
+func (p *Workers[T, R]) Run(ctx context.Context, tasks iter.Seq2[T, error]) iter.Seq2[R, error] {
+	return func(yield func(R, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		p.changed.L = &p.mu
+		p.isIdle = p.idle
+		wake := context.AfterFunc(ctx, p.wakeAll)
+		var stop func()
+		p.next, stop = iter.Pull2(tasks)
+		defer func() { // also frees results that were not yielded
+			wake()
+			cancel()
+			p.wakeAll()
+			p.group.Wait()
+			stop()
+			p.Budget.Hold(-p.held)
+		}()
+		p.consume(ctx, yield)
+	}
+}
+
+func (p *Workers[T, R]) wakeAll() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.changed.Broadcast()
+}
+
+// consume yields results, and processes tasks while the next result is not ready.
+func (p *Workers[T, R]) consume(ctx context.Context, yield func(R, error) bool) {
+	for {
+		j, end := p.waitFirst(ctx)
+		switch {
+		case end != nil:
+			if end != errNoTasks {
+				var none R
+				yield(none, end)
+			}
+			return
+		case j == nil:
+			p.begin(ctx, true)
+			continue
+		}
+		start := time.Now()
+		bytes := j.result.Size() // before the consumer may change the result
+		if !yield(j.result, j.err) || j.err != nil {
+			return
+		}
+		p.release(ctx, j, bytes, time.Since(start) > wakeTime)
+	}
+}
+
+// errNoTasks means that all results were yielded.
+var errNoTasks = errors.New("no more tasks")
+
+// waitFirst waits for the next result in order. It returns nil, with a worker taken from the
+// pool, if the consumer should process a task instead.
+func (p *Workers[T, R]) waitFirst(ctx context.Context) (*job[T, R], error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for {
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case len(p.queue) > 0 && p.queue[0].done:
+			j := p.queue[0]
+			p.queue = slices.Delete(p.queue, 0, 1)
+			return j, nil
+		case len(p.queue) == 0 && p.ended:
+			return nil, errNoTasks
+		case p.mayBegin() && p.Budget.TryEnter():
+			return nil, nil
+		case len(p.queue) == 0 && p.helpers == 0: // other queries use all workers or all memory
+			p.startHelpers(ctx, 1)
+		}
+		p.changed.Wait()
+	}
+}
+
+// mayBegin reports whether another task may start.
+func (p *Workers[T, R]) mayBegin() bool {
+	return !p.ended && p.held <= p.HeldBytes && len(p.queue) < 2*p.Budget.Workers()
+}
+
+// mayStillBegin is mayBegin for a caller that has locked pulling, so that no other task starts
+// meanwhile.
+func (p *Workers[T, R]) mayStillBegin() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mayBegin()
+}
+
+// idle reports whether there is neither a running task nor a result that was not processed.
+func (p *Workers[T, R]) idle() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.queue) == 0 && p.held == 0
+}
+
+// wakeTime is about how long it takes to wake another thread. If the consumer needs longer for
+// a result, another worker is started.
+const wakeTime = 50 * time.Microsecond
+
+// release frees a result that the consumer has processed. long means that this took more than
+// wakeTime.
+func (p *Workers[T, R]) release(ctx context.Context, j *job[T, R], bytes int64, long bool) {
+	p.Budget.Hold(-bytes)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.held -= bytes
+	*j = job[T, R]{}
+	p.free = append(p.free, j)
+	p.changed.Broadcast()
+	if long && p.helpers == p.Budget.Workers()-1 && !p.ended {
+		p.startHelpers(ctx, p.Budget.Workers())
+	}
+}
+
+// startHelpers starts goroutines until there are so many.
+func (p *Workers[T, R]) startHelpers(ctx context.Context, helpers int) {
+	for ; p.helpers < helpers; p.helpers++ {
+		p.group.Go(func() {
+			for p.admit(ctx) {
+				p.begin(ctx, false)
+			}
+		})
+	}
+}
+
+// admit waits until another task may start and a worker is free. It returns false when there
+// is nothing left to do.
+func (p *Workers[T, R]) admit(ctx context.Context) bool {
+	p.mu.Lock()
+	for !p.mayBegin() && !p.ended && ctx.Err() == nil {
+		p.changed.Wait()
+	}
+
+	over := p.ended || ctx.Err() != nil
+	p.mu.Unlock()
+	if over {
+		return false
+	}
+
+	err := p.Budget.Enter(ctx, p.isIdle)
+	if err != nil {
+		p.pulling.Lock()
+		defer p.pulling.Unlock()
+		p.append(&job[T, R]{done: true, err: err})
+	}
+
+	return err == nil
+}
+
+// begin takes the next task and processes it. The caller has taken a worker from the pool.
+// Tasks start in their order, so that the result that the consumer needs never waits for later
+// ones.
+func (p *Workers[T, R]) begin(ctx context.Context, consumer bool) {
+	start := time.Now()
+	defer func() { p.Budget.Leave(time.Since(start)) }()
+	j := p.pull(ctx, consumer)
+	if j == nil || j.done {
+		return
+	}
+	if p.TaskBytes > 0 {
+		p.Budget.Borrow(p.TaskBytes)
+		defer p.Budget.Borrow(-p.TaskBytes)
+	}
+	err := Guarded(func() (err error) {
+		j.result, err = p.Work(ctx, j.task)
+		return err
+	})
+	p.finish(j, err)
+}
+
+// pull adds the next task to the queue. It returns nil if there is none, or if another worker
+// was faster. With the first task, the consumer also takes the second one: only if there is
+// one does it start other workers, because waking a thread takes as long as a lookup by key.
+func (p *Workers[T, R]) pull(ctx context.Context, consumer bool) *job[T, R] {
+	p.pulling.Lock()
+	defer p.pulling.Unlock()
+	if !p.mayStillBegin() {
+		return nil
+	}
+
+	t := p.take()
+	var j *job[T, R]
+	if t.err != nil || t.more {
+		j = p.jobOf(t)
+	}
+
+	p.append(j)
+	if consumer && p.helpers == 0 && p.Budget.Workers() > 1 && j != nil && !j.done {
+		p.peeked = new(p.take())
+		if p.peeked.err != nil || p.peeked.more {
+			p.startHelpers(ctx, p.Budget.Workers()-1)
+		}
+	}
+
+	return j
+}
+
+// jobOf returns a job for a task. If the task is an error, the job is done.
+func (p *Workers[T, R]) jobOf(t pulled[T]) *job[T, R] {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.free) == 0 {
+		p.free = append(p.free, new(job[T, R]))
+	}
+	last := len(p.free) - 1
+	j := p.free[last]
+	p.free = p.free[:last]
+	j.task = t.task
+	j.err = t.err
+	j.done = t.err != nil
+	return j
+}
+
+// take returns the next item of the sequence.
+func (p *Workers[T, R]) take() (t pulled[T]) {
+	if p.peeked != nil {
+		t = *p.peeked
+		p.peeked = nil
+		return t
+	}
+	if err := Guarded(func() error {
+		t.task, t.err, t.more = p.next()
+		return nil
+	}); err != nil {
+		t.err = err
+	}
+	return t
+}
+
+// append adds a job to the queue. A nil job, or one that is an error, is the last.
+func (p *Workers[T, R]) append(j *job[T, R]) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if j != nil {
+		p.queue = append(p.queue, j)
+	}
+	if j == nil || j.done {
+		p.ended = true
+		p.changed.Broadcast()
+	}
+}
+
+func (p *Workers[T, R]) finish(j *job[T, R], err error) {
+	var bytes int64
+	if err == nil {
+		bytes = j.result.Size()
+		p.Budget.Hold(bytes)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	j.done = true
+	j.err = err
+	p.held += bytes
+	if len(p.queue) > 0 && p.queue[0] == j {
+		p.changed.Broadcast()
+	}
+}
+
+// Guarded calls run and converts a panic to an error. So a bug fails one query, not the node.
+func Guarded(run func() error) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = fault.Errorf(fault.Internal, "the scan met a bug of its own: %v\n%s", v, debug.Stack())
+		}
+	}()
+	return run()
+}

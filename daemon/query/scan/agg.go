@@ -1,0 +1,261 @@
+package scan
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// aggregate is the state of one aggregate function, such as sum(qty), for all groups. Rows
+// give their groups by number; nil groups mean that all rows are in group 0. Each block fills
+// its own state, and the states are merged in the order of the blocks. So a result does not
+// depend on the number of workers.
+//
+// To add an aggregate function, implement this interface, return it from aggSpec.new, and give
+// its type in aggregateType. To run on several nodes, the state must also be a columnState or
+// a setState.
+type aggregate interface {
+	grow(groups int)                        // to so many groups, if there are fewer
+	add(groups []int32, n int, v *eval.Vec) // adds n rows; v is nil for count(*)
+	merge(into []int32, from aggregate)     // adds group i of from to group into[i]; nil: to group 0
+	result() (*eval.Vec, error)             // one value for each group
+	Bytes() int64                           // of memory, about
+}
+
+// Nodes exchange the state of an aggregate in one of two forms: as some columns with a row
+// for each group, or as a set of values with a row for each value.
+type (
+	columnState interface {
+		aggregate
+		columns() []arrow.DataType
+		save(from, to int) ([]arrow.Array, error) // of groups from … to-1
+		load(columns []arrow.Array)               // into an empty state, which may share their memory
+	}
+	setState interface {
+		aggregate
+		// members yields the values of groups from … to-1 with their groups, at most
+		// so many at a time. It reports false if yield did.
+		members(from, to, most int, yield func(groups []int32, v *eval.Vec) bool) bool
+	}
+)
+
+// reusable is an aggregate that shares no memory with a block and can be used again for the
+// next one. All aggregates of vectorized aggregation are reusable.
+type reusable interface {
+	aggregate
+	empty() // removes all groups, but keeps the memory
+}
+
+// intArray returns integers as an array.
+func intArray(values []int64) arrow.Array {
+	return (&eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(values), Ints: values}).Array()
+}
+
+// floatArray returns floats as an array.
+func floatArray(values []float64) arrow.Array {
+	return (&eval.Vec{Typ: arrow.PrimitiveTypes.Float64, N: len(values), Floats: values}).Array()
+}
+
+// aggSpec is one aggregate of a query.
+type aggSpec struct {
+	op       expr.Op
+	distinct bool
+	arg      eval.Node // nil: *
+	out      arrow.DataType
+	text     string
+}
+
+// bindAggregate binds the argument of an aggregate and sets its type.
+func bindAggregate(e *expr.Expr, b *eval.Binder) (*aggSpec, error) {
+	s := &aggSpec{op: e.Op, distinct: e.Distinct, text: e.String()}
+	if e.Args[0].Op == expr.Star {
+		if e.Op != expr.Count || e.Distinct {
+			return nil, fault.Errorf(fault.InvalidArgument, "%s: * is only allowed in count(*), without DISTINCT", e)
+		}
+		s.out = arrow.PrimitiveTypes.Int64
+		return s, nil
+	}
+
+	var err error
+	s.arg, err = b.Bind(e.Args[0])
+	if err != nil {
+		return nil, err
+	}
+
+	s.out = aggregateType(e, s.arg.Typ())
+	if s.out == nil {
+		err := fault.Errorf(fault.InvalidArgument, "%s: %s does not take values of type %s", e, e.Op, schema.TypeText(s.arg.Typ()))
+		if eval.Family(s.arg.Typ()) != "" {
+			err = err.WithHint("cast the argument, as in %s(CAST(x AS int64))", e.Op)
+		}
+		return nil, err
+	}
+
+	if e.Distinct && (e.Op == expr.Sum || e.Op == expr.Avg) {
+		return nil, fault.Errorf(fault.Unsupported, "%s: DISTINCT is supported in count only", e)
+	}
+
+	return s, nil
+}
+
+// aggregateType returns the type of an aggregate over values of type t, or nil if it does not
+// take them.
+func aggregateType(e *expr.Expr, t arrow.DataType) arrow.DataType {
+	switch {
+	case e.Op == expr.Count && (!e.Distinct || index.Bounded(t)):
+		return arrow.PrimitiveTypes.Int64
+	case (e.Op == expr.Min || e.Op == expr.Max) && index.Bounded(t):
+		return t
+	case e.Op == expr.Avg && eval.Family(t) == "number":
+		return arrow.PrimitiveTypes.Float64
+	case e.Op != expr.Sum || eval.Family(t) != "number":
+		return nil
+	}
+
+	switch d := t.(type) {
+	case *arrow.Decimal128Type:
+		return eval.DecimalType(eval.MaxDigits, d.Scale)
+	case *arrow.Uint64Type:
+		return t
+	}
+
+	if eval.PhysicalOf(t) == eval.PhysicalFloat {
+		return arrow.PrimitiveTypes.Float64
+	}
+
+	return arrow.PrimitiveTypes.Int64
+}
+
+// new returns an empty state.
+func (s *aggSpec) new() aggregate {
+	switch s.op {
+	case expr.Count:
+		if s.distinct {
+			return newDistinct(s.arg.Typ())
+		}
+		return &countAgg{}
+	case expr.Min, expr.Max:
+		return newExtreme(s.out, s.op == expr.Max)
+	}
+	if eval.PhysicalOf(s.arg.Typ()) == eval.PhysicalFloat {
+		return &floatSum{mean: s.op == expr.Avg}
+	}
+	return &exactSum{arg: s.arg.Typ(), out: s.out, mean: s.op == expr.Avg, text: s.text}
+}
+
+// extend returns s with at least n values. New ones are zero.
+func extend[T any](s []T, n int) []T {
+	if n > len(s) {
+		s = append(s, make([]T, n-len(s))...)
+	}
+	return s
+}
+
+// groupAt returns the group of row i.
+func groupAt(groups []int32, i int) int32 {
+	if groups == nil {
+		return 0
+	}
+	return groups[i]
+}
+
+// each calls f for the rows of v that are not null, with their group and the index of their
+// value.
+func each(groups []int32, n int, v *eval.Vec, f func(group int32, i int)) {
+	step := v.Step()
+	for i := range n {
+		if !v.Null(i) {
+			f(groupAt(groups, i), i&step)
+		}
+	}
+}
+
+// fromZone adds the rows of a block or segment by its zone maps. It reports whether these were
+// enough.
+func (s *aggSpec) fromZone(a aggregate, rows int, zone zones) bool {
+	if s.arg == nil {
+		a.add(nil, rows, nil)
+		return true
+	}
+
+	col, ok := s.arg.(*eval.ColNode)
+	if !ok || s.distinct {
+		return false
+	}
+
+	z, ok := zone(col.Field)
+	if !ok || z.Rows != int64(rows) {
+		return false
+	}
+
+	switch s.op {
+	case expr.Count:
+		a.add(nil, int(z.Rows-z.Nulls), nil)
+		return true
+	case expr.Min:
+		return addBound(a, col.T, z, z.Min, z.MinExact)
+	case expr.Max:
+		return addBound(a, col.T, z, z.Max, z.MaxExact)
+	}
+
+	return false
+}
+
+func addBound(a aggregate, t arrow.DataType, z index.Zone, key []byte, exact bool) bool {
+	if z.Nulls == z.Rows {
+		return true
+	}
+	if !exact || key == nil {
+		return false
+	}
+	v, ok := eval.VecOfKeys(t, [][]byte{key})
+	if ok {
+		a.add(nil, 1, v)
+	}
+	return ok
+}
+
+// countAgg is count(*) and count(x).
+type countAgg struct{ counts []int64 }
+
+func (c *countAgg) grow(n int)   { c.counts = extend(c.counts, n) }
+func (c *countAgg) Bytes() int64 { return int64(len(c.counts)) * 8 }
+func (c *countAgg) empty()       { c.counts = c.counts[:0] }
+
+func (c *countAgg) add(groups []int32, n int, v *eval.Vec) {
+	switch {
+	case groups == nil && (v == nil || v.Valid == nil):
+		c.counts[0] += int64(n)
+	case groups == nil:
+		c.counts[0] += int64(v.Validity().Count())
+	case v == nil || v.Valid == nil:
+		for _, g := range groups {
+			c.counts[g]++
+		}
+	default:
+		each(groups, n, v, func(g int32, _ int) { c.counts[g]++ })
+	}
+}
+
+func (c *countAgg) merge(into []int32, from aggregate) {
+	for i, n := range from.(*countAgg).counts {
+		c.counts[groupAt(into, i)] += n
+	}
+}
+
+func (c *countAgg) columns() []arrow.DataType {
+	return []arrow.DataType{arrow.PrimitiveTypes.Int64}
+}
+
+func (c *countAgg) save(from, to int) ([]arrow.Array, error) {
+	return []arrow.Array{intArray(c.counts[from:to])}, nil
+}
+
+func (c *countAgg) load(columns []arrow.Array) { c.counts = eval.VecOf(columns[0]).Ints }
+
+func (c *countAgg) result() (*eval.Vec, error) {
+	return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(c.counts), Ints: c.counts}, nil
+}

@@ -1,0 +1,346 @@
+package scan
+
+import (
+	"encoding/binary"
+	"math"
+	mathbits "math/bits"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/format/kern"
+)
+
+// distinct is count(DISTINCT x): the exact set of values of each group.
+type distinct[T comparable] struct {
+	typ    arrow.DataType
+	values func(*eval.Vec) []T
+	store  func(*eval.Vec, []T) // the inverse of values
+	sets   []keySet[T]          // by group
+	new    func() keySet[T]
+	held   int64
+}
+
+// keySet is a set of values.
+type keySet[T comparable] interface {
+	put(T)
+	merge(keySet[T]) // adds the values of another set, copied
+	len() int
+	members() []T
+	Bytes() int64 // of memory
+}
+
+// textSet is a set of strings.
+type textSet struct{ eval.TextKeys }
+
+func (s *textSet) put(v string)      { s.Number(v) }
+func (s *textSet) len() int          { return len(s.Keys) }
+func (s *textSet) members() []string { return s.Keys }
+
+func (s *textSet) merge(from keySet[string]) {
+	for _, v := range from.members() {
+		s.Number(v)
+	}
+}
+
+func newDistinct(t arrow.DataType) aggregate {
+	switch eval.PhysicalOf(t) {
+	case eval.PhysicalUint:
+		return distinctInts(t, func(v *eval.Vec) []int64 { return eval.Convert(v.Uints, func(x uint64) int64 { return int64(x) }) },
+			func(v *eval.Vec, keys []int64) {
+				v.Uints = eval.Convert(keys, func(x int64) uint64 { return uint64(x) })
+			})
+	case eval.PhysicalFloat:
+		return distinctInts(t, func(v *eval.Vec) []int64 { return eval.Ranks(v.Floats) },
+			func(v *eval.Vec, keys []int64) { v.Floats = eval.Convert(keys, kern.Unrank) })
+	case eval.PhysicalBool:
+		return distinctInts(t, func(v *eval.Vec) []int64 {
+			return eval.Convert(eval.BytesOf(v), func(x uint8) int64 { return int64(x) })
+		},
+			func(v *eval.Vec, keys []int64) {
+				v.Bools = eval.Fill(len(keys), func(i int) bool { return keys[i] == 1 })
+			})
+	case eval.PhysicalDec:
+		return distinctTexts(t, func(v *eval.Vec) []string { return eval.Convert(v.Decimals(), decimalBytes) },
+			func(v *eval.Vec, keys []string) { v.Decs = eval.Convert(keys, decimalOfBytes) })
+	case eval.PhysicalStr:
+		return distinctTexts(t, func(v *eval.Vec) []string { return v.Strs }, func(v *eval.Vec, keys []string) { v.Strs = keys })
+	}
+
+	return distinctInts(t, func(v *eval.Vec) []int64 { return v.Ints }, func(v *eval.Vec, keys []int64) { v.Ints = keys })
+}
+
+func distinctInts(t arrow.DataType, values func(*eval.Vec) []int64, store func(*eval.Vec, []int64)) aggregate {
+	return &distinct[int64]{typ: t, values: values, store: store, new: func() keySet[int64] { return &intSet{} }}
+}
+
+func distinctTexts(t arrow.DataType, values func(*eval.Vec) []string, store func(*eval.Vec, []string)) aggregate {
+	return &distinct[string]{typ: t, values: values, store: store, new: func() keySet[string] { return &textSet{} }}
+}
+
+func decimalBytes(d decimal128.Num) string {
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 16), d.LowBits())
+	return eval.ViewString(binary.LittleEndian.AppendUint64(b, uint64(d.HighBits())))
+}
+
+func decimalOfBytes(s string) decimal128.Num {
+	b := []byte(s)
+	return decimal128.New(int64(binary.LittleEndian.Uint64(b[8:])), binary.LittleEndian.Uint64(b))
+}
+
+func (d *distinct[T]) grow(n int) {
+	for len(d.sets) < n {
+		d.sets = append(d.sets, d.new())
+	}
+}
+
+// setBytes is about the memory of an empty set.
+const setBytes = 160
+
+func (d *distinct[T]) Bytes() int64 { return d.held + int64(len(d.sets))*setBytes }
+
+func (d *distinct[T]) add(groups []int32, n int, v *eval.Vec) {
+	values := d.values(v)
+	if groups == nil {
+		d.account(0, func(set keySet[T]) { each(nil, n, v, func(_ int32, i int) { set.put(values[i]) }) })
+		return
+	}
+	each(groups, n, v, func(g int32, i int) { d.account(g, func(set keySet[T]) { set.put(values[i]) }) })
+}
+
+// account applies change to the set of a group, and updates the memory count.
+func (d *distinct[T]) account(g int32, change func(keySet[T])) {
+	set := d.sets[g]
+	before := set.Bytes()
+	change(set)
+	d.held += set.Bytes() - before
+}
+
+func (d *distinct[T]) merge(into []int32, from aggregate) {
+	for g, other := range from.(*distinct[T]).sets {
+		d.account(groupAt(into, g), func(set keySet[T]) { set.merge(other) })
+	}
+}
+
+func (d *distinct[T]) members(from, to, most int, yield func([]int32, *eval.Vec) bool) bool {
+	var groups []int32
+	var keys []T
+	flush := func() bool {
+		v := &eval.Vec{Typ: d.typ, N: len(keys)}
+		d.store(v, keys)
+		more := yield(groups, v)
+		groups = nil
+		keys = nil
+		return more
+	}
+
+	for g := from; g < to; g++ {
+		for _, key := range d.sets[g].members() {
+			groups = append(groups, int32(g))
+			keys = append(keys, key)
+			if len(keys) == most && !flush() {
+				return false
+			}
+		}
+	}
+
+	return len(keys) == 0 || flush()
+}
+
+func (d *distinct[T]) result() (*eval.Vec, error) {
+	counts := make([]int64, len(d.sets))
+	for i, set := range d.sets {
+		counts[i] = int64(set.len())
+	}
+	return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(counts), Ints: counts}, nil
+}
+
+// codedValues returns the distinct values of each group, for count(DISTINCT) over a column
+// that is stored as a dictionary. Only the codes of the rows are read. Nil values mean that
+// the rows must be evaluated.
+func (a *aggSpec) codedValues(s *selection, ids []int32, groups int) ([]int32, *eval.Vec) {
+	col, ok := a.arg.(*eval.ColNode)
+	if !ok || !a.distinct || s.Cols[col.Slot].Enc == nil {
+		return nil, nil
+	}
+
+	c := &s.Cols[col.Slot]
+	values, codes := eval.DictionaryOf(c)
+	if codes == nil || values.N*groups > maxCodes {
+		return nil, nil
+	}
+
+	seen := eval.NewBits(values.N * groups)
+	valid := eval.ValidRows(c.Enc, s.Rows)
+	for i, code := range eval.ReadInts(codes, s.Rows) {
+		if valid == nil || valid.Has(i) {
+			seen.Set(int(groupAt(ids, i))*values.N + int(code))
+		}
+	}
+
+	of := []int32{}
+	picks := []int32{}
+	for _, i := range seen.Rows(values.N * groups) {
+		of = append(of, i/int32(values.N))
+		picks = append(picks, i%int32(values.N))
+	}
+
+	return of, values.Take(picks)
+}
+
+// intSet is a set of integers. If the values are close together, it has one bit for each value
+// of the range; otherwise a hash table. Merging bits is fast, which matters if every block has
+// most of the values.
+type intSet struct {
+	table  eval.IntKeys
+	lo, hi int64 // range of the keys in the table
+
+	base  int64    // value of the first bit; a multiple of 64
+	words []uint64 // nil: use the table
+	ones  int
+}
+
+const (
+	rangePerKey = 64   // bits that take the memory of one key in a table
+	manyKeys    = 1024 // below that, the table is not converted
+)
+
+// dense reports whether bits take less memory than a table, for n keys in that range.
+func dense(lo, hi int64, n int) bool { return uint64(hi)-uint64(lo) < rangePerKey*uint64(n) }
+
+func (s *intSet) put(v int64) {
+	if at := uint64(v) - uint64(s.base); at < 64*uint64(len(s.words)) {
+		s.or(int(at/64), 1<<(at%64))
+		return
+	}
+
+	if s.words != nil {
+		if s.cover(v, v, 1) {
+			s.put(v)
+			return
+		}
+		s.scatter()
+	}
+
+	_, fresh := s.table.Number(v)
+	if !fresh {
+		return
+	}
+
+	n := len(s.table.Keys)
+	if n == 1 {
+		s.lo = v
+		s.hi = v
+	}
+
+	s.lo = min(s.lo, v)
+	s.hi = max(s.hi, v)
+	if n >= manyKeys && n&(n-1) == 0 && dense(s.lo, s.hi, n) {
+		s.gather()
+	}
+}
+
+func (s *intSet) or(word int, w uint64) {
+	s.ones += mathbits.OnesCount64(w &^ s.words[word])
+	s.words[word] |= w
+}
+
+// gather converts the table to bits.
+func (s *intSet) gather() {
+	keys := s.table.Keys
+	s.base = s.lo &^ 63
+	s.words = make([]uint64, (uint64(s.hi)-uint64(s.lo&^63))/64+1)
+	s.table = eval.IntKeys{}
+	for _, k := range keys {
+		s.put(k)
+	}
+}
+
+// scatter converts the bits to a table.
+func (s *intSet) scatter() {
+	keys := s.members()
+	s.lo = keys[0]
+	s.hi = keys[len(keys)-1]
+	s.base = 0
+	s.words = nil
+	s.ones = 0
+	for _, k := range keys {
+		s.table.Number(k)
+	}
+}
+
+// cover extends the bits to the range lo … hi, unless a table takes less memory for n more
+// keys. It reports whether it did.
+func (s *intSet) cover(lo, hi int64, n int) bool {
+	last := s.base + 64*int64(len(s.words)) - 1
+	from := min(s.base, lo&^63)
+	to := max(last, hi)
+	if from == s.base && to == last {
+		return true
+	}
+
+	if !dense(from, to, s.len()+n) {
+		return false
+	}
+
+	size := int((uint64(to)-uint64(from))/64) + 1
+	if from == s.base && size <= cap(s.words) {
+		s.words = s.words[:size]
+		return true
+	}
+
+	room := len(s.words) // space for further growth, which is often in small steps
+	if below := 64 * int64(room); from < s.base && from >= math.MinInt64+below {
+		from -= below
+		size += room
+	}
+
+	words := make([]uint64, size, size+room)
+	copy(words[(uint64(s.base)-uint64(from))/64:], s.words)
+	s.base = from
+	s.words = words
+	return true
+}
+
+func (s *intSet) merge(from keySet[int64]) {
+	o := from.(*intSet)
+	if o.words == nil || !s.joins(o) {
+		for _, v := range o.members() {
+			s.put(v)
+		}
+		return
+	}
+	at := int((uint64(o.base) - uint64(s.base)) / 64)
+	for i, w := range o.words {
+		s.or(at+i, w)
+	}
+}
+
+// joins prepares s for the bits of o. It reports false if o must be added value by value.
+func (s *intSet) joins(o *intSet) bool {
+	if s.words == nil && len(s.table.Keys) == 0 {
+		s.base = o.base
+		s.words = make([]uint64, len(o.words))
+		return true
+	}
+	return s.words != nil && s.cover(o.base, o.base+64*int64(len(o.words))-1, o.len())
+}
+
+func (s *intSet) len() int { return s.ones + len(s.table.Keys) }
+
+// members returns the values, in ascending order if they are bits.
+func (s *intSet) members() []int64 {
+	if s.words == nil {
+		return s.table.Keys
+	}
+	keys := slices.Grow([]int64(nil), s.len())
+	for i, w := range s.words {
+		for ; w != 0; w &= w - 1 {
+			keys = append(keys, s.base+int64(64*i+mathbits.TrailingZeros64(w)))
+		}
+	}
+	return keys
+}
+
+func (s *intSet) Bytes() int64 { return s.table.Bytes() + 8*int64(cap(s.words)) }

@@ -1,0 +1,287 @@
+package scan
+
+import (
+	mathbits "math/bits"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/format/kern"
+)
+
+// Arithmetic for vectorized aggregation, 1,024 rows at a time. For
+//
+//	sum(price * (1 - discount))    price decimal(9,2), discount decimal(3,2)
+//
+// the registers are
+//
+//	register 0    column price
+//	register 1    column discount
+//	register 2    affine: register 1 * -1 + 100         1 - discount, scale 2
+//	register 3    product: register 0 * register 2      scale 4
+//
+// Registers are vectors of 64-bit integers that stay in the processor's cache. The range of
+// each column in the block shows that no result can overflow. So no row needs a check, and
+// nothing is decoded that later steps do not need.
+
+// registers is the list of columns and operations that a set of expressions needs, in the
+// order in which they are computed. Equal expressions share a register.
+type registers struct {
+	slots []int   // of the columns
+	ops   []intOp // ops[i] computes register len(slots)+i
+}
+
+// intOp is one operation on registers.
+type intOp struct {
+	kind     intOpKind
+	x, y     int   // references to operands: i for ops[i], ^i for slots[i]; see index
+	by, plus int64 // for affine: x*by + plus
+}
+
+type intOpKind uint8
+
+const (
+	affine intOpKind = iota
+	sum
+	product
+)
+
+// operand is the result of an expression: unscaled values in a register, or a constant.
+type operand struct {
+	reg      int // a reference as in intOp
+	constant bool
+	literal  int64
+	scale    int32
+}
+
+// add adds the registers of an expression. It reports false if the expression is not made of
+// integers, decimals, +, - and *.
+func (r *registers) add(n eval.Node) (v operand, ok bool) {
+	switch n := n.(type) {
+	case *eval.ColNode:
+		return r.column(n)
+	case *eval.ConstNode:
+		return constantOf(n)
+	case *eval.ArithNode:
+		return r.arith(n)
+	}
+	return operand{}, false
+}
+
+func (r *registers) column(n *eval.ColNode) (operand, bool) {
+	if physical := eval.PhysicalOf(n.T); physical != eval.PhysicalInt && physical != eval.PhysicalDec {
+		return operand{}, false
+	}
+	i := slices.Index(r.slots, n.Slot)
+	if i < 0 {
+		i = len(r.slots)
+		r.slots = append(r.slots, n.Slot)
+	}
+	return operand{reg: ^i, scale: scaleOf(n.T)}, true
+}
+
+func constantOf(n *eval.ConstNode) (operand, bool) {
+	v := operand{constant: true, scale: scaleOf(n.V.Typ)}
+	if n.V.Null(0) {
+		return v, false
+	}
+
+	switch eval.PhysicalOf(n.V.Typ) {
+	case eval.PhysicalInt:
+		v.literal = n.V.Ints[0]
+	case eval.PhysicalDec:
+		narrow := n.V.Narrow()
+		if narrow == nil {
+			return v, false
+		}
+		v.literal = narrow[0]
+	default:
+		return v, false
+	}
+
+	return v, true
+}
+
+func scaleOf(t arrow.DataType) int32 {
+	if d, ok := t.(*arrow.Decimal128Type); ok {
+		return d.Scale
+	}
+	return 0
+}
+
+func (r *registers) arith(n *eval.ArithNode) (operand, bool) {
+	if physical := eval.PhysicalOf(n.T); physical != eval.PhysicalInt && physical != eval.PhysicalDec || n.T.ID() == arrow.DATE32 { // dates have only 32 bits
+		return operand{}, false
+	}
+
+	x, okX := r.add(n.X)
+	y, okY := r.add(n.Y)
+	if !okX || !okY || x.constant && y.constant {
+		return operand{}, false
+	}
+
+	switch n.Op {
+	case expr.Mul:
+		return r.times(x, y), true
+	case expr.Add:
+		return r.plus(x, y, 1, scaleOf(n.T))
+	case expr.Sub:
+		return r.plus(x, y, -1, scaleOf(n.T))
+	}
+
+	return operand{}, false
+}
+
+func (r *registers) times(x, y operand) operand {
+	if x.constant {
+		x, y = y, x
+	}
+	op := intOp{kind: product, x: x.reg, y: y.reg}
+	if y.constant {
+		op = intOp{kind: affine, x: x.reg, by: y.literal}
+	}
+	return operand{reg: r.opRegister(op), scale: x.scale + y.scale}
+}
+
+// plus returns x + sign*y, with both converted to scale.
+func (r *registers) plus(x, y operand, sign int64, scale int32) (operand, bool) {
+	fx, okX := tenTo(scale - x.scale)
+	fy, okY := tenTo(scale - y.scale)
+	fy *= sign
+	if !okX || !okY {
+		return operand{}, false
+	}
+	if x.constant {
+		x, y, fx, fy = y, x, fy, fx
+	}
+	if !y.constant {
+		return operand{reg: r.opRegister(intOp{kind: sum, x: r.scaled(x.reg, fx), y: r.scaled(y.reg, fy)}), scale: scale}, true
+	}
+	c, ok := eval.MulInt(y.literal, fy)
+	return operand{reg: r.opRegister(intOp{kind: affine, x: x.reg, by: fx, plus: c}), scale: scale}, ok
+}
+
+func (r *registers) scaled(reg int, by int64) int {
+	if by == 1 {
+		return reg
+	}
+	return r.opRegister(intOp{kind: affine, x: reg, by: by})
+}
+
+// opRegister returns the register of an operation, and adds it if it is new.
+func (r *registers) opRegister(op intOp) int {
+	i := slices.Index(r.ops, op)
+	if i < 0 {
+		i = len(r.ops)
+		r.ops = append(r.ops, op)
+	}
+	return i
+}
+
+func tenTo(digits int32) (int64, bool) {
+	if digits < 0 || digits > 18 {
+		return 0, false
+	}
+	return int64(eval.Pow10[digits].LowBits()), true
+}
+
+// index returns the number of a register from its reference.
+func (r *registers) index(reg int) int {
+	if reg < 0 {
+		return ^reg
+	}
+	return len(r.slots) + reg
+}
+
+func (r *registers) len() int { return len(r.slots) + len(r.ops) }
+
+// bounds appends the range of each register in a block to dst. It reports false if a column is
+// not stored as integers, or if a result may overflow.
+func (r *registers) bounds(dst []valueSpan, b *eval.Batch) (_ []valueSpan, ok bool) {
+	for _, slot := range r.slots {
+		enc := b.Cols[slot].Enc
+		if enc == nil || enc.Ints() == nil {
+			return nil, false
+		}
+		lo, hi := enc.Ints().Bounds()
+		dst = append(dst, valueSpan{lo, hi})
+	}
+
+	for _, op := range r.ops {
+		x := dst[r.index(op.x)]
+		var out valueSpan
+		switch op.kind {
+		case affine:
+			out, ok = spanProduct(x, valueSpan{op.by, op.by})
+			if ok {
+				out, ok = spanSum(out, valueSpan{op.plus, op.plus})
+			}
+		case sum:
+			out, ok = spanSum(x, dst[r.index(op.y)])
+		case product:
+			out, ok = spanProduct(x, dst[r.index(op.y)])
+		}
+		if !ok {
+			return nil, false
+		}
+		dst = append(dst, out)
+	}
+
+	return dst, true
+}
+
+func spanSum(a, b valueSpan) (valueSpan, bool) {
+	lo, okLo := eval.AddInt(a.lo, b.lo)
+	hi, okHi := eval.AddInt(a.hi, b.hi)
+	return valueSpan{lo, hi}, okLo && okHi
+}
+
+func spanProduct(a, b valueSpan) (out valueSpan, ok bool) {
+	for i, pair := range [4][2]int64{{a.lo, b.lo}, {a.lo, b.hi}, {a.hi, b.lo}, {a.hi, b.hi}} {
+		p, fits := eval.MulInt(pair[0], pair[1])
+		if !fits {
+			return out, false
+		}
+		if i == 0 {
+			out = valueSpan{p, p}
+		}
+		out = valueSpan{min(out.lo, p), max(out.hi, p)}
+	}
+	return out, true
+}
+
+// magnitude returns the largest |v| in the range.
+func (s valueSpan) magnitude() uint64 { return max(absolute(s.lo), absolute(s.hi)) }
+
+func absolute(v int64) uint64 {
+	if v < 0 {
+		return -uint64(v)
+	}
+	return uint64(v)
+}
+
+// sumsFit reports whether the sum of so many values always fits 64 bits.
+func (s valueSpan) sumsFit(rows int) bool {
+	hi, lo := mathbits.Mul64(s.magnitude(), uint64(rows))
+	return hi == 0 && lo < 1<<63
+}
+
+// compute sets all registers to their values in vector k.
+func (r *registers) compute(regs [][kern.Vector]int64, b *eval.Batch, k int) {
+	for i, slot := range r.slots {
+		b.Cols[slot].Enc.Ints().ReadVector(&regs[i], k)
+	}
+	for i, op := range r.ops {
+		dst := &regs[len(r.slots)+i]
+		x := &regs[r.index(op.x)]
+		switch op.kind {
+		case affine:
+			kern.Affine(dst, x, op.by, op.plus)
+		case sum:
+			kern.Add(dst, x, &regs[r.index(op.y)])
+		case product:
+			kern.Mul(dst, x, &regs[r.index(op.y)])
+		}
+	}
+}

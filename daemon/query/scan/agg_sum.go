@@ -1,0 +1,350 @@
+package scan
+
+import (
+	"math"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+)
+
+// exactSum is sum or avg of integers and decimals. The state cannot overflow; it is an error
+// if the result does not fit its type.
+type exactSum struct {
+	arg, out arrow.DataType
+	mean     bool
+	text     string
+	counts   []int64
+	sums     []int64     // as long as all of them fit
+	wide     []eval.Wide // instead of sums
+	isWide   bool
+}
+
+func (s *exactSum) grow(n int) {
+	s.counts = extend(s.counts, n)
+	if s.isWide {
+		s.wide = extend(s.wide, n)
+	} else {
+		s.sums = extend(s.sums, n)
+	}
+}
+
+func (s *exactSum) empty() {
+	s.counts = s.counts[:0]
+	s.sums = s.sums[:0]
+	s.wide = s.wide[:0]
+	s.isWide = false
+}
+
+func (s *exactSum) Bytes() int64 {
+	return 8*int64(len(s.counts)+len(s.sums)) + 24*int64(len(s.wide))
+}
+
+// plus adds a value to the sum of group g.
+func (s *exactSum) plus(g int32, v int64) {
+	if !s.isWide {
+		old := s.sums[g]
+		sum := old + v
+		if (old^sum)&(v^sum) >= 0 { // no overflow
+			s.sums[g] = sum
+			return
+		}
+		s.widen()
+	}
+	s.wide[g] = s.wide[g].Plus(eval.WideOfInt(v))
+}
+
+// plusAll adds each value to the sum of its group.
+func (s *exactSum) plusAll(groups []int32, values []int64) {
+	done := 0
+	if !s.isWide {
+		done = addWhileFits(s.sums, groups, values)
+	}
+	for i, g := range groups[done:] {
+		s.plus(g, values[done+i])
+	}
+}
+
+// addWhileFits adds each value to the sum of its group, up to the first overflow. It returns the number of values added.
+func addWhileFits(sums []int64, groups []int32, values []int64) int {
+	values = values[:len(groups)]
+	for i, g := range groups {
+		old := sums[g]
+		sum := old + values[i]
+		if (old^sum)&(values[i]^sum) < 0 {
+			return i
+		}
+		sums[g] = sum
+	}
+	return len(groups)
+}
+
+func (s *exactSum) plusWide(g int32, w eval.Wide) {
+	if v, ok := w.Int(); ok {
+		s.plus(g, v)
+		return
+	}
+	s.widen()
+	s.wide[g] = s.wide[g].Plus(w)
+}
+
+// widen makes room for sums beyond 64 bits.
+func (s *exactSum) widen() {
+	if !s.isWide {
+		s.isWide = true
+		s.wide = append(s.wide[:0], eval.Convert(s.sums, eval.WideOfInt)...)
+		s.sums = s.sums[:0]
+	}
+}
+
+// sumOf returns the sum of group g.
+func (s *exactSum) sumOf(g int) eval.Wide {
+	if s.isWide {
+		return s.wide[g]
+	}
+	return eval.WideOfInt(s.sums[g])
+}
+
+func (s *exactSum) add(groups []int32, n int, v *eval.Vec) {
+	if ints := wholeInts(v); ints != nil {
+		s.addInts(groups, ints)
+		return
+	}
+
+	switch eval.PhysicalOf(v.Typ) {
+	case eval.PhysicalInt:
+		each(groups, n, v, func(g int32, i int) { s.put(g, eval.WideOfInt(v.Ints[i])) })
+	case eval.PhysicalUint:
+		each(groups, n, v, func(g int32, i int) { s.put(g, eval.Wide{Lo: v.Uints[i]}) })
+	case eval.PhysicalDec:
+		if v.Small != nil {
+			each(groups, n, v, func(g int32, i int) { s.put(g, eval.WideOfInt(v.Small[i])) })
+			return
+		}
+		each(groups, n, v, func(g int32, i int) { s.put(g, eval.WideOfDec(v.Decs[i])) })
+	}
+}
+
+// wholeInts returns the values of v as integers if there is one for each row and none is null,
+// else nil.
+func wholeInts(v *eval.Vec) []int64 {
+	switch {
+	case v.Valid != nil || v.One:
+		return nil
+	case eval.PhysicalOf(v.Typ) == eval.PhysicalInt:
+		return v.Ints
+	}
+	return v.Small
+}
+
+// addInts adds a value for each row.
+func (s *exactSum) addInts(groups []int32, values []int64) {
+	if groups == nil {
+		s.plusWide(0, eval.SumOfInts(values))
+		s.counts[0] += int64(len(values))
+		return
+	}
+
+	s.plusAll(groups, values)
+	for _, g := range groups {
+		s.counts[g]++
+	}
+}
+
+func (s *exactSum) put(g int32, w eval.Wide) {
+	s.plusWide(g, w)
+	s.counts[g]++
+}
+
+func (s *exactSum) merge(into []int32, from aggregate) {
+	o := from.(*exactSum)
+	for i, n := range o.counts {
+		s.counts[groupAt(into, i)] += n
+	}
+
+	if into != nil && !o.isWide {
+		s.plusAll(into, o.sums)
+		return
+	}
+	for i := range o.counts {
+		s.plusWide(groupAt(into, i), o.sumOf(i))
+	}
+}
+
+// wideType is the type of an eval.Wide in a column, see Wide.Text.
+var wideType = &arrow.FixedSizeBinaryType{ByteWidth: 24}
+
+func (s *exactSum) columns() []arrow.DataType {
+	return []arrow.DataType{wideType, arrow.PrimitiveTypes.Int64}
+}
+
+func (s *exactSum) save(from, to int) ([]arrow.Array, error) {
+	sums := &eval.Vec{Typ: wideType, N: to - from}
+	for g := from; g < to; g++ {
+		sums.Strs = append(sums.Strs, s.sumOf(g).Text())
+	}
+	return []arrow.Array{sums.Array(), intArray(s.counts[from:to])}, nil
+}
+
+func (s *exactSum) load(columns []arrow.Array) {
+	s.isWide = true
+	s.wide = eval.Convert(eval.VecOf(columns[0]).Strs, eval.WideOfText)
+	s.counts = eval.VecOf(columns[1]).Ints
+}
+
+func (s *exactSum) result() (*eval.Vec, error) {
+	n := len(s.counts)
+	out := &eval.Vec{Typ: s.out, N: n, Valid: eval.Fill(n, func(i int) bool { return s.counts[i] > 0 })}
+	out.Alloc(n)
+	for i, count := range s.counts {
+		if count > 0 && !s.finish(out, i, s.sumOf(i)) {
+			return nil, eval.Overflow(s.text, s.out)
+		}
+	}
+	return out, nil
+}
+
+func (s *exactSum) finish(out *eval.Vec, i int, w eval.Wide) (ok bool) {
+	if s.mean {
+		scale := int32(0)
+		if d, ok := s.arg.(*arrow.Decimal128Type); ok {
+			scale = d.Scale
+		}
+		out.Floats[i] = w.Mean(scale, s.counts[i])
+		return true
+	}
+
+	switch eval.PhysicalOf(s.out) {
+	case eval.PhysicalInt:
+		out.Ints[i], ok = w.Int()
+	case eval.PhysicalUint:
+		out.Uints[i] = w.Lo
+		ok = w.Mid == 0 && w.Hi == 0
+	default:
+		var d decimal128.Num
+		d, ok = w.Decimal()
+		out.Decs[i] = d
+	}
+
+	return ok
+}
+
+// floatSum is sum or avg of floats by Neumaier's summation: the error does not grow with the
+// number of rows.
+type floatSum struct {
+	mean   bool
+	sums   []float64
+	errs   []float64 // rounding errors of sums
+	counts []int64
+}
+
+func (s *floatSum) grow(n int) {
+	s.sums = extend(s.sums, n)
+	s.errs = extend(s.errs, n)
+	s.counts = extend(s.counts, n)
+}
+
+func (s *floatSum) Bytes() int64 { return int64(len(s.sums)) * 24 }
+
+func (s *floatSum) add(groups []int32, n int, v *eval.Vec) {
+	if groups == nil && v.Valid == nil && !v.One {
+		s.addAll(v.Floats)
+		return
+	}
+	if v.Valid == nil && !v.One {
+		for i, g := range groups {
+			s.put(g, v.Floats[i])
+			s.counts[g]++
+		}
+		return
+	}
+	each(groups, n, v, func(g int32, i int) {
+		s.put(g, v.Floats[i])
+		s.counts[g]++
+	})
+}
+
+// addAll adds a value for each row to group 0. It uses four independent sums, because the
+// processor can add to them at the same time. Rounding errors are kept as in put, but without
+// a branch (Knuth's two-sum).
+func (s *floatSum) addAll(values []float64) {
+	var sums, errs [4]float64
+	for rest := values; len(rest) >= 4; rest = rest[4:] {
+		for k := range sums {
+			a := sums[k]
+			b := rest[k]
+			t := a + b
+			taken := t - a
+			errs[k] += (a - (t - taken)) + (b - taken)
+			sums[k] = t
+		}
+	}
+
+	s.counts[0] += int64(len(values))
+	if whole := sums[0] + sums[1] + sums[2] + sums[3]; whole-whole != 0 { // infinite or NaN: add one by one, because the total may be finite
+		for _, v := range values {
+			s.put(0, v)
+		}
+		return
+	}
+
+	for k := range sums {
+		s.put(0, sums[k])
+		s.errs[0] += errs[k]
+	}
+
+	for _, v := range values[len(values)&^3:] {
+		s.put(0, v)
+	}
+}
+
+func (s *floatSum) put(g int32, v float64) {
+	sum := s.sums[g]
+	t := sum + v
+	if math.Abs(sum) >= math.Abs(v) {
+		s.errs[g] += (sum - t) + v
+	} else {
+		s.errs[g] += (v - t) + sum
+	}
+	s.sums[g] = t
+}
+
+func (s *floatSum) merge(into []int32, from aggregate) {
+	o := from.(*floatSum)
+	for i, v := range o.sums {
+		g := groupAt(into, i)
+		s.put(g, v)
+		s.errs[g] += o.errs[i]
+		s.counts[g] += o.counts[i]
+	}
+}
+
+func (s *floatSum) columns() []arrow.DataType {
+	return []arrow.DataType{arrow.PrimitiveTypes.Float64, arrow.PrimitiveTypes.Float64, arrow.PrimitiveTypes.Int64}
+}
+
+func (s *floatSum) save(from, to int) ([]arrow.Array, error) {
+	return []arrow.Array{floatArray(s.sums[from:to]), floatArray(s.errs[from:to]), intArray(s.counts[from:to])}, nil
+}
+
+func (s *floatSum) load(columns []arrow.Array) {
+	s.sums = eval.VecOf(columns[0]).Floats
+	s.errs = eval.VecOf(columns[1]).Floats
+	s.counts = eval.VecOf(columns[2]).Ints
+}
+
+func (s *floatSum) result() (*eval.Vec, error) {
+	n := len(s.sums)
+	out := &eval.Vec{Typ: arrow.PrimitiveTypes.Float64, N: n, Floats: make([]float64, n)}
+	out.Valid = eval.Fill(n, func(i int) bool { return s.counts[i] > 0 })
+	for i, sum := range s.sums {
+		if !math.IsInf(sum, 0) && !math.IsNaN(sum) {
+			sum += s.errs[i] // the error of an infinite sum is NaN
+		}
+		if s.mean {
+			sum /= float64(max(1, s.counts[i]))
+		}
+		out.Floats[i] = sum
+	}
+	return out, nil
+}

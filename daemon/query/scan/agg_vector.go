@@ -1,0 +1,504 @@
+package scan
+
+import (
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/format/kern"
+)
+
+// Vectorized aggregation: groups a block by codes, 1,024 rows at a time, without a list of
+// rows or values. For
+//
+//	SELECT country, count(*), sum(qty) FROM t WHERE qty > 2 GROUP BY country
+//
+// and a block in which country is stored with the dictionary DE, FR, IT:
+//
+//	row            0   1   2   3   4
+//	country        FR  DE  FR  IT  DE
+//	rowCodes       1   0   1   2   0     the group of each row
+//	qty            5   1   3   2   7     a register, see agg_registers.go
+//	mask           x       x       x     rows that passed WHERE
+//
+//	code           0   1   2
+//	rowCounts      1   2   0
+//	sums of qty    7   8   0
+//
+// Codes 0 and 1 have rows, so these are presentCodes. Row 0 has code 1, so
+// firstSeenOrder is 1, 0, and the result is (FR, 2, 8), (DE, 1, 7).
+//
+// With several keys, a code combines those of all keys: code1 * size2 + code2. Up to
+// maxPasses codes, each code gets a mask of its rows, and the kernels run once for each
+// mask. With more codes, the kernels add row by row, by code.
+//
+// This works if keys are dictionaries or integers that are close together, and if the
+// aggregates are counts, or sums, minima and maxima of integers and decimals.
+
+// vectorAggPlan is what vectorized aggregation needs to know of a query.
+type vectorAggPlan struct {
+	registers
+	keys    []*eval.ColNode
+	inputs  []vectorAggInput
+	inputOf []int // by aggregate: its index in inputs; -1: count(*)
+
+	anyOrder bool // the order of groups does not matter, because ORDER BY sorts them
+	onlySums bool // of columns, in one group
+
+	freePartials sync.Pool // of blocks that were merged, for reuse
+}
+
+// vectorAggInput is an expression that is aggregated. All aggregates of the same expression
+// share it.
+type vectorAggInput struct {
+	reg                       int   // as in intOp
+	countOnly                 bool  // count(x): only nulls matter, so there is no register
+	slots                     []int // of its columns: if one is null, the expression is null
+	wantSum, wantMin, wantMax bool  // what the aggregates need
+}
+
+// newVectorAggPlan returns nil if the query needs more than counts, integers and decimals.
+func newVectorAggPlan(p *Plan) *vectorAggPlan {
+	if !p.grouped {
+		return nil
+	}
+
+	t := &vectorAggPlan{anyOrder: sortsGroups(p)}
+	for _, n := range p.keys {
+		key, ok := n.(*eval.ColNode)
+		if !ok {
+			return nil
+		}
+		t.keys = append(t.keys, key)
+	}
+
+	for _, a := range p.aggs {
+		if !t.add(a) || t.len() > maxRegisters {
+			return nil
+		}
+	}
+
+	t.onlySums = len(t.keys) == 0 && len(t.ops) == 0 && !slices.ContainsFunc(t.inputs, func(i vectorAggInput) bool {
+		return i.countOnly || i.wantMin || i.wantMax
+	})
+	return t
+}
+
+// sortsGroups reports whether ORDER BY has all keys of the groups.
+func sortsGroups(p *Plan) bool {
+	sorted := map[int]bool{}
+	for _, k := range p.order {
+		if col, ok := k.n.(*eval.ColNode); ok && col.Slot < len(p.keys) {
+			sorted[col.Slot] = true
+		}
+	}
+	return len(sorted) == len(p.keys)
+}
+
+// add adds an aggregate. It reports false if the aggregate cannot be vectorized.
+func (t *vectorAggPlan) add(a *aggSpec) bool {
+	if a.arg == nil {
+		t.inputOf = append(t.inputOf, -1)
+		return true
+	}
+
+	input := vectorAggInput{slots: eval.SlotsOf(a.arg)}
+	if _, isCol := a.arg.(*eval.ColNode); isCol && a.op == expr.Count && !a.distinct {
+		input.countOnly = true
+	} else {
+		v, ok := t.registers.add(a.arg)
+		if !ok || v.constant || a.distinct {
+			return false
+		}
+		input.reg = v.reg
+	}
+
+	at := slices.IndexFunc(t.inputs, func(o vectorAggInput) bool {
+		return o.countOnly == input.countOnly && o.reg == input.reg && slices.Equal(o.slots, input.slots)
+	})
+
+	if at < 0 {
+		at = len(t.inputs)
+		t.inputs = append(t.inputs, input)
+	}
+
+	have := &t.inputs[at]
+	switch a.op {
+	case expr.Sum, expr.Avg:
+		have.wantSum = true
+	case expr.Min:
+		have.wantMin = true
+	case expr.Max:
+		have.wantMax = true
+	}
+
+	t.inputOf = append(t.inputOf, at)
+	return true
+}
+
+// vectorAgg is the state for one block. It is reused for other blocks.
+type vectorAgg struct {
+	keys      []vectorAggKey
+	codeCount int         // number of possible codes; 1 without keys
+	spans     []valueSpan // of the registers
+	registers [][kern.Vector]int64
+	states    []vectorAggState // by input
+	rowCounts []int64          // by code: rows that passed
+
+	// Of the current vector.
+	rowCodes  [kern.Vector]uint16  // by row: its code
+	keyCodes  [kern.Vector]uint16  // by row: its code in a single key
+	splitMask *kern.Mask           // the rows that passed
+	codeMasks [maxPasses]kern.Mask // by code: its rows in splitMask
+
+	vectorSums []int64 // by input, see addSums
+
+	jointInput     int     // the input whose sum is computed together with rowCounts; -1: none
+	jointCountSums []int64 // by code: count and sum in one number, see kern.GroupCountSum
+
+	presentCodes   []int32   // codes that have rows, in ascending order
+	firstSeenOrder []int32   // the same codes in the order of their first row
+	notYetSeen     eval.Bits // codes that firstSeenOrder does not have yet
+	codesByKey     [][]int32 // see splitCodes
+	rowKeys        []rowKey  // see setGroups
+	keyValues      []eval.Vec
+	scratchMask    kern.Mask // see eachCode
+}
+
+// vectorAggState is the result for one input, by code.
+type vectorAggState struct {
+	hasNulls   bool    // in this block
+	counts     []int64 // rows that are not null; only if hasNulls
+	sums       []int64
+	mins, maxs []int64
+}
+
+// maxCodes is the largest number of combined codes.
+const maxCodes = 1 << 16
+
+// Limits of the memory of a worker, which it keeps for the next block.
+const (
+	maxRegisters = 1024    // of 8 KiB
+	maxStates    = 1 << 20 // for each code and input, up to 32 bytes
+)
+
+// maxPasses is the number of codes up to which one pass for each code is faster than an
+// addition for each row.
+const maxPasses = 8
+
+var freeVectorAggs = sync.Pool{New: func() any { return new(vectorAgg) }}
+
+// aggregateVectors aggregates the rows of masks. It returns nil if the columns of the block
+// are not stored in a suitable form.
+func aggregateVectors(p *Plan, b *eval.Batch, masks []kern.Mask) *partial {
+	plan := p.vectorAgg
+	if plan == nil {
+		return nil
+	}
+
+	t := freeVectorAggs.Get().(*vectorAgg)
+	defer freeVectorAggs.Put(t)
+	defer t.reset()
+	if !t.begin(plan, b) {
+		return nil
+	}
+
+	for k := range masks {
+		if masks[k].Any() {
+			t.addVector(plan, b, &masks[k], k)
+		}
+	}
+
+	t.splitJoint()
+	return t.finish(p, masks)
+}
+
+// begin checks how the columns of the block are stored, and allocates the state. It reports
+// false if the block is not suitable.
+func (t *vectorAgg) begin(plan *vectorAggPlan, b *eval.Batch) (ok bool) {
+	t.spans, ok = plan.bounds(t.spans[:0], b)
+	if !ok {
+		return false
+	}
+
+	t.codeCount = 1
+	for _, n := range plan.keys {
+		key, ok := vectorAggKeyOf(&b.Cols[n.Slot])
+		if !ok || t.codeCount*key.size > maxCodes {
+			return false
+		}
+		t.keys = append(t.keys, key)
+		t.codeCount *= key.size
+	}
+
+	if t.codeCount*len(plan.inputs) > maxStates {
+		return false
+	}
+
+	t.registers = extend(t.registers, plan.len())
+	t.rowCounts = cleared(t.rowCounts, t.codeCount)
+	t.states = extend(t.states, len(plan.inputs))
+	for i := range plan.inputs {
+		if !t.states[i].begin(&plan.inputs[i], b, t.codeCount) || plan.inputs[i].wantSum && !t.span(plan, i).sumsFit(b.N) {
+			return false
+		}
+	}
+
+	t.pickJointInput(plan)
+	return true
+}
+
+// pickJointInput selects an input whose sum can be computed together with the count of rows.
+// This saves a pass if there are too many codes for masks.
+func (t *vectorAgg) pickJointInput(plan *vectorAggPlan) {
+	t.jointInput = -1
+	for i := range plan.inputs {
+		if t.codeCount > maxPasses && plan.inputs[i].wantSum && !t.states[i].hasNulls && t.span(plan, i).magnitude() < 1<<(63-kern.CountBits-16) {
+			t.jointInput = i
+			t.jointCountSums = cleared(t.jointCountSums, t.codeCount)
+			return
+		}
+	}
+}
+
+// splitJoint splits jointCountSums into rowCounts and sums.
+func (t *vectorAgg) splitJoint() {
+	if t.jointInput < 0 {
+		return
+	}
+	sums := t.states[t.jointInput].sums
+	for c, both := range t.jointCountSums {
+		t.rowCounts[c] = kern.CountOf(both)
+		sums[c] = kern.SumOf(both)
+	}
+}
+
+// span returns the range of an input's values.
+func (t *vectorAgg) span(plan *vectorAggPlan, input int) valueSpan {
+	return t.spans[plan.index(plan.inputs[input].reg)]
+}
+
+func (l *vectorAggState) begin(input *vectorAggInput, b *eval.Batch, codes int) bool {
+	l.hasNulls = false
+	for _, slot := range input.slots {
+		if b.Cols[slot].Enc == nil {
+			return false
+		}
+		_, nulls := b.Cols[slot].Enc.Validity()
+		l.hasNulls = l.hasNulls || nulls > 0
+	}
+
+	if l.hasNulls {
+		l.counts = cleared(l.counts, codes)
+	}
+
+	if input.wantSum {
+		l.sums = cleared(l.sums, codes)
+	}
+
+	if input.wantMin || input.wantMax {
+		l.mins = cleared(l.mins, codes)
+		l.maxs = cleared(l.maxs, codes)
+		for i := range codes {
+			l.mins[i] = math.MaxInt64
+			l.maxs[i] = math.MinInt64
+		}
+	}
+
+	return true
+}
+
+// cleared returns n zero values, in the memory of s if that is large enough.
+func cleared[T any](s []T, n int) []T {
+	s = resized(s, n)
+	clear(s)
+	return s
+}
+
+// reset removes all references to the block.
+func (t *vectorAgg) reset() {
+	clear(t.keys)
+	for i := range t.rowKeys {
+		t.rowKeys[i] = rowKey{numbers: t.rowKeys[i].numbers}
+	}
+	t.keys = t.keys[:0]
+	t.splitMask = nil
+}
+
+// addVector adds the rows of m, the mask of vector k.
+func (t *vectorAgg) addVector(plan *vectorAggPlan, b *eval.Batch, m *kern.Mask, k int) {
+	if plan.onlySums && *m == eval.FullMask && t.addSums(plan, b, k) {
+		return
+	}
+
+	plan.compute(t.registers, b, k)
+	if len(t.keys) > 0 {
+		t.readCodes(k)
+	}
+
+	t.makeCodeMasks(m)
+	if t.jointInput < 0 {
+		t.count(t.rowCounts, m)
+	}
+
+	for i := range plan.inputs {
+		input := &plan.inputs[i]
+		state := &t.states[i]
+		rows := m
+		if state.hasNulls {
+			own := *m
+			for _, slot := range input.slots {
+				dropNullsOf(b.Cols[slot].Enc, &own, k)
+			}
+			rows = &own
+			t.count(state.counts, rows)
+		}
+		if input.countOnly {
+			continue
+		}
+		values := &t.registers[plan.index(input.reg)]
+		switch {
+		case i == t.jointInput:
+			kern.GroupCountSum(t.jointCountSums, &t.rowCodes, values, rows)
+		case input.wantSum:
+			t.sum(state.sums, values, rows)
+		}
+		if input.wantMin || input.wantMax {
+			t.bound(state, values, rows)
+		}
+	}
+}
+
+// addSums adds all rows of vector k to the sums of columns, without reading the values into registers. It reports false,
+// and adds nothing, if a column is not stored in a suitable form.
+func (t *vectorAgg) addSums(plan *vectorAggPlan, b *eval.Batch, k int) bool {
+	t.vectorSums = resized(t.vectorSums, len(plan.inputs))
+	for i := range plan.inputs {
+		sum, ok := b.Cols[plan.inputs[i].slots[0]].Enc.Ints().SumVector(k)
+		if !ok || t.states[i].hasNulls {
+			return false
+		}
+		t.vectorSums[i] = sum
+	}
+	for i, sum := range t.vectorSums {
+		t.states[i].sums[0] += sum
+	}
+	t.rowCounts[0] += kern.Vector
+	return true
+}
+
+// makeCodeMasks splits m into a mask for each code, if there are few codes.
+func (t *vectorAgg) makeCodeMasks(m *kern.Mask) {
+	t.splitMask = m
+	switch {
+	case t.codeCount > maxPasses:
+	case len(t.keys) == 0:
+		t.codeMasks[0] = *m
+	default:
+		for c := range t.codeCount {
+			kern.CompareTo(&t.codeMasks[c], kern.Eq, &t.rowCodes, uint16(c))
+			t.codeMasks[c].And(m)
+		}
+	}
+}
+
+// eachCode calls f for each code that has rows in m, which is splitMask or a subset of it.
+func (t *vectorAgg) eachCode(m *kern.Mask, f func(code int, rows *kern.Mask)) {
+	for c := range t.codeCount {
+		rows := &t.codeMasks[c]
+		if m != t.splitMask {
+			t.scratchMask = *rows
+			t.scratchMask.And(m)
+			rows = &t.scratchMask
+		}
+		if rows.Any() {
+			f(c, rows)
+		}
+	}
+}
+
+func (t *vectorAgg) count(into []int64, m *kern.Mask) {
+	if t.codeCount > maxPasses {
+		kern.GroupCount(into, &t.rowCodes, m)
+		return
+	}
+	t.eachCode(m, func(c int, rows *kern.Mask) { into[c] += int64(rows.Count()) })
+}
+
+func (t *vectorAgg) sum(into []int64, v *[kern.Vector]int64, m *kern.Mask) {
+	if t.codeCount > maxPasses {
+		kern.GroupSumNarrow(into, &t.rowCodes, v, m)
+		return
+	}
+	t.eachCode(m, func(c int, rows *kern.Mask) { into[c] += kern.SumNarrow(v, rows) })
+}
+
+func (t *vectorAgg) bound(into *vectorAggState, v *[kern.Vector]int64, m *kern.Mask) {
+	if t.codeCount > maxPasses {
+		kern.GroupMinMax(into.mins, into.maxs, &t.rowCodes, v, m)
+		return
+	}
+	t.eachCode(m, func(c int, rows *kern.Mask) {
+		lo, hi, _ := kern.MinMaxOf(v, rows)
+		into.mins[c] = min(into.mins[c], lo)
+		into.maxs[c] = max(into.maxs[c], hi)
+	})
+}
+
+// finish returns the codes that have rows as groups.
+func (t *vectorAgg) finish(p *Plan, masks []kern.Mask) *partial {
+	part := p.blockPartial()
+	codes := t.listPresentCodes()
+	if len(t.keys) > 0 {
+		if !p.vectorAgg.anyOrder {
+			codes = t.inFirstSeenOrder(codes, masks)
+		}
+		t.setGroups(part.groups, codes)
+	}
+
+	for i, a := range part.aggs {
+		a.grow(part.groups.n)
+		rows := t.rowCounts
+		state := &vectorAggState{}
+		if at := p.vectorAgg.inputOf[i]; at >= 0 {
+			state = &t.states[at]
+			if state.hasNulls {
+				rows = state.counts
+			}
+		}
+		for g, c := range codes {
+			if rows[c] > 0 {
+				addVectorAgg(a, g, int(c), rows[c], state, p.aggs[i].op == expr.Max)
+			}
+		}
+	}
+
+	return part
+}
+
+// addVectorAgg adds the rows of code c to group g of an aggregate.
+func addVectorAgg(a aggregate, g, c int, rows int64, state *vectorAggState, isMax bool) {
+	bound := func() int64 {
+		if isMax {
+			return state.maxs[c]
+		}
+		return state.mins[c]
+	}
+
+	switch a := a.(type) {
+	case *countAgg:
+		a.counts[g] += rows
+	case *exactSum:
+		a.plus(int32(g), state.sums[c])
+		a.counts[g] += rows
+	case *extreme[int64]:
+		a.put(int32(g), bound())
+	case *extreme[decimal128.Num]:
+		a.put(int32(g), decimal128.FromI64(bound()))
+	default:
+		panic("BUG: an aggregate without a vectorized form")
+	}
+}

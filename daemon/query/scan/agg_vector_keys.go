@@ -1,0 +1,196 @@
+package scan
+
+import (
+	mathbits "math/bits"
+
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/format/kern"
+)
+
+// The keys of vectorized aggregation: how the columns of GROUP BY become codes, and codes
+// become the groups of a block. See the example in agg_vector.go.
+
+// vectorAggKey is one key of GROUP BY in a block, as codes from 0 to size-1.
+type vectorAggKey struct {
+	column       *eval.Column
+	hasNulls     bool // the code of null is size-1
+	codes        *codec.Ints
+	isDictionary bool // codes belong to a dictionary; otherwise the value is base + code
+	base         int64
+	size         int // number of codes
+}
+
+// vectorAggKeyOf returns a column as codes, if it is stored in a suitable form.
+func vectorAggKeyOf(c *eval.Column) (k vectorAggKey, ok bool) {
+	if c.Enc == nil {
+		return k, false
+	}
+
+	k.column = c
+	k.codes = eval.CodesOf(c)
+	if k.codes != nil {
+		k.isDictionary = true
+		k.size = c.Distinct
+	} else if ints := c.Enc.Ints(); ints != nil {
+		lo, hi, ok := ints.BoundsWithin(maxCodes)
+		if !ok {
+			return k, false
+		}
+		k.codes = ints
+		k.base = lo
+		k.size = int(hi-lo) + 1
+	} else {
+		return k, false
+	}
+
+	if _, nulls := c.Enc.Validity(); nulls > 0 {
+		k.hasNulls = true
+		k.size++
+	}
+
+	return k, k.size <= maxCodes
+}
+
+// read sets dst to the codes of vector n.
+func (k *vectorAggKey) read(dst *[kern.Vector]uint16, n int) {
+	k.codes.ReadCodes(dst, n, k.base)
+	if !k.hasNulls {
+		return
+	}
+	var null kern.Mask
+	null.Fill(true)
+	onlyNulls(k.column.Enc, &null, n)
+	var rows [kern.Vector]uint16
+	for _, row := range rows[:kern.Rows(&rows, &null, 0)] {
+		dst[row] = uint16(k.size - 1)
+	}
+}
+
+// readCodes sets rowCodes for vector k.
+func (t *vectorAgg) readCodes(k int) {
+	t.keys[0].read(&t.rowCodes, k)
+	for i := range t.keys[1:] {
+		key := &t.keys[i+1]
+		key.read(&t.keyCodes, k)
+		kern.Combine(&t.rowCodes, &t.keyCodes, uint16(key.size))
+	}
+}
+
+// listPresentCodes sets presentCodes.
+func (t *vectorAgg) listPresentCodes() []int32 {
+	t.presentCodes = t.presentCodes[:0]
+	for c, n := range t.rowCounts[:t.codeCount] {
+		if n > 0 {
+			t.presentCodes = append(t.presentCodes, int32(c))
+		}
+	}
+	return t.presentCodes
+}
+
+// inFirstSeenOrder returns the present codes in the order of their first row. It reads the
+// codes again, until it has seen all of them.
+func (t *vectorAgg) inFirstSeenOrder(present []int32, masks []kern.Mask) []int32 {
+	t.notYetSeen = resized(t.notYetSeen, eval.Words(t.codeCount))
+	clear(t.notYetSeen)
+	for _, c := range present {
+		t.notYetSeen.Set(int(c))
+	}
+
+	t.firstSeenOrder = t.firstSeenOrder[:0]
+	for k := range masks {
+		if len(t.firstSeenOrder) == len(present) {
+			break
+		}
+		if masks[k].Any() {
+			t.readCodes(k)
+			t.noteFirstSeen(&masks[k])
+		}
+	}
+
+	return t.firstSeenOrder
+}
+
+// noteFirstSeen appends the codes of a vector that were not seen yet.
+func (t *vectorAgg) noteFirstSeen(m *kern.Mask) {
+	found := *m
+	kern.InAnd(&found, t.rowCodes[:], 16, 0, t.notYetSeen)
+	for w, rows := range found {
+		for ; rows != 0; rows &= rows - 1 {
+			c := int(t.rowCodes[w*64+mathbits.TrailingZeros64(rows)])
+			if t.notYetSeen.Has(c) {
+				t.notYetSeen[c>>6] &^= 1 << (c & 63)
+				t.firstSeenOrder = append(t.firstSeenOrder, int32(c))
+			}
+		}
+	}
+}
+
+// setGroups sets the keys of codes as groups.
+func (t *vectorAgg) setGroups(g *groups, codes []int32) {
+	byKey := t.splitCodes(codes)
+	t.keyValues = extend(t.keyValues, len(t.keys))
+	t.rowKeys = extend(t.rowKeys, len(t.keys))
+	keys := t.rowKeys[:len(t.keys)]
+	for i := range t.keys {
+		key := &t.keys[i]
+		if c := key.column; c.Shared != nil {
+			keys[i] = rowKey{codes: byKey[i], shared: c.Shared, places: c.Numbers, numbers: keys[i].numbers}
+			continue
+		}
+		key.valuesOf(&t.keyValues[i], byKey[i])
+		keys[i] = keyOfVec(&t.keyValues[i])
+	}
+
+	if packed, layout := g.shared.pack(g.packed.Keys, keys, len(codes)); layout != nil {
+		g.setPacked(packed, layout)
+		return
+	}
+
+	columns := make([]*eval.Vec, len(t.keys))
+	for i := range t.keys {
+		columns[i] = new(eval.Vec)
+		t.keys[i].valuesOf(columns[i], byKey[i])
+	}
+	g.setKeys(columns, len(codes))
+}
+
+// splitCodes splits combined codes into those of each key. They are valid until the next call.
+func (t *vectorAgg) splitCodes(codes []int32) [][]int32 {
+	t.codesByKey = extend(t.codesByKey, len(t.keys)+1)
+	last := len(t.keys)
+	left := append(t.codesByKey[last][:0], codes...)
+	t.codesByKey[last] = left
+	for i := last - 1; i >= 0; i-- {
+		size := int32(t.keys[i].size)
+		own := resized(t.codesByKey[i], len(left))
+		for j, c := range left {
+			own[j] = c % size
+			left[j] = c / size
+		}
+		t.codesByKey[i] = own
+	}
+	return t.codesByKey[:last]
+}
+
+// valuesOf sets v to the values of codes.
+func (k *vectorAggKey) valuesOf(v *eval.Vec, codes []int32) {
+	ints := v.Ints[:0]
+	*v = eval.Vec{Typ: k.column.Typ, N: len(codes)}
+	if k.isDictionary {
+		values, _ := eval.DictionaryOf(k.column)
+		*v = *values.Pick(eval.Convert(codes, func(c int32) int32 { return min(c, int32(values.N-1)) }))
+	} else {
+		for _, c := range codes {
+			ints = append(ints, k.base+int64(c))
+		}
+		v.Ints = ints // for decimals too, to keep the memory for reuse
+		if eval.PhysicalOf(k.column.Typ) == eval.PhysicalDec {
+			v.Small = ints
+		}
+	}
+
+	if k.hasNulls {
+		v.Valid = eval.Fill(len(codes), func(i int) bool { return int(codes[i]) != k.size-1 })
+	}
+}

@@ -1,0 +1,244 @@
+package scan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+)
+
+// Some grouped queries are answered by the value directory of a segment, without reading
+// rows. The directory has each distinct value of a column with its number of rows, so it
+// answers
+//
+//	SELECT country, count(*) FROM t WHERE country <> 'DE' GROUP BY country
+//	SELECT count(DISTINCT country) FROM t
+
+// groupsFromIndexes returns the groups of a whole segment, or nil if its indexes do not answer
+// the query.
+func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*partial, error) {
+	if !seg.IsWhole() { // indexes have all rows
+		return nil, nil
+	}
+	if part, err := groupsFromValues(ctx, p, r); part != nil || err != nil {
+		return part, err
+	}
+	return distinctFromIndexes(ctx, p, seg, r)
+}
+
+// distinctFromIndexes answers a query without filter and keys, each aggregate by itself:
+// count(DISTINCT) by the value directory of its column, and the others by zone maps.
+func distinctFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*partial, error) {
+	if !p.grouped || p.opts.NoPrune || len(p.keys) > 0 || p.filter != nil {
+		return nil, nil
+	}
+
+	part := p.newPartial()
+	zone := p.catalogZones(seg)
+	for i, spec := range p.aggs {
+		if spec.fromZone(part.aggs[i], int(seg.Rows), zone) {
+			continue
+		}
+		col, ok := spec.arg.(*eval.ColNode)
+		if !ok || !spec.distinct {
+			return nil, nil
+		}
+		values, err := valueDirectory(ctx, p, r, col)
+		if values == nil || err != nil {
+			return nil, err
+		}
+		groups, _, err := groupsOfValues(col.T, values)
+		if err != nil {
+			return nil, err
+		}
+		part.aggs[i].add(nil, groups.N, groups)
+	}
+
+	return part, nil
+}
+
+// valueDirectory returns the directory of a column's values. It is nil if there is none, if
+// the column had another type, and for floats.
+func valueDirectory(ctx context.Context, p *Plan, r *format.Reader, col *eval.ColNode) (*index.Values, error) {
+	at := r.Schema().ByID(col.Field)
+	if at < 0 || !arrow.TypeEqual(r.Schema().Fields[at].Type, col.T) || eval.PhysicalOf(col.T) == eval.PhysicalFloat { // a group of equal floats, 0 and -0, shows the first one
+		return nil, nil
+	}
+	return r.Values(ctx, col.Field)
+}
+
+// countedColumn returns the only column of a query that a value directory may answer.
+func countedColumn(p *Plan) (*eval.ColNode, bool) {
+	if !p.grouped || p.opts.NoPrune || len(p.keys) > 1 {
+		return nil, false
+	}
+
+	col := onlyColumn(append(slices.Clone(p.keys), p.filter)...)
+	if col == nil {
+		return nil, false
+	}
+
+	if len(p.keys) == 1 && p.keys[0] != eval.Node(col) {
+		return nil, false
+	}
+
+	for _, a := range p.aggs {
+		arg, isCol := a.arg.(*eval.ColNode)
+		if a.op == expr.Sum || a.op == expr.Avg || a.arg != nil && (!isCol || arg.Field != col.Field) {
+			return nil, false
+		}
+	}
+
+	return col, true
+}
+
+// onlyColumn returns the column that all nodes use, or nil if there is none or more than one.
+// Nodes may be nil.
+func onlyColumn(nodes ...eval.Node) (only *eval.ColNode) {
+	for _, n := range nodes {
+		if n == nil {
+			continue
+		}
+		col, ok := n.(*eval.ColNode)
+		if !ok && len(eval.SlotsOf(n)) == 1 {
+			col = onlyColumn(eval.Operands(n)...)
+		}
+		switch {
+		case col == nil && len(eval.SlotsOf(n)) == 0: // a constant
+		case col == nil || only != nil && col.Slot != only.Slot:
+			return nil
+		case only == nil:
+			only = col
+		}
+	}
+
+	return only
+}
+
+// rowsPerValue is the average number of rows for each value from which a filter is evaluated
+// on values instead of rows.
+const rowsPerValue = 16
+
+// groupsFromValues answers a query on a single column, or returns nil if there is no suitable
+// directory.
+func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*partial, error) {
+	col, ok := countedColumn(p)
+	if !ok {
+		return nil, nil
+	}
+
+	values, err := valueDirectory(ctx, p, r, col)
+	if values == nil || err != nil || p.filter != nil && int64(values.Len()) > r.Rows()/rowsPerValue {
+		return nil, err
+	}
+
+	groups, counts, err := groupsOfValues(col.T, values)
+	if err != nil {
+		return nil, err
+	}
+
+	if p.filter != nil {
+		var sure bool
+		groups, counts, sure = passingValues(p, col, groups, counts)
+		if !sure {
+			return nil, nil
+		}
+	}
+
+	return partialOfCounts(p, groups, counts), nil
+}
+
+// passingValues returns the values that pass the filter, which has no other column. It reports
+// false if the filter fails for one of them. Then the rows must be evaluated, because other
+// conditions may exclude that value first.
+func passingValues(p *Plan, col *eval.ColNode, groups *eval.Vec, counts []int64) (_ *eval.Vec, _ []int64, sure bool) {
+	b := &eval.Batch{N: groups.N, Cols: make([]eval.Column, len(p.inputs))}
+	b.Cols[col.Slot].Vec = groups
+	v, err := p.filter.Eval(b, nil)
+	if err != nil {
+		return nil, nil, false
+	}
+	truth := v.Truth()
+	rows := []int32{}
+	for i := range groups.N {
+		if truth.Has(i) {
+			rows = append(rows, int32(i))
+		}
+	}
+	return groups.Take(rows), eval.Gather(counts, rows), true
+}
+
+// partialOfCounts returns the groups of a segment that has counts[i] rows with value i.
+func partialOfCounts(p *Plan, groups *eval.Vec, counts []int64) *partial {
+	part := p.newPartial()
+	if len(p.keys) > 0 {
+		part.groups.setKeys([]*eval.Vec{groups}, groups.N)
+	}
+
+	for i, a := range p.aggs {
+		part.aggs[i].grow(part.groups.n)
+		count, ok := part.aggs[i].(*countAgg)
+		if !ok { // min, max and count(DISTINCT) need each value once
+			part.aggs[i].add(groupPerValue(p, groups.N), groups.N, groups)
+			continue
+		}
+		for row, n := range counts {
+			if a.arg == nil || !groups.Null(row) {
+				count.counts[row*len(p.keys)] += n // without keys there is one group
+			}
+		}
+	}
+
+	return part
+}
+
+// groupPerValue returns the groups of n values: one group for each, or nil for a single one.
+func groupPerValue(p *Plan, n int) []int32 {
+	if len(p.keys) == 0 {
+		return nil
+	}
+	return firstRows(n)
+}
+
+// groupsOfValues returns the values of a directory and their numbers of rows, in the order of
+// their first row in the segment. Null is one of the values.
+func groupsOfValues(t arrow.DataType, values *index.Values) (*eval.Vec, []int64, error) {
+	n := values.Len()
+	if values.Nulls() > 0 {
+		n++
+	}
+
+	keys := make([][]byte, n)
+	counts := make([]int64, n)
+	err := values.Each(func(i int, key []byte) {
+		keys[values.Rank(i)], counts[values.Rank(i)] = slices.Clone(key), values.Count(i)
+	})
+
+	if err != nil {
+		return nil, nil, err
+	}
+
+	null := -1
+	if values.Nulls() > 0 {
+		null = values.Rank(values.Len())
+		keys[null] = make([]byte, max(0, eval.KeyWidth(t)))
+		counts[null] = values.Nulls()
+	}
+
+	v, ok := eval.VecOfKeys(t, keys)
+	if !ok {
+		return nil, nil, fmt.Errorf("the value directory has keys that are not of type %s", t)
+	}
+
+	if null >= 0 {
+		v.Valid = eval.Fill(n, func(i int) bool { return i != null })
+	}
+
+	return v, counts, nil
+}

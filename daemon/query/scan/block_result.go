@@ -1,0 +1,335 @@
+package scan
+
+import (
+	"context"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+)
+
+// blockResult is the result of a task: output columns and, for ORDER BY, a sort key for each
+// row. In a grouped query it is the groups of the block.
+type blockResult struct {
+	n      int
+	nth    int     // index of the segment in Plan.segments
+	nths   []int32 // the same for each row, if the rows are from several segments
+	arrays []arrow.Array
+	stored *storedBlock // instead of arrays: a block in its stored form
+	block  *Part        // the same, from another node
+	keys   [][]byte
+	part   *partial
+	bytes  int64
+}
+
+func (p *blockResult) Size() int64 {
+	if p == nil {
+		return 0
+	}
+	return p.bytes
+}
+
+// nthOf returns the index of a row's segment in Plan.segments.
+func (p *blockResult) nthOf(row int32) int32 {
+	if p.nths == nil {
+		return int32(p.nth)
+	}
+	return p.nths[row]
+}
+
+// partial is a set of groups with the state of each aggregate.
+type partial struct {
+	groups *groups
+	aggs   []aggregate
+
+	result blockResult // see asResult
+	pool   *sync.Pool  // for reuse after release; nil: not reused
+}
+
+// asResult returns the block result with the groups of p. It is valid until p is released.
+func (p *partial) asResult() *blockResult {
+	p.result = blockResult{part: p, bytes: p.Bytes()}
+	return &p.result
+}
+
+func (p *Plan) newPartial() *partial {
+	part := &partial{groups: newGroups(p)}
+	for _, s := range p.aggs {
+		a := s.new()
+		a.grow(part.groups.n)
+		part.aggs = append(part.aggs, a)
+	}
+	return part
+}
+
+// blockPartial returns an empty partial for a block. For vectorized aggregation, it reuses one
+// that has been merged, because these never share memory with a block.
+func (p *Plan) blockPartial() *partial {
+	if p.vectorAgg == nil {
+		return p.newPartial()
+	}
+	if old, ok := p.vectorAgg.freePartials.Get().(*partial); ok {
+		return old
+	}
+	part := p.newPartial()
+	part.pool = &p.vectorAgg.freePartials
+	return part
+}
+
+// release makes the memory of p, and of its block result, available for another block.
+func (p *partial) release() {
+	if p.pool == nil {
+		return
+	}
+	p.groups.empty()
+	for _, a := range p.aggs {
+		a.(reusable).empty()
+		a.grow(p.groups.n)
+	}
+	p.result = blockResult{}
+	p.pool.Put(p)
+}
+
+func (p *partial) Bytes() int64 {
+	n := p.groups.size()
+	for _, a := range p.aggs {
+		n += a.Bytes()
+	}
+	return n
+}
+
+// merge adds the groups of o to p. It copies what it keeps.
+func (p *partial) merge(o *partial) {
+	into := p.groups.numberGroups(o.groups)
+	for i, a := range p.aggs {
+		a.grow(p.groups.n)
+		a.merge(into, o.aggs[i])
+	}
+}
+
+// work processes a task. It returns nil if no row is left, or if its groups are kept for later. The result may be a block in its stored form
+// if accept has its features.
+func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *keptPartials) (*blockResult, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	if p.grouped {
+		return p.workGrouped(ctx, t, kept)
+	}
+
+	if t.all {
+		if out, err := p.storedResult(ctx, t, accept, nil); out != nil || err != nil {
+			return out, err
+		}
+	}
+
+	limit := p.window()
+	if len(p.order) > 0 {
+		limit = int64(t.rows)
+	}
+
+	s := newSelection(p, t)
+	defer s.release()
+	if some, err := applyFilter(ctx, p, t, s, limit); !some || err != nil {
+		return nil, err
+	}
+
+	if out, err := p.filteredResult(ctx, t, s, accept); out != nil || err != nil {
+		return out, err
+	}
+
+	s.materialize()
+	out := &blockResult{}
+	var err error
+	if err := p.read(ctx, t, s, forOutput); err != nil {
+		return nil, err
+	}
+
+	if len(p.order) > 0 {
+		out.keys, err = sortKeys(p, s.Batch)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	out.n = s.N
+	out.arrays, err = p.project(s.Batch)
+	out.measure()
+	return out, err
+}
+
+// arrayBytes returns the length of the buffers of a.
+func arrayBytes(a arrow.Array) int64 {
+	n := int64(0)
+	var walk func(arrow.ArrayData)
+	walk = func(d arrow.ArrayData) {
+		for _, b := range d.Buffers() {
+			if b != nil {
+				n += int64(b.Len())
+			}
+		}
+		for _, c := range d.Children() {
+			walk(c)
+		}
+	}
+	walk(a.Data())
+	return n
+}
+
+func (p *blockResult) measure() {
+	for _, a := range p.arrays {
+		p.bytes += arrayBytes(a)
+	}
+	for _, k := range p.keys {
+		p.bytes += int64(len(k)) + 24
+	}
+}
+
+// project computes the output columns.
+func (p *Plan) project(b *eval.Batch) ([]arrow.Array, error) {
+	out := make([]arrow.Array, len(p.items))
+	for i, n := range p.items {
+		var err error
+		out[i], err = eval.ArrayOf(n, b)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+func (p *Plan) workGrouped(ctx context.Context, t task, kept *keptPartials) (*blockResult, error) {
+	if t.groups != nil {
+		return t.groups.asResult(), nil
+	}
+
+	if part, ok := p.fromZones(t); ok {
+		return part.asResult(), nil
+	}
+
+	s := newSelection(p, t)
+	defer s.release()
+	if some, err := applyFilter(ctx, p, t, s, int64(t.rows)); !some || err != nil {
+		return nil, err
+	}
+
+	if err := p.read(ctx, t, s, forOutput); err != nil {
+		return nil, err
+	}
+
+	if part := p.aggregateMasks(s); part != nil {
+		return part.asResult(), nil
+	}
+
+	s.materialize()
+	taken := kept.take()
+	part := taken.part
+	ids, err := p.groupsOf(part, s)
+	if err != nil {
+		return nil, err
+	}
+
+	for i, spec := range p.aggs {
+		part.aggs[i].grow(part.groups.n)
+		if groups, values := spec.codedValues(s, ids, part.groups.n); values != nil {
+			part.aggs[i].add(groups, values.N, values)
+			continue
+		}
+		var v *eval.Vec
+		if spec.arg != nil {
+			v, err = spec.arg.Eval(s.Batch, nil)
+			if err != nil {
+				return nil, err
+			}
+		}
+		part.aggs[i].add(ids, s.N, v)
+	}
+
+	return kept.put(taken, s.N), nil
+}
+
+// aggregateMasks returns the groups of a block by vectorized aggregation, or nil if that is
+// not possible.
+func (p *Plan) aggregateMasks(s *selection) *partial {
+	if p.vectorAgg == nil || s.Rows != nil {
+		return nil
+	}
+	masks := s.masks
+	if masks == nil {
+		masks = s.scratch.allMasks(s.N)
+	}
+	return aggregateVectors(p, s.Batch, masks)
+}
+
+// groupsOf returns the group of each row of s, and adds groups for new keys. Without keys it returns nil: all rows
+// are in group 0.
+func (p *Plan) groupsOf(part *partial, s *selection) ([]int32, error) {
+	if len(p.keys) == 0 {
+		return nil, nil
+	}
+
+	if p.keyPacker.fits() {
+		keys, err := rowKeysOf(p, s)
+		if err != nil {
+			return nil, err
+		}
+		if ids := part.groups.number(keys, s.N); ids != nil {
+			return ids, nil
+		}
+	}
+
+	columns, err := evalAll(p.keys, s.Batch)
+	if err != nil {
+		return nil, err
+	}
+	return part.groups.numberWide(columns, s.N), nil
+}
+
+func evalAll(nodes []eval.Node, b *eval.Batch) ([]*eval.Vec, error) {
+	out := make([]*eval.Vec, len(nodes))
+	for i, n := range nodes {
+		var err error
+		out[i], err = n.Eval(b, nil)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// answeredBy reports whether the catalog's zone maps answer the query for a segment, without
+// opening it.
+func (p *Plan) answeredBy(seg *catalog.Segment) bool {
+	t := task{seg: seg, rows: int(seg.Rows)}
+	if !p.grouped || p.opts.NoPrune || !seg.IsWhole() {
+		return false
+	}
+	t.all = p.pruneBy(seg, p.catalogZones(seg)) == index.All
+	_, ok := p.fromZones(t)
+	return ok
+}
+
+// fromZones answers count, min and max by zone maps if all rows of a task pass the filter. It
+// reports whether that was possible.
+func (p *Plan) fromZones(t task) (*partial, bool) {
+	if !t.all || !t.whole() || len(p.keys) > 0 || p.opts.NoPrune {
+		return nil, false
+	}
+	zone := p.catalogZones(t.seg)
+	if t.r != nil {
+		zones := p.zonesOf(t.seg, t.r, t.block) // one that cannot be read counts as unknown
+		zone = zones.of
+	}
+	part := p.blockPartial()
+	for i, spec := range p.aggs {
+		if !spec.fromZone(part.aggs[i], t.rows, zone) {
+			part.release()
+			return nil, false
+		}
+	}
+	return part, true
+}

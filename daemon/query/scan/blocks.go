@@ -1,0 +1,476 @@
+package scan
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// task is one block that may have rows of the result. If r is nil, it is a whole segment that
+// the catalog's zone maps can answer.
+type task struct {
+	seg   *catalog.Segment
+	nth   int // index of seg in Plan.segments
+	r     *format.Reader
+	block int
+	rows  int  // of the block
+	all   bool // every row passes the filter
+
+	from, to int // the rows of a slice; 0, 0: all rows of the block
+
+	// What indexes know of the filter in this block. The mask is set for
+	// index.Candidates and index.Exact.
+	found index.Match
+	mask  *index.Mask
+
+	groups *partial // set if the indexes of the segment answer the query
+}
+
+// count returns how many rows a worker reads or skips with the task.
+func (t *task) count() int64 {
+	if t.whole() {
+		return int64(t.rows)
+	}
+	return int64(t.to - t.from)
+}
+
+// segmentRows returns the rows of all segments that the plan reads.
+func (p *Plan) segmentRows() (rows int64) {
+	for _, seg := range p.segments {
+		rows += seg.Rows
+	}
+	return rows
+}
+
+// skippedBlocks counts the blocks that zone maps and indexes exclude.
+type skippedBlocks struct{ zone, index int }
+
+// tasks yields the blocks to read, in the order of the table, and blocks with wide rows in slices. Segments are opened one after
+// the other, as tasks are taken.
+func (p *Plan) tasks(ctx context.Context, o Opener, accept format.Features) iter.Seq2[task, error] {
+	return prefetch(p.allTasks(ctx, o, accept), func(t task) { t.prefetch(p) })
+}
+
+// prefetch yields items one step behind: while one is processed, expect was called for the
+// next one, so that its data is already being read.
+func prefetch[T any](items iter.Seq2[T, error], expect func(T)) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var waiting, none T
+		waits := false
+		for t, err := range items {
+			if err == nil {
+				expect(t)
+			}
+			if waits && !yield(waiting, nil) {
+				return
+			}
+			waiting = t
+			waits = true
+			if err != nil {
+				yield(none, err)
+				return
+			}
+		}
+		if waits {
+			yield(waiting, nil)
+		}
+	}
+}
+
+// prefetch starts to read the columns of a block that are certainly needed: those of the
+// filter, or all of them if rows are known to pass. For ORDER BY with LIMIT, that is the sort
+// keys only.
+func (t *task) prefetch(p *Plan) {
+	if t.r == nil || t.groups != nil {
+		return
+	}
+	upTo := forFilter
+	switch {
+	case !t.all && t.found != index.Exact:
+	case p.isTop():
+		upTo = forOrder
+	default:
+		upTo = forOutput
+	}
+	t.r.Expect(t.block, p.fields[upTo])
+}
+
+// allTasks is tasks without prefetching.
+func (p *Plan) allTasks(ctx context.Context, o Opener, accept format.Features) iter.Seq2[task, error] {
+	return func(yield func(task, error) bool) {
+		deleted := &deletion.Files{Open: o.OpenSegment}
+		for i, seg := range p.segments {
+			if err := ctx.Err(); err != nil {
+				yield(task{}, err)
+				return
+			}
+			more := p.segmentTasks(ctx, o, deleted, seg, func(t task, err error) bool {
+				t.nth = i
+				if err != nil {
+					return yield(t, &failure{i, err})
+				}
+				return inSlices(ctx, p, t, accept, yield)
+			})
+			if !more {
+				return
+			}
+		}
+	}
+}
+
+// segmentTasks yields the tasks of one segment. It reports false if yield did.
+func (p *Plan) segmentTasks(ctx context.Context, o Opener, deleted *deletion.Files, seg *catalog.Segment, yield func(task, error) bool) bool {
+	if p.answeredBy(seg) {
+		return yield(task{seg: seg, rows: int(seg.Rows), all: true}, nil)
+	}
+
+	r, err := o.OpenSegment(ctx, seg)
+	if err != nil {
+		yield(task{}, fmt.Errorf("segment %s: %w", seg.ID, err))
+		return false
+	}
+
+	groups, err := groupsFromIndexes(ctx, p, seg, r)
+	if err != nil {
+		yield(task{}, fmt.Errorf("segment %s: %w", seg.ID, err))
+		return false
+	}
+
+	if groups != nil {
+		return yield(task{seg: seg, r: r, rows: int(seg.Rows), groups: groups}, nil)
+	}
+
+	gone, err := deleted.Rows(ctx, seg)
+	if err != nil {
+		yield(task{}, err)
+		return false
+	}
+
+	return p.blockTasks(ctx, seg, r, gone, &skippedBlocks{}, yield)
+}
+
+// failure is an error with the index of its segment in the plan. Results of earlier segments
+// are still valid.
+type failure struct {
+	nth int
+	err error
+}
+
+func (f *failure) Error() string { return f.err.Error() }
+func (f *failure) Unwrap() error { return f.err }
+
+// blockTasks yields the blocks of a segment that zone maps, indexes and deleted rows cannot exclude,
+// and counts the others.
+func (p *Plan) blockTasks(ctx context.Context, seg *catalog.Segment, r *format.Reader, deleted index.RowNumbers, out *skippedBlocks, yield func(task, error) bool) bool {
+	pred := p.inBuckets(p.pred, seg)
+	indexed := indexes{pred: p.older[seg.SchemaID].indexed(pred), r: r}
+	zones := p.zonesOf(seg, r, 0)
+	zoneOf := zones.of
+	blocks := expr.Blocks{End: r.Blocks()}
+	if p.q.Blocks != nil {
+		blocks = expr.Blocks{First: max(0, p.q.Blocks.First), End: min(p.q.Blocks.End, r.Blocks())}
+	}
+	for b := blocks.First; b < blocks.End; b++ {
+		if err := ctx.Err(); err != nil {
+			yield(task{}, err)
+			return false
+		}
+		t := task{seg: seg, r: r, block: b, rows: r.BlockRows(b), all: p.filter == nil}
+		if p.filter != nil && !p.opts.NoPrune {
+			zones.block = b
+			verdict := index.Prune(pred, zoneOf)
+			if zones.failed != nil {
+				yield(task{}, fmt.Errorf("segment %s block %d: zones: %w", seg.ID, b, zones.failed))
+				return false
+			}
+			if verdict == index.None {
+				p.opts.Meter.Done(int64(t.rows))
+				out.zone++
+				continue
+			}
+			t.all = verdict == index.All
+			if err := indexed.lookup(ctx, &t); err != nil {
+				yield(task{}, fmt.Errorf("segment %s block %d: %w", seg.ID, b, err))
+				return false
+			}
+			if t.found == index.NoRow {
+				p.opts.Meter.Done(int64(t.rows))
+				out.index++
+				continue
+			}
+		}
+		if some, err := t.removeDeleted(deleted); err != nil {
+			yield(task{}, fmt.Errorf("segment %s block %d: deleted rows: %w", seg.ID, b, err))
+			return false
+		} else if !some {
+			p.opts.Meter.Done(int64(t.rows))
+			continue
+		}
+		if !yield(t, nil) {
+			return false
+		}
+	}
+
+	return true
+}
+
+// removeDeleted takes deleted rows out of a task, as if an index had found the others. It reports
+// whether any row is left.
+func (t *task) removeDeleted(deleted index.RowNumbers) (some bool, err error) {
+	if deleted == nil {
+		return true, nil
+	}
+
+	mask := t.mask
+	if mask == nil {
+		mask = freeIndexMasks.Get().(*index.Mask)
+		mask.First(t.rows)
+	}
+	changed, err := deleted.Remove(t.block, mask)
+	if err != nil || !changed {
+		if t.mask == nil {
+			freeIndexMasks.Put(mask)
+		}
+		return true, err
+	}
+
+	t.mask = mask
+	switch {
+	case t.all:
+		t.all = false
+		t.found = index.Exact
+	case t.found != index.Exact:
+		t.found = index.Candidates
+	}
+	if !mask.Empty() {
+		return true, nil
+	}
+	freeIndexMasks.Put(mask)
+	return false, nil
+}
+
+// indexes finds rows by the indexes of a segment. They are opened when they are first used.
+type indexes struct {
+	pred *index.Pred
+	r    *format.Reader
+	rows *index.Rows
+	mask *index.Mask // for the next block
+}
+
+// lookup sets t.found and t.mask, and t.all if every row passes.
+func (x *indexes) lookup(ctx context.Context, t *task) (err error) {
+	if t.all {
+		return nil
+	}
+
+	if x.rows == nil {
+		x.rows, err = x.r.FindRows(ctx, x.pred)
+		if err != nil {
+			return err
+		}
+	}
+
+	if !x.rows.Indexed() {
+		return nil
+	}
+
+	if x.mask == nil {
+		x.mask = freeIndexMasks.Get().(*index.Mask)
+	}
+
+	t.found, err = x.rows.Block(t.block, x.mask)
+	if err != nil {
+		return err
+	}
+
+	switch t.found {
+	case index.EveryRow:
+		t.all = true
+	case index.Candidates, index.Exact:
+		t.mask = x.mask
+		x.mask = nil
+	}
+
+	return nil
+}
+
+// freeIndexMasks holds masks for reuse, see candidates.
+var freeIndexMasks = sync.Pool{New: func() any { return new(index.Mask) }}
+
+// blockZones gives access to the zone maps of one block after the other.
+type blockZones struct {
+	r      *format.Reader
+	older  olderTypes
+	block  int
+	failed error // of the last zone that could not be read
+}
+
+// of returns the zone map of a column. A column that is younger than the segment is null in
+// all rows.
+func (z *blockZones) of(field int32) (index.Zone, bool) {
+	if field == 0 { // a row id
+		return index.Zone{}, false
+	}
+	if !z.r.Has(field) {
+		rows := int64(z.r.BlockRows(z.block))
+		return index.Zone{Rows: rows, Nulls: rows}, true
+	}
+	zone, err := z.r.Zone(field, z.block)
+	if err != nil {
+		z.failed = err
+	}
+	return z.older.zone(field, zone), err == nil
+}
+
+// read reads the columns that are needed up to a step and were not read yet.
+func (p *Plan) read(ctx context.Context, t task, s *selection, upTo step) error {
+	return p.readSlots(ctx, t, s, func(slot int) bool { return p.inputs[slot].step <= upTo })
+}
+
+// readSlots reads the wanted columns that were not read yet.
+func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(slot int) bool) error {
+	m := s.scratch
+	slots := m.slots[:0]
+	ids := m.ids[:0]
+	columns := m.columns[:0]
+	for slot, in := range p.inputs {
+		switch {
+		case !wanted(slot) || s.Cols[slot].Arr != nil || s.Cols[slot].Enc != nil:
+		case in.field.ID == 0:
+			s.Cols[slot].Arr = rowIDs(p, t, s)
+		case !t.r.Has(in.field.ID): // the column is younger than the segment
+			s.Cols[slot].Arr = array.MakeArrayOfNull(eval.Mem, in.field.Type, s.N)
+		default:
+			slots = append(slots, slot)
+			ids = append(ids, in.field.ID)
+			columns = append(columns, &m.stored[slot])
+		}
+	}
+
+	m.slots = slots
+	m.ids = ids
+	m.columns = columns
+	if len(ids) == 0 {
+		return nil
+	}
+
+	if err := t.r.ReadInto(ctx, columns, t.block, ids); err != nil {
+		return readError(t, err)
+	}
+
+	for i, c := range columns {
+		if err := p.setColumn(t, s, slots[i], c); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// setColumn puts a column into its slot: in its stored form if eval can use that, else as an
+// array of the rows that are left.
+func (p *Plan) setColumn(t task, s *selection, slot int, c *format.Column) error {
+	f := p.inputs[slot].field
+	if c.Rows() != t.rows {
+		return fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows; want %d", t.seg.ID, t.block, f.Name, c.Rows(), t.rows)
+	}
+
+	var arena *eval.Arena
+	if eval.PhysicalOf(f.Type) == eval.PhysicalFloat && !p.inputs[slot].kept {
+		arena = &s.scratch.arena
+	}
+
+	if s.Rows != nil || !p.inputs[slot].bare {
+		if err := open(c, s.Rows); err != nil {
+			return readError(t, err)
+		}
+		if workable(c, f.Type) {
+			s.Cols[slot].Enc = c
+			s.Cols[slot].Typ = f.Type
+			s.Cols[slot].Mem = arena
+			return nil
+		}
+	}
+
+	mem := format.Unzeroed
+	if arena != nil {
+		mem = arena
+	}
+
+	a, err := c.Array(mem)
+	if err != nil {
+		return readError(t, err)
+	}
+
+	s.Cols[slot].Arr, err = p.convertColumn(t, a, s.Rows, f)
+	return err
+}
+
+// open prepares a column for reading the given rows, or all if rows is nil.
+func open(c *format.Column, rows []int32) error {
+	if rows != nil {
+		return c.OpenFor(rows)
+	}
+	return c.Open()
+}
+
+// workable reports whether eval can use a stored column as type t without decoding it: the
+// types are equal, or both are integers with the same unit.
+func workable(c *format.Column, t arrow.DataType) bool {
+	if c.Ints() == nil && c.Floats() == nil && c.Text() == nil {
+		return false
+	}
+	if eval.PhysicalOf(t) == eval.PhysicalInt && eval.PhysicalOf(c.Type()) == eval.PhysicalInt {
+		return eval.SameUnit(c.Type(), t)
+	}
+	return sameType(c.Type(), t)
+}
+
+// sameType is arrow.TypeEqual without reflection for common types. It is called for each
+// column of each block.
+func sameType(a, b arrow.DataType) bool {
+	switch a := a.(type) {
+	case *arrow.StringType, *arrow.BinaryType:
+		return a.ID() == b.ID()
+	case *arrow.Decimal128Type:
+		b, ok := b.(*arrow.Decimal128Type)
+		return ok && *a == *b
+	}
+	return arrow.TypeEqual(a, b)
+}
+
+// convertColumn returns the given rows of a column, converted to the type that the column has
+// now.
+func (p *Plan) convertColumn(t task, a arrow.Array, rows []int32, f schema.Field) (arrow.Array, error) {
+	if a.Len() != t.rows {
+		return nil, fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows; want %d", t.seg.ID, t.block, f.Name, a.Len(), t.rows)
+	}
+	if rows != nil {
+		a = eval.TakeArray(a, rows)
+	}
+	types := p.older[t.seg.SchemaID][f.ID]
+	if types == nil {
+		types = []arrow.DataType{f.Type}
+	}
+	out, err := schema.ConvertThrough(eval.Mem, a, types)
+	if err != nil {
+		return nil, fault.Errorf(fault.Corrupt, "segment %s: column %s: %w", t.seg.ID, f.Name, err)
+	}
+	return out, nil
+}
+
+func readError(t task, err error) error {
+	return fmt.Errorf("segment %s block %d: %w", t.seg.ID, t.block, err)
+}

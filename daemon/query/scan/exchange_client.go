@@ -1,0 +1,387 @@
+package scan
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/tarnlake/tarn/daemon/query/ordered"
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+)
+
+// remoteFragment gets the result of one fragment, from as many nodes as that takes. Groups are
+// delivered when all of them have arrived. Rows are delivered as they arrive. If their node
+// fails, another node starts again with the segment in which the first one failed. It must
+// send the same rows, and those that were delivered are skipped.
+type remoteFragment struct {
+	part     *Plan // with the segments of the fragment only
+	opener   Opener
+	accept   format.Features
+	exchange Exchange
+	node     string
+	budget   *quota.Query
+	suspects *suspectTurn
+	suspect  bool  // it may have ended a node
+	maxHeld  int64 // bytes of chunks that may wait; one chunk always may
+	places   []int // index of each segment in the whole plan
+
+	waiting chan chunk
+	next    *chunk // returned by peek
+
+	mu    sync.Mutex
+	held  int64         // bytes of waiting chunks; the pool counts them, too
+	taken chan struct{} // signals that a chunk was taken
+
+	done delivered
+	kept []chunk // groups, until all of them have arrived
+}
+
+// maxWaiting is the maximum number of waiting chunks. Usually maxHeld is reached first.
+const maxWaiting = 64
+
+func newRemoteFragment(p *Plan, part assignment, o Opener, accept format.Features, s Exchange, g *gather) *remoteFragment {
+	return &remoteFragment{part: withSegments(p, part.segments), node: part.node, places: part.places, opener: o, accept: accept, exchange: s, budget: g.budget, suspects: &g.suspects,
+		waiting: make(chan chunk, maxWaiting), taken: make(chan struct{}, 1)}
+}
+
+// delivered is how many rows of a fragment were delivered: all of earlier segments, and those
+// in rows of segment nth. Sorted rows are counted over all segments.
+type delivered struct {
+	nth  int
+	rows rowHash
+}
+
+// run delivers chunks until the fragment is complete. If it fails, the last chunk is the
+// error.
+func (c *remoteFragment) run(ctx context.Context) {
+	defer close(c.waiting)
+	var failed []string
+	for {
+		err := c.attempt(ctx)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		if c.node == "" || !canRetryElsewhere(err) {
+			c.deliver(ctx, chunk{nth: max(c.done.nth, placeOf(err)), err: err})
+			return
+		}
+		if errors.Is(err, ErrNodeLost) {
+			c.node = ""
+			c.suspect = true
+			continue
+		}
+		failed = append(failed, c.node)
+		c.node = c.exchange.Nodes.Instead(c.part.segments[c.done.nth:], failed, err)
+		if slices.Contains(failed, c.node) {
+			c.node = ""
+		}
+	}
+}
+
+// suspectTurn is the turn of a query among suspects. All its lost fragments share it, because
+// the rows of one may have to wait for those of another.
+type suspectTurn struct {
+	pool  *Pool
+	mu    sync.Mutex
+	leave func() // nil: it has not come
+}
+
+// wait returns when no other query has the turn.
+func (t *suspectTurn) wait(ctx context.Context) (err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.leave == nil {
+		t.leave, err = t.pool.Alone(ctx)
+	}
+	return err
+}
+
+func (t *suspectTurn) end() {
+	if t.leave != nil {
+		t.leave()
+	}
+}
+
+// asSuspect returns p with the limits of suspects.
+func asSuspect(p *Plan) *Plan {
+	s := *p
+	s.opts.Pool = p.opts.Pool.Suspects()
+	s.opts.MemoryBytes = min(p.opts.MemoryBytes, s.opts.Pool.Limit())
+	s.opts.SliceRows = min(p.opts.SliceRows, sliceRows(&s))
+	s.opts.BatchRows = min(p.opts.BatchRows, s.opts.SliceRows)
+	return &s
+}
+
+// placeOf returns the segment of an error, or 0 if it has none.
+func placeOf(err error) int {
+	if f, ok := err.(*failure); ok {
+		return f.nth
+	}
+	return 0
+}
+
+// canRetryElsewhere reports whether another node may succeed. It cannot if the query itself is
+// wrong or too large.
+func canRetryElsewhere(err error) bool {
+	f, ok := err.(*failure)
+	if !ok {
+		return !errors.Is(err, errDiffers)
+	}
+	switch fault.FromError(f.err).Code {
+	case fault.InvalidArgument, fault.Unsupported, fault.LimitExceeded, fault.ColumnNotFound, fault.SchemaMismatch:
+		return false
+	}
+	return true
+}
+
+// attempt gets the rest of the fragment from the current node.
+func (c *remoteFragment) attempt(ctx context.Context) error {
+	base := c.done.nth
+	again := &replay{want: &c.done.rows, left: c.done.rows.rows}
+	c.discardGroups()
+	for it, err := range c.chunks(ctx, withSegments(c.part, c.part.segments[base:])) {
+		if err == nil {
+			err = again.cut(&it)
+		}
+		if err != nil {
+			return shifted(err, base)
+		}
+		it.nth += base
+		if it.rows() == 0 {
+			continue
+		}
+		if err := c.deliver(ctx, it); err != nil {
+			return err
+		}
+	}
+
+	if again.left > 0 {
+		return again.differs()
+	}
+
+	return c.deliverGroups(ctx)
+}
+
+// shifted converts the segment of an error from the rest of a fragment to the whole fragment.
+func shifted(err error, base int) error {
+	if f, ok := err.(*failure); ok {
+		return &failure{f.nth + base, f.err}
+	}
+	return err
+}
+
+// chunks yields the result of a plan, from a remote node or from this one. A failure is an
+// error of the scan; other errors are those of the node or the connection.
+func (c *remoteFragment) chunks(ctx context.Context, part *Plan) iter.Seq2[chunk, error] {
+	if c.node == "" {
+		return c.localChunks(ctx, part)
+	}
+
+	return func(yield func(chunk, error) bool) {
+		request, err := newFragment(part, c.exchange.Index, c.accept).Bytes()
+		if err != nil {
+			yield(chunk{}, &failure{0, err})
+			return
+		}
+		in := newFrameReader(part, request, c.accept)
+		for frame, err := range c.exchange.Nodes.Scan(ctx, c.node, request) {
+			var it chunk
+			any := false
+			if err == nil {
+				it, any, err = in.chunk(frame)
+			}
+			if (any || err != nil) && !yield(it, err) || err != nil {
+				return
+			}
+		}
+		if !in.ended {
+			yield(chunk{}, fault.Errorf(fault.Unavailable, "node %s stopped before the end of its result", c.node))
+		}
+	}
+}
+
+func (c *remoteFragment) localChunks(ctx context.Context, part *Plan) iter.Seq2[chunk, error] {
+	return func(yield func(chunk, error) bool) {
+		err := ordered.Guarded(func() error {
+			if c.suspect {
+				if err := c.suspects.wait(ctx); err != nil {
+					return err
+				}
+				part = asSuspect(part)
+			}
+			return runFragment(ctx, part, c.opener, c.accept, func(it chunk) error {
+				if !yield(it, nil) {
+					return errEnough
+				}
+				return nil
+			})
+		})
+		if err != nil && err != errEnough {
+			yield(chunk{}, err)
+		}
+	}
+}
+
+// deliver passes on a chunk. It keeps groups until the fragment is complete.
+func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
+	if c.part.grouped && it.err == nil {
+		c.kept = append(c.kept, it)
+		if err := c.budget.Take(it.weight, forGroups); err != nil {
+			return &failure{it.nth, err}
+		}
+		return nil
+	}
+
+	c.hold(it.weight)
+	if !send(ctx, c.waiting, it) {
+		return ctx.Err()
+	}
+
+	if it.err == nil && c.node != "" { // this node is never replaced
+		c.done.add(&it, yieldOf(c.part) == YieldRows)
+	}
+
+	for c.full() {
+		select {
+		case <-c.taken:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+
+	return nil
+}
+
+func (d *delivered) add(it *chunk, bySegment bool) {
+	if bySegment && it.nth > d.nth {
+		*d = delivered{nth: it.nth}
+	}
+	d.rows.add(it, it.rows())
+}
+
+// discardGroups removes the groups of a node that has failed.
+func (c *remoteFragment) discardGroups() {
+	for _, it := range c.kept {
+		c.budget.Take(-it.weight, forGroups)
+	}
+	c.kept = nil
+}
+
+// deliverGroups passes on the groups, which are complete.
+func (c *remoteFragment) deliverGroups(ctx context.Context) error {
+	for i, it := range c.kept {
+		c.kept[i] = chunk{}
+		if !send(ctx, c.waiting, it) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// full reports whether too many bytes wait. The waiting rows of one fragment must not take the
+// memory that another one needs to continue.
+func (c *remoteFragment) full() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.held > 0 && (c.held > c.maxHeld || c.budget.Crowded())
+}
+
+func (c *remoteFragment) hold(bytes int64) {
+	c.budget.Hold(bytes)
+	c.mu.Lock()
+	c.held += bytes
+	c.mu.Unlock()
+}
+
+// release frees the memory of chunks that were not taken.
+func (c *remoteFragment) release() { c.hold(-c.held) }
+
+// peek returns the next chunk, or nil after the last one.
+func (c *remoteFragment) peek(ctx context.Context) (*chunk, error) {
+	if c.next != nil {
+		return c.next, nil
+	}
+	select {
+	case it, ok := <-c.waiting:
+		if ok {
+			c.next = &it
+		}
+		if ctx.Err() != nil { // the channel may be closed for that reason
+			return nil, ctx.Err()
+		}
+		return c.next, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// take removes the chunk that peek returned.
+func (c *remoteFragment) take() {
+	if c.part.grouped {
+		c.budget.Take(-c.next.weight, forGroups)
+	} else {
+		c.hold(-c.next.weight)
+		select {
+		case c.taken <- struct{}{}:
+		default:
+		}
+	}
+	c.next = nil
+}
+
+// replay skips the rows that another node has already delivered, and verifies that they are
+// the same.
+type replay struct {
+	want *rowHash // must not change before left is 0
+	seen rowHash
+	left int64
+}
+
+// cut removes the rows that were delivered before from a chunk.
+func (r *replay) cut(it *chunk) error {
+	if r.left == 0 {
+		return nil
+	}
+
+	n := it.rows()
+	again := min(n, r.left)
+	if it.nth > 0 || it.block != nil && again < n {
+		return r.differs()
+	}
+
+	r.seen.add(it, again)
+	r.left -= again
+	if r.left == 0 && !r.seen.equal(r.want) {
+		return r.differs()
+	}
+
+	if it.block != nil {
+		*it = chunk{kind: it.kind, nth: it.nth}
+		return nil
+	}
+
+	it.batch = it.batch.NewSlice(again, n)
+	return nil
+}
+
+// errDiffers ends the scan. Different rows mean a bug, and a third node could not show which
+// result is right.
+var errDiffers = errors.New("the rows differ")
+
+func (r *replay) differs() error {
+	return fault.Errorf(fault.Internal, "a node failed while it sent rows, and another node returned different ones for the first %d: %w", r.want.rows, errDiffers).
+		WithHint("retry, and run the same version of tarn on all nodes")
+}
+
+func send[J any](ctx context.Context, to chan<- J, j J) bool {
+	select {
+	case to <- j:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

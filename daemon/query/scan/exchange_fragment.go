@@ -1,0 +1,190 @@
+package scan
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+)
+
+// Fragment is a request of one node to another: scan some segments of a snapshot. It is plain
+// data.
+type Fragment struct {
+	Format int             `json:"format"` // fragmentFormat
+	Table  catalog.TableID `json:"table"`
+	Index  uint64          `json:"index"`           // of the catalog at planning; the node must have applied it
+	Query  expr.Query      `json:"query"`           // with a fixed version, and its segments in the order of the table
+	Yield  Yield           `json:"yield"`           // must match what the node derives from the query
+	Pages  format.Features `json:"pages,omitempty"` // accepted features of stored pages, as in RunStored
+
+	request []byte // the bytes of the request
+}
+
+// Yield is the kind of result of a fragment.
+type Yield string
+
+// The kinds of results. They are part of the protocol between nodes: never change one.
+const (
+	YieldRows   Yield = "rows"   // rows of the result, in the order of the table, at most LIMIT and OFFSET of them
+	YieldSorted Yield = "sorted" // the same, with sort keys and in their order
+	YieldTop    Yield = "top"    // candidates for ORDER BY with LIMIT, sorted, with the columns that the output needs
+	YieldGroups Yield = "groups" // groups and the states of their aggregates
+)
+
+const fragmentFormat = 1
+
+// MaxFragment is the maximum size of a request in bytes, enough for about a million segments.
+const MaxFragment = 32 << 20
+
+// yieldOf returns the kind of result of p's fragments.
+func yieldOf(p *Plan) Yield {
+	switch {
+	case p.grouped:
+		return YieldGroups
+	case p.isTop():
+		return YieldTop
+	case len(p.order) > 0:
+		return YieldSorted
+	}
+	return YieldRows
+}
+
+// newFragment returns the request for the segments of p.
+func newFragment(p *Plan, index uint64, accept format.Features) *Fragment {
+	q := *p.q
+	q.At = expr.At{Version: int64(p.snap.Version)}
+	q.Segments = make([]string, len(p.segments))
+	for i, seg := range p.segments {
+		q.Segments[i] = seg.ID.String()
+	}
+	return &Fragment{Format: fragmentFormat, Table: p.snap.ID, Index: index, Query: q, Yield: yieldOf(p), Pages: accept}
+}
+
+// withSegments returns p with other segments.
+func withSegments(p *Plan, segments []*catalog.Segment) *Plan {
+	part := *p
+	part.segments = segments
+	return &part
+}
+
+// Bytes returns the request as JSON, which ParseFragment reads. It fails with LIMIT_EXCEEDED
+// above MaxFragment.
+func (s *Fragment) Bytes() ([]byte, error) {
+	b, err := json.Marshal(s)
+	if err == nil && len(b) > MaxFragment {
+		err = fault.Errorf(fault.LimitExceeded, "a query over %d segments of one node needs a request of %d bytes; the limit is %d", len(s.Query.Segments), len(b), MaxFragment).
+			WithHint("narrow the filter to fewer segments")
+	}
+	return b, err
+}
+
+// ParseFragment parses a request of another node, which may be any bytes. It checks the form;
+// Serve checks the request against the catalog.
+func ParseFragment(request []byte) (*Fragment, error) {
+	s := &Fragment{request: request}
+	if len(request) > MaxFragment {
+		return nil, badFragment("%d bytes; at most %d are read", len(request), MaxFragment)
+	}
+
+	in := json.NewDecoder(bytes.NewReader(request))
+	in.DisallowUnknownFields() // this node would ignore a field that changes the result
+	if err := in.Decode(s); err != nil {
+		return nil, badFragment("%w", err)
+	}
+
+	if s.Format != fragmentFormat {
+		return nil, badFragment("format %d; this node reads %d", s.Format, fragmentFormat)
+	}
+
+	if in.More() {
+		return nil, badFragment("unexpected data after it")
+	}
+
+	if err := expr.Check(&s.Query); err != nil {
+		return nil, badFragment("%w", err)
+	}
+
+	if s.Query.At.Version <= 0 || len(s.Query.Segments) == 0 {
+		return nil, badFragment("it has no version or no segments")
+	}
+
+	return s, nil
+}
+
+func badFragment(format string, args ...any) error {
+	return fault.Errorf(fault.InvalidArgument, "invalid scan fragment: "+format, args...).
+		WithHint("run the same version of tarn on all nodes")
+}
+
+// plan binds the request to the catalog of this node.
+func (s *Fragment) plan(ctx context.Context, view *catalog.State, opts Options) (*Plan, error) {
+	if view.Index() < s.Index {
+		return nil, fault.Errorf(fault.Unavailable, "the catalog of this node is behind: it is at entry %d, and the query needs entry %d", view.Index(), s.Index)
+	}
+	newest, err := view.TableByID(s.Table)
+	if err != nil {
+		return nil, err
+	}
+	snap, err := view.Queried(newest.Name, &s.Query)
+	if err != nil {
+		return nil, err
+	}
+	return s.planOn(ctx, snap, opts)
+}
+
+func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Options) (*Plan, error) {
+	p, err := New(ctx, snap, &s.Query, opts)
+	if err != nil {
+		return nil, err
+	}
+
+	// Keep all requested segments, even if this node could exclude some, because
+	// the result refers to them by their index.
+	p.segments, err = p.requestedSegments()
+	if err != nil {
+		return nil, err
+	}
+
+	same := slices.EqualFunc(p.segments, s.Query.Segments, func(seg *catalog.Segment, id string) bool { return seg.ID.String() == id })
+	if !same {
+		return nil, badFragment("its segments are not in the order of the table")
+	}
+
+	if yieldOf(p) != s.Yield {
+		return nil, badFragment("it requests %q, but the query returns %q", s.Yield, yieldOf(p))
+	}
+
+	return p, nil
+}
+
+// Serve scans the segments of the request on this node, with o and within the limits of opts.
+// It calls send for each frame of the result, of at most MaxFrame bytes; send may keep the
+// frames. An error of the scan is sent in the last frame. The returned error is that of send.
+// The catalog of this node must have applied Index.
+func (s *Fragment) Serve(ctx context.Context, view *catalog.State, o Opener, opts Options, send func(frame []byte) error) error {
+	return s.serve(ctx, o, send, func() (*Plan, error) { return s.plan(ctx, view, opts) })
+}
+
+func (s *Fragment) serve(ctx context.Context, o Opener, send func([]byte) error, plan func() (*Plan, error)) error {
+	out := &frameWriter{send: send}
+	err := ordered.Guarded(func() error {
+		p, err := plan()
+		if err != nil {
+			return err
+		}
+		if err := out.begin(s.request, p.snap.Version); err != nil {
+			return err
+		}
+		return runFragment(ctx, p, o, s.Pages, out.chunk)
+	})
+	if out.failed != nil {
+		return out.failed
+	}
+	return out.end(err)
+}

@@ -1,0 +1,201 @@
+package scan
+
+import (
+	"context"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/format"
+)
+
+// chunk is a part of a fragment's result.
+type chunk struct {
+	kind   frameKind         // of its frame: rows, a block, states or members
+	nth    int               // index of the segment with the rows, or with the first row of the groups
+	agg    int               // for members: index of the aggregate
+	batch  arrow.RecordBatch // nil: a block
+	block  *Part
+	err    error // instead of rows: the fragment failed in that segment
+	weight int64 // about the bytes of memory
+}
+
+func (it *chunk) rows() int64 {
+	switch {
+	case it.batch != nil:
+		return it.batch.NumRows()
+	case it.block != nil:
+		return int64(it.block.Count())
+	}
+	return 0
+}
+
+func batchChunk(kind frameKind, nth int, s *arrow.Schema, arrays []arrow.Array, n int) chunk {
+	it := chunk{kind: kind, nth: nth, batch: array.NewRecordBatch(s, arrays, int64(n))}
+	for _, a := range arrays {
+		it.weight += arrayBytes(a)
+	}
+	return it
+}
+
+func blockChunk(nth int, part Part) chunk {
+	it := chunk{kind: frameBlock, nth: nth, block: &part}
+	for _, b := range slices.Concat(part.Pages, part.Dictionaries) {
+		it.weight += int64(len(b))
+	}
+	return it
+}
+
+// runFragment scans the segments of a fragment and calls put for each chunk. The order is
+// always the same: rows by segment, or by sort key and segment; groups by the segment of their
+// first row.
+func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features, put func(chunk) error) error {
+	b := openQuery(ctx, p)
+	defer b.Close()
+	send := put
+	put = func(it chunk) (err error) {
+		b.Send(func() bool { err = send(it); return err == nil })
+		return err
+	}
+
+	switch yieldOf(p) {
+	case YieldGroups:
+		return sendGroups(ctx, p, o, b, put)
+	case YieldTop:
+		return sendTop(ctx, p, o, b, put)
+	case YieldSorted:
+		return sendSorted(ctx, p, o, b, put)
+	}
+	return sendRows(ctx, p, o, accept, b, put)
+}
+
+// sendRows sends rows in the order of the table.
+func sendRows(ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, put func(chunk) error) error {
+	left := p.window()
+	var shared dictionaries
+	for result, err := range p.blockResults(ctx, o, accept, b) {
+		if err != nil {
+			return err
+		}
+		if result.stored != nil {
+			part, err := shared.part(ctx, result.stored)
+			if err == nil {
+				err = put(blockChunk(result.nth, part))
+			}
+			if err != nil {
+				return &failure{result.nth, err}
+			}
+			continue
+		}
+		n := min(left, int64(result.n))
+		if err := put(batchChunk(frameRows, result.nth, p.schema, sliced(result.arrays, 0, n), int(n))); err != nil {
+			return err
+		}
+		left -= n
+		if left == 0 {
+			return nil
+		}
+	}
+
+	return nil
+}
+
+// Sorted rows have two more columns, the sort key and the index of the segment. Together
+// they order the rows of all fragments.
+const sortColumns = 2
+
+func withSortColumns(fields []arrow.Field) *arrow.Schema {
+	return arrow.NewSchema(append(slices.Clone(fields),
+		arrow.Field{Name: "sort_key", Type: arrow.BinaryTypes.Binary},
+		arrow.Field{Name: "segment", Type: arrow.PrimitiveTypes.Int32}), nil)
+}
+
+// rowSchema returns the schema of the rows that fragments send.
+func rowSchema(p *Plan) *arrow.Schema {
+	switch yieldOf(p) {
+	case YieldSorted:
+		return withSortColumns(p.schema.Fields())
+	case YieldTop:
+		var fields []arrow.Field
+		for _, slot := range shownSlots(p) {
+			f := p.inputs[slot].field
+			fields = append(fields, arrow.Field{Name: f.Name, Type: f.Type, Nullable: true})
+		}
+		return withSortColumns(fields)
+	}
+	return p.schema
+}
+
+// shownSlots returns the columns that the output needs.
+func shownSlots(p *Plan) (slots []int) {
+	for slot := range p.inputs {
+		if p.shown(slot) {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}
+
+// sendSorted sends all rows in the order of their keys.
+func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
+	s, err := p.collectSorted(p.blockResults(ctx, o, 0, b), b)
+	if err != nil {
+		return err
+	}
+
+	refs, err := s.order()
+	if err != nil {
+		return err
+	}
+
+	schema := rowSchema(p)
+	for some := range slices.Chunk(refs, p.opts.BatchRows) {
+		arrays, err := s.gather(some)
+		if err != nil {
+			return err
+		}
+		keys := eval.Convert(some, func(r ref) string { return eval.ViewString(s.key(r)) })
+		nths := eval.Convert(some, func(r ref) int64 { return int64(s.results[r.result].nthOf(r.row)) })
+		if err := put(sortedChunk(schema, arrays, keys, nths)); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+func sortedChunk(s *arrow.Schema, arrays []arrow.Array, keys []string, nths []int64) chunk {
+	n := len(keys)
+	key := &eval.Vec{Typ: arrow.BinaryTypes.Binary, N: n, Strs: keys}
+	nth := &eval.Vec{Typ: arrow.PrimitiveTypes.Int32, N: n, Ints: nths}
+	return batchChunk(frameRows, 0, s, append(slices.Clone(arrays), key.Array(), nth.Array()), n)
+}
+
+// sendTop sends the columns for the output, not the output itself, because an expression may
+// only fail for rows of the final result.
+func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
+	rows, err := findTopRows(ctx, p, o, b)
+	if len(rows) == 0 || err != nil {
+		return err
+	}
+	arrays, err := readTopRows(ctx, p, rows, b, func(b *eval.Batch) ([]arrow.Array, error) {
+		return eval.Convert(shownSlots(p), b.Array), nil
+	})
+	if err != nil {
+		return err
+	}
+	keys := eval.Convert(rows, func(r topRow) string { return eval.ViewString(r.key) })
+	nths := eval.Convert(rows, func(r topRow) int64 { return int64(r.t.nth) })
+	return put(sortedChunk(rowSchema(p), arrays, keys, nths))
+}
+
+// projectShown computes the output from the columns that sendTop has sent.
+func projectShown(p *Plan, columns []arrow.Array, n int) ([]arrow.Array, error) {
+	b := &eval.Batch{N: n, Cols: make([]eval.Column, len(p.inputs))}
+	for i, slot := range shownSlots(p) {
+		b.Cols[slot].Arr = columns[i]
+	}
+	return p.project(b)
+}

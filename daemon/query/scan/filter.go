@@ -1,0 +1,192 @@
+package scan
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/index"
+)
+
+// WHERE is evaluated here, for one block at a time. For
+//
+//	WHERE day > DATE '2025-01-01' AND country LIKE 'D%' AND price * qty > 100
+//
+// the first two conditions have one column each. They are tried on the stored column first
+// (filter_stored.go): a range by kernels on packed numbers, and LIKE once for each value of
+// the dictionary. The third one is evaluated by its eval.Node, for the rows that are left.
+
+// applyFilter reads the columns of the filter in a block, and keeps the rows in s that pass,
+// at most limit of them. They may be left as masks. It reports whether any row is left.
+func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64) (some bool, err error) {
+	switch {
+	case t.all && t.whole():
+	case t.all || t.found == index.Exact: // the exact rows are known without reading columns
+		s.masks = t.candidates(s)
+		s.left = kern.CountMasks(s.masks)
+	default:
+		if err := p.read(ctx, t, s, forFilter); err != nil {
+			return false, err
+		}
+		if err := filterRows(p, s, t.candidates(s)); err != nil {
+			return false, err
+		}
+	}
+	return s.atMost(limit), nil
+}
+
+// candidates returns masks of the rows that may pass the filter: those that indexes found, or
+// all, within the slice. It releases t.mask, so it can be called once.
+func (t *task) candidates(s *selection) []kern.Mask {
+	masks := s.scratch.allMasks(t.rows)
+	if t.mask != nil {
+		for k := range masks {
+			from := t.mask[k*kern.MaskWords:][:kern.MaskWords]
+			for w := range masks[k] {
+				masks[k][w] &= from[w]
+			}
+		}
+		freeIndexMasks.Put(t.mask)
+		t.mask = nil
+	}
+	if !t.whole() {
+		keepRange(masks, t.from, t.to)
+	}
+	return masks
+}
+
+// filterRows keeps the rows of masks that pass the filter. Conditions on stored columns cannot
+// fail, so they are tried first, in the cheapest order. The others keep the order of the
+// query, because an earlier condition may exclude rows for which a later one is an error.
+func filterRows(p *Plan, s *selection, masks []kern.Mask) error {
+	left := kern.CountMasks(masks)
+	done := s.scratch.doneOf(len(p.conjuncts))
+	s.scratch.order = conjunctOrder(p, s.scratch.order[:0])
+	for _, o := range s.scratch.order {
+		c := p.conjuncts[o.nth]
+		began := time.Now()
+		if left > 0 && c.tryStored(s.Batch, masks) {
+			before := left
+			left = kern.CountMasks(masks)
+			done[o.nth] = true
+			c.stats.add(before, left, time.Since(began))
+		}
+	}
+
+	if left < s.N {
+		s.masks = masks
+		s.left = left
+	}
+
+	if left == 0 || !slices.Contains(done, false) {
+		return nil
+	}
+
+	s.materialize()
+	for i, c := range p.conjuncts {
+		if done[i] || s.N == 0 {
+			continue
+		}
+		began := time.Now()
+		v, err := c.node.Eval(s.Batch, nil)
+		if err != nil {
+			return err
+		}
+		truth := v.Truth()
+		passed := truth.Count()
+		c.stats.add(s.N, passed, time.Since(began))
+		done[i] = true
+		switch {
+		case passed == s.N:
+		case p.vectorAgg != nil && s.Rows == nil && !slices.Contains(done, false): // vectorized aggregation takes masks
+			s.masks = s.scratch.masksOf(truth, s.N)
+			s.left = passed
+		default:
+			s.keep(truth.Rows(s.N))
+		}
+	}
+
+	return nil
+}
+
+// conjunct is one of the conditions that WHERE combines with AND.
+type conjunct struct {
+	node  eval.Node
+	slots []int           // of its columns
+	span  *valueSpan      // a range of one column; else nil
+	find  textFind        // a search for text in one column; else nil
+	among *eval.AmongNode // a set of keys for one column; else nil
+	stats passRate        // decides the order of conditions
+	tried atomic.Pointer[triedTexts]
+}
+
+// passRate counts the rows that a condition was tried on, those that passed, and the time it
+// took. It is safe for concurrent use.
+type passRate struct{ tried, passed, nanos atomic.Int64 }
+
+func (r *passRate) add(tried, passed int, took time.Duration) {
+	r.tried.Add(int64(tried))
+	r.passed.Add(int64(passed))
+	r.nanos.Add(int64(took))
+}
+
+// share returns the fraction of rows that pass, 1/3 if the condition was never tried.
+func (r *passRate) share() float64 {
+	return (float64(r.passed.Load()) + 1) / (float64(r.tried.Load()) + 3)
+}
+
+// cost returns the nanoseconds for each row. The guess weighs as much as one measured vector,
+// so that the first block has an order, too.
+func (r *passRate) cost(guess float64) float64 {
+	return (float64(r.nanos.Load()) + guess*kern.Vector) / float64(r.tried.Load()+kern.Vector)
+}
+
+// conjuncts splits a bound filter at its ANDs. slotsOf returns the columns of a node.
+func conjuncts(filter eval.Node, slotsOf func(eval.Node) []int) []*conjunct {
+	if filter == nil {
+		return nil
+	}
+	if all, ok := filter.(*eval.AllNode); ok {
+		var out []*conjunct
+		for _, arg := range all.Args {
+			out = append(out, conjuncts(arg, slotsOf)...)
+		}
+		return out
+	}
+	return []*conjunct{{node: filter, slots: slotsOf(filter), span: spanOf(filter), find: findOf(filter), among: amongOf(filter)}}
+}
+
+// conjunctOrder appends the conditions to dst, ordered by the time that they need to remove
+// one row. So a cheap range comes before a search in text that removes more rows. For
+// independent conditions, this order takes the least time.
+func conjunctOrder(p *Plan, dst []priced) []priced {
+	for i, c := range p.conjuncts {
+		dst = append(dst, priced{i, c.price()})
+	}
+	slices.SortStableFunc(dst, func(a, b priced) int { return cmp.Compare(a.price, b.price) })
+	return dst
+}
+
+// priced is a condition, given by its index, and its price.
+type priced struct {
+	nth   int
+	price float64
+}
+
+// price returns the time to remove one row, in nanoseconds.
+func (c *conjunct) price() float64 { return c.stats.cost(c.guess()) / (1 - c.stats.share()) }
+
+// guess returns about how many nanoseconds a row takes, before the condition was tried.
+func (c *conjunct) guess() float64 {
+	switch {
+	case c.span != nil:
+		return 0.1
+	case c.find != nil:
+		return 8
+	}
+	return 1
+}

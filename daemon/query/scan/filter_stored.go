@@ -1,0 +1,300 @@
+package scan
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/format/kern"
+)
+
+// triedTexts is the result of a condition for each text of a dictionary. The last one is kept,
+// because the blocks of a segment follow each other.
+type triedTexts struct {
+	of     *codec.SharedTexts
+	passes eval.Bits
+	ok     bool // false: a text is an error, so rows must be evaluated
+}
+
+// valueSpan is a range of integers, lo ≤ x ≤ hi. For floats it is a range of their ranks.
+type valueSpan struct{ lo, hi int64 }
+
+// spanOf returns the range of a comparison between a column and a constant, or nil. Both must
+// be integers of one unit, decimals of one scale, or floats.
+func spanOf(n eval.Node) *valueSpan {
+	c, ok := n.(*eval.CmpNode)
+	if !ok {
+		return nil
+	}
+
+	col, ok := c.X.(*eval.ColNode)
+	k, isConst := c.Y.(*eval.ConstNode)
+	if !ok || !isConst || k.V.Null(0) {
+		return nil
+	}
+
+	var v int64
+	switch {
+	case eval.PhysicalOf(col.T) == eval.PhysicalInt && eval.PhysicalOf(k.V.Typ) == eval.PhysicalInt && eval.SameUnit(col.T, k.V.Typ) && eval.Family(col.T) == eval.Family(k.V.Typ):
+		v = k.V.Ints[0]
+	case arrow.TypeEqual(col.T, k.V.Typ) && eval.PhysicalOf(col.T) == eval.PhysicalDec && k.V.Narrow() != nil:
+		v = k.V.Narrow()[0]
+	case eval.PhysicalOf(col.T) == eval.PhysicalFloat && eval.PhysicalOf(k.V.Typ) == eval.PhysicalFloat:
+		v = kern.Rank(k.V.Floats[0])
+	default:
+		return nil
+	}
+
+	return rangeOf(c.Op, v)
+}
+
+func rangeOf(op expr.Op, v int64) *valueSpan {
+	none := &valueSpan{1, 0}
+	switch op {
+	case expr.Eq:
+		return &valueSpan{v, v}
+	case expr.Le:
+		return &valueSpan{math.MinInt64, v}
+	case expr.Ge:
+		return &valueSpan{v, math.MaxInt64}
+	case expr.Lt:
+		if v == math.MinInt64 {
+			return none
+		}
+		return &valueSpan{math.MinInt64, v - 1}
+	case expr.Gt:
+		if v == math.MaxInt64 {
+			return none
+		}
+		return &valueSpan{v + 1, math.MaxInt64}
+	}
+
+	return nil
+}
+
+// tryStored clears the bits of rows that do not pass, and reports whether the stored column
+// was enough to decide. It never fails for values that evaluation row by row would accept.
+func (c *conjunct) tryStored(b *eval.Batch, masks []kern.Mask) bool {
+	if len(c.slots) != 1 {
+		return false
+	}
+
+	col := b.Cols[c.slots[0]].Enc
+	switch {
+	case col == nil:
+		return false
+	case c.span != nil && col.Floats() != nil:
+		col.Floats().Within(masks, c.span.lo, c.span.hi)
+		dropNulls(masks, col)
+		return true
+	case c.span != nil && col.Ints() != nil:
+		col.Ints().Within(masks, c.span.lo, c.span.hi)
+		dropNulls(masks, col)
+		return true
+	case c.among != nil && col.Ints() != nil:
+		c.among.Keep(masks, col.Ints())
+		dropNulls(masks, col)
+		return true
+	}
+
+	codes := eval.CodesOf(&b.Cols[c.slots[0]])
+	if codes == nil {
+		return c.find != nil && c.findPlain(col, masks)
+	}
+
+	set, ok := c.passing(b, &b.Cols[c.slots[0]])
+	if !ok {
+		return false
+	}
+
+	nullPasses := false
+	ok = true
+	if _, nulls := col.Validity(); nulls > 0 {
+		nullPasses, ok = c.tryNull(b, b.Cols[c.slots[0]].Typ)
+	}
+
+	if ok {
+		keepCodes(masks, col, codes, set, nullPasses)
+	}
+
+	return ok
+}
+
+// amongOf returns a condition that looks for the values of a column in a set, or nil for others.
+func amongOf(n eval.Node) *eval.AmongNode {
+	if a, ok := n.(*eval.AmongNode); ok {
+		if _, isCol := a.X.(*eval.ColNode); isCol {
+			return a
+		}
+	}
+	return nil
+}
+
+// textFind clears the bits of rows whose text does not match.
+type textFind func(t kern.Text, found []kern.Mask)
+
+// findOf returns a fast search for conditions on a text column: equality, prefix, suffix or
+// substring. It returns nil for others.
+func findOf(n eval.Node) textFind {
+	var wanted []byte
+	switch n := n.(type) {
+	case *eval.CmpNode:
+		_, isCol := n.X.(*eval.ColNode)
+		k, isConst := n.Y.(*eval.ConstNode)
+		if !isCol || !isConst || n.Op != expr.Eq || eval.PhysicalOf(k.V.Typ) != eval.PhysicalStr || k.V.Null(0) {
+			return nil
+		}
+		wanted = []byte(k.V.Strs[0])
+		return func(t kern.Text, found []kern.Mask) { t.Equal(found, wanted) }
+	case *eval.LikeNode:
+		if _, isCol := n.X.(*eval.ColNode); !isCol || n.Fold {
+			return nil
+		}
+		return findPattern(n.Pattern)
+	}
+
+	return nil
+}
+
+// findPattern returns the search for common LIKE patterns, or nil.
+func findPattern(p eval.Pattern) textFind {
+	shape := ""
+	var text []byte
+	for _, s := range p {
+		if s.Wild != 0 {
+			shape += string(s.Wild)
+			continue
+		}
+		shape += "x"
+		text = []byte(s.Text)
+	}
+
+	switch shape {
+	case "x":
+		return func(t kern.Text, found []kern.Mask) { t.Equal(found, text) }
+	case "x%":
+		return func(t kern.Text, found []kern.Mask) { t.HasPrefix(found, text) }
+	case "%x":
+		return func(t kern.Text, found []kern.Mask) { t.HasSuffix(found, text) }
+	case "%x%":
+		return func(t kern.Text, found []kern.Mask) { t.Contains(found, text) }
+	}
+
+	return nil
+}
+
+// findPlain searches a column without a dictionary.
+func (c *conjunct) findPlain(col *format.Column, masks []kern.Mask) bool {
+	text, ok := col.Text().Search()
+	if !ok {
+		return false
+	}
+	c.find(text, masks)
+	dropNulls(masks, col)
+	return true
+}
+
+// passing returns the values of a column's dictionary that pass. A dictionary shared by all
+// blocks of a segment is evaluated once, unless this block has few of its values.
+func (c *conjunct) passing(b *eval.Batch, col *eval.Column) (eval.Bits, bool) {
+	const few = 16 // fewer than 1/16 of the values
+	if col.Shared == nil || col.Distinct < col.Shared.Len()/few {
+		values, _ := eval.DictionaryOf(col)
+		return c.tryAll(b, values)
+	}
+	known := c.tried.Load()
+	if known == nil || known.of != col.Shared {
+		passes, ok := c.tryAll(b, eval.SharedValues(col.Typ, col.Shared, nil))
+		known = &triedTexts{col.Shared, passes, ok}
+		c.tried.Store(known)
+	}
+	if !known.ok || col.Numbers == nil {
+		return known.passes, known.ok
+	}
+	return eval.Fill(len(col.Numbers), func(i int) bool { return known.passes.Has(int(col.Numbers[i])) }), true
+}
+
+// tryAll returns the values that pass. It reports false for an error, because an earlier
+// condition may exclude that value; then the rows must be evaluated.
+func (c *conjunct) tryAll(b *eval.Batch, values *eval.Vec) (eval.Bits, bool) {
+	one := &eval.Batch{N: values.N, Cols: make([]eval.Column, len(b.Cols))}
+	one.Cols[c.slots[0]].Vec = values
+	v, err := c.node.Eval(one, nil)
+	if err != nil {
+		return nil, false
+	}
+	return v.Truth(), true
+}
+
+func (c *conjunct) tryNull(b *eval.Batch, t arrow.DataType) (passes, ok bool) {
+	set, ok := c.tryAll(b, eval.Nulls(t, 1))
+	return ok && set.Has(0), ok
+}
+
+// keepCodes clears the bits of rows whose codes are not in set, and those of nulls unless they
+// pass.
+func keepCodes(masks []kern.Mask, col *format.Column, codes *codec.Ints, set eval.Bits, nullPasses bool) {
+	if !nullPasses {
+		codes.In(masks, set)
+		dropNulls(masks, col)
+		return
+	}
+	before := slices.Clone(masks)
+	codes.In(masks, set)
+	dropNulls(masks, col)
+	for k := range before {
+		onlyNulls(col, &before[k], k)
+	}
+	kern.OrMasks(masks, before)
+}
+
+// dropNulls clears the bits of nulls.
+func dropNulls(masks []kern.Mask, col *format.Column) {
+	if _, nulls := col.Validity(); nulls > 0 {
+		for k := range masks {
+			dropNullsOf(col, &masks[k], k)
+		}
+	}
+}
+
+// dropNullsOf clears the bits of nulls in m, the mask of vector k.
+func dropNullsOf(col *format.Column, m *kern.Mask, k int) {
+	if valid, nulls := col.Validity(); nulls > 0 {
+		own := maskOf(valid, k)
+		m.And(&own)
+	}
+}
+
+// onlyNulls clears the bits of all rows except nulls in m, the mask of vector k.
+func onlyNulls(col *format.Column, m *kern.Mask, k int) {
+	valid, _ := col.Validity()
+	own := maskOf(valid, k)
+	m.AndNot(&own)
+}
+
+// maskOf returns the mask of vector k in a bitmap.
+func maskOf(bitmap []byte, k int) (m kern.Mask) {
+	for w := range m {
+		m[w] = wordAt(bitmap, (k*kern.MaskWords+w)*8)
+	}
+	return m
+}
+
+// wordAt returns eight bytes of a bitmap, with zeros after its end.
+func wordAt(b []byte, at int) (word uint64) {
+	if at+8 <= len(b) {
+		return binary.LittleEndian.Uint64(b[at:])
+	}
+	if at >= len(b) {
+		return 0
+	}
+	for i, x := range b[at:min(at+8, len(b))] {
+		word |= uint64(x) << (8 * i)
+	}
+	return word
+}

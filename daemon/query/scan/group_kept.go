@@ -1,0 +1,103 @@
+package scan
+
+import (
+	"sync"
+
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/format"
+)
+
+// keptPartials lets workers add the rows of many blocks to the same groups. For
+//
+//	SELECT supplier, mode, sum(qty) FROM t GROUP BY supplier, mode ORDER BY supplier, mode
+//
+// with 70,000 groups and two workers, two partials are merged at the end, instead of one for each block. This
+// needs aggregates and groups that do not depend on the order of the blocks.
+//
+// It is safe for concurrent use. A partial belongs to one worker from take to put.
+type keptPartials struct {
+	p       *Plan
+	budget  *quota.Query
+	maxSize int64 // of a partial; 0: none is kept
+
+	mu        sync.Mutex
+	free      []keptPartial
+	pointless bool // most rows have a group of their own
+}
+
+// keptPartial is a partial with its size in bytes, which the budget has counted.
+type keptPartial struct {
+	part *partial
+	size int64
+	rows int
+}
+
+// maxKeptSize is about the part of a processor's cache that a worker has for itself. A larger partial is not faster than
+// one for each block.
+const maxKeptSize = 32 << 20
+
+func newKeptPartials(p *Plan, b *quota.Query) *keptPartials {
+	k := &keptPartials{p: p, budget: b}
+	if p.vectorAgg != nil && p.vectorAgg.anyOrder && len(p.keys) > 0 {
+		k.maxSize = min(maxKeptSize, heldBytes(p)/int64(b.Workers()))
+	}
+	return k
+}
+
+// take returns a partial for the rows of a block.
+func (k *keptPartials) take() keptPartial {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	last := len(k.free) - 1
+	if last < 0 {
+		part := k.p.newPartial()
+		part.groups.byRow = k.pointless
+		return keptPartial{part: part}
+	}
+	kept := k.free[last]
+	k.free = k.free[:last]
+	return kept
+}
+
+// put keeps a partial for the next block, after so many rows were added. If the partial is too large, put returns it as the result
+// of this block.
+func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
+	kept.rows += rows
+	size := kept.part.Bytes()
+	if size > k.maxSize || kept.part.groups.byRow || k.budget.Crowded() {
+		k.budget.Hold(-kept.size)
+		k.evaluate(kept)
+		return kept.part.asResult()
+	}
+
+	k.budget.Hold(size - kept.size)
+	kept.size = size
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.free = append(k.free, kept)
+	return nil
+}
+
+// evaluate decides whether the next blocks are grouped before they are merged. Sums of floats must be, because they depend on the order
+// of the additions.
+func (k *keptPartials) evaluate(kept keptPartial) {
+	if k.p.vectorAgg == nil || kept.rows < format.BlockRows/2 || 2*kept.part.groups.n < kept.rows {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.pointless = true
+}
+
+// rest yields the partials that are left after the last block. It reports false if yield did.
+func (k *keptPartials) rest(yield func(*blockResult, error) bool) bool {
+	for _, kept := range k.free {
+		result := kept.part.asResult()
+		result.nth = len(k.p.segments) - 1
+		if !yield(result, nil) {
+			return false
+		}
+		k.budget.Hold(-kept.size)
+	}
+	return true
+}

@@ -1,0 +1,69 @@
+package scan
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/format"
+)
+
+// numberGroup is a group of TestKeptPartials.
+type numberGroup struct {
+	a, b, count, sum int64
+}
+
+func (g numberGroup) String() string { return fmt.Sprintf("%d|%d|%d|%d", g.a, g.b, g.count, g.sum) }
+
+// TestKeptPartials groups blocks whose keys are too far apart for vectorized aggregation. The reference is a map.
+func TestKeptPartials(t *testing.T) {
+	const rows = 4*format.BlockRows + 99
+	for _, distinct := range []int64{40, 9_000, 400_000} { // the last one has about as many groups as rows
+		l := newLake(t, "a int64", "b int64", "n int64")
+		l.cache = format.NewCache(64 << 20)
+		rng := rand.New(rand.NewPCG(3, uint64(distinct)))
+		b := array.NewRecordBuilder(eval.Mem, l.snap.Schema.Arrow())
+		places := map[[2]int64]int{}
+		var groups []numberGroup
+		for range rows {
+			key := [2]int64{rng.Int64N(distinct) * 100_003, rng.Int64N(3)}
+			n := rng.Int64N(1000) - 100
+			at, ok := places[key]
+			if !ok {
+				at = len(groups)
+				places[key] = at
+				groups = append(groups, numberGroup{a: key[0], b: key[1]})
+			}
+			groups[at].count++
+			groups[at].sum += n
+			for i, v := range []int64{key[0], key[1], n} {
+				b.Field(i).(*array.Int64Builder).Append(v)
+			}
+		}
+		l.addAll(t, slices.Values([]arrow.RecordBatch{b.NewRecordBatch()}), format.Options{})
+
+		byKey := slices.SortedFunc(slices.Values(groups), func(x, y numberGroup) int { return cmp.Or(cmp.Compare(x.a, y.a), cmp.Compare(x.b, y.b)) })
+		bySum := slices.SortedStableFunc(slices.Values(byKey), func(x, y numberGroup) int { return cmp.Compare(y.sum, x.sum) })
+		for query, want := range map[string][]numberGroup{
+			"":                                  groups,
+			"ORDER BY a, b":                     byKey,
+			"ORDER BY total DESC, a, b LIMIT 9": bySum[:9],
+		} {
+			for _, opts := range []Options{{}, {MemoryBytes: 100 << 20, Pool: NewPool(400<<20, 4)}, {Pool: NewPool(1<<30, 1)}} {
+				query := "SELECT a, b, count(*), sum(n) AS total FROM t GROUP BY a, b " + query
+				got, err := l.query(parse(t, query), opts)
+				if err != nil {
+					t.Fatalf("%s: %v", query, err)
+				}
+				if text := eval.Convert(want, numberGroup.String); !slices.Equal(got, text) {
+					t.Fatalf("%d keys: %s\n got %d rows: %q\nwant %d rows: %q", distinct, query, len(got), clip(got), len(text), clip(text))
+				}
+			}
+		}
+	}
+}

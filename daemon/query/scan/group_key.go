@@ -1,0 +1,264 @@
+package scan
+
+import (
+	"math"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/format/codec"
+)
+
+// rowKey is one key of GROUP BY for some rows: integers, or codes. For
+//
+//	country   FR  DE  FR  null
+//
+// the codes are 1, 0, 1, 2 with a dictionary of DE and FR. The code after the last stands for
+// null.
+type rowKey struct {
+	ints   []int64 // by row
+	valid  eval.Bits
+	lo, hi int64 // the range of ints
+
+	codes   []int32            // by row; instead of ints
+	values  *eval.Vec          // by code, unless shared is set
+	shared  *codec.SharedTexts // the dictionary of the segment, if it has one
+	places  []uint32           // by code: its number in shared; nil: they are equal
+	numbers []int32            // by code: its number in the query; nil: codes are numbers
+}
+
+// rowKeysOf returns the keys of the rows of s.
+func rowKeysOf(p *Plan, s *selection) ([]rowKey, error) {
+	keys := make([]rowKey, len(p.keys))
+	for i, n := range p.keys {
+		var ok bool
+		keys[i], ok = codedKey(n, s)
+		if ok {
+			continue
+		}
+		v, err := n.Eval(s.Batch, nil)
+		if err != nil {
+			return nil, err
+		}
+		keys[i] = keyOfVec(v.Expand())
+	}
+	return keys, nil
+}
+
+// codedKey returns a column of texts that is stored as a dictionary.
+func codedKey(n eval.Node, s *selection) (k rowKey, ok bool) {
+	col, ok := n.(*eval.ColNode)
+	if !ok || s.Cols[col.Slot].Enc == nil || eval.PhysicalOf(n.Typ()) != eval.PhysicalStr {
+		return k, false
+	}
+
+	c := &s.Cols[col.Slot]
+	codes := eval.CodesOf(c)
+	if codes == nil {
+		return k, false
+	}
+
+	k.shared = c.Shared
+	k.places = c.Numbers
+	if k.shared == nil {
+		k.values, _ = eval.DictionaryOf(c)
+	}
+
+	null := int32(c.Distinct)
+	k.codes = eval.Convert(eval.ReadInts(codes, s.Rows), func(c int64) int32 { return int32(c) })
+	if valid := eval.ValidRows(c.Enc, s.Rows); valid != nil {
+		for row := range k.codes {
+			if !valid.Has(row) {
+				k.codes[row] = null
+			}
+		}
+	}
+	return k, true
+}
+
+// keyOfVec returns a column, which is not a constant, as a key.
+func keyOfVec(v *eval.Vec) rowKey {
+	if eval.PhysicalOf(v.Typ) != eval.PhysicalInt {
+		return codesOfVec(v)
+	}
+	k := rowKey{ints: v.Ints, valid: v.Valid}
+	if k.ints == nil {
+		k.ints = []int64{}
+	}
+	k.lo, k.hi = rangeOfValid(k.ints, k.valid)
+	return k
+}
+
+// codesOfVec numbers the distinct values of a column.
+func codesOfVec(v *eval.Vec) rowKey {
+	var distinct eval.VecKeys
+	first := []int32{}
+	k := rowKey{codes: make([]int32, v.N)}
+	distinct.Number(k.codes, v, func(row int) { first = append(first, int32(row)) })
+	k.values = v.Pick(first)
+	return k
+}
+
+// distinct returns a key of integers as codes.
+func (k *rowKey) distinct() rowKey {
+	return codesOfVec(&eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(k.ints), Ints: k.ints, Valid: k.valid})
+}
+
+// rangeOfValid returns the smallest and the largest value that is not null. Without values, lo
+// is greater than hi.
+func rangeOfValid(ints []int64, valid eval.Bits) (lo, hi int64) {
+	if valid == nil {
+		return eval.RangeOfInts(ints)
+	}
+	lo = math.MaxInt64
+	hi = math.MinInt64
+	for i, v := range ints {
+		if valid.Has(i) {
+			lo = min(lo, v)
+			hi = max(hi, v)
+		}
+	}
+	return lo, hi
+}
+
+// addDigits appends the digit of each row to its packed key.
+func (k *rowKey) addDigits(packed []int64, d packedDigit) {
+	size := int64(d.size)
+	switch {
+	case k.ints != nil && k.valid != nil:
+		for row, v := range k.ints {
+			digit := int64(0)
+			if k.valid.Has(row) {
+				digit = v - d.low + 1
+			}
+			packed[row] = packed[row]*size + digit
+		}
+	case k.ints != nil:
+		for row, v := range k.ints {
+			packed[row] = packed[row]*size + v - d.low + 1
+		}
+	case k.numbers != nil:
+		for row, c := range k.codes {
+			packed[row] = packed[row]*size + int64(k.numbers[c])
+		}
+	default:
+		for row, c := range k.codes {
+			packed[row] = packed[row]*size + int64(c)
+		}
+	}
+}
+
+// keyNumbers numbers the values that a query has met of a key.
+type keyNumbers struct {
+	values eval.VecKeys
+	column *eval.ColumnBuilder            // by number
+	shared map[*codec.SharedTexts][]int32 // by number in a dictionary: the number here, plus one; 0: none yet
+}
+
+func newKeyNumbers(t arrow.DataType) keyNumbers {
+	return keyNumbers{column: eval.NewColumnBuilder(t), shared: map[*codec.SharedTexts][]int32{}}
+}
+
+func (n *keyNumbers) count() int { return n.column.V.N }
+
+func (n *keyNumbers) bytes() int64 {
+	total := n.column.Bytes + n.values.Bytes()
+	for _, numbers := range n.shared {
+		total += 4 * int64(len(numbers))
+	}
+	return total
+}
+
+// number sets the numbers of the codes that rows have.
+func (n *keyNumbers) number(k *rowKey) {
+	switch {
+	case k.shared != nil:
+		n.numberShared(k)
+	case k.values != nil:
+		n.numberValues(k)
+	}
+}
+
+// numberValues numbers the distinct values of a block. All of them have rows, or there are few.
+func (n *keyNumbers) numberValues(k *rowKey) {
+	v := k.values
+	null := int32(v.N)
+	for _, c := range k.codes {
+		if c == null {
+			v = withNull(v)
+			break
+		}
+	}
+	k.numbers = make([]int32, v.N)
+	n.add(k.numbers, v)
+}
+
+// withNull returns the texts of v, and null.
+func withNull(v *eval.Vec) *eval.Vec {
+	return &eval.Vec{Typ: v.Typ, N: v.N + 1, Strs: append(slices.Clone(v.Strs), ""), Valid: eval.Fill(v.N+1, func(i int) bool { return i < v.N })}
+}
+
+// numberShared looks up the numbers of a dictionary that many blocks have. It adds only texts
+// that have rows, because a filter may leave few of thousands.
+func (n *keyNumbers) numberShared(k *rowKey) {
+	texts := k.shared.Texts()
+	known := n.shared[k.shared]
+	if known == nil {
+		known = make([]int32, len(texts)+1) // the last one is null
+		n.shared[k.shared] = known
+	}
+
+	size := len(texts)
+	if k.places != nil {
+		size = len(k.places)
+	}
+	k.numbers = resized(k.numbers, size+1)
+	clear(k.numbers)
+	for _, c := range k.codes {
+		if k.numbers[c] == 0 {
+			place := len(texts)
+			switch {
+			case int(c) == size:
+			case k.places != nil:
+				place = int(k.places[c])
+			default:
+				place = int(c)
+			}
+			if known[place] == 0 {
+				known[place] = n.addText(texts, place) + 1
+			}
+			k.numbers[c] = known[place]
+		}
+	}
+	for c := range k.numbers {
+		k.numbers[c]--
+	}
+}
+
+// addText returns the number of a text, or of null after the last text.
+func (n *keyNumbers) addText(texts []string, place int) int32 {
+	v := &eval.Vec{Typ: n.column.V.Typ, N: 1, Strs: []string{""}}
+	if place < len(texts) {
+		v.Strs[0] = texts[place]
+	} else {
+		v.Valid = eval.NewBits(1)
+	}
+	number := []int32{0}
+	n.add(number, v)
+	return number[0]
+}
+
+// add sets out to the numbers of the values of v, and copies those that are new.
+func (n *keyNumbers) add(out []int32, v *eval.Vec) {
+	if v.Small != nil {
+		v = &eval.Vec{Typ: v.Typ, N: v.N, Valid: v.Valid, Decs: v.Decimals()}
+	}
+	isText := eval.PhysicalOf(n.column.V.Typ) == eval.PhysicalStr
+	n.values.Number(out, v, func(row int) {
+		if isText && !v.Null(row) {
+			n.column.AppendText(n.values.Text(out[row]))
+		} else {
+			n.column.AppendAt(v, row)
+		}
+	})
+}

@@ -1,0 +1,293 @@
+package scan
+
+import (
+	"math/bits"
+	"slices"
+	"sync"
+
+	"github.com/tarnlake/tarn/daemon/query/eval"
+)
+
+// keyPacker packs the keys of a row into one integer, the same in all blocks of a query. So groups
+// are found and merged without a look at the values. For
+//
+//	GROUP BY country, qty
+//
+// with quantities from 1 to 50 and two digits, one for each key:
+//
+//	row             0     1     2
+//	country         FR    DE    FR
+//	first digit     0     1     0      the number of the value, in the order in which the query met it
+//	qty             7     null  50
+//	second digit    7     0     50     the place in the range from 1 to 50, and 0 for null
+//	packed key      7     51    50     first digit * 51 + second digit
+//
+// It is safe for concurrent use.
+type keyPacker struct {
+	mu     sync.Mutex
+	keys   []keyNumbers
+	layout *packedLayout // replaced when it becomes too small
+	full   bool          // the keys have too many combinations
+
+	next []packedDigit // memory for fit
+}
+
+// packedLayout says how digits make packed keys. It does not change.
+type packedLayout struct {
+	digits []packedDigit
+	nth    int // of the layouts of the query
+}
+
+// packedDigit is the digit of a key, from 0 to size-1.
+type packedDigit struct {
+	size   uint64
+	ranged bool  // the digit is the place of an integer in a range, else the number of a value
+	low    int64 // the integer with digit 1
+}
+
+const (
+	maxPacked = 1 << 62 // the largest number of combinations
+
+	// maxPackedKeys is the largest number of keys that are packed. More keys rarely fit, and to find that out takes memory
+	// for each of them.
+	maxPackedKeys = 8
+)
+
+// newKeyPacker returns nil for a plan without keys.
+func newKeyPacker(p *Plan) *keyPacker {
+	if len(p.keys) == 0 {
+		return nil
+	}
+	packer := &keyPacker{layout: &packedLayout{digits: make([]packedDigit, len(p.keys))}, full: len(p.keys) > maxPackedKeys}
+	for i, n := range p.keys {
+		packer.keys = append(packer.keys, newKeyNumbers(n.Typ()))
+		packer.layout.digits[i].ranged = eval.PhysicalOf(n.Typ()) == eval.PhysicalInt
+	}
+	return packer
+}
+
+// fits reports whether there was room for all combinations so far.
+func (p *keyPacker) fits() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.full
+}
+
+// pack returns the packed keys of n rows, in the memory of dst if that is large enough. The layout is nil if
+// there are too many combinations.
+func (p *keyPacker) pack(dst []int64, keys []rowKey, n int) ([]int64, *packedLayout) {
+	layout := p.fit(keys)
+	for layout != nil && !layout.matches(keys) {
+		for i := range keys {
+			if !layout.digits[i].ranged && keys[i].ints != nil {
+				keys[i] = keys[i].distinct()
+			}
+		}
+		layout = p.fit(keys)
+	}
+
+	if layout == nil {
+		return nil, nil
+	}
+
+	packed := cleared(dst, n)
+	for i := range keys {
+		keys[i].addDigits(packed, layout.digits[i])
+	}
+	return packed, layout
+}
+
+// matches reports whether all keys have the form that their digits need.
+func (l *packedLayout) matches(keys []rowKey) bool {
+	for i, d := range l.digits {
+		if d.ranged != (keys[i].ints != nil) {
+			return false
+		}
+	}
+	return true
+}
+
+// fit numbers the values of keys, and returns a layout with room for them. It returns nil if
+// there is none.
+func (p *keyPacker) fit(keys []rowKey) *packedLayout {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.full {
+		return nil
+	}
+
+	next := append(p.next[:0], p.layout.digits...)
+	p.next = next
+	for i := range keys {
+		if next[i].ranged {
+			next[i].coverRange(&keys[i])
+		} else if keys[i].ints == nil {
+			p.keys[i].number(&keys[i])
+			next[i].coverNumbers(p.keys[i].count())
+		}
+	}
+
+	for !digitsFit(next) {
+		widest := widestRange(next)
+		if widest < 0 {
+			p.full = true
+			return nil
+		}
+		next[widest] = packedDigit{}
+	}
+
+	if !slices.Equal(next, p.layout.digits) {
+		p.layout = &packedLayout{digits: slices.Clone(next), nth: p.layout.nth + 1}
+	}
+	return p.layout
+}
+
+// digitsFit reports whether a packed key has space for all combinations.
+func digitsFit(digits []packedDigit) bool {
+	product := uint64(1)
+	for _, d := range digits {
+		high, low := bits.Mul64(product, max(1, d.size))
+		if high != 0 || low > maxPacked {
+			return false
+		}
+		product = low
+	}
+	return true
+}
+
+// widestRange returns the index of the largest digit that is a range, or -1. Its values can be
+// numbered instead, which takes longer but needs less room.
+func widestRange(digits []packedDigit) int {
+	widest := -1
+	for i, d := range digits {
+		if d.ranged && (widest < 0 || d.size > digits[widest].size) {
+			widest = i
+		}
+	}
+	return widest
+}
+
+// coverRange makes room for the integers of a key. If there was some before, it makes twice as
+// much, because the next block often continues in the same direction.
+func (d *packedDigit) coverRange(k *rowKey) {
+	lo := k.lo
+	hi := k.hi
+	switch {
+	case lo > hi: // only nulls
+		d.size = max(d.size, 1)
+		return
+	case d.size > 1:
+		old := int64(d.size) - 2
+		if lo >= d.low && hi <= d.low+old {
+			return
+		}
+		if lo < d.low && d.low-old < d.low {
+			lo = min(lo, d.low-old)
+		}
+		if hi > d.low+old && d.low+2*old > d.low {
+			hi = max(hi, d.low+2*old)
+		}
+		lo = min(lo, d.low)
+		hi = max(hi, d.low+old)
+	}
+
+	d.low = lo
+	d.size = uint64(hi) - uint64(lo)
+	if d.size >= maxPacked {
+		d.size = maxPacked + 1 // does not fit any packed key
+		return
+	}
+	d.size += 2
+}
+
+// coverNumbers makes room for so many numbers.
+func (d *packedDigit) coverNumbers(count int) {
+	switch {
+	case uint64(count) <= d.size:
+	case d.size == 0:
+		d.size = uint64(count)
+	default:
+		d.size = 2 * uint64(count)
+	}
+}
+
+// repack converts packed keys to the newest layout.
+func (p *keyPacker) repack(packed []int64, from *packedLayout) ([]int64, *packedLayout) {
+	return p.pack(nil, from.unpack(packed), len(packed))
+}
+
+// unpack returns the keys that were packed.
+func (l *packedLayout) unpack(packed []int64) []rowKey {
+	keys := make([]rowKey, len(l.digits))
+	rest := slices.Clone(packed)
+	for i := len(keys) - 1; i >= 0; i-- {
+		d := &l.digits[i]
+		own := make([]int64, len(packed))
+		if i == 0 {
+			copy(own, rest)
+		} else {
+			size := int64(d.size)
+			for row, left := range rest {
+				rest[row] = left / size
+				own[row] = left % size
+			}
+		}
+		keys[i] = d.keyOf(own)
+	}
+	return keys
+}
+
+// keyOf returns the key with the given digits, whose memory it uses.
+func (d *packedDigit) keyOf(digits []int64) rowKey {
+	if !d.ranged {
+		return rowKey{codes: eval.Convert(digits, func(n int64) int32 { return int32(n) })}
+	}
+
+	k := rowKey{ints: digits}
+	if slices.Contains(digits, 0) {
+		k.valid = eval.Fill(len(digits), func(i int) bool { return digits[i] != 0 })
+	}
+	for i := range digits {
+		digits[i] += d.low - 1
+	}
+	k.lo, k.hi = rangeOfValid(k.ints, k.valid)
+	return k
+}
+
+// values returns packed keys as columns.
+func (p *keyPacker) values(packed []int64, from *packedLayout) []*eval.Vec {
+	keys := from.unpack(packed)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	out := make([]*eval.Vec, len(keys))
+	for i, k := range keys {
+		if from.digits[i].ranged {
+			out[i] = &eval.Vec{Typ: p.keys[i].column.V.Typ, N: len(packed), Valid: k.valid, Ints: k.ints}
+		} else {
+			out[i] = p.keys[i].column.Vec().Pick(k.codes)
+		}
+	}
+	return out
+}
+
+// noKeys returns the keys of no row.
+func (p *keyPacker) noKeys() []*eval.Vec {
+	out := make([]*eval.Vec, len(p.keys))
+	for i := range p.keys {
+		out[i] = &eval.Vec{Typ: p.keys[i].column.V.Typ}
+	}
+	return out
+}
+
+// Bytes returns the memory of the numbered values, about.
+func (p *keyPacker) Bytes() (n int64) {
+	if p == nil {
+		return 0
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := range p.keys {
+		n += p.keys[i].bytes()
+	}
+	return n
+}

@@ -1,0 +1,256 @@
+// Package scan answers a query over one snapshot of one table. New binds the query and
+// leaves out segments, Plan.Run reads the others block by block in parallel, and
+// Plan.RunExchange does the same with several nodes. For
+//
+//	SELECT country, sum(qty) FROM t WHERE day > DATE '2025-01-01' GROUP BY country
+//
+// the steps, and the files to start with, are:
+//
+//	compile.go            names and types; the columns that each step needs
+//	prune.go              leaves out segments, by partitions and zone maps in the catalog
+//	blocks.go             leaves out blocks, by zone maps and indexes; reads columns
+//	filter.go             evaluates WHERE: applyFilter keeps the rows of a block that pass
+//	block_result.go       computes the output rows, or the groups, of a block
+//	group.go, agg.go      groups and aggregates; agg_vector.go is the fast path
+//	run.go                merges the block results in the order of the table
+//	sort.go, topn.go      ORDER BY, without and with a small LIMIT
+//	slices.go, quota      limits of memory and time, for one block and for all queries
+//	exchange_gather.go    divides the segments among nodes, and merges what they return
+//
+// A new SQL function goes into package eval, file call.go. A new aggregate function goes
+// into agg.go: see aggregate and aggSpec.
+//
+// The order of the result is that of the table: its segments, and the rows in them.
+// Groups are in the order of their first row, and ORDER BY keeps this order among equal
+// keys. The result does not depend on the number of workers, not even in the last digit of
+// a sum of floats.
+//
+// The package does not know where segments are stored (see Opener), and no SQL text.
+package scan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"runtime"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Opener opens segments. It may return the same reader many times; the scan does not close
+// readers. It must be safe for concurrent use.
+type Opener interface {
+	OpenSegment(ctx context.Context, seg *catalog.Segment) (*format.Reader, error)
+}
+
+// Pool has the workers and the memory that all queries of a node share.
+type Pool = quota.Pool
+
+// NewPool returns a pool with a memory limit in bytes, and the number of tasks that may run at
+// the same time.
+func NewPool(limit int64, workers int) *Pool { return quota.NewPool(limit, workers) }
+
+// Options are the limits of one query. Zero values select the defaults.
+type Options struct {
+	MemoryBytes int64           // limit for groups, rows to sort and waiting results; default 256 MiB
+	Pool        *Pool           // shared by all queries; default: a new one without a limit, with a worker for each CPU
+	User        string          // who shares the pool with other users
+	Evict       func(error)     // see quota.Config
+	Meter       *progress.Meter // of the rows that were read; nil: none
+	BatchRows   int             // maximum rows in a batch of the result; default 16,384
+	SliceRows   int             // maximum rows that a worker processes at once; default: by the memory that they need
+	NoPrune     bool            // read every block, without zone maps and indexes; for tests
+
+	SkipArchived bool // leave out rows that are in vaults; otherwise they are an ArchivedError
+}
+
+const (
+	defaultMemoryBytes = 256 << 20
+	defaultBatchRows   = 16 << 10
+)
+
+func (o Options) withDefaults() Options {
+	if o.Pool == nil {
+		o.Pool = NewPool(math.MaxInt64, runtime.GOMAXPROCS(0))
+	}
+	if o.MemoryBytes <= 0 {
+		o.MemoryBytes = defaultMemoryBytes
+	}
+	if o.BatchRows <= 0 {
+		o.BatchRows = defaultBatchRows
+	}
+	return o
+}
+
+// Plan is a query that is bound to a snapshot. It is immutable, may be run many times, and is
+// safe for concurrent use.
+type Plan struct {
+	snap *catalog.Snapshot
+	q    *expr.Query
+	opts Options
+
+	inputs    []input                // columns of the table that are read, by slot
+	fields    [forOutput + 1][]int32 // ids of the columns that are needed up to each step
+	filter    eval.Node              // WHERE; nil: all rows
+	conjuncts []*conjunct            // the conditions that filter combines with AND
+	pred      *index.Pred            // filter for zone maps and indexes
+
+	grouped   bool
+	keys      []eval.Node // GROUP BY, over the inputs
+	keyPacker *keyPacker  // of keys; nil without keys
+	aggs      []*aggSpec
+	vectorAgg *vectorAggPlan // see agg_vector.go; nil: not possible
+	having    eval.Node      // over keys and aggregates
+	items     []eval.Node    // output columns, over the inputs, or over keys and aggregates
+	labels    []string       // of keys and aggregates, for Explain
+	order     []orderKey
+	orderBy   []string // the same as text
+	topKey    *topKey  // see newTopKey
+	limit     int64    // math.MaxInt64: none
+	offset    int64
+	schema    *arrow.Schema
+	segments  []*catalog.Segment // left after pruning, in the order of the table
+	pruned    pruneCount
+	older     map[int]olderTypes // by schema of the segment
+
+	places map[*catalog.Segment]int // in the snapshot, for row ids
+}
+
+// input is a column that the query reads, and the first step that needs it.
+type input struct {
+	field schema.Field
+	step  step
+	bare  bool // only used as an output column, unchanged
+	kept  bool // used for the output, which may share its memory
+}
+
+// step is when a column is read. If no row of a block is left before a step, the columns of
+// that step are not read.
+type step uint8
+
+const (
+	forFilter step = iota
+	forTop         // the first key of ORDER BY, which removes most rows if there is a LIMIT
+	forOrder
+	forOutput
+)
+
+// orderKey is one key of ORDER BY.
+type orderKey struct {
+	n                eval.Node
+	desc, nullsFirst bool
+}
+
+// Version returns the version of the table that the plan reads.
+func (p *Plan) Version() catalog.TableVersion {
+	return catalog.TableVersion{Table: p.snap.ID, Version: p.snap.Version}
+}
+
+// Segments returns the segments that the query may read. The caller must not change them.
+func (p *Plan) Segments() []*catalog.Segment { return p.segments }
+
+// New binds q to snap, and leaves out segments by what the catalog knows of them. It does no
+// I/O, but it looks at every segment, until ctx ends. The errors are COLUMN_NOT_FOUND, INVALID_ARGUMENT for a query that is wrong,
+// UNSUPPORTED for one that Tarn cannot answer, and an ArchivedError.
+func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Options) (*Plan, error) {
+	if err := Check(q); err != nil {
+		return nil, err
+	}
+	p := &Plan{snap: snap, q: q, opts: opts.withDefaults(), limit: math.MaxInt64, offset: q.Offset}
+	if q.Limit != nil {
+		p.limit = *q.Limit
+	}
+	c := &compiler{p: p, names: eval.Resolver{Table: snap.Name, Schema: snap.Schema}, slots: map[string]int{}}
+	if err := c.compile(q); err != nil {
+		return nil, err
+	}
+	if q.Blocks != nil && (len(q.Segments) != 1 || p.grouped) {
+		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: blocks need one segment and no aggregates")
+	}
+	if q.Stored != 0 && len(q.Segments) != 1 {
+		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: stored rows need one segment")
+	}
+	numberSegments(p)
+	p.opts.SliceRows = cmp.Or(p.opts.SliceRows, sliceRows(p))
+	p.opts.BatchRows = min(p.opts.BatchRows, p.opts.SliceRows)
+	if err := p.pruneSegments(ctx); err != nil {
+		return p, err
+	}
+	return p, p.checkArchived()
+}
+
+// Check returns an error for a query that is malformed or beyond a limit, whatever the table.
+func Check(q *expr.Query) error {
+	err := expr.Check(q)
+	var large *expr.TooLarge
+	switch {
+	case errors.As(err, &large):
+		return fault.Errorf(fault.LimitExceeded, "%w", err).WithHint("split the query")
+	case err != nil:
+		return fault.Errorf(fault.InvalidArgument, "malformed query: %w", err)
+	}
+	return nil
+}
+
+// Schema returns the schema of the result.
+func (p *Plan) Schema() *arrow.Schema { return p.schema }
+
+// shown reports whether the output columns need a column.
+func (p *Plan) shown(slot int) bool {
+	return slices.ContainsFunc(p.items, func(n eval.Node) bool { return slices.Contains(eval.SlotsOf(n), slot) })
+}
+
+// markShown sets bare and kept of each input.
+func (p *Plan) markShown() {
+	worked := map[int]bool{}
+	for _, n := range p.items {
+		if _, bare := n.(*eval.ColNode); !bare {
+			for _, slot := range eval.SlotsOf(n) {
+				worked[slot] = true
+			}
+		}
+	}
+	for i, in := range p.inputs {
+		p.inputs[i].bare = in.step == forOutput && !worked[i]
+		p.inputs[i].kept = p.shown(i)
+	}
+}
+
+// listFields sets the columns that each step needs.
+func (p *Plan) listFields() {
+	for _, in := range p.inputs {
+		for s := in.step; s <= forOutput && in.field.ID != 0; s++ {
+			p.fields[s] = append(p.fields[s], in.field.ID)
+		}
+	}
+}
+
+func fieldNames(s *arrow.Schema) []string {
+	out := make([]string, s.NumFields())
+	for i, f := range s.Fields() {
+		out[i] = f.Name
+	}
+	return out
+}
+
+// window returns LIMIT plus OFFSET: how many rows of the ordered result are needed at most.
+func (p *Plan) window() int64 {
+	if p.limit > math.MaxInt64-p.offset {
+		return math.MaxInt64
+	}
+	return p.limit + p.offset
+}
+
+// isTop reports whether ORDER BY has a LIMIT small enough for topn.go.
+func (p *Plan) isTop() bool { return !p.grouped && len(p.order) > 0 && p.window() <= maxTop }

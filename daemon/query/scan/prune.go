@@ -1,0 +1,290 @@
+package scan
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// pruneCount counts the segments of the query, and those that were left out, by reason.
+type pruneCount struct{ requested, partition, zone int }
+
+// pruneSegments sets the segments to read: those of the query, except those that cannot have a
+// matching row.
+func (p *Plan) pruneSegments(ctx context.Context) error {
+	requested, err := p.requestedSegments()
+	if err != nil {
+		return err
+	}
+
+	p.findOlderTypes(requested)
+	p.pruned.requested = len(requested)
+	for _, seg := range requested {
+		switch {
+		case ctx.Err() != nil:
+			return wrapError(ctx.Err())
+		case p.opts.NoPrune:
+			p.segments = append(p.segments, seg)
+		case p.pruneBy(seg, p.partitionZones(seg)) == index.None:
+			p.pruned.partition++
+		case p.pruneBy(seg, p.catalogZones(seg)) == index.None:
+			p.pruned.zone++
+		default:
+			p.segments = append(p.segments, seg)
+		}
+	}
+
+	return nil
+}
+
+// ArchivedError says that a query needs rows which are in vaults. It has the code ARCHIVED.
+type ArchivedError struct {
+	Table    catalog.TableID
+	Segments []*catalog.Segment // that the query needs, in the order of the table
+	err      *fault.Error
+}
+
+// Error names the partitions, their size and the command that brings them back.
+func (e *ArchivedError) Error() string { return e.err.Error() }
+
+// Unwrap returns the error with its code.
+func (e *ArchivedError) Unwrap() error { return e.err }
+
+// checkArchived rejects a query that needs archived rows, or leaves them out if that is wanted.
+func (p *Plan) checkArchived() error {
+	var needed []*catalog.Segment
+	onDisks := int64(0)
+	left := make([]*catalog.Segment, 0, len(p.segments))
+	for _, seg := range p.segments {
+		if seg.IsArchived() && (p.opts.SkipArchived || !p.answeredBy(seg)) {
+			needed = append(needed, seg)
+			continue
+		}
+		onDisks += seg.LiveRows()
+		left = append(left, seg)
+	}
+	anyRows := p.filter == nil && !p.grouped && len(p.order) == 0 && onDisks >= p.window()
+	switch {
+	case len(needed) == 0:
+	case p.opts.SkipArchived || anyRows:
+		p.segments = left
+	default:
+		return &ArchivedError{p.snap.ID, needed, p.archivedError(needed)}
+	}
+	return nil
+}
+
+func (p *Plan) archivedError(needed []*catalog.Segment) *fault.Error {
+	bytes := int64(0)
+	var partitions, vaults []string
+	for _, seg := range needed {
+		bytes += seg.Archived.Bytes
+		if text := p.snap.PartitionText(seg.Partition); text != "" && !slices.Contains(partitions, text) {
+			partitions = append(partitions, text)
+		}
+		for _, v := range seg.Archived.Vaults {
+			if !slices.Contains(vaults, v) {
+				vaults = append(vaults, v)
+			}
+		}
+	}
+
+	slices.Sort(partitions)
+	what := "rows"
+	if len(partitions) > 0 {
+		what = firstOf(partitions, 3)
+	}
+	where := ""
+	if p.q.Where != nil {
+		where = fmt.Sprintf(" --where %q", p.q.Where.String())
+	}
+	return fault.Errorf(fault.Archived, "%s of table %q are archived: %s in vault %s", what, p.snap.Name, quota.SizeText(bytes), strings.Join(vaults, " and ")).
+		WithHint("bring them back: tarn tier restore %s%s --for 7d; or leave them out: --archived=skip", p.snap.Name, where)
+}
+
+// firstOf lists the first texts, as in "a, b and 7 more".
+func firstOf(texts []string, most int) string {
+	if len(texts) <= most {
+		return strings.Join(texts, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(texts[:most], ", "), len(texts)-most)
+}
+
+// requestedSegments returns the segments that the query names, or all of the snapshot.
+func (p *Plan) requestedSegments() ([]*catalog.Segment, error) {
+	if len(p.q.Segments) == 0 {
+		return p.snap.Segments(), nil
+	}
+	return p.snap.Named(p.q.Segments)
+}
+
+// zones returns the zone map of a field, and whether it is known.
+type zones func(field int32) (index.Zone, bool)
+
+// pruneBy returns whether no row, some rows or all rows of a segment may match, by zone maps
+// and its hash bucket.
+func (p *Plan) pruneBy(seg *catalog.Segment, z zones) index.Verdict {
+	return index.Prune(p.inBuckets(p.pred, seg), z)
+}
+
+// catalogZones returns the zone maps of seg in the catalog. A column that is younger than the
+// segment is null in all rows.
+func (p *Plan) catalogZones(seg *catalog.Segment) zones {
+	return func(field int32) (index.Zone, bool) {
+		if field == 0 { // a row id
+			return index.Zone{}, false
+		}
+		if s := p.snap.Schemas[seg.SchemaID]; s != nil && s.ByID(field) < 0 {
+			return index.Zone{Rows: seg.Rows, Nulls: seg.Rows}, true
+		}
+		z, ok := seg.Zones.Of(field)
+		return p.older[seg.SchemaID].zone(field, z), ok
+	}
+}
+
+// partitionZones returns the zone maps of the partition columns only. They are within the
+// bounds of the partition, because a segment has rows of one partition.
+func (p *Plan) partitionZones(seg *catalog.Segment) zones {
+	all := p.catalogZones(seg)
+	return func(field int32) (index.Zone, bool) {
+		if !slices.ContainsFunc(p.snap.PartitionBy, func(t schema.Transform) bool { return t.FieldID == field }) {
+			return index.Zone{}, false
+		}
+		return all(field)
+	}
+}
+
+// inBuckets returns pred without the values that are in another hash bucket than the rows of
+// seg. The result has the same meaning for these rows.
+func (p *Plan) inBuckets(pred *index.Pred, seg *catalog.Segment) *index.Pred {
+	if pred == nil || len(seg.Partition) != len(p.snap.PartitionBy) {
+		return pred
+	}
+	if pred.Op == index.Eq || pred.Op == index.In {
+		return p.inBucket(pred, seg)
+	}
+	if len(pred.Args) == 0 {
+		return pred
+	}
+	c := *pred
+	c.Args = make([]*index.Pred, len(pred.Args))
+	for i, a := range pred.Args {
+		c.Args[i] = p.inBuckets(a, seg)
+	}
+	return &c
+}
+
+// inBucket is inBuckets for a single comparison.
+func (p *Plan) inBucket(leaf *index.Pred, seg *catalog.Segment) *index.Pred {
+	for i, t := range p.snap.PartitionBy {
+		if t.Kind != schema.Bucket || t.FieldID != leaf.Field {
+			continue
+		}
+		keys := slices.DeleteFunc(slices.Clone(leaf.Keys), func(key []byte) bool {
+			bucket, ok := p.bucketOf(t, key)
+			return ok && bucket != seg.Partition[i]
+		})
+		leaf = &index.Pred{Op: index.In, Field: leaf.Field, Keys: keys}
+	}
+	return leaf
+}
+
+// bucketOf returns the bucket of the value with the given key.
+func (p *Plan) bucketOf(t schema.Transform, key []byte) (schema.PartitionValue, bool) {
+	i := p.snap.Schema.ByID(t.FieldID)
+	if i < 0 {
+		return schema.PartitionValue{}, false
+	}
+	v, ok := eval.VecOfKeys(p.snap.Schema.Fields[i].Type, [][]byte{bytes.Clone(key)})
+	if !ok {
+		return schema.PartitionValue{}, false
+	}
+	n := schema.NewNumbering(t)
+	if _, err := n.Codes(v.Array()); err != nil {
+		return schema.PartitionValue{}, false
+	}
+	return n.Values()[0], true
+}
+
+// A column can have had another type when a segment was written. If its index keys are still the
+// same (schema.Widens), everything about the segment is used as it is. Otherwise, for example
+// after int32 has become decimal(12,2),
+//
+//   - blocks are decoded, and their values are converted (Plan.convertColumn);
+//   - zone maps are converted, or have no bounds if the order has changed;
+//   - indexes do not answer for the column, because they have other keys.
+//
+// A merge writes the segment with the new type.
+
+// olderTypes has the types of such columns by field id: from that of the segment to the current
+// one.
+type olderTypes map[int32][]arrow.DataType
+
+// findOlderTypes sets p.older for the schemas of some segments.
+func (p *Plan) findOlderTypes(segments []*catalog.Segment) {
+	for _, seg := range segments {
+		if _, known := p.older[seg.SchemaID]; known {
+			continue
+		}
+		if p.older == nil {
+			p.older = map[int]olderTypes{}
+		}
+		p.older[seg.SchemaID] = p.olderTypesOf(seg.SchemaID)
+	}
+}
+
+func (p *Plan) olderTypesOf(schemaID int) olderTypes {
+	var older olderTypes
+	for _, in := range p.inputs {
+		types := p.snap.TypesSince(schemaID, in.field.ID)
+		if !hasOtherKeys(types, in.field.Type) {
+			continue
+		}
+		if older == nil {
+			older = olderTypes{}
+		}
+		older[in.field.ID] = types
+	}
+	return older
+}
+
+// hasOtherKeys reports whether a column of these types has other index keys in a segment than its
+// current type. Keys of float16 are those that Arrow's own conversion gives, which is wrong below
+// 2^-14; segments of earlier versions have them.
+func hasOtherKeys(types []arrow.DataType, now arrow.DataType) bool {
+	return len(types) > 0 && (types[0].ID() == arrow.FLOAT16 || !schema.Widens(types[0], now) && len(types) > 1)
+}
+
+// zone returns the zone map of a column under its current type.
+func (o olderTypes) zone(field int32, z index.Zone) index.Zone {
+	types, ok := o[field]
+	if !ok {
+		return z
+	}
+	converted, _ := index.ConvertZone(z, types...) // without bounds after an error
+	return converted
+}
+
+// indexed returns the part of a filter that the indexes of the segment can answer.
+func (o olderTypes) indexed(pred *index.Pred) *index.Pred {
+	if len(o) == 0 {
+		return pred
+	}
+	return index.WithoutFields(pred, func(field int32) bool { return o[field] != nil })
+}
+
+// zonesOf returns the zone maps of a block, and then of others of the same segment.
+func (p *Plan) zonesOf(seg *catalog.Segment, r *format.Reader, block int) blockZones {
+	return blockZones{r: r, older: p.older[seg.SchemaID], block: block}
+}

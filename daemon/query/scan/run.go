@@ -1,0 +1,280 @@
+package scan
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+)
+
+// Run yields the result in batches. A batch is valid until the next one; call Retain to keep
+// it longer. An error is the last item: CANCELED or DEADLINE_EXCEEDED if ctx ends,
+// LIMIT_EXCEEDED for too much memory, INVALID_ARGUMENT for a value that cannot be computed, or
+// an error of the Opener or a reader. When the loop ends, all work has stopped.
+func (p *Plan) Run(ctx context.Context, o Opener) iter.Seq2[arrow.RecordBatch, error] {
+	return func(yield func(arrow.RecordBatch, error) bool) {
+		for part, err := range p.RunStored(ctx, o, 0) {
+			if !yield(part.Batch, err) {
+				return
+			}
+		}
+	}
+}
+
+// wrapError adds error codes to the end of a context and to errors of segment files.
+func wrapError(err error) error {
+	if f, ok := errors.AsType[*failure](err); ok {
+		err = f.err
+	}
+
+	var e *fault.Error
+	switch {
+	case errors.As(err, &e):
+		return err
+	case errors.Is(err, context.Canceled):
+		return fault.Errorf(fault.Canceled, "the query was canceled: %w", err)
+	case errors.Is(err, context.DeadlineExceeded):
+		return fault.Errorf(fault.DeadlineExceeded, "the query exceeded its deadline: %w", err)
+	case errors.Is(err, format.ErrCorrupt):
+		return fault.Errorf(fault.Corrupt, "%w", err).WithHint("tarn segment verify")
+	case errors.Is(err, format.ErrUnsupported):
+		return fault.Errorf(fault.Unsupported, "%w", err)
+	}
+
+	return err
+}
+
+// errEnough ends a scan early, because LIMIT is reached or the consumer has stopped.
+var errEnough = errors.New("enough rows")
+
+// openQuery returns the part of the pool for one run of p.
+func openQuery(ctx context.Context, p *Plan) *quota.Query {
+	return p.opts.Pool.Open(ctx, quota.Config{User: p.opts.User, Limit: p.opts.MemoryBytes, Small: isSmall(p), Evict: p.opts.Evict})
+}
+
+// smallRows is how many rows a small query may read.
+const smallRows = 4 * format.BlockRows
+
+// isSmall reports whether a query reads little, as far as the catalog tells. Examples are
+// count(*), which the catalog answers, and the first rows of a table.
+func isSmall(p *Plan) bool {
+	if p.opts.SliceRows < format.BlockRows {
+		return false
+	}
+	if p.filter == nil && !p.grouped && len(p.order) == 0 && p.window() <= format.BlockRows {
+		return true
+	}
+
+	rows := int64(0)
+	for _, seg := range p.segments {
+		if !p.answeredBy(seg) {
+			rows += seg.Rows
+		}
+		if rows > smallRows {
+			return false
+		}
+	}
+
+	return true
+}
+
+// maxWaitingRows is how many bytes of rows may wait for their client. So a client that stops
+// reading holds little.
+const maxWaitingRows = 8 << 20
+
+// heldBytes returns how many bytes of finished results may wait until they are merged or sent.
+func heldBytes(p *Plan) int64 {
+	if !p.grouped && len(p.order) == 0 {
+		return min(p.opts.MemoryBytes/4, maxWaitingRows)
+	}
+	return p.opts.MemoryBytes / 4
+}
+
+// taskBytes returns how many bytes a task of a query with wide rows needs, or 0 for other queries, whose blocks are small.
+func taskBytes(p *Plan) int64 {
+	if p.opts.SliceRows >= format.BlockRows {
+		return 0
+	}
+	return p.opts.Pool.TaskBytes()
+}
+
+func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *writer) error {
+	if p.limit == 0 {
+		return nil
+	}
+
+	if p.isTop() {
+		return runTop(ctx, p, o, w.budget, w)
+	}
+
+	results := p.blockResults(ctx, o, accept, w.budget)
+	switch {
+	case p.grouped:
+		return p.runGrouped(results, w)
+	case len(p.order) > 0:
+		return p.runSorted(results, w)
+	}
+
+	for result, err := range results {
+		if err != nil {
+			return err
+		}
+		if err := w.writeBlockResult(result); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// blockResults processes the tasks in parallel and yields their results in the order of the
+// table.
+func (p *Plan) blockResults(ctx context.Context, o Opener, accept format.Features, b *quota.Query) iter.Seq2[*blockResult, error] {
+	kept := newKeptPartials(p, b)
+	workers := &ordered.Workers[task, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: func(ctx context.Context, t task) (*blockResult, error) {
+		out, err := p.work(ctx, t, accept, kept)
+		if err != nil {
+			return nil, &failure{t.nth, err}
+		}
+		p.opts.Meter.Done(t.count())
+		if out != nil {
+			out.nth = t.nth
+		}
+		return out, nil
+	}}
+	return func(yield func(*blockResult, error) bool) {
+		for result, err := range workers.Run(ctx, p.tasks(ctx, o, accept)) {
+			if result == nil && err == nil {
+				continue
+			}
+			if !yield(result, err) || err != nil {
+				return
+			}
+		}
+		kept.rest(yield)
+	}
+}
+
+func (p *Plan) runSorted(results iter.Seq2[*blockResult, error], w *writer) error {
+	s, err := p.collectSorted(results, w.budget)
+	if err != nil {
+		return err
+	}
+	return s.emit(w)
+}
+
+// collectSorted collects all rows that may be in the window.
+func (p *Plan) collectSorted(results iter.Seq2[*blockResult, error], b *quota.Query) (*sorter, error) {
+	s := &sorter{window: p.window(), budget: b}
+	for result, err := range results {
+		if err == nil {
+			err = s.add(result)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// writer yields rows in batches, and applies OFFSET and LIMIT. Small results wait until there
+// are enough rows for a batch.
+type writer struct {
+	ctx       context.Context
+	p         *Plan
+	budget    *quota.Query
+	yield     func(Part, error) bool
+	skip      int64 // rows of OFFSET to skip
+	remaining int64
+	waiting   []*blockResult
+	rows      int   // that wait
+	bytes     int64 // that wait, about
+	shared    dictionaries
+}
+
+// writeBlockResult writes the rows of a result, in whichever form it has them.
+func (w *writer) writeBlockResult(out *blockResult) error {
+	switch {
+	case out.stored != nil:
+		return w.writeStored(out.stored)
+	case out.block != nil:
+		return w.writeBlock(*out.block)
+	}
+	w.bytes += out.bytes
+	return w.write(out.arrays, out.n)
+}
+
+// write adds rows. It returns errEnough when LIMIT is reached.
+func (w *writer) write(arrays []arrow.Array, n int) error {
+	from := min(w.skip, int64(n))
+	w.skip -= from
+	to := min(int64(n), from+min(w.remaining, int64(n)))
+	w.remaining -= to - from
+	if to-from >= int64(w.p.opts.BatchRows) { // so many rows are not copied to join them with others
+		if err := w.flush(); err != nil {
+			return err
+		}
+	}
+	if to > from {
+		w.rows += int(to - from)
+		w.waiting = append(w.waiting, &blockResult{n: int(to - from), arrays: sliced(arrays, from, to)})
+	}
+
+	if w.rows < w.p.opts.BatchRows && w.bytes < maxWaitingRows && w.remaining > 0 {
+		return nil
+	}
+
+	if err := w.flush(); err != nil {
+		return err
+	}
+
+	if w.remaining == 0 {
+		return errEnough
+	}
+
+	return nil
+}
+
+func sliced(arrays []arrow.Array, from, to int64) []arrow.Array {
+	if from == 0 && len(arrays) > 0 && to == int64(arrays[0].Len()) {
+		return arrays
+	}
+	out := make([]arrow.Array, len(arrays))
+	for i, a := range arrays {
+		out[i] = array.NewSlice(a, from, to)
+	}
+	return out
+}
+
+// flush yields the waiting rows.
+func (w *writer) flush() error {
+	w.bytes = 0
+	if w.rows == 0 {
+		return nil
+	}
+
+	all, err := joined(w.waiting)
+	w.waiting = nil
+	w.rows = 0
+	if err != nil {
+		return err
+	}
+
+	for from := 0; from < all.n; from += w.p.opts.BatchRows {
+		to := min(all.n, from+w.p.opts.BatchRows)
+		rec := array.NewRecordBatch(w.p.schema, sliced(all.arrays, int64(from), int64(to)), int64(to-from))
+		ok := w.yield(Part{Batch: rec, Rows: to - from}, nil)
+		rec.Release()
+		if !ok {
+			return errEnough
+		}
+	}
+
+	return nil
+}

@@ -1,0 +1,198 @@
+package scan
+
+import (
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// selection is the rows of a block that passed the filter so far, with the columns that were
+// read. Rows are either a batch, or a batch and masks that have yet to be applied.
+type selection struct {
+	*eval.Batch
+
+	// masks has a bit for each row of the block that is left. It is nil after
+	// materialize, when the batch has no other rows.
+	masks []kern.Mask
+	left  int // bits set in masks
+
+	scratch *scratch // owns the memory
+}
+
+// atMost keeps at most limit rows, and reports whether any row is left.
+func (s *selection) atMost(limit int64) bool {
+	left := s.N
+	if s.masks != nil {
+		left = s.left
+	}
+	if int64(left) > limit {
+		s.materialize()
+		s.keep(firstRows(int(limit)))
+	}
+	return left > 0 && limit > 0
+}
+
+// materialize applies the masks: afterwards the batch only has the rows that are left.
+func (s *selection) materialize() {
+	if masks := s.masks; masks != nil {
+		s.masks = nil
+		s.keep(eval.MaskRows(masks, s.left, &s.scratch.arena))
+	}
+}
+
+// mask returns the rows that are left of a block, or nil if all are.
+func (s *selection) mask(rows int) schema.Mask {
+	mask := make(schema.Mask, (rows+7)/8)
+	switch {
+	case s.masks != nil:
+		for i := range mask {
+			mask[i] = byte(s.masks[i*8/kern.Vector][i/8%kern.MaskWords] >> (i % 8 * 8))
+		}
+	case s.Rows != nil:
+		for _, row := range s.Rows {
+			mask[row/8] |= 1 << (row % 8)
+		}
+	default:
+		return nil
+	}
+	return mask
+}
+
+func firstRows(n int) []int32 {
+	out := make([]int32, n)
+	for i := range out {
+		out[i] = int32(i)
+	}
+	return out
+}
+
+// keep removes all rows of the batch except the given ones.
+func (s *selection) keep(picks []int32) { s.Batch = s.Take(picks) }
+
+// scratch is the memory for one block while a worker processes it. It is reused for the next
+// block. So results must not share its memory: arrays, keys and groups have their own, or that
+// of cached pages.
+type scratch struct {
+	all    selection
+	whole  eval.Batch      // all rows of the block
+	cols   []eval.Column   // of whole
+	stored []format.Column // by slot, for columns in their stored form
+	masks  [blockVectors]kern.Mask
+
+	prefixes []int64    // of sort keys, see topKey
+	arena    eval.Arena // for decoded columns, see Plan.setColumn
+
+	// of filterRows
+	order []priced
+	done  []bool
+
+	// of readSlots
+	slots   []int
+	ids     []int32
+	columns []*format.Column
+}
+
+const blockVectors = format.BlockRows / kern.Vector
+
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
+
+// newSelection returns all rows of a block, without any column. The caller must release it.
+func newSelection(p *Plan, t task) *selection {
+	m := scratches.Get().(*scratch)
+	m.cols = resized(m.cols, len(p.inputs))
+	m.stored = resized(m.stored, len(p.inputs))
+	m.whole = eval.Batch{N: t.rows, Cols: m.cols}
+	m.all = selection{Batch: &m.whole, scratch: m}
+	return &m.all
+}
+
+// release returns the memory to the pool. The selection must not be used afterwards.
+func (s *selection) release() {
+	m := s.scratch
+	clear(m.cols)
+	clear(m.stored)
+	m.arena.Reset()
+	m.whole = eval.Batch{}
+	m.all = selection{}
+	scratches.Put(m)
+}
+
+// fillMasks sets the bits of n rows, and clears those after them.
+func fillMasks(masks []kern.Mask, n int) {
+	for k := range masks {
+		masks[k].First(min(kern.Vector, n-k*kern.Vector))
+	}
+}
+
+// allMasks returns masks with n rows set, at most those of a block. They are valid until the
+// next call of allMasks or masksOf.
+func (m *scratch) allMasks(n int) []kern.Mask {
+	masks := m.masks[:kern.MasksFor(n)]
+	fillMasks(masks, n)
+	return masks
+}
+
+// masksOf returns masks with the rows of b. They are valid as long as those of allMasks.
+func (m *scratch) masksOf(b eval.Bits, n int) []kern.Mask {
+	masks := m.masks[:kern.MasksFor(n)]
+	for k := range masks {
+		clear(masks[k][copy(masks[k][:], b[k*kern.MaskWords:]):])
+	}
+	return masks
+}
+
+// doneOf returns a slice of n values, all false.
+func (m *scratch) doneOf(n int) []bool {
+	m.done = cleared(m.done, n)
+	return m.done
+}
+
+// resized returns s with n elements, which may have old values.
+func resized[T any](s []T, n int) []T {
+	if cap(s) < n {
+		return make([]T, n)
+	}
+	return s[:n]
+}
+
+// The column wire.RowID is the id of each row (see deletion.RowID). UPDATE and DELETE find their rows by it.
+
+// rowIDField stands for the row id among the columns that a query reads. No column has the id 0.
+var rowIDField = schema.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64}
+
+// numberSegments notes the positions of all segments if the query reads row ids.
+func numberSegments(p *Plan) {
+	for _, in := range p.inputs {
+		if in.field.ID != 0 {
+			continue
+		}
+		p.places = make(map[*catalog.Segment]int, len(p.snap.Segments()))
+		for i, seg := range p.snap.Segments() {
+			p.places[seg] = i
+		}
+	}
+}
+
+// rowIDs returns the ids of the rows that are left in a block.
+func rowIDs(p *Plan, t task, s *selection) arrow.Array {
+	first := deletion.RowID(p.places[t.seg], uint32(t.block)*format.BlockRows)
+	b := array.NewInt64Builder(eval.Mem)
+	defer b.Release()
+	b.Reserve(s.N)
+	for i := range s.N {
+		row := int64(i)
+		if s.Rows != nil {
+			row = int64(s.Rows[i])
+		}
+		b.UnsafeAppend(first + row)
+	}
+	return b.NewArray()
+}

@@ -1,0 +1,183 @@
+package scan
+
+import (
+	"context"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/index"
+)
+
+// A worker processes a whole block at once, unless its rows are wide. For
+//
+//	SELECT * FROM t ORDER BY a + 1, a + 2, …, a + 1000
+//
+// each row needs about 25 KB for its values and sort keys, so the 65,536 rows of a block would
+// need 1.6 GB. The worker then processes the block in slices of fewer rows. So its memory is
+// limited whatever the query is, and also the time until it sees that the query was canceled.
+
+// sliceRows returns the maximum number of rows of a slice.
+func sliceRows(p *Plan) int {
+	bytes, steps := workOf(p)
+	rows := min(p.opts.Pool.TaskBytes()/max(bytes, 1), maxSteps/max(steps, 1))
+	switch {
+	case rows >= format.BlockRows:
+		return format.BlockRows
+	case rows >= kern.Vector:
+		return int(rows) / kern.Vector * kern.Vector
+	}
+	return max(int(rows), minSliceRows)
+}
+
+const (
+	maxSteps     = 1 << 28 // operations on values without a look at the context: a fraction of a second
+	minSliceRows = 64
+
+	// keySteps is what a key of ORDER BY or GROUP BY costs for each row, in operations. Keys are encoded,
+	// hashed and copied one by one; operations are done on vectors.
+	keySteps = 256
+)
+
+// codeBytes is what the codes of a key take for each row, and the table that finds them.
+const codeBytes = 48
+
+// workOf returns about how many bytes and operations each row of a block takes, and each group
+// of the result.
+func workOf(p *Plan) (bytes, steps int64) {
+	operands := int64(0)
+	add := func(n eval.Node, copies int64) {
+		bytes += copies * valueBytes(n.Typ())
+		operands = max(operands, operandBytes(n))
+		steps += stepsOf(n)
+	}
+
+	if p.filter != nil {
+		add(p.filter, 0)
+	}
+	for _, in := range p.inputs {
+		bytes += valueBytes(in.field.Type)
+	}
+	for _, o := range p.order {
+		add(o.n, 2) // the value and its part of the sort key
+	}
+	for _, k := range p.keys {
+		add(k, 2)
+		if len(p.keys) <= maxPackedKeys {
+			bytes += codeBytes
+		}
+	}
+	for _, a := range p.aggs {
+		if a.arg != nil {
+			add(a.arg, 0)
+		}
+		if len(p.keys) > 0 {
+			bytes += stateBytes(a) // every row may have a group of its own
+		}
+	}
+	for _, n := range p.items {
+		if _, bare := n.(*eval.ColNode); !bare {
+			add(n, 1)
+		}
+	}
+
+	return bytes + operands, steps + int64(len(p.items)) + keySteps*int64(len(p.order)+len(p.keys))
+}
+
+// valueBytes returns about the memory of a value of type t.
+func valueBytes(t arrow.DataType) int64 {
+	switch eval.PhysicalOf(t) {
+	case eval.PhysicalDec:
+		return 16
+	case eval.PhysicalStr, eval.PhysicalNested:
+		return 32
+	case eval.PhysicalBool:
+		return 1
+	}
+	return 8
+}
+
+// stateBytes returns about the memory that an aggregate needs for a group.
+func stateBytes(a *aggSpec) int64 {
+	if a.distinct {
+		return 2 * setBytes
+	}
+	return 8 + 2*valueBytes(a.out)
+}
+
+// operandBytes returns about how many bytes the values inside an expression need at the same
+// time, for each row.
+func operandBytes(n eval.Node) int64 {
+	most := int64(0)
+	waiting := int64(0) // operands that were computed while others are not
+	for _, o := range eval.Operands(n) {
+		most = max(most, waiting+operandBytes(o))
+		waiting += valueBytes(o.Typ())
+	}
+	return max(most, waiting+valueBytes(n.Typ()))
+}
+
+// stepsOf returns the number of operations in an expression.
+func stepsOf(n eval.Node) int64 {
+	steps := int64(1)
+	for _, o := range eval.Operands(n) {
+		steps += stepsOf(o)
+	}
+	return steps
+}
+
+// whole reports whether a task has all rows of its block.
+func (t *task) whole() bool { return t.to == 0 }
+
+// inSlices yields a task, in slices if that is necessary. It reports false if yield did.
+func inSlices(ctx context.Context, p *Plan, t task, accept format.Features, yield func(task, error) bool) bool {
+	if t.r == nil || t.groups != nil || t.rows <= p.opts.SliceRows || needsNoRows(ctx, p, t, accept) {
+		return yield(t, nil)
+	}
+
+	mask := t.mask
+	for from := 0; from < t.rows; from += p.opts.SliceRows {
+		t.from = from
+		t.to = min(from+p.opts.SliceRows, t.rows)
+		if mask != nil && t.to < t.rows { // each slice releases its mask
+			t.mask = freeIndexMasks.Get().(*index.Mask)
+			*t.mask = *mask
+		} else {
+			t.mask = mask
+		}
+		if !yield(t, nil) {
+			return false
+		}
+	}
+
+	return true
+}
+
+// needsNoRows reports whether a block is answered by its zone maps, or sent as it is stored.
+func needsNoRows(ctx context.Context, p *Plan, t task, accept format.Features) bool {
+	if p.grouped {
+		part, ok := p.fromZones(t)
+		if ok {
+			part.release()
+		}
+		return ok
+	}
+	if !t.all {
+		return false
+	}
+	stored, err := p.storedBlockOf(ctx, t, accept)
+	return stored != nil && err == nil
+}
+
+// keepRange clears the bits of rows before from, and from to on.
+func keepRange(masks []kern.Mask, from, to int) {
+	var before, until kern.Mask
+	for k := range masks {
+		before.First(from - k*kern.Vector)
+		until.First(to - k*kern.Vector)
+		for w := range masks[k] {
+			masks[k][w] &= until[w] &^ before[w]
+		}
+	}
+}

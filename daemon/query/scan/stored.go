@@ -1,0 +1,225 @@
+package scan
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"math"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Part is some rows of a result: a batch or, if the caller can decode it, a whole block in its
+// stored form.
+type Part struct {
+	Batch arrow.RecordBatch // nil: a block
+	Rows  int               // in the batch or the pages
+	Pages [][]byte          // of the block, one for each column of the result; read-only
+	Mask  schema.Mask       // the rows of the block that belong to the result; nil: all
+
+	// Dictionaries of the segment, one for each column of the result, nil for columns
+	// without one. Only the first block that needs any has them.
+	Dictionaries [][]byte
+}
+
+// Count returns how many rows of the result the part has.
+func (p *Part) Count() int {
+	if p.Mask != nil {
+		return p.Mask.Count()
+	}
+	return p.Rows
+}
+
+// Limits of a block that is sent in its stored form. Small blocks are better joined into
+// batches. Large ones take too much memory, because the receiver decodes a block at once.
+// Dictionaries count, because any block may be the first that needs them.
+const (
+	minStoredRows   = 8 << 10
+	maxStoredBytes  = 8 << 20  // of pages, and again of dictionaries
+	maxDecodedBytes = 64 << 20 // lower bound, by the types of columns
+)
+
+// RunStored is Run for a caller that can decode pages with the features of accept. Blocks
+// whose rows all belong to the result, with unchanged columns, are returned in their stored
+// form, and with format.Masks those with most rows, too. The rows and their order are those of Run.
+func (p *Plan) RunStored(ctx context.Context, o Opener, accept format.Features) iter.Seq2[Part, error] {
+	if !p.passesThrough() {
+		accept = 0
+	}
+	return p.result(ctx, func(w *writer) error { return p.run(ctx, o, accept, w) })
+}
+
+// result yields what run writes.
+func (p *Plan) result(ctx context.Context, run func(*writer) error) iter.Seq2[Part, error] {
+	return func(yield func(Part, error) bool) {
+		b := openQuery(ctx, p)
+		defer b.Close()
+		if p.opts.Meter != nil {
+			p.opts.Meter.Expect(p.segmentRows())
+		}
+		send := func(part Part, err error) bool { return b.Send(func() bool { return yield(part, err) }) }
+		w := &writer{ctx: ctx, p: p, budget: b, yield: send, skip: p.offset, remaining: p.limit}
+		err := run(w)
+		if err == nil {
+			err = w.flush()
+		}
+		if err != nil && !errors.Is(err, errEnough) {
+			yield(Part{}, wrapError(err))
+		}
+	}
+}
+
+// passesThrough reports whether the result only has unchanged columns of the table, in the
+// order of the table.
+func (p *Plan) passesThrough() bool {
+	if p.grouped || len(p.order) > 0 || p.limit != math.MaxInt64 || p.offset != 0 {
+		return false
+	}
+	for _, n := range p.items {
+		if _, bare := n.(*eval.ColNode); !bare {
+			return false
+		}
+	}
+	return true
+}
+
+// storedBlock is a block that is sent in its stored form.
+type storedBlock struct {
+	task
+	mask             schema.Mask
+	fields           []int32 // of the result
+	pages            [][]byte
+	usesDictionaries bool // a page refers to a dictionary of the segment
+}
+
+// storedBlockOf returns a block that can be sent in its stored form, without its pages, or nil.
+func (p *Plan) storedBlockOf(ctx context.Context, t task, accept format.Features) (*storedBlock, error) {
+	if accept == 0 || !t.whole() || t.rows < minStoredRows {
+		return nil, nil
+	}
+
+	b := &storedBlock{task: t, fields: make([]int32, len(p.items))}
+	for i, n := range p.items {
+		b.fields[i] = p.inputs[n.(*eval.ColNode).Slot].field.ID
+	}
+
+	if ok, err := p.canSendStored(ctx, b, accept); !ok || err != nil {
+		return nil, err
+	}
+
+	return b, nil
+}
+
+// storedResult returns a block in its stored form, or nil if it cannot be sent that way. mask has the
+// rows that belong to the result; nil: all.
+func (p *Plan) storedResult(ctx context.Context, t task, accept format.Features, mask schema.Mask) (*blockResult, error) {
+	b, err := p.storedBlockOf(ctx, t, accept)
+	if b == nil || err != nil {
+		return nil, err
+	}
+
+	b.mask = mask
+	b.pages, err = t.r.Pages(ctx, t.block, b.fields)
+	if err != nil {
+		return nil, readError(t, err)
+	}
+
+	out := &blockResult{n: t.rows, stored: b, bytes: int64(len(mask))}
+	if mask != nil {
+		out.n = mask.Count()
+	}
+	for _, page := range b.pages {
+		out.bytes += int64(len(page))
+	}
+
+	return out, nil
+}
+
+// filteredResult returns a block whose filter is done, in its stored form if most rows have passed, or
+// nil. The receiver drops the others, which costs less than to decode all and send the values.
+func (p *Plan) filteredResult(ctx context.Context, t task, s *selection, accept format.Features) (*blockResult, error) {
+	if accept&format.Masks == 0 || !t.whole() {
+		return nil, nil
+	}
+	left := s.N
+	if s.masks != nil {
+		left = s.left
+	}
+	if left < t.rows/2 {
+		return nil, nil
+	}
+	return p.storedResult(ctx, t, accept, s.mask(t.rows))
+}
+
+// canSendStored reports whether the columns of a block exist, have the types of the result,
+// and are within the limits. It sets usesDictionaries.
+func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.Features) (bool, error) {
+	var stored, dictionaries, decoded int64
+	for i, id := range b.fields {
+		if !b.r.Has(id) { // the column is younger than the segment
+			return false, nil
+		}
+		c, err := b.r.Stored(ctx, id, b.block)
+		if err != nil {
+			return false, readError(b.task, err)
+		}
+		if c.Needs&^accept != 0 || !arrow.TypeEqual(c.Type, p.items[i].Typ()) || schema.HoldsUUID(c.Type) { // older clients do not decode UUIDs
+			return false, nil
+		}
+		b.usesDictionaries = b.usesDictionaries || c.Shares
+		stored += c.Bytes
+		dictionaries += c.Dictionary
+		decoded += int64(b.rows) * leastBytes(c.Type)
+	}
+
+	fit := !b.usesDictionaries || dictionaries <= maxStoredBytes
+	return fit && stored <= maxStoredBytes && decoded <= maxDecodedBytes, nil
+}
+
+// dictionaries remembers the segment whose dictionaries were sent last.
+type dictionaries struct{ of *format.Reader }
+
+// part returns a block to send, with the dictionaries of its segment if it is the first that
+// needs them.
+func (d *dictionaries) part(ctx context.Context, b *storedBlock) (Part, error) {
+	part := Part{Rows: b.rows, Pages: b.pages, Mask: b.mask}
+	if b.usesDictionaries && d.of != b.r {
+		var err error
+		part.Dictionaries, err = b.r.Dictionaries(ctx, b.fields)
+		if err != nil {
+			return Part{}, readError(b.task, err)
+		}
+		d.of = b.r
+	}
+	return part, nil
+}
+
+func (w *writer) writeStored(b *storedBlock) error {
+	part, err := w.shared.part(w.ctx, b)
+	if err != nil {
+		return err
+	}
+	return w.writeBlock(part)
+}
+
+// writeBlock yields a block in its stored form.
+func (w *writer) writeBlock(part Part) error {
+	if err := w.flush(); err != nil {
+		return err
+	}
+	if !w.yield(part, nil) {
+		return errEnough
+	}
+	return nil
+}
+
+// leastBytes returns the minimum size of a decoded value.
+func leastBytes(t arrow.DataType) int64 {
+	if t, ok := t.(arrow.FixedWidthDataType); ok {
+		return int64(t.BitWidth()+7) / 8
+	}
+	return 4 // an offset
+}

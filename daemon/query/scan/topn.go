@@ -1,0 +1,441 @@
+package scan
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/format/kern"
+)
+
+// ORDER BY with a small LIMIT takes two steps. For
+//
+//	SELECT * FROM t WHERE country = 'DE' ORDER BY price DESC LIMIT 10
+//
+// findTopRows first reads only country and price, starting with the blocks that may have
+// the highest prices. Once 10 rows are known, blocks with lower prices are skipped (see
+// topBound). readTopRows then reads the other columns of these 10 rows.
+
+// rowPlace is a row of a block, and the position of the block in the table.
+type rowPlace struct {
+	position int // of the task in the table
+	row      int32
+	t        task
+
+	cached    *cachedColumns // nil: no columns were kept
+	cachedRow int32          // index of the row in cached
+}
+
+// cachedColumns are columns of a block that were read to find its best rows and that the
+// output needs, too. They are not read again.
+type cachedColumns struct {
+	cols  []arrow.Array // by slot; nil: not read
+	bytes int64         // for each row
+}
+
+// Limits for cachedColumns. A single row in the result keeps the columns of its whole
+// block in memory.
+const (
+	maxCachedWindow = 100
+	maxCachedBytes  = 16 << 10
+)
+
+// cacheColumns returns the columns of s that the output needs, or nil if they are too large.
+func cacheColumns(p *Plan, s *selection) *cachedColumns {
+	if p.window() > maxCachedWindow {
+		return nil
+	}
+	seen := &cachedColumns{cols: make([]arrow.Array, len(s.Cols))}
+	for slot := range s.Cols {
+		if c := &s.Cols[slot]; p.inputs[slot].kept && (c.Enc != nil || c.Arr != nil) {
+			seen.cols[slot] = s.Array(slot)
+			seen.bytes += arrayBytes(seen.cols[slot])
+		}
+	}
+	if seen.bytes > maxCachedBytes {
+		return nil
+	}
+	seen.bytes /= int64(s.N)
+	return seen
+}
+
+// restoreCached sets the cached columns of the rows in s, which belong to one block.
+func restoreCached(s *selection, places []rowPlace) {
+	seen := places[0].cached
+	if seen == nil {
+		return
+	}
+	nths := eval.Convert(places, func(l rowPlace) int32 { return l.cachedRow })
+	for slot, a := range seen.cols {
+		if a != nil {
+			s.Cols[slot].Arr = eval.TakeArray(a, nths)
+		}
+	}
+}
+
+// topRow is a row that may be in the result.
+type topRow struct {
+	key []byte
+	rowPlace
+}
+
+// compareTopRows orders rows by key, and equal keys by their position in the table.
+func compareTopRows(a, b topRow) int {
+	if c := bytes.Compare(a.key, b.key); c != 0 {
+		return c
+	}
+	return cmp.Or(cmp.Compare(a.position, b.position), cmp.Compare(a.row, b.row))
+}
+
+// runTop finds the rows of the result, and then reads their columns.
+func runTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, w *writer) error {
+	best, err := findTopRows(ctx, p, o, b)
+	if err != nil {
+		return err
+	}
+	wanted := best[min(w.skip, int64(len(best))):]
+	w.skip = 0
+	if len(wanted) == 0 {
+		return nil
+	}
+	arrays, err := readTopRows(ctx, p, wanted, b, p.project)
+	if err != nil {
+		return err
+	}
+	return w.write(arrays, len(wanted))
+}
+
+// findTopRows returns the rows of the window, in their order.
+func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topRow, error) {
+	best := &topRows{window: int(p.window()), budget: b}
+	bound := newTopBound(best.window)
+	find := func(ctx context.Context, t rankedTask) (*topResult, error) {
+		defer p.opts.Meter.Done(t.count())
+		return findTopInBlock(ctx, p, t, bound)
+	}
+	workers := &ordered.Workers[rankedTask, *topResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: find}
+	expect := func(t rankedTask) {
+		if !bound.excludes(t) {
+			t.prefetch(p)
+		}
+	}
+
+	for found, err := range workers.Run(ctx, prefetch(bestFirst(p, p.allTasks(ctx, o, 0), bound), expect)) {
+		if err == nil && found != nil {
+			err = best.add(found.rows)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	best.cut()
+	return best.rows, nil
+}
+
+// topResult is the rows of a block that may be in the result.
+type topResult struct{ rows []topRow }
+
+func (p *topResult) Size() int64 {
+	if p == nil {
+		return 0
+	}
+	return topBytes(p.rows)
+}
+
+func topBytes(rows []topRow) (n int64) {
+	for _, r := range rows {
+		n += int64(len(r.key)) + topRowBytes
+		if r.cached != nil {
+			n += r.cached.bytes
+		}
+	}
+	return n
+}
+
+// topRowBytes is about the memory of a topRow without its key.
+const topRowBytes = 128
+
+// findTopInBlock returns the rows of a block that may be in the result.
+func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound) (*topResult, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	if bound.excludes(t) && (t.all || !eval.MayFail(p.filter)) { // whether a filter fails must not depend on the order of blocks
+		return nil, nil
+	}
+
+	s := newSelection(p, t.task)
+	defer s.release()
+	if some, err := applyFilter(ctx, p, t.task, s, int64(t.rows)); !some || err != nil {
+		return nil, err
+	}
+
+	keys, err := cutToTop(ctx, p, t.task, s, bound)
+	if err != nil || len(keys) == 0 {
+		return nil, err
+	}
+
+	t.mask = nil // applyFilter has released it
+	out := &topResult{rows: make([]topRow, s.N)}
+	cached := cacheColumns(p, s)
+	for i, key := range keys {
+		row := int32(i)
+		if s.Rows != nil {
+			row = s.Rows[i]
+		}
+		out.rows[i] = topRow{bytes.Clone(key), rowPlace{t.position, row, t.task, cached, int32(i)}} // the clone does not keep the keys of the block
+	}
+
+	return out, nil
+}
+
+// cutToTop removes the rows of a block that cannot be in the result, because enough other rows
+// come before them. It returns the sort keys of the others.
+func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBound) ([][]byte, error) {
+	if p.topKey != nil {
+		if err := p.read(ctx, t, s, forTop); err != nil {
+			return nil, err
+		}
+		if some, err := p.topKey.cut(s, bound); !some || err != nil {
+			return nil, err
+		}
+	}
+
+	s.materialize()
+	if err := p.read(ctx, t, s, forOrder); err != nil {
+		return nil, err
+	}
+
+	keys, err := sortKeys(p, s.Batch)
+	if err != nil || int64(s.N) <= p.window() {
+		return keys, err
+	}
+
+	best := smallest(keys, int(p.window()))
+	s.keep(best)
+	return eval.Gather(keys, best), nil
+}
+
+// cut removes the rows after the bound, and those outside the window of their own block. It
+// reports whether any row is left.
+func (k *topKey) cut(s *selection, bound *topBound) (some bool, err error) {
+	if k.col != nil && s.Rows == nil && s.Cols[k.col.Slot].Vec == nil {
+		if s.masks == nil {
+			s.masks = s.scratch.allMasks(s.N)
+		}
+		k.dropPast(bound, &s.Cols[k.col.Slot], s.masks)
+		s.left = kern.CountMasks(s.masks)
+		if s.left == 0 {
+			return false, nil
+		} else if s.left == s.N {
+			s.masks = nil
+		}
+	}
+
+	s.materialize()
+	prefixes, exact, err := k.prefixesIn(s)
+	if err != nil {
+		return false, err
+	}
+
+	if rows := k.top(bound, prefixes, exact); len(rows) < s.N {
+		s.keep(rows)
+	}
+
+	return s.N > 0, nil
+}
+
+// topRows keeps the best rows of all blocks so far. It has up to about two windows of them.
+type topRows struct {
+	window int
+	budget *quota.Query
+	rows   []topRow
+	held   int64
+}
+
+func (r *topRows) add(rows []topRow) error {
+	r.rows = append(r.rows, rows...)
+	if len(r.rows) > 2*r.window+1000 {
+		r.cut()
+	}
+	now := topBytes(r.rows)
+	err := r.budget.Take(now-r.held, "ORDER BY")
+	r.held = now
+	return err
+}
+
+// cut sorts the rows and removes those after the window.
+func (r *topRows) cut() {
+	slices.SortFunc(r.rows, compareTopRows)
+	if len(r.rows) > r.window {
+		clear(r.rows[r.window:])
+		r.rows = r.rows[:r.window]
+	}
+}
+
+// readTopRows reads the columns that the output of rows needs, block by block. It returns the
+// columns of output, in the order of rows.
+func readTopRows(ctx context.Context, p *Plan, rows []topRow, b *quota.Query, output func(*eval.Batch) ([]arrow.Array, error)) ([]arrow.Array, error) {
+	blocks, places := byBlock(rows)
+	read := func(ctx context.Context, places []rowPlace) (*blockResult, error) {
+		return readPlaces(ctx, p, places, output)
+	}
+
+	workers := &ordered.Workers[[]rowPlace, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: read}
+	var parts []*blockResult
+	for part, err := range workers.Run(ctx, withoutErrors(blocks)) {
+		if err == nil {
+			err = b.Take(part.bytes, "ORDER BY")
+		}
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, part)
+	}
+
+	all, err := joined(parts)
+	if err != nil {
+		return nil, err
+	}
+
+	return all.take(places).arrays, nil
+}
+
+// byBlock returns the rows of each block, in the order of the table, and the position of each
+// of rows in that order.
+func byBlock(rows []topRow) (blocks [][]rowPlace, places []int32) {
+	order := make([]int32, len(rows))
+	for i := range order {
+		order[i] = int32(i)
+	}
+
+	slices.SortFunc(order, func(a, b int32) int {
+		return cmp.Or(cmp.Compare(rows[a].position, rows[b].position), cmp.Compare(rows[a].row, rows[b].row))
+	})
+
+	places = make([]int32, len(rows))
+	for i, r := range order {
+		places[r] = int32(i)
+		if i == 0 || rows[r].position != rows[order[i-1]].position {
+			blocks = append(blocks, nil)
+		}
+		last := &blocks[len(blocks)-1]
+		*last = append(*last, rows[r].rowPlace)
+	}
+
+	return blocks, places
+}
+
+// withoutErrors yields items with nil errors.
+func withoutErrors[T any](items []T) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		for _, item := range items {
+			if !yield(item, nil) {
+				return
+			}
+		}
+	}
+}
+
+// readPlaces reads the output of some rows of a block.
+func readPlaces(ctx context.Context, p *Plan, places []rowPlace, output func(*eval.Batch) ([]arrow.Array, error)) (*blockResult, error) {
+	t := places[0].t
+	s := newSelection(p, t)
+	defer s.release()
+	s.keep(eval.Convert(places, func(l rowPlace) int32 { return l.row }))
+	restoreCached(s, places)
+	if err := p.readSlots(ctx, t, s, p.shown); err != nil {
+		return nil, err
+	}
+	out := &blockResult{n: s.N}
+	var err error
+	out.arrays, err = output(s.Batch)
+	out.measure()
+	return out, err
+}
+
+// rankedTask is a task with its position in the table, and the best sort key that its rows may
+// have, as in topKey.ordered.
+type rankedTask struct {
+	task
+	position int
+	best     int64
+	attained bool // a row that passes the filter has this key
+}
+
+// bestFirst yields the tasks with the best sort keys first, so that others can be skipped. If
+// enough blocks are known to have a row with their best key, the worst of these keys is a
+// bound from the start.
+func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2[rankedTask, error] {
+	key := p.topKey
+	return func(yield func(rankedTask, error) bool) {
+		var some []rankedTask
+		at := 0
+		flush := func() bool {
+			slices.SortStableFunc(some, func(a, b rankedTask) int { return cmp.Compare(a.best, b.best) })
+			bound.lowerTo(some)
+			for _, t := range some {
+				if !yield(t, nil) {
+					return false
+				}
+			}
+			some = some[:0]
+			return true
+		}
+		for t, err := range tasks {
+			if err != nil {
+				yield(rankedTask{}, err)
+				return
+			}
+			best := int64(minPrefix)
+			has := false
+			if !p.opts.NoPrune {
+				best, has = key.best(p.zonesOf(t.seg, t.r, t.block))
+			}
+			some = append(some, rankedTask{t, at, best, has && t.all && t.from == 0})
+			at++
+			if len(some) == sortedTasks && !flush() {
+				return
+			}
+		}
+		flush()
+	}
+}
+
+// sortedTasks is how many tasks are sorted at a time.
+const sortedTasks = 4096
+
+// best returns the best sort key that a block may have by its zone map, and whether a row has
+// it.
+func (k *topKey) best(zones blockZones) (best int64, has bool) {
+	if k == nil || k.col == nil {
+		return minPrefix, false
+	}
+
+	z, ok := zones.of(k.col.Field) // an error counts as unknown
+	bound := z.Min
+	exact := z.MinExact
+	if k.desc {
+		bound = z.Max
+		exact = z.MaxExact
+	}
+
+	if !ok || z.Nulls > 0 && k.nullsFirst || bound == nil {
+		return minPrefix, false
+	}
+
+	prefix, ok := eval.PrefixOfKey(k.col.T, bound)
+	if !ok {
+		return minPrefix, false
+	}
+
+	return k.ordered(prefix), exact
+}

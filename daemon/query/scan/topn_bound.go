@@ -1,0 +1,274 @@
+package scan
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/format/kern"
+)
+
+// topBound is the sort key of the last row that can be in the result of ORDER BY with LIMIT.
+// All blocks of a run share it: once enough rows are known to fill the window, rows and blocks
+// after the last of them are skipped. Its values are prefixes of the first key, in an order in
+// which smaller comes first. It is safe for concurrent use.
+type topBound struct {
+	bound  atomic.Int64
+	window int
+
+	mu   sync.Mutex
+	best eval.IntHeap // of all blocks so far; at most window values
+}
+
+func newTopBound(window int) *topBound {
+	t := &topBound{window: window}
+	t.bound.Store(math.MaxInt64)
+	return t
+}
+
+// add adds the values of rows that may be in the result. Each row must be added once.
+func (t *topBound) add(rows []eval.RowValue) {
+	if t.window == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range rows {
+		t.best.Offer(eval.RowValue{V: r.V}, t.window)
+	}
+	if t.best.Len() == t.window {
+		t.lower(t.best.Values[0].V)
+	}
+}
+
+// lowerTo lowers the bound if enough blocks are known to have a row with their best value.
+// Blocks are sorted by best value.
+func (t *topBound) lowerTo(blocks []rankedTask) {
+	enough := 0
+	for _, b := range blocks {
+		if !b.attained {
+			continue
+		}
+		enough++
+		if enough == t.window {
+			t.lower(b.best)
+			return
+		}
+	}
+}
+
+// excludes reports whether no row of a block can be in the result.
+func (t *topBound) excludes(b rankedTask) bool { return b.best > t.bound.Load() }
+
+// lower sets the bound to v if that is less.
+func (t *topBound) lower(v int64) {
+	for {
+		old := t.bound.Load()
+		if v >= old || t.bound.CompareAndSwap(old, v) {
+			return
+		}
+	}
+}
+
+// topKey is the first key of ORDER BY with LIMIT, by which most rows are excluded. Each value
+// has a prefix: an integer of the same order. Different texts with the same first bytes have
+// equal prefixes, and are compared by all keys later.
+type topKey struct {
+	eval.Node
+	col              *eval.ColNode // the key, if it is a column; else nil
+	desc, nullsFirst bool
+	alone            bool // it is the only key
+}
+
+// minPrefix is the smallest prefix: no other comes before it.
+const minPrefix = math.MinInt64
+
+// newTopKey returns the key by which rows can be excluded early, or nil. The other keys must
+// be columns, because an expression may fail, and it would depend on the order of blocks for
+// which rows it is evaluated.
+func newTopKey(p *Plan) *topKey {
+	if len(p.order) == 0 || p.window() > maxTop {
+		return nil
+	}
+	for _, o := range p.order[1:] {
+		if _, isCol := o.n.(*eval.ColNode); !isCol {
+			return nil
+		}
+	}
+	o := p.order[0]
+	col, _ := o.n.(*eval.ColNode)
+	return &topKey{Node: o.n, col: col, desc: o.desc, nullsFirst: o.nullsFirst, alone: len(p.order) == 1}
+}
+
+// maxTop is the largest window for this method.
+const maxTop = 10_000
+
+// ordered converts a prefix so that smaller comes first, or back.
+func (k *topKey) ordered(v int64) int64 {
+	if k.desc {
+		return ^v
+	}
+	return v
+}
+
+// prefixesIn returns the prefixes of all rows, which are valid until the next call. exact
+// means that equal prefixes are equal rows for ORDER BY.
+func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err error) {
+	if text := k.plainText(s); text != nil {
+		s.scratch.prefixes = resized(s.scratch.prefixes, s.N)
+		text.Heads(s.scratch.prefixes)
+		return s.scratch.prefixes, false, nil
+	}
+	v, err := k.Eval(s.Batch, nil)
+	if err != nil {
+		return nil, false, err
+	}
+	prefixes, exact = k.prefixes(s.scratch, v)
+	return prefixes, exact, nil
+}
+
+// plainText returns the key as stored text if it has neither dictionary nor nulls, for a whole
+// block. Prefixes can be read from it without decoding.
+func (k *topKey) plainText(s *selection) *codec.Text {
+	if k.col == nil || s.Rows != nil {
+		return nil
+	}
+	c := &s.Cols[k.col.Slot]
+	if c.Vec != nil || c.Enc == nil || c.Enc.Text() == nil {
+		return nil
+	}
+	_, plain := c.Enc.Text().Search()
+	if _, nulls := c.Enc.Validity(); nulls > 0 || !plain {
+		return nil
+	}
+	return c.Enc.Text()
+}
+
+// prefixes returns the prefixes of v, as in prefixesIn.
+func (k *topKey) prefixes(m *scratch, v *eval.Vec) (prefixes []int64, exact bool) {
+	if ints := wholeInts(v); ints != nil {
+		return ints, k.alone
+	}
+
+	v = v.Expand()
+	m.prefixes = resized(m.prefixes, v.N)
+	prefixes = m.prefixes
+	prefixesOf(prefixes, v)
+	if v.Valid == nil {
+		return prefixes, k.alone && eval.PhysicalOf(v.Typ) != eval.PhysicalStr && eval.PhysicalOf(v.Typ) != eval.PhysicalDec
+	}
+
+	null := int64(math.MaxInt64)
+	if k.nullsFirst {
+		null = minPrefix
+	}
+
+	for i := range prefixes {
+		if !v.Valid.Has(i) {
+			prefixes[i] = k.ordered(null)
+		}
+	}
+
+	return prefixes, false
+}
+
+// prefixesOf sets the prefixes of all values. Those of nulls are arbitrary.
+func prefixesOf(prefixes []int64, v *eval.Vec) {
+	switch eval.PhysicalOf(v.Typ) {
+	case eval.PhysicalInt:
+		copy(prefixes, v.Ints)
+	case eval.PhysicalUint:
+		setPrefixes(prefixes, v.Uints, func(x uint64) int64 { return int64(x ^ 1<<63) })
+	case eval.PhysicalFloat:
+		setPrefixes(prefixes, v.Floats, kern.Rank)
+	case eval.PhysicalDec:
+		if copy(prefixes, v.Small) == 0 {
+			setPrefixes(prefixes, v.Decs, eval.PrefixOfDec)
+		}
+	case eval.PhysicalStr:
+		setPrefixes(prefixes, v.Strs, codec.Head[string])
+	case eval.PhysicalBool:
+		for i := range prefixes {
+			prefixes[i] = int64(eval.Bit(v.Bools.Has(i)))
+		}
+	default:
+		panic("BUG: no order of type " + v.Typ.String())
+	}
+}
+
+func setPrefixes[T any](prefixes []int64, values []T, prefix func(T) int64) {
+	for i, x := range values {
+		prefixes[i] = prefix(x)
+	}
+}
+
+// dropPast clears the bits of rows after the bound, in a stored column without nulls.
+func (k *topKey) dropPast(t *topBound, c *eval.Column, masks []kern.Mask) {
+	bound := t.bound.Load()
+	if bound == math.MaxInt64 || c.Enc == nil {
+		return
+	}
+
+	if _, nulls := c.Enc.Validity(); nulls > 0 {
+		return // the range does not tell where nulls are sorted
+	}
+
+	lo := int64(math.MinInt64)
+	hi := bound
+	if k.desc {
+		lo = ^bound
+		hi = math.MaxInt64
+	}
+
+	if floats := c.Enc.Floats(); floats != nil {
+		floats.Within(masks, lo, hi)
+	} else if ints := c.Enc.Ints(); ints != nil {
+		ints.Within(masks, lo, hi)
+	}
+}
+
+// top returns the rows of a block that may be in the result, by their prefixes, in ascending
+// order: one window, and rows with the same prefix as the last one unless exact. It lowers the
+// bound.
+func (k *topKey) top(t *topBound, prefixes []int64, exact bool) []int32 {
+	h, bound := k.bestOf(t, prefixes)
+	t.add(h.Values)
+	if exact || t.window == 0 {
+		return h.Rows()
+	}
+	rows := []int32{}
+	for i, x := range prefixes {
+		if k.ordered(x) <= bound {
+			rows = append(rows, int32(i))
+		}
+	}
+	return rows
+}
+
+// bestOf returns the best prefixes, at most one window, and the largest prefix that may be in
+// the result. Rows are often sorted by this key, so it starts at the better end. Then few
+// values enter the heap.
+func (k *topKey) bestOf(t *topBound, prefixes []int64) (best *eval.IntHeap, bound int64) {
+	best = &eval.IntHeap{}
+	bound = t.bound.Load()
+	at := 0
+	step := 1
+	if last := len(prefixes) - 1; last > 0 && k.ordered(prefixes[last]) < k.ordered(prefixes[0]) {
+		at = last
+		step = -1
+	}
+
+	for range prefixes {
+		if x := k.ordered(prefixes[at]); x <= bound {
+			best.Offer(eval.RowValue{V: x, Row: int32(at)}, t.window)
+			if len(best.Values) == t.window && t.window > 0 {
+				bound = min(bound, best.Values[0].V)
+			}
+		}
+		at += step
+	}
+
+	return best, bound
+}

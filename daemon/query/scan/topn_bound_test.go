@@ -1,0 +1,91 @@
+package scan
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"pgregory.net/rapid"
+)
+
+// TestTopBound checks that no row of the result is after the bound, for any order of blocks,
+// and that the final bound is the last row of the result. Zone maps set a bound before any
+// block is read.
+func TestTopBound(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		window := rapid.IntRange(0, 12).Draw(t, "window")
+		blocks := rapid.SliceOfN(rapid.SliceOfN(rapid.Int64Range(-20, 20), 1, 30), 1, 12).Draw(t, "blocks")
+		var all []int64
+		var zones []rankedTask
+		for _, b := range blocks {
+			all = append(all, b...)
+			zones = append(zones, rankedTask{best: slices.Min(b), attained: rapid.Bool().Draw(t, "has")})
+		}
+		slices.Sort(all)
+		last := int64(math.MaxInt64)
+		if window > 0 && len(all) >= window {
+			last = all[window-1]
+		}
+		bound := newTopBound(window)
+		check := func(when string) {
+			if got := bound.bound.Load(); got < last {
+				t.Fatalf("%s: the bound is %d; row %d of the result is %d", when, got, window, last)
+			}
+		}
+		slices.SortFunc(zones, func(a, b rankedTask) int { return cmp.Compare(a.best, b.best) })
+		bound.lowerTo(zones)
+		check("by their zones")
+		for _, b := range blocks {
+			var rows []eval.RowValue
+			for i, v := range b {
+				if v <= bound.bound.Load() {
+					rows = append(rows, eval.RowValue{V: v, Row: int32(i)})
+				}
+			}
+			bound.add(rows)
+			check("after a block")
+		}
+		if got := bound.bound.Load(); got != last {
+			t.Fatalf("in the end the bound is %d; want %d", got, last)
+		}
+	})
+}
+
+// TestZonesBoundFirst: ten blocks that are known to have a good value bound
+// what the others may have, before any of them is read; blocks of which that
+// is not known do not.
+func TestZonesBoundFirst(t *testing.T) {
+	var zones []rankedTask
+	for i := range int64(30) {
+		zones = append(zones, rankedTask{best: i, attained: i%2 == 0})
+	}
+	for window, want := range map[int]int64{1: 0, 3: 4, 15: 28, 16: math.MaxInt64} {
+		bound := newTopBound(window)
+		bound.lowerTo(zones)
+		if got := bound.bound.Load(); got != want {
+			t.Errorf("window %d: the bound is %d; want %d", window, got, want)
+		}
+	}
+}
+
+// TestTopFailsAlways: a filter that fails for a row fails the query, also where the
+// row's block could not have had any of the result.
+func TestTopFailsAlways(t *testing.T) {
+	l := newLake(t, "name string", "s string")
+	l.addJSON(t, `[{"name": "a", "s": "1"}]`)
+	l.addJSON(t, `[{"name": "z", "s": "x"}]`)
+	if rows, err := l.query(parse(t, `SELECT name FROM t WHERE CAST(s AS int64) > 0 ORDER BY name LIMIT 1`), Options{}); err == nil {
+		t.Errorf("got %v; want an error for 'x'", rows)
+	}
+}
+
+// TestInfiniteFloatSums: values that cancel each other out do so wherever they stand.
+func TestInfiniteFloatSums(t *testing.T) {
+	l := newLake(t, "x float64")
+	l.addJSON(t, `[{"x":1e308},{"x":-1e308},{"x":0},{"x":0},{"x":1e308},{"x":-1e308},{"x":0},{"x":0}]`)
+	if rows, err := l.query(parse(t, `SELECT sum(x), avg(x) FROM t`), Options{}); err != nil || !slices.Equal(rows, []string{"0.0|0.0"}) {
+		t.Errorf("got %v, %v; want zeros", rows, err)
+	}
+}

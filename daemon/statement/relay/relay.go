@@ -1,0 +1,172 @@
+// Package relay finds a tarn-sqld for the statements that a node's own engine does not support: that of
+// the node itself, or that of another node. So a cluster needs the program on one machine only.
+package relay
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"slices"
+	"sync/atomic"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/statement/sidecar"
+	"github.com/tarnlake/tarn/fault"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+)
+
+// Relay is safe for concurrent use.
+type Relay struct {
+	Own       *sidecar.Sidecar // of this node
+	Delegates *auth.Delegates  // the callers for whom Own may read
+
+	// Others returns the nodes that may have a tarn-sqld, in a new slice. Ask sends one of them a request, which its
+	// Answer gets.
+	Others func() []string
+	Ask    func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error]
+
+	last atomic.Value // string: the node that had one last
+}
+
+// request is what nodes send each other.
+type request struct {
+	Statement wire.Statement `json:"statement"`
+	Caller    auth.Principal `json:"caller"`           // whose rights and share of memory the statement has
+	Schema    bool           `json:"schema,omitempty"` // only the schema of the rows is wanted
+	Probe     bool           `json:"probe,omitempty"`  // only an error is wanted if there is no tarn-sqld
+}
+
+// Find returns the node whose tarn-sqld can run a statement. "" is this node. ok is false if there is none.
+func (r *Relay) Find(ctx context.Context) (node string, ok bool) {
+	if r.Own.Installed() {
+		return "", true
+	}
+
+	nodes := r.Others()
+	if last := slices.Index(nodes, r.lastNode()); last > 0 {
+		nodes[0], nodes[last] = nodes[last], nodes[0]
+	}
+	for _, node := range nodes {
+		if r.has(ctx, node) {
+			r.last.Store(node)
+			return node, true
+		}
+	}
+	return "", false
+}
+
+func (r *Relay) lastNode() string {
+	node, _ := r.last.Load().(string)
+	return node
+}
+
+// has reports whether another node has a tarn-sqld.
+func (r *Relay) has(ctx context.Context, node string) bool {
+	for _, err := range r.ask(ctx, node, request{Probe: true}) {
+		return err == nil
+	}
+	return true
+}
+
+// Query runs a statement on the node that Find has returned, with the rights of the caller of ctx, and
+// sends its rows to out.
+func (r *Relay) Query(ctx context.Context, node string, statement wire.Statement, out func(*flight.FlightData) error) error {
+	caller, _ := auth.PrincipalOf(ctx)
+	if node == "" {
+		return r.query(ctx, caller, statement, out)
+	}
+
+	for frame, err := range r.ask(ctx, node, request{Statement: statement, Caller: caller}) {
+		if err != nil {
+			return err
+		}
+		m := &flight.FlightData{}
+		if err := proto.Unmarshal(frame, m); err != nil {
+			return fault.Errorf(fault.Internal, "rows from the tarn-sqld of node %s: %w", node, err)
+		}
+		if err := out(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Schema returns the schema of the rows of a statement, as GetSchema does.
+func (r *Relay) Schema(ctx context.Context, node string, statement wire.Statement) ([]byte, error) {
+	caller, _ := auth.PrincipalOf(ctx)
+	if node == "" {
+		return r.schema(ctx, caller, statement)
+	}
+	var found []byte
+	for frame, err := range r.ask(ctx, node, request{Statement: statement, Caller: caller, Schema: true}) {
+		if err != nil {
+			return nil, err
+		}
+		found = frame
+	}
+	return found, nil
+}
+
+func (r *Relay) ask(ctx context.Context, node string, q request) iter.Seq2[[]byte, error] {
+	text, err := json.Marshal(q)
+	if err != nil {
+		return func(yield func([]byte, error) bool) { yield(nil, err) }
+	}
+	return r.Ask(ctx, node, text)
+}
+
+// Answer runs the request of another node.
+func (r *Relay) Answer(ctx context.Context, text []byte, send func([]byte) error) error {
+	var q request
+	if err := json.Unmarshal(text, &q); err != nil {
+		return fault.Errorf(fault.InvalidArgument, "a statement of another node: %w", err)
+	}
+
+	switch {
+	case !r.Own.Installed():
+		return fault.Errorf(fault.Unsupported, "this node has no tarn-sqld")
+	case q.Probe:
+		return nil
+	case q.Schema:
+		found, err := r.schema(ctx, q.Caller, q.Statement)
+		if err != nil {
+			return err
+		}
+		return send(found)
+	}
+
+	return r.query(ctx, q.Caller, q.Statement, func(m *flight.FlightData) error {
+		frame, err := proto.Marshal(m)
+		if err != nil {
+			return err
+		}
+		return send(frame)
+	})
+}
+
+// query runs a statement in the tarn-sqld of this node.
+func (r *Relay) query(ctx context.Context, caller auth.Principal, statement wire.Statement, out func(*flight.FlightData) error) error {
+	id, done := r.Delegates.Begin(caller)
+	defer done()
+	return r.Own.Query(forOwn(ctx, id), statement, out)
+}
+
+// forOwn returns the context of a call to the tarn-sqld of this node for the call of ctx.
+func forOwn(ctx context.Context, delegate string) context.Context {
+	out := metadata.AppendToOutgoingContext(ctx, wire.DelegateHeader, delegate)
+	for _, header := range []string{wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader} {
+		for _, id := range metadata.ValueFromIncomingContext(ctx, header) {
+			out = metadata.AppendToOutgoingContext(out, header, id)
+		}
+	}
+	return out
+}
+
+func (r *Relay) schema(ctx context.Context, caller auth.Principal, statement wire.Statement) ([]byte, error) {
+	id, done := r.Delegates.Begin(caller)
+	defer done()
+	return r.Own.Schema(forOwn(ctx, id), statement)
+}

@@ -1,0 +1,125 @@
+package lifecycle
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+const terabyte = 1e12
+
+// Report returns how many bytes each table has on each tier, and what they cost. All bytes of shards on disks of the
+// cluster count, also those of older versions.
+func Report(view *catalog.State) (r wire.TierReport) {
+	owners := map[catalog.SegmentID]string{}
+	for _, t := range view.Tables() {
+		for _, seg := range t.Segments() {
+			owners[seg.ID] = t.Name
+		}
+	}
+
+	prices := pricesOf(view)
+	shares := map[[2]string]*wire.TierShare{}
+	total := int64(0)
+	for _, g := range view.Groups() {
+		view.Stripes(g.ID, 0, func(at catalog.Location) bool {
+			of := [2]string{ownerOf(owners, at), g.Tier}
+			if shares[of] == nil {
+				shares[of] = &wire.TierShare{Table: of[0], Tier: of[1]}
+			}
+			total += addStripe(shares[of], at, prices)
+			return true
+		})
+	}
+
+	for _, s := range shares {
+		r.Shares = append(r.Shares, *s)
+	}
+	slices.SortFunc(r.Shares, func(a, b wire.TierShare) int {
+		return cmp.Or(cmp.Compare(a.Table, b.Table), slices.Index(tiering.Tiers, a.Tier)-slices.Index(tiering.Tiers, b.Tier))
+	})
+	r.Hot = float64(total) / terabyte * hotPrice(view)
+	r.Prices = Prices(view)
+	for _, d := range view.Disks() {
+		if d.Cost == 0 && d.State != catalog.DiskLost {
+			r.Free = append(r.Free, d.ID)
+		}
+	}
+	return r
+}
+
+// addStripe adds the shards of a stripe that are on disks, and returns their bytes.
+func addStripe(to *wire.TierShare, at catalog.Location, prices map[string]float64) (total int64) {
+	for slot := range at.Group.Slots {
+		shard, used := at.Shard(at.Group.Scheme, slot)
+		if !used {
+			continue
+		}
+		for i, disk := range at.DisksOf(slot) {
+			if slot < at.Group.Scheme.Data && i == 0 {
+				to.Data += shard.Bytes
+			} else {
+				to.Redundancy += shard.Bytes
+			}
+			to.Cost += float64(shard.Bytes) / terabyte * prices[disk]
+			total += shard.Bytes
+		}
+	}
+	return total
+}
+
+// ownerOf returns the table to whose newest version a stripe belongs, or "".
+func ownerOf(owners map[catalog.SegmentID]string, at catalog.Location) string {
+	for _, shard := range at.Data {
+		if name := owners[shard.Segment]; name != "" {
+			return name
+		}
+	}
+	return ""
+}
+
+// pricesOf returns the cost of each disk, for a TB and month.
+func pricesOf(view *catalog.State) map[string]float64 {
+	prices := map[string]float64{}
+	for _, d := range view.Disks() {
+		prices[d.ID] = d.Cost
+	}
+	return prices
+}
+
+// hotPrice returns the mean price of the disks of the fastest tier that has some.
+func hotPrice(view *catalog.State) float64 {
+	for _, tier := range tiering.Tiers {
+		sum := 0.0
+		disks := 0
+		for _, d := range view.Disks() {
+			if d.Tier == tier && d.State != catalog.DiskLost {
+				sum += d.Cost
+				disks++
+			}
+		}
+		if disks > 0 {
+			return sum / float64(disks)
+		}
+	}
+	return 0
+}
+
+// Prices returns the mean price of the disks of each tier, for a TB and month. Disks without a price do not count.
+func Prices(view *catalog.State) map[string]float64 {
+	sums := map[string]float64{}
+	disks := map[string]float64{}
+	for _, d := range view.Disks() {
+		if d.Cost > 0 && d.State != catalog.DiskLost {
+			sums[d.Tier] += d.Cost
+			disks[d.Tier]++
+		}
+	}
+	for tier := range sums {
+		sums[tier] /= disks[tier]
+	}
+	return sums
+}

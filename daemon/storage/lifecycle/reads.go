@@ -1,0 +1,170 @@
+package lifecycle
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"math"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/tiering/policy"
+)
+
+// Reads counts how often queries read each partition of the tables whose policy depends on it. Each read counts less from
+// day to day:
+//
+//	count = sum of exp(-age / week) over all reads
+//
+// So a partition that is always read n times a week has about the count n. The node that plans a query counts, and the nodes
+// tell each other. It is safe for concurrent use.
+type Reads struct {
+	Now func() time.Time
+
+	mu     sync.Mutex
+	own    map[readKey]readCount
+	others map[readKey]float64
+}
+
+// readKey is a partition of a table; see groupKey.
+type readKey struct {
+	table     catalog.TableID
+	partition string
+}
+
+// readCount is a count as of a time.
+type readCount struct {
+	count float64
+	at    time.Time
+}
+
+func (c readCount) now(now time.Time) float64 {
+	return c.count * math.Exp(-float64(now.Sub(c.at))/float64(policy.Week))
+}
+
+// PartitionReads is the count of a partition, in files and between nodes.
+type PartitionReads struct {
+	Table     catalog.TableID `json:"table"`
+	Partition string          `json:"partition"`
+	Count     float64         `json:"count"`
+}
+
+const (
+	maxReads = 10_000 // partitions with a count; the others are read less
+	minReads = 0.1    // a lower count is forgotten
+)
+
+// Count counts a query that reads some segments of a table.
+func (r *Reads) Count(t *catalog.Snapshot, segments []*catalog.Segment) {
+	by := catalog.PolicyOf(t.Options)
+	if by == nil || len(by.Keep) == 0 || len(t.PartitionBy) == 0 {
+		return
+	}
+	now := r.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.own == nil {
+		r.own = map[readKey]readCount{}
+	}
+	seen := map[string]bool{}
+	for _, seg := range segments {
+		key := groupKey(seg)
+		if seen[key] {
+			continue
+		}
+		seen[key] = true
+		at := readKey{t.ID, key}
+		if before, known := r.own[at]; known || len(r.own) < maxReads {
+			r.own[at] = readCount{before.now(now) + 1, now}
+		}
+	}
+}
+
+// Of returns about how often a group was read within the last week, by all nodes.
+func (r *Reads) of(table catalog.TableID, group string) float64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	at := readKey{table, group}
+	return r.own[at].now(r.Now()) + r.others[at]
+}
+
+// Own returns what this node has counted, the most read partitions first. It forgets those that are hardly read.
+func (r *Reads) Own() (all []PartitionReads) {
+	now := r.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for at, c := range r.own {
+		count := c.now(now)
+		if count < minReads {
+			delete(r.own, at)
+			continue
+		}
+		all = append(all, PartitionReads{at.table, at.partition, count})
+	}
+	slices.SortFunc(all, func(a, b PartitionReads) int {
+		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all
+}
+
+// SetOthers replaces what the other nodes have counted.
+func (r *Reads) SetOthers(nodes [][]PartitionReads) {
+	others := map[readKey]float64{}
+	for _, counts := range nodes {
+		for _, c := range counts[:min(len(counts), maxReads)] {
+			others[readKey{c.Table, c.Partition}] += c.Count
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.others = others
+}
+
+// Save writes what this node has counted to a file.
+func (r *Reads) Save(file string) error {
+	text, err := json.Marshal(r.Own())
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(file+".new", text, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
+}
+
+// Load reads a file of Save. A file that is missing or damaged gives no counts.
+func (r *Reads) Load(file string) error {
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	var all []PartitionReads
+	if err == nil {
+		err = json.Unmarshal(text, &all)
+	}
+	if err != nil {
+		return err
+	}
+
+	now := r.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.own = map[readKey]readCount{}
+	for _, c := range all[:min(len(all), maxReads)] {
+		r.own[readKey{c.Table, c.Partition}] = readCount{c.Count, now}
+	}
+	return nil
+}
+
+// groupKey names the group of a segment; see Group.
+func groupKey(seg *catalog.Segment) string {
+	if len(seg.Partition) == 0 {
+		return seg.ID.String()
+	}
+	return schema.PartitionKey(seg.Partition)
+}

@@ -1,0 +1,117 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/policy"
+)
+
+// When the rows of a tier take more than fullAt of its disks, the oldest ones move on to the next tier of their policy before
+// their time. They return when there is room again. The rest of the disks is for old versions, merges and repair.
+const (
+	fullAt = 0.75
+	roomAt = 0.65 // less, so that rows do not go to and fro
+)
+
+// member is a group of a table with a policy, as one that competes for room.
+type member struct {
+	*Group
+	at     readKey
+	policy *policy.Policy
+	on     string // its tier now
+	bytes  int64  // on disks, with redundancy
+}
+
+// makeRoom returns the groups that have to leave the tier of their policy, and where they go.
+func (p *Places) makeRoom(view *catalog.State) map[readKey]string {
+	size := map[string]float64{} // of the disks of each tier, in bytes
+	for _, d := range view.Disks() {
+		if d.State != catalog.DiskLost && !d.Leaves() {
+			size[d.Tier] += float64(d.Bytes)
+		}
+	}
+
+	members, used := p.members(view)
+	return fit(members, used, size)
+}
+
+// fit moves groups on until the rest fits, and returns where these belong now. used has the bytes of other tables by tier, and
+// size those of the disks.
+func fit(members []*member, used, size map[string]float64) map[readKey]string {
+	moved := map[readKey]string{}
+	for _, tier := range tiering.Tiers { // what leaves one tier may need room on the next one
+		for _, m := range members {
+			if m.Tier != tier {
+				continue
+			}
+			bytes := float64(m.bytes)
+			most := fullAt * size[tier]
+			if policy.Slower(m.on, tier) { // it would return
+				bytes *= 2 // slow tiers compress more
+				most = roomAt * size[tier]
+			}
+			next := m.policy.After(tier)
+			if used[tier]+bytes > most && size[tier] > 0 && next != "" {
+				m.Tier = next
+				moved[m.at] = next
+				continue
+			}
+			used[tier] += bytes
+		}
+	}
+	return moved
+}
+
+// members returns the groups of all tables with a policy, those first that stay the longest: the ones that are read often, and
+// then the newest. used has the bytes of the other tables by tier.
+func (p *Places) members(view *catalog.State) (members []*member, used map[string]float64) {
+	used = map[string]float64{}
+	for _, t := range view.Tables() {
+		by := catalog.PolicyOf(t.Options)
+		if by == nil {
+			for _, seg := range t.Segments() {
+				on, bytes := storedOn(view, seg)
+				used[on] += float64(bytes)
+			}
+			continue
+		}
+		for _, g := range p.decided(context.Background(), t, by) {
+			m := &member{Group: g, at: readKey{t.ID, groupKey(g.Segments[0])}, policy: by}
+			for _, seg := range g.Segments {
+				on, bytes := storedOn(view, seg)
+				m.on = on
+				m.bytes += bytes
+			}
+			members = append(members, m)
+		}
+	}
+	slices.SortStableFunc(members, func(a, b *member) int {
+		return cmp.Or(before(a.Kept != nil, b.Kept != nil), before(a.Newest.IsZero(), b.Newest.IsZero()), b.Newest.Compare(a.Newest))
+	})
+	return members, used
+}
+
+// before compares two conditions: the one that holds comes first.
+func before(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+// storedOn returns the tier of a segment, and its bytes on disks with its part of the redundancy.
+func storedOn(view *catalog.State, seg *catalog.Segment) (tier string, bytes int64) {
+	at, ok := view.Locate(seg.ID)
+	if !ok {
+		return "", 0
+	}
+	s := at.Group.Scheme
+	return at.Group.Tier, seg.Bytes * int64(s.Width()) / int64(s.Data)
+}

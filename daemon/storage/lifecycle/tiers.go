@@ -1,0 +1,355 @@
+// Package lifecycle applies the storage policies of tables: it says on which tier each segment belongs.
+//
+//	places := &lifecycle.Places{Open: readers.OpenSegment, Now: catalog.Now}
+//	places.ByTier(state)   // for package merge, which writes segments again that are on the wrong tier
+//	places.Of(ctx, t, policy)  // for people
+//
+// A segment is as old as its newest row, and all segments of a partition are as old as the newest of them. So the
+// partition moves as a whole, and stripes of its segments stay complete. See docs/decisions/0144-storage-policies.md.
+package lifecycle
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/policy"
+)
+
+// Places finds the places of segments. It remembers how old segments are, because they never change. It is safe for
+// concurrent use.
+type Places struct {
+	Open   func(context.Context, *catalog.Segment) (*format.Reader, error)
+	Now    func() time.Time
+	Logger *slog.Logger
+	Reads  Reads
+
+	mu       sync.Mutex
+	newest   map[segmentColumn]time.Time
+	divided  map[catalog.TableID]division
+	moved    map[readKey]string // groups that left the tier of their policy for lack of room, and their tier
+	movedAt  time.Time
+	policies []string // as of movedAt
+}
+
+// division is a table that ByTier has divided.
+type division struct {
+	version catalog.Version
+	at      time.Time
+	tables  []*catalog.Snapshot
+}
+
+// divideEvery is how long a division of the same version stays as it is, although its rows grow older.
+const divideEvery = time.Minute
+
+// segmentColumn is a column of a segment.
+type segmentColumn struct {
+	segment catalog.SegmentID
+	field   int32
+}
+
+// Group is the segments of a partition. In a table without partitions, each segment is a group.
+type Group struct {
+	Partition []schema.PartitionValue
+	Segments  []*catalog.Segment
+	Newest    time.Time // the newest row; zero: no row has a time
+	Reads     float64   // of the last week, about; 0 if the policy does not depend on it
+	Full      string    // the tier that has no room for it, or ""
+	Err       error     // of a segment whose age cannot be read; the group stays where it is
+	policy.Decision
+}
+
+// Of returns the groups of a table and their places by the policy, and by the room on the tiers as of the last ByTier.
+func (p *Places) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
+	groups := p.decided(ctx, t, by)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, g := range groups {
+		if to := p.moved[readKey{t.ID, groupKey(g.Segments[0])}]; to != "" && policy.Slower(to, g.Tier) {
+			g.Full = g.Tier
+			g.Tier = to
+		}
+	}
+	return groups
+}
+
+// decided returns the groups of a table and their places by the policy alone.
+func (p *Places) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
+	now := p.Now()
+	groups := groupsOf(t)
+	for _, g := range groups {
+		for _, seg := range g.Segments {
+			newest, err := p.newestRow(ctx, t, seg, by.By)
+			if err != nil {
+				g.Err = fmt.Errorf("the age of segment %s cannot be read: %w", seg.ID, err)
+				break
+			}
+			if newest.After(g.Newest) {
+				g.Newest = newest
+			}
+		}
+		if g.Err == nil {
+			if len(by.Keep) > 0 {
+				g.Reads = p.Reads.of(t.ID, groupKey(g.Segments[0]))
+			}
+			g.decide(by, now)
+		}
+	}
+	return groups
+}
+
+// decide sets the place of a group. Without any time it never becomes old.
+func (g *Group) decide(by *policy.Policy, now time.Time) {
+	age := time.Duration(0)
+	if !g.Newest.IsZero() {
+		age = now.Sub(g.Newest)
+	}
+	g.Decision = by.At(max(0, age), func(per time.Duration) float64 { return g.Reads * float64(per) / float64(policy.Week) })
+	switch {
+	case g.Newest.IsZero():
+		g.Next = 0
+	case age < 0 && g.Next > 0: // rows of the future
+		g.Next -= age
+	}
+}
+
+func groupsOf(t *catalog.Snapshot) []*Group {
+	var all []*Group
+	at := map[string]*Group{}
+	for _, seg := range t.Segments() {
+		key := groupKey(seg)
+		if at[key] == nil {
+			at[key] = &Group{Partition: seg.Partition}
+			all = append(all, at[key])
+		}
+		at[key].Segments = append(at[key].Segments, seg)
+	}
+	return all
+}
+
+// newestRow returns the time of the newest row of a segment. Without any time, its rows are always new.
+func (p *Places) newestRow(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, column string) (time.Time, error) {
+	field := t.Schema.Fields[t.Schema.Index(column)].ID
+	if seg.IsArchived() {
+		return newestArchived(t, seg, field)
+	}
+	at := segmentColumn{seg.ID, field}
+	p.mu.Lock()
+	newest, known := p.newest[at]
+	p.mu.Unlock()
+	if known {
+		return newest, nil
+	}
+
+	r, err := p.Open(ctx, seg)
+	if err != nil {
+		return newest, err
+	}
+	newest, err = newestValue(r, t.Schemas[seg.SchemaID], field)
+	if err != nil {
+		return newest, err
+	}
+	if newest.IsZero() { // no row has a time
+		return newest, nil
+	}
+	p.remember(at, newest)
+	return newest, nil
+}
+
+// newestArchived is newestRow for a segment without a file, by the zone maps in the catalog.
+func newestArchived(t *catalog.Snapshot, seg *catalog.Segment, field int32) (newest time.Time, err error) {
+	of := t.Schemas[seg.SchemaID]
+	i := of.ByID(field)
+	if i < 0 {
+		return newest, nil
+	}
+	zone, known := seg.Zones.Of(field)
+	if !known || len(zone.Max) != 8 && zone.Nulls < zone.Rows {
+		return newest, fmt.Errorf("segment %s is archived, and the catalog does not know its newest %s", seg.ID, of.Fields[i].Name)
+	}
+	if len(zone.Max) != 8 {
+		return newest, nil
+	}
+	return timeOf(of.Fields[i].Type, int64(binary.BigEndian.Uint64(zone.Max)^1<<63)), nil
+}
+
+// maxRemembered limits the memory for the ages of segments; they are 40 bytes each.
+const maxRemembered = 1 << 20
+
+func (p *Places) remember(at segmentColumn, newest time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.newest == nil || len(p.newest) >= maxRemembered { // most of the old ones were merged
+		p.newest = map[segmentColumn]time.Time{}
+	}
+	p.newest[at] = newest
+}
+
+// newestValue returns the largest value of a column in the zone maps of a segment, or the zero time if it has none.
+func newestValue(r *format.Reader, of *schema.Schema, field int32) (newest time.Time, err error) {
+	i := of.ByID(field)
+	if i < 0 || !r.Has(field) {
+		return newest, nil
+	}
+	for b := range r.Blocks() {
+		zone, err := r.Zone(field, b)
+		if err != nil {
+			return newest, err
+		}
+		if len(zone.Max) != 8 {
+			continue
+		}
+		if value := timeOf(of.Fields[i].Type, int64(binary.BigEndian.Uint64(zone.Max)^1<<63)); value.After(newest) {
+			newest = value
+		}
+	}
+	return newest, nil
+}
+
+// timeOf converts a value of a date or timestamp. Other types give the zero time: the column had one of them before.
+func timeOf(t arrow.DataType, value int64) time.Time {
+	switch t := t.(type) {
+	case *arrow.Date32Type:
+		return arrow.Date32(value).ToTime().Add(policy.Day - 1) // until the end of the day
+	case *arrow.TimestampType:
+		return arrow.Timestamp(value).ToTime(t.Unit)
+	}
+	return time.Time{}
+}
+
+// ByTier returns the tables of a state, without segments that vaults have. A table with a policy is there once for each tier, with the
+// segments that belong on it. Segments whose age cannot be read are left out for now.
+func (p *Places) ByTier(view *catalog.State) []*catalog.Snapshot {
+	p.updateRoom(view)
+	var all []*catalog.Snapshot
+	divided := map[catalog.TableID]division{}
+	for _, t := range view.Tables() {
+		by := catalog.PolicyOf(t.Options)
+		if by == nil {
+			all = append(all, onlyOnDisks(view, t))
+			continue
+		}
+		d := p.divisionOf(t, by)
+		divided[t.ID] = d
+		for _, t := range d.tables {
+			all = append(all, onlyOnDisks(view, t))
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.divided = divided
+	return all
+}
+
+// onlyOnDisks returns a table without the segments of which vaults have copies. These stay as they are, so that the copies stay valid.
+func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
+	if view.Following() != nil {
+		return t.WithSegments(nil) // a merge would make them differ from those of the other cluster
+	}
+	if len(view.Vaults()) == 0 {
+		return t
+	}
+	by := catalog.PolicyOf(t.Options)
+	return t.WithSegments(slices.DeleteFunc(slices.Clone(t.Segments()), func(seg *catalog.Segment) bool {
+		return seg.IsArchived() || by != nil && by.Vaults != nil && (seg.Archived != nil || len(view.CopiesOf(seg.ID)) > 0)
+	}))
+}
+
+// updateRoom finds the groups for which a tier has no room, unless that was done a moment ago for the same policies.
+func (p *Places) updateRoom(view *catalog.State) {
+	now := p.Now()
+	var policies []string
+	for _, t := range view.Tables() {
+		if t.Options.StoragePolicy != "" {
+			policies = append(policies, t.Options.StoragePolicy)
+		}
+	}
+	p.mu.Lock()
+	passed := now.Sub(p.movedAt)
+	same := slices.Equal(policies, p.policies)
+	p.mu.Unlock()
+	if same && (passed >= 0 && passed < divideEvery || len(policies) == 0) {
+		return
+	}
+	moved := p.makeRoom(view)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.moved = moved
+	p.movedAt = now
+	p.policies = policies
+	p.divided = nil
+}
+
+// divisionOf divides a table, unless that was done a moment ago.
+func (p *Places) divisionOf(t *catalog.Snapshot, by *policy.Policy) division {
+	now := p.Now()
+	p.mu.Lock()
+	last := p.divided[t.ID]
+	p.mu.Unlock()
+	if passed := now.Sub(last.at); last.version == t.Version && passed >= 0 && passed < divideEvery {
+		return last
+	}
+	return division{t.Version, now, p.divide(t, by)}
+}
+
+func (p *Places) divide(t *catalog.Snapshot, by *policy.Policy) (tables []*catalog.Snapshot) {
+	on := map[string]map[catalog.SegmentID]bool{} // by tier
+	for _, g := range p.Of(context.Background(), t, by) {
+		if g.Err != nil {
+			p.Logger.Warn("rows stay on their tier", "table", t.Name, "segments", len(g.Segments), "error", g.Err)
+			continue
+		}
+		if on[g.Tier] == nil {
+			on[g.Tier] = map[catalog.SegmentID]bool{}
+		}
+		for _, seg := range g.Segments {
+			on[g.Tier][seg.ID] = true
+		}
+	}
+	for _, tier := range tiering.Tiers {
+		if on[tier] == nil {
+			continue
+		}
+		segments := slices.DeleteFunc(slices.Clone(t.Segments()), func(seg *catalog.Segment) bool { return !on[tier][seg.ID] })
+		tables = append(tables, t.On(tier, profileOn(tier)).WithSegments(segments))
+	}
+	return tables
+}
+
+// profileOn returns the compression for a tier: rows that are seldom read are stored as small as possible.
+func profileOn(tier string) string {
+	if tiering.IsSlow(tier) {
+		return "compact"
+	}
+	return ""
+}
+
+// Why says why a group belongs on its tier. by is the policy of its table.
+func (g *Group) Why(by *policy.Policy) string {
+	if g.Err != nil {
+		return g.Err.Error()
+	}
+	newest := fmt.Sprintf("the newest %s is of %s", by.By, g.Newest.UTC().Format(time.DateOnly))
+	if g.Newest.IsZero() {
+		newest = fmt.Sprintf("no row has a value in %s", by.By)
+	}
+	if g.Kept != nil {
+		return fmt.Sprintf("%s, but rows were read about %.0f times in a week", newest, g.Reads)
+	}
+	if g.Full != "" {
+		return fmt.Sprintf("%s, but the disks of tier %s are full, and others are newer", newest, g.Full)
+	}
+	if g.Expired {
+		return newest + ", and rows are deleted after " + policy.Text(by.Delete)
+	}
+	return newest
+}

@@ -1,0 +1,41 @@
+package nodedir
+
+import (
+	"crypto/tls"
+	"path/filepath"
+	"time"
+
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/daemon/auth"
+)
+
+// CertificateName is the file with the certificate and key of the node.
+const CertificateName = "node.pem"
+
+// WriteCertificate replaces the certificate and key in the directory of a node. A crash
+// leaves the old or the new file.
+func WriteCertificate(dir string, cert *tls.Certificate) error {
+	b, err := credential.MarshalPEM(cert)
+	if err != nil {
+		return err
+	}
+	return ReplaceFile(filepath.Join(dir, CertificateName), b, 0o600)
+}
+
+// CertifyNode issues a certificate for a node with the authority in t, and writes it with
+// a new key to the directory of the node.
+func CertifyNode(dir string, t auth.State, node string) error {
+	key, csr, err := credential.NewRequest()
+	if err != nil {
+		return err
+	}
+	chain, err := t.SignNode(time.Now(), csr, node)
+	if err != nil {
+		return err
+	}
+	cert, err := auth.NewCertificate(key, chain)
+	if err != nil {
+		return err
+	}
+	return WriteCertificate(dir, cert)
+}

@@ -1,0 +1,171 @@
+package nodedir
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// knownPeer is the last known address of another node.
+type knownPeer struct {
+	Node    string `json:"node"`
+	Address string `json:"address"`          // host:port of the one port
+	Gossip  string `json:"gossip,omitempty"` // host:port of gossip
+}
+
+// KnownPeers is the file with everything that a node needs to contact its cluster after a
+// start: addresses of the other nodes, gossip keys and certificate authorities. A
+// starting node cannot take these from its own catalog replica, because only the other
+// nodes can tell how much of it is committed. The file is updated whenever the catalog
+// changes. It is safe for concurrent use.
+type KnownPeers struct {
+	path string
+
+	mu    sync.Mutex
+	known KnownPeersFile
+}
+
+// KnownPeersFile is the content of fellows.json. Fields may be added, but never changed.
+type KnownPeersFile struct {
+	Keys  [][]byte    `json:"gossip_keys"` // the first one encrypts, all decrypt
+	Nodes []knownPeer `json:"nodes"`
+
+	// CAs are the certificate authorities of the cluster. With them, a node whose
+	// certificate has expired while it was off issues itself a new one.
+	CAs []auth.CA `json:"cas,omitempty"`
+
+	// Rotation says which of them signs.
+	Rotation auth.Rotation `json:"rotation,omitempty"`
+
+	// S3Root is here for a recovery, because checkpoints on disks have no keys.
+	S3Root []byte `json:"s3_root,omitempty"`
+}
+
+// KnownPeersName is the name of the file. It stays the same, because older nodes read it.
+const KnownPeersName = "fellows.json"
+
+// LoadKnownPeers reads the file in the directory of a node. A missing file is the same as
+// an empty one.
+func LoadKnownPeers(dir string) (*KnownPeers, error) {
+	f := &KnownPeers{path: filepath.Join(dir, KnownPeersName)}
+	b, err := os.ReadFile(f.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return f, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &f.known)
+	}
+	if err != nil {
+		return nil, fault.Errorf(fault.Corrupt, "the addresses of the other nodes in %s cannot be read: %w", f.path, err).
+			WithHint("copy the file from another node of the cluster")
+	}
+	return f, nil
+}
+
+// Save replaces the file and returns when it is durable. It writes nothing if nothing has
+// changed.
+func (f *KnownPeers) Save(known KnownPeersFile) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if reflect.DeepEqual(known, f.known) {
+		return nil
+	}
+	b, err := json.MarshalIndent(known, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := ReplaceFile(f.path, append(b, '\n'), 0o600); err != nil {
+		return err
+	}
+	f.known = known
+	return nil
+}
+
+// Update saves the addresses, keys and authorities of a catalog state. A state without
+// keys is ignored, because the replica has not caught up yet.
+func (f *KnownPeers) Update(view *catalog.State) error {
+	keys := view.Trust().GossipKeys
+	if len(keys) == 0 {
+		return nil
+	}
+	known := KnownPeersFile{Keys: keys, CAs: view.Trust().CAs, Rotation: view.Trust().Rotation, S3Root: view.Trust().S3Root}
+	for _, n := range view.Nodes() {
+		if n.State != catalog.NodeLost && n.Address != "" {
+			known.Nodes = append(known.Nodes, knownPeer{n.ID, n.Address, n.Gossip})
+		}
+	}
+	return f.Save(known)
+}
+
+// Address returns the last known host:port of a node, or "".
+func (f *KnownPeers) Address(node string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, n := range f.known.Nodes {
+		if n.Node == node {
+			return n.Address
+		}
+	}
+	return ""
+}
+
+// NodesExcept returns the ids of all nodes except one.
+func (f *KnownPeers) NodesExcept(but string) []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var ids []string
+	for _, n := range f.known.Nodes {
+		if n.Node != but {
+			ids = append(ids, n.Node)
+		}
+	}
+	return ids
+}
+
+// Trust returns the keys of the cluster, if the file has them: enough to sign certificates.
+func (f *KnownPeers) Trust(cluster string) (t auth.State, known bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return auth.State{Cluster: cluster, CAs: f.known.CAs, Rotation: f.known.Rotation, GossipKeys: f.known.Keys, S3Root: f.known.S3Root}, len(f.known.CAs) > 0
+}
+
+// KeysIn returns the keys of the cluster that the directory of a stopped node has. They are empty
+// if the file is missing or damaged.
+func KeysIn(dir, cluster string) auth.State {
+	f, err := LoadKnownPeers(dir)
+	if err != nil {
+		return auth.State{}
+	}
+	t, _ := f.Trust(cluster)
+	return t
+}
+
+// Keys returns the gossip keys. The first one encrypts.
+func (f *KnownPeers) Keys() [][]byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.known.Keys
+}
+
+// GossipAddresses returns the gossip addresses of all nodes except one.
+func (f *KnownPeers) GossipAddresses(but string) []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := map[string]bool{}
+	for _, n := range f.known.Nodes {
+		if n.Node != but && n.Gossip != "" {
+			all[n.Gossip] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(all))
+}

@@ -1,0 +1,120 @@
+package offline
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+	"golang.org/x/sys/unix"
+)
+
+// ExportCheckpoint copies the newest intact checkpoint on the disks of a node to a new
+// file, and returns its log index. The node may be running. The file contains the secrets
+// of the cluster.
+func ExportCheckpoint(dir, file string) (index uint64, err error) {
+	if _, err := os.Stat(filepath.Join(dir, "node.json")); err != nil {
+		return 0, fault.Errorf(fault.InvalidArgument, "%s is not a node's directory: %w", dir, err).WithHint("--dir DIR")
+	}
+
+	id, err := nodedir.LoadIdentity(dir, "")
+	if err != nil {
+		return 0, err
+	}
+
+	s, err := NewestCheckpoint(dir, id)
+	if err != nil {
+		return 0, err
+	}
+
+	out, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return 0, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("name a new file")
+	}
+
+	if err := errors.Join(s.Encode(out), out.Sync(), out.Close()); err != nil {
+		return 0, errors.Join(err, os.Remove(file))
+	}
+
+	return s.Index(), nil
+}
+
+// NewestCheckpoint returns the newest intact checkpoint on the disks of a node, with the keys from
+// the directory of the node.
+func NewestCheckpoint(dir string, id nodedir.Identity) (*catalog.State, error) {
+	var disks []*tiering.Disk
+	var errs []error
+	for _, d := range id.Disks {
+		m, err := tiering.Mount(tiering.OSFS{}, nodedir.Absolute(dir, d.Path), id.Cluster)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		disks = append(disks, m)
+	}
+	s, err := recovery.NewestOf(disks)
+	if err != nil {
+		return nil, fault.Errorf(fault.Corrupt, "there is no intact checkpoint of the catalog in %s: %w", dir, errors.Join(append(errs, err)...))
+	}
+	return s.KeysFrom(nodedir.KeysIn(dir, id.Cluster)), nil
+}
+
+// RecoverFromCheckpoint replaces the catalog of a stopped node by a checkpoint, with the
+// node as the only voter. Later commits are lost, but their files are kept. confirm is as
+// in Recover.
+func RecoverFromCheckpoint(dir, file string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+	lock, id, err := openStopped(dir, unix.LOCK_EX)
+	if err != nil {
+		return done, err
+	}
+
+	defer lock.Close()
+	s, err := recovery.ReadCheckpoint(file)
+	if err != nil {
+		return done, fault.Errorf(fault.Corrupt, "the checkpoint cannot be used: %w", err)
+	}
+
+	if t := s.Trust().Cluster; t != "" && t != id.Cluster || len(s.Nodes()) > 0 && !hasNode(s, id) {
+		return done, fault.Errorf(fault.Conflict, "the checkpoint belongs to another cluster: it does not contain this node, %s of cluster %s", id.Node, id.Cluster)
+	}
+
+	hadTrust := s.Trust().Cluster != ""
+	s = s.KeysFrom(nodedir.KeysIn(dir, id.Cluster))
+	if hadTrust && s.Trust().Cluster == "" {
+		return done, noKeys(dir)
+	}
+
+	r := &replica.Contents{Node: id.Node, Cluster: id.Cluster, State: s, Last: s.Index(), Time: s.Time()}
+	if err := checkConfirmation(confirm, RecoveryPlan{Node: id.Node, Cluster: id.Cluster, Catalog: reportCatalog(r), Others: otherNodes(s, id.Node)}); err != nil {
+		return done, err
+	}
+
+	return rebuildCatalog(dir, id, s, 1, lastEpochOnDisks(dir, id))
+}
+
+// noKeys is the error of a node that cannot continue a cluster without its keys.
+func noKeys(dir string) error {
+	return fault.Errorf(fault.Conflict, "the checkpoint has no keys, and neither has %s", filepath.Join(dir, nodedir.KnownPeersName)).
+		WithHint("copy that file from another node or a backup, or use a checkpoint from tarn checkpoint export; without any: tarn recover --from-disks")
+}
+
+// lastEpochOnDisks returns the highest epoch in the file names on the disks of a node. It
+// can be far above those of a checkpoint, because a recovery raises the epochs.
+// Unreadable disks are ignored.
+func lastEpochOnDisks(dir string, id nodedir.Identity) catalog.Epoch {
+	g := &recovery.Gatherer{Report: func(recovery.Problem) {}}
+	for _, m := range availableDisks(dir, id) {
+		_ = g.Add(m)
+	}
+	return g.LastEpoch()
+}
+
+func hasNode(s *catalog.State, id nodedir.Identity) bool {
+	_, ok := s.Node(id.Node)
+	return ok
+}

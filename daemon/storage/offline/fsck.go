@@ -1,0 +1,207 @@
+// Package offline has the commands for a stopped node: Fsck checks it; Recover,
+// RecoverFromCheckpoint, RecoverFromDisks and Rejoin restore a catalog; InitCluster
+// gives the node certificates; Undelete restores files from the trash of a disk.
+//
+// Example: two of three nodes are lost, and the last one has no majority. "tarn recover"
+// calls Recover on it: the node becomes the only voter, with everything in its log.
+//
+// Each command takes the lock of the directory first, so that the node cannot start
+// meanwhile; ExportCheckpoint and Undelete also work while it runs. Commands that change a
+// catalog ask for a confirmation first, and keep the old catalog under another name.
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+	"golang.org/x/sys/unix"
+)
+
+// lockStopped locks the existing directory of a stopped node; how is a flag of flock. It
+// creates nothing.
+func lockStopped(dir string, how int) (*os.File, error) {
+	if dir == "" {
+		return nil, fault.Errorf(fault.InvalidArgument, "no directory of a node was given").WithHint("--dir DIR")
+	}
+
+	if _, err := os.Stat(filepath.Join(dir, "node.json")); err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "%s is not a node's directory: %w", dir, err).
+			WithHint("give the --dir that the node is started with")
+	}
+
+	f, err := os.Open(filepath.Join(dir, nodedir.LockName))
+	if err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "%s is not a node's directory: %w", dir, err)
+	}
+
+	if err := unix.Flock(int(f.Fd()), how|unix.LOCK_NB); err != nil {
+		f.Close()
+		return nil, fault.Errorf(fault.Conflict, "the node in %s is running", dir).WithHint("stop it first")
+	}
+
+	return f, nil
+}
+
+// openStopped locks the directory as lockStopped does, and reads the identity of the
+// node.
+func openStopped(dir string, how int) (*os.File, nodedir.Identity, error) {
+	lock, err := lockStopped(dir, how)
+	if err != nil {
+		return nil, nodedir.Identity{}, err
+	}
+	id, err := nodedir.LoadIdentity(dir, "")
+	if err != nil {
+		lock.Close()
+	}
+	return lock, id, err
+}
+
+// CatalogReport describes the catalog replica of a stopped node.
+type CatalogReport struct {
+	Intact   bool      `json:"whole"`
+	Term     uint64    `json:"term"`      // of the newest vote
+	Last     uint64    `json:"last"`      // index of the newest entry
+	LastTerm uint64    `json:"last_term"` // its term; the node with the highest (last_term, last) has the newest catalog
+	Time     time.Time `json:"time"`      // of the newest command
+	Snapshot uint64    `json:"snapshot"`
+	Entries  uint64    `json:"entries"`
+	Voters   []string  `json:"voters"`
+	Tables   int       `json:"tables"`
+	Segments int       `json:"segments"` // live
+	Rows     int64     `json:"rows"`     // live
+}
+
+func reportCatalog(r *replica.Contents) CatalogReport {
+	c := CatalogReport{
+		Intact: r.State != nil && len(r.Problems) == 0, Term: r.Term, Last: r.Last, LastTerm: r.LastTerm, Time: r.Time, Snapshot: r.Snapshot, Entries: r.Entries,
+	}
+	for _, s := range r.Servers {
+		if s.Voter {
+			c.Voters = append(c.Voters, s.Node)
+		}
+	}
+
+	if r.State == nil {
+		return c
+	}
+
+	for _, t := range r.State.Tables() {
+		c.Tables++
+		c.Segments += len(t.Segments())
+		for _, s := range t.Segments() {
+			c.Rows += s.LiveRows()
+		}
+	}
+
+	return c
+}
+
+// FsckReport is the result of Fsck.
+type FsckReport struct {
+	Node     string                `json:"node"`
+	Cluster  string                `json:"cluster"`
+	Catalog  CatalogReport         `json:"catalog"`
+	Disks    []recovery.DiskReport `json:"disks"`
+	Problems []recovery.Problem    `json:"problems"`
+}
+
+func (c *FsckReport) problem(p recovery.Problem) { c.Problems = append(c.Problems, p) }
+
+// Fsck verifies everything that a stopped node has: its identity, its catalog, and every
+// file on its disks and on the additional disks. It changes nothing. Damage is in the
+// report; the error is only for something that cannot be checked at all.
+func Fsck(ctx context.Context, dir string, disks []nodedir.DiskConfig) (c FsckReport, err error) {
+	lock, id, err := openStopped(dir, unix.LOCK_SH)
+	if err != nil {
+		return c, err
+	}
+	defer lock.Close()
+	c.Node = id.Node
+	c.Cluster = id.Cluster
+	state, err := c.catalog(dir, id)
+	if err != nil {
+		return c, err
+	}
+	return c, c.disks(ctx, dir, id, state, disks)
+}
+
+const nextCatalog = "of a cluster: tarn recover --rejoin --dir DIR, if other voters have the catalog; else: tarn recover --from-disks --dir DIR"
+
+// catalog checks the catalog. It returns the state, or nil if it cannot be read.
+func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, error) {
+	r, err := replica.Inspect(nodedir.RaftDir(dir))
+	if fault.IsCode(err, fault.Conflict) {
+		return nil, err
+	}
+
+	if err != nil {
+		c.problem(recovery.Problem{Kind: recovery.Unreadable, Where: nodedir.RaftDir(dir), What: err.Error(), Next: nextCatalog})
+		return nil, nil
+	}
+
+	for _, p := range r.Problems {
+		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: nodedir.RaftDir(dir), What: p.Error(), Next: nextCatalog})
+	}
+
+	if r.Node != "" && (r.Node != id.Node || r.Cluster != id.Cluster) {
+		c.problem(recovery.Problem{Kind: recovery.Unreadable, Where: nodedir.RaftDir(dir), Next: "put back the right directory",
+			What: fmt.Sprintf("it is the catalog of node %s in cluster %s; this is node %s in cluster %s", r.Node, r.Cluster, id.Node, id.Cluster)})
+	}
+
+	c.Catalog = reportCatalog(r)
+	return r.State, nil
+}
+
+// disks checks the disks of the node, and the additional ones in more.
+func (c *FsckReport) disks(ctx context.Context, dir string, id nodedir.Identity, state *catalog.State, more []nodedir.DiskConfig) error {
+	places := id.Disks
+	for _, d := range more {
+		places = append(places, nodedir.DiskEntry{Path: d.Path})
+	}
+
+	check := &recovery.Checker{State: state, Report: c.problem}
+	seen := map[string]bool{}
+	for _, p := range places {
+		at := nodedir.Absolute(dir, p.Path)
+		if p.ID == "" { // an additional disk: relative to the working directory
+			at = p.Path
+		}
+		m, err := tiering.Mount(tiering.OSFS{}, at, id.Cluster)
+		if err == nil && p.ID != "" && m.ID() != p.ID {
+			err = fmt.Errorf("the disk there is %s; this node's is %s", m.ID(), p.ID)
+		}
+		if err != nil {
+			c.problem(recovery.Problem{Kind: recovery.Unreadable, Where: at, What: err.Error(), Next: nextDisk(err)})
+			continue
+		}
+		if seen[m.ID()] {
+			continue
+		}
+		seen[m.ID()] = true
+		r, err := check.Disk(ctx, m)
+		if err != nil {
+			return err
+		}
+		c.Disks = append(c.Disks, r)
+	}
+
+	return nil
+}
+
+func nextDisk(err error) string {
+	if errors.Is(err, fs.ErrNotExist) {
+		return "mount the disk; if it is gone for good: tarn disk evict DISK, in the running cluster"
+	}
+	return "put the right disk there; if it is damaged: tarn disk evict DISK, in the running cluster"
+}

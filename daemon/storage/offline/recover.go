@@ -1,0 +1,184 @@
+package offline
+
+import (
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+	"golang.org/x/sys/unix"
+)
+
+// RecoveryPlan describes the result of a recovery before anything is changed, for the
+// confirmation.
+type RecoveryPlan struct {
+	Node      string         `json:"node"`
+	Cluster   string         `json:"cluster"`
+	Catalog   CatalogReport  `json:"catalog"`
+	Others    []string       `json:"others"`            // names of nodes that would be down
+	SoleVoter bool           `json:"sole"`              // the node is already the only voter and needs no recovery
+	Rebuilt   *RebuildReport `json:"rebuilt,omitempty"` // of RecoverFromDisks
+}
+
+// RecoveryResult is the result of a recovery.
+type RecoveryResult struct {
+	Number     uint64 // of the recovery
+	OldCatalog string // path of the old catalog; "" if there was none
+
+	NoTrust bool // the certificate authority is lost: run InitCluster before other nodes can join
+}
+
+// Recover makes a stopped node the only voter of its cluster, with everything in its log,
+// including entries that were never committed by a majority. confirm receives the plan
+// and must return the id of the cluster; otherwise nothing is changed.
+func Recover(dir string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+	lock, id, err := openStopped(dir, unix.LOCK_EX)
+	if err != nil {
+		return done, err
+	}
+
+	defer lock.Close()
+	r, err := replica.Inspect(nodedir.RaftDir(dir))
+	if err != nil {
+		return done, err
+	}
+
+	if err := checkReplica(r, id); err != nil {
+		return done, err
+	}
+
+	s := RecoveryPlan{Node: id.Node, Cluster: id.Cluster, Catalog: reportCatalog(r), Others: otherNodes(r.State, id.Node), SoleVoter: r.SoleVoter(id.Node)}
+	if err := checkConfirmation(confirm, s); err != nil {
+		return done, err
+	}
+
+	return rebuildCatalog(dir, id, r.State, max(r.Term, r.LastTerm)+1, 0)
+}
+
+// checkReplica rejects a replica that is damaged, empty or belongs to another node.
+func checkReplica(r *replica.Contents, id nodedir.Identity) error {
+	if r.State == nil {
+		return fault.Errorf(fault.Corrupt, "the catalog of this node is damaged: %w", r.Problems[0]).
+			WithHint("choose another survivor; if there is none: tarn recover --from-disks --dir DIR, which begins with the newest checkpoint on the disks")
+	}
+	if r.Node != id.Node || r.Cluster != id.Cluster {
+		return fault.Errorf(fault.Conflict, "the catalog here is of node %s in cluster %s, this is node %s in cluster %s", r.Node, r.Cluster, id.Node, id.Cluster)
+	}
+	if r.Last == 0 {
+		return fault.Errorf(fault.InvalidArgument, "this node has nothing of the catalog yet").WithHint("choose another survivor")
+	}
+	return nil
+}
+
+func checkConfirmation(confirm func(RecoveryPlan) (string, error), s RecoveryPlan) error {
+	typed, err := confirm(s)
+	if err != nil {
+		return err
+	}
+	if typed != s.Cluster {
+		return fault.Errorf(fault.InvalidArgument, "%.100q is not the id of this cluster, %s: nothing was changed", typed, s.Cluster)
+	}
+	return nil
+}
+
+// rebuildCatalog replaces the catalog of a node by a state. seen is the highest epoch
+// found on disks, or 0.
+func rebuildCatalog(dir string, id nodedir.Identity, s *catalog.State, term uint64, seen catalog.Epoch) (RecoveryResult, error) {
+	next := s.AfterRecovery(lastRecovery(dir, id)).Recovered(id.Node, uuid.NewString(), time.Now(), seen)
+	next, err := reread(next)
+	if err != nil {
+		return RecoveryResult{}, err
+	}
+	before, err := replica.Rebuild(replica.Config{Dir: nodedir.RaftDir(dir), Node: id.Node, Cluster: id.Cluster}, next, term)
+	return RecoveryResult{Number: next.Recovery().Number, OldCatalog: before}, err
+}
+
+// lastRecovery returns the highest recovery number in the replica and on the disks of a
+// node. The next recovery needs a higher one, or it would count as older.
+func lastRecovery(dir string, id nodedir.Identity) (last uint64) {
+	if r, err := replica.Inspect(nodedir.RaftDir(dir)); err == nil && r.State != nil {
+		last = r.State.Recovery().Number
+	}
+	for _, m := range availableDisks(dir, id) {
+		if recovery, _, ok := recovery.NewestName(m); ok {
+			last = max(last, recovery)
+		}
+	}
+	return last
+}
+
+// availableDisks mounts the disks of a stopped node, without those that cannot be
+// mounted.
+func availableDisks(dir string, id nodedir.Identity) (disks []*tiering.Disk) {
+	for _, d := range id.Disks {
+		if m, err := tiering.Mount(tiering.OSFS{}, nodedir.Absolute(dir, d.Path), id.Cluster); err == nil {
+			disks = append(disks, m)
+		}
+	}
+	return disks
+}
+
+func otherNodes(s *catalog.State, node string) (names []string) {
+	for _, n := range s.Nodes() {
+		if n.ID != node {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// Rejoin moves the catalog of a stopped node away, because the cluster was recovered
+// without this node, and returns the new path. At its next start the node gets the
+// catalog of the cluster and compares its disks with it. The only voter may have the only
+// catalog, so it is rejected unless anyway is set. confirm is as in Recover.
+func Rejoin(dir string, anyway bool, confirm func(RecoveryPlan) (string, error)) (before string, err error) {
+	lock, id, err := openStopped(dir, unix.LOCK_EX)
+	if err != nil {
+		return "", err
+	}
+
+	defer lock.Close()
+	if !id.Secured {
+		return "", fault.Errorf(fault.InvalidArgument, "the node in %s is a single node: its catalog is the only one", dir)
+	}
+
+	s := RecoveryPlan{Node: id.Node, Cluster: id.Cluster}
+	if r, err := replica.Inspect(nodedir.RaftDir(dir)); err == nil {
+		s.Catalog = reportCatalog(r)
+		s.SoleVoter = r.SoleVoter(id.Node)
+	}
+
+	if s.SoleVoter && !anyway {
+		return "", fault.Errorf(fault.Conflict, "the catalog in %s may be the only one, because it names no other voter", dir).
+			WithHint("run this on the node that was left behind, and start this one; if the cluster goes on without this one: tarn recover --rejoin --force --dir %s", dir)
+	}
+
+	if err := checkConfirmation(confirm, s); err != nil {
+		return "", err
+	}
+
+	id.Initialized = false // first, so that the next start accepts a missing catalog
+	if err := id.Write(dir); err != nil {
+		return "", err
+	}
+
+	if s.SoleVoter { // its checkpoints may have a higher recovery number than the cluster, and would count as newer
+		for _, m := range availableDisks(dir, id) {
+			if err := m.DropCheckpoints(); err != nil {
+				return "", err
+			}
+		}
+	}
+	before = nodedir.RaftDir(dir) + ".before-" + uuid.NewString()
+	if err := os.Rename(nodedir.RaftDir(dir), before); err != nil {
+		return "", err
+	}
+
+	return before, nodedir.SyncDir(filepath.Clean(dir))
+}

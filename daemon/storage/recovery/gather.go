@@ -1,0 +1,478 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// Gatherer describes the content of disks without a catalog. It reads copies and parity completely.
+// Of the data shards of stripes with parity it reads only the ends, because the parity has their
+// hashes and every reader verifies the rest. A Gatherer is not safe for concurrent use.
+type Gatherer struct {
+	Report func(Problem)
+
+	files  map[catalog.ShardFile][]diskFile
+	copied map[catalog.SegmentID]bool // segments without a stripe with parity
+	found  catalog.Found
+}
+
+// diskFile is a file on a disk.
+type diskFile struct {
+	disk *tiering.Disk
+	file catalog.ShardFile
+	size int64
+}
+
+func (p diskFile) open() (*tiering.File, error) { return p.disk.Open(p.file.String()) }
+
+// Add lists the files of a disk.
+func (g *Gatherer) Add(m *tiering.Disk) error {
+	entries, err := m.Inventory()
+	if err != nil {
+		return err
+	}
+	if g.files == nil {
+		g.files = map[catalog.ShardFile][]diskFile{}
+	}
+
+	for _, e := range entries {
+		f, err := catalog.ParseShardFile(e.Name)
+		if err != nil {
+			g.problem(Unknown, m.Path(e.Name), "it does not belong to Tarn")
+			continue
+		}
+		g.files[f] = append(g.files[f], diskFile{m, f, e.Size})
+	}
+
+	return nil
+}
+
+// LastEpoch returns the newest epoch of any file.
+func (g *Gatherer) LastEpoch() (last catalog.Epoch) {
+	for f := range g.files {
+		last = max(last, f.ID.Epoch())
+	}
+	return last
+}
+
+func (g *Gatherer) problem(kind Kind, where, what string, args ...any) {
+	g.Report(Problem{Kind: kind, Where: where, What: fmt.Sprintf(what, args...), Next: "keep it; see docs/operations/recovery.md"})
+}
+
+// Gather reads the files for which want holds. Of other segments it reads only their metadata. The
+// error is only that of ctx; damage is reported, and the intact files are returned.
+func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool) (catalog.Found, error) {
+	g.found = catalog.Found{}
+	g.copied = map[catalog.SegmentID]bool{}
+	parity := map[catalog.SegmentID]bool{}
+	for f := range g.files {
+		switch {
+		case !want(f):
+			g.note(f)
+		case f.Parity >= 0:
+			parity[f.ID] = true
+		default:
+			g.copied[f.ID] = true
+		}
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(parity)) {
+		if err := g.stripe(ctx, id); err != nil {
+			return catalog.Found{}, err
+		}
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(g.copied)) {
+		if err := g.copies(ctx, id); err != nil {
+			return catalog.Found{}, err
+		}
+	}
+
+	return g.found, ctx.Err()
+}
+
+// note records the metadata of a segment that is not wanted. An unreadable segment is ignored.
+func (g *Gatherer) note(file catalog.ShardFile) {
+	if file.Parity >= 0 {
+		return
+	}
+	for _, p := range g.files[file] {
+		f, err := p.open()
+		if err != nil {
+			continue
+		}
+		s, err := describe(f, catalog.Shard{Segment: file.ID, Bytes: p.size})
+		f.Close() // read-only: nothing left to lose
+		if err == nil {
+			g.found.Segments = append(g.found.Segments, s)
+			return
+		}
+	}
+}
+
+// copies finds the intact copies of a segment.
+func (g *Gatherer) copies(ctx context.Context, id catalog.SegmentID) error {
+	whole := map[string][]diskFile{} // by hash
+	for _, p := range g.files[catalog.SegmentFile(id)] {
+		hash, err := p.verified(ctx)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			g.problem(Damaged, p.disk.Path(p.file.String()), "%v", err)
+			continue
+		}
+		whole[hash] = append(whole[hash], p)
+	}
+
+	hash, some := most(whole)
+	if len(some) == 0 {
+		return nil
+	}
+
+	st := catalog.FoundStripe{Scheme: catalog.CopiesOf(len(some))}
+	st.ID = id
+	st.Data = []catalog.Shard{{Segment: id, Bytes: some[0].size, Hash: hash}}
+	for _, p := range some {
+		st.Disks = append(st.Disks, p.disk.ID())
+	}
+
+	f, err := some[0].open()
+	if err != nil {
+		g.problem(Unreadable, some[0].disk.Path(some[0].file.String()), "%v", err)
+		return nil
+	}
+
+	defer f.Close()
+	g.take(f, st.Data[0], some[0].disk.Path(some[0].file.String()))
+	g.found.Stripes = append(g.found.Stripes, st)
+	return nil
+}
+
+// most returns the files with the most frequent hash, at most maxCopies.
+func most(by map[string][]diskFile) (hash string, places []diskFile) {
+	for _, h := range slices.Sorted(maps.Keys(by)) {
+		if len(by[h]) > len(places) {
+			hash = h
+			places = by[h]
+		}
+	}
+	slices.SortFunc(places, func(a, b diskFile) int { return cmp.Compare(a.disk.ID(), b.disk.ID()) })
+	return hash, places[:min(len(places), maxCopies)]
+}
+
+const maxCopies = 3
+
+// verified verifies a copy of a segment and returns its hash.
+func (p diskFile) verified(ctx context.Context) (string, error) {
+	if err := verifyFile(ctx, p.disk, p.file, catalog.Shard{}); err != nil {
+		return "", err
+	}
+	f, err := p.open()
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	return hashOf(f)
+}
+
+// take records the metadata of a readable segment.
+func (g *Gatherer) take(src tiering.Source, m catalog.Shard, where string) {
+	if g.takeDeletion(src, m, where) {
+		return
+	}
+	s, err := describe(src, m)
+	if err != nil {
+		g.problem(Unknown, where, "the metadata of segment %s is invalid: %v", m.Segment, err)
+		return
+	}
+	g.found.Segments = append(g.found.Segments, s)
+}
+
+// takeDeletion records a file with deleted rows. It reports false for all other files.
+func (g *Gatherer) takeDeletion(src tiering.Source, m catalog.Shard, where string) bool {
+	r, err := format.Open(src, src.Size())
+	if err != nil {
+		return false
+	}
+	rows, is, err := deletion.Count(context.Background(), r)
+	if !is {
+		return false
+	}
+	table, invalid := tableOf(r.Info())
+	if err != nil || invalid != nil {
+		g.problem(Damaged, where, "%v", errors.Join(err, invalid))
+		return true
+	}
+	g.found.Deleted = append(g.found.Deleted, catalog.FoundDeletion{File: m.Segment, Table: table, Rows: rows})
+	return true
+}
+
+// describe reads the metadata of a segment.
+func describe(src tiering.Source, m catalog.Shard) (f catalog.FoundSegment, err error) {
+	r, err := format.Open(src, src.Size())
+	if err != nil {
+		return f, err
+	}
+
+	info := r.Info()
+	if info.Segment != m.Segment.String() {
+		return f, fmt.Errorf("it is segment %.40q under a wrong name", info.Segment)
+	}
+
+	f.Table, err = tableOf(info)
+	if err != nil {
+		return f, err
+	}
+
+	f.Origin, err = catalog.ParseOrigin(info.Properties[catalog.OriginProperty])
+	if err != nil {
+		return f, err
+	}
+
+	f.Schema = catalog.WithoutArrival(r.Schema())
+	f.Segment = catalog.Segment{
+		ID: m.Segment, SchemaID: f.Schema.ID, Partition: f.Origin.Partition, Rows: r.Rows(), Bytes: m.Bytes, Hash: m.Hash,
+		Level: levelOf(f.Origin),
+	}
+
+	f.Zones, err = zonesOf(r)
+	if err != nil {
+		return f, err
+	}
+	f.Sizes, err = r.FileSizes(context.Background())
+	return f, err
+}
+
+// tableOf returns the table for which a segment was written. Its clones may have it, too.
+func tableOf(info format.Info) (catalog.TableID, error) {
+	id, err := strconv.ParseInt(info.Table, 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("its table id %.40q is not a number", info.Table)
+	}
+	return catalog.TableID(id), nil
+}
+
+// levelOf returns 0 for a segment that was never merged, and 1 for others, so that the merge policy
+// considers them again.
+func levelOf(o catalog.Origin) int {
+	if o.Merged == nil {
+		return 0
+	}
+	return 1
+}
+
+// zonesOf returns the zone maps of the columns over all rows.
+func zonesOf(r *format.Reader) (index.Zones, error) {
+	zones := map[int32]index.Zone{}
+	for _, f := range catalog.WithoutArrival(r.Schema()).Fields {
+		var all index.Zone
+		for b := range r.Blocks() {
+			z, err := r.Zone(f.ID, b)
+			if err != nil {
+				return nil, err
+			}
+			all = all.Merge(z)
+		}
+		zones[f.ID] = all
+	}
+	return index.ZonesOf(zones), nil
+}
+
+// stripe finds the shards of a stripe with parity.
+func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
+	o := &openStripe{g: g}
+	defer o.close()
+	if !o.describe(id) {
+		return nil
+	}
+
+	st := catalog.FoundStripe{Scheme: o.described.Scheme, Disks: make([]string, o.described.Scheme.Width())}
+	st.ID = id
+	if err := o.openData(&st); err != nil {
+		g.problem(Damaged, id.String(), "%v", err)
+		return nil
+	}
+	if err := o.parity(ctx, &st); err != nil {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		g.problem(Damaged, id.String(), "its parity is unusable: intact data shards are kept, others are lost: %v", err)
+		return nil // its data shards are treated as copies
+	}
+
+	for slot, m := range st.Data {
+		delete(g.copied, m.Segment)
+		o.take(ctx, slot, &st)
+	}
+
+	g.found.Stripes = append(g.found.Stripes, st)
+	return ctx.Err()
+}
+
+// take records a data shard, decoded from the other shards if its file is unusable.
+func (o *openStripe) take(ctx context.Context, slot int, st *catalog.FoundStripe) {
+	m := st.Data[slot]
+	if src := o.sources[slot]; src != nil {
+		s, err := describe(src, m)
+		if err == nil {
+			o.g.found.Segments = append(o.g.found.Segments, s)
+			return
+		}
+		o.g.problem(Damaged, o.described.Name(slot), "%v", err)
+		o.sources[slot] = nil
+		st.Disks[slot] = ""
+	}
+	o.g.take(tiering.NewDecoder(o.described, o.sources, nil).Shard(ctx, slot), m, "stripe "+st.ID.String())
+}
+
+// openStripe is a stripe with open shards.
+type openStripe struct {
+	g         *Gatherer
+	described *tiering.Stripe
+	sources   []tiering.Source // by slot; nil: missing
+	disks     []string         // by slot
+	closers   []io.Closer
+}
+
+func (o *openStripe) close() {
+	for _, c := range o.closers {
+		c.Close() // read-only: nothing left to lose
+	}
+}
+
+// describe opens the parity shards of a stripe. It reports whether any of them describes the
+// stripe.
+func (o *openStripe) describe(id catalog.SegmentID) bool {
+	for n := 0; o.described == nil || n < o.described.Scheme.Parity; n++ {
+		if n > maxParity {
+			return false
+		}
+		for _, p := range o.g.files[catalog.ShardFile{ID: id, Parity: n}] {
+			if err := o.openParity(id, n, p); err != nil {
+				o.g.problem(Damaged, p.disk.Path(p.file.String()), "%v", err)
+			}
+		}
+	}
+	return true
+}
+
+const maxParity = 64
+
+func (o *openStripe) openParity(id catalog.SegmentID, n int, p diskFile) error {
+	f, err := p.open()
+	if err != nil {
+		return err
+	}
+
+	o.closers = append(o.closers, f)
+	s, slot, err := tiering.ReadStripe(f)
+	if err != nil {
+		return err
+	}
+	if s.ID != id.String() || slot != s.Scheme.Data+n {
+		return fmt.Errorf("it is parity %d of stripe %.40q under a wrong name", slot-s.Scheme.Data, s.ID)
+	}
+	if o.described == nil {
+		o.described = s
+		o.sources = make([]tiering.Source, s.Scheme.Width())
+		o.disks = make([]string, s.Scheme.Width())
+	}
+
+	if !slices.Equal(o.described.Data, s.Data) || o.described.Scheme != s.Scheme {
+		return errors.New("it describes other shards than the first parity file")
+	}
+	if o.sources[slot] == nil {
+		o.sources[slot] = f
+		o.disks[slot] = p.disk.ID()
+	}
+
+	return nil
+}
+
+// openData opens the existing data shards.
+func (o *openStripe) openData(st *catalog.FoundStripe) error {
+	for i, m := range o.described.Data {
+		file, err := catalog.ParseShardFile(m.Name)
+		if err != nil || file.Parity >= 0 {
+			return fmt.Errorf("its data shard %.60q is not a segment", m.Name)
+		}
+		st.Data = append(st.Data, catalog.Shard{Segment: file.ID, Bytes: m.Size, Hash: m.Hash})
+		for _, p := range o.g.files[file] {
+			if p.size != m.Size || o.sources[i] != nil || slices.Contains(o.disks, p.disk.ID()) {
+				continue
+			}
+			f, err := p.open()
+			if err != nil {
+				o.g.problem(Unreadable, p.disk.Path(file.String()), "%v", err)
+				continue
+			}
+			o.closers = append(o.closers, f)
+			o.sources[i] = f
+			o.disks[i] = p.disk.ID()
+		}
+	}
+
+	if st.Data[0].Segment != st.ID {
+		return errors.New("it does not begin with the segment of its id")
+	}
+
+	return nil
+}
+
+// parity finds the size and hash of all parity shards. It reads existing ones and computes the
+// others.
+func (o *openStripe) parity(ctx context.Context, st *catalog.FoundStripe) error {
+	sc := o.described.Scheme
+	st.Parity = make([]catalog.Shard, sc.Parity)
+	var lost []tiering.Output
+	for n := range sc.Parity {
+		slot := sc.Data + n
+		f, there := o.sources[slot].(*tiering.File)
+		if there {
+			if err := o.described.VerifyShard(ctx, slot, f); err != nil {
+				o.g.problem(Damaged, o.described.Name(slot), "%v", err)
+				o.sources[slot] = nil
+				o.disks[slot] = ""
+				there = false
+			}
+		}
+		if !there {
+			lost = append(lost, tiering.Output{Slot: slot, To: io.Discard})
+			continue
+		}
+		hash, err := hashOf(f)
+		if err != nil {
+			return err
+		}
+		st.Parity[n] = catalog.Shard{Bytes: f.Size(), Hash: hash}
+	}
+
+	copy(st.Disks, o.disks)
+	if len(lost) == 0 {
+		return nil
+	}
+
+	made, err := tiering.NewDecoder(o.described, o.sources, nil).Rebuild(ctx, lost)
+	if err != nil {
+		return err
+	}
+
+	for i, l := range lost {
+		st.Parity[l.Slot-sc.Data] = catalog.Shard{Bytes: made[i].Size, Hash: made[i].Hash}
+	}
+
+	return nil
+}

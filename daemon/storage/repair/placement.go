@@ -1,0 +1,495 @@
+// Package repair brings every shard to the disk where the catalog expects it. It has four
+// parts:
+//   - PlanPlacement decides which disks the placement groups should have (leader only).
+//   - Rebuilder writes the shards that are missing on the disks of this node.
+//   - Scrub reads all shards of a disk back and reports damage.
+//   - Sweeper compares disks with the catalog and moves garbage to the trash.
+//
+// Example: a disk is lost. PlanPlacement gives its slots other disks; the catalog then
+// calls the shards of these slots missing; the Rebuilder of each new disk's node copies
+// or decodes them, most endangered stripes first, and confirms them in the catalog.
+//
+// HealthOf says what can still be lost. Plans are pure functions of a catalog state, and
+// it is harmless to execute a plan twice or in part. The package does not decide when a
+// disk or node is lost; see package liveness.
+package repair
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// maxMoves is how many slots of placement groups may move to another disk at a time.
+const maxMoves = 16
+
+// UpdatePlacement proposes the commands of PlanPlacement, until one fails. Only the
+// leader should call it.
+func UpdatePlacement(ctx context.Context, view *catalog.State, fill func(disk string) tiering.Fill, propose func(context.Context, catalog.Command) error) error {
+	plan, err := PlanPlacement(view, maxMoves, fill)
+	if err != nil {
+		return err
+	}
+	for _, cmd := range plan {
+		if err := propose(ctx, cmd); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// PlanPlacement returns the commands that adapt the placement groups to the disks:
+//   - another tier for the groups of a tier without disks;
+//   - new groups for tiers that have too few: groups of copies for fresh segments, groups with parity
+//     for merged ones;
+//   - more copies after the cluster has grown;
+//   - other disks for slots whose disk is lost, draining, now of another tier, or fuller than others;
+//   - an end of moves to disks that have failed, so that the next plan chooses others;
+//   - removal of empty groups with an outdated scheme.
+//
+// Slots of lost disks get another disk at once; of the others at most most move at a
+// time. If nothing is to be done there are no commands.
+//
+// fill returns the fill level of a disk; nil: all are empty. From FillNoGroups on a disk
+// gets no slots, except additional copies and slots of lost or draining disks that fit
+// nowhere else; from FillNoRepair on it gets none at all.
+func PlanPlacement(view *catalog.State, most int, fill func(disk string) tiering.Fill) ([]catalog.Command, error) {
+	all := retierGroups(view)
+	if len(all) > 0 { // the other plans follow once the groups are on their new tier
+		return all, nil
+	}
+	last := catalog.GroupID(0)
+	for _, tier := range tiers(view) {
+		p, err := newPlanner(view, tier, fill)
+		if err != nil {
+			return nil, fmt.Errorf("tier %s: %w", tier, err)
+		}
+		p.last = max(p.last, last) // ids that another tier has taken
+		p.removeEmptyGroups()
+		p.replaceLostDisks()
+		p.cancelMoves()
+		p.addGroups(p.want.L0, tiering.Scheme.Copies)
+		for _, merged := range p.merged {
+			p.addGroups(merged, func(s tiering.Scheme) bool { return s == merged })
+		}
+		p.addCopies()
+		left := p.moveToReplacements(most - p.moving())
+		left -= p.rebalance(p.disks, left, func(tiering.Move) bool { return true })
+		p.drainToFullerDisks(left)
+		all = append(all, p.commands()...)
+		last = p.last
+	}
+
+	return all, nil
+}
+
+// CountUnplaceable returns how many slots a lost disk has, and how many of them would
+// still be there after the next PlanPlacement because no other disk can have them.
+func CountUnplaceable(view *catalog.State, disk string, fill func(disk string) tiering.Fill) (slots, kept int, err error) {
+	d, ok := view.Disk(disk)
+	if !ok {
+		return 0, 0, nil
+	}
+
+	p, err := newPlanner(view, d.Tier, fill)
+	if err != nil {
+		return 0, 0, err
+	}
+
+	count := func() (n int) {
+		for _, g := range p.groups {
+			if slices.Contains(p.disksOf(g), disk) {
+				n++
+			}
+		}
+		return n
+	}
+	p.removeEmptyGroups()
+	slots = count()
+	p.replaceLostDisks()
+	return slots, count(), nil
+}
+
+// tiers returns the tiers that have disks or groups.
+func tiers(view *catalog.State) []string {
+	var all []string
+	for _, d := range view.Disks() {
+		all = append(all, d.Tier)
+	}
+	for _, g := range view.Groups() {
+		all = append(all, g.Tier)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// planner is a PlanPlacement for one tier. overflow also has the fuller disks, which
+// accept only what fits nowhere else.
+type planner struct {
+	view       *catalog.State
+	tier       string
+	disks      *tiering.Topology
+	overflow   *tiering.Topology // disks, plus fuller ones that accept only slots without another disk
+	writable   map[string]bool   // disks that accept rebuilt shards
+	want       tiering.Schemes   // defaults for the disks
+	merged     []tiering.Scheme  // schemes with parity for new stripes
+	groups     []catalog.Group
+	last       catalog.GroupID // of all tiers
+	changed    []catalog.SetGroup
+	reassigned map[catalog.GroupID]int // index in changed of groups with reassigned slots
+	removed    []catalog.RemoveGroup
+}
+
+func newPlanner(view *catalog.State, tier string, fill func(string) tiering.Fill) (*planner, error) {
+	p := &planner{view: view, tier: tier, writable: map[string]bool{}, reassigned: map[catalog.GroupID]int{}}
+	disks := disksOf(view, tier)
+	p.want = tiering.DefaultSchemes(tiering.ShapeOf(disks))
+	p.merged = mergedSchemes(view, tier, disks)
+	disks = append(disks, formerDisks(view, tier)...)
+	for _, g := range view.Groups() {
+		p.last = max(p.last, g.ID)
+		if g.Tier == tier {
+			p.groups = append(p.groups, g)
+		}
+	}
+
+	var err error
+	taking := markFull(disks, fill, tiering.FillNoRepair)
+	for _, d := range taking {
+		p.writable[d.ID] = d.State == tiering.DiskOpen
+	}
+
+	p.overflow, err = tiering.NewTopology(taking, tier)
+	if err != nil {
+		return nil, err
+	}
+
+	if len(p.groups) > 0 { // the first groups need a disk in any case
+		disks = markFull(disks, fill, tiering.FillNoGroups)
+	}
+	p.disks, err = tiering.NewTopology(disks, tier)
+	return p, err
+}
+
+// markFull returns the disks, with those marked as full that have reached a fill level.
+func markFull(disks []tiering.Candidate, fill func(string) tiering.Fill, level tiering.Fill) []tiering.Candidate {
+	disks = slices.Clone(disks)
+	for i, d := range disks {
+		if fill != nil && d.State == tiering.DiskOpen && fill(d.ID) >= level {
+			disks[i].State = tiering.DiskFull
+		}
+	}
+	return disks
+}
+
+// StorageClassOf returns where merged segments of a table with these options are stored.
+// The scheme is the one that the table asks for, if its tier has enough disks, and
+// otherwise the default for the disks.
+func StorageClassOf(view *catalog.State, o wire.TableOptions) shards.StorageClass {
+	tier := shards.TierOf(view, o)
+	return shards.StorageClass{Tier: tier, Scheme: mergedScheme(tier, disksOf(view, tier), o)}
+}
+
+func mergedScheme(tier string, disks []tiering.Candidate, o wire.TableOptions) tiering.Scheme {
+	if o.Scheme != "" {
+		own, err := tiering.ParseScheme(o.Scheme)
+		if err != nil {
+			panic("BUG: repair: the catalog let a scheme pass: " + err.Error())
+		}
+		if own.Fits(disks) == nil {
+			return own
+		}
+	}
+	return tiering.MergedScheme(tier, disks)
+}
+
+// LessSafe reports whether stripes of an old scheme survive the loss of fewer nodes than new ones
+// would, and than fresh rows do. Such stripes are formed while the cluster has fewer nodes: 4+2
+// on four nodes has two shards on a node, also when the fifth one is back.
+func LessSafe(view *catalog.State, tier string, old, merged tiering.Scheme) bool {
+	disks := disksOf(view, tier)
+	t, err := tiering.NewTopology(disks, tier)
+	if err != nil {
+		return false
+	}
+	fresh := tiering.DefaultSchemes(tiering.ShapeOf(disks)).L0
+	return t.NodesToLose(old) < min(t.NodesToLose(merged), t.NodesToLose(fresh))
+}
+
+// mergedSchemes returns the schemes with parity that new stripes on a tier can have.
+func mergedSchemes(view *catalog.State, tier string, disks []tiering.Candidate) (all []tiering.Scheme) {
+	add := func(o wire.TableOptions) {
+		if s := mergedScheme(tier, disks, o); !s.Copies() && !slices.Contains(all, s) {
+			all = append(all, s)
+		}
+	}
+	add(wire.TableOptions{})
+	for _, t := range view.Tables() {
+		if t.Options.Scheme != "" && shards.TierOf(view, t.Options) == tier {
+			add(t.Options)
+		}
+	}
+	return all
+}
+
+// CheckStorageClass rejects table options whose tier has no disks, has too few disks for
+// the scheme, or would store merged rows less safely than fresh ones.
+func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
+	if slices.Contains(tiering.Tiers, o.Tier) && len(disksOf(view, o.Tier)) == 0 {
+		return fault.Errorf(fault.InvalidArgument, "there are no disks of tier %s", o.Tier).WithHint("add some first: tarn disk add PATH,tier=%s", o.Tier)
+	}
+
+	if slices.Contains(tiering.Tiers, o.Tier) && !shards.SafeTier(view, o.Tier) {
+		return fault.Errorf(fault.InvalidArgument, "merged rows would be less safe on tier %s than fresh rows: it has too few disks, or disks on too few nodes", o.Tier).
+			WithHint("add some first: tarn disk add PATH,tier=%s --node NODE", o.Tier)
+	}
+
+	own, err := tiering.ParseScheme(o.Scheme)
+	if o.Scheme == "" || err != nil { // the catalog rejects invalid schemes
+		return nil
+	}
+	tier := o.Tier
+	if !slices.Contains(tiering.Tiers, tier) {
+		tier = shards.TierOf(view, o)
+	}
+
+	if err := own.Fits(disksOf(view, tier)); err != nil {
+		return fault.Errorf(fault.InvalidArgument, "%v", err).WithHint("use a scheme with fewer data shards or more parity, or add disks first: tarn disk list")
+	}
+
+	return nil
+}
+
+// disksOf returns the disks of a tier that are not lost, as candidates for placement.
+// Suspect and unreachable disks keep what they have.
+func disksOf(view *catalog.State, tier string) []tiering.Candidate {
+	var all []tiering.Candidate
+	for _, d := range view.Disks() {
+		if d.Tier != tier || d.State == catalog.DiskLost {
+			continue
+		}
+		n, _ := view.Node(d.Node)
+		state := tiering.DiskFull
+		switch {
+		case d.Leaves():
+			state = tiering.DiskLeaving
+		case d.State == catalog.DiskUp && n.State == catalog.NodeUp:
+			state = tiering.DiskOpen
+		}
+		all = append(all, tiering.Candidate{ID: d.ID, Node: d.Node, Zone: n.Zone, Tier: d.Tier, Weight: max(d.Bytes, 1), State: state})
+	}
+
+	return all
+}
+
+// addGroups creates groups of a scheme, until there are as many as the disks should have.
+// Existing groups count if like accepts their scheme. Groups with an outdated scheme keep
+// their stripes and get no more.
+func (p *planner) addGroups(scheme tiering.Scheme, like func(tiering.Scheme) bool) {
+	there := 0
+	for _, g := range p.groups {
+		if like(g.Scheme) {
+			there++
+		}
+	}
+	for ; there < p.disks.Groups(scheme); there++ {
+		g := tiering.Group{ID: uint64(p.last) + 1, Scheme: scheme}
+		slots, err := p.disks.AssignDisks(g)
+		if err != nil {
+			return // too few disks
+		}
+		p.last++
+		p.changed = append(p.changed, catalog.SetGroup{ID: p.last, Tier: p.tier, Scheme: scheme, Disks: slots})
+	}
+}
+
+// removeEmptyGroups removes empty groups with parity whose scheme is no longer used for
+// new stripes.
+func (p *planner) removeEmptyGroups() {
+	p.groups = slices.DeleteFunc(p.groups, func(g catalog.Group) bool {
+		stripes, _, _ := p.view.GroupLoad(g.ID)
+		if g.Scheme.Copies() || slices.Contains(p.merged, g.Scheme) || stripes > 0 || p.view.HasGarbage(g.ID) {
+			return false
+		}
+		p.removed = append(p.removed, catalog.RemoveGroup{ID: g.ID, IfIndex: g.Index})
+		return true
+	})
+}
+
+func (p *planner) commands() (all []catalog.Command) {
+	for _, c := range p.removed {
+		all = append(all, catalog.Command{RemoveGroup: &c})
+	}
+	for _, c := range p.changed {
+		all = append(all, catalog.Command{SetGroup: &c})
+	}
+	return all
+}
+
+// addCopies gives groups of copies as many copies as the cluster now allows.
+func (p *planner) addCopies() {
+	for i, g := range p.groups {
+		if !g.Scheme.Copies() || g.Scheme.Parity >= p.want.L0.Parity || p.isMoving(g) {
+			continue
+		}
+		slots, err := p.overflow.AssignDisks(tiering.Group{ID: uint64(g.ID), Scheme: p.want.L0, Slots: slotsOf(g)})
+		if err != nil || !slices.Equal(slots[:len(g.Slots)], slotsOf(g)) {
+			continue // a slot has to move first
+		}
+		p.changed = append(p.changed, catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: g.Tier, Scheme: p.want.L0, Disks: slots})
+		p.groups[i].Slots = nil // done for now
+	}
+}
+
+// moving counts the slots that are moving. A slot whose new disk accepts nothing does not
+// count, because it may wait for long and must not block the others.
+func (p *planner) moving() int {
+	n := 0
+	for _, g := range p.groups {
+		for _, s := range g.Slots {
+			if s.From != "" && p.writable[s.Disk] {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func movingSlots(g catalog.Group) int {
+	n := 0
+	for _, s := range g.Slots {
+		if s.From != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// isMoving reports whether a slot of a group is moving, or planned to, so that the others
+// have to wait.
+func (p *planner) isMoving(g catalog.Group) bool {
+	_, given := p.reassigned[g.ID]
+	return given || movingSlots(g) > 0
+}
+
+func slotsOf(g catalog.Group) []string {
+	disks := make([]string, len(g.Slots))
+	for i, s := range g.Slots {
+		disks[i] = s.Disk
+	}
+	return disks
+}
+
+// replaceLostDisks gives the slots of lost disks other disks: the replacement disk, if an
+// operator has named one, then any disk, then fuller ones. These slots do not wait for
+// other moves, because rows are less safe until their shards are rebuilt.
+func (p *planner) replaceLostDisks() {
+	for _, g := range p.groups {
+		for slot, s := range g.Slots {
+			if !p.isLost(s.Disk) {
+				continue
+			}
+			if by := p.replacement(g, slot, slices.Concat(p.disksOf(g), sourcesOf(g))); by != "" {
+				p.assign(g, slot, by)
+			}
+		}
+	}
+
+	for _, disks := range []*tiering.Topology{p.disks, p.overflow} {
+		if !slices.ContainsFunc(p.groups, func(g catalog.Group) bool { return slices.ContainsFunc(p.disksOf(g), p.isLost) }) {
+			return
+		}
+		groups, at := p.currentGroups()
+		for _, m := range disks.ReplaceLost(groups) {
+			if p.isLost(m.From) {
+				p.assign(at[m.Group], m.Slot, m.To)
+			}
+		}
+	}
+}
+
+func (p *planner) isLost(disk string) bool {
+	d, ok := p.view.Disk(disk)
+	return !ok || d.State == catalog.DiskLost
+}
+
+// assign plans another disk for a slot.
+func (p *planner) assign(g catalog.Group, slot int, disk string) {
+	i, ok := p.reassigned[g.ID]
+	if !ok {
+		i = len(p.changed)
+		p.changed = append(p.changed, catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: g.Tier, Scheme: g.Scheme, Disks: slotsOf(g)})
+		p.reassigned[g.ID] = i
+	}
+	p.changed[i].Disks[slot] = disk
+}
+
+// disksOf returns the disks of a group by slot, including planned changes.
+func (p *planner) disksOf(g catalog.Group) []string {
+	if i, ok := p.reassigned[g.ID]; ok {
+		return p.changed[i].Disks
+	}
+	return slotsOf(g)
+}
+
+// currentGroups returns the groups for a topology, including planned changes.
+func (p *planner) currentGroups() (groups []tiering.Group, at map[uint64]catalog.Group) {
+	at = map[uint64]catalog.Group{}
+	for _, g := range p.groups {
+		if g.Slots == nil {
+			continue
+		}
+		_, bytes, _ := p.view.GroupLoad(g.ID)
+		groups = append(groups, tiering.Group{ID: uint64(g.ID), Scheme: g.Scheme, Slots: p.disksOf(g), Bytes: bytes, Moving: p.isMoving(g), From: sourcesOf(g)})
+		at[uint64(g.ID)] = g
+	}
+	return groups, at
+}
+
+// sourcesOf returns the disks from which slots of a group are moving away.
+func sourcesOf(g catalog.Group) (disks []string) {
+	for _, s := range g.Slots {
+		if s.From != "" {
+			disks = append(disks, s.From)
+		}
+	}
+	return disks
+}
+
+// rebalance plans up to most of the topology's moves, those that wanted accepts, and
+// returns how many.
+func (p *planner) rebalance(disks *tiering.Topology, most int, wanted func(tiering.Move) bool) (moved int) {
+	groups, at := p.currentGroups()
+	for _, m := range disks.Rebalance(groups, max(most, 0)) {
+		if wanted(m) {
+			p.assign(at[m.Group], m.Slot, m.To)
+			moved++
+		}
+	}
+	return moved
+}
+
+// drainToFullerDisks moves slots from lost and draining disks to fuller disks, if no
+// other disk can have them.
+func (p *planner) drainToFullerDisks(most int) {
+	planned := map[catalog.GroupID]bool{}
+	for _, cmd := range p.changed {
+		planned[cmd.ID] = true
+	}
+	p.groups = slices.DeleteFunc(p.groups, func(g catalog.Group) bool {
+		return planned[g.ID] || !slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return p.mustEmpty(s.Disk) })
+	})
+	p.rebalance(p.overflow, most, func(m tiering.Move) bool { return p.mustEmpty(m.From) })
+}
+
+// mustEmpty reports whether the shards on a disk have to move to other disks.
+func (p *planner) mustEmpty(disk string) bool {
+	d, ok := p.view.Disk(disk)
+	return !ok || d.State == catalog.DiskLost || d.State == catalog.DiskDraining || d.Drains || d.Tier != p.tier
+}

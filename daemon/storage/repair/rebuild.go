@@ -1,0 +1,492 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"log/slog"
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// Rebuilder writes the shards that are missing on the disks of this node. It reads from
+// the disks of all nodes. Its methods are for one goroutine.
+type Rebuilder struct {
+	Shards *shards.Store
+	Logger *slog.Logger
+
+	// Propose commits a command in the catalog; a rejection is an error.
+	Propose func(ctx context.Context, cmd catalog.Command) error
+
+	// View, if not nil, returns the newest state that this node has applied.
+	View func() *catalog.State
+
+	// Report, if not nil, receives damaged sources.
+	Report shards.Report
+
+	// Whole, if not nil, is called for each shard that was rebuilt, or that was reported as
+	// damaged and is not.
+	Whole func(catalog.ShardAt)
+
+	// Throttle, if not nil, is called before bytes of a shard are written or read back,
+	// and returns when they may be. An error ends the rebuild. It may be called from
+	// several goroutines. lost means that no disk has the shard. Stripes that cannot lose
+	// another shard are not throttled.
+	Throttle func(ctx context.Context, lost bool, bytes int64) error
+
+	damaged map[catalog.ShardAt]bool // cannot be rebuilt yet; used by ReportDamaged and RetryDamaged only
+
+	waiting       map[catalog.ShardAt]waitingShard // in the current pass
+	loggedWaiting int                              // see logWaiting
+
+	// Meter, if not nil, counts the bytes of shards that were written.
+	Meter *Meter
+}
+
+func (r *Rebuilder) limitRate(ctx context.Context, i item, bytes int64) error {
+	if r.Throttle == nil || i.at.Spare() < 1 {
+		return nil
+	}
+	lost := i.at.Lost()
+	return r.Throttle(ctx, lost.Has(i.slot), bytes)
+}
+
+// Pass rebuilds the missing shards of this node's disks, those of the most endangered
+// stripes first, and returns how many it has rebuilt. Shards that go missing during the
+// pass are included. A shard that cannot be rebuilt is quarantined with the reason.
+func (r *Rebuilder) Pass(ctx context.Context, view *catalog.State) (placed int, err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var done []catalog.ShardAt
+	r.waiting = map[catalog.ShardAt]waitingShard{}
+	l := r.newWorkQueue(view)
+	outcomes := r.rebuildAll(ctx, l)
+	for o := range outcomes {
+		delete(r.waiting, o.shard())
+		switch {
+		case err != nil: // commits fail; the next pass finds the shards on their disks
+		case o.err != nil && (ctx.Err() != nil || isTemporary(o.err)):
+			r.waiting[o.shard()] = waitingShard{o.item, o.err}
+			l.retry(o.item)
+		case o.err != nil:
+			r.quarantine(ctx, o.item, o.err)
+		default:
+			done = append(done, o.shard())
+		}
+		if len(done) == maxConfirmed || len(done) > 0 && len(outcomes) == 0 { // shards that arrive during a commit share the next one
+			err = r.confirm(ctx, done)
+			if err != nil {
+				stop()
+			}
+			placed += len(done)
+			done = nil
+		}
+	}
+
+	if ctx.Err() == nil {
+		r.logWaiting()
+	}
+
+	return placed + len(done), cmp.Or(err, errors.Join(r.confirm(ctx, done), ctx.Err()))
+}
+
+// maxConfirmed is how many rebuilt shards one catalog command confirms.
+const maxConfirmed = 64
+
+// item is a shard to rebuild or to verify.
+type item struct {
+	at   catalog.Location
+	slot int
+}
+
+func (i item) disk() string { return i.at.Group.Slots[i.slot].Disk }
+
+func (i item) shard() catalog.ShardAt {
+	return catalog.ShardAt{Stripe: i.at.ID, Slot: i.slot, Disk: i.disk()}
+}
+
+// queue returns the shards that this node has to rebuild, the most urgent first.
+func (r *Rebuilder) queue(view *catalog.State) []item {
+	var all []item
+	view.Incomplete(func(at catalog.Location) bool {
+		for slot := range at.Group.Slots {
+			if i := (item{at, slot}); at.Missing.Has(slot) && !i.quarantined() && r.isWritable(view, i) {
+				all = append(all, i)
+			}
+		}
+		return true
+	})
+	slices.SortStableFunc(all, func(a, b item) int { return cmp.Compare(a.at.Spare(), b.at.Spare()) })
+	return all
+}
+
+// isWritable reports whether a shard can be written to its disk. A draining disk still
+// receives the shards that are moving to it, because a slot can move on only when they
+// have arrived.
+func (r *Rebuilder) isWritable(view *catalog.State, i item) bool {
+	d, ok := view.Disk(i.disk())
+	if !ok || d.State != catalog.DiskDraining || i.at.Group.Slots[i.slot].From == "" {
+		return r.Shards.IsWritable(view, i.disk())
+	}
+	m, here := r.Shards.LocalDisk(i.disk())
+	return here && m.Suspect() == nil
+}
+
+func (i item) quarantined() bool {
+	return slices.ContainsFunc(i.at.Quarantined, func(p catalog.Quarantined) bool { return p.Slot == i.slot })
+}
+
+func (i item) file() catalog.ShardFile { return i.at.FileOf(i.at.Group.Scheme, i.slot) }
+
+func (i item) want() catalog.Shard {
+	m, _ := i.at.Shard(i.at.Group.Scheme, i.slot)
+	return m
+}
+
+// rebuild makes a shard durable on its disk and reads it back.
+func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) error {
+	if failpoint.On(failpoint.PlaceUnwritten) {
+		return nil
+	}
+
+	found := r.readBack(ctx, i)
+	switch {
+	case found == nil:
+		return r.syncExisting(i) // it was there already: the disk was unreachable, or its writer was slow
+	case ctx.Err() != nil || shards.NoFilesLeft(found):
+		return found
+	}
+
+	var errs []error
+	for way := range r.methods(ctx, view, i) {
+		err := r.rebuildBy(ctx, way, i, !tiering.IsNotExist(found), view.Index())
+		if err == nil && failpoint.On(failpoint.BlindRebuild) {
+			return nil
+		}
+		if err == nil {
+			return r.readBack(ctx, i)
+		}
+		errs = append(errs, err)
+		if ctx.Err() != nil {
+			break
+		}
+	}
+
+	return errors.Join(errs...)
+}
+
+// syncExisting makes the name of an existing shard durable, because its writer may have failed
+// before that.
+func (r *Rebuilder) syncExisting(i item) error {
+	disk, here := r.Shards.LocalDisk(i.disk())
+	if !here {
+		return fmt.Errorf("disk %s: %w: it is no longer in this node", i.disk(), shards.ErrUnreachable)
+	}
+	return disk.Keep(i.file().String())
+}
+
+// method is one way to rebuild a shard. It returns nil only if it has written the right
+// content.
+type method func(ctx context.Context, i item, to io.Writer) error
+
+// methods yields the ways to rebuild a shard, the cheapest first: copy it from the disk that
+// its slot moves from; decode it from the other shards; encode lost parity from the data;
+// and, if too few shards are left or readable, copy it from any disk that has it.
+func (r *Rebuilder) methods(ctx context.Context, view *catalog.State, i item) iter.Seq[method] {
+	if failpoint.On(failpoint.BlindRebuild) {
+		return slices.Values([]method{r.copyBlindly})
+	}
+
+	var all []method
+	if len(i.at.DisksOf(i.slot)) > 0 {
+		all = append(all, r.copyFromSource)
+	}
+
+	all = append(all, r.decode)
+	if sc := i.at.Group.Scheme; !sc.Copies() && i.slot >= sc.Data {
+		all = append(all, r.encode)
+	}
+
+	return func(yield func(method) bool) {
+		for _, w := range all {
+			if !yield(w) {
+				return
+			}
+		}
+		if i.at.Spare() < 1 || tooFewReadable(view, i.at) { // the remaining shards may be damaged
+			r.search(ctx, view, i)(yield)
+		}
+	}
+}
+
+// copyFromSource copies a shard from the disk that its slot moves from.
+func (r *Rebuilder) copyFromSource(ctx context.Context, i item, to io.Writer) error {
+	return r.copyFrom(ctx, i.at.DisksOf(i.slot)[0], i, to)
+}
+
+func (r *Rebuilder) copyFrom(ctx context.Context, disk string, i item, to io.Writer) error {
+	name := i.file().String()
+	want := i.want()
+	copied, err := tiering.NewStripe(name, tiering.Scheme{Data: 1, Parity: 1}, []tiering.Shard{{Name: name, Size: want.Bytes, Hash: want.Hash}})
+	if err != nil {
+		return err
+	}
+	f, err := r.Shards.OpenOn(ctx, disk, i.file(), want.Bytes)
+	if err != nil {
+		return err
+	}
+	_, _, err = copied.Encode(ctx, []tiering.Source{f}, []io.Writer{to})
+	return errors.Join(err, f.Close())
+}
+
+func (r *Rebuilder) decode(ctx context.Context, i item, to io.Writer) error {
+	stripe := r.Shards.OpenStripe(ctx, i.at)
+	defer stripe.Close()
+	decoder, err := stripe.Decoder(r.Report)
+	if err != nil {
+		return errors.Join(err, stripe.Unreachable())
+	}
+	_, err = decoder.Rebuild(ctx, []tiering.Output{{Slot: stripe.StripeSlot(i.slot), To: to, Hash: i.want().Hash}})
+	if err != nil {
+		return errors.Join(err, stripe.Unreachable())
+	}
+	return nil
+}
+
+func (r *Rebuilder) encode(ctx context.Context, i item, to io.Writer) error {
+	stripe := r.Shards.OpenStripe(ctx, i.at)
+	defer stripe.Close()
+	if err := stripe.EncodeParity(ctx, i.slot-i.at.Group.Scheme.Data, to); err != nil {
+		return errors.Join(err, stripe.Unreachable())
+	}
+	return nil
+}
+
+// rebuildBy rebuilds a shard with one method. A damaged file is trashed only after a
+// trial run has succeeded, because it may be the last one.
+func (r *Rebuilder) rebuildBy(ctx context.Context, way method, i item, damaged bool, index uint64) error {
+	disk, _ := r.Shards.LocalDisk(i.disk())
+	name := i.file().String()
+	if damaged {
+		if err := way(ctx, i, io.Discard); err != nil {
+			return err
+		}
+		if err := disk.Trash(name, index); err != nil && !tiering.IsNotExist(err) {
+			return fmt.Errorf("a damaged %s cannot be replaced: %w", name, err)
+		}
+	}
+
+	if err := disk.CheckSpace(tiering.FillNoRepair, i.want().Bytes); err != nil {
+		return err
+	}
+
+	w, err := disk.Create(name)
+	if err != nil {
+		return err
+	}
+
+	if err := way(ctx, i, throttledWriter{ctx, r, i, w}); err != nil {
+		return errors.Join(err, w.Abort())
+	}
+
+	_, err = w.Commit()
+	return err
+}
+
+// readBack reads a shard from its disk, bypassing caches, and verifies it.
+func (r *Rebuilder) readBack(ctx context.Context, i item) error {
+	got, err := r.Shards.HashLocal(ctx, i.disk(), i.file(), func(ctx context.Context, bytes int64) error { return r.limitRate(ctx, i, bytes) })
+	if err != nil {
+		return err
+	}
+	if failpoint.On(failpoint.BlindRebuild) {
+		return nil
+	}
+	return i.verify(got)
+}
+
+func verifyOn(ctx context.Context, disk shards.Disk, i item) error {
+	got, err := disk.Hash(ctx, i.file())
+	if err != nil {
+		return err
+	}
+	if failpoint.On(failpoint.BlindRebuild) {
+		return nil
+	}
+	return i.verify(got)
+}
+
+// verify compares size and hash with the catalog.
+func (i item) verify(got tiering.Receipt) error {
+	if want := i.want(); got.Size != want.Bytes || got.Hash != want.Hash {
+		return fmt.Errorf("%w: %s has %d bytes of hash %s, the catalog says %d of hash %s", tiering.ErrCorrupt, i.file(), got.Size, got.Hash, want.Bytes, want.Hash)
+	}
+	return nil
+}
+
+// IsIntact reads a shard on the node that has it, and reports whether size and hash match
+// the catalog. The error is for a disk that cannot be accessed.
+func (r *Rebuilder) IsIntact(ctx context.Context, at catalog.Location, slot int, disk string) (bool, error) {
+	d, err := r.Shards.Disk(disk)
+	if err != nil {
+		return false, err
+	}
+	err = verifyOn(ctx, d, item{at, slot})
+	if err != nil && (ctx.Err() != nil || errors.Is(err, shards.ErrUnreachable)) {
+		return false, err
+	}
+	return err == nil, nil
+}
+
+// ReportDamaged verifies a shard that was reported as damaged. If it is damaged and can
+// be rebuilt now, it is reported to the catalog as missing, and the result is true. If it
+// cannot be rebuilt, the file stays, because most of it may still be readable, and
+// RetryDamaged tries again later.
+func (r *Rebuilder) ReportDamaged(ctx context.Context, view *catalog.State, m catalog.ShardAt) bool {
+	at, ok := view.Locate(m.Stripe)
+	delete(r.damaged, m)
+	if !ok {
+		return false
+	}
+
+	if !canRebuild(view, at, m.Slot) {
+		r.noteDamaged(m)
+		return false
+	}
+
+	if whole, err := r.IsIntact(ctx, at, m.Slot, m.Disk); whole || err != nil {
+		if err != nil {
+			r.noteDamaged(m)
+		} else {
+			r.markWhole(m)
+		}
+		return false
+	}
+
+	cmd := catalog.Command{MissShards: &catalog.MissShards{Shards: []catalog.ShardAt{m}}}
+	err := r.Propose(ctx, cmd)
+	if err != nil {
+		r.Logger.Warn("reporting a damaged shard", "stripe", m.Stripe, "slot", m.Slot, "disk", m.Disk, "error", err)
+	}
+
+	return err == nil
+}
+
+// RetryDamaged calls ReportDamaged again for the shards that could not be rebuilt before.
+func (r *Rebuilder) RetryDamaged(ctx context.Context, view *catalog.State) (rebuild bool) {
+	for _, m := range slices.Collect(maps.Keys(r.damaged)) {
+		if r.View != nil { // newer, because reading shards takes long
+			view = r.View()
+		}
+		rebuild = r.ReportDamaged(ctx, view, m) || rebuild
+	}
+	return rebuild
+}
+
+// noteDamaged remembers a damaged shard for RetryDamaged. Beyond maxDamaged, the next
+// scrub finds it again.
+func (r *Rebuilder) noteDamaged(m catalog.ShardAt) {
+	if r.damaged == nil {
+		r.damaged = map[catalog.ShardAt]bool{}
+	}
+	if len(r.damaged) < maxDamaged {
+		r.damaged[m] = true
+	}
+}
+
+const maxDamaged = 10_000
+
+// throttledWriter limits the speed of a rebuild and counts its bytes.
+type throttledWriter struct {
+	ctx context.Context
+	r   *Rebuilder
+	i   item
+	to  io.Writer
+}
+
+func (p throttledWriter) Write(b []byte) (int, error) {
+	if err := p.r.limitRate(p.ctx, p.i, int64(len(b))); err != nil {
+		return 0, err
+	}
+	n, err := p.to.Write(b)
+	if p.r.Meter != nil {
+		p.r.Meter.Add(int64(n))
+	}
+	return n, err
+}
+
+// confirm commits that shards are on their disks.
+func (r *Rebuilder) confirm(ctx context.Context, done []catalog.ShardAt) error {
+	if len(done) == 0 {
+		return nil
+	}
+	err := r.Propose(ctx, catalog.Command{PlaceShards: &catalog.PlaceShards{Shards: done}})
+	if err == nil {
+		r.markWhole(done...)
+	}
+	return err
+}
+
+func (r *Rebuilder) markWhole(shards ...catalog.ShardAt) {
+	if r.Whole == nil {
+		return
+	}
+	for _, at := range shards {
+		r.Whole(at)
+	}
+}
+
+// quarantine marks a shard that cannot be rebuilt.
+func (r *Rebuilder) quarantine(ctx context.Context, i item, why error) {
+	r.Logger.Error("a shard cannot be rebuilt and is quarantined", "stripe", i.at.ID, "slot", i.slot, "disk", i.disk(), "error", why)
+	cmd := catalog.Command{QuarantineShard: &catalog.QuarantineShard{Stripe: i.at.ID, Slot: i.slot, Reason: why.Error()}}
+	if err := r.Propose(ctx, cmd); err != nil {
+		r.Logger.Warn("a shard could not be quarantined", "stripe", i.at.ID, "slot", i.slot, "error", err)
+	}
+}
+
+// waitingShard is a shard that cannot be rebuilt yet.
+type waitingShard struct {
+	item
+	why error
+}
+
+// logWaiting logs that shards wait: once for an outage, again when twice as many wait,
+// and when none does any more.
+func (r *Rebuilder) logWaiting() {
+	for _, w := range r.waiting {
+		r.Logger.Debug("a shard waits to be rebuilt", "stripe", w.at.ID, "slot", w.slot, "disk", w.disk(), "error", w.why)
+	}
+	switch n := len(r.waiting); {
+	case n == 0 && r.loggedWaiting > 0:
+		r.Logger.Info("no more shards wait for unreachable disks", "shards", r.loggedWaiting)
+		r.loggedWaiting = 0
+	case n > 0 && (r.loggedWaiting == 0 || n >= 2*r.loggedWaiting):
+		for _, one := range r.waiting {
+			r.Logger.Warn("shards wait to be rebuilt, because disks with their data are unreachable", "shards", n,
+				"stripe", one.at.ID, "slot", one.slot, "disk", one.disk(), "error", one.why)
+			break
+		}
+		r.loggedWaiting = n
+	}
+}
+
+// isTemporary reports whether a retry may succeed without help: this node has a problem,
+// sources may become reachable, or the shard is being written right now.
+func isTemporary(err error) bool {
+	for _, may := range []error{tiering.ErrDiskFull, tiering.ErrSuspect, shards.ErrUnreachable, fs.ErrExist, context.Canceled, context.DeadlineExceeded} {
+		if errors.Is(err, may) {
+			return true
+		}
+	}
+	return shards.NoFilesLeft(err)
+}

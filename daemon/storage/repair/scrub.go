@@ -1,0 +1,423 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/internal/failpoint"
+)
+
+// ScrubConfig has the dependencies and options of a Scrub.
+type ScrubConfig struct {
+	Disk   string // of this node
+	Shards *shards.Store
+	View   func() *catalog.State // the newest state that this node has applied
+	Logger *slog.Logger
+
+	// Compare compares the file names on the disk with the catalog at the start of a
+	// pass. It reports missing shards to the catalog and returns their number.
+	Compare func(ctx context.Context, disk string) (missing int, err error)
+
+	// ReportDamaged receives each shard that is wrong, unreadable or missing. It returns whether
+	// the shard will be rebuilt.
+	ReportDamaged func(ctx context.Context, at catalog.ShardAt, err error) bool
+
+	// Yield, if not nil, blocks while there is more urgent work.
+	Yield func(ctx context.Context) error
+
+	// SaveState, if not nil, saves the progress. It is called every 30 seconds.
+	SaveState func(ScrubState) error
+
+	Every time.Duration // duration of a pass, and time between their starts; default DefaultScrub
+	Wait  time.Duration // delay after the start of the node, except for requested passes; default ScrubWait
+}
+
+// Defaults of ScrubConfig.
+const (
+	DefaultScrub = 14 * 24 * time.Hour
+	ScrubWait    = 10 * time.Minute // because a starting node has more urgent work
+)
+
+// Limits for the speed of a scheduled pass, in bytes per second.
+const (
+	minScrubRate = 1 << 20
+	maxScrubRate = 64 << 20
+)
+
+// ScrubState is the progress of a Scrub. It is saved across restarts.
+type ScrubState struct {
+	Pass ScrubPass `json:"pass"` // the current pass; none if Started is zero
+	Last ScrubPass `json:"last"` // the last complete pass; likewise
+
+	Damage []Damage `json:"damage,omitempty"` // what is wrong now
+}
+
+// ScrubPass is one reading of all shards of a disk.
+type ScrubPass struct {
+	Started time.Time `json:"started,omitzero"`
+	Ended   time.Time `json:"ended,omitzero"`
+	Full    bool      `json:"full,omitempty"` // at full speed, because an operator has started it
+
+	Group  catalog.GroupID   `json:"group,omitempty"` // the next position, with Stripe
+	Stripe catalog.SegmentID `json:"stripe,omitempty"`
+
+	Shards        int64 `json:"members"` // read
+	Bytes         int64 `json:"bytes"`   // read
+	Bad           int64 `json:"bad"`     // shards that were wrong, unreadable or not there
+	Unrecoverable int64 `json:"stuck"`   // of these, shards that could not be rebuilt
+}
+
+// Scrub reads all shards of a disk back, again and again, and reports damaged ones. After
+// a restart it continues where it was. Run is for one goroutine; the other methods are
+// safe for concurrent use.
+type Scrub struct {
+	cfg  ScrubConfig
+	wake chan struct{} // of capacity 1: a pass was requested
+
+	mu    sync.Mutex
+	state ScrubState
+
+	savedAt time.Time // when state was made durable; only Run uses it
+	free    time.Time // when the next bytes may be read; only Run uses it
+
+	closed context.Context // ends with Close
+	cancel context.CancelFunc
+}
+
+// NewScrub returns a Scrub that continues from a saved state.
+func NewScrub(cfg ScrubConfig, from ScrubState) *Scrub {
+	if cfg.Every <= 0 {
+		cfg.Every = DefaultScrub
+	}
+	if cfg.Wait <= 0 {
+		cfg.Wait = ScrubWait
+	}
+	closed, cancel := context.WithCancel(context.Background())
+	return &Scrub{cfg: cfg, wake: make(chan struct{}, 1), state: from, closed: closed, cancel: cancel}
+}
+
+// Close ends Run for good, because the disk is no longer in this node.
+func (s *Scrub) Close() { s.cancel() }
+
+// State returns the current progress.
+func (s *Scrub) State() ScrubState {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state
+}
+
+// Left returns how many bytes the current pass still has to read; 0 if there is none.
+func (s *Scrub) Left() int64 {
+	st := s.State()
+	if st.Pass.Started.IsZero() {
+		return 0
+	}
+	return max(0, bytesOn(s.cfg.View(), s.cfg.Disk)-st.Pass.Bytes)
+}
+
+// Start begins a pass at once, at full speed. A current pass starts again.
+func (s *Scrub) Start() {
+	s.update(func(st *ScrubState) { st.Pass = ScrubPass{Started: time.Now(), Full: true} })
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run scrubs until ctx ends, or until Close.
+func (s *Scrub) Run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.closed, cancel)()
+
+	begun := time.Now()
+	for s.waitForPass(ctx, begun.Add(s.cfg.Wait)) == nil {
+		if err := s.pass(ctx); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Warn("a scrub was interrupted", "disk", s.cfg.Disk, "error", err)
+			begun = time.Now() // later
+		}
+		s.save(0)
+	}
+	s.save(0)
+}
+
+// waitForPass waits for a requested pass, or for one that is due after notBefore.
+func (s *Scrub) waitForPass(ctx context.Context, notBefore time.Time) error {
+	for {
+		st := s.State()
+		due := notBefore
+		if st.Pass.Started.IsZero() {
+			due = latest(due, st.Last.Started.Add(s.cfg.Every))
+		}
+		timer := time.NewTimer(time.Until(due))
+		select {
+		case <-timer.C:
+			return ctx.Err()
+		case <-s.wake:
+			if s.State().Pass.Full {
+				return ctx.Err()
+			}
+		case <-ctx.Done():
+			timer.Stop()
+			return ctx.Err()
+		}
+		timer.Stop()
+	}
+}
+
+// pass does the rest of a pass.
+func (s *Scrub) pass(ctx context.Context) error {
+	missing, err := s.cfg.Compare(ctx, s.cfg.Disk)
+	if err != nil {
+		return err
+	}
+
+	s.update(func(st *ScrubState) {
+		if st.Pass.Started.IsZero() {
+			st.Pass.Started = time.Now()
+		}
+		st.Pass.Bad += int64(missing)
+		st.Damage = s.needed(st.Damage)
+	})
+	s.free = time.Now()
+	for {
+		at, slot, ok := s.next()
+		if !ok {
+			return nil
+		}
+		if err := s.check(ctx, at, slot); err != nil {
+			return err
+		}
+		s.save(saveInterval)
+	}
+}
+
+// saveInterval is how often the progress is saved.
+const saveInterval = 30 * time.Second
+
+// finish ends the pass. The caller holds the lock.
+func (s *Scrub) finish() {
+	last := s.state.Pass
+	last.Ended = time.Now()
+	last.Group = 0
+	last.Stripe = 0
+	s.state = ScrubState{Last: last, Damage: s.state.Damage}
+	s.cfg.Logger.Info("a disk was scrubbed", "disk", s.cfg.Disk, "shards", last.Shards, "bytes", last.Bytes, "bad", last.Bad, "stuck", last.Unrecoverable,
+		"took", last.Ended.Sub(last.Started).Round(time.Second))
+}
+
+// next returns the next shard to read and advances the position. At the end it finishes
+// the pass.
+func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	view := s.cfg.View()
+	pass := &s.state.Pass
+	for _, g := range view.Groups() {
+		i := slotOn(g, s.cfg.Disk)
+		if i < 0 || g.ID < pass.Group {
+			continue
+		}
+		from := catalog.SegmentID(0)
+		if g.ID == pass.Group {
+			from = pass.Stripe
+		}
+		view.Stripes(g.ID, from, func(l catalog.Location) bool {
+			ok = slices.Contains(l.DisksOf(i), s.cfg.Disk) && holds(l, i)
+			at = l
+			slot = i
+			return !ok
+		})
+		if ok {
+			pass.Group = g.ID
+			pass.Stripe = at.ID + 1
+			return at, slot, true
+		}
+	}
+
+	s.finish()
+	return at, slot, false
+}
+
+func holds(at catalog.Location, slot int) bool {
+	_, used := at.Shard(at.Group.Scheme, slot)
+	return used
+}
+
+// slotOn returns the slot of a group that is on a disk, or is moving away from it; -1 if
+// there is none.
+func slotOn(g catalog.Group, disk string) int {
+	return slices.IndexFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == disk || s.From == disk })
+}
+
+// bytesOn returns the size of the shards that should be on a disk.
+func bytesOn(view *catalog.State, disk string) (bytes int64) {
+	for _, g := range view.Groups() {
+		if slotOn(g, disk) >= 0 {
+			_, in, _ := view.GroupLoad(g.ID)
+			bytes += in
+		}
+	}
+	return bytes
+}
+
+// check reads a shard. Damage is reported; the error is only for a disk that is gone, or
+// for the end of ctx.
+func (s *Scrub) check(ctx context.Context, at catalog.Location, slot int) error {
+	i := item{at, slot}
+	err := s.read(ctx, i)
+	for shards.NoFilesLeft(err) { // too many open files: not an error of the disk
+		if err := pause(ctx, time.Second); err != nil {
+			return err
+		}
+		err = s.read(ctx, i)
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+
+	whole := err == nil
+	if err != nil && !s.belongs(i) {
+		err = nil // it has expired or moved while it was read
+	}
+
+	if err != nil {
+		return s.reportDamage(ctx, i, err)
+	}
+
+	s.update(func(st *ScrubState) {
+		st.Pass.Shards++
+		st.Pass.Bytes += i.want().Bytes
+		if whole {
+			st.repaired(catalog.ShardAt{Stripe: at.ID, Slot: slot, Disk: s.cfg.Disk})
+		}
+	})
+	return nil
+}
+
+func (s *Scrub) read(ctx context.Context, i item) error {
+	if failpoint.On(failpoint.ScrubDataOnly) && i.slot >= i.at.Group.Scheme.Data {
+		return nil
+	}
+	got, err := s.cfg.Shards.HashLocal(ctx, s.cfg.Disk, i.file(), s.limitRate)
+	if err != nil {
+		return err
+	}
+	return i.verify(got)
+}
+
+// reportDamage counts and reports a bad shard, unless the whole disk is gone.
+func (s *Scrub) reportDamage(ctx context.Context, i item, err error) error {
+	if m, here := s.cfg.Shards.LocalDisk(s.cfg.Disk); here {
+		if gone := m.Check(); gone != nil {
+			return fmt.Errorf("the disk is not mounted: %w", errors.Join(gone, err))
+		}
+	}
+	at := catalog.ShardAt{Stripe: i.at.ID, Slot: i.slot, Disk: s.cfg.Disk}
+	s.update(func(st *ScrubState) { st.damaged(at) }) // first, because it may be rebuilt at once
+	rebuilt := s.cfg.ReportDamaged(ctx, at, err)
+	s.update(func(st *ScrubState) {
+		st.Pass.Bad++
+		if !rebuilt {
+			st.Pass.Unrecoverable++
+			st.unrecoverable(at)
+		}
+	})
+	return nil
+}
+
+// belongs reports whether the catalog still expects a shard on the disk.
+func (s *Scrub) belongs(i item) bool {
+	now, ok := s.cfg.View().Locate(i.at.ID)
+	return ok && now.Group.ID == i.at.Group.ID && i.slot < len(now.Group.Slots) && slices.Contains(now.DisksOf(i.slot), s.cfg.Disk)
+}
+
+// limitRate blocks until the next bytes may be read: there is no more urgent work, and the
+// pass is not too fast.
+func (s *Scrub) limitRate(ctx context.Context, bytes int64) error {
+	if s.cfg.Yield != nil {
+		if err := s.cfg.Yield(ctx); err != nil {
+			return err
+		}
+	}
+
+	pass := s.State().Pass
+	if pass.Full {
+		return nil
+	}
+
+	left := time.Until(pass.Started.Add(s.cfg.Every * 9 / 10))
+	took := time.Duration(float64(bytes) / scrubRate(s.Left(), left) * float64(time.Second))
+	s.free = latest(s.free, time.Now().Add(-time.Second)).Add(took) // lost time is not made up for
+	if ahead := time.Until(s.free); ahead > minPause {
+		return s.sleep(ctx, ahead)
+	}
+
+	return nil
+}
+
+// minPause avoids many short sleeps.
+const minPause = 20 * time.Millisecond
+
+// scrubRate returns the speed that completes a pass in time, in bytes per second.
+func scrubRate(bytes int64, left time.Duration) float64 {
+	if left <= 0 {
+		return maxScrubRate
+	}
+	return min(max(float64(bytes)/left.Seconds(), minScrubRate), maxScrubRate)
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// sleep waits, but not longer than until a pass is requested.
+func (s *Scrub) sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-s.wake: // the current pass continues at full speed
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	return nil
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (s *Scrub) update(change func(*ScrubState)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.state)
+}
+
+// save saves the progress if the last save was at least every ago.
+func (s *Scrub) save(every time.Duration) {
+	if s.cfg.SaveState == nil || time.Since(s.savedAt) < every {
+		return
+	}
+	s.savedAt = time.Now()
+	if err := s.cfg.SaveState(s.State()); err != nil {
+		s.cfg.Logger.Warn("saving the progress of a scrub", "disk", s.cfg.Disk, "error", err)
+	}
+}

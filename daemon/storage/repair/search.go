@@ -1,0 +1,52 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"io"
+	"iter"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+)
+
+// canRebuild reports whether a shard can be rebuilt from other shards that can be read
+// now.
+func canRebuild(view *catalog.State, at catalog.Location, slot int) bool {
+	unread := at.Unread(view.Readable)
+	others := unread.Len()
+	if unread.Has(slot) {
+		others--
+	}
+	return others < at.Group.Scheme.Parity
+}
+
+// tooFewReadable reports whether too few shards of a stripe can be read now to rebuild
+// another one.
+func tooFewReadable(view *catalog.State, at catalog.Location) bool {
+	return at.Unread(view.Readable).Len() > at.Group.Scheme.Parity
+}
+
+// search yields a copy from each disk that has a shard although the catalog does not
+// expect it there: for example, a lost disk that has come back after its slots got other
+// disks. Only the right hash counts. An unreachable disk is included, because it may have
+// the shard; its copy fails with ErrUnreachable.
+func (r *Rebuilder) search(ctx context.Context, view *catalog.State, i item) iter.Seq[method] {
+	return func(yield func(method) bool) {
+		for _, d := range view.Disks() {
+			if n, ok := view.Node(d.Node); !ok || n.State != catalog.NodeUp || d.State == catalog.DiskDown || d.ID == i.disk() {
+				continue
+			}
+			f, err := r.Shards.OpenOn(ctx, d.ID, i.file(), i.want().Bytes)
+			if err != nil && !errors.Is(err, shards.ErrUnreachable) {
+				continue
+			}
+			if err == nil {
+				f.Close() // read-only
+			}
+			if !yield(func(ctx context.Context, i item, to io.Writer) error { return r.copyFrom(ctx, d.ID, i, to) }) {
+				return
+			}
+		}
+	}
+}

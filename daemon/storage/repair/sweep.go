@@ -1,0 +1,258 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// Sweeper removes garbage from the disks of this node and reports missing shards. The
+// catalog decides what is garbage; see catalog.State.Verdict. All fields are required.
+type Sweeper struct {
+	Shards *shards.Store
+	Logger *slog.Logger
+
+	// Read returns a state that is newer than the call.
+	Read func(ctx context.Context) (*catalog.State, error)
+
+	// View returns the newest state that was applied here.
+	View func() *catalog.State
+
+	// Propose commits a command in the catalog; a rejection is an error.
+	Propose func(ctx context.Context, cmd catalog.Command) error
+
+	// Forget is called for each segment whose files are removed, so that caches can drop it.
+	Forget func(catalog.SegmentID)
+
+	waiting  waitingFiles
+	replaced replacedFiles
+	trashed  trashCount
+}
+
+// maxPerCommand is how many stripes or shards one command contains; its size is limited
+// by catalog.MaxCommandBytes.
+const maxPerCommand = 1000
+
+// Sweep moves garbage on the disks of this node to the trash, and then confirms that to
+// the catalog. After a crash in between the move is repeated. Sweep also retries files
+// that had to wait until their stripe was whole.
+func (s *Sweeper) Sweep(ctx context.Context, view *catalog.State) {
+	for _, w := range s.waiting.all() {
+		if m, here := s.Shards.LocalDisk(w.disk); here {
+			s.trashIfGarbage(m, w.file)
+		}
+	}
+	for some := range slices.Chunk(view.Garbage(), maxPerCommand) {
+		gone := s.trash(some, view.Index())
+		if len(gone) == 0 {
+			continue
+		}
+		if err := s.Propose(ctx, catalog.Command{ForgetShards: &catalog.ForgetShards{Shards: gone}}); err != nil {
+			s.Logger.Warn("confirming garbage in the trash", "error", err)
+			break // the next sweep continues
+		}
+	}
+
+	s.emptyReplaced(view)
+	s.trashed.log(s.Logger)
+}
+
+// garbageFile is a shard of a garbage stripe.
+type garbageFile struct {
+	stripe, slot int
+	name         string
+	bytes        int64
+}
+
+// trash moves the shards of garbage stripes on this node's disks to the trash, on all disks
+// in parallel, and returns them.
+func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64) (gone []catalog.GarbageShards) {
+	files := map[*tiering.Disk][]garbageFile{}
+	for n, d := range dead {
+		for _, m := range d.Data {
+			s.Forget(m.Segment)
+		}
+		for i, slot := range d.Group.Slots {
+			if m, here := s.Shards.LocalDisk(slot.Disk); here && d.Slots.Has(i) {
+				shard, _ := d.Shard(d.Group.Scheme, i)
+				files[m] = append(files[m], garbageFile{n, i, d.FileOf(d.Group.Scheme, i).String(), shard.Bytes})
+			}
+		}
+	}
+
+	var mu sync.Mutex
+	done := make([]catalog.Slots, len(dead))
+	var disks sync.WaitGroup
+	for m, some := range files {
+		disks.Go(func() {
+			names := make([]string, len(some))
+			for i, f := range some {
+				names[i] = f.name
+			}
+			errs := m.TrashAll(names, index)
+			mu.Lock()
+			defer mu.Unlock()
+			for i, f := range some {
+				if errs[i] == nil {
+					s.trashed.add()
+				}
+				if errs[i] == nil && dead[f.stripe].Replaced {
+					s.replaced.add(m.ID(), trashedFile{f.name, index, catalog.DiskSpace(f.bytes)})
+				}
+				if errs[i] == nil || tiering.IsNotExist(errs[i]) {
+					done[f.stripe] |= 1 << f.slot
+				} else {
+					s.Logger.Warn("moving a file to the trash", "file", f.name, "disk", m.ID(), "error", errs[i])
+				}
+			}
+		})
+	}
+
+	disks.Wait()
+	for n, slots := range done {
+		if slots != 0 {
+			gone = append(gone, catalog.GarbageShards{Stripe: dead[n].ID, Slots: slots})
+		}
+	}
+
+	return gone
+}
+
+// Reconcile compares disks of this node with the catalog. Garbage goes to the trash,
+// missing shards are reported to the catalog, and unknown files stay. It returns how many
+// shards are missing.
+func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missing int, err error) {
+	var errs []error
+	there := map[string]map[catalog.ShardFile]bool{}
+	for _, m := range disks {
+		files, err := s.inventory(m)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("the files of disk %s cannot be listed: %w", m.ID(), err))
+			continue
+		}
+		there[m.ID()] = files
+	}
+
+	view, err := s.Read(ctx) // after the lists: see State.Verdict
+	if err != nil {
+		return 0, errors.Join(append(errs, err)...)
+	}
+
+	missing = s.reportMissing(ctx, view, there) // first, because a missing shard keeps the rest of its stripe from being garbage
+	for disk, files := range there {
+		m, _ := s.Shards.LocalDisk(disk)
+		for f := range files {
+			if view.Verdict(disk, f) != catalog.Keep {
+				s.trashIfGarbage(m, f)
+			}
+		}
+	}
+
+	return missing, errors.Join(errs...)
+}
+
+// ReconcileDisk is Reconcile for one disk. It fails if the disk is not mounted.
+func (s *Sweeper) ReconcileDisk(ctx context.Context, disk string) (missing int, err error) {
+	m, here := s.Shards.LocalDisk(disk)
+	if !here {
+		return 0, fault.Errorf(fault.Unavailable, "disk %s is not in this node", disk)
+	}
+	if err := m.Check(); err != nil {
+		return 0, err
+	}
+	return s.Reconcile(ctx, m)
+}
+
+func (s *Sweeper) inventory(m *tiering.Disk) (map[catalog.ShardFile]bool, error) {
+	entries, err := m.Inventory()
+	files := make(map[catalog.ShardFile]bool, len(entries))
+	for _, e := range entries {
+		f, err := catalog.ParseShardFile(e.Name)
+		if err != nil {
+			s.Logger.Warn("an unknown file was ignored", "disk", m.ID(), "file", e.Name)
+			continue
+		}
+		files[f] = true
+	}
+	return files, err
+}
+
+// reportMissing reports the shards that the catalog expects on the listed disks and that
+// are not there. It returns their number.
+func (s *Sweeper) reportMissing(ctx context.Context, view *catalog.State, there map[string]map[catalog.ShardFile]bool) int {
+	var missed []catalog.ShardAt
+	for _, g := range view.Groups() {
+		view.Stripes(g.ID, 0, func(at catalog.Location) bool {
+			for i := range g.Slots {
+				if _, used := at.Shard(g.Scheme, i); !used {
+					continue
+				}
+				for _, disk := range at.DisksOf(i) {
+					if files, listed := there[disk]; listed && !files[at.FileOf(g.Scheme, i)] && s.isMissing(disk, at.FileOf(g.Scheme, i)) {
+						missed = append(missed, catalog.ShardAt{Stripe: at.ID, Slot: i, Disk: disk})
+					}
+				}
+			}
+			return true
+		})
+	}
+
+	for some := range slices.Chunk(missed, maxPerCommand) {
+		s.Logger.Error("files of the catalog are not on their disk", "files", len(some), "stripe", some[0].Stripe, "slot", some[0].Slot, "disk", some[0].Disk)
+		if err := s.Propose(ctx, catalog.Command{MissShards: &catalog.MissShards{Shards: some}}); err != nil {
+			s.Logger.Warn("reporting missing files", "error", err)
+		}
+	}
+
+	return len(missed)
+}
+
+// Damaged reports a shard that could not be read correctly, for the reason why, so that
+// it is rebuilt. It returns false if it cannot be rebuilt now; the file then stays,
+// because most of it may still be readable. A file that does not exist is missing in any
+// case.
+func (s *Sweeper) Damaged(ctx context.Context, at catalog.ShardAt, why error) (rebuilt bool) {
+	view, err := s.Read(ctx)
+	if err != nil {
+		s.Logger.Warn("reporting a damaged shard", "stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err)
+		return false
+	}
+
+	l, ok := view.Locate(at.Stripe)
+	if !ok {
+		return true // it is not needed any more
+	}
+
+	if !canRebuild(view, l, at.Slot) && !tiering.IsNotExist(why) {
+		return false
+	}
+
+	if err := s.Propose(ctx, catalog.Command{MissShards: &catalog.MissShards{Shards: []catalog.ShardAt{at}}}); err != nil {
+		s.Logger.Warn("reporting a damaged shard", "stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err)
+		return false
+	}
+
+	return l.Spare() >= 1
+}
+
+// isMissing reports whether a file is really not on its disk: it may have been written after
+// the list was made.
+func (s *Sweeper) isMissing(disk string, file catalog.ShardFile) bool {
+	m, here := s.Shards.LocalDisk(disk)
+	if !here {
+		return false
+	}
+	f, err := m.Open(file.String())
+	if err == nil {
+		f.Close()
+	}
+	return tiering.IsNotExist(err) && m.Check() == nil
+}

@@ -1,0 +1,125 @@
+package repair
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// trashIfGarbage moves a file to the trash if the newest state calls it garbage. A slot
+// may move back to this disk at any time, and find its shards there. So the state is
+// checked for each file, before and after the move; a file that has become necessary in
+// between is undeleted.
+func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile) {
+	view := s.View()
+	v := view.Verdict(m.ID(), f)
+	known := inStripe(view, f)
+	if lingered := s.waiting.note(onDisk{m.ID(), f}, v == catalog.Wait && known); lingered && !known {
+		v = catalog.Trash // its stripe was dropped and forgotten since
+	}
+
+	if v != catalog.Trash && !(v == catalog.Wait && failpoint.On(failpoint.CleanUnknown)) {
+		return
+	}
+
+	index := view.Index()
+	if err := m.Trash(f.String(), index); err != nil {
+		s.Logger.Warn("garbage could not be moved to the trash", "file", f, "disk", m.ID(), "error", err)
+		return
+	}
+
+	if s.View().Verdict(m.ID(), f) == catalog.Keep {
+		s.undelete(m, f, index)
+		return
+	}
+
+	s.trashed.add()
+	s.Logger.Debug("garbage was moved to the trash", "file", f, "disk", m.ID())
+}
+
+// trashCount counts files for the log, which gets at most one line a minute for all of them. It is
+// safe for concurrent use; the zero value is empty.
+type trashCount struct {
+	mu    sync.Mutex
+	files int
+	since time.Time // of the last line
+}
+
+func (c *trashCount) add() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.files++
+}
+
+func (c *trashCount) log(to *slog.Logger) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.files == 0 || time.Since(c.since) < time.Minute {
+		return
+	}
+	to.Info("garbage was moved to the trash", "files", c.files)
+	c.files = 0
+	c.since = time.Now()
+}
+
+// undelete takes a file out of the trash. If the shard was rebuilt meanwhile, that one
+// stays.
+func (s *Sweeper) undelete(m *tiering.Disk, f catalog.ShardFile, index uint64) {
+	if err := m.Undelete(f.String(), index); err != nil && !errors.Is(err, fs.ErrExist) {
+		s.Logger.Error("a file that is needed again could not be restored from the trash", "file", f, "disk", m.ID(), "index", index, "error", err)
+		return
+	}
+	s.Logger.Info("a file that is needed again was restored from the trash", "file", f, "disk", m.ID())
+}
+
+// inStripe reports whether the stripe of a file is committed, so that the file waits for
+// a move and not for a commit.
+func inStripe(view *catalog.State, f catalog.ShardFile) bool {
+	_, known := view.Locate(f.ID)
+	return known
+}
+
+// onDisk is a file on a disk of this node.
+type onDisk struct {
+	disk string
+	file catalog.ShardFile
+}
+
+// waitingFiles are files on a disk that their slot has left, which stay until their
+// stripe is whole. It is safe for concurrent use; the zero value is empty.
+type waitingFiles struct {
+	mu    sync.Mutex
+	files map[onDisk]bool
+}
+
+// note records whether a file waits, and reports whether it did before.
+func (w *waitingFiles) note(f onDisk, waits bool) (before bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before = w.files[f]
+	if !waits {
+		delete(w.files, f)
+		return before
+	}
+	if w.files == nil {
+		w.files = map[onDisk]bool{}
+	}
+	w.files[f] = true
+	return before
+}
+
+func (w *waitingFiles) all() []onDisk {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	all := make([]onDisk, 0, len(w.files))
+	for f := range w.files {
+		all = append(all, f)
+	}
+	return all
+}

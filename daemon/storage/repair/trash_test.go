@@ -1,0 +1,159 @@
+package repair
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// TestSlotReturnsDuringCleanup moves a slot back to a disk while its old files go to the
+// trash. They must stay, or come back.
+func TestSlotReturnsDuringCleanup(t *testing.T) {
+	for name, early := range map[string]int{"before": 0, "during": 1} {
+		t.Run(name, func(t *testing.T) {
+			r := shardstest.New(t, 3, 1)
+			at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 1}, "n1d1", "n2d1"), content(1, 1000))
+			r.Apply(move(r, 1, "n3d1", "n2d1"))
+			if placed, err := bench(r, "n3").Pass(t.Context(), r.State()); placed != 1 || err != nil {
+				t.Fatalf("placed %d, %v; want 1", placed, err)
+			}
+			moved := r.State()
+			r.Apply(move(r, 1, "n1d1", "n2d1"))
+			if placed, err := bench(r, "n1").Pass(t.Context(), r.State()); placed != 1 || err != nil {
+				t.Fatalf("placed %d, %v; want 1: it is there", placed, err)
+			}
+			s := reconciler(r, "n1")
+			s.Read = func(context.Context) (*catalog.State, error) { return moved, nil }
+			asked := 0
+			s.View = func() *catalog.State {
+				asked++
+				if asked <= early {
+					return moved
+				}
+				return r.State()
+			}
+			if _, err := s.Reconcile(t.Context(), r.Store("n1").LocalDisks()...); err != nil {
+				t.Fatal(err)
+			}
+			whole(t, r, at.ID, "n1d1")
+		})
+	}
+}
+
+// TestWaitingFileIsTrashed expects that a file on an old disk stays until its stripe is
+// complete elsewhere.
+func TestWaitingFileIsTrashed(t *testing.T) {
+	r := shardstest.New(t, 4, 1)
+	at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 1}, "n1d1", "n2d1"), content(1, 1000))
+	r.Apply(setNode("n1", catalog.NodeLost))
+	r.Apply(move(r, 1, "n3d1", "n2d1"))
+	comeBack(r, "n1")
+	s := reconciler(r, "n1")
+	file := catalog.SegmentFile(at.ID)
+	if _, err := s.Reconcile(t.Context(), r.Store("n1").LocalDisks()...); err != nil {
+		t.Fatal(err)
+	}
+	s.Sweep(t.Context(), r.State())
+	if _, err := r.Content("n1d1", file); err != nil {
+		t.Fatalf("while a copy is missing: %v; want it there", err)
+	}
+	if placed, err := bench(r, "n3").Pass(t.Context(), r.State()); placed != 1 || err != nil {
+		t.Fatalf("placed %d, %v; want 1", placed, err)
+	}
+	r.Apply(setNode("n2", catalog.NodeDown))
+	s.Sweep(t.Context(), r.State())
+	if _, err := r.Content("n1d1", file); err != nil {
+		t.Fatalf("while a copy is on a node that is down: %v; want it there", err)
+	}
+	r.Apply(setNode("n2", catalog.NodeUp))
+	s.Sweep(t.Context(), r.State())
+	if _, err := r.Content("n1d1", file); !tiering.IsNotExist(err) {
+		t.Errorf("when all are there: %v; want it gone", err)
+	}
+}
+
+// TestWaitingFileOfDroppedStripe drops the stripe of a waiting file. The other nodes have
+// confirmed that before the file is checked again.
+func TestWaitingFileOfDroppedStripe(t *testing.T) {
+	r := shardstest.New(t, 4, 1)
+	at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 1}, "n2d1", "n3d1"), content(1, 1000))
+	r.Apply(setNode("n2", catalog.NodeLost))
+	r.Apply(move(r, 1, "n4d1", "n3d1"))
+	comeBack(r, "n2")
+	s := reconciler(r, "n2")
+	file := catalog.SegmentFile(at.ID)
+	if _, err := s.Reconcile(t.Context(), r.Store("n2").LocalDisks()...); err != nil {
+		t.Fatal(err)
+	}
+	r.Apply(catalog.Command{DropTable: &catalog.DropTable{Name: "t"}})
+	for _, other := range []string{"n3", "n4"} {
+		reconciler(r, other).Sweep(t.Context(), r.State())
+	}
+	if v := r.State().Verdict("n2d1", file); v != catalog.Wait {
+		t.Fatalf("the catalog says %v; want Wait: it cannot know", v)
+	}
+	s.Sweep(t.Context(), r.State())
+	if _, err := r.Content("n2d1", file); !tiering.IsNotExist(err) {
+		t.Errorf("after its stripe: %v; want it gone", err)
+	}
+}
+
+// TestGarbageInBatches has more garbage than fits into one command of the catalog.
+func TestGarbageInBatches(t *testing.T) {
+	r := shardstest.New(t, 1, 1)
+	group := r.Group(tiering.Scheme{Data: 1}, "n1d1")
+	var stripes []catalog.NewStripe
+	for range 2*maxPerCommand + 1 {
+		id := r.NewID("n1")
+		stripes = append(stripes, catalog.NewStripe{
+			Stripe: catalog.Stripe{ID: id, Group: group, Data: []catalog.Shard{{Segment: id, Bytes: 1, Hash: shardstest.Hash(nil)}}},
+			Placed: []string{"n1d1"},
+		})
+	}
+	r.Apply(r.CommitOf(stripes...))
+	r.Apply(catalog.Command{DropTable: &catalog.DropTable{Name: "t"}})
+	s := reconciler(r, "n1")
+	var parts []int
+	s.Propose = func(_ context.Context, cmd catalog.Command) error {
+		parts = append(parts, len(cmd.ForgetShards.Shards))
+		return r.Try(cmd)
+	}
+	s.Sweep(t.Context(), r.State())
+	if want := []int{maxPerCommand, maxPerCommand, 1}; !slices.Equal(parts, want) || len(r.State().Garbage()) > 0 {
+		t.Errorf("commands for %v stripes, %d are left; want %v and none", parts, len(r.State().Garbage()), want)
+	}
+}
+
+// TestTrashIsOneLogLine moves twenty files to the trash at once, and then one every ten seconds. That
+// is one line in the log each minute.
+func TestTrashIsOneLogLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := shardstest.New(t, 1, 1)
+		group := r.Group(tiering.Scheme{Data: 1}, "n1d1")
+		for i := range uint64(20) {
+			r.Stripe(group, content(i, 10))
+		}
+		r.Apply(catalog.Command{DropTable: &catalog.DropTable{Name: "t"}})
+
+		var log bytes.Buffer
+		s := reconciler(r, "n1")
+		s.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		for range 12 {
+			s.Sweep(t.Context(), r.State())
+			s.trashed.add()
+			time.Sleep(10 * time.Second)
+		}
+		if text := log.String(); strings.Count(text, "\n") != 2 || !strings.Contains(text, "files=20\n") || !strings.Contains(text, "files=6\n") {
+			t.Errorf("two minutes are in the log as\n%swant one line for 20 files, and one for 6", text)
+		}
+	})
+}

@@ -1,0 +1,184 @@
+package shards
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/tiering"
+	"github.com/zeebo/xxh3"
+)
+
+// From these fill levels on a disk accepts no segments of the kind.
+const (
+	fresh  = tiering.FillNoWrites
+	merged = tiering.FillNoMerges
+)
+
+// quorum is a number of durable copies, and the number of nodes that have them.
+type quorum struct{ copies, nodes int }
+
+func (q quorum) reaches(want quorum) bool { return q.copies >= want.copies && q.nodes >= want.nodes }
+
+// quorumOf returns how many copies of a segment must be durable before it can be
+// committed. With disks on two or more nodes it is two copies on two nodes; a group that
+// has disks on one node only must wait for a slot on another. With a single node it is
+// what the catalog requires of a commit: two copies, or one if the group has no second
+// disk.
+func quorumOf(view *catalog.State, g catalog.Group) quorum {
+	if failpoint.On(failpoint.AckOneCopy) {
+		return quorum{1, 1}
+	}
+	if nodesOf(view, g.Tier) > 1 {
+		return quorum{2, 2}
+	}
+	nodes := map[string]bool{}
+	for _, slot := range g.Slots {
+		if d, ok := view.Disk(slot.Disk); ok && d.State != catalog.DiskLost {
+			nodes[d.Node] = true
+		}
+	}
+	return quorum{view.CopiesNeeded(g.ID), min(2, len(nodes))}
+}
+
+// nodesOf counts the nodes that are up and have a writable disk of a tier.
+func nodesOf(view *catalog.State, tier string) int {
+	nodes := map[string]bool{}
+	for _, d := range view.Disks() {
+		if n, ok := view.Node(d.Node); ok && n.State == catalog.NodeUp && d.State == catalog.DiskUp && d.Tier == tier {
+			nodes[d.Node] = true
+		}
+	}
+	return len(nodes)
+}
+
+// groupScore compares placement groups for a new segment.
+type groupScore struct {
+	enough bool   // its writable disks suffice for a commit
+	open   int    // writable disks
+	here   bool   // one of them is in this node and needs no network
+	weight uint64 // rendezvous weight, for a draw among equals
+}
+
+func (p groupScore) compare(q groupScore) int {
+	return cmp.Or(compareBools(p.enough, q.enough), cmp.Compare(p.open, q.open), compareBools(p.here, q.here), cmp.Compare(p.weight, q.weight))
+}
+
+// groupFor chooses the placement group for a new segment: the group of copies with the
+// best score. Segments are distributed over equal groups by a hash of their ids.
+func (s *Store) groupFor(view *catalog.State, tier string, id catalog.SegmentID, kind tiering.Fill) (catalog.Group, error) {
+	groups := s.groupsOf(view, tier, kind)
+	if len(groups) == 0 {
+		if kind == merged && len(s.groupsOf(view, tier, fresh)) > 0 {
+			return catalog.Group{}, fmt.Errorf("%w: no placement group of tier %s has room for merged segments on all of its disks", tiering.ErrDiskFull, tier)
+		}
+		return catalog.Group{}, fault.Errorf(fault.Unavailable, "there is no placement group of copies on tier %s", tier).WithHint("tarn status")
+	}
+	best := groups[0]
+	most := groupScore{open: -1}
+	for _, g := range groups {
+		p := s.scoreGroup(view, g, kind, nil)
+		p.weight = xxh3.HashString(fmt.Sprint(id, g.ID))
+		if p.compare(most) > 0 {
+			best = g
+			most = p
+		}
+	}
+	return best, nil
+}
+
+// groupsOf returns the groups of copies on a tier that may receive a segment of a kind.
+// For a merged segment all disks must have space, because missing copies would have to be
+// rebuilt.
+func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []catalog.Group {
+	return slices.DeleteFunc(view.Groups(), func(g catalog.Group) bool {
+		full := func(slot catalog.Slot) bool { return s.Fill(slot.Disk) >= kind }
+		return g.Tier != tier || !g.Scheme.Copies() || kind == merged && slices.ContainsFunc(g.Slots, full)
+	})
+}
+
+// scoreGroup counts the writable disks of a group, except those to avoid.
+func (s *Store) scoreGroup(view *catalog.State, g catalog.Group, kind tiering.Fill, avoid map[string]bool) (p groupScore) {
+	nodes := map[string]bool{}
+	for _, slot := range g.Slots {
+		if avoid[slot.Disk] || s.avoids(slot.Disk) || s.isSlow(slot.Disk) || !s.open(view, slot.Disk, kind) {
+			continue
+		}
+		d, _ := view.Disk(slot.Disk)
+		nodes[d.Node] = true
+		p.open++
+		if _, here := s.LocalDisk(slot.Disk); here {
+			p.here = true
+		}
+	}
+	p.enough = quorum{p.open, len(nodes)}.reaches(quorumOf(view, g))
+	return p
+}
+
+// open reports whether a disk is known to accept a new shard.
+func (s *Store) open(view *catalog.State, disk string, kind tiering.Fill) bool {
+	d, ok := view.Disk(disk)
+	return ok && d.State == catalog.DiskUp && s.Fill(disk) < kind && (s.IsWritable(view, disk) || s.reaches(view, disk))
+}
+
+// avoids reports whether a disk is used only if there is no alternative, because it has
+// failed or stalled recently.
+func (s *Store) avoids(disk string) bool {
+	m, here := s.LocalDisk(disk)
+	return s.failures.has(disk) || here && m.RecentlyStalled() != nil
+}
+
+// isSlow reports whether a disk is slower than comparable ones.
+func (s *Store) isSlow(disk string) bool {
+	if m, here := s.LocalDisk(disk); here {
+		return m.Slow() != nil
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.slow != nil && s.slow(disk)
+}
+
+// hasAlternative reports whether some group accepts a fresh segment now, without these
+// disks.
+func (s *Store) hasAlternative(view *catalog.State, without map[string]bool) bool {
+	return slices.ContainsFunc(IngestTiers(view), func(tier string) bool {
+		return slices.ContainsFunc(s.groupsOf(view, tier, fresh), func(g catalog.Group) bool { return s.scoreGroup(view, g, fresh, without).enough })
+	})
+}
+
+// AcceptsFresh reports whether some group accepts a fresh segment now, so that a failed
+// write is worth a retry.
+func (s *Store) AcceptsFresh(view *catalog.State) bool { return s.hasAlternative(view, nil) }
+
+// AcceptsMerged reports whether some placement group of a tier has space for merged
+// segments on all of its disks. If not, merges have to wait for disk space.
+func (s *Store) AcceptsMerged(view *catalog.State, tier string) bool {
+	return len(s.groupsOf(view, tier, merged)) > 0
+}
+
+// avoid keeps new segments away from a disk that has failed a writer, for a while. A
+// silent disk is a sign of a silent node, so all disks of its node are avoided.
+func (s *Store) avoid(view *catalog.State, disk string, err error, silent bool) {
+	s.failures.note(disk, err)
+	if d, ok := view.Disk(disk); ok && silent {
+		for _, other := range view.Disks() {
+			if _, here := s.LocalDisk(other.ID); !here && other.Node == d.Node && other.ID != disk {
+				s.failures.note(other.ID, err)
+			}
+		}
+	}
+}
+
+// compareBools orders false before true.
+func compareBools(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}

@@ -1,0 +1,200 @@
+package shardstest
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/tiering"
+	"github.com/zeebo/xxh3"
+)
+
+// Step is a call to a disk of another node.
+type Step string
+
+// Steps.
+const (
+	Create Step = "create"
+	Write  Step = "write"
+	Commit Step = "commit"
+	Open   Step = "open"
+	Read   Step = "read"
+	Hashed Step = "hash"
+	Trash  Step = "trash"
+)
+
+// Writing lists the steps of writing a shard.
+var Writing = []Step{Create, Write, Commit}
+
+// Fault is called before each step on a disk of another node. The step fails with its
+// error. It may block until ctx ends.
+type Fault func(ctx context.Context, disk string, step Step) error
+
+// network connects the nodes of a TestCluster to each other's disks.
+type network struct {
+	mu     sync.Mutex
+	fault  Fault
+	garble func(disk string, step Step, p []byte)
+}
+
+// Fault sets the faults from now on; nil: none.
+func (r *TestCluster) Fault(f Fault) {
+	r.net.mu.Lock()
+	defer r.net.mu.Unlock()
+	r.net.fault = f
+}
+
+// Garble makes f change the bytes of every Write and Read between nodes.
+func (r *TestCluster) Garble(f func(disk string, step Step, p []byte)) {
+	r.net.mu.Lock()
+	defer r.net.mu.Unlock()
+	r.net.garble = f
+}
+
+// Down makes these disks unreachable for other nodes, and all others reachable.
+func (r *TestCluster) Down(disks ...string) {
+	gone := map[string]bool{}
+	for _, d := range disks {
+		gone[d] = true
+	}
+	r.Fault(func(_ context.Context, disk string, _ Step) error {
+		if gone[disk] {
+			return fmt.Errorf("%w: node down", shards.ErrUnreachable)
+		}
+		return nil
+	})
+}
+
+func (n *network) before(ctx context.Context, disk string, step Step) error {
+	n.mu.Lock()
+	fault := n.fault
+	n.mu.Unlock()
+	if fault == nil {
+		return nil
+	}
+	return fault(ctx, disk, step)
+}
+
+func (n *network) pass(disk string, step Step, p []byte) {
+	n.mu.Lock()
+	garble := n.garble
+	n.mu.Unlock()
+	if garble != nil {
+		garble(disk, step, p)
+	}
+}
+
+// link is a disk as seen by another node.
+type link struct {
+	cluster *TestCluster
+	from    string // the calling node
+	id      string
+}
+
+func (l link) disk() shards.Disk {
+	d, here := l.cluster.owner(l.id).Local(l.id)
+	if !here {
+		panic("disk " + l.id + " is not where the catalog says")
+	}
+	return d
+}
+
+func (l link) Create(ctx context.Context, file catalog.ShardFile) (shards.NewShard, error) {
+	if err := l.cluster.net.before(ctx, l.id, Create); err != nil {
+		return nil, err
+	}
+	to, err := l.disk().Create(ctx, file)
+	if err != nil {
+		return nil, err
+	}
+	m := &linkShard{link: l, ctx: ctx, to: to}
+	context.AfterFunc(ctx, func() { _ = m.Abort() }) // as a stream that breaks off
+	return m, nil
+}
+
+func (l link) Open(ctx context.Context, file catalog.ShardFile) (shards.File, error) {
+	if err := l.cluster.net.before(ctx, l.id, Open); err != nil {
+		return nil, err
+	}
+	f, err := l.disk().Open(ctx, file)
+	if err != nil {
+		return nil, err
+	}
+	return linkFile{f, l}, nil
+}
+
+func (l link) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
+	if err := l.cluster.net.before(ctx, l.id, Hashed); err != nil {
+		return tiering.Receipt{}, err
+	}
+	return l.disk().Hash(ctx, file)
+}
+
+func (l link) Trash(ctx context.Context, file catalog.ShardFile, index uint64) error {
+	if err := l.cluster.net.before(ctx, l.id, Trash); err != nil {
+		return err
+	}
+	if view := l.cluster.State(); view.Verdict(l.id, file) != catalog.Trash && !view.OwnedBy(l.from, l.cluster.Epoch(l.from), file) {
+		return fmt.Errorf("%w: %s is not trash there", shards.ErrUnreachable, file)
+	}
+	return l.disk().Trash(ctx, file, index)
+}
+
+// linkShard is a shard that is written from another node.
+type linkShard struct {
+	link
+	ctx context.Context
+	mu  sync.Mutex // of to
+	to  shards.NewShard
+}
+
+func (m *linkShard) Write(p []byte) (int, error) {
+	if err := m.cluster.net.before(m.ctx, m.id, Write); err != nil {
+		return 0, err
+	}
+	p = bytes.Clone(p)
+	m.cluster.net.pass(m.id, Write, p)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.to.Write(p)
+}
+
+func (m *linkShard) Commit() (tiering.Receipt, error) {
+	if err := m.cluster.net.before(m.ctx, m.id, Commit); err != nil {
+		return tiering.Receipt{}, errors.Join(err, m.Abort())
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.to.Commit()
+}
+
+func (m *linkShard) Abort() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.to.Abort()
+}
+
+type linkFile struct {
+	shards.File
+	link
+}
+
+func (f linkFile) ReadAt(p []byte, off int64) (int, error) {
+	if err := f.cluster.net.before(context.Background(), f.id, Read); err != nil {
+		return 0, err
+	}
+	n, err := f.File.ReadAt(p, off)
+	f.cluster.net.pass(f.id, Read, p[:n])
+	return n, err
+}
+
+// Hash returns the hash that a file with this content has in a receipt.
+func Hash(content []byte) string {
+	sum := xxh3.Hash128(content).Bytes()
+	return hex.EncodeToString(sum[:])
+}

@@ -1,0 +1,322 @@
+package shards
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/tiering"
+	"github.com/zeebo/xxh3"
+)
+
+// StripeWriter writes one stripe with parity:
+//
+//	for each segment: Create, Write…, Commit    // data shards, one after the other
+//	Seal                                        // parity shards, then verification
+//
+// Each shard goes to the disk of its slot, on any node. Parity is computed from what the
+// disks return, not from what was sent, and every shard is read back twice before Seal
+// succeeds: by the node that has it and by this node. A StripeWriter is not safe for
+// concurrent use. It ends with Seal or Abort.
+type StripeWriter struct {
+	store *Store
+	index uint64 // of the state that chose the group
+	group catalog.Group
+	file  NewShard // the current data shard; nil between two of them
+	id    catalog.SegmentID
+	sent  *xxh3.Hasher // hash of what was written to file
+	size  int64        // bytes written to file
+	made  catalog.NewStripe
+}
+
+// BeginStripe begins a stripe in a placement group of the storage class in which all
+// disks accept shards. Stripes are distributed over such groups by a hash of their ids.
+// The error is fault.Unavailable if there is no such group.
+func (s *Store) BeginStripe(view *catalog.State, home StorageClass, id catalog.SegmentID) (*StripeWriter, error) {
+	groups := s.stripeGroups(view, home)
+	if len(groups) == 0 {
+		return nil, fault.Errorf(fault.Unavailable, "no placement group of %s on tier %s has all of its disks", home.Scheme, home.Tier).WithHint("tarn disk list")
+	}
+	weight := func(g catalog.Group) uint64 { return xxh3.HashString(fmt.Sprint(id, g.ID)) }
+	slow := func(g catalog.Group) bool {
+		return slices.ContainsFunc(g.Slots, func(slot catalog.Slot) bool { return s.isSlow(slot.Disk) })
+	}
+	g := slices.MaxFunc(groups, func(a, b catalog.Group) int {
+		return cmp.Or(compareBools(slow(b), slow(a)), cmp.Compare(weight(a), weight(b)))
+	})
+	return &StripeWriter{store: s, index: view.Index(), group: g, made: catalog.NewStripe{
+		Stripe: catalog.Stripe{Group: g.ID}, Placed: make([]string, g.Scheme.Width()),
+	}}, nil
+}
+
+// stripeGroups returns the groups of a storage class in which all disks accept merged
+// segments.
+func (s *Store) stripeGroups(view *catalog.State, home StorageClass) []catalog.Group {
+	return slices.DeleteFunc(view.Groups(), func(g catalog.Group) bool { return !s.acceptsStripes(view, g, home) })
+}
+
+func (s *Store) acceptsStripes(view *catalog.State, g catalog.Group, home StorageClass) bool {
+	return g.Tier == home.Tier && g.Scheme == home.Scheme && !slices.ContainsFunc(g.Slots, func(slot catalog.Slot) bool {
+		return s.avoids(slot.Disk) || !s.open(view, slot.Disk, merged)
+	})
+}
+
+// CanStripe reports whether BeginStripe would find a group for a scheme with parity.
+func (s *Store) CanStripe(view *catalog.State, home StorageClass) bool {
+	return !home.Scheme.Copies() && slices.ContainsFunc(view.Groups(), func(g catalog.Group) bool { return s.acceptsStripes(view, g, home) })
+}
+
+// Create begins the next data shard, after the Commit of the last one. It panics if the
+// stripe has all of its data shards.
+func (s *StripeWriter) Create(id catalog.SegmentID) (err error) {
+	if s.file != nil || len(s.made.Data) == s.group.Scheme.Data {
+		panic("BUG: shards: too many data shards for the stripe")
+	}
+	s.id = id
+	s.sent = xxh3.New()
+	s.size = 0
+	s.file, err = s.create(len(s.made.Data), catalog.SegmentFile(id))
+	return err
+}
+
+// create begins the file of a slot.
+func (s *StripeWriter) create(slot int, file catalog.ShardFile) (NewShard, error) {
+	disk, err := s.store.Disk(s.group.Slots[slot].Disk)
+	if err != nil {
+		return nil, err
+	}
+	return disk.Create(context.Background(), file)
+}
+
+// Write appends to the current data shard.
+func (s *StripeWriter) Write(p []byte) (int, error) {
+	s.sent.Write(p)
+	s.size += int64(len(p))
+	return s.file.Write(p)
+}
+
+// Commit makes the current data shard durable. It fails if the disk received anything
+// other than what was written.
+func (s *StripeWriter) Commit() (catalog.Shard, error) {
+	r, err := s.file.Commit()
+	s.file = nil
+	if err != nil {
+		return catalog.Shard{}, err
+	}
+	m := catalog.Shard{Segment: s.id, Bytes: r.Size, Hash: r.Hash}
+	s.markPlaced(len(s.made.Data))
+	if want := hashText(s.sent); (r.Size != s.size || r.Hash != want) && !failpoint.On(failpoint.TrustReceipt) {
+		err = fault.Errorf(fault.Corrupt, "segment %s: its disk received %d bytes of hash %s; sent were %d of %s", s.id, r.Size, r.Hash, s.size, want)
+	}
+	s.made.Data = append(s.made.Data, m)
+	if len(s.made.Data) == 1 {
+		s.made.ID = s.id
+	}
+	return m, err
+}
+
+func (s *StripeWriter) markPlaced(slot int) { s.made.Placed[slot] = s.group.Slots[slot].Disk }
+
+// Seal writes the parity of at least two data shards, verifies all shards on their disks
+// and returns the stripe for the catalog commit. After an error the stripe is discarded.
+func (s *StripeWriter) Seal(ctx context.Context) (catalog.NewStripe, error) {
+	if len(s.made.Data) < 2 {
+		panic("BUG: shards: a stripe of fewer than two segments")
+	}
+	err := s.encode(ctx)
+	if err == nil && !failpoint.On(failpoint.SealBlind) {
+		err = s.readBack(ctx)
+	}
+	if err != nil {
+		return catalog.NewStripe{}, errors.Join(err, s.Abort())
+	}
+	return s.made, nil
+}
+
+// scheme returns the scheme of the stripe, which may have fewer data shards than its
+// group allows.
+func (s *StripeWriter) scheme() tiering.Scheme {
+	return tiering.Scheme{Data: len(s.made.Data), Parity: s.group.Scheme.Parity}
+}
+
+// description returns names, sizes and hashes of the data shards for the erasure code.
+func (s *StripeWriter) description() (*tiering.Stripe, error) {
+	return describeData(s.made.ID, s.scheme(), s.made.Data)
+}
+
+func describeData(id catalog.SegmentID, scheme tiering.Scheme, shards []catalog.Shard) (*tiering.Stripe, error) {
+	var data []tiering.Shard
+	for _, m := range shards {
+		data = append(data, tiering.Shard{Name: catalog.SegmentFile(m.Segment).String(), Size: m.Bytes, Hash: m.Hash})
+	}
+	return tiering.NewStripe(id.String(), scheme, data)
+}
+
+// encode writes the parity of the data shards, which it reads from the disks.
+func (s *StripeWriter) encode(ctx context.Context) error {
+	described, err := s.description()
+	if err != nil {
+		return err
+	}
+	data := s.open(ctx)
+	defer data.Close()
+	files, writers, err := s.createParity()
+	if err == nil {
+		var sent []tiering.Receipt
+		_, sent, err = described.Encode(ctx, data.sources()[:len(s.made.Data)], writers)
+		if err == nil {
+			return s.commitParity(files, sent)
+		}
+	}
+	return errors.Join(err, abortAll(files))
+}
+
+func (s *StripeWriter) createParity() (files []NewShard, writers []io.Writer, err error) {
+	for n := range s.group.Scheme.Parity {
+		f, err := s.create(s.group.Scheme.Data+n, catalog.ShardFile{ID: s.made.ID, Parity: n})
+		if err != nil {
+			return files, nil, err
+		}
+		files = append(files, f)
+		writers = append(writers, f)
+	}
+	return files, writers, nil
+}
+
+// commitParity makes the parity shards durable and compares the receipts of their disks
+// with what was sent.
+func (s *StripeWriter) commitParity(files []NewShard, sent []tiering.Receipt) error {
+	for n, f := range files {
+		r, err := f.Commit()
+		if err == nil {
+			s.markPlaced(s.group.Scheme.Data + n)
+			if r != sent[n] {
+				err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s: the disk received %v; sent was %v", n, s.made.ID, r, sent[n])
+			}
+		}
+		if err != nil {
+			return errors.Join(err, abortAll(files[n+1:]))
+		}
+		s.made.Parity = append(s.made.Parity, catalog.Shard{Bytes: r.Size, Hash: r.Hash})
+	}
+	return nil
+}
+
+func abortAll(files []NewShard) error {
+	var errs []error
+	for _, f := range files {
+		errs = append(errs, f.Abort())
+	}
+	return errors.Join(errs...)
+}
+
+// EncodeParity writes parity shard n of a stripe again from its data shards, all of which
+// must be readable. It is for stripes that have lost all parity, and with it the trailer
+// that a Decoder needs. After an error, what was written to to is worthless.
+func (st *Stripe) EncodeParity(ctx context.Context, n int, to io.Writer) error {
+	described, err := describeData(st.at.ID, st.scheme, st.at.Data)
+	if err != nil {
+		return err
+	}
+	writers := make([]io.Writer, st.scheme.Parity)
+	for i := range writers {
+		writers[i] = io.Discard
+	}
+	writers[n] = to
+	_, made, err := described.Encode(ctx, st.sources()[:st.scheme.Data], writers)
+	if want := st.at.Parity[n]; err == nil && made[n].Hash != want.Hash {
+		err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s came out with hash %s; the catalog says %s", n, st.at.ID, made[n].Hash, want.Hash)
+	}
+	return err
+}
+
+// readBack verifies all shards on their disks. The expected checksums come from the
+// parity trailers on the disks and from the hashes that the commit will contain, not from
+// the encoder.
+func (s *StripeWriter) readBack(ctx context.Context) error {
+	if err := s.hashOnDisks(ctx); err != nil {
+		return err
+	}
+	all := s.open(ctx)
+	defer all.Close()
+	found, err := all.describe(all.sources())
+	if err != nil {
+		return err
+	}
+	want, err := s.description()
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(found.Data, want.Data) {
+		return fault.Errorf(fault.Corrupt, "stripe %s: its parity describes the shards %v; want %v", s.made.ID, found.Data, want.Data)
+	}
+	return found.Verify(ctx, all.sources())
+}
+
+// hashOnDisks makes every node hash the shards on its own disks, bypassing its caches.
+func (s *StripeWriter) hashOnDisks(ctx context.Context) error {
+	at := s.location()
+	errs := make([]error, len(s.group.Slots))
+	var asked sync.WaitGroup
+	for slot := range s.group.Slots {
+		if want, used := at.Shard(s.group.Scheme, slot); used {
+			asked.Go(func() { errs[slot] = s.hashOnDisk(ctx, slot, want) })
+		}
+	}
+	asked.Wait()
+	return errors.Join(errs...)
+}
+
+func (s *StripeWriter) hashOnDisk(ctx context.Context, slot int, want catalog.Shard) error {
+	at := s.location()
+	disk, err := s.store.Disk(s.group.Slots[slot].Disk)
+	if err != nil {
+		return err
+	}
+	file := at.FileOf(s.group.Scheme, slot)
+	got, err := disk.Hash(ctx, file)
+	if err == nil && (got.Size != want.Bytes || got.Hash != want.Hash) {
+		err = fault.Errorf(fault.Corrupt, "%s was read back as %d bytes of hash %s; written were %d of %s", file, got.Size, got.Hash, want.Bytes, want.Hash)
+	}
+	return err
+}
+
+// open opens the shards that are on the disks so far.
+func (s *StripeWriter) open(ctx context.Context) *Stripe {
+	return s.store.OpenStripe(ctx, s.location())
+}
+
+func (s *StripeWriter) location() catalog.Location {
+	made := s.withParity()
+	return catalog.Location{Stripe: &made.Stripe, Group: s.group}
+}
+
+// withParity returns the stripe with an element for each parity shard, written or not.
+func (s *StripeWriter) withParity() catalog.NewStripe {
+	st := s.made
+	st.Parity = make([]catalog.Shard, s.group.Scheme.Parity)
+	copy(st.Parity, s.made.Parity)
+	return st
+}
+
+// Abort discards the stripe: its shards go to the trash. It may be called again; after
+// Seal it discards the stripe that Seal returned.
+func (s *StripeWriter) Abort() error {
+	var errs []error
+	if s.file != nil {
+		errs = append(errs, s.file.Abort())
+		s.file = nil
+	}
+	if len(s.made.Data) > 0 {
+		errs = append(errs, s.store.Discard(s.withParity(), s.index))
+		clear(s.made.Placed)
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,510 @@
+package shards
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/tiering"
+	"github.com/zeebo/xxh3"
+)
+
+// How long a copy on another node may hold up the rest.
+const (
+	// spareStallTimeout is for a copy that a commit can do without. Repair writes it
+	// later.
+	spareStallTimeout = time.Second
+	// briefStallTimeout is for a required copy while another group accepts the segment.
+	briefStallTimeout = 2 * time.Second
+	// stallTimeout is for a required copy without an alternative.
+	stallTimeout = 30 * time.Second
+)
+
+// ErrNoSecondNode is in errors of a group that needs copies on two nodes and has disks on
+// one only. The leader gives it a slot on a second node within seconds.
+var ErrNoSecondNode = fmt.Errorf("%w: the group has no disk on a second node yet", ErrUnreachable)
+
+// Reasons for leaving out a copy.
+var (
+	errLate    = fmt.Errorf("%w: it took too long", ErrUnreachable)
+	errAvoided = fmt.Errorf("%w: it has failed lately", ErrUnreachable)
+)
+
+// Writer writes one segment to the disks of a placement group, as a stripe of copies. A
+// disk that fails or stalls is left out, as long as the others suffice for a commit. A
+// Writer is not safe for concurrent use. It ends with Commit or Abort.
+//
+// Write writes to the disks of this node directly. Each disk of another node has an
+// asyncWriter with a queue, and delays Write only when its queue is full.
+type Writer struct {
+	store      *Store
+	id         catalog.SegmentID
+	group      catalog.Group
+	need       quorum
+	kind       tiering.Fill
+	fixedGroup bool             // no other group will do
+	view       *catalog.State   // that chose the group
+	copies     []*replicaWriter // by slot; nil: left out
+	errs       []error          // of those left out
+
+	ended chan int     // slots whose lane has ended; nil without lanes
+	chunk []byte       // not sent to the lanes yet
+	hash  *xxh3.Hasher // of all that was written; nil without lanes
+	size  int64        // likewise
+}
+
+// replicaWriter writes one copy: directly to a disk of this node, or with an asyncWriter.
+type replicaWriter struct {
+	node    string
+	local   NewShard
+	async   *asyncWriter
+	durable bool
+	receipt tiering.Receipt // of one that is
+}
+
+// groupsTried is the number of placement groups that Create tries.
+const groupsTried = 3
+
+// Create begins a fresh segment in the best placement group of the view. If too few of
+// its disks accept the segment it tries other groups. It does not wait for other nodes.
+// The error is fault.Unavailable if other nodes are the reason.
+func (s *Store) Create(view *catalog.State, id catalog.SegmentID) (*Writer, error) {
+	var first error // that of the tier which should have taken it
+	for _, tier := range IngestTiers(view) {
+		w, err := s.create(view, tier, id, fresh)
+		if err == nil {
+			return w, nil
+		}
+		if first == nil {
+			first = err
+		}
+	}
+	return nil, first
+}
+
+// CreateMerged begins a merged segment on a tier, in a group in which all disks have
+// space for merged segments. If there is none the error wraps tiering.ErrDiskFull.
+func (s *Store) CreateMerged(view *catalog.State, tier string, id catalog.SegmentID) (*Writer, error) {
+	return s.create(view, tier, id, merged)
+}
+
+func (s *Store) create(view *catalog.State, tier string, id catalog.SegmentID, kind tiering.Fill) (w *Writer, err error) {
+	for range groupsTried {
+		g, none := s.groupFor(view, tier, id, kind)
+		if none != nil {
+			return nil, none
+		}
+		w, err = s.createIn(view, g, id, kind)
+		if err == nil {
+			return w, nil
+		}
+	}
+	return nil, err
+}
+
+func (s *Store) createIn(view *catalog.State, g catalog.Group, id catalog.SegmentID, kind tiering.Fill) (*Writer, error) {
+	w := &Writer{store: s, id: id, group: g, kind: kind, need: quorumOf(view, g), view: view, copies: make([]*replicaWriter, len(g.Slots))}
+	var avoided []int
+	for slot := range g.Slots {
+		if s.avoids(g.Slots[slot].Disk) || s.isSlow(g.Slots[slot].Disk) {
+			avoided = append(avoided, slot)
+		} else {
+			w.tryBegin(slot)
+		}
+	}
+	for _, slot := range avoided { // as long as there are others
+		if w.count(begun).reaches(w.need) {
+			w.leaveOut(slot, errAvoided)
+		} else {
+			w.tryBegin(slot)
+		}
+	}
+	if err := w.enough(begun); err != nil {
+		return nil, errors.Join(err, w.Abort())
+	}
+	return w, nil
+}
+
+// tryBegin begins the copy of a slot, or leaves it out after an error.
+func (w *Writer) tryBegin(slot int) {
+	c, err := w.begin(w.view, slot)
+	if err != nil {
+		w.drop(slot, err)
+		return
+	}
+	w.copies[slot] = c
+}
+
+// begin begins the copy of a slot.
+func (w *Writer) begin(view *catalog.State, slot int) (*replicaWriter, error) {
+	id := w.group.Slots[slot].Disk
+	file := catalog.SegmentFile(w.id)
+	c := &replicaWriter{}
+	if d, ok := view.Disk(id); ok {
+		c.node = d.Node
+		if d.State == catalog.DiskLost { // to find that out later would cost the copy on another disk
+			return nil, ErrUnreachable
+		}
+	}
+	if m, here := w.store.LocalDisk(id); here {
+		if err := m.CheckFill(w.kind); err != nil {
+			return nil, err
+		}
+		to, err := m.Create(file.String())
+		if err != nil {
+			return nil, err
+		}
+		c.local = to
+		return c, nil
+	}
+	if !w.store.reaches(view, id) {
+		return nil, ErrUnreachable
+	}
+	if w.store.Fill(id) >= w.kind {
+		return nil, tiering.ErrDiskFull
+	}
+	disk, err := w.store.Disk(id)
+	if err != nil {
+		return nil, err
+	}
+	if w.ended == nil {
+		w.ended = make(chan int, len(w.copies))
+		w.hash = xxh3.New()
+	}
+	c.async = startAsync(disk, file, func() { w.ended <- slot })
+	return c, nil
+}
+
+func begun(*replicaWriter) bool     { return true }
+func durable(c *replicaWriter) bool { return c.durable }
+
+// count counts the copies that satisfy a condition, and their nodes.
+func (w *Writer) count(which func(*replicaWriter) bool) quorum {
+	nodes := map[string]bool{}
+	n := 0
+	for _, c := range w.copies {
+		if c != nil && which(c) {
+			n++
+			nodes[c.node] = true
+		}
+	}
+	return quorum{n, len(nodes)}
+}
+
+// enough returns an error if the copies that satisfy a condition do not suffice for a
+// commit.
+func (w *Writer) enough(which func(*replicaWriter) bool) error {
+	have := w.count(which)
+	if have.reaches(w.need) {
+		return nil
+	}
+	why := errors.Join(w.errs...)
+	if why == nil {
+		why = ErrNoSecondNode
+	}
+	return unavailable(fmt.Errorf("segment %s: %d of %d disks of group %d accept it, on %d nodes; a commit needs %d disks on %d nodes: %w",
+		w.id, have.copies, len(w.copies), w.group.ID, have.nodes, w.need.copies, w.need.nodes, why))
+}
+
+// Write appends to the segment. After an error only Abort may be called.
+func (w *Writer) Write(p []byte) (int, error) {
+	out := len(w.errs)
+	for slot, c := range w.copies {
+		if c == nil || c.local == nil {
+			continue
+		}
+		if _, err := c.local.Write(p); err != nil {
+			w.drop(slot, errors.Join(err, c.local.Abort()))
+		}
+	}
+	if w.ended != nil {
+		w.send(p)
+	}
+	if len(w.errs) > out {
+		if err := w.enough(begun); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
+// drop leaves out a copy that has failed, and makes new segments avoid its disk.
+func (w *Writer) drop(slot int, err error) {
+	w.leaveOut(slot, err)
+	w.store.avoid(w.view, w.group.Slots[slot].Disk, err, errors.Is(err, errLate))
+}
+
+func (w *Writer) leaveOut(slot int, err error) {
+	w.copies[slot] = nil
+	w.errs = append(w.errs, fmt.Errorf("disk %s: %w", w.group.Slots[slot].Disk, err))
+}
+
+// send copies bytes into chunks, which all asyncWriters share.
+func (w *Writer) send(p []byte) {
+	w.hash.Write(p)
+	w.size += int64(len(p))
+	for len(p) > 0 {
+		n := min(len(p), chunkBytes-len(w.chunk))
+		w.chunk = append(w.chunk, p[:n]...)
+		p = p[n:]
+		if len(w.chunk) == chunkBytes {
+			w.flush()
+		}
+	}
+	w.dropEnded()
+}
+
+// flush queues the current chunk for each asyncWriter.
+func (w *Writer) flush() {
+	chunk := w.chunk
+	w.chunk = nil
+	if len(chunk) == 0 {
+		return
+	}
+	for slot, c := range w.copies {
+		if c != nil && c.async != nil {
+			w.push(slot, chunk)
+		}
+	}
+}
+
+// push queues a chunk for the copy of a slot. The copy is left out if its queue stays
+// full for too long.
+func (w *Writer) push(slot int, chunk []byte) {
+	l := w.copies[slot].async
+	select {
+	case l.chunks <- chunk:
+		return
+	default:
+	}
+	late := time.NewTimer(w.stallTimeoutWith(slot))
+	defer late.Stop()
+	for w.copies[slot] != nil {
+		select {
+		case l.chunks <- chunk:
+			return
+		case ended := <-w.ended:
+			w.collect(ended)
+		case <-late.C:
+			w.dropLate(slot)
+		}
+	}
+}
+
+// stallTimeoutWith returns how long the copy of a slot may delay the others.
+func (w *Writer) stallTimeoutWith(slot int) time.Duration {
+	c := w.copies[slot]
+	if w.count(func(other *replicaWriter) bool { return other != c }).reaches(w.need) {
+		return spareStallTimeout
+	}
+	return w.stallTimeout([]int{slot})
+}
+
+// stallTimeout returns how long required copies may delay the others.
+func (w *Writer) stallTimeout(slots []int) time.Duration {
+	late := map[string]bool{}
+	for _, slot := range slots {
+		late[w.group.Slots[slot].Disk] = true
+	}
+	if !w.fixedGroup && w.store.hasAlternative(w.view, late) {
+		return briefStallTimeout
+	}
+	return stallTimeout
+}
+
+// dropLate leaves out a copy that is too slow.
+func (w *Writer) dropLate(slot int) {
+	w.copies[slot].async.cancel(errLate)
+	w.drop(slot, errLate)
+}
+
+// dropEnded leaves out the copies whose asyncWriter has failed.
+func (w *Writer) dropEnded() {
+	for {
+		select {
+		case slot := <-w.ended:
+			w.collect(slot)
+		default:
+			return
+		}
+	}
+}
+
+// collect records the result of the asyncWriter of a slot, after comparing its receipt
+// with what was sent.
+func (w *Writer) collect(slot int) {
+	c := w.copies[slot]
+	if c == nil {
+		return // it was given up before
+	}
+	if c.async.err != nil {
+		w.drop(slot, c.async.err)
+		return
+	}
+	if got := c.async.receipt; c.local == nil && (got.Size != w.size || got.Hash != hashText(w.hash)) && !failpoint.On(failpoint.TrustReceipt) {
+		w.drop(slot, fmt.Errorf("%w: the disk received %d bytes with hash %s; %d bytes with hash %s were sent",
+			tiering.ErrCorrupt, got.Size, got.Hash, w.size, hashText(w.hash)))
+		return
+	}
+	c.durable = true
+	c.receipt = c.async.receipt
+}
+
+// Commit makes the segment durable on all disks at the same time, and returns the stripe
+// for the catalog commit. It does not wait for late disks of other nodes if the others
+// suffice: the stripe then has no copy there. After an error no copy is left, except on
+// disks that failed or cannot be reached; those are garbage.
+func (w *Writer) Commit() (catalog.NewStripe, error) {
+	w.flush()
+	for _, c := range w.copies {
+		if c != nil && c.async != nil {
+			close(c.async.chunks)
+		}
+	}
+	w.commitLocal()
+	w.awaitAsync()
+	st := catalog.NewStripe{Stripe: catalog.Stripe{ID: w.id, Group: w.group.ID}, Placed: make([]string, len(w.copies))}
+	for slot, c := range w.copies {
+		if c != nil {
+			st.Placed[slot] = w.group.Slots[slot].Disk
+			st.Data = []catalog.Shard{{Segment: w.id, Bytes: c.receipt.Size, Hash: c.receipt.Hash}}
+		}
+	}
+	err := w.enough(durable)
+	w.copies = nil
+	if err != nil {
+		return catalog.NewStripe{}, errors.Join(err, w.store.Discard(st, w.view.Index()))
+	}
+	return st, nil
+}
+
+// commitLocal commits the copies on disks of this node, at the same time if there are
+// several copies.
+func (w *Writer) commitLocal() {
+	alone := w.count(begun).copies == 1
+	for slot, c := range w.copies {
+		switch {
+		case c == nil || c.local == nil:
+		case alone:
+			w.commitSync(slot)
+		default:
+			w.commitAsync(slot)
+		}
+	}
+}
+
+func (w *Writer) commitSync(slot int) {
+	c := w.copies[slot]
+	receipt, err := c.local.Commit()
+	if err != nil {
+		w.drop(slot, err)
+		return
+	}
+	c.durable = true
+	c.receipt = receipt
+}
+
+func (w *Writer) commitAsync(slot int) {
+	if w.ended == nil {
+		w.ended = make(chan int, len(w.copies))
+	}
+	c := w.copies[slot]
+	ended := w.ended
+	c.async = &asyncWriter{cancel: func(error) {}} // a commit that is late is left behind
+	go func() {
+		c.async.receipt, c.async.err = c.local.Commit()
+		ended <- slot
+	}()
+}
+
+// awaitAsync waits until every asyncWriter has ended or is too late.
+func (w *Writer) awaitAsync() {
+	if w.ended == nil {
+		return
+	}
+	late := time.NewTimer(w.stallTimeout(w.pending()))
+	defer late.Stop()
+	hurry := false
+	for pending := w.pending(); len(pending) > 0; pending = w.pending() {
+		if !hurry && w.enough(durable) == nil {
+			hurry = true
+			late.Reset(spareStallTimeout)
+		}
+		select {
+		case slot := <-w.ended:
+			w.collect(slot)
+		case <-late.C:
+			for _, slot := range pending {
+				w.dropLate(slot)
+			}
+		}
+	}
+}
+
+// pending returns the slots whose copy is not durable yet.
+func (w *Writer) pending() []int {
+	var slots []int
+	for slot, c := range w.copies {
+		if c != nil && !c.durable {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}
+
+// Abort discards the segment. It does nothing after Commit or a first Abort.
+func (w *Writer) Abort() error {
+	var errs []error
+	for _, c := range w.copies {
+		switch {
+		case c == nil:
+		case c.local != nil:
+			errs = append(errs, c.local.Abort())
+		default:
+			c.async.cancel(context.Canceled)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// discardTime is how long Discard waits for other nodes.
+const discardTime = 2 * time.Second
+
+// Discard moves the shards of a stripe to the trash. This node must have written them in
+// its current epoch, and no commit may ever refer to them; index is the catalog index on
+// which that decision is based. st.Placed has the disks by slot. Other nodes refuse if
+// their own state knows a commit. Shards on unreachable disks become garbage when the
+// epoch is closed.
+func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
+	ctx, cancel := context.WithTimeout(context.Background(), discardTime)
+	defer cancel()
+	scheme := schemeOf(st)
+	errs := make([]error, len(st.Placed))
+	var calls sync.WaitGroup
+	for i, id := range st.Placed {
+		disk, err := s.Disk(id)
+		if id == "" || err != nil {
+			continue
+		}
+		file := st.FileOf(scheme, i)
+		if _, here := s.LocalDisk(id); here {
+			errs[i] = disk.Trash(ctx, file, index)
+			continue
+		}
+		calls.Go(func() { _ = disk.Trash(ctx, file, index) }) // its own node sees to it otherwise
+	}
+	calls.Wait()
+	return errors.Join(errs...)
+}
+
+// schemeOf returns the scheme of a stripe that has an element of Placed for each slot.
+func schemeOf(st catalog.NewStripe) tiering.Scheme {
+	if len(st.Data) > 1 {
+		return tiering.Scheme{Data: len(st.Placed) - len(st.Parity), Parity: len(st.Parity)}
+	}
+	return tiering.Scheme{Data: 1, Parity: len(st.Placed) - 1}
+}

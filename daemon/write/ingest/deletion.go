@@ -1,0 +1,157 @@
+package ingest
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/index"
+)
+
+// deletedRows is the rows that a load deletes.
+type deletedRows struct {
+	by      map[int]*roaring.Bitmap // by the position of their segment in a version of the table; nil: all its rows
+	current int                     // position of the last segment
+	bytes   int64                   // of all others
+}
+
+// Delete deletes rows of the version with which the load has begun, by their ids (see deletion.RowID), in any
+// order. The load then commits only if no other commit has changed their segments: otherwise the error of
+// Commit is fault.Conflict. The error is fault.LimitExceeded if the ids need more memory than a load may have.
+func (l *Load) Delete(ids []int64) error {
+	d := &l.deleted
+	for _, id := range ids {
+		segment, row := deletion.PlaceOf(id)
+		if segment != d.current || d.by == nil {
+			if segment < 0 || segment >= len(l.table.Segments()) || int64(row) >= l.table.Segments()[segment].Rows {
+				return fault.Errorf(fault.Internal, "table %q has no row with the id %d", l.table.Name, id)
+			}
+			if err := d.enter(segment, l.g.loadMemory()/2); err != nil {
+				return err
+			}
+		}
+		if !d.by[segment].CheckedAdd(row) {
+			return fault.Errorf(fault.InvalidArgument, "a row of table %q would be changed twice, because it matches several rows of the source", l.table.Name).
+				WithHint("leave only one row for each: SELECT DISTINCT ON (id) …")
+		}
+	}
+	return nil
+}
+
+// enter makes a segment the current one. The rows of the last one are compressed. The error is fault.LimitExceeded if
+// all others need more than limit bytes.
+func (d *deletedRows) enter(segment int, limit int64) error {
+	if d.by == nil {
+		d.by = map[int]*roaring.Bitmap{}
+		d.current = -1
+	}
+	if last := d.by[d.current]; last != nil {
+		last.RunOptimize()
+		d.bytes += int64(last.GetSizeInBytes())
+	}
+	d.current = segment
+	if again := d.by[segment]; again != nil {
+		d.bytes -= int64(again.GetSizeInBytes())
+	} else {
+		d.by[segment] = roaring.New()
+	}
+	if d.bytes > limit {
+		return fault.Errorf(fault.LimitExceeded, "the numbers of the rows that change need more than %d MiB", limit>>20).
+			WithHint("change fewer rows at a time, or raise --memory-limit of the node")
+	}
+	return nil
+}
+
+// rows returns how many live rows of t are deleted.
+func (d *deletedRows) rows(t *catalog.Snapshot) (n int64) {
+	for at, rows := range d.by {
+		if rows == nil {
+			n += t.Segments()[at].LiveRows()
+		} else {
+			n += int64(rows.GetCardinality())
+		}
+	}
+	return n
+}
+
+// deleteRows adds deleted rows of version t to a commit, and rows of its own segments that others of the commit replace.
+// If a segment keeps some rows, it writes a file with the others, whose stripe becomes part of the commit.
+func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, deleted map[int]*roaring.Bitmap, replaced map[catalog.SegmentID]*roaring.Bitmap) error {
+	before := deletion.Files{Open: g.Open}
+	all := map[catalog.SegmentID]index.RowNumbers{}
+	var from []catalog.DeletedFrom
+	if len(deleted) > 0 {
+		cmd.Seen = []catalog.SegmentID{}
+	}
+	for _, i := range slices.Sorted(maps.Keys(deleted)) {
+		seg := t.Segments()[i]
+		gone := seg.Rows
+		if deleted[i] != nil {
+			gone = seg.Rows - seg.LiveRows() + int64(deleted[i].GetCardinality())
+		}
+		if gone == seg.Rows {
+			cmd.Remove = append(cmd.Remove, seg.ID)
+			cmd.Seen = append(cmd.Seen, seg.DeletedFile())
+			continue
+		}
+
+		old, err := before.Rows(ctx, seg)
+		if err == nil {
+			all[seg.ID], err = index.NewRowNumbers(old, deleted[i])
+		}
+		if err != nil {
+			return err
+		}
+		from = append(from, catalog.DeletedFrom{Segment: seg.ID, Rows: gone, Seen: seg.DeletedFile()})
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(replaced)) {
+		rows, err := index.NewRowNumbers(nil, replaced[id])
+		if err != nil {
+			return err
+		}
+		all[id] = rows
+		from = append(from, catalog.DeletedFrom{Segment: id, Rows: int64(replaced[id].GetCardinality())})
+	}
+	if len(from) == 0 {
+		return nil
+	}
+
+	stripe, err := g.writeDeleted(t.ID, all)
+	if err != nil {
+		return err
+	}
+	cmd.Delete = &catalog.DeleteRows{File: stripe.Data[0], From: from}
+	cmd.Stripes = append(slices.Clip(cmd.Stripes), stripe) // the caller may have another use for them
+	return nil
+}
+
+// DeleteNew deletes rows of the new segments of a commit to t. It writes a file with them, whose stripe becomes part of the
+// commit.
+func (g *Ingester) DeleteNew(ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, rows map[catalog.SegmentID]*roaring.Bitmap) error {
+	return g.deleteRows(ctx, cmd, t, nil, rows)
+}
+
+// writeDeleted writes a durable file with deleted rows of segments, to which no version refers yet.
+func (g *Ingester) writeDeleted(table catalog.TableID, rows map[catalog.SegmentID]index.RowNumbers) (st catalog.NewStripe, err error) {
+	id, err := g.NewSegmentID()
+	if err != nil {
+		return st, err
+	}
+	file, err := g.create(id)
+	if err != nil {
+		return st, storeError(err)
+	}
+	if err := deletion.Write(file, id, table, rows); err != nil {
+		if failed := file.Abort(); failed != nil {
+			g.Logger.Warn("a file of an aborted deletion stays until the next start", "segment", id, "error", failed)
+		}
+		return st, storeError(err)
+	}
+	st, err = file.Commit()
+	return st, storeError(err)
+}

@@ -1,0 +1,253 @@
+package ingest
+
+import (
+	"context"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// groupKeys are the primary keys of the requests in a group. For example, if the table has the key 1:
+//
+//	request   keys    outcome
+//	upsert    1, 2    replaces the row of the table with the key 1
+//	append    2, 3    fails, because the first request has added the key 2
+//	delete    1, 3    deletes the row of the first request, which is never written
+type groupKeys struct {
+	g       *Ingester
+	table   *catalog.Snapshot // in which the keys were looked for
+	search  keys.Search
+	all     []fitting
+	first   []int32    // by request: how many rows are before its own
+	numbers [][]uint32 // by request: the number of the key of each row
+}
+
+// fitting is a request whose rows fit the table.
+type fitting struct {
+	*request
+	parts []part        // of the rows to add
+	keys  []arrow.Array // the key columns of all rows; nil if the table has no key
+}
+
+// outcome is what the requests of a group do with a version of the table, one after the other.
+type outcome struct {
+	owners   []int32 // by the number of a key, see below
+	receipts []wire.Receipt
+	errs     []error                 // by request; nil: it succeeds
+	deleted  map[int]*roaring.Bitmap // rows of the table, by the position of their segment
+}
+
+// Owners of a key. Above them, it is 1 + the number of a row of the group.
+const (
+	ownerTable int32 = -1
+	ownerNone  int32 = 0
+)
+
+func newGroupKeys(g *Ingester, t *catalog.Snapshot, columns *keys.Columns, all []fitting) *groupKeys {
+	rows := 0
+	for _, r := range all {
+		rows += int(r.batch.NumRows())
+	}
+
+	set := columns.NewSet(rows)
+	filter := columns.NewFilter()
+	k := &groupKeys{g: g, all: all}
+	var of []keys.Key
+	rows = 0
+	for _, r := range all {
+		filter.Add(r.keys)
+		of = columns.Keys(of[:0], r.keys)
+		numbers := make([]uint32, len(of))
+		for row, key := range of {
+			n, _ := set.Add(key)
+			numbers[row] = uint32(n)
+		}
+		k.numbers = append(k.numbers, numbers)
+		k.first = append(k.first, int32(rows))
+		rows += len(of)
+	}
+	k.search = keys.Search{Open: g.Open, Columns: columns, Set: set, Filter: filter}
+	return k
+}
+
+// resolve looks for the keys in a version of the table.
+func (k *groupKeys) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, error) {
+	found, err := k.search.In(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+
+	k.table = t
+	o := &outcome{owners: make([]int32, k.search.Set.Len()), receipts: make([]wire.Receipt, len(k.all)), errs: make([]error, len(k.all)), deleted: map[int]*roaring.Bitmap{}}
+	for _, rows := range found {
+		for _, m := range rows {
+			o.owners[m.Key] = ownerTable
+		}
+	}
+	for i, r := range k.all {
+		switch r.mode {
+		case wire.ModeDelete:
+			o.receipts[i].Deleted = o.delete(k.numbers[i])
+		case wire.ModeUpsert:
+			o.upsert(&o.receipts[i], k.numbers[i], k.first[i])
+		default:
+			o.errs[i] = k.append(o, i)
+			o.receipts[i].Rows = r.batch.NumRows()
+		}
+	}
+
+	for at, rows := range found {
+		gone := roaring.New()
+		for _, m := range rows {
+			if o.owners[m.Key] != ownerTable {
+				gone.Add(m.Row)
+			}
+		}
+		if !gone.IsEmpty() {
+			o.deleted[at] = gone
+		}
+	}
+	return o, nil
+}
+
+func (o *outcome) delete(numbers []uint32) (rows int64) {
+	for _, n := range numbers {
+		if o.owners[n] != ownerNone {
+			rows++
+			o.owners[n] = ownerNone
+		}
+	}
+	return rows
+}
+
+// upsert gives keys to a request. first is how many rows are before its own.
+func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, first int32) {
+	for row, n := range numbers {
+		before := o.owners[n]
+		if before <= first { // otherwise this request has the key twice
+			r.Rows++
+		}
+		if before <= first && before != ownerNone {
+			r.Replaced++
+		}
+		o.owners[n] = first + int32(row) + 1
+	}
+}
+
+// append gives keys to a request, or none if one of them has an owner.
+func (k *groupKeys) append(o *outcome, request int) error {
+	first := k.first[request]
+	numbers := k.numbers[request]
+	for row, n := range numbers {
+		before := o.owners[n]
+		if before == ownerNone {
+			o.owners[n] = first + int32(row) + 1
+			continue
+		}
+		for _, mine := range numbers[:row] {
+			o.owners[mine] = ownerNone
+		}
+		if before > first {
+			return k.search.Columns.TwiceError(k.all[request].keys, row)
+		}
+		return k.search.Columns.ExistsError(k.all[request].keys, row)
+	}
+	return nil
+}
+
+// lasting returns the parts of a request with the rows that no later request replaces.
+func (k *groupKeys) lasting(o *outcome, request int) ([]part, error) {
+	var parts []part
+	for _, p := range k.all[request].parts {
+		var kept []int32
+		for i := range p.rows {
+			row := i
+			if p.at != nil {
+				row = int(p.at[i])
+			}
+			if o.owners[k.numbers[request][row]] == k.first[request]+int32(row)+1 {
+				kept = append(kept, int32(i))
+			}
+		}
+		if len(kept) == 0 {
+			continue
+		}
+		if len(kept) < p.rows {
+			cols := make([]arrow.Array, len(p.cols))
+			for i, col := range p.cols {
+				var err error
+				cols[i], err = schema.Take(memAllocator, col, kept)
+				if err != nil {
+					return nil, err
+				}
+			}
+			p.cols = cols
+			p.rows = len(kept)
+		}
+		parts = append(parts, p)
+	}
+	return parts, nil
+}
+
+// prepare returns a function that prepares the commit of a group. o is the outcome for the first version.
+func (k *groupKeys) prepare(o *outcome, cmd catalog.CommitSegments) prepareCommit {
+	first := true
+	return func(ctx context.Context) (catalog.CommitSegments, catalog.Version, error) {
+		if !first {
+			t, err := k.g.newestOf(ctx, k.table)
+			if err != nil {
+				return cmd, 0, err
+			}
+			now, err := k.resolve(ctx, t)
+			if err != nil {
+				return cmd, 0, err
+			}
+			for i := range now.errs {
+				if (now.errs[i] == nil) != (o.errs[i] == nil) {
+					return cmd, 0, fault.Errorf(fault.Conflict, "others have changed the same rows of table %q meanwhile", t.Name)
+				}
+			}
+			*o = *now
+		}
+
+		first = false
+		next := cmd
+		next.KeysAt = k.table.Version
+		return next, k.table.Version, k.g.deleteRows(ctx, &next, k.table, o.deleted, nil)
+	}
+}
+
+// operation returns the name of a commit in the history of the table.
+func (k *groupKeys) operation(o *outcome) string {
+	modes := map[string]bool{}
+	for i, r := range k.all {
+		modes[r.mode] = modes[r.mode] || o.errs[i] == nil
+	}
+	switch {
+	case modes[wire.ModeUpsert] || modes[""] && modes[wire.ModeDelete]:
+		return "upsert"
+	case modes[wire.ModeDelete]:
+		return "delete"
+	}
+	return "append"
+}
+
+// mayTryAgain reports whether requests that failed with err may succeed now.
+func mayTryAgain(all []*request, err error) bool {
+	if !fault.IsCode(err, fault.Conflict) {
+		return false
+	}
+	for _, r := range all {
+		r.tries++
+	}
+	return !slices.ContainsFunc(all, func(r *request) bool { return r.tries > maxKeyTries })
+}
+
+// maxKeyTries is how often the rows of an append are written because another node was faster.
+const maxKeyTries = 20

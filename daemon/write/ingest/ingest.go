@@ -1,0 +1,123 @@
+// Package ingest turns batches of rows into durable, visible segments.
+//
+// An append, step by step:
+//  1. group.collect gathers the appends to a table for the flush interval, 20 ms by default.
+//  2. group.prepare checks each batch against the schema and splits it by partition.
+//  3. Ingester.writeSegment writes one segment for each partition. Its shards.Writer stores
+//     copies on the disks of at least two nodes, if there are two.
+//  4. Ingester.Commit makes all segments one version of the table. Only then do the callers
+//     get their receipts.
+//
+// What happens to an append when a node dies:
+//   - A node that only stores a copy: the write goes on without it, or starts again in another
+//     placement group (writeSegmentWithRetry).
+//   - The node that received the append, before the commit: no version refers to its files, and
+//     they go to the trash. The client has no receipt, and sends the batch again to another
+//     node with the same producer and sequence.
+//   - The same node, after the commit: the rows are there, on at least one other node. The retry
+//     is recognized by producer and sequence, and gets a receipt that says "duplicate".
+//
+// A [Load] writes a stream of any length in bounded memory, and is one commit at its end.
+// There is no write-ahead log of rows, because segments are durable before their commit.
+package ingest
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+)
+
+// Config has the dependencies and limits of an Ingester. Memory and Backlog are optional.
+type Config struct {
+	Catalog *replica.Catalog
+	Shards  *shards.Store
+	Epoch   catalog.Epoch // the current epoch of the node; segment ids contain it
+	Cluster string
+	Logger  *slog.Logger
+
+	Open func(context.Context, *catalog.Segment) (*format.Reader, error) // a segment, for its deleted rows
+
+	Memory int64 // limit in bytes for the rows and unfinished segments of all loads, default 128 MiB; half as much is for rows that are being converted
+
+	// Backlog returns how many fresh segments of a table wait for a merge. It is nil
+	// if there are no merges.
+	Backlog func(catalog.TableID) int
+
+	// Moved returns where a merge has put rows of a segment that it has replaced, or nil if nobody knows. If it is
+	// nil, transactions have a conflict with such merges.
+	Moved func(ctx context.Context, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
+}
+
+const defaultMemory = 128 << 20
+
+// Ingester writes appends and loads of all tables. It is safe for concurrent use.
+type Ingester struct {
+	Config
+	lastID  atomic.Uint32
+	lastTxn atomic.Uint64
+	appends workMemory
+	slices  workMemory    // of loads
+	loads   atomic.Int64  // running
+	running chan struct{} // has one element for each of them
+	cpus    processors    // of loads
+
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu     sync.Mutex
+	groups map[catalog.TableID]*group
+	keyed  map[catalog.TableID]chan struct{} // locks of tables with a primary key, see lockKeys
+}
+
+// New returns an Ingester. Close it when done.
+func New(cfg Config) *Ingester {
+	if cfg.Memory <= 0 {
+		cfg.Memory = defaultMemory
+	}
+	g := &Ingester{
+		Config: cfg, groups: map[catalog.TableID]*group{}, keyed: map[catalog.TableID]chan struct{}{},
+		appends: newWorkMemory(cfg.Memory / 4), slices: newWorkMemory(cfg.Memory / 4), running: make(chan struct{}, max(1, cfg.Memory/minLoadMemory)),
+		cpus: newProcessors(),
+	}
+	g.ctx, g.cancel = context.WithCancel(context.Background())
+	return g
+}
+
+// Close rejects new rows, fails waiting appends with fault.Unavailable, and returns when
+// the current commits have ended.
+func (g *Ingester) Close() {
+	g.mu.Lock()
+	g.cancel() // from here on no group begins
+	g.mu.Unlock()
+	g.wg.Wait()
+}
+
+// NewSegmentID returns an unused segment id of this epoch.
+func (g *Ingester) NewSegmentID() (catalog.SegmentID, error) {
+	n := g.lastID.Add(1)
+	if n == 0 {
+		return 0, errors.New("this epoch has no more segment ids: restart the node")
+	}
+	return catalog.NewSegmentID(g.Epoch, n), nil
+}
+
+var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
+
+// errOutcomeUnknown is the answer if the rows may have been committed. It is not
+// fault.Unavailable, because a client without an idempotency key would then send the rows
+// again.
+var errOutcomeUnknown = fault.Errorf(fault.Canceled, "the node stopped before the outcome of the commit was known")
+
+// retryCommit is the pause before a commit of unknown outcome is proposed again.
+const retryCommit = 50 * time.Millisecond

@@ -1,0 +1,116 @@
+package ingest
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// numbers returns n rows of one column.
+func numbers(s *schema.Schema, n int) arrow.RecordBatch {
+	b := array.NewInt64Builder(memory.DefaultAllocator)
+	for i := range n {
+		b.Append(int64(i) * 7919 % 100_003)
+	}
+	return array.NewRecordBatch(s.Arrow(), []arrow.Array{b.NewArray()}, int64(n))
+}
+
+func newIngester(t *testing.T, memory int64) *Ingester {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "m")
+	if err := tiering.Format(tiering.OSFS{}, dir, "c", "m"); err != nil {
+		t.Fatal(err)
+	}
+	m, err := tiering.Mount(tiering.OSFS{}, dir, "c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.SetReserve(0)
+	g := New(Config{Catalog: openCatalog(t, "m"), Shards: shards.NewStore(m), Epoch: 1, Logger: slog.New(slog.DiscardHandler), Memory: memory})
+	g.loads.Add(1)
+	return g
+}
+
+// openCatalog makes a catalog that knows one disk.
+func openCatalog(t *testing.T, disk string) *replica.Catalog {
+	t.Helper()
+	c, err := replica.Open(replica.Config{Dir: filepath.Join(t.TempDir(), "raft"), Node: "n", Cluster: "c", Bootstrap: true, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	for _, cmd := range []catalog.Command{
+		{RegisterNode: &catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: disk, Tier: "hot", Bytes: 1 << 40}}}},
+		{SetGroup: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{disk}}},
+	} {
+		if r, err := c.Propose(t.Context(), cmd); err != nil || r.Err != nil {
+			t.Fatal(err, r.Err)
+		}
+	}
+	return c
+}
+
+// written is a segment of a load.
+type written struct{ rows, bytes int64 }
+
+// TestPartitionWriterIsBounded writes more partitions than segments may be open, with
+// little and with much memory. Memory stays within its limit, no row is lost, and the
+// same rows give the same segments.
+func TestPartitionWriterIsBounded(t *testing.T) {
+	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
+	for _, c := range []struct {
+		memory      int64
+		rows, times int
+	}{{64 << 20, format.BlockRows, 3}, {4 << 20, format.BlockRows, 2}, {4 << 20, 20_000, 4}} {
+		var before []written
+		for range 2 {
+			g := newIngester(t, c.memory)
+			var mu sync.Mutex
+			var all []written
+			f := newPartitionWriter(t.Context(), g, table, func(s *newSegment) error {
+				mu.Lock()
+				defer mu.Unlock()
+				all = append(all, written{s.Rows, s.Bytes})
+				return nil
+			})
+			f.maxOpen = 3
+			batch := numbers(table.Schema, c.rows)
+			for range c.times {
+				for part := range 7 {
+					if err := f.add(fmt.Sprint(part), nil, batch); err != nil {
+						t.Fatal(err)
+					}
+					if f.open > f.maxOpen || f.held+f.taskBytes > f.memoryShare() || f.held < 0 || f.taskBytes < 0 || len(f.tasks) > smallTasks || len(f.tasks) > tasksPerLoad && f.taskBytes > smallTaskBytes {
+						t.Fatalf("%+v: %d segments are open, %d bytes held, %d by %d tasks; may be %d, %d, %d", c, f.open, f.held, f.taskBytes, len(f.tasks), f.maxOpen, f.memoryShare(), smallTasks)
+					}
+				}
+			}
+			if err := f.finish(); err != nil {
+				t.Fatal(err)
+			}
+			rows := int64(0)
+			for _, s := range all {
+				rows += s.rows
+			}
+			slices.SortFunc(all, func(a, b written) int { return cmp.Or(cmp.Compare(a.rows, b.rows), cmp.Compare(a.bytes, b.bytes)) })
+			if want := int64(7 * c.times * c.rows); rows != want || before != nil && !slices.Equal(all, before) {
+				t.Errorf("%+v: segments of %v rows, together %d, before %v; want %d, and the same", c, all, rows, before, want)
+			}
+			before = all
+		}
+	}
+}

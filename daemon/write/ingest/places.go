@@ -1,0 +1,108 @@
+package ingest
+
+import (
+	"context"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/index"
+)
+
+// places finds rows of an older version of a table in its newest one. Merges may have put them into other segments, and
+// others may have deleted them. It is for one goroutine.
+type places struct {
+	g     *Ingester
+	table *catalog.Snapshot // the newest version; nil: the table was dropped
+	at    map[catalog.SegmentID]int
+	found map[int]*roaring.Bitmap // rows by the position of their segment in table
+	files deletion.Files
+}
+
+func (g *Ingester) newPlaces(t *catalog.Snapshot) *places {
+	p := &places{g: g, table: t, at: map[catalog.SegmentID]int{}, found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: g.Open}}
+	if t != nil {
+		for i, seg := range t.Segments() {
+			p.at[seg.ID] = i
+		}
+	}
+	return p
+}
+
+// add finds rows of a segment that has the entry old in the older version. It returns false if others have deleted some
+// of them since, or if nobody knows where a merge has put them.
+func (p *places) add(old *catalog.Segment, rows *roaring.Bitmap) (free bool, err error) {
+	before, err := p.deleted(p.g.ctx, old)
+	if err != nil {
+		return false, err
+	}
+	return p.follow(old.ID, roaring.AndNot(rows, before))
+}
+
+// follow finds rows of a segment, or of those by which merges have replaced it. None of the rows was deleted in the older
+// version.
+func (p *places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, err error) {
+	if i, ok := p.at[id]; ok {
+		theirs, err := p.deleted(p.g.ctx, p.table.Segments()[i])
+		if err != nil || theirs.Intersects(rows) {
+			return false, err
+		}
+		p.note(i, rows)
+		return true, nil
+	}
+	if p.g.Moved == nil || p.table == nil {
+		return false, nil
+	}
+
+	numbers, err := index.NewRowNumbers(nil, rows)
+	if err != nil {
+		return false, err
+	}
+	moved, err := p.g.Moved(p.g.ctx, id, numbers)
+	if err != nil || moved == nil {
+		return false, err
+	}
+	for next, numbers := range moved {
+		rows, err := numbers.Bitmap()
+		if err != nil {
+			return false, err
+		}
+		if free, err := p.follow(next, rows); err != nil || !free {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func (p *places) note(segment int, rows *roaring.Bitmap) {
+	if p.found[segment] == nil {
+		p.found[segment] = roaring.New()
+	}
+	p.found[segment].Or(rows)
+}
+
+// deleted returns the deleted rows of a segment.
+func (p *places) deleted(ctx context.Context, seg *catalog.Segment) (*roaring.Bitmap, error) {
+	rows, err := p.files.Rows(ctx, seg)
+	if err != nil {
+		return nil, err
+	}
+	return rows.Bitmap()
+}
+
+// deletedSince returns the rows of a segment that were deleted after its entry old, until now.
+func (p *places) deletedSince(ctx context.Context, old, now *catalog.Segment) (*roaring.Bitmap, error) {
+	if now.DeletedFile() == old.DeletedFile() {
+		return roaring.New(), nil
+	}
+	before, err := p.deleted(ctx, old)
+	if err != nil {
+		return nil, err
+	}
+	all, err := p.deleted(ctx, now)
+	if err != nil {
+		return nil, err
+	}
+	all.AndNot(before)
+	return all, nil
+}

@@ -1,0 +1,356 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// writeSegment writes batches of one partition as one durable segment, sorted by the sort
+// key of the table. No version refers to the segment yet.
+func (g *Ingester) writeSegment(ctx context.Context, t *catalog.Snapshot, values []schema.PartitionValue, batches []arrow.RecordBatch) (*newSegment, error) {
+	s, err := g.openSegment(t, values, format.Choices{})
+	if err != nil {
+		return nil, err
+	}
+	defer s.abort()
+	if err := s.write(ctx, batches); err != nil {
+		return nil, err
+	}
+	if err := s.finish(); err != nil {
+		return nil, err
+	}
+	return s.commit()
+}
+
+// writeSegmentWithRetry is writeSegment. If disks fail meanwhile it tries again in
+// another placement group, as long as one accepts the segment.
+func (g *Ingester) writeSegmentWithRetry(ctx context.Context, t *catalog.Snapshot, values []schema.PartitionValue, batches []arrow.RecordBatch) (s *newSegment, err error) {
+	for range maxSegmentTries {
+		s, err = g.writeSegment(ctx, t, values, batches)
+		if !fault.IsCode(err, fault.Unavailable) || ctx.Err() != nil || !g.Shards.AcceptsFresh(g.Catalog.View()) {
+			break
+		}
+		g.Logger.Info("a segment is written again to other disks", "table", t.Name, "error", err)
+	}
+	return s, err
+}
+
+// maxSegmentTries is how often writeSegmentWithRetry tries.
+const maxSegmentTries = 3
+
+// openSegment is a segment of one partition that is being written. It is not safe for
+// concurrent use. End it with commit or abort. A panic while its rows are encoded fails
+// their commit only.
+type openSegment struct {
+	g      *Ingester
+	table  *catalog.Snapshot
+	values []schema.PartitionValue
+	id     catalog.SegmentID
+	file   *shards.Writer
+	rows   *format.Writer
+
+	summary *format.Summary // after finish
+}
+
+// openSegment begins a segment. like is what an earlier segment with similar rows has chosen.
+func (g *Ingester) openSegment(t *catalog.Snapshot, values []schema.PartitionValue, like format.Choices) (*openSegment, error) {
+	id, err := g.NewSegmentID()
+	if err != nil {
+		return nil, err
+	}
+	file, err := g.create(id)
+	if err != nil {
+		return nil, storeError(err)
+	}
+	s := &openSegment{g: g, table: t, values: values, id: id, file: file}
+	s.rows, err = newSegmentWriter(file, t, t.Origin(values, nil), id, format.Options{Goroutines: runtime.GOMAXPROCS(0), Choices: like})
+	if err != nil {
+		s.abort()
+		return nil, storeError(err)
+	}
+	return s, nil
+}
+
+// create begins the file of a segment. If the cluster has just got its second node,
+// create waits until the placement group has a slot there.
+func (g *Ingester) create(id catalog.SegmentID) (*shards.Writer, error) {
+	file, err := g.Shards.Create(g.Catalog.View(), id)
+	if !errors.Is(err, shards.ErrNoSecondNode) {
+		return file, err
+	}
+
+	ctx, cancel := context.WithTimeout(g.ctx, secondNodeTimeout)
+	defer cancel()
+	for {
+		changed := g.Catalog.Changed()
+		file, err = g.Shards.Create(g.Catalog.View(), id)
+		if !errors.Is(err, shards.ErrNoSecondNode) {
+			return file, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+// secondNodeTimeout limits that wait.
+const secondNodeTimeout = 10 * time.Second
+
+// NewSegmentWriter returns a writer for a segment of t, with the encodings and indexes
+// that the options of the table ask for. It encodes with this many goroutines. Close it
+// to end the file.
+func NewSegmentWriter(to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, goroutines int) (*format.Writer, error) {
+	return newSegmentWriter(to, t, from, id, format.Options{Goroutines: goroutines})
+}
+
+func newSegmentWriter(to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, opts format.Options) (*format.Writer, error) {
+	profile, ok := codec.ParseProfile(t.Options.Profile)
+	if !ok {
+		panic(fmt.Sprintf("BUG: ingest: the catalog let profile %q pass", t.Options.Profile))
+	}
+	info := infoOf(t, from, id)
+	opts.Lookup = fieldIDs(t.Schema, lookedUp(t))
+	opts.Text = fieldIDs(t.Schema, t.Options.Text)
+	opts.Profile = profile
+	return format.NewWriter(to, t.Schema, info, opts)
+}
+
+func infoOf(t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID) format.Info {
+	return format.Info{Segment: id.String(), Table: strconv.FormatInt(int64(t.ID), 10), Properties: segmentProperties(t, from)}
+}
+
+// CopySegment writes a segment of t again under another id. It is stored as before; see IsAsNew.
+func CopySegment(ctx context.Context, to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, r *format.Reader) (format.Summary, error) {
+	info := infoOf(t, from, id)
+	info.Properties[storageProperty] = r.Info().Properties[storageProperty]
+	return format.Copy(ctx, to, r, info)
+}
+
+// IsAsNew reports whether a new segment of t with the same rows would be stored in the same way: with these columns, encodings and
+// indexes, and in this order.
+func IsAsNew(t *catalog.Snapshot, seg *catalog.Segment, r *format.Reader) bool {
+	return seg.SchemaID == t.Schema.ID && !r.Has(catalog.ArrivalField) && r.Info().Properties[storageProperty] == storageOf(t)
+}
+
+// storageProperty is the property of a segment that says how it is stored; see storageOf.
+const storageProperty = "storage"
+
+// storageOf describes profile, indexes and sort key of new segments, for example "compact lookup=3,5 text= sort=2".
+func storageOf(t *catalog.Snapshot) string {
+	return fmt.Sprintf("%s lookup=%v text=%v sort=%v", cmp.Or(t.Options.Profile, "default"), fieldIDs(t.Schema, lookedUp(t)), fieldIDs(t.Schema, t.Options.Text), t.SortBy)
+}
+
+// lookedUp returns the columns with an index for single values: those of the options, and columns of the primary key whose
+// values usually arrive in any order, such as UUIDs. For others, zone maps are enough.
+func lookedUp(t *catalog.Snapshot) []string {
+	names := t.Options.Lookup
+	for _, name := range t.Options.PrimaryKey {
+		f := t.Schema.Fields[t.Schema.Index(name)]
+		isOrdered := arrow.IsInteger(f.Type.ID()) || arrow.IsFloating(f.Type.ID()) || f.Type.ID() == arrow.BOOL || f.Type.ID() == arrow.DATE32 || f.Type.ID() == arrow.TIMESTAMP
+		if !isOrdered && !slices.Contains(names, name) {
+			names = append(slices.Clip(names), name)
+		}
+	}
+	return names
+}
+
+// abort discards the segment. It does nothing after commit.
+func (s *openSegment) abort() {
+	if err := s.file.Abort(); err != nil {
+		s.g.Logger.Warn("a file of an aborted segment stays until the next start", "segment", s.id, "error", err)
+	}
+}
+
+// write adds rows. They are sorted among themselves by the table's sort key.
+func (s *openSegment) write(ctx context.Context, batches []arrow.RecordBatch) (err error) {
+	defer s.recover(&err)
+	batches, err = sortRows(s.table, batches)
+	if err != nil {
+		return err
+	}
+	for _, b := range batches {
+		if err := s.writeBatch(ctx, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeBatch writes block after block, so that it ends soon after ctx.
+func (s *openSegment) writeBatch(ctx context.Context, batch arrow.RecordBatch) error {
+	for from := int64(0); from < batch.NumRows(); from += format.BlockRows {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := s.rows.Write(batch.NewSlice(from, min(from+format.BlockRows, batch.NumRows()))); err != nil {
+			return storeError(err)
+		}
+	}
+	return nil
+}
+
+// progress returns the current size and memory of the segment.
+func (s *openSegment) progress() progress {
+	return progress{held: s.rows.Held(), size: s.rows.Size(), rows: s.rows.Rows()}
+}
+
+// finish encodes the last block and the footer.
+func (s *openSegment) finish() (err error) {
+	defer s.recover(&err)
+	summary, err := s.rows.Close()
+	if err != nil {
+		return storeError(err)
+	}
+	s.summary = &summary
+	return nil
+}
+
+// commit makes the segment durable, after finish.
+func (s *openSegment) commit() (_ *newSegment, err error) {
+	defer s.recover(&err)
+	stripe, err := s.file.Commit()
+	if err != nil {
+		return nil, storeError(err)
+	}
+	return &newSegment{NewSegment(s.table, s.values, stripe.Data[0], *s.summary), stripe}, nil
+}
+
+// NewSegment returns the catalog entry of a durable segment.
+func NewSegment(t *catalog.Snapshot, values []schema.PartitionValue, m catalog.Shard, s format.Summary) catalog.Segment {
+	return catalog.Segment{
+		ID: m.Segment, SchemaID: t.Schema.ID, Partition: values,
+		Rows: s.Rows, Bytes: m.Bytes, Hash: m.Hash, Zones: zonesOf(s), Sizes: s.Sizes,
+	}
+}
+
+// recover turns a panic into an error.
+func (s *openSegment) recover(err *error) {
+	if p := recover(); p != nil {
+		s.g.Logger.Error("panic while writing a segment", "table", s.table.Name, "panic", p, "stack", string(debug.Stack()))
+		*err = fault.Errorf(fault.Internal, "internal error while writing these rows: %v", p)
+	}
+}
+
+// fieldIDs returns the ids of columns, without those that the schema no longer has.
+func fieldIDs(s *schema.Schema, names []string) []int32 {
+	var ids []int32
+	for _, name := range names {
+		if i := s.Index(name); i >= 0 {
+			ids = append(ids, s.Fields[i].ID)
+		}
+	}
+	return ids
+}
+
+// segmentProperties returns the origin of a segment, from which a lost catalog can be
+// rebuilt, and readable names of table and partition.
+func segmentProperties(t *catalog.Snapshot, from catalog.Origin) map[string]string {
+	p := map[string]string{"table_name": t.Name, catalog.OriginProperty: from.String(), storageProperty: storageOf(t)}
+	for i, v := range from.Partition {
+		text := "=" + v.Text
+		if v.Null {
+			text = "" // null; "=" is the empty text
+		}
+		p["partition."+t.PartitionBy[i].Text(t.Schema)] = text
+	}
+	return p
+}
+
+func zonesOf(s format.Summary) index.Zones {
+	zones := make(map[int32]index.Zone, len(s.Columns))
+	for _, c := range s.Columns {
+		if c.FieldID != catalog.ArrivalField {
+			zones[c.FieldID] = c.Zone
+		}
+	}
+	return index.ZonesOf(zones)
+}
+
+// sortRows sorts the rows of all batches by the sort key of the table. Equal rows keep
+// their order. Without a sort key it returns batches.
+func sortRows(t *catalog.Snapshot, batches []arrow.RecordBatch) ([]arrow.RecordBatch, error) {
+	if len(t.SortBy) == 0 {
+		return batches, nil
+	}
+
+	all, err := concat(batches)
+	if err != nil {
+		return nil, err
+	}
+
+	rows := index.NewOrder(t.Schema, t.SortBy).Keys(all.Columns(), int(all.NumRows())).Sorted()
+	cols := make([]arrow.Array, all.NumCols())
+	for i, col := range all.Columns() {
+		cols[i], err = schema.Take(memAllocator, col, rows)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	return []arrow.RecordBatch{array.NewRecordBatch(all.Schema(), cols, all.NumRows())}, nil
+}
+
+func concat(batches []arrow.RecordBatch) (arrow.RecordBatch, error) {
+	if len(batches) == 1 {
+		return batches[0], nil
+	}
+
+	first := batches[0]
+	cols := make([]arrow.Array, first.NumCols())
+	rows := int64(0)
+	for _, b := range batches {
+		rows += b.NumRows()
+	}
+
+	for i := range cols {
+		chunks := make([]arrow.Array, len(batches))
+		for j, b := range batches {
+			chunks[j] = b.Column(i)
+		}
+		var err error
+		cols[i], err = array.Concatenate(chunks, memAllocator)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	return array.NewRecordBatch(first.Schema(), cols, rows), nil
+}
+
+// diskFullError is for writes that fail until somebody frees disk space.
+func diskFullError(why error) error {
+	return fault.Errorf(fault.DiskFull, "no rows were accepted: %w", why).
+		WithHint("tarn disk list shows which disks are full; add a disk or a node, or drop tables and partitions: reads and deletes still work")
+}
+
+// storeError adds a code and a hint to errors of disks.
+func storeError(err error) error {
+	switch {
+	case errors.Is(err, tiering.ErrDiskFull):
+		return diskFullError(err)
+	case errors.Is(err, tiering.ErrSuspect):
+		return fault.Errorf(fault.Unavailable, "no rows were accepted: %w", err).WithHint("check the disk (kernel log), then restart the node")
+	}
+	return err
+}

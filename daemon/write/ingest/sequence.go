@@ -1,0 +1,85 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// With a sequence column, changes may arrive in any order, as from a queue with several partitions:
+//
+//	upsert  id 7, seq 3     the table has seq 3
+//	delete  id 7, seq 5     the row is deleted
+//	upsert  id 7, seq 4     has no effect, because it is older than the deletion
+//
+// The deletion itself is a row with id 7 and seq 5. Its commit deletes it as well, so no version shows it. But its segment
+// stays as long as a version that has it, and a search for the highest value of a key reads deleted rows, too.
+
+// sequenceOf returns the column that orders the changes of a stream, or nil.
+func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
+	name := cmp.Or(put.SequenceBy, t.Options.SequenceBy)
+	if name == "" || put.Mode != wire.ModeUpsert && put.Mode != wire.ModeDelete {
+		return nil, nil
+	}
+	if err := catalog.CheckSequence(t, name); err != nil {
+		return nil, err
+	}
+	return &t.Schema.Fields[t.Schema.Index(name)], nil
+}
+
+// changeAlone is Change for a table with a sequence column, and in a transaction. Each batch is a commit of its own.
+func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (wire.Receipt, error) {
+	view, t, err := g.tableNamed(ctx, put.Table)
+	if err != nil {
+		return wire.Receipt{}, err
+	}
+	if v, ok := view.CommittedBatch(t.ID, sent.BatchID); ok {
+		return wire.Receipt{Version: int64(v), Duplicate: true, Seq: sent.Seq}, nil
+	}
+
+	l, err := g.beginChange(ctx, t, put)
+	if err != nil {
+		return wire.Receipt{}, err
+	}
+	l.batch = sent.BatchID
+	if err := l.Write(ctx, batch, 0); err != nil {
+		l.Abort()
+		return wire.Receipt{}, err
+	}
+	r, err := l.Commit()
+	r.Seq = sent.Seq
+	return r, err
+}
+
+// dropLate finds the rows of the load that are older than what the table has or had. The rows of the table with their keys
+// stay, so it removes them from found.
+func (k *loadKeys) dropLate(ctx context.Context, t *catalog.Snapshot, part *keyPart, found map[int][]keys.Match) error {
+	highest, err := part.search.Highest(ctx, t, k.l.g.Catalog.ViewIn(ctx).KeptSegments(t.ID))
+	if err != nil {
+		return err
+	}
+	late, rows := part.newest.Late(highest)
+	for source, some := range rows {
+		id := k.l.written[source].ID
+		if k.late[id] == nil {
+			k.late[id] = roaring.New()
+		}
+		k.late[id].Or(some)
+	}
+	for at, rows := range found {
+		rows = slices.DeleteFunc(slices.Clone(rows), func(m keys.Match) bool { return late[m.Key] })
+		if len(rows) > 0 {
+			found[at] = rows
+		} else {
+			delete(found, at)
+		}
+	}
+	return nil
+}

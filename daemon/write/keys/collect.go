@@ -1,0 +1,122 @@
+package keys
+
+import (
+	"context"
+	"math/bits"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+)
+
+// Part is one of several parts of all keys, in case there is no memory for all of them at once. The zero value is
+// all keys.
+type Part struct{ Number, Of int }
+
+// has reports whether a key belongs to the part.
+func (p Part) has(k Key) bool {
+	if p.Of <= 1 {
+		return true
+	}
+	part, _ := bits.Mul64(hashOf(Key{lo: hashOf(k)}), uint64(p.Of))
+	return int(part) == p.Number
+}
+
+// Source is a segment with its deleted rows, whose keys do not count.
+type Source struct {
+	*Segment
+	Deleted index.RowNumbers
+}
+
+// Collect adds the keys of all rows of the sources that belong to a part to the set. If two rows have the same key, or
+// one has none, the error is fault.KeyExists.
+func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source) error {
+	var keys []Key
+	for _, s := range from {
+		for b := range s.Blocks() {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			live, err := s.live(ctx, b)
+			if err != nil {
+				return err
+			}
+			keys, err = s.Keys(ctx, b, keys[:0])
+			if err != nil {
+				return err
+			}
+			for row, k := range keys {
+				if !part.has(k) || !live.Has(row) {
+					continue
+				}
+				if _, added := to.Add(k); !added {
+					return s.explain(ctx, b, row, c.TwiceError)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// live returns the rows of a block that are not deleted. All of them must have a key.
+func (s Source) live(ctx context.Context, block int) (rows index.Mask, err error) {
+	rows.First(s.r.BlockRows(block))
+	if _, err := s.Deleted.Remove(block, &rows); err != nil {
+		return rows, err
+	}
+	for i, id := range s.ids {
+		zone, err := s.r.Zone(id, block)
+		if err != nil {
+			return rows, err
+		}
+		if zone.Nulls == 0 {
+			continue
+		}
+		cols, err := s.Read(ctx, block)
+		if err != nil {
+			return rows, err
+		}
+		for _, row := range rows.Rows() {
+			if cols[i].IsNull(int(row)) {
+				return rows, s.columns.nullError(i)
+			}
+		}
+	}
+	return rows, nil
+}
+
+func (c *Columns) nullError(column int) error {
+	name := c.fields[column].Name
+	return fault.Errorf(fault.KeyExists, "table %q has rows without a value in column %q, which would be in the primary key", c.table, name).
+		WithHint("DELETE FROM %s WHERE %s IS NULL", c.table, name)
+}
+
+// Exists returns the error for a new row whose key row has, a row of the segment.
+func (s *Segment) Exists(ctx context.Context, row uint32) error {
+	return s.explain(ctx, int(row/format.BlockRows), int(row%format.BlockRows), s.columns.ExistsError)
+}
+
+// Sources opens all segments of a version of a table.
+func (c *Columns) Sources(ctx context.Context, open Opener, t *catalog.Snapshot) ([]Source, error) {
+	files := deletion.Files{Open: open}
+	var all []Source
+	for _, seg := range t.Segments() {
+		in, err := c.Open(ctx, open, t, seg)
+		if err != nil {
+			return nil, err
+		}
+		if in == nil && seg.LiveRows() > 0 {
+			return nil, c.nullError(0)
+		}
+		deleted, err := files.Rows(ctx, seg)
+		if err != nil {
+			return nil, err
+		}
+		if in != nil {
+			all = append(all, Source{in, deleted})
+		}
+	}
+	return all, nil
+}

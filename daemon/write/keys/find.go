@@ -1,0 +1,304 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/index"
+	"golang.org/x/sync/errgroup"
+)
+
+// Opener opens segments. It is safe for concurrent use.
+type Opener func(context.Context, *catalog.Segment) (*format.Reader, error)
+
+// Match is a row of a segment with the key of a set that has this number.
+type Match struct {
+	Row, Key uint32
+	Sequence int64 // of Columns.Sequence
+}
+
+// Search looks for the rows of one table that have keys of a set. A segment never changes, so it is searched only
+// once, also if the table has got another version meanwhile.
+type Search struct {
+	Open    Opener
+	Columns *Columns
+	Set     *Set
+	Filter  *Filter // for all keys of the set; nil: not known
+
+	// Skip has segments that are known to have no key of the set.
+	Skip map[catalog.SegmentID]bool
+
+	found map[catalog.SegmentID][]Match // of all searched segments, also rows that are deleted
+}
+
+// In returns the live rows with keys of the set in a version of the table, by the position of their segment.
+func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, error) {
+	if err := s.searchNew(ctx, t); err != nil {
+		return nil, err
+	}
+
+	files := deletion.Files{Open: s.Open}
+	live := map[int][]Match{}
+	for i, seg := range t.Segments() {
+		rows := s.found[seg.ID]
+		if len(rows) == 0 {
+			continue
+		}
+		gone, err := files.Rows(ctx, seg)
+		if err != nil {
+			return nil, err
+		}
+		rows, err = withoutDeleted(rows, gone)
+		if err != nil {
+			return nil, fmt.Errorf("deleted rows of segment %s: %w", seg.ID, err)
+		}
+		if len(rows) > 0 {
+			live[i] = rows
+		}
+	}
+	return live, nil
+}
+
+// Highest returns the highest sequence value of each key in some segments of the table, also of deleted rows.
+func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, segments []*catalog.Segment) ([]int64, error) {
+	if err := s.searchNew(ctx, t.WithSegments(segments)); err != nil {
+		return nil, err
+	}
+	highest := make([]int64, s.Set.Len())
+	for i := range highest {
+		highest[i] = math.MinInt64
+	}
+	for _, seg := range segments {
+		for _, m := range s.found[seg.ID] {
+			highest[m.Key] = max(highest[m.Key], m.Sequence)
+		}
+	}
+	return highest, nil
+}
+
+// Matched reports whether a segment has a row with a key of the set, perhaps a deleted one.
+func (s *Search) Matched(id catalog.SegmentID) bool { return len(s.found[id]) > 0 }
+
+// withoutDeleted returns the matches whose rows are not deleted. They are in the order of their rows.
+func withoutDeleted(all []Match, gone index.RowNumbers) ([]Match, error) {
+	if gone == nil {
+		return all, nil
+	}
+	var live []Match
+	var mask index.Mask
+	block := -1
+	for _, m := range all {
+		if at := int(m.Row / format.BlockRows); at != block {
+			block = at
+			mask.First(format.BlockRows)
+			if _, err := gone.Remove(block, &mask); err != nil {
+				return nil, err
+			}
+		}
+		if mask.Has(int(m.Row % format.BlockRows)) {
+			live = append(live, m)
+		}
+	}
+	return live, nil
+}
+
+// blocksAtOnce is how many blocks one goroutine searches before the next one of the segment can begin.
+const blocksAtOnce = 4
+
+// searchNew searches the segments that were not searched yet.
+func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
+	if s.found == nil {
+		s.found = map[catalog.SegmentID][]Match{}
+	}
+
+	var pred *index.Pred
+	if s.Filter != nil {
+		pred = s.Filter.pred()
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(runtime.GOMAXPROCS(0))
+	var mu sync.Mutex
+	pieces := map[catalog.SegmentID][][]Match{}
+	for _, seg := range t.Segments() {
+		if _, known := s.found[seg.ID]; known || s.Skip[seg.ID] {
+			continue
+		}
+		s.found[seg.ID] = nil
+		in, err := s.open(ctx, t, seg, pred)
+		if err != nil {
+			return err
+		}
+		if in == nil {
+			continue
+		}
+
+		own := make([][]Match, (in.r.Blocks()+blocksAtOnce-1)/blocksAtOnce)
+		pieces[seg.ID] = own
+		for n := range own {
+			g.Go(func() error {
+				rows, err := s.search(ctx, in, n*blocksAtOnce, min((n+1)*blocksAtOnce, in.r.Blocks()))
+				mu.Lock()
+				defer mu.Unlock()
+				own[n] = rows
+				return err
+			})
+		}
+	}
+	if err := g.Wait(); err != nil {
+		s.found = nil
+		return err
+	}
+	for id, rows := range pieces {
+		s.found[id] = slices.Concat(rows...)
+	}
+	return nil
+}
+
+// searched is a segment with what its zone maps and indexes say about the keys.
+type searched struct {
+	*Segment
+	pred *index.Pred
+	rows *index.Rows // for a few keys; nil: pred is compared with zone maps only
+}
+
+// open opens a segment, or returns nil if its zone maps in the catalog show that it has none of the keys.
+func (s *Search) open(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, pred *index.Pred) (*searched, error) {
+	for _, types := range s.Columns.typesIn(t, seg) {
+		if len(types) > 1 { // the values of the segment have another type
+			pred = nil
+		}
+	}
+	if pred != nil && index.Prune(pred, seg.Zones.Of) == index.None {
+		return nil, nil
+	}
+
+	in, err := s.Columns.Open(ctx, s.Open, t, seg)
+	if in == nil || err != nil {
+		return nil, err
+	}
+	out := &searched{Segment: in, pred: pred}
+	if pred != nil && s.Filter.isFew() {
+		out.rows, err = in.r.FindRows(ctx, pred)
+	}
+	return out, err
+}
+
+// match returns which rows of a block may have a key.
+func (in *searched) match(block int, mask *index.Mask) (index.Match, error) {
+	switch {
+	case in.pred == nil:
+		return index.Unknown, nil
+	case in.rows != nil:
+		return in.rows.Block(block, mask)
+	}
+
+	var failed error
+	verdict := index.Prune(in.pred, func(field int32) (index.Zone, bool) {
+		zone, err := in.r.Zone(field, block)
+		if err != nil {
+			failed = err
+		}
+		return zone, err == nil
+	})
+	if verdict == index.None {
+		return index.NoRow, failed
+	}
+	return index.Unknown, failed
+}
+
+// search returns the rows with keys of the set in some blocks of a segment.
+func (s *Search) search(ctx context.Context, in *searched, from, end int) (rows []Match, err error) {
+	var mask index.Mask
+	for b := from; b < end; b++ {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		match, err := in.match(b, &mask)
+		if err != nil {
+			return nil, err
+		}
+
+		before := len(rows)
+		switch match {
+		case index.NoRow:
+			continue
+		case index.Candidates, index.Exact:
+			rows, err = s.some(ctx, in.Segment, b, mask.Rows(), rows)
+		default:
+			rows, err = s.block(ctx, in.Segment, b, rows)
+		}
+		if err == nil && s.Columns.Sequence != nil && len(rows) > before {
+			err = in.addSequence(ctx, b, rows[before:])
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
+}
+
+// some appends the matches among some rows of a block.
+func (s *Search) some(ctx context.Context, in *Segment, b int, candidates []int32, rows []Match) ([]Match, error) {
+	cols, err := in.readRows(ctx, b, candidates)
+	if err != nil {
+		return nil, err
+	}
+	for i, k := range s.Columns.Keys(nil, cols) {
+		if n := s.Set.Find(k); n >= 0 {
+			rows = append(rows, Match{Row: uint32(b)*format.BlockRows + uint32(candidates[i]), Key: uint32(n)})
+		}
+	}
+	return rows, nil
+}
+
+// block appends the matches in a block.
+func (s *Search) block(ctx context.Context, in *Segment, b int, rows []Match) ([]Match, error) {
+	first := uint32(b) * format.BlockRows
+	column, err := in.integers(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	if column != nil {
+		return s.ints(column, first, rows), nil
+	}
+
+	keys, err := in.Keys(ctx, b, nil)
+	if err != nil {
+		return nil, err
+	}
+	for i, k := range keys {
+		if n := s.Set.Find(k); n >= 0 {
+			rows = append(rows, Match{Row: first + uint32(i), Key: uint32(n)})
+		}
+	}
+	return rows, nil
+}
+
+// ints appends the matches in a column of integers.
+func (s *Search) ints(c *format.Column, first uint32, rows []Match) []Match {
+	var values [kern.Vector]int64
+	filter := s.Set.filter // most keys end here, without a call
+	count := c.Rows()
+	for at := 0; at < count; at += kern.Vector {
+		c.Ints().ReadVector(&values, at/kern.Vector)
+		for i, value := range values[:min(kern.Vector, count-at)] {
+			k := Key{lo: uint64(value)}
+			h := hashOf(k)
+			if !mayHave(filter, h) {
+				continue
+			}
+			if n := s.Set.find(k, h); n >= 0 {
+				rows = append(rows, Match{Row: first + uint32(at+i), Key: uint32(n)})
+			}
+		}
+	}
+	return rows
+}

@@ -1,0 +1,199 @@
+package keys
+
+import (
+	"context"
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Segment reads the keys of a segment. It is safe for concurrent use.
+type Segment struct {
+	columns *Columns
+	r       *format.Reader
+	ids     []int32
+	types   [][]arrow.DataType // that each key column has had since the segment was written
+	since   []arrow.DataType   // the same for the sequence column
+}
+
+// Open opens a segment of a table. It returns nil if the segment is older than one of the columns, because then
+// all its rows are deleted or have no key.
+func (c *Columns) Open(ctx context.Context, open Opener, t *catalog.Snapshot, seg *catalog.Segment) (*Segment, error) {
+	r, err := open(ctx, seg)
+	if err != nil {
+		return nil, err
+	}
+	s := &Segment{columns: c, r: r, types: c.typesIn(t, seg)}
+	if c.Sequence != nil {
+		s.since = t.TypesSince(seg.SchemaID, c.Sequence.ID)
+	}
+	for _, f := range c.fields {
+		if !r.Has(f.ID) {
+			return nil, nil
+		}
+		s.ids = append(s.ids, f.ID)
+	}
+	return s, nil
+}
+
+func (c *Columns) typesIn(t *catalog.Snapshot, seg *catalog.Segment) [][]arrow.DataType {
+	all := make([][]arrow.DataType, len(c.fields))
+	for i, f := range c.fields {
+		all[i] = []arrow.DataType{f.Type}
+		if seg.SchemaID != t.Schema.ID {
+			all[i] = t.TypesSince(seg.SchemaID, f.ID)
+		}
+	}
+	return all
+}
+
+// Blocks returns the number of blocks.
+func (s *Segment) Blocks() int { return s.r.Blocks() }
+
+// Keys appends the keys of a block to dst.
+func (s *Segment) Keys(ctx context.Context, block int, dst []Key) ([]Key, error) {
+	column, err := s.integers(ctx, block)
+	if err != nil {
+		return nil, err
+	}
+	if column == nil {
+		cols, err := s.Read(ctx, block)
+		if err != nil {
+			return nil, err
+		}
+		return s.columns.Keys(dst, cols), nil
+	}
+
+	var values [kern.Vector]int64
+	dst = slices.Grow(dst, column.Rows())
+	for at := 0; at < column.Rows(); at += kern.Vector {
+		column.Ints().ReadVector(&values, at/kern.Vector)
+		for _, v := range values[:min(kern.Vector, column.Rows()-at)] {
+			dst = append(dst, Key{lo: uint64(v)})
+		}
+	}
+	return dst, nil
+}
+
+// integers returns the key column of a block if the key is one integer that can be used as it is stored, or nil.
+func (s *Segment) integers(ctx context.Context, block int) (*format.Column, error) {
+	if !s.columns.ints || len(s.types[0]) > 1 {
+		return nil, nil
+	}
+	columns, err := s.r.ReadColumns(ctx, block, s.ids)
+	if err != nil {
+		return nil, err
+	}
+	return columns[0], columns[0].Open()
+}
+
+// Read returns the key columns of a block, in the types of the table.
+func (s *Segment) Read(ctx context.Context, block int) ([]arrow.Array, error) {
+	columns, err := s.r.ReadColumns(ctx, block, s.ids)
+	if err != nil {
+		return nil, err
+	}
+	cols := make([]arrow.Array, len(columns))
+	for i, c := range columns {
+		cols[i], err = c.Array(format.Unzeroed)
+		if err == nil {
+			cols[i], err = schema.ConvertThrough(memory.DefaultAllocator, cols[i], s.types[i])
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return cols, nil
+}
+
+// readRows returns the key columns of some rows of a block. Text is decoded for these rows alone. The columns must have the
+// types of the table.
+func (s *Segment) readRows(ctx context.Context, block int, rows []int32) ([]arrow.Array, error) {
+	columns, err := s.r.ReadColumns(ctx, block, s.ids)
+	if err != nil {
+		return nil, err
+	}
+	cols := make([]arrow.Array, len(columns))
+	for i, c := range columns {
+		if err := c.OpenFor(rows); err != nil {
+			return nil, err
+		}
+		if c.Text() != nil || c.Ints() != nil {
+			b := eval.Batch{N: len(rows), Cols: []eval.Column{{Enc: c, Typ: c.Type()}}, Rows: rows}
+			cols[i] = b.Array(0)
+			continue
+		}
+		all, err := c.Array(format.Unzeroed)
+		if err != nil {
+			return nil, err
+		}
+		cols[i] = eval.TakeArray(all, rows)
+	}
+	return cols, nil
+}
+
+// explain returns an error that names the key of a row.
+func (s *Segment) explain(ctx context.Context, block, row int, as func(cols []arrow.Array, row int) *fault.Error) error {
+	cols, err := s.Read(ctx, block)
+	if err != nil {
+		return err
+	}
+	return as(cols, row)
+}
+
+// addSequence sets the sequence values of rows of a block.
+func (s *Segment) addSequence(ctx context.Context, block int, rows []Match) error {
+	values, err := s.sequence(ctx, block)
+	for i, m := range rows {
+		if err == nil {
+			rows[i].Sequence = values[m.Row%format.BlockRows]
+		}
+	}
+	return err
+}
+
+// sequence returns the sequence values of a block. Null is the lowest one.
+func (s *Segment) sequence(ctx context.Context, block int) ([]int64, error) {
+	values := make([]int64, s.r.BlockRows(block))
+	for i := range values {
+		values[i] = math.MinInt64
+	}
+	f := s.columns.Sequence
+	if f == nil || !s.r.Has(f.ID) {
+		return values, nil
+	}
+
+	columns, err := s.r.ReadColumns(ctx, block, []int32{f.ID})
+	if err != nil {
+		return nil, err
+	}
+	col, err := columns[0].Array(format.Unzeroed)
+	if err == nil {
+		col, err = schema.ConvertThrough(memory.DefaultAllocator, col, s.since)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i := range values {
+		if col.IsValid(i) {
+			values[i] = intOf(col, i)
+		}
+	}
+	return values, nil
+}
+
+// intOf returns a value of a type for which index.IsOrdinal is true.
+func intOf(col arrow.Array, row int) int64 {
+	var room [8]byte
+	return int64(binary.BigEndian.Uint64(index.AppendKey(room[:0], col, row)) ^ 1<<63)
+}

@@ -1,0 +1,219 @@
+package merge
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/fault"
+)
+
+const (
+	// holdFor is how long a merge locks its inputs, to repeat in its outputs what others have deleted since it read them.
+	// That takes some milliseconds; the rest is for slow disks.
+	holdFor = 2 * time.Second
+
+	// holdPause is the time between two attempts to hold the inputs.
+	holdPause = 100 * time.Millisecond
+
+	// maxCarries is how often a merge deletes rows from its outputs. Once is enough, unless a disk is very slow.
+	maxCarries = 5
+)
+
+// commit replaces the inputs by the outputs in the table. If rows of the inputs were deleted since the merge has read them,
+// they are deleted from the outputs, too. The outputs of a rejected commit are left to output.abort.
+func (m *Merger) commit(ctx context.Context, out *output) (Result, error) {
+	cmd := out.command()
+	for try := 0; ; try++ {
+		r, rejected, err := m.Ingest.Offer(ctx, cmd)
+		if !rejected { // the table has the outputs, or may have them in spite of an error
+			done := out.result(r.Version)
+			out.stripes = nil
+			if err != nil || r.Err != nil {
+				return Result{}, unlessOutdated(r, err)
+			}
+			m.moves.keep(out, m.Memory/8)
+			return done, nil
+		}
+
+		m.Ingest.Discard(cmd.Stripes[len(out.stripes):]) // the file with deleted rows
+		if err != nil || r.Err.Code != fault.Conflict || try == maxCarries {
+			return Result{}, unlessOutdated(r, err)
+		}
+		again := false
+		cmd, again, err = m.carryOver(ctx, out)
+		if err != nil || !again {
+			return Result{}, err
+		}
+	}
+}
+
+// unlessOutdated returns the error of a commit, or nil if somebody else was faster.
+func unlessOutdated(r catalog.Result, err error) error {
+	if err != nil || r.Err.Code == fault.Conflict || r.Err.Code == fault.TableNotFound {
+		return err
+	}
+	return r.Err
+}
+
+// command returns the commit of a merge whose inputs have not changed.
+func (o *output) command() catalog.CommitSegments {
+	cmd := catalog.CommitSegments{
+		Table: o.table.ID, SchemaID: o.table.Schema.ID, Segments: o.segments, Stripes: o.stripes,
+		Operation: catalog.OperationMerge, Detail: fmt.Sprintf("%d segments to %d", len(o.inputs), len(o.segments)),
+	}
+	if slices.ContainsFunc(o.inputs, func(in inputRows) bool { return in.Deleted != nil }) {
+		cmd.Seen = make([]catalog.SegmentID, len(o.inputs))
+	}
+	for i, in := range o.inputs {
+		cmd.Remove = append(cmd.Remove, in.ID)
+		if cmd.Seen != nil {
+			cmd.Seen[i] = in.DeletedFile()
+		}
+	}
+	return cmd
+}
+
+func (o *output) result(version catalog.Version) Result {
+	done := Result{Inputs: len(o.inputs), Outputs: len(o.segments), Version: version}
+	for _, in := range o.inputs {
+		done.Read += in.Bytes
+	}
+	for _, s := range o.segments {
+		done.Written += s.Bytes
+	}
+	for _, st := range o.stripes {
+		if len(st.Data) > 1 {
+			done.Stripes++
+		}
+	}
+	return done
+}
+
+// carryOver returns the commit of a merge again, which now deletes the rows from the outputs that others have deleted from
+// the inputs. Until this commit nobody else can change the inputs. again is false if the outputs are of no use.
+func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.CommitSegments, again bool, err error) {
+	if out.sources.tooMany || len(out.segments) == 0 || m.View().Protocol() < catalog.ProtocolBranches {
+		return cmd, false, nil
+	}
+	held, err := m.holdInputs(ctx, out)
+	if err != nil || !held {
+		return cmd, false, err
+	}
+	defer func() {
+		if !again {
+			_, _ = m.hold(ctx, out, 0) // otherwise it ends by itself
+		}
+	}()
+
+	view, err := m.Ingest.Catalog.Read(ctx)
+	if err != nil {
+		return cmd, false, err
+	}
+	cmd = out.command()
+	cmd.Hold = out.holdID()
+	cmd.Remove = nil
+	cmd.Seen = []catalog.SegmentID{}
+	lost, ok, err := m.lostRows(ctx, view, out, &cmd)
+	if err != nil || !ok {
+		return cmd, false, err
+	}
+	err = m.deleteFromOutputs(ctx, out, lost, &cmd)
+	return cmd, err == nil, err
+}
+
+// holdInputs keeps others from changing the inputs. If a statement holds them against merges, it waits for it, at most as
+// long as the merge has worked.
+func (m *Merger) holdInputs(ctx context.Context, out *output) (held bool, err error) {
+	worked := time.Since(out.began)
+	for waited := time.Duration(0); ; waited += holdPause {
+		r, err := m.hold(ctx, out, holdFor)
+		if err != nil || r.Err == nil {
+			return err == nil, err
+		}
+		if r.Err.Code != fault.Conflict || waited > worked {
+			return false, nil
+		}
+		m.sleep(ctx, holdPause)
+		if ctx.Err() != nil {
+			return false, ctx.Err()
+		}
+	}
+}
+
+func (m *Merger) hold(ctx context.Context, out *output, d time.Duration) (catalog.Result, error) {
+	hold := catalog.HoldSegments{Table: out.table.ID, ID: out.holdID(), For: d}
+	for _, in := range out.inputs {
+		hold.Segments = append(hold.Segments, in.ID)
+	}
+	return m.Ingest.Catalog.Propose(ctx, catalog.Command{HoldSegments: &hold, Needs: catalog.ProtocolBranches})
+}
+
+func (o *output) holdID() string { return "merge " + o.segments[0].ID.String() }
+
+// lostRows returns which rows of each input were deleted since they were read, as positions among those that were read. It
+// adds the inputs that the table still has to the commit. ok is false if the outputs are of no use: another merge has
+// replaced an input, or a rollback has brought back some of its rows.
+func (m *Merger) lostRows(ctx context.Context, view *catalog.State, out *output, cmd *catalog.CommitSegments) (lost []*roaring.Bitmap, ok bool, err error) {
+	files := deletion.Files{Open: m.Open}
+	for _, in := range out.inputs {
+		now, moved := view.Current(out.table.ID, in.ID)
+		if moved {
+			return nil, false, nil
+		}
+		if now == nil {
+			all := roaring.New()
+			all.AddRange(0, uint64(in.LiveRows()))
+			lost = append(lost, all)
+			continue
+		}
+
+		deleted, err := files.Rows(ctx, now)
+		if err != nil {
+			return nil, false, err
+		}
+		rows, ok, err := deleted.Since(in.deleted)
+		if err != nil || !ok {
+			return nil, false, err
+		}
+		lost = append(lost, rows)
+		cmd.Remove = append(cmd.Remove, in.ID)
+		cmd.Seen = append(cmd.Seen, now.DeletedFile())
+	}
+	return lost, len(cmd.Remove) > 0, nil
+}
+
+// deleteFromOutputs deletes rows at these positions of the inputs from the outputs.
+func (m *Merger) deleteFromOutputs(ctx context.Context, out *output, lost []*roaring.Bitmap, cmd *catalog.CommitSegments) error {
+	rows, err := placesOf(out.sources, out.segments, lost)
+	if err != nil {
+		return fault.Errorf(fault.Internal, "rows that were deleted during a merge of table %q are not found: %w", out.table.Name, err)
+	}
+	return m.Ingest.DeleteNew(ctx, cmd, out.table, rows)
+}
+
+// placesOf returns the rows of each output that were at these positions of the inputs.
+func placesOf(sources *rowSources, outputs []catalog.Segment, positions []*roaring.Bitmap) (map[catalog.SegmentID]*roaring.Bitmap, error) {
+	rows := map[catalog.SegmentID]*roaring.Bitmap{}
+	at := 0           // segment of the next row
+	first := int64(0) // its first row
+	for row, err := range sources.find(positions) {
+		if err != nil {
+			return nil, err
+		}
+		for row >= first+outputs[at].Rows {
+			first += outputs[at].Rows
+			at++
+		}
+		id := outputs[at].ID
+		if rows[id] == nil {
+			rows[id] = roaring.New()
+		}
+		rows[id].Add(uint32(row - first))
+	}
+	return rows, nil
+}

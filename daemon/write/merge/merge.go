@@ -1,0 +1,268 @@
+// Package merge turns many small segments into few large, sorted ones, and stores the
+// large ones in stripes with parity. It works in the background on every node; other
+// systems call it compaction.
+//
+// One merge, step by step:
+//  1. Policy.Next chooses the input segments from a snapshot of the table, for example eight
+//     fresh segments of one partition.
+//  2. Merger.rows reads the inputs block by block, in the order of the sort key.
+//  3. output (output.go) writes the new segments. This is where stripes with parity are written,
+//     for example 4+2, with a shards.StripeWriter that reads every shard back from its disk.
+//     Segments that are too few for a stripe are stored as copies.
+//  4. One commit replaces the inputs by the outputs (commit.go). If rows of the inputs were deleted
+//     meanwhile, they are deleted from the outputs, too.
+//
+// Appended rows do not depend on a merge: package ingest has already stored them on two
+// nodes. When the merging node dies before the commit, the inputs are still part of the
+// table, no version refers to the outputs, and another node does the merge again (see
+// ownerOf).
+package merge
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// Config has the dependencies and limits of a Merger. Target, Memory and HasMemory are
+// optional.
+type Config struct {
+	Node           string // id of this node; each node merges its own partitions
+	View           func() *catalog.State
+	Ingest         *ingest.Ingester // ids and commits
+	Shards         *shards.Store
+	Open           func(context.Context, *catalog.Segment) (*format.Reader, error)
+	StorageClassOf func(*catalog.State, *catalog.Snapshot) shards.StorageClass // for merged segments of a table
+	Logger         *slog.Logger
+
+	// Tables returns the tables of a state; default: State.Tables. A table whose rows belong on several tiers is there
+	// once for each, with the segments that belong on it.
+	Tables func(*catalog.State) []*catalog.Snapshot
+
+	// LessSafe, if not nil, reports whether stripes of an old scheme on a tier survive less than
+	// those of a new one would.
+	LessSafe func(view *catalog.State, tier string, old, merged tiering.Scheme) bool
+
+	// Throttle, if not nil, is called before so many bytes are written to another tier or read back there.
+	Throttle func(ctx context.Context, bytes int64) error
+
+	Target    int64       // stored bytes of a merged segment; default DefaultTarget
+	Memory    int64       // limit in bytes for all merges together; default 64 MiB
+	HasMemory func() bool // reports whether the node has memory to spare; nil: always
+}
+
+func (c Config) withDefaults() Config {
+	if c.Target <= 0 {
+		c.Target = DefaultTarget
+	}
+	if c.Memory <= 0 {
+		c.Memory = 64 << 20
+	}
+	if c.Tables == nil {
+		c.Tables = (*catalog.State).Tables
+	}
+	if c.HasMemory == nil {
+		c.HasMemory = func() bool { return true }
+	}
+	return c
+}
+
+// Result describes a merge. It is zero if the commit was rejected because an input had
+// changed.
+type Result struct {
+	Inputs, Outputs int
+	Read, Written   int64           // bytes of segments
+	Stripes         int             // with parity
+	Version         catalog.Version // the new version; 0: the commit was rejected
+}
+
+// Run does one merge and returns when the outputs are part of the table. The Result has
+// no version if somebody else changed an input first. An error that wraps *InputError
+// names the segment that could not be read.
+func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
+	out := &output{m: m, table: job.Table, class: m.currentClass(m.View(), job), maxHeld: m.Memory / (2 * workers), began: time.Now()}
+	out.sources, err = newRowSources(m.Memory / (2 * workers))
+	if err != nil {
+		return Result{}, err
+	}
+	defer func() {
+		if p := recover(); p != nil {
+			m.Logger.Error("panic while merging", "table", job.Table.Name, "panic", p, "stack", string(debug.Stack()))
+			err = fault.Errorf(fault.Internal, "internal error in a merge: %v", p)
+		}
+		if abort := out.abort(); abort != nil {
+			m.Logger.Warn("files of an aborted merge stay until the next start", "table", job.Table.Name, "error", abort)
+		}
+	}()
+	if err := m.write(ctx, job, out); err != nil {
+		return Result{}, err
+	}
+	return m.commit(ctx, out)
+}
+
+// currentClass returns the current storage class for the segments of a job. If a disk is
+// unreachable the segments are stored as copies and move into a stripe later. If the tier
+// is too full, segments that will be merged again go to another tier.
+func (m *Merger) currentClass(view *catalog.State, job *Job) shards.StorageClass {
+	class := m.StorageClassOf(view, job.Table)
+	if job.Tier < FinalLevel {
+		class.Tier, _ = m.Shards.MergeTier(view, job.Table.Options)
+	}
+	if !m.Shards.CanStripe(view, class) {
+		class.Scheme = tiering.Scheme{Data: 1}
+	}
+	return class
+}
+
+// write writes all parts.
+func (m *Merger) write(ctx context.Context, job *Job, out *output) error {
+	for _, p := range job.Parts {
+		_, files := split(p, m.Target)
+		out.laterSegments += files
+	}
+
+	for _, p := range job.Parts {
+		copied, err := m.copyPart(ctx, job, out, p)
+		if err != nil {
+			return err
+		}
+		if copied {
+			continue
+		}
+		part, from, rows, err := m.rows(ctx, out, p)
+		if err != nil {
+			return err
+		}
+		_, planned := split(p, m.Target)
+		_, files := split(part, m.Target)
+		out.laterSegments += files - planned
+		if err := m.writePart(ctx, job, out, part, from, rows); err != nil {
+			return err
+		}
+	}
+
+	return out.finish(ctx)
+}
+
+func (m *Merger) writePart(ctx context.Context, job *Job, out *output, part Part, from []catalog.Input, rows iter.Seq2[arrow.RecordBatch, error]) error {
+	made := len(out.segments)
+	out.begin(part, from, m.Target)
+	moves := m.Throttle != nil && m.movesTo(out.class.Tier, part)
+	for batch, err := range rows {
+		if err == nil {
+			err = m.pauseForMemory(ctx)
+		}
+		if err == nil && moves {
+			err = m.Throttle(ctx, 2*part.bytes()*batch.NumRows()/part.rows())
+		}
+		if err == nil {
+			err = out.write(ctx, batch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	if out.rows != 0 {
+		return fault.Errorf(fault.Corrupt, "table %q: the inputs of a merge have %d rows fewer than in the catalog", job.Table.Name, out.rows)
+	}
+
+	return out.finishPart(ctx, made, func(segments int, bytes int64) int {
+		return Policy{Target: m.Target}.levelOf(job.Tier, segments, bytes)
+	})
+}
+
+// movesTo reports whether a part is on another tier. Fresh rows do not count, because ingest waits for their merges.
+func (m *Merger) movesTo(tier string, p Part) bool {
+	view := m.View()
+	return !slices.ContainsFunc(p.Inputs, func(s *catalog.Segment) bool { return s.Level == 0 }) &&
+		slices.ContainsFunc(p.Inputs, func(s *catalog.Segment) bool {
+			at, ok := view.Locate(s.ID)
+			return ok && at.Group.Tier != tier
+		})
+}
+
+// rows opens the inputs of a part and adds them to those of out. It returns the part with as many inputs as fit into
+// memory, their origins and their rows.
+func (m *Merger) rows(ctx context.Context, out *output, p Part) (Part, []catalog.Input, iter.Seq2[arrow.RecordBatch, error], error) {
+	t := out.table
+	as := t.Schema.Arrow()
+	var inputs []*input
+	var from []catalog.Input
+	deleted := deletion.Files{Open: m.Open}
+	for _, s := range p.Inputs {
+		in, o, err := m.open(ctx, t, s)
+		if err == nil {
+			in.deleted, err = deleted.Rows(ctx, s)
+		}
+		if err != nil {
+			return p, nil, nil, failed(ctx, &InputError{s.ID, err})
+		}
+		in.number = len(out.inputs) + len(inputs)
+		inputs = append(inputs, in)
+		from = append(from, catalog.Input{ID: s.ID, Merged: o.Merged})
+	}
+
+	if len(t.SortBy) == 0 {
+		out.took(inputs)
+		return p, from, concatenated(ctx, as, inputs, out.sources), nil
+	}
+
+	s, n, err := newKWayMerge(ctx, as, index.NewOrder(t.Schema, t.SortBy), inputs, m.Memory/(2*workers))
+	if err != nil {
+		return p, nil, nil, err
+	}
+
+	out.took(inputs[:n])
+	s.sources = out.sources
+	return Part{p.Values, p.Inputs[:n]}, from[:n], s.rows(ctx), nil
+}
+
+// open opens an input segment and reads its origin.
+func (m *Merger) open(ctx context.Context, t *catalog.Snapshot, s *catalog.Segment) (*input, catalog.Origin, error) {
+	r, err := m.Open(ctx, s)
+	if err != nil {
+		return nil, catalog.Origin{}, err
+	}
+	if r.Rows() != s.Rows {
+		return nil, catalog.Origin{}, fault.Errorf(fault.Corrupt, "it has %d rows; the catalog says %d", r.Rows(), s.Rows)
+	}
+	o, err := catalog.ParseOrigin(r.Info().Properties[catalog.OriginProperty])
+	if err != nil {
+		return nil, catalog.Origin{}, fault.Errorf(fault.Corrupt, "%w", err)
+	}
+	return &input{segment: s, reader: r, table: t.Schema, older: olderTypes(t, s)}, o, nil
+}
+
+func olderTypes(t *catalog.Snapshot, s *catalog.Segment) map[int32][]arrow.DataType {
+	if s.SchemaID == t.Schema.ID {
+		return nil
+	}
+	older := map[int32][]arrow.DataType{}
+	for _, f := range t.Schema.Fields {
+		if types := t.TypesSince(s.SchemaID, f.ID); len(types) > 1 {
+			older[f.ID] = types
+		}
+	}
+	return older
+}
+
+func failed(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return err
+}

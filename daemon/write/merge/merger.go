@@ -1,0 +1,362 @@
+package merge
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+	"github.com/zeebo/xxh3"
+)
+
+const (
+	// workers is how many merges run at a time, each on one core: one of small segments
+	// and one of large ones.
+	workers = 2
+	// pollInterval is how often the catalog is checked for small segments. Large ones are
+	// less urgent.
+	pollInterval      = 250 * time.Millisecond
+	pollIntervalLarge = 2 * time.Second
+	// forcedPoll is the number of polls after which an unchanged state is processed again,
+	// because a failed merge may work now.
+	forcedPoll = 20
+	// retryDelay is the pause when memory is short or a disk is full. A merge pauses at
+	// most maxPauses times for memory, so that it is slow but not stuck.
+	retryDelay = time.Second
+	maxPauses  = 10
+	// maxFreshWait is how long a fresh, misplaced segment waits for others.
+	maxFreshWait = time.Minute
+	// skipFor is how long the inputs of a failed merge are skipped.
+	skipFor = 10 * time.Minute
+)
+
+// Merger merges the tables of a node in the background. It is safe for concurrent use.
+type Merger struct {
+	Config
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+	moves  moves
+
+	mu      sync.Mutex
+	skipped map[catalog.SegmentID]time.Time // skipped segments, until when
+	backlog map[catalog.TableID]int
+	totals  Totals
+	waiting map[catalog.SegmentID]time.Time // fresh, misplaced segments, since when
+}
+
+// Totals counts the work of a Merger since its start.
+type Totals struct {
+	Merges, Failed int64
+	Read, Written  int64 // bytes of segments
+	Stripes        int64 // with parity
+}
+
+// New returns a Merger. It does nothing until Start.
+func New(cfg Config) *Merger {
+	m := &Merger{Config: cfg.withDefaults(), skipped: map[catalog.SegmentID]time.Time{}, backlog: map[catalog.TableID]int{}, waiting: map[catalog.SegmentID]time.Time{}}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	return m
+}
+
+// Start begins to merge, until Close.
+func (m *Merger) Start() {
+	m.wg.Go(m.watch)
+	m.wg.Go(func() { m.work(pollInterval, 0, large) })
+	m.wg.Go(func() { m.work(pollIntervalLarge, large, FinalLevel+1) })
+}
+
+// Close aborts the current merges and returns when they have ended.
+func (m *Merger) Close() {
+	m.cancel()
+	m.wg.Wait()
+}
+
+// Backlog returns how many fresh segments of a table wait for a merge, as of the last
+// poll.
+func (m *Merger) Backlog(t catalog.TableID) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.backlog[t]
+}
+
+// Totals returns the work done so far.
+func (m *Merger) Totals() Totals {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.totals
+}
+
+// watch updates the backlog of each table, also while merges run.
+func (m *Merger) watch() {
+	m.eachView(pollInterval, func(view *catalog.State) {
+		backlog := map[catalog.TableID]int{}
+		for _, t := range m.Tables(view) {
+			backlog[t.ID] += m.policy(view, t, false).Backlog(t)
+		}
+		m.mu.Lock()
+		m.backlog = backlog
+		m.mu.Unlock()
+	})
+}
+
+// work does the merges of the tiers from from to to-1, one at a time.
+func (m *Merger) work(every time.Duration, from, to int) {
+	m.eachView(every, func(*catalog.State) {
+		for busy := true; busy && m.ctx.Err() == nil; {
+			busy = false
+			for _, t := range m.Tables(m.View()) {
+				if job := m.policy(m.View(), t, true).Next(t, from, to); job != nil && m.runJob(job) {
+					busy = true
+				}
+			}
+		}
+	})
+}
+
+// eachView calls f for new states of the catalog, at most once for each interval, until
+// Close.
+func (m *Merger) eachView(every time.Duration, f func(*catalog.State)) {
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	seen := uint64(0)
+	for look := 0; ; look++ {
+		select {
+		case <-m.ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if view := m.View(); view.Index() != seen || look%forcedPoll == 0 {
+			seen = view.Index()
+			f(view)
+		}
+	}
+}
+
+// policy returns the merge policy of a table. With own set it skips partitions of other
+// nodes.
+func (m *Merger) policy(view *catalog.State, t *catalog.Snapshot, own bool) Policy {
+	class := m.StorageClassOf(view, t)
+	p := Policy{Target: m.Target, Width: class.Scheme.Data}
+	if class.Scheme.Copies() && !m.Shards.AcceptsMerged(view, class.Tier) || !class.Scheme.Copies() && !m.Shards.CanStripe(view, class) {
+		p.Width = 0
+	}
+
+	hasSpace := m.Shards.AcceptsMerged(view, class.Tier)
+	lessSafe := m.lessSafe(view, class)
+	p.Placement = func(id catalog.SegmentID) Placement {
+		if s := placement(view, id, class, t.Options, lessSafe); s != Misplaced || hasSpace {
+			return s
+		}
+		return Final // until there is space
+	}
+	p.WaitedLongEnough = m.waitedLongEnough
+	skipped := m.skippedNow()
+	up := upNodes(view)
+	held := view.HeldVersion(t.ID, time.Now())
+	p.Skip = func(t catalog.TableID, partition string, s *catalog.Segment) bool {
+		if _, out := skipped[s.ID]; out || s.Since() <= held { // a statement is about to change it
+			return true
+		}
+		if p.tier(s) == FinalLevel { // stripes are formed of several partitions
+			partition = ""
+		}
+		return own && ownerOf(up, t, partition) != m.Node
+	}
+	return p
+}
+
+// lessSafe returns a function that reports whether stripes of another scheme should be written
+// again, because they survive less. That takes space, because old versions keep the old stripes
+// for a while; so it stops before a disk is too full for anything else.
+func (m *Merger) lessSafe(view *catalog.State, class shards.StorageClass) func(tiering.Scheme) bool {
+	known := map[tiering.Scheme]bool{}
+	return func(old tiering.Scheme) bool {
+		less, asked := known[old]
+		if !asked {
+			less = m.LessSafe != nil && m.hasRoomToMove(view, class.Tier) && m.LessSafe(view, class.Tier, old, class.Scheme)
+			known[old] = less
+		}
+		return less
+	}
+}
+
+// hasRoomToMove reports whether no disk of a tier fills up.
+func (m *Merger) hasRoomToMove(view *catalog.State, tier string) bool {
+	return !slices.ContainsFunc(view.Disks(), func(d *catalog.Disk) bool {
+		return d.Tier == tier && d.State != catalog.DiskLost && m.Shards.Fill(d.ID) >= tiering.FillNoGroups
+	})
+}
+
+// placement says whether a segment is stored as its table asks for. A wrong tier or
+// scheme matters only if the table has asked for another one explicitly, or if the stripe is
+// less safe than new ones; see docs/decisions/0125-stripes-that-survive-less.md.
+func placement(view *catalog.State, id catalog.SegmentID, class shards.StorageClass, o wire.TableOptions, lessSafe func(tiering.Scheme) bool) Placement {
+	at, ok := view.Locate(id)
+	switch g := at.Group; {
+	case !ok:
+		return Final
+	case g.Tier != class.Tier && o.Tier == class.Tier:
+		return Misplaced
+	case g.Scheme.Copies() && !class.Scheme.Copies():
+		return Unstriped
+	case g.Tier == class.Tier && !g.Scheme.Copies() && g.Scheme != class.Scheme && (o.Scheme == class.Scheme.String() || lessSafe(g.Scheme)):
+		return Misplaced
+	}
+	return Final
+}
+
+// upNodes returns the ids of the nodes that merge.
+func upNodes(view *catalog.State) []string {
+	var up []string
+	for _, n := range view.Nodes() {
+		if n.State == catalog.NodeUp && !n.NoMerge {
+			up = append(up, n.ID)
+		}
+	}
+	return up
+}
+
+// ownerOf returns the node that merges a partition, by rendezvous hashing: a node that
+// comes or goes changes only its own partitions. Two nodes that disagree on who is up may
+// do the same merge; the second commit is rejected.
+func ownerOf(up []string, t catalog.TableID, partition string) string {
+	best := ""
+	most := uint64(0)
+	if len(up) == 1 {
+		return up[0]
+	}
+	seed := xxh3.HashStringSeed(partition, uint64(t))
+	for _, node := range up {
+		if h := xxh3.HashStringSeed(node, seed); best == "" || h > most {
+			best = node
+			most = h
+		}
+	}
+	return best
+}
+
+// waitedLongEnough reports whether a fresh, misplaced segment has waited for maxFreshWait
+// since this Merger first saw it.
+func (m *Merger) waitedLongEnough(id catalog.SegmentID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	since, seen := m.waiting[id]
+	if !seen {
+		if len(m.waiting) == maxWaiting { // most of the old ones have been merged
+			maps.DeleteFunc(m.waiting, func(_ catalog.SegmentID, since time.Time) bool { return time.Since(since) > 10*maxFreshWait })
+		}
+		if len(m.waiting) < maxWaiting {
+			m.waiting[id] = time.Now()
+		}
+		return false
+	}
+	return time.Since(since) >= maxFreshWait
+}
+
+// maxWaiting limits how many such segments are remembered.
+const maxWaiting = 10_000
+
+// skippedNow returns the segments that are skipped for now.
+func (m *Merger) skippedNow() map[catalog.SegmentID]bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	out := map[catalog.SegmentID]bool{}
+	for id, until := range m.skipped {
+		if now.After(until) {
+			delete(m.skipped, id)
+			continue
+		}
+		out[id] = true
+	}
+	return out
+}
+
+// runJob does a merge and reports whether there may be more to do at once. The inputs of
+// a failed merge are skipped for a while, so that other merges can go on.
+func (m *Merger) runJob(job *Job) bool {
+	if err := m.pauseForMemory(m.ctx); err != nil {
+		return false
+	}
+
+	began := time.Now()
+	done, err := m.Run(m.ctx, job)
+	if m.ctx.Err() != nil {
+		return false
+	}
+
+	m.count(done, err)
+	if err == nil {
+		m.Logger.Debug("merged", "table", job.Table.Name, "segments", done.Inputs, "to", done.Outputs, "bytes", done.Written, "stripes", done.Stripes, "took", time.Since(began))
+		return true
+	}
+
+	m.Logger.Warn("a merge failed", "table", job.Table.Name, "tier", job.Tier, "error", err)
+	var input *InputError
+	switch {
+	case errors.As(err, &input):
+		m.skip(input.Segment)
+		return true
+	case isDiskError(err):
+		m.sleep(m.ctx, retryDelay)
+		return false
+	}
+
+	for _, p := range job.Parts {
+		for _, s := range p.Inputs {
+			m.skip(s.ID)
+		}
+	}
+
+	return true
+}
+
+// isDiskError reports whether the disks are the reason, and not the segments.
+func isDiskError(err error) bool {
+	return errors.Is(err, tiering.ErrDiskFull) || errors.Is(err, tiering.ErrSuspect) || fault.IsCode(err, fault.Unavailable)
+}
+
+func (m *Merger) skip(id catalog.SegmentID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.skipped[id] = time.Now().Add(skipFor)
+}
+
+func (m *Merger) count(done Result, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err != nil {
+		m.totals.Failed++
+	}
+	if done.Version > 0 {
+		m.totals.Merges++
+		m.totals.Read += done.Read
+		m.totals.Written += done.Written
+		m.totals.Stripes += int64(done.Stripes)
+	}
+}
+
+// pauseForMemory waits while the node is short of memory, for maxPauses seconds at most.
+func (m *Merger) pauseForMemory(ctx context.Context) error {
+	for n := 0; n < maxPauses && ctx.Err() == nil && !m.HasMemory(); n++ {
+		m.sleep(ctx, retryDelay)
+	}
+	return ctx.Err()
+}
+
+func (*Merger) sleep(ctx context.Context, d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+	case <-t.C:
+	}
+}

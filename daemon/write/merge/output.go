@@ -1,0 +1,263 @@
+package merge
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/index"
+)
+
+// output writes the rows of a merge as segments, and groups the segments into stripes.
+//
+// Example: a part of 1.1 GB with a target of 256 MiB becomes four segments. With the
+// scheme 4+2 they form one stripe with two parity shards; a fifth segment would make two
+// stripes of three and two.
+//
+// The number of rows of each segment follows from the size of its part. Which segments
+// share a stripe is decided when the stripe begins, from the segments that are still to
+// come: two or more form a stripe with parity, and a single one is stored as copies.
+type output struct {
+	m       *Merger
+	table   *catalog.Snapshot
+	class   shards.StorageClass // of the segments
+	maxHeld int64               // memory limit of an unfinished segment, in bytes
+	began   time.Time
+
+	inputs  []inputRows // of all parts
+	sources *rowSources
+
+	part          Part
+	from          []catalog.Input // of the part
+	merged        *catalog.Merged // origin of the segments of the part; nil before the first one
+	rows          int64           // of the part that are not written yet
+	perFile       int64           // rows of a segment of the part
+	laterSegments int64           // expected segments of later parts
+
+	file       *outputSegment       // unfinished; nil: none
+	stripe     *shards.StripeWriter // unfinished; nil: none
+	stripeLeft int64                // segments that still fit into the stripe
+
+	segments []catalog.Segment
+	stripes  []catalog.NewStripe
+}
+
+// inputRows is an input segment with the rows that were deleted when it was read.
+type inputRows struct {
+	*catalog.Segment
+	deleted index.RowNumbers
+}
+
+// took adds inputs of a part.
+func (o *output) took(inputs []*input) {
+	for _, in := range inputs {
+		o.inputs = append(o.inputs, inputRows{in.segment, in.deleted})
+	}
+}
+
+// outputSegment is a segment that is being written.
+type outputSegment struct {
+	id   catalog.SegmentID
+	rows *format.Writer
+	left int64          // rows until it is full
+	copy *shards.Writer // nil if it is a data shard of output.stripe
+}
+
+// split returns the number of segments for a part, and the number of rows in each.
+func split(p Part, target int64) (perFile, files int64) {
+	rows := p.rows()
+	if rows == 0 {
+		return 0, 0
+	}
+	files = max(1, (p.bytes()+target/2)/target, ceil(rows, index.MaxLookupRows))
+	perFile = ceil(rows, files)
+	return perFile, ceil(rows, perFile)
+}
+
+func ceil(a, b int64) int64 { return (a + b - 1) / b }
+
+// begin begins the next part.
+func (o *output) begin(p Part, from []catalog.Input, target int64) {
+	o.part = p
+	o.from = from
+	o.rows = p.rows()
+	o.merged = nil
+	perFile, files := split(p, target)
+	o.perFile = perFile
+	o.laterSegments -= files
+}
+
+// write adds rows of the part.
+func (o *output) write(ctx context.Context, batch arrow.RecordBatch) error {
+	for batch.NumRows() > 0 {
+		if o.file == nil {
+			if err := o.open(); err != nil {
+				return err
+			}
+		}
+		n := min(batch.NumRows(), o.file.left)
+		if err := o.file.rows.Write(batch.NewSlice(0, n)); err != nil {
+			return err
+		}
+		batch = batch.NewSlice(n, batch.NumRows())
+		o.file.left -= n
+		o.rows -= n
+		if o.file.left == 0 || o.file.rows.Held() > o.maxHeld {
+			if err := o.end(ctx); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+
+// open begins a segment.
+func (o *output) open() error {
+	f, to, err := o.newFile()
+	if err != nil {
+		return err
+	}
+	f.rows, err = ingest.NewSegmentWriter(to, o.table, o.table.Origin(o.part.Values, o.merged), f.id, 1)
+	return err
+}
+
+// newFile begins the file of the next segment.
+func (o *output) newFile() (*outputSegment, io.Writer, error) {
+	id, err := o.m.Ingest.NewSegmentID()
+	if err != nil {
+		return nil, nil, err
+	}
+	f := &outputSegment{id: id, left: o.perFile}
+	to, err := o.createFile(f)
+	if err != nil {
+		return nil, nil, err
+	}
+	o.file = f
+	if o.merged == nil {
+		o.merged, err = catalog.NewMerged(id, o.rows, o.from)
+	}
+	return f, to, err
+}
+
+// createFile begins the file of a segment, in the current stripe, a new one, or as copies.
+func (o *output) createFile(f *outputSegment) (io.Writer, error) {
+	if o.stripe == nil {
+		if err := o.beginStripe(f.id); err != nil {
+			return nil, err
+		}
+	}
+	if o.stripe != nil {
+		return o.stripe, o.stripe.Create(f.id)
+	}
+	var err error
+	f.copy, err = o.m.Shards.CreateMerged(o.m.View(), o.class.Tier, f.id)
+	return f.copy, err
+}
+
+// beginStripe begins a stripe with parity if at least two segments are to come. There may
+// be more segments than expected, because a segment can end early, but never fewer.
+func (o *output) beginStripe(id catalog.SegmentID) (err error) {
+	coming := ceil(o.rows, o.perFile) + o.laterSegments
+	if o.class.Scheme.Copies() || coming < 2 {
+		return nil
+	}
+	o.stripeLeft = ceil(coming, ceil(coming, int64(o.class.Scheme.Data)))
+	o.stripe, err = o.m.Shards.BeginStripe(o.m.View(), o.class, id)
+	return err
+}
+
+// end makes the segment durable, and seals its stripe if that is full.
+func (o *output) end(ctx context.Context) error {
+	summary, err := o.file.rows.Close()
+	if err != nil {
+		return err
+	}
+	return o.commitSegment(ctx, o.file, summary)
+}
+
+func (o *output) commitSegment(ctx context.Context, f *outputSegment, summary format.Summary) error {
+	m, err := o.commitFile(f)
+	if err != nil {
+		return err
+	}
+
+	o.file = nil
+	o.segments = append(o.segments, ingest.NewSegment(o.table, o.part.Values, m, summary))
+	if f.copy == nil {
+		o.stripeLeft--
+		if o.stripeLeft == 0 {
+			return o.seal(ctx)
+		}
+	}
+
+	return nil
+}
+
+func (o *output) commitFile(f *outputSegment) (catalog.Shard, error) {
+	if f.copy == nil {
+		return o.stripe.Commit()
+	}
+	st, err := f.copy.Commit()
+	if err != nil {
+		return catalog.Shard{}, err
+	}
+	o.stripes = append(o.stripes, st)
+	return st.Data[0], nil
+}
+
+func (o *output) seal(ctx context.Context) error {
+	st, err := o.stripe.Seal(ctx)
+	if err != nil {
+		return err
+	}
+	o.stripe = nil
+	o.stripes = append(o.stripes, st)
+	return nil
+}
+
+// finishPart ends the last segment of a part and sets the level of all its segments.
+func (o *output) finishPart(ctx context.Context, from int, level func(segments int, bytes int64) int) error {
+	if o.file != nil {
+		if err := o.end(ctx); err != nil {
+			return err
+		}
+	}
+	made := o.segments[from:]
+	for i := range made {
+		made[i].Level = level(len(made), made[i].Bytes)
+	}
+	return nil
+}
+
+// finish seals the last stripe.
+func (o *output) finish(ctx context.Context) error {
+	if o.stripe == nil {
+		return nil
+	}
+	return o.seal(ctx)
+}
+
+// abort discards everything that is not committed.
+func (o *output) abort() error {
+	var errs []error
+	if o.file != nil && o.file.copy != nil {
+		errs = append(errs, o.file.copy.Abort())
+	}
+	if o.stripe != nil {
+		errs = append(errs, o.stripe.Abort())
+	}
+	for _, st := range o.stripes {
+		errs = append(errs, o.m.Shards.Discard(st, o.m.View().Index()))
+	}
+	o.file = nil
+	o.stripe = nil
+	o.stripes = nil
+	return errors.Join(errs...)
+}

@@ -1,0 +1,247 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/schema"
+)
+
+func (a *app) tableAlter() *cobra.Command {
+	return &cobra.Command{
+		Use:   "alter TABLE add|drop|rename|widen|set …",
+		Short: "Change a table's columns or options",
+		Long: `Change a table's columns or options. This makes a new version of the table.
+Existing rows are not rewritten: a new column is null in them, and values of an
+older type are converted when they are read.
+
+  add "COLUMN TYPE"         add a column, which may be null
+  drop COLUMN               remove a column
+  rename COLUMN TO          rename a column
+  widen COLUMN TYPE         change the type to one that holds all values
+                            exactly: more digits, a finer unit of time, more
+                            fields in a struct, or string
+  set OPTION=VALUE…         change options
+
+Options for all rows:
+
+  tier=TIER                 disks for merged rows: hot, warm, cold, archive, or
+                            auto (the disks of new rows)
+  scheme=K+M                data and parity shards of a stripe, as in 4+2, or
+                            auto (depends on the size of the cluster)
+  retain-versions=N         number of old versions to keep
+  retain-for=TIME           how long older versions are kept, thinned out
+
+Options for new rows:
+
+  flush-interval=TIME       how long appends wait for each other
+  lookup=COL,…              columns with an index for single values
+  text=COL,…                columns with an index for has_token
+  profile=PROFILE           compression: default, fast or compact
+
+  primary-key=COL,…         columns whose values together are unique; the rows
+                            that are there are checked
+  sequence-by=COL           of several rows with one primary key, the one with
+                            the highest value wins, whenever it arrives`,
+		Example: `  tarn table alter orders add "note string"
+  tarn table alter orders rename price unit_price
+  tarn table alter orders widen quantity 'decimal(12,2)'
+  tarn table alter orders set retain-for=30d flush-interval=100ms
+  tarn table alter orders set lookup=id,email text=note`,
+		Args:              args(cobra.MinimumNArgs(3)),
+		ValidArgsFunction: a.completeAlter,
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.withClient(c.Context(), func(n *client.Client) error {
+				req, err := alteration(c.Context(), n, args[0], args[1], args[2:])
+				if err != nil {
+					return err
+				}
+				info, err := n.AlterTable(c.Context(), req)
+				if err != nil {
+					return err
+				}
+				return a.printLine("table %s is at version %d", info.Name, info.Version)
+			})
+		},
+	}
+}
+
+var alterations = []string{"add", "drop", "rename", "widen", "set"}
+
+// alterUsage has the arguments of each alteration.
+var alterUsage = map[string]string{
+	"add": `"COLUMN TYPE"`, "drop": "COLUMN", "rename": "COLUMN TO", "widen": "COLUMN TYPE", "set": "OPTION=VALUE…",
+}
+
+func (a *app) completeAlter(c *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+	switch len(args) {
+	case 0:
+		return a.completeTables(false)(c, args, word)
+	case 1:
+		return alterations, cobra.ShellCompDirectiveNoFileComp
+	case 2:
+		if args[1] == "set" {
+			return []string{"flush-interval=", "retain-versions=", "retain-for=", "profile=", "tier=", "scheme=", "lookup=", "text=", "primary-key=", "sequence-by="}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+		}
+		return a.completeColumns(c, args, word)
+	}
+	return nil, cobra.ShellCompDirectiveNoFileComp
+}
+
+// alteration parses a change: a verb and its arguments.
+func alteration(ctx context.Context, n *client.Client, table, verb string, args []string) (wire.AlterTable, error) {
+	req := wire.AlterTable{Name: table}
+	var err error
+	switch {
+	case verb == "add" && len(args) <= 2: // "note string", or note string
+		field, ferr := parseColumn(strings.Join(args, " "))
+		req.Add = &field
+		err = ferr
+	case verb == "drop" && len(args) == 1:
+		req.Drop = args[0]
+	case verb == "rename" && len(args) == 2:
+		req.Rename = &wire.Rename{From: args[0], To: args[1]}
+	case verb == "widen" && len(args) == 2:
+		req.Widen = &wire.Widen{Column: args[0], Type: args[1]}
+	case verb == "set":
+		req.Options, err = changedOptions(ctx, n, table, args)
+	case alterUsage[verb] != "":
+		return req, fault.Errorf(fault.InvalidArgument, "tarn table alter: %s takes %s; got %q", verb, alterUsage[verb], args).
+			WithHint("make one change per command: tarn table alter %s %s %s", table, verb, alterUsage[verb])
+	default:
+		return req, fault.Errorf(fault.InvalidArgument, "tarn table alter: %q is not one of %s%s", verb, strings.Join(alterations, ", "), fault.DidYouMean(verb, alterations)).
+			WithHint("tarn table alter --help")
+	}
+	return req, err
+}
+
+// changedOptions returns the table's options with the given ones replaced.
+func changedOptions(ctx context.Context, n *client.Client, table string, changes []string) (*wire.TableOptions, error) {
+	info, err := n.Table(ctx, table, expr.At{})
+	if err != nil {
+		return nil, err
+	}
+	for _, change := range changes {
+		if err := setOption(&info.Options, change); err != nil {
+			return nil, err
+		}
+	}
+	return &info.Options, nil
+}
+
+var optionNames = []string{"flush-interval", "retain-versions", "retain-for", "profile", "tier", "scheme", "storage-policy", "lookup", "text", "primary-key", "sequence-by"}
+
+func setOption(o *wire.TableOptions, change string) (err error) {
+	name, value, ok := strings.Cut(change, "=")
+	if !ok {
+		return fault.Errorf(fault.InvalidArgument, "%q is not of the form OPTION=VALUE", change).WithHint("the options are %s", strings.Join(optionNames, ", "))
+	}
+	switch strings.ReplaceAll(name, "_", "-") {
+	case "flush-interval":
+		o.FlushInterval, err = parseSpan(value)
+	case "retain-for":
+		o.RetainFor, err = parseSpan(value)
+	case "profile":
+		if _, known := codec.ParseProfile(value); !known || value == "" {
+			return fault.Errorf(fault.InvalidArgument, "profile is %[2]q; want one of %[1]s", strings.Join(codec.Profiles, ", "), value)
+		}
+		o.Profile = value
+	case "tier":
+		o.Tier = cmp.Or(value, wire.Auto)
+	case "scheme":
+		o.Scheme = cmp.Or(value, wire.Auto)
+	case "storage-policy":
+		o.StoragePolicy = cmp.Or(value, wire.Auto)
+	case "lookup":
+		o.Lookup = append([]string{}, sql.SplitList(value)...)
+	case "text":
+		o.Text = append([]string{}, sql.SplitList(value)...)
+	case "primary-key":
+		o.PrimaryKey = append([]string{}, sql.SplitList(value)...)
+	case "sequence-by":
+		o.SequenceBy = cmp.Or(value, wire.Auto)
+	case "retain-versions":
+		o.RetainVersions, err = strconv.ParseInt(value, 10, 64)
+		if err != nil || o.RetainVersions < 1 {
+			return fault.Errorf(fault.InvalidArgument, "retain-versions is %q; want 1 or more", value)
+		}
+	default:
+		return fault.Errorf(fault.InvalidArgument, "a table has no option %q%s", name, fault.DidYouMean(name, optionNames)).
+			WithHint("the options are %s", strings.Join(optionNames, ", "))
+	}
+	return err
+}
+
+// splitLists splits all values of a repeated flag.
+func splitLists(texts []string) []string {
+	var parts []string
+	for _, t := range texts {
+		parts = append(parts, sql.SplitList(t)...)
+	}
+	return parts
+}
+
+// parseColumns parses "id int64 not null, name string, ts timestamp[us]".
+func parseColumns(text string) ([]schema.Field, error) {
+	var fields []schema.Field
+	for _, part := range sql.SplitList(text) {
+		f, err := parseColumn(part)
+		if err != nil {
+			return nil, err
+		}
+		fields = append(fields, f)
+	}
+	return fields, nil
+}
+
+var notNull = regexp.MustCompile(`(?i)\s+(not\s+)?null$`)
+
+// parseColumn parses one column: a name, in double quotes if it has a space, a type,
+// and optionally "not null".
+func parseColumn(text string) (schema.Field, error) {
+	name, rest, err := columnName(text)
+	if err != nil {
+		return schema.Field{}, err
+	}
+	f := schema.Field{Name: name, Nullable: true}
+	if m := notNull.FindStringSubmatch(rest); m != nil {
+		f.Nullable = m[1] == ""
+		rest = strings.TrimSuffix(rest, m[0])
+	}
+	f.Type, err = schema.ParseType(strings.TrimSpace(rest))
+	if err != nil {
+		return f, fault.Errorf(fault.InvalidArgument, "column %q: %w", name, err).
+			WithHint(`write each column as: name type, such as "id int64 not null, price decimal(10,2), at timestamp[us]"`)
+	}
+	return f, nil
+}
+
+// quotedName is a name in double quotes as in SQL: a quote within it is doubled.
+var quotedName = regexp.MustCompile(`^"(?:[^"]|"")*"`)
+
+func columnName(text string) (name, rest string, err error) {
+	text = strings.TrimSpace(text)
+	if strings.HasPrefix(text, `"`) {
+		m := quotedName.FindString(text)
+		if m == "" || strings.HasPrefix(text[len(m):], `"`) {
+			return "", "", fault.Errorf(fault.InvalidArgument, "column %s: the closing quote is missing", text)
+		}
+		return strings.ReplaceAll(m[1:len(m)-1], `""`, `"`), text[len(m):], nil
+	}
+	name, rest, ok := strings.Cut(text, " ")
+	if !ok || name == "" {
+		return "", "", fault.Errorf(fault.InvalidArgument, "column %q has no type", text).
+			WithHint(`write each column as: name type, such as "id int64 not null, price decimal(10,2), at timestamp[us]"`)
+	}
+	return name, rest, nil
+}

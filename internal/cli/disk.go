@@ -1,0 +1,304 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+func (a *app) diskCommand() *cobra.Command {
+	c := a.connectFlags(&cobra.Command{Use: "disk", Short: "List, add, replace, drain and evict disks"})
+	c.AddCommand(a.diskList(), a.diskAdd(), a.diskSet(), a.diskBench(), a.diskScrub(), a.diskUndelete(), a.diskReplace(), a.diskEvict(),
+		a.diskChange("drain", wire.DiskDrain, "Move all data of a disk to other disks", `Move all data of a disk to other disks. The disk accepts no new data, and can be
+read until everything has moved.
+
+"tarn disk list" shows the progress. Then remove the disk: tarn disk remove ID`),
+		a.diskChange("use", wire.DiskUse, "Put a disk back into use", `Put a disk back into use after it was drained or evicted, or was marked as suspect.`),
+		a.diskChange("remove", wire.DiskRemove, "Remove a disk that holds no data from the cluster", `Remove a disk that holds no data from the cluster, after it was drained, replaced
+or evicted. If data is still on its way to other disks, the command fails and
+says how much is left and how long that takes.`))
+	return group(c)
+}
+
+func (a *app) diskEvict() *cobra.Command {
+	c := a.diskChange("evict", wire.DiskEvict, "Give up a disk that will not come back", `Give up a disk that will not come back. Its shards are rebuilt on other disks. The
+command fails if rows would be lost, unless --force is given: then they cannot be
+read until the disk is back in use.
+
+Use "tarn disk drain" for a disk that can still be read.`)
+	return a.forceFlag(c, rowsLost,
+		func(ctx context.Context, n *client.Client, id string) error { return n.EvictDiskAnyway(ctx, id) })
+}
+
+func (a *app) diskList() *cobra.Command {
+	c := &cobra.Command{
+		Use:     "list",
+		Short:   "List the disks, their state and their fill",
+		Example: "  tarn disk list\n  tarn disk list --output json",
+		Args:    args(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.withClient(c.Context(), func(n *client.Client) error { return a.listDisks(c.Context(), n) })
+		},
+	}
+	return a.outputFlag(c)
+}
+
+func (a *app) listDisks(ctx context.Context, n *client.Client) error {
+	s, err := n.Disks(ctx)
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(s, func(a, b wire.Disk) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Path, b.Path), cmp.Compare(a.ID, b.ID))
+	})
+	type row = wire.Disk
+	return a.printList(
+		texts("disk", s, func(r row) string { return r.ID }),
+		texts("node", s, func(r row) string { return r.Node }),
+		texts("tier", s, func(r row) string { return r.Tier }),
+		texts("state", s, func(r row) string { return r.State }),
+		times("since", s, func(r row) time.Time { return r.Since }),
+		numbers("slots", s, func(r row) int64 { return int64(r.Slots) }),
+		numbers("missing", s, func(r row) int64 { return int64(r.Missing) }),
+		numbers("used", s, func(r row) int64 { return r.Used }),
+		numbers("free", s, func(r row) int64 { return r.Free }),
+		numbers("bytes", s, func(r row) int64 { return r.Bytes }),
+		texts("cost", s, func(r row) string { return priceText(r.Cost) }),
+		texts("speed", s, func(r row) string { return speedText(r.Speed) }),
+		texts("scrub", s, func(r row) string { return scrubText(r.Scrub) }),
+		texts("path", s, func(r row) string { return r.Path }),
+		texts("replaced_by", s, func(r row) string { return r.ReplacedBy }),
+		texts("reason", s, func(r row) string { return r.Reason }),
+	)
+}
+
+// speedText describes how fast a disk is, or "" if nobody has measured it.
+func speedText(s *wire.DiskSpeed) string {
+	if s == nil {
+		return ""
+	}
+	return fmt.Sprintf("writes %s/s, reads %s/s, %d small reads/s", byteText(s.Write), byteText(s.Read), s.Reads)
+}
+
+func (a *app) diskBench() *cobra.Command {
+	return &cobra.Command{
+		Use:   "bench ID",
+		Short: "Measure the speed of a disk",
+		Long: `Measure the speed of a disk of the node at --addr with a file of 256 MiB. That takes
+a few seconds, in which the disk is slower for others. "tarn disk list" shows the last
+result.`,
+		Example: "  tarn disk bench 7f3c",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.withClient(c.Context(), func(n *client.Client) error {
+				speed, err := n.MeasureDisk(c.Context(), args[0])
+				if err == nil {
+					fmt.Fprintln(a.out, speedText(&speed))
+				}
+				return err
+			})
+		},
+	}
+}
+
+// scrubText describes the progress of a scrub.
+func scrubText(s *wire.Scrub) string {
+	switch {
+	case s == nil:
+		return ""
+	case s.Running:
+		return fmt.Sprintf("%d%% read, %d bad", percent(s.Bytes, s.Bytes+s.Left), s.Bad)
+	case s.Last.IsZero():
+		return "not yet"
+	}
+	return fmt.Sprintf("done %s, %d bad", s.Last.UTC().Format(time.DateTime), s.LastBad)
+}
+
+func percent(part, whole int64) int64 {
+	if whole <= 0 {
+		return 100
+	}
+	return int64(float64(part) / float64(whole) * 100)
+}
+
+func (a *app) diskScrub() *cobra.Command {
+	return &cobra.Command{
+		Use:   "scrub ID",
+		Short: "Check all data of a disk now",
+		Long: `Read all data of a disk and compare the checksums. What is damaged or missing is
+rebuilt from other disks. "tarn disk list" shows the progress and the result.
+
+Every disk is also scrubbed in the background, once in two weeks. This command
+starts a scrub now, at full speed.`,
+		Example: "  tarn disk scrub 7f3c",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.withClient(c.Context(), func(n *client.Client) error { return n.ScrubDisk(c.Context(), args[0]) })
+		},
+	}
+}
+
+func (a *app) diskAdd() *cobra.Command {
+	var node string
+	c := &cobra.Command{
+		Use:   "add PATH[,tier=TIER][,cost=PRICE]",
+		Short: "Add a disk to a running node",
+		Long: `Add a disk to a running node. PATH is an empty directory on the disk, or a disk
+that was in another node and keeps its data. The node uses it after a restart,
+too.
+
+TIER is hot (the default), warm, cold or archive. New rows go to the fastest tier
+with enough disks to be safe. Merged rows stay there, unless their table has a
+storage policy: tarn tier set TABLE 'hot for 30 days, then cold'
+
+PRICE is what a TB costs in a month, for "tarn tier report".`,
+		Example: "  tarn disk add /mnt/b\n  tarn disk add /mnt/c,tier=cold,cost=4 --node n2",
+		Args:    args(cobra.ExactArgs(1)),
+	}
+	c.Flags().StringVar(&node, "node", "", "`NODE` node of the disk (default: the one at --addr)")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		path, price, priced := strings.Cut(args[0], ",cost=")
+		d, err := nodedir.ParseDisk(path)
+		cost := 0.0
+		if err == nil && priced {
+			cost, err = parsePrice(price)
+		}
+		if err != nil {
+			return err
+		}
+		return a.withClient(c.Context(), func(n *client.Client) error {
+			id, err := n.AddDisk(c.Context(), wire.AddDisk{Path: d.Path, Tier: d.Tier, Node: node})
+			if err != nil {
+				return err
+			}
+			fmt.Fprintln(a.out, id)
+			if priced {
+				return n.DescribeDisk(c.Context(), id, "", &cost)
+			}
+			return nil
+		})
+	}
+	return c
+}
+
+func (a *app) diskSet() *cobra.Command {
+	return &cobra.Command{
+		Use:   "set ID [tier=TIER] [cost=PRICE]",
+		Short: "Change the tier or the price of a disk",
+		Long: `Change the tier of a disk, its price, or both. The disk may be in use.
+
+TIER is hot, warm, cold or archive. The data on the disk moves to other disks of the
+old tier. Without another disk there, it stays until a storage policy moves it.
+
+PRICE is what a TB costs in a month, in any currency. "tarn tier report" adds it up.`,
+		Example: "  tarn disk set 7f3c tier=cold cost=4",
+		Args:    args(cobra.RangeArgs(2, 3)),
+		RunE: func(c *cobra.Command, args []string) error {
+			tier, cost, err := parseDiskOptions(args[1:])
+			if err != nil {
+				return err
+			}
+			return a.withClient(c.Context(), func(n *client.Client) error { return n.DescribeDisk(c.Context(), args[0], tier, cost) })
+		},
+	}
+}
+
+// parseDiskOptions reads "tier=cold" and "cost=4", in any order.
+func parseDiskOptions(options []string) (tier string, cost *float64, err error) {
+	for _, o := range options {
+		switch name, value, _ := strings.Cut(o, "="); name {
+		case "tier":
+			if !slices.Contains(tiering.Tiers, value) {
+				return "", nil, fault.Errorf(fault.InvalidArgument, "there is no tier %q", value).WithHint("choose one of %s", strings.Join(tiering.Tiers, ", "))
+			}
+			tier = value
+		case "cost":
+			price, err := parsePrice(value)
+			if err != nil {
+				return "", nil, err
+			}
+			cost = &price
+		default:
+			return "", nil, fault.Errorf(fault.InvalidArgument, "a disk has no option %q", name).WithHint("tarn disk set ID tier=cold cost=4")
+		}
+	}
+	return tier, cost, nil
+}
+
+func parsePrice(text string) (float64, error) {
+	cost, err := strconv.ParseFloat(text, 64)
+	if err != nil || !(cost >= 0) {
+		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a price for a TB and month, such as 4 or 12.5", text)
+	}
+	return cost, nil
+}
+
+// priceText returns an amount of money, or "" for 0.
+func priceText(cost float64) string {
+	if cost == 0 {
+		return ""
+	}
+	return strconv.FormatFloat(cost, 'f', 2, 64)
+}
+
+func (a *app) diskReplace() *cobra.Command {
+	var node string
+	c := &cobra.Command{
+		Use:   "replace OLD NEW",
+		Short: "Move all data of a disk to a new disk",
+		Long: `Move all data of a disk to a new disk. Data is copied from OLD if it can be read,
+and else rebuilt from other disks. NEW is an empty directory on the new disk, or
+the id of a disk of "tarn disk list". The node keeps running.
+
+"tarn status" shows the progress. Then remove the old disk: tarn disk remove OLD`,
+		Example: "  tarn disk replace 7f3c /mnt/new\n  tarn disk replace 7f3c a04e",
+		Args:    args(cobra.ExactArgs(2)),
+	}
+	c.Flags().StringVar(&node, "node", "", "`NODE` node of the new disk (default: that of the old disk)")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return a.withClient(c.Context(), func(n *client.Client) error {
+			return n.ReplaceDisk(c.Context(), wire.ReplaceDisk{ID: args[0], By: args[1], Node: node})
+		})
+	}
+	return c
+}
+
+const rowsLost = "rows are lost"
+
+// forceFlag gives a command the flag --force, which runs force instead of the
+// command's own action. The consequence is what the command otherwise prevents.
+func (a *app) forceFlag(c *cobra.Command, consequence string, force func(context.Context, *client.Client, string) error) *cobra.Command {
+	forced := c.Flags().Bool("force", false, "proceed even if "+consequence)
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !*forced {
+			return run(c, args)
+		}
+		return a.withClient(c.Context(), func(n *client.Client) error { return force(c.Context(), n, args[0]) })
+	}
+	return c
+}
+
+func (a *app) diskChange(name, change, short, long string) *cobra.Command {
+	return &cobra.Command{
+		Use:     name + " ID",
+		Short:   short,
+		Long:    long,
+		Example: "  tarn disk " + name + " 7f3c",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.withClient(c.Context(), func(n *client.Client) error { return n.SetDisk(c.Context(), args[0], change) })
+		},
+	}
+}

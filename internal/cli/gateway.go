@@ -1,0 +1,143 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"runtime/debug"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/gateway"
+)
+
+// gatewayConfig is a gateway with the path of its access log; "": none.
+type gatewayConfig struct {
+	gateway.Config
+	accessLog string
+}
+
+func (a *app) gatewayCommand() *cobra.Command {
+	var cfg gatewayConfig
+	var memory string
+	c := &cobra.Command{
+		Use:   "gateway",
+		Short: "Serve all tables over S3 and as an Iceberg catalog",
+		Long: `Serve all tables on one port, read-only, until Ctrl-C or SIGTERM:
+
+  s3://lake/TABLE/…            the files of the mount
+  s3://lake/TABLE@VERSION/…    the files of an older version
+  http://HOST:PORT             an Iceberg REST catalog
+
+Users log in with an access token, or with its key: see "tarn token key". The
+gateway itself needs a token or a certificate with the role gateway. Any number of
+gateways may run. A node runs one itself with "tarn server --s3 HOST:PORT".`,
+		Example: `  tarn gateway
+  tarn gateway --listen :9000 --tls-cert lake.pem --tls-key lake.key \
+    --addr rack1:7460,rack2:7460 --token @gateway.token --ca ca.pem`,
+		Args: args(cobra.NoArgs),
+	}
+	f := c.Flags()
+	f.StringVar(&cfg.Listen, "listen", "127.0.0.1:9000", "`HOST:PORT` address for engines; port 0 is any free port")
+	f.StringVar(&cfg.CertFile, "tls-cert", "", "`FILE` certificate for HTTPS, in PEM; it is read again when it changes")
+	f.StringVar(&cfg.KeyFile, "tls-key", "", "`FILE` private key of that certificate")
+	f.BoolVar(&cfg.PlainHTTP, "plain-http", false, "allow HTTP without TLS beyond loopback")
+	f.StringVar(&cfg.URL, "url", "", "`URL` under which engines reach the gateway, if a proxy is in between")
+	f.StringVar(&memory, "memory-limit", "1GiB", "`SIZE` memory for the contents of files and for metadata")
+	f.StringVar(&cfg.accessLog, "access-log", "", "`FILE` to which a line of JSON is appended for each request")
+	c.RunE = func(c *cobra.Command, _ []string) (err error) {
+		cfg.MemoryBytes, err = gatewayMemory("--memory-limit", memory)
+		if err == nil {
+			err = checkAddr("--listen", cfg.Listen)
+		}
+		if err != nil {
+			return err
+		}
+		cfg.Logger, _ = a.logger("info") // the level is valid
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(cfg.MemoryBytes + programBytes))
+		return a.withClient(c.Context(), func(n *client.Client) error { return a.runGateway(c.Context(), n, cfg) })
+	}
+	return a.connectFlags(c)
+}
+
+func gatewayMemory(setting, text string) (int64, error) {
+	n, err := parseBytes(text)
+	if err == nil && n < minMemoryLimit {
+		err = fault.Errorf(fault.InvalidArgument, "%s is too little memory for a gateway", text).WithHint("use 64MiB or more")
+	}
+	if err != nil {
+		return 0, about(setting, err)
+	}
+	return n, nil
+}
+
+// addS3Flags adds the flags of a gateway in a node.
+func addS3Flags(c *cobra.Command) {
+	f := c.Flags()
+	f.String("s3", "none", "`HOST:PORT` for S3 and the Iceberg catalog, or none; see \"tarn gateway\"")
+	f.String("s3-cert", "", "`FILE` certificate for HTTPS there, in PEM; it is read again when it changes")
+	f.String("s3-key", "", "`FILE` private key of that certificate")
+	f.String("s3-plain-http", "off", "`on|off`: allow HTTP without TLS beyond loopback")
+	f.String("s3-url", "", "`URL` under which engines reach that port, if a proxy is in between")
+	f.String("s3-memory", "256MiB", "`SIZE` memory for the contents of its files, in addition to --memory-limit")
+	f.String("s3-access-log", "", "`FILE` to which a line of JSON is appended for each request")
+}
+
+// s3Settings returns the gateway of a node; nil: it has none.
+func s3Settings(get func(key string) string) (cfg *gatewayConfig, err error) {
+	if get("s3") == "none" {
+		return nil, nil
+	}
+	cfg = &gatewayConfig{gateway.Config{Listen: get("s3"), CertFile: get("s3_cert"), KeyFile: get("s3_key"), URL: get("s3_url")}, get("s3_access_log")}
+	err = checkAddr("--s3", cfg.Listen)
+	if err == nil {
+		cfg.PlainHTTP, err = isOn("s3_plain_http", get("s3_plain_http"))
+	}
+	if err == nil {
+		cfg.MemoryBytes, err = gatewayMemory("s3_memory", get("s3_memory"))
+	}
+	return cfg, err
+}
+
+// runGatewayOf runs the gateway of a node until ctx ends.
+func (a *app) runGatewayOf(ctx context.Context, node *daemon.Node, cfg gatewayConfig) error {
+	debug.SetMemoryLimit(debug.SetMemoryLimit(-1) + cfg.MemoryBytes)
+	conn, err := node.Connect()
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	lake, err := client.Dial(ctx, client.DefaultAddr, client.WithConnection(conn))
+	if err != nil {
+		return err
+	}
+	defer lake.Close()
+	return a.runGateway(ctx, lake, cfg)
+}
+
+// runGateway runs a gateway until ctx ends.
+func (a *app) runGateway(ctx context.Context, lake *client.Client, cfg gatewayConfig) error {
+	if cfg.accessLog != "" {
+		log, err := os.OpenFile(cfg.accessLog, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+		if err != nil {
+			return fault.Errorf(fault.InvalidArgument, "access log: %w", err)
+		}
+		defer log.Close()
+		cfg.AccessLog = log
+	}
+
+	g, err := gateway.Start(ctx, lake, cfg.Config)
+	if err != nil {
+		return err
+	}
+	defer g.Close()
+	fmt.Fprintf(a.out, "tarn: S3 and Iceberg at %s\n", g.URL())
+	select {
+	case err := <-g.Failed():
+		return err
+	case <-ctx.Done():
+		return nil
+	}
+}

@@ -1,0 +1,159 @@
+package cli
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+func (a *app) holdCommand() *cobra.Command {
+	c := a.connectFlags(&cobra.Command{Use: "hold", Short: "Keep rows from being removed, for a court or by law"})
+	c.AddCommand(a.holdSet(), a.holdList(), a.holdRelease())
+	return group(c)
+}
+
+func (a *app) holdSet() *cobra.Command {
+	var req wire.SetHold
+	length := ""
+	end := ""
+	c := &cobra.Command{
+		Use:   "set NAME --table TABLE",
+		Short: "Keep the rows of a table, a partition or a version",
+		Long: `Keep the rows of a table, a partition or a version. Nobody can remove them, also no
+administrator. New rows can be added, and are held as well.
+
+A hold stays until "tarn hold release". With --for or --until it also ends by
+itself, and with --locked nobody can release it before. The same command with a
+later end extends a hold. A hold never gets shorter.`,
+		Example: "  tarn hold set case-4711 --table orders --reason 'lawsuit of Miller'\n" +
+			"  tarn hold set tax-2026 --table orders --partition ordered_at_year=2026 --for 10y --locked\n" +
+			"  tarn hold set audit --table orders --version 42 --until 2033-01-01",
+		Args: args(cobra.ExactArgs(1)),
+	}
+	c.Flags().StringVar(&req.Table, "table", "", "`TABLE` whose rows are held")
+	c.Flags().StringVar(&req.Partition, "partition", "", "`PARTITION` hold only its rows, as in country=DE")
+	c.Flags().Int64Var(&req.Version, "version", 0, "`N` keep this version readable; newer ones may change")
+	c.Flags().StringVar(&length, "for", "", "`AGE` after which the hold ends, such as 90d or 7y")
+	c.Flags().StringVar(&end, "until", "", "`DATE` on which the hold ends, in UTC")
+	c.Flags().BoolVar(&req.Locked, "locked", false, "nobody can release the hold before its end")
+	c.Flags().StringVar(&req.Reason, "reason", "", "`TEXT` shown to everybody whose change is refused")
+	_ = c.MarkFlagRequired("table")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		req.Name = args[0]
+		if err := parseEnd(&req, length, end, time.Now()); err != nil {
+			return err
+		}
+		return a.withClient(c.Context(), func(n *client.Client) error {
+			h, err := n.SetHold(c.Context(), req)
+			if err == nil {
+				fmt.Fprintf(a.out, "%s holds %s\n", h.Name, heldText(h))
+			}
+			return err
+		})
+	}
+	return c
+}
+
+// parseEnd sets the end of a hold from the values of --for and --until. The node refuses both.
+func parseEnd(req *wire.SetHold, length, end string, now time.Time) (err error) {
+	if length != "" {
+		req.For, err = parseAge(length, now)
+		if err != nil {
+			return err
+		}
+	}
+	if end != "" {
+		req.Until, err = sql.ParseTime(end)
+		if err != nil {
+			return fault.Errorf(fault.InvalidArgument, "--until %q is not a date", end).WithHint("--until 2033-01-01")
+		}
+	}
+	return nil
+}
+
+// parseAge is parseSpan, also with years of the calendar, such as 7y.
+func parseAge(text string, now time.Time) (time.Duration, error) {
+	years, inYears := strings.CutSuffix(text, "y")
+	n, err := strconv.Atoi(years)
+	if inYears && err == nil && 0 < n && n <= 100 {
+		return now.AddDate(n, 0, 0).Sub(now), nil
+	}
+	return parseSpan(text)
+}
+
+// heldText says what a hold keeps, and for how long.
+func heldText(h wire.Hold) string {
+	text := "table " + h.Table
+	if h.Partition != "" {
+		text = "partition " + h.Partition + " of " + text
+	}
+	if h.Version != 0 {
+		text = fmt.Sprintf("version %d of %s", h.Version, text)
+	}
+	if h.Until.IsZero() {
+		return text + " until: tarn hold release " + h.Name
+	}
+	return text + " until " + h.Until.Format(time.RFC3339)
+}
+
+func (a *app) holdList() *cobra.Command {
+	return a.outputFlag(&cobra.Command{
+		Use:     "list",
+		Short:   "List the holds, with their reasons",
+		Example: "  tarn hold list\n  tarn hold list --output json",
+		Args:    args(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.withClient(c.Context(), func(n *client.Client) error {
+				list, err := n.Holds(c.Context())
+				if err != nil {
+					return err
+				}
+				type row = wire.Hold
+				return a.printList(
+					texts("hold", list, func(r row) string { return r.Name }),
+					texts("table", list, func(r row) string { return r.Table }),
+					texts("partition", list, func(r row) string { return r.Partition }),
+					texts("version", list, heldVersion),
+					times("until", list, func(r row) time.Time { return r.Until }),
+					flags("locked", list, func(r row) bool { return r.Locked }),
+					texts("reason", list, func(r row) string { return r.Reason }),
+					times("set", list, func(r row) time.Time { return r.Set }),
+					texts("by", list, func(r row) string { return r.By }),
+				)
+			})
+		},
+	})
+}
+
+// heldVersion returns the version that a hold keeps, or "".
+func heldVersion(h wire.Hold) string {
+	if h.Version == 0 {
+		return ""
+	}
+	return strconv.FormatInt(h.Version, 10)
+}
+
+func (a *app) holdRelease() *cobra.Command {
+	return &cobra.Command{
+		Use:     "release NAME",
+		Short:   "End a hold, unless it is locked",
+		Example: "  tarn hold release case-4711",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.withClient(c.Context(), func(n *client.Client) error {
+				err := n.ReleaseHold(c.Context(), args[0])
+				if err == nil {
+					fmt.Fprintf(a.out, "%s is released\n", args[0])
+				}
+				return err
+			})
+		},
+	}
+}

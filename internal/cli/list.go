@@ -1,0 +1,159 @@
+package cli
+
+import (
+	"encoding/json"
+	"io"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/internal/files/sink"
+)
+
+// column is one column of a list that a command prints.
+type column struct {
+	name   string
+	values arrow.Array
+	old    string // its name before 1.0, if it had another
+}
+
+// formerly sets the name that a column had before 1.0.
+func (c column) formerly(old string) column {
+	c.old = old
+	return c
+}
+
+// texts makes a column of strings; an empty one is null.
+func texts[R any](name string, rows []R, value func(R) string) column {
+	b := array.NewStringBuilder(memory.DefaultAllocator)
+	for _, r := range rows {
+		if s := value(r); s != "" {
+			b.Append(s)
+		} else {
+			b.AppendNull()
+		}
+	}
+	return column{name: name, values: b.NewArray()}
+}
+
+func numbers[R any](name string, rows []R, value func(R) int64) column {
+	b := array.NewInt64Builder(memory.DefaultAllocator)
+	for _, r := range rows {
+		b.Append(value(r))
+	}
+	return column{name: name, values: b.NewArray()}
+}
+
+// amounts makes a column of money, in hundredths.
+func amounts[R any](name string, rows []R, value func(R) float64) column {
+	b := array.NewFloat64Builder(memory.DefaultAllocator)
+	for _, r := range rows {
+		b.Append(math.Round(value(r)*100) / 100)
+	}
+	return column{name: name, values: b.NewArray()}
+}
+
+func flags[R any](name string, rows []R, value func(R) bool) column {
+	b := array.NewBooleanBuilder(memory.DefaultAllocator)
+	for _, r := range rows {
+		b.Append(value(r))
+	}
+	return column{name: name, values: b.NewArray()}
+}
+
+// times makes a column of timestamps in UTC; a zero time is null.
+func times[R any](name string, rows []R, value func(R) time.Time) column {
+	b := array.NewTimestampBuilder(memory.DefaultAllocator, &arrow.TimestampType{Unit: arrow.Millisecond, TimeZone: "UTC"})
+	for _, r := range rows {
+		if t := value(r); !t.IsZero() {
+			b.Append(arrow.Timestamp(t.UnixMilli()))
+		} else {
+			b.AppendNull()
+		}
+	}
+	return column{name: name, values: b.NewArray()}
+}
+
+// withOldNames gives renamed columns their old name, and adds them with the new
+// one at the end, because scripts may read columns by name or by position.
+func withOldNames(columns []column) []column {
+	all := slices.Clone(columns)
+	for i, c := range columns {
+		if c.old != "" {
+			all[i].name = c.old
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// printList writes columns in the format of --output.
+func (a *app) printList(columns ...column) error {
+	if a.output != "table" {
+		columns = withOldNames(columns)
+	}
+	s, batch := listOf(columns...)
+	_, err := a.printRows(s, one(batch), all)
+	return err
+}
+
+// listOf returns columns as a batch with its schema.
+func listOf(columns ...column) (*arrow.Schema, arrow.RecordBatch) {
+	fields := make([]arrow.Field, len(columns))
+	values := make([]arrow.Array, len(columns))
+	for i, c := range columns {
+		fields[i] = arrow.Field{Name: c.name, Type: c.values.DataType(), Nullable: true}
+		values[i] = c.values
+	}
+	s := arrow.NewSchema(fields, nil)
+	return s, array.NewRecordBatch(s, values, int64(values[0].Len()))
+}
+
+// one is the sequence of a single batch.
+func one(batch arrow.RecordBatch) iter.Seq2[arrow.RecordBatch, error] {
+	return func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) }
+}
+
+// pair is one property of what a command describes.
+type pair struct{ name, value string }
+
+// printPairs writes names and values in two columns, and leaves out empty values.
+// Values may have control characters, because some come from other machines.
+func (a *app) printPairs(pairs []pair) error {
+	pairs = slices.DeleteFunc(pairs, func(p pair) bool { return p.value == "" })
+	for i := range pairs {
+		pairs[i].value = sink.Printable(pairs[i].value)
+	}
+	_, err := io.WriteString(a.out, a.aligned(pairs, 2))
+	return err
+}
+
+// printWrapped writes a line. On a narrow terminal it continues indented.
+func (a *app) printWrapped(text string) error {
+	const indent = "  "
+	if a.outWidth == 0 {
+		return a.printLine("%s", text)
+	}
+	lines := sink.Wrap(text, max(a.outWidth-len(indent), 20))
+	return a.printLine("%s", strings.Join(lines, "\n"+indent))
+}
+
+// printMessage writes a message of the node as JSON with --output json or ndjson,
+// and else calls text.
+func (a *app) printMessage(message any, text func() error) error {
+	switch a.output {
+	case "json", "ndjson":
+		e := json.NewEncoder(a.dataOut())
+		e.SetEscapeHTML(false) // plans have > and &
+		if a.output == "json" {
+			e.SetIndent("", "  ")
+		}
+		return e.Encode(message)
+	}
+	return text()
+}

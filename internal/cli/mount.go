@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"runtime/debug"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/fuse"
+	"github.com/tarnlake/tarn/fuse/service"
+)
+
+// programBytes is the memory that a mount may use beyond --memory-limit before the garbage collector works harder.
+const programBytes = 40 << 20
+
+func (a *app) mountCommand() *cobra.Command {
+	var opts fuse.Options
+	var memory string
+	var ingest, background bool
+	var logFile string
+	c := &cobra.Command{
+		Use:   "mount DIR",
+		Short: "Show all tables as read-only files",
+		Long: `Show all tables as read-only files in DIR:
+
+  DIR/TABLE/COLUMN=VALUE/part-….parquet
+  DIR/.csv/TABLE/…/part-….csv            the same rows as CSV
+  DIR/.ndjson/TABLE/…/part-….ndjson      the same rows as NDJSON
+  DIR/.arrow/TABLE/…/part-….arrow        the same rows as Arrow IPC
+  DIR/.at/VERSION/… and DIR/.at/TIME/…   all of these as they were
+  DIR/.status                            the state of the mount
+
+With --ingest, a file that is written to DIR/.ingest/TABLE/ is loaded into that
+table, once. Then NAME.done or NAME.rejected appears there.
+
+The command runs until Ctrl-C or "tarn umount DIR". With --background, it returns
+when the mount is ready.`,
+		Example: `  tarn mount ./mnt
+  duckdb -c "SELECT count(*) FROM read_parquet('mnt/orders/**/*.parquet')"
+  tarn umount ./mnt
+  tarn mount ./mnt --ingest --background
+  cp may.csv mnt/.ingest/orders/`,
+		Args:              args(cobra.ExactArgs(1)),
+		ValidArgsFunction: completeDirs,
+	}
+	f := c.Flags()
+	f.StringVar(&opts.CacheDir, "cache-dir", "", "`DIR` directory for measured sizes and for the drop box (default: tarn/mount in your cache directory)")
+	f.StringVar(&memory, "memory-limit", "256MiB", "`SIZE` memory for the contents of files")
+	f.BoolVar(&opts.AllowOther, "allow-other", false, "let other users read the files, too")
+	f.String("cache-size", "", "")
+	_ = f.MarkDeprecated("cache-size", "because files are no longer cached on disk; --memory-limit bounds the memory")
+	f.BoolVar(&ingest, "ingest", false, "load files that you write to DIR/.ingest/TABLE/")
+	f.BoolVar(&background, "background", false, "return when the mount is ready, and keep it running")
+	f.StringVar(&logFile, "log-file", "", "`FILE` log of a mount in the background (default: in ~/.local/state/tarn)")
+	_ = c.MarkFlagDirname("cache-dir")
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		opts.MemoryBytes, err = parseBytes(memory)
+		if err != nil {
+			return about("--memory-limit", err)
+		}
+		if background {
+			return a.mountInBackground(c, args[0], cmp.Or(logFile, service.DefaultLog(args[0])))
+		}
+		if logFile != "" {
+			return fault.Errorf(fault.InvalidArgument, "--log-file is only for a mount in the background").WithHint("add --background, or redirect standard error")
+		}
+		return a.mount(c.Context(), args[0], opts, ingest)
+	}
+	c.AddCommand(a.mountListCommand())
+	return a.connectFlags(c)
+}
+
+// mount serves a mount until it ends.
+func (a *app) mount(ctx context.Context, dir string, opts fuse.Options, ingest bool) error {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(opts.MemoryBytes + programBytes))
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and the limit bounds it
+	supervisor := service.FindSupervisor(a.getenv)
+	opts.Logger = slog.New(slog.NewTextHandler(a.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	err := a.withClient(ctx, func(n *client.Client) error {
+		opts.Addr = n.Addr()
+		if ingest {
+			opts.Ingest = n
+		}
+		m, err := fuse.Mount(ctx, dir, n, opts) // ends with the context
+		if err != nil {
+			return err
+		}
+		if err := supervisor.Ready(); err != nil {
+			return errors.Join(err, m.Unmount())
+		}
+		fmt.Fprintf(a.out, "tarn: the lake at %s is mounted at %s; end it with Ctrl-C or: tarn umount %s\n", n.Addr(), dir, dir)
+		return m.Wait()
+	})
+	supervisor.Failed(err)
+	return err
+}
+
+// mountInBackground runs the command c again, in a process of its own.
+func (a *app) mountInBackground(c *cobra.Command, dir, log string) error {
+	flags := service.FlagArgs(c.Flags(), "background", "log-file")
+	pid, err := service.Start(c.Context(), slices.Concat([]string{"mount"}, flags, []string{"--", dir}), log)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(a.out, "tarn: the lake at %s is mounted at %s by process %d; its log is %s; end it with: tarn umount %[2]s\n", a.addr, dir, pid, log)
+	return nil
+}
+
+// mountHelperCommand is what mount(8) runs; see service.Args.
+func (a *app) mountHelperCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:     service.HelperCommand + " ADDR DIR",
+		Short:   "Mount for mount(8) and fstab",
+		Example: "  mount -t fuse.tarn 127.0.0.1:7460 /mnt/lake -o allow_other",
+		Hidden:  true,
+		Args:    args(cobra.ExactArgs(2)),
+	}
+	f := c.Flags()
+	options := f.StringArrayP("options", "o", nil, "`OPTION,…` flags of tarn mount, without dashes")
+	sloppy := f.BoolP("sloppy", "s", false, "ignore unknown options")
+	fake := f.BoolP("fake", "f", false, "only check the options")
+	verbose := f.BoolP("verbose", "v", false, "print the process and its log")
+	f.BoolP("no-mtab", "n", false, "has no effect")
+	f.StringP("type", "t", "", "`TYPE` has no effect")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		mount := a.mountCommand()
+		mount.SetContext(c.Context())
+		if err := errors.Join(mount.ParseFlags([]string{"--background", "--addr", args[0]}), service.SetOptions(mount.Flags(), *options, *sloppy)); err != nil {
+			return err
+		}
+
+		// mount -a cannot tell that a line of fstab is mounted, because the kernel shows another source.
+		if m, found := fuse.MountAt(args[1]); *fake || found && m.Addr == args[0] && m.State != fuse.Dead {
+			return nil
+		}
+		if !*verbose {
+			a.out = io.Discard
+		}
+		return mount.RunE(mount, args[1:])
+	}
+	return c
+}
+
+func (a *app) mountListCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "list",
+		Short: "List the mounts of this machine",
+		Long: `List the mounts of this machine, without accessing them. The states are:
+
+  running   the mount works, as far as its cluster does
+  stopped   its process is stopped by a signal; every access waits
+  dead      its process has ended; "tarn umount DIR" or a new mount removes it`,
+		Example: "  tarn mount list",
+		Args:    args(cobra.NoArgs),
+	}
+	c.RunE = func(*cobra.Command, []string) error {
+		mounts, err := fuse.Mounts()
+		if err != nil {
+			return err
+		}
+		return a.printList(
+			texts("directory", mounts, func(m fuse.Info) string { return m.Dir }),
+			texts("address", mounts, func(m fuse.Info) string { return m.Addr }),
+			numbers("pid", mounts, func(m fuse.Info) int64 { return int64(m.PID) }),
+			texts("state", mounts, func(m fuse.Info) string { return m.State }),
+		)
+	}
+	return a.outputFlag(c)
+}
+
+func (a *app) umountCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:               "umount DIR",
+		Aliases:           []string{"unmount"},
+		Short:             "End a mount",
+		Example:           "  tarn umount ./mnt",
+		Args:              args(cobra.ExactArgs(1)),
+		ValidArgsFunction: completeDirs,
+		RunE:              func(_ *cobra.Command, args []string) error { return fuse.Unmount(args[0]) },
+	}
+}
+
+func completeDirs(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	return nil, cobra.ShellCompDirectiveFilterDirs
+}

@@ -1,0 +1,158 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func (a *app) statusCommand() *cobra.Command {
+	return a.connectFlags(a.reportFlag(&cobra.Command{
+		Use:   "status",
+		Short: "Show the health of the cluster, and what to do next",
+		Long: `Show the health of the cluster: which failures it survives now, what is being
+repaired and how long that takes, what is wrong, and what to do about it.
+
+Scripts use --output json. The field "level" is ok, busy, warning or danger.`,
+		Example: "  tarn status\n  tarn status --output json | jq .health.level",
+		Args:    args(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.withClient(c.Context(), func(n *client.Client) error { return a.status(c, n) })
+		},
+	}))
+}
+
+func (a *app) status(c *cobra.Command, n *client.Client) error {
+	s, err := n.Status(c.Context())
+	if err != nil {
+		return err
+	}
+	return a.printMessage(s, func() error { return a.printPairs(statusPairs(s, n.Addr(), time.Now())) })
+}
+
+// maxProblems is how many problems a status lists; the worst come first.
+const maxProblems = 5
+
+// statusPairs returns the lines of tarn status: health, problems and the next command first.
+func statusPairs(s wire.Status, addr string, now time.Time) []pair {
+	pairs := []pair{
+		{"health", s.Health.Level},
+		{"rows", s.Redundancy},
+	}
+	if s.Health.Survives.Disks == 0 && len(s.Health.Risk) > 0 {
+		pairs = append(pairs, pair{"", s.Health.NextLoss})
+	}
+	pairs = append(pairs, pair{"writing", s.Health.Writing})
+	pairs = append(pairs, problemPairs(s.Health, now)...)
+	pairs = append(pairs, section("doing", s.Health.Work, workText)...)
+	return append(pairs,
+		pair{"tables", fmt.Sprint(s.Tables)},
+		pair{"node", nodeText(s, addr, now)},
+		pair{"version", fmt.Sprintf("%s; the cluster uses protocol %d", s.Version, s.Protocol)},
+		pair{"cluster", s.Cluster},
+		pair{"votes", votesText(s.Health.Votes)},
+	)
+}
+
+// problemPairs lists the worst problems, and the one thing to do next.
+func problemPairs(h wire.Health, now time.Time) []pair {
+	if len(h.Problems) == 0 {
+		return nil
+	}
+	listed := h.Problems[:min(len(h.Problems), maxProblems)]
+	pairs := section("wrong", listed, func(p wire.Problem) string { return p.Text + ago(p.Since, now) })
+	if more := len(h.Problems) - len(listed); more > 0 {
+		pairs = append(pairs, pair{"", fmt.Sprintf("and %d more: tarn status --output json", more)})
+	}
+	return append(pairs, pair{"next", cmp.Or(h.Next, h.Problems[0].Next)})
+}
+
+// nodeText describes the node that answers.
+func nodeText(s wire.Status, addr string, now time.Time) string {
+	ready := "ready"
+	if !s.Ready {
+		ready = "not ready"
+	}
+	if strings.Contains(addr, ",") {
+		addr = "one of " + addr
+	}
+	return fmt.Sprintf("%s at %s, %s, up %s", s.Node, addr, ready, now.Sub(s.Started).Round(time.Second))
+}
+
+// section returns one pair for each item of a list. Only the first has the name.
+func section[T any](name string, list []T, text func(T) string) (pairs []pair) {
+	for i, one := range list {
+		pairs = append(pairs, pair{label(name, i), text(one)})
+	}
+	return pairs
+}
+
+func label(name string, i int) string {
+	if i > 0 {
+		return ""
+	}
+	return name
+}
+
+func votesText(v wire.Votes) string {
+	switch {
+	case v.Voters == 0:
+		return ""
+	case v.Leader == "":
+		return fmt.Sprintf("%d of %d up, and no leader is known", v.Up, v.Voters)
+	}
+	return fmt.Sprintf("%d of %d up, %s leads", v.Up, v.Voters, v.Leader)
+}
+
+// workText describes the progress of one kind of work.
+func workText(w wire.Work) string {
+	text := fmt.Sprintf("%s: %s", w.Kind, fault.Count(w.Count, workUnits[w.Kind]))
+	if w.Bytes > 0 {
+		text += fmt.Sprintf(", %s left", byteText(w.Bytes))
+	}
+	if w.Waiting > 0 {
+		text += fmt.Sprintf(", %d waiting for their disk or node", w.Waiting)
+	}
+	if w.Rate > 0 {
+		text += fmt.Sprintf(", %s/s", byteText(w.Rate))
+	}
+	if w.Seconds > 0 {
+		text += ", about " + (time.Duration(w.Seconds) * time.Second).String()
+	}
+	return text
+}
+
+var workUnits = map[string]string{
+	wire.WorkRebuild: "shard", wire.WorkReplace: "shard", wire.WorkDrain: "shard", wire.WorkRebalance: "shard", wire.WorkScrub: "disk", wire.WorkMerge: "fresh segment",
+}
+
+// ago describes how long something has lasted.
+func ago(since, now time.Time) string {
+	if since.IsZero() {
+		return ""
+	}
+	return fmt.Sprintf(", since %s (%s)", since.UTC().Format(time.DateTime), now.Sub(since).Round(time.Second))
+}
+
+func (a *app) versionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "version",
+		Short:   "Print the version of tarn",
+		Example: "  tarn version",
+		Args:    args(cobra.NoArgs),
+		RunE: func(*cobra.Command, []string) error {
+			return a.printLine("%s", versionText())
+		},
+	}
+}
+
+func versionText() string {
+	return fmt.Sprintf("tarn %s (%s, %s/%s)", buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+}

@@ -1,0 +1,68 @@
+package source
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/tarnlake/tarn/internal/files/source/dialect"
+)
+
+type field = dialect.Field
+
+// splitter splits a stream into CSV rows.
+type splitter struct {
+	dialect.Splitter
+	w          *window
+	line       int64  // of the next row
+	start      int64  // of the row that row returned last
+	raw        []byte // the row as it stands, without its line end
+	consumedBy int    // bytes of the last row
+	comments   *atomic.Int64
+}
+
+func newSplitter(w *window, d dialect.Dialect) *splitter {
+	return &splitter{Splitter: dialect.Splitter{Dialect: d, Strict: true}, w: w, line: max(1, d.Line)}
+}
+
+// row returns the next row, io.EOF after the last one, or a dialect.Broken. The fields are valid until the
+// next call.
+func (s *splitter) row() ([]field, error) {
+	for {
+		n, err := s.Split(s.w.rest(), s.w.eof)
+		if err == dialect.ErrMore {
+			failed := s.w.more()
+			if failed == nil {
+				continue
+			}
+			if errors.As(failed, new(errTooLong)) {
+				n, err = s.Incomplete(s.w.rest())
+			}
+			if err == dialect.ErrMore {
+				return nil, fmt.Errorf("line %d: row: %w", s.line, failed)
+			}
+		}
+		s.take(n)
+		if err != dialect.ErrComment {
+			return s.Fields, err
+		}
+		if s.GuessedComment && s.comments != nil {
+			s.comments.Add(1)
+		}
+	}
+}
+
+// take consumes the n bytes of a row.
+func (s *splitter) take(n int) {
+	used := s.w.rest()[:n]
+	s.start = s.line
+	s.raw = trimEOL(used)
+	s.line += int64(bytes.Count(used, newline))
+	s.w.pos += n
+	s.consumedBy = n
+}
+
+var newline = []byte{'\n'}
+
+func trimEOL(line []byte) []byte { return dialect.TrimEOL(line) }

@@ -1,0 +1,241 @@
+package source
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/parquet"
+	"github.com/apache/arrow-go/v18/parquet/file"
+	"github.com/apache/arrow-go/v18/parquet/pqarrow"
+	pqschema "github.com/apache/arrow-go/v18/parquet/schema"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/files/source/thrift"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// parquetReader reads one row group after the other. It has only one page of each column and one batch of
+// rows in memory.
+type parquetReader struct {
+	at      io.ReaderAt
+	file    *file.Reader
+	columns []*pqarrow.ColumnReader
+	remedy  []remedy      // of each column
+	schema  *arrow.Schema // of the columns, remedied
+	total   int64         // rows, as the row groups say
+	conform *conformer
+	done    int64 // rows handed out
+	checked int   // row groups whose checksums are verified
+	ahead   int64 // rows in them
+	batch   int64
+	mem     *wire.Budget
+}
+
+// maxParquetRows is the largest number of rows in a batch. Batches of large rows have fewer, according to the
+// sizes in the footer.
+const maxParquetRows = 8192
+
+func (s *Source) startParquet(opts Options) error {
+	at, size, err := s.in.randomAccess()
+	if err != nil {
+		return err
+	}
+	at, err = thrift.WithKnownTypes(at, size)
+	if err != nil {
+		return err
+	}
+	budget := wire.NewBudget(wire.MaxBatchMemory)
+	props := parquet.NewReaderProperties(budget)
+	props.BufferedStreamEnabled = true
+	pf, err := file.NewParquetReader(io.NewSectionReader(at, 0, size), file.WithReadProps(props))
+	if err != nil {
+		return err
+	}
+	r := &parquetReader{at: at, file: pf, batch: min(parquetBatch(pf), int64(opts.BatchRows)), mem: budget}
+	s.rows = r
+	if err := touchChunks(pf, size); err != nil {
+		return err
+	}
+	r.remedy, err = remedyTypes(pf)
+	if err != nil {
+		return err
+	}
+	fr, err := pqarrow.NewFileReader(pf, pqarrow.ArrowReadProperties{BatchSize: r.batch}, budget)
+	if err != nil {
+		return s.badParquetColumn(pf, err)
+	}
+	fileSchema, err := fr.Schema()
+	if err != nil {
+		return err
+	}
+	s.chooseUnits(fr, r.remedy, r.batch, opts)
+	remedyNested(fileSchema, r.remedy)
+	r.conform, err = s.conformTo(remedied(fileSchema, r.remedy), opts)
+	if err != nil {
+		return err
+	}
+	r.conform.mem = budget
+	r.columns, fileSchema, err = fr.GetFieldReaders(s.ctx, upTo(pf.MetaData().Schema.NumColumns()), upTo(pf.NumRowGroups()))
+	if err != nil {
+		return err
+	}
+	r.schema = remedied(fileSchema, r.remedy)
+	for g := range pf.NumRowGroups() {
+		r.total += pf.MetaData().RowGroup(g).NumRows()
+	}
+	if said := pf.NumRows(); said < 0 || said > 0 && r.total == 0 { // some writers say 0 of files with rows
+		return fmt.Errorf("the footer says %d rows; the row groups have %d", said, r.total)
+	}
+	return nil
+}
+
+func upTo(n int) []int {
+	out := make([]int, n)
+	for i := range out {
+		out[i] = i
+	}
+	return out
+}
+
+// badParquetColumn returns the column that the library cannot read.
+func (s *Source) badParquetColumn(pf *file.Reader, err error) error {
+	root := pf.MetaData().Schema.Root()
+	for i := range root.NumFields() {
+		field := root.Field(i)
+		one, groupErr := pqschema.NewGroupNode("schema", parquet.Repetitions.Required, pqschema.FieldList{field}, -1)
+		if groupErr != nil {
+			continue
+		}
+		if _, err := pqarrow.FromParquet(pqschema.NewSchema(one), nil, nil); err != nil {
+			return fault.Errorf(fault.Unsupported, "%s: column %q (%s): %w", s.name, field.Name(), parquetTypeText(field), err).
+				WithHint("omit the column, or write it as another type")
+		}
+	}
+	return err
+}
+
+// parquetTypeText returns the type of a column in the terms of Parquet.
+func parquetTypeText(n pqschema.Node) string {
+	if logical := n.LogicalType(); logical != nil && !logical.IsNone() {
+		return logical.String()
+	}
+	if p, ok := n.(*pqschema.PrimitiveNode); ok {
+		return p.PhysicalType().String()
+	}
+	return "group"
+}
+
+// parquetBatch returns the number of rows in a batch, according to the sizes in the footer.
+func parquetBatch(pf *file.Reader) int64 {
+	batch := int64(maxParquetRows)
+	for i := range pf.NumRowGroups() {
+		group := pf.MetaData().RowGroup(i)
+		rows := group.NumRows()
+		size := group.TotalByteSize()
+		if rows > 0 && size/rows > 0 {
+			batch = min(batch, batchBytes/(size/rows))
+		}
+	}
+	return max(1, batch)
+}
+
+// touchChunks reads the metadata of all column chunks. The library panics if it is damaged, and later reads
+// it in goroutines in which the panic could not be recovered.
+func touchChunks(pf *file.Reader, size int64) error {
+	columns := pf.MetaData().Schema.NumColumns()
+	for g := range pf.NumRowGroups() {
+		group := pf.MetaData().RowGroup(g)
+		if group.NumRows() < 0 {
+			return fmt.Errorf("row group %d has %d rows", g, group.NumRows())
+		}
+		if group.NumColumns() != columns {
+			return fmt.Errorf("row group %d has %d columns; the schema has %d", g, group.NumColumns(), columns)
+		}
+		for c := range columns {
+			chunk, err := group.ColumnChunk(c)
+			if err != nil {
+				return fmt.Errorf("row group %d, column %q: %w", g, pf.MetaData().Schema.Column(c).Path(), err)
+			}
+			if start, length := thrift.ChunkRange(chunk); start < 0 || length < 0 || start+length > size || start+length < start {
+				return fmt.Errorf("row group %d, column %q: bytes %d to %d are outside the file", g, chunk.PathInSchema(), start, start+length)
+			}
+			if _, err := pf.RowGroup(g).GetColumnPageReader(c); err != nil {
+				return fmt.Errorf("row group %d, column %q (%s): %w", g, chunk.PathInSchema(), chunk.Type(), err)
+			}
+		}
+	}
+	return nil
+}
+
+func (r *parquetReader) close() error {
+	for _, c := range r.columns {
+		c.Release()
+	}
+	return r.file.Close()
+}
+
+func (r *parquetReader) next() (arrow.RecordBatch, error) {
+	if r.done == r.total {
+		return nil, io.EOF
+	}
+	if err := r.verifyAhead(); err != nil {
+		return nil, err
+	}
+	r.mem.Renew()
+	cols := make([]arrow.Array, len(r.columns))
+	for i, c := range r.columns {
+		var err error
+		cols[i], err = r.column(c)
+		if err == nil && r.remedy[i].cast != nil {
+			cols[i], err = r.remedy[i].cast(cols[i])
+		}
+		if err != nil {
+			return nil, fmt.Errorf("column %q (%s), from row %d: %w", r.schema.Field(i).Name, r.schema.Field(i).Type, r.done+1, err)
+		}
+	}
+	rows := int64(cols[0].Len())
+	first := r.done + 1
+	r.done += rows
+	return r.conform.conform(array.NewRecordBatch(r.schema, cols, rows), first)
+}
+
+// column reads the next rows of one column.
+func (r *parquetReader) column(c *pqarrow.ColumnReader) (arrow.Array, error) {
+	want := min(r.batch, r.total-r.done)
+	chunks, err := c.NextBatch(want)
+	if err != nil {
+		return nil, err
+	}
+	if int64(chunks.Len()) != want {
+		return nil, fmt.Errorf("has %d values instead of %d", chunks.Len(), want)
+	}
+	a := chunks.Chunk(0)
+	if len(chunks.Chunks()) > 1 {
+		a, err = array.Concatenate(chunks.Chunks(), r.mem)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return a, array.ValidateFull(schema.WithNullBuffers(a)) // levels of a damaged file may make lists that point nowhere
+}
+
+// verifyAhead verifies the pages of each row group before its first row is read.
+func (r *parquetReader) verifyAhead() error {
+	for r.checked < r.file.NumRowGroups() && r.ahead < r.done+r.batch {
+		group := r.file.MetaData().RowGroup(r.checked)
+		for c := range group.NumColumns() {
+			chunk, err := group.ColumnChunk(c)
+			if err != nil {
+				return err
+			}
+			if err := thrift.VerifyPages(r.at, chunk); err != nil {
+				return fmt.Errorf("row group %d, column %q: %w", r.checked, chunk.PathInSchema(), err)
+			}
+		}
+		r.checked++
+		r.ahead += group.NumRows()
+	}
+	return nil
+}
