@@ -3,7 +3,7 @@ package catalog
 import (
 	"fmt"
 
-	"github.com/tidwall/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 )
 
 // takeStorage reads a record about nodes, disks, groups or stripes.
@@ -60,7 +60,7 @@ func (d *decoder) takeGroup(g Group) error {
 		seen[slot.From] = true
 	}
 
-	entry := &group{Group: g, stripes: new(btree.Set[SegmentID]), missing: make([]int, len(g.Slots))}
+	entry := &group{Group: g, stripes: immutable.NewMap[SegmentID, struct{}](), missing: make([]int, len(g.Slots))}
 	if _, twice := d.s.groups.Set(g.ID, entry); twice {
 		return fmt.Errorf("group %d is a duplicate", g.ID)
 	}
@@ -103,10 +103,10 @@ func (d *decoder) takeStripe(r stripeRecord) error {
 	}
 
 	if r.Missing != 0 {
-		d.s.incomplete.Insert(r.ID)
+		d.s.incomplete.Set(r.ID, struct{}{})
 	}
 
-	g.stripes.Insert(r.ID)
+	g.stripes.Set(r.ID, struct{}{})
 	g.bytes += st.slotBytes()
 	g.data += st.dataBytes()
 	d.s.stripes.Set(r.ID, st)

@@ -3,10 +3,10 @@ package catalog
 import (
 	"slices"
 
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
-	"github.com/tidwall/btree"
 )
 
 // setGroup creates a placement group, or changes its disks. A shard on the old disk of a slot is
@@ -21,7 +21,7 @@ func (s *State) setGroup(c SetGroup) (Result, error) {
 	if there {
 		g = s.editGroup(c.ID)
 	} else {
-		g = &group{Group: Group{ID: c.ID, Tier: c.Tier}, stripes: new(btree.Set[SegmentID])}
+		g = &group{Group: Group{ID: c.ID, Tier: c.Tier}, stripes: immutable.NewMap[SegmentID, struct{}]()}
 		edit(&s.groups).Set(g.ID, g)
 	}
 
@@ -162,7 +162,7 @@ func (s *State) finishMove(g *group, i int) {
 
 // eachStripe changes every stripe of the group that uses the slot.
 func (s *State) eachStripe(g *group, slot int, change func(*stripe)) {
-	g.stripes.Scan(func(id SegmentID) bool {
+	g.stripes.Scan(func(id SegmentID, _ struct{}) bool {
 		if st, _ := s.stripes.Get(id); st.used(g.Scheme).Has(slot) {
 			s.change(g, st, change)
 		}
@@ -197,7 +197,7 @@ func (s *State) markDiskMissing(id string) {
 // groupsOn returns the groups with a slot on the disk, or moving away from it.
 func (s *State) groupsOn(disk string) []*group {
 	var on []*group
-	for _, g := range values(s.groups) {
+	for _, g := range s.groups.Values() {
 		if slices.ContainsFunc(g.Slots, func(s Slot) bool { return s.Disk == disk || s.From == disk }) {
 			on = append(on, g)
 		}
@@ -208,7 +208,7 @@ func (s *State) groupsOn(disk string) []*group {
 // Groups returns all placement groups, ordered by id. Do not change their slots, which are shared.
 func (s *State) Groups() []Group {
 	all := make([]Group, 0, s.groups.Len())
-	for _, g := range values(s.groups) {
+	for _, g := range s.groups.Values() {
 		all = append(all, g.Group)
 	}
 	return all
@@ -244,5 +244,5 @@ func (s *State) GroupData(id GroupID) int64 {
 
 // HasGarbage reports whether files of deleted stripes may still be on the disks of a group.
 func (s *State) HasGarbage(id GroupID) bool {
-	return slices.ContainsFunc(values(s.garbage), func(d *garbageStripe) bool { return d.Group == id })
+	return slices.ContainsFunc(s.garbage.Values(), func(d *garbageStripe) bool { return d.Group == id })
 }

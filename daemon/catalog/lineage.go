@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 )
 
 // Recovery records that the catalog was restored from the files of one node, because the majority
@@ -58,7 +58,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	last := max(s.lastEpoch, seen)
 	next.lastEpoch = last + min(reservedEpochs, math.MaxUint32-last)
 	next.lastTable += reservedTables
-	next.open = new(btree.Map[Epoch, *epoch])
+	next.open = immutable.NewMap[Epoch, *epoch]()
 	next.recovery = Recovery{
 		Number: s.recovery.Number + 1, ID: id, Node: node, Time: next.time,
 		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.lastEpoch}),

@@ -153,7 +153,7 @@ func (s *State) location(st *stripe, slot int) Location {
 
 // Incomplete calls f for every stripe with missing shards, ordered by id, until f returns false.
 func (s *State) Incomplete(f func(Location) bool) {
-	s.incomplete.Scan(func(id SegmentID) bool {
+	s.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
 		st, _ := s.stripes.Get(id)
 		return f(s.location(st, 0))
 	})
@@ -166,10 +166,11 @@ func (s *State) Stripes(id GroupID, from SegmentID, f func(Location) bool) {
 	if !ok {
 		return
 	}
-	g.stripes.Ascend(from, func(id SegmentID) bool {
-		st, _ := s.stripes.Get(id)
-		return f(s.location(st, 0))
-	})
+	for id := range g.stripes.From(from) {
+		if st, _ := s.stripes.Get(id); !f(s.location(st, 0)) {
+			return
+		}
+	}
 }
 
 // GarbageStripe is a stripe that no version refers to, with the slots whose files may still exist.
@@ -184,7 +185,7 @@ type GarbageStripe struct {
 // id.
 func (s *State) Garbage() []GarbageStripe {
 	all := make([]GarbageStripe, 0, s.garbage.Len())
-	for _, d := range values(s.garbage) {
+	for _, d := range s.garbage.Values() {
 		g, _ := s.groups.Get(d.Group)
 		all = append(all, GarbageStripe{&d.Stripe, g.Group, d.slots, d.replaced})
 	}

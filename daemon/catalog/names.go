@@ -61,8 +61,16 @@ func (s *State) in(schemaName string) []string {
 		}
 		return true
 	}
-	s.names.Ascend(prefix, func(name string, _ TableID) bool { return add(name) })
-	s.views.Ascend(prefix, func(name string, _ *wire.View) bool { return add(name) })
+	for name := range s.names.From(prefix) {
+		if !add(name) {
+			break
+		}
+	}
+	for name := range s.views.From(prefix) {
+		if !add(name) {
+			break
+		}
+	}
 	return found
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
-	"github.com/tidwall/btree"
 )
 
 // registerNode adds a node, or updates what is known of it. The node is up from then on, and so are
@@ -323,13 +322,13 @@ func (s *State) nodeNamed(name string) *Node {
 }
 
 // Nodes returns all nodes, ordered by id. Do not change them, because they are shared.
-func (s *State) Nodes() []*Node { return values(s.nodes) }
+func (s *State) Nodes() []*Node { return s.nodes.Values() }
 
 // Node returns a node. Do not change it, because it is shared.
 func (s *State) Node(id string) (*Node, bool) { return s.nodes.Get(id) }
 
 // Disks returns all disks, ordered by id. Do not change them, because they are shared.
-func (s *State) Disks() []*Disk { return values(s.disks) }
+func (s *State) Disks() []*Disk { return s.disks.Values() }
 
 // Disk returns a disk. Do not change it, because it is shared.
 func (s *State) Disk(id string) (*Disk, bool) { return s.disks.Get(id) }
@@ -353,15 +352,6 @@ func (s *State) disksOf(node string) []*Disk {
 func (s *State) diskHolds(id string) bool {
 	d, ok := s.disks.Get(id)
 	return ok && (d.State != DiskLost || failpoint.On(failpoint.CountLostDisk))
-}
-
-func values[K string | SegmentID | GroupID, V any](m *btree.Map[K, V]) []V {
-	all := make([]V, 0, m.Len())
-	m.Scan(func(_ K, v V) bool {
-		all = append(all, v)
-		return true
-	})
-	return all
 }
 
 func (st DiskState) known() bool {

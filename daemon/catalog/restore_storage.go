@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/tiering"
-	"github.com/tidwall/btree"
 )
 
 // checkFound validates a stripe, because file contents cannot be trusted.
@@ -61,7 +61,7 @@ func (s *State) storeFound(f FoundStripe, live int) {
 	g := s.editGroup(s.groupFor(f))
 	st := &stripe{Stripe: f.Stripe, live: live}
 	st.Group = g.ID
-	g.stripes.Insert(st.ID)
+	g.stripes.Set(st.ID, struct{}{})
 	g.bytes += st.slotBytes()
 	s.change(g, st, func(st *stripe) {
 		for i, slot := range g.Slots {
@@ -87,7 +87,7 @@ func (f FoundStripe) on(slot int, disk string) bool {
 // groupFor returns a placement group with the disks of the stripe. It creates one if necessary.
 func (s *State) groupFor(f FoundStripe) GroupID {
 	last := GroupID(0)
-	for _, g := range values(s.groups) {
+	for _, g := range s.groups.Values() {
 		if g.takes(f) {
 			return g.ID
 		}
@@ -102,7 +102,7 @@ func (s *State) groupFor(f FoundStripe) GroupID {
 		g.Slots = append(g.Slots, Slot{Disk: disk})
 	}
 
-	edit(&s.groups).Set(g.ID, &group{Group: g, stripes: new(btree.Set[SegmentID]), missing: make([]int, len(g.Slots))})
+	edit(&s.groups).Set(g.ID, &group{Group: g, stripes: immutable.NewMap[SegmentID, struct{}](), missing: make([]int, len(g.Slots))})
 	return g.ID
 }
 

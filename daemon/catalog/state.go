@@ -16,7 +16,6 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/tidwall/btree"
 )
 
 // State is everything that the cluster has agreed on at one index of the Raft log. It is immutable:
@@ -41,30 +40,30 @@ type State struct {
 
 	lastEpoch Epoch
 	lastTable TableID
-	open      *btree.Map[Epoch, *epoch] // open epochs; all others up to lastEpoch are closed
-	tables    *btree.Map[TableID, *table]
-	names     *btree.Map[string, TableID]
-	views     *btree.Map[string, *wire.View]
-	schemas   *btree.Map[string, struct{}] // that exist without tables, too
-	dropped   *btree.Map[TableID, *droppedTable]
-	segments  *btree.Map[SegmentID, segmentRef] // of all versions of all tables, also of dropped ones
-	shared    *btree.Map[SegmentID, []TableID]  // the tables of those that several tables have, ordered by id
+	open      immutable.Map[Epoch, *epoch] // open epochs; all others up to lastEpoch are closed
+	tables    immutable.Map[TableID, *table]
+	names     immutable.Map[string, TableID]
+	views     immutable.Map[string, *wire.View]
+	schemas   immutable.Map[string, struct{}] // that exist without tables, too
+	dropped   immutable.Map[TableID, *droppedTable]
+	segments  immutable.Map[SegmentID, segmentRef] // of all versions of all tables, also of dropped ones
+	shared    immutable.Map[SegmentID, []TableID]  // the tables of those that several tables have, ordered by id
 
-	vaults *btree.Map[string, Vault]
-	copies *btree.Map[SegmentID, []string]  // the vaults that have a segment of a stripe
-	wanted *btree.Map[SegmentID, time.Time] // archived segments that are to be restored, up to a time
-	follow *Follow                          // nil: the tables are not those of another cluster
-	parts  *btree.Map[string, parts]        // of large commands, by id
+	vaults immutable.Map[string, Vault]
+	copies immutable.Map[SegmentID, []string]  // the vaults that have a segment of a stripe
+	wanted immutable.Map[SegmentID, time.Time] // archived segments that are to be restored, up to a time
+	follow *Follow                             // nil: the tables are not those of another cluster
+	parts  immutable.Map[string, parts]        // of large commands, by id
 
 	trust auth.State // zero before InitTrust
 
-	nodes      *btree.Map[string, *Node]
-	disks      *btree.Map[string, *Disk]
-	groups     *btree.Map[GroupID, *group]
-	stripes    *btree.Map[SegmentID, *stripe]        // with at least one referenced segment
-	incomplete *btree.Set[SegmentID]                 // stripes with missing shards
-	garbage    *btree.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
-	shards     *btree.Map[SegmentID, SegmentID]      // the stripe of each segment, also in garbage
+	nodes      immutable.Map[string, *Node]
+	disks      immutable.Map[string, *Disk]
+	groups     immutable.Map[GroupID, *group]
+	stripes    immutable.Map[SegmentID, *stripe]        // with at least one referenced segment
+	incomplete immutable.Map[SegmentID, struct{}]       // stripes with missing shards
+	garbage    immutable.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
+	shards     immutable.Map[SegmentID, SegmentID]      // the stripe of each segment, also in garbage
 }
 
 // NewState returns the empty state before the first command.
@@ -75,27 +74,27 @@ func NewState() *State {
 
 		statements: immutable.NewWindow[TableID](),
 
-		open:     new(btree.Map[Epoch, *epoch]),
-		tables:   new(btree.Map[TableID, *table]),
-		names:    new(btree.Map[string, TableID]),
-		views:    new(btree.Map[string, *wire.View]),
-		schemas:  new(btree.Map[string, struct{}]),
-		dropped:  new(btree.Map[TableID, *droppedTable]),
-		segments: new(btree.Map[SegmentID, segmentRef]),
-		shared:   new(btree.Map[SegmentID, []TableID]),
+		open:     immutable.NewMap[Epoch, *epoch](),
+		tables:   immutable.NewMap[TableID, *table](),
+		names:    immutable.NewMap[string, TableID](),
+		views:    immutable.NewMap[string, *wire.View](),
+		schemas:  immutable.NewMap[string, struct{}](),
+		dropped:  immutable.NewMap[TableID, *droppedTable](),
+		segments: immutable.NewMap[SegmentID, segmentRef](),
+		shared:   immutable.NewMap[SegmentID, []TableID](),
 
-		vaults: new(btree.Map[string, Vault]),
-		copies: new(btree.Map[SegmentID, []string]),
-		wanted: new(btree.Map[SegmentID, time.Time]),
-		parts:  new(btree.Map[string, parts]),
+		vaults: immutable.NewMap[string, Vault](),
+		copies: immutable.NewMap[SegmentID, []string](),
+		wanted: immutable.NewMap[SegmentID, time.Time](),
+		parts:  immutable.NewMap[string, parts](),
 
-		nodes:      new(btree.Map[string, *Node]),
-		disks:      new(btree.Map[string, *Disk]),
-		groups:     new(btree.Map[GroupID, *group]),
-		stripes:    new(btree.Map[SegmentID, *stripe]),
-		incomplete: new(btree.Set[SegmentID]),
-		garbage:    new(btree.Map[SegmentID, *garbageStripe]),
-		shards:     new(btree.Map[SegmentID, SegmentID]),
+		nodes:      immutable.NewMap[string, *Node](),
+		disks:      immutable.NewMap[string, *Disk](),
+		groups:     immutable.NewMap[GroupID, *group](),
+		stripes:    immutable.NewMap[SegmentID, *stripe](),
+		incomplete: immutable.NewMap[SegmentID, struct{}](),
+		garbage:    immutable.NewMap[SegmentID, *garbageStripe](),
+		shards:     immutable.NewMap[SegmentID, SegmentID](),
 	}
 }
 

@@ -4,8 +4,8 @@ import (
 	"math/bits"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/tiering"
-	"github.com/tidwall/btree"
 )
 
 // The storage model: nodes have disks, disks fill the slots of placement groups, stripes belong to
@@ -220,7 +220,7 @@ type stripe struct {
 // group is a placement group with its stripes.
 type group struct {
 	Group
-	stripes *btree.Set[SegmentID]
+	stripes immutable.Map[SegmentID, struct{}]
 	missing []int // number of missing shards, by slot
 	bytes   int64 // of all stripes, in each slot
 	data    int64 // bytes of all segments

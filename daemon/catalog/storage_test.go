@@ -326,7 +326,7 @@ func (r *clusterModel) Check(t *rapid.T) {
 }
 
 func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomplete map[SegmentID]bool) {
-	for _, g := range values(r.s.groups) {
+	for _, g := range r.s.groups.Values() {
 		sum := 0
 		r.checkData(t, g)
 		for i, n := range g.missing {

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
-	"github.com/tidwall/btree"
 )
 
 // checkStripes checks that the stripes contain exactly the commit's segments.
@@ -146,7 +146,7 @@ func (s *State) addStripes(c CommitSegments) {
 	for _, ns := range c.Stripes {
 		g := s.editGroup(ns.Group)
 		st := &stripe{Stripe: ns.Stripe, live: len(ns.Data)}
-		g.stripes.Insert(st.ID)
+		g.stripes.Set(st.ID, struct{}{})
 		g.bytes += st.slotBytes()
 		g.data += st.dataBytes()
 		s.change(g, st, func(st *stripe) {
@@ -190,9 +190,9 @@ func (s *State) change(g *group, st *stripe, change func(*stripe)) {
 	edit(&s.stripes).Set(next.ID, &next)
 	switch {
 	case next.missing != 0 && before == 0:
-		editSet(&s.incomplete).Insert(next.ID)
+		edit(&s.incomplete).Set(next.ID, struct{}{})
 	case next.missing == 0 && before != 0:
-		editSet(&s.incomplete).Delete(next.ID)
+		edit(&s.incomplete).Delete(next.ID)
 	}
 }
 
@@ -207,7 +207,7 @@ func btoi(b bool) int {
 func (s *State) editGroup(id GroupID) *group {
 	g, _ := s.groups.Get(id)
 	next := *g
-	next.stripes = g.stripes.Copy()
+	next.stripes = g.stripes.Clone()
 	next.Slots = slices.Clone(g.Slots)
 	next.missing = slices.Clone(g.missing)
 	edit(&s.groups).Set(id, &next)
@@ -215,14 +215,8 @@ func (s *State) editGroup(id GroupID) *group {
 }
 
 // edit replaces *m with a copy that may be changed until it is published.
-func edit[K cmp.Ordered, V any](m **btree.Map[K, V]) *btree.Map[K, V] {
-	*m = (*m).Copy()
-	return *m
-}
-
-// editSet is edit for a set.
-func editSet[K SegmentID](m **btree.Set[K]) *btree.Set[K] {
-	*m = (*m).Copy()
+func edit[K cmp.Ordered, V any](m *immutable.Map[K, V]) immutable.Map[K, V] {
+	*m = (*m).Clone()
 	return *m
 }
 
@@ -293,7 +287,7 @@ func (s *State) quarantineShard(c QuarantineShard) (Result, error) {
 
 // readmit ends the quarantine of all shards of a group.
 func (s *State) readmit(g *group) {
-	g.stripes.Scan(func(id SegmentID) bool {
+	g.stripes.Scan(func(id SegmentID, _ struct{}) bool {
 		if st, _ := s.stripes.Get(id); len(st.quarantined) > 0 {
 			next := *st
 			next.quarantined = nil
@@ -311,7 +305,7 @@ func (s *State) readmitShards() (Result, error) {
 
 // readmitIncomplete ends the quarantine of all shards. Only missing shards can be in quarantine.
 func (s *State) readmitIncomplete() {
-	s.incomplete.Scan(func(id SegmentID) bool {
+	s.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
 		if st, _ := s.stripes.Get(id); len(st.quarantined) > 0 {
 			next := *st
 			next.quarantined = nil
@@ -395,7 +389,7 @@ func (s *State) forget(id SegmentID, slots Slots) {
 
 // dropGarbageOn removes the garbage on a lost disk from the list.
 func (s *State) dropGarbageOn(disk string) {
-	for _, d := range values(s.garbage) {
+	for _, d := range s.garbage.Values() {
 		g, ok := s.groups.Get(d.Group)
 		if !ok {
 			continue

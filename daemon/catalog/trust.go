@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tidwall/btree"
 )
 
 // AdmitNode adds a node to the cluster: the use of its join token and its entry, both or neither.
@@ -44,9 +44,9 @@ func (s *State) Trust() auth.State { return s.trust }
 // because disks are lost, sold and sent in for repair. KeysFrom brings them back.
 func (s *State) ForDisks() *State {
 	next := *s
-	next.parts = new(btree.Map[string, parts]) // a recovery cannot complete them
+	next.parts = immutable.NewMap[string, parts]() // a recovery cannot complete them
 	if s.vaults.Len() > 0 {
-		next.vaults = new(btree.Map[string, Vault])
+		next.vaults = immutable.NewMap[string, Vault]()
 		for _, v := range s.vaults.Values() {
 			v.Key = ""
 			next.vaults.Set(v.Name, v)

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tidwall/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 )
 
 // Caller is the identity of whoever asked for a change. It is zero for a node without certificates,
@@ -120,21 +120,21 @@ type Log struct {
 // entries are entries with one limit, by number. repeated has the newest entry of each key that
 // others may join.
 type entries struct {
-	byNumber *btree.Map[uint64, Entry]
-	repeated *btree.Map[string, uint64]
+	byNumber immutable.Map[uint64, Entry]
+	repeated immutable.Map[string, uint64]
 }
 
 // NewLog returns an empty log.
 func NewLog() Log { return Log{tables: newEntries(), cluster: newEntries()} }
 
 func newEntries() entries {
-	return entries{new(btree.Map[uint64, Entry]), new(btree.Map[string, uint64])}
+	return entries{immutable.NewMap[uint64, Entry](), immutable.NewMap[string, uint64]()}
 }
 
 // With returns the log with one more change. Its number is set here.
 func (l Log) With(e Entry) Log {
 	of := l.entriesOf(e)
-	*of = entries{of.byNumber.Copy(), of.repeated.Copy()}
+	*of = entries{of.byNumber.Clone(), of.repeated.Clone()}
 	if of.join(e) {
 		return l
 	}
@@ -177,7 +177,8 @@ func (of entries) add(e Entry) {
 	}
 
 	for of.byNumber.Len() > maxEntries {
-		number, oldest, _ := of.byNumber.PopMin()
+		number := of.byNumber.Min()
+		oldest, _ := of.byNumber.Delete(number)
 		if newest, _ := of.repeated.Get(oldest.key()); newest == number {
 			of.repeated.Delete(oldest.key())
 		}

@@ -12,13 +12,29 @@ import (
 // View needs a slice of all items. It is made when it is first asked for. Sets to which items were only appended share it
 // with the set before, so a reader that follows steady appends never waits for it.
 type Sorted[T any] struct {
-	tree *btree.BTreeG[T]
+	tree sortedTree[T]
 	flat *atomic.Pointer[List[T]] // nil inside: View was not called yet
 }
 
+// sortedTree hides the B-tree from the compiler of importing packages, as in [Map].
+type sortedTree[T any] interface {
+	Load(T) (T, bool)
+	Delete(T) (T, bool)
+	Max() (T, bool)
+	Less(a, b T) bool
+	Len() int
+	Scan(func(T) bool)
+	Ascend(T, func(T) bool)
+	clone() sortedTree[T]
+}
+
+type btreeSet[T any] struct{ *btree.BTreeG[T] }
+
+func (s btreeSet[T]) clone() sortedTree[T] { return btreeSet[T]{s.Copy()} }
+
 // NewSorted returns a set of items in the order of less.
 func NewSorted[T any](less func(a, b T) bool, items []T) Sorted[T] {
-	s := Sorted[T]{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}), new(atomic.Pointer[List[T]])}
+	s := Sorted[T]{btreeSet[T]{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}, new(atomic.Pointer[List[T]])}
 	for _, item := range items {
 		s.tree.Load(item)
 	}
@@ -31,7 +47,7 @@ func (s Sorted[T]) With(items ...T) Sorted[T] {
 		return s
 	}
 
-	next := Sorted[T]{s.tree.Copy(), new(atomic.Pointer[List[T]])}
+	next := Sorted[T]{s.tree.clone(), new(atomic.Pointer[List[T]])}
 	last, some := s.tree.Max()
 	appended := true
 	for _, item := range items {
@@ -53,7 +69,7 @@ func (s Sorted[T]) Without(items ...T) Sorted[T] {
 	if len(items) == 0 {
 		return s
 	}
-	next := Sorted[T]{s.tree.Copy(), new(atomic.Pointer[List[T]])}
+	next := Sorted[T]{s.tree.clone(), new(atomic.Pointer[List[T]])}
 	for _, item := range items {
 		next.tree.Delete(item)
 	}

@@ -2,13 +2,11 @@
 // of the old one need no lock. Only one goroutine at a time may change collections with a common history.
 package immutable
 
-import "github.com/tidwall/btree"
-
 // Window is a map that knows the age of its entries, so that the oldest can be dropped. Change only
 // a copy from Edit, before it is published. Copies share their trees (copy on write).
 type Window[V any] struct {
-	byKey *btree.Map[string, aged[V]]
-	byAge *btree.Map[uint64, string]
+	byKey Map[string, aged[V]]
+	byAge Map[uint64, string]
 }
 
 type aged[V any] struct {
@@ -18,11 +16,11 @@ type aged[V any] struct {
 
 // NewWindow returns an empty window.
 func NewWindow[V any]() Window[V] {
-	return Window[V]{new(btree.Map[string, aged[V]]), new(btree.Map[uint64, string])}
+	return Window[V]{NewMap[string, aged[V]](), NewMap[uint64, string]()}
 }
 
 // Edit returns a copy that may be changed.
-func (w Window[V]) Edit() Window[V] { return Window[V]{w.byKey.Copy(), w.byAge.Copy()} }
+func (w Window[V]) Edit() Window[V] { return Window[V]{w.byKey.Clone(), w.byAge.Clone()} }
 
 // Get returns the value of a key.
 func (w Window[V]) Get(key string) (V, bool) {
@@ -32,7 +30,7 @@ func (w Window[V]) Get(key string) (V, bool) {
 
 // Oldest returns the value of the oldest entry.
 func (w Window[V]) Oldest() (v V, ok bool) {
-	_, key, ok := w.byAge.Min()
+	key, ok := w.byAge.Get(w.byAge.Min())
 	if ok {
 		v, _ = w.Get(key)
 	}
@@ -41,7 +39,7 @@ func (w Window[V]) Oldest() (v V, ok bool) {
 
 // Put sets an entry and makes it the newest.
 func (w Window[V]) Put(key string, value V) {
-	newest, _, _ := w.byAge.Max()
+	newest := w.byAge.Max()
 	old, replaced := w.byKey.Set(key, aged[V]{newest + 1, value})
 	if replaced {
 		w.byAge.Delete(old.age)
@@ -52,7 +50,8 @@ func (w Window[V]) Put(key string, value V) {
 // Trim drops the oldest entries until keep are left, or until mustStay holds for the oldest.
 func (w Window[V]) Trim(keep int, mustStay func(V) bool) {
 	for w.byAge.Len() > keep {
-		age, key, _ := w.byAge.Min()
+		age := w.byAge.Min()
+		key, _ := w.byAge.Get(age)
 		if e, _ := w.byKey.Get(key); mustStay(e.value) {
 			return
 		}
