@@ -77,7 +77,7 @@ kill: build ## kill -9 in a loop while appending, 200 rounds
 test-sql: sql clients ## TPC-H, SSB, TPC-DS and queries of page views at scale factor SCALE (1): on one node, on three and in psql, compared with DuckDB; and what psql, psycopg, pandas, JDBC and ADBC do, which it installs
 	cd test/e2e && CGO_ENABLED=1 TARN_PYTHON=$(CURDIR)/bin/python/bin/python TARN_PGJDBC=$$(ls $(PGJDBC)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld TARN_SQL_SCALE=$(or $(SCALE),1) $(GO) test -timeout 120m -count=1 -v -run 'TestSQLSuites|TestEverydaySQL|TestSQLOnThreeNodes|TestClient|TestPsql' ./...
 
-test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them (1.2 GiB). PICTURE=docs/superset.png writes the picture of docs/tools.md
+test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them (1.2 GiB). PICTURE=docs/guides/superset.png writes the picture of docs/guides/bi-tools.md
 	cd test/e2e && CGO_ENABLED=1 TARN_TOOLS=$(CURDIR)/bin/tools/bin TARN_SUPERSET=$(CURDIR)/bin/superset/bin TARN_PICTURE=$(abspath $(PICTURE)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run 'TestDBT|TestODBC|TestSuperset' ./...
 
 test-s3: bin/versitygw ## vaults in a bucket of a real S3 server, which it builds, with faults of the network
@@ -107,14 +107,14 @@ test-cluster: build ## real nodes in network namespaces: killed, frozen, cut off
 cluster-short: build
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 15m -count=1 -short ./...
 
-bench-cluster: build ## what a cluster costs and gives on this machine; writes docs/benchmarks-cluster.md; needs root
-	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 60m -count=1 -v -run '^TestMeasure$$' -measure ../../docs ./...
+bench-cluster: build ## what a cluster costs and gives on this machine; writes docs/internals/benchmarks-cluster.md; needs root
+	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 60m -count=1 -v -run '^TestMeasure$$' -measure ../../docs/internals ./...
 
 steady: build ## three nodes for an hour, with ten appends a second: disk space, and what idle nodes use; needs root
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 90m -count=1 -v -run '^TestSteady$$' -steady 1h ./...
 
-scale: ## the tables of docs/scale.md: placement, repair, nines, metadata, gossip; minutes, for 1,000 nodes
-	$(GO) run ./tools/scale -write docs/scale.md
+scale: ## the tables of docs/internals/scale.md: placement, repair, nines, metadata, gossip; minutes, for 1,000 nodes
+	$(GO) run ./tools/scale -write docs/internals/scale.md
 
 lint: ## gofmt, vet, staticcheck (on the plain build: it does not know SIMD), import order, documented exports, vocabulary
 	@test -z "$$(gofmt -l . | tee /dev/stderr)" || { echo 'run: gofmt -w .'; exit 1; }

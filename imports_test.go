@@ -1,5 +1,5 @@
 // Package tarn holds no code: this test keeps the import order of
-// docs/architecture.md, as go/build/deps_test.go keeps that of the standard
+// docs/internals/architecture.md, as go/build/deps_test.go keeps that of the standard
 // library.
 package tarn
 
@@ -35,7 +35,7 @@ func TestImportOrder(t *testing.T) {
 		}
 		group := allowed.groupOf(path.Dir(filepath.ToSlash(file)))
 		if group == "" {
-			t.Errorf("%s: the import table of docs/architecture.md has no group for this file", file)
+			t.Errorf("%s: the import table of docs/internals/architecture.md has no group for this file", file)
 			return nil
 		}
 		seen[group] = true
@@ -51,7 +51,7 @@ func TestImportOrder(t *testing.T) {
 	}
 	for group := range allowed {
 		if !seen[group] {
-			t.Errorf("docs/architecture.md: group %s of the import table has no code", group)
+			t.Errorf("docs/internals/architecture.md: group %s of the import table has no code", group)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func skipOtherModules(dir string, d fs.DirEntry) error {
 
 func readImportTable(t *testing.T) importTable {
 	t.Helper()
-	f, err := os.Open("docs/architecture.md")
+	f, err := os.Open("docs/internals/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func readImportTable(t *testing.T) importTable {
 		table[strings.TrimSpace(pkg)] = may
 	}
 	if len(table) == 0 {
-		t.Fatal("docs/architecture.md holds no import table")
+		t.Fatal("docs/internals/architecture.md holds no import table")
 	}
 	return table
 }

@@ -17,10 +17,10 @@ var (
 	identifier = regexp.MustCompile(`^[A-Za-z]\w*(\.[A-Za-z]\w*)?$`)
 )
 
-// TestWhereTable checks that the table "Where is …?" of docs/architecture.md names files and functions that
+// TestWhereTable checks that the table "Where is …?" of docs/internals/architecture.md names files and functions that
 // are there, so that a renamed function does not mislead newcomers.
 func TestWhereTable(t *testing.T) {
-	text, err := os.ReadFile("docs/architecture.md")
+	text, err := os.ReadFile("docs/internals/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestWhereTable(t *testing.T) {
 // checkAnswer looks for each name of an answer in the folders that the answer names.
 func checkAnswer(t *testing.T, question, answer string) {
 	t.Helper()
-	folders := map[string]bool{".": true, "docs": true}
+	folders := map[string]bool{".": true, "docs/internals": true}
 	var names []string
 	for _, span := range codeSpan.FindAllString(answer, -1) {
 		name := strings.Trim(span, "`")
@@ -64,7 +64,7 @@ func checkAnswer(t *testing.T, question, answer string) {
 	}
 	for _, name := range names {
 		if identifier.MatchString(name) && !strings.HasSuffix(name, ".go") && !declared[name] || strings.HasSuffix(name, ".go") && !exists(folders, name) {
-			t.Errorf("docs/architecture.md:%sno %s in the folders of the answer", question, name)
+			t.Errorf("docs/internals/architecture.md:%sno %s in the folders of the answer", question, name)
 		}
 	}
 }

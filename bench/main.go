@@ -4,7 +4,7 @@
 // A different answer ends the run.
 //
 // It writes one JSON file for each work; the command in ./report makes
-// docs/benchmarks.md of them.
+// docs/internals/benchmarks.md of them.
 //
 // With -base COMMIT it measures Tarn alone, the binary of that commit and the
 // current one in turn, and fails if a work has become more than 10% slower.

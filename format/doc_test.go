@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	docFile      = "../docs/format.md"
+	docFile      = "../docs/internals/segment-format.md"
 	exampleStart = "<!-- example -->\n"
 	exampleEnd   = "<!-- /example -->"
 )
 
-// TestDocExample compares the example in docs/format.md with a real file.
+// TestDocExample compares the example in docs/internals/segment-format.md with a real file.
 func TestDocExample(t *testing.T) {
 	text, err := os.ReadFile(docFile)
 	if err != nil {

@@ -16,7 +16,7 @@
 //
 //	head | pages of block 0 | pages of block 1 | … | metas | sections | footer | trailer
 //
-// docs/format.md describes every byte. Which blocks a query has to read is
+// docs/internals/segment-format.md describes every byte. Which blocks a query has to read is
 // decided by package index and the scan; where files are stored is decided by
 // package tiering.
 package format

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-var update = flag.Bool("update", false, "write the worked example of docs/format.md anew")
+var update = flag.Bool("update", false, "write the worked example of docs/internals/segment-format.md anew")
 
 // golden files are segments that each minor version has written once. They must
 // always give the same values, so never write one again. A new minor version

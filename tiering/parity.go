@@ -11,7 +11,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// The format of a parity shard is described in docs/format.md:
+// The format of a parity shard is described in docs/internals/segment-format.md:
 //
 //	head │ coded bytes │ trailer │ tail
 //

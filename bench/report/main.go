@@ -1,4 +1,4 @@
-// Command report makes docs/benchmarks.md and its plots of the results that
+// Command report makes docs/internals/benchmarks.md and its plots of the results that
 // the benchmarks have written. Nobody edits a number by hand.
 package main
 
@@ -14,7 +14,7 @@ import (
 
 func main() {
 	why := flag.String("why", "why.json", "`file` with the reasons for misses, by work; the only words that are written by hand")
-	in, out := flag.String("in", "results", "`directory` of the results"), flag.String("out", filepath.Join("..", "docs"), "`directory` for benchmarks.md")
+	in, out := flag.String("in", "results", "`directory` of the results"), flag.String("out", filepath.Join("..", "docs", "internals"), "`directory` for benchmarks.md")
 	flag.Parse()
 	if err := run(*in, *out, *why); err != nil {
 		fmt.Fprintln(os.Stderr, "report:", err)

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// page is docs/benchmarks.md.
+// page is docs/internals/benchmarks.md.
 func page(works []*result.Work, why map[string]string) string {
 	p := &text{}
 	p.line("# Benchmarks")

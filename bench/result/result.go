@@ -1,5 +1,5 @@
 // Package result is what a run of the benchmarks leaves behind: one JSON file
-// for each work, from which docs/benchmarks.md is made.
+// for each work, from which docs/internals/benchmarks.md is made.
 package result
 
 import (

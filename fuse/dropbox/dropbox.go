@@ -7,7 +7,7 @@
 //
 // The files are kept in the spool, a local directory that outlives the mount.
 // The name of a file is the idempotency key of its load, so every attempt can
-// be repeated. docs/drop-box.md has the rules for users.
+// be repeated. docs/guides/drop-box.md has the rules for users.
 //
 // The drop box depends on FLUSH requests. No file of the same mount may answer
 // one with ENOSYS, because the kernel then sends none for any file.

@@ -13,14 +13,14 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-var update = flag.Bool("update", false, "rewrite the reference in docs/cli.md")
+var update = flag.Bool("update", false, "rewrite the reference in docs/reference/cli.md")
 
 const (
-	cliDoc = "../../docs/cli.md"
+	cliDoc = "../../docs/reference/cli.md"
 	marker = "<!-- reference -->\n"
 )
 
-// TestReference keeps the reference of docs/cli.md equal to the program.
+// TestReference keeps the reference of docs/reference/cli.md equal to the program.
 func TestReference(t *testing.T) {
 	doc, err := os.ReadFile(cliDoc)
 	if err != nil {
@@ -93,7 +93,7 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 	walk(a.root())
 }
 
-// TestExitCodes keeps the table of docs/cli.md equal to that of package fault.
+// TestExitCodes keeps the table of docs/reference/cli.md equal to that of package fault.
 func TestExitCodes(t *testing.T) {
 	doc, err := os.ReadFile(cliDoc)
 	if err != nil {

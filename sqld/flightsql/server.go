@@ -4,7 +4,7 @@
 //	s := flightsql.New(flightsql.Config{Dial: dial, Version: "v1.2.3"})
 //	err := s.Serve(listener)
 //
-// Nodes answer the statements; see docs/sql.md. The server keeps no statements: the handle of a prepared one
+// Nodes answer the statements; see docs/reference/sql.md. The server keeps no statements: the handle of a prepared one
 // has its text, and the text with the values that the client has sent.
 //
 // The protocol: https://arrow.apache.org/docs/format/FlightSql.html

@@ -122,7 +122,7 @@ func sameName(a, b string) bool {
 	return a == b || strings.TrimSpace(a) == strings.TrimSpace(b) || madeUp.MatchString(a) && madeUp.MatchString(b)
 }
 
-// nullWords stand for null in columns other than string; see docs/formats.md.
+// nullWords stand for null in columns other than string; see docs/reference/file-formats.md.
 var nullWords = []string{"", "NULL", "null", "NA", "N/A", "#N/A", `\N`, "None", "-"}
 
 // sameText tells whether a value of a type is what a cell of a text file says:

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// knownDifferences are those of docs/sql.md that make one engine fail where
+// knownDifferences are those of docs/reference/sql.md that make one engine fail where
 // the other answers: how the one that fails says so.
 var knownDifferences = []struct {
 	name string
@@ -47,7 +47,7 @@ func matches(re *regexp.Regexp, err error) bool {
 	return re.MatchString(err.Error())
 }
 
-// TestKnownDifferences shows the differences that docs/sql.md lists, so that
+// TestKnownDifferences shows the differences that docs/reference/sql.md lists, so that
 // the page stays true of both. An answer that begins with ! is an error.
 func TestKnownDifferences(t *testing.T) {
 	table := &diffTable{name: "t", batches: []arrow.RecordBatch{knownRows(t)}}

@@ -243,5 +243,5 @@ func (a *shapeAsker) word() string {
 	return fmt.Sprintf("%shas_token(%s, %s)", a.pick("", "", "NOT "), a.column("note note note city url none"), a.quoted(a.pick(words...)))
 }
 
-// hasTokenMacro is has_token as docs/sql.md has it, for DuckDB.
+// hasTokenMacro is has_token as docs/reference/sql.md has it, for DuckDB.
 const hasTokenMacro = `CREATE MACRO has_token(text, word) AS list_contains(regexp_extract_all(lower(text), '[\p{L}\p{M}\p{Nd}]+'), lower(word))`

@@ -24,7 +24,7 @@ import (
 )
 
 // TestDifferential asks Tarn and DuckDB the same random questions about the
-// same random rows, and the scan with and without pruning. docs/sql.md lists
+// same random rows, and the scan with and without pruning. docs/reference/sql.md lists
 // where the two may differ.
 //
 // TARN_DIFF_SEED=n makes other tables and questions, TARN_DIFF_QUERIES=n more

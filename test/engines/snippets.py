@@ -1,4 +1,4 @@
-"""The examples of docs/engines.md."""
+"""The examples of docs/guides/engines.md."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 from harness import Lake
 
-DOCUMENT = Path(__file__).parents[2] / "docs" / "engines.md"
+DOCUMENT = Path(__file__).parents[2] / "docs" / "guides" / "engines.md"
 
 # Each example prints the sum of the prices for each country of public.orders.
 SUMS = {"IT": "1234.75", "SE": "99.01"}

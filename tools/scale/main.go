@@ -1,11 +1,11 @@
-// Command scale computes the tables of docs/scale.md: what becomes of Tarn at
+// Command scale computes the tables of docs/internals/scale.md: what becomes of Tarn at
 // 10, 100 and 1,000 nodes and at an exabyte. It takes the real code where there is
 // some (placement, the catalog's state and its encoding, gossip's settings)
 // and formulas where there is none.
 //
 //	go run ./tools/scale                        prints all tables; how long each took goes to stderr
 //	go run ./tools/scale -nodes 100             leaves larger clusters out of the simulation of placement
-//	go run ./tools/scale -write docs/scale.md   puts the tables in their places in the page
+//	go run ./tools/scale -write docs/internals/scale.md   puts the tables in their places in the page
 //
 // Everything is computed from fixed seeds: two runs print the same, but for
 // the bytes in memory, which depend on the Go release.

@@ -14,7 +14,7 @@ import (
 // TestPage wants the tables in the page to be what the program computes. The
 // larger clusters take minutes: `make scale` computes them all.
 func TestPage(t *testing.T) {
-	text, err := os.ReadFile("../../docs/scale.md")
+	text, err := os.ReadFile("../../docs/internals/scale.md")
 	if err != nil {
 		t.Fatal(err)
 	}

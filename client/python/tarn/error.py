@@ -13,7 +13,7 @@ from .show import printable
 class Error(Exception):
     """An error of a node or of this package.
 
-    code is permanent, such as TABLE_NOT_FOUND: see the list in docs/cli.md. message says what failed and why, and
+    code is permanent, such as TABLE_NOT_FOUND: see the list in docs/reference/cli.md. message says what failed and why, and
     hint is the next step, or "".
     """
 

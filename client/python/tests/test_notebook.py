@@ -12,7 +12,7 @@ import pytest
 from conftest import Node
 from nbclient import NotebookClient
 
-FILE = Path(__file__).parents[3] / "docs" / "notebook.ipynb"
+FILE = Path(__file__).parents[3] / "docs" / "guides" / "notebook.ipynb"
 
 
 def test_notebook(joins: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

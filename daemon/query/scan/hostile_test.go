@@ -163,7 +163,7 @@ func queryHostile(t *testing.T, file []byte) (answers int) {
 }
 
 // resealFile makes the checksums of a changed file right, as far as its parts
-// can be found. Where they are stands in docs/format.md.
+// can be found. Where they are stands in docs/internals/segment-format.md.
 func resealFile(file []byte) {
 	if len(file) < 128 {
 		return

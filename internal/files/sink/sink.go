@@ -10,7 +10,7 @@
 // The same batches give the same bytes on every host and in every time zone,
 // because the mount reports the size of a file before anybody reads it. Package
 // source reads every format except the table back without loss, given the
-// schema. docs/formats.md says how each type is written.
+// schema. docs/reference/file-formats.md says how each type is written.
 package sink
 
 import (

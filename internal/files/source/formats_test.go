@@ -13,12 +13,12 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/formats.md anew")
+var update = flag.Bool("update", false, "write the tables of docs/reference/file-formats.md anew")
 
-const formatsDoc = "../../../docs/formats.md"
+const formatsDoc = "../../../docs/reference/file-formats.md"
 
 // TestFormats reads every file of the shared Parquet and Avro data. What
-// becomes of each stands in docs/formats.md, which must say the same.
+// becomes of each stands in docs/reference/file-formats.md, which must say the same.
 func TestFormats(t *testing.T) {
 	for _, c := range []struct{ mark, folder, pattern string }{
 		{"parquet", "formats/parquet", "*.parquet"}, {"avro", "formats/avro", "*.avro*"}, {"avro-schemas", "formats/avro/schemas", "*/*.avro"}, {"events", "formats/events", "*"},
@@ -90,13 +90,13 @@ func compareDoc(t *testing.T, mark, want string) {
 	before, rest, ok1 := strings.Cut(string(doc), start)
 	got, after, ok2 := strings.Cut(rest, end)
 	if !ok1 || !ok2 {
-		t.Fatalf("docs/formats.md has no marks %s", mark)
+		t.Fatalf("docs/reference/file-formats.md has no marks %s", mark)
 	}
 	if got == want {
 		return
 	}
 	if !*update {
-		t.Errorf("docs/formats.md, table %s is out of date (go test ./internal/files/source -run Formats -update)\ngot\n%s\nwant\n%s", mark, got, want)
+		t.Errorf("docs/reference/file-formats.md, table %s is out of date (go test ./internal/files/source -run Formats -update)\ngot\n%s\nwant\n%s", mark, got, want)
 		return
 	}
 	if err := os.WriteFile(formatsDoc, []byte(before+start+want+end+after), 0o644); err != nil {
