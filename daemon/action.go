@@ -299,7 +299,7 @@ func (s *service) createTable(ctx context.Context, req wire.CreateTable) (wire.T
 	if err := s.checkRoom(catalog.SchemaBytes(req.Fields)); err != nil {
 		return wire.TableInfo{}, err
 	}
-	r, err := s.n.propose(ctx, catalog.Command{CreateTable: &req, Needs: catalog.RequiredByCreate(req)})
+	r, err := s.n.propose(ctx, catalog.Command{CreateTable: &req})
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -334,7 +334,7 @@ func (s *service) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tab
 		}
 	}
 
-	cmd := catalog.Command{AlterTable: &req, Needs: catalog.RequiredByChange(req)}
+	cmd := catalog.Command{AlterTable: &req}
 	if req.Options != nil {
 		if err := checkTable(wire.CreateTable{Options: *req.Options}); err != nil {
 			return wire.TableInfo{}, err
@@ -413,7 +413,7 @@ func (s *service) dropTable(ctx context.Context, req wire.DropTable) (struct{}, 
 
 // undropTable brings back a dropped table.
 func (s *service) undropTable(ctx context.Context, req wire.UndropTable) (wire.TableInfo, error) {
-	cmd := catalog.Command{UndropTable: &catalog.UndropTable{Name: req.Name, As: req.As}, Needs: catalog.ProtocolUndrop}
+	cmd := catalog.Command{UndropTable: &catalog.UndropTable{Name: req.Name, As: req.As}}
 	r, err := s.n.propose(ctx, cmd)
 	if err != nil {
 		return wire.TableInfo{}, err
@@ -427,7 +427,7 @@ func (s *service) rollbackTable(ctx context.Context, req wire.RollbackTable) (wi
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	cmd := catalog.Command{RollbackTable: &catalog.RollbackTable{Name: req.Name, To: before.Version}, Needs: catalog.ProtocolDelete}
+	cmd := catalog.Command{RollbackTable: &catalog.RollbackTable{Name: req.Name, To: before.Version}}
 	r, err := s.n.propose(ctx, cmd)
 	if err != nil {
 		return wire.TableInfo{}, err
@@ -444,10 +444,9 @@ func (s *service) cloneTable(ctx context.Context, req wire.CloneTable) (wire.Tab
 	if err := s.checkRoom(int64(len(from.Schemas)) * catalog.SchemaBytes(from.Schema.Fields)); err != nil {
 		return wire.TableInfo{}, err
 	}
-	cmd := catalog.Command{CloneTable: &catalog.CloneTable{Name: req.Name, As: req.As, At: from.Version}, Needs: catalog.ProtocolBranches}
+	cmd := catalog.Command{CloneTable: &catalog.CloneTable{Name: req.Name, As: req.As, At: from.Version}}
 	if by := catalog.PolicyOf(from.Options); req.At != (expr.At{}) && by != nil && by.Delete > 0 {
 		cmd.CloneTable.KeepOld = true
-		cmd.Needs = catalog.ProtocolVaults
 	}
 	r, err := s.n.propose(ctx, cmd)
 	if err != nil {
@@ -458,7 +457,7 @@ func (s *service) cloneTable(ctx context.Context, req wire.CloneTable) (wire.Tab
 
 // setHold sets or extends a legal hold. The disks get a checkpoint with it at once, so that a recovery has it, too.
 func (s *service) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error) {
-	if _, err := s.n.propose(ctx, catalog.Command{SetHold: &req, Needs: catalog.ProtocolLegalHolds}); err != nil {
+	if _, err := s.n.propose(ctx, catalog.Command{SetHold: &req}); err != nil {
 		return wire.Hold{}, err
 	}
 	view, err := s.n.engine.Catalog.Read(ctx)
@@ -486,18 +485,14 @@ func (s *service) holds(ctx context.Context, _ struct{}) (wire.HoldList, error) 
 
 // releaseHold ends a legal hold.
 func (s *service) releaseHold(ctx context.Context, req wire.ReleaseHold) (struct{}, error) {
-	_, err := s.n.propose(ctx, catalog.Command{ReleaseHold: &req, Needs: catalog.ProtocolLegalHolds})
+	_, err := s.n.propose(ctx, catalog.Command{ReleaseHold: &req})
 	return struct{}{}, err
 }
 
-// diffVersions returns the versions that a client wants to compare. A client asks for them first, because an older node
-// would ignore expr.Query.Except.
+// diffVersions returns the versions that a client wants to compare.
 func (s *service) diffVersions(ctx context.Context, req wire.Diff) (wire.DiffVersions, error) {
 	view, err := s.n.engine.Catalog.Read(ctx)
 	if err != nil {
-		return wire.DiffVersions{}, err
-	}
-	if err := view.CheckNeeds(catalog.Command{Needs: catalog.ProtocolBranches}); err != nil {
 		return wire.DiffVersions{}, err
 	}
 	from, err := view.Snapshot(req.Name, req.From)

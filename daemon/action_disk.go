@@ -88,7 +88,7 @@ func (s *service) setDisk(ctx context.Context, req wire.SetDisk) (struct{}, erro
 			return struct{}{}, err
 		}
 	case wire.DiskDescribe:
-		cmd = catalog.Command{DescribeDisk: &catalog.DescribeDisk{Disk: d.ID, Tier: req.Tier, Cost: req.Cost}, Needs: catalog.ProtocolTiers}
+		cmd = catalog.Command{DescribeDisk: &catalog.DescribeDisk{Disk: d.ID, Tier: req.Tier, Cost: req.Cost}}
 	case wire.DiskRemove:
 		if err := s.checkDiskEmpty(ctx, view, d); err != nil {
 			return struct{}{}, err

@@ -40,7 +40,7 @@ func (s *service) rekey(ctx context.Context, _ struct{}) (struct{}, error) {
 	sealing := t.GossipKeys[0]
 	keys := t.GossipKeys
 	for _, next := range [][][]byte{{sealing, fresh}, {fresh, sealing}, {fresh}} {
-		cmd := catalog.Command{SetGossipKeys: &catalog.SetGossipKeys{Old: keys, Keys: next}, Needs: catalog.ProtocolGossipKeys}
+		cmd := catalog.Command{SetGossipKeys: &catalog.SetGossipKeys{Old: keys, Keys: next}}
 		r, err := s.n.propose(ctx, cmd)
 		if err == nil {
 			err = s.untilApplied(ctx, r.Index)
@@ -97,7 +97,7 @@ func (s *service) beginRotation(ctx context.Context, t auth.State) (auth.State, 
 
 // rotate commits one step, and returns its index in the catalog.
 func (s *service) rotate(ctx context.Context, to auth.Rotation, next *auth.CA) (uint64, error) {
-	cmd := catalog.Command{RotateAuthority: &catalog.RotateAuthority{To: to, Next: next}, Needs: catalog.ProtocolRotation}
+	cmd := catalog.Command{RotateAuthority: &catalog.RotateAuthority{To: to, Next: next}}
 	r, err := s.n.propose(ctx, cmd)
 	return r.Index, err
 }

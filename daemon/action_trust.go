@@ -110,7 +110,7 @@ func (s *service) createToken(ctx context.Context, req wire.CreateToken) (wire.S
 	if err != nil {
 		return wire.Secret{}, err
 	}
-	if _, err := s.n.propose(ctx, catalog.Command{CreateToken: &token, Needs: protocolOf(role)}); err != nil {
+	if _, err := s.n.propose(ctx, catalog.Command{CreateToken: &token}); err != nil {
 		return wire.Secret{}, err
 	}
 	return wire.Secret{Text: text, ID: token.ID, Expires: token.Expires}, nil
@@ -150,7 +150,7 @@ func (s *service) issueCertificate(ctx context.Context, req wire.IssueCertificat
 		return wire.IssuedCertificate{}, err
 	}
 
-	if _, err := s.n.propose(ctx, catalog.Command{IssueCertificate: &issued, Needs: protocolOf(role)}); err != nil {
+	if _, err := s.n.propose(ctx, catalog.Command{IssueCertificate: &issued}); err != nil {
 		return wire.IssuedCertificate{}, err
 	}
 
@@ -173,14 +173,6 @@ func (s *service) revokeCertificate(ctx context.Context, req wire.Revoke) (struc
 	return struct{}{}, err
 }
 
-// protocolOf returns the protocol that has introduced a role; 0: the first.
-func protocolOf(role auth.Role) catalog.Protocol {
-	if role == auth.Gateway {
-		return catalog.ProtocolGateways
-	}
-	return 0
-}
-
 // trustWithS3 is trustState with a root for S3 keys. The first call creates it.
 func (s *service) trustWithS3(ctx context.Context) (auth.State, error) {
 	t, err := s.trustState(ctx)
@@ -191,7 +183,7 @@ func (s *service) trustWithS3(ctx context.Context) (auth.State, error) {
 	if err != nil {
 		return t, err
 	}
-	if _, err := s.n.propose(ctx, catalog.Command{SetS3Root: &catalog.SetS3Root{Root: root}, Needs: catalog.ProtocolGateways}); err != nil {
+	if _, err := s.n.propose(ctx, catalog.Command{SetS3Root: &catalog.SetS3Root{Root: root}}); err != nil {
 		return t, err
 	}
 	return s.trustState(ctx)

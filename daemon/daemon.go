@@ -474,9 +474,8 @@ func (n *Node) begin(ctx context.Context) error {
 
 // propose commits a command in the catalog. A rejection is an error.
 func (n *Node) propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
-	if id := headerOf(ctx, wire.StatementHeader); id != "" && n.engine.Catalog.View().Protocol() >= catalog.ProtocolStatements {
+	if id := headerOf(ctx, wire.StatementHeader); id != "" {
 		cmd.Statement = id
-		cmd.Needs = max(cmd.Needs, catalog.ProtocolStatements)
 	}
 	return n.engine.Catalog.Change(ctx, cmd)
 }

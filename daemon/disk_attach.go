@@ -187,7 +187,7 @@ func (ds *disks) facts(m *tiering.Disk) (catalog.DiskFacts, error) {
 // registration returns the command that registers the node with its addresses and disks
 // when it starts.
 func (ds *disks) registration() (*catalog.RegisterNode, error) {
-	reg := &catalog.RegisterNode{Node: ds.n.id.Node, Name: ds.n.cfg.Name, Version: ds.n.cfg.Version, Zone: ds.n.cfg.Zone, Protocols: ds.n.cfg.protocols, NoMerge: ds.n.cfg.NoMerge && ds.n.engine.Catalog.View().Protocol() >= catalog.ProtocolNoMerge}
+	reg := &catalog.RegisterNode{Node: ds.n.id.Node, Name: ds.n.cfg.Name, Version: ds.n.cfg.Version, Zone: ds.n.cfg.Zone, Protocols: ds.n.cfg.protocols, NoMerge: ds.n.cfg.NoMerge}
 	if w := ds.n.network; w != nil {
 		reg.Address = w.address
 		reg.Gossip = w.gossip.Addr()

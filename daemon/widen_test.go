@@ -12,7 +12,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -35,7 +34,6 @@ var wideningColumns = []struct {
 // it, and at an old version.
 func TestWidenedLikeNew(t *testing.T) {
 	r := newTestNode(t, 1)
-	r.until("protocol 3", func(view *catalog.State) bool { return view.Protocol() >= 3 })
 	seeds := uint64(5)
 	if testing.Short() {
 		seeds = 2

@@ -46,7 +46,7 @@ func (s *State) alterTable(a wire.AlterTable) (Result, error) {
 	case a.RenameTo != "":
 		c.Detail, err = s.renameTable(&t, a.RenameTo)
 	default:
-		c.Detail, err = t.alterSchema(a, s.Protocol())
+		c.Detail, err = t.alterSchema(a)
 		c.SchemaID++
 	}
 
@@ -84,10 +84,10 @@ func changes(a wire.AlterTable) int {
 
 // alterSchema adds the next schema to t, which must be a copy. It returns a description of the
 // change for the history.
-func (t *table) alterSchema(a wire.AlterTable, in Protocol) (string, error) {
+func (t *table) alterSchema(a wire.AlterTable) (string, error) {
 	current := t.newest.Schema
 	next := &schema.Schema{ID: current.ID + 1, Fields: slices.Clone(current.Fields)}
-	detail, err := t.evolve(next, a, in)
+	detail, err := t.evolve(next, a)
 	if err != nil {
 		return "", err
 	}
@@ -106,7 +106,7 @@ func (t *table) alterSchema(a wire.AlterTable, in Protocol) (string, error) {
 }
 
 // evolve changes the fields of next.
-func (t *table) evolve(next *schema.Schema, a wire.AlterTable, in Protocol) (string, error) {
+func (t *table) evolve(next *schema.Schema, a wire.AlterTable) (string, error) {
 	switch {
 	case a.Add != nil:
 		return t.addColumn(next, *a.Add)
@@ -115,7 +115,7 @@ func (t *table) evolve(next *schema.Schema, a wire.AlterTable, in Protocol) (str
 	case a.Rename != nil:
 		return t.renameColumn(next, *a.Rename)
 	}
-	return t.widenColumn(next, *a.Widen, in)
+	return t.widenColumn(next, *a.Widen)
 }
 
 func (t *table) addColumn(next *schema.Schema, f schema.Field) (string, error) {
@@ -203,8 +203,8 @@ func (t *table) column(s *schema.Schema, name string) (int, error) {
 // all values are in the range; they are also checked when a segment with the older type is
 // committed later.
 
-// widenColumn changes the type of a column of next. in is the protocol of the cluster.
-func (t *table) widenColumn(next *schema.Schema, w wire.Widen, in Protocol) (string, error) {
+// widenColumn changes the type of a column of next.
+func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
 	i, err := t.column(next, w.Column)
 	if err != nil {
 		return "", err
@@ -218,7 +218,7 @@ func (t *table) widenColumn(next *schema.Schema, w wire.Widen, in Protocol) (str
 		return "", fault.Errorf(fault.SchemaMismatch, "table %q: column %q does not become text by itself, because a file had integers such as 17850.0 in it, which would be 17850", t.name, f.Name).
 			WithHint("to make it text all the same: tarn table alter %s widen %s '%s'", t.name, f.Name, schema.TypeText(to))
 	}
-	if err := t.checkWiden(next, *f, to, in); err != nil {
+	if err := t.checkWiden(next, *f, to); err != nil {
 		return "", err
 	}
 	f.Type = to
@@ -227,7 +227,7 @@ func (t *table) widenColumn(next *schema.Schema, w wire.Widen, in Protocol) (str
 
 // checkWiden rejects a type that does not hold all values of a column, or that would change the
 // partitions or the order of its rows.
-func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType, in Protocol) error {
+func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) error {
 	reject := func(code fault.Code, reason string) *fault.Error {
 		return fault.Errorf(code, "table %q: column %q cannot go from %s to %s: %s", t.name, f.Name, schema.TypeText(f.Type), schema.TypeText(to), reason)
 	}
@@ -247,9 +247,6 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType, 
 		return reject(fault.InvalidArgument, t.useOf(s, f.ID)).WithHint("integers can get more bits, and decimals more digits at the same scale")
 	case sorted && !schema.KeepsOrder(f.Type, to):
 		return reject(fault.InvalidArgument, t.useOf(s, f.ID)+", and the order would change")
-	case in < protocolConversions:
-		return reject(fault.Unsupported, fmt.Sprintf("this needs protocol %d; the cluster uses %d until all nodes are upgraded", protocolConversions, in)).
-			WithHint("tarn node list")
 	}
 
 	if err := t.proveFit(f, to); err != nil {

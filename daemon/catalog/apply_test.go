@@ -774,10 +774,6 @@ func TestWidenToOtherKeys(t *testing.T) {
 		return c
 	}
 	w.must(zoned(1, -5, 1<<53))
-	w.refuse(widen("id", "float64"), fault.Unsupported) // older nodes could not read it
-	newer := *w.s
-	newer.protocol = protocolConversions
-	w.s = &newer
 
 	w.must(zoned(2, 0, 1<<53+1))
 	r := w.refuse(widen("id", "float64"), fault.InvalidArgument)
@@ -801,9 +797,6 @@ func TestWidenToOtherKeys(t *testing.T) {
 // TestWidenKeepsPartitionsAndOrder: a type may not change where rows belong.
 func TestWidenKeepsPartitionsAndOrder(t *testing.T) {
 	w := newWorld(t)
-	newer := *w.s
-	newer.protocol = protocolConversions
-	w.s = &newer
 	cmd := createTable("t")
 	cmd.CreateTable.PartitionBy = []string{"price"}
 	cmd.CreateTable.SortBy = []string{"id"}

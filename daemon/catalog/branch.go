@@ -14,7 +14,7 @@ import (
 )
 
 // RollbackTable gives a table the rows of an earlier version again, as a new version. Its columns and options
-// stay as they are. It needs ProtocolDelete.
+// stay as they are.
 type RollbackTable struct {
 	Name string  `json:"name"`
 	To   Version `json:"to"`
@@ -81,7 +81,7 @@ func (s *Segment) sameRows(other *Segment) bool {
 }
 
 // CloneTable creates a table that begins with the rows, columns and options that another one has at a version. Both
-// have the same segments, until one of them changes. It needs ProtocolBranches.
+// have the same segments, until one of them changes.
 type CloneTable struct {
 	Name string  `json:"name"`
 	As   string  `json:"as"` // name of the new table

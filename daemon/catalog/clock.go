@@ -27,7 +27,7 @@ type SetClock struct {
 
 // ClockCommand returns the command that sets the time of the cluster.
 func ClockCommand(to time.Time) Command {
-	return Command{SetClock: &SetClock{To: to}, Needs: protocolClock}
+	return Command{SetClock: &SetClock{To: to}}
 }
 
 // advance moves the time of s to that of a command.
@@ -45,7 +45,7 @@ func encodable(t time.Time) bool { return 0 < t.Year() && t.Year() <= 9999 }
 // proposedAt returns the clock of the current command's proposer, if it is far behind the time of
 // the cluster; otherwise zero.
 func (s *State) proposedAt() time.Time {
-	if s.Protocol() < protocolClock || s.time.Sub(s.clock) <= ClockLag || !encodable(s.clock) {
+	if s.time.Sub(s.clock) <= ClockLag || !encodable(s.clock) {
 		return time.Time{}
 	}
 	return s.clock

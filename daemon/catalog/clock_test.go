@@ -12,7 +12,7 @@ import (
 // TestSetClock commits one version with a clock that is a year ahead, and more with the right one.
 // Then the time of the cluster is set.
 func TestSetClock(t *testing.T) {
-	w, e, table := newest(t, wire.TableOptions{})
+	w, e, table := ready(t, wire.TableOptions{})
 	at := func(n uint32, when time.Time) {
 		cmd := commitOf(e, table, n)
 		cmd.Time = when

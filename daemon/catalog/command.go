@@ -36,11 +36,11 @@ type Command struct {
 	Needs Protocol `json:"needs,omitempty"`
 
 	// By are the clients that asked for the change, several if their appends share a commit. Propose
-	// of the replica sets it from the context of a call, from ProtocolAudit on.
+	// of the replica sets it from the context of a call.
 	By []audit.Caller `json:"by,omitempty"`
 
 	// Statement is the id of the SQL statement that changes a table, a view or a schema. A client without
-	// an answer sends it again, and then it has no second effect. It needs ProtocolStatements.
+	// an answer sends it again, and then it has no second effect.
 	Statement string `json:"statement,omitempty"`
 
 	// Copied says that another cluster has made the change, which this one follows; see Follow.
@@ -145,14 +145,14 @@ type CommitSegments struct {
 	// If it has another one by now, the commit is rejected. Nil stands for zeros.
 	Seen []SegmentID `json:"seen,omitempty"`
 
-	// Delete deletes rows of live segments, and from ProtocolBranches on also of new ones. It needs ProtocolDelete.
+	// Delete deletes rows of live segments, and of new segments.
 	Delete *DeleteRows `json:"delete,omitempty"`
 
 	// KeysAt is the version of the table in which the keys of the new rows, or the rows that they replace, were looked for. If a later
-	// version has added rows, the commit is rejected. It needs ProtocolBranches.
+	// version has added rows, the commit is rejected.
 	KeysAt Version `json:"keys_at,omitempty"`
 
-	// Hold is the id of a hold that ends with the commit. It needs ProtocolBranches.
+	// Hold is the id of a hold that ends with the commit.
 	Hold string `json:"hold,omitempty"`
 
 	// Producers lists the batches in the segments. If any of them was committed before, the commit
@@ -160,29 +160,27 @@ type CommitSegments struct {
 	// of a producer must be committed in the order of their numbers.
 	Producers []wire.BatchID `json:"producers,omitempty"`
 
-	// Create creates the table in the same step. Table is then a reserved id. It needs
-	// ProtocolStatements.
+	// Create creates the table in the same step. Table is then a reserved id.
 	Create *wire.CreateTable `json:"create,omitempty"`
 
 	// Restore creates a table of a backup in the same step. Table is then a reserved id, and the segments may have any schema of the
-	// table. It needs ProtocolBackups.
+	// table.
 	Restore *TableDefinition `json:"restore,omitempty"`
 	Holds   []wire.Hold      `json:"holds,omitempty"` // legal holds of the restored table, which are set in the same moment
 
 	Key       string `json:"key,omitempty"`       // idempotency key of the table
-	Content   string `json:"content,omitempty"`   // hash of what was loaded under Key; needs ProtocolContent
+	Content   string `json:"content,omitempty"`   // hash of what was loaded under Key
 	Operation string `json:"operation,omitempty"` // for the history; default "append"
 	Detail    string `json:"detail,omitempty"`
 
 	// Expired says that the storage policy deletes archived rows, which no statement can do.
 	Expired bool `json:"expired,omitempty"`
 
-	// Noncanonical lists the ids of columns for wire.TableOptions.Noncanonical. It needs
-	// ProtocolContent.
+	// Noncanonical lists the ids of columns for wire.TableOptions.Noncanonical.
 	Noncanonical []int32 `json:"noncanonical,omitempty"`
 }
 
-// Transaction makes several changes at once: all of them, or none. It needs ProtocolTransactions.
+// Transaction makes several changes at once: all of them, or none.
 //
 // While a transaction is open, only its node knows it: see replica.Transaction.
 type Transaction struct {
@@ -196,7 +194,7 @@ type Transaction struct {
 // ExpireVersions drops the versions of all tables that are past their retention at the time of the
 // command, and tables that were dropped KeepDropped ago.
 type ExpireVersions struct {
-	InUse []TableVersion `json:"in_use,omitempty"` // queries read them, so they stay; since protocol 3
+	InUse []TableVersion `json:"in_use,omitempty"` // queries read them, so they stay
 }
 
 // TableVersion is one version of a table.
@@ -264,7 +262,7 @@ type SetDiskState struct {
 	Reason string    `json:"reason,omitempty"`
 }
 
-// DescribeDisk changes the tier of a disk, its price, or both. It needs protocol 5.
+// DescribeDisk changes the tier of a disk, its price, or both.
 type DescribeDisk struct {
 	Disk string   `json:"disk"`
 	Tier string   `json:"tier,omitempty"` // "": as before; the shards of other tiers then move to other disks

@@ -18,7 +18,7 @@ import (
 // F is a file like that of a segment, in a stripe of copies, and has the bitmaps of all segments that
 // version 7 changes. It stays as long as an entry refers to it. See package deletion.
 
-// DeleteRows deletes rows of live segments, and of new segments of the same commit. These need ProtocolBranches.
+// DeleteRows deletes rows of live segments, and of new segments of the same commit.
 type DeleteRows struct {
 	File Shard         `json:"file"` // with the bitmaps; in a stripe of the same commit
 	From []DeletedFrom `json:"from"`

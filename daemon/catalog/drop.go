@@ -121,7 +121,7 @@ func (s *State) dropTable(c DropTable) (Result, error) {
 
 	edit(&s.names).Delete(t.name)
 	edit(&s.tables).Delete(t.id)
-	if c.IfVersion != 0 || s.Protocol() < ProtocolUndrop {
+	if c.IfVersion != 0 {
 		s.discardAll(t)
 		return Result{Version: t.newest.Version}, nil
 	}

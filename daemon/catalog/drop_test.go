@@ -11,12 +11,11 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// upgraded is a world that uses the newest protocol.
-func upgraded(t *testing.T) (*world, Epoch, *Snapshot) {
+// withTable returns a world with an open epoch of the storage node, and a table.
+func withTable(t *testing.T) (*world, Epoch, *Snapshot) {
 	t.Helper()
 	w := newWorld(t)
 	w.must(Command{RegisterNode: &RegisterNode{Node: "storage", Name: "storage", Protocols: BuildProtocols(), Disks: []DiskFacts{{"d1", "hot", 1 << 40}}}})
-	w.must(Command{UpgradeProtocol: &UpgradeProtocol{To: NewestProtocol}})
 	e := w.must(openEpoch("storage")).Epoch
 	return w, e, w.must(createTable("t")).Table
 }
@@ -29,7 +28,7 @@ func by(name string, cmd Command) Command {
 }
 
 func TestUndropTable(t *testing.T) {
-	w, e, table := upgraded(t)
+	w, e, table := withTable(t)
 	w.must(commitOf(e, table, 1))
 	w.must(commitOf(e, table, 2))
 	w.must(by("ana", dropTable("t")))
@@ -58,7 +57,7 @@ func TestUndropTable(t *testing.T) {
 
 // TestUndropByID: of two tables with the same name the last dropped comes back first.
 func TestUndropByID(t *testing.T) {
-	w, _, first := upgraded(t)
+	w, _, first := withTable(t)
 	w.must(dropTable("t"))
 	second := w.must(createTable("t")).Table
 	w.must(dropTable("t"))
@@ -74,7 +73,7 @@ func TestUndropByID(t *testing.T) {
 }
 
 func TestDroppedTablesExpire(t *testing.T) {
-	w, e, table := upgraded(t)
+	w, e, table := withTable(t)
 	w.must(commitOf(e, table, 1))
 	w.must(dropTable("t"))
 	dropped := w.s.Time()
@@ -93,7 +92,7 @@ func TestDroppedTablesExpire(t *testing.T) {
 
 // TestFullDiskTakesDroppedTables: the oldest go first, and only as many as needed.
 func TestFullDiskTakesDroppedTables(t *testing.T) {
-	w, e, _ := upgraded(t)
+	w, e, _ := withTable(t)
 	for i, name := range []string{"a", "b", "c"} {
 		table := w.must(createTable(name)).Table
 		c := commitOf(e, table, uint32(i+1))
@@ -110,7 +109,7 @@ func TestFullDiskTakesDroppedTables(t *testing.T) {
 
 // TestFailedLoadLeavesNoTable: what a load has created and dropped again is no dropped table.
 func TestFailedLoadLeavesNoTable(t *testing.T) {
-	w, _, table := upgraded(t)
+	w, _, table := withTable(t)
 	w.must(Command{DropTable: &DropTable{Name: "t", ID: table.ID, IfVersion: table.Version}})
 	if got := w.s.Dropped(); len(got) != 0 {
 		t.Errorf("got %d dropped tables; want none", len(got))
@@ -118,7 +117,7 @@ func TestFailedLoadLeavesNoTable(t *testing.T) {
 }
 
 func TestDroppedTablesAreBounded(t *testing.T) {
-	w, _, _ := upgraded(t)
+	w, _, _ := withTable(t)
 	for range maxDropped + 1 {
 		w.must(dropTable("t"))
 		w.must(createTable("t"))
@@ -130,7 +129,7 @@ func TestDroppedTablesAreBounded(t *testing.T) {
 
 // TestWhoDidWhat: history and audit log name the client, also after a snapshot.
 func TestWhoDidWhat(t *testing.T) {
-	w, e, table := upgraded(t)
+	w, e, table := withTable(t)
 	w.must(by("etl", commitOf(e, table, 1)))
 	w.must(by("etl", commitOf(e, table, 2)))
 	shared := commitOf(e, table, 3)
@@ -161,20 +160,10 @@ func TestWhoDidWhat(t *testing.T) {
 	}
 }
 
-// TestOldProtocolDropsForGood: nodes of older builds could not read a dropped table.
-func TestOldProtocolDropsForGood(t *testing.T) {
-	w, e, table := ready(t)
-	w.must(commitOf(e, table, 1))
-	w.must(by("ana", dropTable("t")))
-	if text := plainRecords(t, encoded(t, w.s)); strings.Contains(text, `"dropped"`) || strings.Contains(text, `"audit"`) {
-		t.Error("the snapshot has records that older nodes cannot read")
-	}
-}
-
 // TestClockOfDroppedTables: a table that was dropped while the clock was ahead comes back after the
 // clock was set, and the state can still be read.
 func TestClockOfDroppedTables(t *testing.T) {
-	w, e, table := upgraded(t)
+	w, e, table := withTable(t)
 	right := w.s.Time()
 	ahead := commitOf(e, table, 1)
 	ahead.Time = right.Add(365 * 24 * time.Hour)

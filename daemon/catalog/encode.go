@@ -61,11 +61,11 @@ type record struct {
 	Audit    *audit.Entry    `json:"audit,omitempty"`
 	End      *endRecord      `json:"end,omitempty"`
 
-	Schema    *schemaRecord    `json:"schema,omitempty"` // since protocol 3, like the next two
+	Schema    *schemaRecord    `json:"schema,omitempty"`
 	View      *wire.View       `json:"view,omitempty"`
 	Statement *statementRecord `json:"statement,omitempty"`
 
-	Vault  *Vault        `json:"vault,omitempty"` // since protocol 5, like the next ones
+	Vault  *Vault        `json:"vault,omitempty"`
 	Copies *copiesRecord `json:"copies,omitempty"`
 	Part   *partRecord   `json:"part,omitempty"`
 
@@ -82,7 +82,7 @@ type metaRecord struct {
 	LastTable TableID   `json:"last_table"`
 	Recovery  *Recovery `json:"recovery,omitempty"` // nil: none
 	Protocol  Protocol  `json:"protocol,omitempty"`
-	Follow    *Follow   `json:"follow,omitempty"` // since protocol 5
+	Follow    *Follow   `json:"follow,omitempty"`
 }
 
 // partRecord is a part of a large command. Those of a command are in order.
@@ -113,8 +113,8 @@ type tableRecord struct {
 	ID TableID `json:"id"`
 	TableDefinition
 	Forgot     time.Time   `json:"forgot,omitzero"`
-	Dropped    *dropRecord `json:"dropped,omitempty"` // since protocol 3
-	Sources    []TableID   `json:"sources,omitempty"` // since protocol 5, like the next ones
+	Dropped    *dropRecord `json:"dropped,omitempty"`
+	Sources    []TableID   `json:"sources,omitempty"`
 	KeyedSince int         `json:"keyed_since,omitempty"`
 	Holds      []hold      `json:"holds,omitempty"`
 	Legal      []legalHold `json:"legal_holds,omitempty"`
@@ -135,7 +135,7 @@ type producerRecord struct {
 type keyRecord struct {
 	Key     string  `json:"key"`
 	Version Version `json:"version"`
-	Content string  `json:"content,omitempty"` // since protocol 3
+	Content string  `json:"content,omitempty"`
 }
 
 type schemaRecord struct {
@@ -157,7 +157,7 @@ type stripeRecord struct {
 type garbageRecord struct {
 	Stripe
 	Slots    Slots `json:"slots"`
-	Replaced bool  `json:"replaced,omitempty"` // since protocol 3
+	Replaced bool  `json:"replaced,omitempty"`
 }
 
 // copiesRecord is a segment with copies in vaults, or an archived one that is to be restored.

@@ -70,8 +70,6 @@ func (s *State) checkGroup(c SetGroup, old *group) error {
 		return fault.Errorf(fault.Conflict, "group %d has changed since index %d", c.ID, c.IfIndex)
 	case old != nil && !grows(old.Scheme, c.Scheme):
 		return fault.Errorf(fault.InvalidArgument, "group %d, %s, cannot become %s", c.ID, old.Scheme, c.Scheme)
-	case old != nil && c.Tier != old.Tier && s.Protocol() < ProtocolTiers:
-		return fault.Errorf(fault.InvalidArgument, "group %d is on %s and cannot be on %s", c.ID, old.Tier, c.Tier)
 	}
 	return s.checkSlots(c, old)
 }

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"sort"
 	"time"
@@ -205,7 +204,7 @@ func (s *State) EntriesOf(table *Snapshot, segment string) (found []*Segment, _ 
 // that has the last of them. The table is found as in Entries. See expr.Query.Stored.
 func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snapshot, error) {
 	t, err := s.tableOf(name, id)
-	if err := cmp.Or(err, s.CheckNeeds(Command{Needs: ProtocolGateways})); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	if t.schemas[schemaID] == nil || len(segments) == 0 {

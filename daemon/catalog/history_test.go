@@ -28,14 +28,6 @@ func sized(cmd Command, bytes int64) Command {
 	return cmd
 }
 
-// newest returns a world whose cluster uses the newest protocol.
-func newest(t *testing.T, options wire.TableOptions) (w *world, e Epoch, table *Snapshot) {
-	w, e, table = ready(t, options)
-	w.must(speaking("storage", OldestProtocol, NewestProtocol))
-	w.must(upgrade(NewestProtocol))
-	return w, e, table
-}
-
 // keptAfter expires versions some time after the last command, and returns the kept ones.
 func (w *world) keptAfter(wait time.Duration) []Version {
 	w.t.Helper()
@@ -69,7 +61,7 @@ func TestMergedCopiesExpire(t *testing.T) {
 		{"too large, and to be kept for a shorter time", wire.TableOptions{RetainFor: 24 * time.Hour}, 1 << 20, time.Hour, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w, e, table := newest(t, c.options)
+			w, e, table := ready(t, c.options)
 			for n := range uint32(3) {
 				w.must(sized(commitOf(e, table, n+1), 5<<20))
 			}
@@ -83,13 +75,13 @@ func TestMergedCopiesExpire(t *testing.T) {
 
 // TestVersionsInUseStay: a version that a query reads stays, whatever space it takes.
 func TestVersionsInUseStay(t *testing.T) {
-	w, e, table := newest(t, wire.TableOptions{})
+	w, e, table := ready(t, wire.TableOptions{})
 	for n := range uint32(3) {
 		w.must(sized(commitOf(e, table, n+1), 5<<20))
 	}
 	w.must(merged(e, table, 4, 1<<20, 1, 2, 3))
 	read := []TableVersion{{table.ID, 3}}
-	cmd := w.s.ExpireCommand(read)
+	cmd := Command{ExpireVersions: &ExpireVersions{InUse: read}}
 	cmd.Time = w.s.Time().Add(time.Hour)
 	w.must(cmd)
 	h, err := w.s.History("t")
@@ -103,7 +95,7 @@ func TestVersionsInUseStay(t *testing.T) {
 
 // TestVersionsWithoutSpaceStay: an old version stays if all its segments are needed anyway.
 func TestVersionsWithoutSpaceStay(t *testing.T) {
-	w, e, table := newest(t, wire.TableOptions{})
+	w, e, table := ready(t, wire.TableOptions{})
 	for n := range uint32(3) {
 		w.must(sized(commitOf(e, table, n+1), 5<<20))
 	}
@@ -115,7 +107,7 @@ func TestVersionsWithoutSpaceStay(t *testing.T) {
 // TestFullMinutesExpireLast appends and merges for ten minutes. When old versions take too much
 // space, those between full minutes go first, so that a full minute is still answered exactly.
 func TestFullMinutesExpireLast(t *testing.T) {
-	w, e, table := newest(t, wire.TableOptions{})
+	w, e, table := ready(t, wire.TableOptions{})
 	at := testStart.Add(time.Hour)
 	for n := range uint32(600) { // each second; each segment replaces the one before
 		at = at.Add(time.Second)

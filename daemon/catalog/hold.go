@@ -27,7 +27,7 @@ import (
 //
 // The commit ends the hold. Without a commit it ends by itself, because its holder may be gone.
 
-// HoldSegments holds segments of a table. It needs ProtocolBranches.
+// HoldSegments holds segments of a table.
 type HoldSegments struct {
 	Table    TableID       `json:"table"`
 	ID       string        `json:"id"`                 // for CommitSegments.Hold; the same one again replaces the hold

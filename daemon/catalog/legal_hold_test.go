@@ -23,7 +23,7 @@ type heldTable struct {
 }
 
 func newHeldTable(t *testing.T) *heldTable {
-	w, e, _ := upgraded(t)
+	w, e, _ := withTable(t)
 	create := createTable("s.t")
 	create.CreateTable.PartitionBy = []string{"price"}
 	h := &heldTable{w, e, w.must(create).Table, 100}
@@ -68,7 +68,7 @@ func setHold(name string, c wire.SetHold) Command {
 	if c.Table == "" {
 		c.Table = "s.t"
 	}
-	return Command{SetHold: &c, Needs: ProtocolLegalHolds}
+	return Command{SetHold: &c}
 }
 
 func releaseHold(name string) Command { return Command{ReleaseHold: &wire.ReleaseHold{Name: name}} }

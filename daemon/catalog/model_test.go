@@ -67,7 +67,7 @@ func (t *modelTable) referenced() map[SegmentID]bool {
 
 // expire lets versions go at a time: those that are too old, and with thinning
 // those that were not the newest when a minute or an hour was full.
-func (t *modelTable) expire(now time.Time, thins bool) {
+func (t *modelTable) expire(now time.Time) {
 	for i := range t.versions[:max(0, len(t.versions)-retainVersions)] {
 		v := &t.versions[i]
 		next := t.versions[i+1]
@@ -80,7 +80,7 @@ func (t *modelTable) expire(now time.Time, thins bool) {
 		if full.Before(v.time) {
 			full = full.Add(period)
 		}
-		v.gone = v.gone || age > t.keeps || thins && age > thinAfter && !full.Before(next.time)
+		v.gone = v.gone || age > t.keeps || age > thinAfter && !full.Before(next.time)
 	}
 }
 
@@ -140,15 +140,6 @@ func (m *machine) Tick(t *rapid.T) {
 	m.now = m.now.Add(time.Duration(rapid.IntRange(-3, 12).Draw(t, "time")) * unit)
 }
 
-// Upgrade has the cluster speak the newest protocol.
-func (m *machine) Upgrade(t *rapid.T) {
-	for _, cmd := range []Command{speaking("storage", OldestProtocol, NewestProtocol), upgrade(NewestProtocol)} {
-		if r := m.apply(cmd); r.Err != nil {
-			t.Fatal(r.Err)
-		}
-	}
-}
-
 func (m *machine) OpenEpoch(t *rapid.T) {
 	node := rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, "node")
 	m.lastE++
@@ -196,14 +187,12 @@ func (m *machine) DropTable(t *rapid.T) {
 		t.Fatal(r.Err)
 	}
 
-	if m.s.Protocol() >= ProtocolUndrop {
-		if rapid.Bool().Draw(t, "comes back") {
-			m.undrop(t, name, table)
-			return
-		}
-		if r := m.apply(Command{PurgeDropped: &PurgeDropped{}}); r.Err != nil {
-			t.Fatal(r.Err)
-		}
+	if rapid.Bool().Draw(t, "comes back") {
+		m.undrop(t, name, table)
+		return
+	}
+	if r := m.apply(Command{PurgeDropped: &PurgeDropped{}}); r.Err != nil {
+		t.Fatal(r.Err)
 	}
 
 	before := table.referenced()
@@ -480,13 +469,10 @@ func (m *machine) Hold(t *rapid.T) {
 		}
 		return
 	}
-	r := m.apply(setHold(hold, wire.SetHold{Table: name}))
-	if (r.Err == nil) != (m.s.Protocol() >= ProtocolLegalHolds) {
+	if r := m.apply(setHold(hold, wire.SetHold{Table: name})); r.Err != nil {
 		t.Fatalf("hold %q: %v", name, r.Err)
 	}
-	if r.Err == nil {
-		table.held = table.version()
-	}
+	table.held = table.version()
 }
 
 // Clone makes a table of a kept version of another one. Its versions go on from there.
@@ -691,7 +677,7 @@ func (m *machine) Expire(t *rapid.T) {
 	}
 	before := m.referenced()
 	for _, table := range m.tables {
-		table.expire(m.s.Time(), m.s.Protocol() >= protocolThinning)
+		table.expire(m.s.Time())
 	}
 	m.letGo(before)
 }
@@ -827,7 +813,7 @@ func TestAgainstModel(t *testing.T) {
 			"": m.Check, "tick": m.Tick, "epoch": m.OpenEpoch, "create": m.CreateTable, "drop": m.DropTable,
 			"rename": m.Rename, "create view": m.CreateView, "drop view": m.DropView, "schema": m.Schema,
 			"alter": m.AlterTable, "commit": m.Commit, "commit again": m.Commit, "retry": m.Retry, "rollback": m.Rollback, "clone": m.Clone, "hold": m.Hold,
-			"expire": m.Expire, "tick again": m.Tick, "forget": m.Forget, "restore": m.Restore, "remember": m.Remember, "raise": m.Upgrade,
+			"expire": m.Expire, "tick again": m.Tick, "forget": m.Forget, "restore": m.Restore, "remember": m.Remember,
 		})
 	})
 }

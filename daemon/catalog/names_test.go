@@ -20,7 +20,7 @@ func rename(name, to string) Command {
 
 // TestViews: a view has a name that no table has, and no rows.
 func TestViews(t *testing.T) {
-	w, _, table := upgraded(t)
+	w, _, table := withTable(t)
 	w.must(createView("v", "SELECT 1"))
 	w.refuse(createView("v", "SELECT 2"), fault.TableExists)
 	w.refuse(createView(table.Name, "SELECT 2"), fault.TableExists)
@@ -58,7 +58,7 @@ func TestViews(t *testing.T) {
 
 // TestViewsAtTheSameTime: two views that were checked at the same moment cannot read each other.
 func TestViewsAtTheSameTime(t *testing.T) {
-	w, _, _ := upgraded(t)
+	w, _, _ := withTable(t)
 	w.must(createView("a", "SELECT 1"))
 	w.must(createView("shop.b", "SELECT 1"))
 	w.must(createView("c", "SELECT 1"))
@@ -86,7 +86,7 @@ func TestViewsAtTheSameTime(t *testing.T) {
 
 // TestSchemas: the name of a table says in which schema it is.
 func TestSchemas(t *testing.T) {
-	w, _, _ := upgraded(t)
+	w, _, _ := withTable(t)
 	create := func(name string) Command { return Command{CreateSchema: &wire.CreateSchema{Name: name}} }
 	drop := func(name string, cascade bool) Command {
 		return Command{DropSchema: &wire.DropSchema{Name: name, Cascade: cascade}}
@@ -122,7 +122,7 @@ func TestSchemas(t *testing.T) {
 
 // TestRename: a table keeps its versions, keys and batches under another name.
 func TestRename(t *testing.T) {
-	w, e, table := upgraded(t)
+	w, e, table := withTable(t)
 	commit := commitOf(e, table, 1)
 	commit.CommitSegments.Key = "k"
 	commit.CommitSegments.Producers = []wire.BatchID{{Producer: "p", Seq: 1}}
@@ -154,21 +154,9 @@ func TestRename(t *testing.T) {
 	w.must(createTable(table.Name))
 }
 
-// TestNamesNeedProtocol: while a node of an older build is in the cluster, nothing of this gets into the log.
-func TestNamesNeedProtocol(t *testing.T) {
-	w := newWorld(t)
-	w.must(createTable("t"))
-	cmd := rename("t", "u")
-	cmd.Needs = RequiredByChange(*cmd.AlterTable)
-	w.refuse(cmd, fault.Unsupported)
-	w.must(speaking("storage", OldestProtocol, NewestProtocol))
-	w.must(upgrade(NewestProtocol))
-	w.must(cmd)
-}
-
 // TestRepeatedNames: a statement that changes names has its effect once, also after a restart.
 func TestRepeatedNames(t *testing.T) {
-	w, _, table := upgraded(t)
+	w, _, table := withTable(t)
 	for i, cmd := range []Command{
 		createView("u", "SELECT 1"), rename("u", "v"), {DropView: &wire.DropView{Name: "v"}},
 		{CreateSchema: &wire.CreateSchema{Name: "s"}}, {DropSchema: &wire.DropSchema{Name: "s"}},

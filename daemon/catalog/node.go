@@ -112,7 +112,7 @@ func (s *State) attachDisk(node string, facts DiskFacts) {
 
 	next := *d
 	next.Node = node
-	if !known || s.Protocol() < ProtocolTiers { // otherwise only DescribeDisk changes the tier
+	if !known { // otherwise only DescribeDisk changes the tier
 		next.Tier = facts.Tier
 	}
 	next.Bytes = facts.Bytes
@@ -216,7 +216,7 @@ func (s *State) setDiskState(c SetDiskState) (Result, error) {
 		next.ReplacedBy = ""
 		next.Drains = false
 	case DiskDraining:
-		next.Drains = s.Protocol() >= protocolKeepDrain
+		next.Drains = true
 	}
 
 	s.setDisk(&next, c.State, c.Reason)

@@ -10,7 +10,7 @@ import (
 // TestKeysAt: new rows of a table with a primary key are rejected if a version has added rows since their keys were
 // looked for. Merges and deletions add none.
 func TestKeysAt(t *testing.T) {
-	w, e, _ := upgraded(t)
+	w, e, _ := withTable(t)
 	create := createTable("keyed")
 	create.CreateTable.Options.PrimaryKey = []string{"ID"}
 	table := w.must(create).Table

@@ -82,7 +82,7 @@ func (s *State) Decided(p Proposal) bool {
 //	entry 18   part of x        …
 //	entry 19   last part of x   … }    now the command is applied
 
-// CommandPart is a part of an encoded command. It needs ProtocolVaults.
+// CommandPart is a part of an encoded command.
 type CommandPart struct {
 	Of    string `json:"of"` // id of the whole command, unique forever
 	Bytes []byte `json:"bytes"`
@@ -103,7 +103,7 @@ func (c Command) Parts(of string) (all []Command, err error) {
 		return nil, err
 	}
 	for b := range slices.Chunk(whole, partBytes) {
-		all = append(all, Command{Part: &CommandPart{Of: of, Bytes: b}, Needs: ProtocolVaults})
+		all = append(all, Command{Part: &CommandPart{Of: of, Bytes: b}})
 	}
 	all[len(all)-1].Part.Last = true
 	return all, nil

@@ -117,7 +117,6 @@ func TestParts(t *testing.T) {
 	}
 
 	s := NewState()
-	s.protocol = ProtocolVaults
 	index := uint64(0)
 	apply := func(c Command) {
 		t.Helper()

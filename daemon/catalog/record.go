@@ -11,7 +11,7 @@ func (s *State) AuditLog() []audit.Entry { return s.audit.All() }
 // record adds a change to the audit log, once for each client that asked for it. An entry without a
 // change is ignored, and so is a command that an earlier one had already carried out.
 func (s *State) record(e audit.Entry, r Result) {
-	if e.Change == "" || r.Index != s.index || s.Protocol() < ProtocolAudit {
+	if e.Change == "" || r.Index != s.index {
 		return
 	}
 

@@ -56,7 +56,7 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) immutabl
 	}
 
 	kept := s.thinned(t, now, read)
-	if s.Protocol() < protocolHistorySpace || t.all.Len() == t.live.Len() { // old versions take no space
+	if t.all.Len() == t.live.Len() { // old versions take no space
 		return kept
 	}
 	return newHistory(t, kept, read).affordable(now)
@@ -74,7 +74,7 @@ func (s *State) thinned(t *table, now time.Time, read map[Version]bool) immutabl
 
 	expired := olderThan(o.RetainFor)
 	old := olderThan(thinAfter)
-	if s.Protocol() < protocolThinning || old <= expired {
+	if old <= expired {
 		return t.commits.From(expired)
 	}
 
@@ -98,14 +98,6 @@ func (s *State) thinned(t *table, now time.Time, read map[Version]bool) immutabl
 func (c Commit) newestAtBoundary(next Commit, period time.Duration) bool {
 	full := next.Time.Add(-1).Truncate(period) // the last boundary before next
 	return !full.Before(c.Time)
-}
-
-// ExpireCommand returns the command that drops old versions, except those in use.
-func (s *State) ExpireCommand(inUse []TableVersion) Command {
-	if s.Protocol() < protocolHistorySpace || len(inUse) == 0 {
-		return Command{ExpireVersions: &ExpireVersions{}}
-	}
-	return Command{ExpireVersions: &ExpireVersions{InUse: inUse}, Needs: protocolHistorySpace}
 }
 
 func (s *State) expireVersions(c ExpireVersions) (Result, error) {
@@ -146,7 +138,7 @@ func (s *State) dropUnreferenced(t *table) {
 	}
 	if len(gone) > 0 {
 		t.all = t.all.Without(gone...)
-		s.discard(t.id, unreferenced(gone, t.all.All()), s.Protocol() >= protocolHistorySpace)
+		s.discard(t.id, unreferenced(gone, t.all.All()), true)
 	}
 }
 

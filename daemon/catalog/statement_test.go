@@ -16,7 +16,7 @@ func withStatement(id string, cmd Command) Command {
 // TestRepeatedStatement: a command with the id of an earlier statement changes nothing, also after a restart
 // and after the table was dropped. Without the id it is another command.
 func TestRepeatedStatement(t *testing.T) {
-	w, _, _ := upgraded(t)
+	w, _, _ := withTable(t)
 	alter := Command{AlterTable: &wire.AlterTable{Name: "u", Drop: "price"}}
 	for i, cmd := range []Command{createTable("u"), alter, dropTable("u")} {
 		id := string(rune('a' + i))
@@ -44,7 +44,7 @@ func TestRepeatedStatement(t *testing.T) {
 
 // TestCommitCreatesTable: a commit can create its table, under an id that was reserved before.
 func TestCommitCreatesTable(t *testing.T) {
-	w, e, old := upgraded(t)
+	w, e, old := withTable(t)
 	create := createTable("u").CreateTable
 	id := w.must(Command{ReserveTable: &ReserveTable{}}).Reserved
 	future, err := FutureTable(*create, id)

@@ -52,7 +52,7 @@ func (s *State) ForDisks() *State {
 			next.vaults.Set(v.Name, v)
 		}
 	}
-	if s.trust.Cluster != "" && s.Protocol() >= protocolKeylessDisks {
+	if s.trust.Cluster != "" {
 		next.trust = s.trust.WithoutKeys()
 	}
 	return &next
@@ -156,7 +156,7 @@ func (s *State) admitNode(c AdmitNode) (auth.State, error) {
 	_, there := s.nodes.Get(c.Node.Node)
 	again := len(next.Joins[c.Join].Used) == len(s.trust.Joins[c.Join].Used)
 	switch {
-	case !there && again && s.Protocol() >= protocolNoRejoin:
+	case !there && again:
 		return s.trust, fault.Errorf(fault.Unauthenticated, "node %s was removed from the cluster", c.Node.Node).
 			WithHint("to add the machine again, start it in an empty directory with a new join token")
 	case !there:
@@ -203,8 +203,8 @@ type trustRecord struct {
 	CAs        []auth.CA `json:"cas"`
 	GossipKeys [][]byte  `json:"gossip_keys"`
 
-	Rotation auth.Rotation `json:"rotation,omitempty"` // since protocol 3
-	S3Root   []byte        `json:"s3_root,omitempty"`  // since protocol 5
+	Rotation auth.Rotation `json:"rotation,omitempty"`
+	S3Root   []byte        `json:"s3_root,omitempty"`
 }
 
 func (e *encoder) trust(t auth.State) {

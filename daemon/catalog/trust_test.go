@@ -105,13 +105,8 @@ func TestANodeIsLetInOnce(t *testing.T) {
 // again.
 func TestARemovedNodeStaysOut(t *testing.T) {
 	w := trustedWorld(t)
-	for _, n := range w.s.Nodes() {
-		w.must(Command{RegisterNode: &RegisterNode{Node: n.ID, Name: n.Name, Address: n.Address, Protocols: BuildProtocols()}})
-	}
 	c := admit("a", "ka")
-	c.AdmitNode.Node.Protocols = BuildProtocols()
 	w.must(c)
-	w.must(Command{UpgradeProtocol: &UpgradeProtocol{To: NewestProtocol}})
 	w.must(c) // its answer got lost
 	w.must(Command{RemoveNode: &RemoveNode{Node: "a"}})
 	w.refuse(c, fault.Unauthenticated)
@@ -208,7 +203,7 @@ func TestFullJoinTokensFitASnapshot(t *testing.T) {
 // TestWhoChangedTheCluster: the audit log names who made tokens and certificates, replaced keys, or
 // evicted nodes and disks.
 func TestWhoChangedTheCluster(t *testing.T) {
-	w, _, _ := upgraded(t)
+	w, _, _ := withTable(t)
 	w.must(Command{InitTrust: &testTrust().state})
 	w.must(Command{RegisterNode: &RegisterNode{Node: "other", Name: "n2", Protocols: BuildProtocols(), Disks: []DiskFacts{{"d2", "hot", 1 << 40}}}})
 	old := w.s.Trust().GossipKeys

@@ -87,7 +87,7 @@ type Segment struct {
 	Archived  *Archived               `json:"archived,omitempty"`
 	Source    *Source                 `json:"source,omitempty"` // of a copy from another cluster
 
-	// Sizes describes the segment in other formats, as it was written. It needs ProtocolSizes.
+	// Sizes describes the segment in other formats, as it was written.
 	Sizes schema.FileSizes `json:"sizes,omitzero"`
 
 	// Except is the entry of another version, whose rows are left out. Only Snapshot.Except sets it.
@@ -141,13 +141,13 @@ type Commit struct {
 	Operation string    `json:"operation"`
 	Detail    string    `json:"detail,omitempty"`
 	Rows      int64     `json:"rows"`              // added
-	Deleted   int64     `json:"deleted,omitempty"` // rows that a statement or load has deleted or replaced; since protocol 4
+	Deleted   int64     `json:"deleted,omitempty"` // rows that a statement or load has deleted or replaced
 	Bytes     int64     `json:"bytes"`             // added
 	Segments  int       `json:"segments"`
 	TotalRows int64     `json:"total_rows"`
 	SchemaID  int       `json:"schema"`
 	Key       string    `json:"key,omitempty"`
-	Clock     time.Time `json:"clock,omitzero"` // of the proposer, if it is far behind Time; since protocol 3
+	Clock     time.Time `json:"clock,omitzero"` // of the proposer, if it is far behind Time
 	By        string    `json:"by,omitempty"`   // names of the clients that asked for it, see audit.Names
 }
 

@@ -34,7 +34,6 @@ func newSteadyTable(t *testing.T, fresh, merged int64) *steadyTable {
 	r.Apply(catalog.Command{RegisterNode: &catalog.RegisterNode{
 		Node: "n1", Name: "n1", Address: "n1:1", Protocols: catalog.BuildProtocols(), Disks: []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}},
 	}})
-	r.Apply(catalog.Command{UpgradeProtocol: &catalog.UpgradeProtocol{To: catalog.NewestProtocol}})
 	return &steadyTable{
 		t: t, cluster: r, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), fresh: fresh, merged: merged, space: map[string]int64{},
 		sweeper: &repair.Sweeper{

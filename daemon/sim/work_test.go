@@ -33,11 +33,6 @@ var fields = []schema.Field{
 }
 
 func (c *cluster) createTables() error {
-	if l := c.leader(); l != nil {
-		if _, err := l.propose(c.ctx, catalog.Command{UpgradeProtocol: &catalog.UpgradeProtocol{To: catalog.NewestProtocol}}); err != nil {
-			return err
-		}
-	}
 	for i, name := range tables {
 		cmd := &wire.CreateTable{Name: name, Fields: fields, IfNotExists: true}
 		cmd.Options.RetainVersions = 1 << 30 // also if they need much space

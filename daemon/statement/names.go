@@ -30,7 +30,7 @@ func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 		return n.createView(ctx, c.CreateView)
 	}
 	_, err := n.Propose(ctx, catalog.Command{
-		Needs: catalog.ProtocolNames, DropView: c.DropView, CreateSchema: c.CreateSchema, DropSchema: c.DropSchema,
+		DropView: c.DropView, CreateSchema: c.CreateSchema, DropSchema: c.DropSchema,
 	})
 	return err
 }
@@ -51,7 +51,7 @@ func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
 		if err := n.CheckCaller(ctx); err != nil { // the check has taken a while
 			return err
 		}
-		_, err = n.Propose(ctx, catalog.Command{Needs: catalog.ProtocolNames, CreateView: v, ViewsBehind: behind})
+		_, err = n.Propose(ctx, catalog.Command{CreateView: v, ViewsBehind: behind})
 		if !fault.IsCode(err, fault.Conflict) || attempt == viewAttempts {
 			return err
 		}

@@ -33,7 +33,7 @@ func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 		return t.propose(ctx, cmd)
 	}
 	r, err := c.proposeWhole(ctx, cmd)
-	if fault.IsCode(err, fault.LimitExceeded) && c.View().Protocol() >= catalog.ProtocolVaults {
+	if fault.IsCode(err, fault.LimitExceeded) {
 		return c.proposeParts(ctx, cmd)
 	}
 	return r, err
@@ -59,12 +59,7 @@ func (c *Catalog) proposeWhole(ctx context.Context, cmd catalog.Command) (catalo
 	}
 
 	cmd.Time = c.cfg.Now()
-	if c.View().Protocol() >= catalog.ProtocolAudit { // older nodes cannot read it
-		cmd.By = audit.CallersOf(ctx)
-	}
-	if c.View().Protocol() < catalog.ProtocolSizes {
-		cmd.CommitSegments = cmd.CommitSegments.WithoutSizes()
-	}
+	cmd.By = audit.CallersOf(ctx)
 
 	for {
 		r, err := c.proposeOnce(ctx, cmd)

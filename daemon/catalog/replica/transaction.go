@@ -166,7 +166,7 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 		return catalog.Result{}, fault.Errorf(fault.Unsupported, "this change is not possible in a transaction").WithHint("COMMIT, then run it")
 	}
 	if cmd.CreateTable != nil { // its id must be the same after the commit
-		reserved, err := t.reserve(ctx, catalog.Command{ReserveTable: &catalog.ReserveTable{}, Needs: catalog.ProtocolStatements})
+		reserved, err := t.reserve(ctx, catalog.Command{ReserveTable: &catalog.ReserveTable{}})
 		if err != nil || reserved.Err != nil {
 			return reserved, err
 		}

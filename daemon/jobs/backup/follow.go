@@ -68,7 +68,7 @@ func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, name string, 
 }
 
 func setFollow(ctx context.Context, e *engine.Engine, to *catalog.Follow) error {
-	return e.Must(ctx, catalog.Command{SetFollow: &catalog.SetFollow{To: to}, Needs: catalog.ProtocolVaults})
+	return e.Must(ctx, catalog.Command{SetFollow: &catalog.SetFollow{To: to}})
 }
 
 func (f *follower) run(ctx context.Context) error {
@@ -121,7 +121,6 @@ func (f *follower) dropTables(ctx context.Context) error {
 
 func (f *follower) change(ctx context.Context, cmd catalog.Command) error {
 	cmd.Copied = true
-	cmd.Needs = catalog.ProtocolVaults
 	return f.engine.Must(ctx, cmd)
 }
 
@@ -145,7 +144,7 @@ func (f *follower) table(ctx context.Context, t Table) error {
 			have[*seg.Source] = seg
 		}
 	} else {
-		reserved, err := f.engine.Catalog.Change(ctx, catalog.Command{ReserveTable: &catalog.ReserveTable{}, Needs: catalog.ProtocolBackups})
+		reserved, err := f.engine.Catalog.Change(ctx, catalog.Command{ReserveTable: &catalog.ReserveTable{}})
 		if err != nil {
 			return err
 		}

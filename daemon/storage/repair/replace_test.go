@@ -137,7 +137,6 @@ func TestDrainSurvivesFailure(t *testing.T) {
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {
 		start(node, disk(node+"d1"))
 	}
-	r.Apply(catalog.Command{UpgradeProtocol: &catalog.UpgradeProtocol{To: catalog.NewestProtocol}})
 	is := func(when string, want catalog.DiskState, leaves bool) {
 		t.Helper()
 		if d, _ := r.State().Disk("n1d1"); d.State != want || d.Leaves() != leaves {

@@ -39,9 +39,6 @@ func formerDisks(view *catalog.State, tier string) (all []tiering.Candidate) {
 // retierGroups gives the groups of tiers without disks another tier. Copies on a disk that drains also go to a faster tier if theirs has too
 // few disks left: on two cold disks and two hot ones, the second cold disk would otherwise never become empty.
 func retierGroups(view *catalog.State) (all []catalog.Command) {
-	if view.Protocol() < catalog.ProtocolTiers {
-		return nil
-	}
 	staying := map[string]int{} // disks of each tier
 	for _, tier := range tiering.Tiers {
 		for _, d := range disksOf(view, tier) {

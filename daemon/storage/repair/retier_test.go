@@ -28,10 +28,9 @@ func TestOtherTier(t *testing.T) {
 	for _, n := range []string{"n1", "n2", "n3"} {
 		c.node(n, "hot", 2)
 	}
-	c.apply(catalog.Command{UpgradeProtocol: &catalog.UpgradeProtocol{To: catalog.NewestProtocol}})
 	c.place()
 	set := func(disk, tier string) {
-		c.apply(catalog.Command{DescribeDisk: &catalog.DescribeDisk{Disk: disk, Tier: tier}, Needs: catalog.ProtocolTiers})
+		c.apply(catalog.Command{DescribeDisk: &catalog.DescribeDisk{Disk: disk, Tier: tier}})
 		c.place()
 	}
 	check := func(when string, want ...string) {
@@ -63,7 +62,6 @@ func TestDrainToFasterTier(t *testing.T) {
 	for _, n := range []string{"n1", "n2", "n3"} {
 		c.node(n, "hot", 2)
 	}
-	c.apply(catalog.Command{UpgradeProtocol: &catalog.UpgradeProtocol{To: catalog.NewestProtocol}})
 	for _, d := range []string{"n1-0", "n2-0", "n3-0"} {
 		c.apply(catalog.Command{DescribeDisk: &catalog.DescribeDisk{Disk: d, Tier: "cold"}})
 	}

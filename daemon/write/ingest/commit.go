@@ -110,7 +110,7 @@ func (g *Ingester) Commit(ctx context.Context, cmd catalog.CommitSegments) (cata
 func (g *Ingester) Offer(ctx context.Context, cmd catalog.CommitSegments) (r catalog.Result, rejected bool, err error) {
 	cmd.Txn = g.newTxn()
 	cmd.Epoch = g.Epoch
-	return g.offer(ctx, cmd.Txn, commandOf(cmd), g.Catalog.Propose)
+	return g.offer(ctx, cmd.Txn, catalog.Command{CommitSegments: &cmd}, g.Catalog.Propose)
 }
 
 // Discard moves the files of stripes to the trash, which no commit refers to or will refer to.
@@ -122,15 +122,11 @@ type proposer func(context.Context, catalog.Command) (catalog.Result, error)
 
 // proposeUntilAnswered proposes a commit until there is an answer. After a rejection its files go to the trash.
 func (g *Ingester) proposeUntilAnswered(ctx context.Context, cmd catalog.CommitSegments, propose proposer) (catalog.Result, error) {
-	r, rejected, err := g.offer(ctx, cmd.Txn, commandOf(cmd), propose)
+	r, rejected, err := g.offer(ctx, cmd.Txn, catalog.Command{CommitSegments: &cmd}, propose)
 	if rejected {
 		g.discardStripes(cmd.Stripes, max(r.Index, g.Catalog.View().Index()))
 	}
 	return r, err
-}
-
-func commandOf(cmd catalog.CommitSegments) catalog.Command {
-	return catalog.Command{CommitSegments: &cmd, Needs: cmd.RequiredProtocol()}
 }
 
 // offer proposes a commit until there is an answer. Only a rejection of the first proposal is final, so that no version

@@ -22,9 +22,6 @@ type Hold struct {
 // HoldMerges begins a hold. The error is fault.Conflict if merges have replaced segments of the version already.
 func (g *Ingester) HoldMerges(ctx context.Context, table catalog.TableID, version catalog.Version) (*Hold, error) {
 	h := &Hold{g: g, ended: make(chan struct{})}
-	if g.Catalog.View().Protocol() < catalog.ProtocolBranches {
-		return h, nil
-	}
 	h.request = catalog.HoldSegments{Table: table, ID: "statement " + g.newTxn(), For: catalog.MaxHold, Version: version}
 	if err := h.propose(ctx, catalog.MaxHold); err != nil {
 		return nil, err
@@ -40,7 +37,7 @@ func (g *Ingester) HoldMerges(ctx context.Context, table catalog.TableID, versio
 func (h *Hold) propose(ctx context.Context, d time.Duration) error {
 	request := h.request
 	request.For = d
-	_, err := h.g.Catalog.Change(ctx, catalog.Command{HoldSegments: &request, Needs: catalog.ProtocolBranches})
+	_, err := h.g.Catalog.Change(ctx, catalog.Command{HoldSegments: &request})
 	return err
 }
 
@@ -56,7 +53,7 @@ func (h *Hold) renew(ctx context.Context) {
 
 // Release ends the hold. committed says that a commit has ended it.
 func (h *Hold) Release(committed bool) {
-	if h == nil || h.ID == "" {
+	if h == nil {
 		return
 	}
 	h.cancel()

@@ -287,20 +287,16 @@ func (l *Load) operation() string {
 	return "update"
 }
 
-// content returns the hash for the catalog, or nothing while some node cannot read it.
+// content returns the content hash for the catalog, or "" for a load without an idempotency key.
 func (l *Load) content() string {
-	if l.key == "" || l.g.Catalog.View().Protocol() < catalog.ProtocolContent {
+	if l.key == "" {
 		return ""
 	}
 	return l.Content
 }
 
-// noncanonical returns the ids of the columns for the catalog, or nothing while some node
-// cannot read them.
+// noncanonical returns the ids of the columns in Noncanonical.
 func (l *Load) noncanonical() (ids []int32) {
-	if l.g.Catalog.View().Protocol() < catalog.ProtocolContent {
-		return nil
-	}
 	for _, name := range l.Noncanonical {
 		if i := l.table.Schema.Index(name); i >= 0 {
 			ids = append(ids, l.table.Schema.Fields[i].ID)

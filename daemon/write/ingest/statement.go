@@ -55,7 +55,7 @@ func (g *Ingester) NewTable(ctx context.Context, create wire.CreateTable, sent w
 		}
 	}
 
-	reserved, err := g.Catalog.Change(ctx, catalog.Command{ReserveTable: &catalog.ReserveTable{}, Needs: catalog.ProtocolStatements})
+	reserved, err := g.Catalog.Change(ctx, catalog.Command{ReserveTable: &catalog.ReserveTable{}})
 	if err != nil {
 		return nil, nil, err
 	}

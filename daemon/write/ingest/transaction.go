@@ -218,10 +218,10 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 			return catalog.Command{}, err
 		}
 		for _, rows := range commits {
-			all.Changes = append(all.Changes, catalog.Command{CommitSegments: rows, Needs: rows.RequiredProtocol()})
+			all.Changes = append(all.Changes, catalog.Command{CommitSegments: rows})
 		}
 	}
-	return catalog.Command{Transaction: &all, Needs: catalog.ProtocolTransactions}, nil
+	return catalog.Command{Transaction: &all}, nil
 }
 
 // withoutRows returns a change of the definition of tables or views, or false if the change has only rows.
@@ -235,7 +235,7 @@ func withoutRows(change catalog.Command) (catalog.Command, bool) {
 	if rows.Create == nil {
 		return change, false
 	}
-	return catalog.Command{CreateTable: rows.Create, Reserved: rows.Table, Needs: change.Needs}, true
+	return catalog.Command{CreateTable: rows.Create, Reserved: rows.Table}, true
 }
 
 // noteNames notes which tables had the names of a change before the transaction.

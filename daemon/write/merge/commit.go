@@ -97,7 +97,7 @@ func (o *output) result(version catalog.Version) Result {
 // carryOver returns the commit of a merge again, which now deletes the rows from the outputs that others have deleted from
 // the inputs. Until this commit nobody else can change the inputs. again is false if the outputs are of no use.
 func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.CommitSegments, again bool, err error) {
-	if out.sources.tooMany || len(out.segments) == 0 || m.View().Protocol() < catalog.ProtocolBranches {
+	if out.sources.tooMany || len(out.segments) == 0 {
 		return cmd, false, nil
 	}
 	held, err := m.holdInputs(ctx, out)
@@ -150,7 +150,7 @@ func (m *Merger) hold(ctx context.Context, out *output, d time.Duration) (catalo
 	for _, in := range out.inputs {
 		hold.Segments = append(hold.Segments, in.ID)
 	}
-	return m.Ingest.Catalog.Propose(ctx, catalog.Command{HoldSegments: &hold, Needs: catalog.ProtocolBranches})
+	return m.Ingest.Catalog.Propose(ctx, catalog.Command{HoldSegments: &hold})
 }
 
 func (o *output) holdID() string { return "merge " + o.segments[0].ID.String() }
