@@ -432,18 +432,6 @@ func (n *Node) startNetwork(background context.Context) {
 	n.serve(w.listener())
 }
 
-// updateNoMerge registers the node again if the catalog has a different value of NoMerge.
-// The protocol may have been too old for it when the node registered.
-func (n *Node) updateNoMerge(ctx context.Context) error {
-	known, ok := n.engine.Catalog.View().Node(n.id.Node)
-	reg, err := n.disks.registration()
-	if err != nil || !ok || known.NoMerge == reg.NoMerge {
-		return err
-	}
-	_, err = n.propose(ctx, catalog.Command{RegisterNode: reg})
-	return err
-}
-
 // begin waits until the catalog has caught up, registers the node and its disks, and
 // opens an epoch. Then it cleans up after the previous process.
 func (n *Node) begin(ctx context.Context) error {
@@ -458,10 +446,6 @@ func (n *Node) begin(ctx context.Context) error {
 	}
 
 	if err := n.leader.upgradeProtocol(ctx); err != nil {
-		return err
-	}
-
-	if err := n.updateNoMerge(ctx); err != nil {
 		return err
 	}
 
