@@ -12,25 +12,15 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/shell"
 )
 
-func (a *app) backupCommand() *cobra.Command {
-	c := a.connectFlags(&cobra.Command{Use: "backup", Short: "Back up all tables, and restore them"})
-	c.AddCommand(a.backupCreate(), a.backupList(), a.backupVerify(), a.backupPrune(), a.backupRestore(), a.backupFollow(), a.backupPromote())
+func backupCommand(conn *connection, out *output) *cobra.Command {
+	c := conn.addFlags(&cobra.Command{Use: "backup", Short: "Back up all tables, and restore them"})
+	c.AddCommand(backupCreate(conn, out.terminal), backupList(conn, out), backupVerify(conn, out.terminal), backupPrune(conn, out.terminal), backupRestore(conn, out.terminal), backupFollow(conn, out.terminal), backupPromote(conn, out.terminal))
 	return group(c)
 }
 
-// withProgress is withClient for a call that may take long. On a terminal it shows how much is done.
-func (a *app) withProgress(ctx context.Context, f func(context.Context, *client.Client) error) error {
-	return a.withClient(ctx, func(n *client.Client) error {
-		ctx, stop := shell.ShowProgress(ctx, n, a.notes())
-		defer stop()
-		return f(ctx, n)
-	})
-}
-
-func (a *app) backupCreate() *cobra.Command {
+func backupCreate(conn *connection, term *terminal) *cobra.Command {
 	req := wire.CreateBackup{}
 	every := ""
 	c := &cobra.Command{
@@ -51,11 +41,11 @@ the place of a disk that is not mounted.`,
 	c.Flags().StringVar(&every, "every", "", "`TIME` after which the next one follows, until the command is ended")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		req.Vault = args[0]
-		return a.repeat(c.Context(), every, func(ctx context.Context, n *client.Client) error {
+		return repeat(c.Context(), conn, term, every, func(ctx context.Context, n *client.Client) error {
 			b, err := n.CreateBackup(ctx, req)
 			if err == nil {
-				fmt.Fprintf(a.out, "backup %s has %s in %s; %s were copied\n", b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
-				a.printArchived(b.Archived, req.Vault)
+				fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s were copied\n", b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
+				printArchived(term, b.Archived, req.Vault)
 			}
 			return err
 		})
@@ -64,28 +54,28 @@ the place of a disk that is not mounted.`,
 }
 
 // printArchived says which rows are neither on the disks nor in the vault of a backup.
-func (a *app) printArchived(elsewhere wire.ArchivedElsewhere, vault string) {
+func printArchived(term *terminal, elsewhere wire.ArchivedElsewhere, vault string) {
 	if others := slices.DeleteFunc(elsewhere.Vaults, func(name string) bool { return name == vault }); len(others) > 0 {
-		fmt.Fprintf(a.out, "%s are archived: keep the vaults %s, too\n", fault.Count(elsewhere.Rows, "row"), strings.Join(others, " and "))
+		fmt.Fprintf(term.stdout, "%s are archived: keep the vaults %s, too\n", fault.Count(elsewhere.Rows, "row"), strings.Join(others, " and "))
 	}
 }
 
 // repeat calls f once, or again and again if every is not empty. Then errors that may pass are only reported.
-func (a *app) repeat(ctx context.Context, every string, f func(context.Context, *client.Client) error) error {
+func repeat(ctx context.Context, conn *connection, term *terminal, every string, f func(context.Context, *client.Client) error) error {
 	if every == "" {
-		return a.withProgress(ctx, f)
+		return conn.withProgress(ctx, f)
 	}
 	pause, err := parseSpan(every)
 	if err != nil {
 		return err
 	}
 	for {
-		err := a.withProgress(ctx, f)
+		err := conn.withProgress(ctx, f)
 		if err != nil && !fault.FromError(err).Retryable() {
 			return err
 		}
 		if err != nil {
-			a.printError(err)
+			term.printError(err)
 		}
 		select {
 		case <-ctx.Done():
@@ -95,7 +85,7 @@ func (a *app) repeat(ctx context.Context, every string, f func(context.Context, 
 	}
 }
 
-func (a *app) backupFollow() *cobra.Command {
+func backupFollow(conn *connection, term *terminal) *cobra.Command {
 	every := ""
 	c := &cobra.Command{
 		Use:   "follow VAULT",
@@ -112,10 +102,10 @@ On the other cluster, run "tarn backup create VAULT --every 1m" for the same vau
 	c.Flags().StringVar(&every, "every", "", "`TIME` between two looks for a new backup, until the command is ended (default: look once)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		last := ""
-		return a.repeat(c.Context(), every, func(ctx context.Context, n *client.Client) error {
+		return repeat(c.Context(), conn, term, every, func(ctx context.Context, n *client.Client) error {
 			f, err := n.Follow(ctx, args[0])
 			if err == nil && f.Backup != last {
-				fmt.Fprintf(a.out, "as in backup %s: %s changed, %s were copied\n", f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
+				fmt.Fprintf(term.stdout, "as in backup %s: %s changed, %s were copied\n", f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
 				last = f.Backup
 			}
 			return err
@@ -124,21 +114,21 @@ On the other cluster, run "tarn backup create VAULT --every 1m" for the same vau
 	return c
 }
 
-func (a *app) backupPromote() *cobra.Command {
+func backupPromote(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:     "promote",
 		Short:   "Make the tables of a second site writable, because the other cluster is lost",
 		Example: "  tarn backup promote",
 		Args:    args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
+			return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
 				p, err := n.Promote(ctx)
 				if err != nil {
 					return err
 				}
-				fmt.Fprintf(a.out, "the tables are writable, as in backup %s\nmissing: commits of the last %.0f seconds, since %s\n", p.Backup, p.Missing.Seconds(), p.Time.Format(time.DateTime))
+				fmt.Fprintf(term.stdout, "the tables are writable, as in backup %s\nmissing: commits of the last %.0f seconds, since %s\n", p.Backup, p.Missing.Seconds(), p.Time.Format(time.DateTime))
 				if p.Problem != "" {
-					fmt.Fprintf(a.err, "no newer backup was found: %s\n", p.Problem)
+					fmt.Fprintf(term.stderr, "no newer backup was found: %s\n", p.Problem)
 				}
 				return nil
 			})
@@ -146,60 +136,58 @@ func (a *app) backupPromote() *cobra.Command {
 	}
 }
 
-func (a *app) backupList() *cobra.Command {
-	return a.outputFlag(&cobra.Command{
+func backupList(conn *connection, out *output) *cobra.Command {
+	return out.formatFlag(&cobra.Command{
 		Use:     "list VAULT",
 		Short:   "List the backups in a vault, the newest first",
 		Example: "  tarn backup list /mnt/shelf",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error {
-				list, err := n.Backups(c.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				return a.printList(
-					texts("backup", list, func(b wire.Backup) string { return b.Name }),
-					texts("tables", list, func(b wire.Backup) string { return strings.Join(b.Tables, ", ") }),
-					numbers("rows", list, func(b wire.Backup) int64 { return b.Rows }),
-					numbers("bytes", list, func(b wire.Backup) int64 { return b.Bytes }),
-					texts("problem", list, func(b wire.Backup) string { return b.Problem }),
-				)
-			})
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			list, err := n.Backups(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			return out.printList(
+				texts("backup", list, func(b wire.Backup) string { return b.Name }),
+				texts("tables", list, func(b wire.Backup) string { return strings.Join(b.Tables, ", ") }),
+				numbers("rows", list, func(b wire.Backup) int64 { return b.Rows }),
+				numbers("bytes", list, func(b wire.Backup) int64 { return b.Bytes }),
+				texts("problem", list, func(b wire.Backup) string { return b.Problem }),
+			)
+		}),
 	})
 }
 
-func (a *app) backupVerify() *cobra.Command {
+func backupVerify(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:     "verify VAULT [BACKUP]",
 		Short:   "Read the files of backups back, and compare their checksums",
 		Example: "  tarn backup verify /mnt/shelf\n  tarn backup verify /mnt/shelf 2026-12-24",
 		Args:    args(cobra.RangeArgs(1, 2)),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.verifyVault(c, args[0], strings.Join(args[1:], ""))
+			return verifyVault(c, conn, term, args[0], strings.Join(args[1:], ""))
 		},
 	}
 }
 
-func (a *app) verifyVault(c *cobra.Command, vault, backup string) error {
-	return a.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
+func verifyVault(c *cobra.Command, conn *connection, term *terminal, vault, backup string) error {
+	return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
 		r, err := n.VerifyBackup(ctx, vault, backup)
 		if err != nil {
 			return err
 		}
 		for _, p := range r.Problems {
-			fmt.Fprintln(a.out, p)
+			fmt.Fprintln(term.stdout, p)
 		}
 		if len(r.Problems) > 0 {
 			return fault.Errorf(fault.Corrupt, "%s", fault.Count(len(r.Problems), "problem")).WithHint("tarn backup create %s copies files of backups again; archived rows are copied from another vault that is connected", vault)
 		}
-		fmt.Fprintf(a.out, "%s with %s are intact\n", fault.Count(r.Files, "file"), health.Bytes(r.Bytes))
+		fmt.Fprintf(term.stdout, "%s with %s are intact\n", fault.Count(r.Files, "file"), health.Bytes(r.Bytes))
 		return nil
 	})
 }
 
-func (a *app) backupPrune() *cobra.Command {
+func backupPrune(conn *connection, term *terminal) *cobra.Command {
 	keep := ""
 	req := wire.PruneBackups{}
 	c := &cobra.Command{
@@ -216,12 +204,12 @@ func (a *app) backupPrune() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *client.Client) error {
 			req.Vault = args[0]
 			req.Keep = age
 			p, err := n.PruneBackups(c.Context(), req)
 			if err == nil {
-				fmt.Fprintf(a.out, "%s removed\n", fault.Count(len(p.Backups), "backup"))
+				fmt.Fprintf(term.stdout, "%s removed\n", fault.Count(len(p.Backups), "backup"))
 			}
 			return err
 		})
@@ -229,7 +217,7 @@ func (a *app) backupPrune() *cobra.Command {
 	return c
 }
 
-func (a *app) backupRestore() *cobra.Command {
+func backupRestore(conn *connection, term *terminal) *cobra.Command {
 	var req wire.RestoreBackup
 	c := &cobra.Command{
 		Use:   "restore VAULT",
@@ -244,12 +232,12 @@ never changed: a table that is still there needs another name.`,
 	c.Flags().StringVar(&req.As, "as", "", "`NAME` new name of the table")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		req.Vault = args[0]
-		return a.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
+		return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
 			done, err := n.RestoreBackup(ctx, req)
 			for _, t := range done.Tables {
-				fmt.Fprintf(a.out, "%s: %s\n", t.Name, fault.Count(t.Rows, "row"))
+				fmt.Fprintf(term.stdout, "%s: %s\n", t.Name, fault.Count(t.Rows, "row"))
 			}
-			a.printArchived(done.Archived, req.Vault)
+			printArchived(term, done.Archived, req.Vault)
 			return err
 		})
 	}

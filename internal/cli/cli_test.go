@@ -70,8 +70,8 @@ func (c *cli) runContext(ctx context.Context, args ...string) result {
 		}
 	}
 	var out, errs bytes.Buffer
-	code := run(ctx, args, streams{
-		in: strings.NewReader(c.in), out: &out, err: &errs, inTerminal: c.tty,
+	code := run(ctx, args, terminal{
+		stdin: strings.NewReader(c.in), stdout: &out, stderr: &errs, inTerminal: c.tty,
 		getenv: func(name string) string { return c.env[name] },
 	})
 	clean := strings.NewReplacer(c.dir+"/", "@")
@@ -175,8 +175,8 @@ func TestColour(t *testing.T) {
 		want     string
 	}{{true, "", "\x1b[1;31mtarn:\x1b[0m x\n"}, {true, "1", "tarn: x\n"}, {false, "", "tarn: x\n"}} {
 		var errs bytes.Buffer
-		a := &app{streams: streams{err: &errs, errTerminal: c.terminal, getenv: func(string) string { return c.noColor }}}
-		a.printError(fault.Errorf(fault.Internal, "x"))
+		term := &terminal{stderr: &errs, errTerminal: c.terminal, getenv: func(string) string { return c.noColor }}
+		term.printError(fault.Errorf(fault.Internal, "x"))
 		if errs.String() != c.want {
 			t.Errorf("terminal %v, NO_COLOR=%q: got %q; want %q", c.terminal, c.noColor, errs.String(), c.want)
 		}
@@ -594,7 +594,7 @@ func TestBrokenPipe(t *testing.T) {
 	}
 	r.Close()
 	var errs bytes.Buffer
-	code := run(t.Context(), []string{"version"}, streams{in: strings.NewReader(""), out: w, err: &errs, getenv: func(string) string { return "" }})
+	code := run(t.Context(), []string{"version"}, terminal{stdin: strings.NewReader(""), stdout: w, stderr: &errs, getenv: func(string) string { return "" }})
 	if code != exitBrokenPipe || errs.Len() > 0 {
 		t.Errorf("exit code %d, message %q; want %d and none", code, errs.String(), exitBrokenPipe)
 	}

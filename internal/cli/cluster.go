@@ -2,28 +2,24 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
 )
 
-func (a *app) clusterCommand() *cobra.Command {
-	c := a.connectFlags(&cobra.Command{Use: "cluster", Short: "Create a cluster, add nodes, and issue client certificates"})
-	c.AddCommand(a.clusterInit(), a.clusterToken(), a.clusterRekey(), a.clusterClock(), a.clusterRotate(), a.clusterAudit(), a.clusterCA(), a.certCommand())
+func clusterCommand(conn *connection, out *output) *cobra.Command {
+	c := conn.addFlags(&cobra.Command{Use: "cluster", Short: "Create a cluster, add nodes, and issue client certificates"})
+	c.AddCommand(clusterInit(out.terminal), clusterToken(conn, out), clusterRekey(conn), clusterClock(conn, out), clusterRotate(conn, out.terminal), clusterAudit(conn, out), clusterCA(conn, out.terminal), certCommand(conn, out))
 	return group(c)
 }
 
-func (a *app) clusterToken() *cobra.Command {
+func clusterToken(conn *connection, out *output) *cobra.Command {
 	var req wire.CreateJoinToken
 	var span string
 	c := &cobra.Command{
@@ -39,45 +35,47 @@ func (a *app) clusterToken() *cobra.Command {
 			if req.Uses < 1 {
 				return fault.Errorf(fault.InvalidArgument, "--uses %d: want 1 or more", req.Uses).WithHint("tarn cluster token --uses 1")
 			}
-			return a.withClient(c.Context(), func(n *client.Client) error { return a.printSecret(n.CreateJoinToken(c.Context(), req)) })
+			return conn.withClient(c.Context(), func(n *client.Client) error {
+				secret, err := n.CreateJoinToken(c.Context(), req)
+				if err != nil {
+					return err
+				}
+				return printSecret(out.terminal, secret)
+			})
 		},
 	}
 	c.Flags().IntVar(&req.Uses, "uses", 1, "number `N` of nodes that may join with the token")
 	c.Flags().StringVar(&span, "for", "", "`TIME` lifetime of the token, such as 1h (default 1d)")
-	c.AddCommand(a.joinTokenList(),
-		a.nameCommand("revoke ID", "Revoke a join token; nodes that have joined with it stay", "  tarn cluster token revoke 4x7qz3",
+	c.AddCommand(joinTokenList(conn, out),
+		nameCommand(conn, "revoke ID", "Revoke a join token; nodes that have joined with it stay", "  tarn cluster token revoke 4x7qz3",
 			func(ctx context.Context, n *client.Client, id string) error { return n.RevokeJoinToken(ctx, id) }))
 	return c
 }
 
-func (a *app) joinTokenList() *cobra.Command {
-	return a.outputFlag(&cobra.Command{
+func joinTokenList(conn *connection, out *output) *cobra.Command {
+	return out.formatFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List the join tokens",
 		Example: "  tarn cluster token list",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return a.listJoinTokens(c.Context(), n) })
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			s, err := n.JoinTokens(ctx)
+			if err != nil {
+				return err
+			}
+			type row = wire.JoinToken
+			return out.printList(
+				texts("id", s, func(r row) string { return r.ID }),
+				numbers("uses", s, func(r row) int64 { return int64(r.Uses) }),
+				numbers("used", s, func(r row) int64 { return int64(len(r.Used)) }),
+				times("created", s, func(r row) time.Time { return r.Created }),
+				times("expires", s, func(r row) time.Time { return r.Expires }),
+			)
+		}),
 	})
 }
 
-func (a *app) listJoinTokens(ctx context.Context, n *client.Client) error {
-	s, err := n.JoinTokens(ctx)
-	if err != nil {
-		return err
-	}
-	type row = wire.JoinToken
-	return a.printList(
-		texts("id", s, func(r row) string { return r.ID }),
-		numbers("uses", s, func(r row) int64 { return int64(r.Uses) }),
-		numbers("used", s, func(r row) int64 { return int64(len(r.Used)) }),
-		times("created", s, func(r row) time.Time { return r.Created }),
-		times("expires", s, func(r row) time.Time { return r.Expires }),
-	)
-}
-
-func (a *app) clusterRekey() *cobra.Command {
+func clusterRekey(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rekey",
 		Short: "Change the key that encrypts gossip between nodes",
@@ -85,15 +83,13 @@ func (a *app) clusterRekey() *cobra.Command {
 knew it has left. All nodes must be up. None is restarted.`,
 		Example: "  tarn cluster rekey",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return n.Rekey(c.Context()) })
-		},
+		RunE:    conn.run(func(ctx context.Context, n *client.Client, _ []string) error { return n.Rekey(ctx) }),
 	}
 }
 
-func (a *app) clusterClock() *cobra.Command {
+func clusterClock(conn *connection, out *output) *cobra.Command {
 	var set bool
-	c := a.outputFlag(&cobra.Command{
+	c := out.formatFlag(&cobra.Command{
 		Use:   "clock",
 		Short: "Compare the time of the catalog with the clocks of the nodes, and set it",
 		Long: `Compare the time of the catalog with the clocks of the nodes, and set it.
@@ -104,15 +100,13 @@ not expire. When all clocks are right again, --set ends that. It also corrects t
 times of the versions since then.`,
 		Example: "  tarn cluster clock\n  tarn cluster clock --set",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return a.showClock(c.Context(), n, set) })
-		},
+		RunE:    conn.run(func(ctx context.Context, n *client.Client, _ []string) error { return showClock(ctx, out, n, set) }),
 	})
 	c.Flags().BoolVar(&set, "set", false, "set the time of the catalog to the clocks of the nodes")
 	return c
 }
 
-func (a *app) showClock(ctx context.Context, n *client.Client, set bool) error {
+func showClock(ctx context.Context, out *output, n *client.Client, set bool) error {
 	ask := n.Clock
 	if set {
 		ask = n.SetClock
@@ -121,12 +115,12 @@ func (a *app) showClock(ctx context.Context, n *client.Client, set bool) error {
 	if err != nil {
 		return err
 	}
-	return a.printMessage(at, func() error {
-		return a.printPairs([]pair{{"catalog", at.Catalog.UTC().Format(time.DateTime)}, {"nodes", at.Nodes.UTC().Format(time.DateTime)}})
+	return out.printMessage(at, func() error {
+		return out.printPairs([]pair{{"catalog", at.Catalog.UTC().Format(time.DateTime)}, {"nodes", at.Nodes.UTC().Format(time.DateTime)}})
 	})
 }
 
-func (a *app) clusterRotate() *cobra.Command {
+func clusterRotate(conn *connection, term *terminal) *cobra.Command {
 	var req wire.RotateAuthority
 	c := &cobra.Command{
 		Use:   "rotate-authority",
@@ -147,36 +141,34 @@ do not wait for the clients: --finish --force refuses those with old certificate
 DIR/node.pem on each node is always good for --cert.`,
 		Example: "  tarn cluster rotate-authority\n  tarn cluster rotate-authority --finish",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error {
-				r, err := n.RotateAuthority(c.Context(), req)
-				if err != nil {
-					return err
-				}
-				return a.printRotation(r, req.Finish)
-			})
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			r, err := n.RotateAuthority(ctx, req)
+			if err != nil {
+				return err
+			}
+			return printRotation(term, r, req.Finish)
+		}),
 	}
 	c.Flags().BoolVar(&req.Finish, "finish", false, "give nodes new certificates, and refuse the old authority")
 	c.Flags().BoolVar(&req.Force, "force", false, "with --finish: proceed even if clients have old certificates")
 	return c
 }
 
-func (a *app) printRotation(r wire.Rotation, finished bool) error {
+func printRotation(term *terminal, r wire.Rotation, finished bool) error {
 	if finished {
-		return a.printLine("the keys of the cluster are replaced, and the old authority is refused")
+		return term.printLine("the keys of the cluster are replaced, and the old authority is refused")
 	}
 	if len(r.Outdated) > 0 {
-		err := a.printLine("clients that need a new certificate: %s\nnext: tarn cluster cert issue NAME --role ROLE --out FILE", strings.Join(r.Outdated, ", "))
+		err := term.printLine("clients that need a new certificate: %s\nnext: tarn cluster cert issue NAME --role ROLE --out FILE", strings.Join(r.Outdated, ", "))
 		if err != nil {
 			return err
 		}
 	}
-	return a.printLine("clients with tokens need a new file for --ca: tarn cluster ca\nthen: tarn cluster rotate-authority --finish")
+	return term.printLine("clients with tokens need a new file for --ca: tarn cluster ca\nthen: tarn cluster rotate-authority --finish")
 }
 
-func (a *app) clusterAudit() *cobra.Command {
-	return a.outputFlag(&cobra.Command{
+func clusterAudit(conn *connection, out *output) *cobra.Command {
+	return out.formatFlag(&cobra.Command{
 		Use:   "audit",
 		Short: "List who has changed tables, tokens, certificates, nodes and disks",
 		Long: `List who has changed tables, tokens, certificates, nodes and disks, oldest first. Each
@@ -188,156 +180,44 @@ A change without a name was made by the cluster itself, or on a node without
 certificates.`,
 		Example: "  tarn cluster audit\n  tarn cluster audit --output json",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return a.listChanges(c.Context(), n) })
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			s, err := n.AuditLog(ctx)
+			if err != nil {
+				return err
+			}
+			type row = wire.Change
+			return out.printList(
+				times("time", s, func(r row) time.Time { return r.Time }),
+				texts("by", s, func(r row) string { return r.By }),
+				texts("change", s, func(r row) string { return r.Change }),
+				texts("object", s, func(r row) string { return r.Object }),
+				texts("detail", s, func(r row) string { return r.Detail }),
+				numbers("times", s, func(r row) int64 { return r.Times }),
+				times("last", s, func(r row) time.Time { return r.Last }),
+				texts("via", s, func(r row) string { return r.Via }),
+			)
+		}),
 	})
 }
 
-func (a *app) listChanges(ctx context.Context, n *client.Client) error {
-	s, err := n.AuditLog(ctx)
-	if err != nil {
-		return err
-	}
-	type row = wire.Change
-	return a.printList(
-		times("time", s, func(r row) time.Time { return r.Time }),
-		texts("by", s, func(r row) string { return r.By }),
-		texts("change", s, func(r row) string { return r.Change }),
-		texts("object", s, func(r row) string { return r.Object }),
-		texts("detail", s, func(r row) string { return r.Detail }),
-		numbers("times", s, func(r row) int64 { return r.Times }),
-		times("last", s, func(r row) time.Time { return r.Last }),
-		texts("via", s, func(r row) string { return r.Via }),
-	)
-}
-
-func (a *app) clusterCA() *cobra.Command {
+func clusterCA(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:     "ca",
 		Short:   "Print the certificate of the cluster's authority, for --ca",
 		Example: "  tarn cluster ca --cert admin.pem > ca.pem",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error {
-				pem, err := n.Authorities(c.Context())
-				if err != nil {
-					return err
-				}
-				_, err = a.out.Write(pem)
-				return err
-			})
-		},
-	}
-}
-
-func (a *app) certCommand() *cobra.Command {
-	c := &cobra.Command{Use: "cert", Short: "Issue, list and revoke client certificates"}
-	c.AddCommand(a.certIssue(), a.certList(),
-		a.forceFlag(a.nameCommand("revoke NAME", "Revoke the certificates of a client, by name or serial number", "  tarn cluster cert revoke etl",
-			func(ctx context.Context, n *client.Client, name string) error { return n.RevokeCertificate(ctx, name) }), noAdmin,
-			func(ctx context.Context, n *client.Client, name string) error {
-				return n.RevokeCertificateAnyway(ctx, name)
-			}))
-	return group(c)
-}
-
-const noAdmin = "no admin remains"
-
-func (a *app) certIssue() *cobra.Command {
-	var role, span, out string
-	c := &cobra.Command{
-		Use:   "issue NAME",
-		Short: "Issue a certificate to a client",
-		Long: `Issue a certificate to a client. The file has everything that --cert needs: private
-key, certificate and the certificate of the cluster's authority. Only its owner
-can read it. The private key is made on this machine and never leaves it.`,
-		Example: "  tarn cluster cert issue etl --role writer --out etl.pem",
-		Args:    args(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			life, err := optionalSpan("for", span)
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			pem, err := n.Authorities(ctx)
 			if err != nil {
 				return err
 			}
-			if _, err := credential.ParseClientRole(role); err != nil {
-				return about("--role", err)
-			}
-			if out == "" {
-				return fault.Errorf(fault.InvalidArgument, "--out is missing").WithHint("--out %s.pem", args[0])
-			}
-			return a.withClient(c.Context(), func(n *client.Client) error { return issueInto(c.Context(), n, out, args[0], role, life) })
-		},
-	}
-	c.Flags().StringVar(&out, "out", "", "`FILE` new file for the certificate")
-	c.Flags().StringVar(&span, "for", "", "`TIME` lifetime of the certificate, such as 90d (default 365d)")
-	return withRole(c, &role)
-}
-
-// issueInto creates the file first, so that no certificate is issued without one.
-func issueInto(ctx context.Context, n *client.Client, path, name, role string, life time.Duration) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return fault.Errorf(fault.InvalidArgument, "--out: %s exists already, and may hold a key in use", path).WithHint("name a new file")
-	}
-	if err != nil {
-		return fault.Errorf(fault.InvalidArgument, "--out: %w", err)
-	}
-	if err := errors.Join(writeIssued(ctx, n, f, name, role, life), f.Close()); err != nil {
-		os.Remove(path)
-		return err
-	}
-	return nil
-}
-
-func writeIssued(ctx context.Context, n *client.Client, f *os.File, name, role string, life time.Duration) error {
-	cert, err := n.IssueCertificate(ctx, name, role, life)
-	if err != nil {
-		return err
-	}
-	pem, err := credential.MarshalPEM(cert)
-	if err != nil {
-		return err
-	}
-	if _, err := f.Write(pem); err != nil {
-		return err
-	}
-	return f.Sync()
-}
-
-func (a *app) certList() *cobra.Command {
-	return a.outputFlag(&cobra.Command{
-		Use:     "list",
-		Short:   "List the client certificates",
-		Example: "  tarn cluster cert list",
-		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return a.listCertificates(c.Context(), n) })
-		},
-	})
-}
-
-func (a *app) listCertificates(ctx context.Context, n *client.Client) error {
-	s, err := n.Certificates(ctx)
-	if err != nil {
-		return err
-	}
-	type row = wire.Certificate
-	return a.printList(
-		texts("name", s, func(r row) string { return r.Name }),
-		texts("role", s, func(r row) string { return r.Role }),
-		times("created", s, func(r row) time.Time { return r.Created }),
-		times("expires", s, func(r row) time.Time { return r.Expires }),
-		texts("revoked", s, func(r row) string {
-			if r.Revoked {
-				return "revoked"
-			}
-			return ""
+			_, err = term.stdout.Write(pem)
+			return err
 		}),
-		texts("serial", s, func(r row) string { return r.Serial }),
-	)
+	}
 }
 
-func (a *app) clusterInit() *cobra.Command {
+func clusterInit(term *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "init --dir DIR",
 		Short: "Turn a single node into a cluster that other nodes can join",
@@ -358,7 +238,7 @@ TARN_CERT.`,
 		if *dir == "" {
 			return fault.Errorf(fault.InvalidArgument, "--dir is missing").WithHint("tarn cluster init --dir DIR")
 		}
-		log, err := a.logger("warn")
+		log, err := term.logger("warn")
 		if err != nil {
 			return err
 		}
@@ -367,7 +247,7 @@ TARN_CERT.`,
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(a.out, "cluster %s\nfirst node %s\ncertificate of an admin %s\nnext: tarn server --dir %s --listen HOST:PORT\n", f.Cluster, f.Node, f.Admin, *dir)
+		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\ncertificate of an admin %s\nnext: tarn server --dir %s --listen HOST:PORT\n", f.Cluster, f.Node, f.Admin, *dir)
 		return nil
 	}
 	return c

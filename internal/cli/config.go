@@ -4,14 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
+	"os"
+	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/pelletier/go-toml/v2"
+	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // serverFile is the configuration file of a node. Every key is also a flag, such as
@@ -73,8 +76,8 @@ func sizeText(v any) string {
 }
 
 // readConfig reads a configuration file. An unknown key is an error with its line.
-func (a *app) readConfig(ctx context.Context, path string) (*serverFile, error) {
-	f, err := a.openInput(ctx, path)
+func readConfig(ctx context.Context, term *terminal, path string) (*serverFile, error) {
+	f, err := term.openInput(ctx, path)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "configuration: %w", err)
 	}
@@ -110,43 +113,6 @@ func configError(path string, err error) error {
 	return fault.Errorf(fault.InvalidArgument, "%s: %w", path, err)
 }
 
-var byteUnits = []struct {
-	suffix string
-	factor int64
-}{
-	{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40},
-	{"kB", 1e3}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1}, {"", 1},
-}
-
-// parseBytes parses a size such as 512MiB, 4GB or 1048576.
-func parseBytes(text string) (int64, error) {
-	for _, u := range byteUnits {
-		digits, ok := strings.CutSuffix(text, u.suffix)
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseInt(strings.TrimSpace(digits), 10, 64)
-		if err == nil && n > 0 && n <= (1<<62)/u.factor {
-			return n * u.factor, nil
-		}
-	}
-	return 0, fault.Errorf(fault.InvalidArgument, "%q is not a size", text).WithHint("write 512MiB, 4GiB or a number of bytes")
-}
-
-// parseSpan parses a positive duration, which may be in days: 7d.
-func parseSpan(text string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		if n, err := strconv.Atoi(days); err == nil && n > 0 && n < 100_000 {
-			return time.Duration(n) * 24 * time.Hour, nil
-		}
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 {
-		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a duration", text).WithHint("write 20ms, 5s, 2h or 7d, at most 99999d")
-	}
-	return d, nil
-}
-
 // minMemoryLimit is enough to load and scan, in bytes.
 const minMemoryLimit = 64 << 20
 
@@ -171,4 +137,221 @@ func autoMemory(memory memlimit.Provider) int64 {
 		return daemon.DefaultMemoryLimit
 	}
 	return int64(max(all/4, min(all/2, daemon.DefaultMemoryLimit), minMemoryLimit))
+}
+
+// setting returns the value of a key: that of its flag if it was given, else
+// of the environment, else of the file, else the flag's default.
+func setting(c *cobra.Command, term *terminal, file *serverFile, key string) string {
+	flag := c.Flags().Lookup(strings.ReplaceAll(key, "_", "-"))
+	if flag.Changed {
+		return flag.Value.String()
+	}
+	if v := term.getenv("TARN_" + strings.ToUpper(key)); v != "" {
+		return v
+	}
+	if v := file.value(key); v != "" {
+		return v
+	}
+	return flag.Value.String()
+}
+
+// diskSettings returns the disks of the flags, else of the environment, else
+// of the file.
+func diskSettings(c *cobra.Command, term *terminal, file *serverFile) ([]nodedir.DiskConfig, error) {
+	given, _ := c.Flags().GetStringArray("disk")
+	if v := term.getenv("TARN_DISK"); len(given) == 0 && v != "" {
+		given = filepath.SplitList(v)
+	}
+	if len(given) == 0 {
+		given = file.Disk
+	}
+	return parseDisks(given)
+}
+
+// joinSettings returns address and token for joining a cluster. Both may stay in the
+// configuration, because a node that has joined ignores them.
+func joinSettings(c *cobra.Command, term *terminal, address string) (daemon.Join, error) {
+	given, _ := c.Flags().GetString("token")
+	if given == "" {
+		given = term.getenv("TARN_JOIN_TOKEN")
+	}
+	if given == "" {
+		return daemon.Join{Address: address}, nil
+	}
+	token, err := term.tokenText(c.Context(), given)
+	return daemon.Join{Address: address, Token: token}, err
+}
+
+// nodeConfig is a node with its gateway; nil: none.
+type nodeConfig struct {
+	daemon.Config
+	s3 *gatewayConfig
+}
+
+// serverConfig combines flags, environment and configuration file.
+func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) {
+	file := &serverFile{}
+	if path, _ := c.Flags().GetString("config"); path != "" {
+		file, err = readConfig(c.Context(), term, path)
+		if err != nil {
+			return cfg, err
+		}
+	}
+	get := func(key string) string { return setting(c, term, file, key) }
+	cfg.Dir = get("dir")
+	if cfg.Dir == "" {
+		return cfg, fault.Errorf(fault.InvalidArgument, "--dir is missing").WithHint("tarn server --dir DIR")
+	}
+	cfg.Disks, err = diskSettings(c, term, file)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Name = get("name")
+	cfg.Listen = get("listen")
+	cfg.HTTP = get("http")
+	cfg.Version = buildVersion()
+	err = checkAddr("--listen", cfg.Listen)
+	if err != nil {
+		return cfg, err
+	}
+	if cfg.HTTP == "none" {
+		cfg.HTTP = ""
+	} else {
+		err = checkAddr("--http", cfg.HTTP)
+		if err != nil {
+			return cfg, err
+		}
+	}
+	cfg.HTTPHosts = sql.SplitList(get("http_hosts"))
+	cfg.Profiles, err = isOn("profiles", get("profiles"))
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Gossip = get("gossip")
+	cfg.Advertise = get("advertise")
+	cfg.Zone = get("zone")
+	cfg.Join, err = joinSettings(c, term, get("join"))
+	if err != nil {
+		return cfg, err
+	}
+	cfg.MemoryLimit, err = memoryLimit(get("memory_limit"))
+	if err != nil {
+		return cfg, about("memory_limit", err)
+	}
+	cfg.TrashFor, err = parseSpan(get("trash_for"))
+	if err != nil {
+		return cfg, about("trash_for", err)
+	}
+	cfg.SendTimeout, err = parseSpan(get("send_timeout"))
+	if err != nil {
+		return cfg, about("send_timeout", err)
+	}
+	cfg.RepairRate, err = repairRate(get("repair_rate"))
+	if err != nil {
+		return cfg, about("repair_rate", err)
+	}
+	merge, err := isOn("merge", get("merge"))
+	if err != nil {
+		return cfg, err
+	}
+	cfg.NoMerge = !merge
+	cfg.MergeTarget, err = mergeTarget(get("merge_target"))
+	if err != nil {
+		return cfg, about("merge_target", err)
+	}
+	cfg.StallAfter, err = parseSpan(get("stall_after"))
+	if err != nil {
+		return cfg, about("stall_after", err)
+	}
+	cfg.Watermarks, cfg.LogReserve, err = daemon.ParseWatermarks(get("watermarks"))
+	if err != nil {
+		return cfg, about("watermarks", err)
+	}
+	cfg.SQLD = sqldPath(get("sqld"))
+	cfg.SQLDMemory, err = memoryLimit(get("sqld_memory"))
+	if err != nil {
+		return cfg, about("sqld_memory", err)
+	}
+	cfg.SQLDSpill, err = parseBytes(get("sqld_spill"))
+	if err != nil {
+		return cfg, about("sqld_spill", err)
+	}
+	if size := get("read_cache"); size != "none" {
+		cfg.ReadCache, err = parseBytes(size)
+		if err == nil && cfg.ReadCache < minReadCache {
+			err = fault.Errorf(fault.InvalidArgument, "%s is too little for a cache", size)
+		}
+		if err != nil {
+			err = fault.FromError(err).WithHint("read_cache = 10GiB, or none")
+			return cfg, about("read_cache", err)
+		}
+	}
+	cfg.s3, err = s3Settings(get)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Logger, err = term.logger(get("log_level"))
+	return cfg, err
+}
+
+// minReadCache is enough for some blocks.
+const minReadCache = 16 << 20
+
+// sqldPath returns the path of tarn-sqld, which need not exist yet, or "" for none.
+func sqldPath(given string) string {
+	if given == "none" {
+		return ""
+	}
+	if given != "" {
+		return given
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(filepath.Dir(self), "tarn-sqld")
+}
+
+// repairRate returns 0 for auto.
+func repairRate(text string) (int64, error) {
+	if text == "auto" {
+		return 0, nil
+	}
+	n, err := parseBytes(text)
+	if err == nil && n <= 0 {
+		err = fault.Errorf(fault.InvalidArgument, "%s is not a rate", text).WithHint("write auto, or 100MiB for 100 MiB per second")
+	}
+	return n, err
+}
+
+// Bounds of merged segments, in bytes. Small ones fill the catalog, because each is
+// an entry there. Large ones make repairs slow, because a rebuild of one shard reads
+// its whole stripe.
+const minMergeTarget = 4 << 10
+const maxMergeTarget = 4 << 30
+
+func mergeTarget(text string) (int64, error) {
+	n, err := parseBytes(text)
+	if err == nil && (n < minMergeTarget || n > maxMergeTarget) {
+		err = fault.Errorf(fault.InvalidArgument, "%s is out of range for merged segments", text).WithHint("use 4KiB to 4GiB; the default is 256MiB")
+	}
+	return n, err
+}
+
+func isOn(key, text string) (bool, error) {
+	if text != "on" && text != "off" {
+		return false, fault.Errorf(fault.InvalidArgument, "%s %q is neither on nor off", key, text)
+	}
+	return text == "on", nil
+}
+
+func parseDisks(texts []string) (disks []nodedir.DiskConfig, err error) {
+	for _, text := range texts {
+		d, err := nodedir.ParseDisk(text)
+		if err != nil {
+			return nil, err
+		}
+		disks = append(disks, d)
+	}
+	return disks, nil
 }

@@ -9,26 +9,37 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/shell"
 )
 
-// identity is how a command proves to a node who calls. Each flag has an environment
-// variable, which is not the default of the flag, because the help shows defaults
-// and must not show a token.
-type identity struct{ cert, token, ca string }
+// connection is the address and the credentials with which a command connects to a node. The environment
+// variables of the credentials are not flag defaults, because the help would print the token.
+type connection struct {
+	term            *terminal
+	addr            string // one address, or several separated by commas
+	cert, token, ca string
+}
 
-// connectFlags adds the flags of a connection to a node.
-func (a *app) connectFlags(c *cobra.Command) *cobra.Command {
+// addFlags adds the flags of a connection to a node.
+func (conn *connection) addFlags(c *cobra.Command) *cobra.Command {
 	f := c.PersistentFlags()
-	f.StringVar(&a.addr, "addr", cmp.Or(a.getenv("TARN_ADDR"), client.DefaultAddr), "`HOST:PORT` address of a node, or several addresses separated by commas: the first one that answers is used (TARN_ADDR)")
-	f.StringVar(&a.identity.cert, "cert", "", "`FILE` your private key, your certificate and the certificate of the cluster's authority (TARN_CERT)")
-	f.StringVar(&a.identity.token, "token", "", "`TOKEN` access token, or @FILE that contains it; needs --ca (TARN_TOKEN)")
-	f.StringVar(&a.identity.ca, "ca", "", "`FILE` certificate of the cluster's authority (TARN_CA)")
+	f.StringVar(&conn.addr, "addr", cmp.Or(conn.term.getenv("TARN_ADDR"), client.DefaultAddr), "`HOST:PORT` address of a node, or several addresses separated by commas: the first one that answers is used (TARN_ADDR)")
+	f.StringVar(&conn.cert, "cert", "", "`FILE` your private key, your certificate and the certificate of the cluster's authority (TARN_CERT)")
+	f.StringVar(&conn.token, "token", "", "`TOKEN` access token, or @FILE that contains it; needs --ca (TARN_TOKEN)")
+	f.StringVar(&conn.ca, "ca", "", "`FILE` certificate of the cluster's authority (TARN_CA)")
 	return c
 }
 
+// run returns a cobra RunE function that calls f with a connected client.
+func (conn *connection) run(f func(ctx context.Context, n *client.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		return conn.withClient(c.Context(), func(n *client.Client) error { return f(c.Context(), n, args) })
+	}
+}
+
 // withClient runs f with a connection to a node.
-func (a *app) withClient(ctx context.Context, f func(*client.Client) error) error {
-	c, err := a.dial(ctx)
+func (conn *connection) withClient(ctx context.Context, f func(*client.Client) error) error {
+	c, err := conn.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -36,47 +47,47 @@ func (a *app) withClient(ctx context.Context, f func(*client.Client) error) erro
 	return f(c)
 }
 
-func (a *app) dial(ctx context.Context, options ...client.Option) (*client.Client, error) {
-	for addr := range strings.SplitSeq(a.addr, ",") {
+func (conn *connection) dial(ctx context.Context, options ...client.Option) (*client.Client, error) {
+	for addr := range strings.SplitSeq(conn.addr, ",") {
 		if err := checkAddr("--addr", strings.TrimSpace(addr)); err != nil {
 			return nil, err
 		}
 	}
-	secrets, err := a.credentials(ctx)
+	secrets, err := conn.credentials(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return client.Dial(ctx, a.addr, append(options, secrets...)...)
+	return client.Dial(ctx, conn.addr, append(options, secrets...)...)
 }
 
 // credentials reads the certificate or the token. If either flag is given, the
 // environment is ignored.
-func (a *app) credentials(ctx context.Context) ([]client.Option, error) {
-	cert, token, ca := a.identity.cert, a.identity.token, cmp.Or(a.identity.ca, a.getenv("TARN_CA"))
+func (conn *connection) credentials(ctx context.Context) ([]client.Option, error) {
+	cert, token, ca := conn.cert, conn.token, cmp.Or(conn.ca, conn.term.getenv("TARN_CA"))
 	if cert == "" && token == "" {
-		cert = a.getenv("TARN_CERT")
-		token = a.getenv("TARN_TOKEN")
+		cert = conn.term.getenv("TARN_CERT")
+		token = conn.term.getenv("TARN_TOKEN")
 	}
 	switch {
 	case cert != "" && token != "":
 		return nil, fault.Errorf(fault.InvalidArgument, "both a certificate and a token are given; a call uses only one").WithHint("give --cert, or --token and --ca")
 	case cert != "":
-		return a.showCertificate(ctx, cert, ca)
+		return conn.certificateOptions(ctx, cert, ca)
 	case token != "":
-		return a.showToken(ctx, token, ca)
-	case a.identity.ca != "":
+		return conn.tokenOptions(ctx, token, ca)
+	case conn.ca != "":
 		return nil, fault.Errorf(fault.InvalidArgument, "--ca identifies the cluster, not who calls").WithHint("give --token with it, or --cert")
 	}
 	return nil, nil
 }
 
-func (a *app) showCertificate(ctx context.Context, cert, ca string) ([]client.Option, error) {
-	pem, err := a.readSecret(ctx, "--cert", cert)
+func (conn *connection) certificateOptions(ctx context.Context, cert, ca string) ([]client.Option, error) {
+	pem, err := conn.term.readSecret(ctx, "--cert", cert)
 	if err != nil {
 		return nil, err
 	}
 	if ca != "" {
-		more, err := a.readSecret(ctx, "--ca", ca)
+		more, err := conn.term.readSecret(ctx, "--ca", ca)
 		if err != nil {
 			return nil, err
 		}
@@ -85,34 +96,34 @@ func (a *app) showCertificate(ctx context.Context, cert, ca string) ([]client.Op
 	return []client.Option{client.WithCertificate(pem)}, nil
 }
 
-func (a *app) showToken(ctx context.Context, token, ca string) ([]client.Option, error) {
+func (conn *connection) tokenOptions(ctx context.Context, token, ca string) ([]client.Option, error) {
 	if ca == "" {
 		return nil, fault.Errorf(fault.InvalidArgument, "a token needs --ca: without it, the token could be sent to a node of another cluster").
 			WithHint("--ca FILE, or TARN_CA: the output of \"tarn cluster ca\"")
 	}
-	pem, err := a.readSecret(ctx, "--ca", ca)
+	pem, err := conn.term.readSecret(ctx, "--ca", ca)
 	if err != nil {
 		return nil, err
 	}
-	text, err := a.tokenText(ctx, token)
+	text, err := conn.term.tokenText(ctx, token)
 	return []client.Option{client.WithToken(text, pem)}, err
 }
 
 // tokenText returns a token that is given as text or as @FILE.
-func (a *app) tokenText(ctx context.Context, given string) (string, error) {
+func (t *terminal) tokenText(ctx context.Context, given string) (string, error) {
 	path, isFile := strings.CutPrefix(given, "@")
 	if !isFile {
 		return given, nil
 	}
-	text, err := a.readSecret(ctx, "--token", path)
+	text, err := t.readSecret(ctx, "--token", path)
 	return strings.TrimSpace(string(text)), err
 }
 
 // maxSecret is more than any certificate or token has, in bytes.
 const maxSecret = 128 << 10
 
-func (a *app) readSecret(ctx context.Context, flag, path string) ([]byte, error) {
-	f, err := a.openInput(ctx, path)
+func (t *terminal) readSecret(ctx context.Context, flag, path string) ([]byte, error) {
+	f, err := t.openInput(ctx, path)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: %w", flag, err)
 	}
@@ -122,4 +133,13 @@ func (a *app) readSecret(ctx context.Context, flag, path string) ([]byte, error)
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: %w", flag, err)
 	}
 	return b, nil
+}
+
+// withProgress is withClient for a call that may take long. On a terminal it shows how much is done.
+func (conn *connection) withProgress(ctx context.Context, f func(context.Context, *client.Client) error) error {
+	return conn.withClient(ctx, func(n *client.Client) error {
+		ctx, stop := shell.ShowProgress(ctx, n, conn.term.progressWriter())
+		defer stop()
+		return f(ctx, n)
+	})
 }

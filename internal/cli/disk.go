@@ -12,75 +12,73 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 )
 
-func (a *app) diskCommand() *cobra.Command {
-	c := a.connectFlags(&cobra.Command{Use: "disk", Short: "List, add, replace, drain and evict disks"})
-	c.AddCommand(a.diskList(), a.diskAdd(), a.diskSet(), a.diskBench(), a.diskScrub(), a.diskUndelete(), a.diskReplace(), a.diskEvict(),
-		a.diskChange("drain", wire.DiskDrain, "Move all data of a disk to other disks", `Move all data of a disk to other disks. The disk accepts no new data, and can be
+func diskCommand(conn *connection, out *output) *cobra.Command {
+	c := conn.addFlags(&cobra.Command{Use: "disk", Short: "List, add, replace, drain and evict disks"})
+	c.AddCommand(diskList(conn, out), diskAdd(conn, out.terminal), diskSet(conn), diskBench(conn, out.terminal), diskScrub(conn), diskUndelete(out), diskReplace(conn), diskEvict(conn),
+		diskChange(conn, "drain", wire.DiskDrain, "Move all data of a disk to other disks", `Move all data of a disk to other disks. The disk accepts no new data, and can be
 read until everything has moved.
 
 "tarn disk list" shows the progress. Then remove the disk: tarn disk remove ID`),
-		a.diskChange("use", wire.DiskUse, "Put a disk back into use", `Put a disk back into use after it was drained or evicted, or was marked as suspect.`),
-		a.diskChange("remove", wire.DiskRemove, "Remove a disk that holds no data from the cluster", `Remove a disk that holds no data from the cluster, after it was drained, replaced
+		diskChange(conn, "use", wire.DiskUse, "Put a disk back into use", `Put a disk back into use after it was drained or evicted, or was marked as suspect.`),
+		diskChange(conn, "remove", wire.DiskRemove, "Remove a disk that holds no data from the cluster", `Remove a disk that holds no data from the cluster, after it was drained, replaced
 or evicted. If data is still on its way to other disks, the command fails and
 says how much is left and how long that takes.`))
 	return group(c)
 }
 
-func (a *app) diskEvict() *cobra.Command {
-	c := a.diskChange("evict", wire.DiskEvict, "Give up a disk that will not come back", `Give up a disk that will not come back. Its shards are rebuilt on other disks. The
+func diskEvict(conn *connection) *cobra.Command {
+	c := diskChange(conn, "evict", wire.DiskEvict, "Give up a disk that will not come back", `Give up a disk that will not come back. Its shards are rebuilt on other disks. The
 command fails if rows would be lost, unless --force is given: then they cannot be
 read until the disk is back in use.
 
 Use "tarn disk drain" for a disk that can still be read.`)
-	return a.forceFlag(c, rowsLost,
+	return forceFlag(conn, c, rowsLost,
 		func(ctx context.Context, n *client.Client, id string) error { return n.EvictDiskAnyway(ctx, id) })
 }
 
-func (a *app) diskList() *cobra.Command {
+func diskList(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
 		Short:   "List the disks, their state and their fill",
 		Example: "  tarn disk list\n  tarn disk list --output json",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return a.listDisks(c.Context(), n) })
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			s, err := n.Disks(ctx)
+			if err != nil {
+				return err
+			}
+			slices.SortStableFunc(s, func(a, b wire.Disk) int {
+				return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Path, b.Path), cmp.Compare(a.ID, b.ID))
+			})
+			type row = wire.Disk
+			return out.printList(
+				texts("disk", s, func(r row) string { return r.ID }),
+				texts("node", s, func(r row) string { return r.Node }),
+				texts("tier", s, func(r row) string { return r.Tier }),
+				texts("state", s, func(r row) string { return r.State }),
+				times("since", s, func(r row) time.Time { return r.Since }),
+				numbers("slots", s, func(r row) int64 { return int64(r.Slots) }),
+				numbers("missing", s, func(r row) int64 { return int64(r.Missing) }),
+				numbers("used", s, func(r row) int64 { return r.Used }),
+				numbers("free", s, func(r row) int64 { return r.Free }),
+				numbers("bytes", s, func(r row) int64 { return r.Bytes }),
+				texts("cost", s, func(r row) string { return priceText(r.Cost) }),
+				texts("speed", s, func(r row) string { return speedText(r.Speed) }),
+				texts("scrub", s, func(r row) string { return scrubText(r.Scrub) }),
+				texts("path", s, func(r row) string { return r.Path }),
+				texts("replaced_by", s, func(r row) string { return r.ReplacedBy }),
+				texts("reason", s, func(r row) string { return r.Reason }),
+			)
+		}),
 	}
-	return a.outputFlag(c)
-}
-
-func (a *app) listDisks(ctx context.Context, n *client.Client) error {
-	s, err := n.Disks(ctx)
-	if err != nil {
-		return err
-	}
-	slices.SortStableFunc(s, func(a, b wire.Disk) int {
-		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Path, b.Path), cmp.Compare(a.ID, b.ID))
-	})
-	type row = wire.Disk
-	return a.printList(
-		texts("disk", s, func(r row) string { return r.ID }),
-		texts("node", s, func(r row) string { return r.Node }),
-		texts("tier", s, func(r row) string { return r.Tier }),
-		texts("state", s, func(r row) string { return r.State }),
-		times("since", s, func(r row) time.Time { return r.Since }),
-		numbers("slots", s, func(r row) int64 { return int64(r.Slots) }),
-		numbers("missing", s, func(r row) int64 { return int64(r.Missing) }),
-		numbers("used", s, func(r row) int64 { return r.Used }),
-		numbers("free", s, func(r row) int64 { return r.Free }),
-		numbers("bytes", s, func(r row) int64 { return r.Bytes }),
-		texts("cost", s, func(r row) string { return priceText(r.Cost) }),
-		texts("speed", s, func(r row) string { return speedText(r.Speed) }),
-		texts("scrub", s, func(r row) string { return scrubText(r.Scrub) }),
-		texts("path", s, func(r row) string { return r.Path }),
-		texts("replaced_by", s, func(r row) string { return r.ReplacedBy }),
-		texts("reason", s, func(r row) string { return r.Reason }),
-	)
+	return out.formatFlag(c)
 }
 
 // speedText describes how fast a disk is, or "" if nobody has measured it.
@@ -88,10 +86,10 @@ func speedText(s *wire.DiskSpeed) string {
 	if s == nil {
 		return ""
 	}
-	return fmt.Sprintf("writes %s/s, reads %s/s, %d small reads/s", byteText(s.Write), byteText(s.Read), s.Reads)
+	return fmt.Sprintf("writes %s/s, reads %s/s, %d small reads/s", health.Bytes(s.Write), health.Bytes(s.Read), s.Reads)
 }
 
-func (a *app) diskBench() *cobra.Command {
+func diskBench(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:   "bench ID",
 		Short: "Measure the speed of a disk",
@@ -100,15 +98,13 @@ a few seconds, in which the disk is slower for others. "tarn disk list" shows th
 result.`,
 		Example: "  tarn disk bench 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error {
-				speed, err := n.MeasureDisk(c.Context(), args[0])
-				if err == nil {
-					fmt.Fprintln(a.out, speedText(&speed))
-				}
-				return err
-			})
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			speed, err := n.MeasureDisk(ctx, args[0])
+			if err == nil {
+				fmt.Fprintln(term.stdout, speedText(&speed))
+			}
+			return err
+		}),
 	}
 }
 
@@ -132,7 +128,7 @@ func percent(part, whole int64) int64 {
 	return int64(float64(part) / float64(whole) * 100)
 }
 
-func (a *app) diskScrub() *cobra.Command {
+func diskScrub(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "scrub ID",
 		Short: "Check all data of a disk now",
@@ -143,13 +139,11 @@ Every disk is also scrubbed in the background, once in two weeks. This command
 starts a scrub now, at full speed.`,
 		Example: "  tarn disk scrub 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return n.ScrubDisk(c.Context(), args[0]) })
-		},
+		RunE:    conn.run(func(ctx context.Context, n *client.Client, args []string) error { return n.ScrubDisk(ctx, args[0]) }),
 	}
 }
 
-func (a *app) diskAdd() *cobra.Command {
+func diskAdd(conn *connection, term *terminal) *cobra.Command {
 	var node string
 	c := &cobra.Command{
 		Use:   "add PATH[,tier=TIER][,cost=PRICE]",
@@ -177,12 +171,12 @@ PRICE is what a TB costs in a month, for "tarn tier report".`,
 		if err != nil {
 			return err
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *client.Client) error {
 			id, err := n.AddDisk(c.Context(), wire.AddDisk{Path: d.Path, Tier: d.Tier, Node: node})
 			if err != nil {
 				return err
 			}
-			fmt.Fprintln(a.out, id)
+			fmt.Fprintln(term.stdout, id)
 			if priced {
 				return n.DescribeDisk(c.Context(), id, "", &cost)
 			}
@@ -192,7 +186,7 @@ PRICE is what a TB costs in a month, for "tarn tier report".`,
 	return c
 }
 
-func (a *app) diskSet() *cobra.Command {
+func diskSet(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set ID [tier=TIER] [cost=PRICE]",
 		Short: "Change the tier or the price of a disk",
@@ -209,7 +203,7 @@ PRICE is what a TB costs in a month, in any currency. "tarn tier report" adds it
 			if err != nil {
 				return err
 			}
-			return a.withClient(c.Context(), func(n *client.Client) error { return n.DescribeDisk(c.Context(), args[0], tier, cost) })
+			return conn.withClient(c.Context(), func(n *client.Client) error { return n.DescribeDisk(c.Context(), args[0], tier, cost) })
 		},
 	}
 }
@@ -252,7 +246,7 @@ func priceText(cost float64) string {
 	return strconv.FormatFloat(cost, 'f', 2, 64)
 }
 
-func (a *app) diskReplace() *cobra.Command {
+func diskReplace(conn *connection) *cobra.Command {
 	var node string
 	c := &cobra.Command{
 		Use:   "replace OLD NEW",
@@ -266,39 +260,61 @@ the id of a disk of "tarn disk list". The node keeps running.
 		Args:    args(cobra.ExactArgs(2)),
 	}
 	c.Flags().StringVar(&node, "node", "", "`NODE` node of the new disk (default: that of the old disk)")
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.withClient(c.Context(), func(n *client.Client) error {
-			return n.ReplaceDisk(c.Context(), wire.ReplaceDisk{ID: args[0], By: args[1], Node: node})
-		})
-	}
+	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		return n.ReplaceDisk(ctx, wire.ReplaceDisk{ID: args[0], By: args[1], Node: node})
+	})
 	return c
 }
 
-const rowsLost = "rows are lost"
-
-// forceFlag gives a command the flag --force, which runs force instead of the
-// command's own action. The consequence is what the command otherwise prevents.
-func (a *app) forceFlag(c *cobra.Command, consequence string, force func(context.Context, *client.Client, string) error) *cobra.Command {
-	forced := c.Flags().Bool("force", false, "proceed even if "+consequence)
-	run := c.RunE
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if !*forced {
-			return run(c, args)
-		}
-		return a.withClient(c.Context(), func(n *client.Client) error { return force(c.Context(), n, args[0]) })
-	}
-	return c
-}
-
-func (a *app) diskChange(name, change, short, long string) *cobra.Command {
+func diskChange(conn *connection, name, change, short, long string) *cobra.Command {
 	return &cobra.Command{
 		Use:     name + " ID",
 		Short:   short,
 		Long:    long,
 		Example: "  tarn disk " + name + " 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return n.SetDisk(c.Context(), args[0], change) })
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			return n.SetDisk(ctx, args[0], change)
+		}),
+	}
+}
+
+func diskUndelete(out *output) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "undelete PATH [FILE…]",
+		Short: "List deleted files of a disk, or restore some",
+		Long: `List the deleted files of a disk on this machine, the newest last, or restore the
+given ones. Files stay in the trash for the time of "tarn server --trash-for".
+If a file was deleted several times, the newest is restored, unless INDEX/FILE
+names another.
+
+The node may run. Afterwards run "tarn stripe retry", so that it finds restored
+shards. Files that nothing needs are deleted again when the node restarts.`,
+		Example: "  tarn disk undelete /mnt/a\n  tarn disk undelete /mnt/a 0000000a-0000002f.seg\n  tarn disk undelete /mnt/a 4711/0000000a-0000002f.seg",
+		Args:    args(cobra.MinimumNArgs(1)),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				return listTrash(out, args[0])
+			}
+			back, err := offline.Undelete(args[0], args[1:])
+			if back > 0 {
+				fmt.Fprintf(out.stderr, "%s restored\n", fault.Count(back, "file"))
+			}
+			return err
 		},
 	}
+	return out.formatFlag(c)
+}
+
+func listTrash(out *output, dir string) error {
+	trash, err := offline.Trashed(dir)
+	if err != nil {
+		return err
+	}
+	type row = tiering.Deleted
+	return out.printList(
+		texts("file", trash, func(r row) string { return r.Name }),
+		numbers("bytes", trash, func(r row) int64 { return r.Size }),
+		numbers("index", trash, func(r row) int64 { return int64(r.Index) }),
+	)
 }

@@ -30,8 +30,8 @@ func TestReference(t *testing.T) {
 	if !ok {
 		t.Fatalf("%s has no line %s", cliDoc, marker)
 	}
-	a := &app{streams: streams{getenv: func(string) string { return "" }}}
-	want := reference(a.root())
+	term := &terminal{getenv: func(string) string { return "" }}
+	want := reference(rootCommand(term))
 	if *update {
 		if err := os.WriteFile(cliDoc, []byte(head+marker+want), 0o644); err != nil {
 			t.Fatal(err)
@@ -80,7 +80,7 @@ func commandSection(sub *cobra.Command) string {
 
 // TestEveryCommandHasAnExample checks that each command has a short help and an example.
 func TestEveryCommandHasAnExample(t *testing.T) {
-	a := &app{streams: streams{getenv: func(string) string { return "" }}}
+	term := &terminal{getenv: func(string) string { return "" }}
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		for _, sub := range c.Commands() {
@@ -90,7 +90,7 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(a.root())
+	walk(rootCommand(term))
 }
 
 // TestExitCodes keeps the table of docs/reference/cli.md equal to that of package fault.

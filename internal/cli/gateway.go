@@ -19,7 +19,7 @@ type gatewayConfig struct {
 	accessLog string
 }
 
-func (a *app) gatewayCommand() *cobra.Command {
+func gatewayCommand(conn *connection, term *terminal) *cobra.Command {
 	var cfg gatewayConfig
 	var memory string
 	c := &cobra.Command{
@@ -55,11 +55,11 @@ gateways may run. A node runs one itself with "tarn server --s3 HOST:PORT".`,
 		if err != nil {
 			return err
 		}
-		cfg.Logger, _ = a.logger("info") // the level is valid
+		cfg.Logger, _ = term.logger("info") // the level is valid
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(cfg.MemoryBytes + programBytes))
-		return a.withClient(c.Context(), func(n *client.Client) error { return a.runGateway(c.Context(), n, cfg) })
+		return conn.withClient(c.Context(), func(n *client.Client) error { return runGateway(c.Context(), term, n, cfg) })
 	}
-	return a.connectFlags(c)
+	return conn.addFlags(c)
 }
 
 func gatewayMemory(setting, text string) (int64, error) {
@@ -102,23 +102,23 @@ func s3Settings(get func(key string) string) (cfg *gatewayConfig, err error) {
 }
 
 // runGatewayOf runs the gateway of a node until ctx ends.
-func (a *app) runGatewayOf(ctx context.Context, node *daemon.Node, cfg gatewayConfig) error {
+func runGatewayOf(ctx context.Context, term *terminal, node *daemon.Node, cfg gatewayConfig) error {
 	debug.SetMemoryLimit(debug.SetMemoryLimit(-1) + cfg.MemoryBytes)
-	conn, err := node.Connect()
+	pipe, err := node.Connect()
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	lake, err := client.Dial(ctx, client.DefaultAddr, client.WithConnection(conn))
+	defer pipe.Close()
+	lake, err := client.Dial(ctx, client.DefaultAddr, client.WithConnection(pipe))
 	if err != nil {
 		return err
 	}
 	defer lake.Close()
-	return a.runGateway(ctx, lake, cfg)
+	return runGateway(ctx, term, lake, cfg)
 }
 
 // runGateway runs a gateway until ctx ends.
-func (a *app) runGateway(ctx context.Context, lake *client.Client, cfg gatewayConfig) error {
+func runGateway(ctx context.Context, term *terminal, lake *client.Client, cfg gatewayConfig) error {
 	if cfg.accessLog != "" {
 		log, err := os.OpenFile(cfg.accessLog, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 		if err != nil {
@@ -133,7 +133,7 @@ func (a *app) runGateway(ctx context.Context, lake *client.Client, cfg gatewayCo
 		return err
 	}
 	defer g.Close()
-	fmt.Fprintf(a.out, "tarn: S3 and Iceberg at %s\n", g.URL())
+	fmt.Fprintf(term.stdout, "tarn: S3 and Iceberg at %s\n", g.URL())
 	select {
 	case err := <-g.Failed():
 		return err

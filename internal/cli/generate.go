@@ -25,7 +25,7 @@ type generateFlags struct {
 // lakeFormats are the formats that a lake's files can have.
 var lakeFormats = []string{"parquet", "csv", "ndjson", "arrow"}
 
-func (a *app) generateCommand() *cobra.Command {
+func generateCommand(term *terminal) *cobra.Command {
 	var f generateFlags
 	c := &cobra.Command{
 		Use:   "generate DIR",
@@ -52,7 +52,7 @@ The last two lines of the output are a query and its correct result, as CSV.`,
 		if err := f.check(); err != nil {
 			return err
 		}
-		return a.generate(args[0], f)
+		return generateFiles(term, args[0], f)
 	}
 	return c
 }
@@ -67,28 +67,28 @@ func (f generateFlags) check() error {
 	return nil
 }
 
-func (a *app) generate(dir string, f generateFlags) error {
+func generateFiles(term *terminal, dir string, f generateFlags) error {
 	for _, table := range generate.Retail(f.seed, f.rows) {
 		started := time.Now()
 		files, err := writeTable(filepath.Join(dir, table.Name), table, f)
 		if err != nil {
 			return err
 		}
-		if err := a.printLine("%s: %s in %s, %s", table.Name, fault.Count(table.Rows, "row"), fault.Count(files, "file"), time.Since(started).Round(time.Millisecond)); err != nil {
+		if err := term.printLine("%s: %s in %s, %s", table.Name, fault.Count(table.Rows, "row"), fault.Count(files, "file"), time.Since(started).Round(time.Millisecond)); err != nil {
 			return err
 		}
 	}
-	return a.printAnswers(generate.Count(f.seed, f.rows))
+	return printAnswers(term, generate.Count(f.seed, f.rows))
 }
 
 // printAnswers prints a query about the orders and its correct result, which is
 // computed from the model of the shop, not from the files.
-func (a *app) printAnswers(t generate.Totals) error {
+func printAnswers(term *terminal, t generate.Totals) error {
 	revenue := decimal128.FromI64(t.Revenue).ToString(2)
-	if err := a.printLine("SELECT count(*), sum(total), count(return_of), count(*) - count(customer_id) FROM orders"); err != nil {
+	if err := term.printLine("SELECT count(*), sum(total), count(return_of), count(*) - count(customer_id) FROM orders"); err != nil {
 		return err
 	}
-	return a.printLine("correct result: %d,%s,%d,%d", t.Orders, revenue, t.Returns, t.Guests)
+	return term.printLine("correct result: %d,%s,%d,%d", t.Orders, revenue, t.Returns, t.Guests)
 }
 
 // writeTable writes the files of one table into dir and returns how many.

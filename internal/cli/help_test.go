@@ -16,19 +16,19 @@ func TestFlagLines(t *testing.T) {
 	flags.StringArray("sort-by", nil, "`COL,…` sort key of a new table")
 	flags.String("merge", "on", "`on|off`: merge small segments into large ones")
 	flags.BoolP("help", "h", false, "help for merge")
-	a := &app{}
+	term := &terminal{}
 	want := `  -h, --help            help for merge
       --merge on|off    merge small segments into large ones (default on)
       --sort-by COL,…   sort key of a new table
 `
-	if got := a.flagLines(flags); got != want {
+	if got := term.flagLines(flags); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 
-	for _, a.outWidth = range []int{60, 40} {
-		for line := range strings.Lines(a.flagLines(flags)) {
-			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > a.outWidth {
-				t.Errorf("%d columns on a terminal with %d: %s", n, a.outWidth, line)
+	for _, term.width = range []int{60, 40} {
+		for line := range strings.Lines(term.flagLines(flags)) {
+			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > term.width {
+				t.Errorf("%d columns on a terminal with %d: %s", n, term.width, line)
 			}
 		}
 	}
@@ -36,11 +36,11 @@ func TestFlagLines(t *testing.T) {
 
 // TestHelpFits: descriptions, commands and flags fit a terminal with 80 columns.
 func TestHelpFits(t *testing.T) {
-	a := &app{streams: streams{getenv: func(string) string { return "" }, outWidth: 80}}
+	term := &terminal{getenv: func(string) string { return "" }, width: 80}
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
-		for line := range strings.Lines(a.fitted(c.Long) + "\n" + a.commandLines(c) + a.flagLines(c.LocalFlags())) {
-			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > a.outWidth {
+		for line := range strings.Lines(term.fitted(c.Long) + "\n" + term.commandLines(c) + term.flagLines(c.LocalFlags())) {
+			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > term.width {
 				t.Errorf("%s --help: %d columns: %s", c.CommandPath(), n, line)
 			}
 		}
@@ -48,22 +48,22 @@ func TestHelpFits(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(a.root())
+	walk(rootCommand(term))
 }
 
 // TestFitted wraps paragraphs, and leaves lists as they are.
 func TestFitted(t *testing.T) {
 	text := "Show the shards of\na stripe.\n\n  away   its disk is\n  lost\nIDs are those of\nfiles."
-	a := &app{}
+	term := &terminal{}
 	for width, want := range map[int]string{
 		0: text, 80: text,
 		12: "Show the\nshards of a\nstripe.\n\n  away   its disk is\n  lost\nIDs are\nthose of\nfiles.",
 	} {
-		a.outWidth = width
+		term.width = width
 		if width == 18 {
 			want = strings.Replace(want, "Show the shards of\na stripe.", "Show the shards of\na stripe.", 1)
 		}
-		if got := a.fitted(text); got != want {
+		if got := term.fitted(text); got != want {
 			t.Errorf("%d columns: got\n%s\nwant\n%s", width, got, want)
 		}
 	}
@@ -72,8 +72,8 @@ func TestFitted(t *testing.T) {
 // TestPrintWrapped continues a line of a plan with an indent.
 func TestPrintWrapped(t *testing.T) {
 	var out bytes.Buffer
-	a := &app{streams: streams{out: &out, outWidth: 26}}
-	if err := a.printWrapped("read 1 of 2 rows in 1 block of t"); err != nil {
+	term := &terminal{stdout: &out, width: 26}
+	if err := term.printWrapped("read 1 of 2 rows in 1 block of t"); err != nil {
 		t.Fatal(err)
 	}
 	if want := "read 1 of 2 rows in 1\n  block of t\n"; out.String() != want {

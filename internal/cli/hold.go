@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -13,13 +14,13 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-func (a *app) holdCommand() *cobra.Command {
-	c := a.connectFlags(&cobra.Command{Use: "hold", Short: "Keep rows from being removed, for a court or by law"})
-	c.AddCommand(a.holdSet(), a.holdList(), a.holdRelease())
+func holdCommand(conn *connection, out *output) *cobra.Command {
+	c := conn.addFlags(&cobra.Command{Use: "hold", Short: "Keep rows from being removed, for a court or by law"})
+	c.AddCommand(holdSet(conn, out.terminal), holdList(conn, out), holdRelease(conn, out.terminal))
 	return group(c)
 }
 
-func (a *app) holdSet() *cobra.Command {
+func holdSet(conn *connection, term *terminal) *cobra.Command {
 	var req wire.SetHold
 	length := ""
 	end := ""
@@ -50,10 +51,10 @@ later end extends a hold. A hold never gets shorter.`,
 		if err := parseEnd(&req, length, end, time.Now()); err != nil {
 			return err
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *client.Client) error {
 			h, err := n.SetHold(c.Context(), req)
 			if err == nil {
-				fmt.Fprintf(a.out, "%s holds %s\n", h.Name, heldText(h))
+				fmt.Fprintf(term.stdout, "%s holds %s\n", h.Name, heldText(h))
 			}
 			return err
 		})
@@ -103,32 +104,30 @@ func heldText(h wire.Hold) string {
 	return text + " until " + h.Until.Format(time.RFC3339)
 }
 
-func (a *app) holdList() *cobra.Command {
-	return a.outputFlag(&cobra.Command{
+func holdList(conn *connection, out *output) *cobra.Command {
+	return out.formatFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List the holds, with their reasons",
 		Example: "  tarn hold list\n  tarn hold list --output json",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error {
-				list, err := n.Holds(c.Context())
-				if err != nil {
-					return err
-				}
-				type row = wire.Hold
-				return a.printList(
-					texts("hold", list, func(r row) string { return r.Name }),
-					texts("table", list, func(r row) string { return r.Table }),
-					texts("partition", list, func(r row) string { return r.Partition }),
-					texts("version", list, heldVersion),
-					times("until", list, func(r row) time.Time { return r.Until }),
-					flags("locked", list, func(r row) bool { return r.Locked }),
-					texts("reason", list, func(r row) string { return r.Reason }),
-					times("set", list, func(r row) time.Time { return r.Set }),
-					texts("by", list, func(r row) string { return r.By }),
-				)
-			})
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			list, err := n.Holds(ctx)
+			if err != nil {
+				return err
+			}
+			type row = wire.Hold
+			return out.printList(
+				texts("hold", list, func(r row) string { return r.Name }),
+				texts("table", list, func(r row) string { return r.Table }),
+				texts("partition", list, func(r row) string { return r.Partition }),
+				texts("version", list, heldVersion),
+				times("until", list, func(r row) time.Time { return r.Until }),
+				flags("locked", list, func(r row) bool { return r.Locked }),
+				texts("reason", list, func(r row) string { return r.Reason }),
+				times("set", list, func(r row) time.Time { return r.Set }),
+				texts("by", list, func(r row) string { return r.By }),
+			)
+		}),
 	})
 }
 
@@ -140,20 +139,18 @@ func heldVersion(h wire.Hold) string {
 	return strconv.FormatInt(h.Version, 10)
 }
 
-func (a *app) holdRelease() *cobra.Command {
+func holdRelease(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:     "release NAME",
 		Short:   "End a hold, unless it is locked",
 		Example: "  tarn hold release case-4711",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error {
-				err := n.ReleaseHold(c.Context(), args[0])
-				if err == nil {
-					fmt.Fprintf(a.out, "%s is released\n", args[0])
-				}
-				return err
-			})
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			err := n.ReleaseHold(ctx, args[0])
+			if err == nil {
+				fmt.Fprintf(term.stdout, "%s is released\n", args[0])
+			}
+			return err
+		}),
 	}
 }

@@ -56,7 +56,7 @@ func TestNamedPipes(t *testing.T) {
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		errs := &untilSaid{text: "x.csv is a named pipe: waiting", cancel: cancel}
-		code := run(ctx, args, streams{in: strings.NewReader(""), out: &bytes.Buffer{}, err: errs, getenv: func(name string) string { return c.env[name] }})
+		code := run(ctx, args, terminal{stdin: strings.NewReader(""), stdout: &bytes.Buffer{}, stderr: errs, getenv: func(name string) string { return c.env[name] }})
 		if want := fault.ExitCode(fault.Errorf(fault.Canceled, "")); code != want {
 			t.Errorf("tarn %s: status %d; want %d: %s", strings.Join(args, " "), code, want, errs.all.String())
 		}

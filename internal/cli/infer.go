@@ -288,7 +288,7 @@ type finding struct {
 }
 
 // explainFiles prints what is inferred from each file, and the schema that fits all.
-func (a *app) explainFiles(ctx context.Context, f ingestFlags, files []string) error {
+func explainFiles(ctx context.Context, out *output, f ingestFlags, files []string) error {
 	opts, err := f.options()
 	if err != nil {
 		return err
@@ -305,7 +305,7 @@ func (a *app) explainFiles(ctx context.Context, f ingestFlags, files []string) e
 	for _, field := range fit.schema().Fields {
 		list = append(list, finding{"(table)", source.Finding{Column: field.Name, Found: schema.TypeText(field.Type), Why: fmt.Sprintf("fits %s", fault.Count(len(files), "file"))}})
 	}
-	return a.printList(
+	return out.printList(
 		texts("file", list, func(r finding) string { return r.file }),
 		texts("column", list, func(r finding) string { return r.Column }),
 		texts("found", list, func(r finding) string { return r.Found }),

@@ -42,7 +42,7 @@ type ingestFlags struct {
 	waiting                  func(path string) // reports a named pipe without a writer
 }
 
-func (a *app) ingestCommand() *cobra.Command {
+func ingestCommand(conn *connection, out *output) *cobra.Command {
 	var f ingestFlags
 	c := &cobra.Command{
 		Use:   "ingest TABLE FILE…",
@@ -83,7 +83,7 @@ gets the new columns of the files, and types that also hold their values.`,
   zcat log.json.gz | tarn ingest clicks - --format ndjson
   tarn ingest orders data/ --explain`,
 		Args:              args(cobra.MinimumNArgs(2)),
-		ValidArgsFunction: a.completeTables(true),
+		ValidArgsFunction: conn.completeTables(true),
 	}
 	flags := c.Flags()
 	flags.BoolVar(&f.create, "create", false, "create the table if it does not exist, with columns and types that fit all files")
@@ -110,9 +110,9 @@ gets the new columns of the files, and types that also hold their values.`,
 	_ = c.RegisterFlagCompletionFunc("mode", oneOf(ingestModes...))
 	_ = c.RegisterFlagCompletionFunc("format", oneOf("csv", "tsv", "ndjson", "json", "parquet", "avro", "arrow"))
 	_ = c.RegisterFlagCompletionFunc("profile", oneOf(codec.Profiles...))
-	_ = c.RegisterFlagCompletionFunc("partition-by", a.completeColumns)
+	_ = c.RegisterFlagCompletionFunc("partition-by", conn.completeColumns)
 	for _, name := range []string{"sort-by", "primary-key", "lookup", "text"} {
-		_ = c.RegisterFlagCompletionFunc(name, a.completeColumns)
+		_ = c.RegisterFlagCompletionFunc(name, conn.completeColumns)
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := f.check(c); err != nil {
@@ -123,7 +123,7 @@ gets the new columns of the files, and types that also hold their values.`,
 			return err
 		}
 		f.dialect = dialect
-		f.waiting = a.reportWait
+		f.waiting = out.reportWait
 		f.table = args[0]
 		files, err := source.Expand(args[1:])
 		if err != nil {
@@ -134,13 +134,13 @@ gets the new columns of the files, and types that also hold their values.`,
 		}
 		f.dialect.Parts = len(files) > 1 && f.dialect.Escape == 0 && !slices.ContainsFunc(files, readOnce) && source.AnyEscapes(c.Context(), files, f.formatOptions())
 		if f.explain {
-			return a.explainFiles(c.Context(), f, files)
+			return explainFiles(c.Context(), out, f, files)
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error {
-			return a.ingest(c.Context(), n, f, files)
+		return conn.withClient(c.Context(), func(n *client.Client) error {
+			return runIngest(c.Context(), out.terminal, n, f, files)
 		})
 	}
-	return a.connectFlags(a.outputFlag(c))
+	return conn.addFlags(out.formatFlag(c))
 }
 
 // check rejects flags that would have no effect.
@@ -166,18 +166,18 @@ func (f ingestFlags) check(c *cobra.Command) error {
 	return nil
 }
 
-// ingest finds or creates the table and loads the files.
-func (a *app) ingest(ctx context.Context, n *client.Client, f ingestFlags, files []string) error {
-	in := &ingest{app: a, node: n, flags: f, files: files, started: time.Now()}
+// runIngest finds or creates the table and loads the files.
+func runIngest(ctx context.Context, term *terminal, n *client.Client, f ingestFlags, files []string) error {
+	in := &ingest{terminal: term, node: n, flags: f, files: files, started: time.Now()}
 	in.rejects = &rejectFile{path: cmp.Or(f.rejectFile, f.table+".rejects.csv")}
 	in.rejects.create = func(path string) (*os.File, error) {
-		return a.openOutput(ctx, path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+		return term.openOutput(ctx, path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	}
 	defer in.close()
 	if err := in.findOrCreateTable(ctx); err != nil {
 		return err
 	}
-	in.progress = a.startProgress(files)
+	in.progress = startProgress(term, files)
 	err := in.loadAll(ctx)
 	in.progress.stop()
 	if errors.Is(err, client.ErrUnknownOutcome) {
@@ -193,7 +193,7 @@ func (a *app) ingest(ctx context.Context, n *client.Client, f ingestFlags, files
 
 // ingest is one run of the command.
 type ingest struct {
-	*app
+	*terminal
 	node    *client.Client
 	flags   ingestFlags
 	files   []string
@@ -434,16 +434,16 @@ func (in *ingest) summary() error {
 // reportFailure prints which files are committed: each one completely or not at all.
 func (in *ingest) reportFailure(err error) {
 	if len(in.evolved) > 0 {
-		fmt.Fprintf(in.streams.err, "the table keeps what --evolve changed: %s\n", strings.Join(in.evolved, ", "))
+		fmt.Fprintf(in.stderr, "the table keeps what --evolve changed: %s\n", strings.Join(in.evolved, ", "))
 	}
 	if len(in.files) == 1 {
-		fmt.Fprintf(in.streams.err, "%s: nothing was committed\n", in.files[0])
+		fmt.Fprintf(in.stderr, "%s: nothing was committed\n", in.files[0])
 		return
 	}
-	fmt.Fprintf(in.streams.err, "committed: %s\n", namesText(in.files[:len(in.loaded)]))
-	fmt.Fprintf(in.streams.err, "not committed: %s\n", namesText(in.files[len(in.loaded):]))
+	fmt.Fprintf(in.stderr, "committed: %s\n", namesText(in.files[:len(in.loaded)]))
+	fmt.Fprintf(in.stderr, "not committed: %s\n", namesText(in.files[len(in.loaded):]))
 	if in.flags.key != "" && !errors.Is(err, client.ErrOtherContent) {
-		fmt.Fprintf(in.streams.err, "run the same command again, with --key %s, to continue\n", in.flags.key)
+		fmt.Fprintf(in.stderr, "run the same command again, with --key %s, to continue\n", in.flags.key)
 	}
 }
 
@@ -452,10 +452,10 @@ func (in *ingest) reportFailure(err error) {
 func (in *ingest) unknown(err error) error {
 	at := len(in.loaded)
 	if len(in.files) > 1 {
-		fmt.Fprintf(in.streams.err, "committed: %s\n", namesText(in.files[:at]))
-		fmt.Fprintf(in.streams.err, "not committed: %s\n", namesText(in.files[at+1:]))
+		fmt.Fprintf(in.stderr, "committed: %s\n", namesText(in.files[:at]))
+		fmt.Fprintf(in.stderr, "not committed: %s\n", namesText(in.files[at+1:]))
 	}
-	fmt.Fprintf(in.streams.err, "%s: either all rows were committed, or none\n", in.files[at])
+	fmt.Fprintf(in.stderr, "%s: either all rows were committed, or none\n", in.files[at])
 	e := fault.FromError(err)
 	if in.flags.key != "" {
 		return e.WithHint("run the same command again: with --key %s nothing is added twice", in.flags.key)

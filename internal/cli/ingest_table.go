@@ -83,7 +83,7 @@ func (in *ingest) undoCreate(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if err := in.node.DropTableIf(ctx, *in.made); err != nil {
-		fmt.Fprintf(in.streams.err, "the empty table %s could not be dropped: %v\n", in.made.Name, err)
+		fmt.Fprintf(in.stderr, "the empty table %s could not be dropped: %v\n", in.made.Name, err)
 	}
 }
 

@@ -106,7 +106,7 @@ func (l *lake) start(flags ...string) {
 	ended := make(chan int, 1)
 	args := []string{"server", "--dir", l.at, "--name", "n1", "--listen", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--http", "none", "--log-level", "error"}
 	go func() {
-		ended <- run(ctx, append(args, flags...), streams{in: strings.NewReader(""), out: w, err: &errs, getenv: func(string) string { return "" }})
+		ended <- run(ctx, append(args, flags...), terminal{stdin: strings.NewReader(""), stdout: w, stderr: &errs, getenv: func(string) string { return "" }})
 		w.Close()
 	}()
 

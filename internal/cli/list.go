@@ -1,18 +1,14 @@
 package cli
 
 import (
-	"encoding/json"
-	"io"
 	"iter"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/internal/files/sink"
 )
 
 // column is one column of a list that a command prints.
@@ -92,16 +88,6 @@ func withOldNames(columns []column) []column {
 	return all
 }
 
-// printList writes columns in the format of --output.
-func (a *app) printList(columns ...column) error {
-	if a.output != "table" {
-		columns = withOldNames(columns)
-	}
-	s, batch := listOf(columns...)
-	_, err := a.printRows(s, one(batch), all)
-	return err
-}
-
 // listOf returns columns as a batch with its schema.
 func listOf(columns ...column) (*arrow.Schema, arrow.RecordBatch) {
 	fields := make([]arrow.Field, len(columns))
@@ -117,43 +103,4 @@ func listOf(columns ...column) (*arrow.Schema, arrow.RecordBatch) {
 // one is the sequence of a single batch.
 func one(batch arrow.RecordBatch) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) }
-}
-
-// pair is one property of what a command describes.
-type pair struct{ name, value string }
-
-// printPairs writes names and values in two columns, and leaves out empty values.
-// Values may have control characters, because some come from other machines.
-func (a *app) printPairs(pairs []pair) error {
-	pairs = slices.DeleteFunc(pairs, func(p pair) bool { return p.value == "" })
-	for i := range pairs {
-		pairs[i].value = sink.Printable(pairs[i].value)
-	}
-	_, err := io.WriteString(a.out, a.aligned(pairs, 2))
-	return err
-}
-
-// printWrapped writes a line. On a narrow terminal it continues indented.
-func (a *app) printWrapped(text string) error {
-	const indent = "  "
-	if a.outWidth == 0 {
-		return a.printLine("%s", text)
-	}
-	lines := sink.Wrap(text, max(a.outWidth-len(indent), 20))
-	return a.printLine("%s", strings.Join(lines, "\n"+indent))
-}
-
-// printMessage writes a message of the node as JSON with --output json or ndjson,
-// and else calls text.
-func (a *app) printMessage(message any, text func() error) error {
-	switch a.output {
-	case "json", "ndjson":
-		e := json.NewEncoder(a.dataOut())
-		e.SetEscapeHTML(false) // plans have > and &
-		if a.output == "json" {
-			e.SetIndent("", "  ")
-		}
-		return e.Encode(message)
-	}
-	return text()
 }

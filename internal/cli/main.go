@@ -4,11 +4,14 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"runtime/debug"
 	"syscall"
 
+	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/fuse/service"
 	"golang.org/x/term"
 )
@@ -27,12 +30,12 @@ func Main(release string) int {
 	if err != nil {
 		width = 0 // not a terminal
 	}
-	return run(ctx, service.Args(os.Args), streams{
-		in: os.Stdin, out: os.Stdout, err: os.Stderr, getenv: os.Getenv,
+	return run(ctx, service.Args(os.Args), terminal{
+		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv,
 		inTerminal:  term.IsTerminal(int(os.Stdin.Fd())),
 		outTerminal: term.IsTerminal(int(os.Stdout.Fd())),
 		errTerminal: term.IsTerminal(int(os.Stderr.Fd())),
-		outWidth:    width,
+		width:       width,
 	})
 }
 
@@ -46,4 +49,28 @@ func buildVersion() string {
 		return "unknown"
 	}
 	return info.Main.Version
+}
+
+func terminalSize() (width, height int) {
+	width, height, err := term.GetSize(int(os.Stdout.Fd()))
+	if err != nil {
+		return 0, 0
+	}
+	return width, height
+}
+
+func versionCommand(t *terminal) *cobra.Command {
+	return &cobra.Command{
+		Use:     "version",
+		Short:   "Print the version of tarn",
+		Example: "  tarn version",
+		Args:    args(cobra.NoArgs),
+		RunE: func(*cobra.Command, []string) error {
+			return t.printLine("%s", versionText())
+		},
+	}
+}
+
+func versionText() string {
+	return fmt.Sprintf("tarn %s (%s, %s/%s)", buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

@@ -20,7 +20,7 @@ import (
 // programBytes is the memory that a mount may use beyond --memory-limit before the garbage collector works harder.
 const programBytes = 40 << 20
 
-func (a *app) mountCommand() *cobra.Command {
+func mountCommand(conn *connection, out *output) *cobra.Command {
 	var opts fuse.Options
 	var memory string
 	var ingest, background bool
@@ -66,24 +66,24 @@ when the mount is ready.`,
 			return about("--memory-limit", err)
 		}
 		if background {
-			return a.mountInBackground(c, args[0], cmp.Or(logFile, service.DefaultLog(args[0])))
+			return mountInBackground(c, conn, out.terminal, args[0], cmp.Or(logFile, service.DefaultLog(args[0])))
 		}
 		if logFile != "" {
 			return fault.Errorf(fault.InvalidArgument, "--log-file is only for a mount in the background").WithHint("add --background, or redirect standard error")
 		}
-		return a.mount(c.Context(), args[0], opts, ingest)
+		return serveMount(c.Context(), conn, out.terminal, args[0], opts, ingest)
 	}
-	c.AddCommand(a.mountListCommand())
-	return a.connectFlags(c)
+	c.AddCommand(mountListCommand(out))
+	return conn.addFlags(c)
 }
 
-// mount serves a mount until it ends.
-func (a *app) mount(ctx context.Context, dir string, opts fuse.Options, ingest bool) error {
+// serveMount serves a mount until it ends.
+func serveMount(ctx context.Context, conn *connection, term *terminal, dir string, opts fuse.Options, ingest bool) error {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(opts.MemoryBytes + programBytes))
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and the limit bounds it
-	supervisor := service.FindSupervisor(a.getenv)
-	opts.Logger = slog.New(slog.NewTextHandler(a.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	err := a.withClient(ctx, func(n *client.Client) error {
+	supervisor := service.FindSupervisor(term.getenv)
+	opts.Logger = slog.New(slog.NewTextHandler(term.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	err := conn.withClient(ctx, func(n *client.Client) error {
 		opts.Addr = n.Addr()
 		if ingest {
 			opts.Ingest = n
@@ -95,7 +95,7 @@ func (a *app) mount(ctx context.Context, dir string, opts fuse.Options, ingest b
 		if err := supervisor.Ready(); err != nil {
 			return errors.Join(err, m.Unmount())
 		}
-		fmt.Fprintf(a.out, "tarn: the lake at %s is mounted at %s; end it with Ctrl-C or: tarn umount %s\n", n.Addr(), dir, dir)
+		fmt.Fprintf(term.stdout, "tarn: the lake at %s is mounted at %s; end it with Ctrl-C or: tarn umount %s\n", n.Addr(), dir, dir)
 		return m.Wait()
 	})
 	supervisor.Failed(err)
@@ -103,18 +103,18 @@ func (a *app) mount(ctx context.Context, dir string, opts fuse.Options, ingest b
 }
 
 // mountInBackground runs the command c again, in a process of its own.
-func (a *app) mountInBackground(c *cobra.Command, dir, log string) error {
+func mountInBackground(c *cobra.Command, conn *connection, term *terminal, dir, log string) error {
 	flags := service.FlagArgs(c.Flags(), "background", "log-file")
 	pid, err := service.Start(c.Context(), slices.Concat([]string{"mount"}, flags, []string{"--", dir}), log)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "tarn: the lake at %s is mounted at %s by process %d; its log is %s; end it with: tarn umount %[2]s\n", a.addr, dir, pid, log)
+	fmt.Fprintf(term.stdout, "tarn: the lake at %s is mounted at %s by process %d; its log is %s; end it with: tarn umount %[2]s\n", conn.addr, dir, pid, log)
 	return nil
 }
 
 // mountHelperCommand is what mount(8) runs; see service.Args.
-func (a *app) mountHelperCommand() *cobra.Command {
+func mountHelperCommand(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:     service.HelperCommand + " ADDR DIR",
 		Short:   "Mount for mount(8) and fstab",
@@ -130,7 +130,7 @@ func (a *app) mountHelperCommand() *cobra.Command {
 	f.BoolP("no-mtab", "n", false, "has no effect")
 	f.StringP("type", "t", "", "`TYPE` has no effect")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		mount := a.mountCommand()
+		mount := mountCommand(conn, out)
 		mount.SetContext(c.Context())
 		if err := errors.Join(mount.ParseFlags([]string{"--background", "--addr", args[0]}), service.SetOptions(mount.Flags(), *options, *sloppy)); err != nil {
 			return err
@@ -141,14 +141,14 @@ func (a *app) mountHelperCommand() *cobra.Command {
 			return nil
 		}
 		if !*verbose {
-			a.out = io.Discard
+			out.stdout = io.Discard
 		}
 		return mount.RunE(mount, args[1:])
 	}
 	return c
 }
 
-func (a *app) mountListCommand() *cobra.Command {
+func mountListCommand(out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List the mounts of this machine",
@@ -165,17 +165,17 @@ func (a *app) mountListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.printList(
+		return out.printList(
 			texts("directory", mounts, func(m fuse.Info) string { return m.Dir }),
 			texts("address", mounts, func(m fuse.Info) string { return m.Addr }),
 			numbers("pid", mounts, func(m fuse.Info) int64 { return int64(m.PID) }),
 			texts("state", mounts, func(m fuse.Info) string { return m.State }),
 		)
 	}
-	return a.outputFlag(c)
+	return out.formatFlag(c)
 }
 
-func (a *app) umountCommand() *cobra.Command {
+func umountCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "umount DIR",
 		Aliases:           []string{"unmount"},
@@ -185,8 +185,4 @@ func (a *app) umountCommand() *cobra.Command {
 		ValidArgsFunction: completeDirs,
 		RunE:              func(_ *cobra.Command, args []string) error { return fuse.Unmount(args[0]) },
 	}
-}
-
-func completeDirs(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-	return nil, cobra.ShellCompDirectiveFilterDirs
 }

@@ -9,18 +9,18 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-func (a *app) nodeCommand() *cobra.Command {
-	c := a.connectFlags(&cobra.Command{Use: "node", Short: "List, drain, replace and evict nodes"})
-	c.AddCommand(a.nodeList(), a.nodeReplace(), a.nodeEvict(),
-		a.nameCommand("drain NODE", "Move all data of a node to other nodes", "  tarn node drain n3",
+func nodeCommand(conn *connection, out *output) *cobra.Command {
+	c := conn.addFlags(&cobra.Command{Use: "node", Short: "List, drain, replace and evict nodes"})
+	c.AddCommand(nodeList(conn, out), nodeReplace(conn), nodeEvict(conn),
+		nameCommand(conn, "drain NODE", "Move all data of a node to other nodes", "  tarn node drain n3",
 			func(ctx context.Context, n *client.Client, node string) error { return n.DrainNode(ctx, node) }),
-		a.nameCommand("remove NODE", "Remove a node that holds no data from the cluster", "  tarn node remove n3",
+		nameCommand(conn, "remove NODE", "Remove a node that holds no data from the cluster", "  tarn node remove n3",
 			func(ctx context.Context, n *client.Client, node string) error { return n.RemoveNode(ctx, node) }))
 	return group(c)
 }
 
-func (a *app) nodeEvict() *cobra.Command {
-	c := a.nameCommand("evict NODE", "Give up a node that will not come back", "  tarn node evict n3",
+func nodeEvict(conn *connection) *cobra.Command {
+	c := nameCommand(conn, "evict NODE", "Give up a node that will not come back", "  tarn node evict n3",
 		func(ctx context.Context, n *client.Client, node string) error { return n.EvictNode(ctx, node) })
 	c.Long = `Give up a node that will not come back. Its shards are rebuilt on other nodes.
 The command fails if rows would be lost, unless --force is given.
@@ -30,11 +30,11 @@ it in an empty directory with a new join token. If it may be in other hands, rep
 the keys of the cluster: tarn cluster rotate-authority
 
 Use "tarn node drain" for a node that still runs.`
-	return a.forceFlag(c, rowsLost,
+	return forceFlag(conn, c, rowsLost,
 		func(ctx context.Context, n *client.Client, node string) error { return n.EvictNodeAnyway(ctx, node) })
 }
 
-func (a *app) nodeReplace() *cobra.Command {
+func nodeReplace(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "replace OLD NEW",
 		Short: "Move all data of a node to a new node",
@@ -46,43 +46,39 @@ is copied from OLD if it can be read, and else rebuilt from other nodes.
 If both nodes have the same name, evict OLD first and give its id.`,
 		Example: "  tarn node replace n3 n7",
 		Args:    args(cobra.ExactArgs(2)),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return n.ReplaceNode(c.Context(), args[0], args[1]) })
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			return n.ReplaceNode(ctx, args[0], args[1])
+		}),
 	}
 }
 
-func (a *app) nodeList() *cobra.Command {
-	return a.outputFlag(&cobra.Command{
+func nodeList(conn *connection, out *output) *cobra.Command {
+	return out.formatFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List the nodes and their state",
 		Example: "  tarn node list\n  tarn node list --output json",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return a.listNodes(c.Context(), n) })
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			s, err := n.Nodes(ctx)
+			if err != nil {
+				return err
+			}
+			type row = wire.Node
+			return out.printList(
+				texts("name", s, func(r row) string { return r.Name }),
+				texts("state", s, func(r row) string { return r.State }),
+				times("since", s, func(r row) time.Time { return r.Since }),
+				texts("vote", s, func(r row) string { return r.Vote }),
+				texts("gossip", s, func(r row) string { return r.Gossip }),
+				texts("zone", s, func(r row) string { return r.Zone }),
+				numbers("disks", s, func(r row) int64 { return int64(r.Disks) }),
+				texts("address", s, func(r row) string { return r.Address }),
+				texts("version", s, func(r row) string { return r.Version }),
+				texts("protocols", s, func(r row) string { return r.Protocols }).formerly("speaks"),
+				texts("id", s, func(r row) string { return r.ID }),
+				texts("reason", s, func(r row) string { return r.Reason }),
+				texts("held", s, func(r row) string { return r.Held }),
+			)
+		}),
 	})
-}
-
-func (a *app) listNodes(ctx context.Context, n *client.Client) error {
-	s, err := n.Nodes(ctx)
-	if err != nil {
-		return err
-	}
-	type row = wire.Node
-	return a.printList(
-		texts("name", s, func(r row) string { return r.Name }),
-		texts("state", s, func(r row) string { return r.State }),
-		times("since", s, func(r row) time.Time { return r.Since }),
-		texts("vote", s, func(r row) string { return r.Vote }),
-		texts("gossip", s, func(r row) string { return r.Gossip }),
-		texts("zone", s, func(r row) string { return r.Zone }),
-		numbers("disks", s, func(r row) int64 { return int64(r.Disks) }),
-		texts("address", s, func(r row) string { return r.Address }),
-		texts("version", s, func(r row) string { return r.Version }),
-		texts("protocols", s, func(r row) string { return r.Protocols }).formerly("speaks"),
-		texts("id", s, func(r row) string { return r.ID }),
-		texts("reason", s, func(r row) string { return r.Reason }),
-		texts("held", s, func(r row) string { return r.Held }),
-	)
 }

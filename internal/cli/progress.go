@@ -16,7 +16,7 @@ import (
 // progress shows a progress bar for an ingest on a terminal. Elsewhere it only prints
 // lines.
 type progress struct {
-	app     *app
+	term    *terminal
 	bars    *mpb.Progress
 	bar     *mpb.Bar
 	started time.Time
@@ -35,12 +35,12 @@ type progress struct {
 
 const redraw = 100 * time.Millisecond
 
-func (a *app) startProgress(files []string) *progress {
-	m := &progress{app: a, started: time.Now(), files: len(files), quit: make(chan struct{})}
-	if !a.errTerminal || a.isDumb() {
+func startProgress(term *terminal, files []string) *progress {
+	m := &progress{term: term, started: time.Now(), files: len(files), quit: make(chan struct{})}
+	if !term.errTerminal || term.isDumb() {
 		return m
 	}
-	m.bars = mpb.New(mpb.WithOutput(unescaped(a.streams.err)), mpb.WithAutoRefresh(), mpb.WithWidth(40))
+	m.bars = mpb.New(mpb.WithOutput(unescaped(term.stderr)), mpb.WithAutoRefresh(), mpb.WithWidth(40))
 	m.bar = m.bars.AddBar(totalSize(files),
 		mpb.PrependDecorators(decor.Any(func(decor.Statistics) string { return m.label() })),
 		mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { return m.speed() })),
@@ -127,11 +127,11 @@ func (m *progress) finish(src *source.Source) {
 
 // print writes a line of output above the bar.
 func (m *progress) print(format string, args ...any) {
-	if m.bars != nil && m.app.outTerminal {
+	if m.bars != nil && m.term.outTerminal {
 		fmt.Fprintln(m.bars, sink.Printable(fmt.Sprintf(format, args...)))
 		return
 	}
-	fmt.Fprintf(m.app.out, format+"\n", args...)
+	fmt.Fprintf(m.term.stdout, format+"\n", args...)
 }
 
 // stop removes the bar.

@@ -23,7 +23,7 @@ func TestServer(t *testing.T) {
 	var errs bytes.Buffer
 	go func() {
 		done <- run(ctx, []string{"server", "--dir", t.TempDir(), "--listen", "127.0.0.1:0", "--http", "none", "--log-level", "error"},
-			streams{in: strings.NewReader(""), out: w, err: &errs, getenv: func(string) string { return "" }})
+			terminal{stdin: strings.NewReader(""), stdout: w, stderr: &errs, getenv: func(string) string { return "" }})
 		w.Close()
 	}()
 	line := make([]byte, 256)
@@ -43,11 +43,11 @@ func TestServer(t *testing.T) {
 // configOf runs the server command and returns the configuration with which it would start.
 func configOf(t *testing.T, env map[string]string, args ...string) (cfg nodeConfig, err error) {
 	t.Helper()
-	a := &app{streams: streams{out: io.Discard, err: io.Discard, getenv: func(name string) string { return env[name] }}}
-	c := a.serverCommand()
+	term := &terminal{stdout: io.Discard, stderr: io.Discard, getenv: func(name string) string { return env[name] }}
+	c := serverCommand(term)
 	c.SilenceErrors = true
 	c.SilenceUsage = true
-	c.RunE = func(c *cobra.Command, _ []string) error { cfg, err = a.serverConfig(c); return nil }
+	c.RunE = func(c *cobra.Command, _ []string) error { cfg, err = serverConfig(c, term); return nil }
 	c.SetArgs(args)
 	if err := c.Execute(); err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func TestDiskFull(t *testing.T) {
 	for _, output := range []string{"csv", "json", "table", "parquet", "arrow"} {
 		var errs bytes.Buffer
 		code := run(t.Context(), []string{"scan", "t", "--output", output},
-			streams{in: strings.NewReader(""), out: full, err: &errs, getenv: func(name string) string { return c.env[name] }})
+			terminal{stdin: strings.NewReader(""), stdout: full, stderr: &errs, getenv: func(name string) string { return c.env[name] }})
 		if code != 10 || !strings.Contains(errs.String(), "no space left") {
 			t.Errorf("%s: got %d, %s; want 10", output, code, errs.String())
 		}
@@ -157,7 +157,7 @@ func TestMount(t *testing.T) {
 	dir := c.dir + "/mnt"
 	go func() {
 		done <- run(t.Context(), []string{"mount", dir, "--cache-dir", c.dir + "/cache"},
-			streams{in: strings.NewReader(""), out: w, err: &errs, getenv: func(name string) string { return c.env[name] }})
+			terminal{stdin: strings.NewReader(""), stdout: w, stderr: &errs, getenv: func(name string) string { return c.env[name] }})
 		w.Close()
 	}()
 	line, _ := bufio.NewReader(r).ReadString('\n')

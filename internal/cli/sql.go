@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -13,10 +11,9 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/internal/shell"
-	"golang.org/x/term"
 )
 
-func (a *app) sqlCommand() *cobra.Command {
+func sqlCommand(conn *connection, out *output) *cobra.Command {
 	var statements []string
 	c := &cobra.Command{
 		Use:   "sql [FILE]",
@@ -37,16 +34,16 @@ first error, names its file and line, and exits with status 1.`,
 		if len(args) > 0 && len(statements) > 0 {
 			return fault.Errorf(fault.InvalidArgument, "both a file and --command are given").WithHint("tarn sql FILE, or tarn sql -c 'STATEMENTS'")
 		}
-		if err := a.checkOutput(); err != nil {
+		if err := out.checkFormat(); err != nil {
 			return err
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error { return a.runShell(c, a.shell(n), args, statements) })
+		return conn.withClient(c.Context(), func(n *client.Client) error { return runShell(c, out.terminal, newShell(out, n), args, statements) })
 	}
-	return a.connectFlags(a.outputFlag(a.archivedFlag(c)))
+	return conn.addFlags(out.formatFlag(archivedFlag(c)))
 }
 
 // runShell runs the statements of the command line, of a file or of standard input.
-func (a *app) runShell(c *cobra.Command, s *shell.Shell, args, statements []string) error {
+func runShell(c *cobra.Command, term *terminal, s *shell.Shell, args, statements []string) error {
 	for _, text := range statements {
 		if err := s.RunScript(c.Context(), "--command", strings.NewReader(text)); err != nil {
 			return err
@@ -57,7 +54,7 @@ func (a *app) runShell(c *cobra.Command, s *shell.Shell, args, statements []stri
 	case len(statements) > 0:
 		return nil
 	case len(args) > 0 && args[0] != "-":
-		file, err := a.openInput(c.Context(), args[0])
+		file, err := term.openInput(c.Context(), args[0])
 		switch {
 		case err != nil && strings.Contains(args[0], " "): // a statement instead of a file
 			return fault.Errorf(fault.BadInput, "%w", err).WithHint("tarn sql -c '%s'", strings.ReplaceAll(args[0], "'", `'\''`))
@@ -66,54 +63,37 @@ func (a *app) runShell(c *cobra.Command, s *shell.Shell, args, statements []stri
 		}
 		defer file.Close()
 		return s.RunScript(c.Context(), args[0], file)
-	case len(args) == 0 && a.inTerminal && a.outTerminal:
+	case len(args) == 0 && term.inTerminal && term.outTerminal:
 		return s.Interact(c.Context())
 	}
-	return s.RunScript(c.Context(), "standard input", a.in)
+	return s.RunScript(c.Context(), "standard input", term.stdin)
 }
 
-func (a *app) shell(n *client.Client) *shell.Shell {
+func newShell(out *output, n *client.Client) *shell.Shell {
 	return shell.New(shell.Options{
 		Client:   n,
-		Printer:  a.printer(),
-		Notes:    a.notes(),
-		Describe: a.describeTo,
-		Report:   a.printError,
+		Printer:  out.printer(),
+		Notes:    out.progressWriter(),
+		Describe: func(p sink.Printer, info wire.TableInfo) error { return describeTo(out.terminal, p, info) },
+		Report:   out.printError,
 		Size:     terminalSize,
-		Plain:    a.isDumb(),
-		History:  a.historyFile(),
-		Pager:    a.pager(),
+		Plain:    out.isDumb(),
+		History:  historyFile(out.terminal),
+		Pager:    pager(out.terminal),
 	})
 }
 
-// notes returns the terminal for the progress of queries, or nil if nobody reads it.
-func (a *app) notes() io.Writer {
-	if !a.errTerminal || a.isDumb() {
-		return nil
-	}
-	return unescaped(a.err)
-}
-
 // describeTo prints what "tarn table describe" prints.
-func (a *app) describeTo(p sink.Printer, info wire.TableInfo) error {
-	b := *a
-	b.out = sink.NewPrintableWriter(p.Out)
-	b.outWidth = p.Width
-	b.output = p.Format
-	return b.describe(info)
-}
-
-func terminalSize() (width, height int) {
-	width, height, err := term.GetSize(int(os.Stdout.Fd()))
-	if err != nil {
-		return 0, 0
-	}
-	return width, height
+func describeTo(term *terminal, p sink.Printer, info wire.TableInfo) error {
+	redirected := *term
+	redirected.stdout = sink.NewPrintableWriter(p.Out)
+	redirected.width = p.Width
+	return describe(&output{terminal: &redirected, format: p.Format}, info)
 }
 
 // historyFile returns the file with the statements of earlier shells, or "" if there is no home directory.
-func (a *app) historyFile() string {
-	home := a.getenv("HOME")
+func historyFile(term *terminal) string {
+	home := term.getenv("HOME")
 	if home == "" {
 		return ""
 	}
@@ -121,11 +101,11 @@ func (a *app) historyFile() string {
 }
 
 // pager returns the command of PAGER, or else less, if it is installed.
-func (a *app) pager() string {
-	if a.isDumb() {
+func pager(term *terminal) string {
+	if term.isDumb() {
 		return ""
 	}
-	if p := a.getenv("PAGER"); p != "" {
+	if p := term.getenv("PAGER"); p != "" {
 		return p
 	}
 	if _, err := exec.LookPath("less"); err != nil {

@@ -3,18 +3,18 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"runtime"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/fault"
 )
 
-func (a *app) statusCommand() *cobra.Command {
-	return a.connectFlags(a.reportFlag(&cobra.Command{
+func statusCommand(conn *connection, out *output) *cobra.Command {
+	return conn.addFlags(out.reportFlag(&cobra.Command{
 		Use:   "status",
 		Short: "Show the health of the cluster, and what to do next",
 		Long: `Show the health of the cluster: which failures it survives now, what is being
@@ -24,17 +24,17 @@ Scripts use --output json. The field "level" is ok, busy, warning or danger.`,
 		Example: "  tarn status\n  tarn status --output json | jq .health.level",
 		Args:    args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return a.status(c, n) })
+			return conn.withClient(c.Context(), func(n *client.Client) error { return printStatus(c, out, n) })
 		},
 	}))
 }
 
-func (a *app) status(c *cobra.Command, n *client.Client) error {
+func printStatus(c *cobra.Command, out *output, n *client.Client) error {
 	s, err := n.Status(c.Context())
 	if err != nil {
 		return err
 	}
-	return a.printMessage(s, func() error { return a.printPairs(statusPairs(s, n.Addr(), time.Now())) })
+	return out.printMessage(s, func() error { return out.printPairs(statusPairs(s, n.Addr(), time.Now())) })
 }
 
 // maxProblems is how many problems a status lists; the worst come first.
@@ -115,13 +115,13 @@ func votesText(v wire.Votes) string {
 func workText(w wire.Work) string {
 	text := fmt.Sprintf("%s: %s", w.Kind, fault.Count(w.Count, workUnits[w.Kind]))
 	if w.Bytes > 0 {
-		text += fmt.Sprintf(", %s left", byteText(w.Bytes))
+		text += fmt.Sprintf(", %s left", health.Bytes(w.Bytes))
 	}
 	if w.Waiting > 0 {
 		text += fmt.Sprintf(", %d waiting for their disk or node", w.Waiting)
 	}
 	if w.Rate > 0 {
-		text += fmt.Sprintf(", %s/s", byteText(w.Rate))
+		text += fmt.Sprintf(", %s/s", health.Bytes(w.Rate))
 	}
 	if w.Seconds > 0 {
 		text += ", about " + (time.Duration(w.Seconds) * time.Second).String()
@@ -139,20 +139,4 @@ func ago(since, now time.Time) string {
 		return ""
 	}
 	return fmt.Sprintf(", since %s (%s)", since.UTC().Format(time.DateTime), now.Sub(since).Round(time.Second))
-}
-
-func (a *app) versionCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "version",
-		Short:   "Print the version of tarn",
-		Example: "  tarn version",
-		Args:    args(cobra.NoArgs),
-		RunE: func(*cobra.Command, []string) error {
-			return a.printLine("%s", versionText())
-		},
-	}
-}
-
-func versionText() string {
-	return fmt.Sprintf("tarn %s (%s, %s/%s)", buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

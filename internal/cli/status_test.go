@@ -47,14 +47,14 @@ cluster  0c4e
 votes    2 of 3 up, n1 leads
 `
 	var out bytes.Buffer
-	a := &app{streams: streams{out: &out}}
-	if err := a.printPairs(statusPairs(s, "127.0.0.1:7460", now)); err != nil || out.String() != want {
+	term := &terminal{stdout: &out}
+	if err := term.printPairs(statusPairs(s, "127.0.0.1:7460", now)); err != nil || out.String() != want {
 		t.Errorf("got %v\n%s\nwant\n%s", err, &out, want)
 	}
 	s.Health.Problems[0].Text = "disk \x1b[31m\nvotes  9 of 9"
 	s.Redundancy = "a\x9bb"
 	out.Reset()
-	if err := a.printPairs(statusPairs(s, "", now)); err != nil || strings.Contains(out.String(), "\x1b") || strings.Contains(out.String(), "\x9b") || strings.Contains(out.String(), "\nvotes  9") {
+	if err := term.printPairs(statusPairs(s, "", now)); err != nil || strings.Contains(out.String(), "\x1b") || strings.Contains(out.String(), "\x9b") || strings.Contains(out.String(), "\nvotes  9") {
 		t.Errorf("%v; words of others talk to the terminal: %q", err, out.String())
 	}
 	s.Health.Votes.Leader = ""
@@ -72,8 +72,8 @@ func TestStatusIsShort(t *testing.T) {
 		s.Health.QuarantinedShards = append(s.Health.QuarantinedShards, wire.QuarantinedShard{Stripe: "0000000a-00000001", Reason: "no sources"})
 	}
 	var out bytes.Buffer
-	a := &app{streams: streams{out: &out}}
-	if err := a.printPairs(statusPairs(s, "", time.Now())); err != nil {
+	term := &terminal{stdout: &out}
+	if err := term.printPairs(statusPairs(s, "", time.Now())); err != nil {
 		t.Fatal(err)
 	}
 	if lines := strings.Count(out.String(), "\n"); lines > 20 || strings.Count(out.String(), "answer") != 1 || !strings.Contains(out.String(), "and 95 more") {

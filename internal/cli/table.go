@@ -19,13 +19,13 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-func (a *app) tableCommand() *cobra.Command {
-	c := a.connectFlags(&cobra.Command{Use: "table", Short: "Create, list, describe, alter, rename, clone, compare, drop, undrop and roll back tables"})
-	c.AddCommand(a.tableCreate(), a.tableList(), a.tableDescribe(), a.tableHistory(), a.tableAlter(), a.tableRename(), a.tableDrop(), a.tableUndrop(), a.tableRollback(), a.tableClone(), a.tableDiff())
+func tableCommand(conn *connection, out *output) *cobra.Command {
+	c := conn.addFlags(&cobra.Command{Use: "table", Short: "Create, list, describe, alter, rename, clone, compare, drop, undrop and roll back tables"})
+	c.AddCommand(tableCreate(conn, out.terminal), tableList(conn, out), tableDescribe(conn, out), tableHistory(conn, out), tableAlter(conn, out.terminal), tableRename(conn, out.terminal), tableDrop(conn, out.terminal), tableUndrop(conn, out.terminal), tableRollback(conn, out.terminal), tableClone(conn, out.terminal), tableDiff(conn, out))
 	return group(c)
 }
 
-func (a *app) tableCreate() *cobra.Command {
+func tableCreate(conn *connection, term *terminal) *cobra.Command {
 	var columns, flush, retainFor string
 	var partitionBy, sortBy, lookup, text, key []string
 	var req wire.CreateTable
@@ -72,36 +72,18 @@ func (a *app) tableCreate() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *client.Client) error {
 			info, err := n.CreateTable(c.Context(), req)
 			if err != nil {
 				return err
 			}
-			return a.printLine("table %s exists, version %d, %s", info.Name, info.Version, fault.Count(len(info.Schema.Fields), "column"))
+			return term.printLine("table %s exists, version %d, %s", info.Name, info.Version, fault.Count(len(info.Schema.Fields), "column"))
 		})
 	}
 	return c
 }
 
-// optionalSpan parses the value of a duration flag. An empty one is 0, the default.
-func optionalSpan(flag, text string) (time.Duration, error) {
-	if text == "" {
-		return 0, nil
-	}
-	d, err := parseSpan(text)
-	if err != nil {
-		return 0, about("--"+flag, err)
-	}
-	return d, nil
-}
-
-// printLine writes one line of output.
-func (a *app) printLine(format string, args ...any) error {
-	_, err := fmt.Fprintf(a.out, format+"\n", args...)
-	return err
-}
-
-func (a *app) tableList() *cobra.Command {
+func tableList(conn *connection, out *output) *cobra.Command {
 	var dropped bool
 	c := &cobra.Command{
 		Use:     "list",
@@ -109,24 +91,24 @@ func (a *app) tableList() *cobra.Command {
 		Example: "  tarn table list --output json\n  tarn table list --dropped",
 		Args:    args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
-			list := a.listTables
+			list := listTables
 			if dropped {
-				list = a.listDropped
+				list = listDropped
 			}
-			return a.withClient(c.Context(), func(n *client.Client) error { return list(c.Context(), n) })
+			return conn.withClient(c.Context(), func(n *client.Client) error { return list(c.Context(), out, n) })
 		},
 	}
 	c.Flags().BoolVar(&dropped, "dropped", false, "list the dropped tables that can be brought back")
-	return a.outputFlag(c)
+	return out.formatFlag(c)
 }
 
-func (a *app) listDropped(ctx context.Context, n *client.Client) error {
+func listDropped(ctx context.Context, out *output, n *client.Client) error {
 	t, err := n.DroppedTables(ctx)
 	if err != nil {
 		return err
 	}
 	type row = wire.DroppedTable
-	return a.printList(
+	return out.printList(
 		texts("table", t, func(r row) string { return r.Name }),
 		texts("id", t, func(r row) string { return r.ID }),
 		numbers("rows", t, func(r row) int64 { return r.Rows }),
@@ -137,7 +119,7 @@ func (a *app) listDropped(ctx context.Context, n *client.Client) error {
 	)
 }
 
-func (a *app) listTables(ctx context.Context, n *client.Client) error {
+func listTables(ctx context.Context, out *output, n *client.Client) error {
 	list, err := n.List(ctx)
 	if err != nil {
 		return err
@@ -145,7 +127,7 @@ func (a *app) listTables(ctx context.Context, n *client.Client) error {
 	t := slices.Concat(list.Tables, list.Views)
 	slices.SortFunc(t, func(a, b wire.TableInfo) int { return strings.Compare(a.Name, b.Name) })
 	type row = wire.TableInfo
-	return a.printList(
+	return out.printList(
 		texts("table", t, func(r row) string { return r.Name }),
 		numbers("rows", t, func(r row) int64 { return r.Rows }),
 		numbers("bytes", t, func(r row) int64 { return r.Bytes }),
@@ -188,7 +170,7 @@ func sortText(info wire.TableInfo) string {
 	return strings.Join(parts, ", ")
 }
 
-func (a *app) tableDescribe() *cobra.Command {
+func tableDescribe(conn *connection, out *output) *cobra.Command {
 	var at string
 	c := &cobra.Command{
 		Use:               "describe TABLE",
@@ -196,38 +178,34 @@ func (a *app) tableDescribe() *cobra.Command {
 		Long:              "Show the columns of a table or view. With --output table, the default, also the options or the query.",
 		Example:           "  tarn table describe orders\n  tarn table describe orders --at 3",
 		Args:              args(cobra.ExactArgs(1)),
-		ValidArgsFunction: a.completeTables(false),
+		ValidArgsFunction: conn.completeTables(false),
 	}
-	a.atFlag(c, &at)
+	atFlag(c, &at)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		when, err := parseAt("--at", at, time.Now())
 		if err != nil {
 			return err
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *client.Client) error {
 			info, err := n.Table(c.Context(), args[0], when)
 			if err != nil {
 				return err
 			}
-			return a.describe(info)
+			return describe(out, info)
 		})
 	}
-	return a.outputFlag(c)
+	return out.formatFlag(c)
 }
 
-func (a *app) atFlag(c *cobra.Command, at *string) {
-	c.Flags().StringVar(at, "at", "", "`SNAPSHOT` version to read: a number (42), a time in UTC ('2024-05-06 07:08:09') or how long ago (2h)")
-}
-
-func (a *app) describe(info wire.TableInfo) error {
-	if a.output == "table" {
-		if err := a.printPairs(settings(info)); err != nil {
+func describe(out *output, info wire.TableInfo) error {
+	if out.format == "table" {
+		if err := out.printPairs(settings(info)); err != nil {
 			return err
 		}
 	}
 	f := info.Schema.Fields
 	type row = schema.Field
-	return a.printList(
+	return out.printList(
 		numbers("id", f, func(r row) int64 { return int64(r.ID) }),
 		texts("column", f, func(r row) string { return r.Name }),
 		texts("type", f, func(r row) string { return schema.TypeText(r.Type) }),
@@ -244,7 +222,7 @@ func settings(info wire.TableInfo) []pair {
 		{"table", info.Name},
 		{"version", fmt.Sprintf("%d, committed %s", info.Version, info.Committed.UTC().Format(time.RFC3339))},
 		{"rows", fmt.Sprint(info.Rows)},
-		{"stored", fmt.Sprintf("%s in %s, %s", byteText(info.Bytes), fault.Count(info.Segments, "segment"), fault.Count(info.Partitions, "partition"))},
+		{"stored", fmt.Sprintf("%s in %s, %s", health.Bytes(info.Bytes), fault.Count(info.Segments, "segment"), fault.Count(info.Partitions, "partition"))},
 		{"partition by", partitionText(info)},
 		{"sort by", sortText(info)},
 		{"primary key", strings.Join(info.Options.PrimaryKey, ", ")},
@@ -270,44 +248,27 @@ func retained(o wire.TableOptions) string {
 	return fmt.Sprintf("the newest %s, and older ones for %s, thinned to one per minute, then one per hour", fault.Count(o.RetainVersions, "version"), spanText(o.RetainFor))
 }
 
-// spanText returns a duration in the form that parseSpan accepts, whole days as 7d.
-func spanText(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d == 0:
-		return ""
-	case d%day == 0:
-		return fmt.Sprintf("%dd", d/day)
-	}
-	return d.String()
-}
-
-// byteText returns a size such as 12.3 MiB.
-func byteText(n int64) string { return health.Bytes(n) }
-
-func (a *app) tableHistory() *cobra.Command {
+func tableHistory(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:               "history TABLE",
 		Short:             "List the versions of a table, oldest first",
 		Example:           "  tarn table history orders",
 		Args:              args(cobra.ExactArgs(1)),
-		ValidArgsFunction: a.completeTables(false),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error {
-				commits, err := n.History(c.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				return a.printCommits(commits)
-			})
-		},
+		ValidArgsFunction: conn.completeTables(false),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			commits, err := n.History(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			return printCommits(out, commits)
+		}),
 	}
-	return a.outputFlag(c)
+	return out.formatFlag(c)
 }
 
-func (a *app) printCommits(h []wire.Commit) error {
+func printCommits(out *output, h []wire.Commit) error {
 	type row = wire.Commit
-	return a.printList(
+	return out.printList(
 		numbers("version", h, func(r row) int64 { return r.Version }),
 		times("time", h, func(r row) time.Time { return r.Time }),
 		texts("operation", h, func(r row) string { return r.Operation }),
@@ -323,7 +284,7 @@ func (a *app) printCommits(h []wire.Commit) error {
 	)
 }
 
-func (a *app) tableRename() *cobra.Command {
+func tableRename(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rename TABLE NAME",
 		Short: "Give a table another name",
@@ -331,20 +292,18 @@ func (a *app) tableRename() *cobra.Command {
 Queries that begin later must use the new name.`,
 		Example:           "  tarn table rename orders orders_old\n  tarn table rename orders shop.orders",
 		Args:              args(cobra.ExactArgs(2)),
-		ValidArgsFunction: a.completeTables(false),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error {
-				info, err := n.AlterTable(c.Context(), wire.AlterTable{Name: args[0], RenameTo: args[1]})
-				if err != nil {
-					return err
-				}
-				return a.printLine("table %s is now %s, version %d", args[0], info.Name, info.Version)
-			})
-		},
+		ValidArgsFunction: conn.completeTables(false),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			info, err := n.AlterTable(ctx, wire.AlterTable{Name: args[0], RenameTo: args[1]})
+			if err != nil {
+				return err
+			}
+			return term.printLine("table %s is now %s, version %d", args[0], info.Name, info.Version)
+		}),
 	}
 }
 
-func (a *app) tableDrop() *cobra.Command {
+func tableDrop(conn *connection, term *terminal) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use:   "drop TABLE",
@@ -353,25 +312,23 @@ func (a *app) tableDrop() *cobra.Command {
 or until a full disk needs the space.`,
 		Example:           "  tarn table drop orders --yes",
 		Args:              args(cobra.ExactArgs(1)),
-		ValidArgsFunction: a.completeTables(false),
+		ValidArgsFunction: conn.completeTables(false),
 	}
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.withClient(c.Context(), func(n *client.Client) error {
-			if err := a.confirmDrop(c.Context(), n, args[0], yes); err != nil {
-				return err
-			}
-			if err := n.DropTable(c.Context(), args[0]); err != nil {
-				return err
-			}
-			a.note("to bring it back: tarn table undrop %s", args[0])
-			return a.printLine("table %s is dropped", args[0])
-		})
-	}
+	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		if err := confirmDrop(ctx, term, n, args[0], yes); err != nil {
+			return err
+		}
+		if err := n.DropTable(ctx, args[0]); err != nil {
+			return err
+		}
+		term.note("to bring it back: tarn table undrop %s", args[0])
+		return term.printLine("table %s is dropped", args[0])
+	})
 	return c
 }
 
-func (a *app) tableUndrop() *cobra.Command {
+func tableUndrop(conn *connection, term *terminal) *cobra.Command {
 	var req wire.UndropTable
 	c := &cobra.Command{
 		Use:   "undrop TABLE",
@@ -382,16 +339,16 @@ with the same name the last dropped comes back; the others are named by their id
 		Example: "  tarn table undrop orders\n  tarn table undrop orders --as orders_old",
 		Args:    args(cobra.ExactArgs(1)),
 		ValidArgsFunction: func(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return a.suggest(c.Context(), droppedNames), cobra.ShellCompDirectiveNoFileComp
+			return conn.suggest(c.Context(), droppedNames), cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			req.Name = args[0]
-			return a.withClient(c.Context(), func(n *client.Client) error {
+			return conn.withClient(c.Context(), func(n *client.Client) error {
 				info, err := n.UndropTable(c.Context(), req)
 				if err != nil {
 					return err
 				}
-				return a.printLine("table %s is back, version %d, %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
+				return term.printLine("table %s is back, version %d, %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
 			})
 		},
 	}
@@ -399,7 +356,7 @@ with the same name the last dropped comes back; the others are named by their id
 	return c
 }
 
-func (a *app) tableRollback() *cobra.Command {
+func tableRollback(conn *connection, term *terminal) *cobra.Command {
 	var to string
 	c := &cobra.Command{
 		Use:   "rollback TABLE --to VERSION|TIME",
@@ -409,7 +366,7 @@ nothing is written again, so it takes no time and can itself be rolled back. The
 columns and options of the table stay as they are.`,
 		Example:           "  tarn table rollback orders --to 42\n  tarn table rollback orders --to 30m",
 		Args:              args(cobra.ExactArgs(1)),
-		ValidArgsFunction: a.completeTables(false),
+		ValidArgsFunction: conn.completeTables(false),
 	}
 	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: the number of a version, or a time as in --at")
 	c.MarkFlagRequired("to")
@@ -421,18 +378,18 @@ columns and options of the table stay as they are.`,
 		if at == (expr.At{}) {
 			return fault.Errorf(fault.InvalidArgument, "--to is empty").WithHint("tarn table history %s shows the versions", args[0])
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *client.Client) error {
 			info, err := n.RollbackTable(c.Context(), args[0], at)
 			if err != nil {
 				return err
 			}
-			return a.printLine("table %s is at version %d, with %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
+			return term.printLine("table %s is at version %d, with %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
 		})
 	}
 	return c
 }
 
-func (a *app) tableClone() *cobra.Command {
+func tableClone(conn *connection, term *terminal) *cobra.Command {
 	var when string
 	c := &cobra.Command{
 		Use:   "clone TABLE NEW",
@@ -444,26 +401,26 @@ change of one does not concern the other, and either can be dropped.
 The new table continues the version numbers of the old one.`,
 		Example:           "  tarn table clone orders trial\n  tarn table clone orders orders_march --at 2026-03-31",
 		Args:              args(cobra.ExactArgs(2)),
-		ValidArgsFunction: a.completeTables(false),
+		ValidArgsFunction: conn.completeTables(false),
 	}
-	a.atFlag(c, &when)
+	atFlag(c, &when)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		at, err := parseAt("--at", when, time.Now())
 		if err != nil {
 			return err
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *client.Client) error {
 			info, err := n.CloneTable(c.Context(), args[0], args[1], at)
 			if err != nil {
 				return err
 			}
-			return a.printLine("table %s has %s of %s, at version %d", info.Name, fault.Count(info.Rows, "row"), args[0], info.Version)
+			return term.printLine("table %s has %s of %s, at version %d", info.Name, fault.Count(info.Rows, "row"), args[0], info.Version)
 		})
 	}
 	return c
 }
 
-func (a *app) tableDiff() *cobra.Command {
+func tableDiff(conn *connection, out *output) *cobra.Command {
 	var from, to string
 	var count bool
 	c := &cobra.Command{
@@ -474,7 +431,7 @@ func (a *app) tableDiff() *cobra.Command {
 different between the versions is read.`,
 		Example:           "  tarn table diff orders --from 42\n  tarn table diff orders --from 2h --to 42 --count\n  tarn table diff orders --from 42 --output parquet > changes.parquet",
 		Args:              args(cobra.ExactArgs(1)),
-		ValidArgsFunction: a.completeTables(false),
+		ValidArgsFunction: conn.completeTables(false),
 	}
 	c.Flags().StringVar(&from, "from", "", "`VERSION|TIME`: the number of the earlier version, or a time as in --at")
 	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: the later version (default: the newest)")
@@ -492,25 +449,25 @@ different between the versions is read.`,
 		if earlier == (expr.At{}) {
 			return fault.Errorf(fault.InvalidArgument, "--from is empty").WithHint("tarn table history %s shows the versions", args[0])
 		}
-		if err := a.checkOutput(); err != nil {
+		if err := out.checkFormat(); err != nil {
 			return err
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *client.Client) error {
 			diff, err := n.Diff(c.Context(), args[0], earlier, later)
 			if err != nil {
 				return err
 			}
 			if count {
-				return a.printDiffCount(diff)
+				return printDiffCount(out, diff)
 			}
-			_, err = a.printRows(diff.Schema(), diff.Batches(), 0)
+			_, err = out.printRows(diff.Schema(), diff.Batches(), 0)
 			return err
 		})
 	}
-	return a.outputFlag(c)
+	return out.formatFlag(c)
 }
 
-func (a *app) printDiffCount(diff *client.Diff) error {
+func printDiffCount(out *output, diff *client.Diff) error {
 	removed, added, err := diff.Count()
 	if err != nil {
 		return err
@@ -521,8 +478,8 @@ func (a *app) printDiffCount(diff *client.Diff) error {
 		Removed int64 `json:"removed"`
 		Added   int64 `json:"added"`
 	}{diff.From, diff.To, removed, added}
-	return a.printMessage(counts, func() error {
-		return a.printLine("from version %d to %d: %s removed, %s added", diff.From, diff.To, fault.Count(removed, "row"), fault.Count(added, "row"))
+	return out.printMessage(counts, func() error {
+		return out.printLine("from version %d to %d: %s removed, %s added", diff.From, diff.To, fault.Count(removed, "row"), fault.Count(added, "row"))
 	})
 }
 
@@ -539,19 +496,19 @@ func droppedNames(ctx context.Context, n *client.Client) []string {
 }
 
 // confirmDrop asks the user to type the name of the table.
-func (a *app) confirmDrop(ctx context.Context, n *client.Client, name string, yes bool) error {
+func confirmDrop(ctx context.Context, term *terminal, n *client.Client, name string, yes bool) error {
 	if yes {
 		return nil
 	}
-	if !a.inTerminal {
+	if !term.inTerminal {
 		return fault.Errorf(fault.InvalidArgument, "dropping table %q needs a confirmation", name).WithHint("tarn table drop %s --yes", name)
 	}
 	info, err := n.Table(ctx, name, expr.At{})
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "This deletes table %s with %s, version %d. Type its name to proceed: ", info.Name, fault.Count(info.Rows, "row"), info.Version)
-	typed, _ := bufio.NewReader(a.in).ReadString('\n')
+	fmt.Fprintf(term.stderr, "This deletes table %s with %s, version %d. Type its name to proceed: ", info.Name, fault.Count(info.Rows, "row"), info.Version)
+	typed, _ := bufio.NewReader(term.stdin).ReadString('\n')
 	if strings.TrimSpace(typed) != info.Name {
 		return fault.Errorf(fault.InvalidArgument, "table %s is unchanged, because %q was typed", info.Name, strings.TrimSpace(typed))
 	}

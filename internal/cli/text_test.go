@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"time"
 
 	"github.com/tarnlake/tarn/expr"
@@ -61,8 +63,8 @@ func TestParseBytes(t *testing.T) {
 
 func TestByteText(t *testing.T) {
 	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 5 << 30: "5.0 GiB"} {
-		if got := byteText(n); got != want {
-			t.Errorf("byteText(%d) = %q; want %q", n, got, want)
+		if got := health.Bytes(n); got != want {
+			t.Errorf("health.Bytes(%d) = %q; want %q", n, got, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -11,13 +12,13 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-func (a *app) vaultCommand() *cobra.Command {
-	c := a.connectFlags(&cobra.Command{Use: "vault", Short: "Name disks, tapes and buckets outside of the cluster"})
-	c.AddCommand(a.vaultAdd(), a.vaultList(), a.vaultVerify(), a.vaultRemove())
+func vaultCommand(conn *connection, out *output) *cobra.Command {
+	c := conn.addFlags(&cobra.Command{Use: "vault", Short: "Name disks, tapes and buckets outside of the cluster"})
+	c.AddCommand(vaultAdd(conn, out.terminal), vaultList(conn, out), vaultVerify(conn, out.terminal), vaultRemove(conn))
 	return group(c)
 }
 
-func (a *app) vaultAdd() *cobra.Command {
+func vaultAdd(conn *connection, term *terminal) *cobra.Command {
 	req := wire.AddVault{}
 	keyFile := ""
 	c := &cobra.Command{
@@ -50,18 +51,18 @@ AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
 			}
 			req.Key = strings.TrimSpace(string(text))
 		}
-		return a.withClient(c.Context(), func(n *client.Client) error {
+		return conn.withClient(c.Context(), func(n *client.Client) error {
 			added, err := n.AddVault(c.Context(), req)
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(a.err, "vault %s is at %s\n", req.Name, req.Place)
+			fmt.Fprintf(term.stderr, "vault %s is at %s\n", req.Name, req.Place)
 			if added.Foreign {
-				fmt.Fprintln(a.err, "it belongs to another cluster, so this one only reads it: tarn backup restore "+req.Name)
+				fmt.Fprintln(term.stderr, "it belongs to another cluster, so this one only reads it: tarn backup restore "+req.Name)
 			}
 			if added.Key != "" && keyFile == "" {
-				fmt.Fprintln(a.err, "keep this key outside of the building, because nobody can read the vault without it:")
-				fmt.Fprintln(a.out, added.Key)
+				fmt.Fprintln(term.stderr, "keep this key outside of the building, because nobody can read the vault without it:")
+				fmt.Fprintln(term.stdout, added.Key)
 			}
 			return nil
 		})
@@ -69,31 +70,29 @@ AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
 	return c
 }
 
-func (a *app) vaultList() *cobra.Command {
-	return a.outputFlag(&cobra.Command{
+func vaultList(conn *connection, out *output) *cobra.Command {
+	return out.formatFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List vaults, and what is in them",
 		Example: "  tarn vault list",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error {
-				list, err := n.Vaults(c.Context())
-				if err != nil {
-					return err
-				}
-				type row = wire.Vault
-				return a.printList(
-					texts("vault", list, func(v row) string { return v.Name }),
-					texts("place", list, func(v row) string { return v.Place }),
-					texts("state", list, stateOfVault),
-					numbers("rows", list, func(v row) int64 { return v.Rows }),
-					numbers("bytes", list, func(v row) int64 { return v.Bytes }),
-					numbers("waiting", list, func(v row) int64 { return v.Waiting }),
-					numbers("restoring", list, func(v row) int64 { return v.Restoring }),
-					texts("problem", list, func(v row) string { return v.Problem }),
-				)
-			})
-		},
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			list, err := n.Vaults(ctx)
+			if err != nil {
+				return err
+			}
+			type row = wire.Vault
+			return out.printList(
+				texts("vault", list, func(v row) string { return v.Name }),
+				texts("place", list, func(v row) string { return v.Place }),
+				texts("state", list, stateOfVault),
+				numbers("rows", list, func(v row) int64 { return v.Rows }),
+				numbers("bytes", list, func(v row) int64 { return v.Bytes }),
+				numbers("waiting", list, func(v row) int64 { return v.Waiting }),
+				numbers("restoring", list, func(v row) int64 { return v.Restoring }),
+				texts("problem", list, func(v row) string { return v.Problem }),
+			)
+		}),
 	})
 }
 
@@ -111,41 +110,22 @@ func stateOfVault(v wire.Vault) string {
 	return state
 }
 
-func (a *app) vaultVerify() *cobra.Command {
+func vaultVerify(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:     "verify NAME",
 		Short:   "Read everything in a vault back, and compare its checksums",
 		Example: "  tarn vault verify tape",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE:    func(c *cobra.Command, args []string) error { return a.verifyVault(c, args[0], "") },
+		RunE:    func(c *cobra.Command, args []string) error { return verifyVault(c, conn, term, args[0], "") },
 	}
 }
 
-func (a *app) vaultRemove() *cobra.Command {
+func vaultRemove(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove NAME",
 		Short:   "Forget a vault that has no archived rows; its files stay",
 		Example: "  tarn vault remove tape",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error { return n.RemoveVault(c.Context(), args[0]) })
-		},
+		RunE:    conn.run(func(ctx context.Context, n *client.Client, args []string) error { return n.RemoveVault(ctx, args[0]) }),
 	}
-}
-
-// archivedFlag adds --archived to a command that reads tables.
-func (a *app) archivedFlag(c *cobra.Command) *cobra.Command {
-	what := ""
-	c.Flags().StringVar(&what, "archived", wire.ArchivedFail, "`WHAT` becomes of archived rows: fail, skip or restore")
-	_ = c.RegisterFlagCompletionFunc("archived", oneOf(wire.ArchivedFail, wire.ArchivedSkip, wire.ArchivedRestore))
-	run := c.RunE
-	c.RunE = func(c *cobra.Command, args []string) error {
-		ctx, err := client.WithArchived(c.Context(), what)
-		if err != nil {
-			return err
-		}
-		c.SetContext(ctx)
-		return run(c, args)
-	}
-	return c
 }

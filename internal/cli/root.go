@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"strings"
 	"syscall"
 
@@ -17,36 +15,14 @@ import (
 	"github.com/tarnlake/tarn/internal/shell"
 )
 
-// streams are the surroundings of a command. Tests replace them. In a running command,
-// out and err escape control characters; see unescaped.
-type streams struct {
-	in          io.Reader
-	out, err    io.Writer
-	getenv      func(string) string
-	inTerminal  bool
-	outTerminal bool
-	errTerminal bool
-	outWidth    int // columns of the terminal; 0: unknown, or none
-}
-
-// app is one run of the command line.
-type app struct {
-	streams
-	addr     string // of nodes: see connectFlags
-	identity identity
-	output   string
-	chart    bool // draw results of tarn query
-}
-
 // exitBrokenPipe is the status that a shell reports for a program ended by SIGPIPE.
 const exitBrokenPipe = 128 + int(syscall.SIGPIPE)
 
 // run executes the command line args and returns its exit status.
-func run(ctx context.Context, args []string, s streams) int {
-	s.out = sink.NewPrintableWriter(s.out)
-	s.err = sink.NewPrintableWriter(s.err)
-	a := &app{streams: s}
-	root := a.root()
+func run(ctx context.Context, args []string, term terminal) int {
+	term.stdout = sink.NewPrintableWriter(term.stdout)
+	term.stderr = sink.NewPrintableWriter(term.stderr)
+	root := rootCommand(&term)
 	root.SetArgs(args)
 	err := systemError(root.ExecuteContext(ctx))
 	switch {
@@ -55,10 +31,10 @@ func run(ctx context.Context, args []string, s streams) int {
 	case errors.Is(err, syscall.EPIPE):
 		return exitBrokenPipe // the reader wants no more
 	case ctx.Err() != nil && (errors.Is(err, context.Canceled) || fault.IsCode(err, fault.Canceled)):
-		fmt.Fprintln(s.err, "tarn: interrupted")
+		fmt.Fprintln(term.stderr, "tarn: interrupted")
 		return fault.ExitCode(fault.Errorf(fault.Canceled, "interrupted"))
 	}
-	a.printError(err)
+	term.printError(err)
 	if script := new(shell.ScriptError); errors.As(err, &script) {
 		return 1
 	}
@@ -75,8 +51,10 @@ func systemError(err error) error {
 	return fault.Errorf(fault.DiskFull, "%w", err).WithHint("free disk space, or write to another disk; the output is incomplete")
 }
 
-// root returns the tree of commands.
-func (a *app) root() *cobra.Command {
+// rootCommand returns the tree of commands.
+func rootCommand(term *terminal) *cobra.Command {
+	conn := &connection{term: term}
+	out := &output{terminal: term}
 	root := &cobra.Command{
 		Use:   "tarn",
 		Short: "A data lakehouse for your own hardware",
@@ -94,21 +72,22 @@ add --cert, or --token and --ca.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.SetIn(a.in)
-	root.SetOut(a.out)
-	root.SetErr(a.err)
+	root.SetIn(term.stdin)
+	root.SetOut(term.stdout)
+	root.SetErr(term.stderr)
 	root.SetFlagErrorFunc(usageError)
-	root.SetHelpFunc(a.help)
-	root.SetUsageFunc(a.usage)
+	root.SetHelpFunc(term.help)
+	root.SetUsageFunc(term.usage)
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(
-		a.serverCommand(), a.tableCommand(), a.segmentCommand(), a.stripeCommand(), a.diskCommand(), a.tierCommand(), a.vaultCommand(), a.backupCommand(), a.holdCommand(), a.nodeCommand(),
-		a.clusterCommand(), a.tokenCommand(), a.ingestCommand(),
-		a.scanCommand(), a.queryCommand(), a.sqlCommand(), a.mountCommand(), a.mountHelperCommand(), a.umountCommand(), a.gatewayCommand(),
-		a.statusCommand(), a.generateCommand(), a.fsckCommand(), a.recoverCommand(), a.checkpointCommand(), a.versionCommand(),
+		ingestCommand(conn, out), queryCommand(conn, out), sqlCommand(conn, out), scanCommand(conn, out), generateCommand(term),
+		tableCommand(conn, out), segmentCommand(conn, out), tierCommand(conn, out), vaultCommand(conn, out), backupCommand(conn, out), holdCommand(conn, out),
+		serverCommand(term), gatewayCommand(conn, term), mountCommand(conn, out), mountHelperCommand(conn, out), umountCommand(),
+		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out), stripeCommand(conn, out), tokenCommand(conn, out),
+		fsckCommand(out), recoverCommand(term), checkpointCommand(term), versionCommand(term),
 	)
 	group(root)
-	a.addOldNames(root)
+	addOldNames(term, root)
 	return root
 }
 
@@ -176,40 +155,6 @@ func args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// about adds the flag or the key that an error is about to its message.
-func about(what string, err error) error {
-	e := *fault.FromError(err)
-	e.Message = what + ": " + e.Message
-	return &e
-}
-
-// printError writes "tarn: message" and the hint below it.
-func (a *app) printError(err error) {
-	e := fault.FromError(err)
-	prefix := "tarn:"
-	if a.errTerminal && a.wantsColor() {
-		prefix = "\x1b[1;31mtarn:\x1b[0m"
-	}
-	fmt.Fprint(unescaped(a.err), prefix)
-	fmt.Fprintf(a.err, " %s\n", e.Message)
-	for line := range strings.Lines(e.Hint) {
-		fmt.Fprintf(a.err, "  try: %s\n", strings.TrimRight(line, "\n"))
-	}
-}
-
-// checkAddr checks that an address has the form HOST:PORT.
-func checkAddr(flag, addr string) error {
-	_, port, err := net.SplitHostPort(addr)
-	if err == nil {
-		_, err = net.LookupPort("tcp", port)
-	}
-	if err != nil || port == "" {
-		return fault.Errorf(fault.InvalidArgument, "%s %q is not an address of the form HOST:PORT", flag, addr).
-			WithHint("%s %s", flag, client.DefaultAddr)
-	}
-	return nil
-}
-
 // renames are commands and flags that had another name before 1.0. The old name
 // still works, and prints the new one on standard error:
 //
@@ -224,13 +169,13 @@ var renames = []struct{ old, new string }{
 }
 
 // addOldNames gives the tree of commands the old names of renames.
-func (a *app) addOldNames(root *cobra.Command) {
+func addOldNames(term *terminal, root *cobra.Command) {
 	for _, r := range renames {
 		path, flag, isFlag := strings.Cut(r.new, " --")
 		c, _, _ := root.Find(strings.Fields(path)) // TestOldNames tries them all
 
 		old := r.old[strings.LastIndexByte(r.old, ' ')+1:]
-		note := func() { fmt.Fprintf(a.err, "tarn: %q is now %q\n", r.old, r.new) }
+		note := func() { fmt.Fprintf(term.stderr, "tarn: %q is now %q\n", r.old, r.new) }
 		if isFlag {
 			addOldFlag(c, strings.TrimPrefix(old, "--"), flag, note)
 		} else {
@@ -256,4 +201,13 @@ func addOldFlag(c *cobra.Command, old, new string, note func()) {
 		return c.Flags().Set(name, value)
 	})
 	c.Flags().Lookup(old).Hidden = true
+}
+
+// nameCommand returns a command whose only argument is the name of what it changes.
+func nameCommand(conn *connection, use, short, example string, do func(context.Context, *client.Client, string) error) *cobra.Command {
+	return &cobra.Command{
+		Use: use, Short: short, Example: example,
+		Args: args(cobra.ExactArgs(1)),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error { return do(ctx, n, args[0]) }),
+	}
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -14,10 +13,9 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/internal/sql"
-	"github.com/tarnlake/tarn/schema"
 )
 
-func (a *app) tableAlter() *cobra.Command {
+func tableAlter(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:   "alter TABLE add|drop|rename|widen|set …",
 		Short: "Change a table's columns or options",
@@ -59,20 +57,18 @@ Options for new rows:
   tarn table alter orders set retain-for=30d flush-interval=100ms
   tarn table alter orders set lookup=id,email text=note`,
 		Args:              args(cobra.MinimumNArgs(3)),
-		ValidArgsFunction: a.completeAlter,
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.withClient(c.Context(), func(n *client.Client) error {
-				req, err := alteration(c.Context(), n, args[0], args[1], args[2:])
-				if err != nil {
-					return err
-				}
-				info, err := n.AlterTable(c.Context(), req)
-				if err != nil {
-					return err
-				}
-				return a.printLine("table %s is at version %d", info.Name, info.Version)
-			})
-		},
+		ValidArgsFunction: completeAlter(conn),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			req, err := alteration(ctx, n, args[0], args[1], args[2:])
+			if err != nil {
+				return err
+			}
+			info, err := n.AlterTable(ctx, req)
+			if err != nil {
+				return err
+			}
+			return term.printLine("table %s is at version %d", info.Name, info.Version)
+		}),
 	}
 }
 
@@ -81,21 +77,6 @@ var alterations = []string{"add", "drop", "rename", "widen", "set"}
 // alterUsage has the arguments of each alteration.
 var alterUsage = map[string]string{
 	"add": `"COLUMN TYPE"`, "drop": "COLUMN", "rename": "COLUMN TO", "widen": "COLUMN TYPE", "set": "OPTION=VALUE…",
-}
-
-func (a *app) completeAlter(c *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-	switch len(args) {
-	case 0:
-		return a.completeTables(false)(c, args, word)
-	case 1:
-		return alterations, cobra.ShellCompDirectiveNoFileComp
-	case 2:
-		if args[1] == "set" {
-			return []string{"flush-interval=", "retain-versions=", "retain-for=", "profile=", "tier=", "scheme=", "lookup=", "text=", "primary-key=", "sequence-by="}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
-		}
-		return a.completeColumns(c, args, word)
-	}
-	return nil, cobra.ShellCompDirectiveNoFileComp
 }
 
 // alteration parses a change: a verb and its arguments.
@@ -182,66 +163,19 @@ func setOption(o *wire.TableOptions, change string) (err error) {
 	return err
 }
 
-// splitLists splits all values of a repeated flag.
-func splitLists(texts []string) []string {
-	var parts []string
-	for _, t := range texts {
-		parts = append(parts, sql.SplitList(t)...)
-	}
-	return parts
-}
-
-// parseColumns parses "id int64 not null, name string, ts timestamp[us]".
-func parseColumns(text string) ([]schema.Field, error) {
-	var fields []schema.Field
-	for _, part := range sql.SplitList(text) {
-		f, err := parseColumn(part)
-		if err != nil {
-			return nil, err
+func completeAlter(conn *connection) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		switch len(args) {
+		case 0:
+			return conn.completeTables(false)(c, args, word)
+		case 1:
+			return alterations, cobra.ShellCompDirectiveNoFileComp
+		case 2:
+			if args[1] == "set" {
+				return []string{"flush-interval=", "retain-versions=", "retain-for=", "profile=", "tier=", "scheme=", "lookup=", "text=", "primary-key=", "sequence-by="}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+			}
+			return conn.completeColumns(c, args, word)
 		}
-		fields = append(fields, f)
+		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	return fields, nil
-}
-
-var notNull = regexp.MustCompile(`(?i)\s+(not\s+)?null$`)
-
-// parseColumn parses one column: a name, in double quotes if it has a space, a type,
-// and optionally "not null".
-func parseColumn(text string) (schema.Field, error) {
-	name, rest, err := columnName(text)
-	if err != nil {
-		return schema.Field{}, err
-	}
-	f := schema.Field{Name: name, Nullable: true}
-	if m := notNull.FindStringSubmatch(rest); m != nil {
-		f.Nullable = m[1] == ""
-		rest = strings.TrimSuffix(rest, m[0])
-	}
-	f.Type, err = schema.ParseType(strings.TrimSpace(rest))
-	if err != nil {
-		return f, fault.Errorf(fault.InvalidArgument, "column %q: %w", name, err).
-			WithHint(`write each column as: name type, such as "id int64 not null, price decimal(10,2), at timestamp[us]"`)
-	}
-	return f, nil
-}
-
-// quotedName is a name in double quotes as in SQL: a quote within it is doubled.
-var quotedName = regexp.MustCompile(`^"(?:[^"]|"")*"`)
-
-func columnName(text string) (name, rest string, err error) {
-	text = strings.TrimSpace(text)
-	if strings.HasPrefix(text, `"`) {
-		m := quotedName.FindString(text)
-		if m == "" || strings.HasPrefix(text[len(m):], `"`) {
-			return "", "", fault.Errorf(fault.InvalidArgument, "column %s: the closing quote is missing", text)
-		}
-		return strings.ReplaceAll(m[1:len(m)-1], `""`, `"`), text[len(m):], nil
-	}
-	name, rest, ok := strings.Cut(text, " ")
-	if !ok || name == "" {
-		return "", "", fault.Errorf(fault.InvalidArgument, "column %q has no type", text).
-			WithHint(`write each column as: name type, such as "id int64 not null, price decimal(10,2), at timestamp[us]"`)
-	}
-	return name, rest, nil
 }

@@ -1,0 +1,181 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// splitLists splits all values of a repeated flag.
+func splitLists(texts []string) []string {
+	var parts []string
+	for _, t := range texts {
+		parts = append(parts, sql.SplitList(t)...)
+	}
+	return parts
+}
+
+func atFlag(c *cobra.Command, at *string) {
+	c.Flags().StringVar(at, "at", "", "`SNAPSHOT` version to read: a number (42), a time in UTC ('2024-05-06 07:08:09') or how long ago (2h)")
+}
+
+// parseAt parses the value of a flag such as --at: a version (42), a time (2024-05-06) or a duration before now
+// (2h). An empty text means the newest snapshot.
+func parseAt(flag, text string, now time.Time) (expr.At, error) {
+	if text == "" {
+		return expr.At{}, nil
+	}
+	if version, err := strconv.ParseInt(text, 10, 64); err == nil {
+		if version < 1 {
+			return expr.At{}, fault.Errorf(fault.InvalidArgument, "%s %s: the first version is 1", flag, text)
+		}
+		return expr.At{Version: version}, nil
+	}
+	if ago, err := time.ParseDuration(text); err == nil {
+		if ago < 0 {
+			return expr.At{}, fault.Errorf(fault.InvalidArgument, "%s %s is in the future", flag, text).WithHint("%s %s means %[2]s ago", flag, -ago)
+		}
+		return expr.At{Time: now.Add(-ago).UTC()}, nil
+	}
+	t, err := sql.ParseTime(text)
+	if err != nil {
+		return expr.At{}, fault.Errorf(fault.InvalidArgument, "%s %q is not a version, time or duration", flag, text).
+			WithHint("%s 42, %[1]s 2006-01-02, %[1]s '2006-01-02 15:04:05' (UTC unless a zone is given) or %[1]s 2h (two hours ago)", flag)
+	}
+	return expr.At{Time: t}, nil
+}
+
+// archivedFlag adds --archived to a command that reads tables.
+func archivedFlag(c *cobra.Command) *cobra.Command {
+	what := ""
+	c.Flags().StringVar(&what, "archived", wire.ArchivedFail, "`WHAT` becomes of archived rows: fail, skip or restore")
+	_ = c.RegisterFlagCompletionFunc("archived", oneOf(wire.ArchivedFail, wire.ArchivedSkip, wire.ArchivedRestore))
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		ctx, err := client.WithArchived(c.Context(), what)
+		if err != nil {
+			return err
+		}
+		c.SetContext(ctx)
+		return run(c, args)
+	}
+	return c
+}
+
+// withRole adds the flag --role to a command.
+func withRole(c *cobra.Command, role *string) *cobra.Command {
+	c.Flags().StringVar(role, "role", string(credential.Reader), "`ROLE` reader, writer, admin or gateway")
+	roles := []cobra.Completion{string(credential.Reader), string(credential.Writer), string(credential.Admin), string(credential.Gateway)}
+	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp)) // the flag is there
+	return c
+}
+
+const rowsLost = "rows are lost"
+
+const noAdmin = "no admin remains"
+
+// forceFlag gives a command the flag --force, which runs force instead of the
+// command's own action. The consequence is what the command otherwise prevents.
+func forceFlag(conn *connection, c *cobra.Command, consequence string, force func(context.Context, *client.Client, string) error) *cobra.Command {
+	forced := c.Flags().Bool("force", false, "proceed even if "+consequence)
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !*forced {
+			return run(c, args)
+		}
+		return conn.withClient(c.Context(), func(n *client.Client) error { return force(c.Context(), n, args[0]) })
+	}
+	return c
+}
+
+var byteUnits = []struct {
+	suffix string
+	factor int64
+}{
+	{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40},
+	{"kB", 1e3}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1}, {"", 1},
+}
+
+// parseBytes parses a size such as 512MiB, 4GB or 1048576.
+func parseBytes(text string) (int64, error) {
+	for _, u := range byteUnits {
+		digits, ok := strings.CutSuffix(text, u.suffix)
+		if !ok {
+			continue
+		}
+		n, err := strconv.ParseInt(strings.TrimSpace(digits), 10, 64)
+		if err == nil && n > 0 && n <= (1<<62)/u.factor {
+			return n * u.factor, nil
+		}
+	}
+	return 0, fault.Errorf(fault.InvalidArgument, "%q is not a size", text).WithHint("write 512MiB, 4GiB or a number of bytes")
+}
+
+// parseSpan parses a positive duration, which may be in days: 7d.
+func parseSpan(text string) (time.Duration, error) {
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		if n, err := strconv.Atoi(days); err == nil && n > 0 && n < 100_000 {
+			return time.Duration(n) * 24 * time.Hour, nil
+		}
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d <= 0 {
+		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a duration", text).WithHint("write 20ms, 5s, 2h or 7d, at most 99999d")
+	}
+	return d, nil
+}
+
+// optionalSpan parses the value of a duration flag. An empty one is 0, the default.
+func optionalSpan(flag, text string) (time.Duration, error) {
+	if text == "" {
+		return 0, nil
+	}
+	d, err := parseSpan(text)
+	if err != nil {
+		return 0, about("--"+flag, err)
+	}
+	return d, nil
+}
+
+// spanText returns a duration in the form that parseSpan accepts, whole days as 7d.
+func spanText(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d == 0:
+		return ""
+	case d%day == 0:
+		return fmt.Sprintf("%dd", d/day)
+	}
+	return d.String()
+}
+
+// checkAddr checks that an address has the form HOST:PORT.
+func checkAddr(flag, addr string) error {
+	_, port, err := net.SplitHostPort(addr)
+	if err == nil {
+		_, err = net.LookupPort("tcp", port)
+	}
+	if err != nil || port == "" {
+		return fault.Errorf(fault.InvalidArgument, "%s %q is not an address of the form HOST:PORT", flag, addr).
+			WithHint("%s %s", flag, client.DefaultAddr)
+	}
+	return nil
+}
+
+// about adds the flag or the key that an error is about to its message.
+func about(what string, err error) error {
+	e := *fault.FromError(err)
+	e.Message = what + ": " + e.Message
+	return &e
+}

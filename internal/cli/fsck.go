@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func fsckCommand(out *output) *cobra.Command {
+	var dir string
+	var disks []string
+	c := &cobra.Command{
+		Use:   "fsck --dir DIR",
+		Short: "Check all files of a stopped node",
+		Long: `Check all files of a stopped node: its catalog, and every byte on its disks. The
+result is compared with the newest catalog that the node has. Nothing is changed.
+
+The exit status is 0 if nothing is wrong, and 1 otherwise.`,
+		Example: "  tarn fsck --dir ./lake\n  tarn fsck --dir ./lake --disk /mnt/old --output json",
+		Args:    args(cobra.NoArgs),
+	}
+	c.Flags().StringVar(&dir, "dir", "", "`DIR` directory of the node")
+	c.Flags().StringArrayVar(&disks, "disk", nil, "`PATH` further disk to check; may be repeated")
+	_ = c.MarkFlagDirname("dir")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		var more []nodedir.DiskConfig
+		for _, d := range disks {
+			more = append(more, nodedir.DiskConfig{Path: d})
+		}
+		found, err := offline.Fsck(c.Context(), dir, more)
+		if err != nil {
+			return err
+		}
+		if err := out.printMessage(found, func() error { return printCheckup(out.stdout, found) }); err != nil || len(found.Problems) == 0 {
+			return err
+		}
+		return fault.Errorf(fault.Internal, "%s", fault.Count(len(found.Problems), "problem")).WithHint("the next step is listed with each problem")
+	}
+	return out.reportFlag(c)
+}
+
+func printCheckup(w io.Writer, c offline.FsckReport) error {
+	fmt.Fprintf(w, "node %s of cluster %s\n", c.Node, c.Cluster)
+	printCatalog(w, c.Catalog)
+	for _, d := range c.Disks {
+		fmt.Fprintf(w, "disk %s in %s: %s in use and intact, %s; %d no longer needed, %d in the trash, %d unknown\n",
+			d.Disk, d.Path, fault.Count(d.Shards, "file"), health.Bytes(d.Bytes), d.Garbage, d.Trash, d.Unknown)
+	}
+	for _, p := range c.Problems {
+		fmt.Fprintf(w, "%s: %s: %s\n  next: %s\n", p.Kind, p.Where, p.What, p.Next)
+	}
+	if len(c.Problems) == 0 {
+		fmt.Fprintln(w, "nothing is wrong")
+	}
+	return nil
+}
+
+func printCatalog(w io.Writer, c offline.CatalogReport) {
+	whole := "intact"
+	if !c.Intact {
+		whole = "DAMAGED"
+	}
+	fmt.Fprintf(w, "catalog: %s; last entry %d of term %d, of %s; %s with %s and %s\n",
+		whole, c.Last, c.LastTerm, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"), fault.Count(c.Rows, "row"))
+	fmt.Fprintf(w, "  voters, according to this node: %v\n", c.Voters)
+}
+
+func timeOrNever(c offline.CatalogReport) string {
+	if c.Time.IsZero() {
+		return "no time"
+	}
+	return c.Time.UTC().Format("2006-01-02 15:04:05.000 UTC")
+}

@@ -1,0 +1,351 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/shell"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+func queryCommand(conn *connection, out *output) *cobra.Command {
+	var at string
+	var explain, dryRun bool
+	var values []string
+	c := &cobra.Command{
+		Use:   "query 'SELECT … FROM TABLE …'",
+		Short: "Run an SQL statement",
+		Long: `Run an SQL statement. The node itself answers SELECT on one table with WHERE, GROUP BY,
+HAVING, ORDER BY, LIMIT and OFFSET. For all other SQL that reads, such as joins, it
+starts tarn-sqld, if "make sql" has built it.
+
+CREATE TABLE, INSERT INTO, UPDATE, DELETE, MERGE, ALTER TABLE and DROP TABLE change the
+lake. Each statement is one commit.
+
+Old versions of tables are read with FROM orders AS OF VERSION 42, or
+AS OF TIMESTAMP '…'. --at does so for statements that the node itself answers.`,
+		Example: `  tarn query 'SELECT country, count(*), sum(price) FROM orders GROUP BY country ORDER BY 3 DESC LIMIT 10'
+  tarn query --output parquet "SELECT * FROM orders WHERE at >= DATE '2024-01-01'" > orders.parquet
+  tarn query 'SELECT p.name, sum(l.quantity) FROM order_lines l JOIN products p USING (product_id) GROUP BY ALL'
+  tarn query "CREATE TABLE big WITH (sort_by = 'id') AS SELECT * FROM orders WHERE price > 1000"
+  tarn query 'SELECT count(*) FROM orders WHERE country = ?' --param IT
+  tarn query --chart 'SELECT country, sum(price) FROM orders GROUP BY country ORDER BY 2 DESC'
+  tarn query --explain "SELECT count(*) FROM orders WHERE country = 'IT'"`,
+		Args: args(cobra.MinimumNArgs(1)),
+	}
+	atFlag(c, &at)
+	c.Flags().BoolVar(&explain, "explain", false, "show what the query would read, without running it")
+	c.Flags().BoolVar(&out.chart, "chart", false, "draw the result: bars for categories, columns or lines for times")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only count the rows that UPDATE, DELETE, MERGE or TRUNCATE would change")
+	c.Flags().StringArrayVar(&values, "param", nil, "`VALUE` next parameter: the query has ? or $1 in its place (repeatable)")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) > 1 {
+			return unquoted(args)
+		}
+		if out.chart && explain {
+			return fault.Errorf(fault.InvalidArgument, "--chart draws a result, and --explain gets none").WithHint("leave out one of them")
+		}
+		if err := bind(&args[0], values); err != nil {
+			return err
+		}
+		if dryRun {
+			return runDry(c, conn, out.terminal, args[0])
+		}
+		q, err := sql.Parse(args[0])
+		if at == "" {
+			return runStatement(c, conn, out, &statement{args[0], q, err}, explain)
+		}
+		if fault.IsCode(err, fault.Unsupported) {
+			return fault.FromError(err).WithHint("--at needs a statement that the node itself answers; in all others, write the version behind the table: FROM orders AS OF VERSION 42")
+		}
+		if err != nil {
+			return err
+		}
+		if at != "" && q.At != (expr.At{}) {
+			return fault.Errorf(fault.InvalidArgument, "the version is given twice, by --at and by AS OF")
+		}
+		return runQuery(c, conn, out, q, at, explain)
+	}
+	return conn.addFlags(out.formatFlag(archivedFlag(c)))
+}
+
+// bind puts the values of --param into a query. They are texts, which SQL reads as the type beside them.
+func bind(query *string, values []string) (err error) {
+	if len(values) == 0 {
+		return nil
+	}
+	texts := make([]any, len(values))
+	for i, v := range values {
+		texts[i] = v
+	}
+	*query, err = wire.Bind(*query, texts...)
+	return err
+}
+
+// statement is SQL for a node, which may know more of it than this program.
+type statement struct {
+	text    string
+	query   *expr.Query // nil if the parser of this program has refused text
+	refusal error       // of the parser
+}
+
+// runStatement runs or explains a statement. If no node can be reached, an error of the parser is the more
+// useful one, unless the node might know the statement.
+func runStatement(c *cobra.Command, conn *connection, out *output, s *statement, explain bool) error {
+	if err := out.checkFormat(); err != nil {
+		return err
+	}
+
+	reached := false
+	err := conn.withClient(c.Context(), func(n *client.Client) error {
+		reached = true
+		if explain {
+			return explainStatement(c, out, n, s)
+		}
+
+		started := time.Now()
+		ctx, stop := shell.ShowProgress(c.Context(), n, out.progressWriter())
+		result, err := n.SQL(ctx, s.text) // waits for the first rows
+		stop()
+		if err != nil {
+			return err
+		}
+
+		if wire.IsChange(s.text) && !wire.ReturnsRows(s.text) && out.format == "table" {
+			return printChange(out.terminal, result, wire.RowsAre(s.text), started)
+		}
+
+		most := 0
+		if s.query != nil {
+			most = shown(s.query)
+		}
+		return printResult(out, result, most, started)
+	})
+	if !reached && s.refusal != nil && !fault.IsCode(s.refusal, fault.Unsupported) {
+		return s.refusal
+	}
+
+	return err
+}
+
+// runDry prints how many rows a statement would change.
+func runDry(c *cobra.Command, conn *connection, term *terminal, text string) error {
+	if !wire.IsChange(text) {
+		return fault.Errorf(fault.InvalidArgument, "--dry-run is for statements that change rows: UPDATE, DELETE, MERGE and TRUNCATE").WithHint("leave it out")
+	}
+	return conn.withClient(c.Context(), func(n *client.Client) error {
+		started := time.Now()
+		result, err := n.SQL(client.DryRun(c.Context()), text)
+		if err != nil {
+			return err
+		}
+		return printChange(term, result, "would be "+wire.RowsAre(text), started)
+	})
+}
+
+// printChange prints how many rows a statement has written, changed or deleted, if it is of such a kind.
+func printChange(term *terminal, result *client.Result, rowsAre string, started time.Time) error {
+	for batch, err := range result.Batches() {
+		if err != nil {
+			return err
+		}
+		if counts, ok := batch.Column(0).(*array.Int64); ok && counts.Len() == 1 {
+			fmt.Fprintln(term.stdout, fault.Count(counts.Value(0), "row"), rowsAre)
+		}
+	}
+
+	term.note("done in %s", time.Since(started).Round(time.Millisecond))
+	return nil
+}
+
+// explainStatement shows what the engine of the node would read, or else the plan of DuckDB.
+func explainStatement(c *cobra.Command, out *output, n *client.Client, s *statement) error {
+	if wire.IsChange(s.text) {
+		return fault.Errorf(fault.Unsupported, "--explain is only for statements that read").WithHint("explain the query in the statement: tarn query --explain 'SELECT …'")
+	}
+
+	refusal := s.refusal
+	if s.query != nil {
+		refusal = explainQuery(c, out, n, s.query)
+	}
+
+	if refusal == nil || !fault.IsCode(refusal, fault.Unsupported) && !fault.IsCode(refusal, fault.InvalidArgument) {
+		return refusal
+	}
+
+	result, err := n.SQL(c.Context(), "EXPLAIN "+s.text)
+	if fault.IsCode(err, fault.Unsupported) {
+		return refusal // the node has no DuckDB
+	}
+
+	if err != nil {
+		return err
+	}
+
+	return printPlan(out, result)
+}
+
+// printPlan prints the last column, because a plan is a drawing of several lines.
+func printPlan(out *output, result *client.Result) error {
+	if out.format != "table" {
+		_, err := out.printRows(result.Schema(), result.Batches(), all)
+		return err
+	}
+
+	for batch, err := range result.Batches() {
+		if err != nil {
+			return err
+		}
+		texts, ok := batch.Column(int(batch.NumCols()) - 1).(*array.String)
+		if !ok {
+			return fault.Errorf(fault.Internal, "the node sent a plan of type %s", batch.Schema())
+		}
+		for i := range texts.Len() {
+			fmt.Fprintln(out.stdout, texts.Value(i))
+		}
+	}
+
+	return nil
+}
+
+// runQuery runs or explains q.
+func runQuery(c *cobra.Command, conn *connection, out *output, q *expr.Query, at string, explain bool) error {
+	if at != "" {
+		when, err := parseAt("--at", at, time.Now())
+		if err != nil {
+			return err
+		}
+		q.At = when
+	}
+	if err := out.checkFormat(); err != nil {
+		return err
+	}
+	return conn.withClient(c.Context(), func(n *client.Client) error {
+		if explain {
+			return explainQuery(c, out, n, q)
+		}
+		started := time.Now()
+		result, err := n.Query(c.Context(), q)
+		if err != nil {
+			return err
+		}
+		return printResult(out, result, shown(q), started)
+	})
+}
+
+func printResult(out *output, result *client.Result, shown int, started time.Time) error {
+	if out.chart {
+		return out.printChart(result.Schema(), result.Batches())
+	}
+
+	rows, err := out.printRows(result.Schema(), result.Batches(), shown)
+	if err != nil {
+		return err
+	}
+
+	text := fmt.Sprintf("in %s", time.Since(started).Round(time.Millisecond))
+	if result.Version() > 0 { // of the only table
+		text = fmt.Sprintf("from version %d %s", result.Version(), text)
+	}
+	if out.format != "table" { // which ends with the number of rows
+		text = fault.Count(rows, "row") + " " + text
+	}
+	out.note("%s", text)
+	return nil
+}
+
+// shown returns how many rows a table shows: all rows of a query with a LIMIT, unless
+// they are too many for the memory.
+func shown(q *expr.Query) int {
+	const most = 100_000
+	if q.Limit != nil && *q.Limit <= most {
+		return all
+	}
+	return 0
+}
+
+func explainQuery(c *cobra.Command, out *output, n *client.Client, q *expr.Query) error {
+	e, err := n.Explain(c.Context(), q)
+	if err != nil {
+		return err
+	}
+	return out.printMessage(e, func() error {
+		for _, step := range e.Plan {
+			if err := out.printWrapped(step); err != nil {
+				return err
+			}
+		}
+		return out.printPairs([]pair{
+			{"query", e.Query},
+			{"version", fmt.Sprint(e.Version)},
+			{"segments", fmt.Sprintf("read %d of %d (%d pruned by partition, %d by zone map)", e.SegmentsRead, e.Segments, e.PrunedPartition, e.PrunedZone)},
+			{"blocks", fmt.Sprintf("read %d of %d (%d pruned by index)", e.BlocksRead, e.Blocks, e.BlocksByIndex)},
+			{"rows", fmt.Sprintf("read %d of %d", e.RowsRead, e.Rows)},
+			{"columns", strings.Join(e.Columns, ", ")},
+		})
+	})
+}
+
+// unquoted returns the error for a query without quotes. For
+//
+//	tarn query SELECT * FROM orders
+//
+// the shell passes each word as an argument, and the names of all files here
+// instead of the star. The hint is the command as it was meant, unless the shell may
+// have removed quotes around texts as well.
+func unquoted(args []string) error {
+	restored := restoreStars(args, shellFiles("."))
+	message := "the query must be one argument in quotes"
+	if !slices.Equal(restored, args) {
+		message += ", because the shell replaces * by file names"
+	}
+
+	e := fault.Errorf(fault.InvalidArgument, "%s", message)
+	query := strings.Join(restored, " ")
+	if hasCondition.MatchString(query) && !strings.Contains(query, "'") {
+		return e.WithHint(`put texts in single quotes inside double quotes: tarn query "SELECT … WHERE country = 'IT'"`)
+	}
+	return e.WithHint("tarn query '%s'", strings.ReplaceAll(query, "'", `'\''`))
+}
+
+var hasCondition = regexp.MustCompile(`(?i)\b(where|having)\b`)
+
+// shellFiles returns the names that a shell puts in place of a star, sorted.
+func shellFiles(dir string) (names []string) {
+	entries, _ := os.ReadDir(dir) // the hint is worse without them
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), ".") {
+			names = append(names, e.Name())
+		}
+	}
+	return names
+}
+
+// restoreStars replaces each run of all file names by a star. The shell may have
+// sorted them in another order.
+func restoreStars(args, files []string) []string {
+	if len(files) == 0 {
+		return args
+	}
+	var restored []string
+	for len(args) >= len(files) {
+		if slices.Equal(slices.Sorted(slices.Values(args[:len(files)])), files) {
+			restored = append(restored, "*")
+			args = args[len(files):]
+			continue
+		}
+		restored = append(restored, args[0])
+		args = args[1:]
+	}
+	return append(restored, args...)
+}
