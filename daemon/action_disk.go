@@ -84,7 +84,7 @@ func (s *service) setDisk(ctx context.Context, req wire.SetDisk) (struct{}, erro
 		set.State = catalog.DiskDraining
 	case wire.DiskEvict:
 		set.State = catalog.DiskLost
-		if _, err := s.n.leader.checkRowLoss(cmd, "tarn disk evict "+d.ID); err != nil && !req.Force {
+		if _, err := s.n.leader.CheckRowLoss(cmd, "tarn disk evict "+d.ID); err != nil && !req.Force {
 			return struct{}{}, err
 		}
 	case wire.DiskDescribe:

@@ -89,7 +89,7 @@ func (s *service) evictNode(ctx context.Context, req wire.NodeName) (struct{}, e
 	}
 
 	cmd := catalog.Command{SetNodeState: &catalog.SetNodeState{Node: n.ID, State: catalog.NodeLost, Reason: catalog.OperatorSaid}}
-	if _, err := s.n.leader.checkRowLoss(cmd, "tarn node evict "+n.Name); err != nil && !req.Force {
+	if _, err := s.n.leader.CheckRowLoss(cmd, "tarn node evict "+n.Name); err != nil && !req.Force {
 		return struct{}{}, err
 	}
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -153,40 +152,6 @@ func (s *service) tierReport(ctx context.Context, _ struct{}) (wire.TierReport, 
 		return wire.TierReport{}, err
 	}
 	return lifecycle.Report(view), nil
-}
-
-// expireRowsEvery is the time between two deletions of rows that are older than the storage policy of their table allows.
-const expireRowsEvery = 10 * time.Minute
-
-// watchOldRows deletes such rows while this node leads. It also keeps the counts of reads in a file.
-func (n *Node) watchOldRows(ctx context.Context) {
-	reads := &n.engine.Places.Reads
-	file := filepath.Join(n.cfg.Dir, "reads.json")
-	if err := reads.Load(file); err != nil {
-		n.cfg.Logger.Warn("reads of partitions are counted from 0 again", "error", err)
-	}
-	save := func() {
-		if err := reads.Save(file); err != nil {
-			n.cfg.Logger.Warn("the counts of reads are not saved", "error", err)
-		}
-	}
-	defer save()
-
-	tick := time.NewTicker(expireRowsEvery)
-	defer tick.Stop()
-	soon := time.After(time.Minute) // a node that restarts often deletes, too
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-soon:
-		case <-tick.C:
-			save()
-		}
-		if n.engine.Catalog.Leads() && n.clock.Wrong() == nil {
-			n.deleteOldRows(ctx)
-		}
-	}
 }
 
 // deleteOldRows deletes the rows of all tables that their policies do not keep any longer.

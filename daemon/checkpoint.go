@@ -11,6 +11,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -20,29 +22,24 @@ const defaultCheckpointEvery = 5 * time.Minute
 // checkpointDisks is the number of disks of a node that get a checkpoint.
 const checkpointDisks = 3
 
-// keepCheckpoints writes the catalog to the disks of this node whenever it has changed,
-// at most once in each interval, until ctx ends.
-func (n *Node) keepCheckpoints(ctx context.Context) {
-	tick := time.NewTicker(n.cfg.CheckpointEvery)
-	defer tick.Stop()
+// checkpointJob writes the catalog to the disks of this node if it has changed.
+func (n *Node) checkpointJob() job.Job {
+	every := n.cfg.CheckpointEvery
 	written := uint64(0)
-	for {
-		if view := n.engine.Catalog.View(); view.Index() > written {
-			if err := n.checkpoint(view); err != nil {
-				n.cfg.Logger.Warn("writing a checkpoint of the catalog", "error", err)
-			} else {
-				written = view.Index()
-			}
+	return job.Job{Name: "checkpoint", Every: every, Retry: retry.Policy{Delay: every / 8, MaxDelay: every}, Run: func(context.Context) error {
+		view := n.engine.Catalog.View()
+		if view.Index() <= written {
+			return nil
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
+		if err := n.checkpoint(view); err != nil {
+			return err
 		}
-	}
+		written = view.Index()
+		return nil
+	}}
 }
 
-// saveCheckpoint writes the newest state to the disks of this node now. If none accepts it, keepCheckpoints tries again.
+// saveCheckpoint writes the newest state to the disks of this node now. If none accepts it, checkpointJob tries again.
 func (n *Node) saveCheckpoint() {
 	if err := n.checkpoint(n.engine.Catalog.View()); err != nil {
 		n.cfg.Logger.Warn("writing a checkpoint of the catalog", "error", err)

@@ -7,21 +7,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/job"
 )
 
 // clockInterval is the time between two checks of the clock.
 const clockInterval = time.Second
 
-// watchClock logs when the clock of the node becomes wrong, and when it is right again.
-func (n *Node) watchClock(ctx context.Context) {
-	tick := time.NewTicker(clockInterval)
-	defer tick.Stop()
-	for wrong := false; ; {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+// clockJob logs when the clock of the node becomes wrong, and when it is right again.
+func (n *Node) clockJob() job.Job {
+	wrong := false
+	return job.Job{Name: "clock-check", Delay: clockInterval, Every: clockInterval, Run: func(context.Context) error {
 		err := n.clock.Wrong()
 		switch {
 		case err != nil && !wrong:
@@ -30,7 +25,8 @@ func (n *Node) watchClock(ctx context.Context) {
 			n.cfg.Logger.Info("the clock of this node is right again")
 		}
 		wrong = err != nil
-	}
+		return nil
+	}}
 }
 
 // clockReport returns what is wrong with the clock, or "".

@@ -5,7 +5,7 @@
 //
 //	action_*.go  administrative actions, such as "tarn disk drain"
 //	disk_*.go    watches and attaches the disks of the node
-//	leader_*.go  tasks of the node that leads the catalog
+//	jobs.go      schedules the background jobs
 //	network.go   TLS, gossip and calls to other nodes
 //	flight.go    queries; put.go: appends and loads
 //
@@ -37,6 +37,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/jobs/backup"
+	"github.com/tarnlake/tarn/daemon/jobs/leader"
 	"github.com/tarnlake/tarn/daemon/jobs/transfer"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/statement/relay"
@@ -189,7 +190,7 @@ type Node struct {
 	serving atomic.Bool    // the start is complete
 	disks   disks
 	monitor monitor
-	leader  leader
+	leader  leader.Leader
 	metrics *metrics
 	clock   *clock.Guard
 	started time.Time
@@ -229,7 +230,6 @@ type Node struct {
 func (n *Node) linkParts() {
 	n.disks.n = n
 	n.monitor.n = n
-	n.leader.n = n
 }
 
 // Start opens the node in cfg.Dir and returns when it serves. In an empty directory it
@@ -301,13 +301,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 
 	n.openTransactions()
 	n.engine.Run(background)
-	n.wg.Go(func() { n.keepCheckpoints(background) })
-	n.wg.Go(func() { n.watchRemovedDisks(background) })
-	n.wg.Go(func() { n.leader.watchDownDisks(background) })
-	n.wg.Go(func() { n.disks.watchDisks(background) })
-	n.wg.Go(func() { n.watchClock(background) })
-	n.wg.Go(func() { n.watchOldRows(background) })
-	n.wg.Go(func() { n.archiver.Run(background) })
+	n.startJobs(background)
 	n.serving.Store(true)
 	n.cfg.Logger.Info("the node is ready", "after", time.Since(n.started).Round(time.Millisecond))
 	if n.network == nil {
@@ -387,6 +381,7 @@ func (n *Node) openStorage(background context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.connectLeader()
 	n.archiver = archive.New(n.engine, n.id.Cluster, n.cfg.Logger)
 	n.archiver.Committed = n.saveCheckpoint // because a recovery would miss the rows on the disks
 	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.beginMeter, Places: transfer.StoreOf}
@@ -426,9 +421,8 @@ func (n *Node) startNetwork(background context.Context) {
 		auth.ServeJoins(background, w.splitter.Listener(auth.ProtocolJoin), w.refusals, n.admit)
 	})
 	n.wg.Go(func() { w.renewer.Run(background) })
-	n.wg.Go(func() { w.maintain(background) })
 	n.wg.Go(func() { w.watchLockout(background, n.cancelStart) })
-	n.wg.Go(func() { n.leader.lead(background) })
+	n.startClusterJobs(background)
 	n.serve(w.listener())
 }
 
@@ -445,7 +439,7 @@ func (n *Node) begin(ctx context.Context) error {
 		return err
 	}
 
-	if err := n.leader.upgradeProtocol(ctx); err != nil {
+	if err := n.leader.UpgradeProtocol(ctx); err != nil {
 		return err
 	}
 
@@ -532,7 +526,7 @@ const stopGrace = 5 * time.Second
 
 func (n *Node) shut(reason error) {
 	n.once.Do(func() {
-		n.leader.handOver()
+		n.leader.HandOver()
 		n.engine.StopMerging()
 		n.serving.Store(false)
 		n.open.Close()

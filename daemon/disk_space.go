@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -71,16 +72,15 @@ const (
 	checkIntervalPerNode = 100 * time.Millisecond
 )
 
-// watchDisks checks the disks until ctx ends.
-func (ds *disks) watchDisks(ctx context.Context) {
-	for {
-		ds.checkDisks(ctx)
-		select {
-		case <-time.After(checkInterval + checkIntervalPerNode*time.Duration(len(ds.n.engine.Catalog.View().Nodes()))):
-		case <-ctx.Done():
-			return
-		}
+// checkJob calls checkDisks periodically.
+func (ds *disks) checkJob() job.Job {
+	pause := func() time.Duration {
+		return checkInterval + checkIntervalPerNode*time.Duration(len(ds.n.engine.Catalog.View().Nodes()))
 	}
+	return job.Job{Name: "disk-check", Pause: pause, Run: func(ctx context.Context) error {
+		ds.checkDisks(ctx)
+		return nil
+	}}
 }
 
 // checkDisks updates fill level, latency and state of this node's disks, and queries the

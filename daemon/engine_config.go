@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	rt "runtime/metrics"
 	"sync"
-	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -35,7 +34,7 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 	}
 	if n.id.Secured {
 		cfg.Connect = n.connect
-		cfg.VersionsInUse = n.leader.versionsInUse
+		cfg.VersionsInUse = n.leader.VersionsInUse
 		cfg.Replica.Join = n.id.Fresh
 	} else {
 		cfg.Replica.Bootstrap = n.id.Fresh
@@ -67,24 +66,6 @@ func (n *Node) connect(e *engine.Engine) (engine.Network, error) {
 	n.network = w
 	return engine.Network{Transport: w.transport, Peers: w.peers, Disk: w.peers.Disk, Moved: w.peers.Moved}, nil
 }
-
-// watchRemovedDisks forgets disks that were removed from the cluster, until ctx ends.
-func (n *Node) watchRemovedDisks(ctx context.Context) {
-	tick := time.NewTicker(removedEvery)
-	defer tick.Stop()
-	seen := map[string]bool{}
-	for {
-		n.disks.forgetRemoved(n.engine.Catalog.View(), seen)
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
-}
-
-// removedEvery is the time between two checks for removed disks.
-const removedEvery = 2 * time.Second
 
 // hasMemory reports whether there is memory for a merge. Merges wait, because queries and
 // loads are more urgent.

@@ -126,7 +126,7 @@ func (mo *monitor) gossipStates() map[string]string {
 // seem to be, and why. It is empty on other nodes.
 func (mo *monitor) heldNodes() map[string]string {
 	all := map[string]string{}
-	if held := mo.n.leader.held.Load(); held != nil {
+	if held := mo.n.leader.Held(); held != nil {
 		for _, h := range *held {
 			all[h.Node] = h.Reason
 		}

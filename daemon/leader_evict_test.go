@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
+	"github.com/tarnlake/tarn/daemon/jobs/leader"
 )
 
 // TestDiskStaysDown expects the announced eviction of a disk that stays down, and the
@@ -64,8 +65,8 @@ func TestDiskIsKept(t *testing.T) {
 // watchDownDisks runs a detector for down disks with simulated time.
 func (r *testNode) watchDownDisks(d time.Duration) {
 	evaluate := liveness.NewDiskDetector(liveness.DiskConfig{})
-	for now := time.Duration(0); now <= d; now += evictInterval {
-		r.node.leader.evictDisks(r.t.Context(), evaluate, now)
+	for now := time.Duration(0); now <= d; now += leader.EvictInterval {
+		r.node.leader.EvictDisks(r.t.Context(), evaluate, now)
 	}
 }
 

@@ -22,8 +22,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/jobs/leader"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // network is the connection of a node to its cluster: one port, shared by Raft, gRPC and
@@ -223,11 +226,9 @@ const rejoinHint = "to use the machine again, start it in an empty directory wit
 // watchLockout cancels the start of this node if another one says that it was evicted. Otherwise
 // the start would wait for the cluster forever.
 func (w *network) watchLockout(ctx context.Context, cancel context.CancelCauseFunc) {
-	tick := time.NewTicker(maintainInterval)
-	defer tick.Stop()
 	for !w.ready() {
 		for _, node := range w.known.NodesExcept(w.node) {
-			ctx, done := context.WithTimeout(ctx, pingTime)
+			ctx, done := context.WithTimeout(ctx, leader.PingTimeout)
 			_, err := w.peers.Ping(ctx, node, 0, false)
 			done()
 			if fault.IsCode(err, fault.PermissionDenied) {
@@ -235,9 +236,7 @@ func (w *network) watchLockout(ctx context.Context, cancel context.CancelCauseFu
 				return
 			}
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if retry.Sleep(ctx, maintainInterval) != nil {
 			return
 		}
 	}
@@ -269,13 +268,11 @@ func (w *network) locate(node string) (addr string, err error) {
 	return "", fault.Errorf(fault.Unavailable, "the address of node %s is not known yet", node)
 }
 
-// maintain saves the addresses of the other nodes, closes connections of removed ones,
-// and joins gossip again after a separation, until ctx ends.
-func (w *network) maintain(ctx context.Context) {
-	tick := time.NewTicker(maintainInterval)
-	defer tick.Stop()
+// maintainJob saves the addresses of the other nodes, closes connections of removed nodes,
+// and rejoins gossip after a network partition.
+func (w *network) maintainJob() job.Job {
 	cert := w.renewer.Certificate()
-	for {
+	return job.Job{Name: "network", Every: maintainInterval, Run: func(ctx context.Context) error {
 		w.updateKeys()
 		if now := w.renewer.Certificate(); now != cert {
 			w.peers.Redial()
@@ -283,12 +280,8 @@ func (w *network) maintain(ctx context.Context) {
 		}
 		w.splitter.Recheck()
 		w.rejoinGossip(ctx)
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+		return nil
+	}}
 }
 
 func (w *network) saveKnownPeers() bool {

@@ -22,7 +22,7 @@ func (mo *monitor) report() health.Report {
 	if mo.n.network != nil {
 		r.Copies = mo.n.network.gossip.Copies()
 	}
-	if pending := mo.n.leader.evictions.Load(); pending != nil {
+	if pending := mo.n.leader.Evictions(); pending != nil {
 		r.Evictions = *pending
 	}
 

@@ -30,6 +30,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/blockcache"
 )
@@ -114,6 +115,7 @@ func (c Config) withDefaults() Config {
 type Engine struct {
 	Shards  *shards.Store
 	Catalog *replica.Catalog
+	Jobs    *job.Runner // runs all background jobs of the node
 	Readers *Readers
 	Sweeper *repair.Sweeper
 	Rebuild *repair.Rebuilder
@@ -128,8 +130,8 @@ type Engine struct {
 	scrubs sync.Map // *repair.Scrub by disk
 	moved  movedOf  // of other nodes; nil: see Network.Moved
 
-	placeNow   chan struct{} // of capacity 1: see WakeRepair
-	rebuildNow chan struct{} // likewise
+	placeNow   job.Signal
+	rebuildNow job.Signal
 	damaged    chan catalog.ShardAt
 	repairing  atomic.Bool
 
@@ -147,7 +149,7 @@ func Open(cfg Config) (*Engine, error) {
 	cfg = cfg.withDefaults()
 	e := &Engine{
 		cfg: cfg, Shards: shards.NewStore(cfg.Disks...), Rebuilt: repair.NewMeter(time.Now),
-		placeNow: make(chan struct{}, 1), rebuildNow: make(chan struct{}, 1), damaged: make(chan catalog.ShardAt, 64),
+		placeNow: job.NewSignal(), rebuildNow: job.NewSignal(), damaged: make(chan catalog.ShardAt, 64),
 	}
 	if cfg.Fill != nil {
 		e.Shards.SetRemoteFills(cfg.Fill)
@@ -171,6 +173,7 @@ func Open(cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the catalog: %w", err)
 	}
+	e.Jobs = &job.Runner{Leads: e.Catalog.Leads, Logger: cfg.Logger}
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
 	e.Readers.blocks = cfg.Blocks
 	e.Places = &lifecycle.Places{Open: e.Readers.OpenSegment, Now: e.Catalog.Now, Logger: cfg.Logger, Reads: lifecycle.Reads{Now: e.Catalog.Now}}
@@ -274,10 +277,8 @@ func (e *Engine) Begin(ctx context.Context) error {
 
 // Run starts the background work, which ends with ctx: Close waits for it.
 func (e *Engine) Run(ctx context.Context) {
-	e.wg.Go(func() { e.keepPlaced(ctx) })
-	e.wg.Go(func() { e.keepRebuilt(ctx) })
+	e.Jobs.Start(ctx, e.placementJob(), e.rebuildJob(), e.maintenanceJob())
 	e.wg.Go(func() { e.checkDamaged(ctx) })
-	e.wg.Go(func() { e.maintain(ctx) })
 	e.scrubs.Range(func(_, s any) bool {
 		e.wg.Go(func() { s.(*repair.Scrub).Run(ctx) })
 		return true
@@ -300,6 +301,7 @@ func (e *Engine) StopIngest() {
 
 // Close waits for the background work, whose context must have ended, and closes the catalog.
 func (e *Engine) Close() error {
+	e.Jobs.Wait()
 	e.wg.Wait()
 	e.StopMerging()
 	e.StopIngest()

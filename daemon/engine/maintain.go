@@ -6,21 +6,15 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// maintain drops versions past their retention, moves the files that no
-// version needs any more to the trash, and empties old trash.
-func (e *Engine) maintain(ctx context.Context) {
-	tick := time.NewTicker(e.cfg.MaintainEvery)
-	defer tick.Stop()
+// maintenanceJob expires old versions, moves unreferenced files to the trash, and empties old trash.
+func (e *Engine) maintenanceJob() job.Job {
+	every := e.cfg.MaintainEvery
 	trash := trashClock{first: map[uint64]time.Time{}}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	return job.Job{Name: "maintenance", Delay: every, Every: every, Run: func(ctx context.Context) error {
 		e.Expire(ctx)
 		e.ClearMoved(ctx)
 		e.KeepBallast()
@@ -31,7 +25,8 @@ func (e *Engine) maintain(ctx context.Context) {
 			}
 		}
 		e.Relieve()
-	}
+		return nil
+	}}
 }
 
 // Relieve empties the trash of disks that are nearly full before its time, the

@@ -2,11 +2,11 @@ package engine
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/job"
 )
 
 // repairEvery is how often the node checks placement groups and missing shards.
@@ -20,24 +20,12 @@ func (e *Engine) Place(ctx context.Context) error {
 	return repair.UpdatePlacement(ctx, e.Catalog.View(), e.Shards.Fill, e.Must)
 }
 
-// keepPlaced updates placement groups periodically. After each update, missing shards are
-// rebuilt.
-func (e *Engine) keepPlaced(ctx context.Context) {
-	tick := time.NewTicker(repairEvery)
-	defer tick.Stop()
-	waits := outage{what: "placement"}
-	for {
-		if err := e.Place(ctx); ctx.Err() == nil {
-			waits.note(e.cfg.Logger, time.Now(), err)
-		}
-		wake(e.rebuildNow)
-		select {
-		case <-ctx.Done():
-			return
-		case <-e.placeNow:
-		case <-tick.C:
-		}
-	}
+// placementJob updates the placement groups on the leader. On every node it then wakes rebuildJob.
+func (e *Engine) placementJob() job.Job {
+	return job.Job{Name: "placement", Every: repairEvery, Wake: e.placeNow, Run: func(ctx context.Context) error {
+		defer e.rebuildNow.Send()
+		return e.Place(ctx)
+	}}
 }
 
 // checkDamaged reads damaged shards again, and reports them to the catalog as missing if they
@@ -56,28 +44,20 @@ func (e *Engine) checkDamaged(ctx context.Context) {
 			rebuild = e.Rebuild.RetryDamaged(ctx, e.Catalog.View())
 		}
 		if rebuild {
-			wake(e.rebuildNow)
+			e.rebuildNow.Send()
 		}
 	}
 }
 
-// keepRebuilt rebuilds the shards that are missing on the disks of this node.
-func (e *Engine) keepRebuilt(ctx context.Context) {
-	waits := outage{what: "repair"}
-	for {
+// rebuildJob rebuilds the shards that are missing on the disks of this node.
+func (e *Engine) rebuildJob() job.Job {
+	return job.Job{Name: "repair", Wake: e.rebuildNow, Run: func(ctx context.Context) error {
 		placed, err := e.rebuild(ctx)
-		if ctx.Err() == nil {
-			waits.note(e.cfg.Logger, time.Now(), err)
-		}
 		if placed > 0 && err == nil {
-			continue // more shards may be missing
+			e.rebuildNow.Send() // more shards may be missing
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-e.rebuildNow:
-		}
-	}
+		return err
+	}}
 }
 
 func (e *Engine) rebuild(ctx context.Context) (placed int, err error) {
@@ -107,35 +87,7 @@ func (e *Engine) tryLater(at catalog.ShardAt) {
 }
 
 // WakeRepair starts the next check of placement groups and missing shards now.
-func (e *Engine) WakeRepair() { wake(e.placeNow) }
-
-// wake wakes the goroutine that waits for a channel of capacity 1.
-func wake(waiting chan struct{}) {
-	select {
-	case waiting <- struct{}{}:
-	default: // a signal is pending
-	}
-}
-
-// outage logs a repeated failure only once when it begins and once when it ends.
-type outage struct {
-	what  string
-	since time.Time // zero: no failure
-}
-
-// note logs the result of an attempt, if it has changed.
-func (o *outage) note(log *slog.Logger, now time.Time, err error) {
-	switch {
-	case err == nil && !o.since.IsZero():
-		log.Info(o.what+" goes on", "after", now.Sub(o.since).Round(time.Second))
-		o.since = time.Time{}
-	case err != nil && o.since.IsZero():
-		log.Warn(o.what+" has to wait", "error", err)
-		o.since = now
-	case err != nil:
-		log.Debug(o.what+" still has to wait", "error", err)
-	}
-}
+func (e *Engine) WakeRepair() { e.placeNow.Send() }
 
 // Repairing reports whether shards are being rebuilt on this node right now.
 func (e *Engine) Repairing() bool { return e.repairing.Load() }

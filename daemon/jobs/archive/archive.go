@@ -1,7 +1,7 @@
 // Package archive moves old rows to vaults, and brings them back:
 //
 //	a := archive.New(e, id, logger)
-//	go a.Run(ctx)
+//	e.Jobs.Start(ctx, a.Job())
 //
 // Storage policies say what belongs in which vaults ("… cold until 7 years, then vault tape and bucket"). Every node looks for vaults that
 // it can reach, because a disk may be connected to any of them. In four steps, each of which can be interrupted:
@@ -25,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/transfer"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/tiering/policy"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -34,13 +35,12 @@ type Archiver struct {
 	Engine  *engine.Engine
 	Cluster string // id of the cluster
 	Logger  *slog.Logger
-	Every   time.Duration   // between two looks; default 20 seconds
 	Places  transfer.Places // default transfer.StoreOf
 
 	// Committed, if not nil, is called after rows have left the disks, which a recovery has to know.
 	Committed func()
 
-	wake chan struct{}
+	wake job.Signal
 	step sync.Mutex
 
 	mu       sync.Mutex
@@ -48,54 +48,36 @@ type Archiver struct {
 	problems map[string]string      // why a vault has to wait, by its name
 }
 
-const defaultEvery = 20 * time.Second
+// interval is the time between two steps.
+const interval = 20 * time.Second
 
 // New returns an archiver.
 func New(e *engine.Engine, cluster string, logger *slog.Logger) *Archiver {
-	return &Archiver{Engine: e, Cluster: cluster, Logger: logger, Places: transfer.StoreOf, wake: make(chan struct{}, 1), busy: map[catalog.Vault]bool{}, problems: map[string]string{}}
+	return &Archiver{Engine: e, Cluster: cluster, Logger: logger, Places: transfer.StoreOf, wake: job.NewSignal(), busy: map[catalog.Vault]bool{}, problems: map[string]string{}}
 }
 
-// Run works until ctx ends.
-func (a *Archiver) Run(ctx context.Context) {
-	every := a.Every
-	if every <= 0 {
-		every = defaultEvery
-	}
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		case <-a.wake:
-		}
-		a.Step(ctx)
-	}
+// Job returns the background job that calls Step.
+func (a *Archiver) Job() job.Job {
+	return job.Job{Name: "archive", Delay: interval, Every: interval, Wake: a.wake, Run: a.Step}
 }
 
-// Wake makes Run look again soon, because somebody waits.
-func (a *Archiver) Wake() {
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
-}
+// Wake starts the next step now.
+func (a *Archiver) Wake() { a.wake.Send() }
 
-// Step does what can be done now. Errors are logged, and the next step tries again.
-func (a *Archiver) Step(ctx context.Context) {
+// Step copies and restores segments, and on the leader commits archived segments. It returns the error of that commit;
+// errors of single vaults are logged.
+func (a *Archiver) Step(ctx context.Context) error {
 	a.step.Lock()
 	defer a.step.Unlock()
 	view := a.Engine.Catalog.View()
 	if len(view.Vaults()) == 0 || a.Engine.Ingester() == nil {
-		return
+		return nil
 	}
 	a.serveAll(ctx, view)
-	if a.Engine.Catalog.Leads() {
-		if err := a.commit(ctx); err != nil && ctx.Err() == nil {
-			a.Logger.Warn("rows stay on the disks, although vaults have them", "error", err)
-		}
+	if !a.Engine.Catalog.Leads() {
+		return nil
 	}
+	return a.commit(ctx)
 }
 
 // maxWait is how long a step waits for its vaults. One that hangs, such as a directory of a dead server, keeps its goroutine and no other.

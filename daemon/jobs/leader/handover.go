@@ -1,4 +1,4 @@
-package daemon
+package leader
 
 import (
 	"context"
@@ -16,10 +16,10 @@ const (
 	handOverPause = 30 * time.Second
 )
 
-// handOver transfers the leadership before this node stops. Otherwise the cluster would
+// HandOver transfers the leadership before this node stops. Otherwise the cluster would
 // wait for an election, which begins only after a timeout.
-func (le *leader) handOver() {
-	if le.n.network == nil || le.n.engine.Catalog == nil || !le.n.engine.Catalog.Leads() || le.othersVote() == 0 {
+func (le *Leader) HandOver() {
+	if le.Peers == nil || !le.Engine.Catalog.Leads() || le.othersVote() == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTime)
@@ -28,9 +28,9 @@ func (le *leader) handOver() {
 }
 
 // othersVote returns the number of voters without this node.
-func (le *leader) othersVote() (others int) {
-	for _, s := range le.n.engine.Catalog.Servers() {
-		if s.Voter && s.Node != le.n.id.Node {
+func (le *Leader) othersVote() (others int) {
+	for _, s := range le.Engine.Catalog.Servers() {
+		if s.Voter && s.Node != le.Node {
 			others++
 		}
 	}
@@ -39,22 +39,22 @@ func (le *leader) othersVote() (others int) {
 
 // handOverTo transfers the leadership to a voter, or to the best one if successor is "".
 // It reports whether that has succeeded.
-func (le *leader) handOverTo(ctx context.Context, successor, why string) bool {
-	if err := le.n.engine.Catalog.TransferLeadership(ctx, successor); err != nil {
-		le.n.cfg.Logger.Info("the leadership could not be transferred", "reason", why, "error", err)
+func (le *Leader) handOverTo(ctx context.Context, successor, why string) bool {
+	if err := le.Engine.Catalog.TransferLeadership(ctx, successor); err != nil {
+		le.Logger.Info("the leadership could not be transferred", "reason", why, "error", err)
 		return false
 	}
-	le.n.cfg.Logger.Info("another node leads", "reason", why)
+	le.Logger.Info("another node leads", "reason", why)
 	return true
 }
 
 // reasonToYield returns why another node should lead, or "". The leader matters most,
 // because each commit is written to its log first.
-func (l *leading) reasonToYield() string {
+func (l *term) reasonToYield() string {
 	if len(l.ahead) > 2 && l.ahead[""].Abs() > clock.MaxSkew { // with two clocks it is unknown which one is right
 		return "the clock of this node is wrong"
 	}
-	if why := l.n.disks.slowLog.Load(); why != nil {
+	if why := l.SlowLog(); why != nil {
 		return "the disk of this node's log: " + (*why).Error()
 	}
 	return ""
@@ -62,7 +62,7 @@ func (l *leading) reasonToYield() string {
 
 // yield transfers the leadership if this node has been unfit to lead for some rounds, and
 // reports whether it has.
-func (l *leading) yield(ctx context.Context, view *catalog.State) bool {
+func (l *term) yield(ctx context.Context, view *catalog.State) bool {
 	why := l.reasonToYield()
 	if why == "" {
 		l.unfitRounds = 0
@@ -77,15 +77,15 @@ func (l *leading) yield(ctx context.Context, view *catalog.State) bool {
 		return false
 	}
 	l.notBefore = time.Since(l.since) + handOverPause
-	return l.n.leader.handOverTo(ctx, successor, why)
+	return l.handOverTo(ctx, successor, why)
 }
 
 // successor returns a voter that can lead, or "": its clock is right, its log is faster
 // than a slow one here, and its replica has caught up.
-func (l *leading) successor(view *catalog.State) string {
-	for _, s := range l.n.engine.Catalog.Servers() {
+func (l *term) successor(view *catalog.State) string {
+	for _, s := range l.Engine.Catalog.Servers() {
 		ahead, asked := l.ahead[s.Node]
-		if s.Voter && asked && ahead.Abs() <= clock.MaxSkew && l.n.disks.logsFaster(s.Node) && l.caughtUp(s.Node, view) {
+		if s.Voter && asked && ahead.Abs() <= clock.MaxSkew && l.LogsFaster(s.Node) && l.caughtUp(s.Node, view) {
 			return s.Node
 		}
 	}

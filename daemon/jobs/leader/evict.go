@@ -1,4 +1,4 @@
-package daemon
+package leader
 
 import (
 	"context"
@@ -10,49 +10,46 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/job"
 )
 
-// evictInterval is the time between two checks for disks that stay down.
-const evictInterval = 5 * time.Second
+// EvictInterval is the time between two checks for disks that stay down.
+const EvictInterval = 5 * time.Second
 
-// watchDownDisks evicts disks that stay down, while this node leads, until ctx ends.
-func (le *leader) watchDownDisks(ctx context.Context) {
-	var evaluate *liveness.DiskDetector
+// EvictionJob returns the job that evicts disks that stay down.
+func (le *Leader) EvictionJob() job.Job {
+	var detector *liveness.DiskDetector
 	var since time.Time
-	tick := time.NewTicker(evictInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if !le.n.engine.Catalog.Leads() {
-			evaluate = nil
+	return job.Job{
+		Name: "disk-eviction", Owner: job.Leader, Delay: EvictInterval, Every: EvictInterval,
+		Run: func(ctx context.Context) error {
+			if detector == nil {
+				detector = liveness.NewDiskDetector(liveness.DiskConfig{})
+				since = time.Now()
+			}
+			le.EvictDisks(ctx, detector, time.Since(since))
+			return nil
+		},
+		Release: func() {
+			detector = nil
 			le.evictions.Store(nil)
-			continue
-		}
-		if evaluate == nil {
-			evaluate = liveness.NewDiskDetector(liveness.DiskConfig{})
-			since = time.Now()
-		}
-		le.evictDisks(ctx, evaluate, time.Since(since))
+		},
 	}
 }
 
-// evictDisks is one round of watchDownDisks.
-func (le *leader) evictDisks(ctx context.Context, evaluate *liveness.DiskDetector, now time.Duration) {
-	view := le.n.engine.Catalog.View()
+// EvictDisks is one run of EvictionJob; now is the time since this node became the leader.
+func (le *Leader) EvictDisks(ctx context.Context, evaluate *liveness.DiskDetector, now time.Duration) {
+	view := le.Engine.Catalog.View()
 	lost, pending := evaluate.Round(now, diskSigns(view), le.whyKept)
 	le.storeEvictions(pending)
 	if lost == "" {
 		return
 	}
-	le.n.cfg.Logger.Warn("a disk is evicted; its shards are rebuilt on other disks", "disk", lost, "reason", catalog.StayedDown)
-	if err := le.n.engine.Must(ctx, evict(lost)); err != nil {
-		le.n.cfg.Logger.Warn("evicting a disk", "disk", lost, "error", err)
+	le.Logger.Warn("a disk is evicted; its shards are rebuilt on other disks", "disk", lost, "reason", catalog.StayedDown)
+	if err := le.Engine.Must(ctx, evict(lost)); err != nil {
+		le.Logger.Warn("evicting a disk", "disk", lost, "error", err)
 	}
-	le.n.engine.WakeRepair()
+	le.Engine.WakeRepair()
 }
 
 func evict(disk string) catalog.Command {
@@ -75,15 +72,15 @@ func diskSigns(view *catalog.State) (all []liveness.DiskSign) {
 // whyKept returns why a disk that is down must not be evicted, or "": rows would be lost,
 // it may be needed to read rows while other disks are unreachable, or no other disk has
 // space for any of its slots.
-func (le *leader) whyKept(disk string) string {
-	after, err := le.checkRowLoss(evict(disk), "")
+func (le *Leader) whyKept(disk string) string {
+	after, err := le.CheckRowLoss(evict(disk), "")
 	if err != nil {
 		return fault.FromError(err).Message
 	}
 	if away := repair.CountUnreadable(after); away > 0 {
 		return fmt.Sprintf("other disks are unreachable, and it may be needed to read %d stripes", away)
 	}
-	switch slots, kept, err := repair.CountUnplaceable(after, disk, le.n.engine.Shards.Fill); {
+	switch slots, kept, err := repair.CountUnplaceable(after, disk, le.Engine.Shards.Fill); {
 	case err != nil:
 		return err.Error()
 	case kept > 0 && kept == slots:
@@ -93,7 +90,7 @@ func (le *leader) whyKept(disk string) string {
 }
 
 // storeEvictions saves the pending evictions for the report of this node.
-func (le *leader) storeEvictions(pending []liveness.PendingLoss) {
+func (le *Leader) storeEvictions(pending []liveness.PendingLoss) {
 	all := make([]health.PendingEviction, 0, len(pending))
 	for _, f := range pending {
 		all = append(all, health.PendingEviction{Disk: f.Disk, Seconds: int64(f.In.Seconds()), Held: f.Held})
@@ -101,10 +98,10 @@ func (le *leader) storeEvictions(pending []liveness.PendingLoss) {
 	le.evictions.Store(&all)
 }
 
-// checkRowLoss rejects a command that would evict the last readable copies of any rows.
+// CheckRowLoss rejects a command that would evict the last readable copies of any rows.
 // It returns the state after the command.
-func (le *leader) checkRowLoss(cmd catalog.Command, hint string) (after *catalog.State, err error) {
-	view, after, r := le.n.engine.Catalog.DryRun(cmd)
+func (le *Leader) CheckRowLoss(cmd catalog.Command, hint string) (after *catalog.State, err error) {
+	view, after, r := le.Engine.Catalog.DryRun(cmd)
 	if r.Err != nil {
 		return view, nil // proposing it returns the error
 	}

@@ -1,0 +1,120 @@
+package daemon
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/job"
+)
+
+// Intervals of background jobs.
+const (
+	epochInterval     = time.Second
+	removedInterval   = 2 * time.Second
+	retentionInterval = 10 * time.Minute
+)
+
+// startJobs starts the background jobs of a node that is ready. The engine starts its own jobs.
+func (n *Node) startJobs(ctx context.Context) {
+	n.engine.Jobs.Start(ctx,
+		n.checkpointJob(), n.removedDisksJob(), n.disks.checkJob(), n.clockJob(), n.readCountsJob(), n.archiver.Job(),
+		n.leader.EvictionJob(), n.retentionJob(),
+	)
+}
+
+// startClusterJobs starts the jobs that a cluster node needs while it is still starting.
+func (n *Node) startClusterJobs(ctx context.Context) {
+	n.engine.Jobs.Start(ctx, n.network.maintainJob())
+
+	member, evicted := context.WithCancel(ctx)
+	epoch := job.Job{Name: "epoch-check", Delay: epochInterval, Every: epochInterval, Release: evicted, Run: func(context.Context) error {
+		if !n.checkEpoch() {
+			evicted()
+		}
+		return nil
+	}}
+	n.engine.Jobs.Start(member, epoch, n.leader.MembershipJob())
+}
+
+// connectLeader gives the leader's jobs their dependencies, once the engine is open.
+func (n *Node) connectLeader() {
+	le := &n.leader
+	le.Node = n.id.Node
+	le.Engine = n.engine
+	le.Logger = n.cfg.Logger
+	le.Clock = n.clock
+	le.Wall = n.cfg.Clock.Wall
+	le.SlowLog = n.disks.slowLog.Load
+	le.LogsFaster = n.disks.logsFaster
+	if n.network != nil {
+		le.Peers = n.network.peers
+		le.Gossip = n.network.gossip
+	}
+}
+
+// checkEpoch stops the node if the cluster has closed its epoch, and returns false. That
+// happens if the node was evicted, or if a copy of it has started. Nothing of a closed
+// epoch can be committed.
+func (n *Node) checkEpoch() bool {
+	own := n.ownEpoch()
+	view := n.engine.Catalog.View()
+	if own == 0 || view.EpochOf(n.id.Node) == own {
+		return true
+	}
+	reason := "another process has started with the same identity: was the directory copied?"
+	hint := "start it again: the shards on its disks will be used"
+	switch node, ok := view.Node(n.id.Node); {
+	case !ok:
+		reason = "it was removed"
+		hint = rejoinHint
+	case node.LockedOut():
+		reason = node.Reason
+		hint = rejoinHint
+	case node.State == catalog.NodeLost:
+		reason = node.Reason
+	}
+
+	n.fail(fault.Errorf(fault.Conflict, "the cluster has evicted this node: %s", reason).WithHint("%s", hint))
+	return false
+}
+
+// removedDisksJob forgets disks that were removed from the cluster.
+func (n *Node) removedDisksJob() job.Job {
+	seen := map[string]bool{}
+	return job.Job{Name: "removed-disks", Every: removedInterval, Run: func(context.Context) error {
+		n.disks.forgetRemoved(n.engine.Catalog.View(), seen)
+		return nil
+	}}
+}
+
+// retentionJob deletes rows that are older than their table's storage policy allows. The first run comes early, so that a node
+// that restarts often also deletes them.
+func (n *Node) retentionJob() job.Job {
+	return job.Job{Name: "retention", Owner: job.Leader, Delay: time.Minute, Every: retentionInterval, Run: func(ctx context.Context) error {
+		if n.clock.Wrong() == nil {
+			n.deleteOldRows(ctx)
+		}
+		return nil
+	}}
+}
+
+// readCountsJob loads the read counts of partitions from their file, and saves them periodically and when the node stops.
+func (n *Node) readCountsJob() job.Job {
+	reads := &n.engine.Places.Reads
+	file := filepath.Join(n.cfg.Dir, "reads.json")
+	if err := reads.Load(file); err != nil {
+		n.cfg.Logger.Warn("cannot load partition read counts; counting from 0", "error", err)
+	}
+	return job.Job{
+		Name: "read-counts", Delay: retentionInterval, Every: retentionInterval,
+		Run: func(context.Context) error { return reads.Save(file) },
+		Release: func() {
+			if err := reads.Save(file); err != nil {
+				n.cfg.Logger.Warn("cannot save partition read counts", "error", err)
+			}
+		},
+	}
+}

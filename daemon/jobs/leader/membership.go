@@ -1,0 +1,273 @@
+package leader
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/cluster/clock"
+	"github.com/tarnlake/tarn/daemon/cluster/gossip"
+	"github.com/tarnlake/tarn/daemon/cluster/liveness"
+	"github.com/tarnlake/tarn/internal/job"
+)
+
+// roundInterval is the interval between two runs of the membership job.
+const roundInterval = time.Second
+
+// MembershipJob returns the job that detects which nodes are up, down or lost, and assigns replicas and votes.
+func (le *Leader) MembershipJob() job.Job {
+	var current *term
+	return job.Job{
+		Name: "membership", Owner: job.Leader, Delay: roundInterval, Every: roundInterval,
+		Run: func(ctx context.Context) error {
+			if current == nil {
+				current = &term{Leader: le, detector: liveness.New(liveness.Config{}), since: time.Now()}
+			}
+			return current.round(ctx)
+		},
+		Release: func() {
+			current = nil
+			le.held.Store(nil)
+			le.versions.Store(nil)
+		},
+	}
+}
+
+// term is the state of one term as leader.
+type term struct {
+	*Leader
+	detector *liveness.Detector
+	since    time.Time
+	hasRead  bool // the catalog has all that was committed before this term
+
+	indexes      map[string]uint64 // applied log index of each node, from its last answer
+	answerStreak map[string]int    // successive rounds in which a node has answered
+	inUse        map[string]inUse  // versions that queries of each node read
+
+	ahead       map[string]time.Duration // clock differences in the last round; see clock.Compare
+	unfitRounds int                      // successive rounds in which this node was unfit to lead
+	notBefore   time.Duration            // earliest time of the next handover, from since
+}
+
+func (l *term) round(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*roundInterval)
+	defer cancel()
+	if err := l.readCatalog(ctx); err != nil {
+		return err
+	}
+	view := l.Engine.Catalog.View()
+	l.evaluateNodes(ctx, view, l.ping(ctx, view))
+	if l.yield(ctx, view) {
+		return nil
+	}
+	if err := l.UpgradeProtocol(ctx); err != nil {
+		l.Logger.Warn("upgrading the protocol of the cluster", "error", err)
+	}
+	l.updateVoters(ctx, view)
+	return nil
+}
+
+// readCatalog waits until this node has applied all that was committed before its term. After a restart, its log
+// begins with a time when the cluster had fewer nodes: a leader who believes that takes away the votes of the others.
+func (l *term) readCatalog(ctx context.Context) error {
+	if l.hasRead {
+		return nil
+	}
+	_, err := l.Engine.Catalog.Read(ctx)
+	l.hasRead = err == nil
+	return err
+}
+
+// PingTimeout is the time limit of a ping.
+const PingTimeout = 900 * time.Millisecond
+
+// ping queries all nodes in parallel, and returns those that have answered.
+func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
+	ctx, cancel := context.WithTimeout(ctx, PingTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	answered := map[string]bool{}
+	indexes := map[string]uint64{l.Node: view.Index()}
+	clocks := map[string]clock.Offset{}
+	reading := map[string]inUse{}
+	maps.Copy(reading, l.inUse)
+	for _, node := range view.Nodes() {
+		if node.ID == l.Node || node.Address == "" || l.mustLeave(node) {
+			continue
+		}
+		asked.Go(func() {
+			ahead, known := l.ahead[node.ID]
+			sent := l.Wall()
+			began := time.Now()
+			pong, err := l.Peers.Ping(ctx, node.ID, ahead, known)
+			trip := time.Since(began)
+			if err != nil || pong.Protocols.Check(node.Name, view.Protocol()) != nil { // an incompatible node counts as unreachable
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			clocks[node.ID] = clock.Measure(sent, trip, time.Unix(0, pong.Clock))
+			answered[node.ID] = true
+			indexes[node.ID] = pong.Index
+			reading[node.ID] = inUse{pong.InUse, time.Now()}
+		})
+	}
+
+	asked.Wait()
+	streak := map[string]int{}
+	for node := range answered {
+		streak[node] = l.answerStreak[node] + 1
+	}
+
+	l.indexes = indexes
+	l.answerStreak = streak
+	l.keepInUse(reading)
+	l.compareClocks(clocks)
+	return answered
+}
+
+// inUse is the versions that queries of a node read, and when it said so.
+type inUse struct {
+	versions []catalog.TableVersion
+	at       time.Time
+}
+
+// silentFor is how long the queries of a node that does not answer keep their versions.
+const silentFor = time.Minute
+
+// keepInUse publishes the versions in use on all nodes.
+func (l *term) keepInUse(reading map[string]inUse) {
+	maps.DeleteFunc(reading, func(_ string, u inUse) bool { return time.Since(u.at) > silentFor })
+	all := []catalog.TableVersion{}
+	for _, u := range reading {
+		all = append(all, u.versions...)
+	}
+	l.inUse = reading
+	l.versions.Store(&all)
+}
+
+// compareClocks finds nodes whose clock differs from the others. They receive the
+// difference with the next ping.
+func (l *term) compareClocks(clocks map[string]clock.Offset) {
+	l.ahead = clock.Compare(clocks)
+	if len(clocks) > 0 {
+		l.Clock.Observe(l.ahead[""])
+	}
+}
+
+// evaluateNodes detects which nodes are up, down or lost, and commits changes to the
+// catalog.
+func (l *term) evaluateNodes(ctx context.Context, view *catalog.State, answered map[string]bool) {
+	heard := map[string]bool{}
+	for _, m := range l.Gossip.Members() {
+		heard[m.Node] = m.State == gossip.Alive
+	}
+
+	round := liveness.Round{Now: time.Since(l.since), Self: l.Node}
+	for _, node := range view.Nodes() {
+		round.Nodes = append(round.Nodes, liveness.Sign{
+			Node: node.ID, State: node.State, Epoch: view.EpochOf(node.ID), Gossip: heard[node.ID], Ping: answered[node.ID],
+		})
+	}
+
+	verdict := l.detector.Round(round)
+	for _, cmd := range verdict.Commands {
+		l.Logger.Warn("the state of a node changes", "node", cmd.Node, "state", cmd.State, "reason", cmd.Reason)
+		if err := l.Engine.Must(ctx, catalog.Command{SetNodeState: &cmd}); err != nil {
+			l.Logger.Warn("changing the state of a node", "node", cmd.Node, "error", err)
+		}
+	}
+
+	l.held.Store(&verdict.Held)
+}
+
+// updateVoters gives each node a replica of the catalog, and votes to those that
+// replica.Voters chooses. The choice is repeated after each change.
+func (l *term) updateVoters(ctx context.Context, view *catalog.State) {
+	nodes := l.candidates(view)
+	for range maxChanges {
+		changes := replica.Voters(l.Engine.Catalog.Servers(), nodes)
+		if len(changes) == 0 {
+			return
+		}
+		if err := l.change(ctx, changes[0]); err != nil {
+			l.Logger.Warn("changing replicas and voters", "change", changes[0].Kind, "node", changes[0].Node, "error", err)
+			return
+		}
+		l.Logger.Info("replicas and voters have changed", "change", changes[0].Kind, "node", changes[0].Node)
+	}
+}
+
+const (
+	maxChanges = 8  // in one round
+	minStreak  = 2  // rounds that a node must have answered before it gets a vote
+	maxLag     = 64 // log entries that a node may lag behind the leader and still count as caught up
+)
+
+// lockoutNotice is how long a node that an operator has evicted keeps its replica, so that it
+// learns of it and stops.
+const lockoutNotice = 5 * time.Second
+
+// mustLeave reports whether a node gets nothing from the catalog any more, whatever it answers,
+// because it may be in other hands.
+func (l *term) mustLeave(n *catalog.Node) bool {
+	return n.LockedOut() && l.Engine.Catalog.Now().Sub(n.Since) > lockoutNotice
+}
+
+// candidates returns the nodes for replica.Voters. A lost node has no replica, unless it
+// answers again: then it needs one to learn that it was evicted, or to open a new epoch.
+func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
+	servers := l.Engine.Catalog.Servers()
+	for _, n := range view.Nodes() {
+		// A node without a replica may need one before it can answer.
+		waits := !slices.ContainsFunc(servers, func(s replica.Server) bool { return s.Node == n.ID })
+		lost := n.State == catalog.NodeLost
+		answers := l.answerStreak[n.ID] >= minStreak
+		all = append(all, replica.Candidate{
+			Node: n.ID, Zone: n.Zone, Gone: lost && !answers, Left: lost && !answers && n.Reason == catalog.OperatorSaid,
+			Up:       n.ID == l.Node || answers && !lost || waits,
+			CaughtUp: n.ID == l.Node || l.caughtUp(n.ID, view),
+		})
+	}
+	return all
+}
+
+// caughtUp reports whether a node has answered for some rounds and its replica is nearly
+// up to date. A voter that does not answer would cost the majority.
+func (l *term) caughtUp(node string, view *catalog.State) bool {
+	return l.answerStreak[node] >= minStreak && l.indexes[node]+maxLag >= view.Index()
+}
+
+func (l *term) change(ctx context.Context, c replica.Change) error {
+	switch c.Kind {
+	case replica.AddServer:
+		return l.Engine.Catalog.AddNode(ctx, c.Node)
+	case replica.PromoteServer:
+		return l.Engine.Catalog.Promote(ctx, c.Node)
+	case replica.DemoteServer:
+		return l.Engine.Catalog.Demote(ctx, c.Node)
+	case replica.RemoveServer:
+		return l.Engine.Catalog.Remove(ctx, c.Node)
+	}
+	panic("BUG: no change " + string(c.Kind))
+}
+
+// UpgradeProtocol switches the cluster to the newest protocol that all its nodes support,
+// if this node leads.
+func (le *Leader) UpgradeProtocol(ctx context.Context) error {
+	view := le.Engine.Catalog.View()
+	to := view.NewestCommonProtocol()
+	if to <= view.Protocol() || !le.Engine.Catalog.Leads() {
+		return nil
+	}
+	if err := le.Engine.Must(ctx, catalog.Command{UpgradeProtocol: &catalog.UpgradeProtocol{To: to}}); err != nil {
+		return err
+	}
+	le.Logger.Info("the cluster uses a newer protocol", "from", view.Protocol(), "to", to)
+	return nil
+}
