@@ -2,15 +2,15 @@ package expr
 
 import "fmt"
 
-// Limits of a query that comes from outside.
+// Limits on queries received from clients.
 const (
-	MaxDepth   = 200    // of an expression tree
-	MaxNodes   = 65536  // of all trees of a query: room for a long IN list
-	MaxKeys    = 1_000  // of GROUP BY, and of ORDER BY: each is copied for every row
-	MaxColumns = 10_000 // of the output, as many as a table may have
+	MaxDepth   = 200    // nesting depth of an expression
+	MaxNodes   = 65536  // expression nodes per query; allows a long IN list
+	MaxKeys    = 1_000  // keys in GROUP BY or ORDER BY; each key is copied for every row
+	MaxColumns = 10_000 // output columns; equals the column limit of a table
 )
 
-// TooLarge is the error of Check for a query that is beyond a limit.
+// TooLarge is the error that Check returns for a query that exceeds a limit.
 type TooLarge struct {
 	What string // such as "ORDER BY has 9000 keys"
 	Most int
@@ -28,7 +28,7 @@ func Check(q *Query) error {
 		return fmt.Errorf("no table")
 	}
 	if q.Limit != nil && *q.Limit < 0 || q.Offset < 0 {
-		return fmt.Errorf("a negative limit or offset")
+		return fmt.Errorf("LIMIT and OFFSET must not be negative")
 	}
 	c.count("SELECT has %d columns", len(q.Select), MaxColumns)
 	c.count("GROUP BY has %d keys", len(q.GroupBy), MaxKeys)
@@ -65,7 +65,7 @@ func (c *checker) fail(format string, args ...any) {
 	}
 }
 
-// count fails if there are more than most of something.
+// count records an error if n exceeds the limit.
 func (c *checker) count(what string, n, most int) {
 	if n > most && c.err == nil {
 		c.err = &TooLarge{fmt.Sprintf(what, n), most}
@@ -79,7 +79,7 @@ func (c *checker) check(e *Expr, depth int) {
 	case e == nil:
 		c.fail("an expression is missing")
 	case depth > MaxDepth:
-		c.err = &TooLarge{"an expression nests too deep", MaxDepth}
+		c.err = &TooLarge{"an expression is nested too deeply", MaxDepth}
 	case c.nodes > MaxNodes:
 		c.err = &TooLarge{"the query has too many terms", MaxNodes}
 	default:
@@ -114,7 +114,7 @@ func (c *checker) checkNode(e *Expr) {
 	}
 }
 
-// arity returns the smallest and the largest number of operands of a node; -1 for an unknown Op.
+// arity returns the minimum and maximum operand count of a node; -1 for an unknown Op.
 func arity(e *Expr) (least, most int) {
 	switch e.Op {
 	case Column, Literal, Star:

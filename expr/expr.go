@@ -1,8 +1,8 @@
-// Package expr has expressions and queries over one table as plain data. The parser builds them, and the scan
-// executes them. Their JSON is part of the messages between clients and nodes.
+// Package expr represents expressions and single-table queries as plain data. The parser builds them, and the scan executes
+// them. Their JSON form is part of the wire format.
 package expr
 
-// Op is the operation of a node. The values are part of messages, so never change one; add new ones.
+// Op is the operator of an expression node. The values are part of the wire format: add new ones, but never change one.
 type Op string
 
 // Leaves.
@@ -24,11 +24,11 @@ const (
 	Gt      Op = ">"
 	Ge      Op = ">="
 	In      Op = "in"      // Args[0] IN (Args[1:]…), all literals
-	Among   Op = "among"   // Args[0] is an integer of Keys; only programs write it
+	Among   Op = "among"   // Args[0] is in the integer set Keys; has no SQL syntax
 	Between Op = "between" // Args[0] BETWEEN Args[1] AND Args[2]
 	IsNull  Op = "isnull"
 	Like    Op = "like"  // Args[0] LIKE Args[1]; % and _, backslash escapes
-	ILike   Op = "ilike" // the same without regard to case
+	ILike   Op = "ilike" // case-insensitive Like
 	And     Op = "and"   // two or more Args
 	Or      Op = "or"    // two or more Args
 	Not     Op = "not"
@@ -46,8 +46,8 @@ const (
 	Call Op = "call" // Name is a function of Functions, in lower case
 )
 
-// Aggregates. Sum of integers and decimals is exact. All but count(*) pass
-// over nulls; over no rows count is 0 and the rest are null.
+// Aggregates. Sum of integers and decimals is exact. All except count(*) ignore nulls. For empty input, count is 0 and the
+// other aggregates are null.
 const (
 	Count Op = "count" // Args[0] is Star or an expression; Distinct allowed
 	Sum   Op = "sum"
@@ -67,14 +67,14 @@ type Expr struct {
 	Keys     *Keys   `json:"keys,omitempty"`
 }
 
-// Kind is the form of a literal in the text. Its type is decided when it meets a column.
+// Kind is the syntactic form of a literal. The literal's type is inferred from the column that it is used with.
 type Kind string
 
 // Literal kinds (part of the wire format).
 const (
 	Null      Kind = "null"
 	Bool      Kind = "bool"      // Text is true or false
-	Number    Kind = "number"    // Text is the number as written: no float in between
+	Number    Kind = "number"    // Text is the number as written, never rounded to a float
 	String    Kind = "string"    // Text is the string; also reads as a date, time or timestamp
 	Date      Kind = "date"      // Text is 2006-01-02
 	Timestamp Kind = "timestamp" // Text is 2006-01-02 15:04:05[.fraction][zone]
@@ -87,18 +87,18 @@ type Value struct {
 	Text string `json:"text,omitempty"`
 }
 
-// Functions has the scalar functions of a scan, with their numbers of arguments. The date parts of a
-// timestamp with a zone are those in that zone.
+// Functions maps the scalar functions of the scan to their argument counts. Date parts of a timestamp with a time zone are
+// computed in that zone.
 var Functions = map[string]int{
 	"year": 1, "month": 1, "day": 1, "hour": 1, // parts of a date or timestamp, as int64
 	"date":  1,                          // the day of a timestamp, as date
 	"lower": 1, "upper": 1, "length": 1, // length counts characters
 	"abs": 1, "coalesce": 2,
-	"if":        3, // a condition, the value where it is true, and that of all other rows
-	"has_token": 2, // whether a text has a word, which is a string literal
+	"if":        3, // if(condition, value if true, value otherwise)
+	"has_token": 2, // whether a text contains a word, given as a string literal
 }
 
-// Col, Lit, N and New build trees by hand.
+// Col returns a reference to the named column.
 func Col(name string) *Expr { return &Expr{Op: Column, Name: name} }
 
 // Lit returns a literal of that kind.
@@ -124,8 +124,7 @@ func (op Op) IsAggregate() bool {
 	return false
 }
 
-// Walk calls f for e and everything below it, parents first, until f returns
-// false, which prunes the walk below that node. A nil tree is empty.
+// Walk calls f for e and its descendants in preorder. If f returns false, Walk skips the children of that node. e may be nil.
 func Walk(e *Expr, f func(*Expr) bool) {
 	if e == nil || !f(e) {
 		return

@@ -2,9 +2,8 @@ package expr
 
 import "strings"
 
-// keywords are the words of SQL that name a column only in double quotes.
-// Many more words mean something in one dialect or another; the parser (see
-// internal/sql) takes those as names.
+// keywords are the reserved words of SQL, which must be double-quoted to name a column. The parser (see internal/sql) treats
+// the additional keywords of other dialects as identifiers.
 var keywords = map[string]bool{}
 
 func init() {
@@ -20,6 +19,5 @@ func init() {
 	}
 }
 
-// IsKeyword reports whether word, in any case, names a column only in double
-// quotes.
+// IsKeyword reports whether word is a reserved word of SQL, ignoring case.
 func IsKeyword(word string) bool { return keywords[strings.ToLower(word)] }

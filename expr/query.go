@@ -15,30 +15,30 @@ type Query struct {
 	Limit   *int64  `json:"limit,omitempty"`
 	Offset  int64   `json:"offset,omitempty"`
 
-	// Except, where set, is a version of the same table. Its rows are left out where they are in the same place as in
-	// At: in the same row of the same segment. What is left was added or deleted between the two, or a merge has moved it.
+	// Except, if set, is another version of the same table. Rows that both versions store at the same position of the same
+	// segment are excluded. The remaining rows were added, deleted or moved by a merge between the two versions.
 	Except At `json:"except,omitzero"`
 
-	// Segments, where set, narrows the scan to these segments. The mount uses
-	// it to show one segment as one file. A segment that is not part of the
-	// snapshot is an error.
+	// Segments, if set, restricts the scan to these segments. The mount uses it to present one segment as one file. A segment
+	// that is not part of the snapshot is an error.
 	Segments []string `json:"segments,omitempty"`
 
-	// Blocks, where set, narrows the scan to some blocks of the only segment in Segments. Such a query has no aggregates.
+	// Blocks, if set, restricts the scan to a block range of the only segment in Segments. The query must have no aggregates.
 	Blocks *Blocks `json:"blocks,omitempty"`
 
-	// Stored, where set, is the id of a schema. The query reads all rows of the only segment in Segments, also deleted ones, with these
-	// columns. Any kept version may have the segment. Iceberg's data files are read so, because they never change.
+	// Stored, if set, is a schema id. The query then reads all rows of the only segment in Segments, including deleted rows,
+	// with the columns of that schema. The segment may belong to any retained version. Iceberg data files are read this way,
+	// because they must never change.
 	Stored int `json:"stored,omitempty"`
 }
 
-// Blocks are the blocks First ≤ n < End of a segment, each with 65,536 rows.
+// Blocks is the block range [First, End) of a segment. A block has 65,536 rows.
 type Blocks struct {
 	First int `json:"first"`
 	End   int `json:"end"`
 }
 
-// Item is one output column. If As is empty, its name is that of the column, or the text of the expression.
+// Item is one output column. If As is empty, the output is named after the source column or the text of the expression.
 type Item struct {
 	Expr *Expr  `json:"expr"`
 	As   string `json:"as,omitempty"`
@@ -51,15 +51,14 @@ type Order struct {
 	Expr       *Expr `json:"expr"`
 	Desc       bool  `json:"desc,omitempty"`
 	NullsFirst bool  `json:"nulls_first,omitempty"`
-	Input      bool  `json:"input,omitempty"` // Expr is a column of the table, also where an output column has its name
+	Input      bool  `json:"input,omitempty"` // Expr is a table column, even if an output column has the same name
 }
 
-// At selects the snapshot: a version, the newest version at a time, or for the zero value the newest version.
+// At selects a snapshot by version or by time. The zero value selects the newest version.
 type At struct {
 	Version int64     `json:"version,omitempty"`
 	Time    time.Time `json:"time,omitzero"`
 
-	// Table is the id of the table that has the version, in case another one gets its name meanwhile. "": the
-	// table with the name.
+	// Table, if set, pins the table by id, in case its name is reused by another table. If empty, the table is found by name.
 	Table string `json:"table,omitempty"`
 }

@@ -5,18 +5,18 @@ import (
 	"unicode/utf8"
 )
 
-// Errors quote what a client has sent, and that may be a table name of 60 MiB. These limits keep
-// such an error from taking several times as much memory, which nobody has counted.
+// Errors quote client input, which may be a table name of 60 MiB. These limits keep such an error from using several times that
+// amount of unaccounted memory.
 const (
-	maxArgument = 16 << 10 // bytes of a text that becomes a part of a message
+	maxArgument = 16 << 10 // maximum bytes of a string argument in a message
 
-	// A status is sent in a header, and most clients accept 8 KiB of headers. It has message and
-	// hint twice: see GRPCStatus.
+	// A gRPC status is sent in a header, and most clients accept 8 KiB of headers. It contains message and hint twice: see
+	// GRPCStatus.
 	maxSentMessage = 2500
 	maxSentHint    = 1000
 )
 
-// clipArguments returns args with long texts cut.
+// clipArguments returns args with long strings truncated.
 func clipArguments(args []any) []any {
 	clipped := args
 	for i, arg := range args {
@@ -32,7 +32,7 @@ func clipArguments(args []any) []any {
 	return clipped
 }
 
-// clip cuts text after most bytes, as sentBytes counts them, and marks the cut.
+// clip truncates text to the given number of bytes, as counted by sentBytes, and marks the truncation.
 func clip(text string, most int) string {
 	size := 0
 	for i, r := range text {
@@ -44,7 +44,7 @@ func clip(text string, most int) string {
 	return text
 }
 
-// sentBytes returns how many bytes a character takes in a gRPC header at most, as text or in JSON.
+// sentBytes returns the maximum encoded size of a character in a gRPC header, as text or in JSON.
 func sentBytes(r rune) int {
 	switch {
 	case r < ' ' || strings.ContainsRune("<>&", r): // \u003c

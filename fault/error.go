@@ -23,27 +23,26 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Code is the kind of an error, the same in the Go client, in Flight, on the command line and in
-// the documentation.
+// Code classifies an error. The Go client, Flight, the command line and the documentation use the same codes.
 type Code string
 
 // Error codes. They are part of the wire format: add new ones, but never change one.
 const (
 	InvalidArgument  Code = "INVALID_ARGUMENT" // a malformed request, filter or option
-	Unsupported      Code = "UNSUPPORTED"      // valid, but Tarn cannot do it
+	Unsupported      Code = "UNSUPPORTED"      // a valid request that Tarn does not implement
 	TableNotFound    Code = "TABLE_NOT_FOUND"
 	TableExists      Code = "TABLE_EXISTS"
 	ColumnNotFound   Code = "COLUMN_NOT_FOUND"
-	SchemaMismatch   Code = "SCHEMA_MISMATCH"   // rows do not fit the table
-	KeyExists        Code = "KEY_EXISTS"        // a row has the primary key of another one
+	SchemaMismatch   Code = "SCHEMA_MISMATCH"   // rows do not match the table's schema
+	KeyExists        Code = "KEY_EXISTS"        // duplicate primary key
 	BadInput         Code = "BAD_INPUT"         // a file or a row that cannot be read
-	VersionNotFound  Code = "VERSION_NOT_FOUND" // never existed, or retention dropped it
-	MemberNotFound   Code = "MEMBER_NOT_FOUND"  // between nodes: the disk has no such file
-	Conflict         Code = "CONFLICT"          // another change came first
-	Held             Code = "HELD"              // a legal hold keeps the rows
+	VersionNotFound  Code = "VERSION_NOT_FOUND" // the version never existed or has expired
+	MemberNotFound   Code = "MEMBER_NOT_FOUND"  // between nodes: the shard file is not on the disk
+	Conflict         Code = "CONFLICT"          // a concurrent change committed first
+	Held             Code = "HELD"              // the rows are under a legal hold
 	LimitExceeded    Code = "LIMIT_EXCEEDED"    // memory or size limit; the message names the option
 	DiskFull         Code = "DISK_FULL"
-	Corrupt          Code = "CORRUPT"           // a checksum or a structure on disk is wrong
+	Corrupt          Code = "CORRUPT"           // checksum mismatch or invalid structure on disk
 	Unavailable      Code = "UNAVAILABLE"       // the node cannot be reached or is stopping; try again
 	Unauthenticated  Code = "UNAUTHENTICATED"   // the caller has no valid certificate or token
 	PermissionDenied Code = "PERMISSION_DENIED" // the caller's role does not allow this
@@ -53,7 +52,7 @@ const (
 	Internal         Code = "INTERNAL" // a bug in Tarn
 )
 
-// kinds maps each code to gRPC and to an exit status, and says whether a retry can help.
+// kinds maps each code to a gRPC code and an exit status, and records whether it is retryable.
 var kinds = map[Code]struct {
 	grpc  codes.Code
 	exit  int
@@ -92,14 +91,13 @@ type Error struct {
 	cause   error
 }
 
-// Errorf returns an error with a code. Like fmt.Errorf, it wraps an argument of %w. Very long texts
-// among the arguments are cut.
+// Errorf returns an error with a code. Like fmt.Errorf, it wraps an argument of %w. Very long string arguments are truncated.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, clipArguments(args)...)
 	return &Error{Code: code, Message: err.Error(), cause: errors.Unwrap(err)}
 }
 
-// WithHint returns a copy of e with the next command to try.
+// WithHint returns a copy of e with a hint, usually the next command to try.
 func (e *Error) WithHint(format string, args ...any) *Error {
 	c := *e
 	c.Hint = fmt.Sprintf(format, clipArguments(args)...)
@@ -142,9 +140,8 @@ func ExitCode(err error) int {
 	return kinds[FromError(err).Code].exit
 }
 
-// FromError finds the *Error in err, reads one out of a gRPC status, or wraps
-// err: as Canceled or DeadlineExceeded if a context has ended, as DiskFull or
-// Unavailable if the machine has no space or no file descriptors left, else as
+// FromError converts any error to an *Error. It unwraps an *Error or decodes a gRPC status if it can. Otherwise the code is
+// Canceled or DeadlineExceeded for a context error, DiskFull or Unavailable if disk space or file descriptors are exhausted, or
 // Internal.
 func FromError(err error) *Error {
 	var e *Error
@@ -166,14 +163,13 @@ func FromError(err error) *Error {
 	return &Error{Code: Internal, Message: err.Error(), cause: err}
 }
 
-// ofMachine returns err as the error of a machine that lacks something, or nil if err is of
-// another kind.
+// ofMachine classifies resource exhaustion errors of the operating system. It returns nil for other errors.
 func ofMachine(err error) *Error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
 		return &Error{Code: DiskFull, Message: err.Error(), cause: err}
 	case errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE):
-		return &Error{Code: Unavailable, Message: err.Error(), Hint: "retry later, or raise the limit of open files of that process: ulimit -n", cause: err}
+		return &Error{Code: Unavailable, Message: err.Error(), Hint: "retry later, or raise the open file limit of the process: ulimit -n", cause: err}
 	}
 	return nil
 }
@@ -181,8 +177,8 @@ func ofMachine(err error) *Error {
 // IsCode reports whether err has the code. It is false for nil.
 func IsCode(err error, code Code) bool { return err != nil && FromError(err).Code == code }
 
-// GRPCStatus returns e as a gRPC status. Its message ends with a marker and the JSON of e, so that
-// other clients still show readable text. Long texts are cut, because clients reject long headers.
+// GRPCStatus returns e as a gRPC status. Its message ends with a marker and the JSON of e, so that other clients still show
+// readable text. Long texts are truncated, because clients reject long headers.
 func (e *Error) GRPCStatus() *status.Status {
 	sent := &Error{Code: e.Code, Message: clip(e.Message, maxSentMessage), Hint: clip(e.Hint, maxSentHint)}
 	b, _ := json.Marshal(sent) // two strings and a code: cannot fail

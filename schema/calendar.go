@@ -6,8 +6,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// appendDate writes days from 1970 as YYYY-MM-DD. It reaches further than
-// time.Time: years beyond 9999 have more digits, those before 0 a minus.
+// appendDate formats days since 1970 as YYYY-MM-DD. Its range exceeds that of time.Time: years after 9999 have more digits, and
+// years before 0 have a minus sign.
 func appendDate(dst []byte, days int64) []byte {
 	// Eras of 400 years that begin in March, so that the leap day comes last.
 	days += 719468
@@ -36,8 +36,8 @@ func appendPair(dst []byte, separator byte, v uint32) []byte {
 	return append(dst, separator, '0'+byte(v/10), '0'+byte(v%10))
 }
 
-// splitSeconds returns the whole seconds, rounded down, and the fraction of a time that is counted in 1/perSecond. It divides by constants,
-// because that is several times as fast.
+// splitSeconds splits a time in units of 1/perSecond into whole seconds, rounded down, and a fraction. It divides by constants,
+// because that is several times faster.
 func splitSeconds(v, perSecond int64) (seconds, fraction int64) {
 	switch perSecond {
 	case 1e3:
@@ -52,11 +52,10 @@ func splitSeconds(v, perSecond int64) (seconds, fraction int64) {
 	return seconds, v - seconds*perSecond
 }
 
-// unitDigits is how many digits of fraction a unit has.
+// unitDigits is the number of fractional digits of each time unit.
 var unitDigits = map[arrow.TimeUnit]int{arrow.Second: 0, arrow.Millisecond: 3, arrow.Microsecond: 6, arrow.Nanosecond: 9}
 
-// appendClock writes a time of day, counted in 1/perSecond, as HH:MM:SS with
-// a fraction only where there is one.
+// appendClock formats a time of day, in units of 1/perSecond, as HH:MM:SS. A zero fraction is omitted.
 func appendClock(dst []byte, v, perSecond int64, fracDigits int) []byte {
 	if v < 0 {
 		return appendClock(append(dst, '-'), -max(v, -math.MaxInt64), perSecond, fracDigits)
@@ -70,9 +69,8 @@ func appendClock(dst []byte, v, perSecond int64, fracDigits int) []byte {
 	return dst
 }
 
-// appendStamp writes a timestamp. One with a zone is an instant and is
-// written in UTC with a Z: local time would need a zone database, and those
-// differ between hosts.
+// appendStamp formats a timestamp. A timestamp with a time zone is written in UTC with a Z, because local time would need a
+// time zone database, which differs between hosts.
 func appendStamp(dst []byte, v, perSecond int64, fracDigits int, zoned bool) []byte {
 	seconds, _ := splitSeconds(v, perSecond)
 	days := floorDiv(seconds, 86400)

@@ -27,14 +27,13 @@ func Canonical(t arrow.DataType) (arrow.DataType, error) {
 	return canonical(t, false, 0)
 }
 
-// ResultType returns the type that values of t have in the result of a query. This
-// is the canonical one, but intervals have the type Interval, and decimal256 stays:
-// tables do not have these two.
+// ResultType returns the type that values of t have in query results. It equals Canonical, except that intervals become
+// Interval and decimal256 is kept. Tables cannot store these two types.
 func ResultType(t arrow.DataType) (arrow.DataType, error) { return canonical(t, true, 0) }
 
 func canonical(t arrow.DataType, inResult bool, depth int) (arrow.DataType, error) {
 	if depth > MaxDepth {
-		return nil, fmt.Errorf("type nests deeper than %d", MaxDepth)
+		return nil, fmt.Errorf("type is nested more than %d levels deep", MaxDepth)
 	}
 
 	switch t := t.(type) {
@@ -96,15 +95,15 @@ func checkParameters(t arrow.DataType) error {
 	switch t := t.(type) {
 	case *arrow.Decimal128Type:
 		if t.Precision < 1 || t.Precision > 38 || t.Scale < -38 || t.Scale > t.Precision {
-			return fmt.Errorf("decimal(%d,%d): precision is 1 to 38 and scale -38 to precision", t.Precision, t.Scale)
+			return fmt.Errorf("decimal(%d,%d): precision must be 1 to 38, and scale -38 to precision", t.Precision, t.Scale)
 		}
 	case *arrow.Decimal256Type:
 		if t.Precision < 1 || t.Precision > 76 || t.Scale < 0 || t.Scale > t.Precision {
-			return fmt.Errorf("decimal(%d,%d): precision is 1 to 76 and scale 0 to precision", t.Precision, t.Scale)
+			return fmt.Errorf("decimal(%d,%d): precision must be 1 to 76, and scale 0 to precision", t.Precision, t.Scale)
 		}
 	case *arrow.FixedSizeBinaryType:
 		if t.ByteWidth < 1 || t.ByteWidth > MaxFixedWidth {
-			return fmt.Errorf("fixed[%d]: width is 1 to %d bytes", t.ByteWidth, MaxFixedWidth)
+			return fmt.Errorf("fixed[%d]: width must be 1 to %d bytes", t.ByteWidth, MaxFixedWidth)
 		}
 	case *arrow.Time32Type:
 		if t.Unit > arrow.Millisecond {

@@ -35,7 +35,7 @@ func ResultValues(mem memory.Allocator, a arrow.Array) (arrow.Array, error) {
 	return canonicalize(mem, a, want)
 }
 
-// canonicalize converts a to want, its canonical type or that of results.
+// canonicalize converts a to want, which is its canonical type or its result type.
 func canonicalize(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arrow.Array, error) {
 	if arrow.TypeEqual(a.DataType(), want) {
 		a.Retain()
@@ -92,7 +92,7 @@ func expandDictionary(mem memory.Allocator, a *array.Dictionary, want arrow.Data
 		}
 		p := a.GetValueIndex(i)
 		if p < 0 || p >= values.Len() {
-			return nil, fmt.Errorf("row %d: dictionary index %d is outside the %d values of the dictionary", i, p, values.Len())
+			return nil, fmt.Errorf("row %d: dictionary index %d is out of range for %d values", i, p, values.Len())
 		}
 		picks[i] = int32(p)
 	}
@@ -175,7 +175,7 @@ func copyBytes[T string | []byte](a interface {
 }
 
 func tooManyBytes(rows int) error {
-	return fmt.Errorf("more than 2 GiB of bytes in one batch of %d rows: send smaller batches", rows)
+	return fmt.Errorf("more than 2 GiB of string or binary data in one batch of %d rows: send smaller batches", rows)
 }
 
 const msPerDay = 24 * 60 * 60 * 1000
@@ -191,10 +191,10 @@ func daysOf(mem memory.Allocator, a *array.Date64) (arrow.Array, error) {
 		}
 		days := floorDiv(int64(a.Value(i)), msPerDay)
 		if days*msPerDay != int64(a.Value(i)) {
-			return nil, fmt.Errorf("row %d: a date64 has a time of day, which a date does not have", i)
+			return nil, fmt.Errorf("row %d: a date64 value must not have a time of day", i)
 		}
 		if days != int64(int32(days)) {
-			return nil, fmt.Errorf("row %d: a date of %d days from 1970 does not fit 32 bits", i, days)
+			return nil, fmt.Errorf("row %d: date out of range: %d days since 1970 do not fit 32 bits", i, days)
 		}
 		b.Append(arrow.Date32(days))
 	}
@@ -298,8 +298,7 @@ func listOffsets(a array.ListLike) ([]int32, error) {
 	return offsets, nil
 }
 
-// oneRun reports whether the elements of the lists that are not null are
-// adjacent, and where they begin.
+// oneRun reports whether the elements of the non-null lists are contiguous, and returns the position of the first element.
 func oneRun(a array.ListLike) (first int64, ok bool) {
 	next := int64(none)
 	for i := range a.Len() {

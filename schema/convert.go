@@ -8,7 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// A column can get any type that holds its values exactly:
+// A column can be converted to any type that represents its values exactly:
 //
 //	int32         → decimal(12,2)           5 → 5.00
 //	int64         → float64                 only up to 2^53
@@ -16,23 +16,21 @@ import (
 //	struct<a: …>  → struct<a: …, b: …>      b is null
 //	any scalar    → string                  as it is shown
 //
-// Widens is the stricter relation: it also keeps the index keys, so that zone
-// maps and indexes of old segments stay valid as they are.
+// Widens is the stricter relation: it also keeps the index keys, so that zone maps and indexes of old segments stay valid as
+// they are.
 
-// Exactness says which values of one type another type holds exactly.
+// Exactness classifies how many values of a source type a target type represents exactly.
 type Exactness uint8
 
-// A type holds no, some or all values of another one. NoValues also stands for
-// pairs without a common meaning, such as a bool and a date.
+// The target type represents no, some or all source values. NoValues also covers unrelated types, such as bool and date.
 const (
 	NoValues Exactness = iota
 	SomeValues
 	AllValues
 )
 
-// Converts returns which values of type from Convert can turn into type to.
-// Both must be canonical, but may contain arrow.Null: it has no value, so every
-// type holds all of them.
+// Converts reports whether Convert can convert all, some or no values of type from to type to. Both types must be canonical,
+// but may contain arrow.Null, which converts to every type.
 func Converts(from, to arrow.DataType) Exactness {
 	switch {
 	case from.ID() == arrow.NULL, arrow.TypeEqual(from, to), Widens(from, to):
@@ -47,8 +45,8 @@ func Converts(from, to arrow.DataType) Exactness {
 	return convertsTime(from, to)
 }
 
-// BecomesText reports whether a column that goes from one type to the other turns values into text, at
-// any depth. Only types for which counts is true count. The types need not fit each other.
+// BecomesText reports whether a change from one type to the other converts values to text, at any nesting depth. Only source
+// types for which counts returns true are considered. The types need not be convertible.
 func BecomesText(from, to arrow.DataType, counts func(arrow.DataType) bool) bool {
 	inner, nested := from.(arrow.NestedType)
 	outer, stays := to.(arrow.NestedType)
@@ -94,7 +92,7 @@ func convertsNumber(from, to arrow.DataType) Exactness {
 	case to.ID() == arrow.UINT64:
 		return allIf(arrow.IsUnsignedInteger(from.ID()))
 	case arrow.IsFloating(to.ID()):
-		if scale > 0 { // no float is 0.1
+		if scale > 0 { // floats cannot represent 0.1
 			return NoValues
 		}
 		return someUnless(bitsOf(from) <= mantissaBits(to))
@@ -108,8 +106,7 @@ func convertsNumber(from, to arrow.DataType) Exactness {
 	return NoValues
 }
 
-// digitsOf returns how many digits the values of an integer or decimal type
-// have before and after the point.
+// digitsOf returns the number of digits before and after the decimal point for an integer or decimal type.
 func digitsOf(t arrow.DataType) (whole, scale int32) {
 	if d, ok := t.(*arrow.Decimal128Type); ok {
 		return d.Precision - d.Scale, d.Scale
@@ -133,14 +130,12 @@ func bitsOf(t arrow.DataType) int {
 	return bits
 }
 
-// mantissaBits returns the number of bits of the greatest integer up to which a
-// float type holds all integers.
+// mantissaBits returns n such that the float type represents all integers up to 2^n exactly.
 func mantissaBits(t arrow.DataType) int {
 	return map[arrow.Type]int{arrow.FLOAT16: 11, arrow.FLOAT32: 24, arrow.FLOAT64: 53}[t.ID()]
 }
 
-// convertsTime is Converts for types that count time: the same meaning, in an
-// equal or finer unit.
+// convertsTime is Converts for temporal types. The target must have the same meaning, and an equal or finer unit.
 func convertsTime(from, to arrow.DataType) Exactness {
 	f, okFrom := clockOf(from)
 	t, okTo := clockOf(to)
@@ -150,12 +145,12 @@ func convertsTime(from, to arrow.DataType) Exactness {
 	return someUnless(greatest(to)/(f.nanos/t.nanos) >= greatest(from))
 }
 
-// greatest returns the greatest value of a type that counts time.
+// greatest returns the maximum value of a temporal type.
 func greatest(t arrow.DataType) int64 {
 	return math.MaxInt64 >> (64 - t.(arrow.FixedWidthDataType).BitWidth())
 }
 
-// clock is what a type of time counts, and its unit in nanoseconds.
+// clock describes a temporal type: its meaning, and its unit in nanoseconds.
 type clock struct {
 	meaning string
 	nanos   int64
@@ -179,8 +174,7 @@ func clockOf(t arrow.DataType) (clock, bool) {
 	return clock{}, false
 }
 
-// convertsNested is Converts for lists, maps and structs. A struct can get more
-// fields, and its fields can change their order.
+// convertsNested is Converts for lists, maps and structs. Struct fields may be added and reordered.
 func convertsNested(from, to arrow.DataType) Exactness {
 	if from.ID() != to.ID() {
 		return NoValues
@@ -204,8 +198,7 @@ func convertsNested(from, to arrow.DataType) Exactness {
 	return out
 }
 
-// KeepsOrder reports whether values that Convert turns from one type into the
-// other keep their order.
+// KeepsOrder reports whether Convert preserves the sort order of values between the two types.
 func KeepsOrder(from, to arrow.DataType) bool {
 	return Converts(from, to) != NoValues && !arrow.IsNested(from.ID()) && (to.ID() != arrow.STRING || from.ID() == arrow.STRING)
 }

@@ -10,16 +10,15 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Convert returns the values of a as type to, all of them exactly. It fails for
-// a value that to cannot hold, and for types that do not convert: see Converts.
-// a is not changed.
+// Convert converts a to the target type without loss. It fails if the target cannot represent a value exactly, or if the types
+// are not convertible (see Converts). a is not modified.
 func Convert(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	from := a.DataType()
 	switch {
 	case arrow.TypeEqual(from, to), Widens(from, to):
 		return WidenArray(mem, a, to)
 	case Converts(from, to) == NoValues:
-		return nil, fmt.Errorf("%s cannot become %s", TypeText(from), TypeText(to))
+		return nil, fmt.Errorf("cannot convert %s to %s", TypeText(from), TypeText(to))
 	}
 	switch a := a.(type) {
 	case *array.Struct:
@@ -37,7 +36,7 @@ func Convert(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Arra
 	return convertScalars(mem, a, to)
 }
 
-// convertStruct matches fields by name. Those that a lacks are null.
+// convertStruct matches fields by name. Fields missing from a are null.
 func convertStruct(mem memory.Allocator, a *array.Struct, to *arrow.StructType) (arrow.Array, error) {
 	from := a.DataType().(*arrow.StructType)
 	children := make([]arrow.ArrayData, to.NumFields())
@@ -69,14 +68,13 @@ func convertScalars(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arr
 			continue
 		}
 		if !put(i) {
-			return nil, fmt.Errorf("%s of type %s has no exact value of type %s", TextOf(a)(nil, i), TypeText(a.DataType()), TypeText(to))
+			return nil, fmt.Errorf("%s of type %s cannot be converted exactly to %s", TextOf(a)(nil, i), TypeText(a.DataType()), TypeText(to))
 		}
 	}
 	return b.NewArray(), nil
 }
 
-// putter returns a function that appends value i of a to b. It reports whether
-// the type to holds the value.
+// putter returns a function that appends value i of a to b, and reports whether the target type represents the value.
 func putter(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) bool {
 	switch b := b.(type) {
 	case *array.StringBuilder:
@@ -127,8 +125,7 @@ func numbersOf(a arrow.Array) func(i int) decimal128.Num {
 	return func(i int) decimal128.Num { return decimal128.FromI64(value(i)) }
 }
 
-// countsOf returns the values of integers below 64 bits unsigned, dates, times,
-// timestamps or durations.
+// countsOf returns an int64 accessor for integers (except uint64), dates, times, timestamps and durations.
 func countsOf(a arrow.Array) func(i int) int64 {
 	switch a := a.(type) {
 	case *array.Int8:
@@ -156,15 +153,15 @@ func countsOf(a arrow.Array) func(i int) int64 {
 	case *array.Duration:
 		return count(a.Value)
 	}
-	panic("BUG: type " + a.DataType().String() + " does not count")
+	panic("BUG: type " + a.DataType().String() + " is not integer-based")
 }
 
 func count[T ~int8 | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32](value func(int) T) func(int) int64 {
 	return func(i int) int64 { return int64(value(i)) }
 }
 
-// putFloat takes the integers up to which the float type holds all of them. Some
-// greater ones are exact, too, but then a range would not tell what fits.
+// putFloat accepts only the contiguous range of integers that the float type represents exactly. Some larger integers are exact
+// too, but accepting them would prevent checking a column by its bounds.
 func putFloat(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) bool {
 	value := numbersOf(a)
 	most := decimal128.FromU64(1 << mantissaBits(to))
@@ -174,7 +171,7 @@ func putFloat(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) boo
 		f := float64(int64(v.LowBits()))
 		switch b := b.(type) {
 		case *array.Float16Builder:
-			half, _ := ToHalf(f) // in range, because most is
+			half, _ := ToHalf(f) // in range, because the limit is
 			b.Append(half)
 		case *array.Float32Builder:
 			b.Append(float32(f))
@@ -211,8 +208,8 @@ func putTime(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) bool
 	}
 }
 
-// ConvertThrough converts a to each of types, one after another. The way
-// matters for texts: 5 of int32 becomes 5.00 of decimal(12,2), and then "5.00".
+// ConvertThrough converts a to each of types in turn. The intermediate types affect text: the int32 5 becomes the decimal(12,2)
+// 5.00, and then "5.00".
 func ConvertThrough(mem memory.Allocator, a arrow.Array, types []arrow.DataType) (arrow.Array, error) {
 	last := types[len(types)-1]
 	if arrow.TypeEqual(a.DataType(), last) || Widens(a.DataType(), last) {

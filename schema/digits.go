@@ -21,7 +21,7 @@ func countDigits(v uint64) int {
 
 func magnitude(v int64) uint64 { return uint64(v^v>>63) - uint64(v>>63) }
 
-// appendDigits writes v with at least width digits. It may overwrite 8 bytes of the capacity behind them.
+// appendDigits writes v with at least width digits. It may overwrite 8 bytes of spare capacity after them.
 func appendDigits(dst []byte, v uint64, width int) []byte {
 	n := max(countDigits(v), width)
 	if n > 8 {
@@ -45,7 +45,7 @@ func eightDigits(v uint64) uint64 {
 	return tens | (twos-10*tens)<<8 | 0x30303030_30303030
 }
 
-// appendPoint writes a number with so many digits after its point.
+// appendPoint writes a number with the given count of decimal places.
 func appendPoint(dst []byte, whole, fraction uint64, places int) []byte {
 	dst = appendDigits(dst, whole, 1)
 	if places == 0 {
@@ -54,8 +54,8 @@ func appendPoint(dst []byte, whole, fraction uint64, places int) []byte {
 	return appendDigits(append(dst, '.'), fraction, places)
 }
 
-// shortFloat returns the digits of |v| if it has at most nine before the point and six behind it, such as a price. No other text of at most 15
-// digits reads as the same float64, so this is the shortest one.
+// shortFloat returns the digits of |v| if it has at most nine before the point and six after it, such as a price. No other text
+// of at most 15 digits reads as the same float64, so this is the shortest one.
 func shortFloat(v float64) (whole, fraction uint64, places int, short bool) {
 	v = math.Abs(v)
 	if !(v < 1e9) {

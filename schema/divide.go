@@ -9,14 +9,14 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Division says to which part each row of some batches goes. It is safe for concurrent use.
+// Division assigns each row of a list of batches to an output part. It is safe for concurrent use.
 type Division struct {
-	to   [][]uint32 // by batch and row
-	rows []int      // by part
+	to   [][]uint32 // target part, by batch and row
+	rows []int      // row count by part
 }
 
-// NewDivision returns the division of batches among parts: row i of batch b goes to part to[b][i], which is less
-// than parts. The Division keeps to.
+// NewDivision returns a Division that assigns row i of batch b to part to[b][i], which must be less than parts. It retains the
+// slice.
 func NewDivision(to [][]uint32, parts int) Division {
 	rows := make([]int, parts)
 	for _, batch := range to {
@@ -53,7 +53,7 @@ func (d Division) Divide(t arrow.DataType, batches []arrow.Array) ([]arrow.Array
 	return out, nil
 }
 
-// partValues is what the array of a part needs after its validity.
+// partValues holds the buffers and children of a part's array, except its validity bitmap.
 type partValues struct {
 	buffers  []*memory.Buffer
 	children []arrow.ArrayData
@@ -75,7 +75,7 @@ func (d Division) values(t arrow.DataType, batches []arrow.Array) ([]partValues,
 	panic(fmt.Sprintf("BUG: values of type %s cannot be divided", t))
 }
 
-// validBits is the validity of a part. It has no bits if all rows are valid.
+// validBits is the validity bitmap of a part. It is empty if all rows are valid.
 type validBits struct {
 	bits  []byte
 	nulls int
@@ -115,7 +115,7 @@ func anyNull(batches []arrow.Array) bool {
 	return false
 }
 
-// clear makes a row null, of so many.
+// clear marks a row as null; rows is the length of the part.
 func (v *validBits) clear(row, rows int) {
 	if v.bits == nil {
 		v.bits = make([]byte, bitutil.BytesForBits(int64(rows)))

@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// divideWidth divides values of a fixed number of bytes.
+// divideWidth divides fixed-width values.
 func divideWidth(d Division, width int, batches []arrow.Array) []partValues {
 	switch width {
 	case 1:
@@ -26,7 +26,7 @@ func divideWidth(d Division, width int, batches []arrow.Array) []partValues {
 	return divideWide(d, width, batches)
 }
 
-// roomFor returns an empty slice for each part, with the capacity for its rows of so many values.
+// roomFor returns an empty slice for each part, with capacity for the given number of values per row.
 func roomFor[T any](d Division, each int) [][]T {
 	out := make([][]T, len(d.rows))
 	for part, rows := range d.rows {
@@ -123,7 +123,7 @@ func divideTexts(d Division, batches []arrow.Array) ([]partValues, error) {
 	return out, nil
 }
 
-// textOf returns the offsets of the values and their bytes, from the first one on.
+// textOf returns the offsets of the values, and the data starting at the first value.
 func textOf(a arrow.Array) (offsets []int32, data []byte) {
 	switch a := a.(type) {
 	case *array.String:
@@ -134,7 +134,7 @@ func textOf(a arrow.Array) (offsets []int32, data []byte) {
 	panic("BUG: no text in type " + a.DataType().String())
 }
 
-// divideOffsets returns Arrow's offsets for each part, from those of each batch. There is one more than rows.
+// divideOffsets converts the Arrow offsets of each batch to offsets for each part. n rows have n+1 offsets.
 func divideOffsets(d Division, of func(batch int) []int32) ([][]int32, error) {
 	out := make([][]int32, len(d.rows))
 	for part, rows := range d.rows {
@@ -212,7 +212,7 @@ func divideLists(d Division, t arrow.ListLikeType, batches []arrow.Array) ([]par
 	return out, nil
 }
 
-// storedOffsets returns the offsets of lists, one more than there are lists.
+// storedOffsets returns the n+1 offsets of n lists.
 func storedOffsets(a arrow.Array) []int32 {
 	d := a.Data()
 	return as[int32](d.Buffers()[1].Bytes())[d.Offset() : d.Offset()+d.Len()+1]

@@ -31,7 +31,7 @@ func Widens(from, to arrow.DataType) bool {
 	case arrow.IsSignedInteger(from.ID()):
 		return grows && arrow.IsSignedInteger(to.ID())
 	case arrow.IsUnsignedInteger(from.ID()):
-		// uint64 has index keys of its own.
+		// uint64 has a different index key encoding.
 		return grows && to.ID() != arrow.UINT64 && arrow.IsInteger(to.ID())
 	case arrow.IsFloating(from.ID()):
 		return grows && arrow.IsFloating(to.ID())

@@ -6,9 +6,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/float16"
 )
 
-// smallestNormalHalf is the least float16 with all of its 11 digits. Arrow's own
-// conversions are wrong below it: Float32 returns numbers that are 2^112 times too
-// small, and New returns 0. Above it, New cuts digits off instead of rounding.
+// smallestNormalHalf is the smallest normal float16. Arrow's conversions are wrong below it: Float32 returns numbers that are
+// 2^112 times too small, and New returns 0. Above it, New truncates instead of rounding.
 const smallestNormalHalf = 0x1p-14
 
 // HalfFloat returns the value of a float16.
@@ -24,8 +23,7 @@ func HalfFloat(n float16.Num) float64 {
 	return v
 }
 
-// ToHalf returns the float16 nearest to v, and whether v is in its range. Beyond it, the
-// result is infinite.
+// ToHalf returns the float16 nearest to v, and whether v is in range. If it is not, the result is infinite.
 func ToHalf(v float64) (n float16.Num, fits bool) {
 	bits := halfBits(math.Abs(v))
 	if math.Signbit(v) {
@@ -34,7 +32,7 @@ func ToHalf(v float64) (n float16.Num, fits bool) {
 	return float16.FromBits(bits), bits&0x7fff != 0x7c00 || math.IsInf(v, 0)
 }
 
-// halfBits rounds a number that is not negative.
+// halfBits returns the bits of the float16 nearest to a non-negative number.
 func halfBits(v float64) uint16 {
 	switch {
 	case math.IsNaN(v):

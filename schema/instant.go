@@ -20,7 +20,7 @@ const (
 	secondsPerEra = 146097 * secondsPerDay // 400 years, after which the calendar repeats
 )
 
-// instantOf reads dates and timestamps.
+// instantOf returns an accessor for the values of a date or timestamp array.
 func instantOf(a arrow.Array) func(int) instant {
 	switch a := a.(type) {
 	case *array.Date32:
@@ -37,7 +37,7 @@ func instantOf(a arrow.Array) func(int) instant {
 	panic("BUG: no instant in type " + a.DataType().String())
 }
 
-// civil returns the year, and a time that is right except for the year.
+// civil returns the year, and a time.Time in which all fields except the year are valid.
 func (at instant) civil() (year int64, rest time.Time) {
 	era := floorDiv(at.sec, secondsPerEra)
 	rest = time.Unix(at.sec-era*secondsPerEra, at.nano).UTC()

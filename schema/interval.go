@@ -9,19 +9,17 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Interval is the type of SQL's INTERVAL in results. A month is no fixed number
-// of days, and a day no fixed number of hours, so a value has all three. Tables
-// do not have the type; they store the text that AppendInterval writes.
+// Interval is the type of SQL's INTERVAL in query results. A value has separate months, days and nanoseconds, because months
+// and days vary in length. Tables cannot have this type; they store the text that AppendInterval writes.
 var Interval = arrow.FixedWidthTypes.MonthDayNanoInterval
 
-// The lengths of the longest texts.
+// Maximum text lengths.
 const (
 	maxIntervalText = len("-178956970 years -11 months -2147483648 days -2562047:47:16.854775808")
 	maxDecimalText  = len("-0.") + 76
 )
 
-// AppendInterval appends the text of an interval as DuckDB writes it, and reads
-// it back: 1 year 2 months 3 days 04:05:06.5.
+// AppendInterval formats an interval in DuckDB's syntax: 1 year 2 months 3 days 04:05:06.5.
 func AppendInterval(dst []byte, months, days, nanos int64) []byte {
 	start := len(dst)
 	dst = appendUnits(dst, start, months/12, " year")
@@ -52,8 +50,7 @@ func appendUnits(dst []byte, start int, n int64, unit string) []byte {
 	return dst
 }
 
-// AppendHours appends nanoseconds as hours, minutes and seconds, without zeros at
-// the end: -25:00:04.5.
+// AppendHours appends nanoseconds as hours, minutes and seconds, without trailing zeros: -25:00:04.5.
 func AppendHours(dst []byte, nanos int64) []byte {
 	const second = 1_000_000_000
 	seconds := nanos / second
@@ -71,8 +68,7 @@ func AppendHours(dst []byte, nanos int64) []byte {
 	return bytes.TrimRight(appendDigits(append(dst, '.'), uint64(fraction), 9), "0")
 }
 
-// intervals returns the values of Arrow's three types of intervals as type want,
-// which is Interval or string.
+// intervals converts an array of any Arrow interval type to want, which is Interval or string.
 func intervals(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arrow.Array, error) {
 	b := array.NewMonthDayNanoIntervalBuilder(mem)
 	defer b.Release()

@@ -9,11 +9,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Mask says which rows to keep: bit i%8 of byte i/8 is set for row i. Bits after the last row are
-// clear.
+// Mask is a row selection bitmap: bit i%8 of byte i/8 is set if row i is kept. Bits after the last row are clear.
 type Mask []byte
 
-// Check returns an error if m is not a mask of so many rows.
+// Check returns an error if m is not a valid mask for the given row count.
 func (m Mask) Check(rows int) error {
 	if len(m) != (rows+7)/8 || rows%8 != 0 && m[len(m)-1]>>(rows%8) != 0 {
 		return fmt.Errorf("a mask of %d bytes does not fit %d rows", len(m), rows)
@@ -29,10 +28,10 @@ func (m Mask) Count() (n int) {
 	return n
 }
 
-// run is the rows from … to-1.
+// run is the row range [from, to).
 type run struct{ from, to int }
 
-// runs returns the rows of m as runs of neighbors.
+// runs returns the selected rows as ranges of consecutive rows.
 func (m Mask) runs() (all []run) {
 	at := 0
 	for at < 8*len(m) {
@@ -46,7 +45,7 @@ func (m Mask) runs() (all []run) {
 	return all
 }
 
-// next returns the first row from at on whose bit differs from those of same, or the end.
+// next returns the first row at or after at whose bit differs from the bits of same, or the end of the mask.
 func (m Mask) next(at int, same byte) int {
 	for i := at / 8; i < len(m); i++ {
 		different := (m[i] ^ same) >> (at % 8) << (at % 8)
@@ -58,13 +57,12 @@ func (m Mask) next(at int, same byte) int {
 	return 8 * len(m)
 }
 
-// Keep returns the rows of a batch that m keeps, for masks that keep most rows: it copies runs of
-// neighbors. Types must be canonical. The caller releases the result, which shares no memory with the
-// batch.
+// Keep returns the rows of a batch that m selects. It copies runs of consecutive rows, so it suits masks that keep most rows.
+// Types must be canonical. The caller releases the result, which shares no memory with the batch.
 func Keep(mem memory.Allocator, batch arrow.RecordBatch, m Mask) (arrow.RecordBatch, error) {
 	all := m.runs()
 	n := m.Count()
-	var rows []int32 // of all, for columns that are not copied in runs
+	var rows []int32 // the selected rows, for columns that are not copied in runs
 	cols := make([]arrow.Array, batch.NumCols())
 	defer func() {
 		for _, c := range cols {
@@ -100,7 +98,7 @@ func rowsOf(all []run, n int) []int32 {
 	return rows
 }
 
-// keepRuns returns n rows of a column, or nil if it has nulls or values that are not copied in runs.
+// keepRuns copies the selected runs, n rows in total. It returns nil if the column has nulls or an unsupported type.
 func keepRuns(mem memory.Allocator, a arrow.Array, all []run, n int) arrow.Array {
 	if a.NullN() > 0 || n == 0 {
 		return nil

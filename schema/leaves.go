@@ -5,14 +5,15 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// Leaf is a column without children, or one in a nested column, with the levels that say where its values belong: those of Dremel
-// (Melnik et al., VLDB 2010), which Parquet stores. A list [[1,2],null] has the entries 1, 2 and null, with the repetition levels 0, 2 and 1.
+// Leaf is a primitive column, possibly inside a nested column, with the definition and repetition levels of Dremel (Melnik et
+// al., VLDB 2010) that Parquet stores. A list [[1,2],null] has the entries 1, 2 and null, with the repetition levels 0, 2 and
+// 1.
 type Leaf struct {
 	Values  arrow.Array // the array of the leaf; some of its values may have no entry
 	Entries int         // values, nulls and empty lists
 	Rows    []int32     // positions in Values of the entries that are not null, in order; nil: all of Values
 
-	// One for each entry. Def is nil if all are MaxDef, and Rep if all are 0.
+	// Definition and repetition level of each entry. Def is nil if all levels are MaxDef, and Rep is nil if all are 0.
 	Def, Rep       []uint8
 	MaxDef, MaxRep int
 }
@@ -67,7 +68,7 @@ func (s *splitter) split(a arrow.Array, nullable bool, in slots) {
 		for i := range a.NumField() {
 			s.split(a.Field(i), true, in)
 		}
-	case *array.Map: // before list, which it also is
+	case *array.Map: // must precede the list case, because a map is also a list
 		elems := in.elements(a)
 		s.split(a.Keys(), false, elems)
 		s.split(a.Items(), true, elems)
@@ -88,7 +89,7 @@ func leafOf(a arrow.Array, in slots) Leaf {
 	return Leaf{Values: a, Entries: len(in.at), Rows: rows, Def: in.def, Rep: in.rep, MaxDef: in.maxDef, MaxRep: in.maxRep}
 }
 
-// nulls returns the same entries, with one more definition level for those that are not null.
+// nulls returns the same entries, with the definition level incremented for non-null entries.
 func (s slots) nulls(a arrow.Array) slots {
 	out := slots{at: s.at, def: make([]uint8, len(s.at)), rep: s.rep, maxDef: s.maxDef + 1, maxRep: s.maxRep}
 	copy(out.def, s.def)
@@ -164,7 +165,7 @@ func CountLeaves(t arrow.DataType) (n int) {
 	return n
 }
 
-// BitWidth returns the bits of a value in Arrow's memory, for a canonical type without HasLeaves.
+// BitWidth returns the in-memory width of a value in bits, for a canonical type for which HasLeaves is false.
 func BitWidth(t arrow.DataType) int {
 	if IsUUID(t) {
 		return 128

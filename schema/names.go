@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// UniqueNames adds a number to names that occur again, in upper or lower case, because many readers
-// keep only one of two columns with the same name: a, a_2. No name becomes that of another column. It does not change
-// names.
+// UniqueNames returns a copy of names in which duplicates, ignoring case, have a numeric suffix: a, a_2. Many readers would
+// otherwise keep only one of the columns. A generated name never collides with another name.
 func UniqueNames(names []string) []string {
 	taken := make(map[string]bool, len(names))
 	for _, name := range names {

@@ -8,8 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// WithNullBuffers returns a with the empty buffers that array.ValidateFull expects of arrays of
-// type null, and that Arrow's reader leaves out.
+// WithNullBuffers adds the empty buffers that array.ValidateFull expects in arrays of type null, but that Arrow's reader omits.
 func WithNullBuffers(a arrow.Array) arrow.Array {
 	if !holdsNull(a.DataType()) {
 		return a

@@ -11,14 +11,13 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// ErrManyPartitions is returned for more partitions than a commit can name. It limits the
-// memory of a Numbering.
+// ErrManyPartitions reports more partitions than one commit may contain. The limit bounds the memory of a Numbering.
 var ErrManyPartitions = errors.New("the rows have too many partitions")
 
 const maxCodes = 1 << 17
 
-// Numbering numbers the partition values of one column in many arrays, in the order in which they first
-// appear. Not safe for concurrent use.
+// Numbering assigns consecutive numbers to the distinct partition values of one column, across arrays, in order of first
+// appearance. It is not safe for concurrent use.
 type Numbering struct {
 	by     Transform
 	values []PartitionValue
@@ -27,18 +26,18 @@ type Numbering struct {
 	hasNull bool
 	byKey   map[string]uint32 // by the bytes that identify the value
 
-	// Of years, months, days and hours:
+	// For the year, month, day and hour transforms:
 	recent   recentSteps
 	byStep   map[int64]uint32 // by day or hour
 	byPeriod map[int64]uint32
 }
 
-// NewNumbering returns a Numbering without values.
+// NewNumbering returns an empty Numbering for a transform.
 func NewNumbering(by Transform) *Numbering {
 	return &Numbering{by: by, byKey: map[string]uint32{}, byStep: map[int64]uint32{}, byPeriod: map[int64]uint32{}}
 }
 
-// Values returns the partition values by number. The next call of Codes may add to them.
+// Values returns the partition values, indexed by number. The next call of Codes may append to the slice.
 func (n *Numbering) Values() []PartitionValue { return n.values }
 
 // Codes returns the number of the partition value of each row. The type of a must be that of the
@@ -68,8 +67,8 @@ func (n *Numbering) nullCode() uint32 {
 	return n.null
 }
 
-// periods numbers the rows of a date or timestamp by year, month, day or hour. It finds
-// the period once for each day or hour, because rows have few different ones.
+// periods numbers the rows of a date or timestamp by year, month, day or hour. It computes the period once per distinct day or
+// hour, because a batch usually has few.
 func (n *Numbering) periods(codes []uint32, a arrow.Array) error {
 	width := int64(secondsPerDay)
 	if n.by.Kind == Hour {
@@ -110,8 +109,8 @@ func (n *Numbering) periods(codes []uint32, a arrow.Array) error {
 	return nil
 }
 
-// recentSteps has the codes of days or hours that were met lately, because a map takes most of
-// the time where the rows are in no order. Its length is a power of two.
+// recentSteps is a direct-mapped cache of the codes of recent days or hours. It avoids map lookups, which dominate for unsorted
+// rows. Its length is a power of two.
 type recentSteps []recentStep
 
 type recentStep struct {
@@ -124,7 +123,7 @@ func newRecentSteps(rows int) recentSteps {
 	return make(recentSteps, 1<<min(12, bits.Len(uint(rows)/4)))
 }
 
-// at returns the place of a step, which another one may have.
+// at returns the cache slot of a step. The slot may hold another step.
 func (r recentSteps) at(step int64) *recentStep { return &r[uint64(step)&uint64(len(r)-1)] }
 
 // period returns the number of the period that holds at.

@@ -135,8 +135,7 @@ func elements(a array.ListLike) (n int64) {
 	return n
 }
 
-// sizeOfEach returns a function for the size of a row that has value i of a. If
-// a is empty, every row has the size of a null.
+// sizeOfEach returns a function that computes the size of value i of a. If a is empty, it returns the size of a null.
 func sizeOfEach(a arrow.Array, limit int64) func(i int) int64 {
 	want, err := Canonical(a.DataType())
 	if err != nil || a.Len() == 0 {

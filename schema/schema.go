@@ -41,8 +41,7 @@ type Schema struct {
 	Fields []Field
 }
 
-// Index returns the position of the field called name, or -1. An exact match
-// comes first, then one without regard to case, as in SQL.
+// Index returns the position of the field called name, or -1. An exact match takes precedence over a case-insensitive match.
 func (s *Schema) Index(name string) int {
 	if i := slices.IndexFunc(s.Fields, func(f Field) bool { return f.Name == name }); i >= 0 {
 		return i
@@ -94,8 +93,8 @@ func FromArrow(a *arrow.Schema) (*Schema, error) {
 	return s, s.Validate()
 }
 
-// Validate returns an error for the first violated rule: at least one field,
-// unique names without regard to case, unique positive ids, canonical types.
+// Validate returns an error for the first violated rule: at least one field, case-insensitively unique names, unique positive
+// ids, canonical types.
 func (s *Schema) Validate() error {
 	if len(s.Fields) == 0 {
 		return fmt.Errorf("a table needs at least one column")
@@ -108,7 +107,7 @@ func (s *Schema) Validate() error {
 			return err
 		}
 		if names[strings.ToLower(f.Name)] {
-			return fmt.Errorf("duplicate column %q (names are compared without regard to case)", f.Name)
+			return fmt.Errorf("duplicate column %q (names are case-insensitive)", f.Name)
 		}
 		if f.ID <= 0 || ids[f.ID] {
 			return fmt.Errorf("column %q: field id %d is not positive or used twice", f.Name, f.ID)
@@ -118,7 +117,7 @@ func (s *Schema) Validate() error {
 		} else if !arrow.TypeEqual(t, f.Type) {
 			return fmt.Errorf("column %q: type %s is stored as %s; use that type", f.Name, f.Type, TypeText(t))
 		} else if n := len(TypeText(t)); n > MaxTypeText {
-			return fmt.Errorf("column %q: the text of its type has %d bytes; the limit is %d", f.Name, n, MaxTypeText)
+			return fmt.Errorf("column %q: type definition has %d bytes; the limit is %d", f.Name, n, MaxTypeText)
 		}
 		names[strings.ToLower(f.Name)] = true
 		ids[f.ID] = true
@@ -127,7 +126,7 @@ func (s *Schema) Validate() error {
 	return nil
 }
 
-// MaxNameBytes is the longest name of a table or column, in bytes.
+// MaxNameBytes is the maximum length of a table or column name, in bytes.
 const MaxNameBytes = 255
 
 func checkName(name string) error {

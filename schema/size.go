@@ -89,7 +89,7 @@ func wholeBuffers(a arrow.Array) int64 {
 	return total
 }
 
-// FileBounds are upper bounds for the bytes that columns take in files without compression.
+// FileBounds holds upper bounds on the uncompressed size of columns in exported files, in bytes.
 type FileBounds struct {
 	Parquet int64 `json:"parquet,omitempty"`
 	Arrow   int64 `json:"arrow,omitempty"`
@@ -100,13 +100,13 @@ func (b FileBounds) Plus(c FileBounds) FileBounds {
 	return FileBounds{b.Parquet + c.Parquet, b.Arrow + c.Arrow}
 }
 
-// FileSizes describes a segment in other formats. The zero value means that nothing is known.
+// FileSizes estimates the size of a segment when exported to other file formats. The zero value means unknown.
 type FileSizes struct {
-	Bounds FileBounds `json:"bounds,omitzero"` // of its text columns and nested columns; the others follow from their types
-	Text   TextSize   `json:"text"`            // of all its values
+	Bounds FileBounds `json:"bounds,omitzero"` // for text and nested columns; fixed-width sizes follow from the type
+	Text   TextSize   `json:"text"`            // size of all values as text
 }
 
-// BytesAt returns value i of strings or binary, without a copy.
+// BytesAt returns value i of a string or binary array, without copying.
 func BytesAt(a arrow.Array, i int) []byte {
 	switch a := a.(type) {
 	case *array.String:
@@ -115,5 +115,5 @@ func BytesAt(a arrow.Array, i int) []byte {
 	case *array.Binary:
 		return a.Value(i)
 	}
-	panic("BUG: schema: values of " + a.DataType().String() + " are no bytes")
+	panic("BUG: schema: values of " + a.DataType().String() + " are not bytes")
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// none is a missing row, for which Take returns null.
+// none is the row index for which Take returns null.
 const none = -1
 
 // Take returns the rows a[rows[0]], a[rows[1]], …. A negative index gives a
@@ -137,13 +137,13 @@ func (t *taker) fixed(d arrow.ArrayData, width int) {
 	}
 }
 
-// as returns b as values of T.
+// as reinterprets b as a slice of T.
 func as[T any](b []byte) []T {
 	var value T
 	return unsafe.Slice((*T)(unsafe.Pointer(unsafe.SliceData(b))), len(b)/int(unsafe.Sizeof(value)))
 }
 
-// bytesOf returns the memory of values.
+// bytesOf reinterprets values as bytes.
 func bytesOf[T any](values []T) []byte {
 	var value T
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(values))), len(values)*int(unsafe.Sizeof(value)))

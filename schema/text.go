@@ -15,8 +15,8 @@ import (
 // AppendText appends the text of the value in row i, which is not null.
 type AppendText = func(dst []byte, i int) []byte
 
-// TextOf returns the text of the values of an array of a type of results, as they
-// are shown and exported: 2.50, 2010-12-01 08:26:00. It is nil for nested types.
+// TextOf returns a formatter for the values of a, as they are displayed and exported: 2.50, 2010-12-01 08:26:00. The array must
+// have a result type (see ResultType). It returns nil for nested types.
 func TextOf(a arrow.Array) AppendText {
 	switch a := a.(type) {
 	case *array.Boolean:
@@ -66,7 +66,7 @@ func TextOf(a arrow.Array) AppendText {
 	return timeText(a)
 }
 
-// timeText returns the text of what counts time, or nil.
+// timeText returns a formatter for a temporal array, or nil for other types.
 func timeText(a arrow.Array) AppendText {
 	switch a := a.(type) {
 	case *array.Date32:

@@ -7,7 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// CellOf returns the text of the values of an array of a type of results, as in tables and CSV: that of TextOf, and JSON for nested values.
+// CellOf returns a formatter for table and CSV cells: TextOf for scalars, and JSON for nested values.
 func CellOf(a arrow.Array) AppendText {
 	if text := TextOf(a); text != nil {
 		return text
@@ -15,9 +15,9 @@ func CellOf(a arrow.Array) AppendText {
 	return JSONOf(a)
 }
 
-// JSONOf returns the JSON of the values of an array of a type of results. Numbers have all their digits, also
-// decimals. NaN and infinities, which JSON does not have, are the strings "NaN", "inf" and "-inf". Types of
-// time are strings, and so is binary, in hexadecimal.
+// JSONOf returns a JSON formatter for the values of a, which must have a result type. Numbers, including decimals, keep all
+// digits. NaN and infinities become the strings "NaN", "inf" and "-inf". Temporal values become strings, and binary values
+// hexadecimal strings.
 func JSONOf(a arrow.Array) AppendText {
 	switch a := a.(type) {
 	case *array.Boolean, *array.Int8, *array.Int16, *array.Int32, *array.Int64,
@@ -29,7 +29,7 @@ func JSONOf(a arrow.Array) AppendText {
 		return func(dst []byte, i int) []byte { return appendJSONString(dst, a.Value(i)) }
 	case *array.Struct:
 		return jsonStruct(a)
-	case *array.Map: // before list, which it also is
+	case *array.Map: // must precede the list case, because a map is also a list
 		return jsonMap(a)
 	case *array.List:
 		return jsonList(a)
@@ -38,7 +38,7 @@ func JSONOf(a arrow.Array) AppendText {
 	return func(dst []byte, i int) []byte { return append(text(append(dst, '"'), i), '"') }
 }
 
-// orNull makes nulls null.
+// orNull wraps c so that it writes null for null rows.
 func orNull(a arrow.Array, c AppendText) AppendText {
 	if a.NullN() == 0 {
 		return c

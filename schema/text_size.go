@@ -25,7 +25,7 @@ func (s TextSize) Plus(t TextSize) TextSize { return TextSize{s.CSV + t.CSV, s.J
 // NullsSize returns the size of n nulls.
 func NullsSize(n int64) TextSize { return TextSize{JSON: n * int64(len("null"))} }
 
-// TextSizeOf returns the length of all values of an array of a canonical type. It computes the length of common values without writing them.
+// TextSizeOf returns the total text size of an array of a canonical type. Common values are measured without formatting them.
 func TextSizeOf(a arrow.Array) TextSize {
 	size, known := computedSize(a)
 	if !known {
@@ -102,7 +102,7 @@ func oneIf(b bool) int {
 	return 0
 }
 
-// sumLengths adds the lengths of the values that are not null. In JSON each has so many quotes more.
+// sumLengths sums the lengths of the non-null values. In JSON, each value has the given number of quotes in addition.
 func sumLengths(a arrow.Array, quotes int, length func(i int) int) TextSize {
 	nulls := a.NullN()
 	n := 0
@@ -157,7 +157,7 @@ func decimalsSize(a *array.Decimal128) TextSize {
 	})
 }
 
-// dateLength returns the length of the text of a day.
+// dateLength returns the length of a formatted date.
 func dateLength(days int64) int {
 	const first, last = -719528, 2932896 // 0000-01-01 and 9999-12-31
 	if first <= days && days <= last {
@@ -182,7 +182,7 @@ func stampsSize(a *array.Timestamp) TextSize {
 	})
 }
 
-// stringsSize looks at the bytes of all strings together, because few of them need quotes or escapes.
+// stringsSize scans the bytes of all strings in one pass, because few strings need quotes or escapes.
 func stringsSize(a *array.String) (size TextSize, known bool) {
 	if a.Len() == 0 {
 		return size, true
@@ -223,8 +223,8 @@ func escapesSize(s string) (size TextSize) {
 	return size.Plus(TextSize{CSV: int64(2 * oneIf(quoted))})
 }
 
-// plainPrefix returns the length of the beginning of s that has only printable ASCII without quotes, commas and backslashes. It tests eight
-// bytes at once. Source: Warren, Hacker's Delight, section 6-1.
+// plainPrefix returns the length of the longest prefix of s that has only printable ASCII without quotes, commas and
+// backslashes. It tests eight bytes at once. Source: Warren, Hacker's Delight, section 6-1.
 func plainPrefix(s string) (n int) {
 	const ones = 0x01010101_01010101
 	for ; len(s)-n >= 8; n += 8 {
@@ -245,8 +245,8 @@ func textOfBytes(b []byte) string { return unsafe.String(unsafe.SliceData(b), le
 
 func endsCell(c byte) bool { return c == '"' || c == ',' || c == '\r' || c == '\n' }
 
-// QuoteCell puts the cell of CSV at the end of buf, which begins at start, in quotes if it is empty or has a quote, a comma or a line break,
-// or if always is set. Source: RFC 4180.
+// QuoteCell quotes the CSV cell buf[start:] if it is empty, if it contains a quote, a comma or a line break, or if always is
+// set. Source: RFC 4180.
 func QuoteCell(buf []byte, start int, always bool) []byte {
 	cell := buf[start:]
 	needed := always || len(cell) == 0

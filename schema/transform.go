@@ -50,7 +50,7 @@ func ParseTransform(s *Schema, text string) (Transform, error) {
 			var err error
 			t.N, err = strconv.ParseInt(strings.TrimSpace(n), 10, 64)
 			if err != nil || !ok || t.N < 1 {
-				return t, fmt.Errorf("partition expression %q: want %s(N, column) with N at least 1", text, t.Kind)
+				return t, fmt.Errorf("partition expression %q: expected %s(N, column) with N at least 1", text, t.Kind)
 			}
 			column = strings.TrimSpace(col)
 		}
@@ -81,7 +81,7 @@ func unquoteName(text string) string {
 
 func (t Transform) check(dt arrow.DataType) error {
 	if (t.Kind == Bucket || t.Kind == Truncate) && t.N < 1 {
-		return fmt.Errorf("%s(%d): want at least 1", t.Kind, t.N)
+		return fmt.Errorf("%s(%d): the argument must be at least 1", t.Kind, t.N)
 	}
 
 	ok := false
@@ -154,7 +154,7 @@ type PartitionValue struct {
 	Null bool   `json:"null,omitempty"`
 }
 
-// AppendKey appends the key of the value to dst. Keys are equal exactly if the values are, and none begins another one.
+// AppendKey appends an encoding of the value to dst. Distinct values have distinct keys, and no key is a prefix of another.
 func (v PartitionValue) AppendKey(dst []byte) []byte {
 	if v.Null {
 		return append(dst, 0)

@@ -43,8 +43,8 @@ var typeAliases = map[string]string{
 	"datetime": "timestamp",
 }
 
-// TypeText returns the text form of a type of results, see ResultType. For a
-// canonical type, ParseType reads it back. It panics for other types.
+// TypeText returns the text form of a canonical type or a result type (see ResultType), and panics for other types. ParseType
+// parses the text of canonical types.
 func TypeText(t arrow.DataType) string {
 	switch t := t.(type) {
 	case *arrow.FixedSizeBinaryType:
@@ -101,7 +101,7 @@ func identRune(r rune, i int) bool {
 	return r == '_' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || i > 0 && '0' <= r && r <= '9'
 }
 
-// MaxTypeText is the longest text of a type, in bytes.
+// MaxTypeText is the maximum length of a type's text form, in bytes.
 const MaxTypeText = 1 << 20
 
 // ParseType parses the text form of a type. The result is canonical.
@@ -183,7 +183,7 @@ func (p *typeParser) until(stop string) string {
 
 func (p *typeParser) parse(depth int) (arrow.DataType, error) {
 	if depth > MaxDepth {
-		return nil, p.errorf("nests deeper than %d", MaxDepth)
+		return nil, p.errorf("nested more than %d levels deep", MaxDepth)
 	}
 
 	name := strings.ToLower(p.ident())

@@ -2,8 +2,7 @@ package schema
 
 import "github.com/apache/arrow-go/v18/arrow"
 
-// Union returns the narrowest type that holds the values of both types, or nil
-// if there is none:
+// Union returns the narrowest common supertype of a and b, or nil if there is none:
 //
 //	int64, decimal(18,3)            → decimal(22,3)
 //	date, timestamp[us]             → timestamp[us]
@@ -74,7 +73,7 @@ func unionTimes(a, b arrow.DataType) arrow.DataType {
 	return arrow.BinaryTypes.String
 }
 
-// unionNested unites the types inside of two lists, maps or structs.
+// unionNested computes the union of the child types of two lists, maps or structs.
 func unionNested(a, b arrow.DataType) arrow.DataType {
 	if a.ID() != b.ID() {
 		return nil
@@ -96,7 +95,7 @@ func unionNested(a, b arrow.DataType) arrow.DataType {
 	return nil
 }
 
-// unionStructs returns a struct with the fields of a, and then those that only b has.
+// unionStructs returns a struct with the fields of a, followed by the additional fields of b.
 func unionStructs(a, b *arrow.StructType) arrow.DataType {
 	fields := a.Fields()
 	for _, f := range b.Fields() {

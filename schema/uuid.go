@@ -27,22 +27,22 @@ const (
 // and arrow.FixedWidthDataType.
 type UUIDType struct{ arrow.ExtensionBase }
 
-// ExtensionName returns the name that Arrow files and streams have for the type.
+// ExtensionName returns the name of the type in Arrow files and streams.
 func (*UUIDType) ExtensionName() string { return uuidName }
 
-// ExtensionEquals reports whether other is a type of UUIDs too.
+// ExtensionEquals reports whether other is also a UUID type.
 func (*UUIDType) ExtensionEquals(other arrow.ExtensionType) bool { return IsUUID(other) }
 
 // ArrayType returns the type of arrays of UUIDs.
 func (*UUIDType) ArrayType() reflect.Type { return reflect.TypeFor[UUIDArray]() }
 
-// Serialize returns the parameters of the type, of which there are none.
+// Serialize returns an empty string, because the type has no parameters.
 func (*UUIDType) Serialize() string { return "" }
 
 // Deserialize returns the type if storage is 16 bytes.
 func (*UUIDType) Deserialize(storage arrow.DataType, _ string) (arrow.ExtensionType, error) {
 	if !arrow.TypeEqual(storage, UUID.Storage) {
-		return nil, fmt.Errorf("a UUID is %d bytes, not %s", uuidBytes, storage)
+		return nil, fmt.Errorf("a UUID must be stored as %d bytes, not as %s", uuidBytes, storage)
 	}
 	return UUID, nil
 }
@@ -73,7 +73,7 @@ func (a *UUIDArray) ValueStr(i int) string {
 	return string(AppendUUID(nil, id[:]))
 }
 
-// String returns the texts of all rows.
+// String formats all rows.
 func (a *UUIDArray) String() string {
 	texts := make([]string, a.Len())
 	for i := range texts {
@@ -85,7 +85,7 @@ func (a *UUIDArray) String() string {
 	return "[" + strings.Join(texts, " ") + "]"
 }
 
-// GetOneForMarshal returns what stands for row i in JSON: its text, or nil.
+// GetOneForMarshal returns the JSON value of row i: its text, or nil.
 func (a *UUIDArray) GetOneForMarshal(i int) any {
 	if a.IsNull(i) {
 		return nil
@@ -93,13 +93,13 @@ func (a *UUIDArray) GetOneForMarshal(i int) any {
 	return a.ValueStr(i)
 }
 
-// IsUUID reports whether t is a type of UUIDs, of this package or another.
+// IsUUID reports whether t is a UUID type, defined by this or another package.
 func IsUUID(t arrow.DataType) bool {
 	e, ok := t.(arrow.ExtensionType)
 	return ok && e.ExtensionName() == uuidName
 }
 
-// HoldsUUID reports whether t is a type of UUIDs or has one inside.
+// HoldsUUID reports whether t is or contains a UUID type.
 func HoldsUUID(t arrow.DataType) bool {
 	if nested, ok := t.(arrow.NestedType); ok {
 		for _, f := range nested.Fields() {
@@ -111,15 +111,14 @@ func HoldsUUID(t arrow.DataType) bool {
 	return IsUUID(t)
 }
 
-// RegisterTypes makes the Arrow library read UUIDs from streams as UUIDs, not
-// as bytes. Call it before a stream is read. It does nothing if the program has
-// a type of that name already. An init function could come before that of
-// arrow/extensions, which panics if there is such a type.
+// RegisterTypes registers the UUID type with the Arrow library, so that streams yield UUIDs instead of bytes. Call it before
+// reading a stream. It does nothing if the name is already registered. It is not an init function, because arrow/extensions
+// panics in its own init if the name is taken.
 func RegisterTypes() { registerTypes() }
 
 var registerTypes = sync.OnceFunc(func() {
 	if arrow.GetExtensionType(uuidName) == nil {
-		_ = arrow.RegisterExtensionType(UUID) // another goroutine may have been first
+		_ = arrow.RegisterExtensionType(UUID) // fails only if already registered
 	}
 })
 
@@ -133,8 +132,8 @@ func AppendUUID(dst, id []byte) []byte {
 	return dst
 }
 
-// ParseUUID returns the 16 bytes of a UUID. As in SQL, digits may be upper case,
-// the whole may be in braces, and a hyphen may follow any four digits or none.
+// ParseUUID returns the 16 bytes of a UUID. As in SQL, it accepts upper case digits, enclosing braces, and an optional hyphen
+// after any group of four digits.
 func ParseUUID(text []byte) (id [16]byte, ok bool) {
 	if n := len(text); n >= 2 && text[0] == '{' && text[n-1] == '}' {
 		text = text[1 : n-1]
