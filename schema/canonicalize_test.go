@@ -373,13 +373,13 @@ func TestCanonicalizeRefuses(t *testing.T) {
 		in   arrow.Array
 		want string
 	}{
-		"index outside":              {dictionary(fromJSON(t, str, `["a"]`), 1, 1), "outside the 1 values"},
+		"index outside":              {dictionary(fromJSON(t, str, `["a"]`), 1, 1), "out of range for 1 values"},
 		"index below zero":           {dictionary(fromJSON(t, str, `["a"]`), 1, -1), "outside"},
-		"index into nothing":         {dictionary(fromJSON(t, str, `[]`), 1, 0), "outside the 0 values"},
+		"index into nothing":         {dictionary(fromJSON(t, str, `[]`), 1, 0), "out of range for 0 values"},
 		"2 GiB from 1 MiB":           {dictionary(big, 2048, 0), "2 GiB"},
 		"2 GiB in a struct":          {dictionary(structOf(big), 2048, 0), "2 GiB"},
 		"date with a time of day":    {noon.NewArray(), "time of day"},
-		"far date":                   {far.NewArray(), "does not fit"},
+		"far date":                   {far.NewArray(), "date out of range"},
 		"union":                      {union(), "not supported"},
 		"union inside":               {structOf(union()), "struct field"},
 		"2^31 elements of one value": {overlappingViews(1<<20, 2048), "2^31 list elements"},

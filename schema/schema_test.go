@@ -37,7 +37,7 @@ func TestValidate(t *testing.T) {
 		"refused type":    {[]schema.Field{field(1, "a", arrow.DenseUnionOf(nil, nil))}, "not supported"},
 		"no type":         {[]schema.Field{field(1, "a", nil)}, "not supported"},
 		"other spelling":  {[]schema.Field{field(1, "a", arrow.BinaryTypes.LargeString)}, "stored as string"},
-		"text too long":   {[]schema.Field{field(1, "a", arrow.StructOf(wide...))}, "text of its type"},
+		"text too long":   {[]schema.Field{field(1, "a", arrow.StructOf(wide...))}, "type definition has"},
 		"strict elements": {[]schema.Field{field(1, "a", arrow.ListOfNonNullable(i8))}, "stored as list<int8>"},
 	} {
 		err := (&schema.Schema{ID: 1, Fields: c.fields}).Validate()

@@ -376,7 +376,7 @@ func TestIndexes(t *testing.T) {
 	c.run("segment", "verify", "parcels").matches("intact")
 	c.run("scan", "parcels", "--where", "id = 7000").matches(`^7000,IT,parcel 1000$`)
 	c.run("scan", "parcels", "--where", "has_token(note, '1000')", "--select", "id").ok("id\n7000")
-	c.run("scan", "parcels", "--explain", "--where", "id = 7001").matches(`left out 1 of 1 block by index`)
+	c.run("scan", "parcels", "--explain", "--where", "id = 7001").matches(`pruned 1 of 1 block by index`)
 }
 
 // TestTypesFitAllFiles infers types from all files, because later ones may need wider

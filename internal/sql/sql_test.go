@@ -230,8 +230,8 @@ func TestRefused(t *testing.T) {
 		{"SELECT " + strings.Repeat("(", 1000), fault.LimitExceeded, "nest deeper"},
 		{"SELECT a FROM t WHERE a = " + strings.Repeat("1+", 2000) + "1", fault.LimitExceeded, "nests deeper"},
 		{"SELECT a FROM t WHERE " + strings.Repeat("NOT ", 200_000) + "a", fault.LimitExceeded, "nests deeper"},
-		{"SELECT " + strings.Repeat("a + ", 150) + "a FROM t GROUP BY 1" + strings.Repeat(", 1", 10_000), fault.LimitExceeded, "that other clauses name"},
-		{"SELECT a IN (1" + strings.Repeat(", 1", 9_000) + ") AS x FROM t GROUP BY a HAVING x" + strings.Repeat(" OR x", 9_000), fault.LimitExceeded, "that other clauses name"},
+		{"SELECT " + strings.Repeat("a + ", 150) + "a FROM t GROUP BY 1" + strings.Repeat(", 1", 10_000), fault.LimitExceeded, "references to output columns"},
+		{"SELECT a IN (1" + strings.Repeat(", 1", 9_000) + ") AS x FROM t GROUP BY a HAVING x" + strings.Repeat(" OR x", 9_000), fault.LimitExceeded, "references to output columns"},
 		{"SELECT '" + strings.Repeat("x", MaxBytes) + "' FROM t", fault.LimitExceeded, "limit is"},
 	} {
 		q, err := Parse(c.in)

@@ -64,7 +64,7 @@ func TestKnownDifferences(t *testing.T) {
 		{"SELECT sum(CAST(i64 AS DECIMAL(38,0))) FROM t", "18446744073709551614", "18446744073709551614"},
 		{"SELECT avg(d38) FROM t", "1e+32", "!Overflow in HUGEINT addition"},
 		{"SELECT d10 * d10 FROM t WHERE id = 2", "1182816460556803.4161", "!Overflow in multiplication of DECIMAL(18)"},
-		{"SELECT sum(b) FROM t", "!sum does not take values of type bool", "1"},
+		{"SELECT sum(b) FROM t", "!sum does not accept arguments of type bool", "1"},
 		{"SELECT CAST(d10 AS REAL) FROM t WHERE id = 2", "-34392100", "-34392096"},
 
 		// Literals.
@@ -80,7 +80,7 @@ func TestKnownDifferences(t *testing.T) {
 		{"SELECT count(*) FROM t WHERE b = 1", "!not a value of type bool", "1"},
 		{"SELECT i8 + '1' FROM t WHERE id = 1", "!+ does not take int8 and string", "101"},
 
-		{"SELECT 15000000000000000000000000000000000000000 FROM t WHERE id = 1", "!more digits than the 38 of a decimal", "1.5e+40"},
+		{"SELECT 15000000000000000000000000000000000000000 FROM t WHERE id = 1", "!maximum decimal precision of 38 digits", "1.5e+40"},
 
 		// Text.
 		{`SELECT s FROM t WHERE s LIKE 'a\_b'`, `"a_b"`, `"a\\_b"`},

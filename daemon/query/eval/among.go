@@ -12,21 +12,20 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// AmongNode reports whether an integer is in a set.
+// AmongNode tests whether an integer is a member of a key set.
 type AmongNode struct {
 	X    Node
 	Keys *expr.Keys
 }
 
-// among binds a set of keys. The range of the keys is a condition of its own, because zone maps can tell which
-// blocks have no value in it.
+// among binds a key set test. It adds the range of the keys as a separate condition, so that zone maps can prune blocks.
 func (b *Binder) among(e *expr.Expr) (Node, error) {
 	x, err := b.Bind(e.Args[0])
 	if err != nil {
 		return nil, err
 	}
 	if PhysicalOf(x.Typ()) != PhysicalInt || Family(x.Typ()) != "number" {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s is a %s, so it is not among integers", e.Args[0], schema.TypeText(x.Typ()))
+		return nil, fault.Errorf(fault.InvalidArgument, "%s is a %s, but a key set filter needs an integer", e.Args[0], schema.TypeText(x.Typ()))
 	}
 
 	last := e.Keys.First + int64(len(e.Keys.Bits))*8 - 1

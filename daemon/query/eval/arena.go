@@ -49,5 +49,5 @@ func (a *Arena) Reallocate(size int, old []byte) []byte {
 // Free implements memory.Allocator. It does nothing; see Reset.
 func (*Arena) Free([]byte) {}
 
-// Reset frees everything that was allocated. Columns made of it must not be used any more.
+// Reset frees all allocations. Columns that refer to them become invalid.
 func (a *Arena) Reset() { a.used = 0 }

@@ -60,7 +60,7 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	return out, err
 }
 
-// run computes out with f. It is an error if the result of a row in live does not fit.
+// run computes out with f. An overflow in a live row is an error.
 func run[T any](a *ArithNode, v *Vec, live Bits, x, y, out []T, xs, ys int, f func(x, y T) (T, bool)) error {
 	for i := range out {
 		r, ok := f(x[i&xs], y[i&ys])
@@ -157,8 +157,8 @@ var floatOps = map[expr.Op]func(x, y, out []float64, xs, ys int){
 	},
 }
 
-// floatsAs returns numbers as floats of type t, which is at least as wide as theirs. An
-// operation on a float32 and an integer is computed in float32.
+// floatsAs converts numbers to floats of type t, which is at least as wide as their type. An operation on a float32 and an
+// integer is computed in float32.
 func floatsAs(t arrow.DataType, v *Vec) []float64 {
 	values := floats(v)
 	if PhysicalOf(v.Typ) != PhysicalFloat {
@@ -357,7 +357,7 @@ func (n *negNode) Eval(b *Batch, live Bits) (*Vec, error) {
 			}
 			out.Ints[i] = -v
 		}
-	case PhysicalUint: // only abs gets here
+	case PhysicalUint: // reached only by abs
 		out.Uints = x.Uints
 	}
 

@@ -10,17 +10,15 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Binder turns expressions into nodes over the columns of one kind of batch.
+// Binder compiles expressions into typed nodes that refer to the columns of a batch.
 type Binder struct {
-	// Column returns the column of an exact name, as Resolver writes it.
+	// Column looks up a column by its exact name, as returned by Resolver.
 	Column func(name string) (*ColNode, error)
-	// Known has the expressions that are columns of the batch, by their text: the
-	// keys of GROUP BY and the aggregates.
+	// Known maps the text of already computed expressions, namely GROUP BY keys and aggregates, to their batch columns.
 	Known map[string]*ColNode
 }
 
-// Bind returns the node of e. An expression that only has literals is computed at once. A
-// literal that is not combined with a column gets its natural type.
+// Bind compiles e, folding constant expressions. A literal that is not combined with a column gets its natural type.
 func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 	if len(b.Known) > 0 {
 		if col, ok := b.Known[e.String()]; ok {
@@ -66,7 +64,7 @@ func (b *Binder) bindAs(e *expr.Expr, t arrow.DataType) (Node, error) {
 	return &ConstNode{v}, nil
 }
 
-// literalOf returns the literal that e consists of, perhaps with a minus, or nil.
+// literalOf returns the value of e if it is a literal, possibly negated, or nil.
 func literalOf(e *expr.Expr) *expr.Value {
 	switch {
 	case e.Op == expr.Literal:
@@ -129,7 +127,7 @@ func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
 	}
 	t := arithType(e.Op, x.Typ(), y.Typ())
 	if t == nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s does not take %s and %s", e, e.Op, schema.TypeText(x.Typ()), schema.TypeText(y.Typ())).
+		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s is not defined for %s and %s", e, e.Op, schema.TypeText(x.Typ()), schema.TypeText(y.Typ())).
 			WithHint("cast the operands, as in CAST(x AS int64)")
 	}
 	return fold(&ArithNode{e.Op, x, y, t, e}, x, y)
@@ -253,7 +251,7 @@ func (b *Binder) cast(e *expr.Expr) (Node, error) {
 	}
 
 	if !castable(x.Typ(), t) {
-		return nil, fault.Errorf(fault.Unsupported, "%s: no cast from %s to %s", e, schema.TypeText(x.Typ()), schema.TypeText(t))
+		return nil, fault.Errorf(fault.Unsupported, "%s: cannot cast %s to %s", e, schema.TypeText(x.Typ()), schema.TypeText(t))
 	}
 
 	if zone, _ := zoneOf(x.Typ()); t.ID() == arrow.DATE32 && x.Typ().ID() == arrow.TIMESTAMP {
@@ -290,8 +288,7 @@ func (b *Binder) bindCommonType(e, xe, ye *expr.Expr) (x, y Node, err error) {
 	return x, y, err
 }
 
-// bindPair binds two expressions. If one of them is a literal, it gets the type of the other
-// one if that can hold it.
+// bindPair binds two expressions. A literal takes the type of the other expression if that type can represent it.
 func (b *Binder) bindPair(xe, ye *expr.Expr) (x, y Node, err error) {
 	xl := literalOf(xe)
 	yl := literalOf(ye)

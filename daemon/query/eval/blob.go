@@ -8,13 +8,13 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// The text of bytes is that of DuckDB's BLOB: most ASCII characters stand for themselves, and \x0A for any byte.
+// Binary values use DuckDB's BLOB text format: most ASCII characters are literal, and any byte can be escaped as in \x0A.
 
 func isBlob(t arrow.DataType) bool {
 	return t.ID() == arrow.BINARY || t.ID() == arrow.FIXED_SIZE_BINARY
 }
 
-// blobText returns the text of bytes.
+// blobText formats bytes as BLOB text.
 func blobText(bytes string) string {
 	var text strings.Builder
 	for _, b := range []byte(bytes) {
@@ -27,7 +27,7 @@ func blobText(bytes string) string {
 	return text.String()
 }
 
-// parseBlob returns the bytes that a text stands for. ok is false if it is none of BLOB.
+// parseBlob parses BLOB text. ok is false if the text is invalid.
 func parseBlob(text string) (bytes string, ok bool) {
 	if strings.IndexByte(text, '\\') < 0 && isASCII(text) {
 		return text, true

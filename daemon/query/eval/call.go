@@ -303,8 +303,7 @@ func (n *ifNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	return choose(truth, x, y), nil
 }
 
-// choose returns the values of x in the rows of first, and those of y in the others. Both have
-// the same type.
+// choose returns the values of x for the rows in first, and the values of y for all other rows. Both have the same type.
 func choose(first Bits, x, y *Vec) *Vec {
 	out := &Vec{Typ: x.Typ, N: x.N}
 	if x.Valid != nil || y.Valid != nil {

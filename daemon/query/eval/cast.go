@@ -270,8 +270,8 @@ func putRounded(out *Vec, i int, f float64) bool {
 	return ok && putDecimal(out, i, v, 0)
 }
 
-// convertTime stores a date, time or timestamp in another unit. Microseconds of a timestamp are
-// rounded. Other digits that the target does not have are cut off, towards the past.
+// convertTime stores a date, time or timestamp in another unit. Microseconds of a timestamp are rounded. Other excess digits
+// are truncated toward the past.
 func convertTime(x, out *Vec, i int) bool {
 	if per := microsecondsPer(x.Typ, out.Typ); per > 1 {
 		return putInt(out, i, roundedQuotient(x.Ints[i], per))
@@ -285,8 +285,8 @@ func convertTime(x, out *Vec, i int) bool {
 	return q.IsInt64() && putInt(out, i, q.Int64())
 }
 
-// microsecondsPer returns how many units of a timestamp in microseconds are one unit of another
-// timestamp, or 0 for other types.
+// microsecondsPer returns the microseconds per target unit for a cast from timestamp[us] to another timestamp, or 0 for other
+// casts.
 func microsecondsPer(from, to arrow.DataType) int64 {
 	x, okX := from.(*arrow.TimestampType)
 	y, okY := to.(*arrow.TimestampType)

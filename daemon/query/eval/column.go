@@ -11,7 +11,7 @@ import (
 type ColumnBuilder struct {
 	V     Vec   // the values so far, without Valid
 	valid Bits  // one bit for each value
-	Bytes int64 // of memory held, about
+	Bytes int64 // approximate memory use
 }
 
 // NewColumnBuilder returns a builder for a column of type t.

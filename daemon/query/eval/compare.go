@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// CmpNode compares X with Y. Both have types of one Family.
+// CmpNode compares X with Y, whose types belong to the same Family.
 type CmpNode struct {
 	Op   expr.Op
 	X, Y Node
@@ -113,8 +113,8 @@ func compare(op expr.Op, x, y *Vec) *Vec {
 	return out
 }
 
-// SameUnit reports whether the integers of two types count the same: both milliseconds, for
-// example, or both plain integers.
+// SameUnit reports whether the integers of two types have the same unit: both milliseconds, for example, or both plain
+// integers.
 func SameUnit(x, y arrow.DataType) bool {
 	xf, xs := timeScale(x)
 	yf, ys := timeScale(y)
@@ -124,9 +124,8 @@ func SameUnit(x, y arrow.DataType) bool {
 // isNaN reports whether v is the constant NaN.
 func isNaN(v *Vec) bool { return v.One && math.IsNaN(v.Floats[0]) }
 
-// compareWithFloat compares floats with a constant, which is either x or y. NaN is greater
-// than all other values, but the processor answers "no" to every comparison with NaN. So
-// "greater than c" is computed as "not less than or equal to c".
+// compareWithFloat compares floats with a constant, which is either x or y. NaN is greater than all other values, but every
+// hardware comparison with NaN is false. So "greater than c" is computed as "not less than or equal to c".
 func compareWithFloat(op expr.Op, x, y *Vec) Bits {
 	if y.One {
 		return compareTo(map[expr.Op]kern.Op{expr.Eq: kern.Eq, expr.Lt: kern.Lt, expr.Le: kern.Le}[op], x.Floats, y.Floats[0], false)
@@ -241,7 +240,7 @@ func floats(v *Vec) []float64 {
 	panic("BUG: no float of type " + v.Typ.String())
 }
 
-// Convert returns f of each value.
+// Convert applies f to each value.
 func Convert[S, T any](in []S, f func(S) T) []T {
 	out := make([]T, len(in))
 	for i, v := range in {

@@ -117,7 +117,7 @@ func floatOf(n decimal128.Num, scale int32) float64 {
 	return f
 }
 
-// DecimalType returns a decimal type. The precision is limited to between 1 and MaxDigits.
+// DecimalType returns a decimal type, with the precision clamped to [1, MaxDigits].
 func DecimalType(precision, scale int32) *arrow.Decimal128Type {
 	return &arrow.Decimal128Type{Precision: max(1, min(precision, MaxDigits)), Scale: scale}
 }

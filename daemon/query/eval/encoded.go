@@ -15,8 +15,7 @@ import (
 // Stored columns are decoded as late as possible: only for the rows that passed the filter,
 // and each value of a dictionary only once.
 
-// MaskRows returns the rows whose bits are set in masks. There are n of them. The memory comes
-// from arena.
+// MaskRows returns the row numbers of the n bits set in masks. The result is allocated from arena.
 func MaskRows(masks []kern.Mask, n int, arena *Arena) []int32 {
 	if n <= fewRows {
 		return maskRowsOneByOne(masks, n)
@@ -44,8 +43,7 @@ func maskRowsOneByOne(masks []kern.Mask, n int) []int32 {
 	return out
 }
 
-// vectorsOf returns masks with a bit set in each vector that has one of the rows. Nil rows are
-// all n.
+// vectorsOf returns masks with a bit set in each vector that contains one of the rows. A nil rows slice means all n rows.
 func vectorsOf(rows []int32, n int) []kern.Mask {
 	masks := make([]kern.Mask, kern.MasksFor(n))
 	if rows == nil {
@@ -59,10 +57,10 @@ func vectorsOf(rows []int32, n int) []kern.Mask {
 	return masks
 }
 
-// fewRows is the number of rows up to which single values are read, not whole vectors.
+// fewRows is the largest row count for which values are read individually instead of by vector.
 const fewRows = 256
 
-// ReadInts returns the values of the given rows. Nil rows are all.
+// ReadInts returns the values of the given rows, or of all rows if rows is nil.
 func ReadInts(x *codec.Ints, rows []int32) []int64 {
 	if rows != nil && len(rows) <= fewRows {
 		out := make([]int64, len(rows))
@@ -87,10 +85,10 @@ func ReadInts(x *codec.Ints, rows []int32) []int64 {
 	return Gather(*scratch, rows)
 }
 
-// readFloats returns the values of the given rows. Nil rows are all.
+// readFloats returns the values of the given rows, or of all rows if rows is nil.
 func readFloats(c *Column, rows []int32) []float64 {
 	x := c.Enc.Floats()
-	if rows != nil && len(rows)*kern.Vector < x.Len() { // not in each vector
+	if rows != nil && len(rows)*kern.Vector < x.Len() { // fewer than one row per vector
 		out := c.allocFloats(len(rows))
 		x.Gather(out, rows)
 		return out
@@ -121,7 +119,7 @@ func (c *Column) allocFloats(n int) []float64 {
 // intScratch holds memory for blocks of integers of which only some rows are needed.
 var intScratch = sync.Pool{New: func() any { return new([]int64) }}
 
-// vecOfColumn returns the values of a stored column in the given rows. Nil rows are all.
+// vecOfColumn decodes the given rows of a stored column, or all rows if rows is nil.
 func vecOfColumn(c *Column, rows []int32) *Vec {
 	n := c.Enc.Rows()
 	if rows != nil {
@@ -143,8 +141,7 @@ func vecOfColumn(c *Column, rows []int32) *Vec {
 	return v
 }
 
-// ValidRows returns which of the given rows of a column are not null, numbered from 0; nil if
-// none is null. Nil rows are all.
+// ValidRows returns the validity bitmap of the given rows, or of all rows if rows is nil. The result is nil if no row is null.
 func ValidRows(col *format.Column, rows []int32) Bits {
 	bitmap, nulls := col.Validity()
 	switch {
@@ -248,8 +245,7 @@ func (c *Column) dictionary() *Vec {
 	return v
 }
 
-// SharedValues returns the values with the given numbers in the dictionary of a segment. Nil
-// numbers are all.
+// SharedValues returns the given entries of a segment dictionary, or all entries if numbers is nil.
 func SharedValues(t arrow.DataType, d *codec.SharedTexts, numbers []uint32) *Vec {
 	if numbers == nil {
 		return &Vec{Typ: t, N: d.Len(), Strs: d.Texts()}

@@ -11,7 +11,7 @@ import (
 // (1) OR NULL".
 type inNode struct {
 	x    Node
-	keys [][]byte // of the list, for the indexes
+	keys [][]byte // index keys of the list values
 
 	ints  map[int64]struct{} // also the ranks of floats
 	uints map[uint64]struct{}

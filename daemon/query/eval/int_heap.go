@@ -11,8 +11,7 @@ type RowValue struct {
 	Row int32
 }
 
-// IntHeap keeps the n smallest values that were offered. The worst of them is Values[0]: the
-// largest, and of equal ones the one with the highest row.
+// IntHeap keeps the n smallest values offered. Values[0] is the worst: the largest value, with ties going to the highest row.
 type IntHeap struct{ Values []RowValue }
 
 func (r RowValue) before(o RowValue) bool { return r.V < o.V || r.V == o.V && r.Row < o.Row }
@@ -36,8 +35,7 @@ func (h *IntHeap) Pop() any {
 	return last
 }
 
-// Offer adds v if it is among the n best values so far. Of equal values, the one with the
-// lowest row is the best.
+// Offer adds v if it is among the n smallest values so far. In a tie, the lower row wins.
 func (h *IntHeap) Offer(v RowValue, n int) {
 	switch {
 	case len(h.Values) < n:

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// A key is a value as bytes that sort like the values. The format is that of index.AppendKey.
+// A key is an order-preserving byte encoding of a value, in the format of index.AppendKey.
 
 // appendKey appends the key of v at index i, which is not null.
 func appendKey(dst []byte, v *Vec, i int) []byte {
@@ -67,9 +67,8 @@ func VecOfKeys(t arrow.DataType, keys [][]byte) (*Vec, bool) {
 	return v, true
 }
 
-// PrefixOfKey returns the prefix of a key of type t: an integer of the same order. For texts
-// it is made of the first bytes, so that different texts may have equal prefixes. It reports
-// false if the key has the wrong length.
+// PrefixOfKey maps a key of type t to its prefix: an integer with the same order. A string's prefix is its leading bytes, so
+// different strings may have equal prefixes. It returns false if the key has the wrong length.
 func PrefixOfKey(t arrow.DataType, key []byte) (prefix int64, ok bool) {
 	if width := KeyWidth(t); width >= 0 && len(key) != width {
 		return 0, false
@@ -82,7 +81,7 @@ func PrefixOfKey(t arrow.DataType, key []byte) (prefix int64, ok bool) {
 	case PhysicalBool:
 		return int64(key[0]), true
 	}
-	return int64(binary.BigEndian.Uint64(key) ^ 1<<63), true // a float's is its rank
+	return int64(binary.BigEndian.Uint64(key) ^ 1<<63), true // for a float, this is its rank
 }
 
 // floatRankOfKey converts the key of a float to its rank. Both are the ordered bits of the

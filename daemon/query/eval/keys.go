@@ -43,9 +43,8 @@ func (s *slots) insert(hash uint64, n int) {
 	s.table[at] = uint32(n + 1)
 }
 
-// IntKeys numbers distinct int64 values from 0. If the values are close together, as ids often
-// are, the number is found in an array by value, without a hash. The zero value is an empty
-// table.
+// IntKeys numbers distinct int64 values from 0. Dense values, such as ids, are looked up in a directly indexed array instead of
+// a hash table. The zero value is an empty table.
 type IntKeys struct {
 	slots
 	Keys []int64 // by number
@@ -56,9 +55,9 @@ type IntKeys struct {
 
 const (
 	directSlotsPerKey = 16   // largest range of the values, divided by their number
-	minDirectKeys     = 1024 // below that, slots are used
+	minDirectKeys     = 1024 // smaller tables use slots
 
-	cachedSlots = 8 << 20 // up to so many, the range may be four times as large
+	cachedSlots = 8 << 20 // up to this array size, the range may be four times as large
 )
 
 func hashInt(v int64) uint64 {
@@ -90,7 +89,7 @@ func (t *IntKeys) Reserve(values []int64) {
 	}
 }
 
-// NumberAll sets out to the number of each value, and adds those that are new.
+// NumberAll sets out to the number of each value, adding new values.
 func (t *IntKeys) NumberAll(out []int32, values []int64) {
 	t.Reserve(values)
 	for i, v := range values {
@@ -162,7 +161,7 @@ func (t *IntKeys) search(v int64) (n int32, fresh bool) {
 	}
 }
 
-// Bytes returns the memory of the table.
+// Bytes returns the memory use of the table.
 func (t *IntKeys) Bytes() int64 {
 	return 4*int64(len(t.table)+len(t.direct)) + 8*int64(cap(t.Keys))
 }
@@ -172,7 +171,7 @@ func (t *IntKeys) Bytes() int64 {
 type TextKeys struct {
 	slots
 	Keys   []string // by number; the table owns their memory
-	hashes []uint32 // by number: the high half
+	hashes []uint32 // by number: the high 32 bits of the hash
 	chunk  []byte   // memory for the next keys
 	held   int64    // bytes of all chunks
 }
@@ -218,7 +217,7 @@ func (t *TextKeys) store(v string) string {
 	return ViewString(t.chunk[start:len(t.chunk):len(t.chunk)])
 }
 
-// Bytes returns the memory of the table.
+// Bytes returns the memory use of the table.
 func (t *TextKeys) Bytes() int64 {
 	return 4*int64(len(t.table)) + 16*int64(cap(t.Keys)) + 4*int64(cap(t.hashes)) + t.held
 }

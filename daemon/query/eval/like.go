@@ -34,7 +34,7 @@ func parsePattern(s string) (Pattern, error) {
 		case '\\':
 			i++
 			if i == len(s) {
-				return nil, fmt.Errorf("the pattern %q ends in the middle of an escape; write \\\\ for a backslash", s)
+				return nil, fmt.Errorf("the pattern %q ends with an escape character; write \\\\ for a backslash", s)
 			}
 			text.WriteByte(s[i])
 		case '%', '_':
@@ -81,8 +81,8 @@ func (p Pattern) matcher() func(string) bool {
 	return p.match
 }
 
-// match is the general case. Only the last % is tried again, because an earlier one could not
-// match more. So it takes at most |s|·|p| steps.
+// match is the general matcher. It backtracks only to the last %, because an earlier % could not match more, so it takes at
+// most |s|·|p| steps.
 func (p Pattern) match(s string) bool {
 	i := 0
 	retry := -1
@@ -113,7 +113,7 @@ func (p Pattern) match(s string) bool {
 	return true
 }
 
-// take removes what s matches from the start of text.
+// take removes the prefix of text that s matches.
 func (s PatternPart) take(text string) (rest string, ok bool) {
 	if s.Wild == 0 {
 		return strings.CutPrefix(text, s.Text)

@@ -95,7 +95,7 @@ func (p *domainValue) setText(lit *expr.Value, t arrow.DataType) error {
 	case lit.Kind == expr.String && isBlob(t):
 		blob, ok := parseBlob(text)
 		if !ok {
-			return fmt.Errorf("%s is not a value of type %s: write bytes that are no ASCII characters as \\x0A", lit, schema.TypeText(t))
+			return fmt.Errorf("%s is not a value of type %s: escape non-ASCII bytes, as in \\x0A", lit, schema.TypeText(t))
 		}
 		text = blob
 	case lit.Kind == expr.String:
@@ -118,7 +118,7 @@ func (p *domainValue) setFloat(lit *expr.Value, t arrow.DataType) error {
 	}
 	f, err := strconv.ParseFloat(strings.TrimSpace(lit.Text), 64)
 	if err != nil {
-		return fmt.Errorf("%s is not a number that a float64 holds", lit)
+		return fmt.Errorf("%s is not a valid float64", lit)
 	}
 	near := []float64{f}
 	roundTo(t, near)
@@ -237,7 +237,7 @@ func numberType(lit *expr.Value) (arrow.DataType, error) {
 
 // errLongNumber returns the error for a number that only a float could hold, rounded.
 func errLongNumber(text string) error {
-	return fault.Errorf(fault.InvalidArgument, "%.60s has more digits than the %d of a decimal", text, MaxDigits).
+	return fault.Errorf(fault.InvalidArgument, "%.60s exceeds the maximum decimal precision of %d digits", text, MaxDigits).
 		WithHint("write it with an exponent, such as 1.5e40, to mean a float64")
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Mem allocates the arrays of scans from the Go heap. Nobody needs to release them.
+// Mem allocates the arrays of scans from the Go heap, so they need no Release.
 var Mem = memory.NewGoAllocator()
 
 // TakeArray returns the given rows of a.

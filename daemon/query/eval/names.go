@@ -9,20 +9,19 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Resolver replaces the names of columns by the exact names in the schema. Then equal
-// expressions have equal text, however they were typed.
+// Resolver replaces column names with their exact spelling in the schema, so that equal expressions have equal text.
 type Resolver struct {
 	Table  string
 	Schema *schema.Schema
-	Alias  map[string]*expr.Expr // expressions of output columns by name in lower case; nil where they cannot be used
+	Alias  map[string]*expr.Expr // output expressions by lower-case name; nil in clauses that cannot use aliases
 
 	RowID bool // wire.RowID is a column
 
 	repeated int // see Repeat
 }
 
-// Repeat returns an output column that another clause uses by name or position. A few letters can
-// stand for thousands of terms, so it counts them, and fails if all of them together are too many.
+// Repeat returns the expression of an output column that another clause references by name or position. A short alias can
+// expand to thousands of terms, so Repeat counts the expanded terms and fails above a limit.
 func (n *Resolver) Repeat(e *expr.Expr) (*expr.Expr, error) {
 	expr.Walk(e, func(e *expr.Expr) bool {
 		n.repeated += 1 + len(e.Name)/bytesPerTerm
@@ -32,7 +31,7 @@ func (n *Resolver) Repeat(e *expr.Expr) (*expr.Expr, error) {
 		return n.repeated <= expr.MaxNodes
 	})
 	if n.repeated > expr.MaxNodes {
-		return nil, fault.Errorf(fault.LimitExceeded, "output columns that other clauses name have more than %d terms in all", expr.MaxNodes).WithHint("split the query")
+		return nil, fault.Errorf(fault.LimitExceeded, "references to output columns expand to more than %d terms", expr.MaxNodes).WithHint("split the query")
 	}
 	return e, nil
 }
@@ -83,5 +82,5 @@ func (n *Resolver) column(e *expr.Expr) (*expr.Expr, error) {
 		return nil, err.WithHint("tarn table describe %s", n.Table)
 	}
 	return nil, err.
-		WithHint("tarn table describe %s; if a text is meant, write it in single quotes: %s", n.Table, expr.Str(e.Name))
+		WithHint("tarn table describe %s; for a string literal, use single quotes: %s", n.Table, expr.Str(e.Name))
 }

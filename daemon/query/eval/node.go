@@ -14,10 +14,9 @@ type Node interface {
 	// Typ returns the type of the values.
 	Typ() arrow.DataType
 
-	// Eval returns the values of the rows of b. A value that cannot be computed, as
-	// in an overflow or a failed cast, is only an error in the rows of live; nil means
-	// all rows. So "x = 0 OR 1 / x > 2" evaluates the right side without an error for
-	// the rows in which the left side has decided.
+	// Eval computes the values for the rows of b. A failed computation, such as an overflow or an invalid cast, is an error
+	// only for rows in live; nil means all rows. Thus "x = 0 OR 1 / x > 2" raises no error for rows in which the left side is
+	// true.
 	Eval(b *Batch, live Bits) (*Vec, error)
 }
 
@@ -29,8 +28,7 @@ type Batch struct {
 	Rows []int32 // numbers in the block, for stored columns; nil: all rows of the block
 }
 
-// Column is one column of a batch: as it is stored, as an Arrow array or as a Vec. It may have
-// several of these.
+// Column is one column of a batch, in one or more representations: encoded, Arrow array, or Vec.
 type Column struct {
 	Enc *format.Column // stored; has all rows of the block
 	Typ arrow.DataType // type of Enc in the table
@@ -40,7 +38,7 @@ type Column struct {
 
 	codes    *codec.Ints // see CodesOf
 	Distinct int         // number of codes, after CodesOf
-	values   *Vec        // of the codes, see DictionaryOf
+	values   *Vec        // dictionary values, see DictionaryOf
 
 	Shared  *codec.SharedTexts // dictionary of the whole segment, after CodesOf; nil: none
 	Numbers []uint32           // in Shared, by code; nil: the codes are the numbers
@@ -135,7 +133,7 @@ func (c *ColNode) Typ() arrow.DataType { return c.T }
 // Eval implements Node.
 func (c *ColNode) Eval(b *Batch, _ Bits) (*Vec, error) { return b.vec(c.Slot), nil }
 
-// pred is for a boolean column as a condition: the value is true.
+// pred returns the index predicate "column = true", for a boolean column used as a condition.
 func (c *ColNode) pred() *index.Pred { return c.leaf(index.Eq, []byte{1}) }
 
 func (c *ColNode) leaf(op index.PredOp, keys ...[]byte) *index.Pred {

@@ -51,7 +51,7 @@ func Operands(n Node) []Node {
 	panic(fmt.Sprintf("BUG: Operands does not know %T", n))
 }
 
-// MayFail reports whether an expression is an error for some values. The node may be nil.
+// MayFail reports whether evaluating an expression can raise an error. The node may be nil.
 func MayFail(n Node) bool {
 	switch n.(type) {
 	case nil:

@@ -46,7 +46,7 @@ func (b *Binder) bindHasToken(e *expr.Expr) (Node, error) {
 // tokenHint suggests a condition for a text that is not one word.
 func tokenHint(x *expr.Expr, tokens []string) string {
 	if len(tokens) == 0 {
-		return "a word is made of letters, marks and digits; LIKE finds any text"
+		return "a word consists of letters, combining marks and digits; use LIKE to search for arbitrary text"
 	}
 	all := make([]string, len(tokens))
 	for i, t := range tokens {

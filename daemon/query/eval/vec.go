@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Physical is a physical type: the form in which values are computed. The many types of
-// columns have seven of them, so that each operation is written seven times at most.
+// Physical is the representation in which values are computed. All column types map to seven physical types, so each operation
+// has at most seven implementations.
 type Physical uint8
 
 // The physical types.
@@ -44,10 +44,9 @@ func PhysicalOf(t arrow.DataType) Physical {
 	return PhysicalInt
 }
 
-// Vec has the values of one expression over N rows. The slice of its physical type has a value
-// for each row, or a single value if One is set: a constant. Values of null rows are
-// arbitrary, but false in Bools. A Vec is immutable once another function has it, and its
-// slices may share memory with an Arrow array.
+// Vec holds the values of one expression for N rows. The slice of its physical type has one value per row, or a single constant
+// if One is set. Values of null rows are arbitrary, but false in Bools. A Vec is immutable once shared, and its slices may
+// share memory with an Arrow array.
 type Vec struct {
 	Typ   arrow.DataType
 	N     int
@@ -354,7 +353,7 @@ func (v *Vec) Expand() *Vec {
 	return v.Pick(make([]int32, v.N))
 }
 
-// Take returns the given rows of v. A constant stays one.
+// Take returns the given rows of v. A constant remains a constant.
 func (v *Vec) Take(rows []int32) *Vec {
 	if v.One {
 		c := *v

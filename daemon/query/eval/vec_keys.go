@@ -1,8 +1,7 @@
 package eval
 
-// VecKeys numbers the distinct values of a column from 0, in the order of their first rows. Null
-// is a value like any other. The zero value is an empty table. All columns that it gets must have
-// the same type.
+// VecKeys numbers the distinct values of a column from 0, in order of first appearance. Null is an ordinary value. The zero
+// value is an empty table. All input vectors must have the same type.
 type VecKeys struct {
 	ints  IntKeys
 	texts TextKeys // of texts, and of the sort keys of other types
@@ -30,8 +29,7 @@ func (t *VecKeys) Number(out []int32, v *Vec, fresh func(row int)) {
 	}
 }
 
-// numberValues is Number for values, of which those outside of valid are null. Consecutive rows
-// with the same value need no lookup.
+// numberValues implements Number for one physical type. Rows not in valid are null. Consecutive equal values need no lookup.
 func numberValues[K comparable](t *VecKeys, out []int32, number func(K) (int32, bool), values []K, valid Bits, fresh func(int)) {
 	last := int32(-1)
 	for i, v := range values {
@@ -82,7 +80,7 @@ func sortKeys(v *Vec, n int) []string {
 	return out
 }
 
-// Text returns the text with a number, which is not that of null. The table owns its memory.
+// Text returns the string with the given number, which must not be the number of null. The table owns its memory.
 func (t *VecKeys) Text(number int32) string {
 	if t.null > 0 && number >= t.null {
 		number--
@@ -90,5 +88,5 @@ func (t *VecKeys) Text(number int32) string {
 	return t.texts.Keys[number]
 }
 
-// Bytes returns the memory of the table.
+// Bytes returns the memory use of the table.
 func (t *VecKeys) Bytes() int64 { return t.ints.Bytes() + t.texts.Bytes() }

@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Sized is a result that knows its memory in bytes.
+// Sized is a result that reports its memory use in bytes.
 type Sized interface{ Size() int64 }
 
 // job is a task that has started.
@@ -34,13 +34,13 @@ type job[T, R any] struct {
 // first error in the order of tasks, when the consumer stops, or with ctx. Then all goroutines
 // have ended.
 type Workers[T any, R Sized] struct {
-	HeldBytes int64        // of finished results that may wait
+	HeldBytes int64        // limit on buffered results
 	TaskBytes int64        // memory of a task while it runs
 	Budget    *quota.Query // also counts the memory of finished results
 	Work      func(ctx context.Context, task T) (R, error)
 
 	pulling sync.Mutex  // locked while a task is taken; locked before mu
-	isIdle  func() bool // idle; made once, because each use of a method as a value allocates
+	isIdle  func() bool // p.idle, bound once because a method value allocates
 	next    func() (T, error, bool)
 	peeked  *pulled[T] // a task that was taken early, see pull
 
@@ -178,7 +178,7 @@ func (p *Workers[T, R]) release(ctx context.Context, j *job[T, R], bytes int64, 
 	}
 }
 
-// startHelpers starts goroutines until there are so many.
+// startHelpers starts goroutines until the given number is running.
 func (p *Workers[T, R]) startHelpers(ctx context.Context, helpers int) {
 	for ; p.helpers < helpers; p.helpers++ {
 		p.group.Go(func() {
@@ -234,9 +234,8 @@ func (p *Workers[T, R]) begin(ctx context.Context, consumer bool) {
 	p.finish(j, err)
 }
 
-// pull adds the next task to the queue. It returns nil if there is none, or if another worker
-// was faster. With the first task, the consumer also takes the second one: only if there is
-// one does it start other workers, because waking a thread takes as long as a lookup by key.
+// pull adds the next task to the queue. It returns nil if there is none, or if another worker was faster. The consumer peeks at
+// the second task and starts other workers only if it exists, because waking a thread takes as long as a point lookup.
 func (p *Workers[T, R]) pull(ctx context.Context, consumer bool) *job[T, R] {
 	p.pulling.Lock()
 	defer p.pulling.Unlock()
@@ -293,7 +292,7 @@ func (p *Workers[T, R]) take() (t pulled[T]) {
 	return t
 }
 
-// append adds a job to the queue. A nil job, or one that is an error, is the last.
+// append adds a job to the queue. A nil or failed job ends the queue.
 func (p *Workers[T, R]) append(j *job[T, R]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -322,11 +321,11 @@ func (p *Workers[T, R]) finish(j *job[T, R], err error) {
 	}
 }
 
-// Guarded calls run and converts a panic to an error. So a bug fails one query, not the node.
+// Guarded calls run and converts a panic to an error, so that a bug fails one query instead of the node.
 func Guarded(run func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = fault.Errorf(fault.Internal, "the scan met a bug of its own: %v\n%s", v, debug.Stack())
+			err = fault.Errorf(fault.Internal, "internal error (panic) in the scan: %v\n%s", v, debug.Stack())
 		}
 	}()
 	return run()

@@ -105,9 +105,9 @@ func TestWorkersFewTasks(t *testing.T) {
 		"none, too late": {tasks: counting(0), work: slowFirst, says: "deadline"},
 		"one, too late":  {tasks: counting(1), work: slowFirst, end: time.Second, says: "deadline"},
 		"work fails":     {tasks: counting(1), work: func(context.Context, int) (weight, error) { return 0, broken }, end: time.Hour, says: "broken"},
-		"work panics":    {tasks: counting(1), work: func(context.Context, int) (weight, error) { panic("odd") }, end: time.Hour, says: "bug of its own: odd"},
+		"work panics":    {tasks: counting(1), work: func(context.Context, int) (weight, error) { panic("odd") }, end: time.Hour, says: "in the scan: odd"},
 		"tasks fail":     {tasks: func(yield func(int, error) bool) { yield(0, broken) }, work: slowFirst, end: time.Hour, says: "broken"},
-		"tasks panic":    {tasks: func(func(int, error) bool) { panic("odd") }, work: slowFirst, end: time.Hour, says: "bug of its own: odd"},
+		"tasks panic":    {tasks: func(func(int, error) bool) { panic("odd") }, work: slowFirst, end: time.Hour, says: "in the scan: odd"},
 		"second fails":   {tasks: func(yield func(int, error) bool) { _ = yield(0, nil) && yield(0, broken) }, work: slowFirst, end: time.Hour, want: 1, says: "broken"},
 	}
 	for name, test := range tests {

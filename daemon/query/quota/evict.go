@@ -6,11 +6,11 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// pauseTime is how long a client may take for a message before its query counts as paused.
+// pauseTime is how long a send may block before the query counts as paused.
 const pauseTime = time.Second
 
-// makeRoom evicts other queries until bytes more fit for q. It reports false if that is not
-// possible. Evicted queries release their memory soon after. The caller has the lock.
+// makeRoom evicts other queries until q can take the given bytes. It returns false if that is impossible. Evicted queries
+// release their memory asynchronously. The caller holds the lock.
 func (p *Pool) makeRoom(q *Query, bytes int64) bool {
 	missing := bytes - p.free(q)
 	for other := range p.queries {
@@ -32,8 +32,8 @@ func (p *Pool) makeRoom(q *Query, bytes int64) bool {
 	return true
 }
 
-// victim returns the query that q may evict: the largest one whose client does not read, else
-// the largest one of a user with more than a fair share. It is nil if there is none.
+// victim returns the query that q may evict, or nil: the largest paused query, otherwise the largest query of a user who
+// exceeds a fair share.
 func (p *Pool) victim(q *Query, bytes int64) (victim *Query) {
 	share := p.limit / int64(len(p.users))
 	fair := q.user.bytes+bytes <= share
@@ -52,7 +52,7 @@ func (p *Pool) victim(q *Query, bytes int64) (victim *Query) {
 	return victim
 }
 
-// paused reports whether the client takes no results.
+// paused reports whether the client has stopped reading results.
 func (q *Query) paused(now time.Time) bool {
 	since := q.sending.Load()
 	return since != 0 && now.UnixNano()-since > int64(pauseTime)
@@ -60,9 +60,9 @@ func (q *Query) paused(now time.Time) bool {
 
 func (q *Query) evictError() error {
 	if q.paused(time.Now()) {
-		return fault.Errorf(fault.LimitExceeded, "the client did not read the result, and other queries needed the %s of memory that it held", SizeText(q.bytes)).
+		return fault.Errorf(fault.LimitExceeded, "query evicted: the client did not read the result, and other queries needed its %s of memory", SizeText(q.bytes)).
 			WithHint("read results without pauses, or write them to a file first")
 	}
-	return fault.Errorf(fault.LimitExceeded, "other users needed their share of the memory for queries, and this query held %s", SizeText(q.bytes)).
+	return fault.Errorf(fault.LimitExceeded, "query evicted: it held %s, and other users needed their share of query memory", SizeText(q.bytes)).
 		WithHint("retry when fewer queries are running, narrow the filter, or raise the memory limit of the node")
 }

@@ -4,12 +4,11 @@
 //	query := pool.Open(ctx, quota.Config{User: "ann", Limit: 170 << 20})
 //	defer query.Close()
 //
-// the query calls Take before it allocates memory for longer than one block, and Enter before
-// it works on a block.
+// the query calls Take before it allocates memory for longer than one block, and Enter before it works on a block.
 //
-//	queue.go  who gets the next free worker: fair shares by user, and a reserve for small queries
-//	query.go  what one query has
-//	evict.go  which query ends if the memory is not enough for all
+//	queue.go  worker scheduling: fair shares by user, and a reserve for small queries
+//	query.go  memory and worker accounting for one query
+//	evict.go  eviction of queries when memory runs out
 //
 // Decision 0122 has the reasons.
 package quota
@@ -23,40 +22,40 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Pool has the workers and the memory that all queries of a node share. The memory of all
-// queries is limited to the pool, plus TaskBytes for each worker. It is safe for concurrent use.
+// Pool holds the workers and the memory that all queries of a node share. Total query memory is bounded by the pool's limit
+// plus TaskBytes per worker. It is safe for concurrent use.
 type Pool struct {
 	limit     int64
 	taskBytes int64
-	cache     Lender // is smaller by the memory in use; may be nil
+	cache     Lender // shrinks by the memory in use; may be nil
 	suspects  *Pool  // see Suspects
 	alone     chan struct{}
 
 	mu      sync.Mutex
 	used    int64
-	small   int64         // the part of used that small queries have
-	freed   chan struct{} // closed when memory is released; nil: nobody waits
+	small   int64         // bytes of used that belong to small queries
+	freed   chan struct{} // closed when memory is released; nil without waiters
 	workers queue
 	queries map[*Query]bool
 	users   map[string]*user
 }
 
-// user is what the queries of a user have together.
+// user totals one user's queries and memory.
 type user struct {
 	queries int
 	bytes   int64
 }
 
-// Lender is a cache that shrinks while others use its memory.
+// Lender is a cache that shrinks while queries borrow its memory.
 type Lender interface{ Lend(bytes int64) }
 
-// Limits of the memory that a worker may use for a block without counting it.
+// Bounds on the unaccounted memory that a worker may use for a block.
 const (
 	minTaskBytes = 32 << 20
 	maxTaskBytes = 64 << 20
 )
 
-// Parts of the limit that some queries have beyond it, so that the others cannot use them up.
+// Reserves in addition to the limit, as divisors of it. Ordinary queries cannot use them.
 const (
 	smallPart   = 16 // for small queries
 	suspectPart = 8  // for suspects
@@ -79,23 +78,21 @@ func newPool(limit int64, workers int) *Pool {
 	return &Pool{limit: limit, alone: make(chan struct{}, 1), workers: queue{workers: workers, reserved: (workers + 3) / 4}, queries: map[*Query]bool{}, users: map[string]*user{}}
 }
 
-// BorrowFrom takes the memory of queries out of a cache, which shrinks meanwhile. Call it
-// before the first query.
+// BorrowFrom makes the cache shrink by the memory that queries use. Call it before the first query.
 func (p *Pool) BorrowFrom(c Lender) {
 	p.cache = c
 	p.suspects.cache = c
 }
 
-// Suspects returns the small part of the pool for suspects: queries whose node has ended
-// before. Call Alone first.
+// Suspects returns the small, separate pool for suspects: queries that may have crashed a node. Call Alone first.
 func (p *Pool) Suspects() *Pool { return p.suspects }
 
-// maxTurn is how long a suspect runs alone. What ends a node does so soon, and a client may read
-// its result for hours.
+// maxTurn limits how long a suspect runs exclusively. A query that crashes a node does so early, whereas a client may read its
+// result for hours.
 const maxTurn = 10 * time.Second
 
-// Alone waits until the turn of another suspect is over: when it has ended, or after maxTurn. The
-// caller must call leave.
+// Alone waits for the exclusive turn among suspects. A turn lasts until leave is called, which the caller must do, or for
+// maxTurn.
 func (p *Pool) Alone(ctx context.Context) (leave func(), err error) {
 	select {
 	case p.alone <- struct{}{}:
@@ -107,10 +104,10 @@ func (p *Pool) Alone(ctx context.Context) (leave func(), err error) {
 	return leave, nil
 }
 
-// TaskBytes is the memory that a worker may use for a block without counting it.
+// TaskBytes returns the unaccounted memory that a worker may use for a block.
 func (p *Pool) TaskBytes() int64 { return p.taskBytes }
 
-// Limit is the memory for all queries in bytes.
+// Limit returns the memory limit for all queries, in bytes.
 func (p *Pool) Limit() int64 { return p.limit }
 
 // Held returns the bytes in use.
@@ -120,8 +117,7 @@ func (p *Pool) Held() int64 {
 	return p.used
 }
 
-// free returns how much memory q may still take. It is negative if the pool is full. The caller
-// has the lock.
+// free returns how much memory q may still take. It is negative if the pool is full. The caller holds the lock.
 func (p *Pool) free(q *Query) int64 {
 	free := p.limit - p.used
 	if q.cfg.Small {
@@ -130,9 +126,8 @@ func (p *Pool) free(q *Query) int64 {
 	return free
 }
 
-// mayStart reports whether there is memory for a task of q. While memory is short, a query whose
-// client does not read starts none, so that it does not take what others were evicted for. The
-// caller has the lock.
+// mayStart reports whether there is memory for a task of q. Under memory pressure, a paused query starts no tasks, so that it
+// does not take the memory freed by evictions. The caller holds the lock.
 func (p *Pool) mayStart(q *Query) bool {
 	if p.used > p.limit/2 && q.paused(time.Now()) {
 		return false
@@ -140,7 +135,7 @@ func (p *Pool) mayStart(q *Query) bool {
 	return p.free(q) >= 0
 }
 
-// add counts bytes, which may be negative. The caller has the lock.
+// add charges bytes, which may be negative, to q. The caller holds the lock.
 func (p *Pool) add(q *Query, bytes int64) {
 	p.used += bytes
 	q.bytes += bytes
@@ -154,14 +149,14 @@ func (p *Pool) add(q *Query, bytes int64) {
 	}
 }
 
-// lend tells the cache how much memory queries use.
+// lend reports query memory use to the cache.
 func (p *Pool) lend(bytes int64) {
 	if p.cache != nil && bytes != 0 {
 		p.cache.Lend(bytes)
 	}
 }
 
-// whenFreed returns a channel that is closed when memory is released. The caller has the lock.
+// whenFreed returns a channel that is closed when memory is released. The caller holds the lock.
 func (p *Pool) whenFreed() <-chan struct{} {
 	if p.freed == nil {
 		p.freed = make(chan struct{})
@@ -170,14 +165,14 @@ func (p *Pool) whenFreed() <-chan struct{} {
 }
 
 func (p *Pool) errFull() error {
-	return fault.Errorf(fault.LimitExceeded, "other queries use the %s of memory that the node has for queries, and released none for %v", SizeText(p.limit), maxIdleWait).
+	return fault.Errorf(fault.LimitExceeded, "out of query memory: other queries use all of the node's %s, and released none for %v", SizeText(p.limit), maxIdleWait).
 		WithHint("retry when fewer queries are running or their clients have read the results, or raise the memory limit of the node")
 }
 
-// maxIdleWait is how long a query waits for memory of other queries if they release none.
+// maxIdleWait is how long a query waits for memory while other queries release none.
 const maxIdleWait = 10 * time.Second
 
-// SizeText returns a number of bytes for messages.
+// SizeText formats a byte count for messages.
 func SizeText(n int64) string {
 	if n >= 1<<20 {
 		return fmt.Sprintf("%d MiB", n>>20)

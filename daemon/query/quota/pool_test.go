@@ -27,7 +27,7 @@ func TestTakeWithinLimits(t *testing.T) {
 	pool := NewPool(1000, 1)
 	a := pool.Open(t.Context(), Config{Limit: 800})
 	b := pool.Open(t.Context(), Config{Limit: 800})
-	if err := a.Take(801, "groups"); !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), "its limit of 800 bytes") {
+	if err := a.Take(801, "groups"); !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), "its memory limit of 800 bytes") {
 		t.Errorf("more than its own limit: %v; want LIMIT_EXCEEDED", err)
 	}
 	if err := a.Take(700, "groups"); err != nil {

@@ -10,16 +10,16 @@ import (
 
 // Config describes a query.
 type Config struct {
-	User  string // who shares workers and memory with the other users; may be empty
-	Limit int64  // for Take, in bytes
-	Small bool   // reads little: it does not wait for queries that read much
+	User  string // identity for fair sharing of workers and memory; may be empty
+	Limit int64  // memory limit for Take, in bytes
+	Small bool   // the query reads little, and does not queue behind large queries
 
-	// Evict ends the query, and with it its call, because others need its memory. It
-	// must not block. Nil: the query is never evicted.
+	// Evict cancels the query and its RPC when other queries need its memory. It must not block. If nil, the query is never
+	// evicted.
 	Evict func(reason error)
 }
 
-// Query is the part of a pool that one query has. It is safe for concurrent use.
+// Query tracks one query's use of a pool. It is safe for concurrent use.
 type Query struct {
 	pool *Pool
 	cfg  Config
@@ -31,11 +31,11 @@ type Query struct {
 
 	// Guarded by the lock of the pool.
 	bytes   int64 // all memory
-	taken   int64 // by Take
+	taken   int64 // bytes reserved by Take
 	evicted bool
 }
 
-// Open returns a query without memory. It ends with ctx. The caller must call Close.
+// Open registers a query, which is canceled with ctx. The caller must call Close.
 func (p *Pool) Open(ctx context.Context, cfg Config) *Query {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -50,7 +50,7 @@ func (p *Pool) Open(ctx context.Context, cfg Config) *Query {
 	return q
 }
 
-// Close releases all memory. No task may run.
+// Close releases all memory of the query. All tasks must have finished.
 func (q *Query) Close() {
 	p := q.pool
 	p.mu.Lock()
@@ -71,9 +71,8 @@ func (q *Query) Workers() int { return q.pool.workers.workers }
 // Err returns an error if the query was canceled.
 func (q *Query) Err() error { return q.ctx.Err() }
 
-// Canceled returns a function for a long loop, which reports whether the query was canceled. It
-// may be late by some thousand calls, because a look at the context takes longer than a
-// comparison.
+// Canceled returns a cheap cancellation check for tight loops. It polls the context only every few thousand calls, because that
+// costs more than a comparison.
 func (q *Query) Canceled() func() bool {
 	calls := 0
 	canceled := false
@@ -86,8 +85,8 @@ func (q *Query) Canceled() func() bool {
 	}
 }
 
-// Hold counts memory that the query has already, or releases it if bytes is negative. It
-// cannot fail, but no task starts while the pool is full.
+// Hold accounts for memory that is already allocated, or releases it if bytes is negative. It cannot fail, but no task starts
+// while the pool is full.
 func (q *Query) Hold(bytes int64) {
 	q.pool.lend(bytes)
 	q.pool.mu.Lock()
@@ -95,16 +94,15 @@ func (q *Query) Hold(bytes int64) {
 	q.pool.add(q, bytes)
 }
 
-// Borrow takes memory for a running task out of the cache, or returns it if bytes is negative. It does not count for the
-// limits.
+// Borrow shrinks the cache by the memory of a running task, or returns the memory if bytes is negative. It does not count
+// toward the limits.
 func (q *Query) Borrow(bytes int64) { q.pool.lend(bytes) }
 
 // Crowded reports whether queries use more than half of the memory.
 func (q *Query) Crowded() bool { return q.pool.Held() > q.pool.limit/2 }
 
-// Take counts memory before it is allocated, or releases it if bytes is negative. It returns an
-// error if the query exceeds its limit, or all queries exceed theirs. what names the clause for
-// the error.
+// Take reserves memory before it is allocated, or releases it if bytes is negative. It returns an error if the query's limit or
+// the pool's limit would be exceeded. what names the SQL clause for the error message.
 func (q *Query) Take(bytes int64, what string) error {
 	for {
 		freed, err := q.tryTake(bytes, what)
@@ -121,8 +119,7 @@ func (q *Query) Take(bytes int64, what string) error {
 	}
 }
 
-// tryTake is Take without waiting. If other queries are ending to free the memory, it returns a
-// channel to wait for.
+// tryTake is a non-blocking Take. If evicted queries are about to free the memory, it returns a channel to wait on.
 func (q *Query) tryTake(bytes int64, what string) (freed <-chan struct{}, err error) {
 	p := q.pool
 	p.mu.Lock()
@@ -137,30 +134,28 @@ func (q *Query) tryTake(bytes int64, what string) (freed <-chan struct{}, err er
 		return nil, nil
 	case p.makeRoom(q, bytes):
 		return p.whenFreed(), nil
-	case 2*(q.taken+bytes) > p.limit: // alone, it would come close to the limit
+	case 2*(q.taken+bytes) > p.limit: // this query alone would approach the limit
 		return nil, q.errLimit(what)
 	}
-	return nil, fault.Errorf(fault.LimitExceeded, "the running queries need more than the %s of memory that the node has for queries; this one uses %s for %s",
+	return nil, fault.Errorf(fault.LimitExceeded, "out of query memory: the running queries need more than the node's %s; this query uses %s for %s",
 		SizeText(p.limit), SizeText(q.taken+bytes), what).
 		WithHint("retry when fewer queries are running, or raise the memory limit of the node")
 }
 
 func (q *Query) errLimit(what string) error {
-	return fault.Errorf(fault.LimitExceeded, "the query needs more than its limit of %s of memory, for %s", SizeText(q.cfg.Limit), what).
+	return fault.Errorf(fault.LimitExceeded, "the query exceeds its memory limit of %s in %s", SizeText(q.cfg.Limit), what).
 		WithHint("narrow the filter, group by fewer values, or add a LIMIT to an ORDER BY; or raise the memory limit of the node")
 }
 
-// Send passes a result on. A query whose client does not read stays here, and is the first to
-// be evicted.
+// Send calls a function that sends one result. A query that blocks here, because its client does not read, is evicted first.
 func (q *Query) Send(one func() bool) bool {
 	q.sending.Store(time.Now().UnixNano())
 	defer q.sending.Store(0)
 	return one()
 }
 
-// Enter waits for a worker and for free memory. The caller must call Leave. It returns an error
-// if no memory is released for a long time while the query is idle, because then the query
-// itself has none to release.
+// Enter waits for a worker and for free memory. The caller must call Leave. Enter fails if no memory is released for a long
+// time while the query is idle, because an idle query cannot free any memory itself.
 func (q *Query) Enter(ctx context.Context, idle func() bool) error {
 	for {
 		if err := q.waitForMemory(ctx, idle); err != nil {
@@ -184,7 +179,7 @@ func (q *Query) TryEnter() bool {
 	return p.mayStart(q) && p.workers.tryStart(q.flow)
 }
 
-// Leave returns a worker after so much work.
+// Leave returns a worker to the pool, and charges the elapsed time to the user.
 func (q *Query) Leave(took time.Duration) {
 	q.pool.mu.Lock()
 	defer q.pool.mu.Unlock()
@@ -197,7 +192,7 @@ func (q *Query) hasMemory() bool {
 	return q.pool.mayStart(q)
 }
 
-// evictAfter is how long a query waits for memory before it evicts others.
+// evictAfter is how long a query waits for memory before it evicts other queries.
 const evictAfter = time.Second
 
 func (q *Query) waitForMemory(ctx context.Context, idle func() bool) error {

@@ -5,43 +5,42 @@ import (
 	"time"
 )
 
-// queue decides which task gets the next free worker. It is a fair queue of flows: of those
-// that wait, the flow that has had the least time is first. For
+// queue assigns free workers to tasks by fair queuing: the waiting flow that has used the least worker time goes first. For
 //
-//	flow   has had  waiting
+//	flow   used     waiting
 //	ann    900 ms   a1 a2 a3
 //	bob     40 ms   b1
 //
-// the order is b1, a1, a2, a3. A flow that comes back after a pause starts at the time of the
-// flow that was served last. So nobody saves time up, and nobody waits for those who come later.
+// the order is b1, a1, a2, a3. A flow that resumes after a pause starts at the virtual time of the flow served last, so idle
+// flows accumulate no credit and cannot starve waiting flows.
 //
-// A queue is plain data. Its owner has the lock.
+// A queue is not synchronized; the pool's lock guards it.
 type queue struct {
 	workers  int // for all tasks
-	reserved int // additional ones, for small queries only
+	reserved int // additional workers, for small queries only
 
-	running int // tasks
-	large   int // those that are not of small queries
+	running int // running tasks
+	large   int // running tasks of large queries
 	flows   []*flow
-	now     time.Duration // time of the flow that was served last
+	now     time.Duration // virtual time: worker time of the flow served last
 	free    []*waiter     // for reuse; their channels are empty
 }
 
-// flow is the tasks of a user: those of small queries, or the others.
+// flow holds one user's tasks. Small and large queries have separate flows.
 type flow struct {
 	user    string
 	small   bool
-	queries int // that are open
+	queries int // open queries
 
-	had     time.Duration // time of workers
+	had     time.Duration // worker time used
 	running int
 	waiting []*waiter
 }
 
-// waiter is a task that waits for a worker. ready gets an element when it has one.
+// waiter is a task that waits for a worker. ready is signaled when a worker is assigned.
 type waiter struct{ ready chan struct{} }
 
-// guessedTime is the time that a running task counts for, until the real time is known.
+// guessedTime is the provisional charge for a running task, until its real duration is known.
 const guessedTime = 10 * time.Millisecond
 
 // open returns the flow of a new query.
@@ -69,8 +68,8 @@ func (q *queue) hasWorker(f *flow) bool {
 	return q.running < q.workers+q.reserved && (f.small || q.large < q.workers)
 }
 
-// tryStart starts a task of f if a worker is free. Nobody waits for such a worker, because end
-// gives it to those who wait.
+// tryStart starts a task of f if a worker is free. This never overtakes a waiting task, because end hands workers to waiters
+// first.
 func (q *queue) tryStart(f *flow) bool {
 	if !q.hasWorker(f) {
 		return false
@@ -80,7 +79,7 @@ func (q *queue) tryStart(f *flow) bool {
 	return true
 }
 
-// arrive is called before each new task of f.
+// arrive must be called before each new task of f. It advances an idle flow to the current virtual time.
 func (q *queue) arrive(f *flow) {
 	if f.running == 0 && len(f.waiting) == 0 {
 		f.had = max(f.had, q.now)
@@ -97,7 +96,7 @@ func (q *queue) start(f *flow) {
 	}
 }
 
-// wait adds a task of f to those that wait.
+// wait enqueues a task of f.
 func (q *queue) wait(f *flow) *waiter {
 	q.arrive(f)
 	if len(q.free) == 0 {
@@ -110,7 +109,7 @@ func (q *queue) wait(f *flow) *waiter {
 	return w
 }
 
-// withdraw removes a task that waits. It reports false if the task has a worker already.
+// withdraw removes a waiting task. It returns false if the task already has a worker.
 func (q *queue) withdraw(f *flow, w *waiter) bool {
 	at := slices.Index(f.waiting, w)
 	if at < 0 {
@@ -120,7 +119,7 @@ func (q *queue) withdraw(f *flow, w *waiter) bool {
 	return true
 }
 
-// end ends a task of f, which took so long, and gives its worker to the next one.
+// end charges a finished task's duration to f, and hands its worker to the next task.
 func (q *queue) end(f *flow, took time.Duration) {
 	f.had += took - guessedTime
 	f.running--

@@ -9,35 +9,32 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// aggregate is the state of one aggregate function, such as sum(qty), for all groups. Rows
-// give their groups by number; nil groups mean that all rows are in group 0. Each block fills
-// its own state, and the states are merged in the order of the blocks. So a result does not
-// depend on the number of workers.
+// aggregate is the state of one aggregate function, such as sum(qty), for all groups. Each row has a group number; a nil groups
+// slice puts all rows in group 0. Each block fills its own state, and the states are merged in block order, so the result does
+// not depend on the number of workers.
 //
-// To add an aggregate function, implement this interface, return it from aggSpec.new, and give
-// its type in aggregateType. To run on several nodes, the state must also be a columnState or
-// a setState.
+// To add an aggregate function, implement this interface, return it from aggSpec.new, and give its type in aggregateType. To
+// run on several nodes, the state must also be a columnState or a setState.
 type aggregate interface {
-	grow(groups int)                        // to so many groups, if there are fewer
+	grow(groups int)                        // ensures at least this many groups
 	add(groups []int32, n int, v *eval.Vec) // adds n rows; v is nil for count(*)
 	merge(into []int32, from aggregate)     // adds group i of from to group into[i]; nil: to group 0
 	result() (*eval.Vec, error)             // one value for each group
-	Bytes() int64                           // of memory, about
+	Bytes() int64                           // approximate memory use
 }
 
-// Nodes exchange the state of an aggregate in one of two forms: as some columns with a row
-// for each group, or as a set of values with a row for each value.
+// Nodes exchange aggregate states in one of two forms: as columns with one row per group, or as a set with one row per value.
 type (
 	columnState interface {
 		aggregate
 		columns() []arrow.DataType
-		save(from, to int) ([]arrow.Array, error) // of groups from … to-1
+		save(from, to int) ([]arrow.Array, error) // exports the groups [from, to)
 		load(columns []arrow.Array)               // into an empty state, which may share their memory
 	}
 	setState interface {
 		aggregate
-		// members yields the values of groups from … to-1 with their groups, at most
-		// so many at a time. It reports false if yield did.
+		// members yields the values of the groups [from, to) with their group numbers, in batches of limited size. It returns
+		// false if yield does.
 		members(from, to, most int, yield func(groups []int32, v *eval.Vec) bool) bool
 	}
 )
@@ -63,7 +60,7 @@ func floatArray(values []float64) arrow.Array {
 type aggSpec struct {
 	op       expr.Op
 	distinct bool
-	arg      eval.Node // nil: *
+	arg      eval.Node // nil for count(*)
 	out      arrow.DataType
 	text     string
 }
@@ -87,7 +84,7 @@ func bindAggregate(e *expr.Expr, b *eval.Binder) (*aggSpec, error) {
 
 	s.out = aggregateType(e, s.arg.Typ())
 	if s.out == nil {
-		err := fault.Errorf(fault.InvalidArgument, "%s: %s does not take values of type %s", e, e.Op, schema.TypeText(s.arg.Typ()))
+		err := fault.Errorf(fault.InvalidArgument, "%s: %s does not accept arguments of type %s", e, e.Op, schema.TypeText(s.arg.Typ()))
 		if eval.Family(s.arg.Typ()) != "" {
 			err = err.WithHint("cast the argument, as in %s(CAST(x AS int64))", e.Op)
 		}
@@ -95,14 +92,13 @@ func bindAggregate(e *expr.Expr, b *eval.Binder) (*aggSpec, error) {
 	}
 
 	if e.Distinct && (e.Op == expr.Sum || e.Op == expr.Avg) {
-		return nil, fault.Errorf(fault.Unsupported, "%s: DISTINCT is supported in count only", e)
+		return nil, fault.Errorf(fault.Unsupported, "%s: DISTINCT is only supported in count", e)
 	}
 
 	return s, nil
 }
 
-// aggregateType returns the type of an aggregate over values of type t, or nil if it does not
-// take them.
+// aggregateType returns the result type of an aggregate over type t, or nil if the aggregate does not accept t.
 func aggregateType(e *expr.Expr, t arrow.DataType) arrow.DataType {
 	switch {
 	case e.Op == expr.Count && (!e.Distinct || index.Bounded(t)):
@@ -146,7 +142,7 @@ func (s *aggSpec) new() aggregate {
 	return &exactSum{arg: s.arg.Typ(), out: s.out, mean: s.op == expr.Avg, text: s.text}
 }
 
-// extend returns s with at least n values. New ones are zero.
+// extend pads s with zeros to a length of at least n.
 func extend[T any](s []T, n int) []T {
 	if n > len(s) {
 		s = append(s, make([]T, n-len(s))...)
@@ -173,8 +169,7 @@ func each(groups []int32, n int, v *eval.Vec, f func(group int32, i int)) {
 	}
 }
 
-// fromZone adds the rows of a block or segment by its zone maps. It reports whether these were
-// enough.
+// fromZone aggregates a block or segment from its zone maps alone, and reports whether that was possible.
 func (s *aggSpec) fromZone(a aggregate, rows int, zone zones) bool {
 	if s.arg == nil {
 		a.add(nil, rows, nil)

@@ -28,7 +28,7 @@ type keySet[T comparable] interface {
 	merge(keySet[T]) // adds the values of another set, copied
 	len() int
 	members() []T
-	Bytes() int64 // of memory
+	Bytes() int64 // memory use
 }
 
 // textSet is a set of strings.
@@ -95,7 +95,7 @@ func (d *distinct[T]) grow(n int) {
 	}
 }
 
-// setBytes is about the memory of an empty set.
+// setBytes is the approximate size of an empty set.
 const setBytes = 160
 
 func (d *distinct[T]) Bytes() int64 { return d.held + int64(len(d.sets))*setBytes }
@@ -189,9 +189,8 @@ func (a *aggSpec) codedValues(s *selection, ids []int32, groups int) ([]int32, *
 	return of, values.Take(picks)
 }
 
-// intSet is a set of integers. If the values are close together, it has one bit for each value
-// of the range; otherwise a hash table. Merging bits is fast, which matters if every block has
-// most of the values.
+// intSet is a set of integers: a bitmap if the values are dense, otherwise a hash table. Bitmaps merge quickly, which matters
+// if every block contains most of the values.
 type intSet struct {
 	table  eval.IntKeys
 	lo, hi int64 // range of the keys in the table
@@ -202,11 +201,11 @@ type intSet struct {
 }
 
 const (
-	rangePerKey = 64   // bits that take the memory of one key in a table
-	manyKeys    = 1024 // below that, the table is not converted
+	rangePerKey = 64   // memory of one hash table key, in bits
+	manyKeys    = 1024 // smaller tables are not converted to a bitmap
 )
 
-// dense reports whether bits take less memory than a table, for n keys in that range.
+// dense reports whether a bitmap of the range is smaller than a hash table of n keys.
 func dense(lo, hi int64, n int) bool { return uint64(hi)-uint64(lo) < rangePerKey*uint64(n) }
 
 func (s *intSet) put(v int64) {
@@ -246,7 +245,7 @@ func (s *intSet) or(word int, w uint64) {
 	s.words[word] |= w
 }
 
-// gather converts the table to bits.
+// gather converts the hash table to a bitmap.
 func (s *intSet) gather() {
 	keys := s.table.Keys
 	s.base = s.lo &^ 63
@@ -257,7 +256,7 @@ func (s *intSet) gather() {
 	}
 }
 
-// scatter converts the bits to a table.
+// scatter converts the bitmap to a hash table.
 func (s *intSet) scatter() {
 	keys := s.members()
 	s.lo = keys[0]
@@ -270,8 +269,8 @@ func (s *intSet) scatter() {
 	}
 }
 
-// cover extends the bits to the range lo … hi, unless a table takes less memory for n more
-// keys. It reports whether it did.
+// cover extends the bitmap to [lo, hi], unless a hash table with n more keys would be smaller. It reports whether the bitmap
+// covers the range.
 func (s *intSet) cover(lo, hi int64, n int) bool {
 	last := s.base + 64*int64(len(s.words)) - 1
 	from := min(s.base, lo&^63)
@@ -317,7 +316,7 @@ func (s *intSet) merge(from keySet[int64]) {
 	}
 }
 
-// joins prepares s for the bits of o. It reports false if o must be added value by value.
+// joins prepares s to merge the bitmap of o. It returns false if o must be added value by value.
 func (s *intSet) joins(o *intSet) bool {
 	if s.words == nil && len(s.table.Keys) == 0 {
 		s.base = o.base
@@ -329,7 +328,7 @@ func (s *intSet) joins(o *intSet) bool {
 
 func (s *intSet) len() int { return s.ones + len(s.table.Keys) }
 
-// members returns the values, in ascending order if they are bits.
+// members returns the values. They are in ascending order if the set is a bitmap.
 func (s *intSet) members() []int64 {
 	if s.words == nil {
 		return s.table.Keys

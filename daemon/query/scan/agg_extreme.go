@@ -19,7 +19,7 @@ type extreme[T any] struct {
 	order  func(x, y T) int
 	clone  func(T) T // returns a copy with its own memory
 	store  func(*eval.Vec, []T)
-	bestOf func(v *eval.Vec, sign int) T // fast path: the best of all values, without nulls; may be nil
+	bestOf func(v *eval.Vec, sign int) T // optional fast path for vectors without nulls
 	best   []T
 	has    []bool
 	held   int64 // bytes of strings

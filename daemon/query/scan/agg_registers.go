@@ -21,14 +21,13 @@ import (
 //	register 2    affine: register 1 * -1 + 100         1 - discount, scale 2
 //	register 3    product: register 0 * register 2      scale 4
 //
-// Registers are vectors of 64-bit integers that stay in the processor's cache. The range of
-// each column in the block shows that no result can overflow. So no row needs a check, and
-// nothing is decoded that later steps do not need.
+// Registers are vectors of 64-bit integers that stay in the processor's cache. The range of each column in the block shows that
+// no result can overflow. Rows therefore need no overflow checks, and only the values that later steps need are decoded.
 
 // registers is the list of columns and operations that a set of expressions needs, in the
 // order in which they are computed. Equal expressions share a register.
 type registers struct {
-	slots []int   // of the columns
+	slots []int   // batch slots of the input columns
 	ops   []intOp // ops[i] computes register len(slots)+i
 }
 
@@ -261,7 +260,7 @@ func absolute(v int64) uint64 {
 	return uint64(v)
 }
 
-// sumsFit reports whether the sum of so many values always fits 64 bits.
+// sumsFit reports whether a sum of the given number of values always fits 64 bits.
 func (s valueSpan) sumsFit(rows int) bool {
 	hi, lo := mathbits.Mul64(s.magnitude(), uint64(rows))
 	return hi == 0 && lo < 1<<63

@@ -15,8 +15,8 @@ type exactSum struct {
 	mean     bool
 	text     string
 	counts   []int64
-	sums     []int64     // as long as all of them fit
-	wide     []eval.Wide // instead of sums
+	sums     []int64     // used while all sums fit 64 bits
+	wide     []eval.Wide // replaces sums after an overflow
 	isWide   bool
 }
 
@@ -88,7 +88,7 @@ func (s *exactSum) plusWide(g int32, w eval.Wide) {
 	s.wide[g] = s.wide[g].Plus(w)
 }
 
-// widen makes room for sums beyond 64 bits.
+// widen switches to 192-bit sums.
 func (s *exactSum) widen() {
 	if !s.isWide {
 		s.isWide = true
@@ -125,8 +125,7 @@ func (s *exactSum) add(groups []int32, n int, v *eval.Vec) {
 	}
 }
 
-// wholeInts returns the values of v as integers if there is one for each row and none is null,
-// else nil.
+// wholeInts returns the integers of v, or nil if v is a constant, has nulls or is not stored as integers.
 func wholeInts(v *eval.Vec) []int64 {
 	switch {
 	case v.Valid != nil || v.One:
@@ -264,9 +263,8 @@ func (s *floatSum) add(groups []int32, n int, v *eval.Vec) {
 	})
 }
 
-// addAll adds a value for each row to group 0. It uses four independent sums, because the
-// processor can add to them at the same time. Rounding errors are kept as in put, but without
-// a branch (Knuth's two-sum).
+// addAll adds a value for each row to group 0. It uses four independent sums, which the CPU can update in parallel. Rounding
+// errors are kept as in put, but without a branch (Knuth's two-sum).
 func (s *floatSum) addAll(values []float64) {
 	var sums, errs [4]float64
 	for rest := values; len(rest) >= 4; rest = rest[4:] {

@@ -11,8 +11,7 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Vectorized aggregation: groups a block by codes, 1,024 rows at a time, without a list of
-// rows or values. For
+// Vectorized aggregation: groups a block by codes, 1,024 rows at a time, without a list of rows or values. For
 //
 //	SELECT country, count(*), sum(qty) FROM t WHERE qty > 2 GROUP BY country
 //
@@ -28,17 +27,16 @@ import (
 //	rowCounts      1   2   0
 //	sums of qty    7   8   0
 //
-// Codes 0 and 1 have rows, so these are presentCodes. Row 0 has code 1, so
-// firstSeenOrder is 1, 0, and the result is (FR, 2, 8), (DE, 1, 7).
+// Codes 0 and 1 have rows, so these are presentCodes. Row 0 has code 1, so firstSeenOrder is 1, 0, and the result is (FR, 2,
+// 8), (DE, 1, 7).
 //
-// With several keys, a code combines those of all keys: code1 * size2 + code2. Up to
-// maxPasses codes, each code gets a mask of its rows, and the kernels run once for each
-// mask. With more codes, the kernels add row by row, by code.
+// With several keys, a code combines those of all keys: code1 * size2 + code2. Up to maxPasses codes, each code gets a mask of
+// its rows, and the kernels run once for each mask. With more codes, the kernels add row by row, by code.
 //
-// This works if keys are dictionaries or integers that are close together, and if the
-// aggregates are counts, or sums, minima and maxima of integers and decimals.
+// This works if keys are dictionaries or integers in a narrow range, and if the aggregates are counts, or sums, minima and
+// maxima of integers and decimals.
 
-// vectorAggPlan is what vectorized aggregation needs to know of a query.
+// vectorAggPlan is the per-query plan of vectorized aggregation.
 type vectorAggPlan struct {
 	registers
 	keys    []*eval.ColNode
@@ -46,9 +44,9 @@ type vectorAggPlan struct {
 	inputOf []int // by aggregate: its index in inputs; -1: count(*)
 
 	anyOrder bool // the order of groups does not matter, because ORDER BY sorts them
-	onlySums bool // of columns, in one group
+	onlySums bool // the query is ungrouped and only sums plain columns
 
-	freePartials sync.Pool // of blocks that were merged, for reuse
+	freePartials sync.Pool // merged partials, for reuse
 }
 
 // vectorAggInput is an expression that is aggregated. All aggregates of the same expression
@@ -57,10 +55,10 @@ type vectorAggInput struct {
 	reg                       int   // as in intOp
 	countOnly                 bool  // count(x): only nulls matter, so there is no register
 	slots                     []int // of its columns: if one is null, the expression is null
-	wantSum, wantMin, wantMax bool  // what the aggregates need
+	wantSum, wantMin, wantMax bool  // the results that the aggregates need
 }
 
-// newVectorAggPlan returns nil if the query needs more than counts, integers and decimals.
+// newVectorAggPlan returns nil unless all aggregates are counts or operate on integers and decimals.
 func newVectorAggPlan(p *Plan) *vectorAggPlan {
 	if !p.grouped {
 		return nil
@@ -87,7 +85,7 @@ func newVectorAggPlan(p *Plan) *vectorAggPlan {
 	return t
 }
 
-// sortsGroups reports whether ORDER BY has all keys of the groups.
+// sortsGroups reports whether ORDER BY includes all GROUP BY keys.
 func sortsGroups(p *Plan) bool {
 	sorted := map[int]bool{}
 	for _, k := range p.order {
@@ -143,12 +141,12 @@ func (t *vectorAggPlan) add(a *aggSpec) bool {
 type vectorAgg struct {
 	keys      []vectorAggKey
 	codeCount int         // number of possible codes; 1 without keys
-	spans     []valueSpan // of the registers
+	spans     []valueSpan // value range of each register
 	registers [][kern.Vector]int64
 	states    []vectorAggState // by input
 	rowCounts []int64          // by code: rows that passed
 
-	// Of the current vector.
+	// State of the current vector.
 	rowCodes  [kern.Vector]uint16  // by row: its code
 	keyCodes  [kern.Vector]uint16  // by row: its code in a single key
 	splitMask *kern.Mask           // the rows that passed
@@ -179,14 +177,13 @@ type vectorAggState struct {
 // maxCodes is the largest number of combined codes.
 const maxCodes = 1 << 16
 
-// Limits of the memory of a worker, which it keeps for the next block.
+// Limits on the memory that a worker retains between blocks.
 const (
-	maxRegisters = 1024    // of 8 KiB
-	maxStates    = 1 << 20 // for each code and input, up to 32 bytes
+	maxRegisters = 1024    // 8 KiB each
+	maxStates    = 1 << 20 // codes times inputs; up to 32 bytes each
 )
 
-// maxPasses is the number of codes up to which one pass for each code is faster than an
-// addition for each row.
+// maxPasses is the largest code count for which one masked pass per code is faster than one addition per row.
 const maxPasses = 8
 
 var freeVectorAggs = sync.Pool{New: func() any { return new(vectorAgg) }}

@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// The keys of vectorized aggregation: how the columns of GROUP BY become codes, and codes
-// become the groups of a block. See the example in agg_vector.go.
+// Keys in vectorized aggregation: GROUP BY columns are converted to codes, and codes to the groups of a block. See the example
+// in agg_vector.go.
 
 // vectorAggKey is one key of GROUP BY in a block, as codes from 0 to size-1.
 type vectorAggKey struct {
@@ -126,7 +126,7 @@ func (t *vectorAgg) noteFirstSeen(m *kern.Mask) {
 	}
 }
 
-// setGroups sets the keys of codes as groups.
+// setGroups creates one group in g for each code.
 func (t *vectorAgg) setGroups(g *groups, codes []int32) {
 	byKey := t.splitCodes(codes)
 	t.keyValues = extend(t.keyValues, len(t.keys))
@@ -155,7 +155,7 @@ func (t *vectorAgg) setGroups(g *groups, codes []int32) {
 	g.setKeys(columns, len(codes))
 }
 
-// splitCodes splits combined codes into those of each key. They are valid until the next call.
+// splitCodes splits combined codes into per-key codes. The result is valid until the next call.
 func (t *vectorAgg) splitCodes(codes []int32) [][]int32 {
 	t.codesByKey = extend(t.codesByKey, len(t.keys)+1)
 	last := len(t.keys)

@@ -23,7 +23,7 @@ import (
 // groupsFromIndexes returns the groups of a whole segment, or nil if its indexes do not answer
 // the query.
 func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*partial, error) {
-	if !seg.IsWhole() { // indexes have all rows
+	if !seg.IsWhole() { // indexes include deleted rows
 		return nil, nil
 	}
 	if part, err := groupsFromValues(ctx, p, r); part != nil || err != nil {
@@ -32,8 +32,8 @@ func groupsFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *fo
 	return distinctFromIndexes(ctx, p, seg, r)
 }
 
-// distinctFromIndexes answers a query without filter and keys, each aggregate by itself:
-// count(DISTINCT) by the value directory of its column, and the others by zone maps.
+// distinctFromIndexes answers a query without WHERE and GROUP BY: count(DISTINCT) from the column's value directory, and other
+// aggregates from zone maps.
 func distinctFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *format.Reader) (*partial, error) {
 	if !p.grouped || p.opts.NoPrune || len(p.keys) > 0 || p.filter != nil {
 		return nil, nil
@@ -63,11 +63,11 @@ func distinctFromIndexes(ctx context.Context, p *Plan, seg *catalog.Segment, r *
 	return part, nil
 }
 
-// valueDirectory returns the directory of a column's values. It is nil if there is none, if
-// the column had another type, and for floats.
+// valueDirectory returns the value directory of a column. It returns nil if there is none, if the column's type has changed,
+// and for floats.
 func valueDirectory(ctx context.Context, p *Plan, r *format.Reader, col *eval.ColNode) (*index.Values, error) {
 	at := r.Schema().ByID(col.Field)
-	if at < 0 || !arrow.TypeEqual(r.Schema().Fields[at].Type, col.T) || eval.PhysicalOf(col.T) == eval.PhysicalFloat { // a group of equal floats, 0 and -0, shows the first one
+	if at < 0 || !arrow.TypeEqual(r.Schema().Fields[at].Type, col.T) || eval.PhysicalOf(col.T) == eval.PhysicalFloat { // 0 and -0 form one group, which must show the value of its first row
 		return nil, nil
 	}
 	return r.Values(ctx, col.Field)
@@ -121,8 +121,8 @@ func onlyColumn(nodes ...eval.Node) (only *eval.ColNode) {
 	return only
 }
 
-// rowsPerValue is the average number of rows for each value from which a filter is evaluated
-// on values instead of rows.
+// rowsPerValue is the minimum average number of rows per distinct value at which a filter is evaluated on values instead of
+// rows.
 const rowsPerValue = 16
 
 // groupsFromValues answers a query on a single column, or returns nil if there is no suitable
@@ -154,9 +154,8 @@ func groupsFromValues(ctx context.Context, p *Plan, r *format.Reader) (*partial,
 	return partialOfCounts(p, groups, counts), nil
 }
 
-// passingValues returns the values that pass the filter, which has no other column. It reports
-// false if the filter fails for one of them. Then the rows must be evaluated, because other
-// conditions may exclude that value first.
+// passingValues returns the values that pass a single-column filter. It returns false if evaluation fails for a value. The
+// caller must then evaluate the rows, because other conditions may exclude that value first.
 func passingValues(p *Plan, col *eval.ColNode, groups *eval.Vec, counts []int64) (_ *eval.Vec, _ []int64, sure bool) {
 	b := &eval.Batch{N: groups.N, Cols: make([]eval.Column, len(p.inputs))}
 	b.Cols[col.Slot].Vec = groups
@@ -198,7 +197,7 @@ func partialOfCounts(p *Plan, groups *eval.Vec, counts []int64) *partial {
 	return part
 }
 
-// groupPerValue returns the groups of n values: one group for each, or nil for a single one.
+// groupPerValue returns a separate group number for each of n values, or nil if the query has a single group.
 func groupPerValue(p *Plan, n int) []int32 {
 	if len(p.keys) == 0 {
 		return nil

@@ -39,8 +39,8 @@ func TestCountsFromDirectories(t *testing.T) {
 		if err != nil || e.RowsRead != 0 {
 			t.Errorf("%s: %d rows are read, %v; want none", query, e.RowsRead, err)
 		}
-		if plan := strings.Join(e.Plan, "; "); !strings.Contains(plan, "answer 2 segments from their indexes, without reading rows") || strings.Contains(plan, "left out") {
-			t.Errorf("%s: the plan is %s; want two segments answered and nothing left out", query, plan)
+		if plan := strings.Join(e.Plan, "; "); !strings.Contains(plan, "answer 2 segments from their indexes, without reading rows") || strings.Contains(plan, "pruned") {
+			t.Errorf("%s: the plan is %s; want two segments answered and nothing pruned", query, plan)
 		}
 	}
 	for _, query := range []string{

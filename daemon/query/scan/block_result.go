@@ -16,10 +16,10 @@ import (
 type blockResult struct {
 	n      int
 	nth    int     // index of the segment in Plan.segments
-	nths   []int32 // the same for each row, if the rows are from several segments
+	nths   []int32 // segment index per row, if the rows come from several segments
 	arrays []arrow.Array
 	stored *storedBlock // instead of arrays: a block in its stored form
-	block  *Part        // the same, from another node
+	block  *Part        // instead of arrays: a stored block received from another node
 	keys   [][]byte
 	part   *partial
 	bytes  int64
@@ -65,8 +65,8 @@ func (p *Plan) newPartial() *partial {
 	return part
 }
 
-// blockPartial returns an empty partial for a block. For vectorized aggregation, it reuses one
-// that has been merged, because these never share memory with a block.
+// blockPartial returns an empty partial for a block. Vectorized aggregation reuses merged partials, which never share memory
+// with a block.
 func (p *Plan) blockPartial() *partial {
 	if p.vectorAgg == nil {
 		return p.newPartial()
@@ -101,7 +101,7 @@ func (p *partial) Bytes() int64 {
 	return n
 }
 
-// merge adds the groups of o to p. It copies what it keeps.
+// merge adds the groups of o to p. It retains no memory of o.
 func (p *partial) merge(o *partial) {
 	into := p.groups.numberGroups(o.groups)
 	for i, a := range p.aggs {
@@ -110,8 +110,8 @@ func (p *partial) merge(o *partial) {
 	}
 }
 
-// work processes a task. It returns nil if no row is left, or if its groups are kept for later. The result may be a block in its stored form
-// if accept has its features.
+// work processes a task. It returns nil if no row passes the filter, or if the groups were added to a kept partial. The result
+// may be an undecoded block if accept includes the block's features.
 func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *keptPartials) (*blockResult, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -321,7 +321,7 @@ func (p *Plan) fromZones(t task) (*partial, bool) {
 	}
 	zone := p.catalogZones(t.seg)
 	if t.r != nil {
-		zones := p.zonesOf(t.seg, t.r, t.block) // one that cannot be read counts as unknown
+		zones := p.zonesOf(t.seg, t.r, t.block) // an unreadable zone map counts as unknown
 		zone = zones.of
 	}
 	part := p.blockPartial()

@@ -18,20 +18,18 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// task is one block that may have rows of the result. If r is nil, it is a whole segment that
-// the catalog's zone maps can answer.
+// task is one block that may contain result rows. If r is nil, it is a whole segment that the catalog's zone maps can answer.
 type task struct {
 	seg   *catalog.Segment
 	nth   int // index of seg in Plan.segments
 	r     *format.Reader
 	block int
-	rows  int  // of the block
+	rows  int  // row count of the block
 	all   bool // every row passes the filter
 
 	from, to int // the rows of a slice; 0, 0: all rows of the block
 
-	// What indexes know of the filter in this block. The mask is set for
-	// index.Candidates and index.Exact.
+	// Result of the index lookup for this block. The mask is set for index.Candidates and index.Exact.
 	found index.Match
 	mask  *index.Mask
 
@@ -57,14 +55,14 @@ func (p *Plan) segmentRows() (rows int64) {
 // skippedBlocks counts the blocks that zone maps and indexes exclude.
 type skippedBlocks struct{ zone, index int }
 
-// tasks yields the blocks to read, in the order of the table, and blocks with wide rows in slices. Segments are opened one after
-// the other, as tasks are taken.
+// tasks yields the blocks to read, in table order. Blocks with wide rows are split into slices. Segments are opened lazily, as
+// tasks are consumed.
 func (p *Plan) tasks(ctx context.Context, o Opener, accept format.Features) iter.Seq2[task, error] {
 	return prefetch(p.allTasks(ctx, o, accept), func(t task) { t.prefetch(p) })
 }
 
-// prefetch yields items one step behind: while one is processed, expect was called for the
-// next one, so that its data is already being read.
+// prefetch yields items with a lookahead of one: it calls expect for the next item before it yields the current item, so that
+// I/O overlaps with processing.
 func prefetch[T any](items iter.Seq2[T, error], expect func(T)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var waiting, none T
@@ -89,9 +87,8 @@ func prefetch[T any](items iter.Seq2[T, error], expect func(T)) iter.Seq2[T, err
 	}
 }
 
-// prefetch starts to read the columns of a block that are certainly needed: those of the
-// filter, or all of them if rows are known to pass. For ORDER BY with LIMIT, that is the sort
-// keys only.
+// prefetch starts reading the columns that a block certainly needs: the filter columns, or all columns if rows are known to
+// pass. For ORDER BY with LIMIT, it reads only the sort keys.
 func (t *task) prefetch(p *Plan) {
 	if t.r == nil || t.groups != nil {
 		return
@@ -130,7 +127,7 @@ func (p *Plan) allTasks(ctx context.Context, o Opener, accept format.Features) i
 	}
 }
 
-// segmentTasks yields the tasks of one segment. It reports false if yield did.
+// segmentTasks yields the tasks of one segment. It returns false if yield does.
 func (p *Plan) segmentTasks(ctx context.Context, o Opener, deleted *deletion.Files, seg *catalog.Segment, yield func(task, error) bool) bool {
 	if p.answeredBy(seg) {
 		return yield(task{seg: seg, rows: int(seg.Rows), all: true}, nil)
@@ -171,8 +168,8 @@ type failure struct {
 func (f *failure) Error() string { return f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
-// blockTasks yields the blocks of a segment that zone maps, indexes and deleted rows cannot exclude,
-// and counts the others.
+// blockTasks yields the blocks of a segment that remain after pruning by zone maps, indexes and deleted rows, and counts the
+// pruned blocks.
 func (p *Plan) blockTasks(ctx context.Context, seg *catalog.Segment, r *format.Reader, deleted index.RowNumbers, out *skippedBlocks, yield func(task, error) bool) bool {
 	pred := p.inBuckets(p.pred, seg)
 	indexed := indexes{pred: p.older[seg.SchemaID].indexed(pred), r: r}
@@ -192,7 +189,7 @@ func (p *Plan) blockTasks(ctx context.Context, seg *catalog.Segment, r *format.R
 			zones.block = b
 			verdict := index.Prune(pred, zoneOf)
 			if zones.failed != nil {
-				yield(task{}, fmt.Errorf("segment %s block %d: zones: %w", seg.ID, b, zones.failed))
+				yield(task{}, fmt.Errorf("segment %s block %d: zone maps: %w", seg.ID, b, zones.failed))
 				return false
 			}
 			if verdict == index.None {
@@ -226,8 +223,7 @@ func (p *Plan) blockTasks(ctx context.Context, seg *catalog.Segment, r *format.R
 	return true
 }
 
-// removeDeleted takes deleted rows out of a task, as if an index had found the others. It reports
-// whether any row is left.
+// removeDeleted excludes deleted rows from a task's index mask. It reports whether any row remains.
 func (t *task) removeDeleted(deleted index.RowNumbers) (some bool, err error) {
 	if deleted == nil {
 		return true, nil
@@ -261,7 +257,7 @@ func (t *task) removeDeleted(deleted index.RowNumbers) (some bool, err error) {
 	return false, nil
 }
 
-// indexes finds rows by the indexes of a segment. They are opened when they are first used.
+// indexes looks up rows in the indexes of a segment, which it opens lazily.
 type indexes struct {
 	pred *index.Pred
 	r    *format.Reader
@@ -309,16 +305,15 @@ func (x *indexes) lookup(ctx context.Context, t *task) (err error) {
 // freeIndexMasks holds masks for reuse, see candidates.
 var freeIndexMasks = sync.Pool{New: func() any { return new(index.Mask) }}
 
-// blockZones gives access to the zone maps of one block after the other.
+// blockZones reads the zone maps of a segment, one block at a time.
 type blockZones struct {
 	r      *format.Reader
 	older  olderTypes
 	block  int
-	failed error // of the last zone that could not be read
+	failed error // last error from reading a zone map
 }
 
-// of returns the zone map of a column. A column that is younger than the segment is null in
-// all rows.
+// of returns the zone map of a column. A column that was added after the segment was written is null in all rows.
 func (z *blockZones) of(field int32) (index.Zone, bool) {
 	if field == 0 { // a row id
 		return index.Zone{}, false
@@ -350,7 +345,7 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 		case !wanted(slot) || s.Cols[slot].Arr != nil || s.Cols[slot].Enc != nil:
 		case in.field.ID == 0:
 			s.Cols[slot].Arr = rowIDs(p, t, s)
-		case !t.r.Has(in.field.ID): // the column is younger than the segment
+		case !t.r.Has(in.field.ID): // the column was added after the segment was written
 			s.Cols[slot].Arr = array.MakeArrayOfNull(eval.Mem, in.field.Type, s.N)
 		default:
 			slots = append(slots, slot)
@@ -379,12 +374,12 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 	return nil
 }
 
-// setColumn puts a column into its slot: in its stored form if eval can use that, else as an
-// array of the rows that are left.
+// setColumn stores a column in its slot: still encoded if eval supports the encoding, otherwise as an array of the remaining
+// rows.
 func (p *Plan) setColumn(t task, s *selection, slot int, c *format.Column) error {
 	f := p.inputs[slot].field
 	if c.Rows() != t.rows {
-		return fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows; want %d", t.seg.ID, t.block, f.Name, c.Rows(), t.rows)
+		return fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows, expected %d", t.seg.ID, t.block, f.Name, c.Rows(), t.rows)
 	}
 
 	var arena *eval.Arena
@@ -451,11 +446,10 @@ func sameType(a, b arrow.DataType) bool {
 	return arrow.TypeEqual(a, b)
 }
 
-// convertColumn returns the given rows of a column, converted to the type that the column has
-// now.
+// convertColumn returns the given rows of a column, converted to the column's current type.
 func (p *Plan) convertColumn(t task, a arrow.Array, rows []int32, f schema.Field) (arrow.Array, error) {
 	if a.Len() != t.rows {
-		return nil, fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows; want %d", t.seg.ID, t.block, f.Name, a.Len(), t.rows)
+		return nil, fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows, expected %d", t.seg.ID, t.block, f.Name, a.Len(), t.rows)
 	}
 	if rows != nil {
 		a = eval.TakeArray(a, rows)

@@ -58,7 +58,7 @@ func (c *compiler) compile(q *expr.Query) error {
 	}
 
 	if having != nil {
-		return fault.Errorf(fault.InvalidArgument, "HAVING %s without GROUP BY", having).WithHint("filter rows with WHERE")
+		return fault.Errorf(fault.InvalidArgument, "HAVING %s requires GROUP BY", having).WithHint("filter rows with WHERE")
 	}
 
 	return c.plainQuery(order)
@@ -160,7 +160,7 @@ func outputName(as string, e *expr.Expr) string {
 // alias makes the names of output columns available to the clauses that are resolved later.
 func (c *compiler) alias() {
 	c.names.Alias = map[string]*expr.Expr{}
-	for _, given := range []bool{true, false} { // a name given by AS wins over that of a column, and the first one over later ones
+	for _, given := range []bool{true, false} { // AS aliases take precedence over column names, and earlier names over later names
 		for i, name := range c.as {
 			name = strings.ToLower(name)
 			if _, taken := c.names.Alias[name]; !taken && c.given[i] == given {
@@ -177,7 +177,7 @@ func (c *compiler) groupKeys(list []*expr.Expr) error {
 			return err
 		}
 		if hasAggregate(e) {
-			return fault.Errorf(fault.InvalidArgument, "GROUP BY %s: an aggregate is not a key", e)
+			return fault.Errorf(fault.InvalidArgument, "GROUP BY %s: aggregate functions are not allowed in GROUP BY", e)
 		}
 		c.groupBy = append(c.groupBy, e)
 	}
@@ -196,7 +196,7 @@ func (c *compiler) position(e *expr.Expr, clause string) (*expr.Expr, error) {
 			return c.names.Repeat(c.items[i-1])
 		}
 	}
-	return nil, fault.Errorf(fault.InvalidArgument, "%s %s: the output has columns 1 to %d", clause, e, len(c.items))
+	return nil, fault.Errorf(fault.InvalidArgument, "%s %s: position is not in the select list, which has columns 1 to %d", clause, e, len(c.items))
 }
 
 // orderExprs resolves the keys of ORDER BY. A plain name is first looked up among the output

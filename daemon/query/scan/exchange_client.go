@@ -13,10 +13,9 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// remoteFragment gets the result of one fragment, from as many nodes as that takes. Groups are
-// delivered when all of them have arrived. Rows are delivered as they arrive. If their node
-// fails, another node starts again with the segment in which the first one failed. It must
-// send the same rows, and those that were delivered are skipped.
+// remoteFragment fetches the result of one fragment, failing over to other nodes if necessary. Groups are delivered once all
+// have arrived; rows are streamed. After a failure, another node restarts at the interrupted segment. It must send the same
+// rows, and rows that were already delivered are skipped.
 type remoteFragment struct {
 	part     *Plan // with the segments of the fragment only
 	opener   Opener
@@ -25,22 +24,22 @@ type remoteFragment struct {
 	node     string
 	budget   *quota.Query
 	suspects *suspectTurn
-	suspect  bool  // it may have ended a node
-	maxHeld  int64 // bytes of chunks that may wait; one chunk always may
+	suspect  bool  // the fragment may have crashed a node
+	maxHeld  int64 // limit on buffered bytes; one chunk is always allowed
 	places   []int // index of each segment in the whole plan
 
 	waiting chan chunk
 	next    *chunk // returned by peek
 
 	mu    sync.Mutex
-	held  int64         // bytes of waiting chunks; the pool counts them, too
+	held  int64         // bytes of buffered chunks, also charged to the pool
 	taken chan struct{} // signals that a chunk was taken
 
 	done delivered
-	kept []chunk // groups, until all of them have arrived
+	kept []chunk // groups, buffered until all have arrived
 }
 
-// maxWaiting is the maximum number of waiting chunks. Usually maxHeld is reached first.
+// maxWaiting is the maximum number of buffered chunks. Usually maxHeld is reached first.
 const maxWaiting = 64
 
 func newRemoteFragment(p *Plan, part assignment, o Opener, accept format.Features, s Exchange, g *gather) *remoteFragment {
@@ -48,8 +47,8 @@ func newRemoteFragment(p *Plan, part assignment, o Opener, accept format.Feature
 		waiting: make(chan chunk, maxWaiting), taken: make(chan struct{}, 1)}
 }
 
-// delivered is how many rows of a fragment were delivered: all of earlier segments, and those
-// in rows of segment nth. Sorted rows are counted over all segments.
+// delivered records the progress of a fragment: all segments before nth are delivered, plus the given rows of segment nth.
+// Sorted rows are counted across all segments.
 type delivered struct {
 	nth  int
 	rows rowHash
@@ -82,15 +81,15 @@ func (c *remoteFragment) run(ctx context.Context) {
 	}
 }
 
-// suspectTurn is the turn of a query among suspects. All its lost fragments share it, because
-// the rows of one may have to wait for those of another.
+// suspectTurn is a query's exclusive use of the pool for suspects (see quota.Pool.Suspects). All lost fragments of the query
+// share it, because one fragment may have to wait for the rows of another.
 type suspectTurn struct {
 	pool  *Pool
 	mu    sync.Mutex
-	leave func() // nil: it has not come
+	leave func() // nil until the turn is acquired
 }
 
-// wait returns when no other query has the turn.
+// wait blocks until the query has the turn.
 func (t *suspectTurn) wait(ctx context.Context) (err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,7 +105,7 @@ func (t *suspectTurn) end() {
 	}
 }
 
-// asSuspect returns p with the limits of suspects.
+// asSuspect returns a copy of p that runs within the limits of the pool for suspects.
 func asSuspect(p *Plan) *Plan {
 	s := *p
 	s.opts.Pool = p.opts.Pool.Suspects()
@@ -116,7 +115,7 @@ func asSuspect(p *Plan) *Plan {
 	return &s
 }
 
-// placeOf returns the segment of an error, or 0 if it has none.
+// placeOf returns the segment index recorded in an error, or 0.
 func placeOf(err error) int {
 	if f, ok := err.(*failure); ok {
 		return f.nth
@@ -124,8 +123,7 @@ func placeOf(err error) int {
 	return 0
 }
 
-// canRetryElsewhere reports whether another node may succeed. It cannot if the query itself is
-// wrong or too large.
+// canRetryElsewhere reports whether another node may succeed. It is false if the query itself is invalid or too large.
 func canRetryElsewhere(err error) bool {
 	f, ok := err.(*failure)
 	if !ok {
@@ -166,7 +164,7 @@ func (c *remoteFragment) attempt(ctx context.Context) error {
 	return c.deliverGroups(ctx)
 }
 
-// shifted converts the segment of an error from the rest of a fragment to the whole fragment.
+// shifted adds base to the segment index of an error, so that the index refers to the whole fragment.
 func shifted(err error, base int) error {
 	if f, ok := err.(*failure); ok {
 		return &failure{f.nth + base, f.err}
@@ -174,8 +172,8 @@ func shifted(err error, base int) error {
 	return err
 }
 
-// chunks yields the result of a plan, from a remote node or from this one. A failure is an
-// error of the scan; other errors are those of the node or the connection.
+// chunks yields the result of a plan, from a remote node or the local node. Scan errors have the type failure; other errors
+// come from the node or the connection.
 func (c *remoteFragment) chunks(ctx context.Context, part *Plan) iter.Seq2[chunk, error] {
 	if c.node == "" {
 		return c.localChunks(ctx, part)
@@ -226,7 +224,7 @@ func (c *remoteFragment) localChunks(ctx context.Context, part *Plan) iter.Seq2[
 	}
 }
 
-// deliver passes on a chunk. It keeps groups until the fragment is complete.
+// deliver forwards a chunk. It buffers groups until the fragment is complete.
 func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
 	if c.part.grouped && it.err == nil {
 		c.kept = append(c.kept, it)
@@ -241,7 +239,7 @@ func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
 		return ctx.Err()
 	}
 
-	if it.err == nil && c.node != "" { // this node is never replaced
+	if it.err == nil && c.node != "" { // the local node has no failover
 		c.done.add(&it, yieldOf(c.part) == YieldRows)
 	}
 
@@ -271,7 +269,7 @@ func (c *remoteFragment) discardGroups() {
 	c.kept = nil
 }
 
-// deliverGroups passes on the groups, which are complete.
+// deliverGroups forwards the buffered groups of a complete fragment.
 func (c *remoteFragment) deliverGroups(ctx context.Context) error {
 	for i, it := range c.kept {
 		c.kept[i] = chunk{}
@@ -282,8 +280,8 @@ func (c *remoteFragment) deliverGroups(ctx context.Context) error {
 	return nil
 }
 
-// full reports whether too many bytes wait. The waiting rows of one fragment must not take the
-// memory that another one needs to continue.
+// full reports whether the buffer is at its limit. One fragment's buffered rows must not use the memory that another fragment
+// needs to make progress.
 func (c *remoteFragment) full() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -373,7 +371,7 @@ func (r *replay) cut(it *chunk) error {
 var errDiffers = errors.New("the rows differ")
 
 func (r *replay) differs() error {
-	return fault.Errorf(fault.Internal, "a node failed while it sent rows, and another node returned different ones for the first %d: %w", r.want.rows, errDiffers).
+	return fault.Errorf(fault.Internal, "a node failed during the scan, and its replacement returned a different result for the first %d rows: %w", r.want.rows, errDiffers).
 		WithHint("retry, and run the same version of tarn on all nodes")
 }
 

@@ -13,13 +13,12 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Fragment is a request of one node to another: scan some segments of a snapshot. It is plain
-// data.
+// Fragment is a request to another node to scan some segments of a snapshot. It is plain data.
 type Fragment struct {
 	Format int             `json:"format"` // fragmentFormat
 	Table  catalog.TableID `json:"table"`
-	Index  uint64          `json:"index"`           // of the catalog at planning; the node must have applied it
-	Query  expr.Query      `json:"query"`           // with a fixed version, and its segments in the order of the table
+	Index  uint64          `json:"index"`           // catalog log index at planning time; the node must have applied it
+	Query  expr.Query      `json:"query"`           // with a pinned version, and segments in table order
 	Yield  Yield           `json:"yield"`           // must match what the node derives from the query
 	Pages  format.Features `json:"pages,omitempty"` // accepted features of stored pages, as in RunStored
 
@@ -31,8 +30,8 @@ type Yield string
 
 // The kinds of results. They are part of the protocol between nodes: never change one.
 const (
-	YieldRows   Yield = "rows"   // rows of the result, in the order of the table, at most LIMIT and OFFSET of them
-	YieldSorted Yield = "sorted" // the same, with sort keys and in their order
+	YieldRows   Yield = "rows"   // result rows in table order, at most LIMIT + OFFSET
+	YieldSorted Yield = "sorted" // result rows with their sort keys, sorted
 	YieldTop    Yield = "top"    // candidates for ORDER BY with LIMIT, sorted, with the columns that the output needs
 	YieldGroups Yield = "groups" // groups and the states of their aggregates
 )
@@ -66,7 +65,7 @@ func newFragment(p *Plan, index uint64, accept format.Features) *Fragment {
 	return &Fragment{Format: fragmentFormat, Table: p.snap.ID, Index: index, Query: q, Yield: yieldOf(p), Pages: accept}
 }
 
-// withSegments returns p with other segments.
+// withSegments returns a copy of p that scans the given segments.
 func withSegments(p *Plan, segments []*catalog.Segment) *Plan {
 	part := *p
 	part.segments = segments
@@ -78,18 +77,18 @@ func withSegments(p *Plan, segments []*catalog.Segment) *Plan {
 func (s *Fragment) Bytes() ([]byte, error) {
 	b, err := json.Marshal(s)
 	if err == nil && len(b) > MaxFragment {
-		err = fault.Errorf(fault.LimitExceeded, "a query over %d segments of one node needs a request of %d bytes; the limit is %d", len(s.Query.Segments), len(b), MaxFragment).
+		err = fault.Errorf(fault.LimitExceeded, "the scan request for %d segments on one node has %d bytes; the limit is %d", len(s.Query.Segments), len(b), MaxFragment).
 			WithHint("narrow the filter to fewer segments")
 	}
 	return b, err
 }
 
-// ParseFragment parses a request of another node, which may be any bytes. It checks the form;
-// Serve checks the request against the catalog.
+// ParseFragment parses an untrusted request from another node. It checks the syntax; Serve checks the request against the
+// catalog.
 func ParseFragment(request []byte) (*Fragment, error) {
 	s := &Fragment{request: request}
 	if len(request) > MaxFragment {
-		return nil, badFragment("%d bytes; at most %d are read", len(request), MaxFragment)
+		return nil, badFragment("%d bytes; the limit is %d", len(request), MaxFragment)
 	}
 
 	in := json.NewDecoder(bytes.NewReader(request))
@@ -99,11 +98,11 @@ func ParseFragment(request []byte) (*Fragment, error) {
 	}
 
 	if s.Format != fragmentFormat {
-		return nil, badFragment("format %d; this node reads %d", s.Format, fragmentFormat)
+		return nil, badFragment("format %d; this node supports format %d", s.Format, fragmentFormat)
 	}
 
 	if in.More() {
-		return nil, badFragment("unexpected data after it")
+		return nil, badFragment("unexpected trailing data")
 	}
 
 	if err := expr.Check(&s.Query); err != nil {
@@ -111,7 +110,7 @@ func ParseFragment(request []byte) (*Fragment, error) {
 	}
 
 	if s.Query.At.Version <= 0 || len(s.Query.Segments) == 0 {
-		return nil, badFragment("it has no version or no segments")
+		return nil, badFragment("the version or the segment list is missing")
 	}
 
 	return s, nil
@@ -153,7 +152,7 @@ func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Opti
 
 	same := slices.EqualFunc(p.segments, s.Query.Segments, func(seg *catalog.Segment, id string) bool { return seg.ID.String() == id })
 	if !same {
-		return nil, badFragment("its segments are not in the order of the table")
+		return nil, badFragment("segments are not in table order")
 	}
 
 	if yieldOf(p) != s.Yield {

@@ -69,7 +69,7 @@ func newFrame(kind frameKind, number uint32, nth, agg int, size int64) []byte {
 // frameWriter sends frames.
 type frameWriter struct {
 	send   func([]byte) error
-	failed error // of send
+	failed error // first error of send
 	next   uint32
 	rows   int64
 }
@@ -88,15 +88,15 @@ func (w *frameWriter) frame(kind frameKind, nth, agg int, payload ...[]byte) err
 
 func (w *frameWriter) put(frame []byte) error {
 	if len(frame) > MaxFrame {
-		return fault.Errorf(fault.LimitExceeded, "a row of the result has %s; nodes exchange at most %s", quota.SizeText(int64(len(frame))), quota.SizeText(MaxFrame)).
-			WithHint("select fewer columns, or less of a long text")
+		return fault.Errorf(fault.LimitExceeded, "a result row of %s exceeds the limit of %s for transfers between nodes", quota.SizeText(int64(len(frame))), quota.SizeText(MaxFrame)).
+			WithHint("select fewer columns, or shorten long strings")
 	}
 	w.next++
 	w.failed = w.send(frame)
 	return w.failed
 }
 
-// Batch sends a batch as an Arrow IPC stream of its own.
+// batch sends a batch as a separate Arrow IPC stream.
 func (w *frameWriter) batch(it *chunk, batch arrow.RecordBatch) error {
 	out := bytes.NewBuffer(newFrame(it.kind, w.next, it.nth, it.agg, schema.BatchBytes(batch)+4<<10))
 	stream := ipc.NewWriter(out, ipc.WithSchema(batch.Schema()), ipc.WithAllocator(eval.Mem))
@@ -147,7 +147,7 @@ func (w *frameWriter) end(err error) error {
 	return w.frame(frameFailed, nth, 0, text)
 }
 
-// clipped cuts a text so that an error stays far below maxFailure, even with JSON escapes.
+// clipped truncates s so that an error stays far below maxFailure, even with JSON escapes.
 func clipped(s string) string { return s[:min(len(s), maxFailure/16)] }
 
 // blockFrame returns the body of a frame with a stored block: the number of rows, of pages and
@@ -174,14 +174,14 @@ func blockFrame(b *Part) [][]byte {
 type frameReader struct {
 	p       *Plan // with the segments of the fragment
 	request []byte
-	pages   bool // stored blocks are accepted
+	pages   bool // stored blocks may have a row mask
 	masks   bool // and some of their rows
 
 	shapes map[frameKind]*arrow.Schema // by kind, except for members
 	next   uint32
 	nth    int
 	rows   int64
-	last   sortPlace // of sorted rows
+	last   sortPlace // position of the last sorted row
 	ended  bool
 }
 
@@ -196,7 +196,7 @@ func newFrameReader(p *Plan, request []byte, accept format.Features) *frameReade
 }
 
 func badFrame(format string, args ...any) error {
-	return fault.Errorf(fault.Internal, "an answer to invalid scan fragment: "+format, args...).
+	return fault.Errorf(fault.Internal, "invalid response to a scan fragment: "+format, args...).
 		WithHint("run the same version of tarn on all nodes")
 }
 
@@ -213,7 +213,7 @@ func (r *frameReader) chunk(frame []byte) (it chunk, any bool, err error) {
 
 func (r *frameReader) read(frame []byte) (it chunk, any bool, err error) {
 	if len(frame) < frameHeader || len(frame) > MaxFrame {
-		return it, false, badFrame("a frame of %d bytes", len(frame))
+		return it, false, badFrame("invalid frame size of %d bytes", len(frame))
 	}
 
 	number := binary.LittleEndian.Uint32(frame[4:])
@@ -222,7 +222,7 @@ func (r *frameReader) read(frame []byte) (it chunk, any bool, err error) {
 	case r.ended || number != r.next || (number == 0) != (it.kind == frameBegin) && it.kind != frameFailed:
 		return it, false, badFrame("frame %d of kind %d instead of frame %d", number, it.kind, r.next)
 	case it.nth >= len(r.p.segments):
-		return it, false, badFrame("frame %d is of segment %d of %d", number, it.nth, len(r.p.segments))
+		return it, false, badFrame("frame %d refers to segment %d of %d", number, it.nth, len(r.p.segments))
 	}
 
 	r.next++
@@ -268,7 +268,7 @@ func (r *frameReader) begin(body []byte) error {
 
 func (r *frameReader) end(body []byte) error {
 	if len(body) != 8 || binary.LittleEndian.Uint64(body) != uint64(r.rows) {
-		return badFrame("its end does not match the %d rows before it", r.rows)
+		return badFrame("the final row count does not match the %d rows received", r.rows)
 	}
 	r.ended = true
 	return nil
@@ -278,14 +278,14 @@ func (r *frameReader) end(body []byte) error {
 func failureOf(nth int, body []byte) error {
 	e := &fault.Error{}
 	if len(body) > maxFailure || json.Unmarshal(body, e) != nil || e.Code == "" {
-		return badFrame("it failed with an invalid error")
+		return badFrame("malformed error frame")
 	}
 	return &failure{nth, e}
 }
 
 func (r *frameReader) block(body []byte) (*Part, error) {
 	if !r.pages || len(body) < 12 {
-		return nil, badFrame("a block as it is stored, of %d bytes", len(body))
+		return nil, badFrame("unexpected or truncated stored block of %d bytes", len(body))
 	}
 
 	le := binary.LittleEndian
@@ -303,7 +303,7 @@ func (r *frameReader) block(body []byte) (*Part, error) {
 	for ; len(sizes) > 0; sizes = sizes[4:] {
 		n := int(le.Uint32(sizes))
 		if n > len(rest) {
-			return nil, badFrame("a page of %d bytes; %d are left", n, len(rest))
+			return nil, badFrame("page size %d exceeds the remaining %d bytes", n, len(rest))
 		}
 		part := rest[:n:n]
 		rest = rest[n:]
@@ -318,7 +318,7 @@ func (r *frameReader) block(body []byte) (*Part, error) {
 	}
 
 	if len(rest) > 0 {
-		return nil, badFrame("a block has %d bytes beyond its pages", len(rest))
+		return nil, badFrame("%d trailing bytes after the pages of a block", len(rest))
 	}
 
 	if masked {
@@ -342,7 +342,7 @@ func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 	}
 
 	if want == nil {
-		return nil, badFrame("frames of kind %d (%d) in %s", it.kind, it.agg, yieldOf(r.p))
+		return nil, badFrame("unexpected frame of kind %d (aggregate %d) in a result of kind %s", it.kind, it.agg, yieldOf(r.p))
 	}
 
 	batch, err := readStream(body, want)
@@ -352,7 +352,7 @@ func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 
 	one := it.kind == frameStates && len(r.p.keys) == 0
 	if n := batch.NumRows(); n == 0 || one && n != 1 {
-		return nil, badFrame("a batch of %d rows", n)
+		return nil, badFrame("invalid batch size of %d rows", n)
 	}
 
 	if it.kind == frameRows && len(r.p.order) > 0 {
@@ -368,7 +368,7 @@ func (r *frameReader) inOrder(batch arrow.RecordBatch) error {
 	for i := range rows.n {
 		at := rows.place(i)
 		if at.nth < 0 || int(at.nth) >= len(r.p.segments) {
-			return badFrame("a row of segment %d of %d", at.nth, len(r.p.segments))
+			return badFrame("a row refers to segment %d of %d", at.nth, len(r.p.segments))
 		}
 		if at.before(r.last) {
 			return badFrame("its rows are not in order")
@@ -405,8 +405,8 @@ func readStream(stream []byte, want *arrow.Schema) (arrow.RecordBatch, error) {
 	return batch, nil
 }
 
-// validate checks what Arrow's reader does not: that buffers are long enough and offsets are
-// inside. It does not check that text is UTF-8, because that was done on ingest.
+// validate adds the checks that Arrow's reader omits: buffer lengths and offset bounds. It does not validate UTF-8, because
+// ingest has done that.
 func validate(a arrow.Array) error {
 	if s, ok := a.(*array.String); ok {
 		d := s.Data()

@@ -19,34 +19,32 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Nodes gives a scan access to the other nodes. It is made for one query and must be safe for
-// concurrent use. The empty name is this node.
+// Nodes gives a scan access to the other nodes. An instance serves one query and must be safe for concurrent use. The empty
+// name means the local node.
 type Nodes interface {
 	// Place returns the node that scans a segment. It is called once for each
 	// segment that must be read, in the order of the table.
 	Place(seg *catalog.Segment) string
 
-	// Instead returns the node that replaces the last one of failed, which returned
-	// err. The earlier nodes of failed have failed before it. If the result is one of
-	// failed, this node scans the segments, because it can read all of them.
+	// Instead returns the failover node for segments. failed lists the nodes that have failed so far, and err is the error of
+	// the last. If Instead returns a node in failed, the local node scans the segments, because it can read any segment.
 	Instead(segments []*catalog.Segment, failed []string, err error) string
 
-	// Scan sends a fragment to another node (see ParseFragment) and yields the frames
-	// of the result, which the caller may keep. An error is the last item and means that
-	// the node or the connection has failed; a node that hangs must become an error in
-	// time. When the loop ends or ctx is canceled, the node stops. ErrNodeLost is in the
-	// error of a node that ended, or fell silent, while it worked.
+	// Scan sends a fragment to another node (see ParseFragment) and yields the result frames, which the caller may retain. An
+	// error is the last item and means that the node or the connection failed; a hanging node must time out. The remote scan
+	// stops when the loop ends or ctx is canceled. The error wraps ErrNodeLost if the node died or stopped responding during
+	// the scan.
 	Scan(ctx context.Context, node string, fragment []byte) iter.Seq2[[]byte, error]
 }
 
-// ErrNodeLost means that a fragment may have ended its node. No other node gets it: this node
-// scans the rest in the part of the pool for suspects.
+// ErrNodeLost means that a fragment may have crashed its node. The fragment is not retried on another node: the local node
+// scans the remainder in the small pool for suspects (see quota.Pool.Suspects).
 var ErrNodeLost = errors.New("a node was lost during a scan")
 
-// Exchange has the nodes that run a plan. The zero value is this node alone.
+// Exchange describes the nodes that run a plan. The zero value runs the plan locally.
 type Exchange struct {
-	Nodes Nodes  // nil: this node alone
-	Index uint64 // of the catalog that the query was planned on
+	Nodes Nodes  // nil: local node only
+	Index uint64 // catalog log index at planning time
 }
 
 // assignment is the part of a plan that one node scans.
@@ -56,8 +54,8 @@ type assignment struct {
 	places   []int // index of each segment in the whole plan
 }
 
-// assignments divides the segments of p among nodes; those of this node are last. It also
-// returns the index of the assignment for each segment.
+// assignments divides the segments of p among nodes, with the local assignment last. It also returns the assignment index of
+// each segment.
 func (p *Plan) assignments(s Exchange) (all []assignment, of []int) {
 	places := map[string][]int{}
 	for i, seg := range p.segments {
@@ -89,10 +87,9 @@ func (p *Plan) assignments(s Exchange) (all []assignment, of []int) {
 // isLocal reports whether this node scans everything.
 func isLocal(all []assignment) bool { return len(all) == 0 || len(all) == 1 && all[0].node == "" }
 
-// RunExchange is RunStored over several nodes: each scans its own segments, and o opens those
-// of this node. The rows and their order are those of RunStored. If a node fails, another one
-// or this one replaces it, until all nodes were tried. The result is complete, or the last
-// item is an error.
+// RunExchange is the distributed form of RunStored: each node scans its own segments, and o opens the local segments. It
+// returns the same rows in the same order as RunStored. If a node fails, another node takes over, until all nodes have been
+// tried. The result is complete, or the last item is an error.
 func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features, s Exchange) iter.Seq2[Part, error] {
 	if s.Nodes == nil || p.limit == 0 {
 		return p.RunStored(ctx, o, accept)
@@ -195,8 +192,8 @@ func (g *gather) resultOf(it *chunk) *blockResult {
 	return &blockResult{n: int(it.batch.NumRows()), arrays: it.batch.Columns()}
 }
 
-// sortPlace is the order of rows from several fragments: by key, then by segment. The rows of
-// one segment come from one fragment, which sends them in order.
+// sortPlace orders rows from several fragments: by sort key, then by segment. All rows of a segment come from one fragment,
+// which sends them in order.
 type sortPlace struct {
 	key []byte
 	nth int32
@@ -229,7 +226,7 @@ type mergeInput struct {
 	from   *remoteFragment
 	rows   sortedRows
 	row    int
-	at     sortPlace // of the row, in the whole plan
+	at     sortPlace // sort position of the row in the whole plan
 	result int32     // index of rows in merge.rows
 }
 
@@ -246,11 +243,11 @@ func (h *mergeHeap) Pop() any {
 	return last
 }
 
-// merge takes the rows of all fragments in their order.
+// merge is a k-way merge of the sorted fragments.
 type merge struct {
 	g      *gather
 	inputs mergeHeap
-	rows   sorter // rows of the inputs, and those that refs point to
+	rows   sorter // current rows of the inputs, and earlier rows that refs still point to
 	refs   []ref  // rows that were taken and not written yet
 	skip   int64
 	left   int64
@@ -283,7 +280,7 @@ func (g *gather) mergeSorted(ctx context.Context, w *writer) error {
 	return m.flush()
 }
 
-// next takes the first row of all inputs.
+// next takes the smallest row among all inputs.
 func (m *merge) next(ctx context.Context) error {
 	h := m.inputs[0]
 	if m.skip > 0 {
@@ -326,7 +323,7 @@ func (m *merge) advance(ctx context.Context, h *mergeInput) (more bool, err erro
 	return true, nil
 }
 
-// locate sets the order of an input's next row.
+// locate computes the sort position of an input's next row.
 func (m *merge) locate(h *mergeInput) {
 	h.at = h.rows.place(h.row)
 	h.at.nth = int32(h.from.places[h.at.nth])

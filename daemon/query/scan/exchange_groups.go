@@ -9,13 +9,12 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 )
 
-// Nodes exchange groups as rows that can be merged in any batches. For
+// Nodes exchange groups as rows that can be merged in batches of any size. For
 //
 //	SELECT country, sum(qty), count(DISTINCT day) FROM t GROUP BY country
 //
-// there are states (country, sum, number of values), and members (country, day) with one row
-// for each distinct day. They are sent by the segment of a group's first row, so that the
-// receiver can order the groups of all fragments like the table.
+// there are states (country, sum, number of values), and members (country, day) with one row for each distinct day. They are
+// sent by the segment of a group's first row, so that the receiver can order the groups of all fragments like the table.
 
 // stateRows is the maximum number of groups, or members, in a chunk.
 const stateRows = 8 << 10
@@ -86,7 +85,7 @@ type groupSender struct {
 	put   func(chunk) error
 }
 
-// groups sends the groups from … to-1, whose first rows are in segment nth.
+// groups sends the groups [from, to), whose first rows are in segment nth.
 func (s *groupSender) groups(nth, from, to int) error {
 	schema := stateSchema(s.p)
 	for begin := from; begin < to; begin += stateRows {

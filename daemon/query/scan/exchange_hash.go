@@ -45,8 +45,7 @@ func (h *rowHash) equal(o *rowHash) bool {
 		slices.EqualFunc(h.columns, o.columns, func(a, b columnHash) bool { return a.equal(&b) })
 }
 
-// columnHash hashes the values of a column: which are null, and the bytes of the others, with
-// their lengths if these vary.
+// columnHash hashes a column: its null bitmap, the bytes of its non-null values, and their lengths if variable.
 type columnHash struct {
 	rows                  int64
 	nulls, values, widths xxh3.Hasher
@@ -71,7 +70,7 @@ func (h *columnHash) add(a arrow.Array) {
 	h.rows += int64(a.Len())
 }
 
-// run hashes values that are not null.
+// run hashes a range of non-null values.
 func (h *columnHash) run(a arrow.Array, from, to int) {
 	if from == to {
 		return

@@ -19,7 +19,7 @@ type chunk struct {
 	batch  arrow.RecordBatch // nil: a block
 	block  *Part
 	err    error // instead of rows: the fragment failed in that segment
-	weight int64 // about the bytes of memory
+	weight int64 // approximate memory use in bytes
 }
 
 func (it *chunk) rows() int64 {
@@ -173,8 +173,8 @@ func sortedChunk(s *arrow.Schema, arrays []arrow.Array, keys []string, nths []in
 	return batchChunk(frameRows, 0, s, append(slices.Clone(arrays), key.Array(), nth.Array()), n)
 }
 
-// sendTop sends the columns for the output, not the output itself, because an expression may
-// only fail for rows of the final result.
+// sendTop sends the input columns of the select list, not the computed output, because an expression may only raise errors for
+// rows of the final result.
 func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
 	rows, err := findTopRows(ctx, p, o, b)
 	if len(rows) == 0 || err != nil {

@@ -12,9 +12,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Explain returns what Run would read. It opens the segments that the catalog cannot exclude,
-// to use the zone maps and indexes of their blocks, but reads no rows. The caller adds the SQL
-// text of the query.
+// Explain reports what Run would read. It opens the segments that the catalog cannot prune, to consult their zone maps and
+// indexes, but reads no rows. The caller adds the SQL text of the query.
 func (p *Plan) Explain(ctx context.Context, o Opener, s Exchange) (wire.Explanation, error) {
 	e := wire.Explanation{
 		Version: int64(p.snap.Version), Segments: p.pruned.requested,
@@ -46,14 +45,13 @@ func (p *Plan) Explain(ctx context.Context, o Opener, s Exchange) (wire.Explanat
 	return e, nil
 }
 
-// unread counts what zone maps and indexes answer without reading rows: whole segments, and
-// blocks of other segments.
+// unread counts the segments and blocks that zone maps and indexes answer without reading rows.
 type unread struct {
 	segments, blocks int
 	opened           int // blocks in segments that were opened and answered by their indexes
 }
 
-// text describes the step. blocks are those of other segments.
+// text describes this step of the plan. Blocks of wholly answered segments are not listed separately.
 func (u unread) text() string {
 	var parts []string
 	if u.segments > 0 {
@@ -69,8 +67,7 @@ func (u unread) text() string {
 	return fmt.Sprintf("answer %s from %s, without reading rows", strings.Join(parts, " and "), indexes)
 }
 
-// count sets the segments, blocks and rows that would be read, and returns what is answered
-// without reading.
+// count sets the numbers of segments, blocks and rows that the query would read, and returns the counts answered from metadata.
 func (p *Plan) count(ctx context.Context, o Opener, e *wire.Explanation) (done unread, err error) {
 	deleted := &deletion.Files{Open: o.OpenSegment}
 	for _, seg := range p.segments {
@@ -169,15 +166,15 @@ func (p *Plan) steps(e wire.Explanation, done unread, exchange string) []string 
 	add("read %s%d of %s in %s of %s of %s, version %d", most, e.RowsRead, fault.Count(e.Rows, "row"),
 		fault.Count(e.BlocksRead, "block"), fault.Count(e.SegmentsRead, "segment"), p.snap.Name, p.snap.Version)
 	if e.BlocksByIndex > 0 {
-		add("left out %d of %s by index", e.BlocksByIndex, fault.Count(e.Blocks, "block"))
+		add("pruned %d of %s by index", e.BlocksByIndex, fault.Count(e.Blocks, "block"))
 	}
 
 	if byZone := e.Blocks - e.BlocksRead - e.BlocksByIndex - done.blocks - done.opened; byZone > 0 {
-		add("left out %d of %s by zone map", byZone, fault.Count(e.Blocks, "block"))
+		add("pruned %d of %s by zone map", byZone, fault.Count(e.Blocks, "block"))
 	}
 
 	if e.PrunedPartition+e.PrunedZone > 0 {
-		add("left out %d of %s by partition, %d by zone map", e.PrunedPartition, fault.Count(e.Segments, "segment"), e.PrunedZone)
+		add("pruned %d of %s by partition, %d by zone map", e.PrunedPartition, fault.Count(e.Segments, "segment"), e.PrunedZone)
 	}
 
 	return out

@@ -20,8 +20,8 @@ import (
 // (filter_stored.go): a range by kernels on packed numbers, and LIKE once for each value of
 // the dictionary. The third one is evaluated by its eval.Node, for the rows that are left.
 
-// applyFilter reads the columns of the filter in a block, and keeps the rows in s that pass,
-// at most limit of them. They may be left as masks. It reports whether any row is left.
+// applyFilter reads the filter columns of a block, and reduces s to at most limit matching rows, possibly represented as masks.
+// It reports whether any row remains.
 func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64) (some bool, err error) {
 	switch {
 	case t.all && t.whole():
@@ -39,8 +39,8 @@ func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64
 	return s.atMost(limit), nil
 }
 
-// candidates returns masks of the rows that may pass the filter: those that indexes found, or
-// all, within the slice. It releases t.mask, so it can be called once.
+// candidates returns masks of the rows in the task's slice that may match: the index hits, or all rows. It releases t.mask, so
+// call it only once.
 func (t *task) candidates(s *selection) []kern.Mask {
 	masks := s.scratch.allMasks(t.rows)
 	if t.mask != nil {
@@ -59,9 +59,9 @@ func (t *task) candidates(s *selection) []kern.Mask {
 	return masks
 }
 
-// filterRows keeps the rows of masks that pass the filter. Conditions on stored columns cannot
-// fail, so they are tried first, in the cheapest order. The others keep the order of the
-// query, because an earlier condition may exclude rows for which a later one is an error.
+// filterRows reduces masks to the rows that pass the filter. Conditions on stored columns cannot fail, so they run first,
+// cheapest first. The remaining conditions run in query order, because an earlier condition may exclude rows for which a later
+// condition raises an error.
 func filterRows(p *Plan, s *selection, masks []kern.Mask) error {
 	left := kern.CountMasks(masks)
 	done := s.scratch.doneOf(len(p.conjuncts))
@@ -116,7 +116,7 @@ func filterRows(p *Plan, s *selection, masks []kern.Mask) error {
 // conjunct is one of the conditions that WHERE combines with AND.
 type conjunct struct {
 	node  eval.Node
-	slots []int           // of its columns
+	slots []int           // batch slots of the columns used
 	span  *valueSpan      // a range of one column; else nil
 	find  textFind        // a search for text in one column; else nil
 	among *eval.AmongNode // a set of keys for one column; else nil
@@ -124,8 +124,8 @@ type conjunct struct {
 	tried atomic.Pointer[triedTexts]
 }
 
-// passRate counts the rows that a condition was tried on, those that passed, and the time it
-// took. It is safe for concurrent use.
+// passRate measures the selectivity and cost of a condition: rows tried, rows passed and elapsed time. It is safe for
+// concurrent use.
 type passRate struct{ tried, passed, nanos atomic.Int64 }
 
 func (r *passRate) add(tried, passed int, took time.Duration) {
@@ -139,8 +139,8 @@ func (r *passRate) share() float64 {
 	return (float64(r.passed.Load()) + 1) / (float64(r.tried.Load()) + 3)
 }
 
-// cost returns the nanoseconds for each row. The guess weighs as much as one measured vector,
-// so that the first block has an order, too.
+// cost returns the nanoseconds per row. The estimate has the weight of one measured vector, so that conditions can be ordered
+// for the first block.
 func (r *passRate) cost(guess float64) float64 {
 	return (float64(r.nanos.Load()) + guess*kern.Vector) / float64(r.tried.Load()+kern.Vector)
 }
@@ -160,9 +160,8 @@ func conjuncts(filter eval.Node, slotsOf func(eval.Node) []int) []*conjunct {
 	return []*conjunct{{node: filter, slots: slotsOf(filter), span: spanOf(filter), find: findOf(filter), among: amongOf(filter)}}
 }
 
-// conjunctOrder appends the conditions to dst, ordered by the time that they need to remove
-// one row. So a cheap range comes before a search in text that removes more rows. For
-// independent conditions, this order takes the least time.
+// conjunctOrder appends the conditions to dst, ordered by the time needed to eliminate one row. A cheap range check may thus
+// precede a more selective text search. This order is optimal for independent conditions.
 func conjunctOrder(p *Plan, dst []priced) []priced {
 	for i, c := range p.conjuncts {
 		dst = append(dst, priced{i, c.price()})
@@ -180,7 +179,7 @@ type priced struct {
 // price returns the time to remove one row, in nanoseconds.
 func (c *conjunct) price() float64 { return c.stats.cost(c.guess()) / (1 - c.stats.share()) }
 
-// guess returns about how many nanoseconds a row takes, before the condition was tried.
+// guess estimates the nanoseconds per row before any measurement.
 func (c *conjunct) guess() float64 {
 	switch {
 	case c.span != nil:

@@ -13,12 +13,12 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// triedTexts is the result of a condition for each text of a dictionary. The last one is kept,
-// because the blocks of a segment follow each other.
+// triedTexts caches the result of a condition for each string of a segment dictionary. Only the latest dictionary is cached,
+// because the blocks of a segment are consecutive.
 type triedTexts struct {
 	of     *codec.SharedTexts
 	passes eval.Bits
-	ok     bool // false: a text is an error, so rows must be evaluated
+	ok     bool // false: evaluation failed for a string, so rows must be evaluated
 }
 
 // valueSpan is a range of integers, lo ≤ x ≤ hi. For floats it is a range of their ranks.
@@ -125,7 +125,7 @@ func (c *conjunct) tryStored(b *eval.Batch, masks []kern.Mask) bool {
 	return ok
 }
 
-// amongOf returns a condition that looks for the values of a column in a set, or nil for others.
+// amongOf returns n if it tests a plain column for membership in a key set, or nil.
 func amongOf(n eval.Node) *eval.AmongNode {
 	if a, ok := n.(*eval.AmongNode); ok {
 		if _, isCol := a.X.(*eval.ColNode); isCol {
@@ -219,8 +219,8 @@ func (c *conjunct) passing(b *eval.Batch, col *eval.Column) (eval.Bits, bool) {
 	return eval.Fill(len(col.Numbers), func(i int) bool { return known.passes.Has(int(col.Numbers[i])) }), true
 }
 
-// tryAll returns the values that pass. It reports false for an error, because an earlier
-// condition may exclude that value; then the rows must be evaluated.
+// tryAll returns the values that pass. It returns false if evaluation fails. The caller must then evaluate the rows, because an
+// earlier condition may exclude the failing value.
 func (c *conjunct) tryAll(b *eval.Batch, values *eval.Vec) (eval.Bits, bool) {
 	one := &eval.Batch{N: values.N, Cols: make([]eval.Column, len(b.Cols))}
 	one.Cols[c.slots[0]].Vec = values

@@ -4,22 +4,22 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// groups numbers the distinct keys of GROUP BY in the order of their first row. Null is a key
-// like any other. Without keys there is one group.
+// groups numbers the distinct GROUP BY keys in order of first appearance. Null is an ordinary key. Without keys there is one
+// group.
 //
-// The keys are packed into integers, unless they have too many combinations. Groups that do not come
-// from rows, such as those of another node, have their keys as columns.
+// Keys are packed into integers, unless they have too many combinations. Groups that do not come from rows, such as groups
+// received from another node, store their keys as columns.
 type groups struct {
-	shared *keyPacker // of all groups of the query; nil without keys
+	shared *keyPacker // shared by the whole query; nil without keys
 	n      int
 
 	packed eval.IntKeys  // by group
-	layout *packedLayout // of packed; nil: there are none
+	layout *packedLayout // layout of packed; nil if no keys are packed
 
 	columns []*eval.Vec // set by setKeys
 	wide    *wideGroups // set if there are too many combinations
 
-	byRow bool    // each row of a block has a group of its own, and groups may have the same keys
+	byRow bool    // each row of a block is a separate group, so keys may repeat
 	into  []int32 // memory for the result of numberGroups
 }
 
@@ -72,7 +72,7 @@ func (g *groups) numberPacked(out []int32, packed []int64) []int32 {
 	return out
 }
 
-// numberColumns is number for columns, whatever they have. Without keys it returns nil.
+// numberColumns is like number, but takes columns and handles any number of combinations. Without keys it returns nil.
 func (g *groups) numberColumns(keys []*eval.Vec, n int) []int32 {
 	if len(keys) == 0 {
 		return nil
@@ -85,7 +85,7 @@ func (g *groups) numberColumns(keys []*eval.Vec, n int) []int32 {
 	return g.numberWide(keys, n)
 }
 
-// numberWide is number for keys of which there are too many combinations.
+// numberWide is like number, for keys that cannot be packed.
 func (g *groups) numberWide(keys []*eval.Vec, n int) []int32 {
 	if g.wide == nil {
 		g.makeWide(keys)
@@ -95,7 +95,7 @@ func (g *groups) numberWide(keys []*eval.Vec, n int) []int32 {
 	return out
 }
 
-// makeWide converts the groups so far to wide groups, with keys of the same types as those given.
+// makeWide converts the existing groups to wide groups. keys supplies the key types.
 func (g *groups) makeWide(keys []*eval.Vec) {
 	wide := newWideGroups(keys)
 	if g.n > 0 {
@@ -106,22 +106,20 @@ func (g *groups) makeWide(keys []*eval.Vec) {
 	g.layout = nil
 }
 
-// setPacked sets distinct packed keys as the groups. It keeps the slice.
+// setPacked replaces the groups with distinct packed keys. It retains the slice.
 func (g *groups) setPacked(packed []int64, layout *packedLayout) {
 	g.packed = eval.IntKeys{Keys: packed}
 	g.layout = layout
 	g.n = len(packed)
 }
 
-// setKeys sets n distinct keys as the groups. It keeps the slice, and no group can be added
-// afterwards.
+// setKeys replaces the groups with n distinct keys. It retains the slice. No group can be added afterwards.
 func (g *groups) setKeys(keys []*eval.Vec, n int) {
 	g.columns = keys
 	g.n = n
 }
 
-// numberGroups returns the group in g of each group of o, and adds those that are new. The
-// result is valid until the next call.
+// numberGroups maps each group of o to its number in g, adding new groups. The result is valid until the next call.
 func (g *groups) numberGroups(o *groups) []int32 {
 	if g.shared == nil || o.n == 0 {
 		return nil
@@ -146,8 +144,8 @@ func (g *groups) asPacked() ([]int64, *packedLayout) {
 	return g.shared.pack(nil, eval.Convert(g.columns, keyOfVec), g.n)
 }
 
-// sameLayout repacks the given keys, or those of g, until both have the same layout. It returns a nil layout
-// if they cannot.
+// sameLayout repacks the given keys or the keys of g, so that both have the same layout. It returns a nil layout if that is
+// impossible.
 func (g *groups) sameLayout(packed []int64, layout *packedLayout) ([]int64, *packedLayout) {
 	if g.n == 0 {
 		g.layout = layout
@@ -195,7 +193,7 @@ func (g *groups) keysAt(rows []int32) []*eval.Vec {
 	return keys
 }
 
-// bytesOfKeys returns about the memory of keys.
+// bytesOfKeys returns the approximate memory use of keys.
 func bytesOfKeys(keys []*eval.Vec) (n int64) {
 	for _, k := range keys {
 		n += int64(16 * k.N)
@@ -214,7 +212,7 @@ type wideGroups struct {
 
 	values []eval.VecKeys // by key: numbers of its values
 	pairs  []eval.IntKeys // by key, from the second on: numbers of its combinations with the keys before
-	own    [][]int32      // by key: the numbers of its values in the rows at hand
+	own    [][]int32      // by key: value numbers of the current rows
 }
 
 func newWideGroups(keys []*eval.Vec) *wideGroups {
@@ -253,7 +251,7 @@ func (g *wideGroups) number(out []int32, keys []*eval.Vec) []int32 {
 	return out
 }
 
-// numberPairs replaces each number in a by that of its pair with the number in b.
+// numberPairs replaces a[i] with the number of the pair (a[i], b[i]).
 func numberPairs(pairs *eval.IntKeys, a, b []int32) {
 	last := int64(-1)
 	id := int32(0)

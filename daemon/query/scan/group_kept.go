@@ -18,11 +18,11 @@ import (
 type keptPartials struct {
 	p       *Plan
 	budget  *quota.Query
-	maxSize int64 // of a partial; 0: none is kept
+	maxSize int64 // size limit of a partial; 0 disables keeping
 
 	mu        sync.Mutex
 	free      []keptPartial
-	pointless bool // most rows have a group of their own
+	pointless bool // most rows form a separate group
 }
 
 // keptPartial is a partial with its size in bytes, which the budget has counted.
@@ -32,8 +32,8 @@ type keptPartial struct {
 	rows int
 }
 
-// maxKeptSize is about the part of a processor's cache that a worker has for itself. A larger partial is not faster than
-// one for each block.
+// maxKeptSize approximates one worker's share of the CPU cache. Keeping a larger partial is no faster than using a new partial
+// per block.
 const maxKeptSize = 32 << 20
 
 func newKeptPartials(p *Plan, b *quota.Query) *keptPartials {
@@ -59,8 +59,8 @@ func (k *keptPartials) take() keptPartial {
 	return kept
 }
 
-// put keeps a partial for the next block, after so many rows were added. If the partial is too large, put returns it as the result
-// of this block.
+// put keeps a partial for the next block; rows is the number of rows just added. If the partial is too large, put returns it as
+// the result of this block instead.
 func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
 	kept.rows += rows
 	size := kept.part.Bytes()
@@ -78,8 +78,8 @@ func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
 	return nil
 }
 
-// evaluate decides whether the next blocks are grouped before they are merged. Sums of floats must be, because they depend on the order
-// of the additions.
+// evaluate decides whether subsequent blocks are pre-aggregated before the merge. Float sums always are, because they depend on
+// the order of additions.
 func (k *keptPartials) evaluate(kept keptPartial) {
 	if k.p.vectorAgg == nil || kept.rows < format.BlockRows/2 || 2*kept.part.groups.n < kept.rows {
 		return
@@ -89,7 +89,7 @@ func (k *keptPartials) evaluate(kept keptPartial) {
 	k.pointless = true
 }
 
-// rest yields the partials that are left after the last block. It reports false if yield did.
+// rest yields the partials that remain after the last block. It returns false if yield does.
 func (k *keptPartials) rest(yield func(*blockResult, error) bool) bool {
 	for _, kept := range k.free {
 		result := kept.part.asResult()

@@ -99,7 +99,7 @@ func codesOfVec(v *eval.Vec) rowKey {
 	return k
 }
 
-// distinct returns a key of integers as codes.
+// distinct converts an integer key to dictionary codes.
 func (k *rowKey) distinct() rowKey {
 	return codesOfVec(&eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(k.ints), Ints: k.ints, Valid: k.valid})
 }
@@ -148,7 +148,7 @@ func (k *rowKey) addDigits(packed []int64, d packedDigit) {
 	}
 }
 
-// keyNumbers numbers the values that a query has met of a key.
+// keyNumbers assigns query-wide numbers to the distinct values of one key.
 type keyNumbers struct {
 	values eval.VecKeys
 	column *eval.ColumnBuilder            // by number
@@ -169,7 +169,7 @@ func (n *keyNumbers) bytes() int64 {
 	return total
 }
 
-// number sets the numbers of the codes that rows have.
+// number assigns query-wide numbers to the codes that occur in the rows of k.
 func (n *keyNumbers) number(k *rowKey) {
 	switch {
 	case k.shared != nil:
@@ -179,7 +179,7 @@ func (n *keyNumbers) number(k *rowKey) {
 	}
 }
 
-// numberValues numbers the distinct values of a block. All of them have rows, or there are few.
+// numberValues numbers all distinct values of a block. Either every value occurs in a row, or there are few values.
 func (n *keyNumbers) numberValues(k *rowKey) {
 	v := k.values
 	null := int32(v.N)
@@ -193,13 +193,13 @@ func (n *keyNumbers) numberValues(k *rowKey) {
 	n.add(k.numbers, v)
 }
 
-// withNull returns the texts of v, and null.
+// withNull returns the strings of v followed by a null.
 func withNull(v *eval.Vec) *eval.Vec {
 	return &eval.Vec{Typ: v.Typ, N: v.N + 1, Strs: append(slices.Clone(v.Strs), ""), Valid: eval.Fill(v.N+1, func(i int) bool { return i < v.N })}
 }
 
-// numberShared looks up the numbers of a dictionary that many blocks have. It adds only texts
-// that have rows, because a filter may leave few of thousands.
+// numberShared numbers the entries of a segment dictionary. It adds only strings that occur in rows, because a filter may leave
+// few out of thousands.
 func (n *keyNumbers) numberShared(k *rowKey) {
 	texts := k.shared.Texts()
 	known := n.shared[k.shared]
@@ -235,7 +235,7 @@ func (n *keyNumbers) numberShared(k *rowKey) {
 	}
 }
 
-// addText returns the number of a text, or of null after the last text.
+// addText returns the number of texts[place]. The position after the last text means null.
 func (n *keyNumbers) addText(texts []string, place int) int32 {
 	v := &eval.Vec{Typ: n.column.V.Typ, N: 1, Strs: []string{""}}
 	if place < len(texts) {
@@ -248,7 +248,7 @@ func (n *keyNumbers) addText(texts []string, place int) int32 {
 	return number[0]
 }
 
-// add sets out to the numbers of the values of v, and copies those that are new.
+// add sets out to the numbers of the values of v, and copies new values.
 func (n *keyNumbers) add(out []int32, v *eval.Vec) {
 	if v.Small != nil {
 		v = &eval.Vec{Typ: v.Typ, N: v.N, Valid: v.Valid, Decs: v.Decimals()}

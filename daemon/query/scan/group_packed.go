@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// keyPacker packs the keys of a row into one integer, the same in all blocks of a query. So groups
-// are found and merged without a look at the values. For
+// keyPacker packs the keys of a row into one integer, the same in all blocks of a query. Groups are thus found and merged
+// without comparing values. For
 //
 //	GROUP BY country, qty
 //
@@ -17,9 +17,9 @@ import (
 //
 //	row             0     1     2
 //	country         FR    DE    FR
-//	first digit     0     1     0      the number of the value, in the order in which the query met it
+//	first digit     0     1     0      the number of the value, in order of first appearance
 //	qty             7     null  50
-//	second digit    7     0     50     the place in the range from 1 to 50, and 0 for null
+//	second digit    7     0     50     the position in the range from 1 to 50, and 0 for null
 //	packed key      7     51    50     first digit * 51 + second digit
 //
 // It is safe for concurrent use.
@@ -32,24 +32,23 @@ type keyPacker struct {
 	next []packedDigit // memory for fit
 }
 
-// packedLayout says how digits make packed keys. It does not change.
+// packedLayout describes how digits combine into packed keys. It is immutable.
 type packedLayout struct {
 	digits []packedDigit
-	nth    int // of the layouts of the query
+	nth    int // sequence number among the query's layouts
 }
 
 // packedDigit is the digit of a key, from 0 to size-1.
 type packedDigit struct {
 	size   uint64
-	ranged bool  // the digit is the place of an integer in a range, else the number of a value
+	ranged bool  // the digit is an offset in an integer range, not a value number
 	low    int64 // the integer with digit 1
 }
 
 const (
 	maxPacked = 1 << 62 // the largest number of combinations
 
-	// maxPackedKeys is the largest number of keys that are packed. More keys rarely fit, and to find that out takes memory
-	// for each of them.
+	// maxPackedKeys is the maximum number of keys to pack. More keys rarely fit, and trying costs memory for each key.
 	maxPackedKeys = 8
 )
 
@@ -167,8 +166,8 @@ func widestRange(digits []packedDigit) int {
 	return widest
 }
 
-// coverRange makes room for the integers of a key. If there was some before, it makes twice as
-// much, because the next block often continues in the same direction.
+// coverRange extends the digit's range to include the integers of a key. An existing range is doubled, because the next block
+// often continues in the same direction.
 func (d *packedDigit) coverRange(k *rowKey) {
 	lo := k.lo
 	hi := k.hi
@@ -200,7 +199,7 @@ func (d *packedDigit) coverRange(k *rowKey) {
 	d.size += 2
 }
 
-// coverNumbers makes room for so many numbers.
+// coverNumbers grows the digit to hold count value numbers.
 func (d *packedDigit) coverNumbers(count int) {
 	switch {
 	case uint64(count) <= d.size:
@@ -270,7 +269,7 @@ func (p *keyPacker) values(packed []int64, from *packedLayout) []*eval.Vec {
 	return out
 }
 
-// noKeys returns the keys of no row.
+// noKeys returns empty key columns.
 func (p *keyPacker) noKeys() []*eval.Vec {
 	out := make([]*eval.Vec, len(p.keys))
 	for i := range p.keys {
@@ -279,7 +278,7 @@ func (p *keyPacker) noKeys() []*eval.Vec {
 	return out
 }
 
-// Bytes returns the memory of the numbered values, about.
+// Bytes returns the approximate memory use of the numbered values.
 func (p *keyPacker) Bytes() (n int64) {
 	if p == nil {
 		return 0

@@ -39,7 +39,7 @@ func (p *Plan) mergeGroups(results iter.Seq2[*blockResult, error], b *quota.Quer
 // forGroups names the memory of groups in errors.
 const forGroups = "GROUP BY and DISTINCT"
 
-// valuesBytes returns about the memory of the results of all aggregates as columns.
+// valuesBytes estimates the memory of all aggregate results as columns.
 func valuesBytes(p *Plan, groups int) (n int64) {
 	for _, a := range p.aggs {
 		n += valueBytes(a.out) * int64(groups)
@@ -47,10 +47,10 @@ func valuesBytes(p *Plan, groups int) (n int64) {
 	return n
 }
 
-// keyBytes returns about the memory for the keys of groups: as columns, as digits, and packed.
+// keyBytes estimates the memory of the group keys: as columns, as digits, and packed.
 func keyBytes(p *Plan, groups int) (n int64) {
 	const packed = 8
-	const digit = 8 + 4 // as it comes, and as a number of a value
+	const digit = 8 + 4 // the raw digit and its value number
 	for _, k := range p.keys {
 		n += (digit + valueBytes(k.Typ())) * int64(groups)
 	}
@@ -95,8 +95,7 @@ func (p *Plan) runGrouped(results iter.Seq2[*blockResult, error], w *writer) err
 // groupChunk is how many groups are converted to output rows at a time.
 const groupChunk = 64 << 10
 
-// groupBlockResult returns the output rows of some groups, without those that ORDER BY and
-// LIMIT exclude.
+// groupBlockResult returns the output rows of some groups, except the rows that ORDER BY and LIMIT exclude.
 func (p *Plan) groupBlockResult(rows *eval.Batch) (out *blockResult, err error) {
 	out = &blockResult{}
 	out.keys, err = sortKeys(p, rows)
@@ -114,8 +113,8 @@ func (p *Plan) groupBlockResult(rows *eval.Batch) (out *blockResult, err error) 
 	return out, err
 }
 
-// groupRows returns groups as rows, with a column for each key and each aggregate. It leaves out those that HAVING excludes, and
-// most of those that ORDER BY with LIMIT excludes.
+// groupRows returns groups as rows, with a column for each key and each aggregate. It omits the groups that HAVING excludes,
+// and most groups that ORDER BY with LIMIT excludes.
 func (p *Plan) groupRows(total *partial, b *quota.Query) (*eval.Batch, error) {
 	if err := b.Take(valuesBytes(p, total.groups.n), forGroups); err != nil {
 		return nil, err
@@ -155,8 +154,8 @@ func columnsOf(vecs []*eval.Vec) []eval.Column {
 	return eval.Convert(vecs, func(v *eval.Vec) eval.Column { return eval.Column{Vec: v} })
 }
 
-// topByAggregate returns the groups that may be in the result of an ORDER BY with LIMIT whose first key is an aggregate. So the
-// keys of all others are never unpacked. It returns nil if the query is a different one.
+// topByAggregate returns the candidate groups for an ORDER BY with LIMIT whose first key is an aggregate, so that the keys of
+// other groups need not be unpacked. It returns nil for any other query.
 func (p *Plan) topByAggregate(values []eval.Column, groups int) []int32 {
 	k := p.topKey
 	if k == nil || k.col == nil || k.col.Slot < len(p.keys) || p.having != nil || int64(groups) <= p.window() {

@@ -1,31 +1,28 @@
-// Package scan answers a query over one snapshot of one table. New binds the query and
-// leaves out segments, Plan.Run reads the others block by block in parallel, and
-// Plan.RunExchange does the same with several nodes. For
+// Package scan answers a query over one snapshot of one table. New binds the query and prunes segments, Plan.Run reads the
+// remaining segments block by block in parallel, and Plan.RunExchange does the same with several nodes. For
 //
 //	SELECT country, sum(qty) FROM t WHERE day > DATE '2025-01-01' GROUP BY country
 //
 // the steps, and the files to start with, are:
 //
 //	compile.go            names and types; the columns that each step needs
-//	prune.go              leaves out segments, by partitions and zone maps in the catalog
-//	blocks.go             leaves out blocks, by zone maps and indexes; reads columns
+//	prune.go              prunes segments by partitions and zone maps in the catalog
+//	blocks.go             prunes blocks by zone maps and indexes; reads columns
 //	filter.go             evaluates WHERE: applyFilter keeps the rows of a block that pass
 //	block_result.go       computes the output rows, or the groups, of a block
 //	group.go, agg.go      groups and aggregates; agg_vector.go is the fast path
-//	run.go                merges the block results in the order of the table
+//	run.go                merges the block results in table order
 //	sort.go, topn.go      ORDER BY, without and with a small LIMIT
-//	slices.go, quota      limits of memory and time, for one block and for all queries
-//	exchange_gather.go    divides the segments among nodes, and merges what they return
+//	slices.go, quota      memory and time limits, per block and across queries
+//	exchange_gather.go    divides the segments among nodes, and merges their results
 //
-// A new SQL function goes into package eval, file call.go. A new aggregate function goes
-// into agg.go: see aggregate and aggSpec.
+// A new SQL function goes into package eval, file call.go. A new aggregate function goes into agg.go: see aggregate and
+// aggSpec.
 //
-// The order of the result is that of the table: its segments, and the rows in them.
-// Groups are in the order of their first row, and ORDER BY keeps this order among equal
-// keys. The result does not depend on the number of workers, not even in the last digit of
-// a sum of floats.
+// Results are in table order: by segment, then by row. Groups are in the order of their first row, and ORDER BY keeps this
+// order among equal keys. The result does not depend on the number of workers, not even in the last digit of a sum of floats.
 //
-// The package does not know where segments are stored (see Opener), and no SQL text.
+// The package neither locates segments (see Opener) nor parses SQL.
 package scan
 
 import (
@@ -54,7 +51,7 @@ type Opener interface {
 	OpenSegment(ctx context.Context, seg *catalog.Segment) (*format.Reader, error)
 }
 
-// Pool has the workers and the memory that all queries of a node share.
+// Pool holds the workers and the memory that all queries of a node share.
 type Pool = quota.Pool
 
 // NewPool returns a pool with a memory limit in bytes, and the number of tasks that may run at
@@ -63,16 +60,16 @@ func NewPool(limit int64, workers int) *Pool { return quota.NewPool(limit, worke
 
 // Options are the limits of one query. Zero values select the defaults.
 type Options struct {
-	MemoryBytes int64           // limit for groups, rows to sort and waiting results; default 256 MiB
-	Pool        *Pool           // shared by all queries; default: a new one without a limit, with a worker for each CPU
-	User        string          // who shares the pool with other users
+	MemoryBytes int64           // limit for groups, sort buffers and buffered results; default 256 MiB
+	Pool        *Pool           // shared by all queries; default: a private pool with unlimited memory and one worker per CPU
+	User        string          // identity for fair sharing of the pool
 	Evict       func(error)     // see quota.Config
-	Meter       *progress.Meter // of the rows that were read; nil: none
+	Meter       *progress.Meter // counts the rows read; may be nil
 	BatchRows   int             // maximum rows in a batch of the result; default 16,384
-	SliceRows   int             // maximum rows that a worker processes at once; default: by the memory that they need
+	SliceRows   int             // maximum rows that a worker processes at once; default: derived from the row width
 	NoPrune     bool            // read every block, without zone maps and indexes; for tests
 
-	SkipArchived bool // leave out rows that are in vaults; otherwise they are an ArchivedError
+	SkipArchived bool // skip rows that are in vaults instead of returning an ArchivedError
 }
 
 const (
@@ -115,16 +112,16 @@ type Plan struct {
 	items     []eval.Node    // output columns, over the inputs, or over keys and aggregates
 	labels    []string       // of keys and aggregates, for Explain
 	order     []orderKey
-	orderBy   []string // the same as text
+	orderBy   []string // ORDER BY keys as text, for Explain
 	topKey    *topKey  // see newTopKey
 	limit     int64    // math.MaxInt64: none
 	offset    int64
 	schema    *arrow.Schema
-	segments  []*catalog.Segment // left after pruning, in the order of the table
+	segments  []*catalog.Segment // remaining after pruning, in table order
 	pruned    pruneCount
 	older     map[int]olderTypes // by schema of the segment
 
-	places map[*catalog.Segment]int // in the snapshot, for row ids
+	places map[*catalog.Segment]int // position in the snapshot, for row ids
 }
 
 // input is a column that the query reads, and the first step that needs it.
@@ -135,8 +132,8 @@ type input struct {
 	kept  bool // used for the output, which may share its memory
 }
 
-// step is when a column is read. If no row of a block is left before a step, the columns of
-// that step are not read.
+// step is the stage of a query at which a column is read. If no row of a block reaches a step, the columns of that step are not
+// read.
 type step uint8
 
 const (
@@ -160,9 +157,9 @@ func (p *Plan) Version() catalog.TableVersion {
 // Segments returns the segments that the query may read. The caller must not change them.
 func (p *Plan) Segments() []*catalog.Segment { return p.segments }
 
-// New binds q to snap, and leaves out segments by what the catalog knows of them. It does no
-// I/O, but it looks at every segment, until ctx ends. The errors are COLUMN_NOT_FOUND, INVALID_ARGUMENT for a query that is wrong,
-// UNSUPPORTED for one that Tarn cannot answer, and an ArchivedError.
+// New binds q to snap, and prunes segments using catalog metadata. It does no I/O, but visits every segment, and stops if ctx
+// is canceled. The errors are COLUMN_NOT_FOUND, INVALID_ARGUMENT for an invalid query, UNSUPPORTED for a query that the scan
+// cannot execute, and ArchivedError.
 func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Options) (*Plan, error) {
 	if err := Check(q); err != nil {
 		return nil, err
@@ -176,10 +173,10 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 		return nil, err
 	}
 	if q.Blocks != nil && (len(q.Segments) != 1 || p.grouped) {
-		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: blocks need one segment and no aggregates")
+		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: a block range requires exactly one segment and no aggregates")
 	}
 	if q.Stored != 0 && len(q.Segments) != 1 {
-		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: stored rows need one segment")
+		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: reading stored rows requires exactly one segment")
 	}
 	numberSegments(p)
 	p.opts.SliceRows = cmp.Or(p.opts.SliceRows, sliceRows(p))
@@ -190,7 +187,7 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	return p, p.checkArchived()
 }
 
-// Check returns an error for a query that is malformed or beyond a limit, whatever the table.
+// Check returns an error for a query that is malformed or exceeds a limit. It does not need the table's schema.
 func Check(q *expr.Query) error {
 	err := expr.Check(q)
 	var large *expr.TooLarge
@@ -206,7 +203,7 @@ func Check(q *expr.Query) error {
 // Schema returns the schema of the result.
 func (p *Plan) Schema() *arrow.Schema { return p.schema }
 
-// shown reports whether the output columns need a column.
+// shown reports whether the select list uses the column in a slot.
 func (p *Plan) shown(slot int) bool {
 	return slices.ContainsFunc(p.items, func(n eval.Node) bool { return slices.Contains(eval.SlotsOf(n), slot) })
 }

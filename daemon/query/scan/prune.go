@@ -17,11 +17,10 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// pruneCount counts the segments of the query, and those that were left out, by reason.
+// pruneCount counts the requested segments, and the pruned segments by reason.
 type pruneCount struct{ requested, partition, zone int }
 
-// pruneSegments sets the segments to read: those of the query, except those that cannot have a
-// matching row.
+// pruneSegments sets the segments to read: the requested segments that may contain a matching row.
 func (p *Plan) pruneSegments(ctx context.Context) error {
 	requested, err := p.requestedSegments()
 	if err != nil {
@@ -48,20 +47,20 @@ func (p *Plan) pruneSegments(ctx context.Context) error {
 	return nil
 }
 
-// ArchivedError says that a query needs rows which are in vaults. It has the code ARCHIVED.
+// ArchivedError reports that a query needs rows that are archived in vaults. Its code is ARCHIVED.
 type ArchivedError struct {
 	Table    catalog.TableID
-	Segments []*catalog.Segment // that the query needs, in the order of the table
+	Segments []*catalog.Segment // archived segments that the query needs, in table order
 	err      *fault.Error
 }
 
-// Error names the partitions, their size and the command that brings them back.
+// Error names the partitions, their size and the command that restores them.
 func (e *ArchivedError) Error() string { return e.err.Error() }
 
 // Unwrap returns the error with its code.
 func (e *ArchivedError) Unwrap() error { return e.err }
 
-// checkArchived rejects a query that needs archived rows, or leaves them out if that is wanted.
+// checkArchived rejects a query that needs archived rows, or skips these rows if SkipArchived is set.
 func (p *Plan) checkArchived() error {
 	var needed []*catalog.Segment
 	onDisks := int64(0)
@@ -110,7 +109,7 @@ func (p *Plan) archivedError(needed []*catalog.Segment) *fault.Error {
 		where = fmt.Sprintf(" --where %q", p.q.Where.String())
 	}
 	return fault.Errorf(fault.Archived, "%s of table %q are archived: %s in vault %s", what, p.snap.Name, quota.SizeText(bytes), strings.Join(vaults, " and ")).
-		WithHint("bring them back: tarn tier restore %s%s --for 7d; or leave them out: --archived=skip", p.snap.Name, where)
+		WithHint("restore them: tarn tier restore %s%s --for 7d; or skip them: --archived=skip", p.snap.Name, where)
 }
 
 // firstOf lists the first texts, as in "a, b and 7 more".
@@ -138,8 +137,8 @@ func (p *Plan) pruneBy(seg *catalog.Segment, z zones) index.Verdict {
 	return index.Prune(p.inBuckets(p.pred, seg), z)
 }
 
-// catalogZones returns the zone maps of seg in the catalog. A column that is younger than the
-// segment is null in all rows.
+// catalogZones returns the catalog's zone maps for seg. A column that was added after the segment was written is null in all
+// rows.
 func (p *Plan) catalogZones(seg *catalog.Segment) zones {
 	return func(field int32) (index.Zone, bool) {
 		if field == 0 { // a row id
@@ -217,18 +216,16 @@ func (p *Plan) bucketOf(t schema.Transform, key []byte) (schema.PartitionValue, 
 	return n.Values()[0], true
 }
 
-// A column can have had another type when a segment was written. If its index keys are still the
-// same (schema.Widens), everything about the segment is used as it is. Otherwise, for example
-// after int32 has become decimal(12,2),
+// A column may have had a different type when a segment was written. If its index keys are unchanged (schema.Widens), the
+// segment is used as it is. Otherwise, for example after a change from int32 to decimal(12,2),
 //
 //   - blocks are decoded, and their values are converted (Plan.convertColumn);
 //   - zone maps are converted, or have no bounds if the order has changed;
-//   - indexes do not answer for the column, because they have other keys.
+//   - the column's indexes are not used, because their keys differ.
 //
-// A merge writes the segment with the new type.
+// A merge rewrites the segment with the new type.
 
-// olderTypes has the types of such columns by field id: from that of the segment to the current
-// one.
+// olderTypes maps the field id of such a column to its type history, from the segment's type to the current type.
 type olderTypes map[int32][]arrow.DataType
 
 // findOlderTypes sets p.older for the schemas of some segments.
@@ -259,9 +256,8 @@ func (p *Plan) olderTypesOf(schemaID int) olderTypes {
 	return older
 }
 
-// hasOtherKeys reports whether a column of these types has other index keys in a segment than its
-// current type. Keys of float16 are those that Arrow's own conversion gives, which is wrong below
-// 2^-14; segments of earlier versions have them.
+// hasOtherKeys reports whether the index keys of a column with this type history differ from the keys of its current type.
+// Stored float16 keys may come from Arrow's own conversion, which is wrong below 2^-14.
 func hasOtherKeys(types []arrow.DataType, now arrow.DataType) bool {
 	return len(types) > 0 && (types[0].ID() == arrow.FLOAT16 || !schema.Widens(types[0], now) && len(types) > 1)
 }
@@ -284,7 +280,7 @@ func (o olderTypes) indexed(pred *index.Pred) *index.Pred {
 	return index.WithoutFields(pred, func(field int32) bool { return o[field] != nil })
 }
 
-// zonesOf returns the zone maps of a block, and then of others of the same segment.
+// zonesOf returns a reader for the zone maps of a segment, positioned at a block.
 func (p *Plan) zonesOf(seg *catalog.Segment, r *format.Reader, block int) blockZones {
 	return blockZones{r: r, older: p.older[seg.SchemaID], block: block}
 }

@@ -27,7 +27,7 @@ func (p *Plan) Run(ctx context.Context, o Opener) iter.Seq2[arrow.RecordBatch, e
 	}
 }
 
-// wrapError adds error codes to the end of a context and to errors of segment files.
+// wrapError adds error codes to context errors and to errors from segment files.
 func wrapError(err error) error {
 	if f, ok := errors.AsType[*failure](err); ok {
 		err = f.err
@@ -53,7 +53,7 @@ func wrapError(err error) error {
 // errEnough ends a scan early, because LIMIT is reached or the consumer has stopped.
 var errEnough = errors.New("enough rows")
 
-// openQuery returns the part of the pool for one run of p.
+// openQuery registers one run of p with the pool.
 func openQuery(ctx context.Context, p *Plan) *quota.Query {
 	return p.opts.Pool.Open(ctx, quota.Config{User: p.opts.User, Limit: p.opts.MemoryBytes, Small: isSmall(p), Evict: p.opts.Evict})
 }
@@ -61,8 +61,8 @@ func openQuery(ctx context.Context, p *Plan) *quota.Query {
 // smallRows is how many rows a small query may read.
 const smallRows = 4 * format.BlockRows
 
-// isSmall reports whether a query reads little, as far as the catalog tells. Examples are
-// count(*), which the catalog answers, and the first rows of a table.
+// isSmall reports whether catalog metadata shows that a query reads few rows. Examples are count(*), which the catalog answers,
+// and the first rows of a table.
 func isSmall(p *Plan) bool {
 	if p.opts.SliceRows < format.BlockRows {
 		return false
@@ -84,11 +84,10 @@ func isSmall(p *Plan) bool {
 	return true
 }
 
-// maxWaitingRows is how many bytes of rows may wait for their client. So a client that stops
-// reading holds little.
+// maxWaitingRows limits the bytes of result rows buffered for a client, so that a stalled client holds little memory.
 const maxWaitingRows = 8 << 20
 
-// heldBytes returns how many bytes of finished results may wait until they are merged or sent.
+// heldBytes returns the limit on finished results that are buffered before they are merged or sent.
 func heldBytes(p *Plan) int64 {
 	if !p.grouped && len(p.order) == 0 {
 		return min(p.opts.MemoryBytes/4, maxWaitingRows)
@@ -169,7 +168,7 @@ func (p *Plan) runSorted(results iter.Seq2[*blockResult, error], w *writer) erro
 	return s.emit(w)
 }
 
-// collectSorted collects all rows that may be in the window.
+// collectSorted collects all rows that may be within LIMIT + OFFSET.
 func (p *Plan) collectSorted(results iter.Seq2[*blockResult, error], b *quota.Query) (*sorter, error) {
 	s := &sorter{window: p.window(), budget: b}
 	for result, err := range results {
@@ -183,8 +182,7 @@ func (p *Plan) collectSorted(results iter.Seq2[*blockResult, error], b *quota.Qu
 	return s, nil
 }
 
-// writer yields rows in batches, and applies OFFSET and LIMIT. Small results wait until there
-// are enough rows for a batch.
+// writer yields rows in batches, and applies OFFSET and LIMIT. It buffers small results until they fill a batch.
 type writer struct {
 	ctx       context.Context
 	p         *Plan
@@ -193,12 +191,12 @@ type writer struct {
 	skip      int64 // rows of OFFSET to skip
 	remaining int64
 	waiting   []*blockResult
-	rows      int   // that wait
-	bytes     int64 // that wait, about
+	rows      int   // buffered rows
+	bytes     int64 // approximate size of the buffered rows
 	shared    dictionaries
 }
 
-// writeBlockResult writes the rows of a result, in whichever form it has them.
+// writeBlockResult writes the rows of a result, whether decoded or stored.
 func (w *writer) writeBlockResult(out *blockResult) error {
 	switch {
 	case out.stored != nil:
@@ -216,7 +214,7 @@ func (w *writer) write(arrays []arrow.Array, n int) error {
 	w.skip -= from
 	to := min(int64(n), from+min(w.remaining, int64(n)))
 	w.remaining -= to - from
-	if to-from >= int64(w.p.opts.BatchRows) { // so many rows are not copied to join them with others
+	if to-from >= int64(w.p.opts.BatchRows) { // large results are not copied into a combined batch
 		if err := w.flush(); err != nil {
 			return err
 		}
@@ -252,7 +250,7 @@ func sliced(arrays []arrow.Array, from, to int64) []arrow.Array {
 	return out
 }
 
-// flush yields the waiting rows.
+// flush yields the buffered rows.
 func (w *writer) flush() error {
 	w.bytes = 0
 	if w.rows == 0 {

@@ -319,7 +319,7 @@ func TestExplain(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	steps := strings.Join(e.Plan, "\n")
-	want := "compute count(*)\ngroup by id: count(*)\nfilter (country = 'DE') AND (id = 2)\nread 2 of 16 rows in 1 block of 1 segment of t, version 7\nleft out 7 of 8 segments by partition, 0 by zone map"
+	want := "compute count(*)\ngroup by id: count(*)\nfilter (country = 'DE') AND (id = 2)\nread 2 of 16 rows in 1 block of 1 segment of t, version 7\npruned 7 of 8 segments by partition, 0 by zone map"
 	if steps != want {
 		t.Errorf("got\n%s\nwant\n%s", steps, want)
 	}

@@ -225,19 +225,19 @@ func TestQueryErrors(t *testing.T) {
 		{`SELECT id FROM t WHERE tags = 'a'`, `lists, structs and maps cannot be compared`, fault.Unsupported},
 		{`SELECT tags FROM t GROUP BY tags`, `cannot be compared`, fault.Unsupported},
 		{`SELECT id FROM t ORDER BY tags`, `cannot be compared`, fault.Unsupported},
-		{`SELECT min(tags) FROM t`, `min does not take values of type list<string>`, fault.InvalidArgument},
-		{`SELECT 12345678901234567890123456789012345678901234567890 FROM t`, `more digits than the 38 of a decimal`, fault.InvalidArgument},
+		{`SELECT min(tags) FROM t`, `min does not accept arguments of type list<string>`, fault.InvalidArgument},
+		{`SELECT 12345678901234567890123456789012345678901234567890 FROM t`, `maximum decimal precision of 38 digits`, fault.InvalidArgument},
 		{`SELECT id + 1234567890123456789012345678901234567890 FROM t`, `to mean a float64`, fault.InvalidArgument},
-		{`SELECT -0.0000000000000000000000000000000000000001 FROM t`, `more digits than`, fault.InvalidArgument},
+		{`SELECT -0.0000000000000000000000000000000000000001 FROM t`, `maximum decimal precision`, fault.InvalidArgument},
 		{`SELECT year('2020-01-01') FROM t`, `CAST('2020-01-01' AS date)`, fault.InvalidArgument},
 		{`SELECT DATE '2020-02-30' FROM t`, `"2020-02-30" is not a valid date or time: day out of range`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE country = "France"`, `'France'`, fault.ColumnNotFound},
-		{`SELECT sum(country) FROM t`, `sum does not take values of type string`, fault.InvalidArgument},
+		{`SELECT sum(country) FROM t`, `sum does not accept arguments of type string`, fault.InvalidArgument},
 		{`SELECT id, count(*) FROM t`, `column id is neither in GROUP BY nor inside an aggregate`, fault.InvalidArgument},
 		{`SELECT country + 1 FROM t`, `+ does not take string and int64`, fault.InvalidArgument},
 		{`SELECT lower(qty) FROM t`, `the argument is of type int32, not a string`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE qty LIKE '1%'`, `LIKE needs a string`, fault.InvalidArgument},
-		{`SELECT id FROM t WHERE country LIKE 'a\'`, `middle of an escape`, fault.InvalidArgument},
+		{`SELECT id FROM t WHERE country LIKE 'a\'`, `ends with an escape character`, fault.InvalidArgument},
 		{`SELECT id * 9223372036854775807 FROM t`, `id * 9223372036854775807 overflows int64`, fault.InvalidArgument},
 		{`SELECT big - 100 FROM t`, `big - 100 overflows uint64`, fault.InvalidArgument},
 		{`SELECT sum(big * 1), sum(big + 0) FROM t WHERE id < 4`, `sum(big * 1) overflows uint64`, fault.InvalidArgument},
@@ -318,7 +318,7 @@ func TestTrees(t *testing.T) {
 		}
 	}
 	bad := expr.Query{Table: "t", Select: []expr.Item{count}, GroupBy: []*expr.Expr{num("3")}}
-	if _, err := l.query(&bad, Options{}); err == nil || !strings.Contains(err.Error(), "the output has columns 1 to 1") {
+	if _, err := l.query(&bad, Options{}); err == nil || !strings.Contains(err.Error(), "which has columns 1 to 1") {
 		t.Errorf("GROUP BY 3: got %v; want an error about the position", err)
 	}
 }

@@ -19,8 +19,8 @@ import (
 type selection struct {
 	*eval.Batch
 
-	// masks has a bit for each row of the block that is left. It is nil after
-	// materialize, when the batch has no other rows.
+	// masks has a bit set for each remaining row of the block. It is nil after materialize, when the batch holds only these
+	// rows.
 	masks []kern.Mask
 	left  int // bits set in masks
 
@@ -48,7 +48,7 @@ func (s *selection) materialize() {
 	}
 }
 
-// mask returns the rows that are left of a block, or nil if all are.
+// mask returns the remaining rows of a block, or nil if all rows remain.
 func (s *selection) mask(rows int) schema.Mask {
 	mask := make(schema.Mask, (rows+7)/8)
 	switch {
@@ -77,24 +77,23 @@ func firstRows(n int) []int32 {
 // keep removes all rows of the batch except the given ones.
 func (s *selection) keep(picks []int32) { s.Batch = s.Take(picks) }
 
-// scratch is the memory for one block while a worker processes it. It is reused for the next
-// block. So results must not share its memory: arrays, keys and groups have their own, or that
-// of cached pages.
+// scratch is a worker's temporary memory for one block. It is reused for the next block, so results must not refer to it:
+// arrays, keys and groups use their own memory or cached pages.
 type scratch struct {
 	all    selection
 	whole  eval.Batch      // all rows of the block
-	cols   []eval.Column   // of whole
+	cols   []eval.Column   // columns of whole
 	stored []format.Column // by slot, for columns in their stored form
 	masks  [blockVectors]kern.Mask
 
 	prefixes []int64    // of sort keys, see topKey
 	arena    eval.Arena // for decoded columns, see Plan.setColumn
 
-	// of filterRows
+	// Used by filterRows.
 	order []priced
 	done  []bool
 
-	// of readSlots
+	// Used by readSlots.
 	slots   []int
 	ids     []int32
 	columns []*format.Column
@@ -132,15 +131,14 @@ func fillMasks(masks []kern.Mask, n int) {
 	}
 }
 
-// allMasks returns masks with n rows set, at most those of a block. They are valid until the
-// next call of allMasks or masksOf.
+// allMasks returns masks with the first n rows set, up to one block. They are valid until the next call of allMasks or masksOf.
 func (m *scratch) allMasks(n int) []kern.Mask {
 	masks := m.masks[:kern.MasksFor(n)]
 	fillMasks(masks, n)
 	return masks
 }
 
-// masksOf returns masks with the rows of b. They are valid as long as those of allMasks.
+// masksOf converts b to masks. They are valid until the next call of allMasks or masksOf.
 func (m *scratch) masksOf(b eval.Bits, n int) []kern.Mask {
 	masks := m.masks[:kern.MasksFor(n)]
 	for k := range masks {

@@ -14,9 +14,8 @@ import (
 //
 //	SELECT * FROM t ORDER BY a + 1, a + 2, …, a + 1000
 //
-// each row needs about 25 KB for its values and sort keys, so the 65,536 rows of a block would
-// need 1.6 GB. The worker then processes the block in slices of fewer rows. So its memory is
-// limited whatever the query is, and also the time until it sees that the query was canceled.
+// each row needs about 25 KB for its values and sort keys, so the 65,536 rows of a block would need 1.6 GB. The worker then
+// processes the block in slices of fewer rows. This bounds its memory use and its cancellation latency for any query.
 
 // sliceRows returns the maximum number of rows of a slice.
 func sliceRows(p *Plan) int {
@@ -32,19 +31,18 @@ func sliceRows(p *Plan) int {
 }
 
 const (
-	maxSteps     = 1 << 28 // operations on values without a look at the context: a fraction of a second
+	maxSteps     = 1 << 28 // operations between cancellation checks: a fraction of a second
 	minSliceRows = 64
 
-	// keySteps is what a key of ORDER BY or GROUP BY costs for each row, in operations. Keys are encoded,
-	// hashed and copied one by one; operations are done on vectors.
+	// keySteps is the per-row cost of an ORDER BY or GROUP BY key, in operations. Keys are encoded, hashed and copied one by
+	// one, whereas operations are vectorized.
 	keySteps = 256
 )
 
-// codeBytes is what the codes of a key take for each row, and the table that finds them.
+// codeBytes is the per-row memory of a key's codes and their lookup table.
 const codeBytes = 48
 
-// workOf returns about how many bytes and operations each row of a block takes, and each group
-// of the result.
+// workOf estimates the bytes and operations needed per row of a block, and per group of the result.
 func workOf(p *Plan) (bytes, steps int64) {
 	operands := int64(0)
 	add := func(n eval.Node, copies int64) {
@@ -85,7 +83,7 @@ func workOf(p *Plan) (bytes, steps int64) {
 	return bytes + operands, steps + int64(len(p.items)) + keySteps*int64(len(p.order)+len(p.keys))
 }
 
-// valueBytes returns about the memory of a value of type t.
+// valueBytes estimates the size of a value of type t.
 func valueBytes(t arrow.DataType) int64 {
 	switch eval.PhysicalOf(t) {
 	case eval.PhysicalDec:
@@ -98,7 +96,7 @@ func valueBytes(t arrow.DataType) int64 {
 	return 8
 }
 
-// stateBytes returns about the memory that an aggregate needs for a group.
+// stateBytes estimates the size of an aggregate's state for one group.
 func stateBytes(a *aggSpec) int64 {
 	if a.distinct {
 		return 2 * setBytes
@@ -106,11 +104,10 @@ func stateBytes(a *aggSpec) int64 {
 	return 8 + 2*valueBytes(a.out)
 }
 
-// operandBytes returns about how many bytes the values inside an expression need at the same
-// time, for each row.
+// operandBytes estimates the peak per-row memory of the intermediate values of an expression.
 func operandBytes(n eval.Node) int64 {
 	most := int64(0)
-	waiting := int64(0) // operands that were computed while others are not
+	waiting := int64(0) // finished operands, held while the next operand is computed
 	for _, o := range eval.Operands(n) {
 		most = max(most, waiting+operandBytes(o))
 		waiting += valueBytes(o.Typ())
@@ -130,7 +127,7 @@ func stepsOf(n eval.Node) int64 {
 // whole reports whether a task has all rows of its block.
 func (t *task) whole() bool { return t.to == 0 }
 
-// inSlices yields a task, in slices if that is necessary. It reports false if yield did.
+// inSlices yields a task, split into slices if necessary. It returns false if yield does.
 func inSlices(ctx context.Context, p *Plan, t task, accept format.Features, yield func(task, error) bool) bool {
 	if t.r == nil || t.groups != nil || t.rows <= p.opts.SliceRows || needsNoRows(ctx, p, t, accept) {
 		return yield(t, nil)
@@ -170,7 +167,7 @@ func needsNoRows(ctx context.Context, p *Plan, t task, accept format.Features) b
 	return stored != nil && err == nil
 }
 
-// keepRange clears the bits of rows before from, and from to on.
+// keepRange clears the bits of rows outside [from, to).
 func keepRange(masks []kern.Mask, from, to int) {
 	var before, until kern.Mask
 	for k := range masks {

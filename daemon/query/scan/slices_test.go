@@ -124,9 +124,9 @@ func TestQueryLimits(t *testing.T) {
 		`SELECT n FROM t ORDER BY ` + terms("n+%d", 9000) + ` LIMIT 1`:                                      "ORDER BY has 9000 keys; the limit is 1000",
 		`SELECT n FROM t GROUP BY ` + terms("n+%d", 1001):                                                   "GROUP BY has 1001 keys",
 		`SELECT ` + terms("%d", 10_001) + ` FROM t`:                                                         "SELECT has 10001 columns",
-		`SELECT ` + long + ` AS x FROM t ORDER BY x` + strings.Repeat(", x", 900):                           "that other clauses name",
-		`SELECT ` + long + ` FROM t ORDER BY 1` + strings.Repeat(", 1", 900):                                "that other clauses name",
-		`SELECT ` + long + ` AS x FROM t ORDER BY coalesce(x, 1)` + strings.Repeat(", coalesce(x, 1)", 900): "that other clauses name",
+		`SELECT ` + long + ` AS x FROM t ORDER BY x` + strings.Repeat(", x", 900):                           "references to output columns",
+		`SELECT ` + long + ` FROM t ORDER BY 1` + strings.Repeat(", 1", 900):                                "references to output columns",
+		`SELECT ` + long + ` AS x FROM t ORDER BY coalesce(x, 1)` + strings.Repeat(", coalesce(x, 1)", 900): "references to output columns",
 	} {
 		_, err := New(t.Context(), l.snap, parse(t, query), Options{})
 		if !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), want) {

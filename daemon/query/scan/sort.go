@@ -62,7 +62,7 @@ func smallest(keys [][]byte, n int) []int32 {
 	return h.rows
 }
 
-// topHeap is a heap with the largest of its rows first.
+// topHeap is a max-heap of rows by sort key.
 type topHeap struct {
 	keys [][]byte
 	rows []int32
@@ -85,8 +85,7 @@ func (h *topHeap) Pop() any {
 	return last
 }
 
-// sorter collects block results and returns their rows in order. It keeps up to about two
-// windows of rows.
+// sorter collects block results and returns their rows in order. It retains up to about twice the window (LIMIT + OFFSET).
 type sorter struct {
 	window int64
 	budget *quota.Query
@@ -131,7 +130,7 @@ func (s *sorter) order() ([]ref, error) {
 	canceled := s.budget.Canceled()
 	slices.SortStableFunc(refs, func(a, b ref) int {
 		if canceled() {
-			return 0 // which ends the sort early
+			return 0 // ends the sort early
 		}
 		return bytes.Compare(s.key(a), s.key(b))
 	})
@@ -141,7 +140,7 @@ func (s *sorter) order() ([]ref, error) {
 
 func (s *sorter) key(r ref) []byte { return s.results[r.result].keys[r.row] }
 
-// compact replaces all results by one that is sorted and has only the window.
+// compact replaces all results with one sorted result that holds only the window.
 func (s *sorter) compact() error {
 	refs, err := s.order()
 	if err != nil {

@@ -12,20 +12,19 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Part is some rows of a result: a batch or, if the caller can decode it, a whole block in its
-// stored form.
+// Part is a portion of a query result: a batch or, if the caller can decode it, a whole block in its stored form.
 type Part struct {
 	Batch arrow.RecordBatch // nil: a block
 	Rows  int               // in the batch or the pages
-	Pages [][]byte          // of the block, one for each column of the result; read-only
+	Pages [][]byte          // encoded pages of the block, one per result column; read-only
 	Mask  schema.Mask       // the rows of the block that belong to the result; nil: all
 
-	// Dictionaries of the segment, one for each column of the result, nil for columns
-	// without one. Only the first block that needs any has them.
+	// Dictionaries holds the segment dictionary of each result column, or nil for a column without one. It is set only in the
+	// first block of a segment that needs a dictionary.
 	Dictionaries [][]byte
 }
 
-// Count returns how many rows of the result the part has.
+// Count returns the number of result rows in the part.
 func (p *Part) Count() int {
 	if p.Mask != nil {
 		return p.Mask.Count()
@@ -38,13 +37,13 @@ func (p *Part) Count() int {
 // Dictionaries count, because any block may be the first that needs them.
 const (
 	minStoredRows   = 8 << 10
-	maxStoredBytes  = 8 << 20  // of pages, and again of dictionaries
-	maxDecodedBytes = 64 << 20 // lower bound, by the types of columns
+	maxStoredBytes  = 8 << 20  // applies separately to pages and to dictionaries
+	maxDecodedBytes = 64 << 20 // applies to a lower bound computed from the column types
 )
 
-// RunStored is Run for a caller that can decode pages with the features of accept. Blocks
-// whose rows all belong to the result, with unchanged columns, are returned in their stored
-// form, and with format.Masks those with most rows, too. The rows and their order are those of Run.
+// RunStored is like Run, for a caller that can decode pages with the features in accept. A block is returned in its stored form
+// if the query selects all its rows and only plain columns; with format.Masks, most of its rows suffice. The rows and their
+// order are the same as for Run.
 func (p *Plan) RunStored(ctx context.Context, o Opener, accept format.Features) iter.Seq2[Part, error] {
 	if !p.passesThrough() {
 		accept = 0
@@ -52,7 +51,7 @@ func (p *Plan) RunStored(ctx context.Context, o Opener, accept format.Features) 
 	return p.result(ctx, func(w *writer) error { return p.run(ctx, o, accept, w) })
 }
 
-// result yields what run writes.
+// result calls run with a writer, and yields the parts written.
 func (p *Plan) result(ctx context.Context, run func(*writer) error) iter.Seq2[Part, error] {
 	return func(yield func(Part, error) bool) {
 		b := openQuery(ctx, p)
@@ -90,7 +89,7 @@ func (p *Plan) passesThrough() bool {
 type storedBlock struct {
 	task
 	mask             schema.Mask
-	fields           []int32 // of the result
+	fields           []int32 // field ids of the result columns
 	pages            [][]byte
 	usesDictionaries bool // a page refers to a dictionary of the segment
 }
@@ -138,8 +137,8 @@ func (p *Plan) storedResult(ctx context.Context, t task, accept format.Features,
 	return out, nil
 }
 
-// filteredResult returns a block whose filter is done, in its stored form if most rows have passed, or
-// nil. The receiver drops the others, which costs less than to decode all and send the values.
+// filteredResult returns a filtered block in its stored form if most rows passed, or nil. Letting the receiver drop the other
+// rows is cheaper than decoding the block and sending values.
 func (p *Plan) filteredResult(ctx context.Context, t task, s *selection, accept format.Features) (*blockResult, error) {
 	if accept&format.Masks == 0 || !t.whole() {
 		return nil, nil
@@ -159,7 +158,7 @@ func (p *Plan) filteredResult(ctx context.Context, t task, s *selection, accept 
 func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.Features) (bool, error) {
 	var stored, dictionaries, decoded int64
 	for i, id := range b.fields {
-		if !b.r.Has(id) { // the column is younger than the segment
+		if !b.r.Has(id) { // the column was added after the segment was written
 			return false, nil
 		}
 		c, err := b.r.Stored(ctx, id, b.block)

@@ -36,7 +36,7 @@ type rowPlace struct {
 // output needs, too. They are not read again.
 type cachedColumns struct {
 	cols  []arrow.Array // by slot; nil: not read
-	bytes int64         // for each row
+	bytes int64         // size per row
 }
 
 // Limits for cachedColumns. A single row in the result keeps the columns of its whole
@@ -139,7 +139,7 @@ func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topR
 	return best.rows, nil
 }
 
-// topResult is the rows of a block that may be in the result.
+// topResult holds a block's candidate rows for the result.
 type topResult struct{ rows []topRow }
 
 func (p *topResult) Size() int64 {
@@ -159,7 +159,7 @@ func topBytes(rows []topRow) (n int64) {
 	return n
 }
 
-// topRowBytes is about the memory of a topRow without its key.
+// topRowBytes is the approximate size of a topRow without its key.
 const topRowBytes = 128
 
 // findTopInBlock returns the rows of a block that may be in the result.
@@ -191,14 +191,14 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 		if s.Rows != nil {
 			row = s.Rows[i]
 		}
-		out.rows[i] = topRow{bytes.Clone(key), rowPlace{t.position, row, t.task, cached, int32(i)}} // the clone does not keep the keys of the block
+		out.rows[i] = topRow{bytes.Clone(key), rowPlace{t.position, row, t.task, cached, int32(i)}} // the clone lets the block's keys be freed
 	}
 
 	return out, nil
 }
 
-// cutToTop removes the rows of a block that cannot be in the result, because enough other rows
-// come before them. It returns the sort keys of the others.
+// cutToTop removes the rows of a block that cannot be in the result, because enough other rows sort before them. It returns the
+// sort keys of the remaining rows.
 func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBound) ([][]byte, error) {
 	if p.topKey != nil {
 		if err := p.read(ctx, t, s, forTop); err != nil {
@@ -253,7 +253,7 @@ func (k *topKey) cut(s *selection, bound *topBound) (some bool, err error) {
 	return s.N > 0, nil
 }
 
-// topRows keeps the best rows of all blocks so far. It has up to about two windows of them.
+// topRows keeps the best rows of all blocks so far, up to about twice the window (LIMIT + OFFSET).
 type topRows struct {
 	window int
 	budget *quota.Query
@@ -309,8 +309,7 @@ func readTopRows(ctx context.Context, p *Plan, rows []topRow, b *quota.Query, ou
 	return all.take(places).arrays, nil
 }
 
-// byBlock returns the rows of each block, in the order of the table, and the position of each
-// of rows in that order.
+// byBlock groups rows by block, in table order. places maps each input row to its position in that order.
 func byBlock(rows []topRow) (blocks [][]rowPlace, places []int32) {
 	order := make([]int32, len(rows))
 	for i := range order {
@@ -371,9 +370,8 @@ type rankedTask struct {
 	attained bool // a row that passes the filter has this key
 }
 
-// bestFirst yields the tasks with the best sort keys first, so that others can be skipped. If
-// enough blocks are known to have a row with their best key, the worst of these keys is a
-// bound from the start.
+// bestFirst yields the tasks with the best sort keys first, so that later tasks can be skipped. If enough blocks are known to
+// contain a row with their best key, the worst of these keys is the initial bound.
 func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2[rankedTask, error] {
 	key := p.topKey
 	return func(yield func(rankedTask, error) bool) {
@@ -413,8 +411,7 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 // sortedTasks is how many tasks are sorted at a time.
 const sortedTasks = 4096
 
-// best returns the best sort key that a block may have by its zone map, and whether a row has
-// it.
+// best returns the best sort key that a block's zone map allows, and whether a row certainly has that key.
 func (k *topKey) best(zones blockZones) (best int64, has bool) {
 	if k == nil || k.col == nil {
 		return minPrefix, false

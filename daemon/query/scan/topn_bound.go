@@ -19,7 +19,7 @@ type topBound struct {
 	window int
 
 	mu   sync.Mutex
-	best eval.IntHeap // of all blocks so far; at most window values
+	best eval.IntHeap // best values of all blocks so far; at most window values
 }
 
 func newTopBound(window int) *topBound {
@@ -72,9 +72,8 @@ func (t *topBound) lower(v int64) {
 	}
 }
 
-// topKey is the first key of ORDER BY with LIMIT, by which most rows are excluded. Each value
-// has a prefix: an integer of the same order. Different texts with the same first bytes have
-// equal prefixes, and are compared by all keys later.
+// topKey is the first key of ORDER BY with LIMIT, which eliminates most rows. Each value maps to a prefix: an integer with the
+// same order. Strings with the same leading bytes have equal prefixes; such ties are broken later by the full sort key.
 type topKey struct {
 	eval.Node
 	col              *eval.ColNode // the key, if it is a column; else nil
@@ -82,12 +81,11 @@ type topKey struct {
 	alone            bool // it is the only key
 }
 
-// minPrefix is the smallest prefix: no other comes before it.
+// minPrefix is the smallest possible prefix.
 const minPrefix = math.MinInt64
 
-// newTopKey returns the key by which rows can be excluded early, or nil. The other keys must
-// be columns, because an expression may fail, and it would depend on the order of blocks for
-// which rows it is evaluated.
+// newTopKey returns the key by which rows can be excluded early, or nil. The other keys must be plain columns, because an
+// expression may fail, and the rows that it is evaluated for would depend on block order.
 func newTopKey(p *Plan) *topKey {
 	if len(p.order) == 0 || p.window() > maxTop {
 		return nil
@@ -102,10 +100,10 @@ func newTopKey(p *Plan) *topKey {
 	return &topKey{Node: o.n, col: col, desc: o.desc, nullsFirst: o.nullsFirst, alone: len(p.order) == 1}
 }
 
-// maxTop is the largest window for this method.
+// maxTop is the largest LIMIT + OFFSET for which the top-N algorithm is used.
 const maxTop = 10_000
 
-// ordered converts a prefix so that smaller comes first, or back.
+// ordered maps a prefix so that smaller values sort first. It is its own inverse.
 func (k *topKey) ordered(v int64) int64 {
 	if k.desc {
 		return ^v
@@ -174,7 +172,7 @@ func (k *topKey) prefixes(m *scratch, v *eval.Vec) (prefixes []int64, exact bool
 	return prefixes, false
 }
 
-// prefixesOf sets the prefixes of all values. Those of nulls are arbitrary.
+// prefixesOf computes the prefixes of all values. Prefixes of nulls are arbitrary.
 func prefixesOf(prefixes []int64, v *eval.Vec) {
 	switch eval.PhysicalOf(v.Typ) {
 	case eval.PhysicalInt:
@@ -229,9 +227,8 @@ func (k *topKey) dropPast(t *topBound, c *eval.Column, masks []kern.Mask) {
 	}
 }
 
-// top returns the rows of a block that may be in the result, by their prefixes, in ascending
-// order: one window, and rows with the same prefix as the last one unless exact. It lowers the
-// bound.
+// top returns a block's candidate rows in ascending order: the window with the best prefixes, plus rows that tie with the last
+// prefix unless exact is set. It lowers the bound.
 func (k *topKey) top(t *topBound, prefixes []int64, exact bool) []int32 {
 	h, bound := k.bestOf(t, prefixes)
 	t.add(h.Values)
@@ -247,9 +244,8 @@ func (k *topKey) top(t *topBound, prefixes []int64, exact bool) []int32 {
 	return rows
 }
 
-// bestOf returns the best prefixes, at most one window, and the largest prefix that may be in
-// the result. Rows are often sorted by this key, so it starts at the better end. Then few
-// values enter the heap.
+// bestOf returns the best prefixes, at most one window, and the largest prefix that may be in the result. Rows are often sorted
+// by this key, so it scans from the better end, which minimizes heap updates.
 func (k *topKey) bestOf(t *topBound, prefixes []int64) (best *eval.IntHeap, bound int64) {
 	best = &eval.IntHeap{}
 	bound = t.bound.Load()
