@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"math/rand/v2"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -11,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -48,7 +48,7 @@ func (c *Client) change(ctx context.Context, put wire.Put, batch arrow.RecordBat
 	l.seq++
 	began := time.Now()
 	waited := time.Duration(0)
-	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
+	for attempt := 1; ; attempt++ {
 		at := c.dialer.address()
 		r, err := l.send(ctx, batch, waited)
 		if err == nil {
@@ -64,17 +64,14 @@ func (c *Client) change(ctx context.Context, put wire.Put, batch arrow.RecordBat
 		if unable(err) {
 			c.dialer.skip(at)
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, appendRetries.Backoff(attempt)) != nil {
 			return wire.Receipt{}, ended(ctx, e)
-		case <-time.After(wait/2 + rand.N(wait)):
 		}
 		waited = time.Since(began)
 	}
 }
 
-const firstRetry = 20 * time.Millisecond
-const lastRetry = time.Second
+var appendRetries = retry.Policy{Delay: 20 * time.Millisecond, MaxDelay: time.Second, Jitter: true}
 
 // producerStream is one producer: its id, the number of its last batch, and its stream. It
 // sends one batch at a time. So numbers reach the node in order, and a number that the node

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // rekeyStep is the time limit for the nodes to apply a new key.
@@ -168,11 +169,9 @@ func (s *service) untilNodes(ctx context.Context, wanted func(peer.Pong) bool, o
 			if err == nil && wanted(pong) {
 				break
 			}
-			select {
-			case <-ctx.Done():
+			if retry.Sleep(ctx, 50*time.Millisecond) != nil {
 				return fault.Errorf(fault.Unavailable, "node %s %s", node.Name, otherwise).
 					WithHint("tarn node list, then try again")
-			case <-time.After(50 * time.Millisecond):
 			}
 		}
 	}

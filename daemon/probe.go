@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -84,10 +85,8 @@ func (mo *monitor) logWaits(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	mo.n.wg.Go(func() {
 		for pause := firstWaitLog; ; pause = nextWaitLog {
-			select {
-			case <-ctx.Done():
+			if retry.Sleep(ctx, pause) != nil {
 				return
-			case <-time.After(pause):
 			}
 			mo.logWait(ctx)
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -15,7 +16,7 @@ var RepairRates = map[string]int64{"hot": 256 << 20, "warm": 128 << 20, "cold": 
 // repairThrottle limits the speed of repair, so that ingest and queries have enough
 // bandwidth. By default it limits only moves, and lost shards are rebuilt at full speed.
 func (ds *disks) repairThrottle() func(ctx context.Context, lost bool, bytes int64) error {
-	limiter := repair.NewLimiter(ds.repairRate(), time.Now, repair.Sleep)
+	limiter := repair.NewLimiter(ds.repairRate(), time.Now, retry.Sleep)
 	return func(ctx context.Context, lost bool, bytes int64) error {
 		if lost && ds.n.cfg.RepairRate <= 0 {
 			return nil

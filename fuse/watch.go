@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 	"golang.org/x/sync/singleflight"
 )
 
@@ -91,10 +92,8 @@ func (w *watchedLake) persist(ctx context.Context, call func(context.Context) er
 		if !fault.IsCode(err, fault.Unavailable) || max(w.downFor(), time.Since(begun)) >= probeTimeout {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, patience/4) != nil {
 			return err
-		case <-time.After(patience / 4):
 		}
 	}
 }
@@ -116,10 +115,7 @@ func (w *watchedLake) watchCall(call context.Context) {
 			w.check()
 			return nil, nil
 		})
-		select {
-		case <-call.Done():
-		case <-time.After(patience):
-		}
+		retry.Sleep(call, patience)
 	}
 }
 

@@ -32,6 +32,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/iceberg"
 	"github.com/tarnlake/tarn/gateway/s3"
 	"github.com/tarnlake/tarn/internal/files/part"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // Bucket is the name of the only bucket.
@@ -230,19 +231,12 @@ func (g *Gateway) readerFor(user wire.User) reader { return reader{g, user} }
 const patience = 20 * time.Second
 
 // patiently repeats a read while the cluster is unavailable, because most engines give up the whole query after a few errors.
-func patiently[T any](ctx context.Context, read func() (T, error)) (T, error) {
-	start := time.Now()
-	for {
-		result, err := read()
-		if !fault.IsCode(err, fault.Unavailable) || time.Since(start) > patience {
-			return result, err
-		}
-		select {
-		case <-ctx.Done():
-			return result, err
-		case <-time.After(patience / 100):
-		}
-	}
+func patiently[T any](ctx context.Context, read func() (T, error)) (result T, err error) {
+	err = retry.Policy{Timeout: patience, Delay: patience / 100}.Do(ctx, func() (bool, error) {
+		result, err = read()
+		return fault.IsCode(err, fault.Unavailable), err
+	})
+	return result, err
 }
 
 // ask calls a method of the client for a user, patiently.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // SplitConfig limits connections that are not authenticated. Zeros mean the defaults.
@@ -83,11 +84,12 @@ func (s *Splitter) Listener(protocol string) net.Listener {
 
 // Serve accepts connections until Close, and then returns nil.
 func (s *Splitter) Serve() error {
-	var pause time.Duration
+	backoff := retry.Policy{Delay: 5 * time.Millisecond, MaxDelay: time.Second}
+	failures := 0
 	for {
 		raw, err := s.raw.Accept()
 		if err == nil {
-			pause = 0
+			failures = 0
 			s.receive(raw)
 			continue
 		}
@@ -97,12 +99,9 @@ func (s *Splitter) Serve() error {
 		if errors.Is(err, net.ErrClosed) {
 			return fmt.Errorf("the port is closed: %w", err)
 		}
-		pause = min(max(2*pause, 5*time.Millisecond), time.Second) // usually there are too many open files
+		failures++ // usually there are too many open files
 		s.refusals.Note("connections", s.raw.Addr().String(), err, "")
-		select {
-		case <-time.After(pause):
-		case <-s.ctx.Done():
-		}
+		retry.Sleep(s.ctx, backoff.Backoff(failures))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -76,9 +77,7 @@ func (e *Engine) damagedFound(ctx context.Context, at catalog.ShardAt, why error
 // yieldToRepair waits until no shard is being rebuilt on this node.
 func (e *Engine) yieldToRepair(ctx context.Context) error {
 	for e.repairing.Load() {
-		select {
-		case <-time.After(yieldFor):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, yieldFor) != nil {
 			return context.Cause(ctx)
 		}
 	}

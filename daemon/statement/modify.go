@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -55,10 +56,8 @@ func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent,
 			return r, err
 		}
 		lostToMerge = read != nil && n.Ingester.Catalog.View().MergedSince(read.ID, read.Version)
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, time.Duration(min(try, 20))*5*time.Millisecond) != nil {
 			return nil, ctx.Err()
-		case <-time.After(time.Duration(min(try, 20)) * 5 * time.Millisecond):
 		}
 	}
 }

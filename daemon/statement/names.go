@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -39,21 +40,19 @@ const viewAttempts = 10 // of a view, while others change those that it reads
 
 // createView checks a view and stores it. If a view that it reads has changed meanwhile, it begins again.
 func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
-	for attempt := 1; ; attempt++ {
+	return retry.Policy{Attempts: viewAttempts}.Do(ctx, func() (bool, error) {
 		view, err := n.Ingester.Catalog.Read(ctx)
 		if err != nil {
-			return err
+			return false, err
 		}
 		behind := view.ViewsBehind(v.Query)
 		if err := n.CheckView(ctx, *v); err != nil {
-			return err
+			return false, err
 		}
 		if err := n.CheckCaller(ctx); err != nil { // the check has taken a while
-			return err
+			return false, err
 		}
 		_, err = n.Propose(ctx, catalog.Command{CreateView: v, ViewsBehind: behind})
-		if !fault.IsCode(err, fault.Conflict) || attempt == viewAttempts {
-			return err
-		}
-	}
+		return fault.IsCode(err, fault.Conflict), err
+	})
 }

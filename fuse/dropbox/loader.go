@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // The wait after a failed attempt doubles from firstWait to lastWait.
@@ -24,7 +25,7 @@ func (b *Box) work(ctx context.Context) {
 		l := &load{box: b, file: f}
 		if err := l.finish(ctx); err != nil && ctx.Err() == nil {
 			b.retryLater(f, err)
-			pause(ctx, firstWait) // limits the requests to a cluster that is down
+			retry.Sleep(ctx, firstWait) // limits the requests to a cluster that is down
 		}
 	}
 }

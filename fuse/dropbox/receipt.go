@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // doneAge is how long NAME.done stays. Rejected files stay until they are removed.
@@ -94,7 +95,7 @@ func (l *load) hints(e *fault.Error) []string {
 func (b *Box) expireReceipts(ctx context.Context) {
 	for {
 		b.removeDoneBefore(time.Now().Add(-doneAge))
-		if !pause(ctx, time.Hour) {
+		if retry.Sleep(ctx, time.Hour) != nil {
 			return
 		}
 	}

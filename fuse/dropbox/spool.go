@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/zeebo/xxh3"
 )
 
@@ -86,7 +87,7 @@ func (s *spool) acquire(ctx context.Context) (err error) {
 		if err == nil {
 			return nil
 		}
-		if err != syscall.EWOULDBLOCK || !pause(ctx, 20*time.Millisecond) {
+		if err != syscall.EWOULDBLOCK || retry.Sleep(ctx, 20*time.Millisecond) != nil {
 			s.close()
 			return fault.Errorf(fault.Conflict, "the drop box cannot lock %s, which another mount may be using: %w", s.dir, err).WithHint("tarn mount list")
 		}
@@ -172,14 +173,4 @@ func removeIfExists(path string) error {
 		return err
 	}
 	return nil
-}
-
-// pause waits for d, and reports false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 func backupCommand(conn *connection, out *output) *cobra.Command {
@@ -77,10 +78,8 @@ func repeat(ctx context.Context, conn *connection, term *terminal, every string,
 		if err != nil {
 			term.printError(err)
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, pause) != nil {
 			return nil
-		case <-time.After(pause):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -269,7 +270,7 @@ func (in *ingest) loadAll(ctx context.Context) error {
 // loadWithRetries calls load again after a failure, at another address if there is
 // one. It does so only if nothing was committed, or if a key prevents duplicates.
 func (in *ingest) loadWithRetries(ctx context.Context, path string) error {
-	wait := 250 * time.Millisecond
+	backoff := retry.Policy{Delay: 250 * time.Millisecond, MaxDelay: time.Minute}
 	unknown := false
 	for tries := 1; ; tries++ {
 		err := in.load(ctx, path)
@@ -281,11 +282,8 @@ func (in *ingest) loadWithRetries(ctx context.Context, path string) error {
 			return stillUnknown(err, unknown)
 		}
 		in.progress.print("%s: %v; retrying", path, fault.FromError(err).Message)
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, backoff.Backoff(tries)) != nil {
 			return stillUnknown(err, unknown)
-		case <-time.After(wait):
-			wait *= 2
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // Server is a node with a replica of the catalog.
@@ -146,12 +147,10 @@ func (c *Catalog) TransferLeadership(ctx context.Context, to string) error {
 // that was accepted anyway has its effect only once.
 func (c *Catalog) untilTransferEnds() {
 	for _, wait := range []time.Duration{50 * time.Millisecond, time.Second, 10 * time.Second} {
-		select {
-		case <-time.After(wait):
-			c.lead.changed()
-		case <-c.open.Done():
+		if retry.Sleep(c.open, wait) != nil {
 			return
 		}
+		c.lead.changed()
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
 )
 
@@ -256,13 +257,9 @@ func (a *Archiver) await(ctx context.Context, left map[catalog.SegmentID]*catalo
 		meter.Expect(seg.LiveRows())
 	}
 	last := time.Now()
-	look := time.NewTicker(100 * time.Millisecond)
-	defer look.Stop()
 	for len(left) > 0 {
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, 100*time.Millisecond) != nil {
 			return ctx.Err()
-		case <-look.C:
 		}
 		wanted := a.Engine.Catalog.View().Wanted()
 		for id, seg := range left {

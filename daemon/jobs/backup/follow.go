@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/transfer"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -218,7 +219,7 @@ func Promote(ctx context.Context, e *engine.Engine, now time.Time, try func() er
 		return done, fault.Errorf(fault.Conflict, "the cluster follows no other one").WithHint("tarn backup follow VAULT")
 	}
 	if !at.Promoting {
-		if err := untilAlone(ctx, try); err != nil {
+		if err := retryConflicts(ctx, try); err != nil {
 			done.Problem = fault.FromError(err).Message
 		}
 	}
@@ -241,22 +242,12 @@ func Promote(ctx context.Context, e *engine.Engine, now time.Time, try func() er
 	return done, restoreHolds(ctx, e, at.Holds)
 }
 
-// maxWaits is how often a promotion tries to copy the newest backup while another call does so.
-const maxWaits = 20
-
-// untilAlone calls try until no other call is in its way.
-func untilAlone(ctx context.Context, try func() error) (err error) {
-	for range maxWaits {
-		err = try()
-		if !fault.IsCode(err, fault.Conflict) || ctx.Err() != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
-	}
-	return err
+// retryConflicts repeats try while a concurrent call is copying a backup.
+func retryConflicts(ctx context.Context, try func() error) error {
+	return retry.Policy{Attempts: 20, Delay: time.Second}.Do(ctx, func() (bool, error) {
+		err := try()
+		return fault.IsCode(err, fault.Conflict), err
+	})
 }
 
 // goBack gives each table the rows again that it had in the last backup that was copied completely, or earlier if the backup has changed nothing.

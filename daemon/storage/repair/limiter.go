@@ -41,6 +41,3 @@ func (l *Limiter) take(bytes int64) time.Duration {
 	l.free = latest(l.free, now.Add(-limiterSlack)).Add(time.Duration(float64(bytes) / l.rate * float64(time.Second)))
 	return l.free.Sub(now)
 }
-
-// Sleep is a sleep for NewLimiter with the real clock.
-func Sleep(ctx context.Context, d time.Duration) error { return pause(ctx, d) }

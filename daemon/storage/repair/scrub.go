@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // ScrubConfig has the dependencies and options of a Scrub.
@@ -274,7 +275,7 @@ func (s *Scrub) check(ctx context.Context, at catalog.Location, slot int) error 
 	i := item{at, slot}
 	err := s.read(ctx, i)
 	for shards.NoFilesLeft(err) { // too many open files: not an error of the disk
-		if err := pause(ctx, time.Second); err != nil {
+		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 		err = s.read(ctx, i)
@@ -392,17 +393,6 @@ func (s *Scrub) sleep(ctx context.Context, d time.Duration) error {
 		return context.Cause(ctx)
 	}
 	return nil
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 func (s *Scrub) update(change func(*ScrubState)) {

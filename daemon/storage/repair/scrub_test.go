@@ -12,6 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -170,7 +171,7 @@ func TestScrubRate(t *testing.T) {
 		urgent := 0
 		s.cfg.Yield = func(ctx context.Context) error {
 			urgent++
-			return pause(ctx, time.Millisecond)
+			return retry.Sleep(ctx, time.Millisecond)
 		}
 		pass := scrubbed(t, s)
 		if took := pass.Ended.Sub(pass.Started); took < 30*time.Second || took > 40*time.Second || urgent != 32 {

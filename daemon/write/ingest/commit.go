@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 var memAllocator = memory.DefaultAllocator
@@ -63,7 +64,7 @@ func (g *Ingester) commit(ctx context.Context, prepare prepareCommit, segments [
 		}
 		g.discardStripes(files, r.Index)
 		last = at
-		sleep(ctx, conflictPause(try))
+		retry.Sleep(ctx, conflictPause(try))
 	}
 }
 
@@ -141,7 +142,7 @@ func (g *Ingester) offer(ctx context.Context, id string, cmd catalog.Command, pr
 			return r, true, err
 		}
 		g.Logger.Warn("commit without an answer; trying again", "txn", id, "error", err)
-		if !sleep(ctx, retryCommit) {
+		if retry.Sleep(ctx, retryCommit) != nil {
 			return r, false, errOutcomeUnknown
 		}
 	}
@@ -159,16 +160,5 @@ func (g *Ingester) discardStripes(stripes []catalog.NewStripe, index uint64) {
 		if err := g.Shards.Discard(st, index); err != nil {
 			g.Logger.Warn("a stripe of a rejected commit stays until the next start", "stripe", st.ID, "error", err)
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // Hold keeps merges away from the segments of one version of a table, so that a long statement does not lose its race
@@ -44,7 +45,7 @@ func (h *Hold) propose(ctx context.Context, d time.Duration) error {
 // renew proposes the hold again in time, until ctx ends.
 func (h *Hold) renew(ctx context.Context) {
 	defer close(h.ended)
-	for sleep(ctx, catalog.MaxHold/3) {
+	for retry.Sleep(ctx, catalog.MaxHold/3) == nil {
 		if err := h.propose(ctx, catalog.MaxHold); err != nil && ctx.Err() == nil {
 			h.g.Logger.Warn("a statement may begin again, because merges are not held off any more", "table", h.request.Table, "error", err)
 		}

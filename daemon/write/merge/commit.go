@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 const (
@@ -138,8 +139,7 @@ func (m *Merger) holdInputs(ctx context.Context, out *output) (held bool, err er
 		if r.Err.Code != fault.Conflict || waited > worked {
 			return false, nil
 		}
-		m.sleep(ctx, holdPause)
-		if ctx.Err() != nil {
+		if retry.Sleep(ctx, holdPause) != nil {
 			return false, ctx.Err()
 		}
 	}

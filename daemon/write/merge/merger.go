@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
 )
@@ -306,7 +307,7 @@ func (m *Merger) runJob(job *Job) bool {
 		m.skip(input.Segment)
 		return true
 	case isDiskError(err):
-		m.sleep(m.ctx, retryDelay)
+		retry.Sleep(m.ctx, retryDelay)
 		return false
 	}
 
@@ -347,16 +348,7 @@ func (m *Merger) count(done Result, err error) {
 // pauseForMemory waits while the node is short of memory, for maxPauses seconds at most.
 func (m *Merger) pauseForMemory(ctx context.Context) error {
 	for n := 0; n < maxPauses && ctx.Err() == nil && !m.HasMemory(); n++ {
-		m.sleep(ctx, retryDelay)
+		retry.Sleep(ctx, retryDelay)
 	}
 	return ctx.Err()
-}
-
-func (*Merger) sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
 }

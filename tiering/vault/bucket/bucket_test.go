@@ -12,6 +12,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/tarnlake/tarn/tiering/vault/s3test"
 	"github.com/tarnlake/tarn/tiering/vault/vaulttest"
@@ -29,7 +30,7 @@ func hasty() clock {
 		now: func() time.Time { return time.Now().Add(time.Duration(slept.Load())) },
 		sleep: func(ctx context.Context, d time.Duration) error {
 			if d >= renewEvery {
-				return sleep(ctx, d)
+				return retry.Sleep(ctx, d)
 			}
 			slept.Add(int64(d))
 			return context.Cause(ctx)

@@ -8,13 +8,13 @@ import (
 	"net"
 	"net/url"
 	"time"
+
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
-const (
-	patience    = time.Minute // for a server that only fails
-	firstPause  = 100 * time.Millisecond
-	longestWait = 5 * time.Second
-)
+const patience = time.Minute // time limit for a server that keeps failing
+
+var backoff = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: 5 * time.Second, Jitter: true}
 
 // clock is replaced in tests.
 type clock struct {
@@ -23,18 +23,7 @@ type clock struct {
 	silence time.Duration // after which a connection without a byte ends
 }
 
-var wallClock = clock{now: time.Now, sleep: sleep, silence: 30 * time.Second}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
+var wallClock = clock{now: time.Now, sleep: retry.Sleep, silence: 30 * time.Second}
 
 // retries waits between the attempts of one request.
 type retries struct {
@@ -65,9 +54,8 @@ func (r *retries) wait(ctx context.Context, err error) error {
 	if waited := r.now().Sub(r.since); waited >= r.limit {
 		return fmt.Errorf("no success for %v: %w", waited.Round(time.Second), reason(err))
 	}
-	pause := min(firstPause<<min(r.failures, 10), longestWait)
 	r.failures++
-	return r.sleep(ctx, pause/2+rand.N(pause)) // so that nodes do not come back all at once
+	return r.sleep(ctx, backoff.Backoff(r.failures))
 }
 
 // reason returns an error without the method and the URL of the request, which say nothing to people.
