@@ -96,12 +96,3 @@ func unable(err error) bool {
 func (c *Client) passes(ctx context.Context, err error) bool {
 	return unable(err) && ctx.Err() == nil && len(c.dialer.addrs) > 1
 }
-
-// ask is call for actions that only read, which may be repeated at another node.
-func ask[R any](ctx context.Context, c *Client, action string, req any) (res R, err error) {
-	err = c.again(ctx, new(suspicion), func(ctx context.Context) (bool, error) {
-		res, err = call[R](ctx, c, action, req)
-		return true, err
-	})
-	return res, err
-}

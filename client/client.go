@@ -21,8 +21,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
-	"io"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -30,7 +28,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
@@ -71,7 +68,7 @@ func (c *Client) Close() error {
 
 // CreateTable creates a table.
 func (c *Client) CreateTable(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
-	return call[wire.TableInfo](ctx, c, wire.ActionCreateTable, req)
+	return Call(ctx, c, wire.ActionCreateTable, req)
 }
 
 // Tables describes the newest version of every table, sorted by name.
@@ -82,17 +79,17 @@ func (c *Client) Tables(ctx context.Context) ([]wire.TableInfo, error) {
 
 // List describes the tables, views and schemas, as of one moment.
 func (c *Client) List(ctx context.Context) (wire.TableList, error) {
-	return ask[wire.TableList](ctx, c, wire.ActionListTables, struct{}{})
+	return Call(ctx, c, wire.ActionListTables, wire.None{})
 }
 
 // Table describes one version of a table, or a view. The zero At is the newest version.
 func (c *Client) Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error) {
-	return ask[wire.TableInfo](ctx, c, wire.ActionGetTable, wire.GetTable{Name: name, At: at})
+	return Call(ctx, c, wire.ActionGetTable, wire.GetTable{Name: name, At: at})
 }
 
 // AlterTable changes a table's schema or options, as one new version.
 func (c *Client) AlterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
-	return call[wire.TableInfo](ctx, c, wire.ActionAlterTable, req)
+	return Call(ctx, c, wire.ActionAlterTable, req)
 }
 
 // DroppedTables returns the tables that UndropTable can bring back, the last
@@ -104,18 +101,18 @@ func (c *Client) DroppedTables(ctx context.Context) ([]wire.DroppedTable, error)
 
 // UndropTable brings back a dropped table with all its versions.
 func (c *Client) UndropTable(ctx context.Context, req wire.UndropTable) (wire.TableInfo, error) {
-	return call[wire.TableInfo](ctx, c, wire.ActionUndropTable, req)
+	return Call(ctx, c, wire.ActionUndropTable, req)
 }
 
 // RollbackTable makes a new version of a table, with the rows of an earlier one. Its columns and options stay as they are.
 func (c *Client) RollbackTable(ctx context.Context, name string, to expr.At) (wire.TableInfo, error) {
-	return call[wire.TableInfo](ctx, c, wire.ActionRollback, wire.RollbackTable{Name: name, To: to})
+	return Call(ctx, c, wire.ActionRollback, wire.RollbackTable{Name: name, To: to})
 }
 
 // CloneTable creates a table that begins with the rows, columns and options of another one at a version. No row is copied,
 // and later changes of one table do not concern the other. The zero At is the newest version.
 func (c *Client) CloneTable(ctx context.Context, name, as string, at expr.At) (wire.TableInfo, error) {
-	return call[wire.TableInfo](ctx, c, wire.ActionClone, wire.CloneTable{Name: name, As: as, At: at})
+	return Call(ctx, c, wire.ActionClone, wire.CloneTable{Name: name, As: as, At: at})
 }
 
 // DropTable removes a table and all of its versions. UndropTable brings it back
@@ -127,34 +124,33 @@ func (c *Client) DropTable(ctx context.Context, name string) error {
 // DropTableIf is DropTable for one version. If the table has a newer version than
 // req.IfVersion, the call fails with fault.Conflict.
 func (c *Client) DropTableIf(ctx context.Context, req wire.DropTable) error {
-	_, err := call[struct{}](ctx, c, wire.ActionDropTable, req)
-	return err
+	return Do(ctx, c, wire.ActionDropTable, req)
 }
 
 // History returns the versions that retention keeps, oldest first.
 func (c *Client) History(ctx context.Context, name string) ([]wire.Commit, error) {
-	h, err := ask[wire.History](ctx, c, wire.ActionHistory, wire.GetTable{Name: name})
+	h, err := Call(ctx, c, wire.ActionHistory, wire.GetTable{Name: name})
 	return h.Commits, err
 }
 
 // Segments lists the segments of one version of a table, in commit order.
 func (c *Client) Segments(ctx context.Context, name string, at expr.At) (wire.SegmentList, error) {
-	return ask[wire.SegmentList](ctx, c, wire.ActionSegments, wire.GetTable{Name: name, At: at})
+	return Call(ctx, c, wire.ActionSegments, wire.GetTable{Name: name, At: at})
 }
 
 // Layout describes the rows that a version of a table has in a segment.
 func (c *Client) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
-	return ask[wire.Layout](ctx, c, wire.ActionLayout, req)
+	return Call(ctx, c, wire.ActionLayout, req)
 }
 
 // VerifySegments reads segments on the node and verifies all checksums.
 func (c *Client) VerifySegments(ctx context.Context, req wire.VerifySegments) (wire.SegmentReport, error) {
-	return ask[wire.SegmentReport](ctx, c, wire.ActionSegment, req)
+	return Call(ctx, c, wire.ActionSegment, req)
 }
 
 // Explain returns the plan of a query and how much it would read, without running it.
 func (c *Client) Explain(ctx context.Context, q *expr.Query) (wire.Explanation, error) {
-	return ask[wire.Explanation](ctx, c, wire.ActionExplain, q)
+	return Call(ctx, c, wire.ActionExplain, *q)
 }
 
 // WithProgress returns a context for one query or statement, and the id by which Progress finds it.
@@ -165,83 +161,55 @@ func WithProgress(ctx context.Context) (_ context.Context, id string) {
 
 // Progress returns how much of a running query is done. It is the zero value if the node does not know the query.
 func (c *Client) Progress(ctx context.Context, id string) (wire.Progress, error) {
-	return call[wire.Progress](ctx, c, wire.ActionProgress, wire.GetProgress{ID: id})
+	return Call(ctx, c, wire.ActionProgress, wire.GetProgress{ID: id})
 }
 
 // Tiers returns on which tiers the rows of a table are, and where its storage policy wants them.
 func (c *Client) Tiers(ctx context.Context, table string) (wire.TierList, error) {
-	return ask[wire.TierList](ctx, c, wire.ActionTiers, wire.GetTable{Name: table})
+	return Call(ctx, c, wire.ActionTiers, wire.GetTable{Name: table})
 }
 
 // Disks lists the disks of the cluster.
 func (c *Client) Disks(ctx context.Context) ([]wire.Disk, error) {
-	list, err := ask[wire.DiskList](ctx, c, wire.ActionDisks, struct{}{})
+	list, err := Call(ctx, c, wire.ActionDisks, wire.None{})
 	return list.Disks, err
 }
 
 // ScrubDisk starts a scrub, which reads and verifies all shards of a disk. Disks returns its
 // progress.
 func (c *Client) ScrubDisk(ctx context.Context, id string) error {
-	_, err := call[struct{}](ctx, c, wire.ActionScrubDisk, wire.DiskName{ID: id})
-	return err
+	return Do(ctx, c, wire.ActionScrubDisk, wire.DiskName{ID: id})
 }
 
 // SetDisk uses, drains, evicts or removes a disk. id may be abbreviated. change is
 // wire.DiskUse, DiskDrain, DiskEvict or DiskRemove.
 func (c *Client) SetDisk(ctx context.Context, id, change string) error {
-	_, err := call[struct{}](ctx, c, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: change})
-	return err
+	return Do(ctx, c, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: change})
 }
 
 // DescribeDisk changes the tier of a disk, unless it is "", and its cost for a TB (10^12 bytes) and month in any currency, unless
 // it is nil. The rows of another tier then move to other disks.
 func (c *Client) DescribeDisk(ctx context.Context, id, tier string, cost *float64) error {
-	_, err := call[struct{}](ctx, c, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskDescribe, Tier: tier, Cost: cost})
-	return err
+	return Do(ctx, c, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskDescribe, Tier: tier, Cost: cost})
 }
 
 // MeasureDisk measures a disk of the node to which c is connected, by its id or a prefix of it. That takes a few seconds.
 func (c *Client) MeasureDisk(ctx context.Context, id string) (wire.DiskSpeed, error) {
-	return ask[wire.DiskSpeed](ctx, c, wire.ActionMeasureDisk, wire.DiskName{ID: id})
+	return Call(ctx, c, wire.ActionMeasureDisk, wire.DiskName{ID: id})
 }
 
 // TierReport returns the storage of each table by tier, and what it costs.
 func (c *Client) TierReport(ctx context.Context) (wire.TierReport, error) {
-	return ask[wire.TierReport](ctx, c, wire.ActionTierReport, struct{}{})
+	return Call(ctx, c, wire.ActionTierReport, wire.None{})
 }
 
 // EvictDiskAnyway evicts a disk even if it has the last readable copies of some rows. These
 // are lost.
 func (c *Client) EvictDiskAnyway(ctx context.Context, id string) error {
-	_, err := call[struct{}](ctx, c, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskEvict, Force: true})
-	return err
+	return Do(ctx, c, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskEvict, Force: true})
 }
 
 // Status returns the state of the node and the health of its cluster.
 func (c *Client) Status(ctx context.Context) (wire.Status, error) {
-	return ask[wire.Status](ctx, c, wire.ActionStatus, struct{}{})
-}
-
-// call sends one action and decodes its single result.
-func call[R any](ctx context.Context, c *Client, action string, req any) (R, error) {
-	var res R
-	body, err := json.Marshal(req)
-	if err != nil {
-		return res, fault.Errorf(fault.InvalidArgument, "%s: %w", action, err)
-	}
-	stream, err := c.flight.DoAction(ctx, &flight.Action{Type: action, Body: body})
-	if err != nil {
-		return res, ended(ctx, fault.FromError(err))
-	}
-	got, err := stream.Recv()
-	if err != nil {
-		return res, ended(ctx, fault.FromError(err))
-	}
-	if err := json.Unmarshal(got.Body, &res); err != nil {
-		return res, fault.Errorf(fault.Internal, "%s: the node sent an invalid answer: %w", action, err)
-	}
-	if _, err := stream.Recv(); err != io.EOF && err != nil {
-		return res, fault.FromError(err)
-	}
-	return res, nil
+	return Call(ctx, c, wire.ActionStatus, wire.None{})
 }

@@ -37,7 +37,7 @@ const maxMoved = 10_000_000
 
 // Diff compares two versions of a table. The zero value of to is the newest version.
 func (c *Client) Diff(ctx context.Context, table string, from, to expr.At) (*Diff, error) {
-	v, err := ask[wire.DiffVersions](ctx, c, wire.ActionDiff, wire.Diff{Name: table, From: from, To: to})
+	v, err := Call(ctx, c, wire.ActionDiff, wire.Diff{Name: table, From: from, To: to})
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 // AccessKey returns the S3 key of an access token, by its name or id. Without either, it is that of the caller's token; only an admin gets
 // the keys of others.
 func (c *Client) AccessKey(ctx context.Context, token string) (wire.AccessKey, error) {
-	return ask[wire.AccessKey](ctx, c, wire.ActionAccessKey, wire.GetAccessKey{Token: token})
+	return Call(ctx, c, wire.ActionAccessKey, wire.GetAccessKey{Token: token})
 }
 
 // For returns a context whose calls have the rights of a user, as far as they only read. It needs the role gateway.
@@ -23,38 +23,37 @@ func For(ctx context.Context, user wire.User) context.Context {
 
 // Hello describes the cluster. It needs the role gateway.
 func (c *Client) Hello(ctx context.Context) (wire.Hello, error) {
-	return ask[wire.Hello](ctx, c, wire.ActionHello, struct{}{})
+	return Call(ctx, c, wire.ActionHello, wire.None{})
 }
 
 // Identify returns the user who has shown a token or a key. It needs the role gateway.
 func (c *Client) Identify(ctx context.Context, claim wire.Claim) (wire.User, error) {
-	return ask[wire.User](ctx, c, wire.ActionIdentify, claim)
+	return Call(ctx, c, wire.ActionIdentify, claim)
 }
 
 // NewSession returns temporary credentials for a user. It needs the role gateway.
 func (c *Client) NewSession(ctx context.Context, req wire.NewSession) (wire.Session, error) {
-	return ask[wire.Session](ctx, c, wire.ActionSession, req)
+	return Call(ctx, c, wire.ActionSession, req)
 }
 
 // KeepVersions keeps versions from expiring for a minute. It needs the role gateway.
 func (c *Client) KeepVersions(ctx context.Context, versions []wire.TableVersion) error {
-	_, err := ask[struct{}](ctx, c, wire.ActionKeep, wire.KeepVersions{Versions: versions})
-	return err
+	return Do(ctx, c, wire.ActionKeep, wire.KeepVersions{Versions: versions})
 }
 
 // Ledger returns which segments each kept version of a table has.
 func (c *Client) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, error) {
-	return ask[wire.Ledger](ctx, c, wire.ActionLedger, req)
+	return Call(ctx, c, wire.ActionLedger, req)
 }
 
 // Stored describes segments with all their rows. It fails with fault.VersionNotFound if no kept version has one of them.
 func (c *Client) Stored(ctx context.Context, req wire.GetStored) ([]wire.Stored, error) {
-	list, err := ask[wire.StoredList](ctx, c, wire.ActionStored, req)
+	list, err := Call(ctx, c, wire.ActionStored, req)
 	return list.Segments, err
 }
 
 // Deleted returns the deleted rows of an entry of a ledger, as a roaring bitmap in its portable format.
 func (c *Client) Deleted(ctx context.Context, req wire.GetDeleted) ([]byte, error) {
-	rows, err := ask[wire.DeletedRows](ctx, c, wire.ActionDeleted, req)
+	rows, err := Call(ctx, c, wire.ActionDeleted, req)
 	return rows.Bitmap, err
 }

@@ -8,17 +8,16 @@ import (
 
 // SetHold sets a legal hold, which keeps rows until it ends, or extends the one with its name.
 func (c *Client) SetHold(ctx context.Context, req wire.SetHold) (wire.Hold, error) {
-	return call[wire.Hold](ctx, c, wire.ActionSetHold, req)
+	return Call(ctx, c, wire.ActionSetHold, req)
 }
 
 // Holds lists the legal holds, ordered by name.
 func (c *Client) Holds(ctx context.Context) ([]wire.Hold, error) {
-	list, err := ask[wire.HoldList](ctx, c, wire.ActionHolds, struct{}{})
+	list, err := Call(ctx, c, wire.ActionHolds, wire.None{})
 	return list.Holds, err
 }
 
 // ReleaseHold ends a legal hold. A locked one cannot be released.
 func (c *Client) ReleaseHold(ctx context.Context, name string) error {
-	_, err := call[struct{}](ctx, c, wire.ActionReleaseHold, wire.ReleaseHold{Name: name})
-	return err
+	return Do(ctx, c, wire.ActionReleaseHold, wire.ReleaseHold{Name: name})
 }

@@ -448,7 +448,7 @@ func TestReadsMoveOn(t *testing.T) {
 	wantNode("n1")
 	wantNode("n1") // it stays with one
 	l1.mu.Lock()
-	l1.dies = wire.ActionStatus
+	l1.dies = wire.ActionStatus.Name
 	l1.mu.Unlock()
 	wantNode("n2")
 	wantNode("n2")
@@ -490,7 +490,7 @@ func TestQueriesMoveOn(t *testing.T) {
 // node goes away, too, no other one gets the read.
 func TestSuspectReads(t *testing.T) {
 	reads := map[string]func(*client.Client) error{
-		wire.ActionStatus: func(c *client.Client) error { _, err := c.Status(t.Context()); return err },
+		wire.ActionStatus.Name: func(c *client.Client) error { _, err := c.Status(t.Context()); return err },
 		"get": func(c *client.Client) error {
 			_, err := c.Query(t.Context(), &expr.Query{Table: "log"})
 			return err
@@ -527,7 +527,7 @@ func TestWritesDoNotMoveOn(t *testing.T) {
 	second, l2 := startPlain(t, "n2", newRows())
 	c := dial(t, first+","+second)
 	l1.mu.Lock()
-	l1.dies = wire.ActionDropTable
+	l1.dies = wire.ActionDropTable.Name
 	l1.mu.Unlock()
 	if err := c.DropTable(t.Context(), "log"); err == nil {
 		t.Error("the table was dropped; want an error, for the outcome is not known")

@@ -10,7 +10,7 @@ import (
 // Stripe returns the shards of a stripe and their disks. id is the id of the stripe or of one
 // of its segments, or the name of a file.
 func (c *Client) Stripe(ctx context.Context, id string) (wire.Stripe, error) {
-	list, err := ask[wire.StripeList](ctx, c, wire.ActionStripes, wire.GetStripes{ID: id})
+	list, err := Call(ctx, c, wire.ActionStripes, wire.GetStripes{ID: id})
 	if err == nil && len(list.Stripes) != 1 {
 		err = fault.Errorf(fault.Internal, "the node sent %d stripes with id %s; want 1", len(list.Stripes), id)
 	}
@@ -24,7 +24,7 @@ func (c *Client) Stripe(ctx context.Context, id string) (wire.Stripe, error) {
 func (c *Client) TableStripes(ctx context.Context, table string) (all []wire.Stripe, err error) {
 	req := wire.GetStripes{Table: table}
 	for {
-		list, err := ask[wire.StripeList](ctx, c, wire.ActionStripes, req)
+		list, err := Call(ctx, c, wire.ActionStripes, req)
 		if err != nil {
 			return nil, err
 		}
@@ -38,6 +38,5 @@ func (c *Client) TableStripes(ctx context.Context, table string) (all []wire.Str
 
 // RetryQuarantined retries the rebuild of all quarantined shards.
 func (c *Client) RetryQuarantined(ctx context.Context) error {
-	_, err := call[struct{}](ctx, c, wire.ActionRetry, struct{}{})
-	return err
+	return Do(ctx, c, wire.ActionRetry, wire.None{})
 }

@@ -26,7 +26,7 @@ type Transaction struct {
 
 // Begin begins a transaction.
 func (c *Client) Begin(ctx context.Context) (*Transaction, error) {
-	t, err := ask[wire.Transaction](ctx, c, wire.ActionBegin, struct{}{})
+	t, err := Call(ctx, c, wire.ActionBegin, wire.None{})
 	return &Transaction{c: c, id: t.ID}, err
 }
 
@@ -64,8 +64,9 @@ func outside(ctx context.Context) context.Context {
 // changed the same rows since Begin: nothing was committed, and the transaction can run again.
 func (t *Transaction) Commit(ctx context.Context) error {
 	t.ended = true
-	_, err := ask[struct{}](outside(ctx), t.c, wire.ActionTransaction, wire.TransactionStep{ID: t.id, Do: wire.StepCommit}) // may be asked again
-	return err
+	commit := wire.ActionTransaction
+	commit.Retry = true // unlike the other steps, a commit is idempotent
+	return Do(outside(ctx), t.c, commit, wire.TransactionStep{ID: t.id, Do: wire.StepCommit})
 }
 
 // Rollback ends the transaction without any change. After Commit it does nothing.
@@ -93,6 +94,5 @@ func (t *Transaction) Release(ctx context.Context, name string) error {
 }
 
 func (t *Transaction) step(ctx context.Context, do, savepoint string) error {
-	_, err := call[struct{}](outside(ctx), t.c, wire.ActionTransaction, wire.TransactionStep{ID: t.id, Do: do, Savepoint: savepoint})
-	return err
+	return Do(outside(ctx), t.c, wire.ActionTransaction, wire.TransactionStep{ID: t.id, Do: do, Savepoint: savepoint})
 }

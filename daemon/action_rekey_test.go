@@ -3,6 +3,7 @@ package daemon
 import (
 	"bytes"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -22,13 +24,13 @@ func TestRekey(t *testing.T) {
 	c.form(3)
 	old := c.nodes[0].engine.Catalog.View().Trust().GossipKeys[0]
 	c.stop(2)
-	c.until("it to be down", func() bool { return c.nodes[0].monitor.checkAllUp() != nil })
-	if _, err := (&service{n: c.nodes[0]}).rekey(t.Context(), struct{}{}); !fault.IsCode(err, fault.Unavailable) {
+	c.until("it to be down", func() bool { return !allUp(c.nodes[0]) })
+	if err := client.Do(t.Context(), c.dial(0), wire.ActionRekey, wire.None{}); !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("with a node away: got %v", err)
 	}
 	c.start(2)
-	c.until("it to be up", func() bool { return c.nodes[0].monitor.checkAllUp() == nil })
-	if _, err := (&service{n: c.nodes[0]}).rekey(t.Context(), struct{}{}); err != nil {
+	c.until("it to be up", func() bool { return allUp(c.nodes[0]) })
+	if err := client.Do(t.Context(), c.dial(0), wire.ActionRekey, wire.None{}); err != nil {
 		t.Fatal(err)
 	}
 	if keys := c.nodes[1].engine.Catalog.View().Trust().GossipKeys; len(keys) != 1 || bytes.Equal(keys[0], old) {
@@ -87,11 +89,11 @@ func TestRotateAuthority(t *testing.T) {
 	}
 	old := c.newAdmin("root")
 
-	service := &service{n: c.nodes[at]}
-	if err := service.untilKeys(t.Context(), service.n.engine.Catalog.View().Index()); err != nil {
-		t.Fatal(err)
+	index := c.nodes[at].engine.Catalog.View().Index()
+	for _, n := range c.nodes {
+		c.until("the new authority on all nodes", func() bool { return n.network.keys.Load() >= index })
 	}
-	if _, err := service.rotate(t.Context(), auth.RotateNodes, nil); err != nil {
+	if err := c.nodes[at].engine.Must(t.Context(), catalog.Command{RotateAuthority: &catalog.RotateAuthority{To: auth.RotateNodes}}); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(at)
@@ -100,7 +102,7 @@ func TestRotateAuthority(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.start(at)
-	c.until("all nodes", func() bool { return c.nodes[at].monitor.checkAllUp() == nil })
+	c.until("all nodes", func() bool { return allUp(c.nodes[at]) })
 
 	finish.Force = true // for the old admin
 	admin := c.dial((at + 1) % 3)
@@ -151,4 +153,9 @@ func TestRotateAuthority(t *testing.T) {
 	if got, _ := c.sums(at); got != rows {
 		t.Errorf("after a restart: %d rows; want %d", got, rows)
 	}
+}
+
+// allUp reports whether all nodes are up in the catalog of n.
+func allUp(n *Node) bool {
+	return !slices.ContainsFunc(n.engine.Catalog.View().Nodes(), func(other *catalog.Node) bool { return other.State != catalog.NodeUp })
 }

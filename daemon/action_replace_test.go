@@ -271,7 +271,7 @@ func TestNodeReplaced(t *testing.T) {
 	}
 	c.until("nothing on the node that is gone", func() bool {
 		view := c.nodes[at].engine.Catalog.View()
-		for _, d := range disksBySize(view, id) {
+		for _, d := range disksOfNode(view, id) {
 			if slotsOn(view, d.ID) > 0 {
 				return false
 			}
@@ -283,39 +283,6 @@ func TestNodeReplaced(t *testing.T) {
 	}
 	if err := cl.RemoveNode(t.Context(), id); err != nil {
 		t.Error(err)
-	}
-}
-
-// TestPairDisks expects a replacement of the same tier for each disk, by size, and an
-// error if one is missing.
-func TestPairDisks(t *testing.T) {
-	s := catalog.NewState()
-	index := uint64(0)
-	register := func(node string, disks ...catalog.DiskFacts) {
-		index++
-		next, r := s.Apply(catalog.Command{RegisterNode: &catalog.RegisterNode{Node: node, Name: node, Disks: disks}}, index)
-		s = next
-		if r.Err != nil {
-			t.Fatal(r.Err)
-		}
-	}
-	register("old", catalog.DiskFacts{ID: "a", Tier: "hot", Bytes: 10}, catalog.DiskFacts{ID: "b", Tier: "hot", Bytes: 30}, catalog.DiskFacts{ID: "c", Tier: "hot", Bytes: 20})
-	register("new", catalog.DiskFacts{ID: "x", Tier: "hot", Bytes: 40}, catalog.DiskFacts{ID: "y", Tier: "hot", Bytes: 50})
-	register("cold", catalog.DiskFacts{ID: "z", Tier: "cold", Bytes: 40})
-	node := func(id string) *catalog.Node { n, _ := s.Node(id); return n }
-	pairs, err := pairDisks(s, node("old"), node("new"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := ""
-	for _, p := range pairs {
-		got += p.Disk + p.By.ID + " "
-	}
-	if want := "by cx ay "; got != want {
-		t.Errorf("got %q; want %q", got, want)
-	}
-	if _, err := pairDisks(s, node("old"), node("cold")); !fault.IsCode(err, fault.Conflict) {
-		t.Errorf("got %v for a node without hot disks; want CONFLICT", err)
 	}
 }
 
@@ -341,4 +308,8 @@ func TestEvictCostsRows(t *testing.T) {
 	if got := r.redundancy(); !strings.HasPrefix(got, "ROWS CANNOT BE READ") {
 		t.Errorf("got %q; want that rows are out of reach", got)
 	}
+}
+
+func disksOfNode(view *catalog.State, node string) []*catalog.Disk {
+	return slices.DeleteFunc(view.Disks(), func(d *catalog.Disk) bool { return d.Node != node })
 }

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/job"
 )
 
@@ -35,18 +33,6 @@ func (n *Node) clockReport() string {
 		return err.Error()
 	}
 	return ""
-}
-
-// setClock returns the time of the catalog. If the request says so, the catalog first gets the time
-// of the nodes.
-func (s *service) setClock(ctx context.Context, req wire.SetClock) (wire.Clock, error) {
-	if req.Set {
-		if _, err := s.n.propose(ctx, catalog.ClockCommand(s.n.clock.Accept())); err != nil {
-			return wire.Clock{}, err
-		}
-		s.n.cfg.Logger.Info("the time of the catalog was set", "to", s.n.engine.Catalog.View().Time())
-	}
-	return wire.Clock{Catalog: s.n.engine.Catalog.View().Time(), Nodes: s.n.clock.Wall()}, nil
 }
 
 // watchClock adds the metric of the clock.

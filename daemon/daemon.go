@@ -3,11 +3,10 @@
 //
 // The files are named after their part of the node:
 //
-//	action_*.go  administrative actions, such as "tarn disk drain"
+//	serve.go     connects package api to the port, tarn-sqld and in-process clients
 //	disk_*.go    watches and attaches the disks of the node
 //	jobs.go      schedules the background jobs
 //	network.go   TLS, gossip and calls to other nodes
-//	flight.go    queries; put.go: appends and loads
 //
 // Example: "tarn server --dir DIR" calls Start with Config.Dir, prints Node.Addr, and
 // returns after Node.Wait. Rows, segments and commits are the task of package engine and
@@ -29,7 +28,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/tarnlake/tarn/daemon/api"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -40,14 +40,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/leader"
 	"github.com/tarnlake/tarn/daemon/jobs/transfer"
 	"github.com/tarnlake/tarn/daemon/query/scan"
-	"github.com/tarnlake/tarn/daemon/statement/relay"
 	"github.com/tarnlake/tarn/daemon/statement/sidecar"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
-	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
-	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/net/netutil"
 	"google.golang.org/grpc"
@@ -195,18 +192,14 @@ type Node struct {
 	clock   *clock.Guard
 	started time.Time
 
-	scanMemory *scan.Pool // limit for all queries together
-	meters     progress.Meters
-	planning   chan struct{} // one element for each long query that is planned
+	scanMemory *scan.Pool    // limit for all queries together
 	parts      *format.Cache // of segments
-	puts       *putMemory
-	running    running // DoGet calls that have an id
-	open       transaction.Open
+	meters     api.Meters
+	api        *api.Server
 
 	backups   *backup.Service
 	archiver  *archive.Archiver
 	sidecar   *sidecar.Sidecar // nil: there is none
-	relay     *relay.Relay     // nil without a sidecar
 	delegates auth.Delegates   // for whom it works
 
 	grpc     *grpc.Server
@@ -245,10 +238,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 
-	n := &Node{cfg: cfg, started: time.Now(), clock: clock.New(cfg.Clock), end: make(chan struct{}), metrics: newMetrics()}
-	n.puts = newPutMemory(cfg.MemoryLimit/4, int64(n.maxReceive()))
+	n := &Node{cfg: cfg, started: time.Now(), clock: clock.New(cfg.Clock), end: make(chan struct{}), metrics: &metrics{prometheus.NewRegistry()}}
 	n.linkParts()
-	n.planning = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 	n.scanMemory, n.parts = ReadMemory(cfg.MemoryLimit, runtime.GOMAXPROCS(0))
 	background, cancel := context.WithCancel(context.Background())
 	n.background = background
@@ -283,7 +274,6 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			Path: cfg.SQLD, SpillDir: filepath.Join(cfg.Dir, "sqld"), SpillBytes: cfg.SQLDSpill, MemoryBytes: cfg.SQLDMemory,
 			Serve: n.serveSidecar, Logger: n.cfg.Logger,
 		})
-		n.relay = n.newRelay()
 	}
 
 	n.cfg.Logger.Info("the node starts", "name", n.cfg.Name, "version", n.cfg.Version, "dir", n.cfg.Dir, "address", n.listener.Addr())
@@ -299,7 +289,6 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 
-	n.openTransactions()
 	n.engine.Run(background)
 	n.startJobs(background)
 	n.serving.Store(true)
@@ -384,7 +373,8 @@ func (n *Node) openStorage(background context.Context) error {
 	n.connectLeader()
 	n.archiver = archive.New(n.engine, n.id.Cluster, n.cfg.Logger)
 	n.archiver.Committed = n.saveCheckpoint // because a recovery would miss the rows on the disks
-	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.beginMeter, Places: transfer.StoreOf}
+	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: transfer.StoreOf}
+	n.api = n.newAPI()
 
 	if n.id.Fresh {
 		err = n.id.MarkInitialized(n.cfg.Dir)
@@ -448,14 +438,6 @@ func (n *Node) begin(ctx context.Context) error {
 	}
 
 	return n.engine.Begin(ctx)
-}
-
-// propose commits a command in the catalog. A rejection is an error.
-func (n *Node) propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
-	if id := headerOf(ctx, wire.StatementHeader); id != "" {
-		cmd.Statement = id
-	}
-	return n.engine.Catalog.Change(ctx, cmd)
 }
 
 // serve answers Flight calls in the background.
@@ -529,7 +511,7 @@ func (n *Node) shut(reason error) {
 		n.leader.HandOver()
 		n.engine.StopMerging()
 		n.serving.Store(false)
-		n.open.Close()
+		n.api.Close()
 		n.engine.StopIngest()
 		n.drain()
 		n.err = errors.Join(reason, n.release())

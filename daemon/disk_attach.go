@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/api"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
@@ -71,7 +72,7 @@ func (ds *disks) checkAttach(p peer.AttachDisk) error {
 		return fault.Errorf(fault.InvalidArgument, "%s cannot be a disk of the node: %w", p.Path, err).
 			WithHint("mount the disk and make an empty directory on it")
 	}
-	if err := checkReplacementSize(p.Instead, p.Needs, space.Total); err != nil {
+	if err := api.CheckReplacementSize(p.Instead, p.Needs, space.Total); err != nil {
 		return err
 	}
 	m, err := tiering.Mount(tiering.OSFS{}, p.Path, ds.n.id.Cluster)

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -9,10 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
-	"github.com/tarnlake/tarn/fault"
 )
 
 func scrubDir(dir string) string { return filepath.Join(dir, "scrub") }
@@ -41,39 +38,4 @@ func (ds *disks) writeScrub(disk string, st repair.ScrubState) error {
 		return err
 	}
 	return nodedir.ReplaceFile(filepath.Join(scrubDir(ds.n.cfg.Dir), disk+".json"), append(b, '\n'), 0o600)
-}
-
-// measureDisk measures the speed of a disk of this node.
-func (s *service) measureDisk(ctx context.Context, req wire.DiskName) (wire.DiskSpeed, error) {
-	view, d, err := s.disk(ctx, req.ID)
-	if err != nil {
-		return wire.DiskSpeed{}, err
-	}
-	for _, m := range s.n.engine.Shards.LocalDisks() {
-		if m.ID() == d.ID {
-			speed, err := m.MeasureSpeed(ctx)
-			return wire.DiskSpeed(speed), err
-		}
-	}
-	e := fault.Errorf(fault.InvalidArgument, "disk %s is not on this node", d.ID)
-	if n, ok := view.Node(d.Node); ok {
-		e = e.WithHint("tarn disk bench %s --addr %s", req.ID, n.Address)
-	}
-	return wire.DiskSpeed{}, e
-}
-
-// scrubDisk starts a scrub of a disk, on whatever node it is.
-func (s *service) scrubDisk(ctx context.Context, req wire.DiskName) (struct{}, error) {
-	_, d, err := s.disk(ctx, req.ID)
-	if err != nil {
-		return struct{}{}, err
-	}
-	if scrub, here := s.n.engine.ScrubOf(d.ID); here {
-		scrub.Start()
-		return struct{}{}, nil
-	}
-	if d.Node == s.n.id.Node || s.n.network == nil {
-		return struct{}{}, fault.Errorf(fault.Unavailable, "disk %s is not mounted", d.ID).WithHint("tarn disk list")
-	}
-	return struct{}{}, s.n.network.peers.Scrub(ctx, d.Node, d.ID)
 }

@@ -166,7 +166,7 @@ func (ds *disks) reportState(ctx context.Context, m *tiering.Disk) {
 	}
 
 	cmd := catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: m.ID(), State: state, Reason: reason}}
-	if _, err := ds.n.propose(ctx, cmd); err != nil {
+	if _, err := ds.n.engine.Catalog.Change(ctx, cmd); err != nil {
 		ds.n.cfg.Logger.Warn("updating the state of a disk in the catalog", "disk", m.ID(), "error", err)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // monitor reports the state of the node and its cluster to `tarn status`, to probes, to
@@ -86,13 +85,9 @@ func (mo *monitor) silentNodes(view *catalog.State) (all []string) {
 	return all
 }
 
-func (s *service) status(ctx context.Context, _ struct{}) (wire.Status, error) {
-	h := s.n.monitor.health(ctx)
-	return wire.Status{
-		Version: s.n.cfg.Version, Node: s.n.id.Node, Cluster: s.n.id.Cluster,
-		Started: s.n.started, Ready: s.n.serving.Load() && h.Votes.Leader != "", Tables: len(s.n.engine.Catalog.View().Tables()),
-		Redundancy: h.Summary, Health: h, Protocol: int(s.n.engine.Catalog.View().Protocol()),
-	}, nil
+// nodeStates returns the Raft role, gossip state and reason for a delayed failure verdict of each node.
+func (mo *monitor) nodeStates() (votes, gossip, held map[string]string) {
+	return mo.votes(), mo.gossipStates(), mo.heldNodes()
 }
 
 // votes returns "leader", "voter" or "learner" for each node with a replica.
@@ -132,15 +127,4 @@ func (mo *monitor) heldNodes() map[string]string {
 		}
 	}
 	return all
-}
-
-// checkAllUp returns an error if a node is not up, except lost ones.
-func (mo *monitor) checkAllUp() error {
-	for _, node := range mo.n.engine.Catalog.View().Nodes() {
-		if node.State != catalog.NodeUp && node.State != catalog.NodeLost {
-			return fault.Errorf(fault.Unavailable, "node %s is %s and would not receive the new key", node.Name, node.State).
-				WithHint("start it, or evict it: tarn node evict %s", node.Name)
-		}
-	}
-	return nil
 }

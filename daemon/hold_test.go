@@ -107,7 +107,7 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.node.deleteBefore(t.Context(), held, "at", time.Now()); err != nil {
+	if err := r.node.api.DeleteUnheld(t.Context(), held.Name, isBefore(held, "at", time.Now())); err != nil {
 		t.Errorf("the policy fails because of a hold: %v", err)
 	}
 	if err := r.node.engine.Must(t.Context(), catalog.Command{PurgeDropped: &catalog.PurgeDropped{}}); err != nil {

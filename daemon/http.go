@@ -13,42 +13,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 )
 
-// metrics has the counters of a node.
-type metrics struct {
-	registry *prometheus.Registry
-	rowsIn   prometheus.Counter
-	appends  prometheus.Counter
-	rowsOut  prometheus.Counter
-	scans    prometheus.Counter
-	errors   *prometheus.CounterVec
-}
-
-func newMetrics() *metrics {
-	m := &metrics{
-		registry: prometheus.NewRegistry(),
-		rowsIn:   prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_rows_ingested_total", Help: "Rows committed by appends and loads."}),
-		appends:  prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_appends_total", Help: "Batches of appends, and loads, that were committed."}),
-		rowsOut:  prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_rows_returned_total", Help: "Rows sent to clients by scans."}),
-		scans:    prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_scans_total", Help: "Scans begun."}),
-		errors:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tarn_call_errors_total", Help: "Calls that failed, by error code."}, []string{"code"}),
-	}
-	for _, code := range []fault.Code{fault.Corrupt, fault.Internal} { // so that the first error is an increase
-		m.errors.WithLabelValues(string(code))
-	}
-	m.registry.MustRegister(m.rowsIn, m.appends, m.rowsOut, m.scans, m.errors, collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return m
-}
-
-// committed counts an append or a load.
-func (m *metrics) committed(rows int64) {
-	m.appends.Inc()
-	m.rowsIn.Add(float64(rows))
-}
+// metrics has all metrics of a node.
+type metrics struct{ registry *prometheus.Registry }
 
 // watch adds the gauges that are read from the node in each scrape.
 func (m *metrics) watch(n *Node) {
@@ -61,6 +30,7 @@ func (m *metrics) watch(n *Node) {
 	counter := func(name, help string, f func(format.CacheStats) int64) {
 		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(f(cache.Stats())) }))
 	}
+	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.watchMerges(n)
 	m.watchClock(n)
 	counter("tarn_cache_hits_total", "Parts of segments (pages, indexes) that were in memory.", func(s format.CacheStats) int64 { return s.Hits })

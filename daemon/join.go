@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/api"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -144,7 +145,7 @@ func newJoinKey(at string) (*ecdsa.PrivateKey, error) {
 // admit adds a node with a valid join token to the cluster; see auth.ServeJoins.
 func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, error) {
 	if !n.serving.Load() {
-		return auth.JoinAnswer{}, errStarting
+		return auth.JoinAnswer{}, api.ErrStarting
 	}
 
 	view, err := n.engine.Catalog.Read(ctx)
@@ -162,7 +163,7 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 		return auth.JoinAnswer{}, err
 	}
 
-	if _, err := n.propose(ctx, catalog.Command{AdmitNode: &catalog.AdmitNode{Join: a.Join, Use: a.Use, Node: catalog.RegisterNode{
+	if _, err := n.engine.Catalog.Change(ctx, catalog.Command{AdmitNode: &catalog.AdmitNode{Join: a.Join, Use: a.Use, Node: catalog.RegisterNode{
 		Node: a.Facts.Node, Name: a.Facts.Name, Address: a.Facts.Addr, Gossip: a.Facts.Gossip, Zone: a.Facts.Zone, Version: a.Facts.Version,
 		Protocols: protocols,
 	}}}); err != nil {

@@ -227,7 +227,7 @@ func TestNodeIsUsedAgain(t *testing.T) {
 		return c.mostShardsOnANode() == 2
 	})
 
-	for _, d := range disksBySize(c.nodes[0].engine.Catalog.View(), away) {
+	for _, d := range disksOfNode(c.nodes[0].engine.Catalog.View(), away) {
 		if err := c.dial(0).SetDisk(t.Context(), d.ID, wire.DiskUse); err != nil {
 			t.Fatal(err)
 		}
@@ -255,7 +255,8 @@ func (c *testCluster) mostShardsOnANode() (most int) {
 		on := map[string]int{}
 		for slot, place := range at.Group.Slots {
 			if _, used := at.Shard(at.Group.Scheme, slot); used {
-				on[nodeOfDisk(view, place.Disk)]++
+				d, _ := view.Disk(place.Disk)
+				on[d.Node]++
 			}
 		}
 		for _, n := range on {

@@ -28,7 +28,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	}
 	described := make(chan *prometheus.Desc)
 	go func() {
-		m := newMetrics()
+		m := r.node.metrics
 		m.watch(r.node)
 		m.registry.Describe(described)
 		close(described)
@@ -58,7 +58,7 @@ func TestScrape(t *testing.T) {
 	makeTable(t, r.c)
 	r.append(0, 100)
 	r.until("all copies", complete)
-	m := newMetrics()
+	m := r.node.metrics
 	m.watch(r.node)
 	families, err := m.registry.Gather()
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/api"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -106,7 +107,7 @@ func (mo *monitor) logWait(ctx context.Context) {
 // localProblems is unready without the checks that need other nodes.
 func (mo *monitor) localProblems() (why []string) {
 	if !mo.n.serving.Load() {
-		why = append(why, "serving: "+errStarting.Message)
+		why = append(why, "serving: "+api.ErrStarting.Message)
 	}
 	if epoch := mo.n.ownEpoch(); epoch == 0 || mo.n.engine.Catalog.View().EpochOf(mo.n.id.Node) != epoch {
 		why = append(why, "epoch: the node has no open epoch and cannot accept rows")

@@ -1,12 +1,10 @@
 package daemon
 
 import (
-	"context"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/statement"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -19,19 +17,16 @@ func TestRenamedMeanwhile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	s := &service{n: n}
 
 	var before func() // the next query
-	node := &statement.Node{
-		Ingester: n.engine.Ingester(), Create: s.createTable, CheckCreate: s.checkCreate, Alter: s.alterTable,
-		CheckCaller: func(context.Context) error { return nil }, CheckSpace: func() error { return nil },
-		Query: func(text string, refusal error, out flight.FlightService_DoGetServer) error {
-			if f := before; f != nil {
-				before = nil
-				f()
-			}
-			return s.query(text, refusal, out)
-		},
+	node := n.api.Statements(t.Context())
+	query := node.Query
+	node.Query = func(text string, refusal error, out flight.FlightService_DoGetServer) error {
+		if f := before; f != nil {
+			before = nil
+			f()
+		}
+		return query(text, refusal, out)
 	}
 	run := func(text string) *wire.Receipt {
 		t.Helper()

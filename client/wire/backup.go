@@ -1,6 +1,21 @@
 package wire
 
-import "time"
+import (
+	"time"
+
+	"github.com/tarnlake/tarn/client/credential"
+)
+
+// Actions on backups. Even listing is for admins, because a request can name any path on the node.
+var (
+	ActionBackups       = declare[VaultName, BackupList]("tarn.backup.list", credential.Admin, retry, "list the backups in a vault")
+	ActionCreateBackup  = declare[CreateBackup, CreatedBackup]("tarn.backup.create", credential.Admin, once, "back up all tables to a vault")
+	ActionVerifyBackup  = declare[VerifyBackup, VaultReport]("tarn.backup.verify", credential.Admin, once, "verify the files of backups")
+	ActionPruneBackups  = declare[PruneBackups, PrunedBackups]("tarn.backup.prune", credential.Admin, once, "remove old backups")
+	ActionRestoreBackup = declare[RestoreBackup, RestoredBackup]("tarn.backup.restore", credential.Admin, once, "restore tables from a backup")
+	ActionFollow        = declare[VaultName, Followed]("tarn.backup.follow", credential.Admin, once, "replicate the newest backup of another cluster")
+	ActionPromote       = declare[None, Promoted]("tarn.backup.promote", credential.Admin, once, "stop replicating and accept writes")
+)
 
 // VaultName names a vault: the path of a directory on the node that is asked, or s3://BUCKET/PREFIX.
 type VaultName struct {

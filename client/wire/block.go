@@ -73,7 +73,7 @@ func (w *BatchWriter) WriteBlock(b Block) error {
 	}
 	var h blockHeader
 	h.Block.Rows = b.Rows
-	var body slices
+	var body bufferList
 	h.Block.Bytes = body.writeAligned(b.Pages)
 	if b.Mask != nil {
 		h.Block.Mask = body.writeAligned([][]byte{b.Mask})[0]
@@ -88,7 +88,7 @@ func (w *BatchWriter) WriteBlock(b Block) error {
 }
 
 // writeAligned writes parts, each aligned to blockAlign, and returns their sizes.
-func (s *slices) writeAligned(parts [][]byte) (sizes []int) {
+func (s *bufferList) writeAligned(parts [][]byte) (sizes []int) {
 	for _, b := range parts {
 		sizes = append(sizes, len(b))
 		if len(b) == 0 {

@@ -1,32 +1,40 @@
 package wire
 
-import "time"
+import (
+	"time"
 
-// Actions that manage a cluster. Bodies and results are JSON, as in message.go.
-const (
-	ActionJoinToken   = "tarn.cluster.join_token"  // CreateJoinToken → Secret
-	ActionListJoins   = "tarn.cluster.join_tokens" // {} → JoinTokenList
-	ActionRevokeJoin  = "tarn.cluster.join_revoke" // Revoke → {}
-	ActionRekey       = "tarn.cluster.rekey"       // {} → {}
-	ActionClock       = "tarn.cluster.clock"       // SetClock → Clock
-	ActionRotate      = "tarn.cluster.rotate"      // RotateAuthority → Rotation
-	ActionAuthorities = "tarn.cluster.authorities" // {} → Authorities
-	ActionAudit       = "tarn.cluster.audit"       // {} → AuditLog
-	ActionCreateToken = "tarn.token.create"        // CreateToken → Secret
-	ActionListTokens  = "tarn.token.list"          // {} → TokenList
-	ActionRevokeToken = "tarn.token.revoke"        // Revoke → {}
-	ActionIssueCert   = "tarn.cert.issue"          // IssueCertificate → IssuedCertificate
-	ActionListCerts   = "tarn.cert.list"           // {} → CertificateList
-	ActionRevokeCert  = "tarn.cert.revoke"         // Revoke → {}
-	ActionNodes       = "tarn.node.list"           // {} → NodeList
-	ActionDrainNode   = "tarn.node.drain"          // NodeName → {}
-	ActionEvictNode   = "tarn.node.lose"           // NodeName → {}
-	ActionRemoveNode  = "tarn.node.remove"         // NodeName → {}
-	ActionReplaceNode = "tarn.node.replace"        // ReplaceNode → {}
-	ActionAddDisk     = "tarn.disk.add"            // AddDisk → AddedDisk
-	ActionReplaceDisk = "tarn.disk.replace"        // ReplaceDisk → {}
-	ActionStripes     = "tarn.stripe.show"         // GetStripes → StripeList
-	ActionRetry       = "tarn.stripe.retry"        // {} → {}
+	"github.com/tarnlake/tarn/client/credential"
+)
+
+// Actions on nodes.
+var (
+	ActionNodes       = declare[None, NodeList]("tarn.node.list", credential.Reader, retry, "list nodes")
+	ActionDrainNode   = declare[NodeName, None]("tarn.node.drain", credential.Admin, once, "move the shards of a node to other nodes")
+	ActionEvictNode   = declare[NodeName, None]("tarn.node.lose", credential.Admin, once, "evict a node that will not return")
+	ActionRemoveNode  = declare[NodeName, None]("tarn.node.remove", credential.Admin, once, "remove an empty node from the cluster")
+	ActionReplaceNode = declare[ReplaceNode, None]("tarn.node.replace", credential.Admin, once, "replace a node")
+)
+
+// Actions on the cluster as a whole.
+var (
+	ActionClock       = declare[SetClock, Clock]("tarn.cluster.clock", credential.Admin, once, "show or set the time of the catalog")
+	ActionAudit       = declare[None, AuditLog]("tarn.cluster.audit", credential.Admin, retry, "show the audit log")
+	ActionRekey       = declare[None, None]("tarn.cluster.rekey", credential.Admin, once, "rotate the gossip key")
+	ActionRotate      = declare[RotateAuthority, Rotation]("tarn.cluster.rotate", credential.Admin, once, "rotate the certificate authority")
+	ActionAuthorities = declare[None, Authorities]("tarn.cluster.authorities", credential.Reader, retry, "get the CA certificates")
+)
+
+// Actions on tokens and client certificates.
+var (
+	ActionJoinToken   = declare[CreateJoinToken, Secret]("tarn.cluster.join_token", credential.Admin, once, "create a join token")
+	ActionListJoins   = declare[None, JoinTokenList]("tarn.cluster.join_tokens", credential.Admin, retry, "list join tokens")
+	ActionRevokeJoin  = declare[Revoke, None]("tarn.cluster.join_revoke", credential.Admin, once, "revoke a join token")
+	ActionCreateToken = declare[CreateToken, Secret]("tarn.token.create", credential.Admin, once, "create an access token")
+	ActionListTokens  = declare[None, TokenList]("tarn.token.list", credential.Admin, retry, "list access tokens")
+	ActionRevokeToken = declare[Revoke, None]("tarn.token.revoke", credential.Admin, once, "revoke an access token")
+	ActionIssueCert   = declare[IssueCertificate, IssuedCertificate]("tarn.cert.issue", credential.Admin, once, "issue a client certificate")
+	ActionListCerts   = declare[None, CertificateList]("tarn.cert.list", credential.Admin, retry, "list client certificates")
+	ActionRevokeCert  = declare[Revoke, None]("tarn.cert.revoke", credential.Admin, once, "revoke a client certificate")
 )
 
 // SetClock asks for the time of the catalog. With Set, that is first set to the

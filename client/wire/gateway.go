@@ -1,17 +1,18 @@
 package wire
 
-import "time"
+import (
+	"time"
 
-// Actions for gateways, and for their users.
-const (
-	ActionAccessKey = "tarn.token.key"        // GetAccessKey → AccessKey
-	ActionHello     = "tarn.gateway.hello"    // {} → Hello
-	ActionIdentify  = "tarn.gateway.identify" // Claim → User
-	ActionSession   = "tarn.gateway.session"  // NewSession → Session
-	ActionKeep      = "tarn.gateway.keep"     // KeepVersions → {}
-	ActionLedger    = "tarn.table.ledger"     // GetLedger → Ledger
-	ActionStored    = "tarn.segment.stored"   // GetStored → StoredList
-	ActionDeleted   = "tarn.segment.deleted"  // GetDeleted → DeletedRows
+	"github.com/tarnlake/tarn/client/credential"
+)
+
+// Actions for gateways and their users. Only admins get the S3 keys of other users.
+var (
+	ActionAccessKey = declare[GetAccessKey, AccessKey]("tarn.token.key", credential.Reader, retry, "get the S3 key of an access token")
+	ActionHello     = declare[None, Hello]("tarn.gateway.hello", credential.Gateway, retry, "tell a gateway whether users must log in")
+	ActionIdentify  = declare[Claim, User]("tarn.gateway.identify", credential.Gateway, retry, "authenticate a gateway user")
+	ActionSession   = declare[NewSession, Session]("tarn.gateway.session", credential.Gateway, retry, "create temporary credentials for a gateway user")
+	ActionKeep      = declare[KeepVersions, None]("tarn.gateway.keep", credential.Gateway, retry, "keep table versions from expiring for a minute")
 )
 
 // GetAccessKey requests the S3 key of an access token.

@@ -1,6 +1,13 @@
 package wire
 
-import "time"
+import (
+	"time"
+
+	"github.com/tarnlake/tarn/client/credential"
+)
+
+// ActionStatus is the action of tarn status.
+var ActionStatus = declare[None, Status]("tarn.status", credential.Reader, retry, "show the health of the node and its cluster")
 
 // Health is the health of a cluster, as known to the node that answers. Programs can rely on
 // the field names: fields may be added, but are never renamed.

@@ -1,6 +1,17 @@
 package wire
 
-import "time"
+import (
+	"time"
+
+	"github.com/tarnlake/tarn/client/credential"
+)
+
+// Actions on legal holds. Readers may list holds, to see why a change was rejected.
+var (
+	ActionSetHold     = declare[SetHold, Hold]("tarn.hold.set", credential.Admin, once, "set or extend a legal hold")
+	ActionHolds       = declare[None, HoldList]("tarn.hold.list", credential.Reader, retry, "list legal holds")
+	ActionReleaseHold = declare[ReleaseHold, None]("tarn.hold.release", credential.Admin, once, "release a legal hold")
+)
 
 // SetHold sets a legal hold, or extends the one with its name. It is also a command of the catalog, so names may be added but never
 // changed.

@@ -6,7 +6,15 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/schema"
+)
+
+// Actions from which a gateway builds Iceberg metadata.
+var (
+	ActionLedger  = declare[GetLedger, Ledger]("tarn.table.ledger", credential.Reader, retry, "list the segments of all retained versions of a table")
+	ActionStored  = declare[GetStored, StoredList]("tarn.segment.stored", credential.Reader, retry, "describe segments, including their deleted rows")
+	ActionDeleted = declare[GetDeleted, DeletedRows]("tarn.segment.deleted", credential.Reader, retry, "get the deletion bitmap of a segment")
 )
 
 // GetLedger requests the ledger of a table.

@@ -4,54 +4,46 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Actions of a node (Flight DoAction). The comments name the types of the body and of the
-// single result. Both are JSON.
-const (
-	ActionCreateTable = "tarn.table.create"      // CreateTable → TableInfo
-	ActionListTables  = "tarn.table.list"        // {} → TableList
-	ActionGetTable    = "tarn.table.get"         // GetTable → TableInfo
-	ActionHistory     = "tarn.table.history"     // GetTable → History
-	ActionAlterTable  = "tarn.table.alter"       // AlterTable → TableInfo
-	ActionDropTable   = "tarn.table.drop"        // DropTable → {}
-	ActionUndropTable = "tarn.table.undrop"      // UndropTable → TableInfo
-	ActionRollback    = "tarn.table.rollback"    // RollbackTable → TableInfo
-	ActionClone       = "tarn.table.clone"       // CloneTable → TableInfo
-	ActionDiff        = "tarn.table.diff"        // Diff → DiffVersions
-	ActionSegments    = "tarn.segment.list"      // GetTable → SegmentList
-	ActionLayout      = "tarn.segment.layout"    // GetLayout → Layout
-	ActionSegment     = "tarn.segment.verify"    // VerifySegments → SegmentReport
-	ActionCancel      = "tarn.query.cancel"      // CancelQuery → Canceled
-	ActionExplain     = "tarn.query.explain"     // expr.Query → Explanation
-	ActionProgress    = "tarn.query.progress"    // GetProgress → Progress
-	ActionBegin       = "tarn.transaction.begin" // {} → Transaction
-	ActionTransaction = "tarn.transaction.step"  // TransactionStep → {}
-	ActionStatus      = "tarn.status"            // {} → Status
-	ActionDisks       = "tarn.disk.list"         // {} → DiskList
-	ActionSetDisk     = "tarn.disk.set"          // SetDisk → {}
-	ActionTiers       = "tarn.tier.list"         // GetTable → TierList
-	ActionTierReport  = "tarn.tier.report"       // {} → TierReport
-	ActionMeasureDisk = "tarn.disk.bench"        // DiskName → DiskSpeed
-	ActionScrubDisk   = "tarn.disk.scrub"        // DiskName → {}
+// Actions on tables.
+var (
+	ActionCreateTable = declare[CreateTable, TableInfo]("tarn.table.create", credential.Writer, once, "create a table")
+	ActionListTables  = declare[None, TableList]("tarn.table.list", credential.Reader, retry, "list tables, views and schemas")
+	ActionGetTable    = declare[GetTable, TableInfo]("tarn.table.get", credential.Reader, retry, "describe a table or view")
+	ActionHistory     = declare[GetTable, History]("tarn.table.history", credential.Reader, retry, "list the versions of a table")
+	ActionAlterTable  = declare[AlterTable, TableInfo]("tarn.table.alter", credential.Writer, once, "change the schema or options of a table")
+	ActionDropTable   = declare[DropTable, None]("tarn.table.drop", credential.Writer, once, "drop a table")
+	ActionUndropTable = declare[UndropTable, TableInfo]("tarn.table.undrop", credential.Writer, once, "restore a dropped table")
+	ActionRollback    = declare[RollbackTable, TableInfo]("tarn.table.rollback", credential.Writer, once, "roll back a table to an earlier version")
+	ActionClone       = declare[CloneTable, TableInfo]("tarn.table.clone", credential.Writer, once, "clone a table without copying rows")
+	ActionDiff        = declare[Diff, DiffVersions]("tarn.table.diff", credential.Reader, retry, "resolve two table versions for a diff")
+)
 
-	ActionBackups       = "tarn.backup.list"    // VaultName → BackupList
-	ActionCreateBackup  = "tarn.backup.create"  // CreateBackup → CreatedBackup
-	ActionVerifyBackup  = "tarn.backup.verify"  // VerifyBackup → VaultReport
-	ActionPruneBackups  = "tarn.backup.prune"   // PruneBackups → PrunedBackups
-	ActionRestoreBackup = "tarn.backup.restore" // RestoreBackup → RestoredBackup
-	ActionFollow        = "tarn.backup.follow"  // VaultName → Followed
-	ActionPromote       = "tarn.backup.promote" // {} → Promoted
+// Actions on segments.
+var (
+	ActionSegments = declare[GetTable, SegmentList]("tarn.segment.list", credential.Reader, retry, "list the segments of a table")
+	ActionSegment  = declare[VerifySegments, SegmentReport]("tarn.segment.verify", credential.Reader, retry, "verify the checksums of segments on disk")
+)
 
-	ActionVaults      = "tarn.vault.list"   // {} → VaultList
-	ActionAddVault    = "tarn.vault.add"    // AddVault → AddedVault
-	ActionRemoveVault = "tarn.vault.remove" // VaultName → {}
-	ActionRestoreRows = "tarn.tier.restore" // RestoreRows → RestoredRows
-	ActionSetHold     = "tarn.hold.set"     // SetHold → Hold
-	ActionHolds       = "tarn.hold.list"    // {} → HoldList
-	ActionReleaseHold = "tarn.hold.release" // ReleaseHold → {}
+// Actions on queries.
+var (
+	ActionExplain  = declare[expr.Query, Explanation]("tarn.query.explain", credential.Reader, retry, "show the plan of a query")
+	ActionProgress = declare[GetProgress, Progress]("tarn.query.progress", credential.Reader, once, "show the progress of a running query")
+	ActionCancel   = declare[CancelQuery, Canceled]("tarn.query.cancel", credential.Reader, once, "cancel a running query of the caller")
+)
+
+// Actions on disks.
+var (
+	ActionDisks       = declare[None, DiskList]("tarn.disk.list", credential.Reader, retry, "list disks")
+	ActionAddDisk     = declare[AddDisk, AddedDisk]("tarn.disk.add", credential.Admin, once, "add a directory to a node as a disk")
+	ActionSetDisk     = declare[SetDisk, None]("tarn.disk.set", credential.Admin, once, "change the state, tier or cost of a disk")
+	ActionReplaceDisk = declare[ReplaceDisk, None]("tarn.disk.replace", credential.Admin, once, "replace a disk")
+	ActionScrubDisk   = declare[DiskName, None]("tarn.disk.scrub", credential.Admin, once, "start a scrub of a disk")
+	ActionMeasureDisk = declare[DiskName, DiskSpeed]("tarn.disk.bench", credential.Admin, retry, "benchmark a disk")
 )
 
 // CreateTable requests a new table. The node assigns the ids of the fields.

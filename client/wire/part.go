@@ -1,9 +1,13 @@
 package wire
 
 import (
+	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
 )
+
+// ActionLayout is for clients that present a segment as a file.
+var ActionLayout = declare[GetLayout, Layout]("tarn.segment.layout", credential.Reader, retry, "describe the blocks of a segment")
 
 // GetLayout requests the layout of a segment in a version of a table.
 type GetLayout struct {

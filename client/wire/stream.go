@@ -87,7 +87,7 @@ func (p *payloads) WritePayload(payload ipc.Payload) error {
 		return nil
 	}
 	p.begun = true
-	var body slices
+	var body bufferList
 	if err := payload.SerializeBody(&body); err != nil {
 		return err
 	}
@@ -121,19 +121,19 @@ func appendField(b []byte, field uint64, value []byte) []byte {
 	return append(appendLength(b, field, len(value)), value...)
 }
 
-// slices collects the written bytes without copying them.
-type slices struct{ buffers mem.BufferSlice }
+// bufferList collects the written bytes without copying them.
+type bufferList struct{ buffers mem.BufferSlice }
 
-func (s *slices) Write(p []byte) (int, error) {
+func (s *bufferList) Write(p []byte) (int, error) {
 	s.buffers = append(s.buffers, mem.SliceBuffer(p))
 	return len(p), nil
 }
 
 // Len returns the number of bytes.
-func (s *slices) Len() int { return s.buffers.Len() }
+func (s *bufferList) Len() int { return s.buffers.Len() }
 
 // copied returns a copy of all bytes, in a buffer that gRPC recycles.
-func (s *slices) copied() mem.Buffer {
+func (s *bufferList) copied() mem.Buffer {
 	pool := mem.DefaultBufferPool()
 	room := pool.Get(s.Len())
 	s.buffers.CopyTo(*room)

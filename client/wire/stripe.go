@@ -1,5 +1,13 @@
 package wire
 
+import "github.com/tarnlake/tarn/client/credential"
+
+// Actions on stripes.
+var (
+	ActionStripes = declare[GetStripes, StripeList]("tarn.stripe.show", credential.Reader, retry, "show stripes and the disks of their shards")
+	ActionRetry   = declare[None, None]("tarn.stripe.retry", credential.Admin, once, "retry the rebuild of quarantined shards")
+)
+
 // GetStripes requests one stripe by ID, or the stripes of the newest version of Table.
 type GetStripes struct {
 	ID    string `json:"id,omitempty"` // of the stripe or of one of its segments, or the name of a file

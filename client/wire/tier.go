@@ -1,6 +1,16 @@
 package wire
 
-import "time"
+import (
+	"time"
+
+	"github.com/tarnlake/tarn/client/credential"
+)
+
+// Actions on storage tiers.
+var (
+	ActionTiers      = declare[GetTable, TierList]("tarn.tier.list", credential.Reader, retry, "show the current and target tiers of a table")
+	ActionTierReport = declare[None, TierReport]("tarn.tier.report", credential.Reader, retry, "show the storage cost of each table")
+)
 
 // TierPlace is the segments of a partition that are on one tier and belong on one tier.
 type TierPlace struct {

@@ -3,7 +3,16 @@ package wire
 import (
 	"time"
 
+	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/expr"
+)
+
+// Actions on vaults. Readers may not call them, because the list reveals paths and restored rows take disk space.
+var (
+	ActionVaults      = declare[None, VaultList]("tarn.vault.list", credential.Writer, retry, "list vaults")
+	ActionAddVault    = declare[AddVault, AddedVault]("tarn.vault.add", credential.Admin, once, "register a vault")
+	ActionRemoveVault = declare[VaultName, None]("tarn.vault.remove", credential.Admin, once, "unregister a vault")
+	ActionRestoreRows = declare[RestoreRows, RestoredRows]("tarn.tier.restore", credential.Writer, retry, "restore archived rows temporarily")
 )
 
 // Vault is a vault of the cluster, as one of its nodes sees it.

@@ -104,7 +104,7 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 		p, err = g.known(g.State().actFor(g.Now(), p, users[0]))
 	}
 	if err == nil {
-		err = allow(p, calls, method)
+		err = allow(p, calls[method], method)
 	}
 	if err != nil {
 		return ctx, g.refuse(ctx, method, p, err)
@@ -222,7 +222,7 @@ func (s *guarded) action(m any) (string, error) {
 	if !ok {
 		return s.method, fault.Errorf(fault.Internal, "an action without a name")
 	}
-	return named.GetType(), allow(s.who, actions, named.GetType())
+	return named.GetType(), allow(s.who, wire.ActionNamed(named.GetType()).Role, named.GetType())
 }
 
 // recheck rejects a principal that was accepted earlier and is no longer valid.

@@ -4,12 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"io"
 	"log/slog"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -151,7 +147,7 @@ func TestCallsKnowTheirCaller(t *testing.T) {
 			if got, err := callSchema(c.ctx, client); got != want || err != nil {
 				t.Errorf("unary call by %q, %v; want %q", got, err, want)
 			}
-			if got, err := callAction(c.ctx, client, wire.ActionStatus); got != want || err != nil {
+			if got, err := callAction(c.ctx, client, wire.ActionStatus.Name); got != want || err != nil {
 				t.Errorf("action by %q, %v; want %q", got, err, want)
 			}
 		}
@@ -231,13 +227,13 @@ func TestRolesLimitCalls(t *testing.T) {
 		client := l.dial(s, nil)
 		_, err := callPut(as(reader), client)
 		wantError(t, err, fault.PermissionDenied, "bi has the role reader", "DoPut needs the role writer")
-		_, err = callAction(as(reader), client, wire.ActionDropTable)
+		_, err = callAction(as(reader), client, wire.ActionDropTable.Name)
 		wantError(t, err, fault.PermissionDenied, "tarn.table.drop needs the role writer")
 		_, err = callAction(as(writer), client, "tarn.secret")
 		wantError(t, err, fault.PermissionDenied, `there is no permission for "tarn.secret"`)
 		for _, call := range []func() (string, error){
 			func() (string, error) { return callPut(as(writer), client) },
-			func() (string, error) { return callAction(as(writer), client, wire.ActionDropTable) },
+			func() (string, error) { return callAction(as(writer), client, wire.ActionDropTable.Name) },
 		} {
 			if got, err := call(); got != "etl writer token" {
 				t.Errorf("%q, %v", got, err)
@@ -322,7 +318,7 @@ func TestOnlySplitConnectionsAreServed(t *testing.T) {
 }
 
 // TestEveryCallHasARule reads what there is: the service's methods, and the
-// constants of the actions. Package peer does so for the calls between nodes.
+// declarations of the actions. Package peer does so for the calls between nodes.
 func TestEveryCallHasARule(t *testing.T) {
 	server := grpc.NewServer()
 	flight.RegisterFlightServiceServer(server, &flight.BaseFlightServer{})
@@ -346,42 +342,11 @@ func TestEveryCallHasARule(t *testing.T) {
 	if have != len(calls) {
 		t.Errorf("%d rules for %d calls", len(calls), have)
 	}
-	names := actionNames(t)
-	for _, name := range names {
-		if _, ok := actions[name]; !ok {
-			t.Errorf("action %s has no rule", name)
+	for _, a := range wire.Actions() {
+		if !Admin.May(a.Role) {
+			t.Errorf("action %s has the role %q; want a client role", a.Name, a.Role)
 		}
 	}
-	if len(names) != len(actions) {
-		t.Errorf("%d rules for %d actions", len(actions), len(names))
-	}
-}
-
-func actionNames(t *testing.T) (names []string) {
-	t.Helper()
-	for _, file := range []string{"message.go", "cluster.go", "gateway.go"} {
-		names = append(names, actionsIn(t, "../../client/wire/"+file)...)
-	}
-	return names
-}
-
-func actionsIn(t *testing.T, file string) (names []string) {
-	t.Helper()
-	f, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ast.Inspect(f, func(n ast.Node) bool {
-		if v, ok := n.(*ast.ValueSpec); ok && strings.HasPrefix(v.Names[0].Name, "Action") {
-			name, err := strconv.Unquote(v.Values[0].(*ast.BasicLit).Value)
-			if err != nil {
-				t.Fatal(err)
-			}
-			names = append(names, name)
-		}
-		return true
-	})
-	return names
 }
 
 func TestAFloodOfRefusalsIsFewLines(t *testing.T) {
@@ -414,7 +379,7 @@ func TestAFloodOfRefusalsIsFewLines(t *testing.T) {
 }
 
 func TestLongNamesAreClipped(t *testing.T) {
-	err := allow(Principal{Role: Node}, calls, strings.Repeat("/x\n", 10_000))
+	err := allow(Principal{Role: Node}, "", strings.Repeat("/x\n", 10_000))
 	wantError(t, err, fault.PermissionDenied, "there is no permission")
 	if len(err.Error()) > 300 || strings.Contains(err.Error(), "\n") {
 		t.Errorf("the message is %d bytes: %q", len(err.Error()), err)

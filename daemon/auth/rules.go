@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/client/credential"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -16,7 +15,7 @@ const (
 )
 
 // calls is the minimum role for each gRPC method. Other methods are rejected. For DoAction it is
-// the lowest role of any action; see actions.
+// the lowest role of any action; see wire.ActionInfo.
 var calls = map[string]Role{
 	flightService + "Handshake":      Reader,
 	flightService + "ListFlights":    Reader,
@@ -45,87 +44,9 @@ var calls = map[string]Role{
 	peerService + "MovedRows":    Node,
 }
 
-// actions is the minimum role for each action.
-var actions = map[string]Role{
-	wire.ActionCreateTable: Writer,
-	wire.ActionListTables:  Reader,
-	wire.ActionGetTable:    Reader,
-	wire.ActionHistory:     Reader,
-	wire.ActionAlterTable:  Writer,
-	wire.ActionDropTable:   Writer,
-	wire.ActionUndropTable: Writer,
-	wire.ActionRollback:    Writer,
-	wire.ActionClone:       Writer,
-	wire.ActionDiff:        Reader,
-	wire.ActionSegments:    Reader,
-	wire.ActionLayout:      Reader,
-	wire.ActionSegment:     Reader, // same data as a scan
-	wire.ActionCancel:      Reader, // only calls of the same caller
-	wire.ActionExplain:     Reader,
-	wire.ActionBegin:       Reader, // the commit of changes needs a writer
-	wire.ActionTransaction: Reader,
-	wire.ActionProgress:    Reader,
-	wire.ActionStatus:      Reader,
-	wire.ActionDisks:       Reader,
-	wire.ActionTiers:       Reader,
-	wire.ActionTierReport:  Reader,
-	wire.ActionSetDisk:     Admin,
-	wire.ActionScrubDisk:   Admin,
-	wire.ActionMeasureDisk: Admin,
-
-	wire.ActionBackups:       Admin, // its paths are those of the node
-	wire.ActionCreateBackup:  Admin,
-	wire.ActionVerifyBackup:  Admin,
-	wire.ActionPruneBackups:  Admin,
-	wire.ActionRestoreBackup: Admin,
-	wire.ActionFollow:        Admin,
-	wire.ActionPromote:       Admin,
-	wire.ActionVaults:        Writer, // it shows places
-	wire.ActionAddVault:      Admin,
-	wire.ActionRemoveVault:   Admin,
-	wire.ActionRestoreRows:   Writer, // they need space on the disks
-
-	wire.ActionSetHold:     Admin,
-	wire.ActionHolds:       Reader, // who is refused must see why
-	wire.ActionReleaseHold: Admin,
-
-	wire.ActionAddDisk:     Admin,
-	wire.ActionReplaceDisk: Admin,
-	wire.ActionReplaceNode: Admin,
-	wire.ActionStripes:     Reader,
-	wire.ActionRetry:       Admin,
-	wire.ActionNodes:       Reader,
-	wire.ActionDrainNode:   Admin,
-	wire.ActionEvictNode:   Admin,
-	wire.ActionRemoveNode:  Admin,
-	wire.ActionJoinToken:   Admin,
-	wire.ActionListJoins:   Admin,
-	wire.ActionRevokeJoin:  Admin,
-	wire.ActionRekey:       Admin,
-	wire.ActionClock:       Admin,
-	wire.ActionRotate:      Admin,
-	wire.ActionAuthorities: Reader,
-	wire.ActionAudit:       Admin,
-	wire.ActionCreateToken: Admin,
-	wire.ActionListTokens:  Admin,
-	wire.ActionRevokeToken: Admin,
-	wire.ActionIssueCert:   Admin,
-	wire.ActionListCerts:   Admin,
-	wire.ActionRevokeCert:  Admin,
-
-	wire.ActionAccessKey: Reader, // only an admin gets those of others
-	wire.ActionLedger:    Reader,
-	wire.ActionStored:    Reader,
-	wire.ActionDeleted:   Reader,
-	wire.ActionHello:     Gateway,
-	wire.ActionIdentify:  Gateway,
-	wire.ActionSession:   Gateway,
-	wire.ActionKeep:      Gateway,
-}
-
-// CheckWriter rejects a statement of SQL if its caller may not write, or not any more. what names the
-// statement. A node without a guard has only clients of its own machine, and they may.
-func CheckWriter(ctx context.Context, what string) error {
+// CheckRole rejects a caller who lacks the role least, or whose credentials were revoked during the call. operation
+// is named in the error. Calls without a guard pass, because they come from the node's own machine.
+func CheckRole(ctx context.Context, least Role, operation string) error {
 	g, guarded := ctx.Value(guardKey{}).(*Guard)
 	if !guarded {
 		return nil
@@ -134,18 +55,17 @@ func CheckWriter(ctx context.Context, what string) error {
 	if err := g.State().recheck(g.Now(), p); err != nil {
 		return err
 	}
-	return allow(p, map[string]Role{what: Writer}, what)
+	return allow(p, least, operation)
 }
 
-// allow checks p against the minimum role in a table.
-func allow(p Principal, rules map[string]Role, what string) error {
-	least, listed := rules[what]
-	if !listed {
-		return fault.Errorf(fault.PermissionDenied, "there is no permission for %s", credential.Quote(what))
+// allow checks p against the minimum role of an operation. Without a role the operation is unknown, and rejected.
+func allow(p Principal, least Role, operation string) error {
+	if least == "" {
+		return fault.Errorf(fault.PermissionDenied, "there is no permission for %s", credential.Quote(operation))
 	}
-	if p.Role.May(least) || what == doAction && p.Role == Gateway {
+	if p.Role.May(least) || operation == doAction && p.Role == Gateway {
 		return nil
 	}
-	return fault.Errorf(fault.PermissionDenied, "%s has the role %s; %s needs the role %s", p.Name, p.Role, what, least).
+	return fault.Errorf(fault.PermissionDenied, "%s has the role %s; %s needs the role %s", p.Name, p.Role, operation, least).
 		WithHint("an admin can create a token with that role: tarn token create NAME --role %s", least)
 }

@@ -214,7 +214,7 @@ func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Sco
 // actFor returns the principal of a call that a gateway makes for the owner of a token. It is a reader, because gateways do not write.
 func (s State) actFor(now time.Time, gateway Principal, token string) (Principal, error) {
 	const what = "a call for another user"
-	if err := allow(gateway, map[string]Role{what: Gateway}, what); err != nil {
+	if err := allow(gateway, Gateway, what); err != nil {
 		return gateway, err
 	}
 	user := s.user(now, token)

@@ -161,18 +161,18 @@ func TestGatewayRole(t *testing.T) {
 		return callAction(ctx, lake, action)
 	}
 
-	if _, err := call(Gateway, "", wire.ActionIdentify); err != nil {
+	if _, err := call(Gateway, "", wire.ActionIdentify.Name); err != nil {
 		t.Error(err)
 	}
-	if who, err := call(Gateway, Admin, wire.ActionLedger); err != nil || who != "admin reader gateway" {
+	if who, err := call(Gateway, Admin, wire.ActionLedger.Name); err != nil || who != "admin reader gateway" {
 		t.Errorf("for the admin: %q, %v", who, err)
 	}
 	for _, refused := range []struct {
 		by, user Role
 		action   string
 	}{
-		{Gateway, "", wire.ActionLedger}, {Gateway, "", wire.ActionAccessKey}, {Gateway, Admin, wire.ActionDropTable}, {Gateway, Admin, wire.ActionIdentify},
-		{Writer, "", wire.ActionIdentify}, {Writer, "", wire.ActionSession}, {Writer, Reader, wire.ActionLedger},
+		{Gateway, "", wire.ActionLedger.Name}, {Gateway, "", wire.ActionAccessKey.Name}, {Gateway, Admin, wire.ActionDropTable.Name}, {Gateway, Admin, wire.ActionIdentify.Name},
+		{Writer, "", wire.ActionIdentify.Name}, {Writer, "", wire.ActionSession.Name}, {Writer, Reader, wire.ActionLedger.Name},
 	} {
 		if _, err := call(refused.by, refused.user, refused.action); !fault.IsCode(err, fault.PermissionDenied) {
 			t.Errorf("%+v: %v", refused, err)

@@ -57,52 +57,52 @@ func (g *guarded) answer(action *flight.Action, who auth.Principal) (any, error)
 		}
 	}
 	switch action.Type {
-	case wire.ActionStatus:
+	case wire.ActionStatus.Name:
 		return wire.Status{Node: "guarded", Redundancy: string(who.Role) + " " + who.Name, Ready: true}, nil
-	case wire.ActionCreateToken:
+	case wire.ActionCreateToken.Name:
 		var req wire.CreateToken
 		read(&req)
 		text, token, err := auth.NewAccessToken(now, rand.Reader, req.Name, auth.Role(req.Role), req.For)
 		return wire.Secret{Text: text, ID: token.ID, Expires: token.Expires}, g.become(g.state.WithToken(now, token))(err)
-	case wire.ActionJoinToken:
+	case wire.ActionJoinToken.Name:
 		var req wire.CreateJoinToken
 		read(&req)
 		text, join, err := g.state.NewJoinToken(now, rand.Reader, req.Uses, req.For)
 		return wire.Secret{Text: text, ID: join.ID, Expires: join.Expires}, g.become(g.state.WithJoin(now, join))(err)
-	case wire.ActionIssueCert:
+	case wire.ActionIssueCert.Name:
 		var req wire.IssueCertificate
 		read(&req)
 		chain, record, err := g.state.SignClient(now, req.CSR, req.Name, auth.Role(req.Role), req.For)
 		return wire.IssuedCertificate{Chain: chain}, g.become(g.state.WithCertificate(now, record))(err)
-	case wire.ActionListJoins:
+	case wire.ActionListJoins.Name:
 		var list wire.JoinTokenList
 		for _, j := range g.state.JoinSecrets() {
 			list.Tokens = append(list.Tokens, wire.JoinToken{ID: j.ID, Created: j.Created, Expires: j.Expires, Uses: j.Uses})
 		}
 		return list, nil
-	case wire.ActionRevokeJoin:
+	case wire.ActionRevokeJoin.Name:
 		var req wire.Revoke
 		read(&req)
 		return struct{}{}, g.become(g.state.WithoutJoin(req.Name))(nil)
-	case wire.ActionListTokens:
+	case wire.ActionListTokens.Name:
 		var list wire.TokenList
 		for _, t := range g.state.AccessTokens() {
 			list.Tokens = append(list.Tokens, wire.Token{ID: t.ID, Name: t.Name, Role: string(t.Role), Created: t.Created, Expires: t.Expires})
 		}
 		return list, nil
-	case wire.ActionListCerts:
+	case wire.ActionListCerts.Name:
 		var list wire.CertificateList
 		for _, c := range g.state.ClientCertificates() {
 			list.Certificates = append(list.Certificates, wire.Certificate{Serial: c.Serial, Name: c.Name, Role: string(c.Role), Created: c.Created, Expires: c.Expires, Revoked: c.Revoked})
 		}
 		return list, nil
-	case wire.ActionNodes:
+	case wire.ActionNodes.Name:
 		return wire.NodeList{Nodes: []wire.Node{{ID: "5f0c", Name: "n1", State: "up", Vote: "leader", Disks: 2, Protocols: "1-2"}, {ID: "77aa", Name: "n2", State: "down", Reason: "silent"}}}, nil
-	case wire.ActionRevokeToken:
+	case wire.ActionRevokeToken.Name:
 		var req wire.Revoke
 		read(&req)
 		return struct{}{}, g.become(g.state.WithoutToken(req.Name))(nil)
-	case wire.ActionRevokeCert:
+	case wire.ActionRevokeCert.Name:
 		var req wire.Revoke
 		read(&req)
 		next, err := g.state.WithoutCertificate(req.Name)

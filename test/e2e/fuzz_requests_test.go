@@ -380,14 +380,14 @@ func (f *fuzzer) readPart(ctx context.Context) {
 func (f *fuzzer) action(ctx context.Context) {
 	table := one(f, "base", "plain", "parts", "buckets", "nothing")
 	body, _ := json.Marshal(map[string]any{"name": table, "table": table})
-	f.do(ctx, one(f, wire.ActionListTables, wire.ActionGetTable, wire.ActionHistory, wire.ActionSegments, wire.ActionSegment, wire.ActionExplain,
-		wire.ActionStatus, wire.ActionDisks, wire.ActionNodes, wire.ActionStripes, wire.ActionListTokens, wire.ActionListJoins), body)
+	f.do(ctx, one(f, wire.ActionListTables.Name, wire.ActionGetTable.Name, wire.ActionHistory.Name, wire.ActionSegments.Name, wire.ActionSegment.Name, wire.ActionExplain.Name,
+		wire.ActionStatus.Name, wire.ActionDisks.Name, wire.ActionNodes.Name, wire.ActionStripes.Name, wire.ActionListTokens.Name, wire.ActionListJoins.Name), body)
 }
 
 // brokenAction sends any action with a body that is no request.
 func (f *fuzzer) brokenAction(ctx context.Context) {
-	name := one(f, wire.ActionCreateTable, wire.ActionAlterTable, wire.ActionDropTable, wire.ActionSetDisk, wire.ActionAddDisk, wire.ActionDrainNode,
-		wire.ActionRekey, wire.ActionCreateToken, wire.ActionIssueCert, wire.ActionExplain, wire.ActionCancel, "nothing", strings.Repeat("x", f.pick(1<<20)))
+	name := one(f, wire.ActionCreateTable.Name, wire.ActionAlterTable.Name, wire.ActionDropTable.Name, wire.ActionSetDisk.Name, wire.ActionAddDisk.Name, wire.ActionDrainNode.Name,
+		wire.ActionRekey.Name, wire.ActionCreateToken.Name, wire.ActionIssueCert.Name, wire.ActionExplain.Name, wire.ActionCancel.Name, "nothing", strings.Repeat("x", f.pick(1<<20)))
 	n := f.pick(1 << 20)
 	f.do(ctx, name, []byte(one(f, "[", strings.Repeat("[", n), `{"name":`+strings.Repeat(`{"a":`, n/8), strings.Repeat("\x00", n), `{"name":7}`)))
 }
@@ -404,10 +404,10 @@ func (f *fuzzer) changeTables(ctx context.Context) {
 		for i := range fields {
 			fields[i] = fmt.Sprintf(`{"name":"c%d","type":%q}`, i, one(f, "int64", "string", "list<int64>", "decimal(99,1)", strings.Repeat("list<", i%40)+"int8"+strings.Repeat(">", i%40)))
 		}
-		f.do(ctx, wire.ActionCreateTable, []byte(`{"name":"wide","fields":[`+strings.Join(fields, ",")+`]}`))
+		f.do(ctx, wire.ActionCreateTable.Name, []byte(`{"name":"wide","fields":[`+strings.Join(fields, ",")+`]}`))
 		_ = f.tarn.DropTable(ctx, "wide")
 	case 2:
-		f.do(ctx, wire.ActionAlterTable, fmt.Appendf(nil, `{"name":%q,"add":{"name":"c%d","type":"string","nullable":true}}`, table.name, f.pick(1000)))
+		f.do(ctx, wire.ActionAlterTable.Name, fmt.Appendf(nil, `{"name":%q,"add":{"name":"c%d","type":"string","nullable":true}}`, table.name, f.pick(1000)))
 	}
 }
 

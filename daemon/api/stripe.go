@@ -1,4 +1,4 @@
-package daemon
+package api
 
 import (
 	"context"
@@ -7,14 +7,25 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/fault"
 )
+
+// stripes shows stripes and retries their repair.
+type stripes struct {
+	engine *engine.Engine
+}
+
+func (s *stripes) register(h handlers) {
+	handle(h, wire.ActionStripes, s.stripes)
+	handle(h, wire.ActionRetry, s.retryQuarantined)
+}
 
 // maxStripes limits the stripes in one answer.
 const maxStripes = 500
 
 // stripes returns stripes and the disks of their shards, by id or by table.
-func (s *service) stripes(ctx context.Context, req wire.GetStripes) (wire.StripeList, error) {
+func (s *stripes) stripes(ctx context.Context, req wire.GetStripes) (wire.StripeList, error) {
 	view := s.newestState(ctx)
 	switch {
 	case (req.ID == "") == (req.Table == ""):
@@ -150,19 +161,19 @@ func nodeOfDisk(view *catalog.State, disk string) string {
 }
 
 // retryQuarantined lets repair try all quarantined shards again.
-func (s *service) retryQuarantined(ctx context.Context, _ struct{}) (struct{}, error) {
-	_, err := s.n.propose(ctx, catalog.Command{ReadmitShards: &catalog.ReadmitShards{}})
-	s.n.engine.WakeRepair()
-	return struct{}{}, err
+func (s *stripes) retryQuarantined(ctx context.Context, _ wire.None) (wire.None, error) {
+	_, err := propose(ctx, s.engine.Catalog, catalog.Command{ReadmitShards: &catalog.ReadmitShards{}})
+	s.engine.WakeRepair()
+	return wire.None{}, err
 }
 
 // newestState returns the newest state of the catalog, or that of this node if there is
 // no majority, because that is when operators look.
-func (s *service) newestState(ctx context.Context) *catalog.State {
-	ctx, cancel := context.WithTimeout(ctx, reportTime)
+func (s *stripes) newestState(ctx context.Context) *catalog.State {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	if view, err := s.n.engine.Catalog.Read(ctx); err == nil {
+	if view, err := s.engine.Catalog.Read(ctx); err == nil {
 		return view
 	}
-	return s.n.engine.Catalog.View()
+	return s.engine.Catalog.View()
 }

@@ -1,4 +1,4 @@
-package daemon
+package api
 
 import (
 	"cmp"
@@ -8,13 +8,34 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/fault"
 )
 
+// nodes lists and manages the nodes of the cluster.
+type nodes struct {
+	engine       *engine.Engine
+	self         string       // UUID of this node
+	peers        *peer.Client // nil without a cluster
+	states       func() (votes, gossip, held map[string]string)
+	reports      reports
+	checkRowLoss func(cmd catalog.Command, hint string) (*catalog.State, error)
+}
+
+func (s *nodes) register(h handlers) {
+	handle(h, wire.ActionNodes, s.nodes)
+	handle(h, wire.ActionDrainNode, s.drainNode)
+	handle(h, wire.ActionEvictNode, s.evictNode)
+	handle(h, wire.ActionRemoveNode, s.removeNode)
+	handle(h, wire.ActionReplaceNode, s.replaceNode)
+}
+
 // nodes lists the nodes of the cluster with their state in the catalog, in gossip and in
 // their own reports.
-func (s *service) nodes(ctx context.Context, _ struct{}) (list wire.NodeList, err error) {
-	view, err := s.n.engine.Catalog.Read(ctx)
+func (s *nodes) nodes(ctx context.Context, _ wire.None) (list wire.NodeList, err error) {
+	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
 		return list, err
 	}
@@ -24,10 +45,8 @@ func (s *service) nodes(ctx context.Context, _ struct{}) (list wire.NodeList, er
 		disks[d.Node]++
 	}
 
-	votes := s.n.monitor.votes()
-	gossip := s.n.monitor.gossipStates()
-	held := s.n.monitor.heldNodes()
-	reports := s.n.monitor.reports(ctx, view)
+	votes, gossip, held := s.states()
+	reports := s.reports(ctx, view)
 	for _, n := range view.Nodes() {
 		list.Nodes = append(list.Nodes, wire.Node{
 			ID: n.ID, Name: n.Name, Address: n.Address, Zone: n.Zone, Version: n.Version, Protocols: n.Protocols.String(), State: string(n.State), Reason: cmp.Or(n.Reason, reports[n.ID].Clock), Since: n.Since,
@@ -39,85 +58,92 @@ func (s *service) nodes(ctx context.Context, _ struct{}) (list wire.NodeList, er
 }
 
 // drainNode moves the shards of a node to other nodes.
-func (s *service) drainNode(ctx context.Context, req wire.NodeName) (struct{}, error) {
-	view, n, err := s.node(ctx, req.Node)
+func (s *nodes) drainNode(ctx context.Context, req wire.NodeName) (wire.None, error) {
+	view, n, err := readNode(ctx, s.engine.Catalog, req.Node)
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
-	return struct{}{}, s.eachDisk(ctx, view, n, func(d *catalog.Disk) catalog.Command {
+	return wire.None{}, s.eachDisk(ctx, view, n, func(d *catalog.Disk) catalog.Command {
 		return catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: d.ID, State: catalog.DiskDraining, Reason: "an operator drains its node"}}
 	})
 }
 
 // removeNode removes a node and its disks from the catalog, if no shards belong on them.
-func (s *service) removeNode(ctx context.Context, req wire.NodeName) (struct{}, error) {
-	view, n, err := s.node(ctx, req.Node)
+func (s *nodes) removeNode(ctx context.Context, req wire.NodeName) (wire.None, error) {
+	view, n, err := readNode(ctx, s.engine.Catalog, req.Node)
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
 	undo := "tarn node drain " + n.Name + ", or if it will not come back: tarn node evict " + n.Name
-	if err := s.checkEmpty(ctx, view, "node "+n.Name, undo, disksBySize(view, n.ID)...); err != nil {
-		return struct{}{}, err
+	if err := checkEmpty(ctx, s.reports, view, "node "+n.Name, undo, disksBySize(view, n.ID)...); err != nil {
+		return wire.None{}, err
 	}
 
 	err = s.eachDisk(ctx, view, n, func(d *catalog.Disk) catalog.Command {
 		return catalog.Command{RemoveDisk: &catalog.RemoveDisk{Disk: d.ID}}
 	})
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
-	_, err = s.n.propose(ctx, catalog.Command{RemoveNode: &catalog.RemoveNode{Node: n.ID}})
-	return struct{}{}, err
+	_, err = propose(ctx, s.engine.Catalog, catalog.Command{RemoveNode: &catalog.RemoveNode{Node: n.ID}})
+	return wire.None{}, err
 }
 
 // evictNode evicts a node that will not come back. Its shards are rebuilt on other nodes.
-func (s *service) evictNode(ctx context.Context, req wire.NodeName) (struct{}, error) {
-	_, n, err := s.node(ctx, req.Node)
+func (s *nodes) evictNode(ctx context.Context, req wire.NodeName) (wire.None, error) {
+	_, n, err := readNode(ctx, s.engine.Catalog, req.Node)
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
-	if n.ID == s.n.id.Node {
-		return struct{}{}, fault.Errorf(fault.Conflict, "node %q cannot evict itself", n.Name)
+	if n.ID == s.self {
+		return wire.None{}, fault.Errorf(fault.Conflict, "node %q cannot evict itself", n.Name)
 	}
 
 	if !req.Force && s.answers(ctx, n.ID) {
-		return struct{}{}, fault.Errorf(fault.Conflict, "node %q is running: eviction would stop it at once", n.Name).
+		return wire.None{}, fault.Errorf(fault.Conflict, "node %q is running: eviction would stop it at once", n.Name).
 			WithHint("tarn node drain %s, then tarn node remove %s", n.Name, n.Name)
 	}
 
 	cmd := catalog.Command{SetNodeState: &catalog.SetNodeState{Node: n.ID, State: catalog.NodeLost, Reason: catalog.OperatorSaid}}
-	if _, err := s.n.leader.CheckRowLoss(cmd, "tarn node evict "+n.Name); err != nil && !req.Force {
-		return struct{}{}, err
+	if _, err := s.checkRowLoss(cmd, "tarn node evict "+n.Name); err != nil && !req.Force {
+		return wire.None{}, err
 	}
 
-	_, err = s.n.propose(ctx, cmd)
-	s.n.engine.WakeRepair()
-	return struct{}{}, err
+	_, err = propose(ctx, s.engine.Catalog, cmd)
+	s.engine.WakeRepair()
+	return wire.None{}, err
 }
 
 // answerTime is how long a node may take to answer before it counts as unreachable.
 const answerTime = 2 * time.Second
 
+func (s *nodes) answers(ctx context.Context, node string) bool {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	_, err := s.peers.Ping(ctx, node, 0, false)
+	return err == nil
+}
+
 // eachDisk proposes a command for each disk of a node.
-func (s *service) eachDisk(ctx context.Context, view *catalog.State, n *catalog.Node, cmd func(*catalog.Disk) catalog.Command) error {
+func (s *nodes) eachDisk(ctx context.Context, view *catalog.State, n *catalog.Node, cmd func(*catalog.Disk) catalog.Command) error {
 	for _, d := range view.Disks() {
 		if d.Node != n.ID {
 			continue
 		}
-		if _, err := s.n.propose(ctx, cmd(d)); err != nil {
+		if _, err := propose(ctx, s.engine.Catalog, cmd(d)); err != nil {
 			return err
 		}
 	}
-	s.n.engine.WakeRepair()
+	s.engine.WakeRepair()
 	return nil
 }
 
-// node returns the newest state and a node in it; see findNode.
-func (s *service) node(ctx context.Context, name string) (*catalog.State, *catalog.Node, error) {
-	view, err := s.n.engine.Catalog.Read(ctx)
+// readNode returns the newest state and a node in it; see findNode.
+func readNode(ctx context.Context, c *replica.Catalog, name string) (*catalog.State, *catalog.Node, error) {
+	view, err := c.Read(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -159,11 +185,4 @@ func findID[T any](what string, all []T, id string, idOf func(T) string) (found 
 	}
 
 	return found, fault.Errorf(fault.InvalidArgument, "%d %ss begin with %q", n, what, id).WithHint("use a longer prefix: tarn %s list", what)
-}
-
-func (s *service) answers(ctx context.Context, node string) bool {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	_, err := s.n.network.peers.Ping(ctx, node, 0, false)
-	return err == nil
 }

@@ -1,4 +1,4 @@
-package daemon
+package api
 
 import (
 	"context"
@@ -10,10 +10,23 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 )
+
+// rotation replaces the gossip key and the certificate authority.
+type rotation struct {
+	catalog *replica.Catalog
+	self    string       // UUID of this node
+	peers   *peer.Client // nil without a cluster
+}
+
+func (s *rotation) register(h handlers) {
+	handle(h, wire.ActionRekey, s.rekey)
+	handle(h, wire.ActionRotate, s.rotateAuthority)
+}
 
 // rekeyStep is the time limit for the nodes to apply a new key.
 const rekeyStep = 30 * time.Second
@@ -23,43 +36,43 @@ const rekeyStep = 30 * time.Second
 // one. After a failure both keys are valid, and the next call cleans up. All nodes must
 // be up, because a node that returns with the old key at a new address could not be
 // reached.
-func (s *service) rekey(ctx context.Context, _ struct{}) (struct{}, error) {
-	t, err := s.trustState(ctx)
+func (s *rotation) rekey(ctx context.Context, _ wire.None) (wire.None, error) {
+	t, err := trustState(ctx, s.catalog)
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
-	if err := s.n.monitor.checkAllUp(); err != nil {
-		return struct{}{}, err
+	if err := s.checkAllUp(); err != nil {
+		return wire.None{}, err
 	}
 
 	fresh, err := auth.NewGossipKey(rand.Reader)
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
 	sealing := t.GossipKeys[0]
 	keys := t.GossipKeys
 	for _, next := range [][][]byte{{sealing, fresh}, {fresh, sealing}, {fresh}} {
 		cmd := catalog.Command{SetGossipKeys: &catalog.SetGossipKeys{Old: keys, Keys: next}}
-		r, err := s.n.propose(ctx, cmd)
+		r, err := propose(ctx, s.catalog, cmd)
 		if err == nil {
 			err = s.untilApplied(ctx, r.Index)
 		}
 		if err != nil {
-			return struct{}{}, err
+			return wire.None{}, err
 		}
 		keys = next
 	}
 
-	return struct{}{}, nil
+	return wire.None{}, nil
 }
 
 // rotateAuthority replaces the authority of the cluster and the keys of all nodes. The first call
 // creates the new authority, from which clients get certificates. The last call, with Finish, does
 // the rest. After an interruption the next call goes on, because the catalog has the step.
-func (s *service) rotateAuthority(ctx context.Context, req wire.RotateAuthority) (out wire.Rotation, err error) {
-	t, err := s.trustState(ctx)
+func (s *rotation) rotateAuthority(ctx context.Context, req wire.RotateAuthority) (out wire.Rotation, err error) {
+	t, err := trustState(ctx, s.catalog)
 	if err != nil {
 		return out, err
 	}
@@ -85,7 +98,7 @@ func (s *service) rotateAuthority(ctx context.Context, req wire.RotateAuthority)
 }
 
 // beginRotation creates the new authority.
-func (s *service) beginRotation(ctx context.Context, t auth.State) (auth.State, error) {
+func (s *rotation) beginRotation(ctx context.Context, t auth.State) (auth.State, error) {
 	next, err := t.NewAuthority(time.Now())
 	if err != nil {
 		return t, err
@@ -93,30 +106,30 @@ func (s *service) beginRotation(ctx context.Context, t auth.State) (auth.State, 
 	if _, err := s.rotate(ctx, auth.RotateClients, &next); err != nil {
 		return t, err
 	}
-	return s.trustState(ctx)
+	return trustState(ctx, s.catalog)
 }
 
 // rotate commits one step, and returns its index in the catalog.
-func (s *service) rotate(ctx context.Context, to auth.Rotation, next *auth.CA) (uint64, error) {
+func (s *rotation) rotate(ctx context.Context, to auth.Rotation, next *auth.CA) (uint64, error) {
 	cmd := catalog.Command{RotateAuthority: &catalog.RotateAuthority{To: to, Next: next}}
-	r, err := s.n.propose(ctx, cmd)
+	r, err := propose(ctx, s.catalog, cmd)
 	return r.Index, err
 }
 
 // finishRotation gives all nodes new certificates, changes the gossip key, and then removes the old
 // authority. All nodes must be up, because a node that returns with an old certificate would be
 // refused.
-func (s *service) finishRotation(ctx context.Context, t auth.State, force bool) error {
+func (s *rotation) finishRotation(ctx context.Context, t auth.State, force bool) error {
 	if old := t.OutdatedClients(time.Now()); len(old) > 0 && !force {
 		return outdatedClients(old)
 	}
 
-	if err := s.n.monitor.checkAllUp(); err != nil {
+	if err := s.checkAllUp(); err != nil {
 		return err
 	}
 
 	if t.Rotation == auth.RotateClients {
-		if err := s.untilKeys(ctx, s.n.engine.Catalog.View().Index()); err != nil {
+		if err := s.untilKeys(ctx, s.catalog.View().Index()); err != nil {
 			return err
 		}
 		if _, err := s.rotate(ctx, auth.RotateNodes, nil); err != nil {
@@ -124,11 +137,11 @@ func (s *service) finishRotation(ctx context.Context, t auth.State, force bool) 
 		}
 	}
 
-	if err := s.untilKeys(ctx, s.n.engine.Catalog.View().Index()); err != nil {
+	if err := s.untilKeys(ctx, s.catalog.View().Index()); err != nil {
 		return err
 	}
 
-	if _, err := s.rekey(ctx, struct{}{}); err != nil {
+	if _, err := s.rekey(ctx, wire.None{}); err != nil {
 		return err
 	}
 
@@ -147,25 +160,36 @@ func outdatedClients(old []auth.Certificate) error {
 		WithHint("tarn cluster cert issue %s --role ROLE --out FILE; to refuse them: tarn cluster rotate-authority --finish --force", names[0])
 }
 
+// checkAllUp returns an error if a node is not up, except lost ones.
+func (s *rotation) checkAllUp() error {
+	for _, node := range s.catalog.View().Nodes() {
+		if node.State != catalog.NodeUp && node.State != catalog.NodeLost {
+			return fault.Errorf(fault.Unavailable, "node %s is %s and would not receive the new key", node.Name, node.State).
+				WithHint("start it, or evict it: tarn node evict %s", node.Name)
+		}
+	}
+	return nil
+}
+
 // untilKeys waits until all nodes have the keys of the catalog at an index; see peer.Pong.
-func (s *service) untilKeys(ctx context.Context, index uint64) error {
+func (s *rotation) untilKeys(ctx context.Context, index uint64) error {
 	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Keys >= index }, "has not taken over the new authority; the old one is still trusted")
 }
 
 // untilApplied waits until all nodes, except lost ones, have applied the catalog up to a
 // log index.
-func (s *service) untilApplied(ctx context.Context, index uint64) error {
+func (s *rotation) untilApplied(ctx context.Context, index uint64) error {
 	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Index >= index }, "has not received the new key; the old one is still valid")
 }
 
 // untilNodes waits until all nodes, except lost ones, answer as wanted. otherwise says what the
 // first one that does not has missed.
-func (s *service) untilNodes(ctx context.Context, wanted func(peer.Pong) bool, otherwise string) error {
+func (s *rotation) untilNodes(ctx context.Context, wanted func(peer.Pong) bool, otherwise string) error {
 	ctx, cancel := context.WithTimeout(ctx, rekeyStep)
 	defer cancel()
-	for _, node := range s.n.engine.Catalog.View().Nodes() {
-		for node.ID != s.n.id.Node && node.State != catalog.NodeLost {
-			pong, err := s.n.network.peers.Ping(ctx, node.ID, 0, false)
+	for _, node := range s.catalog.View().Nodes() {
+		for node.ID != s.self && node.State != catalog.NodeLost {
+			pong, err := s.peers.Ping(ctx, node.ID, 0, false)
 			if err == nil && wanted(pong) {
 				break
 			}

@@ -1,4 +1,4 @@
-package daemon
+package api
 
 import (
 	"cmp"
@@ -8,21 +8,44 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 )
 
+// disks lists and manages the disks of the cluster.
+type disks struct {
+	engine       *engine.Engine
+	self         string       // UUID of this node
+	peers        *peer.Client // nil without a cluster
+	attachDisk   func(peer.AttachDisk) (catalog.DiskFacts, error)
+	reports      reports
+	checkRowLoss func(cmd catalog.Command, hint string) (*catalog.State, error)
+}
+
+// reports collects the reports of all nodes that respond, by node UUID.
+type reports func(context.Context, *catalog.State) map[string]health.Report
+
+func (s *disks) register(h handlers) {
+	handle(h, wire.ActionDisks, s.disks)
+	handle(h, wire.ActionAddDisk, s.addDisk)
+	handle(h, wire.ActionSetDisk, s.setDisk)
+	handle(h, wire.ActionReplaceDisk, s.replaceDisk)
+	handle(h, wire.ActionScrubDisk, s.scrubDisk)
+	handle(h, wire.ActionMeasureDisk, s.measureDisk)
+}
+
 // disks lists the disks of the cluster with their slots and shards.
-func (s *service) disks(ctx context.Context, _ struct{}) (wire.DiskList, error) {
-	view, err := s.n.engine.Catalog.Read(ctx)
+func (s *disks) disks(ctx context.Context, _ wire.None) (wire.DiskList, error) {
+	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
 		return wire.DiskList{}, err
 	}
 
 	var list wire.DiskList
 	at := map[string]*wire.Disk{}
-	reports := s.n.monitor.reports(ctx, view)
+	reports := s.reports(ctx, view)
 	for _, d := range view.Disks() {
 		list.Disks = append(list.Disks, describeDisk(view, d, reports[d.Node]))
 	}
@@ -68,10 +91,10 @@ func describeDisk(view *catalog.State, d *catalog.Disk, report health.Report) wi
 }
 
 // setDisk executes a decision of an operator about a disk.
-func (s *service) setDisk(ctx context.Context, req wire.SetDisk) (struct{}, error) {
+func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error) {
 	view, d, err := s.disk(ctx, req.ID)
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
 	set := &catalog.SetDiskState{Disk: d.ID, Reason: catalog.OperatorSaid}
@@ -84,31 +107,31 @@ func (s *service) setDisk(ctx context.Context, req wire.SetDisk) (struct{}, erro
 		set.State = catalog.DiskDraining
 	case wire.DiskEvict:
 		set.State = catalog.DiskLost
-		if _, err := s.n.leader.CheckRowLoss(cmd, "tarn disk evict "+d.ID); err != nil && !req.Force {
-			return struct{}{}, err
+		if _, err := s.checkRowLoss(cmd, "tarn disk evict "+d.ID); err != nil && !req.Force {
+			return wire.None{}, err
 		}
 	case wire.DiskDescribe:
 		cmd = catalog.Command{DescribeDisk: &catalog.DescribeDisk{Disk: d.ID, Tier: req.Tier, Cost: req.Cost}}
 	case wire.DiskRemove:
 		if err := s.checkDiskEmpty(ctx, view, d); err != nil {
-			return struct{}{}, err
+			return wire.None{}, err
 		}
 		cmd = catalog.Command{RemoveDisk: &catalog.RemoveDisk{Disk: d.ID}}
 	default:
-		return struct{}{}, fault.Errorf(fault.InvalidArgument, "unknown change %q of a disk", req.Change)
+		return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown change %q of a disk", req.Change)
 	}
 
-	if _, err := s.n.propose(ctx, cmd); err != nil {
-		return struct{}{}, err
+	if _, err := propose(ctx, s.engine.Catalog, cmd); err != nil {
+		return wire.None{}, err
 	}
 
-	s.n.engine.WakeRepair()
-	return struct{}{}, nil
+	s.engine.WakeRepair()
+	return wire.None{}, nil
 }
 
 // disk returns the newest state and a disk in it; see findDisk.
-func (s *service) disk(ctx context.Context, id string) (*catalog.State, *catalog.Disk, error) {
-	view, err := s.n.engine.Catalog.Read(ctx)
+func (s *disks) disk(ctx context.Context, id string) (*catalog.State, *catalog.Disk, error) {
+	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -122,8 +145,8 @@ func findDisk(view *catalog.State, id string) (*catalog.Disk, error) {
 }
 
 // addDisk makes a directory a disk of a running node.
-func (s *service) addDisk(ctx context.Context, req wire.AddDisk) (added wire.AddedDisk, err error) {
-	view, n, err := s.node(ctx, cmp.Or(req.Node, s.n.id.Node))
+func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.AddedDisk, err error) {
+	view, n, err := readNode(ctx, s.engine.Catalog, cmp.Or(req.Node, s.self))
 	if err != nil {
 		return added, err
 	}
@@ -137,20 +160,55 @@ func (s *service) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Add
 	if d, ok := view.Disk(facts.ID); ok && d.Node == n.ID && d.State != catalog.DiskUp && d.State != catalog.DiskDown {
 		return added, fault.Errorf(fault.Conflict, "%s is disk %s, which is %s", req.Path, d.ID, d.State).WithHint("tarn disk use %s", d.ID)
 	}
-	_, err = s.n.propose(ctx, catalog.Command{AddDisk: &catalog.AddDisk{Node: n.ID, Disk: facts}})
-	s.n.engine.WakeRepair()
+	_, err = propose(ctx, s.engine.Catalog, catalog.Command{AddDisk: &catalog.AddDisk{Node: n.ID, Disk: facts}})
+	s.engine.WakeRepair()
 	return wire.AddedDisk{ID: facts.ID}, err
 }
 
 // attachInto attaches a directory to a node: this one or another.
-func (s *service) attachInto(ctx context.Context, view *catalog.State, id string, p peer.AttachDisk) (catalog.DiskFacts, error) {
-	if id == s.n.id.Node {
-		return s.n.disks.attachDisk(p)
+func (s *disks) attachInto(ctx context.Context, view *catalog.State, id string, p peer.AttachDisk) (catalog.DiskFacts, error) {
+	if id == s.self {
+		return s.attachDisk(p)
 	}
 	n, ok := view.Node(id)
-	if !ok || n.State != catalog.NodeUp || s.n.network == nil {
+	if !ok || n.State != catalog.NodeUp || s.peers == nil {
 		return catalog.DiskFacts{}, fault.Errorf(fault.Unavailable, "the node for %s is not up", p.Path).
 			WithHint("tarn node list; choose another node with --node")
 	}
-	return s.n.network.peers.AttachDisk(ctx, id, p)
+	return s.peers.AttachDisk(ctx, id, p)
+}
+
+// measureDisk measures the speed of a disk of this node.
+func (s *disks) measureDisk(ctx context.Context, req wire.DiskName) (wire.DiskSpeed, error) {
+	view, d, err := s.disk(ctx, req.ID)
+	if err != nil {
+		return wire.DiskSpeed{}, err
+	}
+	for _, m := range s.engine.Shards.LocalDisks() {
+		if m.ID() == d.ID {
+			speed, err := m.MeasureSpeed(ctx)
+			return wire.DiskSpeed(speed), err
+		}
+	}
+	e := fault.Errorf(fault.InvalidArgument, "disk %s is not on this node", d.ID)
+	if n, ok := view.Node(d.Node); ok {
+		e = e.WithHint("tarn disk bench %s --addr %s", req.ID, n.Address)
+	}
+	return wire.DiskSpeed{}, e
+}
+
+// scrubDisk starts a scrub of a disk, on whatever node it is.
+func (s *disks) scrubDisk(ctx context.Context, req wire.DiskName) (wire.None, error) {
+	_, d, err := s.disk(ctx, req.ID)
+	if err != nil {
+		return wire.None{}, err
+	}
+	if scrub, here := s.engine.ScrubOf(d.ID); here {
+		scrub.Start()
+		return wire.None{}, nil
+	}
+	if d.Node == s.self || s.peers == nil {
+		return wire.None{}, fault.Errorf(fault.Unavailable, "disk %s is not mounted", d.ID).WithHint("tarn disk list")
+	}
+	return wire.None{}, s.peers.Scrub(ctx, d.Node, d.ID)
 }

@@ -1,4 +1,4 @@
-package daemon
+package api
 
 import (
 	"cmp"
@@ -17,10 +17,10 @@ import (
 
 // replaceDisk moves the slots of a disk to another disk, or to a directory that becomes a
 // disk.
-func (s *service) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (struct{}, error) {
+func (s *disks) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (wire.None, error) {
 	view, old, err := s.disk(ctx, req.ID)
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
 	cmd := &catalog.ReplaceDisk{Disk: old.ID}
@@ -37,20 +37,20 @@ func (s *service) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (struct
 
 	if err == nil && old.ReplacedBy != cmd.By.ID { // otherwise the replacement is in progress
 		held := repair.HealthOf(view).Held
-		err = checkReplacementSize(old.ID, held[old.ID].Bytes, freeBytes(held, cmd.By))
+		err = CheckReplacementSize(old.ID, held[old.ID].Bytes, freeBytes(held, cmd.By))
 	}
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
-	_, err = s.n.propose(ctx, catalog.Command{ReplaceDisk: cmd})
-	s.n.engine.WakeRepair()
-	return struct{}{}, err
+	_, err = propose(ctx, s.engine.Catalog, catalog.Command{ReplaceDisk: cmd})
+	s.engine.WakeRepair()
+	return wire.None{}, err
 }
 
 // attachFor attaches a directory as the replacement of a disk, to the same node unless
 // the request names another.
-func (s *service) attachFor(ctx context.Context, view *catalog.State, old *catalog.Disk, req wire.ReplaceDisk) (string, catalog.DiskFacts, error) {
+func (s *disks) attachFor(ctx context.Context, view *catalog.State, old *catalog.Disk, req wire.ReplaceDisk) (string, catalog.DiskFacts, error) {
 	at := old.Node
 	if req.Node != "" {
 		n, err := findNode(view, req.Node)
@@ -63,9 +63,9 @@ func (s *service) attachFor(ctx context.Context, view *catalog.State, old *catal
 	return at, facts, err
 }
 
-// checkReplacementSize rejects a replacement that is too small for the shards on the old
+// CheckReplacementSize rejects a replacement that is too small for the shards on the old
 // disk, in bytes.
-func checkReplacementSize(old string, held, has int64) error {
+func CheckReplacementSize(old string, held, has int64) error {
 	if has == 0 || held == 0 || held < has/20*18 {
 		return nil
 	}
@@ -87,24 +87,24 @@ func bytesOn(view *catalog.State, d *catalog.Disk) int64 {
 }
 
 // replaceNode moves the slots of all disks of a node to the disks of another node.
-func (s *service) replaceNode(ctx context.Context, req wire.ReplaceNode) (struct{}, error) {
-	view, old, err := s.node(ctx, req.Node)
+func (s *nodes) replaceNode(ctx context.Context, req wire.ReplaceNode) (wire.None, error) {
+	view, old, err := readNode(ctx, s.engine.Catalog, req.Node)
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
 	by, err := findNode(view, req.By)
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
 	if old.ID == by.ID {
-		return struct{}{}, fault.Errorf(fault.InvalidArgument, "node %q cannot replace itself", old.Name).WithHint("if two nodes have the same name, use their ids: tarn node list")
+		return wire.None{}, fault.Errorf(fault.InvalidArgument, "node %q cannot replace itself", old.Name).WithHint("if two nodes have the same name, use their ids: tarn node list")
 	}
 
 	pairs, err := pairDisks(view, old, by)
 	if err != nil {
-		return struct{}{}, err
+		return wire.None{}, err
 	}
 
 	held := repair.HealthOf(view).Held
@@ -114,19 +114,19 @@ func (s *service) replaceNode(ctx context.Context, req wire.ReplaceNode) (struct
 			continue // the replacement is in progress
 		}
 		needs[cmd.By.ID] += held[cmd.Disk].Bytes
-		if err := checkReplacementSize(cmd.Disk, needs[cmd.By.ID], freeBytes(held, cmd.By)); err != nil {
-			return struct{}{}, err
+		if err := CheckReplacementSize(cmd.Disk, needs[cmd.By.ID], freeBytes(held, cmd.By)); err != nil {
+			return wire.None{}, err
 		}
 	}
 
 	for _, cmd := range pairs {
-		if _, err := s.n.propose(ctx, catalog.Command{ReplaceDisk: &cmd}); err != nil {
-			return struct{}{}, err
+		if _, err := propose(ctx, s.engine.Catalog, catalog.Command{ReplaceDisk: &cmd}); err != nil {
+			return wire.None{}, err
 		}
 	}
 
-	s.n.engine.WakeRepair()
-	return struct{}{}, nil
+	s.engine.WakeRepair()
+	return wire.None{}, nil
 }
 
 // pairDisks chooses a replacement for each disk of a node from the disks of another: of
@@ -161,7 +161,7 @@ func disksBySize(view *catalog.State, node string) []*catalog.Disk {
 
 // checkEmpty returns an error if shards still belong on any of the disks. It says how
 // much is left and how long the move will take. undo is the hint if nothing is moving.
-func (s *service) checkEmpty(ctx context.Context, view *catalog.State, what, undo string, disks ...*catalog.Disk) error {
+func checkEmpty(ctx context.Context, collect reports, view *catalog.State, what, undo string, disks ...*catalog.Disk) error {
 	all := repair.HealthOf(view).Held
 	held := repair.Held{}
 	leaves := true
@@ -176,7 +176,7 @@ func (s *service) checkEmpty(ctx context.Context, view *catalog.State, what, und
 	}
 
 	rate := int64(0)
-	for _, r := range s.n.monitor.reports(ctx, view) {
+	for _, r := range collect(ctx, view) {
 		rate += r.Rate
 	}
 
@@ -189,6 +189,6 @@ func (s *service) checkEmpty(ctx context.Context, view *catalog.State, what, und
 }
 
 // checkDiskEmpty is checkEmpty for one disk.
-func (s *service) checkDiskEmpty(ctx context.Context, view *catalog.State, d *catalog.Disk) error {
-	return s.checkEmpty(ctx, view, "disk "+d.ID, fmt.Sprintf("tarn disk drain %s, or tarn disk replace %s PATH", d.ID, d.ID), d)
+func (s *disks) checkDiskEmpty(ctx context.Context, view *catalog.State, d *catalog.Disk) error {
+	return checkEmpty(ctx, s.reports, view, "disk "+d.ID, fmt.Sprintf("tarn disk drain %s, or tarn disk replace %s PATH", d.ID, d.ID), d)
 }

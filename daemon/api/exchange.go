@@ -1,4 +1,4 @@
-package daemon
+package api
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/query/scan"
-	"github.com/tarnlake/tarn/daemon/statement/relay"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/zeebo/xxh3"
 	"google.golang.org/grpc/metadata"
@@ -20,33 +19,12 @@ import (
 
 // exchange returns the nodes on which a scan of this node can run. A suspect runs on this node
 // alone, so that it cannot end others.
-func (n *Node) exchange(ctx context.Context) scan.Exchange {
-	if n.network == nil || isSuspect(ctx) || !mayAskOthers(ctx) {
+func (s *queries) exchange(ctx context.Context) scan.Exchange {
+	if s.peers == nil || isSuspect(ctx) || !mayAskOthers(ctx) {
 		return scan.Exchange{}
 	}
-	view := n.engine.Catalog.View()
-	return scan.Exchange{Index: view.Index(), Nodes: &locations{self: n.id.Node, user: userOf(ctx), view: view, peers: n.network.peers, meter: n.meterOf(ctx)}}
-}
-
-// newRelay returns what finds a tarn-sqld for statements.
-func (n *Node) newRelay() *relay.Relay {
-	return &relay.Relay{Own: n.sidecar, Delegates: &n.delegates, Others: n.otherNodes,
-		Ask: func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error] {
-			return n.network.peers.Statement(ctx, node, request, n.meterOf(ctx))
-		}}
-}
-
-// otherNodes returns the nodes that are up, without this one.
-func (n *Node) otherNodes() (up []string) {
-	if n.network == nil {
-		return nil
-	}
-	for _, node := range n.engine.Catalog.View().Nodes() {
-		if node.State == catalog.NodeUp && node.ID != n.id.Node {
-			up = append(up, node.ID)
-		}
-	}
-	return up
+	view := s.engine.Catalog.View()
+	return scan.Exchange{Index: view.Index(), Nodes: &locations{self: s.self, user: userOf(ctx), view: view, peers: s.peers, meter: s.meters.Of(ctx)}}
 }
 
 // locations assigns segments to the nodes that have them. It is immutable and safe for
@@ -140,24 +118,24 @@ const catchUpTimeout = 5 * time.Second
 
 // scanFragment executes a fragment of another node's scan. Data passed to send must not
 // be changed later.
-func (n *Node) scanFragment(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error {
-	if !n.serving.Load() {
-		return errStarting
+func (s *queries) scanFragment(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error {
+	if !s.ready() {
+		return ErrStarting
 	}
 	share, err := scan.ParseFragment(request)
 	if err != nil {
 		return err
 	}
-	n.metrics.scans.Inc()
+	s.metrics.scans.Inc()
 	catchingUp, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	view, _ := n.engine.Catalog.StateAt(catchingUp, share.Index) // with an older state Serve returns an error
+	view, _ := s.engine.Catalog.StateAt(catchingUp, share.Index) // with an older state Serve returns an error
 
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	opts := n.scanOptions(ctx, end)
+	opts := s.scanOptions(ctx, end)
 	opts.Meter = meter
 	return sendRows(ctx, end, noTimeout, func(*sender) error {
-		return share.Serve(ctx, view, n.engine.Readers, opts, send)
+		return share.Serve(ctx, view, s.engine.Readers, opts, send)
 	})
 }

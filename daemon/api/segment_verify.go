@@ -1,4 +1,4 @@
-package daemon
+package api
 
 import (
 	"context"
@@ -6,12 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"slices"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/api/layout"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/expr"
@@ -22,8 +19,8 @@ import (
 
 // verify reads segments from their disks, bypassing the caches of the node, and checks
 // the hash in the catalog and the checksums in the file.
-func (s *service) verify(ctx context.Context, req wire.VerifySegments) (wire.SegmentReport, error) {
-	t, err := s.snapshot(ctx, req.Table, expr.At{})
+func (s *segments) verify(ctx context.Context, req wire.VerifySegments) (wire.SegmentReport, error) {
+	t, err := resolveNewest(ctx, s.engine.Catalog, req.Table, expr.At{})
 	if err != nil {
 		return wire.SegmentReport{}, err
 	}
@@ -64,8 +61,8 @@ func chooseSegments(t *catalog.Snapshot, ids []string) ([]*catalog.Segment, erro
 }
 
 // verifySegment verifies every copy of a segment. Damaged copies are reported to repair.
-func (s *service) verifySegment(ctx context.Context, seg *catalog.Segment) error {
-	at, ok := s.n.engine.Catalog.View().Locate(seg.ID)
+func (s *segments) verifySegment(ctx context.Context, seg *catalog.Segment) error {
+	at, ok := s.engine.Catalog.View().Locate(seg.ID)
 	if !ok {
 		return nil // its version has expired meanwhile
 	}
@@ -80,7 +77,7 @@ func (s *service) verifySegment(ctx context.Context, seg *catalog.Segment) error
 		if err := s.verifyCopy(ctx, seg, c.Disk); err != nil {
 			errs = append(errs, fmt.Errorf("disk %s: %w", c.Disk, err))
 			if ctx.Err() == nil && !errors.Is(err, shards.ErrUnreachable) {
-				s.n.engine.ReportDamage(c, err)
+				s.engine.ReportDamage(c, err)
 			}
 		}
 	}
@@ -89,8 +86,8 @@ func (s *service) verifySegment(ctx context.Context, seg *catalog.Segment) error
 }
 
 // verifyCopy verifies one copy of a segment.
-func (s *service) verifyCopy(ctx context.Context, seg *catalog.Segment, disk string) error {
-	f, err := s.n.engine.Shards.OpenOn(ctx, disk, catalog.SegmentFile(seg.ID), seg.Bytes)
+func (s *segments) verifyCopy(ctx context.Context, seg *catalog.Segment, disk string) error {
+	f, err := s.engine.Shards.OpenOn(ctx, disk, catalog.SegmentFile(seg.ID), seg.Bytes)
 	if err != nil {
 		return err
 	}
@@ -112,45 +109,4 @@ func (s *service) verifyCopy(ctx context.Context, seg *catalog.Segment, disk str
 	}
 
 	return r.Verify(ctx)
-}
-
-// layout describes a segment for files in other formats.
-func (s *service) layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
-	view, err := s.n.engine.Catalog.Read(ctx)
-	if err != nil {
-		return wire.Layout{}, err
-	}
-	t, err := view.Queried(req.Table, &expr.Query{At: req.At, Segments: []string{req.Segment}, Stored: req.Stored})
-	if err != nil {
-		return wire.Layout{}, err
-	}
-	segments, err := t.Named([]string{req.Segment})
-	if err != nil {
-		return wire.Layout{}, err
-	}
-
-	s.n.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true) // the rows are read next
-	source := layout.Source{Open: s.n.engine.Readers.OpenSegment, Rows: s.rows}
-	if req.Text {
-		return source.Text(ctx, t, segments[0])
-	}
-	return source.Columns(ctx, t, segments[0])
-}
-
-// rows runs a query for this node itself, with the memory and the share of the caller.
-func (s *service) rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
-	return func(yield func(arrow.RecordBatch, error) bool) {
-		ctx, end := context.WithCancelCause(ctx)
-		defer end(nil)
-		p, _, err := s.plan(ctx, q, end)
-		if err != nil {
-			yield(nil, err)
-			return
-		}
-		for batch, err := range p.Run(ctx, s.n.engine.Readers) {
-			if !yield(batch, err) {
-				return
-			}
-		}
-	}
 }

@@ -1,0 +1,85 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// handler runs an action. body is the request in JSON.
+type handler func(ctx context.Context, body []byte) (any, error)
+
+// handlers has the handler of each action, by name.
+type handlers map[string]handler
+
+// handle registers the handler of an action. The compiler checks its request and response types.
+func handle[Request, Response any](h handlers, action wire.Action[Request, Response], f func(context.Context, Request) (Response, error)) {
+	h[action.Name] = func(ctx context.Context, body []byte) (any, error) {
+		var req Request
+		if err := decodeRequest(body, &req); err != nil {
+			return nil, err
+		}
+		return f(ctx, req)
+	}
+}
+
+func decodeRequest(body []byte, req any) error {
+	if err := checkSize(body); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, req); err != nil {
+		return fault.Errorf(fault.InvalidArgument, "the request is not valid JSON: %w", err)
+	}
+	return nil
+}
+
+// ListActions lists the declared actions.
+func (s *service) ListActions(_ *flight.Empty, stream flight.FlightService_ListActionsServer) error {
+	for _, a := range wire.Actions() {
+		if err := stream.Send(&flight.ActionType{Type: a.Name, Description: a.Description}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DoAction runs one action. auth.Guard has already checked the caller's role against the declaration.
+func (s *service) DoAction(req *flight.Action, stream flight.FlightService_DoActionServer) error {
+	run, known := s.handlers[req.GetType()]
+	if !known {
+		return fault.Errorf(fault.Unsupported, "no action %q; known: %s", req.GetType(), strings.Join(slices.Sorted(maps.Keys(s.handlers)), ", "))
+	}
+	res, err := run(stream.Context(), req.GetBody())
+	if err != nil {
+		return err
+	}
+
+	body, err := json.Marshal(res)
+	if err != nil {
+		return err
+	}
+	return stream.Send(&flight.Result{Body: body})
+}
+
+// propose commits a command in the catalog, at most once for each statement id. A rejection is an error.
+func propose(ctx context.Context, c *replica.Catalog, cmd catalog.Command) (catalog.Result, error) {
+	cmd.Statement = headerOf(ctx, wire.StatementHeader)
+	return c.Change(ctx, cmd)
+}
+
+func resolveNewest(ctx context.Context, c *replica.Catalog, name string, at expr.At) (*catalog.Snapshot, error) {
+	view, err := c.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return view.Snapshot(name, at)
+}

@@ -1,0 +1,169 @@
+// Package api serves the Arrow Flight API of a node: queries, writes, SQL statements and administrative actions.
+//
+// A call passes the gate (gate.go), authentication (package auth) and the lookup of its transaction. Then service (flight.go)
+// routes it to a part, such as tables, queries or disks. Each part has only the dependencies that it needs, and its register method
+// connects the actions of package wire to their handlers. Handlers get tables only from package access, which checks the caller.
+package api
+
+import (
+	"context"
+	"log/slog"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	gen "github.com/apache/arrow-go/v18/arrow/flight/gen/flight"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/receive"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/cluster/clock"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/jobs/archive"
+	"github.com/tarnlake/tarn/daemon/jobs/backup"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/statement"
+	"github.com/tarnlake/tarn/daemon/statement/relay"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql"
+	"google.golang.org/grpc"
+)
+
+// Config has the dependencies of the API. All fields are required, unless they say otherwise.
+type Config struct {
+	Node, Cluster string // UUIDs
+	Version       string // of this build
+	Started       time.Time
+	MemoryLimit   int64         // of the process, in bytes
+	SendTimeout   time.Duration // time limit for a client to receive a batch
+	Logger        *slog.Logger
+	Metrics       prometheus.Registerer
+
+	Engine     *engine.Engine
+	Peers      *peer.Client // nil without a cluster
+	Relay      *relay.Relay // nil: this node never uses tarn-sqld
+	Backups    *backup.Service
+	Archiver   *archive.Archiver
+	Clock      *clock.Guard
+	ScanMemory *scan.Pool
+	Meters     *Meters
+	Work       *sync.RWMutex // read-locked while a call works, so that a stopping node can wait for calls
+
+	Ready          func() bool // reports whether the node has started
+	Health         func(context.Context) wire.Health
+	Reports        func(context.Context, *catalog.State) map[string]health.Report // by node UUID
+	NodeStates     func() (votes, gossip, held map[string]string)                 // fields of wire.Node, by node UUID
+	AttachDisk     func(peer.AttachDisk) (catalog.DiskFacts, error)               // attaches a directory to this node
+	CheckRowLoss   func(cmd catalog.Command, hint string) (*catalog.State, error) // rejects an eviction that would lose rows
+	CheckLogSpace  func() error                                                   // rejects rows while the catalog's disk is nearly full
+	RepairRate     func() int64                                                   // in bytes per second
+	SaveCheckpoint func()
+}
+
+// Server is the API of one node. It is safe for concurrent use.
+type Server struct {
+	service      *service
+	gate         *gate
+	transactions *transactions
+	maxReceive   int64 // bytes of a received message, which must fit in memory as a whole
+}
+
+// New connects the parts of the API.
+func New(c Config) *Server {
+	e := c.Engine
+	counters := newMetrics(c.Metrics)
+	maxReceive := min(max(c.MemoryLimit/8, 16<<20), 256<<20)
+	memory := newPutMemory(c.MemoryLimit/4, maxReceive)
+
+	sqld := &fallback{relay: c.Relay, meters: c.Meters, sendTimeout: c.SendTimeout}
+	t := &tables{engine: e, fallback: sqld, memoryLimit: c.MemoryLimit}
+	q := &queries{
+		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
+		planning: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), sendTimeout: c.SendTimeout, ready: c.Ready,
+	}
+	st := &statements{
+		engine: e, tables: t, queries: q, archiver: c.Archiver, memory: memory, meters: c.Meters, metrics: counters,
+		sendTimeout: c.SendTimeout, checkLogSpace: c.CheckLogSpace,
+	}
+	w := &writes{engine: e, statements: st, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
+	tx := newTransactions(e)
+
+	h := handlers{}
+	for _, part := range append(adminParts(c), t, q, tx, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+		part.register(h)
+	}
+
+	return &Server{
+		service:      &service{catalog: e.Catalog, queries: q, statements: st, writes: w, handlers: h},
+		gate:         &gate{ready: c.Ready, work: c.Work, scanMemory: c.ScanMemory, metrics: counters, logger: c.Logger},
+		transactions: tx,
+		maxReceive:   maxReceive,
+	}
+}
+
+// part is a group of handlers.
+type part interface{ register(handlers) }
+
+// adminParts returns the parts that no other part calls.
+func adminParts(c Config) []part {
+	e := c.Engine
+	node := wire.Status{Version: c.Version, Node: c.Node, Cluster: c.Cluster, Started: c.Started}
+	return []part{
+		&status{catalog: e.Catalog, node: node, health: c.Health, ready: c.Ready, clock: c.Clock, logger: c.Logger},
+		&nodes{engine: e, self: c.Node, peers: c.Peers, states: c.NodeStates, reports: c.Reports, checkRowLoss: c.CheckRowLoss},
+		&disks{engine: e, self: c.Node, peers: c.Peers, attachDisk: c.AttachDisk, reports: c.Reports, checkRowLoss: c.CheckRowLoss},
+		&stripes{engine: e},
+		&tiers{engine: e, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
+		&vaults{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},
+		&holds{catalog: e.Catalog, saveCheckpoint: c.SaveCheckpoint},
+		&tokens{catalog: e.Catalog, open: c.Peers == nil},
+		&rotation{catalog: e.Catalog, self: c.Node, peers: c.Peers},
+	}
+}
+
+// NewGRPC returns a gRPC server for the API. The interceptors in options, which authenticate the caller, run after the gate and
+// before the lookup of the caller's transaction.
+func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
+	messages := s.service.writes.memory.messages
+	server := grpc.NewServer(slices.Concat([]grpc.ServerOption{
+		grpc.MaxRecvMsgSize(int(s.maxReceive)),
+		grpc.NumStreamWorkers(uint32(2 * runtime.GOMAXPROCS(0))), // reused, because their stacks have grown already
+		grpc.ForceServerCodecV2(wire.Codec()),
+		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
+		grpc.ReadBufferSize(wire.SocketBytes), grpc.WriteBufferSize(wire.SocketBytes),
+		grpc.ChainUnaryInterceptor(s.gate.guardUnary),
+		grpc.ChainStreamInterceptor(s.gate.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName)),
+	}, options, []grpc.ServerOption{
+		grpc.ChainUnaryInterceptor(s.transactions.interceptUnary),
+		grpc.ChainStreamInterceptor(s.transactions.interceptStream),
+	})...)
+	server.RegisterService(messages.Service(gen.FlightService_ServiceDesc), s.service)
+	return server
+}
+
+// RegisterPeer adds the service for other nodes to a server of NewGRPC. It sets Scan and Statement of cfg.
+func (s *Server) RegisterPeer(server *grpc.Server, cfg peer.ServerConfig) {
+	cfg.Scan = s.service.queries.scanFragment
+	cfg.Statement = s.service.queries.fallback.answerStatement
+	peer.Register(server, cfg)
+}
+
+// Statements returns a runner for one statement that the node itself issues.
+func (s *Server) Statements(ctx context.Context) *statement.Node {
+	return s.service.statements.runner(ctx)
+}
+
+// DeleteUnheld deletes the rows of a table that match a condition, except archived rows and rows under a legal hold.
+func (s *Server) DeleteUnheld(ctx context.Context, table string, where *expr.Expr) error {
+	ctx = withArchived(ctx, wire.ArchivedSkip)
+	run := s.Statements(ctx)
+	run.Query = s.service.statements.queryUnheld
+	_, err := run.Run(ctx, &sql.Change{Modify: &sql.Modify{Table: table, Alias: "rows", Where: where.String()}}, wire.Sent{})
+	return err
+}
+
+// Close rolls back all open transactions.
+func (s *Server) Close() { s.transactions.open.Close() }

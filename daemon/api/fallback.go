@@ -1,0 +1,107 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/statement/relay"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/progress"
+	"github.com/tarnlake/tarn/internal/sql"
+	"google.golang.org/grpc/metadata"
+)
+
+// fallback sends statements that the engine does not support to tarn-sqld.
+type fallback struct {
+	relay       *relay.Relay // nil: this node never uses tarn-sqld
+	meters      *Meters
+	sendTimeout time.Duration
+}
+
+// query has tarn-sqld run a statement that the engine has refused.
+func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, text string, refusal error, stream flight.FlightService_DoGetServer) error {
+	statement, node, err := s.beyondEngine(ctx, text, refusal)
+	if err != nil {
+		return err
+	}
+
+	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, "0")); err != nil { // there may be several tables
+		return err
+	}
+
+	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
+		return s.relay.Query(ctx, node, statement, func(m *flight.FlightData) error {
+			return out.send(func() error { return stream.Send(m) })
+		})
+	})
+}
+
+// compute has tarn-sqld run a statement with a value that the engine could not compute, such as a sum beyond 64 bits.
+// If tarn-sqld cannot do that either, the error of the engine is the one that the documentation explains.
+func (s *fallback) compute(ctx context.Context, end context.CancelCauseFunc, text string, failure error, stream flight.FlightService_DoGetServer) error {
+	if err := s.query(ctx, end, text, failure, stream); err != nil {
+		return failure
+	}
+	return nil
+}
+
+// computeRows has tarn-sqld run a query over rows that are in no table.
+func (s *fallback) computeRows(text string, rows []byte, stream flight.FlightService_DoGetServer) error {
+	refusal := fault.Errorf(fault.Unsupported, "expressions in RETURNING and DO UPDATE SET").WithHint("name only columns there")
+	statement, node, err := s.beyondEngine(stream.Context(), text, refusal)
+	if err != nil {
+		return err
+	}
+	statement.Rows = rows
+	return s.relay.Query(stream.Context(), node, statement, stream.Send)
+}
+
+// viewSchema returns the schema of a view, which may not be in the catalog yet.
+func (s *fallback) viewSchema(ctx context.Context, v *wire.View) ([]byte, error) {
+	refusal := fault.Errorf(fault.Unsupported, "view %q needs tarn-sqld", v.Name).WithHint("query its tables")
+	statement, node, err := s.beyondEngine(ctx, sql.Format(&expr.Query{Table: v.Name}), refusal)
+	if err != nil {
+		return nil, err
+	}
+	statement.View = v
+	return s.relay.Schema(ctx, node, statement)
+}
+
+// beyondEngine returns the statement for tarn-sqld, and the node that has one, if the engine does not
+// support it. For all other errors, such as a lack of memory, it returns the refusal.
+func (s *fallback) beyondEngine(ctx context.Context, text string, refusal error) (_ wire.Statement, node string, _ error) {
+	e := fault.FromError(refusal)
+	known := e.Code == fault.InvalidArgument || e.Code == fault.Unsupported || e.Code == fault.TableNotFound || e.Code == fault.ColumnNotFound
+	if text == "" || !known || s.relay == nil {
+		return wire.Statement{}, "", refusal
+	}
+	if node, ok := s.relay.Find(ctx); ok {
+		if node != "" && !mayAskOthers(ctx) {
+			return wire.Statement{}, "", fault.Errorf(fault.Unsupported, "this statement needs tarn-sqld on the node of its transaction, because others do not know the changes of that").
+				WithHint("connect to node %s, which has one, or COMMIT first", node)
+		}
+		return wire.Statement{SQL: text, Refusal: e}, node, nil
+	}
+	if e.Code == fault.Unsupported {
+		return wire.Statement{}, "", e.WithHint("make sql, which builds tarn-sqld for all of SQL; without it: %s", cmp.Or(e.Hint, "use other functions"))
+	}
+	return wire.Statement{}, "", refusal
+}
+
+// answerStatement runs a statement for a node that has no tarn-sqld. meter gets the rows that it reads.
+func (s *fallback) answerStatement(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error {
+	if s.relay == nil {
+		return fault.Errorf(fault.Unsupported, "this node has no tarn-sqld")
+	}
+
+	id, end := s.meters.byID.Add(meter)
+	defer end()
+	headers, _ := metadata.FromIncomingContext(ctx)
+	headers = headers.Copy()
+	headers.Set(wire.ProgressHeader, id) // as if the client had called this node
+	return s.relay.Answer(metadata.NewIncomingContext(ctx, headers), request, send)
+}

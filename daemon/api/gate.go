@@ -1,0 +1,97 @@
+package api
+
+import (
+	"context"
+	"log/slog"
+	"runtime/debug"
+	"strings"
+	"sync"
+
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/fault"
+	"google.golang.org/grpc"
+)
+
+// gate admits calls: it rejects clients during the start, runs suspect calls one at a time, and records errors.
+type gate struct {
+	ready      func() bool
+	work       *sync.RWMutex
+	scanMemory *scan.Pool
+	metrics    *metrics
+	logger     *slog.Logger
+}
+
+const doPut = "/arrow.flight.protocol.FlightService/DoPut"
+
+// guardUnary and guardStream convert a panic into an error of the call, and count and log
+// errors.
+func (s *gate) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (res any, err error) {
+	defer func() { err = s.guard(info.FullMethod, recover(), err) }()
+	if err := s.checkStarted(info.FullMethod); err != nil {
+		return nil, err
+	}
+	leave, err := s.waitForTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	s.work.RLock()
+	defer s.work.RUnlock()
+	return handle(ctx, req)
+}
+
+func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) (err error) {
+	defer func() { err = s.guard(info.FullMethod, recover(), err) }()
+	if err := s.checkStarted(info.FullMethod); err != nil {
+		return err
+	}
+	if info.FullMethod == doPut { // it locks work only while it works, because its streams may be idle
+		return handle(srv, stream)
+	}
+	leave, err := s.waitForTurn(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer leave()
+	s.work.RLock()
+	defer s.work.RUnlock()
+	return handle(srv, stream)
+}
+
+// ErrStarting is the error of calls that arrive before the node has started.
+var ErrStarting = fault.Errorf(fault.Unavailable, "the node is starting: it catches up with its cluster").WithHint("try again, or use another node")
+
+// checkStarted rejects clients until the start is complete. Other nodes are answered,
+// because their start may need this one.
+func (s *gate) checkStarted(method string) error {
+	if s.ready() || strings.HasPrefix(method, "/"+peer.ServiceName+"/") {
+		return nil
+	}
+	return ErrStarting
+}
+
+// waitForTurn waits until no other suspect runs, if the call is one. The caller must call
+// leave.
+func (s *gate) waitForTurn(ctx context.Context) (leave func(), err error) {
+	if !isSuspect(ctx) {
+		return func() {}, nil
+	}
+	return s.scanMemory.Alone(ctx)
+}
+
+func (s *gate) guard(method string, panicked any, err error) error {
+	if panicked != nil {
+		s.logger.Error("panic in a call", "method", method, "panic", panicked, "stack", string(debug.Stack()))
+		err = fault.Errorf(fault.Internal, "internal error in the node: %v", panicked)
+	}
+	if err == nil {
+		return nil
+	}
+	e := fault.FromError(err)
+	s.metrics.errors.WithLabelValues(string(e.Code)).Inc()
+	if e.Code == fault.Internal || e.Code == fault.Corrupt {
+		s.logger.Error("call failed", "method", method, "error", err)
+	}
+	return e
+}

@@ -1,0 +1,70 @@
+package api
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/format"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+)
+
+func headerOf(ctx context.Context, name string) string {
+	values := metadata.ValueFromIncomingContext(ctx, name)
+	if len(values) == 0 {
+		return ""
+	}
+	return values[0]
+}
+
+// userOf returns the user with whom a call shares memory and workers: the owner of its
+// token or certificate. A node calls for the user that it names.
+func userOf(ctx context.Context) string {
+	caller, _ := auth.PrincipalOf(ctx)
+	if caller.Role != auth.Node {
+		return caller.Name
+	}
+	return headerOf(ctx, wire.UserHeader)
+}
+
+// isSuspect reports whether a node ended while it worked on the same call. See wire.SuspectHeader.
+func isSuspect(ctx context.Context) bool { return headerOf(ctx, wire.SuspectHeader) != "" }
+
+// archivedOf says what becomes of archived rows in a query.
+func archivedOf(ctx context.Context) string { return headerOf(ctx, wire.ArchivedHeader) }
+
+// withArchived returns a context in which something else becomes of them than the client has said, also in tarn-sqld.
+func withArchived(ctx context.Context, what string) context.Context {
+	headers, _ := metadata.FromIncomingContext(ctx)
+	headers = metadata.Join(headers)
+	headers.Set(wire.ArchivedHeader, what)
+	return metadata.NewIncomingContext(ctx, headers)
+}
+
+// acceptedPages returns the page encodings that the client can decode.
+func acceptedPages(ctx context.Context) format.Features {
+	md, _ := metadata.FromIncomingContext(ctx)
+	return format.Features(wire.ParsePagesAccepted(md.Get(wire.PagesHeader)))
+}
+
+// mayAskOthers reports whether other nodes can take part in a call: only this one knows the changes of a transaction.
+func mayAskOthers(ctx context.Context) bool {
+	t := replica.TransactionOf(ctx)
+	return t == nil || len(t.Changes()) == 0
+}
+
+// checkWriter rejects a caller who may not write, or not any more.
+func checkWriter(ctx context.Context) error {
+	return auth.CheckRole(ctx, auth.Writer, "a statement that changes tables")
+}
+
+// contextStream is a stream with another context.
+type contextStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+// Context implements grpc.ServerStream.
+func (s *contextStream) Context() context.Context { return s.ctx }

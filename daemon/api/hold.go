@@ -1,0 +1,57 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// holds sets, lists and releases legal holds.
+type holds struct {
+	catalog        *replica.Catalog
+	saveCheckpoint func()
+}
+
+func (s *holds) register(h handlers) {
+	handle(h, wire.ActionSetHold, s.setHold)
+	handle(h, wire.ActionHolds, s.holds)
+	handle(h, wire.ActionReleaseHold, s.releaseHold)
+}
+
+// setHold sets or extends a legal hold. The disks get a checkpoint with it at once, so that a recovery has it, too.
+func (s *holds) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error) {
+	if _, err := propose(ctx, s.catalog, catalog.Command{SetHold: &req}); err != nil {
+		return wire.Hold{}, err
+	}
+	view, err := s.catalog.Read(ctx)
+	if err != nil {
+		return wire.Hold{}, err
+	}
+	s.saveCheckpoint()
+
+	all := view.LegalHolds()
+	i := slices.IndexFunc(all, func(h wire.Hold) bool { return h.Name == req.Name })
+	if i < 0 {
+		return wire.Hold{}, fault.Errorf(fault.Conflict, "hold %q was released at once", req.Name)
+	}
+	return all[i], nil
+}
+
+// holds lists the legal holds.
+func (s *holds) holds(ctx context.Context, _ wire.None) (wire.HoldList, error) {
+	view, err := s.catalog.Read(ctx)
+	if err != nil {
+		return wire.HoldList{}, err
+	}
+	return wire.HoldList{Holds: view.LegalHolds()}, nil
+}
+
+// releaseHold ends a legal hold.
+func (s *holds) releaseHold(ctx context.Context, req wire.ReleaseHold) (wire.None, error) {
+	_, err := propose(ctx, s.catalog, catalog.Command{ReleaseHold: &req})
+	return wire.None{}, err
+}

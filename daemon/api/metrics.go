@@ -1,0 +1,36 @@
+package api
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// metrics has the counters of the API.
+type metrics struct {
+	rowsIn  prometheus.Counter
+	appends prometheus.Counter
+	rowsOut prometheus.Counter
+	scans   prometheus.Counter
+	errors  *prometheus.CounterVec
+}
+
+func newMetrics(registry prometheus.Registerer) *metrics {
+	m := &metrics{
+		rowsIn:  prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_rows_ingested_total", Help: "Rows committed by appends and loads."}),
+		appends: prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_appends_total", Help: "Batches of appends, and loads, that were committed."}),
+		rowsOut: prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_rows_returned_total", Help: "Rows sent to clients by scans."}),
+		scans:   prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_scans_total", Help: "Scans begun."}),
+		errors:  prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tarn_call_errors_total", Help: "Calls that failed, by error code."}, []string{"code"}),
+	}
+	for _, code := range []fault.Code{fault.Corrupt, fault.Internal} { // so that the first error is an increase
+		m.errors.WithLabelValues(string(code))
+	}
+	registry.MustRegister(m.rowsIn, m.appends, m.rowsOut, m.scans, m.errors)
+	return m
+}
+
+// committed counts an append or a load.
+func (m *metrics) committed(rows int64) {
+	m.appends.Inc()
+	m.rowsIn.Add(float64(rows))
+}

@@ -1,0 +1,213 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/receive"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// writes receives the rows of DoPut.
+type writes struct {
+	engine        *engine.Engine
+	statements    *statements // for the condition of wire.ModeReplace
+	memory        *putMemory
+	metrics       *metrics
+	work          *sync.RWMutex
+	checkLogSpace func() error
+}
+
+// put receives rows, as appends or as a load; see wire.Put.
+func (s *writes) put(stream flight.FlightService_DoPutServer) error {
+	if err := s.checkLogSpace(); err != nil {
+		return err
+	}
+
+	schema.RegisterTypes()
+	in := s.memory.stream(stream)
+	defer in.close()
+	rows, err := receive.NewRows(in, in.memory)
+	if err != nil {
+		return fault.Errorf(fault.BadInput, "the stream does not start with a schema: %w", err)
+	}
+
+	defer rows.Release()
+	put, err := putOf(rows.Descriptor())
+	if err != nil {
+		return err
+	}
+
+	if put.Mode == wire.ModeAppend || put.Each {
+		return s.append(stream, rows, put)
+	}
+
+	return s.load(in, rows, put)
+}
+
+func putOf(d *flight.FlightDescriptor) (*wire.Put, error) {
+	hint := "name the table as path, or send {\"put\":{\"table\":…}} as command"
+	switch {
+	case d == nil:
+		return nil, fault.Errorf(fault.InvalidArgument, "the stream does not say which table it is for").WithHint("%s", hint)
+	case d.Type == flight.DescriptorPATH && len(d.Path) == 1:
+		return &wire.Put{Table: d.Path[0], Mode: wire.ModeLoad}, nil
+	}
+
+	if err := checkSize(d.Cmd); err != nil {
+		return nil, err
+	}
+
+	var desc wire.Descriptor
+	if err := json.Unmarshal(d.Cmd, &desc); err != nil || desc.Put == nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "the stream does not say which table it is for").WithHint("%s", hint)
+	}
+	return desc.Put, checkPut(*desc.Put)
+}
+
+// putModes are the modes of a stream, and whether each of its batches can be a commit.
+var putModes = map[string]bool{
+	"": false, wire.ModeLoad: false, wire.ModeReplace: false, wire.ModeAppend: true, wire.ModeUpsert: true, wire.ModeDelete: true,
+}
+
+func checkPut(put wire.Put) error {
+	hasEach, known := putModes[put.Mode]
+	switch {
+	case !known:
+		return fault.Errorf(fault.InvalidArgument, "unknown mode %q; known: load, append, upsert, delete, replace", put.Mode)
+	case put.Each && !hasEach:
+		return fault.Errorf(fault.InvalidArgument, "mode %q is one commit for all batches", put.Mode)
+	case put.SequenceBy != "" && put.Mode != wire.ModeUpsert && put.Mode != wire.ModeDelete:
+		return fault.Errorf(fault.InvalidArgument, "mode %q has no sequence; only %q and %q have", put.Mode, wire.ModeUpsert, wire.ModeDelete)
+	case put.Where != "" && put.Mode != wire.ModeReplace:
+		return fault.Errorf(fault.InvalidArgument, "mode %q has no condition; only %q has", put.Mode, wire.ModeReplace)
+	}
+	return nil
+}
+
+// append commits and acknowledges each batch of a stream.
+func (s *writes) append(stream flight.FlightService_DoPutServer, rows *receive.Rows, put *wire.Put) error {
+	for rows.Next() {
+		var sent wire.Sent
+		if meta := rows.Metadata(); len(meta) > 0 {
+			if err := json.Unmarshal(meta, &sent); err != nil {
+				return fault.Errorf(fault.InvalidArgument, "the batch's metadata is not a batch id: %w", err)
+			}
+		}
+		if err := s.appendBatch(stream, put, rows.RecordBatch(), sent); err != nil {
+			return err
+		}
+	}
+	return readError(stream.Context(), rows)
+}
+
+func (s *writes) appendBatch(stream flight.FlightService_DoPutServer, put *wire.Put, batch arrow.RecordBatch, sent wire.Sent) error {
+	s.work.RLock()
+	defer s.work.RUnlock()
+	batch.Retain()
+	r, err := s.engine.Ingester().Change(stream.Context(), *put, batch, sent)
+	if err != nil {
+		return err
+	}
+	s.metrics.committed(r.Rows)
+	return sendReceipt(stream, r)
+}
+
+// load commits the whole stream when the client has closed its side.
+func (s *writes) load(stream *verifiedStream, rows *receive.Rows, put *wire.Put) error {
+	s.work.RLock()
+	defer s.work.RUnlock()
+	ctx := stream.Context()
+	l, known, err := s.engine.Ingester().NewChange(ctx, *put)
+	if err != nil {
+		return err
+	}
+
+	if known != nil {
+		return sendReceipt(stream, *known)
+	}
+
+	committed := false
+	defer func() {
+		if !committed {
+			l.Abort()
+		}
+	}()
+
+	if put.Where != "" {
+		if err := s.statements.runner(ctx).ReplaceWhere(withArchived(ctx, wire.ArchivedFail), l, put.Where); err != nil {
+			return s.statements.orHeld(put.Table, err)
+		}
+	}
+
+	var end *wire.LoadEnd
+	for rows.Next() {
+		batch := rows.RecordBatch()
+		if meta := rows.Metadata(); len(meta) > 0 && batch.NumRows() == 0 {
+			end = &wire.LoadEnd{}
+			if err := json.Unmarshal(meta, end); err != nil {
+				return fault.Errorf(fault.InvalidArgument, "the end of the load is not valid: %w", err)
+			}
+			continue
+		}
+		batch.Retain()
+		if err := l.Write(ctx, batch, stream.last); err != nil {
+			return err
+		}
+	}
+
+	if err := readError(ctx, rows); err != nil {
+		return err
+	}
+
+	if end != nil && end.Rows != l.Rows() {
+		return fault.Errorf(fault.BadInput, "the client sent %d rows and %d arrived: nothing was committed", end.Rows, l.Rows())
+	}
+	if end != nil {
+		l.Content = end.Content
+		l.Noncanonical = end.Noncanonical
+	}
+
+	committed = true
+	r, err := l.Commit()
+	if err != nil {
+		return err
+	}
+
+	s.metrics.committed(r.Rows)
+	return sendReceipt(stream, r)
+}
+
+// readError returns an error if a stream was interrupted, and nil at its regular end.
+func readError(ctx context.Context, rows *receive.Rows) error {
+	if ctx.Err() != nil {
+		return fault.Errorf(fault.Canceled, "the stream was interrupted: nothing more was committed: %w", ctx.Err())
+	}
+	err := rows.Err()
+	var known *fault.Error
+	switch {
+	case err == nil || errors.Is(err, io.EOF):
+		return nil
+	case errors.As(err, &known):
+		return known
+	case errors.Is(err, wire.ErrBudget):
+		return fault.Errorf(fault.LimitExceeded, "reading the stream: %w", err).WithHint("send smaller batches, or raise --memory-limit of the node")
+	}
+	return fault.Errorf(fault.BadInput, "reading the stream: %w", err)
+}
+
+func sendReceipt(stream flight.FlightService_DoPutServer, r wire.Receipt) error {
+	b, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return stream.Send(&flight.PutResult{AppMetadata: b})
+}

@@ -1,0 +1,108 @@
+package api
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/jobs/archive"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// plan plans a query. The returned query names the version that it reads. evict ends the call
+// if others need the memory of the query; nil if it is not run.
+func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*scan.Plan, *expr.Query, error) {
+	if err := scan.Check(q); err != nil {
+		return nil, nil, err
+	}
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	snap, err := view.Queried(q.Table, q)
+	if err != nil {
+		return nil, nil, err
+	}
+	fixed := *q
+	fixed.At = expr.At{Version: int64(snap.Version)}
+	opts := s.scanOptions(ctx, evict)
+	opts.SkipArchived = archivedOf(ctx) == wire.ArchivedSkip || evict == nil // it is not run
+	p, err := scan.New(ctx, snap, &fixed, opts)
+	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
+		p, err = s.restored(ctx, &fixed, opts, needed)
+	}
+	if err == nil && evict != nil {
+		s.engine.Places.Reads.Count(snap, p.Segments())
+	}
+	return p, &fixed, err
+}
+
+// restored plans a query that needs archived rows again, after they were restored if the client wants that.
+func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options, needed *scan.ArchivedError) (*scan.Plan, error) {
+	if archivedOf(ctx) == wire.ArchivedRestore {
+		if err := checkWriter(ctx); err != nil {
+			return nil, err
+		}
+		if _, err := s.archiver.RestoreSegments(ctx, needed.Segments, archive.DefaultFor, true, s.meters.Of(ctx)); err != nil {
+			return nil, err
+		}
+	}
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	snap, err := view.Queried(q.Table, q)
+	if err != nil {
+		return nil, err
+	}
+	p, err := scan.New(ctx, view.WithRestored(snap), q, opts)
+	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
+		return nil, archive.Explain(view, snap, needed)
+	}
+	return p, err
+}
+
+// scanOptions returns the limits of a query: it may use all memory for queries, as long
+// as others do not need it. evict ends its call; see quota.Config. A suspect has a small
+// part of the memory for itself.
+func (s *queries) scanOptions(ctx context.Context, evict func(error)) scan.Options {
+	opts := scan.Options{MemoryBytes: s.scanMemory.Limit(), Pool: s.scanMemory, User: userOf(ctx), Evict: evict, Meter: s.meters.Of(ctx)}
+	if isSuspect(ctx) {
+		opts.Pool = s.scanMemory.Suspects()
+		opts.MemoryBytes = opts.Pool.Limit()
+	}
+	return opts
+}
+
+// shortRequest is the size of a request that is planned at once.
+const shortRequest = 4 << 10
+
+// awaitPlanning lets long requests wait for each other, because hundreds of them at once would
+// leave no time for anything else. The caller calls done when the query is planned.
+func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err error) {
+	if size <= shortRequest {
+		return func() {}, nil
+	}
+	select {
+	case s.planning <- struct{}{}:
+		return func() { <-s.planning }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// planRequest parses and plans a request of so many bytes.
+func (s *queries) planRequest(ctx context.Context, size int, parse func() (*expr.Query, error), evict func(error)) (*scan.Plan, *expr.Query, error) {
+	done, err := s.awaitPlanning(ctx, size)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer done()
+
+	q, err := parse()
+	if err != nil {
+		return nil, nil, err
+	}
+	return s.plan(ctx, q, evict)
+}

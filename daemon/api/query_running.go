@@ -1,0 +1,80 @@
+package api
+
+import (
+	"context"
+	"sync"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/progress"
+)
+
+// Meters has the progress meters of running calls, by the id in wire.ProgressHeader. The zero value is ready for use.
+type Meters struct{ byID progress.Meters }
+
+// Of returns the meter of a call, or nil if its client did not request progress.
+func (m *Meters) Of(ctx context.Context) *progress.Meter {
+	return m.byID.Of(headerOf(ctx, wire.ProgressHeader))
+}
+
+// Begin registers the meter of a call, until end is called.
+func (m *Meters) Begin(ctx context.Context) (_ *progress.Meter, end func()) {
+	end = m.byID.Begin(headerOf(ctx, wire.ProgressHeader))
+	return m.Of(ctx), end
+}
+
+// progress returns how much of a running query is done.
+func (s *queries) progress(_ context.Context, req wire.GetProgress) (wire.Progress, error) {
+	done, total := s.meters.byID.Of(req.ID).Rows()
+	return wire.Progress{Rows: done, Total: total}, nil
+}
+
+// running are the DoGet calls that clients can cancel by id. The zero value has none.
+type running struct {
+	mu    sync.Mutex
+	calls map[callID]*context.CancelCauseFunc
+}
+
+// callID has the user, so that nobody can cancel the calls of others.
+type callID struct{ user, statement string }
+
+// enter returns a context that cancel ends, if the call of ctx has an id. The caller must call leave.
+func (r *running) enter(ctx context.Context) (_ context.Context, leave func()) {
+	id := callID{userOf(ctx), headerOf(ctx, wire.StatementHeader)}
+	if id.statement == "" {
+		return ctx, func() {}
+	}
+
+	ctx, end := context.WithCancelCause(ctx)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.calls == nil {
+		r.calls = map[callID]*context.CancelCauseFunc{}
+	}
+	r.calls[id] = &end
+
+	return ctx, func() {
+		end(nil)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.calls[id] == &end { // else the client has sent the statement again
+			delete(r.calls, id)
+		}
+	}
+}
+
+// cancel reports whether there was such a call.
+func (r *running) cancel(id callID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	end, found := r.calls[id]
+	if found {
+		(*end)(fault.Errorf(fault.Canceled, "the client has canceled the statement"))
+	}
+	return found
+}
+
+// cancelQuery cancels a DoGet of the same caller.
+func (s *queries) cancelQuery(ctx context.Context, req wire.CancelQuery) (wire.Canceled, error) {
+	return wire.Canceled{Running: s.running.cancel(callID{userOf(ctx), req.Statement})}, nil
+}

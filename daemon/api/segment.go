@@ -1,0 +1,107 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/layout"
+	"github.com/tarnlake/tarn/daemon/api/ledger"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// segments describes and verifies the segments of tables.
+type segments struct {
+	engine  *engine.Engine
+	queries *queries
+	cluster string // UUID
+}
+
+func (s *segments) register(h handlers) {
+	handle(h, wire.ActionSegments, s.segments)
+	handle(h, wire.ActionSegment, s.verify)
+	handle(h, wire.ActionLayout, s.layout)
+	handle(h, wire.ActionKeep, s.keepVersions)
+
+	ledgers := ledger.Service{Cluster: s.cluster, Read: s.engine.Catalog.Read, Open: s.engine.Readers.OpenSegment}
+	handle(h, wire.ActionLedger, ledgers.Ledger)
+	handle(h, wire.ActionStored, ledgers.Stored)
+	handle(h, wire.ActionDeleted, ledgers.Deleted)
+}
+
+func (s *segments) segments(ctx context.Context, req wire.GetTable) (wire.SegmentList, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.SegmentList{}, err
+	}
+
+	t, err := view.Snapshot(req.Name, req.At)
+	if err != nil {
+		return wire.SegmentList{}, err
+	}
+
+	commits, err := view.History(t.Name)
+	if err != nil {
+		return wire.SegmentList{}, err
+	}
+
+	list := wire.SegmentList{Version: int64(t.Version)}
+	for _, seg := range t.Segments() {
+		one := layout.Describe(t, seg)
+		one.Committed = committed(commits, seg.Since())
+		one.Path = s.engine.Shards.Path(view, seg.ID)
+		list.Segments = append(list.Segments, one)
+	}
+
+	return list, nil
+}
+
+// committed returns the commit time of a version. For a version that has expired, it is
+// that of the next one that is kept; before the first one it is zero.
+func committed(history []catalog.Commit, v catalog.Version) (at time.Time) {
+	if v < history[0].Version {
+		return at
+	}
+	i, _ := slices.BinarySearchFunc(history, v, func(c catalog.Commit, v catalog.Version) int { return cmp.Compare(c.Version, v) })
+	return history[i].Time
+}
+
+// layout describes a segment for files in other formats.
+func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.Layout{}, err
+	}
+	t, err := view.Queried(req.Table, &expr.Query{At: req.At, Segments: []string{req.Segment}, Stored: req.Stored})
+	if err != nil {
+		return wire.Layout{}, err
+	}
+	segments, err := t.Named([]string{req.Segment})
+	if err != nil {
+		return wire.Layout{}, err
+	}
+
+	s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true) // the rows are read next
+	source := layout.Source{Open: s.engine.Readers.OpenSegment, Rows: s.queries.rows}
+	if req.Text {
+		return source.Text(ctx, t, segments[0])
+	}
+	return source.Columns(ctx, t, segments[0])
+}
+
+func (s *segments) keepVersions(_ context.Context, req wire.KeepVersions) (wire.None, error) {
+	if len(req.Versions) > wire.MaxKeepVersions {
+		return wire.None{}, fault.Errorf(fault.LimitExceeded, "%d versions to keep; the limit is %d", len(req.Versions), wire.MaxKeepVersions)
+	}
+	for _, v := range req.Versions {
+		if t, err := s.engine.Catalog.View().Snapshot("", expr.At{Table: v.Table, Version: v.Version}); err == nil { // else it is too late
+			s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true)
+		}
+	}
+	return wire.None{}, nil
+}

@@ -1,0 +1,199 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/jobs/archive"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/statement"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
+	"google.golang.org/grpc/metadata"
+)
+
+// statements runs SQL statements that change tables.
+type statements struct {
+	engine        *engine.Engine
+	tables        *tables
+	queries       *queries
+	archiver      *archive.Archiver
+	memory        *putMemory
+	meters        *Meters
+	metrics       *metrics
+	sendTimeout   time.Duration
+	checkLogSpace func() error
+}
+
+// change runs a statement of SQL that changes tables, and sends how many rows it has written.
+func (s *statements) change(text string, stream flight.FlightService_DoGetServer) error {
+	ctx, sent, err := statementOf(stream.Context(), text)
+	if err != nil {
+		return err
+	}
+	c, err := sql.ParseChange(text)
+	if err != nil {
+		return err
+	}
+
+	kept := int64(0)
+	defer func() { s.memory.messages.Unkeep(kept) }()
+	wanted := ctx
+	if c.Modified() != "" { // without some rows it would be another change, and while it holds off merges, no rows can come back
+		ctx = withArchived(ctx, wire.ArchivedFail)
+	}
+	node := s.runner(ctx)
+	node.Keep = func(bytes int64) bool {
+		ok := s.memory.messages.Keep(bytes)
+		if ok {
+			kept += bytes
+		}
+		return ok
+	}
+	receipt, err := node.Run(ctx, c, sent)
+	for try := 0; fault.IsCode(err, fault.Archived) && archivedOf(wanted) == wire.ArchivedRestore && try < 3; try++ {
+		if needed, is := errors.AsType[*scan.ArchivedError](err); is {
+			if fault.IsCode(s.orHeld(c.Modified(), err), fault.Held) {
+				break
+			}
+			if _, err := s.archiver.RestoreSegments(ctx, needed.Segments, archive.DefaultFor, true, s.meters.Of(ctx)); err != nil {
+				return err
+			}
+			receipt, err = node.Run(ctx, c, sent)
+			continue
+		}
+		receipt, err = node.Run(wanted, c, sent) // tarn-sqld asks for the rows, and they are there by now
+	}
+	if err != nil {
+		return s.orHeld(c.Modified(), err)
+	}
+
+	if receipt != nil && !receipt.Duplicate {
+		s.metrics.committed(receipt.Rows)
+	}
+	found, batches, err := node.Result(c, receipt)
+	if err != nil {
+		return err
+	}
+	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, "0")); err != nil { // a version would be for reading the result again
+		return err
+	}
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
+		w := wire.NewBatchWriter(stream, found, true)
+		for _, batch := range batches {
+			for part := range wire.Slices(batch, maxSend) {
+				if err := out.send(func() error { return w.Write(part, nil) }); err != nil {
+					return err
+				}
+			}
+		}
+		return out.send(w.Close)
+	})
+}
+
+// runner returns a runner for one statement of a call.
+func (s *statements) runner(ctx context.Context) *statement.Node {
+	return &statement.Node{
+		Ingester: s.engine.Ingester(), Query: s.queries.query, Compute: s.queries.fallback.computeRows,
+		Create: s.tables.createTable, CheckCreate: s.tables.checkCreate, Alter: s.tables.alterTable, Drop: s.tables.dropTable,
+		CheckView: s.tables.checkView,
+		Propose: func(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
+			return propose(ctx, s.engine.Catalog, cmd)
+		},
+		CheckCaller: checkWriter,
+		CheckSpace:  s.checkLogSpace,
+		DryRun:      headerOf(ctx, wire.DryRunHeader) != "",
+	}
+}
+
+// orHeld returns the refusal of a legal hold for a change that fails because rows of its table are archived. To bring them back would not
+// help.
+func (s *statements) orHeld(table string, err error) error {
+	needed, is := errors.AsType[*scan.ArchivedError](err)
+	if !is {
+		return err
+	}
+	view := s.engine.Catalog.View()
+	t, unknown := view.Table(table)
+	if unknown != nil || t.ID != needed.Table {
+		return err
+	}
+	return cmp.Or(view.CheckHeld(t.ID, needed.Segments), error(fault.FromError(err).WithHint("bring them back: tarn tier restore %s --for 7d; or: --archived=restore", table)))
+}
+
+// statementOf returns the id of a statement, which the client has sent in the text or in a header. The
+// returned context has the header in any case.
+func statementOf(ctx context.Context, text string) (context.Context, wire.Sent, error) {
+	id := cmp.Or(wire.MarkedStatement(text), headerOf(ctx, wire.StatementHeader))
+	if id == "" { // the client will not send the statement again
+		return ctx, wire.Sent{}, nil
+	}
+	if err := catalog.CheckText("id of the statement", id, catalog.MaxIDBytes); err != nil {
+		return ctx, wire.Sent{}, err
+	}
+
+	waited, _ := time.ParseDuration(headerOf(ctx, wire.WaitedHeader)) // there is none with the first try
+	md, _ := metadata.FromIncomingContext(ctx)
+	md = md.Copy()
+	md.Set(wire.StatementHeader, id)
+	return metadata.NewIncomingContext(ctx, md), wire.Sent{BatchID: wire.BatchID{Producer: id, Seq: 1}, Waited: waited}, nil
+}
+
+// changeInfo is GetFlightInfo for a statement that changes tables. It runs when the client uses the ticket,
+// and only once.
+func (s *statements) changeInfo(ctx context.Context, d *flight.FlightDescriptor, text string) (*flight.FlightInfo, error) {
+	c, err := sql.ParseChange(text)
+	if err != nil {
+		return nil, err
+	}
+	found, err := s.runner(ctx).Schema(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	ticket := wire.MarkStatement(rand.Text(), text)
+	return &flight.FlightInfo{
+		Schema:           flight.SerializeSchema(found, memory.DefaultAllocator),
+		FlightDescriptor: d,
+		Endpoint:         []*flight.FlightEndpoint{{Ticket: &flight.Ticket{Ticket: []byte(ticket)}}},
+		TotalRecords:     -1,
+		TotalBytes:       -1,
+	}, nil
+}
+
+// queryUnheld runs a query over the segments of a table that no legal hold keeps.
+func (s *statements) queryUnheld(text string, _ error, out flight.FlightService_DoGetServer) error {
+	q, err := sql.Parse(text)
+	if err != nil {
+		return err
+	}
+	view := s.engine.Catalog.View()
+	t, err := view.Snapshot(q.Table, q.At)
+	if err != nil {
+		return err
+	}
+
+	for _, seg := range t.Segments() {
+		if !view.IsHeld(t.ID, seg) {
+			q.Segments = append(q.Segments, seg.ID.String())
+		}
+	}
+	if len(q.Segments) == 0 { // which would mean all of them
+		q.Limit = new(int64)
+	}
+	ticket, err := json.Marshal(wire.Ticket{Query: *q})
+	if err != nil {
+		return err
+	}
+	return s.queries.read(&flight.Ticket{Ticket: ticket}, out)
+}

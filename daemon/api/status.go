@@ -1,0 +1,64 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/cluster/clock"
+)
+
+// status reports the health, clock and audit log of the cluster.
+type status struct {
+	catalog *replica.Catalog
+	node    wire.Status // the fields that never change
+	health  func(context.Context) wire.Health
+	ready   func() bool
+	clock   *clock.Guard
+	logger  *slog.Logger
+}
+
+func (s *status) register(h handlers) {
+	handle(h, wire.ActionStatus, s.status)
+	handle(h, wire.ActionClock, s.setClock)
+	handle(h, wire.ActionAudit, s.auditLog)
+}
+
+func (s *status) status(ctx context.Context, _ wire.None) (wire.Status, error) {
+	h := s.health(ctx)
+	return wire.Status{
+		Version: s.node.Version, Node: s.node.Node, Cluster: s.node.Cluster,
+		Started: s.node.Started, Ready: s.ready() && h.Votes.Leader != "", Tables: len(s.catalog.View().Tables()),
+		Redundancy: h.Summary, Health: h, Protocol: int(s.catalog.View().Protocol()),
+	}, nil
+}
+
+// setClock returns the time of the catalog. If the request says so, the catalog first gets the time
+// of the nodes.
+func (s *status) setClock(ctx context.Context, req wire.SetClock) (wire.Clock, error) {
+	if req.Set {
+		if _, err := propose(ctx, s.catalog, catalog.ClockCommand(s.clock.Accept())); err != nil {
+			return wire.Clock{}, err
+		}
+		s.logger.Info("the time of the catalog was set", "to", s.catalog.View().Time())
+	}
+	return wire.Clock{Catalog: s.catalog.View().Time(), Nodes: s.clock.Wall()}, nil
+}
+
+// auditLog lists who has changed tables, tokens, certificates, nodes and disks.
+func (s *status) auditLog(ctx context.Context, _ wire.None) (log wire.AuditLog, err error) {
+	view, err := s.catalog.Read(ctx)
+	if err != nil {
+		return log, err
+	}
+	for _, e := range view.AuditLog() {
+		log.Changes = append(log.Changes, wire.Change{
+			Time: e.Time, Last: cmp.Or(e.Last, e.Time), Times: max(e.Times, 1),
+			By: e.By.Name, Via: e.By.Via, Change: e.Change, Object: e.Object, Detail: e.Detail,
+		})
+	}
+	return log, nil
+}

@@ -1,0 +1,198 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// tables creates, changes and describes tables.
+type tables struct {
+	engine      *engine.Engine
+	fallback    *fallback // finds the columns of views
+	memoryLimit int64
+}
+
+func (s *tables) register(h handlers) {
+	handle(h, wire.ActionCreateTable, s.createTable)
+	handle(h, wire.ActionAlterTable, s.alterTable)
+	handle(h, wire.ActionDropTable, s.dropTable)
+	handle(h, wire.ActionUndropTable, s.undropTable)
+	handle(h, wire.ActionRollback, s.rollbackTable)
+	handle(h, wire.ActionClone, s.cloneTable)
+	handle(h, wire.ActionListTables, s.listTables)
+	handle(h, wire.ActionGetTable, s.getTable)
+	handle(h, wire.ActionHistory, s.history)
+	handle(h, wire.ActionDiff, s.diffVersions)
+}
+
+func (s *tables) createTable(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
+	if err := s.checkCreate(req); err != nil {
+		return wire.TableInfo{}, err
+	}
+	if err := s.checkRoom(catalog.SchemaBytes(req.Fields)); err != nil {
+		return wire.TableInfo{}, err
+	}
+	r, err := propose(ctx, s.engine.Catalog, catalog.Command{CreateTable: &req})
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	return tableInfo(r.Table), nil
+}
+
+func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
+	if req.Add != nil {
+		if err := checkZones(*req.Add); err != nil {
+			return wire.TableInfo{}, err
+		}
+		if err := checkTable(wire.CreateTable{Fields: []schema.Field{*req.Add}}); err != nil {
+			return wire.TableInfo{}, err
+		}
+	}
+	if req.Widen != nil {
+		if to, err := schema.ParseType(req.Widen.Type); err == nil { // the catalog rejects others
+			if err := checkZones(schema.Field{Name: req.Widen.Column, Type: to}); err != nil {
+				return wire.TableInfo{}, err
+			}
+		}
+	}
+
+	if t, err := s.engine.Catalog.View().Table(req.Name); err == nil {
+		if err := checkChange(t, req); err != nil {
+			return wire.TableInfo{}, err
+		}
+		if changesColumns(req) {
+			if err := s.checkRoom(catalog.SchemaBytes(t.Schema.Fields)); err != nil {
+				return wire.TableInfo{}, err
+			}
+		}
+	}
+
+	cmd := catalog.Command{AlterTable: &req}
+	if req.Options != nil {
+		if err := checkTable(wire.CreateTable{Options: *req.Options}); err != nil {
+			return wire.TableInfo{}, err
+		}
+		if err := s.checkStorageClass(req.Name, *req.Options); err != nil {
+			return wire.TableInfo{}, err
+		}
+	}
+
+	r, err := s.proposeAlter(ctx, cmd)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	if r.Table == nil { // a view has another name now
+		return wire.TableInfo{Name: req.RenameTo}, nil
+	}
+
+	return tableInfo(r.Table), nil
+}
+
+// proposeAlter changes a table. Before it gets another primary key, its rows are checked, and again if others add rows
+// meanwhile.
+func (s *tables) proposeAlter(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
+	const tries = 10
+	for try := 1; ; try++ {
+		changed := *cmd.AlterTable
+		isNew, err := s.checkNewKey(ctx, &changed)
+		if err != nil {
+			return catalog.Result{}, err
+		}
+		cmd.AlterTable = &changed
+		r, err := propose(ctx, s.engine.Catalog, cmd)
+		if !isNew || try == tries || !fault.IsCode(err, fault.Conflict) {
+			return r, err
+		}
+	}
+}
+
+// checkNewKey checks that a new primary key is unique, and sets KeysAt. It reports whether there is a new one.
+func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) (bool, error) {
+	req.KeysAt = 0
+	if req.Options == nil || len(req.Options.PrimaryKey) == 0 {
+		return false, nil
+	}
+	t, err := resolveNewest(ctx, s.engine.Catalog, req.Name, expr.At{})
+	if err != nil || slices.Equal(t.Options.PrimaryKey, req.Options.PrimaryKey) {
+		return false, nil // the catalog reports the error
+	}
+	for _, name := range req.Options.PrimaryKey {
+		if i := t.Schema.Index(name); i < 0 || !index.Bounded(t.Schema.Fields[i].Type) {
+			return false, nil // likewise
+		}
+	}
+	req.KeysAt = int64(t.Version)
+	if slices.ContainsFunc(t.Segments(), func(seg *catalog.Segment) bool { return seg.IsArchived() }) {
+		return false, fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("bring them back: tarn tier restore %s --for 7d", t.Name)
+	}
+	return true, s.engine.Ingester().CheckKey(ctx, t, req.Options.PrimaryKey)
+}
+
+func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, error) {
+	drop := catalog.DropTable{Name: req.Name, IfVersion: catalog.Version(req.IfVersion)}
+	if req.IfVersion != 0 {
+		id, err := strconv.ParseInt(req.ID, 10, 64)
+		if err != nil {
+			return wire.None{}, fault.Errorf(fault.InvalidArgument, "table id %q is not a number", req.ID)
+		}
+		drop.ID = catalog.TableID(id)
+	}
+	_, err := propose(ctx, s.engine.Catalog, catalog.Command{DropTable: &drop})
+	if err == nil {
+		s.engine.Sweeper.Sweep(context.WithoutCancel(ctx), s.engine.Catalog.View())
+	}
+	return wire.None{}, err
+}
+
+// undropTable brings back a dropped table.
+func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.TableInfo, error) {
+	cmd := catalog.Command{UndropTable: &catalog.UndropTable{Name: req.Name, As: req.As}}
+	r, err := propose(ctx, s.engine.Catalog, cmd)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	return tableInfo(r.Table), nil
+}
+
+// rollbackTable gives a table the rows of an earlier version again.
+func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wire.TableInfo, error) {
+	before, err := resolveNewest(ctx, s.engine.Catalog, req.Name, req.To)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	cmd := catalog.Command{RollbackTable: &catalog.RollbackTable{Name: req.Name, To: before.Version}}
+	r, err := propose(ctx, s.engine.Catalog, cmd)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	return tableInfo(r.Table), nil
+}
+
+// cloneTable creates a table with the rows of another one.
+func (s *tables) cloneTable(ctx context.Context, req wire.CloneTable) (wire.TableInfo, error) {
+	from, err := resolveNewest(ctx, s.engine.Catalog, req.Name, req.At)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	if err := s.checkRoom(int64(len(from.Schemas)) * catalog.SchemaBytes(from.Schema.Fields)); err != nil {
+		return wire.TableInfo{}, err
+	}
+	cmd := catalog.Command{CloneTable: &catalog.CloneTable{Name: req.Name, As: req.As, At: from.Version}}
+	if by := catalog.PolicyOf(from.Options); req.At != (expr.At{}) && by != nil && by.Delete > 0 {
+		cmd.CloneTable.KeepOld = true
+	}
+	r, err := propose(ctx, s.engine.Catalog, cmd)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	return tableInfo(r.Table), nil
+}

@@ -1,0 +1,122 @@
+package api
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Limits of a table, because the catalog processes its whole definition in each change.
+const (
+	maxColumns = 10_000
+	maxKeys    = 64    // of partitioning, and of sorting
+	maxIndexed = 1_000 // columns
+	maxDoc     = 4_000 // bytes of a column's description
+
+	// maxHistory limits the columns of all former schemas of a table together. They are kept.
+	maxHistory = 2_000_000
+)
+
+// checkTable rejects a table that exceeds these limits.
+func checkTable(req wire.CreateTable) error {
+	for _, c := range []struct {
+		what    string
+		n, most int
+	}{
+		{"columns", len(req.Fields), maxColumns}, {"partition expressions", len(req.PartitionBy), maxKeys}, {"sort keys", len(req.SortBy), maxKeys},
+		{"lookup keys", len(req.Options.Lookup), maxIndexed}, {"text columns", len(req.Options.Text), maxIndexed},
+		{"columns of the primary key", len(req.Options.PrimaryKey), maxKeys},
+	} {
+		if c.n > c.most {
+			return fault.Errorf(fault.LimitExceeded, "a table of %d %s; the limit is %d", c.n, c.what, c.most)
+		}
+	}
+
+	for _, f := range req.Fields {
+		if len(f.Doc) > maxDoc {
+			return fault.Errorf(fault.LimitExceeded, "column %q has a description of %d bytes; the limit is %d", f.Name, len(f.Doc), maxDoc)
+		}
+	}
+
+	return nil
+}
+
+// checkChange rejects a change of columns if the table has too many, or has changed too
+// often.
+func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
+	columns := len(t.Schema.Fields)
+	if req.Add != nil && columns >= maxColumns {
+		return fault.Errorf(fault.LimitExceeded, "table %q has %d columns, which is the limit", t.Name, columns)
+	}
+	if changesColumns(req) && (t.Schema.ID+1)*(columns+1) > maxHistory {
+		return fault.Errorf(fault.LimitExceeded, "the %d columns of table %q have changed %d times, and the catalog keeps all former schemas", columns, t.Name, t.Schema.ID-1).
+			WithHint("create a new table with the final columns, and load the rows into it")
+	}
+	return nil
+}
+
+// changesColumns reports whether a change makes a new schema.
+func changesColumns(req wire.AlterTable) bool { return req.Options == nil && req.RenameTo == "" }
+
+// checkRoom rejects a new schema or view of so many bytes if the definitions of all tables and views would
+// take more than a quarter of the memory. Every node holds them all the time, also after a restart.
+func (s *tables) checkRoom(bytes int64) error {
+	most := s.memoryLimit / 4
+	if s.engine.Catalog.View().DefinitionBytes()+bytes <= most {
+		return nil
+	}
+	return fault.Errorf(fault.LimitExceeded, "the columns of all tables, with their descriptions and former schemas, would take more than %d MiB of memory", most>>20).
+		WithHint("raise --memory-limit of all nodes, or drop tables that have many columns; dropped tables count for up to 7 days")
+}
+
+// checkZones rejects time zones that this machine does not know. The catalog itself
+// accepts them, because it must also open on a machine with an older time zone database.
+func checkZones(fields ...schema.Field) error {
+	for _, f := range fields {
+		if err := schema.CheckZones(f.Type); err != nil {
+			return fault.Errorf(fault.InvalidArgument, "column %q: %w", f.Name, err).
+				WithHint("name a zone as in timestamp[us, Europe/Rome], timestamp[us, +02:00] or timestamp[us, UTC]")
+		}
+	}
+	return nil
+}
+
+// checkStorageClass rejects a tier or scheme for which there are too few disks, unless
+// the table has it already.
+func (s *tables) checkStorageClass(table string, o wire.TableOptions) error {
+	view := s.engine.Catalog.View()
+	if t, err := view.Table(table); err == nil {
+		if by := catalog.PolicyOf(o); by != nil && len(by.Keep) > 0 && len(t.PartitionBy) == 0 {
+			return fault.Errorf(fault.InvalidArgument, "reads are counted by partition, and table %q has none", t.Name).WithHint("leave out: keep %s while read …", by.Keep[0].Tier)
+		}
+		o = catalog.MergeOptions(t.Options, o)
+		if t.Options.Scheme == o.Scheme && t.Options.Tier == o.Tier {
+			return nil
+		}
+	}
+	return repair.CheckStorageClass(view, o)
+}
+
+// checkCreate rejects a new table for reasons that the catalog does not know.
+func (s *tables) checkCreate(req wire.CreateTable) error {
+	if err := checkTable(req); err != nil {
+		return err
+	}
+	if err := checkZones(req.Fields...); err != nil {
+		return err
+	}
+	return s.checkStorageClass(req.Name, req.Options)
+}
+
+// checkView rejects a view whose query fails, or that would read itself.
+func (s *tables) checkView(ctx context.Context, v wire.CreateView) error {
+	if err := s.checkRoom(catalog.ViewBytes(v.Query)); err != nil {
+		return err
+	}
+	_, err := s.fallback.viewSchema(ctx, &wire.View{Name: v.Name, Columns: v.Columns, Query: v.Query})
+	return err
+}

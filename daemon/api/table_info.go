@@ -1,0 +1,125 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/statement"
+)
+
+func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInfo, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	if v, ok := view.View(req.Name); ok && req.At.Table == "" {
+		return s.describeView(ctx, v)
+	}
+
+	t, err := view.Snapshot(req.Name, req.At)
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	return tableInfo(t), nil
+}
+
+// describeView returns a view with the columns that it has now.
+func (s *tables) describeView(ctx context.Context, v *wire.View) (wire.TableInfo, error) {
+	info := viewInfo(v)
+	found, err := s.fallback.viewSchema(ctx, v)
+	if err != nil {
+		return info, err
+	}
+	columns, err := flight.DeserializeSchema(found, memory.DefaultAllocator)
+	if err != nil {
+		return info, err
+	}
+	info.Schema.Fields, err = statement.FieldsOf(columns)
+	return info, err
+}
+
+func viewInfo(v *wire.View) wire.TableInfo {
+	return wire.TableInfo{Name: v.Name, ID: v.ID, Committed: v.Created, View: v}
+}
+
+func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.TableList{}, err
+	}
+	var list wire.TableList
+	for _, t := range view.Tables() {
+		list.Tables = append(list.Tables, tableInfo(t))
+	}
+	for _, v := range view.Views() {
+		list.Views = append(list.Views, viewInfo(v))
+	}
+	list.Schemas = view.Schemas()
+	for _, d := range view.Dropped() {
+		list.Dropped = append(list.Dropped, wire.DroppedTable{
+			Name: d.Table.Name, ID: fmt.Sprint(d.Table.ID), Rows: d.Table.Commit.TotalRows, Bytes: d.Bytes, Time: d.Time, By: d.By, Until: d.Until,
+		})
+	}
+	return list, nil
+}
+
+func tableInfo(t *catalog.Snapshot) wire.TableInfo {
+	return wire.TableInfo{
+		Name: t.Name, ID: fmt.Sprint(t.ID),
+		Schema:      wire.SchemaInfo{ID: t.Schema.ID, Fields: t.Schema.Fields},
+		PartitionBy: t.PartitionBy, SortBy: t.SortBy, Options: t.Options,
+		Version: int64(t.Version), Committed: t.Commit.Time,
+		Rows: t.Commit.TotalRows, Bytes: bytesOf(t), Segments: len(t.Segments()), Partitions: t.Partitions(),
+	}
+}
+
+func bytesOf(t *catalog.Snapshot) int64 {
+	var total int64
+	for _, s := range t.Segments() {
+		total += s.Bytes
+	}
+	return total
+}
+
+func (s *tables) history(ctx context.Context, req wire.GetTable) (wire.History, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.History{}, err
+	}
+
+	commits, err := view.History(req.Name)
+	if err != nil {
+		return wire.History{}, err
+	}
+
+	h := wire.History{Commits: make([]wire.Commit, len(commits))}
+	for i, c := range commits {
+		h.Commits[i] = wire.Commit{
+			Version: int64(c.Version), Time: c.Time, Operation: c.Operation, Detail: c.Detail,
+			Rows: c.Rows, Deleted: c.Deleted, Bytes: c.Bytes, Segments: c.Segments, TotalRows: c.TotalRows, SchemaID: c.SchemaID, Key: c.Key, By: c.By,
+		}
+	}
+
+	return h, nil
+}
+
+// diffVersions returns the versions that a client wants to compare.
+func (s *tables) diffVersions(ctx context.Context, req wire.Diff) (wire.DiffVersions, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.DiffVersions{}, err
+	}
+	from, err := view.Snapshot(req.Name, req.From)
+	if err != nil {
+		return wire.DiffVersions{}, err
+	}
+	to, err := view.Snapshot(req.Name, req.To)
+	if err != nil {
+		return wire.DiffVersions{}, err
+	}
+	return wire.DiffVersions{Table: fmt.Sprint(to.ID), From: int64(from.Version), To: int64(to.Version)}, nil
+}

@@ -1,0 +1,56 @@
+package api
+
+import (
+	"context"
+	"crypto/rand"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+)
+
+// trustWithS3 is trustState with a root for S3 keys. The first call creates it.
+func (s *tokens) trustWithS3(ctx context.Context) (auth.State, error) {
+	t, err := trustState(ctx, s.catalog)
+	if err != nil || t.S3Root != nil {
+		return t, err
+	}
+	root, err := auth.NewS3Root(rand.Reader)
+	if err != nil {
+		return t, err
+	}
+	if _, err := propose(ctx, s.catalog, catalog.Command{SetS3Root: &catalog.SetS3Root{Root: root}}); err != nil {
+		return t, err
+	}
+	return trustState(ctx, s.catalog)
+}
+
+func (s *tokens) accessKey(ctx context.Context, req wire.GetAccessKey) (wire.AccessKey, error) {
+	t, err := s.trustWithS3(ctx)
+	if err != nil {
+		return wire.AccessKey{}, err
+	}
+	caller, _ := auth.PrincipalOf(ctx)
+	return t.AccessKey(time.Now(), caller, req.Token)
+}
+
+func (s *tokens) helloGateway(context.Context, wire.None) (wire.Hello, error) {
+	return wire.Hello{Open: s.open}, nil
+}
+
+func (s *tokens) identifyUser(ctx context.Context, claim wire.Claim) (wire.User, error) {
+	t, err := s.trustWithS3(ctx)
+	if err != nil {
+		return wire.User{}, err
+	}
+	return t.Identify(time.Now(), claim), nil
+}
+
+func (s *tokens) newSession(ctx context.Context, req wire.NewSession) (wire.Session, error) {
+	t, err := s.trustWithS3(ctx)
+	if err != nil {
+		return wire.Session{}, err
+	}
+	return t.NewSession(time.Now(), req)
+}

@@ -1,0 +1,102 @@
+package api
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"github.com/tarnlake/tarn/fault"
+	"google.golang.org/grpc"
+)
+
+// transactions has the open transactions of the node. A client begins a transaction with an action and names it in a header
+// of later calls, which then read and change the transaction's own catalog state; see replica.Transaction.
+type transactions struct {
+	engine *engine.Engine
+	open   transaction.Open
+}
+
+func newTransactions(e *engine.Engine) *transactions {
+	s := &transactions{engine: e}
+	s.open = transaction.Open{Catalog: e.Catalog, Idle: transaction.DefaultIdle, CommitChanges: s.commitChanges, Keep: e.InUse.Keep}
+	s.open.Discard = func(changes []catalog.Command) { e.Ingester().DiscardChanges(changes) } // the ingester starts later
+	return s
+}
+
+func (s *transactions) register(h handlers) {
+	handle(h, wire.ActionBegin, s.beginTransaction)
+	handle(h, wire.ActionTransaction, s.stepTransaction)
+}
+
+// beginTransaction opens a transaction.
+func (s *transactions) beginTransaction(ctx context.Context, _ wire.None) (t wire.Transaction, err error) {
+	t.ID, err = s.open.Begin(ctx, userOf(ctx))
+	return t, err
+}
+
+// stepTransaction ends a transaction or deals with its savepoints.
+func (s *transactions) stepTransaction(ctx context.Context, req wire.TransactionStep) (wire.None, error) {
+	user := userOf(ctx)
+	if replica.TransactionOf(ctx) != nil {
+		return wire.None{}, fault.Errorf(fault.InvalidArgument, "a call about a transaction does not belong to it").WithHint("leave out the header %s", wire.TransactionHeader)
+	}
+	switch {
+	case req.Do == wire.StepCommit:
+		return wire.None{}, s.open.Commit(ctx, user, req.ID)
+	case req.Do == wire.StepRollBack && req.Savepoint == "":
+		return wire.None{}, s.open.RollBack(ctx, user, req.ID)
+	case req.Do == wire.StepRollBack:
+		return wire.None{}, s.open.RollBackTo(user, req.ID, req.Savepoint)
+	case req.Do == wire.StepSave:
+		return wire.None{}, s.open.Save(user, req.ID, req.Savepoint)
+	case req.Do == wire.StepRelease:
+		return wire.None{}, s.open.Release(user, req.ID, req.Savepoint)
+	}
+	return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown step %q of a transaction; known: %s, %s, %s, %s", req.Do, wire.StepCommit, wire.StepRollBack, wire.StepSave, wire.StepRelease)
+}
+
+// commitChanges commits a transaction if its caller may still write.
+func (s *transactions) commitChanges(ctx context.Context, t *replica.Transaction, id string) error {
+	ingester := s.engine.Ingester()
+	if len(t.Changes()) == 0 {
+		return nil
+	}
+	if err := checkWriter(ctx); err != nil {
+		ingester.DiscardChanges(t.Changes())
+		return err
+	}
+	return ingester.CommitTransaction(ctx, t, id)
+}
+
+// withTransaction returns the context of a call with its transaction, if it names one. Call leave at its end.
+func (s *transactions) withTransaction(ctx context.Context) (_ context.Context, leave func(), err error) {
+	id := headerOf(ctx, wire.TransactionHeader)
+	if id == "" {
+		return ctx, func() {}, nil
+	}
+	return s.open.Enter(ctx, userOf(ctx), id)
+}
+
+func (s *transactions) interceptUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	ctx, leave, err := s.withTransaction(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	return handle(ctx, req)
+}
+
+func (s *transactions) interceptStream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+	ctx, leave, err := s.withTransaction(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if ctx != stream.Context() {
+		stream = &contextStream{stream, ctx}
+	}
+	return handle(srv, stream)
+}

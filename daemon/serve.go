@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"context"
+	"iter"
+	"net"
+
+	"github.com/tarnlake/tarn/daemon/api"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/statement/relay"
+	"github.com/tarnlake/tarn/internal/inherit"
+	"google.golang.org/grpc"
+)
+
+// newAPI returns the API over the open engine.
+func (n *Node) newAPI() *api.Server {
+	cfg := api.Config{
+		Node: n.id.Node, Cluster: n.id.Cluster, Version: n.cfg.Version, Started: n.started,
+		MemoryLimit: n.cfg.MemoryLimit, SendTimeout: n.cfg.SendTimeout, Logger: n.cfg.Logger, Metrics: n.metrics.registry,
+		Engine: n.engine, Backups: n.backups, Archiver: n.archiver, Clock: n.clock, ScanMemory: n.scanMemory, Meters: &n.meters, Work: &n.work,
+		Ready: n.serving.Load, Health: n.monitor.health, Reports: n.monitor.reports, NodeStates: n.monitor.nodeStates,
+		AttachDisk: n.disks.attachDisk, CheckLogSpace: n.disks.checkLogSpace, RepairRate: n.disks.repairRate,
+		CheckRowLoss: n.leader.CheckRowLoss, SaveCheckpoint: n.saveCheckpoint,
+	}
+	if n.network != nil {
+		cfg.Peers = n.network.peers
+	}
+	if n.sidecar != nil {
+		cfg.Relay = n.newRelay()
+	}
+	return api.New(cfg)
+}
+
+// newGRPC returns the server for the node's port. In a cluster it authenticates callers, and also serves the other nodes.
+func (n *Node) newGRPC() *grpc.Server {
+	if n.network == nil {
+		return n.api.NewGRPC()
+	}
+	s := n.api.NewGRPC(n.network.guard.ServerOptions()...)
+	n.api.RegisterPeer(s, peer.ServerConfig{
+		Cluster: n.id.Cluster, Node: n.id.Node, Version: n.cfg.Version, Epoch: n.ownEpoch, Shards: n.engine.Shards, Catalog: n.engine.Catalog,
+		Report: n.monitor.encodeReport, Scrub: n.engine.StartScrub, AttachDisk: n.disks.attachDisk, Now: n.cfg.Clock.Wall, ObserveClock: n.clock.Observe,
+		InUse: n.engine.InUse.List, Keys: n.network.keys.Load, Hello: n.engine.Catalog.Hello, Foreign: n.refuseForeign, Moved: n.engine.Moved,
+	})
+	return s
+}
+
+// serveSidecar answers the calls of tarn-sqld, which may do what the caller of its statement may do.
+func (n *Node) serveSidecar(l net.Listener) {
+	n.serveLocal(l, func(g *auth.Guard) { g.Delegates = &n.delegates })
+}
+
+// Connect returns a connection for a client in this process, such as a gateway; see client.WithConnection. It has all rights. Close it
+// before the node.
+func (n *Node) Connect() (net.Conn, error) {
+	ours, theirs, err := inherit.Both()
+	if err == nil {
+		go n.serveLocal(inherit.Listener(ours), func(g *auth.Guard) { g.Own = &auth.Principal{Name: n.id.Node, Role: auth.Node} })
+	}
+	return theirs, err
+}
+
+// serveLocal serves calls without TLS, until their connection ends. identify sets how the guard identifies the caller.
+func (n *Node) serveLocal(l net.Listener, identify func(*auth.Guard)) {
+	options := []grpc.ServerOption{grpc.WaitForHandlers(true)}
+	if n.network != nil {
+		guard := *n.network.guard
+		identify(&guard)
+		options = append(options, grpc.ChainUnaryInterceptor(guard.Unary), grpc.ChainStreamInterceptor(guard.Stream))
+	}
+
+	s := n.api.NewGRPC(options...)
+	_ = s.Serve(l) // until the listener is closed
+	s.Stop()
+}
+
+// newRelay returns what finds a tarn-sqld for statements.
+func (n *Node) newRelay() *relay.Relay {
+	return &relay.Relay{Own: n.sidecar, Delegates: &n.delegates, Others: n.otherNodes,
+		Ask: func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error] {
+			return n.network.peers.Statement(ctx, node, request, n.meters.Of(ctx))
+		}}
+}
+
+// otherNodes returns the nodes that are up, without this one.
+func (n *Node) otherNodes() (up []string) {
+	if n.network == nil {
+		return nil
+	}
+	for _, node := range n.engine.Catalog.View().Nodes() {
+		if node.State == catalog.NodeUp && node.ID != n.id.Node {
+			up = append(up, node.ID)
+		}
+	}
+	return up
+}
