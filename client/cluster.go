@@ -136,12 +136,11 @@ func (c *Client) Authorities(ctx context.Context) ([]byte, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "without TLS the client knows no authority").WithHint("give --cert FILE; a node that is alone without TLS has none: tarn cluster init")
 	}
 	now, err := Call(ctx, c, wire.ActionAuthorities, wire.None{})
-	older := fault.IsCode(err, fault.PermissionDenied) || fault.IsCode(err, fault.Unsupported)
-	switch {
-	case older || err == nil && len(now.Certificates) == 0:
-		return roots.PEM(), nil
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	if len(now.Certificates) == 0 {
+		return roots.PEM(), nil
 	}
 
 	roots, err = credential.NewRoots(now.Certificates...)

@@ -106,8 +106,7 @@ func IsUndone(history []wire.Commit, version int64) bool {
 	return at < version
 }
 
-// compare compares the hash of the content with that of the earlier load. Loads by older
-// clients and clusters have no hash.
+// compare compares the hash of the content with that of the earlier load. The hash is optional.
 func (o Once) compare(before wire.Receipt) error {
 	if o.Hash == nil || before.Content == "" {
 		return nil

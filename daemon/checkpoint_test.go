@@ -74,7 +74,7 @@ func TestDamagedCheckpointIsPassedOver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := tiering.Mount(tiering.OSFS{}, filepath.Join(dir, "media", "0"), id.Cluster)
+	m, err := tiering.Mount(tiering.OSFS{}, filepath.Join(dir, "disks", "0"), id.Cluster)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestCheckpointsHaveNoKeys(t *testing.T) {
 	before := c.nodes[0].engine.Catalog.View().Trust()
 	c.stop(0)
 
-	disk := filepath.Join(c.dirs[0], "media", "0")
+	disk := filepath.Join(c.dirs[0], "disks", "0")
 	id, err := nodedir.LoadIdentity(c.dirs[0], "")
 	if err != nil {
 		t.Fatal(err)

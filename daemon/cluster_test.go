@@ -397,7 +397,7 @@ func TestEvictedNode(t *testing.T) {
 		t.Errorf("started again: %v, %v; want that it was evicted", n, err)
 	}
 
-	disk := filepath.Join(c.dirs[given], "media", "0")
+	disk := filepath.Join(c.dirs[given], "disks", "0")
 	c.dirs[given] = filepath.Join(t.TempDir(), "anew")
 	cfg := c.config(given)
 	cfg.Disks = []nodedir.DiskConfig{{Path: disk, Tier: tiering.Tiers[0]}}

@@ -282,7 +282,7 @@ func TestCrashCleanup(t *testing.T) {
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	disk, err := tiering.Mount(tiering.OSFS{}, filepath.Join(dir, "media", "0"), status.Cluster)
+	disk, err := tiering.Mount(tiering.OSFS{}, filepath.Join(dir, "disks", "0"), status.Cluster)
 	if err != nil {
 		t.Fatal(err)
 	}

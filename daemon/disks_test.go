@@ -397,7 +397,7 @@ func TestScrubRepairs(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			d = r.disk(d.Path)
 		}
-		if d.Scrub.LastBad != bad || d.Scrub.LastStuck != 0 || d.Scrub.Running {
+		if d.Scrub.LastBad != bad || d.Scrub.LastUnrecoverable != 0 || d.Scrub.Running {
 			t.Errorf("disk %d: %+v; want %d bad", i, d.Scrub, bad)
 		}
 	}

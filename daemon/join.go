@@ -153,6 +153,11 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 		return auth.JoinAnswer{}, err
 	}
 
+	if r.Facts.Protocols == "" {
+		return auth.JoinAnswer{}, fault.Errorf(fault.Unsupported, "the joining node runs a development build before Tarn 0.1.0, which this cluster does not support").
+			WithHint("start it with the same tarn as the other nodes, in an empty directory")
+	}
+
 	protocols, err := catalog.ParseProtocolRange(r.Facts.Protocols)
 	if err != nil {
 		return auth.JoinAnswer{}, fault.Errorf(fault.InvalidArgument, "%w", err)
@@ -184,7 +189,7 @@ func (n *Node) refuseForeign(other replica.Hello, why error) {
 		why = fault.Errorf(fault.Conflict, "the cluster was recovered without this node, whose catalog is no longer valid").
 			WithHint("stop this node, then: tarn recover --rejoin --dir %s", n.cfg.Dir)
 	case !catalog.SameLineage(other.Lineage, own.Lineage) || other.Protocol <= own.Protocols.Known().Newest:
-		n.cfg.Logger.Warn("a node was rejected", "lineage", other.Lineage, "speaks", other.Protocols, "error", why)
+		n.cfg.Logger.Warn("a node was rejected", "lineage", other.Lineage, "protocols", other.Protocols, "error", why)
 		return
 	}
 	n.cancelStart(why)

@@ -60,7 +60,7 @@ func createVisits(t *testing.T, c *client.Client, name string, partitionBy ...st
 // files returns the sizes of the files in a folder of the node's disk.
 func files(t *testing.T, dir, folder string) (sizes []int64) {
 	t.Helper()
-	err := filepath.WalkDir(filepath.Join(dir, "media", "0", folder), func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join(dir, "disks", "0", folder), func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}

@@ -18,68 +18,51 @@ import (
 type healthMetrics struct {
 	n *Node
 
-	survives, stripes, stripeRows, stripeBytes    *prometheus.Desc
-	missing, missingBytes, quarantined, repaired  *prometheus.Desc
-	nodes, disks, voters                          *prometheus.Desc
-	leads, term, committed, applied, lag, catalog *prometheus.Desc
-	size, free, suspect, synced                   *prometheus.Desc
-	scrubbing, scrubRead, scrubLeft               *prometheus.Desc
-	scrubBad, scrubStuck, scrubEnded, scrubAge    *prometheus.Desc
-	refused                                       *prometheus.Desc
-
-	former map[*prometheus.Desc]*prometheus.Desc // the same metric under its old name
-}
-
-// formerNames has the old names of metrics by the new ones. Both are exported until 1.0.
-var formerNames = map[string]string{
-	"tarn_shards_missing":             "tarn_members_missing",
-	"tarn_shards_missing_bytes":       "tarn_members_missing_bytes",
-	"tarn_shards_quarantined":         "tarn_members_parked",
-	"tarn_scrub_bad_shards":           "tarn_scrub_bad_members",
-	"tarn_scrub_unrecoverable_shards": "tarn_scrub_stuck_members",
+	survives, stripes, stripeRows, stripeBytes         *prometheus.Desc
+	missing, missingBytes, quarantined, repaired       *prometheus.Desc
+	nodes, disks, voters                               *prometheus.Desc
+	leads, term, committed, applied, lag, catalog      *prometheus.Desc
+	size, free, suspect, synced                        *prometheus.Desc
+	scrubbing, scrubRead, scrubLeft                    *prometheus.Desc
+	scrubBad, scrubUnrecoverable, scrubEnded, scrubAge *prometheus.Desc
+	refused                                            *prometheus.Desc
 }
 
 func newHealthMetrics(n *Node) *healthMetrics {
-	former := map[*prometheus.Desc]*prometheus.Desc{}
 	d := func(name, help string, labels ...string) *prometheus.Desc {
-		desc := prometheus.NewDesc(name, help, labels, nil)
-		if old, renamed := formerNames[name]; renamed {
-			former[desc] = prometheus.NewDesc(old, "Old name of "+name+".", labels, nil)
-		}
-		return desc
+		return prometheus.NewDesc(name, help, labels, nil)
 	}
 	return &healthMetrics{
-		n:            n,
-		former:       former,
-		survives:     d("tarn_survives", "Number of disks, nodes or zones (kind) that may fail now without losing a row, whichever they are.", "kind"),
-		stripes:      d("tarn_stripes", "Stripes by the number of shards that they can lose now; negative: unreadable.", "spare"),
-		stripeRows:   d("tarn_stripe_rows", "Rows of the newest versions by the number of shards that their stripe can lose now.", "spare"),
-		stripeBytes:  d("tarn_stripe_bytes", "Bytes of segments of all versions by the number of shards that their stripe can lose now.", "spare"),
-		missing:      d("tarn_shards_missing", "Shards that are not on their disk, by reason and by the number of shards that their stripe can lose now.", "kind", "spare"),
-		missingBytes: d("tarn_shards_missing_bytes", "Bytes of shards that are not on their disk: what is left to repair.", "kind", "spare"),
-		quarantined:  d("tarn_shards_quarantined", "Shards that could not be rebuilt."),
-		repaired:     d("tarn_repaired_bytes_total", "Bytes of shards that were rebuilt, copied or moved to disks of this node."),
-		nodes:        d("tarn_nodes", "Nodes of the cluster, by state.", "state"),
-		disks:        d("tarn_disks", "Disks of the cluster, by state.", "state"),
-		voters:       d("tarn_raft_voters", "Voters of the catalog."),
-		leads:        d("tarn_raft_leader", "1 on the leader of the catalog, 0 on other nodes."),
-		term:         d("tarn_raft_term", "Newest Raft term known here; a rising term means elections."),
-		committed:    d("tarn_raft_committed_index", "Index of the last log entry known here to be committed."),
-		applied:      d("tarn_raft_applied_index", "Index of the last log entry applied here."),
-		lag:          d("tarn_raft_lag_entries", "Committed log entries that are not applied here yet."),
-		catalog:      d("tarn_catalog_bytes", "Bytes of the catalog's log and snapshots on this node."),
-		size:         d("tarn_disk_size_bytes", "Size of the file system of a disk of this node.", "disk"),
-		free:         d("tarn_disk_free_bytes", "Free bytes of a disk of this node; -1 if unknown.", "disk"),
-		suspect:      d("tarn_disk_suspect", "1 for a disk of this node that has failed and gets no new data.", "disk"),
-		synced:       d("tarn_disk_fsync_seconds", "Duration of an fsync on a disk of this node; 0 if unknown.", "disk"),
-		scrubbing:    d("tarn_scrub_running", "1 while a scrub of a disk of this node runs.", "disk"),
-		scrubRead:    d("tarn_scrub_read_bytes", "Bytes read by the running scrub.", "disk"),
-		scrubLeft:    d("tarn_scrub_left_bytes", "Bytes that the running scrub has still to read.", "disk"),
-		scrubBad:     d("tarn_scrub_bad_shards", "Damaged or missing shards found by the running scrub, or else by the last one.", "disk"),
-		scrubStuck:   d("tarn_scrub_unrecoverable_shards", "Damaged or missing shards that cannot be rebuilt now.", "disk"),
-		scrubEnded:   d("tarn_scrub_ended_timestamp_seconds", "When the last scrub of a disk ended; 0: never.", "disk"),
-		scrubAge:     d("tarn_scrub_age_seconds", "Time since the last scrub of a disk ended; without one, since the disk is in use.", "disk"),
-		refused:      d("tarn_refused_total", "Connections and calls refused because of a missing or wrong certificate or token, or a role without the right."),
+		n:                  n,
+		survives:           d("tarn_survives", "Number of disks, nodes or zones (kind) that may fail now without losing a row, whichever they are.", "kind"),
+		stripes:            d("tarn_stripes", "Stripes by the number of shards that they can lose now; negative: unreadable.", "spare"),
+		stripeRows:         d("tarn_stripe_rows", "Rows of the newest versions by the number of shards that their stripe can lose now.", "spare"),
+		stripeBytes:        d("tarn_stripe_bytes", "Bytes of segments of all versions by the number of shards that their stripe can lose now.", "spare"),
+		missing:            d("tarn_shards_missing", "Shards that are not on their disk, by reason and by the number of shards that their stripe can lose now.", "kind", "spare"),
+		missingBytes:       d("tarn_shards_missing_bytes", "Bytes of shards that are not on their disk: what is left to repair.", "kind", "spare"),
+		quarantined:        d("tarn_shards_quarantined", "Shards that could not be rebuilt."),
+		repaired:           d("tarn_repaired_bytes_total", "Bytes of shards that were rebuilt, copied or moved to disks of this node."),
+		nodes:              d("tarn_nodes", "Nodes of the cluster, by state.", "state"),
+		disks:              d("tarn_disks", "Disks of the cluster, by state.", "state"),
+		voters:             d("tarn_raft_voters", "Voters of the catalog."),
+		leads:              d("tarn_raft_leader", "1 on the leader of the catalog, 0 on other nodes."),
+		term:               d("tarn_raft_term", "Newest Raft term known here; a rising term means elections."),
+		committed:          d("tarn_raft_committed_index", "Index of the last log entry known here to be committed."),
+		applied:            d("tarn_raft_applied_index", "Index of the last log entry applied here."),
+		lag:                d("tarn_raft_lag_entries", "Committed log entries that are not applied here yet."),
+		catalog:            d("tarn_catalog_bytes", "Bytes of the catalog's log and snapshots on this node."),
+		size:               d("tarn_disk_size_bytes", "Size of the file system of a disk of this node.", "disk"),
+		free:               d("tarn_disk_free_bytes", "Free bytes of a disk of this node; -1 if unknown.", "disk"),
+		suspect:            d("tarn_disk_suspect", "1 for a disk of this node that has failed and gets no new data.", "disk"),
+		synced:             d("tarn_disk_fsync_seconds", "Duration of an fsync on a disk of this node; 0 if unknown.", "disk"),
+		scrubbing:          d("tarn_scrub_running", "1 while a scrub of a disk of this node runs.", "disk"),
+		scrubRead:          d("tarn_scrub_read_bytes", "Bytes read by the running scrub.", "disk"),
+		scrubLeft:          d("tarn_scrub_left_bytes", "Bytes that the running scrub has still to read.", "disk"),
+		scrubBad:           d("tarn_scrub_bad_shards", "Damaged or missing shards found by the running scrub, or else by the last one.", "disk"),
+		scrubUnrecoverable: d("tarn_scrub_unrecoverable_shards", "Damaged or missing shards that cannot be rebuilt now.", "disk"),
+		scrubEnded:         d("tarn_scrub_ended_timestamp_seconds", "When the last scrub of a disk ended; 0: never.", "disk"),
+		scrubAge:           d("tarn_scrub_age_seconds", "Time since the last scrub of a disk ended; without one, since the disk is in use.", "disk"),
+		refused:            d("tarn_refused_total", "Connections and calls refused because of a missing or wrong certificate or token, or a role without the right."),
 	}
 }
 
@@ -88,35 +71,26 @@ func (m *healthMetrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		m.survives, m.stripes, m.stripeRows, m.stripeBytes, m.missing, m.missingBytes, m.quarantined, m.repaired,
 		m.nodes, m.disks, m.voters, m.leads, m.term, m.committed, m.applied, m.lag, m.catalog,
-		m.size, m.free, m.suspect, m.synced, m.scrubbing, m.scrubRead, m.scrubLeft, m.scrubBad, m.scrubStuck, m.scrubEnded, m.scrubAge, m.refused,
+		m.size, m.free, m.suspect, m.synced, m.scrubbing, m.scrubRead, m.scrubLeft, m.scrubBad, m.scrubUnrecoverable, m.scrubEnded, m.scrubAge, m.refused,
 	} {
 		out <- d
-		if old, renamed := m.former[d]; renamed {
-			out <- old
-		}
 	}
 }
 
-// emit sends the metrics of one scrape, each also under its old name.
-type emit struct {
-	out    chan<- prometheus.Metric
-	former map[*prometheus.Desc]*prometheus.Desc
-}
+// emit sends the metrics of one scrape.
+type emit chan<- prometheus.Metric
 
 func (to emit) gauge(d *prometheus.Desc, v float64, labels ...string) {
-	to.out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-	if old, renamed := to.former[d]; renamed {
-		to.out <- prometheus.MustNewConstMetric(old, prometheus.GaugeValue, v, labels...)
-	}
+	to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 }
 
 func (to emit) counter(d *prometheus.Desc, v float64) {
-	to.out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v)
+	to <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v)
 }
 
 // Collect sends the current values. It implements prometheus.Collector.
 func (m *healthMetrics) Collect(out chan<- prometheus.Metric) {
-	to := emit{out, m.former}
+	to := emit(out)
 	view := m.n.engine.Catalog.View()
 	m.rows(to, m.n.monitor.healthCache.of(view, m.n.monitor.silentNodes(view)))
 	m.shards(to, view)
@@ -232,7 +206,7 @@ func (m *healthMetrics) disk(to emit, disk *tiering.Disk) {
 	to.gauge(m.scrubRead, float64(s.Bytes), id)
 	to.gauge(m.scrubLeft, float64(s.Left), id)
 	to.gauge(m.scrubBad, float64(bad), id)
-	to.gauge(m.scrubStuck, float64(s.Unrecoverable), id)
+	to.gauge(m.scrubUnrecoverable, float64(s.Unrecoverable), id)
 	to.gauge(m.scrubEnded, float64(ended), id)
 	to.gauge(m.scrubAge, m.sinceScrub(id, s.Last).Seconds(), id)
 }

@@ -89,7 +89,7 @@ func TestScrape(t *testing.T) {
 		}
 	}
 	for key, want := range map[string]float64{
-		"tarn_survives disk": 2, "tarn_survives node": 0, "tarn_stripes 2": 10, "tarn_stripe_rows 2": 100, "tarn_members_parked": 0,
+		"tarn_survives disk": 2, "tarn_survives node": 0, "tarn_stripes 2": 10, "tarn_stripe_rows 2": 100, "tarn_shards_quarantined": 0,
 		"tarn_nodes up": 1, "tarn_disks up": 3, "tarn_disks lost": 0, "tarn_raft_leader": 1, "tarn_raft_voters": 1, "tarn_refused_total": 0,
 	} {
 		if v, there := got[key]; !there || v != want {
@@ -125,7 +125,7 @@ func TestProbes(t *testing.T) {
 	want("/healthz", 200, "ok")
 	want("/readyz", 200, "ready")
 	for i, d := range r.disks {
-		if err := os.Rename(filepath.Join(d.Path, "medium.json"), filepath.Join(d.Path, "gone")); err != nil {
+		if err := os.Rename(filepath.Join(d.Path, "disk.json"), filepath.Join(d.Path, "gone")); err != nil {
 			t.Fatal(err)
 		}
 		if i == 0 {
@@ -134,7 +134,7 @@ func TestProbes(t *testing.T) {
 	}
 	want("/healthz", 503, "not ok", "disk ")
 	for _, d := range r.disks {
-		if err := os.Rename(filepath.Join(d.Path, "gone"), filepath.Join(d.Path, "medium.json")); err != nil {
+		if err := os.Rename(filepath.Join(d.Path, "gone"), filepath.Join(d.Path, "disk.json")); err != nil {
 			t.Fatal(err)
 		}
 	}

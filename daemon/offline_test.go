@@ -40,7 +40,7 @@ func fsck(t *testing.T, dir string) offline.FsckReport {
 // segmentsIn returns the segment files of a node.
 func segmentsIn(t *testing.T, dir string) (files []string) {
 	t.Helper()
-	err := filepath.WalkDir(filepath.Join(dir, "media", "0", "data"), func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join(dir, "disks", "0", "data"), func(path string, d fs.DirEntry, err error) error {
 		if strings.HasSuffix(path, ".seg") {
 			files = append(files, path)
 		}
@@ -135,7 +135,7 @@ func TestFsckFindsDamage(t *testing.T) {
 		t.Errorf("kinds are %v; want %v: %+v", got, want, c.Problems)
 	}
 	for _, p := range c.Problems {
-		if p.What == "" || p.Next == "" || !slices.Contains([]string{files[0], files[1], filepath.Join(dir, "media", "0")}, p.Where) {
+		if p.What == "" || p.Next == "" || !slices.Contains([]string{files[0], files[1], filepath.Join(dir, "disks", "0")}, p.Where) {
 			t.Errorf("an incomplete problem: %+v", p)
 		}
 	}
@@ -184,13 +184,13 @@ func TestFsckOfTheWrongPlace(t *testing.T) {
 
 func TestFsckOfALostDisk(t *testing.T) {
 	dir := stoppedNode(t)
-	if err := os.Rename(filepath.Join(dir, "media", "0"), filepath.Join(dir, "media", "away")); err != nil {
+	if err := os.Rename(filepath.Join(dir, "disks", "0"), filepath.Join(dir, "disks", "away")); err != nil {
 		t.Fatal(err)
 	}
 	if got := kinds(fsck(t, dir)); !slices.Equal(got, []recovery.Kind{recovery.Unreadable}) {
 		t.Errorf("kinds are %v; want that a disk is unreadable", got)
 	}
-	c, err := offline.Fsck(t.Context(), dir, []nodedir.DiskConfig{{Path: filepath.Join(dir, "media", "away")}})
+	c, err := offline.Fsck(t.Context(), dir, []nodedir.DiskConfig{{Path: filepath.Join(dir, "disks", "away")}})
 	if err != nil || len(c.Disks) != 1 || c.Disks[0].Shards != 3 {
 		t.Errorf("with the disk given it finds %+v, %v; want its 3 shards", c.Disks, err)
 	}

@@ -23,7 +23,7 @@ import (
 // evictCatalog deletes the catalog and all checkpoints of a stopped node.
 func evictCatalog(t *testing.T, dir string, disks ...string) {
 	t.Helper()
-	for _, at := range append(disks, filepath.Join(dir, "media", "0")) {
+	for _, at := range append(disks, filepath.Join(dir, "disks", "0")) {
 		if err := os.RemoveAll(filepath.Join(at, "catalog")); err != nil {
 			t.Fatal(err)
 		}
@@ -194,7 +194,7 @@ func TestRebuildFromClusterDisks(t *testing.T) {
 		c.stop(i)
 		evictCatalog(t, c.dirs[i])
 		if i > 0 {
-			disks = append(disks, nodedir.DiskConfig{Path: filepath.Join(c.dirs[i], "media", "0")})
+			disks = append(disks, nodedir.DiskConfig{Path: filepath.Join(c.dirs[i], "disks", "0")})
 		}
 	}
 	var seen offline.RecoveryPlan
@@ -282,7 +282,7 @@ func TestLostMajorityWithADisk(t *testing.T) {
 	}
 	c.stop(1)
 	c.stop(2)
-	disk := filepath.Join(c.dirs[1], "media", "0")
+	disk := filepath.Join(c.dirs[1], "disks", "0")
 	if err := os.RemoveAll(filepath.Join(disk, "catalog")); err != nil { // it would know
 		t.Fatal(err)
 	}

@@ -70,8 +70,8 @@ func scrubInfo(s *repair.Scrub) wire.Scrub {
 	damaged, unrecoverable := s.CountDamage()
 	return wire.Scrub{
 		Running: !st.Pass.Started.IsZero(), Started: st.Pass.Started,
-		Shards: st.Pass.Shards, Bytes: st.Pass.Bytes, Left: s.Left(), Bad: st.Pass.Bad, Stuck: st.Pass.Unrecoverable,
-		Last: st.Last.Ended, LastBytes: st.Last.Bytes, LastBad: st.Last.Bad, LastStuck: st.Last.Unrecoverable,
+		Shards: st.Pass.Shards, Bytes: st.Pass.Bytes, Left: s.Left(), Bad: st.Pass.Bad, BadUnrecoverable: st.Pass.Unrecoverable,
+		Last: st.Last.Ended, LastBytes: st.Last.Bytes, LastBad: st.Last.Bad, LastUnrecoverable: st.Last.Unrecoverable,
 		Damaged: int64(damaged), Unrecoverable: int64(unrecoverable),
 	}
 }

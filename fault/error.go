@@ -37,7 +37,7 @@ const (
 	KeyExists        Code = "KEY_EXISTS"        // duplicate primary key
 	BadInput         Code = "BAD_INPUT"         // a file or a row that cannot be read
 	VersionNotFound  Code = "VERSION_NOT_FOUND" // the version never existed or has expired
-	MemberNotFound   Code = "MEMBER_NOT_FOUND"  // between nodes: the shard file is not on the disk
+	ShardNotFound    Code = "SHARD_NOT_FOUND"   // between nodes: the shard file is not on the disk
 	Conflict         Code = "CONFLICT"          // a concurrent change committed first
 	Held             Code = "HELD"              // the rows are under a legal hold
 	LimitExceeded    Code = "LIMIT_EXCEEDED"    // memory or size limit; the message names the option
@@ -67,7 +67,7 @@ var kinds = map[Code]struct {
 	KeyExists:        {codes.AlreadyExists, 6, false},
 	BadInput:         {codes.InvalidArgument, 7, false},
 	VersionNotFound:  {codes.NotFound, 4, false},
-	MemberNotFound:   {codes.NotFound, 4, false},
+	ShardNotFound:    {codes.NotFound, 4, false},
 	Conflict:         {codes.Aborted, 8, true},
 	Held:             {codes.FailedPrecondition, 16, false},
 	LimitExceeded:    {codes.ResourceExhausted, 9, false},

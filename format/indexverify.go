@@ -18,7 +18,7 @@ type indexCheck struct {
 	text    *index.TextIndexBuilder
 	columns []section // sections of the column
 	next    int       // next block
-	sizes   []Sizes   // nil in segments of older builds
+	sizes   []Sizes   // nil if the segment has no such section
 	scratch index.Scratch
 }
 

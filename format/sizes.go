@@ -178,7 +178,7 @@ func (w *Writer) putSizes() {
 	}
 }
 
-// Sizes returns the sizes of a column in each block, or nil for a segment of an older build. The caller must not change them.
+// Sizes returns the sizes of a column in each block, or nil if the segment lacks this optional section. The caller must not change them.
 func (r *Reader) Sizes(ctx context.Context, fieldID int32) ([]Sizes, error) {
 	places, err := r.places([]int32{fieldID})
 	if err != nil {

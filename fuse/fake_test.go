@@ -24,12 +24,12 @@ import (
 
 // fakeLake keeps tables in memory, every version of them.
 type fakeLake struct {
-	mu     sync.Mutex
-	tables map[string]*fakeTable
-	nextID int
-	down   error // what every call answers while set
-	broken error // what every scan and every request for a layout answers while set
-	older  bool  // segments are of an older build, without sizes
+	mu      sync.Mutex
+	tables  map[string]*fakeTable
+	nextID  int
+	down    error // what every call answers while set
+	broken  error // what every scan and every request for a layout answers while set
+	unsized bool  // segments have no stored sizes
 
 	scans    atomic.Int64
 	lists    atomic.Int64 // of segments
@@ -110,7 +110,7 @@ func (l *fakeLake) add(name string, n int, partition ...schema.PartitionValue) s
 	}
 	rows := makeRows(info.Schema.Schema().Arrow(), n, int(v))
 	seg.Blocks = segments.BlocksOf(seg.Rows)
-	if !l.older {
+	if !l.unsized {
 		seg.Bounds = &schema.FileBounds{}
 		seg.Text = &schema.TextSize{}
 		for _, a := range rows.Columns() {
@@ -386,7 +386,7 @@ func (l *fakeLake) Layout(_ context.Context, req wire.GetLayout) (out wire.Layou
 		}
 		out.Text = append(out.Text, text)
 	}
-	out.Measured = l.older
+	out.Measured = l.unsized
 	return out, nil
 }
 

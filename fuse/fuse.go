@@ -20,7 +20,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -122,8 +121,7 @@ func defaultCacheDir() (string, error) {
 	return filepath.Join(dir, "tarn", "mount"), nil
 }
 
-// openCache returns the cache of a mount. It removes layouts that nobody has used for a month, and the whole files that older releases
-// have left.
+// openCache returns the cache of a mount. It removes layouts that nobody has used for a month.
 func openCache(o Options) (*part.Cache, error) {
 	layouts := filepath.Join(o.CacheDir, "layouts")
 	if err := os.MkdirAll(layouts, 0o700); err != nil {
@@ -131,14 +129,5 @@ func openCache(o Options) (*part.Cache, error) {
 	}
 	cache := part.NewCache(o.MemoryBytes, layouts)
 	cache.DropLayouts(time.Now().AddDate(0, -1, 0))
-
-	files, _ := os.ReadDir(o.CacheDir) // they only take space
-	for _, f := range files {
-		if oldCacheFile.MatchString(f.Name()) {
-			_ = os.Remove(filepath.Join(o.CacheDir, f.Name()))
-		}
-	}
 	return cache, nil
 }
-
-var oldCacheFile = regexp.MustCompile(`^v[12]-[0-9a-f]{32}\.[0-9]+\.[0-9a-f]+\.(parquet|csv|arrow)$`)

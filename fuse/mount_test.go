@@ -177,10 +177,10 @@ func TestXattrs(t *testing.T) {
 // TestSizesAreExact reads every file by every pattern, also those of segments
 // that must be measured.
 func TestSizesAreExact(t *testing.T) {
-	for _, older := range []bool{false, true} {
-		t.Run(fmt.Sprintf("older=%t", older), func(t *testing.T) {
+	for _, unsized := range []bool{false, true} {
+		t.Run(fmt.Sprintf("unsized=%t", unsized), func(t *testing.T) {
 			l := shopLake()
-			l.older = older
+			l.unsized = unsized
 			l.add("log", 70_000)
 			dir := mountLake(t, l, Options{})
 			files := append(files(dir), logFiles(dir, l.partName("log", 1))...)
@@ -522,10 +522,10 @@ func TestOneRenderForAll(t *testing.T) {
 	}
 }
 
-// TestMeasuredOnce: a listing has parts of older builds measured in the background, and the next mount knows their sizes.
+// TestMeasuredOnce: a listing has parts without stored sizes measured in the background, and the next mount knows their sizes.
 func TestMeasuredOnce(t *testing.T) {
 	l := newFakeLake()
-	l.older = true
+	l.unsized = true
 	l.create("t", nil, "a int64")
 	for range 8 {
 		l.add("t", 10)

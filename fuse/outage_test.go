@@ -44,9 +44,9 @@ func readAll(files []string) error {
 // that engines do not skip it, and its open fails. The reason may be damage or
 // a dead node.
 func TestUnreadablePartIsListed(t *testing.T) {
-	for _, older := range []bool{false, true} {
+	for _, unsized := range []bool{false, true} {
 		l := shopLake()
-		l.older = older
+		l.unsized = unsized
 		l.add("orders", 10, val("DE"))
 		dir := mountLake(t, l, Options{})
 		for cause, want := range map[error]syscall.Errno{

@@ -19,7 +19,7 @@ func Widens(from, to arrow.DataType) bool {
 		t, ok := to.(*arrow.Decimal128Type)
 		return ok && t.Scale == d.Scale && t.Precision > d.Precision
 	}
-	if IsUUID(to) { // tables of older builds have UUIDs as fixed[16]
+	if IsUUID(to) { // a file may have UUIDs as plain fixed[16]
 		return arrow.TypeEqual(from, UUID.Storage)
 	}
 	if !arrow.IsPrimitive(from.ID()) || !arrow.IsPrimitive(to.ID()) {

@@ -99,18 +99,6 @@ func IsUUID(t arrow.DataType) bool {
 	return ok && e.ExtensionName() == uuidName
 }
 
-// HoldsUUID reports whether t is or contains a UUID type.
-func HoldsUUID(t arrow.DataType) bool {
-	if nested, ok := t.(arrow.NestedType); ok {
-		for _, f := range nested.Fields() {
-			if HoldsUUID(f.Type) {
-				return true
-			}
-		}
-	}
-	return IsUUID(t)
-}
-
 // RegisterTypes registers the UUID type with the Arrow library, so that streams yield UUIDs instead of bytes. Call it before
 // reading a stream. It does nothing if the name is already registered. It is not an init function, because arrow/extensions
 // panics in its own init if the name is taken.

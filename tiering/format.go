@@ -13,18 +13,18 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// header is the content of medium.json. Names may be added, but never changed. Checksum
+// header is the content of disk.json. Names may be added, but never changed. Checksum
 // is the xxh3-128 of the same JSON with an empty checksum.
 type header struct {
 	Format   string `json:"format"`  // headerFormat
 	Version  int    `json:"version"` // headerVersion
-	Disk     string `json:"medium"`  // UUID
+	Disk     string `json:"disk"`    // UUID
 	Cluster  string `json:"cluster"` // UUID
 	Checksum string `json:"checksum"`
 }
 
 const (
-	headerFormat   = "tarn medium"
+	headerFormat   = "tarn disk"
 	headerVersion  = 1
 	maxHeaderBytes = 4096
 )
@@ -161,6 +161,9 @@ func writeHeader(fsys FS, dir string, h header) error {
 // ErrForeign is in errors of a disk of another cluster.
 var ErrForeign = errors.New("the disk belongs to another cluster")
 
+// ErrOldFormat is in errors of a disk that a build before 0.1.0 has formatted.
+var ErrOldFormat = errors.New("the disk was formatted by a development build before Tarn 0.1.0")
+
 // Mount opens the disk in dir. It fails if there is no header, which is how an unmounted
 // device looks, if the header is damaged, and for disks of another cluster or a newer
 // format. It changes nothing on the disk.
@@ -190,6 +193,9 @@ func ClusterOf(fsys FS, dir string) (string, error) {
 func readHeader(fsys FS, dir string) (header, error) {
 	at := filepath.Join(dir, headerName)
 	f, err := fsys.Open(at)
+	if IsNotExist(err) && hasOldHeader(fsys, dir) {
+		return header{}, fmt.Errorf("mount %s: %w", dir, ErrOldFormat)
+	}
 	if IsNotExist(err) {
 		return header{}, fmt.Errorf("mount %s: there is no %s: the directory is not a disk, or its disk is not mounted: %w", dir, headerName, err)
 	}
@@ -209,6 +215,12 @@ func readHeader(fsys FS, dir string) (header, error) {
 	}
 
 	return h, nil
+}
+
+// hasOldHeader reports whether dir has the header file of the builds before 0.1.0.
+func hasOldHeader(fsys FS, dir string) bool {
+	entries, _ := fsys.ReadDir(dir) // the caller reports the missing header
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "medium.json" })
 }
 
 // parseHeader reads and checks the bytes of a header.

@@ -6,7 +6,7 @@
 //
 // A disk is one formatted directory, known by a UUID. One directory on each device:
 //
-//	medium.json            the header of the disk
+//	disk.json            the header of the disk
 //	tmp/NAME               files that are being written
 //	data/00…ff/NAME        committed files, in 256 directories by a hash of their name
 //	catalog/NAME.ckpt      checkpoints of the catalog, the two newest
@@ -91,7 +91,7 @@ func (m *Disk) dataDirOf(name string) string {
 func (m *Disk) tmp(name string) string { return filepath.Join(m.dir, tmpDir, name) }
 
 const (
-	headerName = "medium.json"
+	headerName = "disk.json"
 	dataDir    = "data"
 	tmpDir     = "tmp"
 	trashDir   = "trash"

@@ -316,10 +316,10 @@ func TestFormatRefuses(t *testing.T) {
 	if err := Format(disk, "/m", cluster, "m2"); err == nil || !strings.Contains(err.Error(), "already") {
 		t.Errorf("format a disk: got %v; want a refusal", err)
 	}
-	if err := disk.Remove("/m/medium.json"); err != nil {
+	if err := disk.Remove("/m/disk.json"); err != nil {
 		t.Fatal(err)
 	}
-	if err := Format(disk, "/m", cluster, "m2"); err == nil || !strings.Contains(err.Error(), "lost its medium.json") {
+	if err := Format(disk, "/m", cluster, "m2"); err == nil || !strings.Contains(err.Error(), "lost its disk.json") {
 		t.Errorf("format over shards: got %v; want a refusal", err)
 	}
 	if err := disk.Mkdir("/home", 0o755); err != nil {
@@ -370,7 +370,7 @@ func headerBytes(t testing.TB) []byte {
 	if err := Format(disk, "/m", cluster, "m1"); err != nil {
 		t.Fatal(err)
 	}
-	n, err := disk.find("read", "/m/medium.json")
+	n, err := disk.find("read", "/m/disk.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -378,7 +378,7 @@ func headerBytes(t testing.TB) []byte {
 }
 
 func TestNewerHeader(t *testing.T) {
-	_, err := parseHeader([]byte(`{"format":"tarn medium","version":2,"medium":"m","cluster":"c","checksum":"?"}`))
+	_, err := parseHeader([]byte(`{"format":"tarn disk","version":2,"disk":"m","cluster":"c","checksum":"?"}`))
 	if err == nil || !strings.Contains(err.Error(), "newer build") {
 		t.Errorf("got %v; want advice to use a newer build", err)
 	}
@@ -386,7 +386,7 @@ func TestNewerHeader(t *testing.T) {
 
 func FuzzHeader(f *testing.F) {
 	f.Add(headerBytes(f))
-	f.Add([]byte(`{"format":"tarn medium","version":-1}`))
+	f.Add([]byte(`{"format":"tarn disk","version":-1}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := parseHeader(b); err == nil && h.Checksum != h.sum() {
 			t.Errorf("a header with a wrong checksum was taken: %+v", h)

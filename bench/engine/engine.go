@@ -210,5 +210,5 @@ func (k Kind) Files(p Place) []string {
 	case DuckParquet, ClickHouse:
 		return []string{p.Parquet}
 	}
-	return []string{filepath.Join(p.Lake, "media")}
+	return []string{filepath.Join(p.Lake, "disks")}
 }

@@ -58,7 +58,7 @@ func openTarn(p Place) (*tarn, error) {
 	if p.Uncached {
 		t.pool, t.cache = scan.NewPool(t.limit/3, p.Threads), nil
 	}
-	t.disk, err = tiering.Mount(tiering.OSFS{}, filepath.Join(p.Lake, "media", "0"), id.Cluster)
+	t.disk, err = tiering.Mount(tiering.OSFS{}, filepath.Join(p.Lake, "disks", "0"), id.Cluster)
 	return t, err
 }
 

@@ -19,7 +19,7 @@ import (
 
 // PagesHeader is the header of a DoGet in which a client lists the features of its page
 // decoder, as a hexadecimal bit set. The node then sends blocks as stored pages if they need
-// no other features. It sends everything else as Arrow. Older nodes ignore the header.
+// no other features. It sends everything else as Arrow.
 const PagesHeader = "tarn-pages"
 
 // PagesAccepted returns the value of PagesHeader for a set of features.

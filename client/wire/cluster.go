@@ -10,7 +10,7 @@ import (
 var (
 	ActionNodes       = declare[None, NodeList]("tarn.node.list", credential.Reader, retry, "list nodes")
 	ActionDrainNode   = declare[NodeName, None]("tarn.node.drain", credential.Admin, once, "move the shards of a node to other nodes")
-	ActionEvictNode   = declare[NodeName, None]("tarn.node.lose", credential.Admin, once, "evict a node that will not return")
+	ActionEvictNode   = declare[NodeName, None]("tarn.node.evict", credential.Admin, once, "evict a node that will not return")
 	ActionRemoveNode  = declare[NodeName, None]("tarn.node.remove", credential.Admin, once, "remove an empty node from the cluster")
 	ActionReplaceNode = declare[ReplaceNode, None]("tarn.node.replace", credential.Admin, once, "replace a node")
 )
@@ -181,7 +181,7 @@ type Node struct {
 	Address   string    `json:"address"`
 	Zone      string    `json:"zone,omitempty"`
 	Version   string    `json:"version"`
-	Protocols string    `json:"speaks"`           // protocol range, such as 1-3
+	Protocols string    `json:"protocols"`        // protocol range, such as 1-2
 	State     string    `json:"state"`            // up, down or lost
 	Reason    string    `json:"reason,omitempty"` // of the state
 	Since     time.Time `json:"since,omitzero"`   // of the state

@@ -12,17 +12,17 @@ var ActionStatus = declare[None, Status]("tarn.status", credential.Reader, retry
 // Health is the health of a cluster, as known to the node that answers. Programs can rely on
 // the field names: fields may be added, but are never renamed.
 type Health struct {
-	Level             string             `json:"level"`        // one of the levels below
-	Summary           string             `json:"summary"`      // text: how many disks and nodes may fail without loss of rows
-	NextLoss          string             `json:"next_loss"`    // text: rows that are lost if one more disk fails
-	Writing           string             `json:"writing"`      // text: how many nodes may fail without stopping writes
-	Next              string             `json:"next"`         // what to do first; empty: nothing
-	Survives          Survives           `json:"survives"`     // the same as numbers
-	Risk              []Risk             `json:"risk"`         // by the number of shards that stripes can lose, lowest first
-	Work              []Work             `json:"work"`         // background work
-	Quarantined       int                `json:"parked"`       // number of shards that could not be rebuilt
-	QuarantinedShards []QuarantinedShard `json:"parked_items"` // the first hundred of them
-	Problems          []Problem          `json:"problems"`     // worst first
+	Level             string             `json:"level"`              // one of the levels below
+	Summary           string             `json:"summary"`            // text: how many disks and nodes may fail without loss of rows
+	NextLoss          string             `json:"next_loss"`          // text: rows that are lost if one more disk fails
+	Writing           string             `json:"writing"`            // text: how many nodes may fail without stopping writes
+	Next              string             `json:"next"`               // what to do first; empty: nothing
+	Survives          Survives           `json:"survives"`           // the same as numbers
+	Risk              []Risk             `json:"risk"`               // by the number of shards that stripes can lose, lowest first
+	Work              []Work             `json:"work"`               // background work
+	Quarantined       int                `json:"quarantined"`        // number of shards that could not be rebuilt
+	QuarantinedShards []QuarantinedShard `json:"quarantined_shards"` // the first hundred of them
+	Problems          []Problem          `json:"problems"`           // worst first
 	Votes             Votes              `json:"votes"`
 }
 

@@ -379,18 +379,18 @@ type DiskSpeed struct {
 
 // Scrub is the progress of the scrub of a disk, and the result of the last one.
 type Scrub struct {
-	Running bool      `json:"running"`
-	Started time.Time `json:"started,omitzero"` // start of the current scrub
-	Shards  int64     `json:"members"`          // number of shards read so far
-	Bytes   int64     `json:"bytes"`            // read so far
-	Left    int64     `json:"left"`             // bytes that are still to be read
-	Bad     int64     `json:"bad"`              // damaged or missing shards found so far
-	Stuck   int64     `json:"stuck"`            // number of them that cannot be rebuilt
+	Running          bool      `json:"running"`
+	Started          time.Time `json:"started,omitzero"`  // start of the current scrub
+	Shards           int64     `json:"shards"`            // number of shards read so far
+	Bytes            int64     `json:"bytes"`             // read so far
+	Left             int64     `json:"left"`              // bytes that are still to be read
+	Bad              int64     `json:"bad"`               // damaged or missing shards found so far
+	BadUnrecoverable int64     `json:"bad_unrecoverable"` // number of them that cannot be rebuilt
 
-	Last      time.Time `json:"last,omitzero"` // end of the last scrub
-	LastBytes int64     `json:"last_bytes"`    // bytes that it has read
-	LastBad   int64     `json:"last_bad"`
-	LastStuck int64     `json:"last_stuck"`
+	Last              time.Time `json:"last,omitzero"` // end of the last scrub
+	LastBytes         int64     `json:"last_bytes"`    // bytes that it has read
+	LastBad           int64     `json:"last_bad"`
+	LastUnrecoverable int64     `json:"last_unrecoverable"`
 
 	Damaged       int64 `json:"damaged"`       // shards that are damaged or missing now
 	Unrecoverable int64 `json:"unrecoverable"` // of them those that cannot be rebuilt now
@@ -415,7 +415,7 @@ type SetDisk struct {
 const (
 	DiskUse      = "use"      // the disk accepts shards again
 	DiskDrain    = "drain"    // its shards are moved to other disks
-	DiskEvict    = "lose"     // the disk is evicted, and its shards are rebuilt on other disks
+	DiskEvict    = "evict"    // the disk is evicted, and its shards are rebuilt on other disks
 	DiskDescribe = "describe" // its tier, its cost or both have changed
 	DiskRemove   = "remove"   // a disk without shards is removed from the cluster
 )

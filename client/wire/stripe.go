@@ -28,7 +28,7 @@ type Stripe struct {
 	Group  int           `json:"group"`
 	Tier   string        `json:"tier"`
 	Spare  int           `json:"spare"` // number of shards that it can lose now; negative: it cannot be read
-	Shards []StripeShard `json:"members"`
+	Shards []StripeShard `json:"shards"`
 }
 
 // StripeShard is one file of a stripe.
@@ -53,9 +53,9 @@ type StripeShard struct {
 
 // States of a StripeShard.
 const (
-	ShardPresent     = "present" // it is on its disk
-	ShardAway        = "away"    // its disk or node is not available
-	ShardMoving      = "moving"  // it is being moved from another disk
-	ShardMissing     = "missing" // no disk has it, and it will be rebuilt
-	ShardQuarantined = "parked"  // no disk has it, and it could not be rebuilt
+	ShardPresent     = "present"     // it is on its disk
+	ShardAway        = "away"        // its disk or node is not available
+	ShardMoving      = "moving"      // it is being moved from another disk
+	ShardMissing     = "missing"     // no disk has it, and it will be rebuilt
+	ShardQuarantined = "quarantined" // no disk has it, and it could not be rebuilt
 )

@@ -20,6 +20,9 @@ func DecodeState(r io.Reader) (*State, error) {
 	if _, err := io.ReadFull(r, magic); err != nil {
 		return nil, fmt.Errorf("catalog snapshot: %w", err)
 	}
+	if string(magic) == "TARNCAT\x01" {
+		return nil, errors.New("catalog snapshot: it was written by a development build before Tarn 0.1.0, whose format this build cannot read")
+	}
 	if string(magic) != stateMagic {
 		return nil, fmt.Errorf("catalog snapshot: it begins with %q; this build reads %q", magic, stateMagic)
 	}

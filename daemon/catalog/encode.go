@@ -35,7 +35,7 @@ import (
 // that truncation and damage are detected.
 
 // stateMagic ends with the version of the format.
-const stateMagic = "TARNCAT\x01"
+const stateMagic = "TARNCAT\x02"
 
 // maxRecordBytes is the limit for one record. Most records are part of a command, which is limited
 // by MaxCommandBytes. But a table record has all schemas that the table ever had.

@@ -24,8 +24,17 @@ type ProtocolRange struct {
 	Newest Protocol `json:"newest,omitempty"`
 }
 
+// simulateNext makes a build claim support for the protocol after NewestProtocol. Only the test of
+// rolling upgrades sets it, with the linker's -X.
+var simulateNext string
+
 // BuildProtocols returns the protocols that this build supports.
-func BuildProtocols() ProtocolRange { return ProtocolRange{OldestProtocol, NewestProtocol} }
+func BuildProtocols() ProtocolRange {
+	if simulateNext != "" {
+		return ProtocolRange{NewestProtocol, NewestProtocol + 1}
+	}
+	return ProtocolRange{OldestProtocol, NewestProtocol}
+}
 
 // Known returns the range with zeros replaced by 1.
 func (s ProtocolRange) Known() ProtocolRange {

@@ -45,11 +45,6 @@ func relative(path string) string {
 	return below
 }
 
-// asWritten returns the key that older versions made of a path.
-func (in *ingest) asWritten(path string) string {
-	return in.flags.key + " " + filepath.ToSlash(filepath.Clean(path))
-}
-
 // loadedBefore skips a file that was loaded with this key, without parsing it: the table
 // may have changed since then, so that the file does not fit any more. It fails if the
 // file has changed.
@@ -59,10 +54,6 @@ func (in *ingest) loadedBefore(ctx context.Context, path string) (bool, error) {
 	}
 	once := client.Once{Key: in.keyOf(path), Hash: func() (string, error) { return source.HashFile(path) }}
 	receipt, known, err := in.node.Loaded(ctx, in.flags.table, once)
-	if older := in.asWritten(path); err == nil && !known && older != once.Key {
-		once.Key = older
-		receipt, known, err = in.node.Loaded(ctx, in.flags.table, once)
-	}
 	switch {
 	case errors.Is(err, client.ErrOtherContent):
 		return false, in.changed(path, receipt)

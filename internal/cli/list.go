@@ -3,7 +3,6 @@ package cli
 import (
 	"iter"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -15,13 +14,6 @@ import (
 type column struct {
 	name   string
 	values arrow.Array
-	old    string // its name before 1.0, if it had another
-}
-
-// formerly sets the name that a column had before 1.0.
-func (c column) formerly(old string) column {
-	c.old = old
-	return c
 }
 
 // texts makes a column of strings; an empty one is null.
@@ -73,19 +65,6 @@ func times[R any](name string, rows []R, value func(R) time.Time) column {
 		}
 	}
 	return column{name: name, values: b.NewArray()}
-}
-
-// withOldNames gives renamed columns their old name, and adds them with the new
-// one at the end, because scripts may read columns by name or by position.
-func withOldNames(columns []column) []column {
-	all := slices.Clone(columns)
-	for i, c := range columns {
-		if c.old != "" {
-			all[i].name = c.old
-			all = append(all, c)
-		}
-	}
-	return all
 }
 
 // listOf returns columns as a batch with its schema.

@@ -54,8 +54,6 @@ when the mount is ready.`,
 	f.StringVar(&opts.CacheDir, "cache-dir", "", "`DIR` directory for measured sizes and for the drop box (default: tarn/mount in your cache directory)")
 	f.StringVar(&memory, "memory-limit", "256MiB", "`SIZE` memory for the contents of files")
 	f.BoolVar(&opts.AllowOther, "allow-other", false, "let other users read the files, too")
-	f.String("cache-size", "", "")
-	_ = f.MarkDeprecated("cache-size", "because files are no longer cached on disk; --memory-limit bounds the memory")
 	f.BoolVar(&ingest, "ingest", false, "load files that you write to DIR/.ingest/TABLE/")
 	f.BoolVar(&background, "background", false, "return when the mount is ready, and keep it running")
 	f.StringVar(&logFile, "log-file", "", "`FILE` log of a mount in the background (default: in ~/.local/state/tarn)")

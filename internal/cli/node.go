@@ -74,7 +74,7 @@ func nodeList(conn *connection, out *output) *cobra.Command {
 				numbers("disks", s, func(r row) int64 { return int64(r.Disks) }),
 				texts("address", s, func(r row) string { return r.Address }),
 				texts("version", s, func(r row) string { return r.Version }),
-				texts("protocols", s, func(r row) string { return r.Protocols }).formerly("speaks"),
+				texts("protocols", s, func(r row) string { return r.Protocols }),
 				texts("id", s, func(r row) string { return r.ID }),
 				texts("reason", s, func(r row) string { return r.Reason }),
 				texts("held", s, func(r row) string { return r.Held }),

@@ -82,9 +82,6 @@ func (o *output) checkFormat() error { return o.printer().Check() }
 
 // printList writes columns in the format of --output.
 func (o *output) printList(columns ...column) error {
-	if o.format != "table" {
-		columns = withOldNames(columns)
-	}
 	s, batch := listOf(columns...)
 	_, err := o.printRows(s, one(batch), all)
 	return err

@@ -39,11 +39,11 @@ func TestRecover(t *testing.T) {
 	})
 	c.run("fsck", "--dir", "@lake").matches("1 table with 1 segment and 2 rows", "nothing is wrong")
 	c.run("checkpoint", "export", "--dir", "@lake", "@copy").matches("the catalog as of entry [0-9]+ is in @copy")
-	c.run("recover", "--dir", "@lake", "--disk", "@lake/media/0").fails(2, "--from-disks")
+	c.run("recover", "--dir", "@lake", "--disk", "@lake/disks/0").fails(2, "--from-disks")
 	c.run("recover", "--dir", "@lake", "--rejoin", "--from-disks").fails(2, "exclude each other")
 	c.run("recover", "--from-disks", "--dir", "@lake").fails(8, "needs no recovery")
 
-	for _, name := range []string{"lake/raft", "lake/media/0/catalog"} {
+	for _, name := range []string{"lake/raft", "lake/disks/0/catalog"} {
 		if err := os.RemoveAll(filepath.Join(c.dir, name)); err != nil {
 			t.Fatal(err)
 		}

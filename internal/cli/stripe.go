@@ -27,8 +27,7 @@ state. ID is the id of a stripe or of a segment, or the name of a file.
   moving       it is on the disk "from", and is being copied to its disk
   away         its disk or node is not available now
   missing      it is lost, and is being rebuilt
-  quarantined  it could not be rebuilt; "reason" says why ("parked" in other
-               formats than table)`,
+  quarantined  it could not be rebuilt; "reason" says why`,
 		Example:           "  tarn stripe show 0000000a-0000002f\n  tarn stripe show --table orders --output json",
 		Args:              args(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: cobra.NoFileCompletions,

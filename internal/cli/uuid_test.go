@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestUUID widens the bytes that an older build has loaded to UUIDs, and takes
+// TestUUID widens a column of type fixed[16] to UUIDs, and takes
 // them to another table by way of a Parquet file.
 func TestUUID(t *testing.T) {
 	c := newCLI(t)

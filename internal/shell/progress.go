@@ -47,7 +47,7 @@ func startProgress(ctx context.Context, c *client.Client, w io.Writer) (context.
 	p.ask = func() wire.Progress {
 		ctx, cancel := context.WithTimeout(ctx, redrawFor)
 		defer cancel()
-		now, _ := c.Progress(ctx, id) // older nodes do not know it
+		now, _ := c.Progress(ctx, id) // progress is optional
 		return now
 	}
 	if p.w != nil {

@@ -42,7 +42,7 @@ var codes = map[fault.Code]string{
 	fault.KeyExists:        "23505",
 	fault.BadInput:         "22P02",
 	fault.VersionNotFound:  unknownSetting,
-	fault.MemberNotFound:   "58P01",
+	fault.ShardNotFound:    "58P01",
 	fault.Conflict:         "40001",
 	fault.Held:             "23001",
 	fault.LimitExceeded:    "53200",

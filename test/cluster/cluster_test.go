@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -33,7 +32,6 @@ type cluster struct {
 	disks int    // of each new node
 	small string // size of each disk; empty: a plain directory
 	merge string // size of merged segments; empty: the default
-	bin   string // of new nodes; empty: the binary under test
 }
 
 // long skips a test that the short run leaves out.
@@ -110,7 +108,7 @@ func (c *cluster) add() *node {
 	c.net.plug(i)
 	n := &node{t: c.t, name: fmt.Sprintf("n%d", i), host: c.net.host(i), ip: c.net.address(i), addr: c.net.address(i) + ":7460"}
 	n.merge = c.merge
-	n.bin = cmp.Or(c.bin, bin)
+	n.bin = bin
 	n.dir, n.log = filepath.Join(c.dir, n.name), filepath.Join(c.dir, n.name+".log")
 	for d := range c.disks {
 		n.disks = append(n.disks, filepath.Join(c.dir, fmt.Sprintf("%s-disk%d", n.name, d)))

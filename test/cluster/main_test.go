@@ -78,7 +78,11 @@ func build() (err error) {
 		return err
 	}
 	bin = filepath.Join(os.TempDir(), runPrefix+"-bin", "tarn")
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-o", bin, "./cmd/tarn")
+	return buildTo(bin, "")
+}
+
+func buildTo(path, ldflags string) error {
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", ldflags, "-o", path, "./cmd/tarn")
 	cmd.Dir = filepath.Join("..", "..")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath", "GOEXPERIMENT=simd") // as make does, to share what is compiled
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -4,43 +4,49 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 )
 
-// oldBuild is the commit whose clusters can be upgraded to this build node by
-// node. It is the last one before packages and names were rearranged, which
-// must not change files or messages between nodes. Choose a newer commit when
-// this build no longer speaks the protocols of this one.
-const oldBuild = "0e94d715253a1697a04414d1f1e8bcf7ece22788"
+// nextBuild has the linker flags for a binary of this commit that claims to be the next release,
+// with one more protocol.
+const nextBuild = "-X main.version=next -X github.com/tarnlake/tarn/daemon/catalog.simulateNext=yes"
 
 // TestUpgrade replaces the binary of one node after the other, while rows are
-// appended and read. Halfway one node goes back to the old build.
+// appended and read. Halfway one node goes back to the old build. The cluster
+// changes its protocol only after the last node.
 func TestUpgrade(t *testing.T) {
 	long(t)
-	old := binaryOf(t, oldBuild)
-	c := &cluster{t: t, disks: 2, merge: smallMerges, bin: old}
+	next := filepath.Join(t.TempDir(), "tarn")
+	if err := buildTo(next, nextBuild); err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster{t: t, disks: 2, merge: smallMerges}
 	c.form(3)
 	w := newWorkload(c, "log")
 	w.run(3, 2)
 	w.more(100)
 	c.wantParity("log")
 
-	c.runAs(c.nodes[0], bin)
+	c.runAs(c.nodes[0], next)
+	w.more(20)
+	c.runAs(c.nodes[1], next)
 	w.more(20)
 	c.runAs(c.nodes[1], bin)
 	w.more(20)
-	c.runAs(c.nodes[1], old)
+	c.runAs(c.nodes[1], next)
 	w.more(20)
-	c.runAs(c.nodes[1], bin)
-	w.more(20)
-	c.runAs(c.nodes[2], bin)
+	if c.usesProtocol(t.Context(), catalog.NewestProtocol+1) {
+		t.Error("the cluster has changed its protocol before the last node was upgraded")
+	}
+	c.runAs(c.nodes[2], next)
+	c.until("the next protocol", func(ctx context.Context) bool { return c.usesProtocol(ctx, catalog.NewestProtocol+1) })
 	w.more(20)
 
 	w.check()
@@ -74,6 +80,11 @@ func (c *cluster) runAs(n *node, binary string) {
 		}
 	}
 	w.check()
+}
+
+func (c *cluster) usesProtocol(ctx context.Context, p catalog.Protocol) bool {
+	s, err := c.dial().Status(ctx)
+	return err == nil && s.Protocol == int(p)
 }
 
 func (c *cluster) tables() []wire.TableInfo {
@@ -115,34 +126,4 @@ func (n *node) fsck() {
 			n.t.Errorf("%s: tarn fsck: %+v", n.name, p)
 		}
 	}
-}
-
-// binaryOf builds the binary of a commit, once for each clone. It skips the
-// test if the clone does not have the commit.
-func binaryOf(t *testing.T, commit string) string {
-	t.Helper()
-	root, err := filepath.Abs(filepath.Join("..", ".."))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Skipf("no upgrade from commit %.7s, because this clone does not have it; try: git fetch --unshallow", commit)
-	}
-	binary := filepath.Join(root, ".cache", "builds", commit, "tarn")
-	if _, err := os.Stat(binary); err == nil {
-		return binary
-	}
-
-	source := t.TempDir()
-	build := fmt.Sprintf(`set -eo pipefail
-		git -C "$ROOT" archive %[1]s | tar -x
-		go build -buildvcs=false -ldflags '-X main.version=%.7[1]s' -o "$BINARY.new" ./cmd/tarn
-		mv "$BINARY.new" "$BINARY"`, commit)
-	cmd := exec.Command("bash", "-c", build)
-	cmd.Dir = source
-	cmd.Env = append(os.Environ(), "ROOT="+root, "BINARY="+binary, "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("building commit %.7s: %v\n%s", commit, err, out)
-	}
-	return binary
 }

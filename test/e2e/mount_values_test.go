@@ -112,7 +112,7 @@ func TestDamagedSegmentThroughTheMount(t *testing.T) {
 	n := startNode(t, t.TempDir())
 	loadOddValues(t, n, "texts", "s")
 	files := "'" + n.mount() + "/texts/**/*.parquet'"
-	segments, err := filepath.Glob(filepath.Join(n.dir, "media", "*", "data", "*", "*.seg"))
+	segments, err := filepath.Glob(filepath.Join(n.dir, "disks", "*", "data", "*", "*.seg"))
 	if err != nil || len(segments) < 2 {
 		t.Fatalf("%d segment files, %v; want several", len(segments), err)
 	}

@@ -1,7 +1,7 @@
 // Package layout describes segments for files in other formats: how large each block is without compression.
 //
 // Segments store that when they are written (format.Sizes), and the catalog has the sums. The rest is measured by reading the rows: blocks
-// with deleted rows, columns that got another type, and segments of older builds.
+// with deleted rows, columns that got another type, and segments without stored sizes.
 package layout
 
 import (

@@ -200,10 +200,6 @@ func (d *storage) checkIdentity(cfg Config) error {
 		id   string
 	}{{"cluster", keyCluster, cfg.Cluster}, {"node", keyNode, cfg.Node}} {
 		got, err := d.bolt.Get(want.key)
-		if plain, e := d.bolt.backend.Get(want.key); err != nil && e == nil && string(plain) == want.id {
-			return fault.Errorf(fault.Unsupported, "the catalog in %s was written by an older build without checksums for votes", cfg.Dir).
-				WithHint("start it with that build, or copy its rows into a new cluster")
-		}
 		if err != nil {
 			return fault.Errorf(fault.Corrupt, "the node and cluster of the catalog in %s cannot be read: %w", cfg.Dir, err)
 		}

@@ -44,7 +44,7 @@ type Report struct {
 	Clock     string            `json:"clock,omitempty"`   // what is wrong with its clock
 	Unready   string            `json:"unready,omitempty"` // why it accepts no calls
 	Disks     []DiskReport      `json:"disks"`
-	Evictions []PendingEviction `json:"fates,omitempty"` // disks that are down, on any node; only from the leader
+	Evictions []PendingEviction `json:"evictions,omitempty"` // disks that are down, on any node; only from the leader
 
 	// Reads has the partitions that queries of the node read most; see lifecycle.Reads.
 	Reads []lifecycle.PartitionReads `json:"reads,omitempty"`
@@ -70,7 +70,7 @@ type DiskReport struct {
 	Fill   tiering.Fill  `json:"fill"`
 	Sync   time.Duration `json:"sync"`           // latency of an fsync; 0: unknown
 	Slow   bool          `json:"slow,omitempty"` // slower than comparable disks
-	Reason string        `json:"doubt,omitempty"`
+	Reason string        `json:"reason,omitempty"`
 	Scrub  wire.Scrub    `json:"scrub"`
 
 	Speed *tiering.Speed `json:"speed,omitempty"` // nil: never measured

@@ -266,7 +266,7 @@ node_unready warning: node n2 is running but not ready (it catches up)
 next wait until it has caught up; if it does not, read the log of node n2
 `},
 	{"what was found is rebuilt, and something else is being rebuilt", func(f *Facts) {
-		report(f, "N2", func(d *DiskReport) { d.Scrub = wire.Scrub{LastBad: 1, LastStuck: 1} })
+		report(f, "N2", func(d *DiskReport) { d.Scrub = wire.Scrub{LastBad: 1, LastUnrecoverable: 1} })
 		f.Shards.Pending = []repair.PendingShards{{Disk: "D2", Kind: repair.Rebuild, Spare: 2, Shards: 1, Bytes: 10 << 20}} // another one
 	}, `
 busy: any 2 disks or 2 nodes may be lost
@@ -280,7 +280,7 @@ rebuild: 1, 0 waiting, 10.0 MiB at 0 B/s, 0 s
 		report(f, "N2", func(d *DiskReport) { d.Free = 10 << 30; d.Scrub = wire.Scrub{LastBad: 3, Damaged: 1} })
 		f.Shards.Held["D2"] = repair.Held{Slots: 8, Bytes: 80 << 30}
 		report(f, "N3", func(d *DiskReport) {
-			d.Scrub = wire.Scrub{Running: true, Started: now.Add(-time.Minute), Bytes: 60 << 20, Left: 5 << 20, Bad: 2, Stuck: 1, Damaged: 2, Unrecoverable: 1}
+			d.Scrub = wire.Scrub{Running: true, Started: now.Add(-time.Minute), Bytes: 60 << 20, Left: 5 << 20, Bad: 2, BadUnrecoverable: 1, Damaged: 2, Unrecoverable: 1}
 		})
 		f.Shards.Quarantined = 1
 		f.Shards.Pending = []repair.PendingShards{{Disk: "D2", Kind: repair.Rebuild, Spare: 1, Shards: 1, Bytes: 10 << 20}}
@@ -299,7 +299,7 @@ disk_bad warning: disk D2 of node n2 has 1 shard that is damaged or missing, and
   wait; if that happens again: tarn disk replace D2 PATH
 disk_filling warning: disk D2 of node n2 is 90% full: 10.0 GiB of 100.0 GiB are free
   add a disk or a node: tarn disk add PATH; or drop tables, whose space is free within minutes once the disk is 90 % full: tarn table list
-members_parked warning: 1 shard was quarantined, because rebuilding failed, and would fail again
+shards_quarantined warning: 1 shard was quarantined, because rebuilding failed, and would fail again
   fix the reason; then: tarn stripe retry
 next bring back disks and nodes that are down: tarn disk list
 `},
@@ -474,7 +474,7 @@ warning: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
-members_parked warning: 100 shards were quarantined, because rebuilding failed, and would fail again. The first one, of stripe 00000003-00000007: no sources: disk D1: input/output error…
+shards_quarantined warning: 100 shards were quarantined, because rebuilding failed, and would fail again. The first one, of stripe 00000003-00000007: no sources: disk D1: input/output error…
   fix the reason (tarn stripe show 00000003-00000007); then: tarn stripe retry
 next fix the reason (tarn stripe show 00000003-00000007); then: tarn stripe retry
 `},

@@ -35,7 +35,7 @@ const (
 	DiskFilling       = "disk_filling"
 	DiskBad           = "disk_bad"
 	DiskTier          = "disk_tier"
-	ShardsQuarantined = "members_parked"
+	ShardsQuarantined = "shards_quarantined"
 	MergeBacklog      = "merge_backlog"
 	CatalogClock      = "catalog_clock"
 	OldAuthority      = "old_authority"

@@ -24,7 +24,7 @@ func encodeError(err error) error {
 	case errors.As(err, &wired), errors.As(err, &isStatus):
 		code = fault.FromError(err).Code
 	case tiering.IsNotExist(err):
-		code = fault.MemberNotFound
+		code = fault.ShardNotFound
 	case errors.Is(err, fs.ErrExist):
 		code = fault.Conflict
 	case errors.Is(err, tiering.ErrDiskFull):
@@ -47,7 +47,7 @@ func decodeError(err error) error {
 	}
 	e := fault.FromError(err)
 	switch e.Code {
-	case fault.MemberNotFound:
+	case fault.ShardNotFound:
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, e)
 	case fault.DiskFull:
 		return fmt.Errorf("%w: %w", tiering.ErrDiskFull, e)

@@ -34,16 +34,16 @@ import (
 // ServiceName is the name of the service.
 const ServiceName = "tarn.peer.v1.Peer"
 
-// Names of the calls. They are part of the protocol, so they keep their old terms.
+// Names of the calls.
 const (
 	ping         = "Ping"
 	propose      = "Propose"
 	readIndex    = "ReadIndex"
-	statShard    = "StatMember"
-	hashShard    = "HashMember"
-	trashShard   = "TrashMember"
-	createShard  = "CreateMember"
-	readShard    = "ReadMember"
+	statShard    = "StatShard"
+	hashShard    = "HashShard"
+	trashShard   = "TrashShard"
+	createShard  = "CreateShard"
+	readShard    = "ReadShard"
 	scanFragment = "Scan"
 	runStatement = "Statement"
 )
@@ -103,7 +103,7 @@ type Pong struct {
 	Node      string                `json:"node"`
 	Epoch     catalog.Epoch         `json:"epoch"`   // 0: it has not begun one yet
 	Version   string                `json:"version"` // of its build
-	Protocols catalog.ProtocolRange `json:"speaks,omitzero"`
+	Protocols catalog.ProtocolRange `json:"protocols,omitzero"`
 	Index     uint64                `json:"index"` // the last catalog command that it has applied
 	Clock     int64                 `json:"clock"` // its wall clock, in nanoseconds since 1970
 

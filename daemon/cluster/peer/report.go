@@ -11,7 +11,7 @@ import (
 const (
 	report     = "Report"
 	scrubDisk  = "ScrubDisk"
-	attachDisk = "PlugDisk"
+	attachDisk = "AttachDisk"
 )
 
 // maxReport limits the size of a report.

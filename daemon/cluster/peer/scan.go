@@ -86,7 +86,7 @@ type remoteProgress struct {
 	last  workHeader
 }
 
-// read reads the header of a message. Older nodes send none.
+// read reads the progress in the header of a message.
 func (p *remoteProgress) read(f *frame) {
 	if p.meter == nil || len(f.DataHeader) == 0 {
 		return

@@ -126,7 +126,7 @@ func TestWhoMayCall(t *testing.T) {
 		}
 		want := fault.Conflict
 		if test.shard {
-			want = fault.MemberNotFound
+			want = fault.ShardNotFound
 		}
 		if err := invoke(ctx, c, statShard, shardHeader{"n2d1", "00000001-00000001.seg"}, nil); !fault.IsCode(err, want) {
 			t.Errorf("%s: stat %v; want %s", name, err, want)

@@ -165,7 +165,7 @@ func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.
 		if err != nil {
 			return false, readError(b.task, err)
 		}
-		if c.Needs&^accept != 0 || !arrow.TypeEqual(c.Type, p.items[i].Typ()) || schema.HoldsUUID(c.Type) { // older clients do not decode UUIDs
+		if c.Needs&^accept != 0 || !arrow.TypeEqual(c.Type, p.items[i].Typ()) {
 			return false, nil
 		}
 		b.usesDictionaries = b.usesDictionaries || c.Shares

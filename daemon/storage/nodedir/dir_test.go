@@ -35,18 +35,18 @@ func TestDiskIsLocked(t *testing.T) {
 
 // TestSharing finds disks that share a file system with something else.
 func TestSharing(t *testing.T) {
-	devices := map[string]uint64{"/": 1, "/lake": 1, "/lake/media/0": 1, "/mnt/unmounted": 1, "/mnt/a": 2, "/mnt/b": 3, "/mnt/b/again": 3}
+	devices := map[string]uint64{"/": 1, "/lake": 1, "/lake/disks/0": 1, "/mnt/unmounted": 1, "/mnt/a": 2, "/mnt/b": 3, "/mnt/b/again": 3}
 	device := func(dir string) (uint64, bool) { at, ok := devices[dir]; return at, ok }
 	for _, c := range []struct {
 		own   string
 		disks []string
 		want  []shared
 	}{
-		{"/lake", []string{"/lake/media/0"}, nil},
+		{"/lake", []string{"/lake/disks/0"}, nil},
 		{"/lake", []string{"/mnt/a", "/mnt/b", "/mnt/gone"}, nil},
 		{"/lake", []string{"/mnt/a", "/mnt/unmounted"}, []shared{{"/mnt/unmounted", "/"}}},
-		{"/lake", []string{"/lake/media/0", "/mnt/unmounted"}, nil}, // a trial: all on one device
-		{"/lake", []string{"/lake/media/0", "/mnt/a", "/mnt/unmounted"}, []shared{{"/mnt/unmounted", "/lake/media/0"}}},
+		{"/lake", []string{"/lake/disks/0", "/mnt/unmounted"}, nil}, // a trial: all on one device
+		{"/lake", []string{"/lake/disks/0", "/mnt/a", "/mnt/unmounted"}, []shared{{"/mnt/unmounted", "/lake/disks/0"}}},
 		{"/mnt/a/lake", []string{"/mnt/unmounted"}, []shared{{"/mnt/unmounted", "/"}}},
 		{"/lake", []string{"/mnt/b", "/mnt/b/again"}, []shared{{"/mnt/b/again", "/mnt/b"}}},
 	} {

@@ -100,7 +100,7 @@ func (n *Dir) Close() error {
 // no disk is left.
 func (n *Dir) MountDisks(given []DiskConfig) ([]*tiering.Disk, error) {
 	if len(given) == 0 && len(n.Disks) == 0 {
-		given = []DiskConfig{{Path: filepath.Join(n.path, "media", "0"), Tier: tiering.Tiers[0]}}
+		given = []DiskConfig{{Path: filepath.Join(n.path, "disks", "0"), Tier: tiering.Tiers[0]}}
 	}
 
 	disks, missing := n.mountKnown()
@@ -313,6 +313,10 @@ func deviceOf(dir string) (uint64, bool) {
 
 func mountOrFormat(disk tiering.FS, at, cluster string) (*tiering.Disk, error) {
 	m, err := tiering.Mount(disk, at, cluster)
+	if errors.Is(err, tiering.ErrOldFormat) {
+		return nil, oldFormatError("disk", at)
+	}
+
 	if errors.Is(err, tiering.ErrForeign) {
 		return nil, fault.Errorf(fault.Conflict, "%w", err).WithHint("give it an empty directory; what is there stays as it is")
 	}

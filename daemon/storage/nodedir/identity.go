@@ -3,9 +3,9 @@
 //	node.json     identity: UUID of the node and of its cluster, and its disks
 //	LOCK          held while the node runs
 //	raft/         log and snapshots of the catalog
-//	media/0/      a disk, unless --disk names others
+//	disks/0/      a disk, unless --disk names others
 //	node.pem      certificate and key, in a cluster
-//	fellows.json  last known addresses of the other nodes
+//	peers.json  last known addresses of the other nodes
 //	node.key      key of a joining node that has no certificate yet
 //
 // A running node holds the lock of the directory and of each of its disks, so that no two
@@ -49,20 +49,24 @@ type Identity struct {
 
 	// Initialized is set after the first successful start. From then on a missing disk or
 	// catalog is an error, and is never created again.
-	Initialized bool `json:"settled"`
+	Initialized bool `json:"initialized"`
 
-	Fresh bool // Initialized was not set when this process read the file
+	Fresh bool `json:"-"` // Initialized was not set when this process read the file
 }
 
 // Name and format version of the file with the identity.
 const (
 	IdentityName    = "node.json"
-	IdentityVersion = 1
+	IdentityVersion = 2 // development builds before 0.1.0 wrote 1
 )
 
 // LoadIdentity reads node.json. In an empty directory it creates the file, for a node of
 // the given cluster, or of a new cluster if cluster is empty.
 func LoadIdentity(dir, cluster string) (id Identity, err error) {
+	if err := CheckFormat(dir); err != nil {
+		return id, err
+	}
+
 	b, err := os.ReadFile(filepath.Join(dir, IdentityName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return newIdentity(dir, cluster)
@@ -74,11 +78,6 @@ func LoadIdentity(dir, cluster string) (id Identity, err error) {
 
 	if err := json.Unmarshal(b, &id); err != nil {
 		return id, fault.Errorf(fault.Corrupt, "%s does not parse: %w", filepath.Join(dir, IdentityName), err)
-	}
-
-	if id.FormatVersion != IdentityVersion {
-		return id, fault.Errorf(fault.Unsupported, "%s has format version %d; this build reads %d", dir, id.FormatVersion, IdentityVersion).
-			WithHint("use a newer tarn")
 	}
 
 	id.Fresh = !id.Initialized
@@ -179,6 +178,10 @@ const (
 func LockDir(dir string) (*os.File, error) {
 	if dir == "" {
 		return nil, fault.Errorf(fault.InvalidArgument, "a node needs a directory").WithHint("tarn server --dir DIR")
+	}
+
+	if err := CheckFormat(dir); err != nil {
+		return nil, err
 	}
 
 	if err := os.MkdirAll(dir, 0o700); err != nil {

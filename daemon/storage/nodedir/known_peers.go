@@ -35,7 +35,7 @@ type KnownPeers struct {
 	known KnownPeersFile
 }
 
-// KnownPeersFile is the content of fellows.json. Fields may be added, but never changed.
+// KnownPeersFile is the content of peers.json. Fields may be added, but never changed.
 type KnownPeersFile struct {
 	Keys  [][]byte    `json:"gossip_keys"` // the first one encrypts, all decrypt
 	Nodes []knownPeer `json:"nodes"`
@@ -51,8 +51,8 @@ type KnownPeersFile struct {
 	S3Root []byte `json:"s3_root,omitempty"`
 }
 
-// KnownPeersName is the name of the file. It stays the same, because older nodes read it.
-const KnownPeersName = "fellows.json"
+// KnownPeersName is the name of the file.
+const KnownPeersName = "peers.json"
 
 // LoadKnownPeers reads the file in the directory of a node. A missing file is the same as
 // an empty one.

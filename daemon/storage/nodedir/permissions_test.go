@@ -3,7 +3,6 @@ package nodedir
 import (
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -28,36 +27,6 @@ func openFiles(t *testing.T, dir string) (open []string) {
 		t.Fatal(err)
 	}
 	return open
-}
-
-// A directory of an older version had 0755 and 0444.
-func TestOldFilesAreClosed(t *testing.T) {
-	old := unix.Umask(0)
-	defer unix.Umask(old)
-	dir := filepath.Join(t.TempDir(), "node")
-	segment := filepath.Join(dir, "media/0/data/00/a.seg")
-	if err := os.MkdirAll(filepath.Dir(segment), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	for path, mode := range map[string]fs.FileMode{segment: 0o444, filepath.Join(dir, IdentityName): 0o644} {
-		if err := os.WriteFile(path, nil, mode); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	n, err := Open(dir, time.Minute, slog.Default())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
-
-	if open := openFiles(t, dir); open != nil {
-		t.Errorf("other users can read %q", open)
-	}
-	info, err := os.Stat(segment)
-	if err != nil || info.Mode().Perm() != 0o400 {
-		t.Errorf("mode of a segment: %v, %v; want 0400", info.Mode(), err)
-	}
 }
 
 func TestNewDisksAreClosed(t *testing.T) {

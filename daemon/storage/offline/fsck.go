@@ -35,6 +35,10 @@ func lockStopped(dir string, how int) (*os.File, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "no directory of a node was given").WithHint("--dir DIR")
 	}
 
+	if err := nodedir.CheckFormat(dir); err != nil {
+		return nil, err
+	}
+
 	if _, err := os.Stat(filepath.Join(dir, "node.json")); err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s is not a node's directory: %w", dir, err).
 			WithHint("give the --dir that the node is started with")
@@ -69,7 +73,7 @@ func openStopped(dir string, how int) (*os.File, nodedir.Identity, error) {
 
 // CatalogReport describes the catalog replica of a stopped node.
 type CatalogReport struct {
-	Intact   bool      `json:"whole"`
+	Intact   bool      `json:"intact"`
 	Term     uint64    `json:"term"`      // of the newest vote
 	Last     uint64    `json:"last"`      // index of the newest entry
 	LastTerm uint64    `json:"last_term"` // its term; the node with the highest (last_term, last) has the newest catalog
@@ -167,6 +171,9 @@ func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, e
 func (c *FsckReport) disks(ctx context.Context, dir string, id nodedir.Identity, state *catalog.State, more []nodedir.DiskConfig) error {
 	places := id.Disks
 	for _, d := range more {
+		if err := nodedir.CheckFormat(d.Path); err != nil {
+			return err
+		}
 		places = append(places, nodedir.DiskEntry{Path: d.Path})
 	}
 

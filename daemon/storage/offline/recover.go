@@ -22,7 +22,7 @@ type RecoveryPlan struct {
 	Cluster   string         `json:"cluster"`
 	Catalog   CatalogReport  `json:"catalog"`
 	Others    []string       `json:"others"`            // names of nodes that would be down
-	SoleVoter bool           `json:"sole"`              // the node is already the only voter and needs no recovery
+	SoleVoter bool           `json:"sole_voter"`        // the node is already the only voter and needs no recovery
 	Rebuilt   *RebuildReport `json:"rebuilt,omitempty"` // of RecoverFromDisks
 }
 

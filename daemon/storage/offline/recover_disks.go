@@ -41,6 +41,12 @@ type RebuildReport struct {
 // that are not in it. A node that can start normally is rejected. An empty dir becomes a
 // new node of the cluster that the disks belong to. confirm is as in Recover.
 func RecoverFromDisks(ctx context.Context, dir string, more []nodedir.DiskConfig, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+	for _, d := range more {
+		if err := nodedir.CheckFormat(d.Path); err != nil {
+			return done, err
+		}
+	}
+
 	lock, err := nodedir.LockDir(dir)
 	if err != nil {
 		return done, err

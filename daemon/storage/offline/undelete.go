@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -69,6 +70,9 @@ func undelete(m *tiering.Disk, trash []tiering.Deleted, name string) error {
 func mountDisk(dir string) (*tiering.Disk, error) {
 	at, err := filepath.Abs(dir)
 	if err != nil {
+		return nil, err
+	}
+	if err := nodedir.CheckFormat(at); err != nil {
 		return nil, err
 	}
 	cluster, err := tiering.ClusterOf(tiering.OSFS{}, at)

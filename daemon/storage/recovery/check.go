@@ -49,7 +49,7 @@ type Problem struct {
 type DiskReport struct {
 	Disk    string `json:"disk"` // UUID
 	Path    string `json:"path"`
-	Shards  int    `json:"members"` // needed and intact
+	Shards  int    `json:"shards"`  // needed and intact
 	Bytes   int64  `json:"bytes"`   // size of these shards
 	Garbage int    `json:"garbage"` // moved to the trash at the next start
 	Trash   int    `json:"trash"`   // deleted, and can be restored

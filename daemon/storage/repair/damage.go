@@ -10,7 +10,7 @@ import (
 // the shard is repaired, so that operators see only current damage.
 type Damage struct {
 	catalog.ShardAt
-	Unrecoverable bool `json:"stuck,omitempty"` // it could not be rebuilt when it was found
+	Unrecoverable bool `json:"unrecoverable,omitempty"` // it could not be rebuilt when it was found
 }
 
 // maxDamage limits ScrubState.Damage. The next scrub finds the rest.

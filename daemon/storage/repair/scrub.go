@@ -69,10 +69,10 @@ type ScrubPass struct {
 	Group  catalog.GroupID   `json:"group,omitempty"` // the next position, with Stripe
 	Stripe catalog.SegmentID `json:"stripe,omitempty"`
 
-	Shards        int64 `json:"members"` // read
-	Bytes         int64 `json:"bytes"`   // read
-	Bad           int64 `json:"bad"`     // shards that were wrong, unreadable or not there
-	Unrecoverable int64 `json:"stuck"`   // of these, shards that could not be rebuilt
+	Shards        int64 `json:"shards"`        // read
+	Bytes         int64 `json:"bytes"`         // read
+	Bad           int64 `json:"bad"`           // shards that were wrong, unreadable or not there
+	Unrecoverable int64 `json:"unrecoverable"` // of these, shards that could not be rebuilt
 }
 
 // Scrub reads all shards of a disk back, again and again, and reports damaged ones. After
@@ -210,7 +210,7 @@ func (s *Scrub) finish() {
 	last.Group = 0
 	last.Stripe = 0
 	s.state = ScrubState{Last: last, Damage: s.state.Damage}
-	s.cfg.Logger.Info("a disk was scrubbed", "disk", s.cfg.Disk, "shards", last.Shards, "bytes", last.Bytes, "bad", last.Bad, "stuck", last.Unrecoverable,
+	s.cfg.Logger.Info("a disk was scrubbed", "disk", s.cfg.Disk, "shards", last.Shards, "bytes", last.Bytes, "bad", last.Bad, "unrecoverable", last.Unrecoverable,
 		"took", last.Ended.Sub(last.Started).Round(time.Second))
 }
 

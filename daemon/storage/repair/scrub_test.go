@@ -195,7 +195,7 @@ func TestScrubOfADiskThatIsGone(t *testing.T) {
 		}
 		var found []catalog.ShardAt
 		s := scrubOf(r, "n1d1", ScrubState{}, &found)
-		if err := r.FS("n1d1").Remove(shardstest.Dir + "/medium.json"); err != nil {
+		if err := r.FS("n1d1").Remove(shardstest.Dir + "/disk.json"); err != nil {
 			t.Fatal(err)
 		}
 		at, _, ok := s.next()

@@ -118,7 +118,7 @@ func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
 }
 
 // Size returns the size of the file of a segment, without any request. If it is not known, the file must be opened: that is so for
-// segments of older builds, after a nested column got another type, and for CSV and NDJSON after rows were deleted, or columns were dropped
+// segments without stored sizes, after a nested column got another type, and for CSV and NDJSON after rows were deleted, or columns were dropped
 // or got other types.
 func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s) }
 

@@ -337,7 +337,7 @@ func TestFilesFromPages(t *testing.T) {
 	checkTable(t, c, "t")
 }
 
-// plainLake has layouts without dictionaries, as a node may measure them for a segment of an older build.
+// plainLake has layouts without dictionaries, as a node may measure them for a segment without stored sizes.
 type plainLake struct{ part.Lake }
 
 func (l plainLake) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {

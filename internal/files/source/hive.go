@@ -168,8 +168,8 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 }
 
 // mountPart matches the names of the files of a mount, such as
-// part-00000003-00000001-5f0c2a9e71d4.parquet, and those of older releases.
-var mountPart = regexp.MustCompile(`^part-[0-9a-f]{8}-[0-9a-f]{8}[-.]`)
+// part-00000003-00000001-5f0c2a9e71d4.parquet.
+var mountPart = regexp.MustCompile(`^part-[0-9a-f]{8}-[0-9a-f]{8}-`)
 
 // ofMount reports whether the mount has made up the name of a column in a path. The files of a mount have all
 // columns, but their directories may have names such as country-text=007 or time_day=2025-01-02, after the

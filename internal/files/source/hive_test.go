@@ -82,7 +82,7 @@ func TestPartColumns(t *testing.T) {
 		"maybe, unknown":   {file: "x.csv", text: "a\n1\n", opts: Options{Parts: []Part{{Name: "q", Text: "x", Maybe: true}}, Want: want}, types: "P int32, a int64", rows: []string{"∅|1"}},
 		"maybe, no header": {file: "x.csv", text: "5,1\n", opts: Options{Parts: []Part{{Name: "p", Text: "7", Maybe: true}}, Want: want}, types: "P int32, a int64", rows: []string{"5|1"}},
 		"maybe, no table":  {file: "x.csv", text: "a\n1\n", opts: Options{Parts: []Part{{Name: "q", Text: "x", Maybe: true}}}, types: "a int64", rows: []string{"1"}},
-		"of a mount":       {file: "part-00000003-0000000a-s2.csv", text: "a,b\n1,2\n", opts: Options{Parts: append(part("A-text", "%3007"), part("b_day", "2020-01-02")...)}, types: "a int64, b int64", rows: []string{"1|2"}},
+		"of a mount":       {file: "part-00000003-0000000a-0123456789ab.csv", text: "a,b\n1,2\n", opts: Options{Parts: append(part("A-text", "%3007"), part("b_day", "2020-01-02")...)}, types: "a int64, b int64", rows: []string{"1|2"}},
 		"of a mount, hash": {file: "part-00000003-0000000a-5f0c2a9e71d4.csv", text: "a\n1\n", opts: Options{Parts: part("a_text", "x")}, types: "a int64", rows: []string{"1"}},
 		"of a mount, new":  {file: "part-00000003-0000000a.csv", text: "a\n1\n", opts: Options{Parts: part("region", "eu")}, types: "a int64, region string", rows: []string{"1|eu"}},
 		"of Spark":         {file: "part-00000-0a.csv", text: "a\n1\n", opts: Options{Parts: part("a_text", "x")}, types: "a int64, a_text string", rows: []string{"1|x"}},

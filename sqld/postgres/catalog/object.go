@@ -33,8 +33,6 @@ func newObjects(all wire.TableList) []object {
 		o.schema, o.name = wire.SplitName(info.Name)
 		if o.schema == "" {
 			o.schema = "public"
-		} else {
-			schemas = append(schemas, o.schema) // an older node lists no schemas
 		}
 		if info.View != nil {
 			o.kind = "v"

@@ -1,0 +1,38 @@
+package nodedir
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// CheckFormat returns fault.Unsupported if dir is a node directory or a disk in a format that this
+// build cannot read. It writes nothing, and must be called before anything in dir is changed.
+// Missing and damaged files are not its concern.
+func CheckFormat(dir string) error {
+	if _, err := tiering.ClusterOf(tiering.OSFS{}, dir); errors.Is(err, tiering.ErrOldFormat) {
+		return oldFormatError("disk", dir)
+	}
+
+	var id struct {
+		FormatVersion int `json:"format_version"`
+	}
+	b, err := os.ReadFile(filepath.Join(dir, IdentityName))
+	switch {
+	case err != nil || json.Unmarshal(b, &id) != nil || id.FormatVersion == IdentityVersion:
+		return nil
+	case id.FormatVersion < IdentityVersion:
+		return oldFormatError("node directory", dir)
+	}
+	return fault.Errorf(fault.Unsupported, "the node directory %s has format version %d; this build reads version %d", dir, id.FormatVersion, IdentityVersion).
+		WithHint("use a newer tarn")
+}
+
+func oldFormatError(kind, dir string) error {
+	return fault.Errorf(fault.Unsupported, "the %s %s was written by a development build before Tarn 0.1.0, whose format this build cannot read; it was left unchanged", kind, dir).
+		WithHint("use an empty directory; to keep the tables, run with the old build: tarn backup create PATH --new, and then with this build: tarn backup restore PATH")
+}
