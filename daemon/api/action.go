@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -76,10 +77,11 @@ func propose(ctx context.Context, c *replica.Catalog, cmd catalog.Command) (cata
 	return c.Change(ctx, cmd)
 }
 
-func resolveNewest(ctx context.Context, c *replica.Catalog, name string, at expr.At) (*catalog.Snapshot, error) {
+// resolve is access.Resolve in the newest state of the catalog.
+func resolve(ctx context.Context, c *replica.Catalog, name string, at expr.At, p access.Privilege) (*catalog.Snapshot, error) {
 	view, err := c.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return view.Snapshot(name, at)
+	return access.Resolve(ctx, view, name, at, p)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/expr"
 	"google.golang.org/grpc"
@@ -108,7 +109,7 @@ func (s *service) ListFlights(_ *flight.Criteria, stream flight.FlightService_Li
 		return err
 	}
 
-	for _, t := range view.Tables() {
+	for _, t := range access.Tables(stream.Context(), view) {
 		info := &flight.FlightInfo{
 			Schema:           flight.SerializeSchema(t.Schema.Arrow(), memory.DefaultAllocator),
 			FlightDescriptor: &flight.FlightDescriptor{Type: flight.DescriptorPATH, Path: []string{t.Name}},

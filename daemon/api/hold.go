@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -47,7 +48,8 @@ func (s *holds) holds(ctx context.Context, _ wire.None) (wire.HoldList, error) {
 	if err != nil {
 		return wire.HoldList{}, err
 	}
-	return wire.HoldList{Holds: view.LegalHolds()}, nil
+	hidden := func(h wire.Hold) bool { return !access.Allowed(ctx, h.Table) }
+	return wire.HoldList{Holds: slices.DeleteFunc(view.LegalHolds(), hidden)}, nil
 }
 
 // releaseHold ends a legal hold.

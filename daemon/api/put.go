@@ -144,7 +144,7 @@ func (s *writes) load(stream *verifiedStream, rows *receive.Rows, put *wire.Put)
 
 	if put.Where != "" {
 		if err := s.statements.runner(ctx).ReplaceWhere(withArchived(ctx, wire.ArchivedFail), l, put.Where); err != nil {
-			return s.statements.orHeld(put.Table, err)
+			return s.statements.orHeld(ctx, put.Table, err)
 		}
 	}
 

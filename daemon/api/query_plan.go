@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
@@ -20,7 +21,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	if err != nil {
 		return nil, nil, err
 	}
-	snap, err := view.Queried(q.Table, q)
+	snap, err := access.Query(ctx, view, q)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -52,7 +53,7 @@ func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options
 	if err != nil {
 		return nil, err
 	}
-	snap, err := view.Queried(q.Table, q)
+	snap, err := access.Query(ctx, view, q)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/api/layout"
 	"github.com/tarnlake/tarn/daemon/api/ledger"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -40,7 +41,7 @@ func (s *segments) segments(ctx context.Context, req wire.GetTable) (wire.Segmen
 		return wire.SegmentList{}, err
 	}
 
-	t, err := view.Snapshot(req.Name, req.At)
+	t, err := access.Resolve(ctx, view, req.Name, req.At, access.Read)
 	if err != nil {
 		return wire.SegmentList{}, err
 	}
@@ -77,7 +78,7 @@ func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout,
 	if err != nil {
 		return wire.Layout{}, err
 	}
-	t, err := view.Queried(req.Table, &expr.Query{At: req.At, Segments: []string{req.Segment}, Stored: req.Stored})
+	t, err := access.Query(ctx, view, &expr.Query{Table: req.Table, At: req.At, Segments: []string{req.Segment}, Stored: req.Stored})
 	if err != nil {
 		return wire.Layout{}, err
 	}
@@ -94,12 +95,13 @@ func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout,
 	return source.Columns(ctx, t, segments[0])
 }
 
-func (s *segments) keepVersions(_ context.Context, req wire.KeepVersions) (wire.None, error) {
+func (s *segments) keepVersions(ctx context.Context, req wire.KeepVersions) (wire.None, error) {
 	if len(req.Versions) > wire.MaxKeepVersions {
 		return wire.None{}, fault.Errorf(fault.LimitExceeded, "%d versions to keep; the limit is %d", len(req.Versions), wire.MaxKeepVersions)
 	}
 	for _, v := range req.Versions {
-		if t, err := s.engine.Catalog.View().Snapshot("", expr.At{Table: v.Table, Version: v.Version}); err == nil { // else it is too late
+		at := expr.At{Table: v.Table, Version: v.Version}
+		if t, err := access.Resolve(ctx, s.engine.Catalog.View(), "", at, access.Pin); err == nil { // else it is too late
 			s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true)
 		}
 	}

@@ -12,10 +12,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/statement"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc/metadata"
@@ -62,7 +64,7 @@ func (s *statements) change(text string, stream flight.FlightService_DoGetServer
 	receipt, err := node.Run(ctx, c, sent)
 	for try := 0; fault.IsCode(err, fault.Archived) && archivedOf(wanted) == wire.ArchivedRestore && try < 3; try++ {
 		if needed, is := errors.AsType[*scan.ArchivedError](err); is {
-			if fault.IsCode(s.orHeld(c.Modified(), err), fault.Held) {
+			if fault.IsCode(s.orHeld(ctx, c.Modified(), err), fault.Held) {
 				break
 			}
 			if _, err := s.archiver.RestoreSegments(ctx, needed.Segments, archive.DefaultFor, true, s.meters.Of(ctx)); err != nil {
@@ -74,7 +76,7 @@ func (s *statements) change(text string, stream flight.FlightService_DoGetServer
 		receipt, err = node.Run(wanted, c, sent) // tarn-sqld asks for the rows, and they are there by now
 	}
 	if err != nil {
-		return s.orHeld(c.Modified(), err)
+		return s.orHeld(ctx, c.Modified(), err)
 	}
 
 	if receipt != nil && !receipt.Duplicate {
@@ -119,13 +121,13 @@ func (s *statements) runner(ctx context.Context) *statement.Node {
 
 // orHeld returns the refusal of a legal hold for a change that fails because rows of its table are archived. To bring them back would not
 // help.
-func (s *statements) orHeld(table string, err error) error {
+func (s *statements) orHeld(ctx context.Context, table string, err error) error {
 	needed, is := errors.AsType[*scan.ArchivedError](err)
 	if !is {
 		return err
 	}
 	view := s.engine.Catalog.View()
-	t, unknown := view.Table(table)
+	t, unknown := access.Resolve(ctx, view, table, expr.At{}, access.Write)
 	if unknown != nil || t.ID != needed.Table {
 		return err
 	}
@@ -178,7 +180,7 @@ func (s *statements) queryUnheld(text string, _ error, out flight.FlightService_
 		return err
 	}
 	view := s.engine.Catalog.View()
-	t, err := view.Snapshot(q.Table, q.At)
+	t, err := access.Query(out.Context(), view, q)
 	if err != nil {
 		return err
 	}

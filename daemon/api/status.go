@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 )
@@ -31,7 +32,7 @@ func (s *status) status(ctx context.Context, _ wire.None) (wire.Status, error) {
 	h := s.health(ctx)
 	return wire.Status{
 		Version: s.node.Version, Node: s.node.Node, Cluster: s.node.Cluster,
-		Started: s.node.Started, Ready: s.ready() && h.Votes.Leader != "", Tables: len(s.catalog.View().Tables()),
+		Started: s.node.Started, Ready: s.ready() && h.Votes.Leader != "", Tables: len(access.Tables(ctx, s.catalog.View())),
 		Redundancy: h.Summary, Health: h, Protocol: int(s.catalog.View().Protocol()),
 	}, nil
 }

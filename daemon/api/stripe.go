@@ -7,7 +7,9 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -31,12 +33,12 @@ func (s *stripes) stripes(ctx context.Context, req wire.GetStripes) (wire.Stripe
 	case (req.ID == "") == (req.Table == ""):
 		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "give either the id of a stripe or a table")
 	case req.ID != "":
-		return stripeOf(view, req.ID)
+		return stripeOf(ctx, view, req.ID)
 	}
-	return stripesOfTable(view, req.Table, req.From)
+	return stripesOfTable(ctx, view, req.Table, req.From)
 }
 
-func stripeOf(view *catalog.State, name string) (wire.StripeList, error) {
+func stripeOf(ctx context.Context, view *catalog.State, name string) (wire.StripeList, error) {
 	id, _, _ := strings.Cut(name, ".") // of a file
 	segment, err := catalog.ParseSegmentID(id)
 	if err != nil {
@@ -47,12 +49,12 @@ func stripeOf(view *catalog.State, name string) (wire.StripeList, error) {
 		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "%s is not in any version of a table: it never existed or has expired", segment).
 			WithHint("tarn stripe show --table TABLE")
 	}
-	return wire.StripeList{Stripes: []wire.Stripe{describeStripe(view, at)}}, nil
+	return wire.StripeList{Stripes: []wire.Stripe{describeStripe(ctx, view, at)}}, nil
 }
 
 // stripesOfTable lists the stripes that hold segments of the newest version.
-func stripesOfTable(view *catalog.State, table, from string) (list wire.StripeList, err error) {
-	t, err := view.Table(table)
+func stripesOfTable(ctx context.Context, view *catalog.State, table, from string) (list wire.StripeList, err error) {
+	t, err := access.Resolve(ctx, view, table, expr.At{}, access.Read)
 	if err != nil {
 		return list, err
 	}
@@ -77,19 +79,19 @@ func stripesOfTable(view *catalog.State, table, from string) (list wire.StripeLi
 	list.More = len(ids) > maxStripes
 	for _, id := range ids[:min(len(ids), maxStripes)] {
 		at, _ := view.Locate(id)
-		list.Stripes = append(list.Stripes, describeStripe(view, at))
+		list.Stripes = append(list.Stripes, describeStripe(ctx, view, at))
 	}
 
 	return list, nil
 }
 
-func describeStripe(view *catalog.State, at catalog.Location) wire.Stripe {
+func describeStripe(ctx context.Context, view *catalog.State, at catalog.Location) wire.Stripe {
 	st := wire.Stripe{ID: at.ID.String(), Scheme: at.Group.Scheme.String(), Group: int(at.Group.ID), Tier: at.Group.Tier, Spare: at.Group.Scheme.Parity}
 	for slot := range at.Group.Slots {
 		if _, used := at.Shard(at.Group.Scheme, slot); !used {
 			continue
 		}
-		m := describeShard(view, at, slot)
+		m := describeShard(ctx, view, at, slot)
 		if m.State != wire.ShardPresent && m.State != wire.ShardMoving {
 			st.Spare--
 		}
@@ -98,7 +100,7 @@ func describeStripe(view *catalog.State, at catalog.Location) wire.Stripe {
 	return st
 }
 
-func describeShard(view *catalog.State, at catalog.Location, slot int) wire.StripeShard {
+func describeShard(ctx context.Context, view *catalog.State, at catalog.Location, slot int) wire.StripeShard {
 	scheme := at.Group.Scheme
 	place := at.Group.Slots[slot]
 	file, _ := at.Shard(scheme, slot)
@@ -116,7 +118,7 @@ func describeShard(view *catalog.State, at catalog.Location, slot int) wire.Stri
 	}
 
 	m.Segment = file.Segment.String()
-	if seg, t, ok := view.SegmentOf(file.Segment); ok {
+	if seg, t, ok := access.Segment(ctx, view, file.Segment); ok {
 		m.Table = t.Name
 		m.Partition = t.PartitionText(seg.Partition)
 		m.Rows = seg.LiveRows()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -35,7 +36,7 @@ func (s *tables) register(h handlers) {
 }
 
 func (s *tables) createTable(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
-	if err := s.checkCreate(req); err != nil {
+	if err := s.checkCreate(ctx, req); err != nil {
 		return wire.TableInfo{}, err
 	}
 	if err := s.checkRoom(catalog.SchemaBytes(req.Fields)); err != nil {
@@ -49,6 +50,9 @@ func (s *tables) createTable(ctx context.Context, req wire.CreateTable) (wire.Ta
 }
 
 func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
+	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+		return wire.TableInfo{}, err
+	}
 	if req.Add != nil {
 		if err := checkZones(*req.Add); err != nil {
 			return wire.TableInfo{}, err
@@ -65,7 +69,7 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 		}
 	}
 
-	if t, err := s.engine.Catalog.View().Table(req.Name); err == nil {
+	if t, err := access.Resolve(ctx, s.engine.Catalog.View(), req.Name, expr.At{}, access.Alter); err == nil {
 		if err := checkChange(t, req); err != nil {
 			return wire.TableInfo{}, err
 		}
@@ -81,7 +85,7 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 		if err := checkTable(wire.CreateTable{Options: *req.Options}); err != nil {
 			return wire.TableInfo{}, err
 		}
-		if err := s.checkStorageClass(req.Name, *req.Options); err != nil {
+		if err := s.checkStorageClass(ctx, req.Name, *req.Options); err != nil {
 			return wire.TableInfo{}, err
 		}
 	}
@@ -121,7 +125,7 @@ func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) (bool, e
 	if req.Options == nil || len(req.Options.PrimaryKey) == 0 {
 		return false, nil
 	}
-	t, err := resolveNewest(ctx, s.engine.Catalog, req.Name, expr.At{})
+	t, err := resolve(ctx, s.engine.Catalog, req.Name, expr.At{}, access.Alter)
 	if err != nil || slices.Equal(t.Options.PrimaryKey, req.Options.PrimaryKey) {
 		return false, nil // the catalog reports the error
 	}
@@ -138,6 +142,9 @@ func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) (bool, e
 }
 
 func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, error) {
+	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+		return wire.None{}, err
+	}
 	drop := catalog.DropTable{Name: req.Name, IfVersion: catalog.Version(req.IfVersion)}
 	if req.IfVersion != 0 {
 		id, err := strconv.ParseInt(req.ID, 10, 64)
@@ -155,6 +162,9 @@ func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, 
 
 // undropTable brings back a dropped table.
 func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.TableInfo, error) {
+	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+		return wire.TableInfo{}, err
+	}
 	cmd := catalog.Command{UndropTable: &catalog.UndropTable{Name: req.Name, As: req.As}}
 	r, err := propose(ctx, s.engine.Catalog, cmd)
 	if err != nil {
@@ -165,7 +175,7 @@ func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.Ta
 
 // rollbackTable gives a table the rows of an earlier version again.
 func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wire.TableInfo, error) {
-	before, err := resolveNewest(ctx, s.engine.Catalog, req.Name, req.To)
+	before, err := resolve(ctx, s.engine.Catalog, req.Name, req.To, access.Write)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -179,7 +189,10 @@ func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wir
 
 // cloneTable creates a table with the rows of another one.
 func (s *tables) cloneTable(ctx context.Context, req wire.CloneTable) (wire.TableInfo, error) {
-	from, err := resolveNewest(ctx, s.engine.Catalog, req.Name, req.At)
+	if err := access.Authorize(ctx, req.As, access.Alter); err != nil {
+		return wire.TableInfo{}, err
+	}
+	from, err := resolve(ctx, s.engine.Catalog, req.Name, req.At, access.Read)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}

@@ -5,7 +5,9 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -87,9 +89,9 @@ func checkZones(fields ...schema.Field) error {
 
 // checkStorageClass rejects a tier or scheme for which there are too few disks, unless
 // the table has it already.
-func (s *tables) checkStorageClass(table string, o wire.TableOptions) error {
+func (s *tables) checkStorageClass(ctx context.Context, table string, o wire.TableOptions) error {
 	view := s.engine.Catalog.View()
-	if t, err := view.Table(table); err == nil {
+	if t, err := access.Resolve(ctx, view, table, expr.At{}, access.Alter); err == nil {
 		if by := catalog.PolicyOf(o); by != nil && len(by.Keep) > 0 && len(t.PartitionBy) == 0 {
 			return fault.Errorf(fault.InvalidArgument, "reads are counted by partition, and table %q has none", t.Name).WithHint("leave out: keep %s while read …", by.Keep[0].Tier)
 		}
@@ -102,18 +104,24 @@ func (s *tables) checkStorageClass(table string, o wire.TableOptions) error {
 }
 
 // checkCreate rejects a new table for reasons that the catalog does not know.
-func (s *tables) checkCreate(req wire.CreateTable) error {
+func (s *tables) checkCreate(ctx context.Context, req wire.CreateTable) error {
+	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+		return err
+	}
 	if err := checkTable(req); err != nil {
 		return err
 	}
 	if err := checkZones(req.Fields...); err != nil {
 		return err
 	}
-	return s.checkStorageClass(req.Name, req.Options)
+	return s.checkStorageClass(ctx, req.Name, req.Options)
 }
 
 // checkView rejects a view whose query fails, or that would read itself.
 func (s *tables) checkView(ctx context.Context, v wire.CreateView) error {
+	if err := access.Authorize(ctx, v.Name, access.Alter); err != nil {
+		return err
+	}
 	if err := s.checkRoom(catalog.ViewBytes(v.Query)); err != nil {
 		return err
 	}

@@ -8,7 +8,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/statement"
+	"github.com/tarnlake/tarn/expr"
 )
 
 func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInfo, error) {
@@ -16,11 +18,11 @@ func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInf
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	if v, ok := view.View(req.Name); ok && req.At.Table == "" {
+	if v, ok := access.View(ctx, view, req.Name); ok && req.At.Table == "" {
 		return s.describeView(ctx, v)
 	}
 
-	t, err := view.Snapshot(req.Name, req.At)
+	t, err := access.Resolve(ctx, view, req.Name, req.At, access.Read)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -52,14 +54,14 @@ func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, e
 		return wire.TableList{}, err
 	}
 	var list wire.TableList
-	for _, t := range view.Tables() {
+	for _, t := range access.Tables(ctx, view) {
 		list.Tables = append(list.Tables, tableInfo(t))
 	}
-	for _, v := range view.Views() {
+	for _, v := range access.Views(ctx, view) {
 		list.Views = append(list.Views, viewInfo(v))
 	}
 	list.Schemas = view.Schemas()
-	for _, d := range view.Dropped() {
+	for _, d := range access.Dropped(ctx, view) {
 		list.Dropped = append(list.Dropped, wire.DroppedTable{
 			Name: d.Table.Name, ID: fmt.Sprint(d.Table.ID), Rows: d.Table.Commit.TotalRows, Bytes: d.Bytes, Time: d.Time, By: d.By, Until: d.Until,
 		})
@@ -91,7 +93,11 @@ func (s *tables) history(ctx context.Context, req wire.GetTable) (wire.History, 
 		return wire.History{}, err
 	}
 
-	commits, err := view.History(req.Name)
+	t, err := access.Resolve(ctx, view, req.Name, expr.At{}, access.Read)
+	if err != nil {
+		return wire.History{}, err
+	}
+	commits, err := view.History(t.Name)
 	if err != nil {
 		return wire.History{}, err
 	}
@@ -113,11 +119,11 @@ func (s *tables) diffVersions(ctx context.Context, req wire.Diff) (wire.DiffVers
 	if err != nil {
 		return wire.DiffVersions{}, err
 	}
-	from, err := view.Snapshot(req.Name, req.From)
+	from, err := access.Resolve(ctx, view, req.Name, req.From, access.Read)
 	if err != nil {
 		return wire.DiffVersions{}, err
 	}
-	to, err := view.Snapshot(req.Name, req.To)
+	to, err := access.Resolve(ctx, view, req.Name, req.To, access.Read)
 	if err != nil {
 		return wire.DiffVersions{}, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
@@ -38,7 +39,7 @@ func (s *tiers) tiers(ctx context.Context, req wire.GetTable) (list wire.TierLis
 	if err != nil {
 		return list, err
 	}
-	t, err := view.Snapshot(req.Name, req.At)
+	t, err := access.Resolve(ctx, view, req.Name, req.At, access.Read)
 	if err != nil {
 		return list, err
 	}
@@ -141,5 +142,7 @@ func (s *tiers) tierReport(ctx context.Context, _ wire.None) (wire.TierReport, e
 	if err != nil {
 		return wire.TierReport{}, err
 	}
-	return lifecycle.Report(view), nil
+	report := lifecycle.Report(view)
+	report.Shares = slices.DeleteFunc(report.Shares, func(share wire.TierShare) bool { return !access.Allowed(ctx, share.Table) })
+	return report, nil
 }

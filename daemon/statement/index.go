@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -18,7 +20,7 @@ func (n *Node) createIndex(ctx context.Context, i *sql.Index) error {
 	if err != nil {
 		return err
 	}
-	t, err := view.Table(i.Table)
+	t, err := access.Resolve(ctx, view, i.Table, expr.At{}, access.Alter)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -29,6 +30,11 @@ func (n *Node) checkSchema(ctx context.Context, name string) error {
 func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 	if c.CreateView != nil {
 		return n.createView(ctx, c.CreateView)
+	}
+	if c.DropView != nil {
+		if err := access.Authorize(ctx, c.DropView.Name, access.Alter); err != nil {
+			return err
+		}
 	}
 	_, err := n.Propose(ctx, catalog.Command{
 		DropView: c.DropView, CreateSchema: c.CreateSchema, DropSchema: c.DropSchema,

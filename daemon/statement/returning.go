@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -295,7 +296,7 @@ func (n *Node) Schema(ctx context.Context, c *sql.Change) (*arrow.Schema, error)
 	if err != nil {
 		return nil, err
 	}
-	t, err := view.Table(c.Returning.Table)
+	t, err := access.Resolve(ctx, view, c.Returning.Table, expr.At{}, access.Read)
 	if err != nil {
 		return nil, err
 	}

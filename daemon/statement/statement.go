@@ -19,7 +19,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -32,7 +34,7 @@ type Node struct {
 	Drop     func(context.Context, wire.DropTable) (struct{}, error)
 
 	// CheckCreate rejects a table that Create would reject before it asks the catalog.
-	CheckCreate func(wire.CreateTable) error
+	CheckCreate func(context.Context, wire.CreateTable) error
 
 	// CheckCaller rejects a caller who may not write, or not any more. It is called again before a commit.
 	CheckCaller func(context.Context) error
@@ -111,7 +113,7 @@ func (n *Node) alter(ctx context.Context, a wire.AlterTable) error {
 		if err != nil {
 			return err
 		}
-		if t, err := view.Table(a.Name); err == nil && len(t.Options.PrimaryKey) > 0 {
+		if t, err := access.Resolve(ctx, view, a.Name, expr.At{}, access.Alter); err == nil && len(t.Options.PrimaryKey) > 0 {
 			return fault.Errorf(fault.InvalidArgument, "table %q already has the primary key (%s)", t.Name, strings.Join(t.Options.PrimaryKey, ", ")).
 				WithHint("tarn table alter %s set primary-key=%s", t.Name, strings.Join(a.Options.PrimaryKey, ","))
 		}
@@ -153,7 +155,7 @@ func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) 
 	if err != nil {
 		return nil, err
 	}
-	t, err := view.Table(i.Table)
+	t, err := access.Resolve(ctx, view, i.Table, expr.At{}, access.Write)
 	if err != nil {
 		return nil, err
 	}
@@ -224,7 +226,7 @@ func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wi
 	if err != nil {
 		return nil, err
 	}
-	if err := n.CheckCreate(c.Table); err != nil {
+	if err := n.CheckCreate(ctx, c.Table); err != nil {
 		return nil, err
 	}
 

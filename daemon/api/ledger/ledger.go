@@ -13,7 +13,9 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/layout"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -33,7 +35,11 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 	if err != nil {
 		return wire.Ledger{}, err
 	}
-	t, commits, entries, err := view.Entries(req.Name, req.Table)
+	t, err := access.Resolve(ctx, view, req.Name, expr.At{Table: req.Table}, access.Read)
+	if err != nil {
+		return wire.Ledger{}, err
+	}
+	_, commits, entries, err := view.Entries(t.Name, req.Table)
 	if err != nil {
 		return wire.Ledger{}, err
 	}
@@ -98,7 +104,11 @@ func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.Stor
 	if len(req.Segments) > wire.MaxStoredZones {
 		return list, errTooMany
 	}
-	t, err := view.Stored("", req.Table, req.Schema, req.Segments)
+	t, err := access.Resolve(ctx, view, "", expr.At{Table: req.Table}, access.Read)
+	if err != nil {
+		return list, err
+	}
+	t, err = view.Stored(t.Name, req.Table, req.Schema, req.Segments)
 	if err != nil {
 		return list, err
 	}
@@ -142,7 +152,7 @@ func (s Service) Deleted(ctx context.Context, req wire.GetDeleted) (out wire.Del
 	if err != nil {
 		return out, err
 	}
-	t, _, _, err := view.Entries("", req.Table)
+	t, err := access.Resolve(ctx, view, "", expr.At{Table: req.Table}, access.Read)
 	if err != nil {
 		return out, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/jobs/transfer"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
@@ -106,7 +107,7 @@ func (a *Archiver) Restore(ctx context.Context, req wire.RestoreRows, meter *pro
 	if err != nil {
 		return done, err
 	}
-	t, err := view.Table(req.Table)
+	t, err := access.Resolve(ctx, view, req.Table, expr.At{}, access.Write)
 	if err != nil {
 		return done, err
 	}

@@ -13,9 +13,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/schema"
@@ -141,14 +143,14 @@ func (g *Ingester) checkNotForgotten(ctx context.Context, t *catalog.Snapshot, i
 // find returns a table from the local state, or, if it is not there, from the newest
 // state, because another node may just have created it.
 func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, error) {
-	if t, err := g.Catalog.View().Table(table); err == nil {
+	if t, err := access.Resolve(ctx, g.Catalog.View(), table, expr.At{}, access.Write); err == nil {
 		return t, nil
 	}
 	view, err := g.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return view.Table(table)
+	return access.Resolve(ctx, view, table, expr.At{}, access.Write)
 }
 
 // group returns the group of a table. The group does not end before joined is called.

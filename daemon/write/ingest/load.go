@@ -10,8 +10,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -102,7 +104,7 @@ func (g *Ingester) tableNamed(ctx context.Context, name string) (*catalog.State,
 	if err != nil {
 		return nil, nil, err
 	}
-	t, err := view.Table(name)
+	t, err := access.Resolve(ctx, view, name, expr.At{}, access.Write)
 	return view, t, err
 }
 

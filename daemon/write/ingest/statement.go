@@ -5,6 +5,8 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -43,7 +45,7 @@ func (g *Ingester) NewTable(ctx context.Context, create wire.CreateTable, sent w
 		return nil, nil, err
 	}
 
-	if t, err := view.Table(create.Name); err == nil {
+	if t, err := access.Resolve(ctx, view, create.Name, expr.At{}, access.Alter); err == nil {
 		before, err := g.committed(ctx, view, t, sent)
 		switch {
 		case err != nil || before != nil:

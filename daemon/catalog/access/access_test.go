@@ -1,0 +1,55 @@
+package access
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+	"google.golang.org/grpc/tap"
+)
+
+// callOf returns the context of a call that a guard has accepted.
+func callOf(t *testing.T, role auth.Role) context.Context {
+	t.Helper()
+	state := auth.State{Tokens: map[string]auth.AccessToken{"id": {}}}
+	guard := auth.Guard{State: func() auth.State { return state }, Now: time.Now, Own: &auth.Principal{Role: role, Via: auth.ViaToken, ID: "id"}}
+	ctx, err := guard.Tap(t.Context(), &tap.Info{FullMethodName: "/arrow.flight.protocol.FlightService/DoAction"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ctx
+}
+
+func TestPrivileges(t *testing.T) {
+	create := wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}}
+	view, r := catalog.NewState().Apply(catalog.Command{CreateTable: &create}, 1)
+	if r.Err != nil {
+		t.Fatal(r.Err)
+	}
+
+	for role, may := range map[auth.Role]map[Privilege]bool{
+		auth.Reader:  {Read: true},
+		auth.Writer:  {Read: true, Write: true, Alter: true},
+		auth.Admin:   {Read: true, Write: true, Alter: true, Pin: true},
+		auth.Gateway: {Pin: true},
+	} {
+		ctx := callOf(t, role)
+		for p := range roles {
+			_, err := Resolve(ctx, view, "t", expr.At{}, p)
+			if may[p] && err != nil || !may[p] && !fault.IsCode(err, fault.PermissionDenied) {
+				t.Errorf("%s, %s: got %v; want allowed: %v", role, p, err, may[p])
+			}
+		}
+		_, err := Query(ctx, view, &expr.Query{Table: "t"})
+		if listed := len(Tables(ctx, view)) == 1; listed != may[Read] || (err == nil) != may[Read] {
+			t.Errorf("%s: listed: %v, query: %v; want allowed: %v", role, listed, err, may[Read])
+		}
+	}
+}
