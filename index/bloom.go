@@ -6,11 +6,9 @@ import (
 	"slices"
 )
 
-// Bloom is a Bloom filter over the keys of a segment. It finds keys that the
-// segment certainly does not have; about one in a hundred absent keys is not
-// recognized. It is the split-block filter of Parquet over HashKey, divided
-// into pages of 4 KiB: the concatenated pages are the bitset of a Parquet
-// filter. It is safe for concurrent use.
+// Bloom is a Bloom filter over the keys of a segment. It proves that a key is absent, with a false positive rate of about 1 %.
+// It is the split-block filter of Parquet over HashKey, divided into pages of 4 KiB: the concatenated pages are the bitset of a
+// Parquet filter. It is safe for concurrent use.
 //
 // Fields of the head: blocks u32, zero u32.
 type Bloom struct {
@@ -19,7 +17,7 @@ type Bloom struct {
 }
 
 const (
-	bloomWords      = 8 // of 32 bits: a block
+	bloomWords      = 8 // 32-bit words per block
 	bloomBlockBytes = 4 * bloomWords
 	bloomPageBlocks = 4096 / bloomBlockBytes
 	bloomMiss       = 0.01 // rate of false positives
@@ -45,7 +43,7 @@ type bloomFilter struct {
 	bits   []byte
 }
 
-// newBloomFilter returns an empty filter for so many distinct keys.
+// newBloomFilter returns an empty filter sized for the given number of distinct keys.
 func newBloomFilter(distinct int) *bloomFilter {
 	blocks := bloomBlocks(distinct)
 	return &bloomFilter{blocks, make([]byte, blocks*bloomBlockBytes)}
@@ -66,7 +64,7 @@ func (f *bloomFilter) add(hashes []uint64) {
 	}
 }
 
-// section returns the section of the filter.
+// section returns the serialized filter.
 func (f *bloomFilter) section() []byte {
 	fields := le.AppendUint32(nil, uint32(f.blocks))
 	fields = le.AppendUint32(fields, 0)
@@ -86,12 +84,12 @@ func OpenBloom(read ReadFunc, size uint64) (*Bloom, error) {
 		return nil, err
 	}
 	if f.blocks == 0 || p.n != int((f.blocks+bloomPageBlocks-1)/bloomPageBlocks) || p.end(p.n-1) != f.blocks*bloomBlockBytes {
-		return nil, fmt.Errorf("%d blocks in %d pages", f.blocks, p.n)
+		return nil, fmt.Errorf("invalid Bloom filter: %d blocks in %d pages", f.blocks, p.n)
 	}
 	return f, nil
 }
 
-// Held returns the memory of the filter in bytes, without cached pages.
+// Held returns the filter's memory use in bytes, excluding cached pages.
 func (f *Bloom) Held() int {
 	if f == nil {
 		return 0
@@ -99,8 +97,7 @@ func (f *Bloom) Held() int {
 	return f.pages.held()
 }
 
-// MayHold reports whether the segment may have a key with that hash. False is
-// certain.
+// MayHold reports whether the segment may contain a key with the given hash. There are no false negatives.
 func (f *Bloom) MayHold(hash uint64) (bool, error) {
 	block := bloomBlock(hash, f.blocks)
 	page, err := f.pages.page(int(block / bloomPageBlocks))

@@ -59,7 +59,7 @@ func (c *cursor) u64() uint64 {
 func (c *cursor) width() uint {
 	w := c.u8()
 	if w > maxWidth {
-		c.fail("numbers of %d bits", w)
+		c.fail("invalid bit width %d", w)
 	}
 	return uint(w)
 }
@@ -78,7 +78,7 @@ func (c *cursor) zero(n uint64) {
 	}
 }
 
-// done returns the first error, or one if bytes are left.
+// done returns the first error, or an error if unread bytes remain.
 func (c *cursor) done() error {
 	if len(c.b) != 0 {
 		c.fail("%d unexpected bytes at the end", len(c.b))

@@ -118,8 +118,7 @@ func floatOrder(v float64) uint64 {
 	return bits | 1<<63
 }
 
-// ofStrings takes offsets and the bytes from the first offset on. For most
-// values, comparing the first bytes with the extremes is enough.
+// ofStrings implements extremes for strings; data starts at the first offset. A prefix comparison rejects most values.
 func ofStrings(arr arrow.Array, offsets []int32, data []byte) (lo, hi int) {
 	valid := validity(arr)
 	value := textsOf(offsets, data)
@@ -177,7 +176,7 @@ func ofDecimals(a *array.Decimal128) (lo, hi int) {
 	return lo, hi
 }
 
-// ofKeys works for every type, by comparing keys.
+// ofKeys implements extremes for any type, by comparing keys.
 func ofKeys(arr arrow.Array) (lo, hi int) {
 	lo = -1
 	hi = -1
@@ -200,7 +199,7 @@ func ofKeys(arr arrow.Array) (lo, hi int) {
 	return lo, hi
 }
 
-// rowBits is the validity of an array; without bits all rows are valid.
+// rowBits is the validity bitmap of an array; if it is empty, all rows are valid.
 type rowBits struct {
 	bits   []byte
 	offset int

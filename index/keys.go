@@ -89,8 +89,7 @@ func appendWordKey(dst []byte, word uint64, t arrow.DataType) []byte {
 	return binary.BigEndian.AppendUint64(dst, word)
 }
 
-// keyAt returns the key of value i: the memory of the value if the value is its
-// own key, otherwise the overwritten scratch.
+// keyAt returns the key of value i. The result aliases the array if the value is its own key, and scratch otherwise.
 func keyAt(scratch []byte, arr arrow.Array, i int) []byte {
 	switch a := arr.(type) {
 	case *array.String:
@@ -123,7 +122,7 @@ func keysOf(arr arrow.Array) func(i int) []byte {
 	panic("BUG: keys of type " + arr.DataType().String() + " are not bytes")
 }
 
-// textsOf takes offsets and the bytes from the first offset on.
+// textsOf returns an accessor for strings; data starts at the first offset.
 func textsOf(offsets []int32, data []byte) func(i int) []byte {
 	first := int32(0)
 	if len(offsets) > 0 {
@@ -154,7 +153,7 @@ type coder struct {
 	keys  [][]byte // by code, if keys are bytes
 	null  int      // code of null, or -1
 	arena []byte
-	held  int64 // bytes of all arenas
+	held  int64 // total bytes of all arenas
 
 	recent *[recentKeys]recentKey // for keys that are bytes; nil before the first
 }
@@ -187,7 +186,7 @@ func newCoder() *coder { return &coder{slots: make([]uint32, 64), null: -1} }
 
 func (c *coder) len() int { return len(c.words) }
 
-// bytes returns the memory of the coder in bytes.
+// bytes returns the coder's memory use.
 func (c *coder) bytes() int64 {
 	return c.held + int64(4*cap(c.slots)+8*cap(c.words)+8*cap(c.highs)+24*cap(c.keys))
 }
@@ -263,7 +262,7 @@ func (c *coder) ofHashed(key []byte) uint32 {
 	}
 }
 
-// keep copies a key to memory of the coder.
+// keep copies a key into the coder's own memory.
 func (c *coder) keep(key []byte) []byte {
 	if len(key) > cap(c.arena)-len(c.arena) {
 		c.arena = make([]byte, 0, max(1<<8, len(key), min(2*cap(c.arena), 1<<20)))

@@ -21,20 +21,20 @@ type Locator struct {
 	entries uint64
 	rows    uint64
 	bits    uint // bits of the hash that select the page
-	width   uint // of a row id
+	width   uint // bit width of a row id
 }
 
 const (
 	locatorParts    = 16
 	locatorPartBits = 4
 	locatorKept     = 16
-	locatorPageMost = 1024 // rows of a page, on average
+	locatorPageMost = 1024 // average rows per page
 	locatorBitsMost = 24
 	// MaxLookupRows is the largest number of rows for which a Locator is built.
 	MaxLookupRows = 1 << 24
 )
 
-func topBits(hash uint64, n uint) uint64 { return hash >> (64 - n) } // none of 64 are 0
+func topBits(hash uint64, n uint) uint64 { return hash >> (64 - n) } // returns 0 for n = 0
 
 // partOf returns the part of its page to which a hash belongs, and the bits of
 // it that are stored.
@@ -43,8 +43,8 @@ func partOf(hash uint64, pageBits uint) (part int, kept uint16) {
 	return int(topBits(rest, locatorPartBits)), uint16(topBits(rest<<locatorPartBits, locatorKept))
 }
 
-// OpenLocator opens the locator in a section of size bytes, of a segment with
-// so many rows. It returns nil for an unknown version.
+// OpenLocator opens a locator section of size bytes, for a segment with the given row count. It returns nil for an unknown
+// version.
 func OpenLocator(read ReadFunc, size uint64, rows int64) (*Locator, error) {
 	p, c, err := openPages(read, size)
 	if p == nil || err != nil {
@@ -61,7 +61,7 @@ func OpenLocator(read ReadFunc, size uint64, rows int64) (*Locator, error) {
 	return l, nil
 }
 
-// Held returns the memory of the locator in bytes, without cached pages.
+// Held returns the locator's memory use in bytes, excluding cached pages.
 func (l *Locator) Held() int {
 	if l == nil {
 		return 0
@@ -69,7 +69,7 @@ func (l *Locator) Held() int {
 	return l.pages.held()
 }
 
-// Entries returns the number of indexed rows, which are those without null.
+// Entries returns the number of indexed rows: all rows whose key is not null.
 func (l *Locator) Entries() int64 { return int64(l.entries) }
 
 // locatorPart is a decoded page.
@@ -91,7 +91,7 @@ func (l *Locator) page(i int) (p locatorPart, err error) {
 		p.n = p.end(locatorParts - 1)
 	}
 	if uint64(p.n) > l.entries {
-		c.fail("%d rows of %d", p.n, l.entries)
+		c.fail("the page has %d rows, but the index has %d", p.n, l.entries)
 	}
 
 	p.kept = c.bytes(2 * uint64(p.n))
@@ -131,7 +131,7 @@ func (l *Locator) Append(rows []uint32, hash uint64) ([]uint32, error) {
 		}
 		row := p.rows.at(i)
 		if row >= l.rows {
-			return rows, fmt.Errorf("row %d of %d", row, l.rows)
+			return rows, fmt.Errorf("row %d is out of range for %d rows", row, l.rows)
 		}
 		rows = append(rows, uint32(row))
 	}
@@ -168,8 +168,8 @@ func (l *Locator) Check() error {
 // index is used. With more keys a scan is faster.
 const maxLookupKeys = 1024
 
-// ProbeLookup evaluates a comparison with a filter, which may be nil, and a
-// locator. It returns nil if they cannot say anything about it.
+// ProbeLookup evaluates a comparison with a Bloom filter, which may be nil, and a locator. It returns nil if they cannot
+// evaluate the comparison.
 func ProbeLookup(leaf *Pred, filter *Bloom, locator *Locator) (Probe, error) {
 	if leaf.Op != Eq && leaf.Op != In || len(leaf.Keys) > maxLookupKeys {
 		return nil, nil
@@ -197,8 +197,7 @@ func ProbeLookup(leaf *Pred, filter *Bloom, locator *Locator) (Probe, error) {
 	return someRows(rows), nil
 }
 
-// someRows is an ascending list of candidates: a comparison is not true for any
-// other row.
+// someRows is an ascending list of candidate rows. No other row matches.
 type someRows []uint32
 
 func (s someRows) Block(block int, m *Mask) (Match, error) {

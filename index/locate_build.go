@@ -30,8 +30,7 @@ const (
 // NewLookupBuilder returns a builder for a column of a Bounded type.
 func NewLookupBuilder() *LookupBuilder { return new(LookupBuilder) }
 
-// Held returns the approximate memory of the builder between blocks in bytes,
-// including what Finish will allocate.
+// Held returns the builder's approximate memory use between blocks in bytes, including the allocations of Finish.
 func (l *LookupBuilder) Held() int64 {
 	const finish = 10 // bytes for each entry: its position, and its part of the section
 	return chunkEntries * int64((8+finish)*len(l.hashes)+4*len(l.rowsOf))
@@ -84,7 +83,7 @@ func (l *LookupBuilder) addWords(words []uint64, valid rowBits) {
 }
 
 func (l *LookupBuilder) addKeys(s *Scratch, arr arrow.Array, valid rowBits) {
-	s.key = slices.Grow(s.key[:0], 16) // the longest that is not a value's own memory
+	s.key = slices.Grow(s.key[:0], 16) // the longest key that needs scratch memory
 	for i := range arr.Len() {
 		if valid.at(i) {
 			l.add(HashKey(keyAt(s.key, arr, i)), i)
@@ -152,9 +151,9 @@ func (l *LookupBuilder) Finish() (bloom, locator []byte) {
 type locatorWriter struct {
 	from     *LookupBuilder
 	pageBits uint
-	width    uint // of a row id
+	width    uint // bit width of a row id
 	pages    *pagesWriter
-	distinct int // hashes
+	distinct int // number of distinct hashes
 	sorter   pageSorter
 	rows     []uint64 // scratch
 }
@@ -165,7 +164,7 @@ type located struct {
 	entry uint32
 }
 
-// pageBitsFor returns the bits of the hash that are the page of n entries.
+// pageBitsFor returns how many hash bits select the page, for n entries.
 func pageBitsFor(n int) (bits uint) {
 	for n>>bits > locatorPageMost {
 		bits++
@@ -178,7 +177,7 @@ func newLocatorWriter(l *LookupBuilder) *locatorWriter {
 	fields := le.AppendUint64(nil, uint64(l.entries))
 	fields = le.AppendUint64(fields, l.rows)
 	fields = append(fields, byte(w.pageBits), byte(w.width), 0, 0, 0, 0, 0, 0)
-	const spare = 4*locatorParts + 1 // of a page: the ends, and an incomplete byte
+	const spare = 4*locatorParts + 1 // per page: the part ends, and a partial byte
 	w.pages = newPagesWriter(fields, 1<<w.pageBits, packedBytes(l.entries, locatorKept+w.width)+spare<<w.pageBits+packedSpare)
 	return w
 }

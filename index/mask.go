@@ -6,7 +6,7 @@ import "math/bits"
 // bitmap.
 const BlockRows = 1 << 16
 
-// Mask is a set of rows of one block, one bit a row, lowest first.
+// Mask is a bitmap of the rows of one block, least significant bit first.
 type Mask [BlockRows / 64]uint64
 
 // Has reports whether row i is in the set.
@@ -23,7 +23,7 @@ func (m *Mask) Count() int {
 
 func (m *Mask) set(i int) { m[i>>6] |= 1 << (i & 63) }
 
-// setRange adds the rows from lo up to, not including, hi.
+// setRange adds the rows [lo, hi).
 func (m *Mask) setRange(lo, hi int) {
 	if lo >= hi {
 		return
@@ -46,7 +46,7 @@ func (m *Mask) setRange(lo, hi int) {
 	m[last] |= high
 }
 
-// invert replaces the set by the others of the first rows rows.
+// invert complements the set within a block of the given row count.
 func (m *Mask) invert(rows int) {
 	for i := range m {
 		m[i] = ^m[i]
@@ -54,7 +54,7 @@ func (m *Mask) invert(rows int) {
 	m.trim(rows)
 }
 
-// trim takes out the rows from rows on.
+// trim clears all bits at or beyond the given row count.
 func (m *Mask) trim(rows int) {
 	if rows >= BlockRows {
 		return

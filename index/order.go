@@ -38,7 +38,7 @@ const (
 	keyNull
 )
 
-// AppendKey appends the key of a row to dst. Rows with equal values have equal keys, and others have others.
+// AppendKey appends the sort key of a row to dst. Two rows have equal keys exactly if their sort columns are equal.
 func (o Order) AppendKey(dst []byte, cols []arrow.Array, row int) []byte {
 	for _, k := range o {
 		col := cols[k.position]
@@ -117,7 +117,7 @@ func (o Order) Keys(cols []arrow.Array, rows int) RowKeys {
 // Len returns the number of rows.
 func (k RowKeys) Len() int { return len(k.ends) }
 
-// Bytes returns the memory of the keys in bytes.
+// Bytes returns the memory use of the keys.
 func (k RowKeys) Bytes() int64 { return int64(len(k.bytes) + 8*len(k.ends)) }
 
 // At returns the key of a row.

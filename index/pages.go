@@ -19,14 +19,12 @@ const (
 	pagesVersion = 1
 	pagesFixed   = 16
 	pageEntry    = 16
-	// firstRead is the number of bytes read for a head. It is enough for most.
+	// firstRead is the size of the initial read, which covers the head of most sections.
 	firstRead = 16 << 10
 )
 
-// ReadFunc returns n bytes at an offset of a section after check has returned
-// nil for them. It may cache verified bytes and return them without another
-// check. If check is nil, all bytes are accepted and not cached. Callers must
-// not change the result.
+// ReadFunc reads n bytes at an offset of a section, and verifies them with check. It may cache verified bytes and return them
+// without checking again. If check is nil, the bytes are neither verified nor cached. Callers must not modify the result.
 type ReadFunc func(off, n uint64, check func([]byte) error) ([]byte, error)
 
 // pagesWriter builds a section of pages in place: append a page to b and call
@@ -50,7 +48,7 @@ func newPagesWriter(fields []byte, n, room int) *pagesWriter {
 	return &pagesWriter{b: append(b, fields...)[:head], head: head}
 }
 
-// table returns the entries of the pages.
+// table returns the page table.
 func (w *pagesWriter) table() []byte {
 	return w.b[pagesFixed+le.Uint32(w.b[12:]) : w.head-8]
 }
@@ -102,7 +100,7 @@ func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 	c := cursor{b: b}
 	p := &pages{read: read, head: uint64(c.u32()), n: int(c.u32())}
 	if c.err != nil || p.head > size || p.head < pagesFixed+8 {
-		return nil, nil, fmt.Errorf("head of %d bytes in a section of %d", p.head, size)
+		return nil, nil, fmt.Errorf("a head of %d bytes does not fit a section of %d bytes", p.head, size)
 	}
 	if p.head > uint64(len(b)) {
 		b, err = read(0, p.head, nil)
@@ -124,7 +122,7 @@ func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 	c.zero(2)
 	fields := uint64(c.u32())
 	if c.err == nil && p.head != pagesFixed+fields+pageEntry*uint64(p.n)+8 {
-		c.fail("head of %d bytes with %d of fields and %d pages", p.head, fields, p.n)
+		c.fail("a head of %d bytes does not match %d bytes of fields and %d pages", p.head, fields, p.n)
 	}
 	if c.err != nil {
 		return nil, nil, c.err
@@ -169,5 +167,5 @@ func (p *pages) page(i int) ([]byte, error) {
 	})
 }
 
-// held returns the memory of an index of these pages in bytes.
+// held returns the memory use of a paged index in bytes.
 func (p *pages) held() int { return int(p.head) + 256 }

@@ -39,17 +39,15 @@ const (
 // Verdict is the result of a filter for all rows of a zone map together.
 type Verdict uint8
 
-// None and All are certain; with Some the rows have to be read.
+// None and All are definite; Some means that the rows must be read.
 const (
 	Some Verdict = iota
 	None         // no row makes the predicate true
 	All          // every row makes it true
 )
 
-// Prune evaluates p for a run of rows with their zone maps, which the function
-// zone returns by field id. It returns false for a field without a known zone
-// map; for a column that the rows do not have, it returns a zone map of nulls.
-// A nil p matches all rows.
+// Prune evaluates p against the zone maps of a range of rows. The callback returns the zone map of a field, or false if it is
+// unknown; for a column that the rows lack, it must return an all-null zone map. A nil p matches all rows.
 func Prune(p *Pred, zone func(field int32) (Zone, bool)) Verdict {
 	if p == nil {
 		return All

@@ -11,7 +11,7 @@ import (
 // format. Nil is the empty set.
 type RowNumbers []byte
 
-// NewRowNumbers returns the rows of before and more. It does not change more.
+// NewRowNumbers returns the union of two row sets. It does not modify its arguments.
 func NewRowNumbers(before RowNumbers, more *roaring.Bitmap) (RowNumbers, error) {
 	all, err := before.Bitmap()
 	if err != nil {
@@ -22,11 +22,11 @@ func NewRowNumbers(before RowNumbers, more *roaring.Bitmap) (RowNumbers, error) 
 	return all.ToBytes()
 }
 
-// Check verifies the whole set, which must have as many rows as card, all below rows.
+// Check verifies that the set is well-formed, has cardinality card, and contains only numbers below rows.
 func (s RowNumbers) Check(card, rows int64) error {
 	got, err := checkRows(s, rows)
 	if err == nil && got != card {
-		err = fmt.Errorf("%d row numbers; want %d", got, card)
+		err = fmt.Errorf("%d row numbers, expected %d", got, card)
 	}
 	return err
 }
@@ -34,9 +34,9 @@ func (s RowNumbers) Check(card, rows int64) error {
 // Count verifies the whole set and returns how many rows it has.
 func (s RowNumbers) Count() (int64, error) { return checkRows(s, 1<<32) }
 
-// Since returns the rows of the set that are not in before, as positions among the rows that before leaves over. For
-// example, if row 1 was deleted before and rows 1 and 3 are now, that is position 2: of the rows 0 2 3 the last one. ok is
-// false if before has other rows than the set.
+// Since returns the rows that are in s but not in before, as positions among the rows outside before. For example, if row 1 was
+// deleted before, and rows 1 and 3 are deleted now, the result is {2}: the position of row 3 among the rows 0, 2, 3. ok is
+// false if before is not a subset of s.
 func (s RowNumbers) Since(before RowNumbers) (positions *roaring.Bitmap, ok bool, err error) {
 	now, err := s.Bitmap()
 	if err != nil {
@@ -65,7 +65,7 @@ func (s RowNumbers) Since(before RowNumbers) (positions *roaring.Bitmap, ok bool
 	return positions, true, nil
 }
 
-// Without returns all rows of a segment but those that are in s and not in others.
+// Without returns all rows of a segment, except the set difference s minus others.
 func (s RowNumbers) Without(others RowNumbers, rows int64) (RowNumbers, error) {
 	left, err := s.Bitmap()
 	if err != nil {
@@ -81,7 +81,7 @@ func (s RowNumbers) Without(others RowNumbers, rows int64) (RowNumbers, error) {
 	return left.ToBytes()
 }
 
-// Bitmap returns the rows of the set. The caller may change them.
+// Bitmap returns the set as a new bitmap, which the caller may modify.
 func (s RowNumbers) Bitmap() (*roaring.Bitmap, error) {
 	rows := roaring.New()
 	if s == nil {
@@ -90,8 +90,7 @@ func (s RowNumbers) Bitmap() (*roaring.Bitmap, error) {
 	return rows, rows.UnmarshalBinary(s)
 }
 
-// Remove takes the rows of the set from the mask of a block, and reports whether it has any row of the
-// block.
+// Remove clears the rows of s in the mask of a block, and reports whether s has any row in that block.
 func (s RowNumbers) Remove(block int, from *Mask) (some bool, err error) {
 	if s == nil {
 		return false, nil
@@ -118,7 +117,7 @@ func (m *Mask) Rows() []int32 {
 	return rows
 }
 
-// First sets the mask to the first rows of a block.
+// First sets the mask to the first rows of a block, up to the given count.
 func (m *Mask) First(rows int) {
 	clear(m[:])
 	m.setRange(0, rows)

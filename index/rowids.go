@@ -13,11 +13,11 @@ import (
 // https://github.com/RoaringBitmap/RoaringFormatSpec
 const (
 	cookiePlain = 12346 // then the number of containers, u32
-	cookieRuns  = 12347 // the high half is the number of containers less 1
+	cookieRuns  = 12347 // the high half is the number of containers minus 1
 
-	arrayMost     = 4096 // values; a container of more is a bitmap
+	arrayMost     = 4096 // a container with more values is a bitmap
 	bitmapBytes   = BlockRows / 8
-	withoutStarts = 4 // containers: fewer, with runs among them, have no table of starts
+	withoutStarts = 4 // a bitmap with runs and fewer containers has no offset table
 )
 
 // container is the rows of one block.
@@ -50,7 +50,7 @@ func walkContainers(b []byte) (*containerWalk, error) {
 		w.n = int(cookie>>16) + 1
 		w.runBits = c.bytes(uint64(w.n+7) / 8)
 	default:
-		c.fail("cookie %#x is not that of a roaring bitmap", cookie)
+		c.fail("invalid roaring bitmap cookie %#x", cookie)
 	}
 
 	w.keys = c.bytes(4 * uint64(w.n))
@@ -120,7 +120,7 @@ func (k container) addTo(m *Mask) error {
 		n = k.addArray(m)
 	}
 	if n != k.card {
-		return fmt.Errorf("container of block %d: %d rows in order; want %d", k.block, n, k.card)
+		return fmt.Errorf("container of block %d: %d rows in order, expected %d", k.block, n, k.card)
 	}
 
 	return nil
@@ -139,7 +139,7 @@ func (k container) addArray(m *Mask) (n int) {
 	return n
 }
 
-// addRuns returns -1 for runs that overlap, touch or exceed the block.
+// addRuns adds the runs to m and returns their row count, or -1 if runs overlap, touch or exceed the block.
 func (k container) addRuns(m *Mask) (n int) {
 	end := -1 // of the last run
 	for i := 0; i < len(k.data); i += 4 {

@@ -105,9 +105,8 @@ func askAll(ctx context.Context, args []*Pred, source Source) ([]*rowsNode, erro
 	return out, nil
 }
 
-// withRanges returns the operands of an AND. Two bounds of the same column are
-// joined to one range, because an index can say more about a range than about
-// each bound alone.
+// withRanges returns the operands of an AND. Two bounds of the same column are joined to one range, because an index is more
+// selective for a range than for each bound alone.
 func withRanges(args []*Pred) []*Pred {
 	out := slices.Clone(args)
 	for _, lower := range args {

@@ -1,10 +1,9 @@
 package index
 
-// rowset is a set of rows of one block. Only a set with some of the rows needs
-// a mask.
+// rowset is a set of rows of one block. Empty and full sets need no mask.
 type rowset struct {
 	kind setKind
-	mask *Mask // of some
+	mask *Mask // only for a partial set
 }
 
 type setKind uint8
@@ -60,7 +59,7 @@ func (s *masks) union(a, b rowset) rowset {
 	return rowset{some, m}
 }
 
-// others returns the rows of the block that are not in a.
+// others returns the complement of a within the block.
 func (s *masks) others(a rowset) rowset {
 	switch a.kind {
 	case none:

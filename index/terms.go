@@ -49,7 +49,7 @@ func commonPrefix(a, b []byte) int {
 	return n
 }
 
-// terms reads what appendTerms wrote.
+// terms decodes the output of appendTerms.
 type terms struct {
 	n      int
 	starts []byte
@@ -95,7 +95,7 @@ func (t terms) start(run int) int { return int(le.Uint32(t.starts[4*run:])) }
 func (t terms) walk(run int) (termWalk, error) {
 	at := t.start(run)
 	if at > len(t.data) {
-		return termWalk{}, fmt.Errorf("terms start at byte %d of %d", at, len(t.data))
+		return termWalk{}, fmt.Errorf("term offset %d is out of range for %d bytes", at, len(t.data))
 	}
 	return termWalk{rest: t.data[at:]}, nil
 }
@@ -161,7 +161,7 @@ func (w *termWalk) next(whole bool) error {
 	case n <= 0 || m <= 0:
 		return fmt.Errorf("invalid lengths")
 	case shared > uint64(len(w.term)) || whole && shared > 0:
-		return fmt.Errorf("shares %d bytes with a term of %d bytes", shared, len(w.term))
+		return fmt.Errorf("a shared prefix of %d bytes exceeds the previous term of %d bytes", shared, len(w.term))
 	case size > uint64(len(w.rest)-n-m) || shared+size > maxTerm:
 		return fmt.Errorf("%d bytes expected, but only %d left", size, len(w.rest)-n-m)
 	}

@@ -7,16 +7,14 @@ import (
 	"unicode"
 )
 
-// TextIndex maps a token to the rows of a string column that have it. It is
-// safe for concurrent use.
+// TextIndex is an inverted index: it maps a token to the rows of a string column that contain it. It is safe for concurrent
+// use.
 //
-// Fields of the head: tokenizer u16 (1 is EachToken), its version u16, zero
-// u32, rows u64, terms u64, width of row ids u8, length of the Unicode version
-// u8, that version; then the first term of each page, as terms.
+// Fields of the head: tokenizer u16 (1 is EachToken), its version u16, zero u32, rows u64, terms u64, width of row ids u8,
+// length of the Unicode version u8, that version; then the first term of each page, as terms.
 //
-// A page: terms; a byte for the width of counts and one for that of ends; 2
-// bits for each term with the storage form of its rows (termPlace); the number of
-// rows of each term, packed; the ends of their data, packed; data.
+// A page: terms; a byte for the width of counts and one for that of ends; 2 bits for each term with the storage form of its
+// rows (termPlace); the number of rows of each term, packed; the ends of their data, packed; data.
 type TextIndex struct {
 	pages  *pages
 	firsts terms
@@ -28,7 +26,7 @@ type TextIndex struct {
 const (
 	tokenizerID      = 1
 	tokenizerVersion = 1
-	textPageBytes    = 16 << 10 // size from which a page is complete
+	textPageBytes    = 16 << 10 // target page size
 	// MaxTokenBytes is the length of the longest token that is indexed.
 	MaxTokenBytes = 128
 )
@@ -43,9 +41,8 @@ const (
 	inBitmap termPlace = 2 // a roaring bitmap of row ids
 )
 
-// OpenTextIndex opens the index in a section of size bytes, of a segment with
-// so many rows. It returns nil if the index was built with another tokenizer or
-// another version of Unicode.
+// OpenTextIndex opens an index section of size bytes, for a segment with the given row count. It returns nil if the index was
+// built with another tokenizer or another version of Unicode.
 func OpenTextIndex(read ReadFunc, size uint64, rows int64) (*TextIndex, error) {
 	p, c, err := openPages(read, size)
 	if p == nil || err != nil {
@@ -66,16 +63,16 @@ func OpenTextIndex(read ReadFunc, size uint64, rows int64) (*TextIndex, error) {
 		return nil, err
 	}
 	if x.rows != rows || x.firsts.n != p.n {
-		return nil, fmt.Errorf("%d rows, %d first terms; want %d, %d", x.rows, x.firsts.n, rows, p.n)
+		return nil, fmt.Errorf("%d rows, %d first terms, expected %d, %d", x.rows, x.firsts.n, rows, p.n)
 	}
 	if x.width != widthOf(uint64(rows-1)) { // with a width of 0, a list could claim any number of rows
-		return nil, fmt.Errorf("row ids of %d bits for %d rows", x.width, rows)
+		return nil, fmt.Errorf("invalid row id width of %d bits for %d rows", x.width, rows)
 	}
 
 	return x, x.firsts.check()
 }
 
-// Held returns the memory of the index in bytes, without cached pages.
+// Held returns the index's memory use in bytes, excluding cached pages.
 func (x *TextIndex) Held() int {
 	if x == nil {
 		return 0
@@ -127,14 +124,14 @@ func (x *TextIndex) posting(p textPage, i int) (t posting, err error) {
 	t = posting{place: termPlace(p.places.at(i)), count: p.counts.at(i)}
 	switch {
 	case to < from || to > uint64(len(p.data)):
-		return t, fmt.Errorf("rows from byte %d to %d of %d", from, to, len(p.data))
+		return t, fmt.Errorf("invalid posting list: bytes %d to %d of %d", from, to, len(p.data))
 	case t.count == 0 || t.count > uint64(x.rows) || t.place > inBitmap:
-		return t, fmt.Errorf("%d rows of %d in storage form %d", t.count, x.rows, t.place)
+		return t, fmt.Errorf("invalid posting list: %d of %d rows in storage form %d", t.count, x.rows, t.place)
 	}
 
 	t.data = p.data[from:to]
 	if t.place == inList && len(t.data) != packedBytes(int(t.count), x.width) || t.place == tooMany && len(t.data) > 0 {
-		return t, fmt.Errorf("%d bytes for %d rows", len(t.data), t.count)
+		return t, fmt.Errorf("invalid posting list: %d bytes for %d rows", len(t.data), t.count)
 	}
 
 	return t, nil

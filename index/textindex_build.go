@@ -10,27 +10,26 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// TextIndexBuilder builds the TextIndex of a column from its blocks, which are
-// added in order. The rows of a token are dropped if more than a quarter of the
-// rows have it at the end of any block, because a scan is as fast then. The
-// same blocks produce the same bytes. It is not safe for concurrent use.
+// TextIndexBuilder builds the TextIndex of a column from its blocks, which are added in order. A token's posting list is
+// dropped if, after any block, the token occurs in more than a quarter of the rows, because a scan is then as fast. The output
+// is deterministic. It is not safe for concurrent use.
 type TextIndexBuilder struct {
 	coder *coder
 	terms []gathered // by code
 	rows  int64
-	bytes int // held, about
+	bytes int // approximate memory use
 }
 
 // gathered holds the rows of a term so far.
 type gathered struct {
 	count  int64
-	last   uint32 // row
+	last   uint32 // the last row added
 	common bool
 	deltas []byte // uvarints
 }
 
 const (
-	commonShare = 4         // a term in more than one of so many rows is common
+	commonShare = 4         // a term in more than 1/commonShare of the rows is common
 	termBytes   = 100       // memory of a term without its rows, in bytes
 	maxHeld     = 512 << 20 // bytes; a segment that needs more has no index
 )
@@ -92,7 +91,7 @@ func (x *TextIndexBuilder) add(token []byte, row uint32) {
 	t.last = row
 }
 
-// Held returns the approximate memory of the builder between blocks in bytes.
+// Held returns the builder's approximate memory use between blocks, in bytes.
 func (x *TextIndexBuilder) Held() int64 { return int64(x.bytes) }
 
 // rowsOf returns the rows of a term.
@@ -144,7 +143,7 @@ type textWriter struct {
 	firsts [][]byte
 	pages  [][]byte
 
-	// of the current page
+	// State of the current page.
 	keys                 [][]byte
 	size                 int // bytes of keys
 	places, counts, ends []uint64

@@ -5,10 +5,9 @@ import (
 	"unicode/utf8"
 )
 
-// EachToken calls f for each token of text, in order, until f returns false. A
-// token is a maximal run of letters, marks and digits, in lower case, each
-// character by itself. Invalid UTF-8 separates tokens. The token is valid until
-// f returns; scratch is memory for it.
+// EachToken calls f for each token of text, in order, until f returns false. A token is a maximal run of letters, marks and
+// digits, with each character lower-cased individually. Invalid UTF-8 separates tokens. The token is valid until f returns;
+// scratch is memory for it.
 func EachToken(text string, scratch []byte, f func(token []byte) bool) {
 	token := scratch[:0]
 	for i := 0; i < len(text); {
@@ -38,7 +37,7 @@ func EachToken(text string, scratch []byte, f func(token []byte) bool) {
 	}
 }
 
-// inToken is false for utf8.RuneError: it is a symbol.
+// inToken reports whether r can be part of a token. It is false for utf8.RuneError, which is a symbol.
 func inToken(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r) }
 
 // asciiToken maps a byte to its lower case, or to 0 if it is in no token.

@@ -51,10 +51,9 @@ const (
 	inRows     valuePlace = 3 // a roaring bitmap of the rows
 )
 
-// ParseValues opens the directory of a column with so many rows and nulls. It
-// retains b. Row bitmaps are verified only when they are used. It returns nil
-// for an unknown version. shared is the dictionary of the column, or nil; a
-// directory can use the keys of the dictionary instead of its own.
+// ParseValues opens the directory of a column with the given row and null counts. It retains b. Row bitmaps are verified only
+// when they are used. It returns nil for an unknown version. shared is the dictionary of the column, or nil; a directory can
+// use the keys of the dictionary instead of its own.
 func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 	c := cursor{b: b}
 	version := c.u16()
@@ -88,7 +87,7 @@ func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 	case v.keys == nil || v.keys.len() != n:
 		return nil, fmt.Errorf("the number of keys is not %d", n)
 	case own != nil && nullRank != 0, own == nil && ranks != 0, own == nil && int64(nullRank) > int64(n):
-		return nil, fmt.Errorf("rank of null %d in version %d", nullRank, version)
+		return nil, fmt.Errorf("invalid null rank %d in version %d", nullRank, version)
 	}
 
 	v.places, v.counts = c.packed(n+1, 2), c.packed(n, counts)
@@ -128,10 +127,10 @@ func (v *Values) check() error {
 		}
 	}
 	if v.nulls == 0 && v.keys.rank(v.Len()) != v.Len() {
-		return fmt.Errorf("null has a rank and no rows")
+		return fmt.Errorf("null has a rank but no rows")
 	}
 	if total != v.rows || end != uint64(len(v.data)) {
-		return fmt.Errorf("values have %d rows and %d bytes; want %d, %d", total, end, v.rows, len(v.data))
+		return fmt.Errorf("values have %d rows and %d bytes, expected %d, %d", total, end, v.rows, len(v.data))
 	}
 
 	return nil
@@ -141,7 +140,7 @@ func (v *Values) checkValue(i int, from uint64, ranks []uint64) error {
 	to := v.ends.at(i)
 	rank := v.keys.rank(i)
 	if to < from || to > uint64(len(v.data)) {
-		return fmt.Errorf("data from byte %d to %d of %d", from, to, len(v.data))
+		return fmt.Errorf("invalid data range: bytes %d to %d of %d", from, to, len(v.data))
 	}
 	if rank > v.Len() || ranks[rank/64]>>(rank%64)&1 == 1 {
 		return fmt.Errorf("rank %d occurs twice or is too high", rank)
@@ -168,7 +167,7 @@ func (v *Values) checkValue(i int, from uint64, ranks []uint64) error {
 
 func (v *Values) checkBlocks(b []byte) error {
 	if len(b) != (v.blocks+7)/8 {
-		return fmt.Errorf("%d bytes for %d blocks", len(b), v.blocks)
+		return fmt.Errorf("invalid block bitmap: %d bytes for %d blocks", len(b), v.blocks)
 	}
 	if v.blocks%8 != 0 && b[len(b)-1]>>(v.blocks%8) != 0 {
 		return fmt.Errorf("a block number exceeds the last block")
@@ -192,7 +191,7 @@ func (v *Values) Check() error {
 			return fmt.Errorf("value %d: %w", i, err)
 		}
 		if card != want {
-			return fmt.Errorf("value %d: %d rows; want %d", i, card, want)
+			return fmt.Errorf("value %d: %d rows, expected %d", i, card, want)
 		}
 	}
 
@@ -208,15 +207,13 @@ func (v *Values) Nulls() int64 { return v.nulls }
 // Count returns the number of rows with value i, in the order of the keys.
 func (v *Values) Count(i int) int64 { return int64(v.counts.at(i)) }
 
-// Rank returns the position of value i in the order of first appearance in the
-// segment, null included. Value Len() is null.
+// Rank returns the position of value i in order of first appearance in the segment, including null. i = Len() denotes null.
 func (v *Values) Rank(i int) int { return v.keys.rank(i) }
 
 // Each calls f for the values in ascending order. key is valid until f returns.
 func (v *Values) Each(f func(i int, key []byte)) error { return v.keys.each(f) }
 
-// Listed returns how many values have their rows listed, and the size of these
-// lists in bytes.
+// Listed returns how many values have a row bitmap, and the total size of these bitmaps in bytes.
 func (v *Values) Listed() (values, bytes int) {
 	for i := range v.Len() + 1 {
 		if v.place(i) == inRows {
@@ -258,7 +255,7 @@ func (v *Values) Probe(leaf *Pred) (Probe, error) {
 	return p, err
 }
 
-// span is a range of values from lo to hi, without hi.
+// span is the range [lo, hi) of value positions.
 type span struct{ lo, hi int }
 
 func count(runs []span) (n int) {
@@ -347,9 +344,9 @@ func (v *Values) others(s []span) []span {
 // side is a set of values with their blocks, and with their rows if these are
 // listed.
 type side struct {
-	listed  []int    // values
+	listed  []int    // values that have a row bitmap
 	present []uint64 // blocks that have a value of the set
-	dense   []uint64 // blocks that have one whose rows are not listed
+	dense   []uint64 // blocks that contain a value without a row bitmap
 }
 
 // maxSide is the largest number of values examined for a leaf. A larger set is
@@ -413,7 +410,7 @@ func (v *Values) markBlocks(i int, blocks []uint64) error {
 		case err != nil || !ok:
 			return err
 		case k.block >= v.blocks:
-			return fmt.Errorf("rows in block %d of %d", k.block, v.blocks)
+			return fmt.Errorf("block %d is out of range for %d blocks", k.block, v.blocks)
 		}
 		blocks[k.block/64] |= 1 << (k.block % 64)
 	}

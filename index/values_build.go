@@ -11,38 +11,37 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 )
 
-// ValuesBuilder builds the Values of a column from its blocks, which are added
-// in order. It gives up on a column with too many distinct values. It lists the
-// rows of the rarest values, as far as the given space allows. The same blocks
-// produce the same bytes. It is not safe for concurrent use.
+// ValuesBuilder builds the Values of a column from its blocks, which are added in order. A column with too many distinct values
+// gets no directory. The rarest values get row bitmaps ("listed rows"), within the given space. The output is deterministic. It
+// is not safe for concurrent use.
 type ValuesBuilder struct {
 	t           arrow.DataType
 	coder       *coder
 	rows        int64
 	blocks      int
 	occurrences []occurrence // by code
-	spent       int64        // bytes of all listed rows, about
+	spent       int64        // approximate bytes of all listed rows
 	gone        bool         // the column gets no directory
-	late        int          // values that first came in the last tryRows rows of a block
+	late        int          // values first seen in the last tryRows rows of a block
 	least       int          // code of the least value of the last block, or -1 if that is not known
 	most        int          // code of the greatest value, likewise
 	shared      bool         // the column's dictionary has the keys
-	*Scratch                 // while a block is added
+	*Scratch                 // set only during Add
 }
 
 // occurrence counts the rows and blocks of a value so far.
 type occurrence struct {
 	count  int64
-	rows   *roaring.Bitmap // nil until there are some, or when they are too many
+	rows   *roaring.Bitmap // nil before the first listed row, and for common values
 	common bool            // too many rows: they are not listed
-	first  uint64          // of the first 64 blocks, those that have it
-	more   []uint64        // of those after them
+	first  uint64          // bitmap of the first 64 blocks that contain the value
+	more   []uint64        // bitmap of the later blocks
 }
 
 // inBlock describes a value in the current block.
 type inBlock struct {
 	count, runs uint32
-	end         uint32 // of its rows among all that are gathered
+	end         uint32 // end of the value's rows in the gathered row list
 }
 
 // see records that the block has the value.
@@ -75,7 +74,7 @@ const (
 	listedBlockBytes = bitmapBytes
 	listedFixed      = 16 // bytes of a bitmap before its containers, about
 	listedContainer  = 8  // bytes of a container before its rows
-	// After so many rows, a column whose values hardly repeat is skipped.
+	// After this many rows, a column whose values rarely repeat is abandoned.
 	tryRows = 1 << 13
 	// Keys longer than this are not indexed.
 	maxValueBytes = 1 << 12
@@ -87,7 +86,7 @@ func NewValuesBuilder(t arrow.DataType) *ValuesBuilder {
 	return &ValuesBuilder{t: t, coder: newCoder()}
 }
 
-// Held returns the approximate memory of the builder between blocks in bytes.
+// Held returns the builder's approximate memory use between blocks, in bytes.
 func (v *ValuesBuilder) Held() int64 {
 	if v.gone {
 		return 0
@@ -164,9 +163,8 @@ func (v *ValuesBuilder) Zone(arr arrow.Array) Zone {
 	return zoneBetween(arr, appendKey(nil, uint32(v.least)), appendKey(nil, uint32(v.most)))
 }
 
-// Growth estimates the fewest bytes that so many further rows would add to the
-// section, without listed rows, if they are like the end of the last block,
-// which was full.
+// Growth estimates the minimum number of bytes that the given further rows would add to the section, excluding listed rows. It
+// extrapolates from the end of the last block, which must be full.
 func (v *ValuesBuilder) Growth(rows int) int64 {
 	const leastBytes = 4 // two lengths and a byte of the key, and a rank
 	return int64(v.late) * leastBytes * int64(rows) / tryRows
@@ -268,7 +266,7 @@ func (v *ValuesBuilder) codeKeys(arr arrow.Array, valid rowBits, from, to int) b
 	return true
 }
 
-// countCodes counts the codes of the block and returns those that it has.
+// countCodes counts the rows of each code in the block, and returns the codes that occur.
 func (v *ValuesBuilder) countCodes() (here []uint32) {
 	v.occurrences = append(v.occurrences, make([]occurrence, v.coder.len()-len(v.occurrences))...)
 	v.here = append(v.here, make([]inBlock, max(0, v.coder.len()-len(v.here)))...)
@@ -294,7 +292,7 @@ func (v *ValuesBuilder) countCodes() (here []uint32) {
 	return here
 }
 
-// bytes returns what the rows of a block take as an array or as runs.
+// bytes returns the size of the value's rows in a block, as an array or run container, whichever is smaller.
 func (b inBlock) bytes() int64 { return min(2*int64(b.count), 4*int64(b.runs)+2) }
 
 // choose selects the values whose rows stay listed: no value that is common in
@@ -335,7 +333,7 @@ func (t *occurrence) bytesWith(h inBlock) (n int64) {
 	return n
 }
 
-// drop stops listing the rows of a value for good.
+// drop permanently stops listing the rows of a value.
 func (v *ValuesBuilder) drop(t *occurrence) {
 	if t.rows != nil {
 		v.spent -= listedBytes(t.rows)
@@ -465,7 +463,7 @@ func (w *valuesWriter) entries() error {
 	return w.entry(&occurrence{}, uint64(len(w.order)))
 }
 
-// entry writes where the rows of a value are.
+// entry writes the location of a value's rows.
 func (w *valuesWriter) entry(t *occurrence, rank uint64) error {
 	place := inBlocks
 	switch {

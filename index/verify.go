@@ -13,8 +13,8 @@ import (
 // must be added in order.
 type ValuesCheck struct {
 	v     *Values
-	count *ValuesBuilder // counts again, and lists nothing
-	keys  [][]byte       // of the values whose rows are listed, nil for others
+	count *ValuesBuilder // recounts the values, without row bitmaps
+	keys  [][]byte       // keys of the values with listed rows; nil for other values
 	block int
 
 	scratch Scratch
@@ -107,7 +107,7 @@ func (c *ValuesCheck) same(want *Values, i int) error {
 		return fmt.Errorf("%d rows; want %d", c.v.Count(i), want.Count(i))
 	}
 	if want.Rank(i) != c.v.Rank(i) {
-		return fmt.Errorf("rank %d; want %d", c.v.Rank(i), want.Rank(i))
+		return fmt.Errorf("rank %d, expected %d", c.v.Rank(i), want.Rank(i))
 	}
 
 	got, err := c.v.side([]span{{i, i + 1}})

@@ -1,10 +1,8 @@
-// Package index finds out which rows of a segment can match a filter, before
-// any data is read.
+// Package index finds out which rows of a segment can match a filter, before any data is read.
 //
-// For example, country = 'DE' AND amount > 100 first meets the zone maps of a
-// block, the smallest and largest value of each column. If no amount is above
-// 100, the block is skipped. Otherwise the value directory of country may
-// return exactly the rows with DE.
+// For example, country = 'DE' AND amount > 100 is first checked against the zone maps of a block, the smallest and largest
+// value of each column. If no amount is above 100, the block is skipped. Otherwise the value directory of country may return
+// exactly the rows with DE.
 //
 // Kinds of indexes, by question:
 //
@@ -14,11 +12,9 @@
 //	Locator    which rows have this key?
 //	TextIndex  which rows have this word?
 //
-// A filter is a Pred. Prune evaluates it with zone maps alone, FindRows with
-// all indexes of a segment; the result is a Match for each block. Values are
-// compared by their keys, byte strings of the same order (see AppendKey). The
-// package does no I/O: package format stores the indexes in segment files, and
-// the scan reads the rows.
+// A filter is a Pred. Prune evaluates it with zone maps alone, FindRows with all indexes of a segment; the result is a Match
+// for each block. Values are compared by their keys, byte strings of the same order (see AppendKey). The package does no I/O:
+// package format stores the indexes in segment files, and the scan reads the rows.
 package index
 
 import (
@@ -217,8 +213,8 @@ func AppendKey(dst []byte, arr arrow.Array, i int) []byte {
 	panic("BUG: no key for type " + arr.DataType().String())
 }
 
-// IntKey appends the key of an integer, date or time. A uint64 column has
-// keys of its own (unsigned, 8 bytes) and is never widened.
+// IntKey appends the key of an integer, date or time. A uint64 column uses a different encoding (unsigned, 8 bytes) and is
+// never widened.
 func IntKey(dst []byte, v int64) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(v)^1<<63)
 }
@@ -228,7 +224,7 @@ func FloatKey(dst []byte, v float64) []byte {
 	return binary.BigEndian.AppendUint64(dst, floatOrder(v))
 }
 
-// FloatOfKey returns the float of a result of FloatKey.
+// FloatOfKey is the inverse of FloatKey.
 func FloatOfKey(key []byte) float64 {
 	order := binary.BigEndian.Uint64(key)
 	if order>>63 == 1 {

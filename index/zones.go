@@ -9,8 +9,8 @@ import (
 	"strconv"
 )
 
-// Zones are the zone maps of some columns of a segment, ascending by field id. They take an eighth of the memory of a Go map, which
-// matters because every node has those of all segments. In JSON they are an object with field ids as keys.
+// Zones are the zone maps of some columns of a segment, ascending by field id. They take an eighth of the memory of a Go map,
+// which matters because every node holds the zone maps of all segments. In JSON they are an object with field ids as keys.
 type Zones []FieldZone
 
 // FieldZone is the zone map of a column.
@@ -60,7 +60,7 @@ func (z Zones) MarshalJSON() ([]byte, error) {
 	return append(b, '}'), nil
 }
 
-// appendJSON appends what encoding/json makes of a zone map.
+// appendJSON appends the same JSON that encoding/json produces for a zone map.
 func (z Zone) appendJSON(b []byte) []byte {
 	b = strconv.AppendInt(append(b, `{"rows":`...), z.Rows, 10)
 	if z.Nulls != 0 {
@@ -83,8 +83,8 @@ func (z Zone) appendJSON(b []byte) []byte {
 	return append(b, '}')
 }
 
-// UnmarshalJSON implements json.Unmarshaler. Unknown fields are an error. What MarshalJSON writes is parsed here, because commits of
-// thousands of segments consist of it, and everything else by encoding/json.
+// UnmarshalJSON implements json.Unmarshaler. Unknown fields are an error. The exact output of MarshalJSON has a fast parser,
+// because it dominates commits of thousands of segments; other input goes through encoding/json.
 func (z *Zones) UnmarshalJSON(b []byte) error {
 	if all, ok := parseZones(b); ok {
 		*z = all
@@ -100,7 +100,7 @@ func (z *Zones) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// parseZones parses what MarshalJSON writes.
+// parseZones parses the output of MarshalJSON.
 func parseZones(b []byte) (Zones, bool) {
 	p := zoneParser{b: b}
 	all := make(Zones, 0, bytes.Count(b, []byte(`"rows":`)))
@@ -128,13 +128,13 @@ func parseZones(b []byte) (Zones, bool) {
 	return all, !p.failed && len(p.b) == 0
 }
 
-// zoneParser reads JSON without spaces and escapes. After failed it does nothing more.
+// zoneParser parses JSON without spaces and escapes. Once failed is set, its methods do nothing.
 type zoneParser struct {
 	b      []byte
 	failed bool
 }
 
-// next takes a byte if it comes next.
+// next consumes c if it is the next byte.
 func (p *zoneParser) next(c byte) bool {
 	if p.failed || len(p.b) == 0 || p.b[0] != c {
 		return false

@@ -14,17 +14,16 @@ import (
 // ErrTooFewDisks means that some slots of a group have no disk.
 var ErrTooFewDisks = errors.New("too few disks")
 
-// AssignDisks returns a disk for each slot of a group. Slots keep the disk that they have,
-// unless it is draining. For the others it draws disks, by the id of the group and in
-// proportion to their weights. As long as there are enough disks, no node and no zone
-// gets more shards than may be lost. No disk gets two. If there is no disk for a slot,
-// its name is empty and the error wraps ErrTooFewDisks; the other slots are valid.
+// AssignDisks returns a disk for each slot of a group. A slot keeps its current disk, unless that disk is draining. Other slots
+// get disks by weighted rendezvous hashing of the group id. No disk gets two shards and, given enough disks, no node or zone
+// gets more shards than the scheme can lose. A slot without a suitable disk gets an empty name, and the error wraps
+// ErrTooFewDisks; the other slots are valid.
 //
-// The draw does not depend on other groups. Rebalance corrects an uneven result.
+// The choice is independent of other groups. Rebalance corrects an uneven result.
 func (t *Topology) AssignDisks(g Group) ([]string, error) {
 	slots := t.keptSlots(g)
 	drawn := t.draw(g, slots)
-	// Heavy disks tend to be drawn first. Shuffle, so that they do not get data shards more often.
+	// Disks with a high weight tend to be drawn first. Shuffle, so that they do not get data shards more often.
 	slices.SortFunc(drawn, func(a, b int) int {
 		return cmp.Or(cmp.Compare(t.hash(g.ID, a), t.hash(g.ID, b)), cmp.Compare(a, b))
 	})
@@ -37,7 +36,7 @@ func (t *Topology) AssignDisks(g Group) ([]string, error) {
 	return t.names(slots), t.checkFull(g, slots)
 }
 
-// draw chooses disks for the empty slots, as many as there are.
+// draw chooses disks for the empty slots, until no disk is left.
 func (t *Topology) draw(g Group, slots []int) []int {
 	l := t.limitsFor(g.Scheme)
 	shards := slices.Clone(slots)
@@ -58,13 +57,13 @@ func (t *Topology) draw(g Group, slots []int) []int {
 	return drawn
 }
 
-// best returns the disk for one more shard: the one that breaks the fewest limits, and of
-// those the first by before. It returns none if no disk is left.
+// best returns the disk for one more shard: the disk that violates the fewest limits, with ties broken by before. It returns
+// none if no disk is left.
 func (t *Topology) best(shards []int, l limits, before func(a, b int) bool) int {
 	best := none
 	bestOver := 0
 	for d := range t.disks {
-		if best != none && bestOver == 0 && !before(d, best) { // the usual case, so asked first
+		if best != none && bestOver == 0 && !before(d, best) { // the common case, checked first
 			continue
 		}
 		if !t.isOpen(d) || slices.Contains(shards, d) {
@@ -107,14 +106,13 @@ func (t *Topology) names(slots []int) []string {
 
 func (t *Topology) checkFull(g Group, slots []int) error {
 	if n := missing(slots); n > 0 {
-		return fmt.Errorf("group %d (%v): %w: %d slots have none; a stripe needs %d disks", g.ID, g.Scheme, ErrTooFewDisks, n, g.Scheme.Width())
+		return fmt.Errorf("group %d (%v): %w: %d slots have no disk; a stripe needs %d disks", g.ID, g.Scheme, ErrTooFewDisks, n, g.Scheme.Width())
 	}
 	return nil
 }
 
-// score is the weighted rendezvous hash of a disk for a group. The lowest score wins.
-// Each disk wins with a probability in proportion to its weight, and a disk that comes or
-// goes changes only the draws that it wins or had won.
+// score is the weighted rendezvous hash of a disk for a group. The lowest score wins. Each disk wins with a probability in
+// proportion to its weight, and adding or removing a disk changes only the draws that this disk wins.
 func (t *Topology) score(group uint64, d int) float64 {
 	return exponential(t.hash(group, d)) / float64(t.disks[d].Weight)
 }

@@ -15,11 +15,11 @@ const (
 	checkpointDir  = "catalog"
 	checkpointEnd  = ".ckpt"
 	checkpointTmp  = "new.tmp" // a fixed name, so that the next checkpoint replaces the leftover of a crash
-	checkpointKeep = 2         // the newest
+	checkpointKeep = 2         // number of checkpoints retained
 )
 
-// PutCheckpoint writes a checkpoint and makes it durable, replacing one of the same name.
-// write produces the content. Only the two checkpoints whose names sort last are kept.
+// PutCheckpoint writes a checkpoint and makes it durable, replacing any checkpoint of the same name. write produces the
+// content. Only the two checkpoints whose names sort last are kept.
 func (m *Disk) PutCheckpoint(name string, write func(io.Writer) error) error {
 	if err := errors.Join(checkName(name), m.Suspect(), m.checkSpace()); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (m *Disk) keepCheckpoints(newest int) error {
 	return nil
 }
 
-// Checkpoints returns the paths of the checkpoints, the last name first.
+// Checkpoints returns the paths of the checkpoints, in descending order of name.
 func (m *Disk) Checkpoints() ([]string, error) {
 	entries, err := m.fs.ReadDir(filepath.Join(m.dir, checkpointDir))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -8,15 +8,14 @@ import (
 	"github.com/klauspost/reedsolomon"
 )
 
-// coder computes shards of a stripe from others, with a Cauchy Reed-Solomon code over
-// GF(2^8). The matrix is part of the file format. A coder is safe for concurrent use. It
-// starts no goroutines, because many stripes are processed at a time.
+// coder computes missing shards of a stripe, with a Cauchy Reed-Solomon code over GF(2^8). The matrix is part of the file
+// format. A coder is safe for concurrent use. It starts no goroutines, because many stripes are processed at a time.
 type coder struct {
 	scheme Scheme
 	rs     reedsolomon.Encoder
 }
 
-var coders sync.Map // of *coder by Scheme: each keeps the matrices it has inverted
+var coders sync.Map // Scheme to *coder; each coder caches its inverted matrices
 
 // coderFor returns the coder of a valid scheme.
 func coderFor(s Scheme) *coder {
@@ -31,8 +30,7 @@ func coderFor(s Scheme) *coder {
 	return c.(*coder)
 }
 
-// solve computes the shards want of a row from the known ones, of which there must be as
-// many as the scheme has data shards.
+// solve computes the wanted shards of a row. The row must have as many known shards as the scheme has data shards.
 func (c *coder) solve(r *row, want []int) {
 	required := make([]bool, len(r.shards))
 	for _, slot := range want {
@@ -44,12 +42,10 @@ func (c *coder) solve(r *row, want []int) {
 	}
 }
 
-// errSelfCheck means that computed shards do not lead back to their input: memory,
-// processor or code are faulty.
+// errSelfCheck means that computed shards do not decode back to their input, which indicates faulty memory, CPU or code.
 var errSelfCheck = errors.New("the encoded data does not decode to the original data")
 
-// checkBack computes one of the known shards from the computed ones and compares it. Each
-// row checks another shard.
+// checkBack recomputes one known shard from the computed shards and compares the two. Successive rows check different shards.
 func (c *coder) checkBack(r *row, made, known []int) error {
 	if len(made) == 0 || len(known) == 0 {
 		return nil

@@ -20,8 +20,8 @@ func copyHashed(ctx context.Context, src Source, m Shard, out []*sink) error {
 	})
 }
 
-// readHashed reads a data shard or a copy in blocks, and fails at the end if its hash is
-// wrong. The block belongs to use only during the call.
+// readHashed reads a data shard or a copy in blocks, and fails at the end if its hash is wrong. A block is valid only during
+// the callback.
 func readHashed(ctx context.Context, src Source, m Shard, use func(n int64, b []byte) error) error {
 	buf := blockPool.Get().(*block)
 	defer blockPool.Put(buf)

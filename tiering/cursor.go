@@ -9,9 +9,9 @@ type cursor struct {
 	err  error
 }
 
-var errShort = errors.New("ends too early")
+var errShort = errors.New("unexpected end of data")
 
-// take returns the next n bytes, which stay the slice's.
+// take returns the next n bytes, without copying.
 func (c *cursor) take(n int) []byte {
 	if c.err != nil || n > len(c.rest) {
 		c.err = errShort

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Errors of stripes. The errors returned wrap them.
+// Sentinel errors of stripe operations. Test for them with errors.Is.
 var (
 	ErrCorrupt = errors.New("corrupt")                 // data differs from what was written
 	ErrTooFew  = errors.New("too few shards are left") // to decode a stripe
@@ -19,7 +19,7 @@ type Damage struct {
 	Err  error
 }
 
-// String returns slot, name and error.
+// String formats the slot, the shard name and the error.
 func (d Damage) String() string { return fmt.Sprintf("slot %d (%s): %v", d.Slot, d.Name, d.Err) }
 
 // StripeError lists the unusable shards of a stripe.

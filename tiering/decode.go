@@ -10,7 +10,7 @@ import (
 
 var (
 	errMissing  = errors.New("missing")
-	errToDecode = errors.New("lost: to be decoded from the other shards")
+	errToDecode = errors.New("shard is lost and must be reconstructed")
 )
 
 // Decoder reads lost shards of a stripe by decoding them from the others:
@@ -18,23 +18,22 @@ var (
 //	d := NewDecoder(stripe, sources, nil)   // sources[2] is nil: that shard is lost
 //	lost := d.Shard(ctx, 2)                 // reads like the lost file
 //
-// Each block is verified before it is used for decoding, and each decoded block before it
-// is returned. A block that is corrupt or unreadable counts as lost, and another one is
-// read instead. A Decoder is safe for concurrent use.
+// Each block is verified before it is used for decoding, and each decoded block before it is returned. A block that is corrupt
+// or unreadable counts as lost, and a block of another shard is read instead. A Decoder is safe for concurrent use.
 type Decoder struct {
 	stripe  *Stripe
 	coder   *coder
 	sources []Source
 	report  func(Damage)
-	failed  []atomic.Bool // by slot: an earlier read failed, so it is the last choice
+	failed  []atomic.Bool // by slot: an earlier read failed, so the source is tried last
 }
 
-// NewDecoder returns a decoder for a stripe of copies or one that has checksums (Encode,
-// ReadStripe). Sources are by slot; nil for missing shards. report, if not nil, receives
-// each damaged or unreadable shard once; it may be called from several goroutines.
+// NewDecoder returns a decoder for a stripe of copies, or for a stripe with checksums (from Encode or ReadStripe). sources is
+// indexed by slot, with nil for missing shards. report, if not nil, is called once for each damaged or unreadable shard,
+// possibly concurrently.
 func NewDecoder(s *Stripe, sources []Source, report func(Damage)) *Decoder {
 	if len(sources) != s.Scheme.Width() {
-		panic("BUG: decoder: not a source for each slot")
+		panic("BUG: decoder: source count differs from the stripe width")
 	}
 	d := &Decoder{stripe: s, sources: sources, report: report, failed: make([]atomic.Bool, len(sources))}
 	if !s.Scheme.Copies() {
@@ -46,7 +45,7 @@ func NewDecoder(s *Stripe, sources []Source, report func(Damage)) *Decoder {
 	return d
 }
 
-// Shard returns a data shard as a Source that decodes it. Reads end early when ctx ends.
+// Shard returns a Source that reconstructs a data shard on demand. Reads fail once ctx is canceled.
 func (d *Decoder) Shard(ctx context.Context, slot int) Source { return decoded{ctx, d, slot} }
 
 type decoded struct {
@@ -109,7 +108,7 @@ func (d *Decoder) readRange(ctx context.Context, slot int, p []byte, off int64) 
 	return done, nil
 }
 
-// solve computes and verifies the slots want of a row that has enough known shards.
+// solve computes and verifies the wanted slots of a row that has enough known shards.
 func (d *Decoder) solve(r *row, want []int) error {
 	d.coder.solve(r, want)
 	bad := make([]error, len(r.shards))
@@ -119,14 +118,12 @@ func (d *Decoder) solve(r *row, want []int) error {
 	return d.stripe.fault(bad, errDecoded)
 }
 
-// errDecoded means that a block decoded from intact ones has a wrong checksum, because
-// the parity does not fit the data.
+// errDecoded means that a block decoded from intact blocks has a wrong checksum: the parity is inconsistent with the data.
 var errDecoded = errors.New("the decoded data differs from the written data")
 
-// gather reads blocks of a row until as many shards are known as the scheme has data
-// shards, without those in want.
+// gather reads blocks of a row, skipping the slots in want, until enough shards are known to decode.
 func (d *Decoder) gather(ctx context.Context, r *row, want []int) error {
-	bad := make([]error, len(r.shards)) // by slot: why not to read it
+	bad := make([]error, len(r.shards)) // by slot: the reason to skip it
 	for _, slot := range want {
 		bad[slot] = errToDecode
 	}
@@ -189,8 +186,8 @@ func (d *Decoder) readBlock(ctx context.Context, r *row, slot int) error {
 	return err
 }
 
-// blame records and reports a damaged shard. It ignores errors after the end of ctx,
-// which may be its consequence.
+// blame records and reports a damaged shard. It ignores errors after ctx is canceled, because cancellation may have caused
+// them.
 func (d *Decoder) blame(ctx context.Context, slot int, err error) {
 	if err == nil || ctx.Err() != nil {
 		return

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Receipt is size and hash of a file that a disk has made durable.
+// Receipt confirms that a disk has made a file durable, and gives the file's size and hash.
 type Receipt struct {
 	Size int64
 	Hash string // xxh3-128 of the bytes as they were received, hexadecimal
@@ -26,14 +26,13 @@ type Writer struct {
 	file Handle // nil once the writer has ended
 	hash *xxh3.Hasher
 	size int64
-	sent int64 // bytes that the kernel has begun to write to the disk
-	room int64 // bytes up to which the room was looked at
+	sent int64 // bytes for which kernel writeback has started
+	room int64 // file size up to which free space was checked
 	err  error // the first failure
 }
 
-// Create begins a file. It fails with ErrDiskFull if less than the reserve is free, with
-// ErrSuspect on a suspect disk, which includes one that is read-only or gone, and with
-// fs.ErrExist if the file exists or is being written.
+// Create starts writing a new file. It fails with ErrDiskFull if free space is below the reserve, with ErrSuspect if the disk
+// is suspect (which includes read-only and missing disks), and with fs.ErrExist if the file exists or is being written.
 func (m *Disk) Create(name string) (*Writer, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
@@ -55,7 +54,7 @@ func (m *Disk) Create(name string) (*Writer, error) {
 		return nil, fmt.Errorf("create shard: %w", m.createError(err))
 	}
 
-	// Only now, with the name taken: no other writer can commit it.
+	// Check only after the name is claimed, so that no other writer can commit it concurrently.
 	if there, err := m.has(name); err != nil || there {
 		if there {
 			err = &fs.PathError{Op: "create shard", Path: m.Path(name), Err: fs.ErrExist}
@@ -66,8 +65,8 @@ func (m *Disk) Create(name string) (*Writer, error) {
 	return w, nil
 }
 
-// open creates the file in tmp. An existing one is a leftover of a writer that could not
-// remove it while the disk was stalled.
+// open creates the file in tmp. An existing file there was left by a writer that could not remove it while the disk was
+// stalled.
 func (w *Writer) open() (err error) {
 	tmp := w.m.tmp(w.name)
 	w.file, err = w.m.fs.Create(tmp, modeShard)
@@ -84,8 +83,7 @@ func (w *Writer) open() (err error) {
 // end allows other writers for the same name.
 func (w *Writer) end() { w.m.writing.CompareAndDelete(w.name, w) }
 
-// createError is writeError for a failed create. An existing file and the limit on open
-// files are no problem of the disk.
+// createError is writeError for a failed create. It does not blame the disk for an existing file or for the open file limit.
 func (m *Disk) createError(err error) error {
 	for _, fine := range []error{fs.ErrExist, syscall.EMFILE, syscall.ENFILE} {
 		if errors.Is(err, fine) {
@@ -110,8 +108,8 @@ func (m *Disk) has(name string) (bool, error) {
 // the final size is unknown.
 const checkSpaceBytes = 1 << 20
 
-// Write appends to the file. After an error only Abort may be called. It fails with
-// ErrDiskFull when Create would, checked for each MiB.
+// Write appends to the file. After an error only Abort may be called. It checks free space once per MiB, and fails with
+// ErrDiskFull as Create does.
 func (w *Writer) Write(p []byte) (int, error) {
 	if w.file == nil {
 		return 0, fmt.Errorf("write shard %s: %w", w.name, fs.ErrClosed)
@@ -140,20 +138,17 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return n, w.err
 }
 
-// writeBehind is how much is written before the kernel starts writing it to the disk, so
-// that less is left for the final sync.
+// writeBehind is the number of bytes after which kernel writeback is started, to shorten the final sync.
 const writeBehind = 8 << 20
 
-// writeOut makes the kernel start to write dirty pages. It does not wait, and hides no
-// error from the final sync.
+// writeOut starts asynchronous writeback of dirty pages. It hides no error from the final sync.
 func (w *Writer) writeOut() {
 	from := w.sent
 	w.sent = w.size
 	onFile(w.file, func(fd int) { _ = unix.SyncFileRange(fd, from, w.size-from, unix.SYNC_FILE_RANGE_WRITE) }) // a hint
 }
 
-// onFile calls f with the descriptor of a file. It does nothing for files of other
-// filesystems.
+// onFile calls f with the descriptor of a file. It does nothing for files without a descriptor.
 func onFile(file any, f func(fd int)) {
 	if g, ok := file.(*guardedFile); ok {
 		_ = g.guard.run("advise", g.path, func() error { onFile(g.file, f); return nil })
@@ -195,8 +190,7 @@ func (w *Writer) Commit() (Receipt, error) {
 	return Receipt{Size: w.size, Hash: HashText(w.hash.Sum128())}, nil
 }
 
-// Keep makes the name of an existing file durable, in case its Commit has failed or never
-// came so far.
+// Keep syncs the directory entry of an existing file, in case its Commit failed or was interrupted.
 func (m *Disk) Keep(name string) error {
 	if err := checkName(name); err != nil {
 		return err
@@ -231,7 +225,7 @@ func (w *Writer) sync() error {
 	return nil
 }
 
-// Abort discards the file. It does nothing after Commit or a first Abort.
+// Abort discards the file. It does nothing after Commit or an earlier Abort.
 func (w *Writer) Abort() error {
 	if w.file == nil {
 		return nil
@@ -257,7 +251,7 @@ func (f *File) Size() int64 { return f.size }
 // effect.
 func (f *File) WillNeed(off, n int64) {
 	if g, ok := f.ReaderAt.(*guardedFile); ok && g.guard.queue.Load() != nil {
-		return // these reads would not wait for their turn
+		return // prefetching would bypass the read queue
 	}
 	onFile(f.ReaderAt, func(fd int) { // only a hint, so errors do not matter
 		for ; n > 0; off, n = off+readAhead, n-readAhead {
@@ -266,12 +260,10 @@ func (f *File) WillNeed(off, n int64) {
 	})
 }
 
-// readAhead is how much the kernel prefetches for one hint at most, on disks with default
-// settings.
+// readAhead is the most that the kernel prefetches per hint, with default device settings.
 const readAhead = 128 << 10
 
-// Open opens a file for reading. IsNotExist holds for the error if the file does not
-// exist.
+// Open opens a file for reading. If the file does not exist, the error satisfies IsNotExist.
 func (m *Disk) Open(name string) (*File, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
@@ -287,7 +279,7 @@ func (m *Disk) Open(name string) (*File, error) {
 	return &File{f, f, info.Size()}, nil
 }
 
-// Entry is name and size of a file on a disk.
+// Entry is the name and size of a file on a disk.
 type Entry struct {
 	Name string
 	Size int64
@@ -309,11 +301,10 @@ func (m *Disk) Inventory() ([]Entry, error) {
 // Leftovers lists the files that were being written when the disk was last used.
 func (m *Disk) Leftovers() ([]Entry, error) { return m.list(filepath.Join(m.dir, tmpDir)) }
 
-// RemoveLeftovers removes them. It must be called before the first Create after Mount,
-// and fails otherwise.
+// RemoveLeftovers removes the files that Leftovers lists. It fails unless it is called between Mount and the first Create.
 func (m *Disk) RemoveLeftovers() error {
 	if m.created.Load() {
-		return fmt.Errorf("disk %s: leftovers are removed before the first Create, not after", m.dir)
+		return fmt.Errorf("disk %s: RemoveLeftovers must be called before the first Create", m.dir)
 	}
 	left, err := m.Leftovers()
 	if err != nil {
@@ -327,7 +318,7 @@ func (m *Disk) RemoveLeftovers() error {
 	return nil
 }
 
-// list returns the files in a directory, without those that are removed meanwhile.
+// list returns the files in a directory, skipping files that are removed concurrently.
 func (m *Disk) list(dir string) ([]Entry, error) {
 	entries, err := m.fs.ReadDir(dir)
 	if err != nil {

@@ -2,8 +2,8 @@ package tiering
 
 import "fmt"
 
-// Fill is a fill level of a disk. Each level accepts less than the one before. All of
-// them allow reads and deletes.
+// Fill is the fill level of a disk. Each level allows fewer kinds of writes than the previous level. All levels allow reads and
+// deletes.
 type Fill int32
 
 // Fill levels.
@@ -15,16 +15,14 @@ const (
 	FillNoWrites             // no writes at all
 )
 
-// Watermarks are the percentages at which the levels from FillNoGroups on begin. With
-// zero a level is never reached.
+// Watermarks are the usage percentages at which the levels FillNoGroups to FillNoWrites begin. Zero disables a level.
 type Watermarks [FillNoWrites]float64
 
 // DefaultWatermarks leave space for repair after placement and merges have stopped, and
 // for deletes after all writes have stopped.
 var DefaultWatermarks = Watermarks{85, 90, 93, 95}
 
-// fillHysteresis is how many percent the fill must fall below a watermark before the
-// level ends.
+// fillHysteresis is how many percentage points usage must fall below a watermark before the level ends.
 const fillHysteresis = 2
 
 // Next returns the new level of a disk, from its old level and its fill in percent.
@@ -53,7 +51,7 @@ func (m *Disk) updateFill(s Space) {
 	}
 }
 
-// Percent returns how much of the space is used.
+// Percent returns the used space as a percentage.
 func (s Space) Percent() float64 {
 	if s.Total <= 0 {
 		return 0
@@ -64,9 +62,8 @@ func (s Space) Percent() float64 {
 // CheckFill returns an error that wraps ErrDiskFull if the disk has reached a level.
 func (m *Disk) CheckFill(level Fill) error { return m.CheckSpace(level, 0) }
 
-// CheckSpace is CheckFill for a file of known size: it must not bring the disk to
-// FillNoWrites. It may bring the disk to level, because otherwise a large file could wait
-// for ever for a disk just below it.
+// CheckSpace is CheckFill for a file of known size, which must not bring the disk to FillNoWrites. The file may bring the disk
+// to level; otherwise a large file could be refused indefinitely by a disk just below that level.
 func (m *Disk) CheckSpace(level Fill, bytes int64) error {
 	s, err := m.Space()
 	if err != nil {
@@ -78,14 +75,14 @@ func (m *Disk) CheckSpace(level Fill, bytes int64) error {
 	then := s
 	then.Free -= max(bytes, 0)
 	if w := m.marks.Load(); w != nil && bytes > 0 && s.Total > 0 && w.Next(FillOpen, then.Percent()) >= FillNoWrites {
-		return fmt.Errorf("disk %s: %w: %.1f %% of %s bytes would be taken", m.dir, ErrDiskFull, then.Percent(), digits(s.Total))
+		return fmt.Errorf("disk %s: %w: %.1f %% of %s bytes would be used", m.dir, ErrDiskFull, then.Percent(), digits(s.Total))
 	}
 	return nil
 }
 
 func (m *Disk) tooFull(s Space, level Fill) error {
 	if m.Fill() >= level {
-		return fmt.Errorf("disk %s: %w: %.1f %% of %s bytes are taken", m.dir, ErrDiskFull, s.Percent(), digits(s.Total))
+		return fmt.Errorf("disk %s: %w: %.1f %% of %s bytes are used", m.dir, ErrDiskFull, s.Percent(), digits(s.Total))
 	}
 	return nil
 }

@@ -35,18 +35,17 @@ func (h header) sum() string {
 	return HashText(xxh3.Hash128(b))
 }
 
-// HashText returns a hash as the catalog, disks and vaults write it: hexadecimal.
+// HashText formats a hash in hexadecimal, as stored in the catalog, on disks and in vaults.
 func HashText(sum xxh3.Uint128) string {
 	b := sum.Bytes()
 	return hex.EncodeToString(b[:])
 }
 
-// Format makes dir a disk of a cluster, with the UUID id. The directory may exist, but
-// must be empty, except for the remains of an interrupted Format. The header is written
-// last, so an interrupted Format leaves no disk.
+// Format initializes dir as a disk of a cluster, with the UUID id. The directory may exist, but must be empty, except for the
+// remains of an interrupted Format. The header is written last, so an interrupted Format leaves no disk.
 func Format(fsys FS, dir, cluster, id string) error {
 	if cluster == "" || id == "" {
-		return fmt.Errorf("format %s: a disk needs its own id and that of its cluster", dir)
+		return fmt.Errorf("format %s: a disk id and a cluster id are required", dir)
 	}
 	if err := mkdir(fsys, dir); err != nil {
 		return err
@@ -67,7 +66,7 @@ func checkUnused(fsys FS, dir string) error {
 		return err
 	}
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == headerName }) {
-		return fmt.Errorf("format %s: it is a disk already (it holds %s)", dir, headerName)
+		return fmt.Errorf("format %s: the directory is already formatted (it contains %s)", dir, headerName)
 	}
 
 	for _, e := range entries {
@@ -76,7 +75,7 @@ func checkUnused(fsys FS, dir string) error {
 			err = checkNoFiles(fsys, filepath.Join(dir, e.Name()))
 		case headerName + ".tmp", "lost+found":
 		default:
-			err = fmt.Errorf("format %s: it is not empty (it holds %q); choose an empty directory", dir, e.Name())
+			err = fmt.Errorf("format %s: the directory is not empty (it contains %q); choose an empty directory", dir, e.Name())
 		}
 		if err != nil {
 			return err
@@ -94,7 +93,7 @@ func checkNoFiles(fsys FS, dir string) error {
 	for _, e := range entries {
 		at := filepath.Join(dir, e.Name())
 		if !e.IsDir() {
-			return fmt.Errorf("format: there are files of a disk that has lost its %s, such as %s; nothing was touched", headerName, at)
+			return fmt.Errorf("format: the directory has no %s, but contains files of a disk, such as %s; nothing was changed", headerName, at)
 		}
 		if err := checkNoFiles(fsys, at); err != nil {
 			return err
@@ -158,7 +157,7 @@ func writeHeader(fsys FS, dir string, h header) error {
 	return errors.Join(fsys.SyncDir(dir), fsys.SyncDir(filepath.Dir(dir)))
 }
 
-// ErrForeign is in errors of a disk of another cluster.
+// ErrForeign is wrapped by the error for a disk of another cluster.
 var ErrForeign = errors.New("the disk belongs to another cluster")
 
 // ErrOldFormat is in errors of a disk that a build before 0.1.0 has formatted.

@@ -8,12 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// FS is the filesystem under a disk. Paths are those of the operating system. Errors are
-// *fs.PathError or wrap a syscall error; errors.Is works for fs.ErrNotExist and
-// fs.ErrExist. Implementations are safe for concurrent use.
+// FS is the filesystem under a disk. Paths are those of the operating system. Errors are *fs.PathError or wrap a syscall error;
+// errors.Is works for fs.ErrNotExist and fs.ErrExist. Implementations are safe for concurrent use.
 //
-// OSFS is the real filesystem. Guard adds time limits. CrashFS, for tests, forgets what
-// was not synced.
+// OSFS is the real filesystem. Guard adds time limits. CrashFS, for tests, loses unsynced data.
 type FS interface {
 	Create(path string, mode fs.FileMode) (Handle, error) // a new file to write; fs.ErrExist if it exists
 	Open(path string) (Handle, error)                     // an existing file to read
@@ -46,13 +44,13 @@ type Handle interface {
 // OSFS is the filesystem of the operating system.
 type OSFS struct{}
 
-// osFile syncs data and size of a file, but not its times.
+// osFile syncs with fdatasync: data and size, but not timestamps.
 type osFile struct{ *os.File }
 
 func (f osFile) Sync() error {
 	for {
 		err := unix.Fdatasync(int(f.Fd()))
-		if err == unix.EINTR { // nothing was tried yet: not a failed sync
+		if err == unix.EINTR { // interrupted before it started, so not a failed sync
 			continue
 		}
 		if err != nil {
@@ -98,7 +96,7 @@ func (OSFS) SyncDir(path string) error {
 	if err != nil {
 		return err
 	}
-	defer d.Close() // read-only: nothing left to lose
+	defer d.Close() // read-only, so Close cannot lose data
 	return d.Sync()
 }
 

@@ -11,51 +11,48 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrUnreachable is in errors that say nothing about the data on a disk, because it
-// cannot be accessed now.
-var ErrUnreachable = errors.New("out of reach")
+// ErrUnreachable means that a disk is temporarily inaccessible. It implies nothing about the data on the disk.
+var ErrUnreachable = errors.New("unreachable")
 
-// ErrStalled is in errors of a disk with a system call that does not return.
-var ErrStalled = fmt.Errorf("%w: the disk does not return", ErrUnreachable)
+// ErrStalled means that a system call on the disk has timed out and not yet returned.
+var ErrStalled = fmt.Errorf("%w: the disk is stalled", ErrUnreachable)
 
-// Guard adds a time limit to each operation of a filesystem. If an operation takes
-// longer, Guard returns ErrStalled and leaves the system call behind in its goroutine.
-// Until all such calls have returned the disk is stalled: every operation fails at once,
-// so that no more goroutines hang. A Guard is safe for concurrent use.
+// Guard adds a timeout to each operation of a filesystem. On a timeout, Guard returns ErrStalled and abandons the system call
+// in its goroutine. Until all abandoned calls have returned, the disk is stalled: every operation fails immediately, so that no
+// more goroutines hang. A Guard is safe for concurrent use.
 //
-// The outcome of an operation left behind is unknown, as after a crash, so its file must
-// be discarded. If it was a sync that fails later, Failed returns the error.
+// The outcome of an abandoned operation is unknown, as after a crash, so its file must be discarded. If an abandoned sync fails
+// later, Failed returns the error.
 type Guard struct {
 	fs    FS
 	bound time.Duration
-	queue atomic.Pointer[readQueue] // of a disk that is faster with one read at a time; nil: none
+	queue atomic.Pointer[readQueue] // serializes reads on a rotating disk; nil otherwise
 
 	mu     sync.Mutex
-	stuck  int       // operations left behind that have not returned
-	what   string    // description of the first one
-	since  time.Time // when the first one was left behind
-	back   time.Time // when the last one returned
+	stuck  int       // abandoned operations that have not returned
+	what   string    // description of the first abandoned operation
+	since  time.Time // when the first operation was abandoned
+	back   time.Time // when the last abandoned operation returned
 	failed error
 }
 
-// stallRecovery is how long a disk must work after a stall before it is a normal choice
-// again.
+// stallRecovery is how long a disk is avoided after a stall has ended.
 const stallRecovery = time.Minute
 
-// NewGuard returns a Guard for one disk; bound limits each operation.
+// NewGuard returns a Guard for one disk; bound is the timeout of each operation.
 func NewGuard(fs FS, bound time.Duration) *Guard { return &Guard{fs: fs, bound: bound} }
 
-// Stalled returns an error if an operation has not returned yet, or nil.
+// Stalled returns an error while a timed-out operation has not returned, or nil.
 func (g *Guard) Stalled() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.stuck == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w from %s for %v", ErrStalled, g.what, (time.Since(g.since) + g.bound).Round(time.Second))
+	return fmt.Errorf("%w in %s for %v", ErrStalled, g.what, (time.Since(g.since) + g.bound).Round(time.Second))
 }
 
-// RecentlyStalled returns an error if the disk is stalled, or was until a minute ago.
+// RecentlyStalled returns an error if the disk is stalled, or was stalled within the last minute.
 func (g *Guard) RecentlyStalled() error {
 	if err := g.Stalled(); err != nil {
 		return err
@@ -82,15 +79,14 @@ func (g *Guard) Hung() error {
 	return err
 }
 
-// Failed returns the error of a sync that failed after it was left behind, or nil.
+// Failed returns the error of a sync that failed after its timeout, or nil.
 func (g *Guard) Failed() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.failed
 }
 
-// guarded runs an operation with a time limit. If it is left behind, late receives its
-// result.
+// guarded runs an operation with a timeout. If the operation is abandoned, late receives its eventual result.
 func guarded[R any](g *Guard, what, path string, do func() (R, error), late func(R, error)) (R, error) {
 	if err := g.Stalled(); err != nil {
 		var none R
@@ -152,7 +148,7 @@ func (g *Guard) run(what, path string, do func() error) error {
 	return err
 }
 
-// sync runs a sync and records its failure even if it comes late.
+// sync runs a sync and records a failure, even after the timeout.
 func (g *Guard) sync(what, path string, do func() error) error {
 	_, err := guarded(g, what, path, func() (struct{}, error) { return struct{}{}, do() }, func(_ struct{}, err error) { g.fail(err) })
 	return err
@@ -166,8 +162,7 @@ func (g *Guard) fail(err error) {
 	}
 }
 
-// Create creates a file for writing. If the file appears too late it is closed and stays
-// in tmp.
+// Create creates a file for writing. A file that is created after the timeout is closed and stays in tmp.
 func (g *Guard) Create(path string, mode fs.FileMode) (Handle, error) {
 	return g.handle("create", path, func(path string) (Handle, error) { return g.fs.Create(path, mode) })
 }
@@ -236,7 +231,7 @@ func (f *guardedFile) Stat() (fs.FileInfo, error) {
 	return guarded(f.guard, "stat", f.path, f.file.Stat, func(fs.FileInfo, error) {})
 }
 
-// Close closes the file; on a stalled disk in the background.
+// Close closes the file, in the background if the disk is stalled.
 func (f *guardedFile) Close() error {
 	if f.guard.Stalled() != nil {
 		go f.file.Close()
@@ -249,8 +244,7 @@ func (f *guardedFile) Close() error {
 // maxGuardedRead is how much is read from the disk with one call.
 const maxGuardedRead = 1 << 20
 
-// buffers are for reads that may be left behind, which must not write into memory of the
-// caller.
+// buffers holds read buffers, because an abandoned read must not write into the caller's memory.
 var buffers = sync.Pool{New: func() any { return new([maxGuardedRead]byte) }}
 
 // ReadAt reads cached pages directly, and the rest from the disk.

@@ -23,7 +23,7 @@ const (
 	parityMajor = 1
 	parityMinor = 0
 
-	headSize = 4096 // so that blocks lie on pages of disks and of the page cache
+	headSize = 4096 // aligns blocks with disk sectors and the page cache
 	tailSize = 64
 )
 
@@ -44,7 +44,7 @@ func (s *Stripe) head(slot int) []byte {
 	return b[:headSize]
 }
 
-// foot returns what follows the coded bytes: padding, trailer and tail.
+// foot returns the bytes after the coded bytes: padding, trailer and tail.
 func (s *Stripe) foot(slot int) []byte {
 	end := headSize + s.coded()
 	at := (end + 7) &^ 7
@@ -181,7 +181,7 @@ func findIn(sources []Source, slot int) (*Stripe, error) {
 
 // tail is the content of the last bytes of a parity shard.
 type tail struct {
-	at, length int64 // of the trailer
+	at, length int64 // position of the trailer
 	sum        uint64
 	slot       int
 }
@@ -221,15 +221,14 @@ func decodeTail(b []byte, size int64) (tail, error) {
 	return t, nil
 }
 
-// decodeTrailer parses what appendTrailer wrote. It validates everything and does not
-// keep b.
+// decodeTrailer parses and validates the output of appendTrailer. It does not retain b.
 func decodeTrailer(b []byte) (*Stripe, error) {
 	s := &Stripe{}
 	c := cursor{rest: b}
 	s.ID = c.text()
 	s.Scheme = Scheme{int(c.u16()), int(c.u16())}
 	if n := c.u32(); c.err == nil && n != blockSize {
-		return nil, fmt.Errorf("blocks of %d bytes; this build reads %d", n, blockSize)
+		return nil, fmt.Errorf("unsupported block size of %d bytes; this build reads %d", n, blockSize)
 	}
 	if err := errors.Join(c.err, s.Scheme.Check()); err != nil {
 		return nil, err
@@ -249,7 +248,7 @@ func decodeTrailer(b []byte) (*Stripe, error) {
 		return nil, err
 	}
 	if int64(len(c.rest)) != 8*s.countSums() {
-		return nil, fmt.Errorf("%d bytes of checksums; want %d", len(c.rest), 8*s.countSums())
+		return nil, fmt.Errorf("%d bytes of checksums, expected %d", len(c.rest), 8*s.countSums())
 	}
 
 	s.sums = s.newSums()
@@ -309,7 +308,7 @@ func readFull(src io.ReaderAt, b []byte, off int64) error {
 		return nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: ends at %d", ErrCorrupt, off+int64(n))
+		return fmt.Errorf("%w: truncated at byte %d", ErrCorrupt, off+int64(n))
 	}
 	return err
 }

@@ -9,9 +9,9 @@ import (
 // Tiers are the classes of disks, the fastest first.
 var Tiers = []string{"hot", "warm", "cold", "archive"}
 
-// Candidate is a disk as a place for shards.
+// Candidate describes a disk to the placement algorithm.
 type Candidate struct {
-	ID     string // of the disk
+	ID     string // disk id
 	Node   string
 	Zone   string // nodes of a zone may fail together; may be empty
 	Tier   string
@@ -36,19 +36,19 @@ type Group struct {
 	Slots  []string // ids of disks; empty where there is none yet
 	Bytes  int64    // current or expected size of one slot
 
-	// Moving means that slots are still moving to the disks in Slots. The group counts
-	// there and does not move again for now.
+	// Moving means that slots are still moving to the disks in Slots. The group is counted on these disks, and is not moved
+	// again until it has arrived.
 	Moving bool
-	From   []string // disks that these slots are leaving; they can have no other slot of the group
+	From   []string // source disks of the moves; they cannot take another slot of the group
 }
 
 // Topology has the disks of one tier, prepared for placement. It is immutable and safe
 // for concurrent use. Results depend only on the disks and the arguments: they are the
 // same on every machine, and do not depend on the order of the disks.
 type Topology struct {
-	disks []Candidate // by id
+	disks []Candidate // sorted by id
 	index map[string]int
-	nodes []int // of each disk, numbered
+	nodes []int // node number of each disk
 	zones []int
 
 	nodeCount, zoneCount int
@@ -70,7 +70,7 @@ func NewTopology(disks []Candidate, tier string) (*Topology, error) {
 	zoneOf := map[string]string{}
 	for i, d := range t.disks {
 		if _, twice := t.index[d.ID]; d.ID == "" || twice || d.Weight <= 0 {
-			return nil, fmt.Errorf("disk %q of node %s with %d bytes: want a unique id and a weight above 0", d.ID, d.Node, d.Weight)
+			return nil, fmt.Errorf("disk %q of node %s with %d bytes: the id must be unique and the weight positive", d.ID, d.Node, d.Weight)
 		}
 		if zone, ok := zoneOf[d.Node]; ok && zone != d.Zone {
 			return nil, fmt.Errorf("node %s is in zone %q and in zone %q", d.Node, zone, d.Zone)
@@ -96,9 +96,8 @@ func (n numbers) of(name string) int {
 	return n[name]
 }
 
-// slotsPerDisk limits the slots of a disk over all groups: enough to rebuild a lost disk
-// from very many others, and few enough that the loss of any m+1 disks seldom affects the
-// same group.
+// slotsPerDisk limits the slots of a disk across all groups. It is high enough to rebuild a lost disk from many disks in
+// parallel, and low enough that the loss of m+1 disks rarely hits a single group.
 const slotsPerDisk = 64
 
 // Groups returns how many groups of a scheme the disks should have; 0 if there are fewer
@@ -118,7 +117,7 @@ func (t *Topology) Groups(s Scheme) int {
 	return (slots + s.Width() - 1) / s.Width()
 }
 
-// none is a slot without a disk.
+// none marks a slot without a disk.
 const none = -1
 
 // resolve returns the disk numbers of a group's slots. Unknown disks and duplicates are

@@ -9,12 +9,11 @@ import (
 const (
 	probeName    = "sync-probe"
 	probeCount   = 5
-	maxProbeTime = time.Second // after which a slow disk is not tried again
+	maxProbeTime = time.Second // no further sample is taken after this time
 )
 
-// SyncTime measures how long the disk takes to make 4 KiB durable: the median of up to
-// five writes, in a temporary file. It fails like Create and Commit, and makes the disk
-// suspect like them.
+// SyncTime measures the latency of a durable 4 KiB write: the median of up to five writes to a temporary file. Failures are
+// handled as in Create and Commit, and may mark the disk as suspect.
 func (m *Disk) SyncTime() (time.Duration, error) {
 	w, err := m.Create(probeName)
 	if err != nil {

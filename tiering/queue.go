@@ -6,19 +6,19 @@ import (
 	"sync"
 )
 
-// readQueue lets one read at a time use a disk with a moving head, because several would make it go to and fro: ten readers of a
-// hard disk together get less than one alone. The next read is the one that the head reaches first on its way up, in the order of
-// files and offsets; then it begins again at the bottom. So no read waits for more than two rounds.
+// readQueue serializes reads on a rotating disk, because concurrent reads cause seeks: ten readers of a hard disk get less
+// total throughput than one. It schedules reads like a circular elevator (C-SCAN), in ascending order of file and offset, so no
+// read waits for more than two sweeps.
 //
-// It is safe for concurrent use. A nil readQueue lets all reads through.
+// It is safe for concurrent use. A nil readQueue admits all reads.
 type readQueue struct {
 	mu      sync.Mutex
 	busy    bool
 	head    place
-	waiting []waitingRead // in the order of their places
+	waiting []waitingRead // sorted by place
 }
 
-// place is an offset in a file. Files that are in one directory are often near each other.
+// place is a file and an offset. Files in one directory are often physically close.
 type place struct {
 	file string
 	off  int64
@@ -51,7 +51,7 @@ func (q *readQueue) enter(file string, off int64) {
 	<-r.begin
 }
 
-// leave ends a read that has ended at off, and lets the next one begin.
+// leave finishes a read that ended at off, and admits the next read.
 func (q *readQueue) leave(file string, off int64) {
 	if q == nil {
 		return

@@ -6,26 +6,24 @@ import (
 	"slices"
 )
 
-// Move moves a slot of a group to another disk.
+// Move is the relocation of one slot of a group to another disk.
 type Move struct {
 	Group    uint64
 	Slot     int
 	From, To string // From is empty or unknown if the slot has lost its disk
 }
 
-// Rebalance returns up to most moves, the most important ones first:
-//  1. slots without a disk or on a draining one, groups with the most of them first;
-//  2. shards of which a node or zone has too many;
-//  3. slots from the fullest disks to the emptiest ones, in percent, until they differ by less than a twentieth of the mean.
+// Rebalance plans a limited number of moves, in order of priority:
+//  1. slots without a disk or on a draining disk, the most affected groups first;
+//  2. shards that exceed the limit of a node or zone;
+//  3. slots from the fullest disks to the emptiest, until usage differs by less than 5 % of the mean.
 //
-// No slot moves twice, and each group moves at most one slot from a disk that could keep
-// it, because another slot could otherwise be planned for a disk that is not free yet. No
-// group survives less after a move than before, except that a lost slot may get a disk
-// too close to others if there is no better one.
+// No slot moves twice. Each group moves at most one slot off a healthy disk, because another slot could otherwise be planned
+// for a disk that is not free yet. No move reduces a group's fault tolerance, except that a lost slot may share a failure
+// domain if there is no better disk.
 //
-// A slot for which there is no disk is not in the result. groups must include all groups
-// with slots on these disks, also moving ones, because their target disks would otherwise
-// seem empty.
+// Slots without a suitable target are omitted. groups must include all groups with slots on these disks, including moving
+// groups, whose target disks would otherwise appear empty.
 func (t *Topology) Rebalance(groups []Group, most int) []Move {
 	b := t.newBalance(groups, most)
 	b.fillEmptySlots()
@@ -34,10 +32,9 @@ func (t *Topology) Rebalance(groups []Group, most int) []Move {
 	return b.moves
 }
 
-// ReplaceLost returns a disk for each slot that has none, groups with the most of them
-// first, without a limit and also while other slots of the group move. A slot for which
-// there is no disk is not in the result. groups must include all groups with slots on
-// these disks.
+// ReplaceLost plans a new disk for every slot that has none, the most affected groups first. Unlike Rebalance, it has no limit
+// and includes moving groups. Slots without a suitable target are omitted. groups must include all groups with slots on these
+// disks.
 func (t *Topology) ReplaceLost(groups []Group) []Move {
 	b := t.newBalance(groups, math.MaxInt)
 	for g := range b.groups {
@@ -56,8 +53,8 @@ type balance struct {
 	groups []groupState
 	limits map[Scheme]limits
 	used   []float64  // bytes of each disk
-	on     [][]slotID // what is on each disk
-	order  []int      // disks that stay, the emptiest first
+	on     [][]slotID // slots on each disk
+	order  []int      // disks that are not draining, emptiest first
 }
 
 // groupState is a group during a Rebalance.
@@ -137,7 +134,7 @@ func (b *balance) move(s slotID, to int) {
 	b.moves = append(b.moves, m)
 }
 
-// refill updates the order of the disks after change has changed the fill of one.
+// refill applies change to the usage of disk d, and keeps the disks sorted.
 func (b *balance) refill(d int, change func()) {
 	i, _ := slices.BinarySearchFunc(b.order, d, b.byFill)
 	b.order = slices.Delete(b.order, i, i+1)
@@ -146,9 +143,8 @@ func (b *balance) refill(d int, change func()) {
 	b.order = slices.Insert(b.order, i, d)
 }
 
-// fillEmptySlots finds disks for the lost slots, and then for those on draining disks.
-// The latter still have their shards, so a lost slot of the same group gets the only free
-// disk.
+// fillEmptySlots finds disks for lost slots first, then for slots on draining disks. Draining disks still have their shards, so
+// a lost slot has priority for the last free disk.
 func (b *balance) fillEmptySlots() {
 	b.fillSlots(b.lost)
 	b.fillSlots(b.leaving)
@@ -189,7 +185,7 @@ func (b *balance) emptier(g Group) func(x, y int) bool {
 	}
 }
 
-// separate moves shards away from nodes and zones that have too many of a group.
+// separate moves shards off nodes and zones that hold too many shards of one group.
 func (b *balance) separate() {
 	for g := range b.groups {
 		for !b.full() && b.separateOne(g) {
@@ -247,7 +243,7 @@ func (b *balance) evenOut() {
 		if from := b.order[i]; !stuck[from] {
 			stuck[from] = !b.relieve(from, enough)
 			if !stuck[from] {
-				i = len(b.order) // another one may be the fullest now
+				i = len(b.order) // another disk may be the fullest now
 			}
 		}
 	}
@@ -264,8 +260,7 @@ func (b *balance) mean() float64 {
 	return used / weight
 }
 
-// relieve moves the slot with the largest gain off a disk, to one that is emptier by more
-// than enough.
+// relieve moves the slot with the largest gain off a disk, to a disk whose fill is lower by more than the given margin.
 func (b *balance) relieve(from int, enough float64) bool {
 	tries := 0
 	for _, to := range b.order {
@@ -298,9 +293,8 @@ func (b *balance) choose(from, to int) (best slotID, ok bool) {
 	return best, ok
 }
 
-// gain returns by how much a move reduces the sum of weight × fill², which guarantees an
-// end. A move that brings two disks less than a tenth closer gains nothing, because it
-// would only follow rounding errors.
+// gain returns how much a move reduces the sum of weight × fill², which guarantees termination. A move that narrows the gap
+// between two disks by less than a tenth has no gain, because it would only chase rounding errors.
 func (b *balance) gain(bytes float64, from, to int) float64 {
 	apart := b.fill(from) - b.fill(to)
 	closer := bytes/float64(b.disks[from].Weight) + bytes/float64(b.disks[to].Weight)
@@ -310,7 +304,7 @@ func (b *balance) gain(bytes float64, from, to int) float64 {
 	return bytes * (2*apart - closer)
 }
 
-// mayMove reports whether a group is as safe with a slot on another disk.
+// mayMove reports whether moving a slot to another disk keeps the group's fault tolerance.
 func (b *balance) mayMove(s slotID, to int) bool {
 	p := &b.groups[s.group]
 	if slices.Contains(p.slots, to) {

@@ -14,14 +14,12 @@ type Output struct {
 	Hash string // expected hash of the file; may be empty for a parity shard
 }
 
-// Rebuild writes lost shards again, data and parity, at most as many as the scheme has
-// parity shards. It reads the others in one pass and with constant memory, and ignores
-// the sources of the lost shards.
+// Rebuild reconstructs lost data and parity shards, at most as many as the scheme has parity shards. It reads the surviving
+// shards in one pass with constant memory, and ignores the sources of the lost shards.
 //
-// It returns size and hash of each file, in the order of lost, only if every block has
-// its checksum, one block of each row decodes back from the rebuilt ones, and all known
-// hashes match. Otherwise the written files are worthless. If too few shards are left the
-// error is a *StripeError that wraps ErrTooFew.
+// It returns the size and hash of each file, in the order of lost. It succeeds only if all block checksums and known hashes
+// match, and one block of each row decodes back from the rebuilt blocks. Otherwise the written files must be discarded. If too
+// few shards are left, the error is a *StripeError that wraps ErrTooFew.
 func (d *Decoder) Rebuild(ctx context.Context, lost []Output) ([]Receipt, error) {
 	b, err := d.newRebuild(lost)
 	if err != nil {
@@ -54,7 +52,7 @@ func (d *Decoder) newRebuild(lost []Output) (*rebuild, error) {
 	b := &rebuild{d: d, lost: lost}
 	for _, o := range lost {
 		if o.Slot < 0 || o.Slot >= d.stripe.Scheme.Width() || slices.Contains(b.slots, o.Slot) {
-			panic(fmt.Sprintf("BUG: rebuild of slot %d of %v, or twice", o.Slot, d.stripe.Scheme))
+			panic(fmt.Sprintf("BUG: invalid or duplicate slot %d in a rebuild of %v", o.Slot, d.stripe.Scheme))
 		}
 		b.slots = append(b.slots, o.Slot)
 		b.out = append(b.out, newSink(o.To))
@@ -85,7 +83,7 @@ func (b *rebuild) run(ctx context.Context) error {
 	return b.writeParity(b.d.stripe.foot)
 }
 
-// writeParity writes head or foot of the parity shards among the lost ones.
+// writeParity writes the head or foot of each lost parity shard.
 func (b *rebuild) writeParity(part func(slot int) []byte) error {
 	return writeAll(b.out, func(i int) []byte {
 		if b.slots[i] < b.d.stripe.Scheme.Data {

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// row has block n of every shard of a stripe, as far as it is known. It is the unit of
-// encoding and decoding. Shards that end earlier continue with zeros.
+// row holds block n of every known shard of a stripe. It is the unit of encoding and decoding. Shorter shards are padded with
+// zeros.
 type row struct {
 	n      int64
 	size   int      // bytes of the longest shard in this row
@@ -24,7 +24,7 @@ func newRow(width int) *row {
 	return &row{shards: make([][]byte, width), blocks: make([]*block, width)}
 }
 
-// begin makes r row n of s, without known shards.
+// begin resets r to row n of s, with all shards unknown.
 func (r *row) begin(s *Stripe, n int64) {
 	r.n = n
 	r.size = s.blockLen(s.Scheme.Data, n)
@@ -77,9 +77,8 @@ func (r *row) readChecked(s *Stripe, slot int, src Source) ([]byte, error) {
 	return b, err
 }
 
-// eachRow calls fill and use for each row, in order. fill runs up to two rows ahead of
-// use. Neither runs twice at a time. eachRow returns after the first error or the end of
-// ctx, when running calls have returned.
+// eachRow calls fill and then use for each row, in order, as a pipeline: fill runs up to two rows ahead. Neither function runs
+// concurrently with itself. After an error or cancellation, eachRow waits for running calls and returns.
 func eachRow(ctx context.Context, s *Stripe, rows int64, fill, use func(*row) error) error {
 	const ahead = 2
 	free := make(chan *row, ahead)
@@ -119,7 +118,7 @@ func eachRow(ctx context.Context, s *Stripe, rows int64, fill, use func(*row) er
 	return group.Wait()
 }
 
-// parallel runs f for all slots at the same time and returns when all calls have.
+// parallel runs f concurrently for all slots, and waits for all calls.
 func parallel(slots []int, f func(slot int)) {
 	if len(slots) == 1 {
 		f(slots[0])
@@ -132,7 +131,7 @@ func parallel(slots []int, f func(slot int)) {
 	all.Wait()
 }
 
-// slotsFrom returns the slots from from to to-1.
+// slotsFrom returns the slots [from, to).
 func slotsFrom(from, to int) []int {
 	slots := make([]int, 0, to-from)
 	for i := from; i < to; i++ {

@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// Scheme is the erasure code of a stripe, written as "4+2": Data shards with segments,
-// and Parity shards, from which as many lost shards can be computed. With Data = 1 all
-// shards are copies of one segment: "1+2" is three copies.
+// Scheme is the erasure code of a stripe, written as "4+2": Data shards hold segments, and Parity is the number of parity
+// shards, which equals the number of shards that may be lost. With Data = 1 all shards are copies of one segment: "1+2" is
+// three copies.
 //
 // The zero Scheme is not valid. Schemes can be compared with ==.
 type Scheme struct {
 	Data, Parity int
 }
 
-// maxWidth limits the shards of a stripe; a reader allocates by it.
+// maxWidth limits the shards of a stripe, which bounds a reader's allocations.
 const maxWidth = 64
 
 // ParseScheme parses the text form, such as "4+2": two numbers without leading zeros or
@@ -24,7 +24,7 @@ func ParseScheme(text string) (Scheme, error) {
 	data, parity, ok := strings.Cut(text, "+")
 	s := Scheme{number(data), number(parity)}
 	if !ok || s.Data < 0 || s.Parity < 0 {
-		return Scheme{}, fmt.Errorf("scheme %.40q: want data+parity, as in 4+2", text)
+		return Scheme{}, fmt.Errorf("scheme %.40q: expected data+parity, as in 4+2", text)
 	}
 	return s, s.Check()
 }
@@ -38,16 +38,16 @@ func number(text string) int {
 	return int(n)
 }
 
-// Check rejects invalid schemes and those with a single parity shard for several data
-// shards: a bad sector found while a lost disk is rebuilt would lose rows.
+// Check rejects invalid schemes and schemes with a single parity shard for several data shards: a bad sector found while a lost
+// disk is rebuilt would lose rows.
 func (s Scheme) Check() error {
 	switch {
 	case s.Data < 1 || s.Parity < 0:
-		return fmt.Errorf("scheme %v: a stripe has at least one data shard", s)
+		return fmt.Errorf("scheme %v: a stripe needs at least one data shard", s)
 	case s.Data > 1 && s.Parity == 0:
-		return fmt.Errorf("scheme %v protects nothing: one copy is written 1+0", s)
+		return fmt.Errorf("scheme %v has no redundancy; for a single copy, use 1+0", s)
 	case s.Data > 1 && s.Parity == 1:
-		return fmt.Errorf("scheme %v: one parity shard is not enough, because a bad sector found while a lost disk is rebuilt loses rows; take %d+2", s, s.Data)
+		return fmt.Errorf("scheme %v: one parity shard is not enough, because one bad sector during a rebuild would lose rows; use %d+2", s, s.Data)
 	case s.Width() > maxWidth:
 		return fmt.Errorf("scheme %v: a stripe has at most %d shards", s, maxWidth)
 	}

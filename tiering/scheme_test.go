@@ -28,7 +28,7 @@ func TestSchemesRefused(t *testing.T) {
 	for text, why := range map[string]string{
 		"4+1":  "is not enough",
 		"2+1":  "is not enough",
-		"4+0":  "protects nothing",
+		"4+0":  "has no redundancy",
 		"0+2":  "at least one data",
 		"0+0":  "at least one data",
 		"62+3": "at most 64",

@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// Shape is the size of a cluster, from which the default schemes follow. DisksPerNode is
-// the minimum of all nodes.
+// Shape is the size of a cluster, which determines the default schemes. DisksPerNode is the minimum over all nodes.
 type Shape struct {
 	Zones, Nodes, DisksPerNode int
 }
@@ -34,9 +33,8 @@ func ShapeOf(disks []Candidate) Shape {
 	return s
 }
 
-// Fits returns nil if stripes of the scheme can be stored on these disks, without
-// draining ones: each shard on its own disk and, if there are several nodes, no more
-// shards on one of them than may be lost.
+// Fits returns nil if stripes of the scheme can be placed on these disks, ignoring draining disks. Each shard needs its own
+// disk and, if there are several nodes, no node may hold more shards than the scheme can lose.
 func (s Scheme) Fits(disks []Candidate) error {
 	there := 0
 	nodes := map[string]int{}
@@ -55,7 +53,7 @@ func (s Scheme) Fits(disks []Candidate) error {
 		room += min(n, s.Parity)
 	}
 	if len(nodes) > 1 && room < s.Width() {
-		return fmt.Errorf("scheme %v can lose %d shards; on %d nodes with %d disks one would have more of them, and losing that node would lose rows", s, s.Parity, len(nodes), there)
+		return fmt.Errorf("scheme %v can lose %d shards; on %d nodes with %d disks, one node would hold more shards than that, and its failure would lose rows", s, s.Parity, len(nodes), there)
 	}
 
 	return nil
@@ -64,11 +62,11 @@ func (s Scheme) Fits(disks []Candidate) error {
 // Schemes are the default schemes of a cluster.
 type Schemes struct {
 	L0     Scheme // fresh segments
-	Merged Scheme // merged ones, from L1 up
+	Merged Scheme // merged segments, L1 and above
 }
 
-// DefaultSchemes returns the schemes for a cluster of that shape. If a stripe has more
-// shards than there are nodes, no node gets more of them than may be lost.
+// DefaultSchemes returns the default schemes for a cluster shape. Even if a stripe has more shards than there are nodes, no
+// node holds more shards than the scheme can lose.
 func DefaultSchemes(s Shape) Schemes {
 	return Schemes{L0: copies(s), Merged: merged(s)}
 }
@@ -76,8 +74,8 @@ func DefaultSchemes(s Shape) Schemes {
 // IsSlow reports whether a tier is for rows that are seldom read: cold or archive.
 func IsSlow(tier string) bool { return slices.Index(Tiers, tier) >= slices.Index(Tiers, "cold") }
 
-// MergedScheme returns the default scheme of merged segments on a tier. Rows on slow disks are seldom read, so they are in
-// wider stripes if these take less space and survive the loss of as many nodes.
+// MergedScheme returns the default scheme of merged segments on a tier. Slow tiers are rarely read, so they use wider stripes
+// if these save space and tolerate as many node failures.
 func MergedScheme(tier string, disks []Candidate) Scheme {
 	shape := ShapeOf(disks)
 	usual := DefaultSchemes(shape).Merged
@@ -88,8 +86,8 @@ func MergedScheme(tier string, disks []Candidate) Scheme {
 	return usual
 }
 
-// copies returns three copies if there are three places for them. With two, fresh rows
-// would be less safe than merged ones.
+// copies returns the scheme for fresh segments: three copies where possible, because two would be less safe than merged
+// segments.
 func copies(s Shape) Scheme {
 	places := s.Nodes
 	if s.Nodes == 1 {
@@ -100,7 +98,7 @@ func copies(s Shape) Scheme {
 
 func merged(s Shape) Scheme {
 	switch {
-	case s.Nodes >= 18 && s.Zones != 3: // with three a zone has five of the fourteen, more than may be lost
+	case s.Nodes >= 18 && s.Zones != 3: // with three zones, one zone would hold five of 14 shards, more than may be lost
 		return Scheme{10, 4}
 	case s.Nodes >= 10:
 		return Scheme{6, 3}
@@ -109,7 +107,7 @@ func merged(s Shape) Scheme {
 	case s.Nodes == 5:
 		return Scheme{3, 2}
 	case s.Nodes >= 3 && s.DisksPerNode >= 2:
-		return Scheme{4, 2} // two to a node
+		return Scheme{4, 2} // two shards per node
 	case s.Nodes == 4:
 		return Scheme{2, 2}
 	case s.Nodes == 1 && s.DisksPerNode >= 4:
@@ -119,14 +117,13 @@ func merged(s Shape) Scheme {
 	return copies(s)
 }
 
-// Loss says what can be lost without losing rows: any Disks disks, or any Nodes nodes, or
-// any Zones zones.
+// Loss is a fault tolerance: no rows are lost if any Disks disks, any Nodes nodes, or any Zones zones fail.
 type Loss struct {
 	Disks, Nodes, Zones int
 }
 
-// Survives returns what a stripe of the scheme survives in a cluster of that shape, if
-// its shards are distributed as evenly as possible.
+// Survives returns the fault tolerance of the scheme in a cluster of the given shape, assuming that shards are spread as evenly
+// as possible.
 func (s Scheme) Survives(in Shape) Loss {
 	return Loss{
 		Disks: s.Parity,
@@ -135,7 +132,7 @@ func (s Scheme) Survives(in Shape) Loss {
 	}
 }
 
-// Survives returns what both fresh and merged rows survive.
+// Survives returns the fault tolerance that both fresh and merged segments have.
 func (s Schemes) Survives(in Shape) Loss {
 	a := s.L0.Survives(in)
 	b := s.Merged.Survives(in)

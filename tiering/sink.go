@@ -47,7 +47,7 @@ func receiptsOf(out []*sink) []Receipt {
 	return all
 }
 
-// writeAll writes to all sinks at the same time; bytes returns the data for each of them.
+// writeAll writes to all sinks concurrently; bytes returns the data for sink i.
 func writeAll(out []*sink, bytes func(i int) []byte) error {
 	bad := make([]error, len(out))
 	parallel(slotsFrom(0, len(out)), func(i int) { bad[i] = out[i].write(bytes(i)) })

@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Speed is what a disk does for one file at a time.
+// Speed is the measured performance of a disk on a single file.
 type Speed struct {
-	Write int64     `json:"write"` // bytes per second, with the fsync at the end
-	Read  int64     `json:"read"`  // bytes per second, in the order of the file
-	Reads int64     `json:"reads"` // reads of 4 KiB per second, 16 at a time
+	Write int64     `json:"write"` // bytes per second, including the final fsync
+	Read  int64     `json:"read"`  // bytes per second, sequential
+	Reads int64     `json:"reads"` // random 4 KiB reads per second, at queue depth 16
 	At    time.Time `json:"at"`
 }
 
@@ -31,8 +31,8 @@ const (
 	readFor    = time.Second
 )
 
-// MeasureSpeed measures a disk with a file of 256 MiB, which it removes, and records the result on the disk. It takes a few
-// seconds, or longer if the disk is slow. Others can use the disk meanwhile, but are slower.
+// MeasureSpeed benchmarks a disk with a temporary file of 256 MiB, and stores the result on the disk. It takes a few seconds,
+// or longer on a slow disk. Concurrent I/O is allowed, but slowed down.
 func (m *Disk) MeasureSpeed(ctx context.Context) (Speed, error) {
 	f, err := os.CreateTemp(filepath.Join(m.dir, tmpDir), "speed") // a crash leaves it to RemoveLeftovers
 	if err != nil {
@@ -60,10 +60,10 @@ func (m *Disk) MeasureSpeed(ctx context.Context) (Speed, error) {
 	return s, err
 }
 
-// fewReads is how many small reads a second a disk with a moving head stays below.
+// fewReads is the rate of random reads per second below which a disk is treated as rotating.
 const fewReads = 1000
 
-// fitReads lets one read at a time use the disk if it is slow in finding places. s may be nil.
+// fitReads enables the read queue if the disk seeks slowly. s may be nil.
 func (m *Disk) fitReads(s *Speed) {
 	g, guarded := m.fs.(*Guard)
 	switch {
@@ -85,7 +85,7 @@ func (m *Disk) Speed() *Speed {
 	return s
 }
 
-// eachChunk reads or writes the whole file in its order.
+// eachChunk reads or writes the whole file sequentially.
 func eachChunk(ctx context.Context, chunk []byte, do func([]byte, int64) (int, error)) error {
 	for off := int64(0); off < speedBytes; off += speedChunk {
 		if ctx.Err() != nil {
@@ -151,7 +151,7 @@ func randomSpeed(ctx context.Context, f *os.File) (int64, error) {
 	return perSecond(reads.Load(), time.Since(began)), nil
 }
 
-// forgetPages makes the next reads come from the disk, and tells the kernel in which order they come.
+// forgetPages evicts the file from the page cache, and advises the kernel of the access pattern.
 func forgetPages(f *os.File, order int) error {
 	for _, advice := range []int{unix.FADV_DONTNEED, order} {
 		if err := unix.Fadvise(int(f.Fd()), 0, 0, advice); err != nil {

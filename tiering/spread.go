@@ -10,8 +10,8 @@ type limits struct {
 	zone, node int
 }
 
-// limitsFor returns the limits that let a scheme survive as many zones as possible, and
-// then as many nodes. If not even one can be lost, there is no limit.
+// limitsFor returns the limits that maximize the tolerated zone failures, and then the tolerated node failures. A domain type
+// that cannot tolerate any failure gets no limit.
 func (t *Topology) limitsFor(s Scheme) limits {
 	width := min(s.Width(), t.room(limits{maxWidth, maxWidth}))
 	l := limits{maxWidth, maxWidth}
@@ -20,8 +20,7 @@ func (t *Topology) limitsFor(s Scheme) limits {
 	return l
 }
 
-// least returns the largest limit for a domain that lets as many domains be lost as the
-// smallest sufficient limit does.
+// least returns the loosest per-domain limit that tolerates as many domain failures as the tightest feasible limit.
 func least(s Scheme, enough func(int) bool) int {
 	for n := 1; n <= s.Parity; n++ {
 		if enough(n) {
@@ -50,14 +49,13 @@ func (t *Topology) room(l limits) int {
 	return n
 }
 
-// spread says how well the shards of one stripe are separated.
+// spread measures how well the shards of one stripe are separated across failure domains.
 type spread struct {
-	zones, nodes int // that may be lost
+	zones, nodes int // tolerated failures
 	excess       int // shards above the limits
 }
 
-// NodesToLose returns how many nodes stripes of a scheme survive on these disks, if their
-// shards are distributed as well as possible.
+// NodesToLose returns how many node failures a scheme tolerates on these disks, given the best possible placement.
 func (t *Topology) NodesToLose(s Scheme) int { return s.Parity / t.limitsFor(s).node }
 
 // worse reports whether s is less safe than before.
@@ -124,8 +122,7 @@ func missing(slots []int) int {
 	return n
 }
 
-// Survives returns what the stripes of a group survive on their current disks. Slots on
-// unknown disks count as lost.
+// Survives returns the fault tolerance of a group on its current disks. Slots on unknown disks count as lost.
 func (t *Topology) Survives(g Group) Loss {
 	slots := t.resolve(g)
 	now := t.spreadOf(g.Scheme, slots, limits{maxWidth, maxWidth})

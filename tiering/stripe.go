@@ -9,11 +9,10 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// blockSize is the number of bytes under one checksum, and therefore the least that is
-// read from a shard for decoding.
+// blockSize is the number of bytes per checksum, and therefore the minimum read from a shard for decoding.
 const blockSize = 256 << 10
 
-// Limits for trailers; a reader allocates by them.
+// Limits on trailers, which bound a reader's allocations.
 const (
 	maxShardSize = 1 << 40
 	maxTrailer   = 64 << 20
@@ -21,7 +20,7 @@ const (
 
 // Shard describes a data shard of a stripe.
 type Shard struct {
-	Name string // name of its file, which is that of the segment
+	Name string // file name, which equals the segment's name
 	Size int64  // bytes
 	Hash string // xxh3-128 of the whole file, hexadecimal, as in a Receipt
 }
@@ -77,7 +76,7 @@ func (s *Stripe) check() error {
 		seen[m.Name] = true
 	}
 	if n := s.trailerSize(); n > maxTrailer {
-		return fmt.Errorf("shards are too large: %d bytes of checksums; at most %d", n, maxTrailer)
+		return fmt.Errorf("shards are too large: %d bytes of checksums; the limit is %d", n, maxTrailer)
 	}
 
 	return nil
@@ -88,10 +87,10 @@ func (m Shard) check() error {
 		return err
 	}
 	if m.Size < 0 || m.Size > maxShardSize {
-		return fmt.Errorf("shard %s of %d bytes: want 0 to 2^40", m.Name, m.Size)
+		return fmt.Errorf("shard %s of %d bytes: the size must be between 0 and 2^40", m.Name, m.Size)
 	}
 	if b, err := hex.DecodeString(m.Hash); err != nil || len(b) != 16 || hex.EncodeToString(b) != m.Hash {
-		return fmt.Errorf("shard %s: hash %.40q: want 32 hexadecimal digits", m.Name, m.Hash)
+		return fmt.Errorf("shard %s: hash %.40q: expected 32 hexadecimal digits", m.Name, m.Hash)
 	}
 	return nil
 }
@@ -133,7 +132,7 @@ func (s *Stripe) payload(slot int) int64 {
 	return longest
 }
 
-// coded returns the payload of a parity shard, which is the largest one.
+// coded returns the payload size of a parity shard, the largest payload of the stripe.
 func (s *Stripe) coded() int64 { return s.payload(s.Scheme.Data) }
 
 func blocksOf(size int64) int64 { return (size + blockSize - 1) / blockSize }
@@ -156,7 +155,7 @@ func (s *Stripe) checkBlock(slot int, n int64, block []byte) error {
 	got := xxh3.Hash(block)
 	want := s.sums[slot][n]
 	if got != want {
-		return fmt.Errorf("%w: block %d: checksum %016x; want %016x", ErrCorrupt, n, got, want)
+		return fmt.Errorf("%w: block %d: checksum %016x, expected %016x", ErrCorrupt, n, got, want)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Errors on which a caller can act. The errors returned wrap them.
+// Sentinel errors of disk operations. Test for them with errors.Is.
 var (
 	ErrDiskFull = errors.New("disk full")       // no space left, except the reserve
 	ErrSuspect  = errors.New("disk is suspect") // a write or an fsync failed; no more writes until it is mounted again
@@ -51,7 +51,7 @@ type Disk struct {
 	reserve atomic.Int64 // bytes; negative: the default
 	marks   atomic.Pointer[Watermarks]
 	fill    atomic.Int32 // a Fill
-	created atomic.Bool  // there was a Create since the mount
+	created atomic.Bool  // Create has been called since Mount
 	writing sync.Map     // name to *Writer, for files that are being written
 	suspect atomic.Pointer[error]
 	slow    atomic.Pointer[error] // see SetSlow
@@ -82,8 +82,8 @@ func (m *Disk) Path(name string) string {
 	return filepath.Join(m.dataDirOf(name), name)
 }
 
-// dataDirOf returns the directory for a file. It depends on a hash, because names count
-// up, so that their prefixes would fill one directory after the other.
+// dataDirOf returns the directory for a file. It hashes the name, because names are sequential, so their prefixes would fill
+// one directory at a time.
 func (m *Disk) dataDirOf(name string) string {
 	return filepath.Join(m.dir, dataDir, dataDirName(byte(xxh3.HashString(name))))
 }
@@ -109,7 +109,7 @@ func checkName(name string) error {
 		ok = 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_' || c == '.'
 	}
 	if !ok {
-		return fmt.Errorf("shard name %.80q: want 1 to 255 of a-z, A-Z, 0-9, '-', '_', '.', and no dot in front", name)
+		return fmt.Errorf("shard name %.80q: expected 1 to 255 characters from a-z, A-Z, 0-9, '-', '_' and '.', without a leading dot", name)
 	}
 	return nil
 }
@@ -126,8 +126,8 @@ func (m *Disk) blame(err error) error {
 	return m.markSuspect(err)
 }
 
-// markSuspect makes the disk suspect because of err. A failed sync always does, because
-// the kernel may have dropped the pages.
+// markSuspect marks the disk as suspect because of err. Every failed sync must do so, because the kernel may have dropped the
+// dirty pages.
 func (m *Disk) markSuspect(err error) error {
 	if errors.Is(err, ErrStalled) { // its Guard reports the outcome later
 		return fmt.Errorf("disk %s: %w", m.dir, err)
@@ -137,7 +137,7 @@ func (m *Disk) markSuspect(err error) error {
 	return fmt.Errorf("disk %s: %w: %w", m.dir, ErrSuspect, err)
 }
 
-// SetSuspect makes the disk suspect because of an error that the caller has seen.
+// SetSuspect marks the disk as suspect, which blocks writes, because of an error that the caller observed.
 func (m *Disk) SetSuspect(err error) { _ = m.markSuspect(err) }
 
 // Suspect returns the reason why the disk accepts no writes, or nil.
@@ -153,7 +153,7 @@ func (m *Disk) Suspect() error {
 	return nil
 }
 
-// SetSlow marks the disk as slower than others, with a reason; nil removes the mark.
+// SetSlow marks the disk as slower than its peers, with a reason; nil removes the mark.
 func (m *Disk) SetSlow(why error) {
 	if why == nil {
 		m.slow.Store(nil)
@@ -171,8 +171,8 @@ func (m *Disk) Slow() error {
 	return nil
 }
 
-// RecentlyStalled returns an error if the disk is stalled, or was until a minute ago. It should then
-// be used only without an alternative. Without a Guard the result is nil.
+// RecentlyStalled returns an error if the disk is stalled, or was stalled within the last minute. Such a disk should be a last
+// resort. Without a Guard the result is nil.
 func (m *Disk) RecentlyStalled() error {
 	if g, guarded := m.fs.(*Guard); guarded {
 		return g.RecentlyStalled()
@@ -180,8 +180,8 @@ func (m *Disk) RecentlyStalled() error {
 	return nil
 }
 
-// Hung returns an error if the disk has been stalled for a minute, and may be for ever.
-// Without a Guard the result is nil.
+// Hung returns an error if the disk has been stalled for at least a minute, and may never recover. Without a Guard the result
+// is nil.
 func (m *Disk) Hung() error {
 	if g, guarded := m.fs.(*Guard); guarded {
 		return g.Hung()
@@ -189,8 +189,7 @@ func (m *Disk) Hung() error {
 	return nil
 }
 
-// Faults returns how many writes and syncs have failed since the mount, not counting
-// those on a full disk.
+// Faults returns how many writes and syncs have failed since Mount, excluding disk-full errors.
 func (m *Disk) Faults() int { return int(m.faults.Load()) }
 
 func (m *Disk) syncDir(dir string) error {
@@ -203,8 +202,8 @@ func (m *Disk) syncDir(dir string) error {
 // Space is the space on the filesystem of a disk, in bytes.
 type Space struct {
 	Total   int64 // used and free
-	Free    int64 // without what the filesystem reserves for root
-	Reserve int64 // Create fails if Free is below it; 0 from an FS
+	Free    int64 // excluding the blocks reserved for root
+	Reserve int64 // Create fails if Free is below it; FS.Space leaves it 0
 }
 
 // Space returns the space on the disk, and updates Fill.

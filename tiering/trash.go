@@ -19,9 +19,8 @@ func (m *Disk) trashAt(index uint64) string {
 	return filepath.Join(m.dir, trashDir, fmt.Sprintf("%016x", index))
 }
 
-// Trash moves a file to the trash. index is the catalog index whose state allows it. A
-// repetition is harmless. If the file is neither there nor in the trash of that index,
-// IsNotExist holds for the error.
+// Trash moves a file to the trash. index is the catalog log index that authorizes the deletion. Trash is idempotent. If the
+// file is neither on the disk nor in the trash of that index, the error satisfies IsNotExist.
 func (m *Disk) Trash(name string, index uint64) error {
 	return m.TrashAll([]string{name}, index)[0]
 }
@@ -64,7 +63,7 @@ func (m *Disk) TrashAll(names []string, index uint64) []error {
 func (m *Disk) trashOne(name, bin string) error {
 	err := m.fs.Rename(m.Path(name), filepath.Join(bin, name))
 	if IsNotExist(err) && m.isTrashed(name, bin) {
-		return nil // an earlier try, which may have ended before its syncs
+		return nil // moved by an earlier attempt, which may not have synced
 	}
 	if err != nil {
 		return fmt.Errorf("trash shard: %w", err)
@@ -109,9 +108,8 @@ func (m *Disk) syncBin(index uint64) error {
 	return m.syncDir(m.trashAt(index))
 }
 
-// EmptyTrash deletes the trash of every index for which ripe returns true, for good.
-// Indexes come in ascending order. There is no sync: what a crash brings back is deleted
-// the next time.
+// EmptyTrash permanently deletes the trash of every catalog index for which ripe returns true, in ascending order. It does not
+// sync: files that reappear after a crash are deleted by the next call.
 func (m *Disk) EmptyTrash(ripe func(index uint64) bool) error {
 	m.trash.Lock()
 	defer m.trash.Unlock()
@@ -130,8 +128,8 @@ func (m *Disk) EmptyTrash(ripe func(index uint64) bool) error {
 	return nil
 }
 
-// Purge deletes files in the trash of an index for good. Files that are not there are ignored. Like
-// EmptyTrash it does not sync.
+// Purge permanently deletes the named files from the trash of a catalog index. Missing files are ignored. Like EmptyTrash it
+// does not sync.
 func (m *Disk) Purge(index uint64, names ...string) error {
 	m.trash.Lock()
 	defer m.trash.Unlock()
@@ -177,9 +175,8 @@ func (m *Disk) bins() ([]uint64, error) {
 	return all, nil
 }
 
-// EmptyTrashAt deletes trash for good, the oldest first, while the disk is at a fill
-// level or above, or below its reserve. It returns the number of deleted indexes. Like
-// EmptyTrash it does not sync.
+// EmptyTrashAt permanently deletes trash, oldest first, while the disk is at or above a fill level, or below its reserve. It
+// returns the number of catalog indexes whose trash was deleted. Like EmptyTrash it does not sync.
 func (m *Disk) EmptyTrashAt(level Fill) (emptied int, err error) {
 	var pressed error
 	err = m.EmptyTrash(func(uint64) bool { // in the order of indexes
@@ -210,7 +207,7 @@ func (m *Disk) emptyBin(bin string) error {
 	return nil
 }
 
-// Trashed lists the trash of an index, which may be empty.
+// Trashed lists the files in the trash of a catalog index.
 func (m *Disk) Trashed(index uint64) ([]Entry, error) {
 	entries, err := m.list(m.trashAt(index))
 	if IsNotExist(err) {
@@ -225,7 +222,7 @@ type Deleted struct {
 	Index uint64 // the catalog index that allowed the delete
 }
 
-// Deleted lists the trash of all indexes, in ascending order.
+// Deleted lists all files in the trash, in ascending order of catalog index.
 func (m *Disk) Deleted() ([]Deleted, error) {
 	bins, err := m.bins()
 	if err != nil {

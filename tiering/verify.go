@@ -39,13 +39,12 @@ func (s *Stripe) VerifyShard(ctx context.Context, slot int, src Source) error {
 	return nil
 }
 
-// Verify reads all shards of a stripe and verifies them, and also that the parity fits
-// the data. It should be called before the original files are deleted. sources are by
-// slot; a nil source counts as damage. If shards are damaged the error is a *StripeError
-// with all of them.
+// Verify reads all shards of a stripe and verifies them, and also that the parity matches the data. It should be called before
+// the original files are deleted. sources are by slot; a nil source counts as damage. If shards are damaged the error is a
+// *StripeError with all of them.
 func (s *Stripe) Verify(ctx context.Context, sources []Source) error {
 	if len(sources) != s.Scheme.Width() {
-		panic("BUG: verify: not a source for each slot")
+		panic("BUG: verify: source count differs from the stripe width")
 	}
 	v := &verifier{stripe: s, sources: sources, bad: make([]error, len(sources)), mismatch: make([]error, len(sources))}
 	run := v.run
@@ -64,9 +63,9 @@ type verifier struct {
 	sources  []Source
 	coder    *coder
 	hashes   []*xxh3.Hasher // of the data shards
-	bad      []error        // by slot: what is wrong; it is read no further
-	mismatch []error        // by slot: that parity is wrong; written by compare, bad by fill
-	expected *row           // for what parity should be
+	bad      []error        // by slot: the damage found; such a slot is not read further
+	mismatch []error        // by slot: parity mismatches; separate from bad, because compare and fill run concurrently
+	expected *row           // recomputed parity
 }
 
 // each runs a check for all intact slots at the same time.
@@ -129,9 +128,8 @@ func (v *verifier) fill(r *row) error {
 	return nil
 }
 
-// errParityMismatch means that a parity shard has its checksums, but does not fit the
-// data.
-var errParityMismatch = fmt.Errorf("%w: not the parity of the data", ErrCorrupt)
+// errParityMismatch means that a parity shard has valid checksums, but does not match the data.
+var errParityMismatch = fmt.Errorf("%w: parity does not match the data", ErrCorrupt)
 
 // compare encodes a row of data again and compares the parity.
 func (v *verifier) compare(r *row) error {

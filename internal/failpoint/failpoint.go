@@ -1,21 +1,20 @@
-// Package failpoint switches on faults in the code, to prove that the simulation detects them
-// (docs/decisions/0110-simulation.md).
+// Package failpoint injects deliberate bugs, to prove that the simulation detects them (docs/decisions/0110-simulation.md).
 //
-// For example, with AckOneCopy a commit needs only one durable copy instead of two. A simulation
-// that loses a disk must then report lost rows. The code asks for a fault at one place:
+// For example, with AckOneCopy a commit needs only one durable copy instead of two. A simulation that loses a disk must then
+// report lost rows. Each fault is checked at one place:
 //
 //	if failpoint.On(failpoint.AckOneCopy) {
 //		want = 1
 //	}
 //
-// Faults exist only in builds with the tag "failpoint". In all other builds On is always false, and the
-// compiler removes the code behind it.
+// Faults exist only in builds with the tag "failpoint". In all other builds On is always false, and the compiler removes the
+// code behind it.
 package failpoint
 
-// Fault is one fault.
+// Fault identifies a deliberate bug.
 type Fault int32
 
-// All faults. Those marked (seam) are in the simulated disks and network, not in the code.
+// All faults. Faults marked (seam) are implemented in the simulated disks and network, not in production code.
 const (
 	None           Fault = iota // TARN_FAILPOINT takes the number of a fault
 	SkipDirSync                 // (seam) names in directories are not synced

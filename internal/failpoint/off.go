@@ -2,5 +2,5 @@
 
 package failpoint
 
-// On reports whether a fault is switched on. In this build that is never so.
+// On reports whether a fault is enabled. Without the failpoint build tag, it is always false.
 func On(Fault) bool { return false }

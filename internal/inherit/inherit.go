@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Pair returns the ends of a new connection: ours, and one to pass to a child process in
-// exec.Cmd.ExtraFiles. Close the latter when the child has started.
+// Pair returns the two ends of a new socket pair: one for this process, and one to pass to a child in exec.Cmd.ExtraFiles.
+// Close the child's end once the child has started.
 func Pair() (ours net.Conn, theirs *os.File, err error) {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -27,7 +27,7 @@ func Pair() (ours net.Conn, theirs *os.File, err error) {
 	return ours, theirs, err
 }
 
-// Both returns the ends of a new connection, for two parts of this process.
+// Both returns both ends of a new socket pair, for use within this process.
 func Both() (one, other net.Conn, err error) {
 	one, file, err := Pair()
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package progress counts the rows that running statements have read, so that a client can ask how long they take:
+// Package progress counts the rows that running statements have read, so that a client can show their progress:
 //
 //	defer meters.Begin(id)()                // id is from the client
 //	meters.Of(id).Expect(1000)              // by each scan of the statement
@@ -13,11 +13,11 @@ import (
 	"github.com/google/uuid"
 )
 
-// Meter counts the rows that the scans of a statement have to read, and those that they have read or skipped. Nil
-// counts nothing. It is safe for concurrent use.
+// Meter counts the rows that a statement's scans have to read, and the rows already read or skipped. A nil Meter counts
+// nothing. It is safe for concurrent use.
 type Meter struct{ expected, done atomic.Int64 }
 
-// Expect adds the rows of a scan that begins.
+// Expect adds the row count of a starting scan to the expected total.
 func (m *Meter) Expect(rows int64) {
 	if m != nil {
 		m.expected.Add(rows)
@@ -31,7 +31,7 @@ func (m *Meter) Done(rows int64) {
 	}
 }
 
-// Rows returns how many rows were read or skipped, and how many there are in the scans that have begun.
+// Rows returns the rows read or skipped so far, and the total rows of all started scans.
 func (m *Meter) Rows() (done, expected int64) {
 	if m == nil {
 		return 0, 0
@@ -39,23 +39,23 @@ func (m *Meter) Rows() (done, expected int64) {
 	return m.done.Load(), m.expected.Load()
 }
 
-// Meters are the meters of the statements that run on a node, by id. The zero value is ready, and safe for concurrent
-// use.
+// Meters is a registry of the meters of a node's running statements, by id. The zero value is ready to use, and safe for
+// concurrent use.
 type Meters struct {
 	mu   sync.Mutex
 	byID map[string]*entry
 }
 
-// entry is a meter and the number of its calls: the statement, and the scans of a tarn-sqld for it.
+// entry is a meter with a reference count: one for the statement, and one for each scan that tarn-sqld runs for it.
 type entry struct {
 	meter *Meter
 	calls int
 }
 
-// maxID is the length of the longest id, in bytes.
+// maxID is the maximum length of an id, in bytes.
 const maxID = 64
 
-// Begin keeps a meter until end is called. A call without an id, or with a longer one than maxID, has none.
+// Begin registers a meter under id until end is called. It does nothing if id is empty or longer than maxID.
 func (m *Meters) Begin(id string) (end func()) {
 	if id == "" || len(id) > maxID {
 		return func() {}
@@ -63,13 +63,13 @@ func (m *Meters) Begin(id string) (end func()) {
 	return m.keep(id, new(Meter))
 }
 
-// Add is Begin for a meter that the caller has. It returns a new id.
+// Add registers an existing meter under a new id, until end is called.
 func (m *Meters) Add(meter *Meter) (id string, end func()) {
 	id = uuid.NewString()
 	return id, m.keep(id, meter)
 }
 
-// keep adds a call to the entry of an id, or makes one with the meter.
+// keep increments the reference count of id, creating the entry with meter if necessary.
 func (m *Meters) keep(id string, meter *Meter) (end func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -92,7 +92,7 @@ func (m *Meters) end(id string) {
 	}
 }
 
-// Of returns the meter of a running call, or nil.
+// Of returns the meter registered under id, or nil.
 func (m *Meters) Of(id string) *Meter {
 	if id == "" {
 		return nil

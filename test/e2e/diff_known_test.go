@@ -78,7 +78,7 @@ func TestKnownDifferences(t *testing.T) {
 		{"SELECT count(*) FROM t WHERE e IN (CAST('1.5' AS DOUBLE))", "!which is not a literal", "1"},
 		{"SELECT TIMESTAMP '2020-01-01T00:00:00+02:00' FROM t WHERE id = 1", "2019-12-31 22:00:00", "2020-01-01 00:00:00"},
 		{"SELECT count(*) FROM t WHERE b = 1", "!not a value of type bool", "1"},
-		{"SELECT i8 + '1' FROM t WHERE id = 1", "!+ does not take int8 and string", "101"},
+		{"SELECT i8 + '1' FROM t WHERE id = 1", "!+ is not defined for int8 and string", "101"},
 
 		{"SELECT 15000000000000000000000000000000000000000 FROM t WHERE id = 1", "!maximum decimal precision of 38 digits", "1.5e+40"},
 

@@ -1,14 +1,13 @@
-// Package blockcache keeps blocks of files from slow disks in one file on a fast disk:
+// Package blockcache caches blocks of files from slow disks in one file on a fast disk:
 //
 //	cache, err := blockcache.Open("/mnt/nvme/cache", 64<<30)
 //	r := cache.File(segment, onHardDisk, size)   // an io.ReaderAt with the same bytes
 //
-// The first read of a block is remembered, and the second one keeps the block. So a scan of a whole table does not replace what
-// others read again and again. What ReadIndexAt reads is kept from the first read on, and longer than the rest: it says which other
-// blocks nobody has to read. Each part of a block has a checksum: what the fast disk has damaged is read from the slow one
-// again. The blocks outlive the process.
+// A block is admitted on its second read, so a full table scan does not evict frequently read blocks. Index blocks, read with
+// ReadIndexAt, are admitted on the first read and retained longer, because they save reads of other blocks. Cached data has
+// checksums; a damaged block is read from the slow disk again. The cache persists across restarts.
 //
-//	slots.go  the file, and which block is in which slot of it
+//	slots.go  the cache file and its slot index
 package blockcache
 
 import (
@@ -16,19 +15,19 @@ import (
 	"sync/atomic"
 )
 
-// BlockBytes is the size of a block. It is large because a hard disk needs as long to find a place as to read a megabyte.
+// BlockBytes is the size of a block. It is large because one seek on a hard disk takes as long as reading a megabyte.
 const BlockBytes = 1 << 20
 
-// Cache is a set of blocks. Its methods are safe for concurrent use.
+// Cache is a persistent block cache. Its methods are safe for concurrent use.
 type Cache struct {
 	slots        *slots
 	hits, misses atomic.Int64
 }
 
-// Stats counts the blocks that were read from the cache, and those that were not there.
+// Stats counts cache hits and misses, in blocks.
 type Stats struct{ Hits, Misses int64 }
 
-// Open opens the cache in a file, or creates it. It takes at most so many bytes.
+// Open opens or creates a cache file with the given maximum size in bytes.
 func Open(path string, bytes int64) (*Cache, error) {
 	s, err := openSlots(path, int(bytes/slotBytes))
 	if err != nil {
@@ -37,22 +36,21 @@ func Open(path string, bytes int64) (*Cache, error) {
 	return &Cache{slots: s}, nil
 }
 
-// Close closes the file. Reads go on without it.
+// Close closes the cache file. Later reads bypass the cache.
 func (c *Cache) Close() error { return c.slots.close() }
 
-// Drop forgets a file that was deleted.
+// Drop evicts all blocks of a deleted file.
 func (c *Cache) Drop(number uint64) { c.slots.drop(number) }
 
 // Stats returns the counters since Open.
 func (c *Cache) Stats() Stats { return Stats{c.hits.Load(), c.misses.Load()} }
 
-// File returns r with a cache. The file must never change, and its number must not be used for another one. size is its
-// length.
+// File wraps r, a file of the given size, with the cache. The file must be immutable, and its number must never be reused.
 func (c *Cache) File(number uint64, r io.ReaderAt, size int64) *File {
 	return &File{c, number, r, size}
 }
 
-// File is a file with a cache. It is safe for concurrent use.
+// File reads a file through the cache. It is safe for concurrent use.
 type File struct {
 	cache  *Cache
 	number uint64
@@ -66,7 +64,7 @@ func (f *File) ReadAt(p []byte, off int64) (int, error) { return f.read(p, off, 
 // ReadIndexAt is ReadAt for footers, zone maps and indexes.
 func (f *File) ReadIndexAt(p []byte, off int64) (int, error) { return f.read(p, off, true) }
 
-// WillNeed makes the slow disk prefetch n bytes at off, except for blocks in the cache, if it supports that.
+// WillNeed asks the slow disk to prefetch the uncached blocks among n bytes at off, if the disk supports prefetching.
 func (f *File) WillNeed(off, n int64) {
 	source, ok := f.source.(interface{ WillNeed(off, n int64) })
 	if !ok {
@@ -102,7 +100,7 @@ func (f *File) read(p []byte, off int64, index bool) (int, error) {
 	return done, nil
 }
 
-// readBlock reads a part of a block, which begins at from.
+// readBlock reads part of a block, starting at offset from.
 func (f *File) readBlock(block int64, p []byte, from int64, index bool) error {
 	at := blockID{f.number, uint32(block)}
 	if f.cache.slots.read(at, p, from) {
@@ -124,7 +122,7 @@ func (f *File) readBlock(block int64, p []byte, from int64, index bool) error {
 	return nil
 }
 
-// readFull reads all of p. The end of the file right behind it is no error.
+// readFull fills p. An io.EOF directly after the last byte is not an error.
 func readFull(r io.ReaderAt, p []byte, off int64) error {
 	n, err := r.ReadAt(p, off)
 	if n == len(p) {

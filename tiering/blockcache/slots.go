@@ -32,7 +32,7 @@ const (
 	usedHeader  = sumsAt + 8*parts + 8
 )
 
-// hasIndex is the bit for a block with an index.
+// hasIndex is the header bit that marks an index block.
 const hasIndex = 1 << 31
 
 // blockID names a block of a file.
@@ -49,23 +49,23 @@ type slots struct {
 	ended   bool // after an error or close
 	at      map[blockID]int32
 	blocks  []slot
-	hand    int // next slot that may be replaced
-	indexes int // slots with indexes
+	hand    int // clock hand: the next candidate for eviction
+	indexes int // slots that hold index blocks
 
-	// seen has blocks that were read once. It forgets the oldest ones.
+	// seen holds the blocks that were read once, with FIFO eviction.
 	seen      map[blockID]bool
 	seenOrder []blockID // a ring
 	seenNext  int
 }
 
-// slot is what memory has of a slot. The block stays for another round of the hand if it was read since the last one, or if it has
-// an index.
+// slot is the in-memory state of a slot. Its block survives a sweep of the clock hand if it was read since the previous sweep,
+// or if it is an index block.
 type slot struct {
 	id    blockID
 	index bool
 	full  bool
 	read  bool
-	users int // that read or write it now
+	users int // current readers and writers
 	bytes int64
 	sums  [parts]uint64
 }
@@ -112,7 +112,7 @@ func (s *slots) load() error {
 	return nil
 }
 
-// header is that of a slot.
+// header is the encoded header of a slot.
 type header []byte
 
 func (h header) id() blockID {
@@ -158,7 +158,7 @@ func (s *slots) has(id blockID) bool {
 	return ok && !s.ended
 }
 
-// use finds the slot of a block and keeps it from being replaced.
+// use finds the slot of a block and pins it against eviction.
 func (s *slots) use(id blockID) (i int, b slot, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,7 +171,7 @@ func (s *slots) use(id blockID) (i int, b slot, ok bool) {
 	return int(at), s.blocks[at], true
 }
 
-// readSlot reads a part of a block into p. The parts with checksums in which p begins and ends are read as a whole.
+// readSlot reads part of a block into p. The checksummed parts at both ends of the range are read in full.
 func (s *slots) readSlot(i int, b slot, p []byte, from int64) error {
 	to := from + int64(len(p))
 	if to > b.bytes {
@@ -207,7 +207,7 @@ func (s *slots) readSlot(i int, b slot, p []byte, from int64) error {
 
 var errDamaged = errors.New("the block is damaged")
 
-// edges are for the bytes around those that somebody wants.
+// edges holds buffers for the bytes between a requested range and its checksum boundaries.
 var edges = sync.Pool{New: func() any { return new([2 * partBytes]byte) }}
 
 // readInto fills buffers with successive bytes of the file.
@@ -229,7 +229,7 @@ func (s *slots) readInto(off int64, buffers ...[]byte) error {
 	return nil
 }
 
-// isWanted reports whether a block that is not there is worth a slot, because it was read before.
+// isWanted reports whether an uncached block should be admitted, because it was read before.
 func (s *slots) isWanted(id blockID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -243,8 +243,8 @@ func (s *slots) isWanted(id blockID) bool {
 	return false
 }
 
-// write puts a block into a slot, unless it is there or all slots are in use. An error ends the cache, because the disk may be
-// full or broken.
+// write stores a block, unless it is already cached or all slots are pinned. An error disables the cache, because the disk may
+// be full or broken.
 func (s *slots) write(id blockID, block []byte, index bool) {
 	i, ok := s.take(id)
 	if !ok {
@@ -278,7 +278,7 @@ func (s *slots) write(id blockID, block []byte, index bool) {
 	s.fill(i, id, h)
 }
 
-// fill says which block is in a slot.
+// fill records which block a slot holds.
 func (s *slots) fill(i int, id blockID, h header) {
 	s.at[id] = int32(i)
 	b := slot{id: id, full: true, index: h.isIndex(), bytes: h.bytes()}
@@ -291,8 +291,7 @@ func (s *slots) fill(i int, id blockID, h header) {
 	}
 }
 
-// take chooses a slot for a block: the next one that was not read since the hand has passed. Indexes may have half of the slots
-// before one of them is replaced.
+// take chooses a slot for a block by the CLOCK algorithm. Index blocks are evicted only once they occupy half of the slots.
 func (s *slots) take(id blockID) (i int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -316,7 +315,7 @@ func (s *slots) take(id blockID) (i int, ok bool) {
 	return 0, false
 }
 
-// drop forgets the blocks of a file, also for the next process.
+// drop evicts the blocks of a file, in memory and on disk.
 func (s *slots) drop(file uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -342,7 +341,7 @@ func (s *slots) forget(i int) {
 	}
 }
 
-// end stops the use of the file. Who reads from it gets an error, and reads from the slow disk.
+// end disables the cache file. Pending reads fail, and fall back to the slow disk.
 func (s *slots) end() error {
 	if s.ended {
 		return nil

@@ -2,14 +2,14 @@ package policy
 
 import "time"
 
-// Rows are rows of about the same age. Bytes is what they take on the disks.
+// Rows is a set of rows of about the same age. Bytes is their size on disk.
 type Rows struct {
 	Age   time.Duration
 	Bytes float64
 }
 
-// Forecast returns how many bytes are on each tier now, after a month, and so on, up to so many months. Every month as many
-// new bytes arrive. Moves take no time in it, and compression does not change the bytes.
+// Forecast returns the bytes on each tier now and after each of the given months, if perMonth new bytes arrive every month. It
+// assumes that moves are instantaneous and do not change the compressed size.
 func (p *Policy) Forecast(now []Rows, perMonth float64, months int) []map[string]float64 {
 	all := make([]map[string]float64, months+1)
 	for m := range all {
@@ -25,7 +25,7 @@ func (p *Policy) Forecast(now []Rows, perMonth float64, months int) []map[string
 	return all
 }
 
-// Vault stands for the vaults among the tiers of a forecast.
+// Vault is the pseudo-tier for vaults in a forecast.
 const Vault = "vault"
 
 // place adds rows to the tier where they belong.

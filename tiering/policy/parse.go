@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// The grammar, in which words may be in upper or lower case:
+// The grammar, with case-insensitive keywords:
 //
 //	policy   = clause { ";" clause }
 //	clause   = steps | keep | "delete" "after" age | "by" column
@@ -25,13 +25,13 @@ import (
 //
 // "for" counts from the end of the step before, and "until" from the time of the row.
 
-// Example is a policy for any table with a time. Only tables with partitions can also have a keep clause.
+// Example is a policy that is valid for any table with a time column. A keep clause would require a partitioned table.
 const Example = "hot for 30 days, warm until 1 year, then cold; delete after 10 years"
 
-// MaxBytes limits the text of a policy.
+// MaxBytes is the maximum length of a policy's text.
 const MaxBytes = 2000
 
-// maxReads limits the number of reads for which rows stay on a tier.
+// maxReads is the maximum read threshold of a keep clause.
 const maxReads = 1_000_000_000
 
 // maxAge is the longest age that a time.Duration can have, in whole years.
@@ -51,13 +51,13 @@ func unitOf(length time.Duration) string {
 	return length.String()
 }
 
-// Slower reports whether tier a is slower than b.
+// Slower reports whether tier a is slower than tier b.
 func Slower(a, b string) bool { return slices.Index(tiering.Tiers, a) > slices.Index(tiering.Tiers, b) }
 
-// Parse reads a policy. The error is fault.InvalidArgument, and says where the text is wrong.
+// Parse parses a policy. Errors have the code InvalidArgument, and give the line and column.
 func Parse(text string) (p *Policy, err error) {
 	if len(text) > MaxBytes {
-		return nil, fault.Errorf(fault.InvalidArgument, "the policy has %d bytes; at most %d", len(text), MaxBytes)
+		return nil, fault.Errorf(fault.InvalidArgument, "the policy has %d bytes; the limit is %d", len(text), MaxBytes)
 	}
 	r := &reader{text: text, policy: &Policy{}}
 	defer func() {
@@ -73,7 +73,7 @@ func Parse(text string) (p *Policy, err error) {
 			break
 		}
 		r.expect(";")
-		if r.word == "" { // one at the end
+		if r.word == "" { // trailing semicolon
 			break
 		}
 	}
@@ -83,11 +83,11 @@ func Parse(text string) (p *Policy, err error) {
 	return r.policy, nil
 }
 
-// reader reads a policy word by word. A panic with a *fault.Error ends it.
+// reader is the policy parser. It aborts by panicking with a *fault.Error.
 type reader struct {
 	text   string
-	at     int    // of word
-	end    int    // behind it
+	at     int    // start offset of word
+	end    int    // end offset of word
 	word   string // in lower case, a symbol, or "" at the end
 	policy *Policy
 }
@@ -106,7 +106,7 @@ func (r *reader) next() {
 	case rest[0] == '"':
 		n = quotedLength(rest)
 		if n == 0 {
-			r.fail("a quote does not end")
+			r.fail("unterminated quoted name")
 		}
 	case n < 0:
 		n = len(rest)
@@ -135,7 +135,7 @@ func (r *reader) found() string {
 func (r *reader) expect(words ...string) {
 	for _, w := range words {
 		if r.word != w {
-			r.fail("want %q, not %s", w, r.found())
+			r.fail("expected %q, found %s", w, r.found())
 		}
 		r.next()
 	}
@@ -157,14 +157,14 @@ func (r *reader) clause() {
 	case r.accept("delete"):
 		r.expect("after")
 		if p.Delete > 0 {
-			r.fail("rows are deleted twice")
+			r.fail("duplicate delete clause")
 		}
 		p.Delete = r.age()
 	case r.accept("by"):
 		p.By = r.name()
 	default:
 		if len(p.Steps) > 0 {
-			r.fail("want keep, delete or by, not %s", r.found())
+			r.fail("expected keep, delete or by, found %s", r.found())
 		}
 		r.step()
 		for r.accept(",") {
@@ -176,17 +176,17 @@ func (r *reader) clause() {
 	}
 }
 
-// step reads one tier with its end.
+// step parses one tier and its age limit.
 func (r *reader) step() {
 	p := r.policy
 	if p.Vaults != nil {
-		r.fail("rows never leave a vault")
+		r.fail("a vault must be the last step")
 	}
 	before := time.Duration(0)
 	if n := len(p.Steps); n > 0 {
 		before = p.Steps[n-1].Until
 		if before == 0 {
-			r.fail("rows never leave %s, because it has no end: add \"for 30 days\" there", p.Steps[n-1].Tier)
+			r.fail("rows never leave %s, because it has no age limit: add one, such as \"for 30 days\"", p.Steps[n-1].Tier)
 		}
 	}
 
@@ -232,7 +232,7 @@ func (r *reader) vaults() {
 func (r *reader) keep() {
 	k := Keep{Tier: r.tier()}
 	if slices.ContainsFunc(r.policy.Keep, func(other Keep) bool { return other.Tier == k.Tier }) {
-		r.fail("rows are kept on %s twice", k.Tier)
+		r.fail("duplicate keep clause for %s", k.Tier)
 	}
 	r.expect("while", "read", "more", "than")
 	k.Reads = r.number()
@@ -250,7 +250,7 @@ func (r *reader) keep() {
 func (r *reader) tier() string {
 	tier := r.word
 	if !slices.Contains(tiering.Tiers, tier) {
-		r.fail("want a tier (%s), not %s", strings.Join(tiering.Tiers, ", "), r.found())
+		r.fail("expected a tier (%s), found %s", strings.Join(tiering.Tiers, ", "), r.found())
 	}
 	r.next()
 	return tier
@@ -269,7 +269,7 @@ func (r *reader) age() time.Duration {
 func (r *reader) number() float64 {
 	n, err := strconv.ParseFloat(r.word, 64)
 	if err != nil || n < 0 || math.IsNaN(n) || math.IsInf(n, 0) {
-		r.fail("want a number, not %s", r.found())
+		r.fail("expected a number, found %s", r.found())
 	}
 	r.next()
 	return n
@@ -282,15 +282,15 @@ func (r *reader) unit() time.Duration {
 			return u.length
 		}
 	}
-	r.fail("want hours, days, weeks, months or years, not %s", r.found())
+	r.fail("expected hours, days, weeks, months or years, found %s", r.found())
 	return 0
 }
 
-// name reads a column or a vault, which may be in double quotes.
+// name parses a column or vault name, which may be in double quotes.
 func (r *reader) name() string {
 	name := r.text[r.at:r.end]
 	if name == "" || name == ";" {
-		r.fail("want a name, not %s", r.found())
+		r.fail("expected a name, found %s", r.found())
 	}
 	r.next()
 	if name[0] == '"' {
@@ -299,8 +299,8 @@ func (r *reader) name() string {
 	return name
 }
 
-// quotedLength returns the length of the name in double quotes at the beginning of text, or 0 if it does not end. Two quotes
-// in it stand for one.
+// quotedLength returns the length of the double-quoted name at the start of text, or 0 if it is unterminated. A doubled quote
+// is an escaped quote.
 func quotedLength(text string) int {
 	for i := 1; i < len(text); i++ {
 		switch {
@@ -322,7 +322,7 @@ func eachQuoted(names []string) []string {
 	return out
 }
 
-// quoted returns a column or a vault as name reads it.
+// quoted quotes a column or vault name if the parser requires it.
 func quoted(name string) string {
 	plain := strings.IndexFunc(name, func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '_' && c != '.' }) < 0
 	if plain && name != "" {

@@ -1,9 +1,9 @@
-// Package policy has the policies that say on which tier the rows of a table are:
+// Package policy parses and evaluates storage policies, which assign rows to tiers by age:
 //
 //	p, err := policy.Parse("hot for 30 days, warm until 1 year, then cold; delete after 10 years")
 //	d := p.At(90*policy.Day, nil)   // warm, for 275 more days
 //
-// It only computes. Package merge moves the rows.
+// It does no I/O. Package merge moves the rows.
 package policy
 
 import (
@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Lengths of the units. A month and a year always have the same length, so that the age of a row decides alone.
+// Lengths of the units. Months and years have a fixed length, so that a decision depends only on a row's age.
 const (
 	Day   = 24 * time.Hour
 	Week  = 7 * Day
@@ -20,13 +20,13 @@ const (
 	Year  = 365 * Day
 )
 
-// Policy is a parsed policy. It does not change, so concurrent use is safe.
+// Policy is a parsed storage policy. It is immutable and safe for concurrent use.
 type Policy struct {
 	Steps  []Step        // in order of age; the last one has no end, unless Vaults are set
 	Vaults []string      // where rows go after the last step; nil: nowhere
-	Keep   []Keep        // exceptions for rows in use
-	Delete time.Duration // age from which on rows are deleted; 0: never
-	By     string        // column with the time of a row; "": the only one of the table that can have it
+	Keep   []Keep        // exceptions for frequently read rows
+	Delete time.Duration // age at which rows are deleted; 0: never
+	By     string        // column that gives a row's age; "": the table's only eligible time column
 }
 
 // Step is a tier and the age at which rows leave it.
@@ -35,23 +35,23 @@ type Step struct {
 	Until time.Duration // 0: never
 }
 
-// Keep leaves rows on a tier while they are read often.
+// Keep is a rule that retains rows on a tier while they are read frequently.
 type Keep struct {
 	Tier  string
-	Reads float64 // more than so many
+	Reads float64 // threshold: the rule applies above this many reads
 	Per   time.Duration
 }
 
-// Decision says where rows of an age belong.
+// Decision is the placement that a policy prescribes for rows of a given age.
 type Decision struct {
 	Tier    string
-	Vaults  []string      // the rows belong into all of them, and are on the tier up to then; nil: into none
+	Vaults  []string      // vaults that must all receive the rows, which stay on the tier until then; nil: none
 	Expired bool          // the rows are to be deleted
-	Next    time.Duration // until age alone changes the decision; 0: never
+	Next    time.Duration // time until aging changes the decision; 0: never
 	Kept    *Keep         // the exception that applies, or nil
 }
 
-// At returns where rows of an age belong. reads returns how often they were read within a time; nil: never.
+// At returns the placement for rows of a given age. reads returns their read count within a period; nil means no reads.
 func (p *Policy) At(age time.Duration, reads func(per time.Duration) float64) Decision {
 	d := Decision{}
 	if p.Delete > 0 {
@@ -83,7 +83,7 @@ func (p *Policy) At(age time.Duration, reads func(per time.Duration) float64) De
 	return d
 }
 
-// After returns the step of the policy that follows on a tier, or "".
+// After returns the tier that follows the given tier in the policy, or "".
 func (p *Policy) After(tier string) string {
 	for _, s := range p.Steps {
 		if Slower(s.Tier, tier) {
@@ -93,7 +93,7 @@ func (p *Policy) After(tier string) string {
 	return ""
 }
 
-// sooner returns the shorter of two times, of which a may be 0 for none.
+// sooner returns the shorter of two durations; a is 0 if unset.
 func sooner(a, b time.Duration) time.Duration {
 	if a == 0 {
 		return b
@@ -101,7 +101,7 @@ func sooner(a, b time.Duration) time.Duration {
 	return min(a, b)
 }
 
-// String returns the policy in its usual form, which Parse reads.
+// String returns the canonical text of the policy, which Parse accepts.
 func (p *Policy) String() string {
 	var steps []string
 	for i, s := range p.Steps {
@@ -134,7 +134,7 @@ func (p *Policy) String() string {
 	return strings.Join(clauses, "; ")
 }
 
-// Text returns an age in years, days or hours, such as "30 days" or "1 year".
+// Text formats an age in years, days or hours, such as "30 days" or "1 year".
 func Text(d time.Duration) string {
 	for _, u := range units {
 		if d%u.length == 0 && d >= u.length && u.length != Month && u.length != Week {

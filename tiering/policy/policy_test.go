@@ -63,17 +63,17 @@ func TestForms(t *testing.T) {
 // TestErrors: each error names the place.
 func TestErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                   "line 1, column 1: want a tier (hot, warm, cold, archive), not the end",
+		"":                                   "line 1, column 1: expected a tier (hot, warm, cold, archive), found the end",
 		"hot for 30 days":                    "column 16: the policy does not say where rows go after 30 days",
-		"hot for 30 days, then\nfrozen":      "line 2, column 1: want a tier (hot, warm, cold, archive), not \"frozen\"",
-		"hot for 30, then cold":              "column 11: want hours, days, weeks, months or years, not \",\"",
+		"hot for 30 days, then\nfrozen":      "line 2, column 1: expected a tier (hot, warm, cold, archive), found \"frozen\"",
+		"hot for 30, then cold":              "column 11: expected hours, days, weeks, months or years, found \",\"",
 		"cold for 1 day, hot":                "column 20: hot comes after cold, but it is not slower",
 		"hot until 1 year, warm until 1 day": "rows would leave warm before they arrive there",
 		"hot, cold":                          "rows never leave hot",
 		"delete after 1 day":                 "the policy names no tier",
-		"hot; keep hot while read 3 times":   "want \"more\", not \"3\"",
+		"hot; keep hot while read 3 times":   "expected \"more\", found \"3\"",
 		"hot; delete after 99999 years":      "an age must be between 1 hour and 290 years",
-		`hot; by "x`:                         "a quote does not end",
+		`hot; by "x`:                         "unterminated quoted name",
 	} {
 		_, err := Parse(text)
 		if !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), want) {

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Dir is a directory as the place of a vault. An object is written under another name, synced and renamed.
+// Dir is a Store in a local directory. An object is written under a temporary name, synced and renamed.
 type Dir string
 
-// partSuffix is that of unfinished objects.
+// partSuffix marks unfinished objects.
 const partSuffix = ".part"
 
 func (d Dir) at(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }
@@ -31,8 +31,8 @@ func (d Dir) Create(name string) (Object, error) {
 	if err := os.MkdirAll(filepath.Dir(at), 0o700); err != nil {
 		return nil, err
 	}
-	_ = os.Remove(at + partSuffix)                                                 // of a process that was killed
-	f, err := os.OpenFile(at+partSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // which follows no symbolic link
+	_ = os.Remove(at + partSuffix)                                                 // left by a killed process
+	f, err := os.OpenFile(at+partSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // O_EXCL follows no symbolic link
 	if err != nil {
 		return nil, err
 	}
@@ -73,13 +73,13 @@ func syncDir(dir string) error {
 		return err
 	}
 	err = f.Sync()
-	if errors.Is(err, unix.EINVAL) { // file systems that cannot, such as some for tapes
+	if errors.Is(err, unix.EINVAL) { // unsupported by some file systems, such as tape file systems
 		err = nil
 	}
 	return errors.Join(err, f.Close())
 }
 
-// Open implements Store. What is read comes from the disk, not from the page cache.
+// Open implements Store. It drops the file from the page cache, so that reads come from the disk.
 func (d Dir) Open(name string) (Source, error) {
 	f, err := os.Open(d.at(name))
 	if err != nil {
@@ -120,7 +120,7 @@ func (d Dir) List(folder string) (names []string, err error) {
 
 const lockName = "lock"
 
-// Lock implements Store. Who has the vault alone removes what others have left unfinished.
+// Lock implements Store. Taking an exclusive lock also removes unfinished objects.
 func (d Dir) Lock(shared bool) (unlock func(), err error) {
 	if _, err := os.Stat(string(d)); err != nil {
 		return nil, fmt.Errorf("the vault is offline: %w", err)
@@ -139,7 +139,7 @@ func (d Dir) Lock(shared bool) (unlock func(), err error) {
 	if err := unix.Flock(int(f.Fd()), how|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
 		f.Close()
 		return nil, ErrInUse
-	} // other errors are those of file systems without locks
+	} // other errors mean that the file system has no locks
 	if !shared {
 		d.removeParts()
 	}

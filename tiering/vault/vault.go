@@ -1,5 +1,5 @@
-// Package vault keeps copies of files outside the disks of a cluster: on a disk that is put on a shelf, on a tape with a file system,
-// or on another machine.
+// Package vault keeps copies of files outside the disks of a cluster: on a removable disk, on a tape with a file system, or on
+// another machine.
 //
 //	v, err := vault.Open(vault.Dir("/mnt/shelf"))
 //	w, err := v.Begin(false)                  // a volume
@@ -10,8 +10,8 @@
 // Volumes are plain tar archives, so that every machine can list and copy them. A volume never changes:
 //
 //	volumes/TIME.tar     the files, and a catalogue at the end
-//	volumes/TIME.json    the same catalogue, so that nobody has to read the volume for it
-//	backups/TIME.json    what the files are for; see package backup
+//	volumes/TIME.json    the same catalogue, readable without opening the volume
+//	backups/TIME.json    the manifest of a backup; see package backup
 //
 // If the catalogue beside a volume is gone, the headers in the volume are read instead.
 package vault
@@ -33,8 +33,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Store is where a vault is. Names are relative paths with slashes. An object appears as a whole, when it is complete, and never changes.
-// It is safe for concurrent use.
+// Store is the storage backend of a vault. Names are relative paths with slashes. An object appears atomically when it is
+// committed, and is immutable. A Store is safe for concurrent use.
 type Store interface {
 	// Create begins an object. The error wraps fs.ErrExist if it exists.
 	Create(name string) (Object, error)
@@ -43,18 +43,19 @@ type Store interface {
 	// List returns the names of the objects in a folder, sorted.
 	List(folder string) ([]string, error)
 	Remove(name string) error
-	// Lock keeps others from changing the vault, or, if shared, only from removing volumes, until unlock is called or the process ends. The
-	// error wraps ErrInUse if others have it.
+	// Lock locks the vault until unlock is called or the process ends. An exclusive lock prevents all changes by other
+	// processes; a shared lock only prevents the removal of volumes. If another process holds a conflicting lock, the error
+	// wraps ErrInUse.
 	Lock(shared bool) (unlock func(), err error)
 }
 
-// Remote is a store that answers several calls at a time sooner than one after the other. Disks and tapes do not, because they seek.
+// Remote is a store that benefits from concurrent requests. Disks and tapes do not, because they seek.
 type Remote interface {
 	Store
-	Parallel() int // the best number of calls
+	Parallel() int // the best number of concurrent requests
 }
 
-// ErrInUse is in the error of Store.Lock.
+// ErrInUse means that another process holds a conflicting lock on the vault.
 var ErrInUse = errors.New("the vault is in use")
 
 // IsReadOnly reports whether a call failed because the vault is write-protected.
@@ -69,8 +70,8 @@ type Object interface {
 	Abort() error
 }
 
-// Ref names a file in a vault, by the last part of its name and its hash. The hash belongs to it, because a cluster that was set back to
-// an earlier state may give a name a second time.
+// Ref identifies a file in a vault by its base name and hash. The hash is needed because a cluster that was restored to an
+// earlier state may reuse a name.
 type Ref struct{ Base, Hash string }
 
 // Source is an object that is open for reading.
@@ -83,11 +84,11 @@ type Source interface {
 // File is a file in a volume.
 type File struct {
 	Name   string `json:"name"`
-	Offset int64  `json:"offset"` // of its first byte in the volume
+	Offset int64  `json:"offset"` // position of the file's first byte in the volume
 	Size   int64  `json:"size"`
 	Hash   string `json:"hash"` // xxh3-128, hexadecimal
 
-	Damaged bool `json:"damaged,omitempty"` // it could not be read back; perhaps only for a moment
+	Damaged bool `json:"damaged,omitempty"` // verification failed, possibly only temporarily
 }
 
 // Ref returns the reference to a file.
@@ -116,7 +117,7 @@ type place struct {
 	File
 }
 
-// Open reads the catalogues of a vault. Volumes that cannot be read are left out; see Verify.
+// Open reads the catalogues of a vault. Unreadable volumes are skipped; Verify reports them.
 func Open(s Store) (*Vault, error) {
 	v := &Vault{store: s, files: map[Ref]place{}, damaged: map[Ref]place{}, live: map[string]bool{}}
 	names, err := s.List(volumes)
@@ -148,7 +149,7 @@ func (v *Vault) load(volume string) {
 	v.bad = append(v.bad, Damage{Volume: volume, Err: err})
 }
 
-// parallel returns how many calls a store gets at a time.
+// parallel returns the number of concurrent requests to use for a store.
 func parallel(s Store) int {
 	if remote, ok := s.(Remote); ok {
 		return remote.Parallel()
@@ -164,13 +165,13 @@ func (v *Vault) add(volume string, files []File) {
 		switch {
 		case f.Damaged:
 			v.damaged[f.Ref()] = place{volume, f}
-		case isArchive(volume) || !isArchive(v.files[f.Ref()].volume): // a prune leaves archives
+		case isArchive(volume) || !isArchive(v.files[f.Ref()].volume): // prefer archive volumes, which Prune keeps
 			v.files[f.Ref()] = place{volume, f}
 		}
 	}
 }
 
-// catalogueOf returns the files of a volume, without those that it no longer has, because it was cut off.
+// catalogueOf returns the files of a volume, omitting files that lie beyond the end of a truncated volume.
 func (v *Vault) catalogueOf(volume string) ([]File, error) {
 	src, err := v.store.Open(path.Join(volumes, volume+tarSuffix))
 	if err != nil {
@@ -195,7 +196,7 @@ func (v *Vault) IsEmpty() bool {
 	return len(v.live)+len(v.bad) == 0
 }
 
-// Has reports whether the vault has a file that is not damaged, as far as it knows.
+// Has reports whether the vault has the file, and the file is not marked as damaged.
 func (v *Vault) Has(f Ref) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -203,7 +204,7 @@ func (v *Vault) Has(f Ref) bool {
 	return ok
 }
 
-// HasArchived is Has for a file that is also in an archive, which a prune leaves.
+// HasArchived is like Has, but requires the file to be in an archive volume, which Prune keeps.
 func (v *Vault) HasArchived(f Ref) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -241,13 +242,13 @@ type Damage struct {
 	Err error
 }
 
-// Verify reads all files back for which want returns true, and returns the damaged ones and the volumes that cannot be read. The vault
-// notes which ones are damaged, so that the next backup copies them again; if it is write-protected, the error is one for IsReadOnly.
-// progress is called after each file.
+// Verify reads back all files for which want returns true, and returns the damaged files and unreadable volumes. It marks
+// damaged files in the catalogues, so that the next backup copies them again; on a write-protected vault, that error satisfies
+// IsReadOnly. progress is called after each file.
 func (v *Vault) Verify(want func(Ref) bool, progress func(File) error) (damaged []Damage, err error) {
 	damaged = slices.Clone(v.bad)
 	v.mu.Lock()
-	for ref, at := range v.damaged { // which somebody may have put back
+	for ref, at := range v.damaged { // the file may have been repaired
 		if _, copied := v.files[ref]; !copied && want(ref) {
 			v.files[ref] = at
 			delete(v.damaged, ref)
@@ -286,7 +287,7 @@ func (v *Vault) verify(at place) error {
 	defer src.Close()
 	hash, err := hashOf(io.NewSectionReader(src, 0, at.Size))
 	if err == nil && hash != at.Hash {
-		err = fmt.Errorf("its hash is %s; want %s", hash, at.Hash)
+		err = fmt.Errorf("its hash is %s, expected %s", hash, at.Hash)
 	}
 	return err
 }
@@ -320,7 +321,7 @@ func (v *Vault) noteDamage(damaged []Damage) error {
 	return nil
 }
 
-// filesIn returns the files of a volume, also damaged ones.
+// filesIn returns the files of a volume, including damaged files.
 func (v *Vault) filesIn(volume string) []File {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -336,8 +337,8 @@ func (v *Vault) filesIn(volume string) []File {
 	return files
 }
 
-// Prune removes the volumes without any wanted file, and returns their number. Volumes of which less than a third is wanted are written
-// again without the rest, unless a wanted file is damaged. Archives stay, unless archives is set: see Begin.
+// Prune removes the volumes that contain no wanted file, and returns their number. A volume that is less than one third wanted
+// is compacted, unless a wanted file in it is damaged. Archive volumes (see Begin) are kept, unless archives is set.
 func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, err error) {
 	total := map[string]int64{}
 	used := map[string]int64{}
@@ -411,7 +412,7 @@ func (v *Vault) rewrite(files []place, archive bool) error {
 	return w.Close()
 }
 
-// removeVolume removes a volume, its catalogue last: without the archive it means nothing.
+// removeVolume removes a volume and then its catalogue, which is harmless on its own.
 func (v *Vault) removeVolume(volume string) error {
 	v.mu.Lock()
 	delete(v.live, volume)
@@ -430,7 +431,7 @@ func (v *Vault) removeVolume(volume string) error {
 	return err
 }
 
-// Lock is Store.Lock.
+// Lock locks the vault; see Store.Lock.
 func (v *Vault) Lock(shared bool) (unlock func(), err error) { return v.store.Lock(shared) }
 
 // Read returns a small object.
@@ -441,14 +442,14 @@ func (v *Vault) Read(name string) ([]byte, error) {
 	}
 	defer src.Close()
 	if src.Size() > maxSmall {
-		return nil, fmt.Errorf("%s has %d bytes; at most %d", name, src.Size(), int64(maxSmall))
+		return nil, fmt.Errorf("%s has %d bytes; the limit is %d", name, src.Size(), int64(maxSmall))
 	}
 	text := make([]byte, src.Size())
 	_, err = io.ReadFull(io.NewSectionReader(src, 0, src.Size()), text)
 	return text, err
 }
 
-// maxSmall limits objects that are read into memory, which are not of Tarn if they are larger.
+// maxSmall limits the objects that are read into memory. Tarn never writes larger metadata objects.
 const maxSmall = 512 << 20
 
 // Write writes a small object.
@@ -466,7 +467,7 @@ func (v *Vault) Write(name string, text []byte) error {
 // List returns the names of the objects in a folder, sorted.
 func (v *Vault) List(folder string) ([]string, error) { return v.store.List(folder) }
 
-// Remove removes an object that is no volume.
+// Remove removes an object other than a volume.
 func (v *Vault) Remove(name string) error { return v.store.Remove(name) }
 
 // catalogue is the list of files at the end of a volume and beside it.
@@ -484,7 +485,7 @@ func parseCatalogue(text []byte) ([]File, error) {
 	}
 	for _, f := range c.Files {
 		if f.Offset < 0 || f.Size < 0 || f.Name == "" {
-			return nil, fmt.Errorf("file %q has %d bytes at %d", f.Name, f.Size, f.Offset)
+			return nil, fmt.Errorf("file %q has an invalid extent: %d bytes at offset %d", f.Name, f.Size, f.Offset)
 		}
 	}
 	return c.Files, nil

@@ -15,11 +15,11 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// ErrWrongBytes is in the error of Add for a file whose bytes do not have its hash.
-var ErrWrongBytes = errors.New("wrong bytes")
+// ErrWrongBytes is wrapped by the error of Add if a file's content does not match its hash.
+var ErrWrongBytes = errors.New("content mismatch")
 
 const (
-	catalogueName = "catalogue.json" // of the last file in a volume
+	catalogueName = "catalogue.json" // name of the last file in a volume
 	hashRecord    = "comment"        // in the header of each file; tar warns of records that it does not know
 	hashPrefix    = "xxh3-128 "
 )
@@ -35,12 +35,14 @@ type Volume struct {
 	ended  bool
 }
 
-// archiveSuffix is that of volumes with rows that may be nowhere else. A backup in another vault may need them, too, so a prune leaves them.
+// archiveSuffix marks volumes that may hold the only copy of their rows. A backup in another vault may depend on them, so Prune
+// keeps them.
 const archiveSuffix = "-archive"
 
 func isArchive(volume string) bool { return strings.HasSuffix(volume, archiveSuffix) }
 
-// Begin begins a volume, for rows that are archived or for a backup. Its name is the time, so that no volume ever gets the name of another one, which may be on a shelf.
+// Begin starts a new archive or backup volume. The volume is named after the current time, so that its name cannot collide with
+// an offline volume.
 func (v *Vault) Begin(archive bool) (*Volume, error) {
 	name := time.Now().UTC().Format("20060102T150405.000000000Z")
 	if archive {
@@ -65,8 +67,8 @@ func (w *Volume) Write(p []byte) (int, error) {
 // Size returns how many bytes the volume has so far.
 func (w *Volume) Size() int64 { return w.size }
 
-// Add adds a file, whose Offset does not matter. If r fails or has other bytes, the error wraps ErrWrongBytes, and the file can be added
-// again from another source. After other errors only Abort may be called.
+// Add appends a file; f.Offset is ignored. If r fails or its content does not match the hash, the error wraps ErrWrongBytes,
+// and the file can be added again from another source. After other errors only Abort may be called.
 func (w *Volume) Add(f File, r io.Reader) error {
 	head := &tar.Header{Name: f.Name, Size: f.Size, Mode: 0o444, ModTime: time.Unix(0, 0), PAXRecords: map[string]string{hashRecord: hashPrefix + f.Hash}}
 	if err := w.out.WriteHeader(head); err != nil {
@@ -79,13 +81,13 @@ func (w *Volume) Add(f File, r io.Reader) error {
 		return err
 	}
 	if got := tiering.HashText(hash.Sum128()); bad != nil || got != f.Hash {
-		return fmt.Errorf("%w: file %s has hash %s; want %s: %v", ErrWrongBytes, f.Name, got, f.Hash, bad)
+		return fmt.Errorf("%w: file %s has hash %s, expected %s: %v", ErrWrongBytes, f.Name, got, f.Hash, bad)
 	}
 	w.files = append(w.files, f)
 	return nil
 }
 
-// fill copies size bytes, and writes zeros in place of those that r does not have. bad is the error of r.
+// fill copies size bytes, padding with zeros if r ends early or fails. bad is the error of r.
 func (w *Volume) fill(size int64, r io.Reader) (bad, err error) {
 	buf := make([]byte, 1<<20)
 	for size > 0 {
@@ -104,7 +106,7 @@ func (w *Volume) fill(size int64, r io.Reader) (bad, err error) {
 	return bad, nil
 }
 
-// Close ends the volume and makes it durable. A volume without files is left out.
+// Close finishes the volume and makes it durable. An empty volume is discarded.
 func (w *Volume) Close() error {
 	if len(w.files) == 0 {
 		return w.Abort()
@@ -140,8 +142,8 @@ func (w *Volume) Abort() error {
 	return w.object.Abort()
 }
 
-// scan reads the headers in a volume whose catalogue is gone, as far as they can be read. Of several files with a name and hash the last one
-// counts, as for tar.
+// scan recovers the file list of a volume without a catalogue from its tar headers, as far as they are readable. As in tar, the
+// last of several entries with the same name and hash wins.
 func scan(src Source) ([]File, error) {
 	all := io.NewSectionReader(src, 0, src.Size())
 	archive := tar.NewReader(all)

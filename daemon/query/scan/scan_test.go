@@ -234,7 +234,7 @@ func TestQueryErrors(t *testing.T) {
 		{`SELECT id FROM t WHERE country = "France"`, `'France'`, fault.ColumnNotFound},
 		{`SELECT sum(country) FROM t`, `sum does not accept arguments of type string`, fault.InvalidArgument},
 		{`SELECT id, count(*) FROM t`, `column id is neither in GROUP BY nor inside an aggregate`, fault.InvalidArgument},
-		{`SELECT country + 1 FROM t`, `+ does not take string and int64`, fault.InvalidArgument},
+		{`SELECT country + 1 FROM t`, `+ is not defined for string and int64`, fault.InvalidArgument},
 		{`SELECT lower(qty) FROM t`, `the argument is of type int32, not a string`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE qty LIKE '1%'`, `LIKE needs a string`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE country LIKE 'a\'`, `ends with an escape character`, fault.InvalidArgument},
@@ -245,7 +245,7 @@ func TestQueryErrors(t *testing.T) {
 		{`SELECT CAST(qty AS uint8) FROM t`, `"-3" of type int32 cannot be cast to uint8`, fault.InvalidArgument},
 		{`SELECT CAST(price AS decimal(2,2)) FROM t`, `cannot be cast to decimal(2,2)`, fault.InvalidArgument},
 		{`SELECT CAST(f AS float32) FROM t`, `cannot be cast to float32`, fault.InvalidArgument},
-		{`SELECT CAST(price AS decimal(38,20)) * CAST(price AS decimal(38,20)) FROM t`, `* does not take decimal(38,20) and decimal(38,20)`, fault.InvalidArgument},
+		{`SELECT CAST(price AS decimal(38,20)) * CAST(price AS decimal(38,20)) FROM t`, `* is not defined for decimal(38,20) and decimal(38,20)`, fault.InvalidArgument},
 		{`SELECT CAST(price AS decimal(38,19)) * CAST(1000000000000000000 AS decimal(38,19)) FROM t`, `overflows decimal(38,38)`, fault.InvalidArgument},
 	}
 	l := shop(t)

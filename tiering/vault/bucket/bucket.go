@@ -1,12 +1,12 @@
-// Package bucket keeps a vault in a bucket of S3, or of a server with the same protocol.
+// Package bucket keeps a vault in a bucket of S3 or an S3-compatible server.
 //
 //	store, err := bucket.Open(ctx, "s3://company-backups/tarn?endpoint=https://s3.example.com&region=eu-1")
 //	v, err := vault.Open(store)
 //
-// Each object of the vault is an object of the bucket, under the prefix: tarn/volumes/20261223T003000.000000000Z.tar. Locks are objects, too;
-// see lock.go.
+// Each object of the vault is an object of the bucket, under the prefix: tarn/volumes/20261223T003000.000000000Z.tar. Locks are
+// objects, too; see lock.go.
 //
-// The package needs only what all such servers have, because few have more: a read after a write gives the new object, and so does a list.
+// The package relies only on read-after-write and list-after-write consistency, because few S3-compatible servers offer more.
 package bucket
 
 import (
@@ -23,28 +23,28 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Store is a folder of a bucket as the place of a vault. It is safe for concurrent use.
+// Store is a vault.Store under a prefix of an S3 bucket. It is safe for concurrent use.
 type Store struct {
-	ctx    context.Context // of Open: the methods of a vault.Store have none
+	ctx    context.Context // from Open, because vault.Store methods take no context
 	client minio.Core
 	location
 	clock clock
 
 	mu    sync.Mutex
-	locks map[*lock]bool // held ones
+	locks map[*lock]bool // locks currently held
 }
 
 var _ vault.Remote = (*Store)(nil)
 
-// openPatience is short, because somebody may have mistyped the address.
+// openPatience is the retry limit of Open. It is short, because the address may be mistyped.
 const openPatience = 10 * time.Second
 
-// Open opens a vault in a bucket, which must exist. All calls of the store end with ctx. The form of the address is
+// Open opens a vault in a bucket, which must exist. Canceling ctx cancels all calls of the store. The form of the address is
 //
 //	s3://BUCKET/FOLDER?endpoint=https://HOST:PORT&region=REGION
 //
-// Without an endpoint, the bucket is one of AWS. The credentials are those of the environment, of the shared credentials file, or of the
-// role of the machine, in this order.
+// Without an endpoint, the bucket is on AWS. Credentials come from the environment, the shared credentials file, or the
+// machine's IAM role, in this order.
 func Open(ctx context.Context, address string) (*Store, error) { return open(ctx, address, wallClock) }
 
 func open(ctx context.Context, address string, clock clock) (*Store, error) {
@@ -105,7 +105,7 @@ func (s *Store) list(folder string, limit int) (objects []minio.ObjectInfo, err 
 		if o.Err != nil {
 			return nil, o.Err
 		}
-		if !strings.HasSuffix(o.Key, "/") { // a folder in the folder
+		if !strings.HasSuffix(o.Key, "/") { // a subfolder
 			objects = append(objects, o)
 		}
 		if limit > 0 {
@@ -115,7 +115,7 @@ func (s *Store) list(folder string, limit int) (objects []minio.ObjectInfo, err 
 	return objects, ctx.Err()
 }
 
-// Remove implements vault.Store. S3 gives no error for a missing object, so this looks first.
+// Remove implements vault.Store. It checks existence first, because S3 reports no error for a missing object.
 func (s *Store) Remove(name string) error {
 	if err := s.checkLocks(); err != nil {
 		return err
@@ -151,5 +151,5 @@ func (s *Store) checkAbsent(name string) error {
 	return err
 }
 
-// at returns an object as people name it.
+// at returns the s3:// URL of an object, for messages.
 func (s *Store) at(name string) string { return fmt.Sprintf("s3://%s/%s", s.bucket, s.key(name)) }

@@ -12,13 +12,13 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// explained reports whether an error says already what to do.
+// explained reports whether an error already has a code and a hint.
 func explained(err error) bool {
 	var known *fault.Error
 	return errors.As(err, &known) || errors.Is(err, fs.ErrExist)
 }
 
-// transient reports whether the same request may succeed a moment later.
+// transient reports whether a retry of the request may succeed.
 func transient(err error) bool {
 	var response minio.ErrorResponse
 	if errors.As(err, &response) && response.StatusCode != 0 {
@@ -32,7 +32,7 @@ func transient(err error) bool {
 
 func transientResponse(r minio.ErrorResponse) bool {
 	switch r.Code {
-	case "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "RequestTimeout", "SlowDown": // the first three: damage on the way
+	case "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "RequestTimeout", "SlowDown": // the first three mean corruption in transit
 		return true
 	}
 	switch r.StatusCode {
@@ -44,7 +44,7 @@ func transientResponse(r minio.ErrorResponse) bool {
 	return r.StatusCode >= 500
 }
 
-// explain returns an error of the server as one that says what to do. The server's texts have no secrets.
+// explain converts a server error to an error with a code and a hint. Server messages contain no secrets.
 func (s *Store) explain(op, name string, err error) error {
 	if err == nil {
 		return nil
@@ -59,7 +59,7 @@ func (s *Store) explain(op, name string, err error) error {
 	errors.As(err, &response)
 	switch {
 	case response.Code == minio.NoSuchBucket:
-		return fault.Errorf(fault.InvalidArgument, "there is no bucket %s at %s", s.bucket, s.server()).WithHint("make the bucket, or correct its name")
+		return fault.Errorf(fault.InvalidArgument, "there is no bucket %s at %s", s.bucket, s.server()).WithHint("create the bucket, or correct its name")
 	case response.Code == minio.NoSuchUpload:
 		return fault.Errorf(fault.Conflict, "another process has removed the upload of %s", s.at(name)).WithHint("run the command again")
 	case response.StatusCode == http.StatusNotFound:
@@ -69,7 +69,7 @@ func (s *Store) explain(op, name string, err error) error {
 	case response.Region != "" && response.Region != s.region && response.StatusCode == http.StatusBadRequest:
 		return fault.Errorf(fault.InvalidArgument, "bucket %s is in region %s", s.bucket, response.Region).WithHint("%s", s.address(response.Region))
 	case response.StatusCode == http.StatusForbidden:
-		return fault.Errorf(fault.PermissionDenied, "%s %s: %s refuses: %w", op, s.at(name), s.server(), err).WithHint("%s, and check the policy of the bucket", environment)
+		return fault.Errorf(fault.PermissionDenied, "%s %s: %s denies access: %w", op, s.at(name), s.server(), err).WithHint("%s, and check the bucket policy", environment)
 	case response.StatusCode == http.StatusInsufficientStorage:
 		return fault.Errorf(fault.DiskFull, "%s %s: %s is full: %w", op, s.at(name), s.server(), err).WithHint("tarn backup prune VAULT --keep 30d")
 	}

@@ -14,13 +14,13 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// location is what an address says.
+// location is a parsed bucket address.
 type location struct {
 	bucket   string
-	folder   string // without slashes around it
+	folder   string // without leading and trailing slashes
 	endpoint string // host and port
 	secure   bool
-	region   string // empty if the server has to say it
+	region   string // empty: discovered from the server
 }
 
 const (
@@ -29,11 +29,11 @@ const (
 	environment = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, where the node runs"
 )
 
-// parse reads an address. Its errors do not quote the address, because it may have a password.
+// parse parses an address. Its errors do not quote the address, because it may contain a password.
 func parse(address string) (at location, err error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "s3" || u.Host == "" {
-		return at, invalid("the address of the bucket is malformed")
+		return at, invalid("the bucket address is malformed")
 	}
 	if u.User != nil {
 		return at, secretInAddress()
@@ -47,7 +47,7 @@ func parse(address string) (at location, err error) {
 	}
 	options, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
-		return at, invalid("the options behind the ? of s3://%s/%s are malformed", at.bucket, at.folder)
+		return at, invalid("the query parameters of s3://%s/%s are malformed", at.bucket, at.folder)
 	}
 	for name, values := range options {
 		switch name {
@@ -83,7 +83,7 @@ func invalid(format string, args ...any) error {
 }
 
 func secretInAddress() error {
-	return fault.Errorf(fault.InvalidArgument, "the address of a bucket cannot have credentials, because others can read it in logs and lists of processes").WithHint(environment)
+	return fault.Errorf(fault.InvalidArgument, "a bucket address must not contain credentials, because it appears in logs and process lists").WithHint(environment)
 }
 
 func unknownOption(name string) error {
@@ -93,10 +93,10 @@ func unknownOption(name string) error {
 			return secretInAddress()
 		}
 	}
-	return invalid("a bucket has no option %q", name)
+	return invalid("unknown bucket option %q", name)
 }
 
-// server returns the server as people name it.
+// server returns the server's name for messages.
 func (at location) server() string {
 	if at.secure {
 		return "https://" + at.endpoint
@@ -111,13 +111,13 @@ func connect(at location, clock clock) (*minio.Client, error) {
 		return nil, err
 	}
 	transport.DialContext = clock.dial
-	transport.ResponseHeaderTimeout = 0 // connections have a timeout of their own
+	transport.ResponseHeaderTimeout = 0 // connections have their own idle timeout
 	client, err := minio.New(at.endpoint, &minio.Options{
 		Creds:      credentials.New(newKeys()),
 		Secure:     at.secure,
 		Region:     at.region,
 		Transport:  transport,
-		MaxRetries: 1, // its retries would read a body again that the connection before may still be reading
+		MaxRetries: 1, // minio's retries would reread a body that the previous connection may still be reading
 	})
 	if err != nil {
 		return nil, invalid("bucket %s at %s: %w", at.bucket, at.server(), err)
@@ -128,12 +128,12 @@ func connect(at location, clock clock) (*minio.Client, error) {
 	return client, nil
 }
 
-// keys finds credentials. Without any, requests fail: a credentials.Chain would send them unsigned, and the server would name a wrong
-// reason.
+// keys is a credential chain that fails if it finds no credentials. A plain credentials.Chain would send unsigned requests,
+// which get misleading errors.
 type keys struct{ credentials.Chain }
 
 func newKeys() *keys {
-	role := &credentials.IAM{Client: &http.Client{Timeout: 5 * time.Second}} // other machines have no server of roles
+	role := &credentials.IAM{Client: &http.Client{Timeout: 5 * time.Second}} // short timeout: machines outside AWS have no metadata service
 	return &keys{credentials.Chain{Providers: []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, role}}}
 }
 

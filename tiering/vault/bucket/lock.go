@@ -14,14 +14,14 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// S3 has no locks, so each holder has an object of its own:
+// S3 has no locks, so each holder writes its own lock object:
 //
-//	locks/alone-5TKQ…     written again every 30 seconds
+//	locks/alone-5TKQ…     renewed every 30 seconds
 //	locks/shared-B2XW…
 //
-// A process writes its lock, then lists all of them. If another one is in the way, it removes its own and tries again, because both may have
-// come at the same moment. A lock that is two minutes older than the new one belongs to a process that has died. Both times are those of
-// the server, so clocks of other machines do not matter.
+// A process writes its lock, then lists all locks. On a conflict it removes its own lock and retries, because both may have
+// been written simultaneously. A lock that is two minutes older than the new lock is stale. Both timestamps come from the
+// server, so client clocks do not matter.
 const (
 	lockFolder   = "locks"
 	sharedPrefix = "shared-"
@@ -29,7 +29,7 @@ const (
 
 	staleAfter = 2 * time.Minute
 	renewEvery = 30 * time.Second
-	lostAfter  = 90 * time.Second // without renewal the holder stops, before others may take over
+	lostAfter  = 90 * time.Second // a holder that cannot renew stops before its lock becomes stale
 	lockTries  = 4
 )
 
@@ -44,7 +44,7 @@ type lock struct {
 	renewed time.Time
 }
 
-// Lock implements vault.Store. Who has the vault alone removes what others have left unfinished.
+// Lock implements vault.Store. Taking an exclusive lock also aborts unfinished uploads.
 func (s *Store) Lock(shared bool) (unlock func(), err error) {
 	prefix := alonePrefix
 	if shared {
@@ -87,7 +87,7 @@ func (l *lock) acquire(shared bool) error {
 	}
 }
 
-// write writes the lock, which gives it the time of the server.
+// write writes the lock object, which the server timestamps.
 func (l *lock) write(limit time.Duration) error {
 	ctx := context.WithoutCancel(l.store.ctx)
 	began := l.store.clock.now()
@@ -103,7 +103,7 @@ func (l *lock) write(limit time.Duration) error {
 	return err
 }
 
-// free reports whether no other lock is in the way, and removes stale ones.
+// free reports whether no other lock conflicts, and removes stale locks.
 func (l *lock) free(shared bool) (bool, error) {
 	var all []minio.ObjectInfo
 	err := l.store.retry(patience, func() (err error) {
@@ -155,7 +155,7 @@ func (l *lock) valid() bool {
 	return l.store.clock.now().Sub(l.renewed) < lostAfter
 }
 
-// release ends a lock. A renewal that is under way ends first, because it would bring the lock back.
+// release releases a lock. It waits for a running renewal, which would otherwise recreate the lock.
 func (l *lock) release() {
 	l.stop()
 	<-l.ended
@@ -165,14 +165,14 @@ func (l *lock) release() {
 	l.remove()
 }
 
-// remove removes the object of a lock. If that fails, the lock is stale after a while.
+// remove deletes the lock object. If that fails, the lock eventually becomes stale.
 func (l *lock) remove() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.store.ctx), abortPatience)
 	defer cancel()
 	_ = l.store.remove(ctx, l.store.key(l.name))
 }
 
-// checkLocks returns an error if this process had a lock and could not renew it, because others may change the vault by now.
+// checkLocks returns an error if this process failed to renew a lock, because another process may now change the vault.
 func (s *Store) checkLocks() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,7 +184,7 @@ func (s *Store) checkLocks() error {
 	return nil
 }
 
-// removeUploads removes unfinished uploads of the vault's folders. Others in the bucket may be those of another program.
+// removeUploads aborts unfinished uploads in the vault's folders. Other uploads in the bucket may belong to another program.
 func (s *Store) removeUploads() {
 	after := ""
 	afterID := ""

@@ -14,7 +14,8 @@ const (
 	// commitPatience is long, because some servers copy all parts of a volume into one file first.
 	commitPatience = 5 * time.Minute
 
-	// markHeader names the upload in the metadata of its object. So a commit whose answer was lost is told from one that came too late.
+	// markHeader identifies the upload in its object's metadata. It distinguishes a commit whose response was lost from a
+	// commit that lost a race.
 	markHeader = "Tarn-Upload"
 )
 
@@ -22,11 +23,11 @@ func (u *upload) options() minio.PutObjectOptions {
 	return minio.PutObjectOptions{UserMetadata: map[string]string{markHeader: u.mark}, DisableContentSha256: true} // because we compute it
 }
 
-// errUnclear is the outcome of a request that may have made the object.
-var errUnclear = errors.New("the object is not there yet")
+// errUnclear means that a request may or may not have created the object.
+var errUnclear = errors.New("the uploaded object is not visible yet")
 
-// publish makes the object appear, unless there is one with this name. Servers that do not know conditional writes get plain ones: they
-// may then replace an object that another process has made since Create.
+// publish creates the object, unless the name exists. Servers without conditional writes get an unconditional write, which may
+// replace an object that another process has written since Create.
 func (u *upload) publish(write func(minio.PutObjectOptions) error) error {
 	options := u.options()
 	options.SetMatchETagExcept("*")
@@ -48,7 +49,7 @@ func (u *upload) publish(write func(minio.PutObjectOptions) error) error {
 	})
 }
 
-// checkPublished returns nil if the object is this one.
+// checkPublished returns nil if the stored object comes from this upload.
 func (u *upload) checkPublished() error {
 	info, err := u.store.client.StatObject(u.store.ctx, u.store.bucket, u.store.key(u.name), minio.StatObjectOptions{})
 	switch {
@@ -72,9 +73,9 @@ func (u *upload) complete(options minio.PutObjectOptions) error {
 	for i, part := range u.sent {
 		parts[i] = *part
 	}
-	options.UserMetadata = nil // the upload has it
+	options.UserMetadata = nil // already set when the upload was created
 	_, err := u.store.client.CompleteMultipartUpload(u.store.ctx, u.store.bucket, u.store.key(u.name), u.id, parts, options)
-	if err == nil { // a server may say so while an earlier request is still at work
+	if err == nil { // a server may report success while an earlier request is still running
 		err = errUnclear
 	}
 	return err

@@ -20,7 +20,7 @@ var backoff = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: 5 * time.Sec
 type clock struct {
 	now     func() time.Time
 	sleep   func(context.Context, time.Duration) error
-	silence time.Duration // after which a connection without a byte ends
+	silence time.Duration // idle timeout of a connection
 }
 
 var wallClock = clock{now: time.Now, sleep: retry.Sleep, silence: 30 * time.Second}
@@ -28,8 +28,8 @@ var wallClock = clock{now: time.Now, sleep: retry.Sleep, silence: 30 * time.Seco
 // retries waits between the attempts of one request.
 type retries struct {
 	clock
-	limit    time.Duration // without progress
-	since    time.Time     // of the last progress
+	limit    time.Duration // maximum time without progress
+	since    time.Time     // time of the last progress
 	failures int
 }
 
@@ -37,13 +37,13 @@ func (c clock) retries(limit time.Duration) *retries {
 	return &retries{clock: c, limit: limit, since: c.now()}
 }
 
-// progress says that the last attempt was not in vain.
+// progress records that the last attempt made progress.
 func (r *retries) progress() {
 	r.since = r.now()
 	r.failures = 0
 }
 
-// wait returns nil when it is time for the next attempt, or err if there is none.
+// wait sleeps until the next attempt and returns nil, or returns err if there will be no retry.
 func (r *retries) wait(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -52,13 +52,13 @@ func (r *retries) wait(ctx context.Context, err error) error {
 		return reason(err)
 	}
 	if waited := r.now().Sub(r.since); waited >= r.limit {
-		return fmt.Errorf("no success for %v: %w", waited.Round(time.Second), reason(err))
+		return fmt.Errorf("still failing after %v: %w", waited.Round(time.Second), reason(err))
 	}
 	r.failures++
 	return r.sleep(ctx, backoff.Backoff(r.failures))
 }
 
-// reason returns an error without the method and the URL of the request, which say nothing to people.
+// reason strips the request's method and URL from an error, for readability.
 func reason(err error) error {
 	var request *url.Error
 	if errors.As(err, &request) {
@@ -67,10 +67,10 @@ func reason(err error) error {
 	return err
 }
 
-// randomPause returns up to a second, so that processes do not meet again.
+// randomPause returns a jitter of up to one second, so that competing processes do not collide again.
 func randomPause() time.Duration { return rand.N(time.Second) }
 
-// retry calls try until it succeeds, fails for good, or has failed for as long as limit.
+// retry calls try until it succeeds, fails permanently, or has failed for the duration limit.
 func (s *Store) retry(limit time.Duration, try func() error) error {
 	return s.retryIn(s.ctx, limit, try)
 }
@@ -88,7 +88,7 @@ func (s *Store) retryIn(ctx context.Context, limit time.Duration, try func() err
 	}
 }
 
-// conn is a connection that fails when no byte has come or gone for a while, however long a request takes.
+// conn is a connection with an idle timeout. A request may take any time while bytes are transferred.
 type conn struct {
 	net.Conn
 	silence time.Duration
@@ -103,7 +103,7 @@ func (c clock) dial(ctx context.Context, network, address string) (net.Conn, err
 	return &conn{connected, c.silence}, nil
 }
 
-// Read implements net.Conn. A write that makes progress gives a read that waits for the answer more time, too.
+// Read implements net.Conn. Progress of a write also extends the deadline of a pending read.
 func (c *conn) Read(p []byte) (int, error) {
 	if err := c.SetDeadline(time.Now().Add(c.silence)); err != nil {
 		return 0, err

@@ -15,21 +15,21 @@ import (
 )
 
 const (
-	minChunk = 64 << 10 // one request for it takes hardly longer than for a byte
+	minChunk = 64 << 10 // takes hardly longer to fetch than one byte
 	maxChunk = 2 << 20
-	maxAhead = 16 << 20 // of a run; so up to eight requests are under way
+	maxAhead = 16 << 20 // per run; allows up to eight requests in flight
 	maxRuns  = 4
 )
 
-// source is an object that is open for reading. It reads ahead as much as has been read in a row so far:
+// source is an object that is open for reading. Its readahead equals the length of the sequential run so far:
 //
 //	read        requested
 //	0-4K        0-64K
 //	64K-68K     64K-128K
 //	7M-7.1M     …-14M, in requests of 2 MiB
-//	900M-900.1M 900M-900.1M, and the run before is still there
+//	900M-900.1M 900M-900.1M, and the previous run is retained
 //
-// So a small read at random costs one small request, and a long one uses the whole network.
+// A small random read thus costs one small request, and a long sequential read saturates the network.
 type source struct {
 	store *Store
 	name  string
@@ -39,17 +39,17 @@ type source struct {
 	close context.CancelFunc
 
 	mu   sync.Mutex
-	runs []*run // the one that was used last at the end
+	runs []*run // most recently used last
 }
 
-// run is a part of the object that is read from start on.
+// run is a range of the object that is being read sequentially.
 type run struct {
 	start  int64
 	end    int64    // of the last chunk
 	chunks []*chunk // without gaps
 }
 
-// chunk is the answer to one request.
+// chunk is the response to one range request.
 type chunk struct {
 	offset int64
 	data   []byte
@@ -72,7 +72,7 @@ func (s *Store) Open(name string) (vault.Source, error) {
 // Size implements vault.Source.
 func (s *source) Size() int64 { return s.size }
 
-// Close implements vault.Source. Reads that are under way fail.
+// Close implements vault.Source. Pending reads fail.
 func (s *source) Close() error {
 	s.close()
 	return nil
@@ -98,7 +98,7 @@ func (s *source) ReadAt(p []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
-// chunkAt returns the chunk with an offset, of which a reader needs size bytes, and requests what comes next.
+// chunkAt returns the chunk that contains offset, for a read of size bytes, and starts readahead.
 func (s *source) chunkAt(offset, size int64) *chunk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,11 +113,11 @@ func (s *source) chunkAt(offset, size int64) *chunk {
 
 	i := slices.IndexFunc(r.chunks, func(c *chunk) bool { return c.end() > offset })
 	c := r.chunks[i]
-	r.chunks = slices.Delete(r.chunks, 0, max(i-1, 0)) // one more stays for readers that are a bit behind
+	r.chunks = slices.Delete(r.chunks, 0, max(i-1, 0)) // keep one extra chunk for slower readers
 	return c
 }
 
-// runAt returns the run that has an offset or ends there, or a new one.
+// runAt returns the run that contains offset or ends there, or a new run.
 func (s *source) runAt(offset int64) *run {
 	for i, r := range s.runs {
 		if len(r.chunks) > 0 && r.chunks[0].offset <= offset && offset <= r.end && !r.failed() {
@@ -157,7 +157,7 @@ func (s *source) request(r *run, size int64) {
 	}()
 }
 
-// fetch reads a chunk. After a fault it goes on with the next byte.
+// fetch reads a chunk. After an error it resumes at the first missing byte.
 func (s *source) fetch(c *chunk) error {
 	got := 0
 	attempts := s.store.clock.retries(patience)
@@ -176,7 +176,7 @@ func (s *source) fetch(c *chunk) error {
 	}
 }
 
-// get sends one request. The server refuses it if the object is another one by now.
+// get sends one range request. The server rejects it if the object has been replaced.
 func (s *source) get(p []byte, offset int64) (int, error) {
 	var options minio.GetObjectOptions
 	err := errors.Join(options.SetRange(offset, offset+int64(len(p))-1), options.SetMatchETag(s.etag))
@@ -189,7 +189,7 @@ func (s *source) get(p []byte, offset int64) (int, error) {
 	}
 	defer body.Close()
 	if got := header.Get("Content-Range"); !strings.HasPrefix(got, fmt.Sprintf("bytes %d-", offset)) {
-		return 0, fault.Errorf(fault.Unsupported, "%s does not return ranges of objects: Content-Range is %q", s.store.server(), got)
+		return 0, fault.Errorf(fault.Unsupported, "%s does not support range requests: Content-Range is %q", s.store.server(), got)
 	}
 	return io.ReadFull(body, p)
 }

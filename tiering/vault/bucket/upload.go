@@ -19,11 +19,12 @@ import (
 const (
 	partBytes     = 16 << 20
 	partsInFlight = 4
-	maxParts      = 10_000 // of an object, by the protocol
+	maxParts      = 10_000 // S3's limit per object
 	abortPatience = 10 * time.Second
 )
 
-// upload is an object that is being written. It has at most partsInFlight+1 parts in memory. Up to one part, it is sent as a whole.
+// upload is an object that is being written. It has at most partsInFlight+1 parts in memory. An object of at most one part is
+// sent in a single request.
 type upload struct {
 	store *Store
 	name  string
@@ -35,7 +36,7 @@ type upload struct {
 	free  chan []byte // buffers
 	sent  []*minio.CompletePart
 	group *errgroup.Group // of the parts in flight
-	ctx   context.Context // ends when one of them has failed
+	ctx   context.Context // canceled when a part fails
 	stop  context.CancelFunc
 }
 
@@ -129,7 +130,8 @@ func (u *upload) put(part *minio.CompletePart, body []byte) error {
 	})
 }
 
-// reader reads a buffer until end is called. A connection may read on after the answer, when the buffer has other bytes.
+// reader reads a buffer until end is called. The HTTP transport may keep reading after the response, when the buffer is already
+// reused.
 type reader struct {
 	mu   sync.Mutex
 	rest []byte
@@ -194,14 +196,14 @@ func (u *upload) Abort() error {
 	}
 	u.ended = true
 	u.stop()
-	_ = u.group.Wait() // the error of a part is that of Write or Commit
+	_ = u.group.Wait() // Write or Commit has already reported the error
 	if u.id == "" {
 		return nil
 	}
 	return u.store.explain("abort", u.name, u.store.abort(u.store.key(u.name), u.id))
 }
 
-// abort removes the parts of an upload, also after the end of the store's context.
+// abort removes the parts of an upload, even if the store's context is canceled.
 func (s *Store) abort(key, id string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), abortPatience)
 	defer cancel()

@@ -1,10 +1,10 @@
-// Package encrypted encrypts a vault, for buckets and disks of others.
+// Package encrypted encrypts a vault, for untrusted buckets and disks.
 //
 //	key := encrypted.NewKey()                  // AGE-SECRET-KEY-1…
 //	store, err := encrypted.New(vault.Dir("/mnt/shelf"), key)
 //	v, err := vault.Open(store)
 //
-// Each object is a file of age, with its Suffix. So a volume can be read without Tarn:
+// Each object is a file in the age format, named with Suffix, so a volume can be read without Tarn:
 //
 //	age -d -i key.txt volumes/20261223T003000.000000000Z.tar.age | tar t
 //
@@ -24,7 +24,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Suffix is that of encrypted objects.
+// Suffix is the file name suffix of encrypted objects.
 const Suffix = ".age"
 
 // NewKey returns a new key: one line that begins with AGE-SECRET-KEY-1. Without it, nobody can read the vault.
@@ -40,15 +40,15 @@ func NewKey() string {
 type store struct {
 	vault.Store
 	key     *age.X25519Identity
-	checked atomic.Bool // whether the key is that of the vault
+	checked atomic.Bool // the key has been verified against the vault
 }
 
-// New returns a store that encrypts what it writes to another one. Objects that are not encrypted are invisible. Nothing of the key is in
-// errors.
+// New returns a store that encrypts objects and writes them to s. Unencrypted objects are invisible. Errors never contain key
+// material.
 func New(s vault.Store, key string) (vault.Store, error) {
 	parsed, err := age.ParseX25519Identity(strings.TrimSpace(key))
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "the key of the vault is malformed").WithHint("give the line that begins with AGE-SECRET-KEY-1")
+		return nil, fault.Errorf(fault.InvalidArgument, "the vault's encryption key is malformed").WithHint("give the line that begins with AGE-SECRET-KEY-1")
 	}
 	return &store{Store: s, key: parsed}, nil
 }
@@ -127,7 +127,7 @@ func (s *source) ReadAt(p []byte, offset int64) (int, error) {
 	return n, explain(s.name, err)
 }
 
-// reader marks the errors of the store, because all others mean damage.
+// reader tags errors of the underlying store, because all other errors mean corruption.
 type reader struct{ io.ReaderAt }
 
 type readError struct{ error }
@@ -150,8 +150,8 @@ func explain(name string, err error) error {
 	}
 	var other *age.NoIdentityMatchError
 	if errors.As(err, &other) {
-		return fault.Errorf(fault.InvalidArgument, "the key is wrong: %s was encrypted with another one", name+Suffix).
-			WithHint("give the key with which the vault was made, or use another folder for the new key")
+		return fault.Errorf(fault.InvalidArgument, "the key is wrong: %s was encrypted with a different key", name+Suffix).
+			WithHint("use the key that the vault was created with, or use another folder for the new key")
 	}
 	return fault.Errorf(fault.Corrupt, "%s is damaged: %w", name+Suffix, err).WithHint("tarn backup verify VAULT")
 }
@@ -173,7 +173,7 @@ func (s *store) List(folder string) (names []string, err error) {
 	return names, err
 }
 
-// check returns an error if an object has another key. Damage is no matter of List.
+// check returns an error if an object was encrypted with a different key. It ignores corruption.
 func (s *store) check(name string) error {
 	src, err := s.Open(name)
 	if fault.IsCode(err, fault.InvalidArgument) {

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// Fault is what happens to a request.
+// Fault is a failure that the proxy injects into a request.
 type Fault int
 
 // Faults.
@@ -27,10 +27,10 @@ const (
 	Unknown       // 501 NotImplemented
 	Denied        // 403 AccessDenied
 	Reset         // the connection is reset before the server sees the request
-	Lost          // the server does what it should, but the connection is reset instead of the answer
-	Cut           // the answer ends in the middle
-	Silent        // no answer
-	Slow          // the answer comes in small pieces
+	Lost          // the server processes the request, but the connection is reset before the response
+	Cut           // the response is truncated
+	Silent        // no response
+	Slow          // the response arrives in small pieces
 )
 
 // proxy stands between clients and the server.
@@ -42,7 +42,7 @@ type proxy struct {
 	sent     atomic.Int64
 }
 
-// Fail decides about the requests from now on; nil lets all pass. It may be called by several requests at the same time.
+// Fail sets the function that chooses the fault for each request; nil injects none. The function may be called concurrently.
 func (p *proxy) Fail(fail func(*http.Request) Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -52,7 +52,7 @@ func (p *proxy) Fail(fail func(*http.Request) Fault) {
 // Requests returns the number of requests so far.
 func (p *proxy) Requests() int64 { return p.requests.Load() }
 
-// Sent returns how many bytes the answers had so far.
+// Sent returns the total bytes of all responses so far.
 func (p *proxy) Sent() int64 { return p.sent.Load() }
 
 func (p *proxy) faultOf(r *http.Request) Fault {
@@ -69,11 +69,11 @@ func (p *proxy) faultOf(r *http.Request) Fault {
 type faultKey struct{}
 
 func (p *proxy) start(t testing.TB) (endpoint string) {
-	silent := log.New(io.Discard, "", 0) // aborted answers are no news
+	silent := log.New(io.Discard, "", 0) // aborted responses are expected
 	forward := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: "server"})
-			r.Out.Host = r.In.Host // it is signed
+			r.Out.Host = r.In.Host // the Host header is signed
 		},
 		Transport:      p.server,
 		ModifyResponse: p.damage,
@@ -95,7 +95,7 @@ func (p *proxy) start(t testing.TB) (endpoint string) {
 		case Reset:
 			reset(w)
 		case Silent:
-			_, _ = io.Copy(io.Discard, r.Body) // the end of the connection is seen only then
+			_, _ = io.Copy(io.Discard, r.Body) // a disconnect is detected only after the body is read
 			<-r.Context().Done()
 		default:
 			forward.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), faultKey{}, fault)))
@@ -104,7 +104,7 @@ func (p *proxy) start(t testing.TB) (endpoint string) {
 	front.Config.ErrorLog = silent
 	front.Start()
 	t.Cleanup(func() {
-		front.CloseClientConnections() // clients keep some
+		front.CloseClientConnections() // clients keep idle connections
 		front.Close()
 		p.server.CloseIdleConnections()
 	})
@@ -129,7 +129,7 @@ func reset(w http.ResponseWriter) {
 	conn.Close()
 }
 
-// damage changes the answer of the server.
+// damage injects a fault into the server's response.
 func (p *proxy) damage(r *http.Response) error {
 	body := &body{ReadCloser: r.Body, sent: &p.sent, left: -1}
 	r.Body = body
@@ -144,11 +144,11 @@ func (p *proxy) damage(r *http.Response) error {
 	return nil
 }
 
-// body is the body of an answer.
+// body wraps a response body.
 type body struct {
 	io.ReadCloser
 	sent  *atomic.Int64
-	left  int64 // until it is cut off, or negative
+	left  int64 // bytes until truncation; negative: never
 	pause time.Duration
 }
 

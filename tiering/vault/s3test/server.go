@@ -39,8 +39,8 @@ const (
 
 // Server is a running server with one bucket. It ends with the test.
 type Server struct {
-	Endpoint string // of the proxy: http://127.0.0.1:PORT
-	Dir      string // where the objects of the bucket are files
+	Endpoint string // proxy URL: http://127.0.0.1:PORT
+	Dir      string // directory that holds the bucket's objects as files
 	proxy
 }
 

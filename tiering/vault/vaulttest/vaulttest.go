@@ -22,10 +22,11 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Place makes an empty place for a vault and returns a function that opens it. Each call of that is another process for the store.
+// Place creates an empty location for a vault, and returns a function that opens it. Each opened store acts as a separate
+// process.
 type Place func(t *testing.T) (open func() vault.Store)
 
-// Run runs all tests, each in a place of its own.
+// Run runs all conformance tests, each in a new location.
 func Run(t *testing.T, place Place) {
 	for _, test := range []struct {
 		name string
@@ -43,7 +44,7 @@ func Run(t *testing.T, place Place) {
 	}
 }
 
-// Bytes returns random bytes, the same ones for the same size.
+// Bytes returns pseudo-random bytes that depend only on size.
 func Bytes(size int) []byte {
 	b := make([]byte, size)
 	rng := rand.NewChaCha8([32]byte{byte(size), byte(size >> 8), byte(size >> 16)})
@@ -126,7 +127,7 @@ func testObjects(t *testing.T, open func() vault.Store) {
 	}
 }
 
-// testAppearance: an object is there from Commit on, and never after Abort.
+// testAppearance checks that an object is visible only after Commit, and never after Abort.
 func testAppearance(t *testing.T, open func() vault.Store) {
 	s := open()
 	absent := func(when string) {
@@ -160,7 +161,7 @@ func testAppearance(t *testing.T, open func() vault.Store) {
 	}
 }
 
-// testNames: a folder has its own objects, in order.
+// testNames checks that List returns only a folder's own objects, sorted.
 func testNames(t *testing.T, open func() vault.Store) {
 	s := open()
 	for _, name := range []string{"volumes/b.tar", "volumes/a.tar", "volumes/a.json", "backups/2026.json", "volumes2/c.tar"} {
@@ -173,7 +174,7 @@ func testNames(t *testing.T, open func() vault.Store) {
 	}
 }
 
-// testConcurrentReaders: readers of one source, in order and at random, get the right bytes.
+// testConcurrentReaders checks concurrent sequential and random reads of one source.
 func testConcurrentReaders(t *testing.T, open func() vault.Store) {
 	s := open()
 	content := Bytes(9<<20 + 5)
@@ -204,7 +205,7 @@ func testConcurrentReaders(t *testing.T, open func() vault.Store) {
 	readers.Wait()
 }
 
-// testLocks: many can share a vault, and one can have it alone.
+// testLocks checks shared and exclusive locks.
 func testLocks(t *testing.T, open func() vault.Store) {
 	lock := func(shared, free bool) (unlock func()) {
 		t.Helper()
@@ -228,7 +229,7 @@ func testLocks(t *testing.T, open func() vault.Store) {
 	lock(false, true)()
 }
 
-// testLeftOvers: who has the vault alone can write again what a dead process has begun.
+// testLeftOvers checks that an exclusive lock holder can rewrite an object that a dead process left unfinished.
 func testLeftOvers(t *testing.T, open func() vault.Store) {
 	begin(t, open(), "volumes/a.tar", Bytes(20<<20))
 	s := open()
