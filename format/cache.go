@@ -6,19 +6,16 @@ import (
 	"sync/atomic"
 )
 
-// Cache keeps parts of segments in memory, up to a limit in bytes: pages as
-// they are stored, and opened indexes. Cached parts have been verified and
-// never change, so callers may keep using them after they were evicted. All
-// readers of a process share one cache. A nil Cache stores nothing. Safe for
-// concurrent use.
+// Cache keeps parts of segments in memory, up to a limit in bytes: pages as they are stored, and opened indexes. Cached parts
+// have been verified and never change, so callers may keep using them after they were evicted. All readers of a process share
+// one cache. A nil Cache stores nothing. Safe for concurrent use.
 //
-// The eviction policy is S3-FIFO: new parts enter a small queue, and only parts
-// that are used again while they are there move to the main queue. So a scan of
-// a table that does not fit in the cache passes through a tenth of it and
-// leaves the rest alone. A hit moves nothing and takes no exclusive lock.
+// The eviction policy is S3-FIFO: new parts enter a small queue, and only parts that are used again while they are there move
+// to the main queue. A scan of a table larger than the cache therefore displaces only a tenth of it. A hit moves nothing and
+// takes no exclusive lock.
 type Cache struct {
 	most         int64        // capacity in bytes
-	lent         atomic.Int64 // bytes of it that others use, see Lend
+	lent         atomic.Int64 // capacity lent to queries, see Lend
 	shards       [cacheShards]cacheShard
 	hits, misses atomic.Int64
 
@@ -67,9 +64,8 @@ func NewCache(limit int64) *Cache {
 	return c
 }
 
-// Lend reduces the capacity by so many bytes, because other data uses the
-// memory. A negative number returns them. A quarter of the capacity always
-// remains.
+// Lend reduces the capacity by the given bytes, because queries use that memory. A negative number restores capacity. At least
+// a quarter of the capacity always remains.
 func (c *Cache) Lend(bytes int64) {
 	c.lent.Add(bytes)
 	if bytes > 0 {
@@ -82,8 +78,7 @@ func (c *Cache) Lend(bytes int64) {
 // limit returns the current capacity in bytes.
 func (c *Cache) limit() int64 { return max(c.most-c.lent.Load(), c.most*keptShare/100) }
 
-// Open opens a segment like the function Open; the reader keeps parts of the
-// segment in the cache. Each segment must have a number of its own.
+// Open is like the package-level Open, but the reader caches parts of the segment. The segment number must be unique.
 func (c *Cache) Open(segment uint64, r io.ReaderAt, size int64) (*Reader, error) {
 	return openIn(cachedSegment{c, segment}, r, size)
 }
@@ -165,7 +160,7 @@ func (c *Cache) put(key partKey, value any, bytes int64) {
 	c.shrink()
 }
 
-// grow adds bytes to the size of a part, if value is still the cached one.
+// grow adds bytes to the size of a part, if value is still the cached value.
 func (c *Cache) grow(key partKey, value any, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -290,7 +285,7 @@ func (s cachedSegment) put(off uint64, value any, bytes int) {
 	}
 }
 
-// grow reports that a cached part has grown by so many bytes.
+// grow adds bytes to the accounted size of a cached part.
 func (s cachedSegment) grow(off uint64, value any, bytes int64) {
 	if s.cache != nil {
 		s.cache.grow(partKey{s.segment, off}, value, bytes)

@@ -24,7 +24,7 @@ type Column struct {
 	shared *codec.SharedTexts // the column's dictionary, if the page needs it
 }
 
-// opened is what Open found in a page.
+// opened is the parsed structure of a page, as set by Open.
 type opened struct {
 	valid []byte // bitmap; nil: no nulls
 	nulls int
@@ -74,7 +74,7 @@ func (c *Column) openAnd(check func(*codec.Text) error) error {
 	return nil
 }
 
-// look fills in opened.
+// look parses the page into c.opened.
 func (c *Column) look() error {
 	if c.kept != nil {
 		if known := c.kept.opened.Load(); known != nil {
@@ -93,16 +93,15 @@ func (c *Column) look() error {
 
 	_, nullable := c.r.typeOf(c.at.place)
 	if int64(c.nulls) != c.at.zone.Nulls || c.nulls > 0 && !nullable || used != c.at.encodings {
-		return c.r.corruptPage(c.at, "%d nulls in encodings %v; its meta says %d in %v", c.nulls, used.List(), c.at.zone.Nulls, c.at.encodings.List())
+		return c.r.corruptPage(c.at, "%d nulls in encodings %v, but the column meta records %d in %v", c.nulls, used.List(), c.at.zone.Nulls, c.at.encodings.List())
 	}
 
 	c.keep(spent)
 	return nil
 }
 
-// The opened form of a page is cached if it takes at most openedSpare bytes
-// more than the page itself. It counts with openedOverhead bytes more than its
-// buffers.
+// The opened form of a page is cached if it takes at most openedSpare bytes more than the page itself. Its accounted size is
+// its buffers plus openedOverhead.
 const (
 	openedSpare    = 16 << 10
 	openedOverhead = 1 << 10
@@ -131,7 +130,7 @@ func (c *Column) Floats() *codec.Floats { return c.floats }
 // Text returns the values of strings and bytes, and nil for other types.
 func (c *Column) Text() *codec.Text { return c.text }
 
-// Array decodes the column into memory of mem. The caller releases the array.
+// Array decodes the column into an array allocated from mem. The caller releases the array.
 func (c *Column) Array(mem memory.Allocator) (arrow.Array, error) {
 	return c.r.decodeChecked(mem, c.at, c.shared, c.bytes)
 }
@@ -157,11 +156,9 @@ func newColumns(n int) []*Column {
 	return columns
 }
 
-// ReadInto is like ReadColumns, but reuses columns of the caller, one for each
-// field. Values that were read from their earlier contents stay valid. It
-// allocates nothing if all pages are in the cache and no page needs a
-// dictionary that has to be opened. After an error the columns may only be
-// passed to ReadInto again.
+// ReadInto is like ReadColumns, but reuses the caller's columns, one per field. Values that were read from their earlier
+// contents stay valid. It allocates nothing if all pages are in the cache and no page needs a dictionary that has to be opened.
+// After an error the columns may only be passed to ReadInto again.
 func (r *Reader) ReadInto(ctx context.Context, columns []*Column, block int, fieldIDs []int32) error {
 	if err := r.readInto(ctx, columns, block, fieldIDs); err != nil {
 		return err
@@ -244,9 +241,8 @@ func (r *Reader) fill(ctx context.Context, columns []*Column, missing []int) err
 	return nil
 }
 
-// fetchPages returns the bytes of spans. Pages for the cache get memory of
-// their own, so that one cached page does not keep the buffer of a joint read
-// alive.
+// fetchPages returns the bytes of spans. Cached pages get separate allocations, so that one cached page does not keep the
+// buffer of a coalesced read alive.
 func (r *Reader) fetchPages(ctx context.Context, spans []span) ([][]byte, error) {
 	if r.cache.cache == nil {
 		return fetch(ctx, r.file, spans)

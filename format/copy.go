@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// Copy writes a segment to w again, with another Info. It verifies the checksums of all parts but decodes no values, so the disks limit its
-// speed. The copy has the same rows, encodings and indexes; the Summary is that of a Writer.
+// Copy writes a copy of a segment to w, with a different Info. It verifies all checksums but decodes no values, so it is
+// I/O-bound. The copy has the same rows, encodings and indexes. The Summary is the same as a Writer would return.
 func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, error) {
 	metas, err := r.load(ctx, r.all())
 	if err != nil {
@@ -44,7 +44,7 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 	return s, errors.Join(err, out.err)
 }
 
-// copySections copies the sections of the footer, also unknown ones, with another Info.
+// copySections copies the sections of the footer, including unknown sections, and replaces the Info.
 func (r *Reader) copySections(ctx context.Context, out *output, info Info) (footer, error) {
 	foot := footer{rows: r.footer.rows, columns: r.footer.columns}
 	for _, s := range r.footer.sections {
@@ -64,10 +64,10 @@ func (r *Reader) copySections(ctx context.Context, out *output, info Info) (foot
 	return foot, nil
 }
 
-// copyBytes is about how much is read at a time.
+// copyBytes is the approximate size of one read.
 const copyBytes = 4 << 20
 
-// copyParts copies some of the next parts, and returns how many. They keep their offsets, because other parts refer to them.
+// copyParts copies a prefix of parts, and returns its length. Parts keep their offsets, because other parts refer to them.
 func (r *Reader) copyParts(ctx context.Context, out *output, parts []part) (n int, err error) {
 	var spans []span
 	for n < len(parts) && (n == 0 || parts[n].end()-parts[0].off <= copyBytes) {

@@ -64,7 +64,7 @@ func (c *cursor) zero(n int) {
 	}
 }
 
-// done returns the first error, or one if bytes are left.
+// done returns the first error, or an error if unread bytes remain.
 func (c *cursor) done() error {
 	if c.err == nil && len(c.b) != 0 {
 		c.err = fmt.Errorf("%d unexpected bytes at the end", len(c.b))

@@ -19,9 +19,8 @@ type columnReader struct {
 	mem memory.Allocator
 }
 
-// decodePage decodes a page of rows values of type t. Some values may be in
-// shared, the dictionary of the column. The result takes at most budget bytes.
-// The returned decoder reports which encodings were used.
+// decodePage decodes a page of rows values of type t. The page may refer to shared, the column's dictionary. The result takes
+// at most budget bytes. The returned decoder reports which encodings were used.
 func decodePage(mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arrow.DataType, rows int, budget int64) (arrow.Array, *codec.Decoder, error) {
 	return readColumn(columnReader.column).page(mem, b, shared, t, rows, budget)
 }
@@ -29,7 +28,7 @@ func decodePage(mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arr
 // readColumn reads n values of type t.
 type readColumn func(c columnReader, t arrow.DataType, n int) (*array.Data, error)
 
-// page is decodePage with this way to read the column.
+// page is decodePage with a custom column reader.
 func (read readColumn) page(mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arrow.DataType, rows int, budget int64) (arrow.Array, *codec.Decoder, error) {
 	d, err := codec.NewDecoder(b, budget)
 	if err != nil {
@@ -56,7 +55,7 @@ func (c columnReader) column(t arrow.DataType, n int) (*array.Data, error) {
 	return c.values(t, n, validity, nulls)
 }
 
-// values reads what follows the validity of a column.
+// values reads the part of a column that follows its validity bitmap.
 func (c columnReader) values(t arrow.DataType, n int, validity *memory.Buffer, nulls int) (_ *array.Data, err error) {
 	bufs := []*memory.Buffer{validity}
 	var children []arrow.ArrayData
@@ -230,7 +229,7 @@ func (c columnReader) offsets(bufs []*memory.Buffer, n int) ([]*memory.Buffer, i
 	}
 	total, err := c.GetOffsets(wordsOf[int32](b))
 	if err == nil && total > codec.MaxElements {
-		err = fmt.Errorf("%d list elements; at most %d", total, codec.MaxElements)
+		err = fmt.Errorf("%d list elements; the limit is %d", total, codec.MaxElements)
 	}
 	return append(bufs, b), total, err
 }

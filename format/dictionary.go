@@ -109,7 +109,7 @@ func (r *Reader) openDictionary(place int, s span, b []byte) (*codec.SharedTexts
 	}
 	d, used, err := codec.OpenSharedTexts(b)
 	if err == nil && Features(used)&^r.trailer.required != 0 {
-		err = fmt.Errorf("uses encodings %v that the trailer does not name", used.List())
+		err = fmt.Errorf("uses encodings %v that the trailer does not declare", used.List())
 	}
 	if err != nil {
 		return nil, r.badIndex(place, sectionDictionary, err)
@@ -129,8 +129,8 @@ func (r *Reader) dictionaryOf(p pageAt) (*codec.SharedTexts, error) {
 	return r.dictionaryAt(p.place, r.metas[p.place].Load())
 }
 
-// shareDictionaries sets the dictionaries that the pages of columns need.
-// Missing ones are read together, because they lie next to each other.
+// shareDictionaries sets the dictionaries that the pages of columns need. Uncached dictionaries are read together, because they
+// are adjacent in the file.
 func (r *Reader) shareDictionaries(ctx context.Context, columns []*Column) error {
 	var missing []*Column
 	var spans []span

@@ -9,10 +9,8 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-// Dump writes the structures of a segment file as annotated hex, one field a
-// line, in the order of the file. Of the data it shows only the position and
-// the first bytes. A damaged file is shown up to the damage; then Dump returns
-// the error.
+// Dump writes the structures of a segment file as annotated hex, one field per line, in file order. For data buffers it shows
+// only the position and the first bytes. A damaged file is shown up to the damage; then Dump returns the error.
 func Dump(w io.Writer, r io.ReaderAt, size int64) error {
 	d := &dumper{w: w, file: r}
 	d.head()

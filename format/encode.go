@@ -198,7 +198,7 @@ func filledWide(a *array.Decimal128) []uint64 {
 	return v
 }
 
-// stringsOf returns the strings of a. data starts at the first of offsets.
+// stringsOf returns the strings of a. data starts at offsets[0].
 func stringsOf(a arrow.Array, offsets []int32, data []byte) codec.Strings {
 	if a.Len() == 0 {
 		return codec.Strings{Offsets: []int32{0}}

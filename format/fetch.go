@@ -9,11 +9,10 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-// Spans that are close together are read at once, because a read costs more
-// than the bytes between them.
+// Nearby spans are coalesced into one read, because an extra read costs more than the bytes between them.
 const (
 	fetchGap = 64 << 10 // largest gap between two spans of one read, in bytes
-	fetchMax = 16 << 20 // largest joint read, in bytes
+	fetchMax = 16 << 20 // largest coalesced read, in bytes
 )
 
 // expecter is a file that supports prefetching.
@@ -57,8 +56,8 @@ func announce(file expecter, spans []span) {
 	}
 }
 
-// fetchApart is like fetch, for a file that supports prefetching: each span is
-// read into memory of its own, and the disk still gets few reads.
+// fetchApart is like fetch, for a file that supports prefetching: each span gets a separate allocation, while prefetching still
+// coalesces the disk reads.
 func fetchApart(ctx context.Context, file io.ReaderAt, ahead expecter, spans []span) ([][]byte, error) {
 	if len(spans) > 1 {
 		announce(ahead, spans)
@@ -86,8 +85,7 @@ func ordered(spans []span) []int {
 	return order
 }
 
-// fetch returns the bytes of spans, in the same order, and joins reads where
-// that is cheaper. It does not verify checksums.
+// fetch returns the bytes of spans, in the same order, and coalesces reads where that is cheaper. It does not verify checksums.
 func fetch(ctx context.Context, file io.ReaderAt, spans []span) ([][]byte, error) {
 	order := ordered(spans)
 	out := make([][]byte, len(spans))

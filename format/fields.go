@@ -34,7 +34,7 @@ func parseFields(b []byte) (*fields, error) {
 	f := &fields{b: b, id: int(c.u32()), types: map[string]arrow.DataType{}}
 	n := c.u32()
 	if c.err != nil || uint64(n)*fieldFixed > uint64(len(c.b)) {
-		return nil, fmt.Errorf("%d fields in %d bytes", n, len(b))
+		return nil, fmt.Errorf("%d fields do not fit in %d bytes", n, len(b))
 	}
 
 	f.starts = make([]uint32, n)
@@ -69,7 +69,7 @@ func parseFields(b []byte) (*fields, error) {
 // where it ends.
 func fieldAt(b []byte, at int) (name, typ []byte, end int, err error) {
 	if len(b)-at < fieldFixed {
-		return nil, nil, 0, fmt.Errorf("%d bytes are too few", len(b)-at)
+		return nil, nil, 0, fmt.Errorf("truncated field: only %d bytes left", len(b)-at)
 	}
 
 	id := int32(le.Uint32(b[at:]))
@@ -212,7 +212,7 @@ func (d directory) at(i int) column {
 func parseDirectory(b []byte, f *fields, limit uint64) (directory, error) {
 	d := directory(b)
 	if len(b) != f.len()*columnSize {
-		return nil, fmt.Errorf("%d bytes for %d columns", len(b), f.len())
+		return nil, fmt.Errorf("invalid size: %d bytes for %d columns", len(b), f.len())
 	}
 	for i := range d.len() {
 		switch col := d.at(i); {

@@ -1,7 +1,5 @@
-// Package format reads and writes segment files. A segment is one immutable
-// columnar file, which can be read without any other file. A Writer turns
-// record batches into a segment; a Reader returns any column of any block.
-// Checksums cover every byte.
+// Package format reads and writes segment files. A segment is one immutable columnar file, which can be read without any other
+// file. A Writer turns record batches into a segment; a Reader returns any column of any block. Checksums cover every byte.
 //
 // Terms, from small to large:
 //
@@ -16,9 +14,8 @@
 //
 //	head | pages of block 0 | pages of block 1 | … | metas | sections | footer | trailer
 //
-// docs/internals/segment-format.md describes every byte. Which blocks a query has to read is
-// decided by package index and the scan; where files are stored is decided by
-// package tiering.
+// docs/internals/segment-format.md describes every byte. Package index and the scan decide which blocks a query reads; package
+// tiering decides where files are stored.
 package format
 
 import (
@@ -41,8 +38,7 @@ const (
 	maxSections   = 1 << 10
 )
 
-// ErrCorrupt means that a file is not what a Writer wrote: truncated, changed,
-// or never a segment. Errors that wrap it name the part of the file and its
+// ErrCorrupt means that a file is truncated, modified, or not a segment. Errors that wrap it name the part of the file and its
 // offset.
 var ErrCorrupt = errors.New("segment is damaged")
 
@@ -66,8 +62,8 @@ type Features uint64
 // known is the set of features that this reader supports.
 const known = Features(codec.Known)
 
-// Info says to which table a segment belongs, so that a lost catalog can be
-// rebuilt from the segments alone. This package does not interpret the texts.
+// Info identifies the table of a segment, so that a lost catalog can be rebuilt from the segments alone. This package does not
+// interpret the strings.
 type Info struct {
 	Segment    string            // id of this segment
 	Table      string            // id of its table

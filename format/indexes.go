@@ -20,12 +20,11 @@ import (
 // one page of fewer rows is as fast as reading an index.
 const minIndexRows = 4096
 
-// Limits for the size of the value directory, relative to the pages of its
-// column.
+// Size limits of the value directory, relative to the pages of its column.
 const (
 	listedShare    = 2       // percent, for all row lists
 	directoryShare = 25      // percent, for everything else
-	directoryFloor = 4 << 10 // bytes that everything else may always take
+	directoryFloor = 4 << 10 // bytes always allowed for everything else
 )
 
 // directoryBytes returns the allowed size of a value directory without its row lists; pages
@@ -50,7 +49,7 @@ func (o Options) check(s *schema.Schema) error {
 // columnIndexes are the indexes of one column that are being built.
 type columnIndexes struct {
 	values *index.ValuesBuilder
-	held   int64 // bytes of values, as counted in Writer.valuesHeld
+	held   int64 // size of the value directory, as counted in Writer.valuesHeld
 	lookup *index.LookupBuilder
 	text   *index.TextIndexBuilder
 }
@@ -104,7 +103,7 @@ func (w *Writer) index(s *index.Scratch, i int, col arrow.Array) index.Zone {
 // written, in bytes. A column that would exceed it gets no directory.
 const maxValuesHeld = 256 << 20
 
-// bytesHeld returns the memory of the indexes in bytes.
+// bytesHeld returns the memory use of the indexes.
 func (c *columnIndexes) bytesHeld() (n int64) {
 	if c == nil {
 		return 0
@@ -146,9 +145,8 @@ func (c *columnIndexes) addValues(s *index.Scratch, col arrow.Array, m meta) {
 	}
 }
 
-// hopeless reports whether the value directory of a column, judging by its
-// growth in a full block, takes more than twice the allowed share of the pages.
-// Most columns of keys and amounts are like that.
+// hopeless reports whether a column's value directory, extrapolated from one full block, would exceed twice its size limit.
+// This is true of most key and amount columns.
 func hopeless(values *index.ValuesBuilder, rows int, page int64) bool {
 	return rows == BlockRows && values.Growth(rows) > 2*directoryBytes(page)
 }
@@ -181,8 +179,7 @@ type sectionBytes struct {
 	bytes []byte
 }
 
-// finish returns the index sections of a column whose pages have so many bytes.
-// A column without blocks has none.
+// finish returns the index sections of a column; pages is the total size of its pages. A column without blocks has no indexes.
 func (c *columnIndexes) finish(pages int64) (made []sectionBytes, err error) {
 	if c == nil {
 		return nil, nil
@@ -355,8 +352,7 @@ func (r *Reader) FindRows(ctx context.Context, p *index.Pred) (*index.Rows, erro
 	return index.FindRows(ctx, p, r)
 }
 
-// Probes returns what the indexes of a column can say about one comparison. It
-// implements index.Source.
+// Probes returns a probe for each index of a column that can evaluate the comparison. It implements index.Source.
 func (r *Reader) Probes(ctx context.Context, leaf *index.Pred) ([]index.Probe, error) {
 	places, err := r.places([]int32{leaf.Field})
 	if err != nil {

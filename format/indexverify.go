@@ -29,13 +29,13 @@ func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexC
 	c := &indexCheck{columns: m.sections}
 	for _, s := range m.sections {
 		if s.id == sectionTokens && f.Type.ID() != arrow.STRING || s.id >= sectionValues && s.id <= sectionTokens && !index.Bounded(f.Type) {
-			return nil, r.badIndex(place, s.id, fmt.Errorf("a column of type %s cannot have it", f.Type))
+			return nil, r.badIndex(place, s.id, fmt.Errorf("a column of type %s cannot have this index", f.Type))
 		}
 	}
 	if d, err := r.dictionaryAt(place, m); err != nil {
 		return nil, err
 	} else if d != nil && !isText(f.Type) {
-		return nil, r.badIndex(place, sectionDictionary, fmt.Errorf("a column of type %s cannot have it", f.Type))
+		return nil, r.badIndex(place, sectionDictionary, fmt.Errorf("a column of type %s cannot have a dictionary", f.Type))
 	}
 
 	var err error

@@ -8,9 +8,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Goroutines encode columns and their indexes in parallel, but write them in
-// order, one at a time. So the bytes of the file depend neither on the number
-// of goroutines nor on their speed.
+// Goroutines encode columns and their indexes in parallel, but write them in order, one at a time. The file's bytes therefore
+// do not depend on the number or scheduling of goroutines.
 
 // maker is the reusable state of one goroutine that encodes columns.
 type maker struct {
@@ -20,8 +19,7 @@ type maker struct {
 	scratch index.Scratch
 }
 
-// makers are reused between blocks and writers, because many writers may be
-// open while few of them work.
+// makers pools encoder state across blocks and writers, because many writers may be open while few are active.
 var makers sync.Pool
 
 func takeMaker(p Profile) *maker {
@@ -34,9 +32,8 @@ func takeMaker(p Profile) *maker {
 // making encodes a column and returns the function that writes it.
 type making func(m *maker, column int) (put func() error, err error)
 
-// inOrder calls do for the columns 0 to n-1 on so many goroutines, and calls
-// the returned functions in the order of columns. It returns the first error in
-// that order, and panics if do panics.
+// inOrder calls do for the columns 0 to n-1 on the given number of goroutines, and calls the returned functions in column
+// order. It returns the first error in that order, and panics if do panics.
 func inOrder(n, goroutines int, p Profile, do making) error {
 	l := line{n: n}
 	l.moved.L = &l.mu
@@ -52,7 +49,7 @@ func inOrder(n, goroutines int, p Profile, do making) error {
 	return l.err
 }
 
-// line makes encoded columns wait for the columns before them.
+// line orders the writes of columns that are encoded concurrently.
 type line struct {
 	n    int
 	next atomic.Int64 // next column to encode

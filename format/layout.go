@@ -19,13 +19,13 @@ const (
 	footerFixed = 16
 	sectionSize = 32
 
-	pageAlign = 64 // of pages in the file
-	partAlign = 8  // of metas, sections, footer and trailer
+	pageAlign = 64 // alignment of pages in the file
+	partAlign = 8  // alignment of metas, sections, footer and trailer
 )
 
 func alignUp(n int64, align int64) int64 { return (n + align - 1) &^ (align - 1) }
 
-// head opens the file: what it is, for people and file(1).
+// appendHead appends the head, which identifies the file type to tools such as file(1).
 //
 //	0  4  "TARN"
 //	4  2  major version      6  2  minor version
@@ -53,18 +53,17 @@ func checkHead(b []byte) error {
 	case err != nil:
 		return corrupt("head", 0, "%w", err)
 	case name != magic:
-		return corrupt("head", 0, "magic is %q; want %q", name, magic)
+		return corrupt("head", 0, "magic is %q, expected %q", name, magic)
 	case sum != xxh3.Hash(b[:headSize-8]):
 		return corrupt("head", 0, "checksum does not match")
 	case major != Major || rows != BlockRows:
-		return corrupt("head", 0, "version %d with blocks of %d rows; want version %d with %d rows", major, rows, Major, BlockRows)
+		return corrupt("head", 0, "version %d with blocks of %d rows, expected version %d with %d rows", major, rows, Major, BlockRows)
 	}
 
 	return nil
 }
 
-// trailer closes the file. Its size, its last 16 bytes and the place of its
-// checksum are the same in all versions.
+// trailer is the end of the file. Its size, its last 16 bytes and the position of its checksum are the same in all versions.
 //
 //	0  8  footer offset      8  8  footer length      16  8  footer xxh3
 //	24 8  file size         32  8  required features  40  8  optional features
@@ -77,7 +76,7 @@ type trailer struct {
 	minor              uint16
 }
 
-// span is a run of bytes of the file with its checksum.
+// span is a byte range of the file with its checksum.
 type span struct {
 	off, len uint64
 	sum      uint64
@@ -122,7 +121,7 @@ func parseTrailer(b []byte, size int64) (t trailer, err error) {
 	case err != nil:
 		return t, corrupt("trailer", at, "%w", err)
 	case name != magic:
-		return t, corrupt("trailer", at, "magic is %q; want %q (not a segment, or its end is missing)", name, magic)
+		return t, corrupt("trailer", at, "magic is %q, expected %q (not a segment, or its end is missing)", name, magic)
 	case sum != xxh3.Hash(b[:trailerSize-8]):
 		return t, corrupt("trailer", at, "checksum does not match")
 	case major != Major:
@@ -130,7 +129,7 @@ func parseTrailer(b []byte, size int64) (t trailer, err error) {
 	case t.required&^known != 0:
 		return t, fmt.Errorf("%w: the file has format version %d.%d and needs the unknown feature bits %#x", ErrUnsupported, major, t.minor, uint64(t.required&^known))
 	case t.fileSize != uint64(size):
-		return t, corrupt("trailer", at, "file has %d bytes; want %d", size, t.fileSize)
+		return t, corrupt("trailer", at, "file has %d bytes, expected %d", size, t.fileSize)
 	}
 	if err := t.footer.inside(uint64(at)); err != nil {
 		return t, corrupt("trailer", at, "footer: %w", err)
@@ -148,8 +147,7 @@ type footer struct {
 	sections []section
 }
 
-// section is a named run of bytes. A reader skips one that it does not know,
-// unless the flag mustKnow is set.
+// section is a named byte range. A reader skips unknown sections, unless the flag mustKnow is set.
 //
 //	0  2  id     2  2  flags     4  4  zero
 //	8  8  offset     16  8  length     24  8  xxh3
@@ -236,7 +234,7 @@ func parseFooter(b []byte, at span) (f footer, err error) {
 	case err != nil:
 		return f, corrupt("footer", int64(at.off), "%w", err)
 	case f.rows > MaxBlocks*BlockRows:
-		return f, corrupt("footer", int64(at.off), "%d rows; at most %d blocks", f.rows, MaxBlocks)
+		return f, corrupt("footer", int64(at.off), "%d rows exceed the limit of %d blocks", f.rows, MaxBlocks)
 	}
 	return f, nil
 }
@@ -244,7 +242,7 @@ func parseFooter(b []byte, at span) (f footer, err error) {
 // sections reads n sections, all of which must end before limit.
 func (c *cursor) sections(n uint32, limit uint64) []section {
 	if c.err == nil && n > maxSections {
-		c.err = fmt.Errorf("%d sections; at most %d", n, maxSections)
+		c.err = fmt.Errorf("%d sections; the limit is %d", n, maxSections)
 	}
 	var out []section
 	for i := uint32(0); i < n && c.err == nil; i++ {

@@ -45,11 +45,11 @@ func (u unzeroed) Reallocate(size int, old []byte) []byte {
 	return b
 }
 
-// Recycled is Unzeroed for a program that releases its arrays. It gives out freed buffers again, because those are still in the caches of the
-// processor, and need no page faults. Nothing may refer to a buffer after it is freed. Safe for concurrent use.
+// Recycled is like Unzeroed, for a program that releases its arrays. It reuses freed buffers, which are still in the CPU cache
+// and cause no page faults. A buffer must not be used after it is freed. It is safe for concurrent use.
 var Recycled memory.Allocator = new(recycled)
 
-// recycled has a pool for each size class. The garbage collector empties those that are not in use.
+// recycled has a pool for each size class. The garbage collector empties idle pools.
 type recycled struct {
 	classes [bits.UintSize * classesPerDoubling]sync.Pool // of *byte
 }

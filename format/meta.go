@@ -92,8 +92,7 @@ func zoneFlags(z index.Zone) (flags byte) {
 	return flags
 }
 
-// parseMeta reads the meta of a column in a file of so many rows. Its pages
-// must end before limit.
+// parseMeta parses a column's meta, for a file with the given row count. Its pages must end before limit.
 func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, error) {
 	c := cursor{b: b}
 	pages := c.u32()
@@ -101,10 +100,10 @@ func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, er
 	bounds := c.u32()
 	c.zero(4)
 	if int64(pages) != blocksOf(rows) {
-		return nil, fmt.Errorf("%d pages for %d rows", pages, rows)
+		return nil, fmt.Errorf("wrong page count: %d pages for %d rows", pages, rows)
 	}
 	if uint64(pages)*pageSize > uint64(len(c.b)) {
-		return nil, fmt.Errorf("%d pages in %d bytes", pages, len(b))
+		return nil, fmt.Errorf("%d pages do not fit in %d bytes", pages, len(b))
 	}
 
 	m := &meta{pages: make([]page, pages)}
@@ -118,7 +117,7 @@ func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, er
 
 	m.sections = c.sections(sections, limit)
 	if c.err == nil && uint64(bounds) != uint64(len(c.b)) {
-		return nil, fmt.Errorf("%d bytes of bounds; want %d", len(c.b), bounds)
+		return nil, fmt.Errorf("%d bytes of bounds, expected %d", len(c.b), bounds)
 	}
 
 	for i := range m.pages {
@@ -161,7 +160,7 @@ func (c *cursor) bound(has []byte, n uint8) []byte {
 	switch b := c.bytes(uint64(n)); {
 	case c.err != nil:
 	case has == nil && n != 0, n > index.MaxBoundBytes:
-		c.err = fmt.Errorf("bound of %d bytes", n)
+		c.err = fmt.Errorf("invalid bound of %d bytes", n)
 	case has != nil:
 		return b
 	}
@@ -171,20 +170,20 @@ func (c *cursor) bound(has []byte, n uint8) []byte {
 func (p page) check(rows int, limit uint64, required Features) error {
 	switch {
 	case p.zone.Rows != int64(rows):
-		return fmt.Errorf("page of %d rows; want %d", p.zone.Rows, rows)
+		return fmt.Errorf("page of %d rows, expected %d", p.zone.Rows, rows)
 	case p.zone.Nulls > p.zone.Rows:
 		return fmt.Errorf("page of %d rows with %d nulls", p.zone.Rows, p.zone.Nulls)
 	case p.off < headSize || p.off%pageAlign != 0:
 		return fmt.Errorf("page at the invalid offset %d", p.off)
 	case Features(p.encodings)&^required != 0:
-		return fmt.Errorf("page uses encodings %v that the trailer does not name", p.encodings.List())
+		return fmt.Errorf("page uses encodings %v that the trailer does not declare", p.encodings.List())
 	}
 	return p.inside(limit)
 }
 
 func blocksOf(rows int64) int64 { return (rows + BlockRows - 1) / BlockRows }
 
-// BlocksOf returns the number of blocks of a segment with so many rows.
+// BlocksOf returns the number of blocks of a segment with the given row count.
 func BlocksOf(rows int64) int { return int(blocksOf(rows)) }
 
 // rowsOf returns the rows of block b.

@@ -7,11 +7,10 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Mirrored is a file with several copies. When a checksum does not match, a
-// Reader continues with another copy and reports the damaged one. The methods
-// are safe for concurrent use.
+// Mirrored is a file with several copies. When a checksum does not match, a Reader continues with another copy and reports the
+// damaged copy. The methods are safe for concurrent use.
 type Mirrored interface {
-	io.ReaderAt // from any copy
+	io.ReaderAt // reads from any copy
 
 	// Copies returns the largest possible number of copies. They are numbered
 	// from 0.
@@ -50,9 +49,8 @@ func openCopies(cache cachedSegment, m Mirrored, size int64) (*Reader, error) {
 	return nil, errors.Join(errs...)
 }
 
-// reread replaces wrong bytes in b by those of the first copy for which right
-// returns true, and reports whether there is one. It reports damaged copies to
-// the file.
+// reread replaces the corrupt bytes in b with the bytes of the first copy that right accepts, and reports whether it found such
+// a copy. It reports damaged copies to the file.
 func reread(file io.ReaderAt, b []byte, off int64, wrong error, right func([]byte) bool) bool {
 	m, ok := file.(Mirrored)
 	if !ok {

@@ -21,14 +21,14 @@ var ErrTooLarge = codec.ErrTooLarge
 // New encodings are added only after a check that this holds for them.
 const PageAbilities = known & (1<<(codec.Prefixed+1) - 1)
 
-// Masks is not a feature of files. A receiver of pages that accepts it takes blocks of which only some
-// rows count, with a schema.Mask.
+// Masks is a protocol feature, not a file feature. A receiver that accepts it can take a block together with a schema.Mask that
+// selects some of its rows.
 const Masks Features = 1 << 63
 
 // Stored describes a page as it is stored, according to the metas.
 type Stored struct {
-	Type       arrow.DataType // of the values
-	Bytes      int64          // as stored
+	Type       arrow.DataType // type of the values
+	Bytes      int64          // encoded size
 	Dictionary int64          // size of the column's dictionary as stored; 0 if it has none
 	Shares     bool           // the page refers to the dictionary
 	Needs      Features       // features needed to decode the page
@@ -154,7 +154,7 @@ func OpenDictionaries(s *arrow.Schema, stored [][]byte, budget int64) (*Dictiona
 	return out, nil
 }
 
-// Bytes returns the size in memory.
+// Bytes returns the memory use of the dictionaries.
 func (d *Dictionaries) Bytes() int64 {
 	if d == nil {
 		return 0
@@ -169,11 +169,9 @@ func (d *Dictionaries) of(column int) *codec.SharedTexts {
 	return d.columns[column]
 }
 
-// DecodePages decodes one page for each column of s into a batch, with memory
-// of mem. The caller releases the batch. shared holds the dictionaries of the
-// columns. The pages need not be trusted: unless each decodes to rows values of
-// the column's type, the error wraps ErrCorrupt, or ErrTooLarge if that would
-// take more than budget bytes.
+// DecodePages decodes one page for each column of s into a batch, allocated from mem. The caller releases the batch. shared
+// holds the dictionaries of the columns. The pages need not be trusted: unless each decodes to rows values of the column's
+// type, the error wraps ErrCorrupt, or ErrTooLarge if that would take more than budget bytes.
 func DecodePages(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
 	return decodePages(columnReader.column, mem, s, rows, pages, shared, budget)
 }

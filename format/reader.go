@@ -67,7 +67,8 @@ func openFrom(cache cachedSegment, r io.ReaderAt, size int64) (*Reader, error) {
 	return s, s.open(t)
 }
 
-// indexReader is a file with a faster way to its footer, zone maps and indexes, which spare reads of other parts.
+// indexReader is a file with a separate, faster read path for its footer, zone maps and indexes, such as a file behind a block
+// cache.
 type indexReader interface {
 	ReadIndexAt(p []byte, off int64) (int, error)
 }
@@ -76,7 +77,7 @@ type indexFile struct{ indexReader }
 
 func (f indexFile) ReadAt(p []byte, off int64) (int, error) { return f.ReadIndexAt(p, off) }
 
-// indexesOf returns a file as the source of its footer, zone maps and indexes.
+// indexesOf returns the reader to use for a file's footer, zone maps and indexes.
 func indexesOf(file io.ReaderAt) io.ReaderAt {
 	if f, ok := file.(indexReader); ok {
 		return indexFile{f}
@@ -170,7 +171,7 @@ func (r *Reader) parseSection(id sectionID, b []byte) (err error) {
 	case sectionSchema:
 		r.fields, err = parseFields(b)
 		if err == nil && r.fields.len() != int(r.footer.columns) {
-			err = fmt.Errorf("%d fields; the footer says %d", r.fields.len(), r.footer.columns)
+			err = fmt.Errorf("%d fields, but the footer records %d", r.fields.len(), r.footer.columns)
 		}
 	case sectionColumns:
 		r.columns, err = parseDirectory(b, r.fields, r.trailer.footer.off)
@@ -308,11 +309,9 @@ func (r *Reader) parseMeta(at int, b []byte) (*meta, error) {
 	return m, nil
 }
 
-// ReadBlock decodes columns of a block, in the order of fieldIDs: arrays of
-// BlockRows(block) values in the types of Schema, with memory of mem. The
-// caller releases them. Checksums are always verified. It neither uses nor
-// fills the cache, because it serves merges, which read each block once. Pages
-// that lie close together are read at once.
+// ReadBlock decodes the given columns of a block, in the order of fieldIDs. Each array has BlockRows(block) values of the type
+// in Schema, is allocated from mem, and must be released by the caller. Checksums are always verified, and nearby pages are
+// read together. ReadBlock bypasses the cache, because it serves merges, which read each block once.
 func (r *Reader) ReadBlock(ctx context.Context, mem memory.Allocator, block int, fieldIDs []int32) ([]arrow.Array, error) {
 	places, err := r.find(fieldIDs, block)
 	if err != nil {
@@ -395,7 +394,7 @@ func (r *Reader) decodeChecked(mem memory.Allocator, p pageAt, shared *codec.Sha
 	used := d.Used()
 	if nulls := int64(a.NullN()); nulls != p.zone.Nulls || nulls > 0 && !nullable || used != p.encodings {
 		a.Release()
-		return nil, r.corruptPage(p, "%d nulls in encodings %v; its meta says %d in %v", nulls, used.List(), p.zone.Nulls, p.encodings.List())
+		return nil, r.corruptPage(p, "%d nulls in encodings %v, but the column meta records %d in %v", nulls, used.List(), p.zone.Nulls, p.encodings.List())
 	}
 	return a, nil
 }

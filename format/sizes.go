@@ -11,7 +11,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Sizes describes one column of one block in files of other formats, so that their sizes are known before they are made.
+// Sizes gives the size of one column of one block when exported to other file formats, so that export sizes are known in
+// advance.
 type Sizes struct {
 	Text   schema.TextSize
 	Leaves []LeafSize // nil unless schema.HasLeaves
@@ -21,16 +22,17 @@ type Sizes struct {
 type LeafSize struct {
 	Entries int
 	Values  int // entries that are not null
-	Bytes   int // of all values, if they are text
+	Bytes   int // total size of the values, if they are text
 
 	// Distinct describes the dictionary of the page. It is zero without one, and for nested columns.
 	Distinct codec.Distinct
 }
 
-// headerRoom is more than the headers and the padding of one level of a column in one block take in any file format.
+// headerRoom is an upper bound on the headers and padding of one nesting level of a column in one block, in any export format.
 const headerRoom = 192
 
-// bounds returns the most bytes that a leaf takes in so many blocks. In Parquet, a page has a dictionary if it has one here.
+// bounds returns the maximum exported size of a leaf over the given number of blocks. A Parquet page has a dictionary if the
+// segment's page has one.
 func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds {
 	levelBits := 1
 	if depth > 1 {
@@ -52,7 +54,7 @@ func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds 
 	return schema.FileBounds{Parquet: int64(inParquet), Arrow: int64(inArrow + l.Bytes)}
 }
 
-// BoundsOf returns the most bytes that a column with leaves takes, if each of them has the size l in all blocks together.
+// BoundsOf returns the maximum exported size of a column with leaves, if each leaf has the total size l across all blocks.
 func BoundsOf(t arrow.DataType, l LeafSize, blocks int) (sum schema.FileBounds) {
 	schema.EachLeaf(t, func(leaf arrow.DataType, depth int) { sum = sum.Plus(l.bounds(leaf, depth, blocks)) })
 	return sum
@@ -202,7 +204,7 @@ func (r *Reader) sizes(ctx context.Context, place int) ([]Sizes, error) {
 	return *all, nil
 }
 
-// FileSizes returns Summary.Sizes of the Writer of the segment.
+// FileSizes returns the export sizes of the segment, equal to the Summary.Sizes that its Writer returned.
 func (r *Reader) FileSizes(ctx context.Context) (sum schema.FileSizes, err error) {
 	for place := range r.columns.len() {
 		blocks, err := r.sizes(ctx, place)
@@ -214,7 +216,7 @@ func (r *Reader) FileSizes(ctx context.Context) (sum schema.FileSizes, err error
 	return sum, nil
 }
 
-// checkSizes compares the stored sizes of a block with its values. The dictionary is compared when a file is made.
+// checkSizes compares the stored sizes of a block with its values. The dictionary size is checked during export instead.
 func checkSizes(a arrow.Array, stored Sizes) error {
 	distinct := codec.Distinct{}
 	if stored.Leaves != nil {

@@ -16,7 +16,7 @@ type ColumnStats struct {
 	Rows      int64
 	Nulls     int64
 	Pages     int
-	Bytes     int64                  // of all its pages
+	Bytes     int64                  // total size of its pages
 	Encodings map[codec.Encoding]int // number of pages that use each encoding
 	Indexes   []IndexStats
 }
@@ -25,7 +25,7 @@ type ColumnStats struct {
 type IndexStats struct {
 	Name  string // values, bloom, locate, tokens, dictionary
 	Bytes int64
-	Holds string // a description for people
+	Holds string // human-readable description of the contents
 }
 
 // Stats describes every column, in the order of the schema. It reads all metas

@@ -11,18 +11,19 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// DecodeUnexpanded is DecodePages for a reader that would shrink the values again. It leaves two kinds of columns as they are stored:
+// DecodeUnexpanded is DecodePages for a caller that would re-encode the values anyway. It keeps two kinds of columns in their
+// compact form:
 //
 //	string, binary    an *array.Dictionary with uint16 codes, if the page has codes. Some of its values may have no row.
 //	decimal(p, s)     an *array.Decimal64, if p is at most 18, and s is from 0 to p
 //
-// So the schema of the batch may differ from s, and from block to block. [Expanded] gives the types of s. The text of all rows counts for
-// the budget, because the reader will write it.
+// So the schema of the batch may differ from s, and from block to block. [Expanded] gives the types of s. The expanded text of
+// all rows counts toward the budget, because the caller will write it.
 func DecodeUnexpanded(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
 	return decodePages(columnReader.unexpanded, mem, s, rows, pages, shared, budget)
 }
 
-// Expanded returns the type of a column, given that of its array from [DecodeUnexpanded] or [DecodePages].
+// Expanded returns the logical type of a column, given the type of its array from [DecodeUnexpanded] or [DecodePages].
 func Expanded(t arrow.DataType) arrow.DataType {
 	switch t := t.(type) {
 	case *arrow.DictionaryType:
@@ -33,7 +34,7 @@ func Expanded(t arrow.DataType) arrow.DataType {
 	return t
 }
 
-// unexpanded is column for DecodeUnexpanded.
+// unexpanded is the column reader of DecodeUnexpanded.
 func (c columnReader) unexpanded(t arrow.DataType, n int) (*array.Data, error) {
 	validity, nulls, err := c.validity(n)
 	if err != nil {
@@ -71,7 +72,7 @@ func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nu
 	if distinct > math.MaxUint16+1 {
 		return nil, fmt.Errorf("a dictionary of %d values for %d rows", distinct, n)
 	}
-	if shared, _, _ := text.Shared(); shared == nil { // they may be in the page, which is the caller's
+	if shared, _, _ := text.Shared(); shared == nil { // the values may alias the page, which the caller owns
 		values.Data = slices.Clone(values.Data)
 	}
 

@@ -19,7 +19,7 @@ import (
 //   - the values: every page decodes and lies within its bounds;
 //   - the indexes, which must match the rows.
 //
-// If it returns nil, the file is what its Writer wrote.
+// If it returns nil, the file is intact.
 func (r *Reader) Verify(ctx context.Context) error {
 	metas, err := r.load(ctx, r.all())
 	if err != nil {
@@ -65,7 +65,7 @@ func (r *Reader) Verify(ctx context.Context) error {
 	return nil
 }
 
-// part is one byte range of the file, with its page if it is one.
+// part is one byte range of the file. For a page, it includes the page's entry.
 type part struct {
 	span
 	name  string

@@ -14,7 +14,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Profile selects between fast writes and small files.
+// Profile sets the trade-off between write speed and file size.
 type Profile = codec.Profile
 
 // The profiles; codec.Profile describes them.
@@ -26,7 +26,7 @@ const (
 
 // Options of a Writer. The zero value is the default.
 type Options struct {
-	// Profile selects between the time for writing and scanning, and size.
+	// Profile sets the trade-off between write time, scan time and size.
 	Profile Profile
 	// Lookup lists the field ids of lookup keys. Each gets a Bloom filter and a
 	// locator from value to rows. Its type must be index.Bounded.
@@ -44,20 +44,19 @@ type Options struct {
 	// file.
 	Goroutines int
 
-	// Choices are tried first. They save the search for encodings, and directories that would be
-	// too large, if the rows are like those of the segment that they come from.
+	// Choices, from a segment with similar rows, are tried first. They avoid searching for encodings, and building value
+	// directories that would be too large.
 	Choices Choices
 }
 
-// Choices are the encodings that a Writer has chosen for its columns, and which columns have no
-// value directory because it would be too large. The zero value has none. They never change, so any
-// number of Writers may use them.
+// Choices records the encodings that a Writer chose for its columns, and the columns whose value directory was too large. The
+// zero value is empty. Choices are immutable, so any number of Writers may share them.
 type Choices struct {
 	columns  []codec.Memory
 	unlisted []bool
 }
 
-// Choices returns the choices of a closed Writer, for others with the same schema.
+// Choices returns the choices of a closed Writer, for other Writers with the same schema.
 func (w *Writer) Choices() Choices { return Choices{w.memory, w.unlisted} }
 
 // listed reports whether a value directory of a column is worth trying.
@@ -98,7 +97,7 @@ type Writer struct {
 
 	pending      [][]arrow.Array  // by column: rows of the incomplete block
 	waiting      int              // rows in pending
-	waitingBytes int64            // bytes of them
+	waitingBytes int64            // size of the pending rows
 	rows         int64            // rows in blocks written
 	metas        []meta           // by column
 	indexes      []*columnIndexes // by column
@@ -208,7 +207,7 @@ func (w *Writer) check(batch arrow.RecordBatch) error {
 	for i, f := range w.schema.Fields {
 		col := batch.Column(i)
 		if !arrow.TypeEqual(col.DataType(), f.Type) {
-			return fmt.Errorf("column %q is %s in the batch; want %s", f.Name, col.DataType(), f.Type)
+			return fmt.Errorf("column %q is %s in the batch, expected %s", f.Name, col.DataType(), f.Type)
 		}
 		if n := col.NullN(); n > 0 && !f.Nullable {
 			return fmt.Errorf("column %q is not nullable and has %d nulls in the batch", f.Name, n)
@@ -218,8 +217,7 @@ func (w *Writer) check(batch arrow.RecordBatch) error {
 	return nil
 }
 
-// goroutines returns how many goroutines are worth starting for a block of so
-// many rows.
+// goroutines returns how many goroutines are worth starting for a block with the given row count.
 func (w *Writer) goroutines(rows int) int {
 	if rows < minIndexRows {
 		return 1
@@ -248,9 +246,8 @@ func (w *Writer) Rows() int64 { return w.rows + int64(w.waiting) }
 // Size returns the number of bytes written to the io.Writer so far.
 func (w *Writer) Size() int64 { return w.out.at }
 
-// Held returns the approximate memory of the Writer in bytes: pending rows,
-// indexes, and what Close will need to write them. Like all methods, it must
-// not be called concurrently.
+// Held returns the Writer's approximate memory use in bytes: pending rows, indexes, and the buffers that Close will need. Like
+// all methods, it must not be called concurrently.
 func (w *Writer) Held() int64 {
 	const column = 2 << 10
 	const page = 256 // bytes for each page in the meta

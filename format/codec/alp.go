@@ -275,7 +275,7 @@ func alpPowers(d *Decoder, n, most int) (exponents, factors []uint8, err error) 
 	}
 	for k, e := range exponents {
 		if int(e) > most || factors[k] > e {
-			return nil, nil, fmt.Errorf("alp exponent %d and factor %d", e, factors[k])
+			return nil, nil, fmt.Errorf("invalid ALP exponent %d and factor %d", e, factors[k])
 		}
 	}
 	return exponents, factors, nil

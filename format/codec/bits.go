@@ -5,8 +5,7 @@ import (
 	"math/bits"
 )
 
-// Bits: booleans and validity, one bit a value, least significant first.
-// Encodings: Constant (parameter 0 or 1), Raw, Runs.
+// Bits: booleans and validity, one bit per value, least significant first. Encodings: Constant (parameter 0 or 1), Raw, Runs.
 
 // PutBits appends n bits. Bits after the n-th in the last byte are ignored.
 func (e *Encoder) PutBits(b []byte, n int) error {
@@ -109,7 +108,7 @@ func (d *Decoder) constantBits(n, depth int) (value, constant bool, err error) {
 		return false, false, err
 	}
 	if next.param > 1 {
-		return false, false, fmt.Errorf("constant bit %d", next.param)
+		return false, false, fmt.Errorf("invalid constant bit %d", next.param)
 	}
 	return next.param == 1, true, nil
 }
@@ -178,7 +177,7 @@ func getBitRuns(d *Decoder, n node, dst []byte, depth int) error {
 	return nil
 }
 
-// setBits sets the bits from start up to end.
+// setBits sets the bits [start, end).
 func setBits(b []byte, start, end int) {
 	for ; start < end && start%8 != 0; start++ {
 		b[start/8] |= 1 << (start % 8)

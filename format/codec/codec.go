@@ -1,20 +1,16 @@
-// Package codec encodes columns of values into pages, and decodes them. Each
-// encoding has a source file of its own.
+// Package codec encodes columns of values into pages, and decodes them. Each encoding has its own source file.
 //
-// For example, a column of countries becomes a dictionary: the distinct values,
-// and a code for each row. The codes are integers, so they are encoded again,
-// as packed bits or as runs. An Encoder estimates the size of each alternative
-// and takes the cheapest one.
+// For example, a column of countries becomes a dictionary: the distinct values, and a code for each row. The codes are
+// integers, so they are encoded again, as packed bits or as runs. An Encoder estimates the size of each alternative and chooses
+// the cheapest.
 //
-// A page has the bytes of one column in one block. A node is one step of
-// encoding, with its encoding, its shape (the kind of values) and their count.
-// A buffer is a byte range that belongs to a node. Nodes are stored in preorder:
-// the parts of a node, such as the codes of a dictionary, follow it. Encoding
-// and shape define how many nodes and buffers belong to a node, so a decoder
-// reads both lists once.
+// A page has the bytes of one column in one block. A node is one step of encoding, with its encoding, its shape (the kind of
+// values) and their count. A buffer is a byte range that belongs to a node. Nodes are stored in preorder: the parts of a node,
+// such as the codes of a dictionary, follow it. Encoding and shape define how many nodes and buffers belong to a node, so a
+// decoder reads both lists once.
 //
-// The package is independent of segment files and schemas. The caller gets the
-// values in the order in which they were put, with the same types.
+// The package is independent of segment files and schemas. The caller gets the values in the order in which they were put, with
+// the same types.
 //
 // A page, little-endian:
 //
@@ -35,8 +31,8 @@ import (
 	"fmt"
 )
 
-// Encoding is the number of a method to store values. Files contain these
-// numbers: never change or reuse one, and stay below MaxEncodings.
+// Encoding identifies a method of storing values. Files contain these numbers: never change or reuse one, and stay below
+// MaxEncodings.
 type Encoding uint8
 
 // The encodings of format 1.0.
@@ -56,17 +52,17 @@ const (
 	Patched Encoding = 9  // like Packed, with exceptions
 	Delta   Encoding = 10 // sums of differences, per vector
 	Scaled  Encoding = 11 // multiples of a common divisor
-	Sparse  Encoding = 12 // one value for most rows, and the others
+	Sparse  Encoding = 12 // one common value, and exceptions
 	ALP     Encoding = 13 // floats as integers times a power of ten, per vector
 	Decimal Encoding = 14 // floats as digits and places, per value
-	FSST    Encoding = 15 // text by a table of 255 symbols
+	FSST    Encoding = 15 // text compressed with a table of 255 symbols
 	Fields  Encoding = 16 // text with a common pattern, one column for each part
 )
 
 // Encodings of dictionaries.
 const (
-	Shared   Encoding = 17 // numbers of values in a dictionary of the whole column
-	Prefixed Encoding = 18 // sorted text: length of the common prefix with the value before, and the rest
+	Shared   Encoding = 17 // references into the dictionary of the whole column
+	Prefixed Encoding = 18 // front-coded sorted text: shared prefix length and suffix
 )
 
 // MaxEncodings limits encoding numbers, because sets of them are 48-bit masks.
@@ -113,7 +109,7 @@ type Shape uint8
 
 // The shapes of format 1.0.
 const (
-	Bits   Shape = 1 // one bit a value: booleans, validity
+	Bits   Shape = 1 // one bit per value: booleans, validity
 	Word8  Shape = 2 // integers, times and floats of 8, 16, 32 and 64 bits
 	Word16 Shape = 3
 	Word32 Shape = 4
@@ -136,10 +132,9 @@ func (s Shape) String() string {
 	return fmt.Sprintf("shape %d", uint8(s))
 }
 
-// Limits for the memory of a decoder, and so for the output of an encoder.
+// Limits that bound a decoder's memory, and therefore an encoder's output.
 const (
-	// MaxDepth is the largest number of nested nodes for a value, including the
-	// root. The halves of a wide value count from one again.
+	// MaxDepth is the maximum nesting depth of nodes, including the root. The count restarts for the halves of a wide value.
 	MaxDepth = 3
 	// MaxElements limits the count of a node. There can be many more list
 	// elements than rows, and a constant node can claim any number of values

@@ -112,7 +112,7 @@ func toDecimal[F real](v F, digits, last int, powers []F) (m int64, places int, 
 		return 0, last, same(v, 0, 0)
 	}
 	places = min(digits-beforePoint(size), len(powers)-1)
-	if places < 0 || size > wholeLimit[F]() { // or not a number
+	if places < 0 || size > wholeLimit[F]() { // also true for NaN
 		return 0, 0, false
 	}
 	x := float64(v * powers[places])
@@ -172,7 +172,7 @@ func getDecimalOf[F real, T kern.Uint](d *Decoder, n node, dst []T, depth int) e
 	powers := powers[F]()
 	top := kern.Max(places)
 	if int(top) >= len(powers) {
-		return fmt.Errorf("decimal with %d places", top)
+		return fmt.Errorf("invalid decimal with %d places", top)
 	}
 
 	whole := 0

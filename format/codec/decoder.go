@@ -46,7 +46,7 @@ func NewDecoder(page []byte, budget int64) (*Decoder, error) {
 // Done returns an error unless the whole page has been read.
 func (d *Decoder) Done() error {
 	if len(d.nodes) != 0 || len(d.lens) != 0 || d.at != len(d.page) {
-		return fmt.Errorf("page holds more than its column: %d nodes, %d buffers, %d bytes left",
+		return fmt.Errorf("page has data after the end of its column: %d nodes, %d buffers, %d bytes left",
 			len(d.nodes)/nodeSize, len(d.lens)/4, len(d.page)-d.at)
 	}
 	return nil
@@ -63,8 +63,8 @@ func (d *Decoder) Spend(n int64) error {
 	return err
 }
 
-// afford returns an error unless n bytes are left in the budget. It is for
-// memory that may be needed later, or never.
+// afford returns an error unless n bytes are left in the budget, but does not subtract them. It is for memory that may be
+// allocated later.
 func (d *Decoder) afford(n int64) error {
 	if n > d.budget {
 		return fmt.Errorf("page decodes to more than its limit: %w", ErrTooLarge)
@@ -72,7 +72,7 @@ func (d *Decoder) afford(n int64) error {
 	return nil
 }
 
-// Left returns the rest of the budget in bytes.
+// Left returns the remaining budget in bytes.
 func (d *Decoder) Left() int64 { return d.budget }
 
 type node struct {
@@ -89,11 +89,11 @@ func (d *Decoder) node(shape Shape, count, depth int) (node, error) {
 	case err != nil:
 		return n, err
 	case depth > MaxDepth:
-		return n, fmt.Errorf("encodings nest deeper than %d", MaxDepth)
+		return n, fmt.Errorf("encodings nest deeper than %d levels", MaxDepth)
 	case n.shape != shape:
-		return n, fmt.Errorf("node holds %s; want %s", n.shape, shape)
+		return n, fmt.Errorf("node holds %s, expected %s", n.shape, shape)
 	case n.count != count:
-		return n, fmt.Errorf("node counts %d values; want %d", n.count, count)
+		return n, fmt.Errorf("node counts %d values, expected %d", n.count, count)
 	}
 	return n, nil
 }
@@ -128,7 +128,7 @@ func (d *Decoder) peek() (node, error) {
 func (d *Decoder) buffer(n int) ([]byte, error) {
 	b, err := d.anyBuffer()
 	if err == nil && len(b) != n {
-		return nil, fmt.Errorf("buffer of %d bytes; want %d", len(b), n)
+		return nil, fmt.Errorf("buffer of %d bytes, expected %d", len(b), n)
 	}
 	return b, err
 }
@@ -148,7 +148,7 @@ func (d *Decoder) anyBuffer() ([]byte, error) {
 
 	start := alignUp(d.at, n)
 	if start > len(d.page) || n > len(d.page)-start {
-		return nil, fmt.Errorf("buffer of %d bytes at %d reaches past the page's %d", n, start, len(d.page))
+		return nil, fmt.Errorf("buffer of %d bytes at %d reaches past the end of the page at %d", n, start, len(d.page))
 	}
 
 	for _, b := range d.page[d.at:start] {
@@ -169,11 +169,11 @@ func words[T kern.Uint](d *Decoder, n int) ([]T, error) {
 
 func (n node) noParam() error {
 	if n.param != 0 {
-		return fmt.Errorf("%s node has a parameter", n.enc)
+		return fmt.Errorf("%s node has an unexpected parameter", n.enc)
 	}
 	return nil
 }
 
 func (n node) unknown() error {
-	return fmt.Errorf("%s is no encoding of %s", n.enc, n.shape)
+	return fmt.Errorf("%s is not a valid encoding of %s", n.enc, n.shape)
 }

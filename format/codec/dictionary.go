@@ -9,11 +9,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Dictionary: the distinct values in ascending order, then a code for each
-// row. The parameter is the number of values. Two nodes: the values (of the
-// node's own shape) and the codes (Word8, Word16 or Word32, the narrowest that
-// the number of values allows). Ascending values make codes compare as values
-// do.
+// Dictionary: the distinct values in ascending order, then a code for each row. The parameter is the number of values. Two
+// nodes: the values (of the node's own shape) and the codes (Word8, Word16 or Word32, the narrowest that the number of values
+// allows). Because the values are sorted, codes compare like values.
 
 // planDictionary checks whether there are few distinct values. It stops as soon
 // as there are too many to be cheaper than the best plan so far.
@@ -28,8 +26,7 @@ func planDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats
 	}
 }
 
-// priceDictionary computes the size of the dictionary in the table from that of
-// its parts.
+// priceDictionary computes the size of the dictionary in the hash table from the sizes of its parts.
 func priceDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	keys := e.words.keys
 	order, rank := ranks(len(keys), func(a, b uint32) int {
@@ -52,7 +49,7 @@ func priceDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStat
 // dictionary with n codes can still be smaller than cost.
 func dictionaryLimit(cost, n int) int {
 	limit := min(n/4, 1<<14, cost)
-	for limit >= 2 && packedCodes(n, limit) > cost { // codes alone are too wide
+	for limit >= 2 && packedCodes(n, limit) > cost { // the codes alone exceed the cost
 		limit /= 2
 	}
 	return limit
@@ -129,7 +126,7 @@ func mapCodes[C kern.Uint](codes, rank []uint32) []C {
 // distinct returns the number of values in a dictionary node after checking it.
 func (n node) distinct() (int, error) {
 	if n.param == 0 || n.param > uint64(n.count) {
-		return 0, fmt.Errorf("dictionary of %d values for %d rows", n.param, n.count)
+		return 0, fmt.Errorf("invalid dictionary of %d values for %d rows", n.param, n.count)
 	}
 	return int(n.param), nil
 }
@@ -176,7 +173,7 @@ func getCodes[C kern.Uint](d *Decoder, n, distinct, depth int) ([]C, error) {
 		return nil, err
 	}
 	if top := kern.Max(codes); uint64(top) >= uint64(distinct) {
-		return nil, fmt.Errorf("code %d in a dictionary of %d", top, distinct)
+		return nil, fmt.Errorf("code %d is out of range for a dictionary of %d values", top, distinct)
 	}
 	return codes, nil
 }

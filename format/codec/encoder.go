@@ -7,10 +7,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Encoder builds one page after another. Put the values of a column in order
-// (Bits, Ints, Wide, Strings), then call Page. It chooses the encodings by the
-// values alone, so the same values always make the same page. An Encoder is not
-// safe for concurrent use.
+// Encoder builds one page after another. Put the values of a column in order (Bits, Ints, Wide, Strings), then call Page. The
+// output is deterministic: it depends only on the values. An Encoder is not safe for concurrent use.
 type Encoder struct {
 	profile Profile
 	nodes   []byte
@@ -19,23 +17,23 @@ type Encoder struct {
 	used    Set
 	words   wordTable
 	strings stringTable
-	trainer *trainer // made when the first text comes
+	trainer *trainer // created on first use
 
-	memory *Memory        // of the column, or nil
-	puts   int            // into this page
-	shared *SharedBuilder // of the strings put next, or nil
-	more   bool           // blocks come after this one
-	texts  Distinct       // of the strings put last
+	memory *Memory        // the column's earlier choices, or nil
+	puts   int            // number of puts into this page
+	shared *SharedBuilder // shared dictionary for the next strings, or nil
+	more   bool           // more blocks follow
+	texts  Distinct       // dictionary of the strings put last
 }
 
-// Distinct counts the values of a dictionary.
+// Distinct describes the size of a dictionary.
 type Distinct struct {
 	Values int
-	Bytes  int // of all values
+	Bytes  int // total size of the values
 }
 
-// Distinct describes the dictionary of the strings that were put last: each value that a row has, once. It is zero if they were written
-// without a dictionary.
+// Distinct describes the dictionary of the strings that were put last, counting only values that occur in a row. It is zero if
+// no dictionary was used.
 func (e *Encoder) Distinct() Distinct { return e.texts }
 
 // span is a buffer in the arena.
@@ -88,7 +86,7 @@ func (e *Encoder) node(enc Encoding, shape Shape, count int, param uint64) {
 // buffer adds a buffer with the bytes of b.
 func (e *Encoder) buffer(b []byte) { copy(e.grow(len(b)), b) }
 
-// maxSpare limits what the arena grows by beyond its need, in bytes: most pages have only a few large buffers.
+// maxSpare limits the spare capacity added when the arena grows, in bytes, because most pages have only a few large buffers.
 const maxSpare = 1 << 20
 
 // grow adds a zeroed buffer of n bytes and returns it. It is valid until the
@@ -106,7 +104,7 @@ func (e *Encoder) grow(n int) []byte {
 	return e.arena[off:]
 }
 
-// bytesOf returns the memory of v.
+// bytesOf reinterprets v as bytes.
 func bytesOf[T kern.Uint](v []T) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(v))), len(v)*kern.Bits[T]()/8)
 }
@@ -131,7 +129,7 @@ func shapeOf[T kern.Uint]() Shape {
 
 func wordBytes[T kern.Uint]() int { return kern.Bits[T]() / 8 }
 
-// bytesOfOffsets returns the memory of v.
+// bytesOfOffsets reinterprets v as bytes.
 func bytesOfOffsets(v []int32) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(v))), len(v)*4)
 }

@@ -9,14 +9,11 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Fields: text with a common pattern, such as ids, versions, invoice numbers,
-// dates and labels. "order-0815/3" has the parts "order", "-", "0815", "/" and
-// "3": the longest runs of digits, of small letters and of other bytes. If all
-// values have the same kinds of parts in the same order, each part is encoded as
-// a column of its own. The parameter is the number of parts. One buffer: the
-// kinds of the parts (u8 each); then the columns of the parts, in order: Word64
-// for digits and letters, Bytes for the rest. Like the halves of a wide value,
-// the parts count their depth from one again. A part cannot use Fields itself.
+// Fields: text with a common pattern, such as ids, versions, invoice numbers, dates and labels. "order-0815/3" has the parts
+// "order", "-", "0815", "/" and "3": the longest runs of digits, of lower-case letters and of other bytes. If all values have
+// the same kinds of parts in the same order, each part is encoded as a separate column. The parameter is the number of parts.
+// One buffer: the kinds of the parts (u8 each); then the columns of the parts, in order: Word64 for digits and letters, Bytes
+// for the rest. Like the halves of a wide value, the parts count their depth from one again. A part cannot use Fields itself.
 
 // partKind is the storage form of a part. Files contain these numbers.
 type partKind uint8
@@ -34,7 +31,7 @@ const (
 	maxPartValues = 1 << 24
 	maxNumber     = 18 // digits
 	maxLetters    = 12
-	// maxRendered is how long any 64-bit number may get.
+	// maxRendered is the maximum text length of a 64-bit number.
 	maxRendered = 20
 )
 
@@ -68,8 +65,8 @@ func run(v []byte, class partKind) int {
 	return len(v)
 }
 
-// patternOf returns the empty parts for a value, with capacity for so many
-// rows. It returns nil if there are too many parts or only one of text.
+// patternOf returns empty parts for the pattern of v, with capacity for the given rows. It returns nil if there are too many
+// parts, or only a single text part.
 func patternOf(v []byte, rows int) (parts []part) {
 	numbers := false
 	for len(v) > 0 {
@@ -248,7 +245,7 @@ type partColumn struct {
 
 func readFields(d *Decoder, n node) (*fieldsText, error) {
 	if d.inFields || n.param == 0 || n.param > maxParts {
-		return nil, fmt.Errorf("fields of %d parts, or within fields", n.param)
+		return nil, fmt.Errorf("invalid fields node: %d parts, or nested in another fields node", n.param)
 	}
 
 	d.inFields = true
@@ -265,7 +262,7 @@ func readFields(d *Decoder, n node) (*fieldsText, error) {
 			return nil, err
 		}
 		if i > 0 && p.class() == f.parts[i-1].class() {
-			return nil, fmt.Errorf("parts %d and %d are of one class", i-1, i)
+			return nil, fmt.Errorf("parts %d and %d have the same character class", i-1, i)
 		}
 	}
 
@@ -283,7 +280,7 @@ func (c *partColumn) get(d *Decoder, kind partKind, n int) (err error) {
 		}
 		return c.checkText()
 	case kind != partNumber && kind != partLetters && (kind <= partPadded || kind > partPadded+maxNumber):
-		return fmt.Errorf("part of kind %d", kind)
+		return fmt.Errorf("unknown part kind %d", kind)
 	}
 
 	whole := vectors(n) * kern.Vector
@@ -298,7 +295,7 @@ func (c *partColumn) get(d *Decoder, kind partKind, n int) (err error) {
 
 	c.top = kern.Max(c.numbers)
 	if kind > partPadded && c.top >= tens[kind-partPadded] {
-		return fmt.Errorf("number %d in %d digits", c.top, kind-partPadded)
+		return fmt.Errorf("number %d does not fit %d digits", c.top, kind-partPadded)
 	}
 	if kind == partLetters && slices.Contains(c.numbers, 0) {
 		return fmt.Errorf("a part has no letters")
@@ -315,7 +312,7 @@ func (c *partColumn) checkText() error {
 		}
 	}
 	for at := range places(c.text.Data, &digitsAndLetters) {
-		return fmt.Errorf("byte %d in a part of text", c.text.Data[at])
+		return fmt.Errorf("invalid byte %d in a text part", c.text.Data[at])
 	}
 	return nil
 }
@@ -372,7 +369,7 @@ func (f *fieldsText) atMost() (bytes int) {
 	return bytes
 }
 
-// longest returns the length of the longest of s.
+// longest returns the length of the longest string in s.
 func longest(s Strings) (n int) {
 	for i := range s.rows() {
 		n = max(n, int(s.Offsets[i+1]-s.Offsets[i]))
@@ -423,10 +420,10 @@ func digitsOf(x uint64) int {
 // partWriter writes the values of one part, one after the other.
 type partWriter struct {
 	*partColumn
-	last     uint64 // number, as written:
+	last     uint64 // the last number rendered
 	rendered [maxRendered]byte
 	length   int
-	hit      bool // of a search, in the last number
+	hit      bool // search result for the last number
 }
 
 func (f *fieldsText) writers() []partWriter {

@@ -42,7 +42,7 @@ func (f *fieldsText) HasSuffix(m []kern.Mask, s []byte) {
 	f.keep(m, runs, last, last, true, false)
 }
 
-// Contains keeps the rows with s anywhere in them.
+// Contains keeps the rows that contain s.
 func (f *fieldsText) Contains(m []kern.Mask, s []byte) {
 	runs := classRuns(s)
 	f.keep(m, runs, 0, len(f.parts)-len(runs), true, true)
@@ -63,7 +63,7 @@ func classRuns(s []byte) (runs [][]byte) {
 // bytes before the first run, with openRight after the last one.
 func (f *fieldsText) keep(m []kern.Mask, runs [][]byte, first, last int, openLeft, openRight bool) {
 	if len(runs) == 0 {
-		return // all rows have it
+		return // every row matches
 	}
 
 	writers := f.writers()

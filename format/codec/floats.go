@@ -62,7 +62,7 @@ func wholeLimit[F real]() float64 {
 	return 1 << 24
 }
 
-// floatsOf returns the words of floats as such: F has the size of T.
+// floatsOf reinterprets words as floats; F must have the size of T.
 func floatsOf[F real, T kern.Uint](v []T) []F {
 	return unsafe.Slice((*F)(unsafe.Pointer(unsafe.SliceData(v))), len(v))
 }
@@ -127,7 +127,7 @@ func (x *exceptions[T]) restore(dst []T) error {
 		vec := dst[k*kern.Vector : min(len(dst), (k+1)*kern.Vector)]
 		for i, at := range places[:c] {
 			if int(at) >= len(vec) {
-				return fmt.Errorf("exception for value %d in a vector of %d", at, len(vec))
+				return fmt.Errorf("exception for value %d is outside a vector of %d", at, len(vec))
 			}
 			vec[at] = values[i]
 		}

@@ -54,7 +54,7 @@ func appendSymbols(b []byte, symbols []symbol) []byte {
 // of symbols.
 func readSymbols(b []byte) (*kern.Symbols, int, error) {
 	if len(b) == 0 || len(b) < 1+int(b[0]) {
-		return nil, 0, fmt.Errorf("symbol table of %d bytes", len(b))
+		return nil, 0, fmt.Errorf("invalid symbol table of %d bytes", len(b))
 	}
 
 	t := new(kern.Symbols)
@@ -63,7 +63,7 @@ func readSymbols(b []byte) (*kern.Symbols, int, error) {
 	rest := b[1+symbols:]
 	for code, n := range lens {
 		if n == 0 || n > maxSymbol || int(n) > len(rest) {
-			return nil, 0, fmt.Errorf("symbol %d of %d bytes, %d left", code, n, len(rest))
+			return nil, 0, fmt.Errorf("invalid symbol %d of %d bytes, %d left", code, n, len(rest))
 		}
 		var padded [maxSymbol]byte
 		copy(padded[:], rest[:n])
@@ -106,7 +106,7 @@ func readSymbolText(d *Decoder, n node, rows func() (*textRows, error)) (*symbol
 		return nil, err
 	}
 	if n.param > uint64(len(codes))*maxExpansion {
-		return nil, fmt.Errorf("%d bytes of codes for %d of text", len(codes), n.param)
+		return nil, fmt.Errorf("%d bytes of codes cannot encode %d bytes of text", len(codes), n.param)
 	}
 
 	r, err := rows()
@@ -114,7 +114,7 @@ func readSymbolText(d *Decoder, n node, rows func() (*textRows, error)) (*symbol
 		return nil, err
 	}
 	if r.total() != len(codes) {
-		return nil, fmt.Errorf("strings have %d bytes of codes; want %d", r.total(), len(codes))
+		return nil, fmt.Errorf("strings have %d bytes of codes, expected %d", r.total(), len(codes))
 	}
 
 	return newSymbolText(table, codes, r, int(n.param))
@@ -144,7 +144,7 @@ func (t *symbolText) checkAll() error {
 		return err
 	}
 	if made := t.symbols.Size(t.codes) + literals; made != t.size {
-		return fmt.Errorf("codes make %d bytes; want %d", made, t.size)
+		return fmt.Errorf("codes decode to %d bytes, expected %d", made, t.size)
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (t *symbolText) checkRows(rows []int32) error {
 	defer scratch.release()
 	for i, span := range t.rows.spans(rows, scratch) {
 		if at := t.firstWrong(t.codes[span.from:span.to]); at >= 0 {
-			return fmt.Errorf("string %d: code %d at %d has no symbol, or is half an escape", rows[i], t.codes[int(span.from)+at], int(span.from)+at)
+			return fmt.Errorf("string %d: code %d at %d has no symbol, or is an incomplete escape", rows[i], t.codes[int(span.from)+at], int(span.from)+at)
 		}
 	}
 	return nil
@@ -181,10 +181,8 @@ func (t *symbolText) firstWrong(codes []byte) int {
 	return -1
 }
 
-// findEscapes looks for codes that have no symbol, and that those that are
-// escapes have their byte in the same string. It returns how much more text
-// there is than the symbols of all codes have, for bytes that are meant as they
-// are look like codes.
+// findEscapes verifies that every code has a symbol, and that every escape is followed by its literal byte within the same
+// string. It returns the correction to the summed symbol lengths, which is needed because literal bytes look like codes.
 func (t *symbolText) findEscapes() (literals int, err error) {
 	var others byteSet
 	for code := t.known; code < 256; code++ {
@@ -234,11 +232,9 @@ func getFSST(d *Decoder, n node, offsets []int32, alloc func(int) []byte, depth 
 // stretch is the number of codes that are decoded at once.
 const stretch = 2048
 
-// decode fills dst with the text of the rows of which offsets are given, and
-// makes offsets into codes offsets into dst. dst has room for the text; what is
-// behind it may change, too. It looks at rows only after their codes: a
-// stretch of codes becomes text in one loop that notes where the text of each
-// code ends.
+// decode writes the text of the rows given by offsets to dst, and converts offsets from positions in the codes to positions in
+// dst. dst must have room for the text; bytes after the text may be overwritten. Codes are decoded in long stretches, ignoring
+// row boundaries, which are looked up afterwards from the end position of each code.
 func (t *symbolText) decode(dst []byte, offsets []int32) {
 	var ends [stretch]int32
 	at := int(offsets[0])

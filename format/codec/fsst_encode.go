@@ -73,8 +73,8 @@ func (f *symbolFinder) set(symbols []symbol) {
 	}
 }
 
-// encode writes the codes of the first n bytes of padded, which has eight more,
-// to dst, which has room for 2n, and returns how many they are.
+// encode encodes the first n bytes of padded into dst, and returns the number of codes. padded needs eight bytes of padding,
+// and dst room for 2n bytes.
 func (f *symbolFinder) encode(dst, padded []byte, n int) (codes int) {
 	for at := 0; at < n; {
 		word := binary.LittleEndian.Uint64(padded[at:])
@@ -112,7 +112,7 @@ const (
 	generations = 5
 	// trainingBytes is the approximate size of the sample.
 	trainingBytes = 1 << 14
-	trainingLimit = 1 << 7 // bytes of one string at most
+	trainingLimit = 1 << 7 // maximum bytes sampled from one string
 	maxPairs      = 1 << 14
 )
 
@@ -120,7 +120,7 @@ const (
 type trainer struct {
 	finder symbolFinder
 	sample []byte  // strings one after another, and padding
-	ends   []int32 // of the strings
+	ends   []int32 // end offset of each string
 	ones   [512]int32
 	pairs  pairCounts
 	wanted candidates
@@ -191,7 +191,7 @@ func (t *trainer) ratio() float64 {
 	return min(1, float64(t.coded())/float64(max(1, len(t.sample)-maxSymbol)))
 }
 
-// count codes the sample. Codes from 256 on are bytes without a symbol.
+// count encodes the sample, and counts codes and pairs. Codes from 256 on are bytes without a symbol.
 func (t *trainer) count() {
 	clear(t.ones[:])
 	t.pairs.reset()
@@ -229,7 +229,7 @@ func (f *symbolFinder) next(padded []byte, n int) (code, length int) {
 	return int(short & 0xff), 1 + int(short>>8)
 }
 
-// symbolOf returns what a code of next stands for.
+// symbolOf returns the symbol of a code returned by next.
 func (f *symbolFinder) symbolOf(code uint32) symbol {
 	if code >= 256 {
 		return symbol{uint64(code - 256), 1}
@@ -294,8 +294,7 @@ func (c *pairCounts) add(key uint32) {
 	}
 }
 
-// candidates sums up what each symbol would save, because several pairs can
-// give the same symbol.
+// candidates totals the savings of each symbol, because several pairs can produce the same symbol.
 type candidates struct {
 	slots [2 * maxPairs]uint16 // place in list plus one
 	list  []candidate

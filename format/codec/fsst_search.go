@@ -83,7 +83,7 @@ func (t *symbolText) eachRow(m []kern.Mask, scratch *textScratch, test func(code
 	}
 }
 
-// Contains keeps the rows with s anywhere in them.
+// Contains keeps the rows that contain s.
 func (t *symbolText) Contains(m []kern.Mask, s []byte) {
 	if len(s) == 0 {
 		return

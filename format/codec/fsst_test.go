@@ -119,8 +119,8 @@ func TestFSSTDamage(t *testing.T) {
 		{"more than symbols", []byte{1, 1, 'a', 'b'}, nil, nil, 0, "1 bytes after"},
 		{"unknown code", table, []byte{0, 2}, []int32{0, 2}, 9, "code 2 at 1"},
 		{"escape of nothing", table, []byte{0, 255}, []int32{0, 2}, 9, "code 255 at 1"},
-		{"too much", table, []byte{0, 1}, []int32{0, 2}, 2, "make 3 bytes"},
-		{"too little", table, []byte{0, 1}, []int32{0, 2}, 4, "make 3 bytes"},
+		{"too much", table, []byte{0, 1}, []int32{0, 2}, 2, "decode to 3 bytes"},
+		{"too little", table, []byte{0, 1}, []int32{0, 2}, 4, "decode to 3 bytes"},
 		{"split escape", table, []byte{0, 255, 7}, []int32{0, 2, 3}, 2, "middle of an escape"},
 		{"split escape far on", table, append(make([]byte, stretch-1), 255, 7), []int32{0, stretch, stretch + 1}, stretch, "middle of an escape"},
 	} {

@@ -10,10 +10,8 @@ import (
 // headSize is the number of bytes in a key prefix.
 const headSize = 8
 
-// Head returns the first eight bytes of a text as an integer with the same
-// order: if a text is smaller, its prefix is not greater. Texts that start with
-// the same bytes have equal prefixes, and so do texts that differ only by zero
-// bytes at the end.
+// Head returns the first eight bytes of a string as an order-preserving integer: a smaller string never has a greater head.
+// Strings with the same first bytes have equal heads, as do strings that differ only in trailing zero bytes.
 func Head[T string | []byte](s T) int64 {
 	var b [headSize]byte
 	copy(b[:], s)
@@ -23,9 +21,8 @@ func Head[T string | []byte](s T) int64 {
 // headOf returns the prefix for these bytes, the first in the lowest bits.
 func headOf(first uint64) int64 { return int64(bits.ReverseBytes64(first) ^ 1<<63) }
 
-// Heads sets dst to the prefixes of all values (see Head), which must have been
-// verified. It decodes no more of them than necessary. Text with codes has no
-// Heads.
+// Heads sets dst to the Head of each value, decoding as little as possible. The values must have been verified, and must not be
+// dictionary-encoded.
 func (t *Text) Heads(dst []int64) {
 	if t.plain == nil {
 		panic("BUG: codec: Heads of text that has codes")
@@ -130,6 +127,6 @@ func (w *partWriter) addFirst(first []uint64, lengths []uint8, from int) {
 
 // add appends a part of length n to the first bytes of a text.
 func add(first *uint64, length *uint8, part uint64, n int) {
-	*first |= part << (8 * *length) // nothing, past headSize
+	*first |= part << (8 * *length) // no effect past headSize
 	*length = uint8(min(int(*length)+n, headSize))
 }

@@ -135,7 +135,7 @@ func (r limits) below(list ...Encoding) limits {
 type intPlan[T kern.Uint] struct {
 	cost  int
 	write func()
-	runs  int // in the values
+	runs  int // number of runs in the values
 }
 
 func (p *intPlan[T]) offer(size, percent int, write func()) {
@@ -193,7 +193,7 @@ type intStats[T kern.Uint] struct {
 	constant bool
 	packed   int                // bytes when packed
 	patched  int                // bytes when packed with patches
-	vecs     []patchedVector[T] // as they would be then
+	vecs     []patchedVector[T] // layout of each vector when patched
 	runs     int
 }
 

@@ -2,10 +2,8 @@ package codec
 
 import "math"
 
-// Memory carries the choice of encodings for a column, and their cost, from one
-// block to the next. While the cost stays about the same, the next block
-// repeats the choice without a search. The zero value is empty. It is not safe
-// for concurrent use.
+// Memory carries a column's choice of encodings, and their cost, from one block to the next. While the cost is stable, the next
+// block reuses the choice without a search. The zero value is empty. It is not safe for concurrent use.
 type Memory struct {
 	choices []*choice
 }
@@ -30,11 +28,11 @@ func cloneChoices(all []*choice) []*choice {
 type choice struct {
 	used    Set      // encodings of the tree; 0 if nothing was chosen yet
 	top     Encoding // its root
-	cost    float64  // of a value
-	runs    float64  // runs of equal adjacent values, for each value
+	cost    float64  // per value
+	runs    float64  // runs of equal adjacent values, per value
 	age     int      // blocks since the last search
 	symbols []symbol
-	ratio   float64   // of the symbols
+	ratio   float64   // compression ratio of the symbols
 	parts   []*choice // for fields the parts; otherwise values, codes and lengths
 }
 

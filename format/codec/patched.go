@@ -22,8 +22,8 @@ import (
 // bits of the rests, little-endian).
 
 const (
-	// patchOne limits the patches to one in so many values. With more, a scan
-	// loses the time that the narrower width saves.
+	// patchOne allows at most one patch per this many values. With more patches, a scan loses the time that the narrower width
+	// saves.
 	patchOne = 24
 	// patchBits is the cost of a patch in the choice of a width: 16 bits, and a
 	// penalty for the slower decoding.
@@ -255,7 +255,7 @@ func patchBuffers[T kern.Uint](d *Decoder, patches []uint16) (places []uint16, e
 		count += int(p & 0xfff)
 		bytes += int(p&0xfff) * int(p>>12)
 		if int(p>>12) > wordBytes[T]() {
-			return nil, nil, fmt.Errorf("a patch has %d more bytes, its word only %d", p>>12, wordBytes[T]())
+			return nil, nil, fmt.Errorf("a patch has %d extra bytes, but its word has only %d", p>>12, wordBytes[T]())
 		}
 	}
 	places, err = words[uint16](d, count)
@@ -272,7 +272,7 @@ func patch[T kern.Uint](vec []T, width uint, places []uint16, extras []byte, ext
 	for i, place := range places {
 		at := int(place & 1023)
 		if at >= len(vec) {
-			return fmt.Errorf("a patch of value %d in a vector of %d", at, len(vec))
+			return fmt.Errorf("a patch of value %d is outside a vector of %d", at, len(vec))
 		}
 		rest := uint64(place >> 10)
 		if extra > 0 {

@@ -59,7 +59,7 @@ func cutPrefixes(values Strings) (shared []uint32, rest Strings) {
 // restOf returns the storage form of the rest of values: encoded with symbols,
 // or unchanged.
 func (e *Encoder) restOf(c *choice, rest Strings) (table, codes []byte, lengths []uint32) {
-	const most = 1 << 10 // bytes of a table
+	const most = 1 << 10 // maximum size of a symbol table
 	if rest.size() > 2*most && int(e.textRatio(c, rest)*float64(rest.size()))+most < rest.size()*costRaw/costFSST {
 		codes, lengths = e.trainer.encodeAll(rest)
 		return appendSymbols(nil, e.trainer.finder.symbols), codes, lengths
@@ -113,7 +113,7 @@ func getPrefixed(d *Decoder, n node, depth int) (Strings, error) {
 		return Strings{}, err
 	}
 	if total != int64(len(codes)) {
-		return Strings{}, fmt.Errorf("strings have %d bytes of codes; want %d", total, len(codes))
+		return Strings{}, fmt.Errorf("strings have %d bytes of codes, expected %d", total, len(codes))
 	}
 	if err := d.expandRest(&rest, table, int64(n.param)-sumOf(shared)); err != nil {
 		return Strings{}, err
@@ -135,7 +135,7 @@ func (d *Decoder) expandRest(rest *Strings, table []byte, size int64) error {
 	case len(table) == 0 && size == int64(len(rest.Data)):
 		return nil
 	case len(table) == 0 || size < 0 || size > int64(len(rest.Data))*maxExpansion:
-		return fmt.Errorf("%d bytes of codes for %d of text", len(rest.Data), size)
+		return fmt.Errorf("%d bytes of codes cannot encode %d bytes of text", len(rest.Data), size)
 	}
 
 	t, err := newSymbolText(table, rest.Data, rowsAt(rest.Offsets), int(size))
@@ -161,11 +161,11 @@ func (d *Decoder) joinPrefixes(shared []uint32, rest Strings, size int) (Strings
 	}
 
 	out := Strings{Offsets: make([]int32, 1, len(shared)+1), Data: make([]byte, 0, size+chunk)}
-	from := 0 // of the last value
+	from := 0 // start of the previous value
 	for i, n := range shared {
 		at := len(out.Data)
 		if int64(n) > int64(at-from) {
-			return Strings{}, fmt.Errorf("value %d shares %d bytes with one of %d", i, n, at-from)
+			return Strings{}, fmt.Errorf("value %d shares %d bytes with a previous value of %d bytes", i, n, at-from)
 		}
 		out.Data = append(out.Data, out.Data[from:from+int(n)]...)
 		out.Data = append(out.Data, rest.value(i)...)

@@ -2,8 +2,7 @@ package codec
 
 import "slices"
 
-// Profile selects between the time for writing, the time for scanning, and
-// size. The zero value is Default.
+// Profile sets the trade-off between write time, scan time and size. The zero value is Default.
 type Profile uint8
 
 const (

@@ -12,9 +12,8 @@ import (
 // of the parameter is the first value, and its other bits are the number of
 // runs. No run is empty, and the sum of the lengths is the count of the node.
 
-// planRuns computes the size of run-length encoding from that of its parts. If
-// runs are short, it does so only if the saved values are likely to outweigh
-// the lengths.
+// planRuns computes the size of run-length encoding from the sizes of its parts. If runs are short, it does so only if the
+// saved values are likely to outweigh the lengths.
 func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	if guess := int(float64(plan.cost)*float64(s.runs)/float64(len(v))) + s.runs/4; s.runs > len(v)/4 && guess > plan.cost*15/16 {
 		return
@@ -29,9 +28,8 @@ func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r
 	})
 }
 
-// extraOfRuns is the cost of runs beside their size, in bytes. Copying a run
-// takes as long as unpacking a dozen values, so each run must save one byte
-// more.
+// extraOfRuns is the decoding penalty of runs, in bytes. Copying a run takes as long as unpacking a dozen values, so each run
+// must save one extra byte.
 func (e *Encoder) extraOfRuns(runs int) int {
 	if e.profile == Compact {
 		return 0
@@ -89,7 +87,7 @@ func getRuns[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 // decoding from the budget.
 func (n node) runs(d *Decoder, runs uint64, valueBytes int64) (int, error) {
 	if runs == 0 || runs > uint64(n.count) {
-		return 0, fmt.Errorf("%d values in %d runs", n.count, runs)
+		return 0, fmt.Errorf("invalid run count: %d values in %d runs", n.count, runs)
 	}
 	return int(runs), d.Spend(int64(runs) * (valueBytes + 4))
 }
@@ -108,7 +106,7 @@ func getLengths(d *Decoder, runs, total, depth int) ([]uint32, error) {
 		sum += uint64(n)
 	}
 	if sum != uint64(total) {
-		return nil, fmt.Errorf("runs have %d values; want %d", sum, total)
+		return nil, fmt.Errorf("runs have %d values, expected %d", sum, total)
 	}
 	return lengths, nil
 }

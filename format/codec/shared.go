@@ -15,21 +15,20 @@ import (
 // dictionary. One node: the numbers (Word8, Word16 or Word32, the narrowest
 // that the parameter allows).
 
-// SharedTexts is the dictionary that pages of a column share. It is safe for
-// concurrent use, and does not change.
+// SharedTexts is the dictionary that the pages of a column share. It is immutable and safe for concurrent use.
 //
 //	0  4  values     4  4  zero
 //	8     a page: the number of each value, in the order of the values (words,
 //	      as codes are), then the values in ascending order
 type SharedTexts struct {
 	texts Strings  // by number
-	list  []string // of texts
-	order []uint32 // numbers, by the order of their texts
+	list  []string // the same values as Go strings
+	order []uint32 // value numbers, sorted by value
 }
 
 const (
 	sharedHeader = 8
-	// maxSharedPage bounds what is allocated to read one.
+	// maxSharedPage bounds the allocations for reading a dictionary.
 	maxSharedPage = 2*MaxSharedBytes + 64*MaxShared
 )
 
@@ -42,7 +41,7 @@ func OpenSharedTexts(b []byte) (*SharedTexts, Set, error) {
 
 	n := binary.LittleEndian.Uint32(b)
 	if n == 0 || n > MaxShared || binary.LittleEndian.Uint32(b[4:]) != 0 {
-		return nil, 0, fmt.Errorf("dictionary of %d values, or reserved bytes that are not zero", n)
+		return nil, 0, fmt.Errorf("invalid dictionary header: %d values, or nonzero reserved bytes", n)
 	}
 
 	d, err := NewDecoder(b[sharedHeader:], maxSharedPage)
@@ -71,7 +70,7 @@ func OpenSharedTexts(b []byte) (*SharedTexts, Set, error) {
 func (s *SharedTexts) arrange(sorted Strings) error {
 	n := len(s.order)
 	if sorted.size() > MaxSharedBytes {
-		return fmt.Errorf("%d bytes of values", sorted.size())
+		return fmt.Errorf("dictionary is too large: %d bytes of values", sorted.size())
 	}
 
 	places := make([]int32, n) // position plus one, by number
@@ -112,7 +111,7 @@ func (s *SharedTexts) Key(place int) []byte { return s.texts.value(int(s.order[p
 // Number returns the number of the value at a position in ascending order.
 func (s *SharedTexts) Number(place int) int { return int(s.order[place]) }
 
-// Bytes returns the size in memory.
+// Bytes returns the memory use of the dictionary.
 func (s *SharedTexts) Bytes() int { return len(s.texts.Data) + 24*len(s.list) }
 
 // TextBytes returns the total length of all values in bytes.
@@ -134,10 +133,10 @@ func (d *Decoder) Share(s *SharedTexts) { d.shared = s }
 // sharedNumbers returns the limit for the numbers in a node after checking it.
 func (d *Decoder) sharedNumbers(n node) (int, error) {
 	if d.shared == nil {
-		return 0, fmt.Errorf("values of a dictionary that the column does not have")
+		return 0, fmt.Errorf("page refers to a dictionary that the column does not have")
 	}
 	if n.param == 0 || n.param > uint64(d.shared.Len()) {
-		return 0, fmt.Errorf("numbers below %d in a dictionary of %d", n.param, d.shared.Len())
+		return 0, fmt.Errorf("page uses numbers below %d in a dictionary of only %d values", n.param, d.shared.Len())
 	}
 	return int(n.param), nil
 }

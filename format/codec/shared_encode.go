@@ -7,10 +7,9 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// SharedBuilder collects the values that the pages of one column share. Each
-// value has a number, in the order of first appearance. For each block it
-// decides whether sharing is cheaper than a dictionary in the page. The same
-// blocks make the same pages. It is not safe for concurrent use.
+// SharedBuilder collects the values that the pages of one column share. Each value has a number, in the order of first
+// appearance. For each block it decides whether sharing is cheaper than a dictionary in the page. The output is deterministic.
+// It is not safe for concurrent use.
 type SharedBuilder struct {
 	slots
 	keys  []stringKey // by number; copied once a page uses them
@@ -19,7 +18,7 @@ type SharedBuilder struct {
 	bytes int    // total length of all keys
 	room  int    // limit for the memory of texts and keys, in bytes
 	block uint32 // counts blocks
-	whole uint32 // counts blocks without values of their own
+	whole uint32 // blocks whose values are all shared
 	pages int    // number of pages with shared values
 }
 
@@ -41,11 +40,10 @@ const lateRows = 1 << 13
 // most.
 func NewSharedBuilder(room int) *SharedBuilder { return &SharedBuilder{room: room} }
 
-// Held returns the approximate memory of the builder in bytes.
+// Held returns the builder's approximate memory use in bytes.
 func (b *SharedBuilder) Held() int64 { return int64(b.bytes + len(b.keys)*keyBytes) }
 
-// Complete reports whether pages share values, and no page has values that are
-// not shared.
+// Complete reports whether the dictionary is in use and contains every value of the column.
 func (b *SharedBuilder) Complete() bool { return b.pages > 0 && b.whole == b.block }
 
 // Share declares that the strings put next, up to Page, may share values with
@@ -63,19 +61,17 @@ type blockValues struct {
 	from     int // numbers from here on are new
 	distinct int
 	text     int  // bytes of the distinct values
-	fresh    int  // bytes of the new ones
+	fresh    int  // bytes of the new values
 	late     int  // values that first came in the last rows of the block
 	runs     int  // number of runs of equal values
-	many     bool // too many are new for any dictionary
+	many     bool // too many new values for any dictionary
 }
 
-// most returns the largest number of distinct values for which a dictionary is
-// useful with so many rows.
+// most returns the maximum number of distinct values for which a dictionary is useful, for the given row count.
 func most(rows int) int { return max(1, rows/3) }
 
-// putShared writes s with numbers of shared values, with a dictionary of its
-// own, or as text, and reports whether it did. It does not handle blocks with a
-// single value, or blocks that do not fit in the dictionary.
+// putShared writes s with numbers of shared values, with a page-local dictionary, or as text, and reports whether it did. It
+// does not handle blocks with a single value, or blocks that do not fit in the dictionary.
 func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 	t := &e.strings
 	t.codes = resized(t.codes, s.rows())
@@ -168,17 +164,15 @@ func (v *blockValues) add(i, size int, fresh bool) {
 	}
 }
 
-// Text counts with half its size, because symbols compress it to about that.
+// The estimates below count text at half its size, its approximate size after FSST.
 
-// codes estimates the size of the codes of the rows, packed or as runs, for so
-// many distinct values.
+// codes estimates the size of the row codes, packed or as runs, for the given number of distinct values.
 func (v *blockValues) codes(distinct int) int {
 	return min(packedCodes(v.rows, distinct), packedCodes(v.runs, distinct)+v.runs)
 }
 
-// numbers estimates the size of the rows' numbers if the segment has so many
-// values: either the numbers themselves, or codes into a list of the numbers in
-// the block.
+// numbers estimates the size of the rows' numbers for a shared dictionary with all values: either the numbers themselves, or
+// codes into a list of the numbers in the block.
 func (v *blockValues) numbers(all int) int {
 	return min(v.codes(all), v.codes(v.distinct)+packedCodes(v.distinct, all))
 }
@@ -186,9 +180,8 @@ func (v *blockValues) numbers(all int) int {
 // freshNumbers returns the size of the numbers of new values in the dictionary.
 func (v *blockValues) freshNumbers(all int) int { return packedCodes(all-v.from, all) }
 
-// sharePays compares the size of the block with shared values and with values
-// of its own. The next blocks can reuse the values, so the price of sharing is
-// reduced.
+// sharePays reports whether the block is smaller with the shared dictionary than with a local dictionary. It discounts the cost
+// of sharing, because later blocks can reuse the values.
 func (v *blockValues) sharePays(all int, more bool) bool {
 	if v.distinct == 1 && v.from < all || v.from == 0 && !more {
 		return false // a single value needs no number, and a single block needs no shared dictionary

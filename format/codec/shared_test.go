@@ -168,8 +168,8 @@ func TestHostileSharedTexts(t *testing.T) {
 		want string
 	}{
 		{"nothing", nil, "too few"},
-		{"none", header(0), "dictionary of 0"},
-		{"too many", header(MaxShared + 1), "dictionary of 65537"},
+		{"none", header(0), "header: 0 values"},
+		{"too many", header(MaxShared + 1), "header: 65537 values"},
 		{"no page", header(5), "shorter than its header"},
 		{"number twice", page([]uint8{1, 1, 0}, "a", "b", "c"), "number 1 occurs twice"},
 		{"number too high", page([]uint8{0, 1, 3}, "a", "b", "c"), "code 3"},

@@ -96,8 +96,7 @@ func getSparse[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 		return err
 	}
 
-	// The others are decoded into the end of dst: where one is read is never
-	// before where it is written.
+	// The exceptions are decoded into the end of dst, so each is read before its position is overwritten.
 	rest := dst[len(dst)-CountOnes(marks, len(dst)):]
 	if err := getInts(d, rest, depth+1); err != nil {
 		return err

@@ -93,7 +93,7 @@ func getScaled[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 // unitOf checks a divisor.
 func unitOf[T kern.Uint](n node) (T, error) {
 	if n.param == 0 || uint64(T(n.param)) != n.param {
-		return 0, fmt.Errorf("%s by %d in %s", n.enc, n.param, n.shape)
+		return 0, fmt.Errorf("invalid %s divisor %d for %s", n.enc, n.param, n.shape)
 	}
 	return T(n.param), nil
 }

@@ -60,7 +60,7 @@ func (e *Encoder) PutStrings(s Strings) error {
 	switch Encoding(e.nodes[top]) {
 	case Constant, Dictionary, Shared:
 	default:
-		e.texts = Distinct{} // of a part
+		e.texts = Distinct{} // may have been set by a part
 	}
 	return nil
 }
@@ -93,8 +93,8 @@ func (e *Encoder) putStrings(c *choice, s Strings, r limits) {
 	e.putText(c, s, r)
 }
 
-// putRemembered writes s as fields or symbols, if the last block did and the
-// cost is the same. Other ways need a pass over all values anyway.
+// putRemembered writes s as fields or symbols, if the last block did and the cost is the same. Other encodings need a pass over
+// all values anyway.
 func (e *Encoder) putRemembered(c *choice, s Strings, r limits) bool {
 	switch {
 	case c.used.Has(Fields) && r.has(Fields):
@@ -275,7 +275,7 @@ func (e *Encoder) putSymbols(c *choice, s Strings, r limits) {
 	e.putLengths(nth(&c.parts, 2), lengths, r)
 }
 
-// maxKeptCodes is the largest memory for the codes of texts that the next page uses again.
+// maxKeptCodes is the largest code buffer that is retained for the next page.
 const maxKeptCodes = 8 << 20
 
 func (e *Encoder) putLengths(c *choice, lengths []uint32, r limits) {

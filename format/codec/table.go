@@ -55,7 +55,7 @@ func resized(v []uint32, n int) []uint32 {
 	return v[:n]
 }
 
-// add returns the number of x, or false if x would be one too many.
+// add returns the number of x, or false if the table is full.
 func (t *wordTable) add(x uint64) (uint32, bool) {
 	mask := uint64(len(t.table) - 1)
 	for at := x * 0x9e3779b97f4a7c15 >> t.shift; ; at = (at + 1) & mask {
@@ -97,8 +97,7 @@ func (t *stringTable) reset(n, limit int) {
 	t.codes = resized(t.codes, n)
 }
 
-// add returns the number of v, or false if there would be too many. The table
-// retains v until it is reset.
+// add returns the number of v, or false if the table is full. The table retains v until it is reset.
 func (t *stringTable) add(v []byte) (uint32, bool) {
 	hash := xxh3.Hash(v)
 	mask := uint64(len(t.table) - 1)

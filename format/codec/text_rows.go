@@ -34,8 +34,7 @@ func viewRows(d *Decoder, n, depth int) (*textRows, error) {
 	return r, r.findStarts()
 }
 
-// findStarts adds up the lengths. Bytes of more than 2^31 rows of 2^32 do not
-// fit 64 bits, but a page has fewer.
+// findStarts sums the lengths. The sum could overflow 64 bits only with more than 2^31 rows, which no page has.
 func (r *textRows) findStarts() error {
 	scratch := takeScratch()
 	defer scratch.release()
@@ -139,7 +138,7 @@ func (r *textRows) all(dst []int32) []int32 {
 	return dst
 }
 
-// allIn returns the offsets of all rows, in memory of scratch.
+// allIn returns the offsets of all rows, using scratch for memory.
 func (r *textRows) allIn(scratch *textScratch) []int32 {
 	scratch.all = slices.Grow(scratch.all[:0], r.n+1)
 	return r.all(scratch.all[:r.n+1])
@@ -148,7 +147,7 @@ func (r *textRows) allIn(scratch *textScratch) []int32 {
 // rowSpan is the position of a row.
 type rowSpan struct{ from, to int32 }
 
-// spans returns the positions of rows, in memory of scratch.
+// spans returns the positions of rows, using scratch for memory.
 func (r *textRows) spans(rows []int32, scratch *textScratch) []rowSpan {
 	scratch.spans = slices.Grow(scratch.spans[:0], len(rows))
 	if len(rows) > vectors(r.n) && !slices.IsSorted(rows) {
@@ -181,7 +180,7 @@ type rowFinder struct {
 	rows    *textRows
 	scratch *textScratch
 	k       int     // the current vector, or -1
-	offsets []int32 // of it
+	offsets []int32 // offsets of the current vector
 	row     int     // current row in the vector
 }
 

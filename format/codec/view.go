@@ -8,10 +8,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Ints is an encoded run of integers that a scan can search without decoding
-// all of it: it compares packed words directly, and decodes only the requested
-// vectors. All values are int64; the caller has chosen whether they are signed.
-// The run refers to the bytes of the page. It is safe for concurrent use.
+// Ints is a view of encoded integers that a scan can search without decoding them all: it compares packed words directly, and
+// decodes only the requested vectors. Values are returned as int64; the creator chooses whether they are signed. The view
+// refers to the bytes of the page. It is safe for concurrent use.
 type Ints struct {
 	n int
 	v intView
@@ -26,8 +25,7 @@ type intView interface {
 	// in clears the bits of values that are not in set, which must have a bit
 	// for each possible value.
 	in(masks []kern.Mask, set []uint64)
-	// vector sets dst to the values of vector k. The rest of the last vector has
-	// any values within bounds.
+	// vector sets dst to the values of vector k. The padding of the last vector holds arbitrary values within bounds.
 	vector(dst *[kern.Vector]int64, k int)
 	// bounds returns a range that includes all values.
 	bounds() (lo, hi int64)
@@ -41,8 +39,7 @@ type coder interface {
 // Len returns the number of values.
 func (x *Ints) Len() int { return x.n }
 
-// Within clears the bits of rows whose values are not from lo to hi, both
-// included. masks has one mask for each vector.
+// Within clears the bits of rows whose values are outside [lo, hi]. masks has one mask for each vector.
 func (x *Ints) Within(masks []kern.Mask, lo, hi int64) {
 	if from, to := x.v.bounds(); lo <= from && to <= hi {
 		return
@@ -73,12 +70,11 @@ func vectorOf[T any](values []T, k int) *[kern.Vector]T {
 	return (*[kern.Vector]T)(values[k*kern.Vector:])
 }
 
-// ReadVector decodes vector k into dst. Elements after the last value of the
-// run have any values within Bounds.
+// ReadVector decodes vector k into dst. Elements after the last value are arbitrary, but within Bounds.
 func (x *Ints) ReadVector(dst *[kern.Vector]int64, k int) { x.v.vector(dst, k) }
 
-// SumVector returns the sum of vector k, which must have all its values. ok is false
-// if the encoding has no faster way than ReadVector.
+// SumVector returns the sum of vector k, which must be a full vector. ok is false if the encoding has no faster way than
+// ReadVector.
 func (x *Ints) SumVector(k int) (sum int64, ok bool) {
 	v, ok := x.v.(*packedView[uint32])
 	if !ok {
@@ -110,9 +106,8 @@ func (x *Ints) ReadCodes(dst *[kern.Vector]uint16, k int, base int64) {
 // necessary.
 func (x *Ints) Bounds() (lo, hi int64) { return x.v.bounds() }
 
-// BoundsWithin is Bounds for a caller that needs a range of less than limit. If
-// Bounds only estimates a larger one, it decodes the values. ok is false if
-// their range is not less than limit.
+// BoundsWithin is like Bounds, for a caller that needs hi-lo < limit. If the estimate of Bounds is too wide, it decodes the
+// values to find their exact range. ok is false if that range is still too wide.
 func (x *Ints) BoundsWithin(limit uint64) (lo, hi int64, ok bool) {
 	lo, hi = x.v.bounds()
 	if uint64(hi)-uint64(lo) < limit {
@@ -126,9 +121,8 @@ func (x *Ints) BoundsWithin(limit uint64) (lo, hi int64, ok bool) {
 	return lo, hi, false
 }
 
-// Codes returns the values of a dictionary in ascending order, and the code of
-// each row. ok is false if the run is not a dictionary. A single value for all
-// rows counts as a dictionary.
+// Codes returns the values of a dictionary in ascending order, and the code of each row. ok is false if the values are not
+// dictionary-encoded. A single value for all rows counts as a dictionary.
 func (x *Ints) Codes() (values []int64, codes *Ints, ok bool) {
 	switch v := x.v.(type) {
 	case *codedView:
@@ -236,7 +230,7 @@ type packedView[T kern.Uint] struct {
 	widths []uint8
 	bases  []T
 	packed []T
-	starts []int32 // of each vector in packed
+	starts []int32 // offset of each vector in packed
 	lo, hi int64
 }
 
@@ -400,7 +394,7 @@ func viewCodes(d *Decoder, n, distinct, depth int) (codes *Ints, err error) {
 		codes, err = viewInts[uint32](d, n, false, depth+1)
 	}
 	if err == nil && codes.exceeds(int64(distinct)-1) {
-		err = fmt.Errorf("a code is outside of a dictionary of %d", distinct)
+		err = fmt.Errorf("a code is out of range for a dictionary of %d values", distinct)
 	}
 	return codes, err
 }
@@ -466,8 +460,7 @@ func (c *codedView) vector(dst *[kern.Vector]int64, k int) {
 	kern.Lookup((*[kern.Vector]uint64)(unsafe.Pointer(dst)), codes, values)
 }
 
-// wordsView is a view of decoded values: those of Raw, and of encodings without
-// a view of their own.
+// wordsView is a view of decoded values, for Raw and for encodings without a specialized view.
 type wordsView[T kern.Uint] struct {
 	signed bool
 	n      int
@@ -498,8 +491,7 @@ func viewRaw[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) {
 	return &wordsView[T]{signed: signed, n: n.count, words: raw}, nil
 }
 
-// pad fills the words after the first n, of which there is at least one, with a
-// value within their bounds.
+// pad fills the words after the first n, n >= 1, with a value within their bounds.
 func pad[T kern.Uint](words []T, n int) {
 	for i := n; i < len(words); i++ {
 		words[i] = words[0]

@@ -10,10 +10,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Floats is an encoded run of float64 that a scan can search without decoding
-// all of it. Searches use ranks (see kern.Rank): a range of floats becomes a
-// range of the stored integers. The run refers to the bytes of the page. It is
-// safe for concurrent use.
+// Floats is a view of encoded float64 values that a scan can search without decoding them all. Searches use ranks (see
+// kern.Rank): a range of floats becomes a range of the stored integers. The view refers to the bytes of the page. It is safe
+// for concurrent use.
 type Floats struct {
 	n int
 	v floatView
@@ -36,8 +35,7 @@ type wholeView interface{ all(dst []float64) }
 // Len returns the number of values.
 func (x *Floats) Len() int { return x.n }
 
-// Within clears the bits of rows whose values have ranks outside lo to hi, both
-// included. masks has one mask for each vector.
+// Within clears the bits of rows whose values have ranks outside [lo, hi]. masks has one mask for each vector.
 func (x *Floats) Within(masks []kern.Mask, lo, hi int64) {
 	lo = max(lo, kern.BottomRank)
 	if hi < math.MaxInt64 {
@@ -46,7 +44,7 @@ func (x *Floats) Within(masks []kern.Mask, lo, hi int64) {
 	if lo > kern.TopRank {
 		lo = math.MaxInt64
 	}
-	if hi == -1 { // no rank: the next below is that of the greatest number below 0
+	if hi == -1 { // -1 is not a rank; -2 is the rank of the largest negative number
 		hi = -2
 	}
 
@@ -239,15 +237,15 @@ type digitsView struct {
 	digits *Ints
 	scale  scaling
 	exceptions[uint64]
-	first []int32 // of each vector in places and values; one more
+	first []int32 // index of each vector's first exception, plus an end entry
 }
 
 // scaling converts integers to floats.
 type scaling interface {
-	// alike calls f for sets of values that are scaled in the same way, which
-	// ascends with the integer. f clears bits of part, which is of all masks.
+	// alike calls f once for each set of values with the same scale, passing the monotonic function that converts an integer to
+	// its float. f clears bits in part, which covers all vectors.
 	alike(masks []kern.Mask, f func(part []kern.Mask, value func(int64) float64))
-	// vector scales the integers of vector k in their place.
+	// vector converts the integers of vector k to floats, in place.
 	vector(v *[kern.Vector]float64, k int)
 }
 
@@ -261,7 +259,7 @@ func viewDigits(d *Decoder, n int, x exceptions[uint64], digits *Ints, scale sca
 		from := v.first[k]
 		for _, at := range x.places[from:][:c] {
 			if int(at) >= min(kern.Vector, n-k*kern.Vector) {
-				return nil, fmt.Errorf("exception for value %d in a vector of %d", at, min(kern.Vector, n-k*kern.Vector))
+				return nil, fmt.Errorf("exception for value %d is outside a vector of %d", at, min(kern.Vector, n-k*kern.Vector))
 			}
 		}
 		v.first = append(v.first, from+int32(c))
@@ -403,15 +401,14 @@ func (s *alpScale) alike(masks []kern.Mask, f func([]kern.Mask, func(int64) floa
 	}
 }
 
-// value returns the float that ALP makes of an integer.
+// value converts an ALP integer to its float.
 func (p power) value(m int64) float64 {
 	up := float64(m) * powers64[p.f] // rounded before the second product
 	return up * under64[p.e]
 }
 
-// decimalScale divides each value by a power of ten of its own. The exponents
-// are unpacked when the run is opened, because they need only one byte for each
-// value, beside six or seven for the digits.
+// decimalScale divides each value by its own power of ten. The exponents are unpacked when the view is opened, because they
+// need only one byte per value, compared with six or seven for the digits.
 type decimalScale struct {
 	places *wordsView[uint8]
 	most   uint8
@@ -443,7 +440,7 @@ func viewDecimal(d *Decoder, n, depth int) (floatView, error) {
 
 	most := kern.Max(places.words)
 	if most > kern.MaxPlaces {
-		return nil, fmt.Errorf("decimal with %d places", most)
+		return nil, fmt.Errorf("invalid decimal with %d places", most)
 	}
 
 	return viewDigits(d, n, x, digits, decimalScale{places, most})

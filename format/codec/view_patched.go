@@ -10,8 +10,8 @@ import (
 // there were no exceptions, which are few and corrected afterwards.
 type patchedView[T kern.Uint] struct {
 	packedView[T]
-	first  []int32  // of each vector in places and values; one more
-	places []uint16 // in the vector
+	first  []int32  // index of each vector's first patch, plus an end entry
+	places []uint16 // position within the vector
 	values []int64
 }
 
@@ -67,7 +67,7 @@ func (v *patchedView[T]) addPatches(k, n int, places []uint16, extras []byte, ex
 	for i, place := range places {
 		at := int(place & 1023)
 		if at >= n {
-			return fmt.Errorf("a patch of value %d in a vector of %d", at, n)
+			return fmt.Errorf("a patch of value %d is outside a vector of %d", at, n)
 		}
 		one := [1]T{v.bases[k] + packedAt(v.packed[v.starts[k]:], width, at)}
 		if err := patch(one[:], uint(width), []uint16{place &^ 1023}, extras[i*extra:][:extra], extra); err != nil {

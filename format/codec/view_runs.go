@@ -15,7 +15,7 @@ type runsView struct {
 	n       int
 	values  *Ints
 	lengths *Ints
-	starts  []runStart // of each vector
+	starts  []runStart // position at the start of each vector
 }
 
 // runStart is a position in the runs: the run, and the number of its values
@@ -24,7 +24,7 @@ type runStart struct{ run, past int32 }
 
 func viewRuns[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView, error) {
 	if n.param == 0 || n.param > uint64(n.count) {
-		return nil, fmt.Errorf("%d values in %d runs", n.count, n.param)
+		return nil, fmt.Errorf("invalid run count: %d values in %d runs", n.count, n.param)
 	}
 
 	v := &runsView{n: n.count}
@@ -69,7 +69,7 @@ func (v *runsView) findStarts() error {
 		}
 	}
 	if end != int64(v.n) {
-		return fmt.Errorf("runs have %d values; want %d", end, v.n)
+		return fmt.Errorf("runs have %d values, expected %d", end, v.n)
 	}
 
 	return nil

@@ -124,8 +124,8 @@ type deltaView[T kern.Uint] struct {
 	bases      []T
 	unit       T
 	signed     bool
-	down, up   int64 // how far values may be from the base of their vector
-	far        bool  // farther than those could tell
+	down, up   int64 // maximum distance of values from the base of their vector
+	far        bool  // the distance overflows down or up
 	wraps      bool  // a sum may leave the range of T
 	least, top int64
 }
@@ -162,8 +162,7 @@ func viewDelta[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView
 	return v, nil
 }
 
-// reach works out how far a vector may go: as many steps as it has, each of
-// them the farthest.
+// reach computes how far values can be from their base: the vector length times the largest step.
 func (v *deltaView[T]) reach() {
 	lo, hi := v.x.Bounds()
 	most := int64(1 << 50 / uint64(v.unit))
@@ -202,7 +201,7 @@ func (v *deltaView[T]) decodedBounds(limit uint64) (lo, hi int64, ok bool) {
 	lo = math.MaxInt64
 	hi = math.MinInt64
 	for k := range v.bases {
-		v.vector(vec, k) // after the last value, it repeats that
+		v.vector(vec, k) // the padding repeats the last value
 		least, most, _ := kern.MinMaxOf(vec, &all)
 		lo = min(lo, least)
 		hi = max(hi, most)

@@ -9,28 +9,25 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Text is an encoded run of byte strings that a scan can search without
-// decoding all of it. A dictionary keeps its codes, so a condition is evaluated
-// once for each distinct value. Other text is searched in its stored form, and
-// only requested rows are decoded. The run refers to the bytes of the page. It
-// is safe for concurrent use.
+// Text is a view of encoded byte strings that a scan can search without decoding them all. A dictionary keeps its codes, so a
+// condition is evaluated once for each distinct value. Other text is searched in its stored form, and only requested rows are
+// decoded. The view refers to the bytes of the page. It is safe for concurrent use.
 type Text struct {
 	n      int
 	values Strings
-	codes  *Ints    // nil unless the run is a dictionary
-	plain  textView // nil if the run is a dictionary
+	codes  *Ints    // nil unless dictionary-encoded
+	plain  textView // nil if dictionary-encoded
 
-	shared  *SharedTexts // dictionary of the column with the values, or nil
-	numbers []uint32     // the values by number; nil: all are
+	shared  *SharedTexts // the column's shared dictionary, or nil
+	numbers []uint32     // number in shared of each code; nil: codes are numbers
 }
 
-// textView is a run of byte strings that is not a dictionary. Methods cannot
-// fail after the rows have been verified.
+// textView is a view of byte strings without a dictionary. Methods cannot fail after the rows have been verified.
 type textView interface {
 	kern.Text
-	// read returns the values of those rows, or of all for nil.
+	// read returns the values of the given rows, or of all rows if rows is nil.
 	read(rows []int32) Strings
-	// heads sets dst, which has as many as rows, to the head of each value.
+	// heads sets dst, which has one element per row, to the Head of each value.
 	heads(dst []int64)
 }
 
@@ -40,8 +37,7 @@ type uncheckedText interface {
 	checkRows(rows []int32) error
 }
 
-// Check verifies all values. It takes about a tenth of the time for decoding
-// them, but only in the first call.
+// Check verifies all values. The first call takes about a tenth of the decoding time; later calls are free.
 func (t *Text) Check() error {
 	if u, ok := t.plain.(uncheckedText); ok {
 		return u.check()
@@ -49,8 +45,7 @@ func (t *Text) Check() error {
 	return nil
 }
 
-// CheckRows verifies only the given rows. Other rows must then not be read, and
-// the run must not be searched.
+// CheckRows verifies only the given rows. Other rows must then not be read, and the view must not be searched.
 func (t *Text) CheckRows(rows []int32) error {
 	if u, ok := t.plain.(uncheckedText); ok {
 		return u.checkRows(rows)
@@ -61,9 +56,8 @@ func (t *Text) CheckRows(rows []int32) error {
 // Len returns the number of values.
 func (t *Text) Len() int { return t.n }
 
-// Codes returns the distinct values, and the code of each row, which is the
-// position of its value. ok is false if the run has no codes. A single value
-// for all rows counts as a dictionary. Some values may have no row.
+// Codes returns the dictionary values and each row's code, an index into the values. ok is false if the text is not
+// dictionary-encoded. A constant counts as a dictionary. Some values may occur in no row.
 func (t *Text) Codes() (values Strings, codes *Ints, ok bool) {
 	if t.numbers != nil {
 		return t.shared.pick(t.numbers), t.codes, true
@@ -71,22 +65,19 @@ func (t *Text) Codes() (values Strings, codes *Ints, ok bool) {
 	return t.values, t.codes, t.codes != nil
 }
 
-// Shared returns the dictionary of the column that has the values of Codes, the
-// number in it for each code (nil if codes are numbers), and the code of each
-// row. The dictionary is nil if the run has its own.
+// Shared returns the column's shared dictionary, the dictionary number of each code (nil if codes equal numbers), and each
+// row's code. The dictionary is nil if the page has a local dictionary.
 func (t *Text) Shared() (dictionary *SharedTexts, numbers []uint32, codes *Ints) {
 	return t.shared, t.numbers, t.codes
 }
 
-// Search returns the run as searchable text. ok is false if the run has codes;
-// then search the values of Codes instead. The run must have been verified with
-// Check.
+// Search returns the view as searchable text. ok is false if it is dictionary-encoded; search the values of Codes instead.
+// Check must have succeeded.
 func (t *Text) Search() (text kern.Text, ok bool) { return t.plain, t.plain != nil }
 
-// Read returns the values of rows, or of all rows for nil. The rows must be
-// distinct and verified. Other rows are not decoded if the encoding allows it.
-// The values may share memory with the page, so callers must not change them.
-// The run must not have codes.
+// Read returns the values of rows, or of all rows for nil. The rows must be distinct and verified. Other rows are not decoded
+// if the encoding allows it. The values may share memory with the page, so callers must not change them. The text must not be
+// dictionary-encoded.
 func (t *Text) Read(rows []int32) Strings {
 	if t.plain == nil {
 		panic("BUG: codec: Read of text that has codes")
@@ -94,7 +85,7 @@ func (t *Text) Read(rows []int32) Strings {
 	return t.plain.read(rows)
 }
 
-// NextHasCodes reports whether the next run has byte strings whose view has codes.
+// NextHasCodes reports whether the next node holds byte strings whose view has dictionary codes.
 func (d *Decoder) NextHasCodes() bool {
 	next, err := d.peek()
 	return err == nil && (next.enc == Constant || next.enc == Dictionary || next.enc == Shared)
@@ -237,8 +228,8 @@ func (t plainText) HasPrefix(m []kern.Mask, s []byte) { t.search(m, s, kern.Stri
 // HasSuffix keeps the rows that end with s.
 func (t plainText) HasSuffix(m []kern.Mask, s []byte) { t.search(m, s, kern.Strings.HasSuffix) }
 
-// Contains keeps the rows with s anywhere in them. If at least half of the rows
-// are selected, it searches all text at once, because that is faster.
+// Contains keeps the rows that contain s. If at least half of the rows are selected, it searches all text at once, because that
+// is faster.
 func (t plainText) Contains(m []kern.Mask, s []byte) {
 	if kern.CountMasks(m) < t.Rows()/2 {
 		t.search(m, s, kern.Strings.Contains)
@@ -285,13 +276,13 @@ func (t plainText) read(rows []int32) Strings {
 
 // textScratch is reusable memory for decoded text.
 type textScratch struct {
-	offsets [kern.Vector + 1]int32 // of a vector
+	offsets [kern.Vector + 1]int32 // offsets of one vector
 	data    []byte
-	spans   []rowSpan // of rows that are read
+	spans   []rowSpan // positions of the rows being read
 	all     []int32   // offsets of all rows
 }
 
-// maxScratch is the largest memory that is kept for the next search, in bytes.
+// maxScratch is the largest buffer that is retained for the next search, in bytes.
 const maxScratch = 1 << 20
 
 var textScratches = sync.Pool{New: func() any { return new(textScratch) }}
@@ -304,7 +295,7 @@ func (s *textScratch) release() {
 	}
 }
 
-// room returns memory for the text of so many codes of t, and some padding.
+// room returns a padded buffer for the decoded text of the given number of codes.
 func (s *textScratch) room(t *symbolText, codes int) []byte {
 	return s.bytes(min(codes*maxSymbol, t.size) + 2*maxSymbol)
 }

@@ -81,7 +81,7 @@ func getSplit(d *Decoder, dst []uint64) error {
 	return nil
 }
 
-// NextIsNarrow reports whether the next run has 128-bit integers that all fit 64 bits.
+// NextIsNarrow reports whether the next node holds 128-bit integers that all fit 64 bits.
 func (d *Decoder) NextIsNarrow() bool {
 	next, err := d.peek()
 	return err == nil && next.enc == Narrow

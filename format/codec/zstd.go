@@ -8,14 +8,13 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Zstd: one frame (RFC 8878) of what Raw would hold, for words and blobs. No
-// parameter: the size is known from the count.
+// Zstd: the Raw bytes of words or a blob, compressed as one frame (RFC 8878). There is no parameter, because the count gives
+// the size.
 
 // minZstd is the smallest number of bytes for which a frame is tried.
 const minZstd = 256
 
-// saves reports whether a frame of n bytes saves a sixth of raw, which is the
-// price for decoding it.
+// saves reports whether a frame of n bytes is at least a sixth smaller than raw, which justifies the cost of decompression.
 func saves(n, raw int) bool { return n <= raw-raw/6 }
 
 // Encoders and decoders are reused, because each takes megabytes to create.
@@ -86,9 +85,9 @@ func getZstd(d *Decoder, n node, dst []byte) error {
 	case err != nil:
 		return fmt.Errorf("zstd: %w", err)
 	case len(out) != len(dst):
-		return fmt.Errorf("zstd frame of %d bytes; want %d", len(out), len(dst))
+		return fmt.Errorf("zstd frame of %d bytes, expected %d", len(out), len(dst))
 	case len(dst) > 0 && &out[0] != &dst[0]:
-		panic("BUG: zstd decoded into memory of its own")
+		panic("BUG: zstd decoded into a newly allocated buffer")
 	}
 
 	return nil

@@ -125,8 +125,8 @@ func rowsFast[R uint16 | uint32 | int32](dst *[Vector]R, m *Mask, first R) (int,
 	return 0, false
 }
 
-// sparse is the number of set bits for each byte of a value below which moving
-// single values is faster than moving whole registers.
+// sparse is the number of set bits, per byte of value width, below which moving single values is faster than moving whole
+// registers.
 const sparse = 16
 
 func compressFast[T Uint](dst, src *[Vector]T, m *Mask) (int, bool) {
@@ -436,8 +436,7 @@ func sumSmallFast(v *[Vector]uint32) (uint32, bool) {
 	return 0, false
 }
 
-// countPasses is the largest number of groups for which one pass for each group
-// is faster than one addition for each row.
+// countPasses is the largest group count for which one pass per group is faster than one addition per row.
 const countPasses = 24
 
 func groupCountFast[C Code](counts []int64, codes *[Vector]C, m *Mask) bool {
@@ -465,8 +464,7 @@ func lengthsFast(m *Mask, offsets []int32, words int, low, high int32) bool {
 	return true
 }
 
-// pairFast sets bit b of hits[k] to whether byte 64*k+b from p on is x and that
-// from q on is y.
+// pairFast sets bit b of hits[k] if p[64*k+b] == x and q[64*k+b] == y.
 func pairFast(hits *[pairChunks]uint64, p, q unsafe.Pointer, chunks int, x, y byte) {
 	if now == avx512 {
 		pairz(unsafe.Pointer(hits), p, q, chunks, x, y)

@@ -1,10 +1,8 @@
 package kern
 
-// In sets bit i of m to whether set has the i-th value that Unpack would
-// return: bit v%64 of set[v/64] is for value v. Every value must be less than
-// 64*len(set); the caller knows that from base and width, or because the values
-// are codes of a dictionary. Sets of up to 256 values are looked up in
-// registers, and for 16-bit words those of up to 1,024.
+// In sets bit i of m if the i-th unpacked value is in set, and clears it otherwise; bit v%64 of set[v/64] represents value v.
+// Every value must be less than 64*len(set); the caller knows that from base and width, or because the values are codes of a
+// dictionary. Sets of up to 256 values are looked up in registers, or up to 1,024 values for 16-bit words.
 func In[T Uint](m *Mask, src []T, width int, base T, set []uint64) {
 	if width == 0 {
 		m.Fill(has(set, uint64(base)))
@@ -17,7 +15,7 @@ func In[T Uint](m *Mask, src []T, width int, base T, set []uint64) {
 	}
 }
 
-// InAnd clears the bits of m for which In would not set them.
+// InAnd intersects m with the result of In.
 func InAnd[T Uint](m *Mask, src []T, width int, base T, set []uint64) {
 	if !m.Any() {
 		return

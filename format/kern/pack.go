@@ -99,7 +99,7 @@ func Fill[T Uint](dst []T, v T) {
 		return
 	}
 	dst[0] = v
-	for n := 1; n < len(dst); n *= 2 { // copy is the fastest store there is
+	for n := 1; n < len(dst); n *= 2 { // copy is the fastest way to store
 		copy(dst[n:], dst[:n])
 	}
 }

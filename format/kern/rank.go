@@ -2,9 +2,8 @@ package kern
 
 import "math"
 
-// The ranks of the infinities. Every integer between them is a rank, except for
-// -1, which would be that of -0. Outside of them, only math.MaxInt64 is a rank,
-// that of NaN.
+// The ranks of the infinities. Every integer between them is a rank, except -1, which would belong to -0. The only rank outside
+// this range is math.MaxInt64, for NaN.
 const (
 	TopRank    = int64(0x7ff0_0000_0000_0000)
 	BottomRank = -TopRank - 1
@@ -31,8 +30,7 @@ func Unrank(r int64) float64 {
 	return math.Float64frombits(uint64(r ^ int64(uint64(r>>63)>>1)))
 }
 
-// WithinRanks clears the bits of m whose values have ranks outside lo to hi. Both are
-// ranks.
+// WithinRanks clears the bits of m whose values have ranks outside [lo, hi]. See Rank.
 func WithinRanks(m *Mask, v *[Vector]float64, lo, hi int64) {
 	var other Mask
 	switch {
@@ -41,10 +39,10 @@ func WithinRanks(m *Mask, v *[Vector]float64, lo, hi int64) {
 		m.AndNot(&other)
 	case lo > BottomRank:
 		CompareTo(&other, Lt, v, Unrank(lo))
-		m.AndNot(&other) // no NaN is less
+		m.AndNot(&other) // NaN never compares as less
 	}
 	if hi < math.MaxInt64 {
 		CompareTo(&other, Le, v, Unrank(hi))
-		m.And(&other) // nor less or equal
+		m.And(&other) // nor as less or equal
 	}
 }

@@ -19,7 +19,7 @@ type Text interface {
 	HasPrefix(m []Mask, s []byte)
 	// HasSuffix keeps the rows that end with s.
 	HasSuffix(m []Mask, s []byte)
-	// Contains keeps the rows with s anywhere in them.
+	// Contains keeps the rows that contain s.
 	Contains(m []Mask, s []byte)
 }
 
@@ -127,7 +127,7 @@ func (h *head) at(data []byte, at int) bool {
 	return len(h.s) <= 8 || bytes.Equal(data[at+8:at+len(h.s)], h.s[8:])
 }
 
-// Contains keeps the rows with s anywhere in them.
+// Contains keeps the rows that contain s.
 func (t Strings) Contains(m []Mask, s []byte) {
 	switch {
 	case len(s) == 0 || t.Rows() == 0:
@@ -214,15 +214,14 @@ func (f *finder) try(at int) {
 	f.row++
 }
 
-// Keeper clears the bits of all rows except those passed to Keep, in ascending
-// order.
+// Keeper filters masks: it clears the bits of all rows except the rows passed to Keep, which must ascend.
 type Keeper struct {
 	Masks []Mask
 	next  int // row after the last one kept
 }
 
-// Keep leaves the bit of a row unchanged, and clears the bits between it and
-// the row before. Finally call it with the number of rows.
+// Keep leaves the bit of a row unchanged, and clears the bits since the previous kept row. To finish, call it with the row
+// count.
 func (k *Keeper) Keep(row int) {
 	first := k.next >> 6
 	last := row >> 6

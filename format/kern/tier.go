@@ -20,7 +20,7 @@ const (
 
 var tierNames = [...]string{scalar: "scalar", avx2: "avx2", avx512: "avx512"}
 
-// now is the current tier. Only init and SetTier write it.
+// now is the current tier. Only init and SetTier modify it.
 var now tier
 
 // errTier is the reason why the tier in TARN_KERN is not used.

@@ -5,7 +5,7 @@ package kern
 import "simd/archsimd"
 
 // missing is the reason why faster tiers are unavailable.
-const missing = "the CPU lacks its instructions"
+const missing = "the CPU lacks the required instructions"
 
 // available returns the tiers that the CPU supports, in ascending order.
 func available() []tier {

@@ -32,7 +32,7 @@ func init() {
 var spread = [32]int8{0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3}
 
 // lanes8 to lanes64 are all ones in the lanes whose bits are set: AVX2 has no
-// instruction that makes lanes of bits.
+// instruction that expands bits to lanes.
 func lanes8(bits uint32) archsimd.Int8x32 {
 	x := archsimd.BroadcastUint32x8(bits).AsInt8x32().PermuteOrZeroGrouped(archsimd.LoadInt8x32(&spread))
 	one := archsimd.LoadInt8x32(&expand8)
@@ -77,8 +77,8 @@ func combiney(dst, src unsafe.Pointer, n, op int) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareUint8y makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareUint8y makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareUint8y(m unsafe.Pointer, op Op, a, b operand) {
 	bias := archsimd.BroadcastUint8x32(1 << 7)
 	n, left, right := uintptr(16), uintptr(0), uintptr(0)
@@ -111,8 +111,8 @@ func compareUint8y(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareUint16y makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareUint16y makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareUint16y(m unsafe.Pointer, op Op, a, b operand) {
 	bias := archsimd.BroadcastUint16x16(1 << 15)
 	n, left, right := uintptr(32), uintptr(0), uintptr(0)
@@ -145,8 +145,8 @@ func compareUint16y(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareUint32y makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareUint32y makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareUint32y(m unsafe.Pointer, op Op, a, b operand) {
 	bias := archsimd.BroadcastUint32x8(1 << 31)
 	n, left, right := uintptr(64), uintptr(0), uintptr(0)
@@ -179,8 +179,8 @@ func compareUint32y(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareUint64y makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareUint64y makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareUint64y(m unsafe.Pointer, op Op, a, b operand) {
 	bias := archsimd.BroadcastUint64x4(1 << 63)
 	n, left, right := uintptr(128), uintptr(0), uintptr(0)
@@ -213,8 +213,8 @@ func compareUint64y(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareInt8y makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareInt8y makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareInt8y(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(16), uintptr(0), uintptr(0)
 	switch op {
@@ -246,8 +246,8 @@ func compareInt8y(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareInt16y makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareInt16y makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareInt16y(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(32), uintptr(0), uintptr(0)
 	switch op {
@@ -279,8 +279,8 @@ func compareInt16y(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareInt32y makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareInt32y makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareInt32y(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(64), uintptr(0), uintptr(0)
 	switch op {
@@ -312,8 +312,8 @@ func compareInt32y(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareInt64y makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareInt64y makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareInt64y(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(128), uintptr(0), uintptr(0)
 	switch op {
@@ -345,8 +345,8 @@ func compareInt64y(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareFloat32y makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareFloat32y makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareFloat32y(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(64), uintptr(0), uintptr(0)
 	switch op {
@@ -378,8 +378,8 @@ func compareFloat32y(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareFloat64y makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareFloat64y makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareFloat64y(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(128), uintptr(0), uintptr(0)
 	switch op {
@@ -411,7 +411,7 @@ func compareFloat64y(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareFasty finds the kernel of a kind.
+// compareFasty dispatches to the kernel for a number type.
 func compareFasty(m unsafe.Pointer, op Op, a, b operand, k kind) {
 	switch k {
 	case unsigned:
@@ -666,7 +666,7 @@ func sumSmally(v unsafe.Pointer) uint32 {
 	return sum
 }
 
-// sumFloat64y and sumFloat32y add to the 16 lanes as SumFloats says.
+// sumFloat64y and sumFloat32y add to the 16 lanes in the order of SumFloats.
 func sumFloat64y(lanes *[FloatLanes]float64, v, m unsafe.Pointer) {
 	var a, b, c, d archsimd.Float64x4
 	for i := range 64 {
@@ -700,7 +700,7 @@ func sumFloat32y(lanes *[FloatLanes]float64, v, m unsafe.Pointer) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// alp64y turns the integers at v into floats, times up, times down.
+// alp64y converts the integers at v to floats, and multiplies them by up, then by down.
 func alp64y(v unsafe.Pointer, up, down float64) {
 	u, d := archsimd.BroadcastFloat64x4(up), archsimd.BroadcastFloat64x4(down)
 	// AVX2 has no conversion of 64-bit integers. The halves go into the
@@ -749,7 +749,7 @@ func in8y(m, v unsafe.Pointer, set *[32]uint8) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// lengthsy makes words mask words of low <= offsets[i+1]-offsets[i] <= high.
+// lengthsy computes the given number of mask words for low <= offsets[i+1]-offsets[i] <= high.
 func lengthsy(m, offsets unsafe.Pointer, words int, low, high int32) {
 	lo, hi := archsimd.BroadcastInt32x8(low), archsimd.BroadcastInt32x8(high)
 	for i := range words * 4 {
@@ -869,7 +869,7 @@ func init() {
 }
 
 // rows16y is Rows of 16-bit numbers. Storing whole registers stays within dst,
-// as no more rows come out than went in.
+// because the output is never longer than the input.
 func rows16y(dst, m unsafe.Pointer, first uint16) int {
 	at, step := archsimd.BroadcastUint16x8(first), archsimd.BroadcastUint16x8(8)
 	n := 0

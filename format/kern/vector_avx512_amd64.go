@@ -29,8 +29,8 @@ func combinez(dst, src unsafe.Pointer, n, op int) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareUint8z makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareUint8z makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareUint8z(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(16), uintptr(0), uintptr(0)
 	switch op {
@@ -56,8 +56,8 @@ func compareUint8z(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareUint16z makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareUint16z makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareUint16z(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(32), uintptr(0), uintptr(0)
 	switch op {
@@ -83,8 +83,8 @@ func compareUint16z(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareUint32z makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareUint32z makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareUint32z(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(64), uintptr(0), uintptr(0)
 	switch op {
@@ -110,8 +110,8 @@ func compareUint32z(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareUint64z makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareUint64z makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareUint64z(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(128), uintptr(0), uintptr(0)
 	switch op {
@@ -137,8 +137,8 @@ func compareUint64z(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareInt8z makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareInt8z makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareInt8z(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(16), uintptr(0), uintptr(0)
 	switch op {
@@ -164,8 +164,8 @@ func compareInt8z(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareInt16z makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareInt16z makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareInt16z(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(32), uintptr(0), uintptr(0)
 	switch op {
@@ -191,8 +191,8 @@ func compareInt16z(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareInt32z makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareInt32z makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareInt32z(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(64), uintptr(0), uintptr(0)
 	switch op {
@@ -218,8 +218,8 @@ func compareInt32z(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareInt64z makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareInt64z makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareInt64z(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(128), uintptr(0), uintptr(0)
 	switch op {
@@ -245,8 +245,8 @@ func compareInt64z(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareFloat32z makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareFloat32z makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareFloat32z(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(64), uintptr(0), uintptr(0)
 	switch op {
@@ -272,8 +272,8 @@ func compareFloat32z(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareFloat64z makes the mask of a op b, where op is Eq, Lt or Le; one of both
-// may be 64 bytes only, with step 0.
+// compareFloat64z makes the mask of a op b, where op is Eq, Lt or Le; either operand
+// may be a constant of 64 bytes, with step 0.
 func compareFloat64z(m unsafe.Pointer, op Op, a, b operand) {
 	n, left, right := uintptr(128), uintptr(0), uintptr(0)
 	switch op {
@@ -299,7 +299,7 @@ func compareFloat64z(m unsafe.Pointer, op Op, a, b operand) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// compareFastz finds the kernel of a kind.
+// compareFastz dispatches to the kernel for a number type.
 func compareFastz(m unsafe.Pointer, op Op, a, b operand, k kind) {
 	switch k {
 	case unsigned:
@@ -543,7 +543,7 @@ func sumSmallz(v unsafe.Pointer) uint32 {
 	return sum
 }
 
-// sumFloat64z and sumFloat32z add to the 16 lanes as SumFloats says.
+// sumFloat64z and sumFloat32z add to the 16 lanes in the order of SumFloats.
 func sumFloat64z(lanes *[FloatLanes]float64, v, m unsafe.Pointer) {
 	var a, b archsimd.Float64x8
 	for i := range 64 {
@@ -568,7 +568,7 @@ func sumFloat32z(lanes *[FloatLanes]float64, v, m unsafe.Pointer) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// alp64z turns the integers at v into floats, times up, times down.
+// alp64z converts the integers at v to floats, and multiplies them by up, then by down.
 func alp64z(v unsafe.Pointer, up, down float64) {
 	u, d := archsimd.BroadcastFloat64x8(up), archsimd.BroadcastFloat64x8(down)
 	for i := range 128 {
@@ -605,7 +605,7 @@ func in8z(m, v unsafe.Pointer, set *[32]uint8) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// lengthsz makes words mask words of low <= offsets[i+1]-offsets[i] <= high.
+// lengthsz computes the given number of mask words for low <= offsets[i+1]-offsets[i] <= high.
 func lengthsz(m, offsets unsafe.Pointer, words int, low, high int32) {
 	lo, span := archsimd.BroadcastInt32x16(low), archsimd.BroadcastUint32x16(uint32(high-low))
 	for i := range words * 4 {
@@ -660,7 +660,7 @@ func init() {
 }
 
 // rows16z is Rows of 16-bit numbers. Storing whole registers stays within
-// dst, as no more rows come out than went in.
+// dst, because the output is never longer than the input.
 func rows16z(dst, m unsafe.Pointer, first uint16) int {
 	x := archsimd.LoadUint16x32(&iota16).Add(archsimd.BroadcastUint16x32(first))
 	step := archsimd.BroadcastUint16x32(32)
@@ -684,7 +684,7 @@ func init() {
 }
 
 // rows32z is Rows of 32-bit numbers. Storing whole registers stays within
-// dst, as no more rows come out than went in.
+// dst, because the output is never longer than the input.
 func rows32z(dst, m unsafe.Pointer, first uint32) int {
 	x := archsimd.LoadUint32x16(&iota32).Add(archsimd.BroadcastUint32x16(first))
 	step := archsimd.BroadcastUint32x16(16)
@@ -712,7 +712,7 @@ func compress8z(dst, src, m unsafe.Pointer) int {
 	return n
 }
 
-// expand8z is Expand of 8-bit values. It reads a register past those taken.
+// expand8z is Expand of 8-bit values. It reads one register past the consumed values.
 func expand8z(dst, src, m unsafe.Pointer, other uint8) {
 	n, rest := 0, archsimd.BroadcastUint8x64(other)
 	for i := range 16 {
@@ -738,7 +738,7 @@ func compress16z(dst, src, m unsafe.Pointer) int {
 	return n
 }
 
-// expand16z is Expand of 16-bit values. It reads a register past those taken.
+// expand16z is Expand of 16-bit values. It reads one register past the consumed values.
 func expand16z(dst, src, m unsafe.Pointer, other uint16) {
 	n, rest := 0, archsimd.BroadcastUint16x32(other)
 	for i := range 32 {
@@ -773,7 +773,7 @@ func compress32z(dst, src, m unsafe.Pointer) int {
 	return n
 }
 
-// expand32z is Expand of 32-bit values. It reads a register past those taken.
+// expand32z is Expand of 32-bit values. It reads one register past the consumed values.
 func expand32z(dst, src, m unsafe.Pointer, other uint32) {
 	n, rest := 0, archsimd.BroadcastUint32x16(other)
 	for i := range 64 {
@@ -808,7 +808,7 @@ func compress64z(dst, src, m unsafe.Pointer) int {
 	return n
 }
 
-// expand64z is Expand of 64-bit values. It reads a register past those taken.
+// expand64z is Expand of 64-bit values. It reads one register past the consumed values.
 func expand64z(dst, src, m unsafe.Pointer, other uint64) {
 	n, rest := 0, archsimd.BroadcastUint64x8(other)
 	for i := range 128 {
@@ -1070,7 +1070,7 @@ func countCodes8z(v unsafe.Pointer, m *Mask, c uint8) int {
 	return n
 }
 
-// sizez adds up what lens says of the bytes of chunks times 64 codes.
+// sizez sums the symbol lengths, from lens, of 64*chunks codes.
 func sizez(codes unsafe.Pointer, chunks int, lens *[256]uint8) int {
 	a, b := archsimd.LoadUint8x64((*[64]uint8)(lens[:64])), archsimd.LoadUint8x64((*[64]uint8)(lens[64:128]))
 	c, d := archsimd.LoadUint8x64((*[64]uint8)(lens[128:192])), archsimd.LoadUint8x64((*[64]uint8)(lens[192:]))

@@ -18,8 +18,7 @@ func Within[T Uint](m *Mask, src []T, width int, lo, span T) {
 	}
 }
 
-// WithinAnd clears the bits of m for which Within would not set them. It
-// returns immediately if m has no bits.
+// WithinAnd intersects m with the result of Within. It returns immediately if m is empty.
 func WithinAnd[T Uint](m *Mask, src []T, width int, lo, span T) {
 	if !m.Any() {
 		return

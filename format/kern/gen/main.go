@@ -1,6 +1,5 @@
-// Command gen writes the SIMD kernels of the packages kern and packed from one
-// template, once for each tier. It is run by go generate in format/kern; a test of that
-// package checks that the files are what it writes.
+// Command gen writes the SIMD kernels of the packages kern and packed from one template, once for each tier. It is run by go
+// generate in format/kern; a test of that package checks that the generated files are current.
 package main
 
 import (
@@ -19,10 +18,10 @@ import (
 //go:embed kernels.tmpl
 var text string
 
-// tier is a set of CPU features and the names that go with it.
+// tier is a set of CPU features and its names in generated code.
 type tier struct {
-	Name   string // in file names and comments
-	Suffix string // of functions: z for ZMM, y for YMM registers
+	Name   string // used in file names and comments
+	Suffix string // function name suffix: z for ZMM, y for YMM registers
 	Bytes  int    // size of a register
 	Funnel bool   // AVX-512: funnel shifts, compares into mask registers, compress
 }
@@ -63,7 +62,7 @@ func generate(dir string) error {
 	return nil
 }
 
-// writeSource formats src. What cannot be formatted is written as it is, to be read.
+// writeSource formats src and writes it. Invalid source is written unformatted, for debugging.
 func writeSource(file string, src []byte) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
 		return err
@@ -76,7 +75,7 @@ func writeSource(file string, src []byte) error {
 	return os.WriteFile(file, formatted, 0o666)
 }
 
-// functions is what the template can do besides calling methods.
+// functions are the helper functions available to the template.
 var functions = template.FuncMap{
 	"dict":  dict,
 	"list":  func(items ...any) []any { return items },
@@ -99,10 +98,10 @@ func dict(pairs ...any) map[string]any {
 	return m
 }
 
-// Feature is the name of the tier in exported functions.
+// Feature returns the tier's name as used in exported function names.
 func (t tier) Feature() string { return strings.ToUpper(t.Name) }
 
-// Words are the sizes of packed words.
+// Words returns the bit sizes of packed words.
 func (tier) Words() []int { return []int{8, 16, 32, 64} }
 
 // Kernels returns the kernels of every width of bits-bit words.
@@ -118,39 +117,38 @@ func (t tier) Kernels(bits int) []kernel {
 // room for the base.
 func (t tier) ALPKernels() []kernel { return t.Kernels(64)[:51] }
 
-// Lanes is the number of bits-bit values in a register.
+// Lanes returns how many values of the given bit size fit in a register.
 func (t tier) Lanes(bits int) int { return t.Bytes * 8 / bits }
 
-// Vec is the type of a register of kind (Int, Uint, Float) with bits-bit values.
+// Vec returns the register type for a kind (Int, Uint, Float) and bit size.
 func (t tier) Vec(kind string, bits int) string {
 	return fmt.Sprintf("%s%dx%d", kind, bits, t.Lanes(bits))
 }
 
-// Array is the type of the memory that such a register is loaded from.
+// Array returns the array type from which such a register is loaded.
 func (t tier) Array(kind string, bits int) string {
 	return fmt.Sprintf("[%d]%s%d", t.Lanes(bits), kind, bits)
 }
 
-// Load is the expression of a register of kind loaded from at bytes past p.
+// Load returns an expression that loads a register from byte offset at of p.
 func (t tier) Load(kind string, bits int, p, at string) string {
 	array := t.Array(lower[kind], bits)
 	return fmt.Sprintf("archsimd.Load%s((*%s)(unsafe.Add(%s, %s)))", t.Vec(kind, bits), array, p, at)
 }
 
-// Ptr is the expression of the memory at bytes past p, to store a register to.
+// Ptr returns an expression for the store address at byte offset at of p.
 func (t tier) Ptr(kind string, bits int, p, at string) string {
 	return fmt.Sprintf("(*%s)(unsafe.Add(%s, %s))", t.Array(lower[kind], bits), p, at)
 }
 
 var lower = map[string]string{"Int": "int", "Uint": "uint", "Float": "float"}
 
-// Broadcast is the expression of a register full of x.
+// Broadcast returns an expression that fills a register with x.
 func (t tier) Broadcast(kind string, bits int, x string) string {
 	return fmt.Sprintf("archsimd.Broadcast%s(%s)", t.Vec(kind, bits), x)
 }
 
-// Select is the expression that keeps the lanes of x whose bits are set in the
-// mask at bits/8 bytes past m, and makes the others zero.
+// Select returns an expression that keeps the lanes of x selected by the mask at m, and zeroes the other lanes.
 func (t tier) Select(kind string, bits int, x, m, at string) string {
 	word := fmt.Sprintf("*(*uint%d)(unsafe.Add(%s, %s))", max(t.Lanes(bits), 8), m, at)
 	if t.Funnel {
@@ -166,7 +164,7 @@ func (t tier) as(kind string, bits int) string {
 	return ".As" + t.Vec(kind, bits) + "()"
 }
 
-// Types are the kinds and sizes of plain values.
+// Types returns the kinds and sizes of unpacked values.
 func (tier) Types() []numbers {
 	var all []numbers
 	for _, kind := range []struct{ vec, name string }{{"Uint", "unsigned"}, {"Int", "signed"}, {"Float", "floating"}} {
@@ -182,7 +180,7 @@ func (tier) Types() []numbers {
 	return all
 }
 
-// numbers is a type of plain values; Name is that of package kern.
+// numbers is a type of unpacked values; Name is its name in package kern.
 type numbers struct {
 	Kind string
 	Bits int

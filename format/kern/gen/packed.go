@@ -5,12 +5,10 @@ import (
 	"strings"
 )
 
-// A row of packed data is 128 bytes: two ZMM or four YMM registers. Kernels
-// are straight-line code with constant shifts, which makes them two to three
-// times as fast as a loop over rows with variable shifts. To keep that code
-// small it is one period long, and for AVX2 one half of the lanes wide, with
-// loops around. In these loops the pointers are moved, as the compiler computes
-// and spills every address if they are made anew from an index.
+// A row of packed data is 128 bytes: two ZMM or four YMM registers. Kernels are straight-line code with constant shifts, which
+// makes them two to three times as fast as a loop over rows with variable shifts. To keep that code small it is one period
+// long, and for AVX2 one half of the lanes wide, inside loops. The loops advance pointers, because the compiler would compute
+// and spill every address derived from an index.
 const rowBytes = 128
 const halfBytes = 64
 
@@ -24,7 +22,7 @@ type kernel struct {
 // make the loop around them cheap.
 func (k kernel) Period() int {
 	p := k.Bits
-	if k.Funnel { // the kernels are bound by their vector ports: no loop is free
+	if k.Funnel { // the kernels are bound by vector ports, so every loop has a cost
 		return p
 	}
 	for p > 8 && p%2 == 0 && p/2*k.Width%k.Bits == 0 {
@@ -33,7 +31,7 @@ func (k kernel) Period() int {
 	return p
 }
 
-// Repeat is how often a period fits into a vector.
+// Repeat returns the number of periods in a vector.
 func (k kernel) Repeat() int { return k.Bits / k.Period() }
 
 // Halves is the number of parts into which the lanes are cut.
@@ -61,8 +59,7 @@ func (k kernel) MaskHalf() int { return k.MaskBytes() / 2 }
 // MaskBytes is the size of the mask of a row.
 func (k kernel) MaskBytes() int { return rowBytes * 8 / k.Bits / 8 }
 
-// field is where a row's bits are: from bit From of word Lo to bit To
-// (excluded) of word Hi.
+// field is the position of a row's bits: from bit From of word Lo to bit To (exclusive) of word Hi.
 type field struct{ Lo, Hi, From, To int }
 
 func (k kernel) field(row int) field {
@@ -122,9 +119,8 @@ func (k kernel) ALP() string {
 	return b.String()
 }
 
-// Within returns one line of Go for each half row: the values, moved to the
-// top of their words, are compared with constants moved likewise, so that
-// whatever lies below them needs no masking.
+// Within returns one line of Go for each half row. Values and constants are both shifted to the top of their words, so that the
+// lower bits need no masking.
 func (k kernel) Within() string {
 	var b strings.Builder
 	for row := range k.Period() {
@@ -168,9 +164,8 @@ func (k kernel) top(f field, part int) string {
 
 func (k kernel) asBytes() string { return fmt.Sprintf(".AsUint8x%d()", k.Bytes) }
 
-// Loops wraps the code of one period in the loops that a vector needs. dest
-// is how far a period moves the destination, half how far a half of the lanes
-// does.
+// Loops wraps the code of one period in the loops for a whole vector. dest is the destination stride per period, and half the
+// stride per half of the lanes.
 func (k kernel) Loops(code string, dest, half int) string {
 	if n := k.Repeat(); n > 1 {
 		code = fmt.Sprintf("for i := range %d {\nif i > 0 {\nd, s = unsafe.Add(d, %d), unsafe.Add(s, %d)\n}\n%s}\n",
@@ -207,11 +202,9 @@ func left(x string, by int) string {
 	return fmt.Sprintf("%s.ShiftAllLeft(%d)", x, by)
 }
 
-// right shifts x; what the funnel shift brings in above has to be masked. The
-// compiler has no immediate form of ShiftAllRight for unsigned registers and
-// makes of it a MOVQ that stalls on the switch from AVX to SSE. So AVX2 shifts
-// by a register of counts, and 16-bit words, for which it cannot, are
-// multiplied.
+// right returns an expression that shifts x right; bits that a funnel shift brings in must be masked. The compiler has no
+// immediate form of ShiftAllRight for unsigned registers, and emits a MOVQ that stalls on the AVX-SSE transition. AVX2
+// therefore uses variable shifts, or a multiplication for 16-bit words, which have no variable shift.
 func (k kernel) right(x string, by int) string {
 	bits := max(k.Bits, 16)
 	switch {

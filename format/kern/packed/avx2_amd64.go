@@ -4,8 +4,8 @@ package packed
 
 import "simd/archsimd"
 
-// Right16 shifts the 16-bit words of a register right by n bits: multiply them with
-// Right16[n] and keep the high halves. 1 <= n <= 15.
+// Right16 holds multipliers that shift 16-bit lanes right: multiply by Right16[n] and keep the high halves to shift by n bits,
+// 1 <= n <= 15.
 var Right16 [16][16]uint16
 
 // right32 and right64 are the distances of variable shifts, the same in each lane.
@@ -32,7 +32,7 @@ func init() {
 	}
 }
 
-// Bits8 to Bits64 join the results of two comparisons to one mask, a bit for each lane.
+// Bits8 joins the results of two comparisons of 8-bit lanes into one mask, with a bit per lane.
 func Bits8(a, b archsimd.Mask8x32) uint64 { return uint64(a.ToBits()) | uint64(b.ToBits())<<32 }
 
 // Bits32 is Bits8 for lanes of 32 bits.

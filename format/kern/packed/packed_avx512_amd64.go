@@ -23943,7 +23943,7 @@ func within64w64z(d, s unsafe.Pointer, low, reach uint64) {
 }
 
 // UnpackALPAVX512 unpacks fields of width bits, at most 51, into the mantissas of
-// 2^52, subtracts less, which is 2^52 less the base, and multiplies with up and down.
+// 2^52, subtracts less, which is 2^52 minus the base, and multiplies by up and down.
 func UnpackALPAVX512(dst, src unsafe.Pointer, less, up, down float64, width int) {
 	switch width {
 	case 1:
