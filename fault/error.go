@@ -4,7 +4,7 @@
 //	return fault.Errorf(fault.TableNotFound, "table %q does not exist", name).WithHint("tarn table list")
 //
 // On the command line this prints the message, then "try: tarn table list", and exits with status
-// 4. Errors cross the network with all three parts. Codes are permanent, because older nodes and
+// 4. Errors cross the network with all three parts. Codes are stable, because nodes and
 // clients compare them; messages may change at any time.
 //
 // The package imports no other package of Tarn.
