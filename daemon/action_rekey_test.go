@@ -93,7 +93,7 @@ func TestRotateAuthority(t *testing.T) {
 	for _, n := range c.nodes {
 		c.until("the new authority on all nodes", func() bool { return n.network.keys.Load() >= index })
 	}
-	if err := c.nodes[at].engine.Must(t.Context(), catalog.Command{RotateAuthority: &catalog.RotateAuthority{To: auth.RotateNodes}}); err != nil {
+	if err := c.nodes[at].engine.Must(t.Context(), catalog.Command{Change: &catalog.RotateAuthority{To: auth.RotateNodes}}); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(at)

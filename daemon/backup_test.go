@@ -357,11 +357,11 @@ func TestFollowReplacedTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	names(catalog.Command{CreateView: &wire.CreateView{Name: "b", Query: "SELECT x FROM a"}})
+	names(catalog.Command{Change: &catalog.CreateView{CreateView: wire.CreateView{Name: "b", Query: "SELECT x FROM a"}}})
 	if err := step(); err != nil {
 		t.Fatal(err)
 	}
-	names(catalog.Command{DropView: &wire.DropView{Name: "b"}})
+	names(catalog.Command{Change: &catalog.DropView{Name: "b"}})
 	r.query("CREATE TABLE b (z BIGINT)")
 	r.query("INSERT INTO b VALUES (5)")
 	r.query("CREATE OR REPLACE TABLE a (name VARCHAR)")

@@ -205,7 +205,7 @@ func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 	}
 	set := func(state catalog.DiskState) {
 		t.Helper()
-		if _, err := n.engine.Catalog.Change(t.Context(), catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: leaving.ID(), State: state}}); err != nil {
+		if _, err := n.engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: leaving.ID(), State: state}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := n.checkpoint(n.engine.Catalog.View()); err != nil {

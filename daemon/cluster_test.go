@@ -148,7 +148,7 @@ func (c *testCluster) token() string {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if _, err := n.engine.Catalog.Change(c.t.Context(), catalog.Command{CreateJoin: &secret}); err != nil {
+	if _, err := n.engine.Catalog.Change(c.t.Context(), catalog.Command{Change: (*catalog.CreateJoin)(&secret)}); err != nil {
 		c.t.Fatal(err)
 	}
 	return text

@@ -118,7 +118,7 @@ func (ds *disks) reportGone(disk string) error {
 	}
 	ctx, cancel := context.WithTimeout(ds.n.background, goneTime)
 	defer cancel()
-	return ds.n.engine.Must(ctx, catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: disk, State: catalog.DiskDown, Reason: "another disk is at its path"}})
+	return ds.n.engine.Must(ctx, catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: catalog.DiskDown, Reason: "another disk is at its path"}})
 }
 
 // goneTime is the time limit of reportGone.

@@ -165,7 +165,7 @@ func (ds *disks) reportState(ctx context.Context, m *tiering.Disk) {
 		ds.n.cfg.Logger.Info("a disk of this node works again", "disk", m.ID(), "path", m.Dir())
 	}
 
-	cmd := catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: m.ID(), State: state, Reason: reason}}
+	cmd := catalog.Command{Change: &catalog.SetDiskState{Disk: m.ID(), State: state, Reason: reason}}
 	if _, err := ds.n.engine.Catalog.Change(ctx, cmd); err != nil {
 		ds.n.cfg.Logger.Warn("updating the state of a disk in the catalog", "disk", m.ID(), "error", err)
 	}

@@ -110,7 +110,7 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 	if err := r.node.api.DeleteUnheld(t.Context(), held.Name, isBefore(held, "at", time.Now())); err != nil {
 		t.Errorf("the policy fails because of a hold: %v", err)
 	}
-	if err := r.node.engine.Must(t.Context(), catalog.Command{PurgeDropped: &catalog.PurgeDropped{}}); err != nil {
+	if err := r.node.engine.Must(t.Context(), catalog.Command{Change: &catalog.PurgeDropped{}}); err != nil {
 		t.Fatal(err)
 	}
 	if got := strings.Join(r.query(counts), " "); got != "DE|13 FR|2" || r.versionOf("orders") != version+1 {

@@ -168,7 +168,7 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 		return auth.JoinAnswer{}, err
 	}
 
-	if _, err := n.engine.Catalog.Change(ctx, catalog.Command{AdmitNode: &catalog.AdmitNode{Join: a.Join, Use: a.Use, Node: catalog.RegisterNode{
+	if _, err := n.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.AdmitNode{Join: a.Join, Use: a.Use, Node: catalog.RegisterNode{
 		Node: a.Facts.Node, Name: a.Facts.Name, Address: a.Facts.Addr, Gossip: a.Facts.Gossip, Zone: a.Facts.Zone, Version: a.Facts.Version,
 		Protocols: protocols,
 	}}}); err != nil {

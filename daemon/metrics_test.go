@@ -143,7 +143,7 @@ func TestProbes(t *testing.T) {
 	r.node.serving.Store(true)
 	want("/readyz", 200, "ready")
 	r.node.serving.Store(false)
-	if err := r.node.engine.Must(t.Context(), catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: r.node.id.Node}}); err != nil {
+	if err := r.node.engine.Must(t.Context(), catalog.Command{Change: &catalog.OpenEpoch{Node: r.node.id.Node}}); err != nil {
 		t.Fatal(err)
 	}
 	want("/readyz", 503, "not ready", "serving: ", "epoch: ")

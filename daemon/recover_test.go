@@ -141,7 +141,7 @@ func TestRecoveredNodeLeavesOldCluster(t *testing.T) {
 func (c *testCluster) createdElsewhere() {
 	c.t.Helper()
 	n := c.running()
-	_, err := n.engine.Catalog.Change(c.t.Context(), catalog.Command{CreateTable: &wire.CreateTable{Name: "elsewhere", Fields: n.engine.Catalog.View().Tables()[0].Schema.Fields}})
+	_, err := n.engine.Catalog.Change(c.t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "elsewhere", Fields: n.engine.Catalog.View().Tables()[0].Schema.Fields}}})
 	if err != nil {
 		c.t.Fatal(err)
 	}

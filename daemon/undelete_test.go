@@ -41,7 +41,7 @@ func TestUndelete(t *testing.T) {
 	if back != 1 || !fault.IsCode(err, fault.InvalidArgument) || !strings.Contains(err.Error(), "0000ffff") {
 		t.Errorf("%d came back, %v; want one, and the other is not in the trash", back, err)
 	}
-	if err := r.node.engine.Must(t.Context(), catalog.Command{ReadmitShards: &catalog.ReadmitShards{}}); err != nil {
+	if err := r.node.engine.Must(t.Context(), catalog.Command{Change: &catalog.ReadmitShards{}}); err != nil {
 		t.Fatal(err)
 	}
 	r.node.engine.WakeRepair()

@@ -98,7 +98,7 @@ func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error
 	}
 
 	set := &catalog.SetDiskState{Disk: d.ID, Reason: catalog.OperatorSaid}
-	cmd := catalog.Command{SetDiskState: set}
+	cmd := catalog.Command{Change: set}
 	switch req.Change {
 	case wire.DiskUse:
 		set.State = catalog.DiskUp
@@ -111,12 +111,12 @@ func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error
 			return wire.None{}, err
 		}
 	case wire.DiskDescribe:
-		cmd = catalog.Command{DescribeDisk: &catalog.DescribeDisk{Disk: d.ID, Tier: req.Tier, Cost: req.Cost}}
+		cmd = catalog.Command{Change: &catalog.DescribeDisk{Disk: d.ID, Tier: req.Tier, Cost: req.Cost}}
 	case wire.DiskRemove:
 		if err := s.checkDiskEmpty(ctx, view, d); err != nil {
 			return wire.None{}, err
 		}
-		cmd = catalog.Command{RemoveDisk: &catalog.RemoveDisk{Disk: d.ID}}
+		cmd = catalog.Command{Change: &catalog.RemoveDisk{Disk: d.ID}}
 	default:
 		return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown change %q of a disk", req.Change)
 	}
@@ -160,7 +160,7 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 	if d, ok := view.Disk(facts.ID); ok && d.Node == n.ID && d.State != catalog.DiskUp && d.State != catalog.DiskDown {
 		return added, fault.Errorf(fault.Conflict, "%s is disk %s, which is %s", req.Path, d.ID, d.State).WithHint("tarn disk use %s", d.ID)
 	}
-	_, err = propose(ctx, s.engine.Catalog, catalog.Command{AddDisk: &catalog.AddDisk{Node: n.ID, Disk: facts}})
+	_, err = propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.AddDisk{Node: n.ID, Disk: facts}})
 	s.engine.WakeRepair()
 	return wire.AddedDisk{ID: facts.ID}, err
 }

@@ -25,7 +25,7 @@ func (s *holds) register(h handlers) {
 
 // setHold sets or extends a legal hold. The disks get a checkpoint with it at once, so that a recovery has it, too.
 func (s *holds) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error) {
-	if _, err := propose(ctx, s.catalog, catalog.Command{SetHold: &req}); err != nil {
+	if _, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.SetHold)(&req)}); err != nil {
 		return wire.Hold{}, err
 	}
 	view, err := s.catalog.Read(ctx)
@@ -54,6 +54,6 @@ func (s *holds) holds(ctx context.Context, _ wire.None) (wire.HoldList, error) {
 
 // releaseHold ends a legal hold.
 func (s *holds) releaseHold(ctx context.Context, req wire.ReleaseHold) (wire.None, error) {
-	_, err := propose(ctx, s.catalog, catalog.Command{ReleaseHold: &req})
+	_, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.ReleaseHold)(&req)})
 	return wire.None{}, err
 }

@@ -64,7 +64,7 @@ func (s *nodes) drainNode(ctx context.Context, req wire.NodeName) (wire.None, er
 		return wire.None{}, err
 	}
 	return wire.None{}, s.eachDisk(ctx, view, n, func(d *catalog.Disk) catalog.Command {
-		return catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: d.ID, State: catalog.DiskDraining, Reason: "an operator drains its node"}}
+		return catalog.Command{Change: &catalog.SetDiskState{Disk: d.ID, State: catalog.DiskDraining, Reason: "an operator drains its node"}}
 	})
 }
 
@@ -81,13 +81,13 @@ func (s *nodes) removeNode(ctx context.Context, req wire.NodeName) (wire.None, e
 	}
 
 	err = s.eachDisk(ctx, view, n, func(d *catalog.Disk) catalog.Command {
-		return catalog.Command{RemoveDisk: &catalog.RemoveDisk{Disk: d.ID}}
+		return catalog.Command{Change: &catalog.RemoveDisk{Disk: d.ID}}
 	})
 	if err != nil {
 		return wire.None{}, err
 	}
 
-	_, err = propose(ctx, s.engine.Catalog, catalog.Command{RemoveNode: &catalog.RemoveNode{Node: n.ID}})
+	_, err = propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.RemoveNode{Node: n.ID}})
 	return wire.None{}, err
 }
 
@@ -107,7 +107,7 @@ func (s *nodes) evictNode(ctx context.Context, req wire.NodeName) (wire.None, er
 			WithHint("tarn node drain %s, then tarn node remove %s", n.Name, n.Name)
 	}
 
-	cmd := catalog.Command{SetNodeState: &catalog.SetNodeState{Node: n.ID, State: catalog.NodeLost, Reason: catalog.OperatorSaid}}
+	cmd := catalog.Command{Change: &catalog.SetNodeState{Node: n.ID, State: catalog.NodeLost, Reason: catalog.OperatorSaid}}
 	if _, err := s.checkRowLoss(cmd, "tarn node evict "+n.Name); err != nil && !req.Force {
 		return wire.None{}, err
 	}

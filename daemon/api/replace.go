@@ -43,7 +43,7 @@ func (s *disks) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (wire.Non
 		return wire.None{}, err
 	}
 
-	_, err = propose(ctx, s.engine.Catalog, catalog.Command{ReplaceDisk: cmd})
+	_, err = propose(ctx, s.engine.Catalog, catalog.Command{Change: cmd})
 	s.engine.WakeRepair()
 	return wire.None{}, err
 }
@@ -120,7 +120,7 @@ func (s *nodes) replaceNode(ctx context.Context, req wire.ReplaceNode) (wire.Non
 	}
 
 	for _, cmd := range pairs {
-		if _, err := propose(ctx, s.engine.Catalog, catalog.Command{ReplaceDisk: &cmd}); err != nil {
+		if _, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &cmd}); err != nil {
 			return wire.None{}, err
 		}
 	}

@@ -14,7 +14,7 @@ func TestPairDisks(t *testing.T) {
 	index := uint64(0)
 	register := func(node string, disks ...catalog.DiskFacts) {
 		index++
-		next, r := s.Apply(catalog.Command{RegisterNode: &catalog.RegisterNode{Node: node, Name: node, Disks: disks}}, index)
+		next, r := s.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: node, Name: node, Disks: disks}}, index)
 		s = next
 		if r.Err != nil {
 			t.Fatal(r.Err)

@@ -54,7 +54,7 @@ func (s *rotation) rekey(ctx context.Context, _ wire.None) (wire.None, error) {
 	sealing := t.GossipKeys[0]
 	keys := t.GossipKeys
 	for _, next := range [][][]byte{{sealing, fresh}, {fresh, sealing}, {fresh}} {
-		cmd := catalog.Command{SetGossipKeys: &catalog.SetGossipKeys{Old: keys, Keys: next}}
+		cmd := catalog.Command{Change: &catalog.SetGossipKeys{Old: keys, Keys: next}}
 		r, err := propose(ctx, s.catalog, cmd)
 		if err == nil {
 			err = s.untilApplied(ctx, r.Index)
@@ -111,7 +111,7 @@ func (s *rotation) beginRotation(ctx context.Context, t auth.State) (auth.State,
 
 // rotate commits one step, and returns its index in the catalog.
 func (s *rotation) rotate(ctx context.Context, to auth.Rotation, next *auth.CA) (uint64, error) {
-	cmd := catalog.Command{RotateAuthority: &catalog.RotateAuthority{To: to, Next: next}}
+	cmd := catalog.Command{Change: &catalog.RotateAuthority{To: to, Next: next}}
 	r, err := propose(ctx, s.catalog, cmd)
 	return r.Index, err
 }

@@ -41,7 +41,7 @@ func (s *status) status(ctx context.Context, _ wire.None) (wire.Status, error) {
 // of the nodes.
 func (s *status) setClock(ctx context.Context, req wire.SetClock) (wire.Clock, error) {
 	if req.Set {
-		if _, err := propose(ctx, s.catalog, catalog.ClockCommand(s.clock.Accept())); err != nil {
+		if _, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.SetClock{To: s.clock.Accept()}}); err != nil {
 			return wire.Clock{}, err
 		}
 		s.logger.Info("the time of the catalog was set", "to", s.catalog.View().Time())

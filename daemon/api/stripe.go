@@ -164,7 +164,7 @@ func nodeOfDisk(view *catalog.State, disk string) string {
 
 // retryQuarantined lets repair try all quarantined shards again.
 func (s *stripes) retryQuarantined(ctx context.Context, _ wire.None) (wire.None, error) {
-	_, err := propose(ctx, s.engine.Catalog, catalog.Command{ReadmitShards: &catalog.ReadmitShards{}})
+	_, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.ReadmitShards{}})
 	s.engine.WakeRepair()
 	return wire.None{}, err
 }

@@ -42,7 +42,7 @@ func (s *tables) createTable(ctx context.Context, req wire.CreateTable) (wire.Ta
 	if err := s.checkRoom(catalog.SchemaBytes(req.Fields)); err != nil {
 		return wire.TableInfo{}, err
 	}
-	r, err := propose(ctx, s.engine.Catalog, catalog.Command{CreateTable: &req})
+	r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.CreateTable{CreateTable: req}})
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -80,7 +80,6 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 		}
 	}
 
-	cmd := catalog.Command{AlterTable: &req}
 	if req.Options != nil {
 		if err := checkTable(wire.CreateTable{Options: *req.Options}); err != nil {
 			return wire.TableInfo{}, err
@@ -90,7 +89,7 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 		}
 	}
 
-	r, err := s.proposeAlter(ctx, cmd)
+	r, err := s.proposeAlter(ctx, req)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -103,16 +102,15 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 
 // proposeAlter changes a table. Before it gets another primary key, its rows are checked, and again if others add rows
 // meanwhile.
-func (s *tables) proposeAlter(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
+func (s *tables) proposeAlter(ctx context.Context, req wire.AlterTable) (catalog.Result, error) {
 	const tries = 10
 	for try := 1; ; try++ {
-		changed := *cmd.AlterTable
+		changed := req
 		isNew, err := s.checkNewKey(ctx, &changed)
 		if err != nil {
 			return catalog.Result{}, err
 		}
-		cmd.AlterTable = &changed
-		r, err := propose(ctx, s.engine.Catalog, cmd)
+		r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: (*catalog.AlterTable)(&changed)})
 		if !isNew || try == tries || !fault.IsCode(err, fault.Conflict) {
 			return r, err
 		}
@@ -153,7 +151,7 @@ func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, 
 		}
 		drop.ID = catalog.TableID(id)
 	}
-	_, err := propose(ctx, s.engine.Catalog, catalog.Command{DropTable: &drop})
+	_, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &drop})
 	if err == nil {
 		s.engine.Sweeper.Sweep(context.WithoutCancel(ctx), s.engine.Catalog.View())
 	}
@@ -165,7 +163,7 @@ func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.Ta
 	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
 		return wire.TableInfo{}, err
 	}
-	cmd := catalog.Command{UndropTable: &catalog.UndropTable{Name: req.Name, As: req.As}}
+	cmd := catalog.Command{Change: &catalog.UndropTable{Name: req.Name, As: req.As}}
 	r, err := propose(ctx, s.engine.Catalog, cmd)
 	if err != nil {
 		return wire.TableInfo{}, err
@@ -179,7 +177,7 @@ func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wir
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	cmd := catalog.Command{RollbackTable: &catalog.RollbackTable{Name: req.Name, To: before.Version}}
+	cmd := catalog.Command{Change: &catalog.RollbackTable{Name: req.Name, To: before.Version}}
 	r, err := propose(ctx, s.engine.Catalog, cmd)
 	if err != nil {
 		return wire.TableInfo{}, err
@@ -199,11 +197,11 @@ func (s *tables) cloneTable(ctx context.Context, req wire.CloneTable) (wire.Tabl
 	if err := s.checkRoom(int64(len(from.Schemas)) * catalog.SchemaBytes(from.Schema.Fields)); err != nil {
 		return wire.TableInfo{}, err
 	}
-	cmd := catalog.Command{CloneTable: &catalog.CloneTable{Name: req.Name, As: req.As, At: from.Version}}
+	clone := &catalog.CloneTable{Name: req.Name, As: req.As, At: from.Version}
 	if by := catalog.PolicyOf(from.Options); req.At != (expr.At{}) && by != nil && by.Delete > 0 {
-		cmd.CloneTable.KeepOld = true
+		clone.KeepOld = true
 	}
-	r, err := propose(ctx, s.engine.Catalog, cmd)
+	r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: clone})
 	if err != nil {
 		return wire.TableInfo{}, err
 	}

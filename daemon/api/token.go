@@ -67,7 +67,7 @@ func (s *tokens) joinToken(ctx context.Context, req wire.CreateJoinToken) (wire.
 	if err != nil {
 		return wire.Secret{}, err
 	}
-	if _, err := propose(ctx, s.catalog, catalog.Command{CreateJoin: &secret}); err != nil {
+	if _, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.CreateJoin)(&secret)}); err != nil {
 		return wire.Secret{}, err
 	}
 	return wire.Secret{Text: text, ID: secret.ID, Expires: secret.Expires}, nil
@@ -89,7 +89,7 @@ func (s *tokens) joinTokens(ctx context.Context, _ wire.None) (list wire.JoinTok
 }
 
 func (s *tokens) revokeJoin(ctx context.Context, req wire.Revoke) (wire.None, error) {
-	_, err := propose(ctx, s.catalog, catalog.Command{RevokeJoin: &catalog.RevokeJoin{ID: req.Name}})
+	_, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.RevokeJoin{ID: req.Name}})
 	return wire.None{}, err
 }
 
@@ -118,7 +118,7 @@ func (s *tokens) createToken(ctx context.Context, req wire.CreateToken) (wire.Se
 	if err != nil {
 		return wire.Secret{}, err
 	}
-	if _, err := propose(ctx, s.catalog, catalog.Command{CreateToken: &token}); err != nil {
+	if _, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.CreateToken)(&token)}); err != nil {
 		return wire.Secret{}, err
 	}
 	return wire.Secret{Text: text, ID: token.ID, Expires: token.Expires}, nil
@@ -136,7 +136,7 @@ func (s *tokens) tokens(ctx context.Context, _ wire.None) (list wire.TokenList, 
 }
 
 func (s *tokens) revokeToken(ctx context.Context, req wire.Revoke) (wire.None, error) {
-	_, err := propose(ctx, s.catalog, catalog.Command{RevokeToken: &catalog.RevokeToken{Token: req.Name, Force: req.Force}})
+	_, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.RevokeToken{Token: req.Name, Force: req.Force}})
 	return wire.None{}, err
 }
 
@@ -158,7 +158,7 @@ func (s *tokens) issueCertificate(ctx context.Context, req wire.IssueCertificate
 		return wire.IssuedCertificate{}, err
 	}
 
-	if _, err := propose(ctx, s.catalog, catalog.Command{IssueCertificate: &issued}); err != nil {
+	if _, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.IssueCertificate)(&issued)}); err != nil {
 		return wire.IssuedCertificate{}, err
 	}
 
@@ -177,6 +177,6 @@ func (s *tokens) certificates(ctx context.Context, _ wire.None) (list wire.Certi
 }
 
 func (s *tokens) revokeCertificate(ctx context.Context, req wire.Revoke) (wire.None, error) {
-	_, err := propose(ctx, s.catalog, catalog.Command{RevokeCertificate: &catalog.RevokeCertificate{Certificate: req.Name, Force: req.Force}})
+	_, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.RevokeCertificate{Certificate: req.Name, Force: req.Force}})
 	return wire.None{}, err
 }

@@ -20,7 +20,7 @@ func (s *tokens) trustWithS3(ctx context.Context) (auth.State, error) {
 	if err != nil {
 		return t, err
 	}
-	if _, err := propose(ctx, s.catalog, catalog.Command{SetS3Root: &catalog.SetS3Root{Root: root}}); err != nil {
+	if _, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.SetS3Root{Root: root}}); err != nil {
 		return t, err
 	}
 	return trustState(ctx, s.catalog)

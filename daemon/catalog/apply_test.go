@@ -43,15 +43,17 @@ func TestEpochsRunOut(t *testing.T) {
 func TestCommandsHoldOneChange(t *testing.T) {
 	w := newWorld(t)
 	w.refuse(Command{}, fault.InvalidArgument)
-	w.refuse(Command{OpenEpoch: &OpenEpoch{"n"}, DropTable: &DropTable{Name: "t"}}, fault.InvalidArgument)
+	for _, inner := range []Change{nil, &OpenEpoch{"n"}, &Transaction{}, &CommandPart{}} {
+		w.refuse(Command{Change: &Transaction{Changes: []Command{{Change: inner}}}}, fault.InvalidArgument)
+	}
 }
 
 func TestCreateTable(t *testing.T) {
 	w := newWorld(t)
 	cmd := createTable("orders")
-	cmd.CreateTable.PartitionBy = []string{"day(day)", "bucket(4, id)"}
-	cmd.CreateTable.SortBy = []string{"id", "price DESC"}
-	cmd.CreateTable.Options.FlushInterval = time.Second
+	cmd.Change.(*CreateTable).PartitionBy = []string{"day(day)", "bucket(4, id)"}
+	cmd.Change.(*CreateTable).SortBy = []string{"id", "price DESC"}
+	cmd.Change.(*CreateTable).Options.FlushInterval = time.Second
 	got := w.must(cmd).Table
 	if want := []string{"id", "price", "day"}; !slices.Equal(got.Schema.Names(), want) || got.Schema.Fields[2].ID != 3 {
 		t.Errorf("schema: got %v; want %v with ids 1 to 3", got.Schema, want)
@@ -69,7 +71,7 @@ func TestCreateTable(t *testing.T) {
 		t.Errorf("snapshot: got %+v", got)
 	}
 	w.refuse(cmd, fault.TableExists)
-	cmd.CreateTable.IfNotExists = true
+	cmd.Change.(*CreateTable).IfNotExists = true
 	if r := w.must(cmd); !r.Duplicate || r.Table != got {
 		t.Errorf("if not exists: got %+v; want the table that is there", r)
 	}
@@ -107,12 +109,12 @@ func TestCreateTableRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd := createTable("t")
-			change(cmd.CreateTable)
+			change(&cmd.Change.(*CreateTable).CreateTable)
 			newWorld(t).refuse(cmd, fault.InvalidArgument)
 		})
 	}
 	cmd := createTable("t")
-	cmd.CreateTable.SortBy = []string{"prize desc"}
+	cmd.Change.(*CreateTable).SortBy = []string{"prize desc"}
 	r := newWorld(t).refuse(cmd, fault.ColumnNotFound)
 	if !strings.Contains(r.Err.Message, `did you mean "price"?`) {
 		t.Errorf("got %q; want a suggestion", r.Err.Message)
@@ -160,7 +162,7 @@ func ready(t *testing.T, options ...wire.TableOptions) (*world, Epoch, *Snapshot
 	e := w.must(openEpoch("n1")).Epoch
 	cmd := createTable("t")
 	for _, o := range options {
-		cmd.CreateTable.Options = o
+		cmd.Change.(*CreateTable).Options = o
 	}
 	return w, e, w.must(cmd).Table
 }
@@ -222,7 +224,7 @@ func TestCommitRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, e, table := ready(t)
 			cmd := commitOf(e, table, 1)
-			c.change(cmd.CommitSegments)
+			c.change(cmd.Change.(*CommitSegments))
 			w.refuse(cmd, c.code)
 		})
 	}
@@ -259,7 +261,7 @@ func TestSegmentBelongsToOneCommit(t *testing.T) {
 	w.refuse(commitOf(e, table, 1, 2), fault.Conflict) // as a whole it never was
 	other := w.must(createTable("other")).Table
 	stolen := commitOf(e, other, 1)
-	stolen.CommitSegments.Txn = "thief"
+	stolen.Change.(*CommitSegments).Txn = "thief"
 	w.refuse(stolen, fault.Conflict)
 	w.must(dropTable("t"))
 	w.refuse(stolen, fault.Conflict) // garbage does not come back
@@ -268,7 +270,7 @@ func TestSegmentBelongsToOneCommit(t *testing.T) {
 func TestTransactionsAreForgottenInOrder(t *testing.T) {
 	w, e, table := ready(t)
 	empty := func(n int) Command {
-		return Command{CommitSegments: &CommitSegments{Txn: fmt.Sprint(n), Epoch: e, Table: table.ID, SchemaID: 1}}
+		return Command{Change: &CommitSegments{Txn: fmt.Sprint(n), Epoch: e, Table: table.ID, SchemaID: 1}}
 	}
 	for n := range txnWindow + 1 {
 		w.must(empty(n))
@@ -284,10 +286,10 @@ func TestTransactionsAreForgottenInOrder(t *testing.T) {
 func TestKeys(t *testing.T) {
 	w, e, table := ready(t)
 	cmd := commitOf(e, table, 1)
-	cmd.CommitSegments.Key = "2026-03-01.csv"
+	cmd.Change.(*CommitSegments).Key = "2026-03-01.csv"
 	first := w.must(cmd)
 	other := commitOf(e, table, 2)
-	other.CommitSegments.Key = "2026-03-01.csv"
+	other.Change.(*CommitSegments).Key = "2026-03-01.csv"
 	r := w.must(other)
 	if !r.Duplicate || r.Version != first.Version || len(r.Table.Segments()) != 1 {
 		t.Errorf("same key: got %+v; want a duplicate of version %d", r, first.Version)
@@ -302,8 +304,8 @@ func TestKeys(t *testing.T) {
 		t.Errorf("segment of the duplicate: got verdict %v; want Wait", got)
 	}
 	second := w.must(createTable("u")).Table
-	other.CommitSegments.Table = second.ID
-	other.CommitSegments.Txn = "u1"
+	other.Change.(*CommitSegments).Table = second.ID
+	other.Change.(*CommitSegments).Txn = "u1"
 	if r := w.must(other); r.Duplicate {
 		t.Error("a key of one table counted in another")
 	}
@@ -314,17 +316,17 @@ func TestKeys(t *testing.T) {
 func TestKeyContent(t *testing.T) {
 	w, e, table := ready(t)
 	cmd := commitOf(e, table, 1)
-	cmd.CommitSegments.Key = "orders.csv"
-	cmd.CommitSegments.Content = "0a0b"
+	cmd.Change.(*CommitSegments).Key = "orders.csv"
+	cmd.Change.(*CommitSegments).Content = "0a0b"
 	first := w.must(cmd)
 	other := commitOf(e, table, 2)
-	other.CommitSegments.Key = "orders.csv"
-	other.CommitSegments.Content = "0c0d"
+	other.Change.(*CommitSegments).Key = "orders.csv"
+	other.Change.(*CommitSegments).Content = "0c0d"
 	if r := w.must(other); !r.Duplicate || r.Content != "0a0b" || r.Version != first.Version {
 		t.Errorf("same key, other content: got %+v; want a duplicate with the content 0a0b", r)
 	}
-	other.CommitSegments.Key = ""
-	other.CommitSegments.Txn = "no key"
+	other.Change.(*CommitSegments).Key = ""
+	other.Change.(*CommitSegments).Txn = "no key"
 	if r := w.apply(other); !fault.IsCode(r.Err, fault.InvalidArgument) {
 		t.Errorf("content without a key: got %v; want INVALID_ARGUMENT", r.Err)
 	}
@@ -335,14 +337,14 @@ func TestKeysOutliveVersionsByAWindow(t *testing.T) {
 	const n = keyWindow + 20
 	for i := range n {
 		c := commitOf(e, table)
-		c.CommitSegments.Txn = fmt.Sprint(i)
-		c.CommitSegments.Key = fmt.Sprint(i)
+		c.Change.(*CommitSegments).Txn = fmt.Sprint(i)
+		c.Change.(*CommitSegments).Key = fmt.Sprint(i)
 		w.must(c)
 	}
 	if _, ok := w.s.CommittedKey(table.ID, "0"); !ok {
 		t.Error("a key was forgotten though its version is kept")
 	}
-	w.must(Command{ExpireVersions: &ExpireVersions{}})
+	w.must(Command{Change: &ExpireVersions{}})
 	for key, want := range map[int]bool{0: false, 19: false, 20: true, n - 1: true} {
 		if _, ok := w.s.CommittedKey(table.ID, fmt.Sprint(key)); ok != want {
 			t.Errorf("key %d of %d, one version kept: known %v; want %v", key, n, ok, want)
@@ -354,7 +356,7 @@ func TestProducers(t *testing.T) {
 	w, e, table := ready(t)
 	batch := func(n uint32, ids ...wire.BatchID) Command {
 		c := commitOf(e, table, n)
-		c.CommitSegments.Producers = ids
+		c.Change.(*CommitSegments).Producers = ids
 		return c
 	}
 	w.must(batch(1, wire.BatchID{Producer: "p", Seq: 6}, wire.BatchID{Producer: "p", Seq: 5}, wire.BatchID{Producer: "q", Seq: 1}))
@@ -387,10 +389,10 @@ func TestProducersAreForgottenByAge(t *testing.T) {
 	w, e, table := ready(t)
 	for i := range producerWindow + 1 {
 		c := commitOf(e, table)
-		c.CommitSegments.Txn = fmt.Sprint(i)
-		c.CommitSegments.Producers = []wire.BatchID{{Producer: fmt.Sprint(i), Seq: 1}}
+		c.Change.(*CommitSegments).Txn = fmt.Sprint(i)
+		c.Change.(*CommitSegments).Producers = []wire.BatchID{{Producer: fmt.Sprint(i), Seq: 1}}
 		if i == producerWindow { // the first producer comes back, so the second is the oldest
-			c.CommitSegments.Producers = append(c.CommitSegments.Producers, wire.BatchID{Producer: "0", Seq: 2})
+			c.Change.(*CommitSegments).Producers = append(c.Change.(*CommitSegments).Producers, wire.BatchID{Producer: "0", Seq: 2})
 		}
 		w.must(c)
 	}
@@ -410,7 +412,7 @@ func TestProducersAreForgottenByAge(t *testing.T) {
 
 func alter(a wire.AlterTable) Command {
 	a.Name = "t"
-	return Command{AlterTable: &a}
+	return Command{Change: (*AlterTable)(&a)}
 }
 
 func TestAlterTable(t *testing.T) {
@@ -481,8 +483,8 @@ func TestAlterTableRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			cmd := createTable("t")
-			cmd.CreateTable.PartitionBy = []string{"day(day)", "price"}
-			cmd.CreateTable.SortBy = []string{"id"}
+			cmd.Change.(*CreateTable).PartitionBy = []string{"day(day)", "price"}
+			cmd.Change.(*CreateTable).SortBy = []string{"id"}
 			w.must(cmd)
 			w.refuse(alter(c.a), c.code)
 		})
@@ -490,7 +492,7 @@ func TestAlterTableRefuses(t *testing.T) {
 	newWorld(t).refuse(alter(wire.AlterTable{Drop: "id"}), fault.TableNotFound)
 	w := newWorld(t)
 	cmd := createTable("t")
-	cmd.CreateTable.Fields = fields()[:1]
+	cmd.Change.(*CreateTable).Fields = fields()[:1]
 	w.must(cmd)
 	w.refuse(alter(wire.AlterTable{Drop: "id"}), fault.InvalidArgument) // the last column
 }
@@ -500,7 +502,7 @@ func TestTimeTravel(t *testing.T) {
 	w.must(commitOf(e, table, 1))
 	w.must(commitOf(e, table, 2))
 	swap := commitOf(e, table, 3)
-	swap.CommitSegments.Remove = []SegmentID{NewSegmentID(e, 1)}
+	swap.Change.(*CommitSegments).Remove = []SegmentID{NewSegmentID(e, 1)}
 	last := w.must(swap).Table // version 4 at second 5
 	if last.Commit.TotalRows != 20 || last.Commit.Rows != 10 {
 		t.Errorf("swap: got %+v; want 10 rows added, 20 in all", last.Commit)
@@ -577,7 +579,7 @@ func TestRetention(t *testing.T) {
 		if got != want {
 			t.Errorf("%+v: expirable %v; want %v", c.options, got, want)
 		}
-		w.must(Command{ExpireVersions: &ExpireVersions{}})
+		w.must(Command{Change: &ExpireVersions{}})
 		h, err := w.s.History("t")
 		if err != nil || h[0].Version != c.first || h[len(h)-1].Version != 10 {
 			t.Errorf("%+v: kept versions %d to %d, %v; want %d to 10", c.options, h[0].Version, h[len(h)-1].Version, err, c.first)
@@ -610,7 +612,7 @@ func TestOldVersionsAreThinned(t *testing.T) {
 	w.must(speaking("storage", 1, 2))
 	full := w.s
 	last := w.s.Time()
-	expire := Command{ExpireVersions: &ExpireVersions{}, Time: last}
+	expire := Command{Change: &ExpireVersions{}, Time: last}
 	w.must(expire)
 	if h, _ := w.s.History("t"); len(h) != 30*60*6+1 || w.s.Expirable(last) {
 		t.Fatalf("before all nodes know of it %d versions are kept; want all", len(h))
@@ -647,13 +649,13 @@ func TestGarbageNeedsAnExpiredVersion(t *testing.T) {
 	w.must(commitOf(e, table, 1))
 	w.must(commitOf(e, table, 2))
 	swap := commitOf(e, table, 3)
-	swap.CommitSegments.Remove = []SegmentID{NewSegmentID(e, 1)}
+	swap.Change.(*CommitSegments).Remove = []SegmentID{NewSegmentID(e, 1)}
 	w.must(swap)
 	gone := NewSegmentID(e, 1)
 	if verdict(w.s, gone) != Keep || len(garbage(w.s)) != 0 {
 		t.Errorf("a segment that version 3 sees: verdict %v, garbage %v", verdict(w.s, gone), garbage(w.s))
 	}
-	w.must(Command{ExpireVersions: &ExpireVersions{}})
+	w.must(Command{Change: &ExpireVersions{}})
 	if got := garbage(w.s); len(got) != 1 || got[0] != gone || verdict(w.s, gone) != Trash {
 		t.Errorf("after its last version: garbage %v, verdict %v; want %v", got, verdict(w.s, gone), gone)
 	}
@@ -669,7 +671,7 @@ func TestGarbageNeedsAnExpiredVersion(t *testing.T) {
 
 func replaceSegment(e Epoch, table *Snapshot, id SegmentID) Command {
 	c := commitOf(e, table, 4)
-	c.CommitSegments.Remove = []SegmentID{id}
+	c.Change.(*CommitSegments).Remove = []SegmentID{id}
 	return c
 }
 
@@ -769,8 +771,8 @@ func TestWidenToOtherKeys(t *testing.T) {
 	}
 	zoned := func(n uint32, lo, hi int64) Command {
 		c := commitOf(e, table, n)
-		z := index.Zone{Rows: c.CommitSegments.Segments[0].Rows, Min: index.IntKey(nil, lo), Max: index.IntKey(nil, hi), MinExact: true, MaxExact: true}
-		c.CommitSegments.Segments[0].Zones = index.Zones{{Field: 1, Zone: z}}
+		z := index.Zone{Rows: c.Change.(*CommitSegments).Segments[0].Rows, Min: index.IntKey(nil, lo), Max: index.IntKey(nil, hi), MinExact: true, MaxExact: true}
+		c.Change.(*CommitSegments).Segments[0].Zones = index.Zones{{Field: 1, Zone: z}}
 		return c
 	}
 	w.must(zoned(1, -5, 1<<53))
@@ -798,8 +800,8 @@ func TestWidenToOtherKeys(t *testing.T) {
 func TestWidenKeepsPartitionsAndOrder(t *testing.T) {
 	w := newWorld(t)
 	cmd := createTable("t")
-	cmd.CreateTable.PartitionBy = []string{"price"}
-	cmd.CreateTable.SortBy = []string{"id"}
+	cmd.Change.(*CreateTable).PartitionBy = []string{"price"}
+	cmd.Change.(*CreateTable).SortBy = []string{"id"}
 	w.must(cmd)
 	w.refuse(alter(wire.AlterTable{Widen: &wire.Widen{Column: "price", Type: "decimal(12,2)"}}), fault.InvalidArgument)
 	w.refuse(alter(wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "string"}}), fault.InvalidArgument) // "10" is before "9"
@@ -813,7 +815,7 @@ func BenchmarkCommit(b *testing.B) {
 	s, r := s.Apply(createTable("t"), 4)
 	for i := range b.N {
 		cmd := commitOf(1, r.Table, uint32(i+1))
-		cmd.CommitSegments.Producers = []wire.BatchID{{Producer: fmt.Sprint(i % 100), Seq: int64(i)}}
+		cmd.Change.(*CommitSegments).Producers = []wire.BatchID{{Producer: fmt.Sprint(i % 100), Seq: int64(i)}}
 		s, _ = s.Apply(cmd, uint64(i+5))
 	}
 }

@@ -5,9 +5,12 @@ import (
 	"sort"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/fault"
 )
+
+func init() { register(&SetClock{}) }
 
 // The time of the cluster is that of its newest command, and never runs backwards by itself. So a
 // single command of a node whose clock is a year ahead stops it for a year: all versions get the
@@ -25,33 +28,11 @@ type SetClock struct {
 	To time.Time `json:"to"`
 }
 
-// ClockCommand returns the command that sets the time of the cluster.
-func ClockCommand(to time.Time) Command {
-	return Command{SetClock: &SetClock{To: to}}
-}
+func (*SetClock) kind() kind { return kind{"set_clock", onFollower} }
 
-// advance moves the time of s to that of a command.
-func (s *State) advance(at time.Time) {
-	at = at.UTC().Round(0) // without the monotonic part
-	s.clock = at
-	if at.After(s.time) && encodable(at) {
-		s.time = at
-	}
-}
+func (*SetClock) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
-// encodable reports whether JSON can have a time.
-func encodable(t time.Time) bool { return 0 < t.Year() && t.Year() <= 9999 }
-
-// proposedAt returns the clock of the current command's proposer, if it is far behind the time of
-// the cluster; otherwise zero.
-func (s *State) proposedAt() time.Time {
-	if s.time.Sub(s.clock) <= ClockLag || !encodable(s.clock) {
-		return time.Time{}
-	}
-	return s.clock
-}
-
-func (s *State) setClock(c SetClock) (Result, error) {
+func (c *SetClock) apply(s *State) (Result, error) {
 	to := c.To.UTC().Round(0)
 	if !encodable(to) {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "the cluster cannot have the time %v", to)
@@ -83,6 +64,27 @@ func (s *State) setClock(c SetClock) (Result, error) {
 	}
 
 	return Result{}, nil
+}
+
+// advance moves the time of s to that of a command.
+func (s *State) advance(at time.Time) {
+	at = at.UTC().Round(0) // without the monotonic part
+	s.clock = at
+	if at.After(s.time) && encodable(at) {
+		s.time = at
+	}
+}
+
+// encodable reports whether JSON can have a time.
+func encodable(t time.Time) bool { return 0 < t.Year() && t.Year() <= 9999 }
+
+// proposedAt returns the clock of the current command's proposer, if it is far behind the time of
+// the cluster; otherwise zero.
+func (s *State) proposedAt() time.Time {
+	if s.time.Sub(s.clock) <= ClockLag || !encodable(s.clock) {
+		return time.Time{}
+	}
+	return s.clock
 }
 
 // withClock returns a copy of t of which nothing is from after now.

@@ -32,7 +32,7 @@ func TestSetClock(t *testing.T) {
 		t.Fatalf("the state is not restored: %v", err)
 	}
 
-	cmd := ClockCommand(now)
+	cmd := Command{Change: &SetClock{To: now}}
 	cmd.Time = w.s.Time() // of a node that still follows the wrong time
 	w.must(cmd)
 	if !w.s.Time().Equal(now) {

@@ -11,7 +11,7 @@ import (
 )
 
 func clone(name, as string, at Version) Command {
-	return Command{CloneTable: &CloneTable{Name: name, As: as, At: at}}
+	return Command{Change: &CloneTable{Name: name, As: as, At: at}}
 }
 
 // TestCloneOfOldColumns clones a version before columns were renamed, added and widened. The clone has the columns of
@@ -20,11 +20,11 @@ func TestCloneOfOldColumns(t *testing.T) {
 	w := newWorld(t)
 	e := w.must(openEpoch("storage")).Epoch
 	cmd := createTable("t")
-	cmd.CreateTable.Options.Lookup = []string{"id", "price"}
+	cmd.Change.(*CreateTable).Options.Lookup = []string{"id", "price"}
 	before := w.must(commitOf(e, w.must(cmd).Table, 1)).Table
-	w.must(Command{AlterTable: &wire.AlterTable{Name: "t", Rename: &wire.Rename{From: "price", To: "cost"}}})
-	w.must(Command{AlterTable: &wire.AlterTable{Name: "t", Add: &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true}}})
-	w.must(Command{AlterTable: &wire.AlterTable{Name: "t", Options: &wire.TableOptions{Text: []string{"note"}}}})
+	w.must(Command{Change: &AlterTable{Name: "t", Rename: &wire.Rename{From: "price", To: "cost"}}})
+	w.must(Command{Change: &AlterTable{Name: "t", Add: &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true}}})
+	w.must(Command{Change: &AlterTable{Name: "t", Options: &wire.TableOptions{Text: []string{"note"}}}})
 
 	c := w.must(clone("t", "c", before.Version)).Table
 	if !slices.Equal(c.Schema.Names(), before.Schema.Names()) || !slices.Equal(c.Options.Lookup, []string{"id", "price"}) || c.Options.Text != nil {
@@ -34,7 +34,7 @@ func TestCloneOfOldColumns(t *testing.T) {
 		t.Errorf("the commit is %+v", c.Commit)
 	}
 
-	c = w.must(Command{AlterTable: &wire.AlterTable{Name: "c", Add: &schema.Field{Name: "own", Type: arrow.PrimitiveTypes.Int8, Nullable: true}}}).Table
+	c = w.must(Command{Change: &AlterTable{Name: "c", Add: &schema.Field{Name: "own", Type: arrow.PrimitiveTypes.Int8, Nullable: true}}}).Table
 	if f := c.Schema.Fields[3]; f.ID <= 4 {
 		t.Errorf("the new column has the field id %d, which t uses", f.ID)
 	}

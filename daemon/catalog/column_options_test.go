@@ -12,12 +12,12 @@ import (
 
 // indexedTable makes a table of the columns id, note and ok.
 func indexedTable(o wire.TableOptions) Command {
-	return Command{CreateTable: &wire.CreateTable{Name: "t", Options: o, Fields: []schema.Field{
+	return Command{Change: &CreateTable{CreateTable: wire.CreateTable{Name: "t", Options: o, Fields: []schema.Field{
 		{Name: "id", Type: arrow.PrimitiveTypes.Int64},
 		{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true},
 		{Name: "ok", Type: arrow.FixedWidthTypes.Boolean, Nullable: true},
 		{Name: "tags", Type: arrow.ListOf(arrow.BinaryTypes.String), Nullable: true},
-	}}}
+	}}}}
 }
 
 func TestIndexedColumns(t *testing.T) {

@@ -6,11 +6,151 @@ import (
 	"slices"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/schema"
 )
+
+func init() { register(&CommitSegments{}) }
+
+// CommitSegments makes one version of a table, atomically. There are three outcomes:
+//
+//   - Committed: Result.Err is nil and Duplicate is false. That is also the result of a retry with
+//     the same Txn.
+//   - Duplicate: Key was committed before, so this commit adds nothing.
+//   - Rejected: Result.Err is set. The rejection is final unless the caller changes the commit.
+//
+// In the last two cases no version refers to the segments. Only then may their files be deleted.
+type CommitSegments struct {
+	Txn      string    `json:"txn"`   // the same for all retries of the commit; unique within the epoch
+	Epoch    Epoch     `json:"epoch"` // that gave out the segment ids; must be open
+	Table    TableID   `json:"table"`
+	SchemaID int       `json:"schema"` // schema of the segments, one that the table has or had
+	Segments []Segment `json:"segments,omitempty"`
+
+	// Stripes contain each segment exactly once and list the disks on which it is durable. A commit
+	// on too few disks is rejected.
+	Stripes []NewStripe `json:"stripes,omitempty"`
+
+	// Remove lists live segments that this version replaces.
+	Remove []SegmentID `json:"remove,omitempty"`
+
+	// Seen has for each segment of Remove the file with its deleted rows, or 0, as the segment was read.
+	// If it has another one by now, the commit is rejected. Nil stands for zeros.
+	Seen []SegmentID `json:"seen,omitempty"`
+
+	// Delete deletes rows of live segments, and of new segments.
+	Delete *DeleteRows `json:"delete,omitempty"`
+
+	// KeysAt is the version of the table in which the keys of the new rows, or the rows that they replace, were looked for. If a later
+	// version has added rows, the commit is rejected.
+	KeysAt Version `json:"keys_at,omitempty"`
+
+	// Hold is the id of a hold that ends with the commit.
+	Hold string `json:"hold,omitempty"`
+
+	// Producers lists the batches in the segments. If any of them was committed before, the commit
+	// is rejected with Result.Duplicates, and the client sends the others again. The batches
+	// of a producer must be committed in the order of their numbers.
+	Producers []wire.BatchID `json:"producers,omitempty"`
+
+	// Create creates the table in the same step. Table is then a reserved id.
+	Create *wire.CreateTable `json:"create,omitempty"`
+
+	// Restore creates a table of a backup in the same step. Table is then a reserved id, and the segments may have any schema of the
+	// table.
+	Restore *TableDefinition `json:"restore,omitempty"`
+	Holds   []wire.Hold      `json:"holds,omitempty"` // legal holds of the restored table, which are set in the same moment
+
+	Key       string `json:"key,omitempty"`       // idempotency key of the table
+	Content   string `json:"content,omitempty"`   // hash of what was loaded under Key
+	Operation string `json:"operation,omitempty"` // for the history; default "append"
+	Detail    string `json:"detail,omitempty"`
+
+	// Expired says that the storage policy deletes archived rows, which no statement can do.
+	Expired bool `json:"expired,omitempty"`
+
+	// Noncanonical lists the ids of columns for wire.TableOptions.Noncanonical.
+	Noncanonical []int32 `json:"noncanonical,omitempty"`
+}
+
+func (c *CommitSegments) kind() kind {
+	if c.Operation == OperationMerge || c.Restore != nil {
+		return kind{"commit_segments", transactional | onFollower}
+	}
+	return kind{"commit_segments", transactional}
+}
+
+func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
+	switch {
+	case c.Restore != nil:
+		return audit.Entry{Change: "table restore", Object: c.Restore.Name, Detail: c.Detail}
+	case c.Create != nil:
+		return audit.Entry{Change: "table create", Object: c.Create.Name}
+	case r.Table != nil && changesRows[r.Table.Commit.Operation]:
+		return audit.Entry{Change: "table " + r.Table.Commit.Operation, Object: r.Table.Name, Times: 1}
+	}
+	return audit.Entry{}
+}
+
+// apply makes one version of a table. It looks for an earlier commit before all checks
+// that can reject, because the caller deletes its files after a rejection.
+func (c *CommitSegments) apply(s *State) (Result, error) {
+	if err := c.check(); err != nil {
+		return Result{}, err
+	}
+	if r, ok := c.committed(s); ok {
+		return r, nil
+	}
+
+	if c.Create != nil {
+		if r, err := c.createFor(s); err != nil || r.Duplicate {
+			return r, err
+		}
+	}
+
+	if c.Restore != nil {
+		if err := c.restoreFor(s); err != nil {
+			return Result{}, err
+		}
+	}
+
+	t, err := c.admit(s)
+	if err != nil {
+		return Result{}, err
+	}
+	if k, ok := s.CommittedKey(c.Table, c.Key); ok {
+		return Result{Table: t.newest, Version: k.Version, Duplicate: true, Content: k.Content}, nil
+	}
+	if dups := s.duplicates(c.Table, c.Producers); len(dups) > 0 {
+		return Result{Duplicates: dups}, fault.Errorf(fault.Conflict, "%s of this commit had already been committed", fault.Count(len(dups), "batch"))
+	}
+
+	r, err := c.commit(s, *t)
+	if err == nil {
+		s.restoreHolds(c.Holds)
+	}
+	return r, err
+}
+
+func (c *CommitSegments) newFields() []schema.Field {
+	if c.Create == nil {
+		return nil
+	}
+	return c.Create.Fields
+}
+
+// NewStripe is a stripe of a commit. Placed lists by slot the disk on which the shard is durable.
+// An empty text, or a slot beyond the end, means none.
+type NewStripe struct {
+	Stripe
+	Placed []string `json:"placed"`
+}
+
+// changesRows has the operations of commits by clients. Others are merges.
+var changesRows = map[string]bool{"append": true, "delete": true, "update": true}
 
 // OperationMerge is CommitSegments.Operation of merges: the table has the same rows before and after.
 const OperationMerge = "merge"
@@ -22,48 +162,8 @@ const (
 	keyWindow      = 10000 // newest idempotency keys of a table; those of kept versions always stay
 )
 
-// commitSegments makes one version of a table. It looks for an earlier commit before all checks
-// that can reject, because the caller deletes its files after a rejection.
-func (s *State) commitSegments(c CommitSegments) (Result, error) {
-	if err := c.check(); err != nil {
-		return Result{}, err
-	}
-	if r, ok := s.committed(c); ok {
-		return r, nil
-	}
-
-	if c.Create != nil {
-		if r, err := s.createFor(c); err != nil || r.Duplicate {
-			return r, err
-		}
-	}
-
-	if c.Restore != nil {
-		if err := s.restoreFor(c); err != nil {
-			return Result{}, err
-		}
-	}
-
-	t, err := s.admit(c)
-	if err != nil {
-		return Result{}, err
-	}
-	if k, ok := s.CommittedKey(c.Table, c.Key); ok {
-		return Result{Table: t.newest, Version: k.Version, Duplicate: true, Content: k.Content}, nil
-	}
-	if dups := s.duplicates(c); len(dups) > 0 {
-		return Result{Duplicates: dups}, fault.Errorf(fault.Conflict, "%s of this commit had already been committed", fault.Count(len(dups), "batch"))
-	}
-
-	r, err := s.commit(*t, c)
-	if err == nil {
-		s.restoreHolds(c.Holds)
-	}
-	return r, err
-}
-
 // check rejects what is invalid in every state.
-func (c CommitSegments) check() error {
+func (c *CommitSegments) check() error {
 	if err := CheckText("transaction id", c.Txn, MaxIDBytes); err != nil {
 		return err
 	}
@@ -109,7 +209,7 @@ func (c CommitSegments) check() error {
 
 // committed finds the result of an earlier attempt, by its transaction id or by its segments, which
 // are remembered longer than the epoch. Perhaps only a clone of the table still has them.
-func (s *State) committed(c CommitSegments) (Result, bool) {
+func (c *CommitSegments) committed(s *State) (Result, bool) {
 	if e, ok := s.open.Get(c.Epoch); ok {
 		if x, ok := e.txns.Get(c.Txn); ok {
 			return s.outcome(x), true
@@ -142,7 +242,7 @@ func (s *State) outcome(x txn) Result {
 }
 
 // admit returns the table if the commit is valid in this state.
-func (s *State) admit(c CommitSegments) (*table, error) {
+func (c *CommitSegments) admit(s *State) (*table, error) {
 	t, ok := s.tables.Get(c.Table)
 	if !ok {
 		return nil, fault.Errorf(fault.TableNotFound, "table number %d does not exist or was dropped", c.Table)
@@ -175,7 +275,7 @@ func (s *State) admit(c CommitSegments) (*table, error) {
 		}
 	}
 
-	if err := s.checkArchived(c); err != nil {
+	if err := c.checkArchived(s); err != nil {
 		return nil, err
 	}
 	if err := t.checkNoncanonical(c); err != nil {
@@ -184,13 +284,13 @@ func (s *State) admit(c CommitSegments) (*table, error) {
 	if err := t.checkKeysAt(c); err != nil {
 		return nil, err
 	}
-	return t, s.admitStripes(c)
+	return t, s.admitStripes(c.Stripes)
 }
 
-func (s *State) duplicates(c CommitSegments) []Duplicate {
+func (s *State) duplicates(table TableID, batches []wire.BatchID) []Duplicate {
 	var dups []Duplicate
-	for _, b := range c.Producers {
-		if v, ok := s.CommittedBatch(c.Table, b); ok {
+	for _, b := range batches {
+		if v, ok := s.CommittedBatch(table, b); ok {
 			dups = append(dups, Duplicate{b, v})
 		}
 	}
@@ -198,7 +298,7 @@ func (s *State) duplicates(c CommitSegments) []Duplicate {
 }
 
 // commit adds a version to t, a copy of the table.
-func (s *State) commit(t table, c CommitSegments) (Result, error) {
+func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	version := t.newest.Version + 1
 	changes, err := c.changes(version)
 	if err != nil {
@@ -207,17 +307,17 @@ func (s *State) commit(t table, c CommitSegments) (Result, error) {
 	if err := s.checkFreeOfHolds(&t, c.Hold, slices.Sorted(maps.Keys(changes)), c.Operation == OperationMerge); err != nil {
 		return Result{}, err
 	}
-	if err := s.checkHeldRows(&t, c, changes); err != nil {
+	if err := c.checkHeldRows(s, &t, changes); err != nil {
 		return Result{}, err
 	}
-	if err := s.checkKeepsArchived(&t, c, changes); err != nil {
+	if err := c.checkKeepsArchived(s, &t, changes); err != nil {
 		return Result{}, err
 	}
 	removed, err := s.changeSegments(&t, changes, version)
 	if err != nil {
 		return Result{}, err
 	}
-	s.addStripes(c)
+	s.addStripes(c.Stripes)
 	if c.Delete != nil {
 		edit(&s.segments).Set(c.Delete.File.Segment, segmentRef{t.id, version})
 	}
@@ -258,7 +358,7 @@ func (s *State) commit(t table, c CommitSegments) (Result, error) {
 }
 
 // newSegments returns the segments of a commit, some of them with rows that it deletes at once.
-func (c CommitSegments) newSegments(version Version) []Segment {
+func (c *CommitSegments) newSegments(version Version) []Segment {
 	deleted := c.deletedFromNew()
 	all := slices.Clone(c.Segments)
 	for i := range all {
@@ -291,7 +391,7 @@ func (s *State) add(t *table, segments []Segment, version Version) []*Segment {
 }
 
 // remember records the producers and the key of a commit, and drops the oldest.
-func (t *table) remember(c CommitSegments, version Version, at time.Time) {
+func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
 	if len(c.Producers) > 0 {
 		t.producers = t.producers.Edit()
 		for _, b := range c.Producers {
@@ -319,34 +419,4 @@ func (t *table) remember(c CommitSegments, version Version, at time.Time) {
 func (t *table) trimKeys() {
 	oldest := t.commits.View()[0].Version
 	t.keys.Trim(keyWindow, func(k Keyed) bool { return k.Version >= oldest })
-}
-
-// checkNoncanonical rejects a commit if a column has become text since its rows were read: they
-// would be 17850 where a file has 17850.0. The next attempt reads the text itself.
-func (t *table) checkNoncanonical(c CommitSegments) error {
-	read := t.schemas[c.SchemaID]
-	now := t.newest.Schema
-	for _, id := range c.Noncanonical {
-		i := read.ByID(id)
-		at := now.ByID(id)
-		if i >= 0 && at >= 0 && !arrow.TypeEqual(read.Fields[i].Type, now.Fields[at].Type) {
-			return fault.Errorf(fault.SchemaMismatch, "table %q has changed meanwhile: column %q has another type", t.name, now.Fields[at].Name).
-				WithHint("try again: rows are then read as the new type")
-		}
-	}
-	return nil
-}
-
-// noteNoncanonical adds columns to the option of t, which must be a copy.
-func (t *table) noteNoncanonical(ids []int32) {
-	for _, id := range ids {
-		i := t.newest.Schema.ByID(id)
-		if i < 0 {
-			continue
-		}
-		name := t.newest.Schema.Fields[i].Name
-		if !slices.Contains(t.options.Noncanonical, name) {
-			t.options.Noncanonical = append(slices.Clip(t.options.Noncanonical), name)
-		}
-	}
 }

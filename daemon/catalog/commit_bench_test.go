@@ -33,7 +33,7 @@ func BenchmarkCommitToLargeTable(b *testing.B) {
 						ids[i] = n
 					}
 					cmd := commitOf(e, t, ids...)
-					cmd.CommitSegments.Txn = fmt.Sprint(n)
+					cmd.Change.(*CommitSegments).Txn = fmt.Sprint(n)
 					return cmd
 				}
 				for range 10 {
@@ -43,7 +43,7 @@ func BenchmarkCommitToLargeTable(b *testing.B) {
 				for b.Loop() {
 					cmd := next(1)
 					if change == "delete" {
-						c := cmd.CommitSegments
+						c := cmd.Change.(*CommitSegments)
 						c.Delete = &DeleteRows{File: c.Stripes[0].Data[0], From: []DeletedFrom{{NewSegmentID(e, 1+n%(segments/2)), 1, 0}}}
 						c.Segments = nil
 					}

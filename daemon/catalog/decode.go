@@ -320,3 +320,60 @@ func (d *decoder) takeEnd(r endRecord) error {
 	d.ended = true
 	return errors.Join(d.finishTable(), d.checkShards())
 }
+
+func (d *decoder) takeVault(r record) error {
+	if v := r.Vault; v != nil {
+		if _, twice := d.s.vaults.Set(v.Name, *v); twice || v.Name == "" {
+			return fmt.Errorf("vault %q is invalid or a duplicate", v.Name)
+		}
+		return nil
+	}
+	if r.Part != nil {
+		p, _ := d.s.parts.Get(r.Part.Of)
+		d.s.parts.Set(r.Part.Of, parts{r.Part.Since, append(p.bytes, r.Part.Bytes)})
+		return nil
+	}
+	if c := r.Copies; c.Until.IsZero() {
+		d.s.copies.Set(c.Segment, c.Vaults)
+	} else {
+		d.s.wanted.Set(c.Segment, c.Until)
+	}
+	return nil
+}
+
+// takeNames reads a record of a view, of a schema, or of a statement that changed one.
+func (d *decoder) takeNames(r record) error {
+	if err := d.finishTable(); err != nil {
+		return err
+	}
+	switch {
+	case r.Statement != nil:
+		return takeEntry(d.s.statements, r.Statement.ID, r.Statement.Table)
+	case r.Schema != nil:
+		if _, twice := d.s.schemas.Set(r.Schema.Name, struct{}{}); twice {
+			return fmt.Errorf("schema %q is a duplicate", r.Schema.Name)
+		}
+		return checkSchemaName(r.Schema.Name)
+	}
+	if err := d.s.checkFree(r.View.Name); err != nil {
+		return err
+	}
+	d.s.views.Set(r.View.Name, r.View)
+	return checkView(r.View)
+}
+
+func (d *decoder) takeRecovery(r *Recovery) error {
+	if r == nil {
+		return nil
+	}
+	for _, x := range r.InDoubt {
+		if x.First > x.Last || x.Last > d.s.lastEpoch {
+			return fmt.Errorf("epochs %d to %d are invalid", x.First, x.Last)
+		}
+	}
+	if r.Number == 0 || r.ID == "" {
+		return errors.New("the recovery has no number or id")
+	}
+	d.s.recovery = *r
+	return nil
+}

@@ -38,7 +38,7 @@ type segmentChange struct {
 }
 
 // changes returns what a commit does with segments that were live before.
-func (c CommitSegments) changes(version Version) (map[SegmentID]segmentChange, error) {
+func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, error) {
 	all := map[SegmentID]segmentChange{}
 	for i, id := range c.Remove {
 		change := segmentChange{}
@@ -70,7 +70,7 @@ func (c CommitSegments) changes(version Version) (map[SegmentID]segmentChange, e
 
 // deletedFromNew returns how many rows the commit deletes from each of its own segments, if it deletes any. A merge does
 // so whose inputs have lost rows meanwhile, and a load with a row that a later one replaces.
-func (c CommitSegments) deletedFromNew() map[SegmentID]int64 {
+func (c *CommitSegments) deletedFromNew() map[SegmentID]int64 {
 	if c.Delete == nil {
 		return nil
 	}
@@ -157,7 +157,7 @@ func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
 }
 
 // files returns the ids of the segments of a commit, and of its file with deleted rows.
-func (c CommitSegments) files() []SegmentID {
+func (c *CommitSegments) files() []SegmentID {
 	ids := make([]SegmentID, 0, len(c.Segments)+1)
 	for _, seg := range c.Segments {
 		ids = append(ids, seg.ID)
@@ -169,7 +169,7 @@ func (c CommitSegments) files() []SegmentID {
 }
 
 // checkDelete rejects a deletion that is invalid in every state.
-func (c CommitSegments) checkDelete() error {
+func (c *CommitSegments) checkDelete() error {
 	if c.Seen != nil && len(c.Seen) != len(c.Remove) {
 		return fault.Errorf(fault.InvalidArgument, "the commit removes %d segments and has seen the deleted rows of %d", len(c.Remove), len(c.Seen))
 	}
@@ -210,53 +210,4 @@ func unreferenced(gone []*Segment, kept iter.Seq[*Segment]) (files []SegmentID) 
 		}
 	}
 	return files
-}
-
-// FoundDeletion is a file with deleted rows that a recovery has found.
-type FoundDeletion struct {
-	File  SegmentID
-	Table TableID             // whose rows are deleted; clones still have them
-	Rows  map[SegmentID]int64 // how many, by segment
-}
-
-// selectDeletions chooses the newest deletion of each segment: it has the most rows. Nobody knows whether
-// it was committed, as for segments.
-func (a *restoration) selectDeletions(found []FoundDeletion) {
-	for _, d := range found {
-		st, ok := a.stripes[d.File]
-		if a.knows(d.File) || !a.s.inDoubt(d.File.Epoch()) || !ok {
-			continue
-		}
-		if err := a.s.checkFound(st); err != nil {
-			a.reject(d.File, err)
-			continue
-		}
-		for id, rows := range d.Rows {
-			at := tableSegment{d.Table, id}
-			if rows > a.deleted[at].Rows {
-				a.deleted[at] = Deleted{File: d.File, Rows: rows}
-			}
-		}
-	}
-
-	a.s.eachLive(func(table TableID, seg *Segment) {
-		if a.deleted[tableSegment{table, seg.ID}].Rows > seg.Rows-seg.LiveRows() {
-			a.tableOf(table).deleted = true
-		}
-	})
-}
-
-// deletionOf returns the deletion that a restored version of a table has for a segment, or nil if it is not newer than
-// that of its entry.
-func (a *restoration) deletionOf(table TableID, seg *Segment, version Version) *Deleted {
-	d := a.deleted[tableSegment{table, seg.ID}]
-	if d.Rows <= seg.Rows-seg.LiveRows() || d.Rows > seg.Rows {
-		return nil
-	}
-	d.Version = version
-	if _, stored := a.s.segments.Get(d.File); !stored {
-		edit(&a.s.segments).Set(d.File, segmentRef{table, version})
-		a.live[a.stripes[d.File].ID]++
-	}
-	return &d
 }

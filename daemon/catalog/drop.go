@@ -12,6 +12,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
+func init() { register(&DropTable{}, &UndropTable{}, &PurgeDropped{}) }
+
 // DropTable drops a table with all its versions. It can be brought back for KeepDropped. If ID and
 // IfVersion are set, the table is dropped only if they are its id and newest version, and at once
 // for good: a load does this that has failed and had created the table.
@@ -21,14 +23,100 @@ type DropTable struct {
 	IfVersion Version `json:"if_version,omitempty"`
 }
 
+func (*DropTable) kind() kind { return kind{"drop_table", transactional | onFullDisk} }
+
+func (c *DropTable) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "table drop", Object: c.Name}
+}
+
+func (c *DropTable) apply(s *State) (Result, error) {
+	t, err := s.tableNamed(c.Name)
+	if err != nil {
+		return Result{}, err
+	}
+	if c.IfVersion != 0 && (t.id != c.ID || t.newest.Version != c.IfVersion) {
+		return Result{}, fault.Errorf(fault.Conflict, "table %q has changed since version %d", t.name, c.IfVersion)
+	}
+
+	if err := t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), func(legalHold) bool { return true }); err != nil {
+		return Result{}, err
+	}
+
+	edit(&s.names).Delete(t.name)
+	edit(&s.tables).Delete(t.id)
+	if c.IfVersion != 0 {
+		s.discardAll(t)
+		return Result{Version: t.newest.Version}, nil
+	}
+
+	edit(&s.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by)})
+	if s.dropped.Len() > maxDropped {
+		s.purge(s.droppedByAge()[0])
+	}
+
+	return Result{Version: t.newest.Version}, nil
+}
+
+func (c *DropTable) tableNames() []string { return []string{c.Name} }
+
 // UndropTable brings back the table that was dropped last with this name, or the one with this id.
 type UndropTable struct {
 	Name string `json:"name"`
 	As   string `json:"as,omitempty"` // its new name; default: the old one
 }
 
+func (*UndropTable) kind() kind { return kind{"undrop_table", 0} }
+
+func (*UndropTable) audit(_ *State, r Result) audit.Entry {
+	return audit.Entry{Change: "table undrop", Object: r.Table.Name}
+}
+
+func (c *UndropTable) apply(s *State) (Result, error) {
+	d, err := s.droppedNamed(c.Name)
+	if err != nil {
+		return Result{}, err
+	}
+
+	t := *d.table
+	t.name = cmp.Or(c.As, t.name)
+	if err := checkTableName(t.name); err != nil {
+		return Result{}, err
+	}
+	if kind := s.kindOf(t.name); kind != "" {
+		return Result{}, fault.Errorf(fault.TableExists, "%s %q exists, so the dropped one needs another name", kind, t.name).
+			WithHint("tarn table undrop %s --as %s", c.Name, s.unusedName(t.name))
+	}
+
+	edit(&s.dropped).Delete(t.id)
+	edit(&s.names).Set(t.name, t.id)
+	return s.commitTo(&t, Commit{Operation: "undrop", SchemaID: t.lastCommit().SchemaID}), nil
+}
+
 // PurgeDropped deletes dropped tables before their time, because a disk is nearly full.
 type PurgeDropped struct{}
+
+func (*PurgeDropped) kind() kind { return kind{"purge_dropped", onFollower | onFullDisk} }
+
+func (*PurgeDropped) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+// apply deletes dropped tables, the first dropped first, until they have a twentieth of the
+// space of all disks.
+func (*PurgeDropped) apply(s *State) (Result, error) {
+	wanted := int64(1)
+	for _, d := range s.Disks() {
+		wanted += d.Bytes / 20
+	}
+
+	for _, d := range s.droppedByAge() {
+		if wanted <= 0 {
+			break
+		}
+		wanted -= s.bytesOnlyOf(d.table)
+		s.purge(d)
+	}
+
+	return Result{}, nil
+}
 
 // KeepDropped is how long a dropped table can be brought back, unless a full disk needs its space.
 const KeepDropped = 7 * 24 * time.Hour
@@ -106,58 +194,9 @@ func (s *State) tableEvenDropped(id TableID) *table {
 	return nil
 }
 
-func (s *State) dropTable(c DropTable) (Result, error) {
-	t, err := s.tableNamed(c.Name)
-	if err != nil {
-		return Result{}, err
-	}
-	if c.IfVersion != 0 && (t.id != c.ID || t.newest.Version != c.IfVersion) {
-		return Result{}, fault.Errorf(fault.Conflict, "table %q has changed since version %d", t.name, c.IfVersion)
-	}
-
-	if err := t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), func(legalHold) bool { return true }); err != nil {
-		return Result{}, err
-	}
-
-	edit(&s.names).Delete(t.name)
-	edit(&s.tables).Delete(t.id)
-	if c.IfVersion != 0 {
-		s.discardAll(t)
-		return Result{Version: t.newest.Version}, nil
-	}
-
-	edit(&s.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by)})
-	if s.dropped.Len() > maxDropped {
-		s.purge(s.droppedByAge()[0])
-	}
-
-	return Result{Version: t.newest.Version}, nil
-}
-
 // discardAll removes the references to all segments of a table.
 func (s *State) discardAll(t *table) {
 	s.discard(t.id, unreferenced(slices.Collect(t.all.All()), func(func(*Segment) bool) {}), false)
-}
-
-func (s *State) undropTable(c UndropTable) (Result, error) {
-	d, err := s.droppedNamed(c.Name)
-	if err != nil {
-		return Result{}, err
-	}
-
-	t := *d.table
-	t.name = cmp.Or(c.As, t.name)
-	if err := checkTableName(t.name); err != nil {
-		return Result{}, err
-	}
-	if kind := s.kindOf(t.name); kind != "" {
-		return Result{}, fault.Errorf(fault.TableExists, "%s %q exists, so the dropped one needs another name", kind, t.name).
-			WithHint("tarn table undrop %s --as %s", c.Name, s.unusedName(t.name))
-	}
-
-	edit(&s.dropped).Delete(t.id)
-	edit(&s.names).Set(t.name, t.id)
-	return s.commitTo(&t, Commit{Operation: "undrop", SchemaID: t.lastCommit().SchemaID}), nil
 }
 
 // unusedName returns a name such as "orders_2".
@@ -194,25 +233,6 @@ func (s *State) outdated(now time.Time) *droppedTable {
 		return nil
 	}
 	return all[0]
-}
-
-// purgeDropped deletes dropped tables, the first dropped first, until they have a twentieth of the
-// space of all disks.
-func (s *State) purgeDropped() (Result, error) {
-	wanted := int64(1)
-	for _, d := range s.Disks() {
-		wanted += d.Bytes / 20
-	}
-
-	for _, d := range s.droppedByAge() {
-		if wanted <= 0 {
-			break
-		}
-		wanted -= s.bytesOnlyOf(d.table)
-		s.purge(d)
-	}
-
-	return Result{}, nil
 }
 
 // purge deletes a dropped table: its segments become garbage.

@@ -15,12 +15,12 @@ import (
 func withTable(t *testing.T) (*world, Epoch, *Snapshot) {
 	t.Helper()
 	w := newWorld(t)
-	w.must(Command{RegisterNode: &RegisterNode{Node: "storage", Name: "storage", Protocols: BuildProtocols(), Disks: []DiskFacts{{"d1", "hot", 1 << 40}}}})
+	w.must(Command{Change: &RegisterNode{Node: "storage", Name: "storage", Protocols: BuildProtocols(), Disks: []DiskFacts{{"d1", "hot", 1 << 40}}}})
 	e := w.must(openEpoch("storage")).Epoch
 	return w, e, w.must(createTable("t")).Table
 }
 
-func undrop(name, as string) Command { return Command{UndropTable: &UndropTable{Name: name, As: as}} }
+func undrop(name, as string) Command { return Command{Change: &UndropTable{Name: name, As: as}} }
 
 func by(name string, cmd Command) Command {
 	cmd.By = []audit.Caller{{Name: name, Via: "token 1"}}
@@ -83,7 +83,7 @@ func TestDroppedTablesExpire(t *testing.T) {
 	if !w.s.Expirable(dropped.Add(KeepDropped)) {
 		t.Error("the table does not expire")
 	}
-	w.must(Command{ExpireVersions: &ExpireVersions{}, Time: dropped.Add(KeepDropped)})
+	w.must(Command{Change: &ExpireVersions{}, Time: dropped.Add(KeepDropped)})
 	if got := garbage(w.s); len(got) != 1 || len(w.s.Dropped()) != 0 {
 		t.Errorf("a week later: garbage %v; want the segment", got)
 	}
@@ -96,12 +96,12 @@ func TestFullDiskTakesDroppedTables(t *testing.T) {
 	for i, name := range []string{"a", "b", "c"} {
 		table := w.must(createTable(name)).Table
 		c := commitOf(e, table, uint32(i+1))
-		c.CommitSegments.Segments[0].Bytes = 1 << 35 // a 32nd of the disk
-		c.CommitSegments.Stripes[0].Data[0].Bytes = 1 << 35
+		c.Change.(*CommitSegments).Segments[0].Bytes = 1 << 35 // a 32nd of the disk
+		c.Change.(*CommitSegments).Stripes[0].Data[0].Bytes = 1 << 35
 		w.must(c)
 		w.must(dropTable(name))
 	}
-	w.must(Command{PurgeDropped: &PurgeDropped{}})
+	w.must(Command{Change: &PurgeDropped{}})
 	if got := w.s.Dropped(); len(got) != 1 || got[0].Table.Name != "c" {
 		t.Errorf("left are %d tables; want only the last one", len(got))
 	}
@@ -110,7 +110,7 @@ func TestFullDiskTakesDroppedTables(t *testing.T) {
 // TestFailedLoadLeavesNoTable: what a load has created and dropped again is no dropped table.
 func TestFailedLoadLeavesNoTable(t *testing.T) {
 	w, _, table := withTable(t)
-	w.must(Command{DropTable: &DropTable{Name: "t", ID: table.ID, IfVersion: table.Version}})
+	w.must(Command{Change: &DropTable{Name: "t", ID: table.ID, IfVersion: table.Version}})
 	if got := w.s.Dropped(); len(got) != 0 {
 		t.Errorf("got %d dropped tables; want none", len(got))
 	}
@@ -172,7 +172,7 @@ func TestClockOfDroppedTables(t *testing.T) {
 	drop.Time = ahead.Time
 	w.must(drop)
 
-	w.must(Command{SetClock: &SetClock{To: right}, Time: right})
+	w.must(Command{Change: &SetClock{To: right}, Time: right})
 	if got := w.s.Dropped()[0].Time; got.After(right) {
 		t.Errorf("the drop is from %v; want no later than %v", got, right)
 	}

@@ -112,7 +112,7 @@ type txnRecord struct {
 type tableRecord struct {
 	ID TableID `json:"id"`
 	TableDefinition
-	Forgot     time.Time   `json:"forgot,omitzero"`
+	Forgot     time.Time   `json:"producers_evicted_at,omitzero"`
 	Dropped    *dropRecord `json:"dropped,omitempty"`
 	Sources    []TableID   `json:"sources,omitempty"`
 	KeyedSince int         `json:"keyed_since,omitempty"`
@@ -151,7 +151,7 @@ type stripeRecord struct {
 	Stripe
 	Missing     Slots         `json:"missing,omitempty"`
 	Gone        Slots         `json:"gone,omitempty"`
-	Quarantined []Quarantined `json:"parked,omitempty"`
+	Quarantined []Quarantined `json:"quarantined,omitempty"`
 }
 
 type garbageRecord struct {
@@ -313,4 +313,24 @@ func (e *encoder) table(t *table, dropped *dropRecord) {
 func hashText(h *xxh3.Hasher) string {
 	b := h.Sum128().Bytes()
 	return fmt.Sprintf("%x", b)
+}
+
+func (e *encoder) vaults(s *State) {
+	for _, v := range s.vaults.Values() {
+		e.put(record{Vault: &v})
+	}
+	s.copies.Scan(func(id SegmentID, names []string) bool {
+		e.put(record{Copies: &copiesRecord{Segment: id, Vaults: names}})
+		return e.err == nil
+	})
+	s.wanted.Scan(func(id SegmentID, until time.Time) bool {
+		e.put(record{Copies: &copiesRecord{Segment: id, Until: until}})
+		return e.err == nil
+	})
+	s.parts.Scan(func(of string, p parts) bool {
+		for _, b := range p.bytes {
+			e.put(record{Part: &partRecord{of, p.since, b}})
+		}
+		return e.err == nil
+	})
 }

@@ -29,34 +29,34 @@ func encoded(t tester, s *State) []byte {
 // storyCommands is one of everything that a state can hold.
 func storyCommands() []Command {
 	create := createTable("orders")
-	create.CreateTable.PartitionBy = []string{"day(day)", "truncate(10, price)"}
-	create.CreateTable.SortBy = []string{"id desc"}
-	create.CreateTable.Options = wire.TableOptions{RetainVersions: 2, RetainFor: time.Second}
+	create.Change.(*CreateTable).PartitionBy = []string{"day(day)", "truncate(10, price)"}
+	create.Change.(*CreateTable).SortBy = []string{"id desc"}
+	create.Change.(*CreateTable).Options = wire.TableOptions{RetainVersions: 2, RetainFor: time.Second}
 	table := &Snapshot{ID: 1, Schema: &schema.Schema{ID: 1}, PartitionBy: make([]schema.Transform, 2)}
 	first := commitOf(1, table, 1, 2)
-	first.CommitSegments.Key = "file-1"
-	first.CommitSegments.Producers = []wire.BatchID{{Producer: "p", Seq: 1}, {Producer: "q", Seq: 9}}
-	first.CommitSegments.Detail = "line\nbreak \" quote \u2028"
-	first.CommitSegments.Segments[0].Partition = []schema.PartitionValue{{Text: "2026-03-01"}, {Null: true}}
-	first.CommitSegments.Segments[0].Zones = index.Zones{
+	first.Change.(*CommitSegments).Key = "file-1"
+	first.Change.(*CommitSegments).Producers = []wire.BatchID{{Producer: "p", Seq: 1}, {Producer: "q", Seq: 9}}
+	first.Change.(*CommitSegments).Detail = "line\nbreak \" quote \u2028"
+	first.Change.(*CommitSegments).Segments[0].Partition = []schema.PartitionValue{{Text: "2026-03-01"}, {Null: true}}
+	first.Change.(*CommitSegments).Segments[0].Zones = index.Zones{
 		{Field: 1}, {Field: 2, Zone: index.Zone{Rows: 10, Nulls: 1, Min: []byte{0, 255}, MinExact: true}},
 	}
 	swap := commitOf(3, table, 1)
-	swap.CommitSegments.Remove = []SegmentID{NewSegmentID(1, 1)}
-	swap.CommitSegments.Producers = []wire.BatchID{{Producer: "p", Seq: 2}}
+	swap.Change.(*CommitSegments).Remove = []SegmentID{NewSegmentID(1, 1)}
+	swap.Change.(*CommitSegments).Producers = []wire.BatchID{{Producer: "p", Seq: 2}}
 	return []Command{
 		proposed(openEpoch("n1"), "p-1", 7), proposed(openEpoch("n2"), "p-2", 7), create, first, openEpoch("n1"),
 		createTable("other"), createTable("doomed"), commitOf(3, &Snapshot{ID: 3, Schema: table.Schema}, 7),
-		{AlterTable: &wire.AlterTable{Name: "orders", Add: &schema.Field{Name: "tags", Nullable: true,
+		{Change: &AlterTable{Name: "orders", Add: &schema.Field{Name: "tags", Nullable: true,
 			Type: arrow.ListOf(arrow.BinaryTypes.String), Doc: "free text"}}},
-		{AlterTable: &wire.AlterTable{Name: "orders", Widen: &wire.Widen{Column: "price", Type: "int64"}}},
-		{InitTrust: &testTrust().state}, {CreateJoin: &testTrust().join}, {CreateToken: &testTrust().token}, {IssueCertificate: &testTrust().certificate},
+		{Change: &AlterTable{Name: "orders", Widen: &wire.Widen{Column: "price", Type: "int64"}}},
+		{Change: (*InitTrust)(&testTrust().state)}, {Change: (*CreateJoin)(&testTrust().join)}, {Change: (*CreateToken)(&testTrust().token)}, {Change: (*IssueCertificate)(&testTrust().certificate)},
 		admit("n9", "key"),
-		swap, dropTable("doomed"), dropTable("unknown"), {ExpireVersions: &ExpireVersions{}},
+		swap, dropTable("doomed"), dropTable("unknown"), {Change: &ExpireVersions{}},
 		commitOf(2, &Snapshot{ID: 2, Schema: table.Schema}, 1),
-		{Statement: "s-1", CreateView: &wire.CreateView{Name: "shop.v", Columns: []string{"a"}, Query: "SELECT 'a\nb'"}},
-		{Statement: "s-2", CreateSchema: &wire.CreateSchema{Name: "empty"}},
-		{Statement: "s-3", AlterTable: &wire.AlterTable{Name: "other", RenameTo: "another"}},
+		{Statement: "s-1", Change: &CreateView{CreateView: wire.CreateView{Name: "shop.v", Columns: []string{"a"}, Query: "SELECT 'a\nb'"}}},
+		{Statement: "s-2", Change: &CreateSchema{Name: "empty"}},
+		{Statement: "s-3", Change: &AlterTable{Name: "other", RenameTo: "another"}},
 	}
 }
 
@@ -296,7 +296,7 @@ func TestCommandsThatCannotBeWritten(t *testing.T) {
 		t.Errorf("too large: got %v; want LIMIT_EXCEEDED", err)
 	}
 	odd := createTable("t")
-	odd.CreateTable.Fields[0].Type = arrow.FixedWidthTypes.MonthInterval
+	odd.Change.(*CreateTable).Fields[0].Type = arrow.FixedWidthTypes.MonthInterval
 	if _, err := odd.Encode(); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("a type without a text: got %v; want INVALID_ARGUMENT", err)
 	}

@@ -7,8 +7,11 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 )
+
+func init() { register(&SetFollow{}) }
 
 // Follow says that the tables are copies of those of another cluster, as its backups have them. Clients cannot change them until the
 // cluster is promoted. It is part of the disk format as JSON: names may be added but never changed.
@@ -30,13 +33,16 @@ type SetFollow struct {
 	To *Follow `json:"to,omitempty"` // nil: the cluster is promoted
 }
 
-// Following returns which cluster this one follows, or nil. Do not change it, because it is shared.
-func (s *State) Following() *Follow { return s.follow }
+func (*SetFollow) kind() kind { return kind{"set_follow", onFollower} }
 
-// Detail is that of the commits which give tables what they have in a backup.
-func (f Follow) Detail() string { return "backup " + f.Next }
+func (c *SetFollow) audit(*State, Result) audit.Entry {
+	if c.To != nil {
+		return audit.Entry{}
+	}
+	return audit.Entry{Change: "backup promote"}
+}
 
-func (s *State) setFollow(c SetFollow) (Result, error) {
+func (c *SetFollow) apply(s *State) (Result, error) {
 	if c.To == nil {
 		s.promote()
 		return Result{}, nil
@@ -64,6 +70,12 @@ func (s *State) setFollow(c SetFollow) (Result, error) {
 	return Result{}, nil
 }
 
+// Following returns which cluster this one follows, or nil. Do not change it, because it is shared.
+func (s *State) Following() *Follow { return s.follow }
+
+// Detail is that of the commits which give tables what they have in a backup.
+func (f Follow) Detail() string { return "backup " + f.Next }
+
 // promote ends the following, and sets the legal holds of the other cluster in the same moment. Who asked for it sees afterwards which ones
 // cannot be set.
 func (s *State) promote() {
@@ -79,26 +91,19 @@ func (s *State) promote() {
 func (s *State) restoreHolds(holds []wire.Hold) {
 	for _, h := range holds {
 		if in, _ := s.legalHoldNamed(h.Name); h.Version == 0 && in == nil {
-			_, _ = s.setHold(h.Again()) // after an error it has changed nothing
+			again := SetHold(h.Again())
+			_, _ = again.apply(s) // after an error it has changed nothing
 		}
 	}
 }
 
 // checkFollowing rejects changes of tables that are copies, unless they come from the other cluster.
 func (s *State) checkFollowing(cmd Command) error {
-	if s.follow == nil || cmd.Copied || !cmd.changesTables() {
+	if s.follow == nil || cmd.Copied || cmd.has(onFollower) {
 		return nil
 	}
 	return fault.Errorf(fault.Conflict, "the tables are copies of another cluster, which this one follows by the backups in vault %s", s.follow.Vault).
 		WithHint("change them there; or end that: tarn backup promote")
-}
-
-func (c Command) changesTables() bool {
-	if c.CommitSegments != nil {
-		return c.CommitSegments.Operation != OperationMerge && c.CommitSegments.Restore == nil
-	}
-	return c.CreateTable != nil || c.AlterTable != nil || c.DropTable != nil || c.UndropTable != nil || c.RollbackTable != nil || c.CloneTable != nil ||
-		c.Transaction != nil || c.SetHold != nil || c.CreateView != nil || c.DropView != nil || c.CreateSchema != nil || c.DropSchema != nil
 }
 
 // Source is the segment of another cluster of which one is a copy.
@@ -109,7 +114,7 @@ type Source struct {
 }
 
 // checkStep rejects a commit of a step that is over, because another call copies a newer backup.
-func (f Follow) checkStep(c CommitSegments) error {
+func (f Follow) checkStep(c *CommitSegments) error {
 	if f.Promoting || c.Detail != f.Detail() {
 		return fault.Errorf(fault.Conflict, "another call copies the tables from a newer backup, or promotes the cluster")
 	}
@@ -117,7 +122,7 @@ func (f Follow) checkStep(c CommitSegments) error {
 }
 
 // checkCopiedOnce rejects segments that another step has copied meanwhile.
-func (t *table) checkCopiedOnce(c CommitSegments) error {
+func (t *table) checkCopiedOnce(c *CommitSegments) error {
 	removed := map[SegmentID]bool{}
 	for _, id := range c.Remove {
 		removed[id] = true

@@ -3,17 +3,34 @@ package catalog
 import (
 	"slices"
 
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// setGroup creates a placement group, or changes its disks. A shard on the old disk of a slot is
+func init() { register(&SetGroup{}, &RemoveGroup{}) }
+
+// SetGroup creates a placement group (IfIndex 0), or changes the disks of the group that was last
+// changed at IfIndex. A group of copies may also get more slots.
+type SetGroup struct {
+	ID      GroupID        `json:"id"`
+	IfIndex uint64         `json:"if_index,omitempty"`
+	Tier    string         `json:"tier"`
+	Scheme  tiering.Scheme `json:"scheme"`
+	Disks   []string       `json:"disks"` // by slot
+}
+
+func (*SetGroup) kind() kind { return kind{"set_group", onFollower} }
+
+func (*SetGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+// apply creates a placement group, or changes its disks. A shard on the old disk of a slot is
 // missing on the new disk until it is placed there.
-func (s *State) setGroup(c SetGroup) (Result, error) {
+func (c *SetGroup) apply(s *State) (Result, error) {
 	old, there := s.groups.Get(c.ID)
-	if err := s.checkGroup(c, old); err != nil {
+	if err := c.check(s, old); err != nil {
 		return Result{}, err
 	}
 
@@ -45,8 +62,18 @@ func (s *State) setGroup(c SetGroup) (Result, error) {
 	return Result{}, nil
 }
 
-// removeGroup removes an empty group. A commit that has already chosen the group is rejected.
-func (s *State) removeGroup(c RemoveGroup) (Result, error) {
+// RemoveGroup removes a placement group without stripes that was last changed at IfIndex.
+type RemoveGroup struct {
+	ID      GroupID `json:"id"`
+	IfIndex uint64  `json:"if_index"`
+}
+
+func (*RemoveGroup) kind() kind { return kind{"remove_group", onFollower} }
+
+func (*RemoveGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+// apply removes an empty group. A commit that has already chosen the group is rejected.
+func (c *RemoveGroup) apply(s *State) (Result, error) {
 	g, ok := s.groups.Get(c.ID)
 	if !ok || g.Index != c.IfIndex {
 		return Result{}, fault.Errorf(fault.Conflict, "group %d has changed since index %d", c.ID, c.IfIndex)
@@ -58,8 +85,8 @@ func (s *State) removeGroup(c RemoveGroup) (Result, error) {
 	return Result{}, nil
 }
 
-// checkGroup rejects a group that cannot keep its stripes. old is nil for a new group.
-func (s *State) checkGroup(c SetGroup, old *group) error {
+// check rejects a group that cannot keep its stripes. old is nil for a new group.
+func (c *SetGroup) check(s *State, old *group) error {
 	if err := checkScheme(c.Scheme); err != nil {
 		return err
 	}
@@ -71,10 +98,10 @@ func (s *State) checkGroup(c SetGroup, old *group) error {
 	case old != nil && !grows(old.Scheme, c.Scheme):
 		return fault.Errorf(fault.InvalidArgument, "group %d, %s, cannot become %s", c.ID, old.Scheme, c.Scheme)
 	}
-	return s.checkSlots(c, old)
+	return c.checkSlots(s, old)
 }
 
-func (s *State) checkSlots(c SetGroup, old *group) error {
+func (c *SetGroup) checkSlots(s *State, old *group) error {
 	seen := map[string]bool{}
 	for i, id := range c.Disks {
 		if seen[id] {
@@ -238,9 +265,4 @@ func (s *State) GroupData(id GroupID) int64 {
 		return 0
 	}
 	return g.data
-}
-
-// HasGarbage reports whether files of deleted stripes may still be on the disks of a group.
-func (s *State) HasGarbage(id GroupID) bool {
-	return slices.ContainsFunc(s.garbage.Values(), func(d *garbageStripe) bool { return d.Group == id })
 }

@@ -20,15 +20,15 @@ func TestNoSlotWithoutADisk(t *testing.T) {
 	}
 	copies := tiering.Scheme{Data: 1, Parity: 1}
 	for _, cmd := range []Command{
-		{RegisterNode: &RegisterNode{Node: "a", Name: "a", Disks: []DiskFacts{{ID: "d1", Tier: "hot"}, {ID: "d2", Tier: "hot"}}}},
-		{SetGroup: &SetGroup{ID: 1, Tier: "hot", Scheme: copies, Disks: []string{"d1", "d2"}}},
+		{Change: &RegisterNode{Node: "a", Name: "a", Disks: []DiskFacts{{ID: "d1", Tier: "hot"}, {ID: "d2", Tier: "hot"}}}},
+		{Change: &SetGroup{ID: 1, Tier: "hot", Scheme: copies, Disks: []string{"d1", "d2"}}},
 	} {
 		if err := try(cmd); err != nil {
 			t.Fatal(err)
 		}
 	}
 	g := s.Groups()[0]
-	if err := try(Command{SetGroup: &SetGroup{ID: 1, IfIndex: g.Index, Tier: "hot", Scheme: copies, Disks: []string{"", "d2"}}}); err == nil {
+	if err := try(Command{Change: &SetGroup{ID: 1, IfIndex: g.Index, Tier: "hot", Scheme: copies, Disks: []string{"", "d2"}}}); err == nil {
 		t.Errorf("taken: the slots are %+v now", s.Groups()[0].Slots)
 	}
 }

@@ -21,13 +21,13 @@ func fields() []schema.Field {
 	}
 }
 
-func openEpoch(node string) Command { return Command{OpenEpoch: &OpenEpoch{Node: node}} }
+func openEpoch(node string) Command { return Command{Change: &OpenEpoch{Node: node}} }
 
 func createTable(name string) Command {
-	return Command{CreateTable: &wire.CreateTable{Name: name, Fields: fields()}}
+	return Command{Change: &CreateTable{CreateTable: wire.CreateTable{Name: name, Fields: fields()}}}
 }
 
-func dropTable(name string) Command { return Command{DropTable: &DropTable{Name: name}} }
+func dropTable(name string) Command { return Command{Change: &DropTable{Name: name}} }
 
 // commitOf commits segments of ten rows each to a table.
 func commitOf(e Epoch, t *Snapshot, ns ...uint32) Command {
@@ -36,7 +36,7 @@ func commitOf(e Epoch, t *Snapshot, ns ...uint32) Command {
 		c.Segments = append(c.Segments, segmentOf(e, t, n))
 		c.Stripes = append(c.Stripes, stripeOf(c.Segments[len(c.Segments)-1]))
 	}
-	return Command{CommitSegments: c}
+	return Command{Change: c}
 }
 
 // stripeOf is a segment alone on the only disk of withDisk.
@@ -47,8 +47,8 @@ func stripeOf(seg Segment) NewStripe {
 // oneDisk makes a node with one disk, and a group on it.
 func oneDisk() []Command {
 	return []Command{
-		{RegisterNode: &RegisterNode{Node: "storage", Name: "storage", Disks: []DiskFacts{{"d1", "hot", 1 << 40}}}},
-		{SetGroup: &SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
+		{Change: &RegisterNode{Node: "storage", Name: "storage", Disks: []DiskFacts{{"d1", "hot", 1 << 40}}}},
+		{Change: &SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
 	}
 }
 
@@ -79,7 +79,7 @@ func forget(ids ...SegmentID) Command {
 	for _, id := range ids {
 		c.Shards = append(c.Shards, GarbageShards{id, 1})
 	}
-	return Command{ForgetShards: c}
+	return Command{Change: c}
 }
 
 func segmentOf(e Epoch, t *Snapshot, n uint32) Segment {

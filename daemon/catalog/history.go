@@ -5,6 +5,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -233,4 +234,33 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 	stored := t.snapshot(commit, func() []*Segment { return whole })
 	stored.Stored = true
 	return stored, nil
+}
+
+// KeptSegments returns the segments of all kept versions of a table, each once. Versions that a rollback has taken back do not
+// count.
+func (s *State) KeptSegments(id TableID) []*Segment {
+	t, ok := s.tables.Get(id)
+	if !ok {
+		return nil
+	}
+
+	undone := map[Version]bool{}
+	commits := t.commits.View()
+	for i := len(commits) - 1; i >= 0; i-- {
+		to, rolledBack := wire.Commit{Operation: commits[i].Operation, Detail: commits[i].Detail}.RolledBackTo()
+		if !rolledBack {
+			continue
+		}
+		for ; i > 0 && commits[i-1].Version > Version(to); i-- {
+			undone[commits[i-1].Version] = true
+		}
+	}
+
+	var kept []*Segment
+	for seg := range t.all.All() {
+		if !undone[seg.Added] && (len(kept) == 0 || kept[len(kept)-1].ID != seg.ID) {
+			kept = append(kept, seg)
+		}
+	}
+	return kept
 }

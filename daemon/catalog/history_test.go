@@ -13,14 +13,14 @@ import (
 func merged(e Epoch, table *Snapshot, id uint32, bytes int64, replaced ...uint32) Command {
 	cmd := sized(commitOf(e, table, id), bytes)
 	for _, n := range replaced {
-		cmd.CommitSegments.Remove = append(cmd.CommitSegments.Remove, NewSegmentID(e, n))
+		cmd.Change.(*CommitSegments).Remove = append(cmd.Change.(*CommitSegments).Remove, NewSegmentID(e, n))
 	}
 	return cmd
 }
 
 // sized sets the size of the segments of a commit.
 func sized(cmd Command, bytes int64) Command {
-	c := cmd.CommitSegments
+	c := cmd.Change.(*CommitSegments)
 	for i := range c.Segments {
 		c.Segments[i].Bytes = bytes
 		c.Stripes[i].Data[0].Bytes = bytes
@@ -31,7 +31,7 @@ func sized(cmd Command, bytes int64) Command {
 // keptAfter expires versions some time after the last command, and returns the kept ones.
 func (w *world) keptAfter(wait time.Duration) []Version {
 	w.t.Helper()
-	w.must(Command{ExpireVersions: &ExpireVersions{}, Time: w.s.Time().Add(wait)})
+	w.must(Command{Change: &ExpireVersions{}, Time: w.s.Time().Add(wait)})
 	if w.s.Expirable(w.s.Time()) {
 		w.t.Error("there is more to expire")
 	}
@@ -81,7 +81,7 @@ func TestVersionsInUseStay(t *testing.T) {
 	}
 	w.must(merged(e, table, 4, 1<<20, 1, 2, 3))
 	read := []TableVersion{{table.ID, 3}}
-	cmd := Command{ExpireVersions: &ExpireVersions{InUse: read}}
+	cmd := Command{Change: &ExpireVersions{InUse: read}}
 	cmd.Time = w.s.Time().Add(time.Hour)
 	w.must(cmd)
 	h, err := w.s.History("t")

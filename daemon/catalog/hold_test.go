@@ -19,15 +19,15 @@ func TestHolds(t *testing.T) {
 		for _, n := range segments {
 			c.Segments = append(c.Segments, NewSegmentID(e, n))
 		}
-		return Command{HoldSegments: c}
+		return Command{Change: c}
 	}
 	next := uint32(10)
 	replace := func(operation, id string, segment uint32) Command {
 		next++
 		cmd := commitOf(e, table, next)
-		cmd.CommitSegments.Operation = operation
-		cmd.CommitSegments.Hold = id
-		cmd.CommitSegments.Remove = []SegmentID{NewSegmentID(e, segment)}
+		cmd.Change.(*CommitSegments).Operation = operation
+		cmd.Change.(*CommitSegments).Hold = id
+		cmd.Change.(*CommitSegments).Remove = []SegmentID{NewSegmentID(e, segment)}
 		return cmd
 	}
 

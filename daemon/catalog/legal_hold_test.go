@@ -25,7 +25,7 @@ type heldTable struct {
 func newHeldTable(t *testing.T) *heldTable {
 	w, e, _ := withTable(t)
 	create := createTable("s.t")
-	create.CreateTable.PartitionBy = []string{"price"}
+	create.Change.(*CreateTable).PartitionBy = []string{"price"}
 	h := &heldTable{w, e, w.must(create).Table, 100}
 	h.must(h.commit("append", nil, 1, 2))
 	h.must(h.commit("append", nil, 3, 4))
@@ -43,7 +43,7 @@ func (h *heldTable) ids(ns []uint32) (ids []SegmentID) {
 // commit adds segments of ten rows each, and removes others.
 func (h *heldTable) commit(operation string, remove []uint32, add ...uint32) Command {
 	cmd := commitOf(h.e, h.table, add...)
-	c := cmd.CommitSegments
+	c := cmd.Change.(*CommitSegments)
 	c.Txn = fmt.Sprint(operation, remove, add)
 	c.Operation = operation
 	c.Remove = h.ids(remove)
@@ -58,8 +58,8 @@ func (h *heldTable) deleteRows(from uint32) Command {
 	h.last++
 	file := segmentOf(h.e, h.table, h.last)
 	cmd := h.commit("delete", nil)
-	cmd.CommitSegments.Stripes = []NewStripe{stripeOf(file)}
-	cmd.CommitSegments.Delete = &DeleteRows{File: Shard{file.ID, file.Bytes, file.Hash}, From: []DeletedFrom{{Segment: NewSegmentID(h.e, from), Rows: 3}}}
+	cmd.Change.(*CommitSegments).Stripes = []NewStripe{stripeOf(file)}
+	cmd.Change.(*CommitSegments).Delete = &DeleteRows{File: Shard{file.ID, file.Bytes, file.Hash}, From: []DeletedFrom{{Segment: NewSegmentID(h.e, from), Rows: 3}}}
 	return cmd
 }
 
@@ -68,23 +68,23 @@ func setHold(name string, c wire.SetHold) Command {
 	if c.Table == "" {
 		c.Table = "s.t"
 	}
-	return Command{SetHold: &c}
+	return Command{Change: (*SetHold)(&c)}
 }
 
-func releaseHold(name string) Command { return Command{ReleaseHold: &wire.ReleaseHold{Name: name}} }
+func releaseHold(name string) Command { return Command{Change: &ReleaseHold{Name: name}} }
 
 // TestHeldRowsStay tries everything that removes rows, and what keeps them, on a held table, a held partition and a held
 // version. Without the hold, and after its release, all of it is possible.
 func TestHeldRowsStay(t *testing.T) {
 	h := newHeldTable(t)
 	replaced := createTable("s.t")
-	replaced.CreateTable.Replace = true
+	replaced.Change.(*CreateTable).Replace = true
 	later := h.commit("append", nil, 21)
-	later.CommitSegments.Table = h.must(Command{ReserveTable: &ReserveTable{}}).Reserved
-	later.CommitSegments.Create = &wire.CreateTable{Name: "s.t", Fields: fields(), PartitionBy: []string{"price"}, Replace: true}
+	later.Change.(*CommitSegments).Table = h.must(Command{Change: &ReserveTable{}}).Reserved
+	later.Change.(*CommitSegments).Create = &wire.CreateTable{Name: "s.t", Fields: fields(), PartitionBy: []string{"price"}, Replace: true}
 	alter := func(a wire.AlterTable) Command {
 		a.Name = "s.t"
-		return Command{AlterTable: &a}
+		return Command{Change: (*AlterTable)(&a)}
 	}
 
 	const table, partition, version = "table", "partition", "version"
@@ -95,7 +95,7 @@ func TestHeldRowsStay(t *testing.T) {
 		"drop":                             {dropTable("s.t"), []string{table, partition, version}},
 		"create or replace":                {replaced, []string{table, partition, version}},
 		"create or replace, with rows":     {later, []string{table, partition, version}},
-		"drop schema cascade":              {Command{DropSchema: &wire.DropSchema{Name: "s", Cascade: true}}, []string{table, partition, version}},
+		"drop schema cascade":              {Command{Change: &DropSchema{Name: "s", Cascade: true}}, []string{table, partition, version}},
 		"drop column":                      {alter(wire.AlterTable{Drop: "day"}), []string{table, partition}},
 		"truncate":                         {h.commit("delete", []uint32{2, 4, 5, 7}), []string{table, partition}},
 		"delete a held segment":            {h.commit("delete", []uint32{5}), []string{table, partition}},
@@ -106,16 +106,16 @@ func TestHeldRowsStay(t *testing.T) {
 		"replace by an append":             {h.commit("append", []uint32{5}, 23), []string{table, partition}},
 		"a merge that loses a segment":     {h.commit(OperationMerge, []uint32{5, 7}, 23), []string{table, partition}},
 		"a merge into another partition":   {h.commit(OperationMerge, []uint32{5}, 22), []string{partition}},
-		"a transaction with a drop":        {Command{Transaction: &Transaction{Changes: []Command{h.commit("append", nil, 23), dropTable("s.t")}}}, []string{table, partition, version}},
-		"rollback to fewer held rows":      {Command{RollbackTable: &RollbackTable{"s.t", 2}}, []string{table, partition}},
-		"rollback to before the hold":      {Command{RollbackTable: &RollbackTable{"s.t", 3}}, []string{table, partition}},
+		"a transaction with a drop":        {Command{Change: &Transaction{Changes: []Command{h.commit("append", nil, 23), dropTable("s.t")}}}, []string{table, partition, version}},
+		"rollback to fewer held rows":      {Command{Change: &RollbackTable{"s.t", 2}}, []string{table, partition}},
+		"rollback to before the hold":      {Command{Change: &RollbackTable{"s.t", 3}}, []string{table, partition}},
 		"append":                           {h.commit("append", nil, 23), nil},
 		"merge":                            {h.commit(OperationMerge, []uint32{5, 7}, 23, 25), nil},
 		"rename":                           {rename("s.t", "other"), nil},
 		"add a column":                     {alter(wire.AlterTable{Add: &schema.Field{Name: "x", Type: fields()[0].Type, Nullable: true}}), nil},
 		"rename a column":                  {alter(wire.AlterTable{Rename: &wire.Rename{From: "day", To: "date"}}), nil},
 		"clone":                            {clone("s.t", "c", 4), nil},
-		"drop dropped tables and versions": {Command{PurgeDropped: &PurgeDropped{}}, nil},
+		"drop dropped tables and versions": {Command{Change: &PurgeDropped{}}, nil},
 	} {
 		for kind, hold := range map[string]wire.SetHold{"": {}, table: {}, partition: {Partition: "price=1"}, version: {Version: 2}} {
 			w := &world{t, h.s}
@@ -150,29 +150,29 @@ func TestRollbackOfOtherRows(t *testing.T) {
 	h.must(h.commit("append", nil, 12)) // version 5, which comes back
 	h.must(h.commit("append", nil, 14))
 	h.must(h.commit(OperationMerge, []uint32{5, 7}, 23, 25))
-	back := h.must(Command{RollbackTable: &RollbackTable{"s.t", 5}}).Table
+	back := h.must(Command{Change: &RollbackTable{"s.t", 5}}).Table
 	if back.Commit.TotalRows != 50 {
 		t.Errorf("the table has %d rows; want 50", back.Commit.TotalRows)
 	}
 	h.must(h.commit("append", nil, 27))
-	h.refuse(Command{RollbackTable: &RollbackTable{"s.t", 5}}, fault.Held)
+	h.refuse(Command{Change: &RollbackTable{"s.t", 5}}, fault.Held)
 }
 
 // TestHeldVersion: a held version outlives retention, with its segments and deleted rows. After the release all of it goes,
 // unless a query still reads it.
 func TestHeldVersion(t *testing.T) {
 	h := newHeldTable(t)
-	h.must(Command{AlterTable: &wire.AlterTable{Name: "s.t", Options: &wire.TableOptions{RetainVersions: 1, RetainFor: time.Second}}})
+	h.must(Command{Change: &AlterTable{Name: "s.t", Options: &wire.TableOptions{RetainVersions: 1, RetainFor: time.Second}}})
 	deleted := h.must(h.deleteRows(2))
 	want := deleted.Table.Segments()
 	h.must(setHold("audit", wire.SetHold{Version: int64(deleted.Version)}))
 	h.must(h.commit("delete", []uint32{4, 5, 7}))
 	file := want[slices.IndexFunc(want, func(seg *Segment) bool { return seg.Deleted != nil })].Deleted.File
 	last := h.commit("delete", []uint32{2})
-	last.CommitSegments.Seen = []SegmentID{file}
+	last.Change.(*CommitSegments).Seen = []SegmentID{file}
 	h.must(last)
 
-	expire := Command{ExpireVersions: &ExpireVersions{}, Time: h.s.Time().Add(24 * 365 * time.Hour)}
+	expire := Command{Change: &ExpireVersions{}, Time: h.s.Time().Add(24 * 365 * time.Hour)}
 	check := func(when string, kept bool) {
 		t.Helper()
 		at, err := h.s.Snapshot("s.t", expr.At{Version: int64(deleted.Version)})
@@ -216,9 +216,9 @@ func TestHeldVersion(t *testing.T) {
 	if h.s.Expirable(h.s.Time(), reading) || !h.s.Expirable(h.s.Time()) {
 		t.Error("the released version is not to expire, or although a query reads it")
 	}
-	h.must(Command{ExpireVersions: &ExpireVersions{InUse: []TableVersion{reading}}, Time: expire.Time})
+	h.must(Command{Change: &ExpireVersions{InUse: []TableVersion{reading}}, Time: expire.Time})
 	check("while a query reads it", true)
-	h.must(Command{ExpireVersions: &ExpireVersions{}, Time: expire.Time})
+	h.must(Command{Change: &ExpireVersions{}, Time: expire.Time})
 	check("after the release", false)
 }
 
@@ -285,7 +285,7 @@ func TestHoldOfOneTable(t *testing.T) {
 	h.must(setHold("case", wire.SetHold{}))
 	h.must(clone("s.t", "c", 4))
 	h.must(dropTable("c"))
-	h.must(Command{PurgeDropped: &PurgeDropped{}})
+	h.must(Command{Change: &PurgeDropped{}})
 	if got := verdict(h.s, NewSegmentID(h.e, 5)); got != Keep {
 		t.Errorf("after the clone was dropped: verdict of a held segment: %v", got)
 	}

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -20,7 +19,7 @@ type Recovery struct {
 	ID      string       `json:"id"`     // distinguishes recoveries with the same number on different nodes
 	Node    string       `json:"node"`   // whose files were used
 	Time    time.Time    `json:"time"`
-	InDoubt []EpochRange `json:"doubt"` // epochs with possibly lost commits, of this recovery and earlier ones
+	InDoubt []EpochRange `json:"in_doubt"` // epochs with possibly lost commits, of this recovery and earlier ones
 }
 
 // EpochRange is a range of epochs, with both ends. Their files may belong to commits that a
@@ -89,13 +88,6 @@ func (s *State) AfterRecovery(number uint64) *State {
 	return &next
 }
 
-// MissesEpoch reports whether an epoch began after this state, so that this state is an outdated
-// copy. Epochs far above belong to an abandoned recovery and do not count.
-func (s *State) MissesEpoch(e Epoch) bool { return e > s.lastEpoch && e-s.lastEpoch < reservedEpochs/2 }
-
-// LastEpoch returns the newest epoch, or 0 if none was opened.
-func (s *State) LastEpoch() Epoch { return s.lastEpoch }
-
 // Recovery returns the newest recovery. Its Number is 0 if there was none.
 func (s *State) Recovery() Recovery { return s.recovery }
 
@@ -116,22 +108,6 @@ func (s *State) inDoubt(e Epoch) bool {
 func (s *State) InDoubt(f ShardFile) bool {
 	_, known := s.shards.Get(f.ID)
 	return !known && s.inDoubt(f.ID.Epoch())
-}
-
-func (d *decoder) takeRecovery(r *Recovery) error {
-	if r == nil {
-		return nil
-	}
-	for _, x := range r.InDoubt {
-		if x.First > x.Last || x.Last > d.s.lastEpoch {
-			return fmt.Errorf("epochs %d to %d are invalid", x.First, x.Last)
-		}
-	}
-	if r.Number == 0 || r.ID == "" {
-		return errors.New("the recovery has no number or id")
-	}
-	d.s.recovery = *r
-	return nil
 }
 
 // Lineage returns the number and id of the newest recovery as a text, or "0". Compare lineages with

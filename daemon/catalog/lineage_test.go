@@ -15,10 +15,10 @@ import (
 
 func TestRecoveredState(t *testing.T) {
 	s := NewState()
-	s, _ = s.Apply(Command{RegisterNode: &RegisterNode{Node: "a", Name: "a"}}, 1)
-	s, _ = s.Apply(Command{RegisterNode: &RegisterNode{Node: "b", Name: "b"}}, 2)
-	s, _ = s.Apply(Command{OpenEpoch: &OpenEpoch{Node: "a"}}, 3)
-	s, _ = s.Apply(Command{OpenEpoch: &OpenEpoch{Node: "a"}}, 4) // closes epoch 1
+	s, _ = s.Apply(Command{Change: &RegisterNode{Node: "a", Name: "a"}}, 1)
+	s, _ = s.Apply(Command{Change: &RegisterNode{Node: "b", Name: "b"}}, 2)
+	s, _ = s.Apply(Command{Change: &OpenEpoch{Node: "a"}}, 3)
+	s, _ = s.Apply(Command{Change: &OpenEpoch{Node: "a"}}, 4) // closes epoch 1
 	next := s.Recovered("a", "x", time.Unix(100, 0), 0)
 	var b bytes.Buffer
 	if err := next.Encode(&b); err != nil {
@@ -39,7 +39,7 @@ func TestRecoveredState(t *testing.T) {
 			t.Errorf("a file of epoch %d: %v; want %v", epoch, got, want)
 		}
 	}
-	_, r := next.Apply(Command{OpenEpoch: &OpenEpoch{Node: "a"}}, 6)
+	_, r := next.Apply(Command{Change: &OpenEpoch{Node: "a"}}, 6)
 	if r.Epoch <= 2+reservedEpochs {
 		t.Errorf("the next epoch is %d; want one that the lost branch cannot have given out", r.Epoch)
 	}
@@ -61,12 +61,12 @@ func TestNothingGoesFromTheWrongPlaceAfterARecovery(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 	}
-	apply(Command{RegisterNode: &RegisterNode{Node: "a", Name: "a", Disks: []DiskFacts{{ID: "d1", Tier: "hot"}, {ID: "d2", Tier: "hot"}, {ID: "d3", Tier: "hot"}}}})
-	apply(Command{OpenEpoch: &OpenEpoch{Node: "a"}})
-	apply(Command{SetGroup: &SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1, Parity: 1}, Disks: []string{"d1", "d2"}}})
-	apply(Command{CreateTable: &wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}}})
+	apply(Command{Change: &RegisterNode{Node: "a", Name: "a", Disks: []DiskFacts{{ID: "d1", Tier: "hot"}, {ID: "d2", Tier: "hot"}, {ID: "d3", Tier: "hot"}}}})
+	apply(Command{Change: &OpenEpoch{Node: "a"}})
+	apply(Command{Change: &SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1, Parity: 1}, Disks: []string{"d1", "d2"}}})
+	apply(Command{Change: &CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}}}})
 	id := NewSegmentID(1, 1)
-	apply(Command{CommitSegments: &CommitSegments{
+	apply(Command{Change: &CommitSegments{
 		Txn: "x", Epoch: 1, Table: 1, SchemaID: 1, Segments: []Segment{{ID: id, SchemaID: 1, Rows: 1, Bytes: 1, Hash: "h"}},
 		Stripes: []NewStripe{{Stripe{ID: id, Group: 1, Data: []Shard{{Segment: id, Bytes: 1, Hash: "h"}}}, []string{"d1", "d2"}}},
 	}})
@@ -74,15 +74,15 @@ func TestNothingGoesFromTheWrongPlaceAfterARecovery(t *testing.T) {
 		t.Errorf("without a recovery: %v; want %v", got, Trash)
 	}
 	s = s.Recovered("a", "x", time.Unix(1, 0), 0)
-	apply(Command{MissShards: &MissShards{[]ShardAt{{id, 0, "d1"}}}})
+	apply(Command{Change: &MissShards{[]ShardAt{{id, 0, "d1"}}}})
 	if got := s.Verdict("d3", SegmentFile(id)); got != Wait {
 		t.Errorf("while a member is missing: %v; want %v", got, Wait)
 	}
-	apply(Command{PlaceShards: &PlaceShards{[]ShardAt{{id, 0, "d1"}}}})
+	apply(Command{Change: &PlaceShards{[]ShardAt{{id, 0, "d1"}}}})
 	if got := s.Verdict("d3", SegmentFile(id)); got != Wait {
 		t.Errorf("when all are there, as far as nodes have looked: %v; want %v", got, Wait)
 	}
-	apply(Command{Time: time.Unix(1, 0).Add(24 * time.Hour), OpenEpoch: &OpenEpoch{Node: "a"}})
+	apply(Command{Time: time.Unix(1, 0).Add(24 * time.Hour), Change: &OpenEpoch{Node: "a"}})
 	if got := s.Verdict("d3", SegmentFile(id)); got != Trash {
 		t.Errorf("when all are there: %v; want %v", got, Trash)
 	}
@@ -93,7 +93,7 @@ func TestNothingGoesFromTheWrongPlaceAfterARecovery(t *testing.T) {
 func TestRecoveredAfterManyProposals(t *testing.T) {
 	s := NewState()
 	for i := range uint64(ProposalWindow + 1) {
-		s, _ = s.Apply(proposed(Command{ReadmitShards: &ReadmitShards{}}, fmt.Sprint(i), i), i+1)
+		s, _ = s.Apply(proposed(Command{Change: &ReadmitShards{}}, fmt.Sprint(i), i), i+1)
 	}
 	next := s.Recovered("a", "x", time.Unix(100, 0), 0)
 	if got := reencoded(t, next); got.Index() != next.Index() || got.Lineage() != next.Lineage() {
@@ -105,7 +105,7 @@ func TestRecoveredAfterManyProposals(t *testing.T) {
 func TestLongHistoriesAreRead(t *testing.T) {
 	w, _, table := ready(t)
 	for i := range 4 {
-		w.must(Command{AlterTable: &wire.AlterTable{Name: table.Name, Add: &schema.Field{Name: fmt.Sprint("c", i), Type: arrow.PrimitiveTypes.Int64, Nullable: true, Doc: strings.Repeat("x", 5<<20)}}})
+		w.must(Command{Change: &AlterTable{Name: table.Name, Add: &schema.Field{Name: fmt.Sprint("c", i), Type: arrow.PrimitiveTypes.Int64, Nullable: true, Doc: strings.Repeat("x", 5<<20)}}})
 	}
 	if got, err := reencoded(t, w.s).Table(table.Name); err != nil || got.Schema.ID != 5 {
 		t.Errorf("got %v, %v; want schema 5", got, err)

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"fmt"
-	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -173,25 +172,6 @@ func (s *State) Stripes(id GroupID, from SegmentID, f func(Location) bool) {
 	}
 }
 
-// GarbageStripe is a stripe that no version refers to, with the slots whose files may still exist.
-type GarbageStripe struct {
-	*Stripe
-	Group    Group
-	Slots    Slots
-	Replaced bool // its rows are in newer segments, because retention has dropped old versions
-}
-
-// Garbage returns the stripes that no version refers to and whose files may still exist, ordered by
-// id.
-func (s *State) Garbage() []GarbageStripe {
-	all := make([]GarbageStripe, 0, s.garbage.Len())
-	for _, d := range s.garbage.Values() {
-		g, _ := s.groups.Get(d.Group)
-		all = append(all, GarbageStripe{&d.Stripe, g.Group, d.slots, d.replaced})
-	}
-	return all
-}
-
 // Verdict says what a node may do with a file on a disk.
 type Verdict int
 
@@ -272,17 +252,6 @@ func (s *State) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bool) {
 	return seg, in, ok
 }
 
-// lastEntry returns the newest entry of a segment that was added by a version, or nil.
-func (t *table) lastEntry(id SegmentID, added Version) (last *Segment) {
-	for seg := range t.all.From(&Segment{ID: id, Added: added}) {
-		if seg.ID != id {
-			break
-		}
-		last = seg
-	}
-	return last
-}
-
 // Current returns the entry of a segment in the newest version of a table, or nil. moved says whether others may have its
 // rows, because it was merged or rolled back; otherwise all of its rows were deleted.
 func (s *State) Current(table TableID, id SegmentID) (seg *Segment, moved bool) {
@@ -299,20 +268,4 @@ func (s *State) Current(table TableID, id SegmentID) (seg *Segment, moved bool) 
 	commits := t.commits.View()
 	i, kept := findVersion(commits, last.Removed)
 	return nil, !kept || slices.Contains([]string{OperationMerge, "rollback", "recover"}, commits[i].Operation)
-}
-
-// lastEntries returns the newest entry of each segment.
-func (t *table) lastEntries() iter.Seq[*Segment] {
-	return func(yield func(*Segment) bool) {
-		var last *Segment
-		for seg := range t.all.All() {
-			if last != nil && last.ID != seg.ID && !yield(last) {
-				return
-			}
-			last = seg
-		}
-		if last != nil {
-			yield(last)
-		}
-	}
 }

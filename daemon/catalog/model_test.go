@@ -153,7 +153,7 @@ func (m *machine) CreateTable(t *rapid.T) {
 	name := rapid.SampledFrom(modelNames).Draw(t, "name")
 	cmd := createTable(name)
 	keeps := rapid.SampledFrom([]time.Duration{5 * time.Second, 72 * time.Hour}).Draw(t, "retain for")
-	cmd.CreateTable.Options = wire.TableOptions{RetainVersions: retainVersions, RetainFor: keeps}
+	cmd.Change.(*CreateTable).Options = wire.TableOptions{RetainVersions: retainVersions, RetainFor: keeps}
 	r := m.apply(cmd)
 	if m.taken(name) {
 		if r.Err == nil || r.Err.Code != fault.TableExists {
@@ -191,7 +191,7 @@ func (m *machine) DropTable(t *rapid.T) {
 		m.undrop(t, name, table)
 		return
 	}
-	if r := m.apply(Command{PurgeDropped: &PurgeDropped{}}); r.Err != nil {
+	if r := m.apply(Command{Change: &PurgeDropped{}}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 
@@ -252,7 +252,7 @@ func (m *machine) AlterTable(t *rapid.T) {
 		next.columns[i] = a.Rename.To
 	}
 	a.Name = name
-	r := m.apply(Command{AlterTable: &a})
+	r := m.apply(Command{Change: (*AlterTable)(&a)})
 	if r.Err != nil || r.Version != table.version()+1 {
 		t.Fatalf("alter: got %+v; want version %d", r, table.version()+1)
 	}
@@ -294,7 +294,7 @@ func (m *machine) CreateView(t *rapid.T) {
 	query := rapid.StringMatching("SELECT [0-9]").Draw(t, "query")
 	replace := rapid.Bool().Draw(t, "replace")
 	_, isView := m.views[name]
-	r := m.apply(Command{CreateView: &wire.CreateView{Name: name, Query: query, Replace: replace}})
+	r := m.apply(Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: query, Replace: replace}}})
 	if m.tables[name] != nil || isView && !replace {
 		if r.Err == nil || r.Err.Code != fault.TableExists {
 			t.Fatalf("create view %q twice: got %+v", name, r)
@@ -313,7 +313,7 @@ func (m *machine) CreateView(t *rapid.T) {
 func (m *machine) DropView(t *rapid.T) {
 	name := rapid.SampledFrom(modelNames).Draw(t, "name")
 	_, isView := m.views[name]
-	if r := m.apply(Command{DropView: &wire.DropView{Name: name}}); (r.Err == nil) != isView {
+	if r := m.apply(Command{Change: &DropView{Name: name}}); (r.Err == nil) != isView {
 		t.Fatalf("drop view %q: got %+v; is a view: %v", name, r, isView)
 	}
 	delete(m.views, name)
@@ -324,13 +324,13 @@ func (m *machine) Schema(t *rapid.T) {
 	inside := slices.ContainsFunc(modelNames, func(name string) bool { return strings.HasPrefix(name, "s.") && m.taken(name) })
 	_, kept := m.kept["s"]
 	if rapid.Bool().Draw(t, "create") {
-		if r := m.apply(Command{CreateSchema: &wire.CreateSchema{Name: "s", IfNotExists: true}}); r.Err != nil || r.Duplicate != kept {
+		if r := m.apply(Command{Change: &CreateSchema{Name: "s", IfNotExists: true}}); r.Err != nil || r.Duplicate != kept {
 			t.Fatalf("create schema: got %+v; it was created before: %v", r, kept)
 		}
 		m.kept["s"] = struct{}{}
 		return
 	}
-	if r := m.apply(Command{DropSchema: &wire.DropSchema{Name: "s"}}); (r.Err == nil) != (kept && !inside) {
+	if r := m.apply(Command{Change: &DropSchema{Name: "s"}}); (r.Err == nil) != (kept && !inside) {
 		t.Fatalf("drop schema: got %+v; it was created: %v, it has tables: %v", r, kept, inside)
 	}
 	if !inside {
@@ -386,7 +386,7 @@ func (m *machine) Commit(t *rapid.T) {
 			c.Producers = append(c.Producers, wire.BatchID{Producer: producer, Seq: table.seqs[producer] + n - 1})
 		}
 	}
-	x := &modelTxn{cmd: Command{CommitSegments: c}, table: table.id}
+	x := &modelTxn{cmd: Command{Change: c}, table: table.id}
 	m.txns = append(m.txns, x)
 	m.check(t, x, m.apply(x.cmd))
 }
@@ -422,7 +422,7 @@ func (m *machine) Rollback(t *rapid.T) {
 	name, table := m.anyTable(t)
 	to := rapid.IntRange(1, len(table.versions)).Draw(t, "to")
 	before := table.versions[to-1]
-	r := m.apply(Command{RollbackTable: &RollbackTable{name, Version(to)}})
+	r := m.apply(Command{Change: &RollbackTable{name, Version(to)}})
 	if before.gone {
 		if outcomeOf(r) != "rejected" {
 			t.Fatalf("rollback to version %d, which is gone: %+v", to, r)
@@ -481,7 +481,7 @@ func (m *machine) Clone(t *rapid.T) {
 	as := rapid.SampledFrom(modelNames).Draw(t, "as")
 	at := rapid.IntRange(1, len(table.versions)).Draw(t, "at")
 	before := table.versions[at-1]
-	r := m.apply(Command{CloneTable: &CloneTable{Name: name, As: as, At: Version(at)}})
+	r := m.apply(Command{Change: &CloneTable{Name: name, As: as, At: Version(at)}})
 	if m.taken(as) || before.gone {
 		if outcomeOf(r) != "rejected" {
 			t.Fatalf("clone %q as %q at version %d: %+v; taken: %v, gone: %v", name, as, at, r, m.taken(as), before.gone)
@@ -553,7 +553,7 @@ func (t *modelTable) loses(c *CommitSegments) bool {
 
 // check says what a fresh commit should have come to, and checks it.
 func (m *machine) check(t *rapid.T, x *modelTxn, r Result) {
-	c := x.cmd.CommitSegments
+	c := x.cmd.Change.(*CommitSegments)
 	table := m.byID(x.table)
 	x.outcome = "committed"
 	switch {
@@ -651,7 +651,7 @@ func (m *machine) Retry(t *rapid.T) {
 		t.Skip("no commit yet")
 	}
 	x := m.txns[rapid.IntRange(max(0, len(m.txns)-20), len(m.txns)-1).Draw(t, "txn")]
-	c := x.cmd.CommitSegments
+	c := x.cmd.Change.(*CommitSegments)
 	switch {
 	case x.outcome != "committed":
 		m.check(t, x, m.apply(x.cmd))
@@ -672,7 +672,7 @@ func (m *machine) Retry(t *rapid.T) {
 }
 
 func (m *machine) Expire(t *rapid.T) {
-	if r := m.apply(Command{ExpireVersions: &ExpireVersions{}}); r.Err != nil {
+	if r := m.apply(Command{Change: &ExpireVersions{}}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	before := m.referenced()

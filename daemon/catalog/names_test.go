@@ -11,11 +11,11 @@ import (
 )
 
 func createView(name, query string) Command {
-	return Command{CreateView: &wire.CreateView{Name: name, Query: query}}
+	return Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: query}}}
 }
 
 func rename(name, to string) Command {
-	return Command{AlterTable: &wire.AlterTable{Name: name, RenameTo: to}}
+	return Command{Change: &AlterTable{Name: name, RenameTo: to}}
 }
 
 // TestViews: a view has a name that no table has, and no rows.
@@ -32,16 +32,16 @@ func TestViews(t *testing.T) {
 	w.must(rename("v", "u"))
 	w.refuse(rename("u", table.Name), fault.TableExists)
 	w.must(rename("u", "v"))
-	w.refuse(Command{AlterTable: &wire.AlterTable{Name: "v", Drop: "a"}}, fault.Unsupported)
+	w.refuse(Command{Change: &AlterTable{Name: "v", Drop: "a"}}, fault.Unsupported)
 	w.refuse(rename(table.Name, "v"), fault.TableExists)
-	w.refuse(Command{DropView: &wire.DropView{Name: table.Name}}, fault.InvalidArgument)
+	w.refuse(Command{Change: &DropView{Name: table.Name}}, fault.InvalidArgument)
 	if _, err := w.s.Snapshot("v", expr.At{}); !fault.IsCode(err, fault.Unsupported) {
 		t.Errorf("a snapshot of a view: %v; want UNSUPPORTED", err)
 	}
 
 	before, _ := w.s.View("v")
-	w.must(Command{CreateView: &wire.CreateView{Name: "v", Query: "SELECT 3", IfNotExists: true}})
-	w.must(Command{CreateView: &wire.CreateView{Name: "v", Query: "SELECT 4", Replace: true}})
+	w.must(Command{Change: &CreateView{CreateView: wire.CreateView{Name: "v", Query: "SELECT 3", IfNotExists: true}}})
+	w.must(Command{Change: &CreateView{CreateView: wire.CreateView{Name: "v", Query: "SELECT 4", Replace: true}}})
 	after, _ := w.s.View("v")
 	if before.Query != "SELECT 1" || after.Query != "SELECT 4" || after.ID != before.ID {
 		t.Errorf("got %+v, then %+v; want the new query under the old id", before, after)
@@ -50,9 +50,9 @@ func TestViews(t *testing.T) {
 	w.must(dropTable(table.Name))
 	w.must(createView(table.Name, "SELECT 5"))
 	w.refuse(undrop(table.Name, ""), fault.TableExists)
-	w.must(Command{DropView: &wire.DropView{Name: table.Name}})
-	w.refuse(Command{DropView: &wire.DropView{Name: table.Name}}, fault.TableNotFound)
-	w.must(Command{DropView: &wire.DropView{Name: table.Name, IfExists: true}})
+	w.must(Command{Change: &DropView{Name: table.Name}})
+	w.refuse(Command{Change: &DropView{Name: table.Name}}, fault.TableNotFound)
+	w.must(Command{Change: &DropView{Name: table.Name, IfExists: true}})
 	w.must(undrop(table.Name, ""))
 }
 
@@ -63,7 +63,7 @@ func TestViewsAtTheSameTime(t *testing.T) {
 	w.must(createView("shop.b", "SELECT 1"))
 	w.must(createView("c", "SELECT 1"))
 	replace := func(name, query string) Command {
-		return Command{CreateView: &wire.CreateView{Name: name, Query: query, Replace: true}, ViewsBehind: w.s.ViewsBehind(query)}
+		return Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: query, Replace: true}, ViewsBehind: w.s.ViewsBehind(query)}}
 	}
 
 	first := replace("a", `SELECT * FROM "shop"."B"`)
@@ -87,9 +87,9 @@ func TestViewsAtTheSameTime(t *testing.T) {
 // TestSchemas: the name of a table says in which schema it is.
 func TestSchemas(t *testing.T) {
 	w, _, _ := withTable(t)
-	create := func(name string) Command { return Command{CreateSchema: &wire.CreateSchema{Name: name}} }
+	create := func(name string) Command { return Command{Change: &CreateSchema{Name: name}} }
 	drop := func(name string, cascade bool) Command {
-		return Command{DropSchema: &wire.DropSchema{Name: name, Cascade: cascade}}
+		return Command{Change: &DropSchema{Name: name, Cascade: cascade}}
 	}
 	w.must(createTable("shop.orders"))
 	w.must(createTable("shop-2.orders"))
@@ -103,7 +103,7 @@ func TestSchemas(t *testing.T) {
 	for _, name := range []string{"empty", "shop", "main", "public", "pg_catalog"} {
 		w.refuse(create(name), fault.TableExists)
 	}
-	w.must(Command{CreateSchema: &wire.CreateSchema{Name: "public", IfNotExists: true}})
+	w.must(Command{Change: &CreateSchema{Name: "public", IfNotExists: true}})
 	for _, name := range []string{"", "a.b", "a b", "_a"} {
 		w.refuse(create(name), fault.InvalidArgument)
 	}
@@ -111,7 +111,7 @@ func TestSchemas(t *testing.T) {
 	w.refuse(drop("shop", false), fault.Conflict)
 	w.refuse(drop("main", true), fault.InvalidArgument)
 	w.refuse(drop("nosuch", true), fault.TableNotFound)
-	w.must(Command{DropSchema: &wire.DropSchema{Name: "nosuch", IfExists: true}})
+	w.must(Command{Change: &DropSchema{Name: "nosuch", IfExists: true}})
 	w.must(drop("empty", false))
 	w.must(drop("shop", true))
 	if got := w.s.Schemas(); !slices.Equal(got, []string{"shop-2"}) || len(w.s.Views()) != 0 {
@@ -124,8 +124,8 @@ func TestSchemas(t *testing.T) {
 func TestRename(t *testing.T) {
 	w, e, table := withTable(t)
 	commit := commitOf(e, table, 1)
-	commit.CommitSegments.Key = "k"
-	commit.CommitSegments.Producers = []wire.BatchID{{Producer: "p", Seq: 1}}
+	commit.Change.(*CommitSegments).Key = "k"
+	commit.Change.(*CommitSegments).Producers = []wire.BatchID{{Producer: "p", Seq: 1}}
 	w.must(commit)
 
 	w.must(createTable("taken"))
@@ -158,8 +158,8 @@ func TestRename(t *testing.T) {
 func TestRepeatedNames(t *testing.T) {
 	w, _, table := withTable(t)
 	for i, cmd := range []Command{
-		createView("u", "SELECT 1"), rename("u", "v"), {DropView: &wire.DropView{Name: "v"}},
-		{CreateSchema: &wire.CreateSchema{Name: "s"}}, {DropSchema: &wire.DropSchema{Name: "s"}},
+		createView("u", "SELECT 1"), rename("u", "v"), {Change: &DropView{Name: "v"}},
+		{Change: &CreateSchema{Name: "s"}}, {Change: &DropSchema{Name: "s"}},
 		rename(table.Name, "other"), rename("other", table.Name),
 	} {
 		id := string(rune('a' + i))
@@ -169,7 +169,8 @@ func TestRepeatedNames(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.s = s
-		if again := w.must(withStatement(id, cmd)); !again.Duplicate || cmd.AlterTable != nil && id != "b" && again.Table.ID != table.ID {
+		_, alters := cmd.Change.(*AlterTable)
+		if again := w.must(withStatement(id, cmd)); !again.Duplicate || alters && id != "b" && again.Table.ID != table.ID {
 			t.Errorf("statement %s again: %+v; want a duplicate", id, again)
 		}
 	}

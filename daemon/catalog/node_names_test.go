@@ -12,12 +12,12 @@ var misnomers = []string{" ", "x\ny", "\x1b[31mred", "-x", "*", "a b", "a/b", "Ã
 // TestNodeNames: the catalog knows nodes and zones by words that can be typed.
 func TestNodeNames(t *testing.T) {
 	w := newWorld(t)
-	w.must(Command{RegisterNode: &RegisterNode{Node: "a", Name: "rack-1.Example_2@x", Zone: "eu-west-1a"}})
+	w.must(Command{Change: &RegisterNode{Node: "a", Name: "rack-1.Example_2@x", Zone: "eu-west-1a"}})
 	for _, bad := range append(misnomers, "") {
-		w.refuse(Command{RegisterNode: &RegisterNode{Node: "b", Name: bad}}, fault.InvalidArgument)
+		w.refuse(Command{Change: &RegisterNode{Node: "b", Name: bad}}, fault.InvalidArgument)
 	}
 	for _, bad := range misnomers {
-		w.refuse(Command{RegisterNode: &RegisterNode{Node: "b", Name: "b", Zone: bad}}, fault.InvalidArgument)
+		w.refuse(Command{Change: &RegisterNode{Node: "b", Name: "b", Zone: bad}}, fault.InvalidArgument)
 	}
-	w.must(Command{RegisterNode: &RegisterNode{Node: "b", Name: strings.Repeat("x", 64)}})
+	w.must(Command{Change: &RegisterNode{Node: "b", Name: strings.Repeat("x", 64)}})
 }

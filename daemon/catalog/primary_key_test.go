@@ -3,7 +3,6 @@ package catalog
 import (
 	"testing"
 
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -12,7 +11,7 @@ import (
 func TestKeysAt(t *testing.T) {
 	w, e, _ := withTable(t)
 	create := createTable("keyed")
-	create.CreateTable.Options.PrimaryKey = []string{"ID"}
+	create.Change.(*CreateTable).Options.PrimaryKey = []string{"ID"}
 	table := w.must(create).Table
 	if table.Options.PrimaryKey[0] != "id" || table.Schema.Fields[0].Nullable {
 		t.Fatalf("key %q, nullable %v; want id, which is never null", table.Options.PrimaryKey, table.Schema.Fields[0].Nullable)
@@ -22,9 +21,9 @@ func TestKeysAt(t *testing.T) {
 	commit := func(at Version, operation string, remove ...SegmentID) Command {
 		last++
 		c := commitOf(e, table, last)
-		c.CommitSegments.KeysAt = at
-		c.CommitSegments.Operation = operation
-		c.CommitSegments.Remove = remove
+		c.Change.(*CommitSegments).KeysAt = at
+		c.Change.(*CommitSegments).Operation = operation
+		c.Change.(*CommitSegments).Remove = remove
 		return c
 	}
 	w.refuse(commit(0, "append"), fault.Conflict)
@@ -34,8 +33,8 @@ func TestKeysAt(t *testing.T) {
 	w.must(commit(KeysKept, "update"))
 	w.refuse(commit(3, "append"), fault.Conflict)
 	w.must(commit(4, "append"))
-	w.must(Command{RollbackTable: &RollbackTable{Name: "keyed", To: 2}})
+	w.must(Command{Change: &RollbackTable{Name: "keyed", To: 2}})
 	w.refuse(commit(5, "append"), fault.Conflict)
 	w.must(commit(6, "append"))
-	w.refuse(Command{AlterTable: &wire.AlterTable{Name: "keyed", Drop: "id"}}, fault.InvalidArgument)
+	w.refuse(Command{Change: &AlterTable{Name: "keyed", Drop: "id"}}, fault.InvalidArgument)
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"pgregory.net/rapid"
 )
@@ -91,7 +90,7 @@ func TestProposalsAgainstAModel(t *testing.T) {
 func TestTheWindowIsBounded(t *testing.T) {
 	s := NewState()
 	for i := range uint64(ProposalWindow + 100) {
-		s, _ = s.Apply(proposed(Command{ReadmitShards: &ReadmitShards{}}, fmt.Sprint(i), i), i+1)
+		s, _ = s.Apply(proposed(Command{Change: &ReadmitShards{}}, fmt.Sprint(i), i), i+1)
 	}
 	if n := s.Proposals.Len(); n != ProposalWindow {
 		t.Errorf("%d proposals are remembered; want %d", n, ProposalWindow)
@@ -102,7 +101,7 @@ func TestTheWindowIsBounded(t *testing.T) {
 // alternate.
 func TestParts(t *testing.T) {
 	large := func(table string) Command {
-		return Command{CreateSchema: &wire.CreateSchema{Name: table}, ViewsBehind: strings.Repeat("x", 3*partBytes)}
+		return Command{Change: &CreateSchema{Name: table}, Proposal: Proposal{ID: strings.Repeat("x", 3*partBytes)}}
 	}
 	if _, err := large("a").Encode(); !fault.IsCode(err, fault.LimitExceeded) {
 		t.Fatalf("%v; want LIMIT_EXCEEDED, or this test is about nothing", err)

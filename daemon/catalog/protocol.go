@@ -3,8 +3,11 @@ package catalog
 import (
 	"fmt"
 
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 )
+
+func init() { register(&UpgradeProtocol{}) }
 
 // Protocol is the version of everything that nodes of different builds exchange: messages,
 // commands, catalog snapshots and files on disks. A build supports a range of protocols. The
@@ -79,11 +82,6 @@ func (s ProtocolRange) Understands(state *State) error {
 	return nil
 }
 
-// UpgradeProtocol changes the protocol of the cluster to a newer one.
-type UpgradeProtocol struct {
-	To Protocol `json:"to"`
-}
-
 // Protocol returns the protocol that the cluster uses. Features of newer protocols must not be
 // used.
 func (s *State) Protocol() Protocol { return max(s.protocol, 1) }
@@ -100,15 +98,6 @@ func (s *State) NewestCommonProtocol() Protocol {
 	return max(newest, s.Protocol())
 }
 
-func (s *State) upgradeProtocol(c UpgradeProtocol) (Result, error) {
-	if to := s.NewestCommonProtocol(); c.To > to {
-		return Result{}, fault.Errorf(fault.Conflict, "the cluster cannot use protocol %d: some nodes support only up to %d", c.To, to).
-			WithHint("tarn node list")
-	}
-	s.protocol = max(s.protocol, c.To)
-	return Result{}, nil
-}
-
 // CheckNeeds returns fault.Unsupported for a command that some node of the cluster may not know.
 func (s *State) CheckNeeds(c Command) error {
 	if c.Needs <= s.Protocol() {
@@ -116,4 +105,22 @@ func (s *State) CheckNeeds(c Command) error {
 	}
 	return fault.Errorf(fault.Unsupported, "this needs protocol %d; the cluster uses %d until all nodes are upgraded", c.Needs, s.Protocol()).
 		WithHint("tarn node list")
+}
+
+// UpgradeProtocol changes the protocol of the cluster to a newer one.
+type UpgradeProtocol struct {
+	To Protocol `json:"to"`
+}
+
+func (*UpgradeProtocol) kind() kind { return kind{"upgrade_protocol", onFollower} }
+
+func (*UpgradeProtocol) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *UpgradeProtocol) apply(s *State) (Result, error) {
+	if to := s.NewestCommonProtocol(); c.To > to {
+		return Result{}, fault.Errorf(fault.Conflict, "the cluster cannot use protocol %d: some nodes support only up to %d", c.To, to).
+			WithHint("tarn node list")
+	}
+	s.protocol = max(s.protocol, c.To)
+	return Result{}, nil
 }

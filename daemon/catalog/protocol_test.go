@@ -9,16 +9,16 @@ import (
 
 // speaking registers a node of a build.
 func speaking(node string, oldest, newest Protocol) Command {
-	return Command{RegisterNode: &RegisterNode{Node: node, Name: node, Protocols: ProtocolRange{oldest, newest}}}
+	return Command{Change: &RegisterNode{Node: node, Name: node, Protocols: ProtocolRange{oldest, newest}}}
 }
 
-func upgrade(to Protocol) Command { return Command{UpgradeProtocol: &UpgradeProtocol{To: to}} }
+func upgrade(to Protocol) Command { return Command{Change: &UpgradeProtocol{To: to}} }
 
 // TestRollingUpgrade: nodes are upgraded one by one; the cluster speaks the
 // newer protocol when the last one has come back, and never goes back.
 func TestRollingUpgrade(t *testing.T) {
 	w := newWorld(t)
-	w.must(Command{SetNodeState: &SetNodeState{Node: "storage", State: NodeLost}}) // of withDisk
+	w.must(Command{Change: &SetNodeState{Node: "storage", State: NodeLost}}) // of withDisk
 	for _, n := range []string{"a", "b", "c"} {
 		w.must(speaking(n, 1, 1))
 	}
@@ -27,18 +27,18 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	w.must(speaking("a", 1, 2))
 	w.must(speaking("b", 1, 2))
-	w.must(Command{SetNodeState: &SetNodeState{Node: "c", State: NodeDown}})
+	w.must(Command{Change: &SetNodeState{Node: "c", State: NodeDown}})
 	if w.s.NewestCommonProtocol() != 1 {
 		t.Errorf("raisable to %d while an old node is down; want 1", w.s.NewestCommonProtocol())
 	}
 	w.refuse(upgrade(2), fault.Conflict)
-	w.refuse(Command{Needs: 2, OpenEpoch: &OpenEpoch{Node: "a"}}, fault.Unsupported)
+	w.refuse(Command{Needs: 2, Change: &OpenEpoch{Node: "a"}}, fault.Unsupported)
 	w.must(speaking("c", 1, 3))
 	if w.s.NewestCommonProtocol() != 2 {
 		t.Errorf("raisable to %d; want 2", w.s.NewestCommonProtocol())
 	}
 	w.must(upgrade(2))
-	w.must(Command{Needs: 2, OpenEpoch: &OpenEpoch{Node: "a"}})
+	w.must(Command{Needs: 2, Change: &OpenEpoch{Node: "a"}})
 	w.must(upgrade(1))
 	if w.s.Protocol() != 2 {
 		t.Errorf("protocol %d after a raise to 1; want 2: it is never lowered", w.s.Protocol())
@@ -60,15 +60,15 @@ func TestRollingUpgrade(t *testing.T) {
 // it, nor come back to it.
 func TestNodesOfOtherTimesAreRefused(t *testing.T) {
 	w := newWorld(t)
-	w.must(Command{SetNodeState: &SetNodeState{Node: "storage", State: NodeLost}})
+	w.must(Command{Change: &SetNodeState{Node: "storage", State: NodeLost}})
 	w.must(speaking("a", 1, 3))
 	w.must(speaking("old", 1, 2))
-	w.must(Command{SetNodeState: &SetNodeState{Node: "old", State: NodeLost}})
+	w.must(Command{Change: &SetNodeState{Node: "old", State: NodeLost}})
 	w.must(upgrade(3)) // an evicted node does not count
 	w.refuse(speaking("old", 1, 2), fault.Unsupported)
 	w.refuse(speaking("new", 4, 5), fault.Unsupported)
 	w.must(speaking("new", 3, 4))
-	w.refuse(Command{RegisterNode: &RegisterNode{Node: "ancient", Name: "ancient"}}, fault.Unsupported)
+	w.refuse(Command{Change: &RegisterNode{Node: "ancient", Name: "ancient"}}, fault.Unsupported)
 }
 
 func TestProtocolText(t *testing.T) {
@@ -101,9 +101,9 @@ func TestAnOldBuildDoesNotGoOn(t *testing.T) {
 // and its epoch would work, and be counted as gone for ever.
 func TestNoEpochForAnEvictedNode(t *testing.T) {
 	w := newWorld(t)
-	register := Command{RegisterNode: &RegisterNode{Node: "a", Name: "a", Disks: []DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}}}
+	register := Command{Change: &RegisterNode{Node: "a", Name: "a", Disks: []DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}}}
 	w.must(register)
-	w.must(Command{SetNodeState: &SetNodeState{Node: "a", State: NodeLost}})
+	w.must(Command{Change: &SetNodeState{Node: "a", State: NodeLost}})
 	w.refuse(openEpoch("a"), fault.Conflict)
 	w.must(register)
 	w.must(openEpoch("a"))

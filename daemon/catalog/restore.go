@@ -78,7 +78,7 @@ const reservedVersions = 1000
 // Invalid segments are listed in Restored; the error is about the node itself.
 func (s *State) Restore(node RegisterNode, found Found) (*State, Restored, error) {
 	next := *s
-	if _, err := next.registerNode(node); err != nil {
+	if _, err := node.apply(&next); err != nil {
 		return nil, Restored{}, err
 	}
 

@@ -281,7 +281,7 @@ func TestRestoreClones(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.keepOnly(idsOf(restoredTable1(t, s)))
-		s, r := s.Apply(Command{CloneTable: &CloneTable{Name: "t", As: "c", At: restoredTable1(t, s).Version}}, s.Index()+1)
+		s, r := s.Apply(Command{Change: &CloneTable{Name: "t", As: "c", At: restoredTable1(t, s).Version}}, s.Index()+1)
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}

@@ -5,8 +5,55 @@ import (
 	"sort"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 )
+
+func init() { register(&ExpireVersions{}) }
+
+// ExpireVersions drops the versions of all tables that are past their retention at the time of the
+// command, and tables that were dropped KeepDropped ago.
+type ExpireVersions struct {
+	InUse []TableVersion `json:"in_use,omitempty"` // queries read them, so they stay
+}
+
+func (*ExpireVersions) kind() kind { return kind{"expire_versions", onFollower | onFullDisk} }
+
+func (*ExpireVersions) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *ExpireVersions) apply(s *State) (Result, error) {
+	for d := s.outdated(s.time); d != nil; d = s.outdated(s.time) {
+		s.purge(d)
+	}
+
+	var shorter []*table
+	s.tables.Scan(func(_ TableID, t *table) bool {
+		kept := s.retained(t, s.time, c.InUse)
+		holds := t.lastingHolds(s.time, c.InUse)
+		if kept.Len() < t.commits.Len() || len(holds) < len(t.legal) {
+			short := *t
+			short.commits = kept
+			short.legal = holds
+			shorter = append(shorter, &short)
+		}
+		return true
+	})
+
+	for _, t := range shorter {
+		s.dropUnreferenced(t)
+		t.keys = t.keys.Edit()
+		t.trimKeys()
+		s.set(t.publish())
+	}
+
+	return Result{}, nil
+}
+
+// TableVersion is one version of a table.
+type TableVersion struct {
+	Table   TableID `json:"table"`
+	Version Version `json:"version"`
+}
 
 // Frequent appends make millions of versions in a week, and each version keeps its segments. So
 // older versions are thinned: first only the last version of each minute stays, later only the last
@@ -98,34 +145,6 @@ func (s *State) thinned(t *table, now time.Time, read map[Version]bool) immutabl
 func (c Commit) newestAtBoundary(next Commit, period time.Duration) bool {
 	full := next.Time.Add(-1).Truncate(period) // the last boundary before next
 	return !full.Before(c.Time)
-}
-
-func (s *State) expireVersions(c ExpireVersions) (Result, error) {
-	for d := s.outdated(s.time); d != nil; d = s.outdated(s.time) {
-		s.purge(d)
-	}
-
-	var shorter []*table
-	s.tables.Scan(func(_ TableID, t *table) bool {
-		kept := s.retained(t, s.time, c.InUse)
-		holds := t.lastingHolds(s.time, c.InUse)
-		if kept.Len() < t.commits.Len() || len(holds) < len(t.legal) {
-			short := *t
-			short.commits = kept
-			short.legal = holds
-			shorter = append(shorter, &short)
-		}
-		return true
-	})
-
-	for _, t := range shorter {
-		s.dropUnreferenced(t)
-		t.keys = t.keys.Edit()
-		t.trimKeys()
-		s.set(t.publish())
-	}
-
-	return Result{}, nil
 }
 
 // dropUnreferenced turns the segments of t that no kept version sees into garbage.

@@ -17,7 +17,7 @@ func withStatement(id string, cmd Command) Command {
 // and after the table was dropped. Without the id it is another command.
 func TestRepeatedStatement(t *testing.T) {
 	w, _, _ := withTable(t)
-	alter := Command{AlterTable: &wire.AlterTable{Name: "u", Drop: "price"}}
+	alter := Command{Change: &AlterTable{Name: "u", Drop: "price"}}
 	for i, cmd := range []Command{createTable("u"), alter, dropTable("u")} {
 		id := string(rune('a' + i))
 		first := w.must(withStatement(id, cmd))
@@ -45,8 +45,8 @@ func TestRepeatedStatement(t *testing.T) {
 // TestCommitCreatesTable: a commit can create its table, under an id that was reserved before.
 func TestCommitCreatesTable(t *testing.T) {
 	w, e, old := withTable(t)
-	create := createTable("u").CreateTable
-	id := w.must(Command{ReserveTable: &ReserveTable{}}).Reserved
+	create := &createTable("u").Change.(*CreateTable).CreateTable
+	id := w.must(Command{Change: &ReserveTable{}}).Reserved
 	future, err := FutureTable(*create, id)
 	if err != nil || id == old.ID {
 		t.Fatalf("table %d, %v; want an unused id", id, err)
@@ -54,15 +54,15 @@ func TestCommitCreatesTable(t *testing.T) {
 
 	commit := func(segment uint32, statement string) Command {
 		cmd := commitOf(e, future, segment)
-		cmd.CommitSegments.Create = create
-		cmd.CommitSegments.Producers = []wire.BatchID{{Producer: statement, Seq: 1}}
+		cmd.Change.(*CommitSegments).Create = create
+		cmd.Change.(*CommitSegments).Producers = []wire.BatchID{{Producer: statement, Seq: 1}}
 		return cmd
 	}
 	if _, err := w.s.Table("u"); err == nil {
 		t.Error("the table exists before its commit")
 	}
 	foreign := commit(1, "a")
-	foreign.CommitSegments.Table = id + 1
+	foreign.Change.(*CommitSegments).Table = id + 1
 	w.refuse(foreign, fault.InvalidArgument)
 
 	r := w.must(commit(1, "a"))
@@ -82,7 +82,7 @@ func TestCommitCreatesTable(t *testing.T) {
 	if again := w.refuse(commit(4, "a"), fault.TableExists); len(again.Duplicates) != 1 {
 		t.Errorf("the same statement again, which replaces the table: %+v; want it as a duplicate", again.Duplicates)
 	}
-	id = w.must(Command{ReserveTable: &ReserveTable{}}).Reserved
+	id = w.must(Command{Change: &ReserveTable{}}).Reserved
 	future, err = FutureTable(*create, id)
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ type Node struct {
 	Gossip    string        `json:"gossip,omitempty"`  // host:port, as a hint
 	Zone      string        `json:"zone,omitempty"`    // failure domain above the node; empty: none
 	Version   string        `json:"version,omitempty"` // of its build
-	Protocols ProtocolRange `json:"speaks,omitzero"`
+	Protocols ProtocolRange `json:"protocols,omitzero"`
 	NoMerge   bool          `json:"no_merge,omitempty"` // the node does not merge
 	State     NodeState     `json:"state"`
 	Reason    string        `json:"reason,omitempty"` // of the state, for display

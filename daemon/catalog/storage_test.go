@@ -53,7 +53,7 @@ func (r *clusterModel) start(node string) {
 			reg.Disks = append(reg.Disks, DiskFacts{disk, "hot", 1 << 40})
 		}
 	}
-	r.apply(Command{RegisterNode: reg})
+	r.apply(Command{Change: reg})
 	r.epoch[node] = r.apply(openEpoch(node)).Epoch
 }
 
@@ -85,7 +85,7 @@ func (r *clusterModel) AddGroup(t *rapid.T) {
 	for _, g := range r.s.Groups() {
 		last = max(last, g.ID)
 	}
-	r.apply(Command{SetGroup: &SetGroup{ID: last + 1, Tier: "hot", Scheme: scheme, Disks: disks[:scheme.Width()]}})
+	r.apply(Command{Change: &SetGroup{ID: last + 1, Tier: "hot", Scheme: scheme, Disks: disks[:scheme.Width()]}})
 }
 
 // RemoveGroup removes a group if nothing is in it.
@@ -93,7 +93,7 @@ func (r *clusterModel) RemoveGroup(t *rapid.T) {
 	g := r.anyGroup(t)
 	stripes, _, _ := r.s.GroupLoad(g.ID)
 	inUse := stripes > 0 || slices.ContainsFunc(r.s.Garbage(), func(d GarbageStripe) bool { return d.Stripe.Group == g.ID })
-	if res := r.apply(Command{RemoveGroup: &RemoveGroup{ID: g.ID, IfIndex: g.Index}}); (res.Err != nil) != inUse {
+	if res := r.apply(Command{Change: &RemoveGroup{ID: g.ID, IfIndex: g.Index}}); (res.Err != nil) != inUse {
 		t.Fatalf("removing group %+v of %d stripes: %v", g, stripes, res.Err)
 	}
 }
@@ -111,17 +111,17 @@ func (r *clusterModel) Move(t *rapid.T) {
 	} else {
 		c.Disks[rapid.IntRange(0, len(g.Slots)-1).Draw(t, "slot")] = r.anyDisk(t)
 	}
-	r.apply(Command{SetGroup: c})
+	r.apply(Command{Change: c})
 }
 
 // Instead has a disk replaced by any other, or ends that.
 func (r *clusterModel) Instead(t *rapid.T) {
 	old := r.anyDisk(t)
 	if d, _ := r.s.Disk(old); d.State != DiskLost && rapid.Bool().Draw(t, "use again") {
-		r.apply(Command{SetDiskState: &SetDiskState{Disk: old, State: DiskUp}})
+		r.apply(Command{Change: &SetDiskState{Disk: old, State: DiskUp}})
 		return
 	}
-	r.apply(Command{ReplaceDisk: &ReplaceDisk{Disk: old, By: DiskFacts{ID: r.anyDisk(t), Tier: "hot"}}})
+	r.apply(Command{Change: &ReplaceDisk{Disk: old, By: DiskFacts{ID: r.anyDisk(t), Tier: "hot"}}})
 }
 
 // Add gives a node one more disk, or one that it has, or that another has.
@@ -130,7 +130,7 @@ func (r *clusterModel) Add(t *rapid.T) {
 	if len(r.s.Disks()) < 12 && rapid.Bool().Draw(t, "new") {
 		id = fmt.Sprintf("new%02d", len(r.s.Disks()))
 	}
-	r.apply(Command{AddDisk: &AddDisk{Node: r.anyNode(t), Disk: DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40}}})
+	r.apply(Command{Change: &AddDisk{Node: r.anyNode(t), Disk: DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40}}})
 }
 
 // Commit writes a stripe to some of the disks that a state of before said.
@@ -161,7 +161,7 @@ func (r *clusterModel) Commit(t *rapid.T) {
 		}
 	}
 	c.Stripes = []NewStripe{{st, placed}}
-	res := r.apply(Command{CommitSegments: &c})
+	res := r.apply(Command{Change: &c})
 	if res.Err != nil {
 		return
 	}
@@ -183,11 +183,11 @@ func (r *clusterModel) Replace(t *rapid.T) {
 	}
 	gone := rapid.SampledFrom(idsOf(snap)).Draw(t, "segment")
 	r.lastN++
-	r.apply(Command{CommitSegments: &CommitSegments{
+	r.apply(Command{Change: &CommitSegments{
 		Txn: fmt.Sprint("r", r.lastN), Epoch: r.epoch[r.anyNode(t)], Table: r.table.ID, SchemaID: r.table.Schema.ID, Remove: []SegmentID{gone},
 	}})
-	late := Command{ExpireVersions: &ExpireVersions{}}
-	r.apply(Command{AlterTable: &wire.AlterTable{Name: "t", Options: &wire.TableOptions{RetainVersions: 1, RetainFor: 1}}})
+	late := Command{Change: &ExpireVersions{}}
+	r.apply(Command{Change: &AlterTable{Name: "t", Options: &wire.TableOptions{RetainVersions: 1, RetainFor: 1}}})
 	late.Time = testStart.Add(1 << 40)
 	r.s, _ = r.s.Apply(late, r.s.Index()+1)
 }
@@ -196,14 +196,14 @@ func (r *clusterModel) Replace(t *rapid.T) {
 func (r *clusterModel) Break(t *rapid.T) {
 	disk := r.anyDisk(t)
 	clear(r.files[disk])
-	r.apply(Command{SetDiskState: &SetDiskState{Disk: disk, State: DiskLost}})
-	r.apply(Command{SetDiskState: &SetDiskState{Disk: disk, State: DiskUp}}) // an empty one in its place
+	r.apply(Command{Change: &SetDiskState{Disk: disk, State: DiskLost}})
+	r.apply(Command{Change: &SetDiskState{Disk: disk, State: DiskUp}}) // an empty one in its place
 }
 
 // Lose gives a node up; its disks stay as they are and come back with it.
 func (r *clusterModel) Lose(t *rapid.T) {
 	node := r.anyNode(t)
-	r.apply(Command{SetNodeState: &SetNodeState{Node: node, State: NodeLost}})
+	r.apply(Command{Change: &SetNodeState{Node: node, State: NodeLost}})
 	if rapid.Bool().Draw(t, "back") {
 		r.start(node)
 	}
@@ -213,7 +213,7 @@ func (r *clusterModel) SetState(t *rapid.T) {
 	state := rapid.SampledFrom([]DiskState{DiskUp, DiskSuspect, DiskDraining, DiskDown}).Draw(t, "state")
 	disk := r.anyDisk(t)
 	if d, _ := r.s.Disk(disk); d.State != DiskLost {
-		r.apply(Command{SetDiskState: &SetDiskState{Disk: disk, State: state}})
+		r.apply(Command{Change: &SetDiskState{Disk: disk, State: state}})
 	}
 }
 
@@ -229,7 +229,7 @@ func (r *clusterModel) Rot(t *rapid.T) {
 	delete(r.files[disk], f)
 	r.eachShard(func(l Location, i int) {
 		if l.FileOf(l.Group.Scheme, i) == f && (l.Group.Slots[i].Disk == disk || l.Group.Slots[i].From == disk) {
-			r.apply(Command{MissShards: &MissShards{[]ShardAt{{l.ID, i, disk}}}})
+			r.apply(Command{Change: &MissShards{[]ShardAt{{l.ID, i, disk}}}})
 		}
 	})
 }
@@ -266,7 +266,7 @@ func (r *clusterModel) Repair(t *rapid.T) {
 		}
 		return true
 	})
-	r.apply(Command{PlaceShards: &placed})
+	r.apply(Command{Change: &placed})
 }
 
 // Sweep trashes on every disk what the catalog says is trash.
@@ -282,7 +282,7 @@ func (r *clusterModel) Sweep(*rapid.T) {
 	for _, d := range r.s.Garbage() {
 		c.Shards = append(c.Shards, GarbageShards{d.ID, d.Slots})
 	}
-	r.apply(Command{ForgetShards: &c})
+	r.apply(Command{Change: &c})
 }
 
 func (r *clusterModel) Restore(t *rapid.T) {

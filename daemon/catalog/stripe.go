@@ -1,17 +1,14 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 // checkStripes checks that the stripes contain exactly the commit's segments.
-func (c CommitSegments) checkStripes() error {
+func (c *CommitSegments) checkStripes() error {
 	segments := map[SegmentID]Segment{}
 	for _, seg := range c.Segments {
 		if !seg.IsArchived() {
@@ -50,8 +47,8 @@ func (c CommitSegments) checkStripes() error {
 }
 
 // admitStripes rejects stripes that do not match their group, or that are durable on too few disks.
-func (s *State) admitStripes(c CommitSegments) error {
-	for _, st := range c.Stripes {
+func (s *State) admitStripes(stripes []NewStripe) error {
+	for _, st := range stripes {
 		g, ok := s.groups.Get(st.Group)
 		if !ok {
 			return fault.Errorf(fault.Conflict, "stripe %s: placement group %d does not exist", st.ID, st.Group)
@@ -142,8 +139,8 @@ func (s *State) holding(g *group) (disks, nodes int) {
 
 // addStripes adds the stripes of a commit. Shards that are not on their slot's disk are missing
 // from the start.
-func (s *State) addStripes(c CommitSegments) {
-	for _, ns := range c.Stripes {
+func (s *State) addStripes(stripes []NewStripe) {
+	for _, ns := range stripes {
 		g := s.editGroup(ns.Group)
 		st := &stripe{Stripe: ns.Stripe, live: len(ns.Data)}
 		g.stripes.Set(st.ID, struct{}{})
@@ -212,192 +209,4 @@ func (s *State) editGroup(id GroupID) *group {
 	next.missing = slices.Clone(g.missing)
 	edit(&s.groups).Set(id, &next)
 	return &next
-}
-
-// edit replaces *m with a copy that may be changed until it is published.
-func edit[K cmp.Ordered, V any](m *immutable.Map[K, V]) immutable.Map[K, V] {
-	*m = (*m).Clone()
-	return *m
-}
-
-// placeShards records shards that are now on the disk of their slot. Outdated entries are ignored:
-// the slot has moved, or the stripe is gone.
-func (s *State) placeShards(c PlaceShards) (Result, error) {
-	for _, m := range c.Shards {
-		st, g := s.shardAt(m)
-		if st == nil || !st.missing.Has(m.Slot) || g.Slots[m.Slot].Disk != m.Disk || !s.diskHolds(m.Disk) {
-			continue
-		}
-		g = s.editGroup(g.ID)
-		s.change(g, st, func(st *stripe) { st.missing &^= slotBit(m.Slot) })
-		s.finishMove(g, m.Slot)
-	}
-	return Result{}, nil
-}
-
-// missShards records shards that are damaged or missing on a disk.
-func (s *State) missShards(c MissShards) (Result, error) {
-	for _, m := range c.Shards {
-		st, g := s.shardAt(m)
-		if st == nil {
-			continue
-		}
-		g = s.editGroup(g.ID)
-		s.change(g, st, func(st *stripe) {
-			switch m.Disk {
-			case g.Slots[m.Slot].Disk:
-				st.missing |= slotBit(m.Slot)
-			case g.Slots[m.Slot].From:
-				st.gone |= slotBit(m.Slot)
-			}
-		})
-	}
-
-	return Result{}, nil
-}
-
-// shardAt returns the stripe and the group of a shard, or nil if it does not exist.
-func (s *State) shardAt(m ShardAt) (*stripe, *group) {
-	st, ok := s.stripes.Get(m.Stripe)
-	if !ok || m.Slot < 0 || m.Slot >= maxWidth || m.Disk == "" {
-		return nil, nil
-	}
-	g, _ := s.groups.Get(st.Group)
-	if !st.used(g.Scheme).Has(m.Slot) {
-		return nil, nil
-	}
-	return st, g
-}
-
-// quarantineShard excludes a missing shard from further attempts to rebuild it.
-func (s *State) quarantineShard(c QuarantineShard) (Result, error) {
-	st, ok := s.stripes.Get(c.Stripe)
-	if !ok || c.Slot < 0 || c.Slot >= maxWidth || !st.missing.Has(c.Slot) {
-		return Result{}, fault.Errorf(fault.Conflict, "shard %d of stripe %s is not missing", c.Slot, c.Stripe)
-	}
-	if len(c.Reason) > maxKeyBytes {
-		c.Reason = strings.ToValidUTF8(c.Reason[:maxKeyBytes], "")
-	}
-	next := *st
-	next.quarantined = slices.DeleteFunc(slices.Clone(st.quarantined), func(p Quarantined) bool { return p.Slot == c.Slot })
-	next.quarantined = append(next.quarantined, Quarantined{Slot: c.Slot, Reason: c.Reason, Since: s.time})
-	edit(&s.stripes).Set(next.ID, &next)
-	return Result{}, nil
-}
-
-// readmit ends the quarantine of all shards of a group.
-func (s *State) readmit(g *group) {
-	g.stripes.Scan(func(id SegmentID, _ struct{}) bool {
-		if st, _ := s.stripes.Get(id); len(st.quarantined) > 0 {
-			next := *st
-			next.quarantined = nil
-			edit(&s.stripes).Set(id, &next)
-		}
-		return true
-	})
-}
-
-// readmitShards ends the quarantine of all shards.
-func (s *State) readmitShards() (Result, error) {
-	s.readmitIncomplete()
-	return Result{}, nil
-}
-
-// readmitIncomplete ends the quarantine of all shards. Only missing shards can be in quarantine.
-func (s *State) readmitIncomplete() {
-	s.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
-		if st, _ := s.stripes.Get(id); len(st.quarantined) > 0 {
-			next := *st
-			next.quarantined = nil
-			edit(&s.stripes).Set(id, &next)
-		}
-		return true
-	})
-}
-
-// release removes the last reference to a segment. If no segment of its stripe has references, the
-// stripe becomes garbage. replaced says whether newer segments have its rows.
-func (s *State) release(id SegmentID, replaced bool) {
-	edit(&s.copies).Delete(id)
-	edit(&s.wanted).Delete(id)
-	at, onDisks := s.shards.Get(id)
-	if !onDisks { // it is archived
-		return
-	}
-	old, _ := s.stripes.Get(at)
-	if old.live > 1 {
-		next := *old
-		next.live--
-		edit(&s.stripes).Set(at, &next)
-		return
-	}
-
-	g := s.editGroup(old.Group)
-	s.change(g, old, func(st *stripe) {
-		st.missing = 0
-		st.gone = 0
-	})
-
-	g.stripes.Delete(at)
-	g.bytes -= old.slotBytes()
-	g.data -= old.dataBytes()
-	edit(&s.stripes).Delete(at)
-	for i := range g.Slots {
-		s.finishMove(g, i)
-	}
-
-	edit(&s.garbage).Set(at, &garbageStripe{old.Stripe, old.used(g.Scheme), replaced})
-	s.forget(at, s.lostSlots(g))
-}
-
-// lostSlots returns the slots of a group on lost disks, where no file needs to be deleted.
-func (s *State) lostSlots(g *group) Slots {
-	var lost Slots
-	for i, slot := range g.Slots {
-		if !s.diskHolds(slot.Disk) {
-			lost |= slotBit(i)
-		}
-	}
-	return lost
-}
-
-// forgetShards removes trashed files from the garbage list. Unknown ids are ignored, because an
-// interrupted sweep is repeated.
-func (s *State) forgetShards(c ForgetShards) (Result, error) {
-	for _, m := range c.Shards {
-		s.forget(m.Stripe, m.Slots)
-	}
-	return Result{}, nil
-}
-
-func (s *State) forget(id SegmentID, slots Slots) {
-	d, ok := s.garbage.Get(id)
-	if !ok {
-		return
-	}
-	left := *d
-	left.slots &^= slots
-	if left.slots != 0 {
-		edit(&s.garbage).Set(id, &left)
-		return
-	}
-	edit(&s.garbage).Delete(id)
-	for _, m := range left.Data {
-		edit(&s.shards).Delete(m.Segment)
-	}
-}
-
-// dropGarbageOn removes the garbage on a lost disk from the list.
-func (s *State) dropGarbageOn(disk string) {
-	for _, d := range s.garbage.Values() {
-		g, ok := s.groups.Get(d.Group)
-		if !ok {
-			continue
-		}
-		for i, slot := range g.Slots {
-			if slot.Disk == disk {
-				s.forget(d.ID, slotBit(i))
-			}
-		}
-	}
 }

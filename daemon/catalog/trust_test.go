@@ -49,27 +49,27 @@ var testTrust = sync.OnceValue(func() (t *trustOf) {
 // admit lets a node in by the test's join token.
 func admit(node, key string) Command {
 	use := auth.Use{Node: node, Key: []byte(key), At: testStart}
-	return Command{AdmitNode: &AdmitNode{Join: testTrust().join.ID, Use: use, Node: RegisterNode{Node: node, Name: "name-of-" + node}}}
+	return Command{Change: &AdmitNode{Join: testTrust().join.ID, Use: use, Node: RegisterNode{Node: node, Name: "name-of-" + node}}}
 }
 
 func trustedWorld(t *testing.T) *world {
 	w := newWorld(t)
-	w.must(Command{InitTrust: &testTrust().state})
-	w.must(Command{CreateJoin: &testTrust().join})
+	w.must(Command{Change: (*InitTrust)(&testTrust().state)})
+	w.must(Command{Change: (*CreateJoin)(&testTrust().join)})
 	return w
 }
 
 func TestTrustIsMadeOnce(t *testing.T) {
 	w := newWorld(t)
-	w.refuse(Command{CreateToken: &testTrust().token}, fault.Unavailable)
+	w.refuse(Command{Change: (*CreateToken)(&testTrust().token)}, fault.Unavailable)
 	other := testTrust().state
 	other.Tokens = map[string]auth.AccessToken{"a": {}}
-	w.refuse(Command{InitTrust: &other}, fault.InvalidArgument)
+	w.refuse(Command{Change: (*InitTrust)(&other)}, fault.InvalidArgument)
 	other = testTrust().state
 	other.Cluster = uuid.NewString()
-	w.refuse(Command{InitTrust: &other}, fault.Corrupt)
-	w.must(Command{InitTrust: &testTrust().state})
-	w.refuse(Command{InitTrust: &testTrust().state}, fault.Conflict)
+	w.refuse(Command{Change: (*InitTrust)(&other)}, fault.Corrupt)
+	w.must(Command{Change: (*InitTrust)(&testTrust().state)})
+	w.refuse(Command{Change: (*InitTrust)(&testTrust().state)}, fault.Conflict)
 	if got := w.s.Trust(); got.Cluster != testTrust().state.Cluster || len(got.CAs) != 1 {
 		t.Errorf("got %d authorities of %s", len(got.CAs), got.Cluster)
 	}
@@ -79,7 +79,7 @@ func TestTrustIsMadeOnce(t *testing.T) {
 func TestANodeIsLetInOnce(t *testing.T) {
 	w := trustedWorld(t)
 	w.must(admit("a", "ka"))
-	w.must(Command{RegisterNode: &RegisterNode{Node: "a", Name: "renamed", Disks: []DiskFacts{{"da", "hot", 1}}}})
+	w.must(Command{Change: &RegisterNode{Node: "a", Name: "renamed", Disks: []DiskFacts{{"da", "hot", 1}}}})
 	w.must(admit("a", "ka")) // its answer got lost
 	if n, ok := w.s.Node("a"); !ok || n.Name != "renamed" {
 		t.Errorf("asked again: node is %+v; want what it was", n)
@@ -90,14 +90,14 @@ func TestANodeIsLetInOnce(t *testing.T) {
 	w.refuse(admit("a", "other key"), fault.Conflict)
 	w.refuse(admit("storage", "k"), fault.Conflict) // known, and never let in by a token
 	sameName := admit("b", "kb")
-	sameName.AdmitNode.Node.Name = "renamed"
+	sameName.Change.(*AdmitNode).Node.Name = "renamed"
 	w.refuse(sameName, fault.Conflict)
 	odd := admit("b", "kb")
-	odd.AdmitNode.Use.Node = "c"
+	odd.Change.(*AdmitNode).Use.Node = "c"
 	w.refuse(odd, fault.InvalidArgument)
 	w.must(admit("b", "kb"))
 	w.refuse(admit("c", "kc"), fault.Unauthenticated) // two uses
-	w.must(Command{RevokeJoin: &RevokeJoin{testTrust().join.ID}})
+	w.must(Command{Change: &RevokeJoin{testTrust().join.ID}})
 	w.refuse(admit("b", "kb"), fault.Unauthenticated)
 }
 
@@ -108,29 +108,29 @@ func TestARemovedNodeStaysOut(t *testing.T) {
 	c := admit("a", "ka")
 	w.must(c)
 	w.must(c) // its answer got lost
-	w.must(Command{RemoveNode: &RemoveNode{Node: "a"}})
+	w.must(Command{Change: &RemoveNode{Node: "a"}})
 	w.refuse(c, fault.Unauthenticated)
 }
 
 func TestTokensAndCertificates(t *testing.T) {
 	w := trustedWorld(t)
 	now := testStart.Add(time.Minute)
-	w.must(Command{CreateToken: &testTrust().token})
-	w.refuse(Command{CreateToken: &testTrust().token}, fault.Conflict)
+	w.must(Command{Change: (*CreateToken)(&testTrust().token)})
+	w.refuse(Command{Change: (*CreateToken)(&testTrust().token)}, fault.Conflict)
 	if p, err := w.s.Trust().Authenticate(now, testTrust().tokenText); err != nil || p.Name != "loader" {
 		t.Errorf("the token: got %+v, %v", p, err)
 	}
-	w.must(Command{RevokeToken: &RevokeToken{Token: "loader"}})
+	w.must(Command{Change: &RevokeToken{Token: "loader"}})
 	if _, err := w.s.Trust().Authenticate(now, testTrust().tokenText); !fault.IsCode(err, fault.Unauthenticated) {
 		t.Errorf("revoked: got %v", err)
 	}
-	w.refuse(Command{RevokeToken: &RevokeToken{Token: "loader"}}, fault.InvalidArgument)
-	w.must(Command{IssueCertificate: &testTrust().certificate})
-	w.must(Command{RevokeCertificate: &RevokeCertificate{Certificate: "ana"}})
+	w.refuse(Command{Change: &RevokeToken{Token: "loader"}}, fault.InvalidArgument)
+	w.must(Command{Change: (*IssueCertificate)(&testTrust().certificate)})
+	w.must(Command{Change: &RevokeCertificate{Certificate: "ana"}})
 	if got := w.s.Trust().ClientCertificates(); len(got) != 1 || !got[0].Revoked {
 		t.Errorf("certificates: got %+v; want one that is revoked", got)
 	}
-	w.refuse(Command{RevokeCertificate: &RevokeCertificate{Certificate: "bob"}}, fault.InvalidArgument)
+	w.refuse(Command{Change: &RevokeCertificate{Certificate: "bob"}}, fault.InvalidArgument)
 }
 
 // TestGossipKeys: they change only for those who know them.
@@ -138,13 +138,13 @@ func TestGossipKeys(t *testing.T) {
 	w := trustedWorld(t)
 	old := w.s.Trust().GossipKeys
 	fresh := make([]byte, 32)
-	w.must(Command{SetGossipKeys: &SetGossipKeys{Old: old, Keys: [][]byte{old[0], fresh}}})
-	w.refuse(Command{SetGossipKeys: &SetGossipKeys{Old: old, Keys: [][]byte{fresh}}}, fault.Conflict)
+	w.must(Command{Change: &SetGossipKeys{Old: old, Keys: [][]byte{old[0], fresh}}})
+	w.refuse(Command{Change: &SetGossipKeys{Old: old, Keys: [][]byte{fresh}}}, fault.Conflict)
 	now := w.s.Trust().GossipKeys
 	for _, keys := range [][][]byte{nil, {fresh[1:]}, {fresh, fresh, fresh}} {
-		w.refuse(Command{SetGossipKeys: &SetGossipKeys{Old: now, Keys: keys}}, fault.InvalidArgument)
+		w.refuse(Command{Change: &SetGossipKeys{Old: now, Keys: keys}}, fault.InvalidArgument)
 	}
-	w.must(Command{SetGossipKeys: &SetGossipKeys{Old: now, Keys: [][]byte{fresh}}})
+	w.must(Command{Change: &SetGossipKeys{Old: now, Keys: [][]byte{fresh}}})
 }
 
 // TestLastAdmin: the last way in of an admin is not taken back by mistake.
@@ -153,7 +153,7 @@ func TestLastAdmin(t *testing.T) {
 	issue := func(serial, name string, role auth.Role, expires time.Time) {
 		c := testTrust().certificate
 		c.Serial, c.Name, c.Role, c.Expires = serial, name, role, expires
-		w.must(Command{IssueCertificate: &c})
+		w.must(Command{Change: (*IssueCertificate)(&c)})
 	}
 	good := testStart.Add(24 * time.Hour)
 	issue("1", "root", auth.Admin, good)
@@ -161,24 +161,24 @@ func TestLastAdmin(t *testing.T) {
 	issue("3", "old", auth.Admin, testStart.Add(time.Hour))
 	token := testTrust().token
 	token.Name, token.Role, token.Expires = "robot", auth.Admin, good
-	w.must(Command{CreateToken: &token})
-	w.must(Command{RevokeCertificate: &RevokeCertificate{Certificate: "root"}}) // the token is left
-	w.must(Command{RevokeCertificate: &RevokeCertificate{Certificate: "etl"}, Time: testStart.Add(2 * time.Hour)})
-	w.refuse(Command{RevokeToken: &RevokeToken{Token: "robot"}}, fault.Conflict) // "old" has expired
+	w.must(Command{Change: (*CreateToken)(&token)})
+	w.must(Command{Change: &RevokeCertificate{Certificate: "root"}}) // the token is left
+	w.must(Command{Change: &RevokeCertificate{Certificate: "etl"}, Time: testStart.Add(2 * time.Hour)})
+	w.refuse(Command{Change: &RevokeToken{Token: "robot"}}, fault.Conflict) // "old" has expired
 	issue("4", "next", auth.Admin, good)
-	w.must(Command{RevokeToken: &RevokeToken{Token: "robot"}})
-	w.refuse(Command{RevokeCertificate: &RevokeCertificate{Certificate: "4"}}, fault.Conflict)
-	w.must(Command{RevokeCertificate: &RevokeCertificate{Certificate: "4", Force: true}})
-	w.must(Command{RevokeCertificate: &RevokeCertificate{Certificate: "old"}}) // nobody to be locked out
+	w.must(Command{Change: &RevokeToken{Token: "robot"}})
+	w.refuse(Command{Change: &RevokeCertificate{Certificate: "4"}}, fault.Conflict)
+	w.must(Command{Change: &RevokeCertificate{Certificate: "4", Force: true}})
+	w.must(Command{Change: &RevokeCertificate{Certificate: "old"}}) // nobody to be locked out
 }
 
 // TestExpiredTrustIsForgotten: a month after, by the time of any command of trust.
 func TestExpiredTrustIsForgotten(t *testing.T) {
 	w := trustedWorld(t)
-	w.must(Command{CreateToken: &testTrust().token})
+	w.must(Command{Change: (*CreateToken)(&testTrust().token)})
 	later := testTrust().certificate
 	later.Serial = "later"
-	w.must(Command{IssueCertificate: &later, Time: testStart.Add(32 * 24 * time.Hour)})
+	w.must(Command{Change: (*IssueCertificate)(&later), Time: testStart.Add(32 * 24 * time.Hour)})
 	if s := w.s.Trust(); len(s.Tokens)+len(s.Joins) != 0 || len(s.Certificates) != 1 {
 		t.Errorf("after a month: %d tokens, %d joins, %d certificates; want only the last", len(s.Tokens), len(s.Joins), len(s.Certificates))
 	}
@@ -204,20 +204,20 @@ func TestFullJoinTokensFitASnapshot(t *testing.T) {
 // evicted nodes and disks.
 func TestWhoChangedTheCluster(t *testing.T) {
 	w, _, _ := withTable(t)
-	w.must(Command{InitTrust: &testTrust().state})
-	w.must(Command{RegisterNode: &RegisterNode{Node: "other", Name: "n2", Protocols: BuildProtocols(), Disks: []DiskFacts{{"d2", "hot", 1 << 40}}}})
+	w.must(Command{Change: (*InitTrust)(&testTrust().state)})
+	w.must(Command{Change: &RegisterNode{Node: "other", Name: "n2", Protocols: BuildProtocols(), Disks: []DiskFacts{{"d2", "hot", 1 << 40}}}})
 	old := w.s.Trust().GossipKeys
 	fresh := make([]byte, 32)
 	for _, cmd := range []Command{
-		{CreateJoin: &testTrust().join},
-		{CreateToken: &testTrust().token},
-		{RevokeToken: &RevokeToken{Token: "loader"}},
-		{IssueCertificate: &testTrust().certificate},
-		{RevokeCertificate: &RevokeCertificate{Certificate: "ana"}},
-		{SetGossipKeys: &SetGossipKeys{Old: old, Keys: [][]byte{old[0], fresh}}},
-		{SetGossipKeys: &SetGossipKeys{Old: [][]byte{old[0], fresh}, Keys: [][]byte{fresh}}},
-		{SetDiskState: &SetDiskState{Disk: "d2", State: DiskDraining, Reason: OperatorSaid}},
-		{SetNodeState: &SetNodeState{Node: "other", State: NodeLost, Reason: OperatorSaid}},
+		{Change: (*CreateJoin)(&testTrust().join)},
+		{Change: (*CreateToken)(&testTrust().token)},
+		{Change: &RevokeToken{Token: "loader"}},
+		{Change: (*IssueCertificate)(&testTrust().certificate)},
+		{Change: &RevokeCertificate{Certificate: "ana"}},
+		{Change: &SetGossipKeys{Old: old, Keys: [][]byte{old[0], fresh}}},
+		{Change: &SetGossipKeys{Old: [][]byte{old[0], fresh}, Keys: [][]byte{fresh}}},
+		{Change: &SetDiskState{Disk: "d2", State: DiskDraining, Reason: OperatorSaid}},
+		{Change: &SetNodeState{Node: "other", State: NodeLost, Reason: OperatorSaid}},
 	} {
 		w.must(by("eve", cmd))
 	}

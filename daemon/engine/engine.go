@@ -244,10 +244,10 @@ func (e *Engine) register(ctx context.Context) (catalog.Epoch, error) {
 		if err != nil {
 			return 0, err
 		}
-		if err := e.Must(ctx, catalog.Command{RegisterNode: reg}); err != nil {
+		if err := e.Must(ctx, catalog.Command{Change: reg}); err != nil {
 			return 0, fmt.Errorf("registering the node: %w", err)
 		}
-		r, err := e.Catalog.Change(ctx, catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: reg.Node}})
+		r, err := e.Catalog.Change(ctx, catalog.Command{Change: &catalog.OpenEpoch{Node: reg.Node}})
 		if err == nil {
 			return r.Epoch, nil
 		}

@@ -113,7 +113,7 @@ func (e *Engine) Expire(ctx context.Context) {
 	inUse, known := e.versionsInUse()
 	view := e.Catalog.View()
 	if e.Catalog.Leads() && known && e.clockRight() && view.Expirable(e.Catalog.Now(), inUse...) {
-		if err := e.Must(ctx, catalog.Command{ExpireVersions: &catalog.ExpireVersions{InUse: inUse}}); err != nil {
+		if err := e.Must(ctx, catalog.Command{Change: &catalog.ExpireVersions{InUse: inUse}}); err != nil {
 			e.cfg.Logger.Warn("dropping old versions", "error", err)
 			return
 		}
@@ -121,7 +121,7 @@ func (e *Engine) Expire(ctx context.Context) {
 
 	if e.Catalog.Leads() && view.HasDropped() && e.nearlyFull(view) {
 		e.cfg.Logger.Info("dropped tables are deleted early, because a disk is nearly full")
-		if err := e.Must(ctx, catalog.Command{PurgeDropped: &catalog.PurgeDropped{}}); err != nil {
+		if err := e.Must(ctx, catalog.Command{Change: &catalog.PurgeDropped{}}); err != nil {
 			e.cfg.Logger.Warn("giving up dropped tables", "error", err)
 		}
 	}

@@ -31,7 +31,7 @@ type steadyTable struct {
 func newSteadyTable(t *testing.T, fresh, merged int64) *steadyTable {
 	r := shardstest.New(t, 1, 1)
 	r.Group(tiering.Scheme{Data: 1}, "n1d1")
-	r.Apply(catalog.Command{RegisterNode: &catalog.RegisterNode{
+	r.Apply(catalog.Command{Change: &catalog.RegisterNode{
 		Node: "n1", Name: "n1", Address: "n1:1", Protocols: catalog.BuildProtocols(), Disks: []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}},
 	}})
 	return &steadyTable{
@@ -54,10 +54,10 @@ func (s *steadyTable) commit(rows, bytes int64, level int, replaced ...*catalog.
 		ID: id, Group: 1, Data: []catalog.Shard{{Segment: id, Bytes: bytes, Hash: receipt.Hash}},
 	}})
 	cmd.Time = s.now
-	cmd.CommitSegments.Segments[0].Rows = rows
-	cmd.CommitSegments.Segments[0].Level = level
+	cmd.Change.(*catalog.CommitSegments).Segments[0].Rows = rows
+	cmd.Change.(*catalog.CommitSegments).Segments[0].Level = level
 	for _, old := range replaced {
-		cmd.CommitSegments.Remove = append(cmd.CommitSegments.Remove, old.ID)
+		cmd.Change.(*catalog.CommitSegments).Remove = append(cmd.Change.(*catalog.CommitSegments).Remove, old.ID)
 	}
 	s.cluster.Apply(cmd)
 }
@@ -94,7 +94,7 @@ func (s *steadyTable) merge() {
 // maintain does what a leading node does every 10 seconds.
 func (s *steadyTable) maintain() {
 	if s.cluster.State().Expirable(s.now) {
-		s.cluster.Apply(catalog.Command{Time: s.now, ExpireVersions: &catalog.ExpireVersions{}})
+		s.cluster.Apply(catalog.Command{Time: s.now, Change: &catalog.ExpireVersions{}})
 	}
 	s.sweeper.Sweep(s.t.Context(), s.cluster.State())
 }

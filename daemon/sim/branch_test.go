@@ -31,7 +31,7 @@ func (w *work) branch(rng *rand.Rand) {
 			w.change(rng, name)
 		}
 		w.until(rng, func(ctx context.Context, l *process) error {
-			err := l.must(ctx, catalog.Command{DropTable: &catalog.DropTable{Name: name}})
+			err := l.must(ctx, catalog.Command{Change: &catalog.DropTable{Name: name}})
 			if fault.IsCode(err, fault.TableNotFound) {
 				return nil
 			}
@@ -52,7 +52,7 @@ func (w *work) clone(rng *rand.Rand, source, name string) (cloned bool) {
 		if err != nil {
 			return err
 		}
-		err = l.must(ctx, catalog.Command{CloneTable: &catalog.CloneTable{Name: source, As: name, At: t.Version}})
+		err = l.must(ctx, catalog.Command{Change: &catalog.CloneTable{Name: source, As: name, At: t.Version}})
 		cloned = err == nil || fault.IsCode(err, fault.TableExists) // an earlier try
 		if cloned || fault.IsCode(err, fault.VersionNotFound) {
 			return nil
@@ -95,7 +95,7 @@ func (w *work) change(rng *rand.Rand, name string) {
 		if expired {
 			return nil
 		}
-		return l.must(ctx, catalog.Command{RollbackTable: &catalog.RollbackTable{Name: name, To: history[0].Version}})
+		return l.must(ctx, catalog.Command{Change: &catalog.RollbackTable{Name: name, To: history[0].Version}})
 	}) && !expired {
 		w.compare(name, "rolled back", w.rows(rng, name, 0), first)
 	}

@@ -411,7 +411,7 @@ func (k *checker) lost(disk string) {
 		for k.c.ctx.Err() == nil {
 			time.Sleep(time.Second)
 			for _, l := range k.c.serving() {
-				err := l.must(k.c.ctx, catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: disk, State: catalog.DiskLost, Reason: "replaced"}})
+				err := l.must(k.c.ctx, catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: catalog.DiskLost, Reason: "replaced"}})
 				if err != nil || !l.power.on() {
 					continue
 				}

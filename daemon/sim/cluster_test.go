@@ -312,7 +312,7 @@ func (c *cluster) quiesce() {
 		}
 		c.check.scrubbed()
 		if l := c.leader(); l != nil {
-			_ = l.must(c.ctx, catalog.Command{ReadmitShards: &catalog.ReadmitShards{}})
+			_ = l.must(c.ctx, catalog.Command{Change: &catalog.ReadmitShards{}})
 		}
 		whole := c.until(10*time.Minute, func() bool {
 			l := c.leader()

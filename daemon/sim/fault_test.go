@@ -160,7 +160,7 @@ func (c *cluster) drain(d *drive) func() {
 	set := func(state catalog.DiskState) {
 		for _, l := range c.serving() {
 			if now, ok := l.catalog().View().Disk(d.id); ok && now.State != catalog.DiskLost {
-				go l.must(c.ctx, catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: d.id, State: state}})
+				go l.must(c.ctx, catalog.Command{Change: &catalog.SetDiskState{Disk: d.id, State: state}})
 				return
 			}
 		}

@@ -414,7 +414,7 @@ func (l *process) detect(detector *liveness.Detector, now time.Duration) {
 		round.Nodes = append(round.Nodes, liveness.Sign{Node: n.ID, State: n.State, Epoch: view.EpochOf(n.ID), Gossip: heard, Ping: heard})
 	}
 	for _, cmd := range detector.Round(round).Commands {
-		_ = l.must(l.ctx, catalog.Command{SetNodeState: &cmd})
+		_ = l.must(l.ctx, catalog.Command{Change: &cmd})
 	}
 }
 

@@ -276,7 +276,7 @@ func (c *cluster) addVaults() error {
 		if l == nil {
 			return errors.New("nobody leads")
 		}
-		if _, err := l.propose(c.ctx, catalog.Command{AddVault: &catalog.Vault{Name: name, Place: "/" + name}}); err != nil {
+		if _, err := l.propose(c.ctx, catalog.Command{Change: &catalog.AddVault{Name: name, Place: "/" + name}}); err != nil {
 			return err
 		}
 	}
@@ -291,7 +291,7 @@ func (w *work) unarchive() {
 	rng := rand.New(rand.NewPCG(w.c.seed, 600))
 	for _, table := range tables {
 		w.until(rng, func(ctx context.Context, l *process) error {
-			return l.must(ctx, catalog.Command{AlterTable: &wire.AlterTable{Name: table, Options: &wire.TableOptions{StoragePolicy: wire.Auto}}})
+			return l.must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: table, Options: &wire.TableOptions{StoragePolicy: wire.Auto}}})
 		})
 	}
 	time.Sleep(time.Minute) // an archiver may be at work for the old policy
@@ -364,7 +364,7 @@ func (w *work) backUp(rng *rand.Rand) {
 			}
 		}
 		w.until(rng, func(ctx context.Context, l *process) error {
-			err := l.must(ctx, catalog.Command{DropTable: &catalog.DropTable{Name: name}})
+			err := l.must(ctx, catalog.Command{Change: &catalog.DropTable{Name: name}})
 			if fault.IsCode(err, fault.TableNotFound) {
 				return nil
 			}

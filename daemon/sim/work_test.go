@@ -47,7 +47,7 @@ func (c *cluster) createTables() error {
 		if l == nil {
 			return errors.New("nobody leads")
 		}
-		if _, err := l.propose(c.ctx, catalog.Command{CreateTable: cmd}); err != nil {
+		if _, err := l.propose(c.ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: *cmd}}); err != nil {
 			return err
 		}
 	}
@@ -306,26 +306,26 @@ func (w *work) administer(rng *rand.Rand) {
 		if w.c.cfg.scheme != "" {
 			options := &wire.TableOptions{Scheme: []string{w.c.cfg.scheme, wire.Auto}[rng.IntN(2)]}
 			w.until(rng, func(ctx context.Context, l *process) error {
-				return l.must(ctx, catalog.Command{AlterTable: &wire.AlterTable{Name: tables[1], Options: options}})
+				return l.must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: tables[1], Options: options}})
 			})
 		}
 		if w.c.cfg.tiers {
 			options := &wire.TableOptions{StoragePolicy: []string{"hot for 24 hours, then cold", "cold", wire.Auto}[rng.IntN(3)]}
 			table := tables[rng.IntN(len(tables))]
 			w.until(rng, func(ctx context.Context, l *process) error {
-				return l.must(ctx, catalog.Command{AlterTable: &wire.AlterTable{Name: table, Options: options}})
+				return l.must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: table, Options: options}})
 			})
 		}
 		if w.c.cfg.vaults {
 			options := &wire.TableOptions{StoragePolicy: archivePolicies[rng.IntN(len(archivePolicies))]}
 			table := tables[rng.IntN(len(tables))]
 			w.until(rng, func(ctx context.Context, l *process) error {
-				return l.must(ctx, catalog.Command{AlterTable: &wire.AlterTable{Name: table, Options: options}})
+				return l.must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: table, Options: options}})
 			})
 		}
 		name := fmt.Sprint("scratch-", i)
 		w.until(rng, func(ctx context.Context, l *process) error {
-			return l.must(ctx, catalog.Command{CreateTable: &wire.CreateTable{Name: name, Fields: fields, IfNotExists: true}})
+			return l.must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: name, Fields: fields, IfNotExists: true}}})
 		})
 		for seq := range int64(1 + rng.IntN(3)) {
 			b := batchID{name, "scratch", seq}
@@ -335,7 +335,7 @@ func (w *work) administer(rng *rand.Rand) {
 			})
 		}
 		w.until(rng, func(ctx context.Context, l *process) error {
-			err := l.must(ctx, catalog.Command{DropTable: &catalog.DropTable{Name: name}})
+			err := l.must(ctx, catalog.Command{Change: &catalog.DropTable{Name: name}})
 			if fault.IsCode(err, fault.TableNotFound) {
 				return nil // an earlier try
 			}

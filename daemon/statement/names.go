@@ -28,17 +28,21 @@ func (n *Node) checkSchema(ctx context.Context, name string) error {
 
 // changeNames creates or drops a view or a schema.
 func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
-	if c.CreateView != nil {
+	var change catalog.Change
+	switch {
+	case c.CreateView != nil:
 		return n.createView(ctx, c.CreateView)
-	}
-	if c.DropView != nil {
+	case c.DropView != nil:
 		if err := access.Authorize(ctx, c.DropView.Name, access.Alter); err != nil {
 			return err
 		}
+		change = (*catalog.DropView)(c.DropView)
+	case c.CreateSchema != nil:
+		change = (*catalog.CreateSchema)(c.CreateSchema)
+	default:
+		change = (*catalog.DropSchema)(c.DropSchema)
 	}
-	_, err := n.Propose(ctx, catalog.Command{
-		DropView: c.DropView, CreateSchema: c.CreateSchema, DropSchema: c.DropSchema,
-	})
+	_, err := n.Propose(ctx, catalog.Command{Change: change})
 	return err
 }
 
@@ -58,7 +62,7 @@ func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
 		if err := n.CheckCaller(ctx); err != nil { // the check has taken a while
 			return false, err
 		}
-		_, err = n.Propose(ctx, catalog.Command{CreateView: v, ViewsBehind: behind})
+		_, err = n.Propose(ctx, catalog.Command{Change: &catalog.CreateView{CreateView: *v, ViewsBehind: behind}})
 		return fault.IsCode(err, fault.Conflict), err
 	})
 }

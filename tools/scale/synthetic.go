@@ -37,7 +37,7 @@ func newSynthetic(s tiering.Scheme, nodes, groups, columns int) *synthetic {
 	for n := range nodes {
 		node = c.uuid()
 		c.disks = append(c.disks, c.uuid())
-		c.apply(catalog.Command{RegisterNode: &catalog.RegisterNode{
+		c.apply(catalog.Command{Change: &catalog.RegisterNode{
 			Node: node, Name: fmt.Sprint("node-", n), Address: fmt.Sprintf("10.0.%d.%d:7460", n/256, n%256), Zone: "zone-1",
 			Disks: []catalog.DiskFacts{{ID: c.disks[n], Tier: "hot", Bytes: diskBytes}},
 		}})
@@ -45,12 +45,12 @@ func newSynthetic(s tiering.Scheme, nodes, groups, columns int) *synthetic {
 	for g := range groups {
 		c.addGroup(catalog.GroupID(g + 1))
 	}
-	c.epoch = c.apply(catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: node}}).Epoch
+	c.epoch = c.apply(catalog.Command{Change: &catalog.OpenEpoch{Node: node}}).Epoch
 	create := &wire.CreateTable{Name: "events", PartitionBy: []string{"c0"}}
 	for i := range max(columns, 1) {
 		create.Fields = append(create.Fields, schema.Field{Name: fmt.Sprint("c", i), Type: arrow.PrimitiveTypes.Int64})
 	}
-	c.table = c.apply(catalog.Command{CreateTable: create}).Table
+	c.table = c.apply(catalog.Command{Change: &catalog.CreateTable{CreateTable: *create}}).Table
 	return c
 }
 
@@ -74,7 +74,7 @@ func (c *synthetic) addGroup(id catalog.GroupID) {
 		disks = append(disks, c.disks[d])
 	}
 	c.groups = append(c.groups, catalog.NewStripe{Stripe: catalog.Stripe{Group: id}, Placed: disks})
-	c.apply(catalog.Command{SetGroup: &catalog.SetGroup{ID: id, Tier: "hot", Scheme: c.scheme, Disks: disks}})
+	c.apply(catalog.Command{Change: &catalog.SetGroup{ID: id, Tier: "hot", Scheme: c.scheme, Disks: disks}})
 }
 
 // commit makes a version of so many stripes, each as full as can be.
@@ -95,7 +95,7 @@ func (c *synthetic) commit(stripes int) {
 		st.ID = st.Data[0].Segment
 		cmd.Stripes = append(cmd.Stripes, st)
 	}
-	c.apply(catalog.Command{CommitSegments: cmd})
+	c.apply(catalog.Command{Change: cmd})
 }
 
 func (c *synthetic) segment() catalog.Segment {

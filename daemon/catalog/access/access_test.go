@@ -29,7 +29,7 @@ func callOf(t *testing.T, role auth.Role) context.Context {
 
 func TestPrivileges(t *testing.T) {
 	create := wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}}
-	view, r := catalog.NewState().Apply(catalog.Command{CreateTable: &create}, 1)
+	view, r := catalog.NewState().Apply(catalog.Command{Change: &catalog.CreateTable{CreateTable: create}}, 1)
 	if r.Err != nil {
 		t.Fatal(r.Err)
 	}

@@ -29,7 +29,7 @@ func (c *Catalog) checkSpace(cmd catalog.Command) error {
 	if err != nil || free >= lowSpace {
 		return nil // if the free space is unknown, try it
 	}
-	if cmd.MakesRoom() {
+	if cmd.AllowedOnFullDisk() {
 		if err := os.Remove(ballastPath(c.cfg.Dir)); err == nil {
 			c.cfg.Logger.Warn("the catalog's disk is full: the ballast was removed so that deletes still work", "dir", c.cfg.Dir, "free", free)
 			return nil

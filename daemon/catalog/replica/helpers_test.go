@@ -18,20 +18,20 @@ import (
 var testStart = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 func openEpoch(node string) catalog.Command {
-	return catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: node}}
+	return catalog.Command{Change: &catalog.OpenEpoch{Node: node}}
 }
 
 // createTable makes a table with the columns id int64, price int32 and day date.
 func createTable(name string) catalog.Command {
-	return catalog.Command{CreateTable: &wire.CreateTable{Name: name, Fields: []schema.Field{
+	return catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: name, Fields: []schema.Field{
 		{Name: "id", Type: arrow.PrimitiveTypes.Int64},
 		{Name: "price", Type: arrow.PrimitiveTypes.Int32, Nullable: true},
 		{Name: "day", Type: arrow.FixedWidthTypes.Date32, Nullable: true},
-	}}}
+	}}}}
 }
 
 func dropTable(name string) catalog.Command {
-	return catalog.Command{DropTable: &catalog.DropTable{Name: name}}
+	return catalog.Command{Change: &catalog.DropTable{Name: name}}
 }
 
 // commitOf commits segments of ten rows each to a table without partitions.
@@ -42,7 +42,7 @@ func commitOf(e catalog.Epoch, t *catalog.Snapshot, ns ...uint32) catalog.Comman
 		c.Segments = append(c.Segments, seg)
 		c.Stripes = append(c.Stripes, stripeOf(seg))
 	}
-	return catalog.Command{CommitSegments: c}
+	return catalog.Command{Change: c}
 }
 
 // stripeOf is a segment alone on the only disk of oneDisk.
@@ -54,8 +54,8 @@ func stripeOf(seg catalog.Segment) catalog.NewStripe {
 // oneDisk makes a node with one disk, and a group on it.
 func oneDisk() []catalog.Command {
 	return []catalog.Command{
-		{RegisterNode: &catalog.RegisterNode{Node: "storage", Name: "storage", Disks: []catalog.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}}}},
-		{SetGroup: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
+		{Change: &catalog.RegisterNode{Node: "storage", Name: "storage", Disks: []catalog.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}}}},
+		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
 	}
 }
 
@@ -68,7 +68,7 @@ func proposed(cmd catalog.Command, id string, after uint64) catalog.Command {
 // tooLarge returns a command that does not fit into an entry of the log.
 func tooLarge() catalog.Command {
 	dead := slices.Repeat([]catalog.GarbageShards{{Stripe: 1<<64 - 1, Slots: 1}}, catalog.MaxCommandBytes/20)
-	return catalog.Command{ForgetShards: &catalog.ForgetShards{Shards: dead}}
+	return catalog.Command{Change: &catalog.ForgetShards{Shards: dead}}
 }
 
 func encoded(t testing.TB, s *catalog.State) []byte {

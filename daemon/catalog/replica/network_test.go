@@ -335,7 +335,7 @@ func TestWrongClockOfAProposer(t *testing.T) {
 			wrong.Catalog.cfg.Now = func() time.Time { return time.Now().AddDate(years, 0, 0) }
 			before := wrong.View().Time()
 			time.Sleep(10 * time.Second)
-			r, err := wrong.Propose(t.Context(), catalog.Command{RegisterNode: &catalog.RegisterNode{Node: fmt.Sprint("x", years), Name: fmt.Sprint("x", years)}})
+			r, err := wrong.Propose(t.Context(), catalog.Command{Change: &catalog.RegisterNode{Node: fmt.Sprint("x", years), Name: fmt.Sprint("x", years)}})
 			if err != nil || r.Err != nil {
 				t.Fatal(err, r.Err)
 			}

@@ -212,9 +212,6 @@ func checkEntry(entry []byte) (catalog.Command, error) {
 	if err != nil {
 		return cmd, fault.Errorf(fault.InvalidArgument, "the entry was rejected: %w", err).WithHint("check that both nodes run the same version")
 	}
-	if n := cmd.Count(); n != 1 {
-		return cmd, fault.Errorf(fault.InvalidArgument, "the entry was rejected: it holds %d changes; want 1", n)
-	}
 	return cmd, catalog.CheckProposal(cmd.Proposal)
 }
 

@@ -348,7 +348,7 @@ func commitForEver(dir string) {
 	opened, err := c.Propose(context.Background(), openEpoch("n1"))
 	check(err)
 	create := createTable("t")
-	create.CreateTable.IfNotExists = true
+	create.Change.(*catalog.CreateTable).IfNotExists = true
 	made, err := c.Propose(context.Background(), create)
 	check(err)
 	var n atomic.Uint32
@@ -358,7 +358,7 @@ func commitForEver(dir string) {
 				cmd := commitOf(opened.Epoch, made.Table, n.Add(1))
 				_, err := c.Propose(context.Background(), cmd)
 				check(err)
-				fmt.Println(cmd.CommitSegments.Segments[0].ID)
+				fmt.Println(cmd.Change.(*catalog.CommitSegments).Segments[0].ID)
 			}
 		}()
 	}

@@ -159,18 +159,18 @@ func (t *Transaction) RollBack(to Savepoint) (undone []catalog.Command) {
 
 // propose applies a command to the state of the transaction, as Catalog.Propose does to that of the cluster.
 func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
-	if cmd.ReserveTable != nil {
+	if _, ok := cmd.Change.(*catalog.ReserveTable); ok {
 		return t.reserve(ctx, cmd)
 	}
-	if !inTransaction(cmd) {
+	if !cmd.IsTransactional() {
 		return catalog.Result{}, fault.Errorf(fault.Unsupported, "this change is not possible in a transaction").WithHint("COMMIT, then run it")
 	}
-	if cmd.CreateTable != nil { // its id must be the same after the commit
-		reserved, err := t.reserve(ctx, catalog.Command{ReserveTable: &catalog.ReserveTable{}})
+	if create, ok := cmd.Change.(*catalog.CreateTable); ok { // its id must be the same after the commit
+		reserved, err := t.reserve(ctx, catalog.Command{Change: &catalog.ReserveTable{}})
 		if err != nil || reserved.Err != nil {
 			return reserved, err
 		}
-		cmd.Reserved = reserved.Reserved
+		cmd.Change = &catalog.CreateTable{CreateTable: create.CreateTable, Reserved: reserved.Reserved}
 	}
 	cmd.Time = t.catalog.cfg.Now()
 
@@ -200,10 +200,4 @@ func (t *Transaction) reserve(ctx context.Context, cmd catalog.Command) (catalog
 		t.state = t.state.Reserve(r.Reserved)
 	}
 	return r, err
-}
-
-// inTransaction reports whether a transaction can have a change.
-func inTransaction(c catalog.Command) bool {
-	return c.CommitSegments != nil || c.CreateTable != nil || c.AlterTable != nil || c.DropTable != nil ||
-		c.CreateView != nil || c.DropView != nil || c.CreateSchema != nil || c.DropSchema != nil
 }

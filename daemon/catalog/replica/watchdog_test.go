@@ -120,7 +120,7 @@ func damageEntry(t *testing.T, path string, index uint64, damage func(*raft.Log)
 // TestUnsoundEntriesAreNotAppended: a leader's entry that was damaged on its way.
 func TestUnsoundEntriesAreNotAppended(t *testing.T) {
 	s := checksummedLog{&memStore{InmemStore: raft.NewInmemStore()}}
-	good := &raft.Log{Index: 1, Term: 1, Data: catalog.SealCommand([]byte("{}"))}
+	good := &raft.Log{Index: 1, Term: 1, Data: catalog.SealCommand([]byte(`{"kind":"reserve_table"}`))}
 	if err := s.StoreLog(good); err != nil {
 		t.Fatal(err)
 	}

@@ -137,7 +137,7 @@ func testTrash(t *testing.T, c *cluster, disk shards.Disk) {
 		if err := disk.Trash(t.Context(), file, c.State().Index()); !errors.Is(err, shards.ErrUnreachable) {
 			t.Errorf("got %v; want that it is refused while its epoch is open", err)
 		}
-		c.apply(catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: "n2"}})
+		c.apply(catalog.Command{Change: &catalog.OpenEpoch{Node: "n2"}})
 	}
 	if err := disk.Trash(t.Context(), file, c.State().Index()); err != nil {
 		t.Error(err)
@@ -155,8 +155,8 @@ func TestTrashWaitsForTheState(t *testing.T) {
 	c.Put("n2d1", file, content(1, 10))
 	done := make(chan error)
 	go func() { done <- c.remote().Trash(t.Context(), file, c.State().Index()+1) }()
-	<-c.nodes["n2"].asked                                               // for a newer state
-	c.apply(catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: "n2"}}) // closes the file's epoch
+	<-c.nodes["n2"].asked                                            // for a newer state
+	c.apply(catalog.Command{Change: &catalog.OpenEpoch{Node: "n2"}}) // closes the file's epoch
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
@@ -401,11 +401,11 @@ func TestNodeMoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.nodes["n2"].restart(ServerConfig{})
-	c.apply(catalog.Command{RegisterNode: &catalog.RegisterNode{Node: "n2", Name: "n2", Address: "n2:2", Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}}}})
+	c.apply(catalog.Command{Change: &catalog.RegisterNode{Node: "n2", Name: "n2", Address: "n2:2", Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}}}})
 	if _, err := c.remote().Open(t.Context(), file); err != nil {
 		t.Errorf("at its new address: %v", err)
 	}
-	c.apply(catalog.Command{RegisterNode: &catalog.RegisterNode{Node: "n2", Name: "n2", Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}}}})
+	c.apply(catalog.Command{Change: &catalog.RegisterNode{Node: "n2", Name: "n2", Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1}}}})
 	if _, err := c.remote().Open(t.Context(), file); !errors.Is(err, shards.ErrUnreachable) {
 		t.Errorf("without an address: got %v; want %v", err, shards.ErrUnreachable)
 	}

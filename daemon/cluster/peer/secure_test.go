@@ -39,8 +39,8 @@ func newCastle(t *testing.T, nodes ...string) *castle {
 	}
 	c := &castle{t: t, trust: s, node: nodes[0], address: l.Addr().String(), view: catalog.NewState()}
 	for i, n := range nodes {
-		c.view, _ = c.view.Apply(catalog.Command{RegisterNode: &catalog.RegisterNode{Node: n, Name: n, Address: c.address}}, uint64(2*i+1))
-		c.view, _ = c.view.Apply(catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: n}}, uint64(2*i+2))
+		c.view, _ = c.view.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: n, Name: n, Address: c.address}}, uint64(2*i+1))
+		c.view, _ = c.view.Apply(catalog.Command{Change: &catalog.OpenEpoch{Node: n}}, uint64(2*i+2))
 	}
 	refusals := auth.NewRefusals(slog.New(slog.DiscardHandler), time.Now)
 	split := auth.NewSplitter(l, c.side(c.nodeCertificate(c.node)), refusals, auth.SplitConfig{})

@@ -100,8 +100,8 @@ func TestWhoMayCall(t *testing.T) {
 		f(&other)
 		return other
 	}
-	c.apply(catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: "n3"}}) // 4
-	c.apply(catalog.Command{SetNodeState: &catalog.SetNodeState{Node: "n3", State: catalog.NodeLost}})
+	c.apply(catalog.Command{Change: &catalog.OpenEpoch{Node: "n3"}}) // 4
+	c.apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n3", State: catalog.NodeLost}})
 	for name, test := range map[string]struct {
 		caller      caller
 		ping, shard bool
@@ -154,7 +154,7 @@ func TestLifeEndsWhileWriting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.apply(catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: "n1"}})
+	c.apply(catalog.Command{Change: &catalog.OpenEpoch{Node: "n1"}})
 	if _, err := w.Commit(); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("got %v; want %s", err, fault.Conflict)
 	}

@@ -171,7 +171,7 @@ func (a *Archiver) noteCopies(ctx context.Context, v catalog.Vault, note catalog
 	slices.Sort(ids)
 	for some := range slices.Chunk(ids, maxAtOnce) {
 		note.Segments = some
-		if err := a.Engine.Must(ctx, catalog.Command{NoteCopies: &note}); err != nil {
+		if err := a.Engine.Must(ctx, catalog.Command{Change: &note}); err != nil {
 			return err
 		}
 	}

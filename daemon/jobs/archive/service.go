@@ -82,14 +82,14 @@ func (a *Archiver) Add(ctx context.Context, req wire.AddVault) (added wire.Added
 	if err != nil {
 		return added, err
 	}
-	err = a.Engine.Must(ctx, catalog.Command{AddVault: &v})
+	err = a.Engine.Must(ctx, catalog.Command{Change: (*catalog.AddVault)(&v)})
 	added.Key = v.Key
 	return added, err
 }
 
 // Remove is wire.ActionRemoveVault. The files stay where they are.
 func (a *Archiver) Remove(ctx context.Context, req wire.VaultName) (struct{}, error) {
-	return struct{}{}, a.Engine.Must(ctx, catalog.Command{RemoveVault: &catalog.RemoveVault{Name: req.Vault}})
+	return struct{}{}, a.Engine.Must(ctx, catalog.Command{Change: &catalog.RemoveVault{Name: req.Vault}})
 }
 
 // DefaultFor is how long restored rows stay on the disks if nobody says it.
@@ -153,7 +153,7 @@ func archivedIn(ctx context.Context, t *catalog.Snapshot, where *expr.Expr) (nee
 func (a *Archiver) want(ctx context.Context, ids []catalog.SegmentID, until time.Time) error {
 	for some := range slices.Chunk(ids, maxAtOnce) {
 		want := &catalog.WantSegments{Segments: some, Until: until}
-		if err := a.Engine.Must(ctx, catalog.Command{WantSegments: want}); err != nil {
+		if err := a.Engine.Must(ctx, catalog.Command{Change: want}); err != nil {
 			return err
 		}
 	}

@@ -69,7 +69,7 @@ func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, name string, 
 }
 
 func setFollow(ctx context.Context, e *engine.Engine, to *catalog.Follow) error {
-	return e.Must(ctx, catalog.Command{SetFollow: &catalog.SetFollow{To: to}})
+	return e.Must(ctx, catalog.Command{Change: &catalog.SetFollow{To: to}})
 }
 
 func (f *follower) run(ctx context.Context) error {
@@ -99,7 +99,7 @@ func (f *follower) dropViews(ctx context.Context) error {
 		if slices.ContainsFunc(f.backup.Views, func(other *wire.View) bool { return other.Name == v.Name && other.Query == v.Query }) {
 			continue
 		}
-		if err := f.change(ctx, catalog.Command{DropView: &wire.DropView{Name: v.Name}}); err != nil {
+		if err := f.change(ctx, catalog.Command{Change: &catalog.DropView{Name: v.Name}}); err != nil {
 			return err
 		}
 	}
@@ -113,7 +113,7 @@ func (f *follower) dropTables(ctx context.Context) error {
 			continue
 		}
 		f.done.Tables++
-		if err := f.change(ctx, catalog.Command{DropTable: &catalog.DropTable{Name: t.Name}}); err != nil {
+		if err := f.change(ctx, catalog.Command{Change: &catalog.DropTable{Name: t.Name}}); err != nil {
 			return err
 		}
 	}
@@ -145,7 +145,7 @@ func (f *follower) table(ctx context.Context, t Table) error {
 			have[*seg.Source] = seg
 		}
 	} else {
-		reserved, err := f.engine.Catalog.Change(ctx, catalog.Command{ReserveTable: &catalog.ReserveTable{}})
+		reserved, err := f.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.ReserveTable{}})
 		if err != nil {
 			return err
 		}
@@ -258,7 +258,7 @@ func goBack(ctx context.Context, e *engine.Engine, at catalog.Follow) error {
 	}
 	f := &follower{engine: e}
 	drop := func(t *catalog.Snapshot) error {
-		return f.change(ctx, catalog.Command{DropTable: &catalog.DropTable{Name: t.Name}})
+		return f.change(ctx, catalog.Command{Change: &catalog.DropTable{Name: t.Name}})
 	}
 
 	var errs []error
@@ -272,7 +272,7 @@ func goBack(ctx context.Context, e *engine.Engine, at catalog.Follow) error {
 		if d.Time.Before(at.Since) {
 			continue
 		}
-		err := f.change(ctx, catalog.Command{UndropTable: &catalog.UndropTable{Name: strconv.FormatInt(int64(d.Table.ID), 10)}})
+		err := f.change(ctx, catalog.Command{Change: &catalog.UndropTable{Name: strconv.FormatInt(int64(d.Table.ID), 10)}})
 		if !fault.IsCode(err, fault.TableExists) { // otherwise one that was dropped before has the name
 			errs = append(errs, err)
 		}
@@ -283,7 +283,7 @@ func goBack(ctx context.Context, e *engine.Engine, at catalog.Follow) error {
 			errs = append(errs, drop(t))
 		case t.Version:
 		default:
-			errs = append(errs, f.change(ctx, catalog.Command{RollbackTable: &catalog.RollbackTable{Name: t.Name, To: to}}))
+			errs = append(errs, f.change(ctx, catalog.Command{Change: &catalog.RollbackTable{Name: t.Name, To: to}}))
 		}
 	}
 	return errors.Join(errs...)

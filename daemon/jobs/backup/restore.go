@@ -99,7 +99,7 @@ const operation = "restore"
 func (b *Backup) detail() string { return "backup " + b.Name }
 
 func restoreTable(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, t Table, held bool, meter *progress.Meter) (catalog.Version, error) {
-	reserved, err := e.Catalog.Change(ctx, catalog.Command{ReserveTable: &catalog.ReserveTable{}})
+	reserved, err := e.Catalog.Change(ctx, catalog.Command{Change: &catalog.ReserveTable{}})
 	if err != nil {
 		return 0, err
 	}
@@ -154,7 +154,7 @@ func restoreVaults(ctx context.Context, e *engine.Engine, b *Backup, tables []Ta
 				v.Key = known.Key
 			}
 		}
-		if _, err := e.Catalog.Change(ctx, catalog.Command{AddVault: &v}); err != nil {
+		if _, err := e.Catalog.Change(ctx, catalog.Command{Change: (*catalog.AddVault)(&v)}); err != nil {
 			return err
 		}
 	}
@@ -172,7 +172,7 @@ func restoreHolds(ctx context.Context, e *engine.Engine, holds []wire.Hold) erro
 			continue
 		}
 		set := h.Again()
-		if err := e.Must(ctx, catalog.Command{SetHold: &set}); err != nil {
+		if err := e.Must(ctx, catalog.Command{Change: (*catalog.SetHold)(&set)}); err != nil {
 			return fmt.Errorf("hold %q: %w", h.Name, err)
 		}
 	}
@@ -185,7 +185,7 @@ func restoreSchemas(ctx context.Context, e *engine.Engine, b *Backup) error {
 		if e.Catalog.View().HasSchema(name) {
 			continue
 		}
-		_, err := e.Catalog.Change(ctx, catalog.Command{Copied: true, CreateSchema: &wire.CreateSchema{Name: name, IfNotExists: true}})
+		_, err := e.Catalog.Change(ctx, catalog.Command{Copied: true, Change: &catalog.CreateSchema{Name: name, IfNotExists: true}})
 		if err != nil {
 			return err
 		}
@@ -203,7 +203,7 @@ func restoreViews(ctx context.Context, e *engine.Engine, b *Backup) error {
 			if _, exists := e.Catalog.View().View(v.Name); exists {
 				continue
 			}
-			_, err := e.Catalog.Change(ctx, catalog.Command{Copied: true, CreateView: &wire.CreateView{Name: v.Name, Columns: v.Columns, Query: v.Query}})
+			_, err := e.Catalog.Change(ctx, catalog.Command{Copied: true, Change: &catalog.CreateView{CreateView: wire.CreateView{Name: v.Name, Columns: v.Columns, Query: v.Query}}})
 			if err != nil {
 				later = append(later, v)
 				failed = err

@@ -53,7 +53,7 @@ func (le *Leader) EvictDisks(ctx context.Context, evaluate *liveness.DiskDetecto
 }
 
 func evict(disk string) catalog.Command {
-	return catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: disk, State: catalog.DiskLost, Reason: catalog.StayedDown}}
+	return catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: catalog.DiskLost, Reason: catalog.StayedDown}}
 }
 
 // diskSigns returns the state of the disks for the detector. Disks of an unreachable node

@@ -178,7 +178,7 @@ func (l *term) evaluateNodes(ctx context.Context, view *catalog.State, answered 
 	verdict := l.detector.Round(round)
 	for _, cmd := range verdict.Commands {
 		l.Logger.Warn("the state of a node changes", "node", cmd.Node, "state", cmd.State, "reason", cmd.Reason)
-		if err := l.Engine.Must(ctx, catalog.Command{SetNodeState: &cmd}); err != nil {
+		if err := l.Engine.Must(ctx, catalog.Command{Change: &cmd}); err != nil {
 			l.Logger.Warn("changing the state of a node", "node", cmd.Node, "error", err)
 		}
 	}
@@ -265,7 +265,7 @@ func (le *Leader) UpgradeProtocol(ctx context.Context) error {
 	if to <= view.Protocol() || !le.Engine.Catalog.Leads() {
 		return nil
 	}
-	if err := le.Engine.Must(ctx, catalog.Command{UpgradeProtocol: &catalog.UpgradeProtocol{To: to}}); err != nil {
+	if err := le.Engine.Must(ctx, catalog.Command{Change: &catalog.UpgradeProtocol{To: to}}); err != nil {
 		return err
 	}
 	le.Logger.Info("the cluster uses a newer protocol", "from", view.Protocol(), "to", to)

@@ -33,11 +33,11 @@ func catalogOf(t testing.TB, l *lake) *catalog.State {
 	}
 	s := catalog.NewState()
 	for i, cmd := range []catalog.Command{
-		{RegisterNode: &catalog.RegisterNode{Node: "a", Name: "a", Disks: []catalog.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}}}},
-		{SetGroup: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
-		{OpenEpoch: &catalog.OpenEpoch{Node: "a"}},
-		{CreateTable: &wire.CreateTable{Name: "t", Fields: l.snap.Schema.Fields}},
-		{CommitSegments: commit},
+		{Change: &catalog.RegisterNode{Node: "a", Name: "a", Disks: []catalog.DiskFacts{{ID: "d1", Tier: "hot", Bytes: 1 << 40}}}},
+		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d1"}}},
+		{Change: &catalog.OpenEpoch{Node: "a"}},
+		{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: l.snap.Schema.Fields}}},
+		{Change: commit},
 	} {
 		cmd.Time = time.Unix(1, 0)
 		next, result := s.Apply(cmd, uint64(i+1))

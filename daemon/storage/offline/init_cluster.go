@@ -73,7 +73,7 @@ func createAuthority(ctx context.Context, dir string, c *replica.Catalog, id nod
 		if err != nil {
 			return err
 		}
-		if _, err := c.Change(ctx, catalog.Command{InitTrust: &t}); err != nil {
+		if _, err := c.Change(ctx, catalog.Command{Change: (*catalog.InitTrust)(&t)}); err != nil {
 			return err
 		}
 	}
@@ -108,7 +108,7 @@ func certifyAdmin(ctx context.Context, c *replica.Catalog, t auth.State, path st
 		return err
 	}
 
-	if _, err := c.Change(ctx, catalog.Command{IssueCertificate: &issued}); err != nil {
+	if _, err := c.Change(ctx, catalog.Command{Change: (*catalog.IssueCertificate)(&issued)}); err != nil {
 		return err
 	}
 

@@ -13,17 +13,17 @@ import (
 )
 
 func setNode(node string, state catalog.NodeState) catalog.Command {
-	return catalog.Command{SetNodeState: &catalog.SetNodeState{Node: node, State: state, Reason: "test"}}
+	return catalog.Command{Change: &catalog.SetNodeState{Node: node, State: state, Reason: "test"}}
 }
 
 func setDisk(disk string, state catalog.DiskState) catalog.Command {
-	return catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: disk, State: state, Reason: "test"}}
+	return catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: state, Reason: "test"}}
 }
 
 // move assigns other disks to the slots of a group.
 func move(r *shardstest.TestCluster, id catalog.GroupID, disks ...string) catalog.Command {
 	g := r.State().Groups()[id-1]
-	return catalog.Command{SetGroup: &catalog.SetGroup{ID: id, IfIndex: g.Index, Tier: g.Tier, Scheme: g.Scheme, Disks: disks}}
+	return catalog.Command{Change: &catalog.SetGroup{ID: id, IfIndex: g.Index, Tier: g.Tier, Scheme: g.Scheme, Disks: disks}}
 }
 
 // TestHealth checks what the cluster can lose after failures of disks and nodes.
@@ -94,7 +94,7 @@ func TestHealthOfWork(t *testing.T) {
 	if got, want := h.Held["n2d1"], (Held{1, 120}); got != want {
 		t.Errorf("got %v held by the disk that drains; want %v", got, want)
 	}
-	r.Apply(catalog.Command{PlaceShards: &catalog.PlaceShards{Shards: []catalog.ShardAt{{Stripe: at.ID, Slot: 1, Disk: "n4d1"}}}})
+	r.Apply(catalog.Command{Change: &catalog.PlaceShards{Shards: []catalog.ShardAt{{Stripe: at.ID, Slot: 1, Disk: "n4d1"}}}})
 	r.Apply(setDisk("n2d1", catalog.DiskDown))
 	h = HealthOf(r.State())
 	if want := []PendingShards{{"n4d1", Rebuild, 1, 1, 50}}; !slices.Equal(h.Pending, want) {
@@ -103,7 +103,7 @@ func TestHealthOfWork(t *testing.T) {
 	if got, want := h.Held["n2d1"], (Held{1, 50}); got != want {
 		t.Errorf("got %v held by the disk that drains; want %v", got, want)
 	}
-	r.Apply(catalog.Command{QuarantineShard: &catalog.QuarantineShard{Stripe: at.ID - 1, Slot: 1, Reason: "in vain"}})
+	r.Apply(catalog.Command{Change: &catalog.QuarantineShard{Stripe: at.ID - 1, Slot: 1, Reason: "in vain"}})
 	h = HealthOf(r.State())
 	if len(h.Pending) != 0 || h.Quarantined != 1 || len(h.QuarantinedShards) != 1 || h.QuarantinedShards[0].Disk != "n4d1" || h.QuarantinedShards[0].Reason != "in vain" {
 		t.Errorf("got %v on its way and %+v aside; want none and one", h.Pending, h.QuarantinedShards)
@@ -136,7 +136,7 @@ func TestUnplaceable(t *testing.T) {
 		r.Stripe(r.Group(four2, six...), contents()...)
 		r.Group(four2, six...) // without stripes: it is removed
 		r.Stripe(r.Group(copies3, three...), content(1, 50))
-		if c.cmd.SetDiskState != nil {
+		if c.cmd.Change != nil {
 			r.Apply(c.cmd)
 		}
 		if h := HealthOf(r.State()); !maps.Equal(h.Unplaceable, c.want) {

@@ -324,10 +324,10 @@ func (p *planner) removeEmptyGroups() {
 
 func (p *planner) commands() (all []catalog.Command) {
 	for _, c := range p.removed {
-		all = append(all, catalog.Command{RemoveGroup: &c})
+		all = append(all, catalog.Command{Change: &c})
 	}
 	for _, c := range p.changed {
-		all = append(all, catalog.Command{SetGroup: &c})
+		all = append(all, catalog.Command{Change: &c})
 	}
 	return all
 }

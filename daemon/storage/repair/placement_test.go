@@ -38,7 +38,7 @@ func (c *cluster) node(name, tier string, disks int) {
 	for i := range disks {
 		reg.Disks = append(reg.Disks, catalog.DiskFacts{ID: fmt.Sprint(name, "-", i), Tier: tier, Bytes: 1 << 40})
 	}
-	c.apply(catalog.Command{RegisterNode: reg})
+	c.apply(catalog.Command{Change: reg})
 }
 
 // place executes plans until there is nothing left to do.
@@ -100,7 +100,7 @@ func TestPlacementOfTables(t *testing.T) {
 	c := &cluster{t: t, view: catalog.NewState()}
 	c.node("n", "hot", 8)
 	own := wire.TableOptions{Scheme: "6+2"}
-	c.apply(catalog.Command{CreateTable: &wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, Options: own}})
+	c.apply(catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, Options: own}}})
 	usual := tiering.Scheme{Data: 4, Parity: 2}
 	asked := tiering.Scheme{Data: 6, Parity: 2}
 	check := func(when string, scheme tiering.Scheme, groups bool) {
@@ -121,11 +121,11 @@ func TestPlacementOfTables(t *testing.T) {
 	if err := CheckStorageClass(c.view, wire.TableOptions{Scheme: "10+4"}); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("14 shards for 8 disks: got %v", err)
 	}
-	c.apply(catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: "n-2", State: catalog.DiskDraining}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-2", State: catalog.DiskDraining}})
 	check("with one of them drained", usual, false)
-	c.apply(catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: "n-2", State: catalog.DiskUp}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-2", State: catalog.DiskUp}})
 	check("with eight again", asked, true)
-	c.apply(catalog.Command{AlterTable: &wire.AlterTable{Name: "t", Options: &wire.TableOptions{Scheme: wire.Auto}}})
+	c.apply(catalog.Command{Change: &catalog.AlterTable{Name: "t", Options: &wire.TableOptions{Scheme: wire.Auto}}})
 	check("not asked for any more", asked, false)
 }
 
@@ -135,7 +135,7 @@ func TestPlacementDrained(t *testing.T) {
 	c := &cluster{t: t, view: catalog.NewState()}
 	c.node("n", "hot", 4)
 	c.place()
-	c.apply(catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: "n-2", State: catalog.DiskDraining}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-2", State: catalog.DiskDraining}})
 	c.place()
 	for _, g := range c.view.Groups() {
 		for _, slot := range g.Slots {
@@ -187,7 +187,7 @@ func TestGroupLocations(t *testing.T) {
 	check("with cold ones", []string{"hot", "warm", "cold"}, shards.StorageClass{Tier: "cold", Scheme: tiering.Scheme{Data: 3, Parity: 2}})
 	c.node("d", "hot", 1)
 	check("with hot ones on two nodes", []string{"hot"}, shards.StorageClass{Tier: "hot", Scheme: tiering.Scheme{Data: 1, Parity: 1}})
-	c.apply(catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: "d-0", State: catalog.DiskLost}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "d-0", State: catalog.DiskLost}})
 	check("with one of them lost", []string{"hot", "warm", "cold"}, shards.StorageClass{Tier: "cold", Scheme: tiering.Scheme{Data: 3, Parity: 2}})
 }
 
@@ -208,7 +208,7 @@ func TestPlacementFromAnywhere(t *testing.T) {
 			if g.Scheme.Copies() && !slices.ContainsFunc(disks[:3], func(d string) bool {
 				return slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == d })
 			}) {
-				c.apply(catalog.Command{SetGroup: &catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: g.Tier, Scheme: g.Scheme, Disks: slices.Clone(disks[:3])}})
+				c.apply(catalog.Command{Change: &catalog.SetGroup{ID: g.ID, IfIndex: g.Index, Tier: g.Tier, Scheme: g.Scheme, Disks: slices.Clone(disks[:3])}})
 			}
 		}
 		c.place()
@@ -229,7 +229,7 @@ func TestPlacementHeedsFill(t *testing.T) {
 		t.Errorf("a disk that takes no groups has %d slots; want 0", got)
 	}
 	fills["n-3"] = tiering.FillNoRepair
-	c.apply(catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: "n-1", State: catalog.DiskLost}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-1", State: catalog.DiskLost}})
 	c.place()
 	if got := c.on("n-3"); got != 0 {
 		t.Errorf("a disk that takes no repair has %d slots of a lost one; want 0", got)
@@ -325,7 +325,7 @@ func TestMoveToADeadNode(t *testing.T) {
 		if to.From != "n1d1" {
 			t.Fatalf("%s: slot 0 is %+v; want it on its way from the disk that drains", name, to)
 		}
-		r.Apply(catalog.Command{PlaceShards: &catalog.PlaceShards{Shards: []catalog.ShardAt{{Stripe: first.ID, Slot: 0, Disk: to.Disk}}}})
+		r.Apply(catalog.Command{Change: &catalog.PlaceShards{Shards: []catalog.ShardAt{{Stripe: first.ID, Slot: 0, Disk: to.Disk}}}})
 
 		r.Apply(fails(to.Disk))
 		if now := plan(); now.Slots[0] != (catalog.Slot{Disk: "n1d1"}) {
@@ -407,7 +407,7 @@ func TestBlockedMoves(t *testing.T) {
 		}
 	}
 	r.Apply(setDisk("n7d1", catalog.DiskUp))
-	r.Apply(catalog.Command{ReplaceDisk: &catalog.ReplaceDisk{Disk: "n1d1", By: catalog.DiskFacts{ID: "n7d1", Tier: "hot", Bytes: 1 << 40}}})
+	r.Apply(catalog.Command{Change: &catalog.ReplaceDisk{Disk: "n1d1", By: catalog.DiskFacts{ID: "n7d1", Tier: "hot", Bytes: 1 << 40}}})
 	plan()
 	if got := moving(toFull); got != 16 {
 		t.Fatalf("%d slots are on their way to the new disk; want as many as may", got)

@@ -372,7 +372,7 @@ func (r *Rebuilder) ReportDamaged(ctx context.Context, view *catalog.State, m ca
 		return false
 	}
 
-	cmd := catalog.Command{MissShards: &catalog.MissShards{Shards: []catalog.ShardAt{m}}}
+	cmd := catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{m}}}
 	err := r.Propose(ctx, cmd)
 	if err != nil {
 		r.Logger.Warn("reporting a damaged shard", "stripe", m.Stripe, "slot", m.Slot, "disk", m.Disk, "error", err)
@@ -429,7 +429,7 @@ func (r *Rebuilder) confirm(ctx context.Context, done []catalog.ShardAt) error {
 	if len(done) == 0 {
 		return nil
 	}
-	err := r.Propose(ctx, catalog.Command{PlaceShards: &catalog.PlaceShards{Shards: done}})
+	err := r.Propose(ctx, catalog.Command{Change: &catalog.PlaceShards{Shards: done}})
 	if err == nil {
 		r.markWhole(done...)
 	}
@@ -448,7 +448,7 @@ func (r *Rebuilder) markWhole(shards ...catalog.ShardAt) {
 // quarantine marks a shard that cannot be rebuilt.
 func (r *Rebuilder) quarantine(ctx context.Context, i item, why error) {
 	r.Logger.Error("a shard cannot be rebuilt and is quarantined", "stripe", i.at.ID, "slot", i.slot, "disk", i.disk(), "error", why)
-	cmd := catalog.Command{QuarantineShard: &catalog.QuarantineShard{Stripe: i.at.ID, Slot: i.slot, Reason: why.Error()}}
+	cmd := catalog.Command{Change: &catalog.QuarantineShard{Stripe: i.at.ID, Slot: i.slot, Reason: why.Error()}}
 	if err := r.Propose(ctx, cmd); err != nil {
 		r.Logger.Warn("a shard could not be quarantined", "stripe", i.at.ID, "slot", i.slot, "error", err)
 	}

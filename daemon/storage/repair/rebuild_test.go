@@ -40,7 +40,7 @@ var (
 
 // miss reports a shard of a disk as missing.
 func miss(r *shardstest.TestCluster, at catalog.Location, disk string) {
-	r.Apply(catalog.Command{MissShards: &catalog.MissShards{Shards: []catalog.ShardAt{{Stripe: at.ID, Slot: slotOf(at, disk), Disk: disk}}}})
+	r.Apply(catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{{Stripe: at.ID, Slot: slotOf(at, disk), Disk: disk}}}})
 }
 
 func slotOf(at catalog.Location, disk string) int {
@@ -278,7 +278,7 @@ func TestCrashInRebuild(t *testing.T) {
 			}
 			return // the power went later than all there was to do
 		}
-		r.Apply(catalog.Command{ReadmitShards: &catalog.ReadmitShards{}})
+		r.Apply(catalog.Command{Change: &catalog.ReadmitShards{}})
 		if placed, err := bench(r, "n1").Pass(t.Context(), r.State()); placed != 1 || err != nil {
 			t.Fatalf("cut at %d, after the restart: placed %d, %v; want 1", cut, placed, err)
 		}
@@ -321,8 +321,8 @@ func TestDrainedOnTheWay(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	group := r.Group(copies3, three...)
 	at := r.Stripe(group, content(1, 1000))
-	r.Apply(catalog.Command{SetGroup: &catalog.SetGroup{ID: group, IfIndex: r.State().Groups()[0].Index, Tier: "hot", Scheme: copies3, Disks: []string{"n4d1", "n2d1", "n3d1"}}})
-	r.Apply(catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: "n4d1", State: catalog.DiskDraining}})
+	r.Apply(catalog.Command{Change: &catalog.SetGroup{ID: group, IfIndex: r.State().Groups()[0].Index, Tier: "hot", Scheme: copies3, Disks: []string{"n4d1", "n2d1", "n3d1"}}})
+	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n4d1", State: catalog.DiskDraining}})
 	if placed, err := bench(r, "n4").Pass(t.Context(), r.State()); placed != 1 || err != nil {
 		t.Fatalf("placed %d, %v; want 1", placed, err)
 	}

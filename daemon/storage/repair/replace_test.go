@@ -9,7 +9,7 @@ import (
 )
 
 func replaceBy(disk, by string) catalog.Command {
-	return catalog.Command{ReplaceDisk: &catalog.ReplaceDisk{Disk: disk, By: catalog.DiskFacts{ID: by}}}
+	return catalog.Command{Change: &catalog.ReplaceDisk{Disk: disk, By: catalog.DiskFacts{ID: by}}}
 }
 
 // place plans and executes until nothing more is planned, and returns how many slots got
@@ -22,7 +22,7 @@ func place(t *testing.T, r *shardstest.TestCluster, nodes ...string) (moved int)
 			t.Fatal(err)
 		}
 		for _, cmd := range plan {
-			if cmd.SetGroup != nil && cmd.SetGroup.IfIndex != 0 {
+			if set, ok := cmd.Change.(*catalog.SetGroup); ok && set.IfIndex != 0 {
 				moved++
 			}
 			r.Apply(cmd)
@@ -75,7 +75,7 @@ func TestReplace(t *testing.T) {
 			if h.Missing != 0 || h.Held["n1d1"] != (Held{}) || h.Classes[0].Spare != 2 {
 				t.Errorf("got %+v; want all of it whole and nothing on the old disk", h)
 			}
-			r.Apply(catalog.Command{RemoveDisk: &catalog.RemoveDisk{Disk: "n1d1"}})
+			r.Apply(catalog.Command{Change: &catalog.RemoveDisk{Disk: "n1d1"}})
 		})
 	}
 }
@@ -103,7 +103,7 @@ func TestUnsuitableReplacement(t *testing.T) {
 		{Disk: "n1d1", By: catalog.DiskFacts{ID: "n2d1", Tier: "hot"}, Node: "n1"},
 		{Disk: "n1d1", By: catalog.DiskFacts{}, Node: "n1"},
 	} {
-		if err := r.Try(catalog.Command{ReplaceDisk: &c}); err == nil {
+		if err := r.Try(catalog.Command{Change: &c}); err == nil {
 			t.Errorf("%+v was taken", c)
 		}
 	}
@@ -120,7 +120,7 @@ func TestReplacedDiskComesBack(t *testing.T) {
 	r.Stripe(r.Group(copies3, three...), content(1, 100))
 	r.Apply(setDisk("n1d1", catalog.DiskDown))
 	r.Apply(replaceBy("n1d1", "n4d1"))
-	r.Apply(catalog.Command{RegisterNode: &catalog.RegisterNode{Node: "n1", Name: "n1", Address: "n1:1", Disks: []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}}}})
+	r.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: "n1", Name: "n1", Address: "n1:1", Disks: []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}}}})
 	if d, _ := r.State().Disk("n1d1"); d.State != catalog.DiskDraining || d.ReplacedBy != "n4d1" {
 		t.Errorf("got %+v; want it to drain", d)
 	}
@@ -131,7 +131,7 @@ func TestReplacedDiskComesBack(t *testing.T) {
 func TestDrainSurvivesFailure(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	start := func(node string, disks ...catalog.DiskFacts) {
-		r.Apply(catalog.Command{RegisterNode: &catalog.RegisterNode{Node: node, Name: node, Address: node + ":1", Protocols: catalog.BuildProtocols(), Disks: disks}})
+		r.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: node, Name: node, Address: node + ":1", Protocols: catalog.BuildProtocols(), Disks: disks}})
 	}
 	disk := func(id string) catalog.DiskFacts { return catalog.DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40} }
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {

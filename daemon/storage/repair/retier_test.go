@@ -30,7 +30,7 @@ func TestOtherTier(t *testing.T) {
 	}
 	c.place()
 	set := func(disk, tier string) {
-		c.apply(catalog.Command{DescribeDisk: &catalog.DescribeDisk{Disk: disk, Tier: tier}})
+		c.apply(catalog.Command{Change: &catalog.DescribeDisk{Disk: disk, Tier: tier}})
 		c.place()
 	}
 	check := func(when string, want ...string) {
@@ -48,7 +48,7 @@ func TestOtherTier(t *testing.T) {
 	}
 	check("all are cold", "cold")
 	set("n2-1", "warm")
-	c.apply(catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: "n2-1", State: catalog.DiskDraining, Reason: catalog.OperatorSaid}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n2-1", State: catalog.DiskDraining, Reason: catalog.OperatorSaid}})
 	c.place()
 	check("the only warm disk drains", "cold")
 	if class := StorageClassOf(c.view, wire.TableOptions{}); class.Tier != "cold" {
@@ -63,13 +63,13 @@ func TestDrainToFasterTier(t *testing.T) {
 		c.node(n, "hot", 2)
 	}
 	for _, d := range []string{"n1-0", "n2-0", "n3-0"} {
-		c.apply(catalog.Command{DescribeDisk: &catalog.DescribeDisk{Disk: d, Tier: "cold"}})
+		c.apply(catalog.Command{Change: &catalog.DescribeDisk{Disk: d, Tier: "cold"}})
 	}
 	c.place()
 	if tiers, fit := c.tiersOf(); !slices.Equal(tiers, []string{"cold", "hot"}) || !fit {
 		t.Fatalf("the groups are on %v, and all slots on disks of their tier: %v", tiers, fit)
 	}
-	c.apply(catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: "n1-0", State: catalog.DiskDraining, Reason: catalog.OperatorSaid}})
+	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n1-0", State: catalog.DiskDraining, Reason: catalog.OperatorSaid}})
 	c.place()
 	for _, g := range c.view.Groups() {
 		if slices.Contains(slotsOf(g), "n1-0") {

@@ -23,7 +23,7 @@ func scrubOf(r *shardstest.TestCluster, disk string, from ScrubState, found *[]c
 		Compare: func(context.Context, string) (int, error) { return 0, nil },
 		ReportDamaged: func(_ context.Context, at catalog.ShardAt, _ error) bool {
 			*found = append(*found, at)
-			return r.Try(catalog.Command{MissShards: &catalog.MissShards{Shards: []catalog.ShardAt{at}}}) == nil
+			return r.Try(catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{at}}}) == nil
 		},
 	}, from)
 }

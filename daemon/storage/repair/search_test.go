@@ -11,8 +11,8 @@ import (
 
 // comeBack starts an evicted node with its disk.
 func comeBack(r *shardstest.TestCluster, node string) {
-	r.Apply(catalog.Command{RegisterNode: &catalog.RegisterNode{Node: node, Name: node, Address: node + ":1", Disks: []catalog.DiskFacts{{ID: node + "d1", Tier: "hot", Bytes: 1 << 40}}}})
-	r.Apply(catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: node}})
+	r.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: node, Name: node, Address: node + ":1", Disks: []catalog.DiskFacts{{ID: node + "d1", Tier: "hot", Bytes: 1 << 40}}}})
+	r.Apply(catalog.Command{Change: &catalog.OpenEpoch{Node: node}})
 }
 
 // reconciler returns a Sweeper for the disks of a node.

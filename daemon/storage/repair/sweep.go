@@ -55,7 +55,7 @@ func (s *Sweeper) Sweep(ctx context.Context, view *catalog.State) {
 		if len(gone) == 0 {
 			continue
 		}
-		if err := s.Propose(ctx, catalog.Command{ForgetShards: &catalog.ForgetShards{Shards: gone}}); err != nil {
+		if err := s.Propose(ctx, catalog.Command{Change: &catalog.ForgetShards{Shards: gone}}); err != nil {
 			s.Logger.Warn("confirming garbage in the trash", "error", err)
 			break // the next sweep continues
 		}
@@ -207,7 +207,7 @@ func (s *Sweeper) reportMissing(ctx context.Context, view *catalog.State, there 
 
 	for some := range slices.Chunk(missed, maxPerCommand) {
 		s.Logger.Error("files of the catalog are not on their disk", "files", len(some), "stripe", some[0].Stripe, "slot", some[0].Slot, "disk", some[0].Disk)
-		if err := s.Propose(ctx, catalog.Command{MissShards: &catalog.MissShards{Shards: some}}); err != nil {
+		if err := s.Propose(ctx, catalog.Command{Change: &catalog.MissShards{Shards: some}}); err != nil {
 			s.Logger.Warn("reporting missing files", "error", err)
 		}
 	}
@@ -235,7 +235,7 @@ func (s *Sweeper) Damaged(ctx context.Context, at catalog.ShardAt, why error) (r
 		return false
 	}
 
-	if err := s.Propose(ctx, catalog.Command{MissShards: &catalog.MissShards{Shards: []catalog.ShardAt{at}}}); err != nil {
+	if err := s.Propose(ctx, catalog.Command{Change: &catalog.MissShards{Shards: []catalog.ShardAt{at}}}); err != nil {
 		s.Logger.Warn("reporting a damaged shard", "stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err)
 		return false
 	}

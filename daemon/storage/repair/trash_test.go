@@ -94,7 +94,7 @@ func TestWaitingFileOfDroppedStripe(t *testing.T) {
 	if _, err := s.Reconcile(t.Context(), r.Store("n2").LocalDisks()...); err != nil {
 		t.Fatal(err)
 	}
-	r.Apply(catalog.Command{DropTable: &catalog.DropTable{Name: "t"}})
+	r.Apply(catalog.Command{Change: &catalog.DropTable{Name: "t"}})
 	for _, other := range []string{"n3", "n4"} {
 		reconciler(r, other).Sweep(t.Context(), r.State())
 	}
@@ -120,11 +120,11 @@ func TestGarbageInBatches(t *testing.T) {
 		})
 	}
 	r.Apply(r.CommitOf(stripes...))
-	r.Apply(catalog.Command{DropTable: &catalog.DropTable{Name: "t"}})
+	r.Apply(catalog.Command{Change: &catalog.DropTable{Name: "t"}})
 	s := reconciler(r, "n1")
 	var parts []int
 	s.Propose = func(_ context.Context, cmd catalog.Command) error {
-		parts = append(parts, len(cmd.ForgetShards.Shards))
+		parts = append(parts, len(cmd.Change.(*catalog.ForgetShards).Shards))
 		return r.Try(cmd)
 	}
 	s.Sweep(t.Context(), r.State())
@@ -142,7 +142,7 @@ func TestTrashIsOneLogLine(t *testing.T) {
 		for i := range uint64(20) {
 			r.Stripe(group, content(i, 10))
 		}
-		r.Apply(catalog.Command{DropTable: &catalog.DropTable{Name: "t"}})
+		r.Apply(catalog.Command{Change: &catalog.DropTable{Name: "t"}})
 
 		var log bytes.Buffer
 		s := reconciler(r, "n1")

@@ -98,7 +98,7 @@ func TestReadsSlowDiskLast(t *testing.T) {
 	if !read() {
 		t.Error("the node's own disk is slow, and the other one was not asked")
 	}
-	r.Apply(catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: "n2d1", State: catalog.DiskDown}})
+	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n2d1", State: catalog.DiskDown}})
 	if read() {
 		t.Error("a disk that is down was asked before one that is slow")
 	}

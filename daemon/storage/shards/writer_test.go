@@ -152,7 +152,7 @@ func TestTooFewCopies(t *testing.T) {
 func TestNodeDownIsPassedOver(t *testing.T) {
 	r := shardstest.New(t, 3, 1)
 	r.Group(copies(3), three...)
-	r.Apply(catalog.Command{SetNodeState: &catalog.SetNodeState{Node: "n2", State: catalog.NodeDown}})
+	r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: catalog.NodeDown}})
 	r.Fault(func(_ context.Context, disk string, _ shardstest.Step) error {
 		if disk == "n2d1" {
 			t.Error("a node that is down was asked")
@@ -362,7 +362,7 @@ func TestGroupFor(t *testing.T) {
 			}
 		}
 	}
-	r.Apply(catalog.Command{SetDiskState: &catalog.SetDiskState{Disk: "n4d1", State: catalog.DiskSuspect}})
+	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n4d1", State: catalog.DiskSuspect}})
 	if st, err := write(r, "n1", r.NewID("n1"), nil); err != nil || st.Group != 1 {
 		t.Errorf("wrote to group %d, %v; want 1, whose disks are all up", st.Group, err)
 	}
@@ -494,11 +494,11 @@ func TestTwoNodesTwoCopies(t *testing.T) {
 	if st, err := write(r, "n1", r.NewID("n1"), nil); !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("placed on %v, %v; want UNAVAILABLE", st.Placed, err)
 	}
-	r.Apply(catalog.Command{SetNodeState: &catalog.SetNodeState{Node: "n2", State: catalog.NodeDown}})
+	r.Apply(catalog.Command{Change: &catalog.SetNodeState{Node: "n2", State: catalog.NodeDown}})
 	if st, err := write(r, "n1", r.NewID("n1"), nil); err != nil || st.Group != 2 {
 		t.Errorf("alone: placed on %v, %v; want both disks of n1", st.Placed, err)
 	}
-	r.Apply(catalog.Command{RegisterNode: &catalog.RegisterNode{Node: "n2", Name: "n2", Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1 << 40}}}})
+	r.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: "n2", Name: "n2", Disks: []catalog.DiskFacts{{ID: "n2d1", Tier: "hot", Bytes: 1 << 40}}}})
 	both := r.Group(copies(2), "n1d1", "n2d1")
 	for range 20 {
 		if st, err := write(r, "n1", r.NewID("n1"), nil); err != nil || st.Group != both {

@@ -111,7 +111,7 @@ func (g *Ingester) Commit(ctx context.Context, cmd catalog.CommitSegments) (cata
 func (g *Ingester) Offer(ctx context.Context, cmd catalog.CommitSegments) (r catalog.Result, rejected bool, err error) {
 	cmd.Txn = g.newTxn()
 	cmd.Epoch = g.Epoch
-	return g.offer(ctx, cmd.Txn, catalog.Command{CommitSegments: &cmd}, g.Catalog.Propose)
+	return g.offer(ctx, cmd.Txn, catalog.Command{Change: &cmd}, g.Catalog.Propose)
 }
 
 // Discard moves the files of stripes to the trash, which no commit refers to or will refer to.
@@ -123,7 +123,7 @@ type proposer func(context.Context, catalog.Command) (catalog.Result, error)
 
 // proposeUntilAnswered proposes a commit until there is an answer. After a rejection its files go to the trash.
 func (g *Ingester) proposeUntilAnswered(ctx context.Context, cmd catalog.CommitSegments, propose proposer) (catalog.Result, error) {
-	r, rejected, err := g.offer(ctx, cmd.Txn, catalog.Command{CommitSegments: &cmd}, propose)
+	r, rejected, err := g.offer(ctx, cmd.Txn, catalog.Command{Change: &cmd}, propose)
 	if rejected {
 		g.discardStripes(cmd.Stripes, max(r.Index, g.Catalog.View().Index()))
 	}

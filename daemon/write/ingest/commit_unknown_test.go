@@ -35,10 +35,10 @@ func newLoneIngester(t *testing.T) *Ingester {
 	t.Cleanup(func() { c.Close() })
 	var epoch catalog.Epoch
 	for _, cmd := range []catalog.Command{
-		{RegisterNode: &catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}}},
-		{SetGroup: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}}},
-		{CreateTable: &wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}}},
-		{OpenEpoch: &catalog.OpenEpoch{Node: "n"}},
+		{Change: &catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}}},
+		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}}},
+		{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}}}},
+		{Change: &catalog.OpenEpoch{Node: "n"}},
 	} {
 		r, err := c.Propose(t.Context(), cmd)
 		if err != nil || r.Err != nil {
@@ -102,7 +102,7 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 				t.Errorf("got %v, %v after %d tries; want it done after %d", err, r.Err, n, len(tries))
 			}
 			if r.Err != nil || err != nil {
-				_, _ = g.Catalog.Propose(t.Context(), catalog.Command{CommitSegments: &cmd}) // a try on its way comes late
+				_, _ = g.Catalog.Propose(t.Context(), catalog.Command{Change: &cmd}) // a try on its way comes late
 			}
 			g.checkCommitted(t, s.ID)
 		})

@@ -25,7 +25,7 @@ func TestForgottenProducer(t *testing.T) {
 	for i := range 10_001 { // one more than are remembered
 		c.Producers = append(c.Producers, wire.BatchID{Producer: fmt.Sprint("p", i), Seq: 1})
 	}
-	if r, err := g.Catalog.Propose(t.Context(), catalog.Command{CommitSegments: c}); err != nil || r.Err != nil {
+	if r, err := g.Catalog.Propose(t.Context(), catalog.Command{Change: c}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	b := array.NewInt64Builder(memory.DefaultAllocator)

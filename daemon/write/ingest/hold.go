@@ -38,7 +38,7 @@ func (g *Ingester) HoldMerges(ctx context.Context, table catalog.TableID, versio
 func (h *Hold) propose(ctx context.Context, d time.Duration) error {
 	request := h.request
 	request.For = d
-	_, err := h.g.Catalog.Change(ctx, catalog.Command{HoldSegments: &request})
+	_, err := h.g.Catalog.Change(ctx, catalog.Command{Change: &request})
 	return err
 }
 

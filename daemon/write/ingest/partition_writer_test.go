@@ -54,8 +54,8 @@ func openCatalog(t *testing.T, disk string) *replica.Catalog {
 	}
 	t.Cleanup(func() { c.Close() })
 	for _, cmd := range []catalog.Command{
-		{RegisterNode: &catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: disk, Tier: "hot", Bytes: 1 << 40}}}},
-		{SetGroup: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{disk}}},
+		{Change: &catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: disk, Tier: "hot", Bytes: 1 << 40}}}},
+		{Change: &catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{disk}}},
 	} {
 		if r, err := c.Propose(t.Context(), cmd); err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)

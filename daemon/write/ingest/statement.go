@@ -57,7 +57,7 @@ func (g *Ingester) NewTable(ctx context.Context, create wire.CreateTable, sent w
 		}
 	}
 
-	reserved, err := g.Catalog.Change(ctx, catalog.Command{ReserveTable: &catalog.ReserveTable{}})
+	reserved, err := g.Catalog.Change(ctx, catalog.Command{Change: &catalog.ReserveTable{}})
 	if err != nil {
 		return nil, nil, err
 	}

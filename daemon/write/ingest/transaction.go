@@ -166,10 +166,11 @@ func (g *Ingester) DiscardChanges(changes []catalog.Command) {
 func stripesOf(changes []catalog.Command) map[catalog.SegmentID]catalog.NewStripe {
 	all := map[catalog.SegmentID]catalog.NewStripe{}
 	for _, change := range changes {
-		if change.CommitSegments == nil {
+		rows, ok := change.Change.(*catalog.CommitSegments)
+		if !ok {
 			continue
 		}
-		for _, st := range change.CommitSegments.Stripes {
+		for _, st := range rows.Stripes {
 			all[st.Data[0].Segment] = st
 		}
 	}
@@ -218,16 +219,16 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 			return catalog.Command{}, err
 		}
 		for _, rows := range commits {
-			all.Changes = append(all.Changes, catalog.Command{CommitSegments: rows})
+			all.Changes = append(all.Changes, catalog.Command{Change: rows})
 		}
 	}
-	return catalog.Command{Transaction: &all}, nil
+	return catalog.Command{Change: &all}, nil
 }
 
 // withoutRows returns a change of the definition of tables or views, or false if the change has only rows.
 func withoutRows(change catalog.Command) (catalog.Command, bool) {
-	rows := change.CommitSegments
-	if rows == nil {
+	rows, ok := change.Change.(*catalog.CommitSegments)
+	if !ok {
 		change.Time = time.Time{}
 		change.Statement = ""
 		return change, true
@@ -235,26 +236,15 @@ func withoutRows(change catalog.Command) (catalog.Command, bool) {
 	if rows.Create == nil {
 		return change, false
 	}
-	return catalog.Command{CreateTable: rows.Create, Reserved: rows.Table}, true
+	return catalog.Command{Change: &catalog.CreateTable{CreateTable: *rows.Create, Reserved: rows.Table}}, true
 }
 
 // noteNames notes which tables had the names of a change before the transaction.
 func (c *transactionCommit) noteNames(names map[string]catalog.TableID, change catalog.Command) {
-	note := func(name string) {
+	for _, name := range change.TableNames() {
 		names[name] = 0
 		if t, err := c.t.Base().Table(name); err == nil {
 			names[name] = t.ID
-		}
-	}
-	switch {
-	case change.CreateTable != nil:
-		note(change.CreateTable.Name)
-	case change.DropTable != nil:
-		note(change.DropTable.Name)
-	case change.AlterTable != nil:
-		note(change.AlterTable.Name)
-		if to := change.AlterTable.RenameTo; to != "" {
-			note(to)
 		}
 	}
 }
@@ -320,7 +310,7 @@ func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.
 func (c *transactionCommit) withLoadKeys(t *catalog.Snapshot, commits []*catalog.CommitSegments) []*catalog.CommitSegments {
 	next := 0
 	for _, change := range c.t.Changes() {
-		load := change.CommitSegments
+		load, _ := change.Change.(*catalog.CommitSegments)
 		if load == nil || load.Table != t.ID || load.Key == "" {
 			continue
 		}

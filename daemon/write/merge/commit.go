@@ -150,7 +150,7 @@ func (m *Merger) hold(ctx context.Context, out *output, d time.Duration) (catalo
 	for _, in := range out.inputs {
 		hold.Segments = append(hold.Segments, in.ID)
 	}
-	return m.Ingest.Catalog.Propose(ctx, catalog.Command{HoldSegments: &hold})
+	return m.Ingest.Catalog.Propose(ctx, catalog.Command{Change: &hold})
 }
 
 func (o *output) holdID() string { return "merge " + o.segments[0].ID.String() }

@@ -11,7 +11,7 @@ import (
 func TestUpNodes(t *testing.T) {
 	view := catalog.NewState()
 	for i, c := range []catalog.RegisterNode{{Node: "a", Name: "a"}, {Node: "b", Name: "b", NoMerge: true}, {Node: "c", Name: "c"}} {
-		next, r := view.Apply(catalog.Command{RegisterNode: &c}, uint64(i+1))
+		next, r := view.Apply(catalog.Command{Change: &c}, uint64(i+1))
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}

@@ -64,11 +64,11 @@ func New(t testing.TB, nodes, disks int) *TestCluster {
 			r.disks[id] = r.format(id)
 			register.Disks = append(register.Disks, catalog.DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40})
 		}
-		r.Apply(catalog.Command{RegisterNode: register})
-		r.Apply(catalog.Command{OpenEpoch: &catalog.OpenEpoch{Node: node}})
+		r.Apply(catalog.Command{Change: register})
+		r.Apply(catalog.Command{Change: &catalog.OpenEpoch{Node: node}})
 		r.mount(node)
 	}
-	r.Apply(catalog.Command{CreateTable: &wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}}})
+	r.Apply(catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}}}})
 	return r
 }
 
@@ -146,7 +146,7 @@ func (r *TestCluster) Apply(cmd catalog.Command) {
 func (r *TestCluster) Group(scheme tiering.Scheme, disks ...string) catalog.GroupID {
 	r.t.Helper()
 	id := catalog.GroupID(len(r.State().Groups()) + 1)
-	r.Apply(catalog.Command{SetGroup: &catalog.SetGroup{ID: id, Tier: "hot", Scheme: scheme, Disks: disks}})
+	r.Apply(catalog.Command{Change: &catalog.SetGroup{ID: id, Tier: "hot", Scheme: scheme, Disks: disks}})
 	return id
 }
 
@@ -252,7 +252,7 @@ func (r *TestCluster) CommitOf(stripes ...catalog.NewStripe) catalog.Command {
 			c.Segments = append(c.Segments, catalog.Segment{ID: m.Segment, SchemaID: 1, Rows: 1, Bytes: m.Bytes, Hash: m.Hash})
 		}
 	}
-	return catalog.Command{CommitSegments: c}
+	return catalog.Command{Change: c}
 }
 
 // Stripe writes a stripe with these segments to a group, with its parity or copies, and

@@ -15,144 +15,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// There are two kinds of holds. Those of statements and merges last for seconds, and decide which of two commits wins.
-// Legal holds last for years, and keep rows from being removed at all. They are in the second half of this file.
-
-// A statement that takes minutes would lose its race against merges, which replace the segments that it has read. And
-// the last step of a merge would lose its race against steady changes of its inputs. So both can hold segments for a
-// while, before their commit:
-//
-//	a statement    the segments of the version that it reads, against merges; newer ones are merged as always
-//	a merge        its inputs, against all other commits
-//
-// The commit ends the hold. Without a commit it ends by itself, because its holder may be gone.
-
-// HoldSegments holds segments of a table.
-type HoldSegments struct {
-	Table    TableID       `json:"table"`
-	ID       string        `json:"id"`                 // for CommitSegments.Hold; the same one again replaces the hold
-	For      time.Duration `json:"for,omitempty"`      // at most MaxHold, from now on; 0 ends the hold
-	Version  Version       `json:"version,omitempty"`  // of a statement; 0: it is a merge
-	Segments []SegmentID   `json:"segments,omitempty"` // the inputs of a merge
-}
-
-// Limits for holds.
-const (
-	MaxHold  = time.Minute
-	maxHolds = 1000 // of a table
-)
-
-// hold is a hold of a table. It is part of the disk format as JSON: names may be added but never changed.
-type hold struct {
-	ID       string      `json:"id"`
-	Until    time.Time   `json:"until"`
-	Version  Version     `json:"version,omitempty"`
-	Segments []SegmentID `json:"segments,omitempty"`
-}
-
-// against reports whether a hold excludes a commit that changes an entry.
-func (h hold) against(seg *Segment, merges bool) bool {
-	if h.Version == 0 {
-		return slices.Contains(h.Segments, seg.ID)
-	}
-	return merges && seg.Since() <= h.Version
-}
-
-func (s *State) holdSegments(c HoldSegments) (Result, error) {
-	if err := CheckText("id of the hold", c.ID, MaxIDBytes); err != nil {
-		return Result{}, err
-	}
-	if c.For < 0 || c.For > MaxHold {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "segments can be held for %v, not for %v", MaxHold, c.For)
-	}
-	old, ok := s.tables.Get(c.Table)
-	if !ok {
-		return Result{}, fault.Errorf(fault.TableNotFound, "table number %d does not exist or was dropped", c.Table)
-	}
-
-	t := *old
-	t.holds = t.holdsBeside(c.ID, s.time)
-	renewed := slices.ContainsFunc(old.holds, func(h hold) bool { return h.ID == c.ID && h.Until.After(s.time) })
-	if c.For > 0 {
-		if err := s.checkHold(&t, c); err != nil && !renewed {
-			return Result{}, err
-		}
-		t.holds = append(t.holds, hold{c.ID, s.time.Add(c.For), c.Version, c.Segments})
-	}
-	s.set(&t)
-	return Result{Table: t.newest, Version: t.newest.Version}, nil
-}
-
-// holdsBeside returns the holds of t that have not ended, except one.
-func (t *table) holdsBeside(id string, now time.Time) (others []hold) {
-	for _, h := range t.holds {
-		if h.ID != id && h.Until.After(now) {
-			others = append(others, h)
-		}
-	}
-	return others
-}
-
-// checkHold rejects a hold that comes too late. t has the other holds.
-func (s *State) checkHold(t *table, c HoldSegments) error {
-	if len(t.holds) >= maxHolds {
-		return fault.Errorf(fault.LimitExceeded, "%d statements and merges hold segments of table %q", len(t.holds), t.name)
-	}
-	if c.Version > 0 {
-		if t.mergedSince(c.Version) {
-			return fault.Errorf(fault.Conflict, "segments of version %d of table %q were merged meanwhile", c.Version, t.name)
-		}
-		return nil
-	}
-	return s.checkFreeOfHolds(t, c.ID, c.Segments, true)
-}
-
-// checkFreeOfHolds rejects a commit, or a hold for it, that changes segments which others hold.
-func (s *State) checkFreeOfHolds(t *table, id string, changed []SegmentID, merges bool) error {
-	others := t.holdsBeside(id, s.time)
-	if len(others) == 0 {
-		return nil
-	}
-	for _, segment := range changed {
-		seg := s.liveEntry(t, segment)
-		if seg != nil && slices.ContainsFunc(others, func(h hold) bool { return h.against(seg, merges) }) {
-			return fault.Errorf(fault.Conflict, "segment %s of table %q is being changed", segment, t.name)
-		}
-	}
-	return nil
-}
-
-// mergedSince reports whether merges have replaced segments after a version.
-func (t *table) mergedSince(v Version) bool {
-	commits := t.commits.View()
-	for i := len(commits) - 1; i >= 0 && commits[i].Version > v; i-- {
-		if commits[i].Operation == OperationMerge {
-			return true
-		}
-	}
-	return false
-}
-
-// MergedSince reports whether merges have replaced segments of a table after a version.
-func (s *State) MergedSince(table TableID, v Version) bool {
-	t, ok := s.tables.Get(table)
-	return ok && t.mergedSince(v)
-}
-
-// HeldVersion returns the newest version of a table whose segments are held against merges, or 0. now is the clock of
-// the caller, because that of the cluster stands still between commands.
-func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
-	t, ok := s.tables.Get(table)
-	if !ok {
-		return 0
-	}
-	for _, h := range t.holds {
-		if h.Until.After(now) && h.Until.After(s.time) {
-			newest = max(newest, h.Version)
-		}
-	}
-	return newest
-}
+func init() { register(&SetHold{}, &ReleaseHold{}) }
 
 // A legal hold ends by its date, or when an administrator releases it. Until then, each command that would remove its rows
 // is rejected here, whoever sends it. The rules are in the package legal.
@@ -163,16 +26,33 @@ type legalHold struct {
 	Commit *Commit `json:"commit,omitempty"` // of Version, which retention may have dropped since
 }
 
-// setHold sets a legal hold, or extends the one with its name.
-func (s *State) setHold(c wire.SetHold) (Result, error) {
-	if err := checkHoldRequest(c); err != nil {
+// SetHold sets a legal hold, or extends the hold with the same name.
+type SetHold wire.SetHold
+
+func (*SetHold) kind() kind { return kind{"set_hold", 0} }
+
+func (c *SetHold) audit(before *State, _ Result) audit.Entry {
+	on := "table " + c.Table
+	if c.Partition != "" {
+		on += ", partition " + c.Partition
+	}
+	if c.Version != 0 {
+		on += fmt.Sprintf(", version %d", c.Version)
+	}
+
+	h := legal.Hold{Until: c.end(before.time), Locked: c.Locked, Reason: c.Reason}
+	return audit.Entry{Change: "hold set", Object: c.Name, Detail: on + ", " + h.String()}
+}
+
+func (c *SetHold) apply(s *State) (Result, error) {
+	if err := c.check(); err != nil {
 		return Result{}, err
 	}
 	old, err := s.tableNamed(c.Table)
 	if err != nil {
 		return Result{}, err
 	}
-	next, err := s.newLegalHold(old, c)
+	next, err := c.newHold(s, old)
 	if err != nil {
 		return Result{}, err
 	}
@@ -186,8 +66,8 @@ func (s *State) setHold(c wire.SetHold) (Result, error) {
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
-// checkHoldRequest rejects what is invalid in every state.
-func checkHoldRequest(c wire.SetHold) error {
+// check rejects what is invalid in every state.
+func (c *SetHold) check() error {
 	switch {
 	case len(c.Reason) > maxKeyBytes:
 		return fault.Errorf(fault.InvalidArgument, "the reason of hold %q has %d bytes; the limit is %d", c.Name, len(c.Reason), maxKeyBytes)
@@ -199,9 +79,9 @@ func checkHoldRequest(c wire.SetHold) error {
 	return CheckText("name of the hold", c.Name, MaxIDBytes)
 }
 
-func (s *State) newLegalHold(t *table, c wire.SetHold) (h legalHold, err error) {
+func (c *SetHold) newHold(s *State, t *table) (h legalHold, err error) {
 	h.Hold = legal.Hold{
-		Name: c.Name, Version: c.Version, Until: endOf(c, s.time), Locked: c.Locked, Reason: c.Reason,
+		Name: c.Name, Version: c.Version, Until: c.end(s.time), Locked: c.Locked, Reason: c.Reason,
 		Set: s.time, Since: int64(t.newest.Version), By: audit.Names(s.by),
 	}
 	if c.Partition != "" {
@@ -231,12 +111,38 @@ func (s *State) newLegalHold(t *table, c wire.SetHold) (h legalHold, err error) 
 	return h, h.Check(s.time)
 }
 
-// endOf returns the end of a new hold; zero: it has none.
-func endOf(c wire.SetHold, now time.Time) time.Time {
+// end returns the end of a new hold; zero: it has none.
+func (c *SetHold) end(now time.Time) time.Time {
 	if c.For != 0 {
 		return now.Add(c.For)
 	}
 	return c.Until.UTC().Round(0)
+}
+
+// ReleaseHold ends a legal hold now. ExpireVersions later removes the hold, and the segments that only its version needed.
+type ReleaseHold wire.ReleaseHold
+
+func (*ReleaseHold) kind() kind { return kind{"release_hold", onFollower} }
+
+func (c *ReleaseHold) audit(before *State, _ Result) audit.Entry {
+	in, _ := before.legalHoldNamed(c.Name)
+	return audit.Entry{Change: "hold release", Object: c.Name, Detail: "table " + in.name}
+}
+
+func (c *ReleaseHold) apply(s *State) (Result, error) {
+	old, h := s.legalHoldNamed(c.Name)
+	if old == nil {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "there is no hold %q", c.Name).WithHint("tarn hold list")
+	}
+	released, err := h.Release(s.time)
+	if err != nil {
+		return Result{}, err
+	}
+
+	t := *old
+	t.putLegalHold(legalHold{released, h.Commit}, s.time)
+	s.set(&t)
+	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
 // partitionNamed returns the values of a partition by its text, as in "country=DE/day=2026-12-24". The last ones may be
@@ -291,23 +197,6 @@ func (s *State) legalHoldNamed(name string) (in *table, found legalHold) {
 	return in, found
 }
 
-// releaseHold ends a legal hold now. ExpireVersions removes it, and what only its version has needed.
-func (s *State) releaseHold(c wire.ReleaseHold) (Result, error) {
-	old, h := s.legalHoldNamed(c.Name)
-	if old == nil {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "there is no hold %q", c.Name).WithHint("tarn hold list")
-	}
-	released, err := h.Release(s.time)
-	if err != nil {
-		return Result{}, err
-	}
-
-	t := *old
-	t.putLegalHold(legalHold{released, h.Commit}, s.time)
-	s.set(&t)
-	return Result{Table: t.newest, Version: t.newest.Version}, nil
-}
-
 // LegalHolds returns the legal holds that have not ended, ordered by name.
 func (s *State) LegalHolds() []wire.Hold {
 	all := []wire.Hold{}
@@ -324,25 +213,6 @@ func (s *State) LegalHolds() []wire.Hold {
 	})
 	slices.SortFunc(all, func(a, b wire.Hold) int { return cmp.Compare(a.Name, b.Name) })
 	return all
-}
-
-// describeHold returns the audit entry of a command that sets or releases a legal hold.
-func (s *State) describeHold(c Command) audit.Entry {
-	if c.ReleaseHold != nil {
-		in, _ := s.legalHoldNamed(c.ReleaseHold.Name)
-		return audit.Entry{Change: "hold release", Object: c.ReleaseHold.Name, Detail: "table " + in.name}
-	}
-
-	set := *c.SetHold
-	on := "table " + set.Table
-	if set.Partition != "" {
-		on += ", partition " + set.Partition
-	}
-	if set.Version != 0 {
-		on += fmt.Sprintf(", version %d", set.Version)
-	}
-	h := legal.Hold{Until: endOf(set, s.time), Locked: set.Locked, Reason: set.Reason}
-	return audit.Entry{Change: "hold set", Object: set.Name, Detail: on + ", " + h.String()}
 }
 
 // checkHolds rejects a change of t if one of its legal holds is against it.
@@ -387,7 +257,7 @@ func (h legalHold) rows(of []*Segment) (n int64) {
 }
 
 // checkHeldRows rejects a commit that removes held rows. A merge may replace their segments, if the new ones have as many.
-func (s *State) checkHeldRows(t *table, c CommitSegments, changes map[SegmentID]segmentChange) error {
+func (c *CommitSegments) checkHeldRows(s *State, t *table, changes map[SegmentID]segmentChange) error {
 	if len(t.legal) == 0 {
 		return nil
 	}

@@ -1,0 +1,279 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&NoteCopies{}, &WantSegments{}) }
+
+// Old rows can leave the disks of the cluster for vaults, which are disks on a shelf, tapes or buckets. The table keeps an
+// entry for each of their segments, so that it still counts and prunes them. For example, version 9 archives the segment S:
+//
+//	S   added 3  removed 9
+//	S2  added 9               archived: file S in the vaults tape and bucket
+//
+// S2 has no stripe. Before that, NoteCopies has recorded that both vaults have S, because they may never be connected at the same
+// time. A restore replaces S2 by a segment with a stripe; it remembers the file in the vaults, so that it can go back without a copy.
+
+// Archived says where the rows of a segment are that has no stripe, or had none before it was restored.
+type Archived struct {
+	File    SegmentID `json:"file"` // its name in the vaults
+	Hash    string    `json:"hash"`
+	Bytes   int64     `json:"bytes"`
+	Vaults  []string  `json:"vaults"`
+	Until   time.Time `json:"until,omitzero"`    // the rows are on the disks again, up to then; zero: they are not
+	Intact  []string  `json:"intact,omitempty"`  // vaults in which the files of a restored segment were read back since
+	Deleted *FileHash `json:"deleted,omitempty"` // the file with its deleted rows in the vaults; nil: there are none
+
+	DeletedRows int64 `json:"deleted_rows,omitempty"`
+}
+
+// FileHash is a file with its hash.
+type FileHash struct {
+	File SegmentID `json:"file"`
+	Hash string    `json:"hash"`
+}
+
+// NoteCopies records that a vault has copies of segments that were read back, or that they are damaged or missing.
+type NoteCopies struct {
+	Vault    string      `json:"vault"`
+	Added    time.Time   `json:"added"` // Vault.Added, because another vault may have got the name
+	Segments []SegmentID `json:"segments"`
+	Damaged  bool        `json:"damaged,omitempty"`
+	Restored bool        `json:"restored,omitempty"` // the copies are the files from which the segments were restored
+}
+
+func (*NoteCopies) kind() kind { return kind{"note_copies", onFollower} }
+
+func (*NoteCopies) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *NoteCopies) apply(s *State) (Result, error) {
+	v, err := s.VaultNamed(c.Vault)
+	if err != nil {
+		return Result{}, err
+	}
+	if !v.Added.Equal(c.Added) {
+		return Result{}, fault.Errorf(fault.Conflict, "vault %q was added again meanwhile", c.Vault)
+	}
+	if c.Restored {
+		c.noteOrigins(s)
+		return Result{}, nil
+	}
+	copies := edit(&s.copies)
+	for _, id := range c.Segments {
+		names, _ := copies.Get(id)
+		_, onDisks := s.shards.Get(id)
+		others := without(names, c.Vault)
+		switch {
+		case !onDisks || !s.IsReferenced(id):
+		case c.Damaged:
+			copies.Set(id, others)
+		default:
+			copies.Set(id, append(others, c.Vault))
+		}
+	}
+	return Result{}, nil
+}
+
+// WantSegments asks for archived segments to be restored up to a time. The node that reaches one of their vaults does it. Those that were
+// restored before stay at least as long.
+type WantSegments struct {
+	Segments []SegmentID `json:"segments"`
+	Until    time.Time   `json:"until"` // zero: they are not wanted any more
+}
+
+func (*WantSegments) kind() kind { return kind{"want_segments", onFollower} }
+
+func (*WantSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *WantSegments) apply(s *State) (Result, error) {
+	wanted := edit(&s.wanted)
+	for _, id := range c.Segments {
+		seg, _, ok := s.SegmentOf(id)
+		switch {
+		case c.Until.IsZero():
+			wanted.Delete(id)
+		case !ok || seg.Archived == nil || seg.Removed != 0:
+		case seg.IsArchived():
+			wanted.Set(id, c.Until)
+		case seg.Archived.Until.Before(c.Until):
+			s.editArchived(seg, func(a *Archived) {
+				a.Until = c.Until
+				a.Intact = nil
+			})
+		}
+	}
+	return Result{}, nil
+}
+
+// IsCopied reports whether the vaults still have the same rows as a segment that was restored.
+func (s *Segment) IsCopied() bool {
+	deleted := int64(0)
+	if s.Archived != nil && s.Archived.Deleted != nil {
+		deleted = s.Archived.DeletedRows
+	}
+	return s.Archived != nil && s.Rows-s.LiveRows() == deleted
+}
+
+// IsArchived reports whether the rows of a segment are in vaults only.
+func (s *Segment) IsArchived() bool { return s.Archived != nil && s.Archived.Until.IsZero() }
+
+// vaultFiles returns the files of a segment in its vaults: itself, and its deleted rows.
+func (s *Segment) vaultFiles() []FileHash {
+	if s.Archived == nil {
+		return nil
+	}
+	files := []FileHash{{s.Archived.File, s.Archived.Hash}}
+	if s.Archived.Deleted != nil {
+		files = append(files, *s.Archived.Deleted)
+	}
+	return files
+}
+
+// WithRestored returns a version of a table with restored segments in place of archived ones, as far as there are any: those that were
+// restored after the version have the same rows.
+func (s *State) WithRestored(t *Snapshot) *Snapshot {
+	now, ok := s.tables.Get(t.ID)
+	if !ok {
+		return t
+	}
+	type files struct{ rows, deleted FileHash }
+	filesOf := func(seg *Segment) (f files) {
+		f.rows = FileHash{seg.Archived.File, seg.Archived.Hash}
+		if seg.Archived.Deleted != nil {
+			f.deleted = *seg.Archived.Deleted
+		}
+		return f
+	}
+	back := map[files]*Segment{}
+	for seg := range now.live.All() {
+		if seg.Archived != nil && !seg.IsArchived() && seg.IsCopied() {
+			back[filesOf(seg)] = seg
+		}
+	}
+	segments := slices.Clone(t.Segments())
+	for i, seg := range segments {
+		if !seg.IsArchived() {
+			continue
+		}
+		if there := back[filesOf(seg)]; there != nil {
+			segments[i] = there
+		}
+	}
+	return t.WithSegments(segments)
+}
+
+// noteOrigins records whether a vault still has the files from which segments were restored. Without them, the segments have to be
+// copied before they can leave the disks again. It also records a vault that has got the files of archived segments.
+func (c *NoteCopies) noteOrigins(s *State) {
+	for _, id := range c.Segments {
+		seg, _, ok := s.SegmentOf(id)
+		if !ok || seg.Archived == nil || seg.Removed != 0 {
+			continue
+		}
+		s.editArchived(seg, func(a *Archived) {
+			if seg.IsArchived() {
+				a.Vaults = append(without(a.Vaults, c.Vault), c.Vault)
+				return
+			}
+			a.Intact = without(a.Intact, c.Vault)
+			if c.Damaged {
+				a.Vaults = without(a.Vaults, c.Vault)
+			} else {
+				a.Intact = append(a.Intact, c.Vault)
+			}
+		})
+	}
+}
+
+// editArchived changes what a segment says about its vaults, in all tables that have it.
+func (s *State) editArchived(seg *Segment, change func(*Archived)) {
+	for _, id := range s.tablesOf(seg.ID) {
+		old, ok := s.tables.Get(id)
+		if !ok {
+			continue
+		}
+		entry := s.liveEntry(old, seg.ID)
+		if entry == nil {
+			continue
+		}
+		next := *entry
+		archived := *entry.Archived
+		change(&archived)
+		next.Archived = &archived
+		t := *old
+		t.replaceEntry(entry, &next)
+		s.set(t.publish())
+	}
+}
+
+// replaceEntry replaces a live entry in place, without a new version.
+func (t *table) replaceEntry(old, next *Segment) {
+	t.all = t.all.Without(old).With(next)
+	t.live = t.live.Without(old).With(next)
+}
+
+// checkArchived rejects a commit that archives rows without enough copies in vaults.
+func (c *CommitSegments) checkArchived(s *State) error {
+	for _, seg := range c.Segments {
+		if !seg.IsArchived() {
+			continue
+		}
+		if c.Restore == nil && (len(c.Remove) == 0 || c.Operation != OperationMerge) {
+			return fault.Errorf(fault.InvalidArgument, "segment %s is archived, but replaces nothing", seg.ID)
+		}
+		if err := s.checkSafe(seg.Archived.Vaults); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkKeepsArchived rejects a change of archived rows, except by a merge, by the storage policy, or by the cluster that this one follows.
+func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[SegmentID]segmentChange) error {
+	if c.Operation == OperationMerge || c.Expired || c.Restore != nil {
+		return nil
+	}
+	for id := range changes {
+		if seg := s.liveEntry(t, id); seg != nil && seg.IsArchived() {
+			return fault.Errorf(fault.Archived, "rows of table %q cannot be changed, because they are archived in vault %s", t.name, strings.Join(seg.Archived.Vaults, " and ")).
+				WithHint("bring them back: tarn tier restore %s --for 7d", t.name)
+		}
+	}
+	return nil
+}
+
+// checkVaultsKnown rejects a version with archived rows whose vaults were removed since.
+func (s *State) checkVaultsKnown(t *Snapshot) error {
+	for _, seg := range t.Segments() {
+		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, func(name string) bool { _, err := s.VaultNamed(name); return err == nil }) {
+			return fault.Errorf(fault.Archived, "version %d of table %q has rows in vault %s, which was removed", t.Version, t.Name, strings.Join(seg.Archived.Vaults, " and ")).
+				WithHint("tarn vault add %s PLACE", seg.Archived.Vaults[0])
+		}
+	}
+	return nil
+}
+
+// EachInVaults calls f for the files that vaults have to keep: those of archived segments in any version, and copies of segments that
+// are still on the disks. Files of backups are not among them.
+func (s *State) EachInVaults(f func(FileHash)) {
+	s.eachTable(func(t *table) bool {
+		for seg := range t.all.All() {
+			for _, file := range seg.vaultFiles() {
+				f(file)
+			}
+		}
+		return true
+	})
+	s.copies.Scan(func(id SegmentID, _ []string) bool {
+		if at, ok := s.Locate(id); ok {
+			f(FileHash{id, at.Data[at.DataIndex()].Hash})
+		}
+		return true
+	})
+}

@@ -1,0 +1,142 @@
+package catalog
+
+import (
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/schema"
+)
+
+func init() { register(&CloneTable{}) }
+
+// CloneTable creates a table that begins with the rows, columns and options that another one has at a version. Both
+// have the same segments, until one of them changes.
+type CloneTable struct {
+	Name string  `json:"name"`
+	As   string  `json:"as"` // name of the new table
+	At   Version `json:"at"`
+
+	// KeepOld leaves out when the storage policy deletes rows: those of an older version would be gone after minutes.
+	KeepOld bool `json:"keep_old,omitempty"`
+}
+
+func (*CloneTable) kind() kind { return kind{"clone_table", 0} }
+
+func (*CloneTable) audit(_ *State, r Result) audit.Entry {
+	return audit.Entry{Change: "table clone", Object: r.Table.Name, Detail: r.Table.Commit.Detail}
+}
+
+// apply copies the entries of a version. The clone goes on with the numbers of versions, so that its entries are
+// those of the source: they stay in the same order, and each names the same commit.
+func (c *CloneTable) apply(s *State) (Result, error) {
+	if err := checkTableName(c.As); err != nil {
+		return Result{}, err
+	}
+	if err := s.checkFree(c.As); err != nil {
+		return Result{}, err
+	}
+	before, err := s.Snapshot(c.Name, expr.At{Version: int64(c.At)})
+	if err != nil {
+		return Result{}, err
+	}
+	if err := s.checkVaultsKnown(before); err != nil {
+		return Result{}, err
+	}
+	from, err := s.tableNamed(c.Name)
+	if err != nil {
+		return Result{}, err
+	}
+
+	s.lastTable++
+	t := from.branch(before)
+	t.id = s.lastTable
+	t.name = c.As
+	if by := PolicyOf(t.options); by != nil && c.KeepOld {
+		by.Delete = 0
+		t.options.StoragePolicy = by.String()
+	}
+
+	all := make([]*Segment, len(before.Segments()))
+	edit(&s.segments)
+	edit(&s.shared)
+	for i, seg := range before.Segments() {
+		entry := *seg
+		entry.Removed = 0
+		all[i] = &entry
+		s.refer(seg.ID, t.id, seg.Added)
+		if file := seg.DeletedFile(); file != 0 {
+			s.refer(file, t.id, seg.Deleted.Version)
+		}
+	}
+	t.setSegments(all)
+
+	edit(&s.names).Set(t.name, t.id)
+	return s.commitTo(t, Commit{
+		Version: before.Version + 1, Operation: "clone", Detail: fmt.Sprintf("of %s at version %d", c.Name, before.Version),
+		SchemaID: before.Schema.ID, Segments: len(all), TotalRows: before.Commit.TotalRows,
+	}), nil
+}
+
+// branch returns a table without versions, with the columns and options that t has at a version. It knows the loads up
+// to then, because it has their rows, but no producers: these count the batches of each table.
+func (t *table) branch(at *Snapshot) *table {
+	next := *t
+	next.schemas = maps.Clone(t.schemas)
+	maps.DeleteFunc(next.schemas, func(id int, _ *schema.Schema) bool { return id > at.Schema.ID })
+	next.options = t.optionsFor(at.Schema)
+	next.holds = nil
+	next.legal = nil
+	next.sources = append([]TableID{t.id}, t.sources...)
+	next.commits = immutable.List[Commit]{}
+	next.producers = immutable.NewWindow[producer]()
+	next.forgot = time.Time{}
+	next.keys = immutable.NewWindow[Keyed]()
+	t.keys.Each(func(key string, k Keyed) {
+		if k.Version <= at.Version {
+			next.keys.Put(key, k)
+		}
+	})
+	return &next
+}
+
+// optionsFor returns the options of t for one of its older schemas, in which columns may have other names.
+func (t *table) optionsFor(older *schema.Schema) wire.TableOptions {
+	named := func(option string, names []string) []string {
+		var there []string
+		for _, name := range names {
+			now := t.newest.Schema.Index(name)
+			if now < 0 {
+				continue
+			}
+			i := older.ByID(t.newest.Schema.Fields[now].ID)
+			if i >= 0 && (option == "" || checkIndexed(option, older.Fields[i]) == nil) {
+				there = append(there, older.Fields[i].Name)
+			}
+		}
+		return there
+	}
+
+	if older == t.newest.Schema {
+		return t.options
+	}
+	o := t.options
+	o.Lookup = named("lookup", o.Lookup)
+	o.Text = named("text", o.Text)
+	o.Noncanonical = named("", o.Noncanonical)
+	o.StoragePolicy = t.policyIn(older)
+	if older.ID < t.keyedSince { // its rows may have a key twice
+		o.PrimaryKey = nil
+		o.SequenceBy = ""
+		return o
+	}
+	o.PrimaryKey = named("", o.PrimaryKey)
+	if sequence := named("", []string{o.SequenceBy}); len(sequence) > 0 {
+		o.SequenceBy = sequence[0]
+	}
+	return o
+}

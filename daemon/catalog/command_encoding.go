@@ -1,0 +1,136 @@
+package catalog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+	"github.com/zeebo/xxh3"
+)
+
+// MaxCommandBytes is the limit for an encoded command. A Raft entry is copied and synced as a
+// whole, and delays all other commits meanwhile.
+const MaxCommandBytes = 8 << 20
+
+// An encoded command is the byte commandVersion, the xxh3-64 of the rest (little-endian), and the
+// JSON of the command.
+const (
+	commandVersion  = 1
+	commandHeadSize = 9
+)
+
+// Encode returns the bytes of the command for the Raft log. The error is fault.LimitExceeded for one that needs Parts.
+func (c Command) Encode() ([]byte, error) { return c.encode(MaxCommandBytes) }
+
+func (c Command) encode(limit int) ([]byte, error) {
+	if err := c.checkTypes(); err != nil {
+		return nil, err
+	}
+	body, err := c.MarshalJSON()
+	if err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "the command cannot be encoded: %w", err)
+	}
+	if len(body)+commandHeadSize > limit {
+		return nil, fault.Errorf(fault.LimitExceeded, "the catalog command has %d bytes; the limit is %d", len(body), limit).
+			WithHint("commit fewer segments or columns at a time")
+	}
+	return SealCommand(body), nil
+}
+
+// SealCommand adds the version byte and the checksum to the JSON of a command. Tests use it to
+// build entries that Encode would reject.
+func SealCommand(body []byte) []byte {
+	head := binary.LittleEndian.AppendUint64([]byte{commandVersion}, xxh3.Hash(body))
+	return append(head, body...)
+}
+
+// checkTypes rejects column types without a text form, which JSON cannot carry.
+func (c Command) checkTypes() error {
+	if ddl, ok := c.Change.(interface{ newFields() []schema.Field }); ok {
+		for _, f := range ddl.newFields() {
+			if err := checkType(f); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// storedCommand is the JSON form of a command: {"kind":"drop_table","time":…,"change":{"name":"t"}}. The kind comes
+// first, so that a large change is decoded in one pass.
+type storedCommand struct {
+	Kind string `json:"kind"`
+	commandFields
+}
+
+type commandFields Command // without the JSON methods
+
+// MarshalJSON implements json.Marshaler.
+func (c Command) MarshalJSON() ([]byte, error) {
+	if c.Change == nil || changeTypes[c.Change.kind().name] == nil {
+		return nil, fmt.Errorf("%T is not a registered change", c.Change)
+	}
+	return json.Marshal(storedCommand{c.Change.kind().name, commandFields(c)})
+}
+
+// UnmarshalJSON implements json.Unmarshaler. An unknown kind or field is an error.
+func (c *Command) UnmarshalJSON(b []byte) error {
+	rest, ok := bytes.CutPrefix(b, []byte(`{"kind":"`))
+	name, _, _ := bytes.Cut(rest, []byte(`"`))
+	typ := changeTypes[string(name)]
+	if !ok || typ == nil {
+		return fmt.Errorf("unknown kind of command: %.40q", b)
+	}
+
+	var stored storedCommand
+	stored.Change = reflect.New(typ).Interface().(Change)
+	if err := strictJSON(b, &stored); err != nil {
+		return err
+	}
+	if stored.Change == nil || stored.Kind != string(name) {
+		return fmt.Errorf("command %s has no change or a second kind", name)
+	}
+	*c = Command(stored.commandFields)
+	return nil
+}
+
+// DecodeCommand reads the bytes of Command.Encode. A field that this build does not know is an
+// error, because ignoring it would make the states of the nodes differ.
+func DecodeCommand(b []byte) (Command, error) { return decodeCommand(b, MaxCommandBytes) }
+
+func decodeCommand(b []byte, limit int) (Command, error) {
+	var c Command
+	if len(b) < commandHeadSize || len(b) > limit {
+		return c, fmt.Errorf("catalog command: %d bytes; want %d to %d", len(b), commandHeadSize, limit)
+	}
+	if b[0] != commandVersion {
+		return c, fmt.Errorf("catalog command: version %d; this build reads %d", b[0], commandVersion)
+	}
+	body := b[commandHeadSize:]
+	if binary.LittleEndian.Uint64(b[1:]) != xxh3.Hash(body) {
+		return c, fmt.Errorf("catalog command: its checksum does not match")
+	}
+	if err := c.UnmarshalJSON(body); err != nil {
+		return c, fmt.Errorf("catalog command: %w", err)
+	}
+	return c, nil
+}
+
+// strictJSON decodes exactly one JSON value without unknown fields.
+func strictJSON(b []byte, v any) error {
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	if err := d.Decode(v); err != nil {
+		return err
+	}
+	if _, err := d.Token(); err != io.EOF {
+		return errors.New("there is data after the JSON value")
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// TableDefinition is everything that a table has but its rows and their history. It is part of the disk format as JSON.
+type TableDefinition struct {
+	Name        string             `json:"name"`
+	Options     wire.TableOptions  `json:"options,omitzero"`
+	LastField   int32              `json:"last_field"`
+	Schemas     []wire.SchemaInfo  `json:"schemas"` // by id, ascending: the current one, and those of older segments
+	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
+	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
+}
+
+func (t *table) definition() TableDefinition {
+	d := TableDefinition{Name: t.name, Options: t.options, LastField: t.lastField, PartitionBy: t.partition, SortBy: t.sort}
+	for _, id := range slices.Sorted(maps.Keys(t.schemas)) {
+		d.Schemas = append(d.Schemas, wire.SchemaInfo{ID: id, Fields: t.schemas[id].Fields})
+	}
+	return d
+}
+
+// Definition returns the definition of a table, which must exist in s.
+func (s *State) Definition(id TableID) TableDefinition {
+	t, _ := s.tables.Get(id)
+	return t.definition()
+}
+
+// HasDefinition reports whether a table exists with this definition.
+func (s *State) HasDefinition(id TableID, d TableDefinition) bool {
+	t, ok := s.tables.Get(id)
+	return ok && t.has(d)
+}
+
+// table returns a table without id and versions.
+func (d TableDefinition) table() (*table, error) {
+	t := &table{
+		name: d.Name, options: d.Options, lastField: d.LastField, schemas: map[int]*schema.Schema{}, partition: d.PartitionBy, sort: d.SortBy,
+		producers: immutable.NewWindow[producer](), keys: immutable.NewWindow[Keyed](),
+	}
+	for _, info := range d.Schemas {
+		s := info.Schema()
+		if t.schemas[s.ID] != nil {
+			return nil, fmt.Errorf("table %q: schema %d is a duplicate", d.Name, s.ID)
+		}
+		if err := s.Validate(); err != nil {
+			return nil, fmt.Errorf("table %q: schema %d: %w", d.Name, s.ID, err)
+		}
+		for _, f := range s.Fields {
+			if f.ID > t.lastField {
+				return nil, fmt.Errorf("table %q: field id %d was never assigned", d.Name, f.ID)
+			}
+		}
+		t.schemas[s.ID] = s
+	}
+	return t, errors.Join(checkTableName(d.Name), checkOptions(d.Options))
+}
+
+// restored returns the table of a backup, with one version and without rows.
+func (d TableDefinition) restored(id TableID) (*table, Commit, error) {
+	if len(d.Schemas) == 0 {
+		return nil, Commit{}, fault.Errorf(fault.InvalidArgument, "table %q has no columns", d.Name)
+	}
+	t, err := d.table()
+	if err != nil {
+		return nil, Commit{}, invalid(err)
+	}
+	newest := d.Schemas[len(d.Schemas)-1]
+	if err := t.checkFieldsOf(newest.Schema()); err != nil {
+		return nil, Commit{}, invalid(err)
+	}
+	if _, err := resolveIndexes(newest.Schema(), t.options); err != nil {
+		return nil, Commit{}, err
+	}
+	t.id = id
+	t.setSegments(nil)
+	return t, Commit{Operation: "create", SchemaID: newest.ID}, nil
+}
+
+// RestoredTable returns the first version of a table that a commit will restore, so that its segments can be written. id is reserved.
+func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
+	t, created, err := d.restored(id)
+	if err != nil {
+		return nil, err
+	}
+	created.Version = 1
+	t.commits = t.commits.Append(created)
+	return t.publish().newest, nil
+}
+
+// Estimates of the memory of a table without columns, and of a column without its texts.
+const (
+	tableBytes  = 2 << 10
+	columnBytes = 64
+)
+
+// DefinitionBytes estimates the memory that the definitions of all tables and views take, also of dropped
+// tables that are kept. Former schemas count in full, because a restart reads each of them separately.
+func (s *State) DefinitionBytes() (total int64) {
+	add := func(t *table) {
+		total += tableBytes
+		for _, schema := range t.schemas {
+			total += SchemaBytes(schema.Fields)
+		}
+	}
+
+	s.tables.Scan(func(_ TableID, t *table) bool { add(t); return true })
+	s.dropped.Scan(func(_ TableID, d *droppedTable) bool { add(d.table); return true })
+	s.views.Scan(func(_ string, v *wire.View) bool { total += ViewBytes(v.Query); return true })
+	return total + int64(s.schemas.Len())*columnBytes
+}
+
+// ViewBytes estimates the memory of a view with this query.
+func ViewBytes(query string) int64 { return tableBytes + int64(len(query)) }
+
+// SchemaBytes estimates the memory of the columns of one schema.
+func SchemaBytes(fields []schema.Field) (total int64) {
+	for _, f := range fields {
+		total += columnBytes + int64(len(f.Name)+len(f.Doc))
+	}
+	return total
+}

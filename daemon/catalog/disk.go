@@ -1,0 +1,263 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+func init() { register(&AddDisk{}, &RemoveDisk{}, &SetDiskState{}, &DescribeDisk{}) }
+
+// DiskFacts is what a node reports of one of its disks.
+type DiskFacts struct {
+	ID    string `json:"id"` // UUID in the disk's header
+	Tier  string `json:"tier"`
+	Bytes int64  `json:"bytes"`
+}
+
+// AddDisk adds a disk to a node that is up.
+type AddDisk struct {
+	Node string    `json:"node"`
+	Disk DiskFacts `json:"disk"`
+}
+
+func (*AddDisk) kind() kind { return kind{"add_disk", onFollower} }
+
+func (c *AddDisk) audit(before *State, _ Result) audit.Entry {
+	return audit.Entry{Change: "disk add", Object: c.Disk.ID, Detail: "node " + before.nodeName(c.Node)}
+}
+
+func (c *AddDisk) apply(s *State) (Result, error) {
+	if err := s.checkNodeUp(c.Node); err != nil {
+		return Result{}, err
+	}
+	if err := CheckText("disk id", c.Disk.ID, MaxIDBytes); err != nil {
+		return Result{}, err
+	}
+	if err := s.CheckAttach(c.Node, c.Disk.ID); err != nil {
+		return Result{}, err
+	}
+	s.attachDisk(c.Node, c.Disk)
+	return Result{}, nil
+}
+
+// RemoveDisk removes a disk that is in no group.
+type RemoveDisk struct {
+	Disk string `json:"disk"`
+}
+
+func (*RemoveDisk) kind() kind { return kind{"remove_disk", onFollower} }
+
+func (c *RemoveDisk) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "disk remove", Object: c.Disk}
+}
+
+func (c *RemoveDisk) apply(s *State) (Result, error) {
+	if _, ok := s.disks.Get(c.Disk); !ok {
+		return Result{}, noSuchDisk(c.Disk)
+	}
+	if groups := s.groupsOn(c.Disk); len(groups) > 0 {
+		return Result{}, fault.Errorf(fault.Conflict, "disk %s still has slots in %s", c.Disk, fault.Count(len(groups), "placement group")).
+			WithHint("tarn disk drain %s", c.Disk)
+	}
+	edit(&s.disks).Delete(c.Disk)
+	return Result{}, nil
+}
+
+// SetDiskState changes the state of a disk.
+type SetDiskState struct {
+	Disk   string    `json:"disk"`
+	State  DiskState `json:"state"`
+	Reason string    `json:"reason,omitempty"`
+}
+
+func (*SetDiskState) kind() kind { return kind{"set_disk_state", onFollower} }
+
+func (c *SetDiskState) audit(before *State, _ Result) audit.Entry {
+	if len(before.by) == 0 && c.Reason != OperatorSaid && c.State != DiskLost {
+		return audit.Entry{}
+	}
+	return audit.Entry{Change: diskChanges[c.State], Object: c.Disk, Detail: c.Reason}
+}
+
+func (c *SetDiskState) apply(s *State) (Result, error) {
+	d, ok := s.disks.Get(c.Disk)
+	if !ok {
+		return Result{}, noSuchDisk(c.Disk)
+	}
+	if !c.State.known() {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "a disk cannot be %q", c.State)
+	}
+
+	next := *d
+	next.LostWithNode = false
+	switch c.State {
+	case DiskUp:
+		next.ReplacedBy = ""
+		next.Drains = false
+	case DiskDraining:
+		next.Drains = true
+	}
+
+	s.setDisk(&next, c.State, c.Reason)
+	switch {
+	case c.State == DiskLost && d.State != DiskLost:
+		s.markDiskMissing(d.ID)
+	case c.State != DiskLost && d.State == DiskLost:
+		s.readmitIncomplete() // the disk may have shards that could not be rebuilt
+	}
+
+	return Result{}, nil
+}
+
+// diskChanges are the commands that set the state of a disk.
+var diskChanges = map[DiskState]string{DiskUp: "disk use", DiskDraining: "disk drain", DiskLost: "disk evict"}
+
+// DescribeDisk changes the tier of a disk, its price, or both.
+type DescribeDisk struct {
+	Disk string   `json:"disk"`
+	Tier string   `json:"tier,omitempty"` // "": as before; the shards of other tiers then move to other disks
+	Cost *float64 `json:"cost,omitempty"` // of a TB (10^12 bytes) and month; nil: as before
+}
+
+func (*DescribeDisk) kind() kind { return kind{"describe_disk", onFollower} }
+
+func (c *DescribeDisk) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "disk set", Object: c.Disk, Detail: c.String()}
+}
+
+func (c *DescribeDisk) apply(s *State) (Result, error) {
+	d, ok := s.disks.Get(c.Disk)
+	if !ok {
+		return Result{}, noSuchDisk(c.Disk)
+	}
+	if c.Cost != nil && !(*c.Cost >= 0 && *c.Cost <= 1e9) { // also not a number
+		return Result{}, fault.Errorf(fault.InvalidArgument, "a disk cannot cost %v for a TB and month", *c.Cost)
+	}
+	if c.Tier != "" && !slices.Contains(tiering.Tiers, c.Tier) {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "there is no tier %q; want %s", c.Tier, strings.Join(tiering.Tiers, ", "))
+	}
+	next := *d
+	next.Tier = cmp.Or(c.Tier, d.Tier)
+	if c.Cost != nil {
+		next.Cost = *c.Cost
+	}
+	edit(&s.disks).Set(d.ID, &next)
+	return Result{}, nil
+}
+
+// String returns what changes, such as "tier=cold cost=4".
+func (c DescribeDisk) String() string {
+	var changes []string
+	if c.Tier != "" {
+		changes = append(changes, "tier="+c.Tier)
+	}
+	if c.Cost != nil {
+		changes = append(changes, fmt.Sprintf("cost=%v", *c.Cost))
+	}
+	return strings.Join(changes, " ")
+}
+
+// CheckAttach returns fault.Conflict if another node that is up has the disk.
+func (s *State) CheckAttach(node, disk string) error {
+	if d, ok := s.disks.Get(disk); ok && d.Node != node && s.nodeIs(d.Node, NodeUp) && d.State != DiskDown {
+		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s, which is up: this disk is a copy", disk, s.nodeName(d.Node)).
+			WithHint("remove one of the two disks, or stop that node if the disk has moved")
+	}
+	return nil
+}
+
+// attachDisk records a disk of a node.
+func (s *State) attachDisk(node string, facts DiskFacts) {
+	d, known := s.disks.Get(facts.ID)
+	if !known {
+		d = &Disk{ID: facts.ID, State: DiskUp, Since: s.time}
+	}
+
+	next := *d
+	next.Node = node
+	if !known { // otherwise only DescribeDisk changes the tier
+		next.Tier = facts.Tier
+	}
+	next.Bytes = facts.Bytes
+	if d.State == DiskDown || d.State == DiskSuspect || d.LostWithNode {
+		next.State = DiskUp
+		next.Reason = ""
+		next.Since = s.time
+		next.LostWithNode = false
+	}
+
+	switch {
+	case next.State == DiskUp && next.ReplacedBy != "":
+		next.State = DiskDraining
+		next.Reason = "it is replaced"
+	case next.State == DiskUp && next.Drains:
+		next.State = DiskDraining
+		next.Reason = OperatorSaid
+	}
+
+	edit(&s.disks).Set(next.ID, &next)
+	if d.State == DiskLost { // its slots have moved to other disks
+		s.readmitIncomplete()
+		return
+	}
+
+	for _, g := range s.groupsOn(next.ID) { // the disk may have shards that could not be rebuilt
+		s.readmit(g)
+	}
+}
+
+func (s *State) setDisk(d *Disk, state DiskState, reason string) {
+	next := *d
+	if next.State != state {
+		next.Since = s.time
+	}
+	next.State = state
+	next.Reason = reason
+	edit(&s.disks).Set(next.ID, &next)
+}
+
+func noSuchDisk(id string) error {
+	return fault.Errorf(fault.InvalidArgument, "disk %q does not exist", id).WithHint("tarn disk list")
+}
+
+// Disks returns all disks, ordered by id. Do not change them, because they are shared.
+func (s *State) Disks() []*Disk { return s.disks.Values() }
+
+// Disk returns a disk. Do not change it, because it is shared.
+func (s *State) Disk(id string) (*Disk, bool) { return s.disks.Get(id) }
+
+// Readable reports whether a disk can be read, according to the catalog: neither the disk nor its
+// node is down or lost.
+func (s *State) Readable(disk string) bool {
+	d, ok := s.disks.Get(disk)
+	if !ok || d.State == DiskDown || d.State == DiskLost {
+		return false
+	}
+	n, ok := s.nodes.Get(d.Node)
+	return ok && n.State == NodeUp
+}
+
+func (s *State) disksOf(node string) []*Disk {
+	return slices.DeleteFunc(s.Disks(), func(d *Disk) bool { return d.Node != node })
+}
+
+// diskHolds reports whether the shards on a disk count as existing.
+func (s *State) diskHolds(id string) bool {
+	d, ok := s.disks.Get(id)
+	return ok && (d.State != DiskLost || failpoint.On(failpoint.CountLostDisk))
+}
+
+func (st DiskState) known() bool {
+	switch st {
+	case DiskUp, DiskSuspect, DiskDown, DiskDraining, DiskLost:
+		return true
+	}
+	return false
+}

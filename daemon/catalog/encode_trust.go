@@ -1,0 +1,73 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// trustRecord is the part of auth.State in a snapshot that has no records of its own.
+type trustRecord struct {
+	Cluster    string    `json:"cluster"`
+	CAs        []auth.CA `json:"cas"`
+	GossipKeys [][]byte  `json:"gossip_keys"`
+
+	Rotation auth.Rotation `json:"rotation,omitempty"`
+	S3Root   []byte        `json:"s3_root,omitempty"`
+}
+
+func (e *encoder) trust(t auth.State) {
+	if t.Cluster == "" {
+		return
+	}
+
+	e.put(record{Trust: &trustRecord{t.Cluster, t.CAs, t.GossipKeys, t.Rotation, t.S3Root}})
+	for _, id := range slices.Sorted(maps.Keys(t.Joins)) {
+		j := t.Joins[id]
+		e.put(record{Join: &j})
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(t.Tokens)) {
+		a := t.Tokens[id]
+		e.put(record{Token: &a})
+	}
+
+	for _, serial := range slices.Sorted(maps.Keys(t.Certificates)) {
+		c := t.Certificates[serial]
+		e.put(record{Certificate: &c})
+	}
+}
+
+// takeTrust reads a record about tokens, certificates and keys.
+func (d *decoder) takeTrust(r record) error {
+	t := &d.s.trust
+	if (t.Cluster == "") != (r.Trust != nil) {
+		return errTrust
+	}
+	switch {
+	case r.Trust != nil:
+		*t = auth.State{Cluster: r.Trust.Cluster, CAs: r.Trust.CAs, GossipKeys: r.Trust.GossipKeys, Rotation: r.Trust.Rotation, S3Root: r.Trust.S3Root}
+		return CheckText("cluster id", t.Cluster, MaxIDBytes)
+	case r.Join != nil:
+		return takeNew(&t.Joins, r.Join.ID, *r.Join)
+	case r.Token != nil:
+		return takeNew(&t.Tokens, r.Token.ID, *r.Token)
+	}
+	return takeNew(&t.Certificates, r.Certificate.Serial, *r.Certificate)
+}
+
+var errTrust = fault.Errorf(fault.Corrupt, "the trust record is missing or a duplicate")
+
+// takeNew adds an entry to a map, and creates the map if necessary.
+func takeNew[V any](m *map[string]V, key string, v V) error {
+	if _, there := (*m)[key]; there || key == "" {
+		return fault.Errorf(fault.Corrupt, "entry %q of the cluster's tokens and certificates is empty or a duplicate", key)
+	}
+	if *m == nil {
+		*m = map[string]V{}
+	}
+	(*m)[key] = v
+	return nil
+}

@@ -1,0 +1,115 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// resolveIndexes returns o with the indexed columns spelled as in s. It rejects columns that do not
+// exist, are listed twice, or have a type that the index does not support.
+func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions, err error) {
+	o.Lookup, err = indexedColumns(s, "lookup", o.Lookup)
+	if err != nil {
+		return o, err
+	}
+	o.Text, err = indexedColumns(s, "text", o.Text)
+	if err != nil {
+		return o, err
+	}
+	o.StoragePolicy, err = resolvePolicy(s, o.StoragePolicy)
+	if err != nil {
+		return o, err
+	}
+	key, err := indexedColumns(s, "primary key", o.PrimaryKey)
+	if o.PrimaryKey != nil {
+		o.PrimaryKey = append([]string{}, key...)
+	}
+	if err != nil || o.SequenceBy == "" {
+		return o, err
+	}
+
+	if len(o.PrimaryKey) == 0 {
+		return o, fault.Errorf(fault.InvalidArgument, "the rows cannot be ordered by %q, because the table has no primary key", o.SequenceBy)
+	}
+	sequence, err := indexedColumns(s, "sequence", []string{o.SequenceBy})
+	if err == nil {
+		o.SequenceBy = sequence[0]
+	}
+	return o, err
+}
+
+func indexedColumns(s *schema.Schema, option string, names []string) ([]string, error) {
+	var out []string
+	for _, name := range names {
+		i := s.Index(name)
+		if i < 0 {
+			name = strings.Trim(strings.TrimSpace(name), `"`)
+			i = s.Index(name)
+		}
+		if i < 0 {
+			return nil, noColumn(s, option, name)
+		}
+		f := s.Fields[i]
+		if slices.Contains(out, f.Name) {
+			return nil, fault.Errorf(fault.InvalidArgument, "%s: column %q is listed twice", option, f.Name)
+		}
+		if err := checkIndexed(option, f); err != nil {
+			return nil, err
+		}
+		out = append(out, f.Name)
+	}
+	return out, nil
+}
+
+func checkIndexed(option string, f schema.Field) error {
+	switch typ := schema.TypeText(f.Type); {
+	case option == "text" && f.Type.ID() != arrow.STRING:
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot have a text index: it is a %s, not a string", f.Name, typ)
+	case option == "lookup" && !index.Bounded(f.Type):
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot be a lookup key: values of type %s have no order", f.Name, typ)
+	case option == "sequence" && !index.IsOrdinal(f.Type):
+		return fault.Errorf(fault.InvalidArgument, "the rows cannot be ordered by column %q: it is a %s, not an integer or a time", f.Name, typ)
+	case option == "primary key" && !index.Bounded(f.Type):
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot be in the primary key: values of type %s have no order", f.Name, typ)
+	case option == "lookup" && f.Type.ID() == arrow.BOOL:
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot be a lookup key: a bool has only two values", f.Name)
+	}
+	return nil
+}
+
+// renameIndexed returns o with a renamed column. If to is "", the column is removed.
+func renameIndexed(o wire.TableOptions, from, to string) wire.TableOptions {
+	rename := func(names []string) []string {
+		var out []string
+		for _, n := range names {
+			switch {
+			case n != from:
+				out = append(out, n)
+			case to != "":
+				out = append(out, to)
+			}
+		}
+		return out
+	}
+	o.Lookup = rename(o.Lookup)
+	o.Text = rename(o.Text)
+	o.Noncanonical = rename(o.Noncanonical)
+	if o.PrimaryKey != nil {
+		o.PrimaryKey = append([]string{}, rename(o.PrimaryKey)...)
+	}
+	if o.SequenceBy == from {
+		o.SequenceBy = to
+	}
+	if p := PolicyOf(o); p != nil && p.By == from {
+		renamed := *p
+		renamed.By = to
+		o.StoragePolicy = renamed.String()
+	}
+	return o
+}

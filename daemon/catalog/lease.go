@@ -1,0 +1,151 @@
+package catalog
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&HoldSegments{}) }
+
+// A statement that takes minutes would lose its race against merges, which replace the segments that it has read. And
+// the last step of a merge would lose its race against steady changes of its inputs. So both can hold segments for a
+// while, before their commit:
+//
+//	a statement    the segments of the version that it reads, against merges; newer ones are merged as always
+//	a merge        its inputs, against all other commits
+//
+// The commit ends the hold. Without a commit it ends by itself, because its holder may be gone.
+
+// HoldSegments holds segments of a table.
+type HoldSegments struct {
+	Table    TableID       `json:"table"`
+	ID       string        `json:"id"`                 // for CommitSegments.Hold; the same one again replaces the hold
+	For      time.Duration `json:"for,omitempty"`      // at most MaxHold, from now on; 0 ends the hold
+	Version  Version       `json:"version,omitempty"`  // of a statement; 0: it is a merge
+	Segments []SegmentID   `json:"segments,omitempty"` // the inputs of a merge
+}
+
+func (*HoldSegments) kind() kind { return kind{"hold_segments", onFollower} }
+
+func (*HoldSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *HoldSegments) apply(s *State) (Result, error) {
+	if err := CheckText("id of the hold", c.ID, MaxIDBytes); err != nil {
+		return Result{}, err
+	}
+	if c.For < 0 || c.For > MaxHold {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "segments can be held for %v, not for %v", MaxHold, c.For)
+	}
+	old, ok := s.tables.Get(c.Table)
+	if !ok {
+		return Result{}, fault.Errorf(fault.TableNotFound, "table number %d does not exist or was dropped", c.Table)
+	}
+
+	t := *old
+	t.holds = t.holdsBeside(c.ID, s.time)
+	renewed := slices.ContainsFunc(old.holds, func(h hold) bool { return h.ID == c.ID && h.Until.After(s.time) })
+	if c.For > 0 {
+		if err := c.check(s, &t); err != nil && !renewed {
+			return Result{}, err
+		}
+		t.holds = append(t.holds, hold{c.ID, s.time.Add(c.For), c.Version, c.Segments})
+	}
+	s.set(&t)
+	return Result{Table: t.newest, Version: t.newest.Version}, nil
+}
+
+// Limits for holds.
+const (
+	MaxHold  = time.Minute
+	maxHolds = 1000 // of a table
+)
+
+// hold is a hold of a table. It is part of the disk format as JSON: names may be added but never changed.
+type hold struct {
+	ID       string      `json:"id"`
+	Until    time.Time   `json:"until"`
+	Version  Version     `json:"version,omitempty"`
+	Segments []SegmentID `json:"segments,omitempty"`
+}
+
+// against reports whether a hold excludes a commit that changes an entry.
+func (h hold) against(seg *Segment, merges bool) bool {
+	if h.Version == 0 {
+		return slices.Contains(h.Segments, seg.ID)
+	}
+	return merges && seg.Since() <= h.Version
+}
+
+// holdsBeside returns the holds of t that have not ended, except one.
+func (t *table) holdsBeside(id string, now time.Time) (others []hold) {
+	for _, h := range t.holds {
+		if h.ID != id && h.Until.After(now) {
+			others = append(others, h)
+		}
+	}
+	return others
+}
+
+// check rejects a hold that comes too late. t has the other holds.
+func (c *HoldSegments) check(s *State, t *table) error {
+	if len(t.holds) >= maxHolds {
+		return fault.Errorf(fault.LimitExceeded, "%d statements and merges hold segments of table %q", len(t.holds), t.name)
+	}
+	if c.Version > 0 {
+		if t.mergedSince(c.Version) {
+			return fault.Errorf(fault.Conflict, "segments of version %d of table %q were merged meanwhile", c.Version, t.name)
+		}
+		return nil
+	}
+	return s.checkFreeOfHolds(t, c.ID, c.Segments, true)
+}
+
+// checkFreeOfHolds rejects a commit, or a hold for it, that changes segments which others hold.
+func (s *State) checkFreeOfHolds(t *table, id string, changed []SegmentID, merges bool) error {
+	others := t.holdsBeside(id, s.time)
+	if len(others) == 0 {
+		return nil
+	}
+	for _, segment := range changed {
+		seg := s.liveEntry(t, segment)
+		if seg != nil && slices.ContainsFunc(others, func(h hold) bool { return h.against(seg, merges) }) {
+			return fault.Errorf(fault.Conflict, "segment %s of table %q is being changed", segment, t.name)
+		}
+	}
+	return nil
+}
+
+// mergedSince reports whether merges have replaced segments after a version.
+func (t *table) mergedSince(v Version) bool {
+	commits := t.commits.View()
+	for i := len(commits) - 1; i >= 0 && commits[i].Version > v; i-- {
+		if commits[i].Operation == OperationMerge {
+			return true
+		}
+	}
+	return false
+}
+
+// MergedSince reports whether merges have replaced segments of a table after a version.
+func (s *State) MergedSince(table TableID, v Version) bool {
+	t, ok := s.tables.Get(table)
+	return ok && t.mergedSince(v)
+}
+
+// HeldVersion returns the newest version of a table whose segments are held against merges, or 0. now is the clock of
+// the caller, because that of the cluster stands still between commands.
+func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
+	t, ok := s.tables.Get(table)
+	if !ok {
+		return 0
+	}
+	for _, h := range t.holds {
+		if h.Until.After(now) && h.Until.After(s.time) {
+			newest = max(newest, h.Version)
+		}
+	}
+	return newest
+}

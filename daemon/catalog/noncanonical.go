@@ -1,0 +1,38 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// checkNoncanonical rejects a commit if a column has become text since its rows were read: they
+// would be 17850 where a file has 17850.0. The next attempt reads the text itself.
+func (t *table) checkNoncanonical(c *CommitSegments) error {
+	read := t.schemas[c.SchemaID]
+	now := t.newest.Schema
+	for _, id := range c.Noncanonical {
+		i := read.ByID(id)
+		at := now.ByID(id)
+		if i >= 0 && at >= 0 && !arrow.TypeEqual(read.Fields[i].Type, now.Fields[at].Type) {
+			return fault.Errorf(fault.SchemaMismatch, "table %q has changed meanwhile: column %q has another type", t.name, now.Fields[at].Name).
+				WithHint("try again: rows are then read as the new type")
+		}
+	}
+	return nil
+}
+
+// noteNoncanonical adds columns to the option of t, which must be a copy.
+func (t *table) noteNoncanonical(ids []int32) {
+	for _, id := range ids {
+		i := t.newest.Schema.ByID(id)
+		if i < 0 {
+			continue
+		}
+		name := t.newest.Schema.Fields[i].Name
+		if !slices.Contains(t.options.Noncanonical, name) {
+			t.options.Noncanonical = append(slices.Clip(t.options.Noncanonical), name)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// Defaults and limits of table options.
+const (
+	DefaultFlushInterval  = 20 * time.Millisecond
+	MinFlushInterval      = 5 * time.Millisecond
+	MaxFlushInterval      = 5 * time.Second
+	DefaultRetainVersions = 1000
+	DefaultRetainFor      = 7 * 24 * time.Hour
+)
+
+// Profiles are the compression profiles of segments; the first is the default. A test compares them
+// with format/codec.
+var Profiles = []string{"default", "fast", "compact"}
+
+func checkOptions(o wire.TableOptions) error {
+	var err error
+	switch {
+	case o.FlushInterval != 0 && (o.FlushInterval < MinFlushInterval || o.FlushInterval > MaxFlushInterval):
+		err = fmt.Errorf("flush_interval is %v; want %v to %v", o.FlushInterval, MinFlushInterval, MaxFlushInterval)
+	case o.RetainVersions < 0:
+		err = fmt.Errorf("retain_versions is %d; want 1 or more", o.RetainVersions)
+	case o.Profile != "" && !slices.Contains(Profiles, o.Profile):
+		err = fmt.Errorf("profile is %q; want %s", o.Profile, strings.Join(Profiles, ", "))
+	case o.Tier != "" && o.Tier != wire.Auto && !slices.Contains(tiering.Tiers, o.Tier):
+		err = fmt.Errorf("tier is %q; want %s or %s", o.Tier, strings.Join(tiering.Tiers, ", "), wire.Auto)
+	case o.Tier != "" && o.Tier != wire.Auto && o.StoragePolicy != "" && o.StoragePolicy != wire.Auto:
+		err = fmt.Errorf("a table has either a tier (%s) or a storage policy (%s); set the other one to %s", o.Tier, o.StoragePolicy, wire.Auto)
+	case o.RetainFor < 0:
+		err = fmt.Errorf("retain_for is %v; want 0 or more", o.RetainFor)
+	case o.Scheme != "" && o.Scheme != wire.Auto:
+		err = checkOwnScheme(o.Scheme)
+	}
+	if err != nil {
+		return invalid(err)
+	}
+
+	return nil
+}
+
+func checkOwnScheme(text string) error {
+	sc, err := tiering.ParseScheme(text)
+	if err == nil && sc.Copies() {
+		err = fmt.Errorf("scheme %v makes copies, as for fresh segments; merged segments need at least two data shards, as in 4+2", sc)
+	}
+	return err
+}
+
+func withDefaults(o wire.TableOptions) wire.TableOptions {
+	return MergeOptions(wire.TableOptions{
+		Profile: Profiles[0], FlushInterval: DefaultFlushInterval, RetainVersions: DefaultRetainVersions, RetainFor: DefaultRetainFor,
+	}, o)
+}
+
+// MergeOptions returns old with the options that are set in changed. The value wire.Auto resets an
+// option.
+func MergeOptions(old, changed wire.TableOptions) wire.TableOptions {
+	if changed.FlushInterval != 0 {
+		old.FlushInterval = changed.FlushInterval
+	}
+	if changed.RetainVersions != 0 {
+		old.RetainVersions = changed.RetainVersions
+	}
+	if changed.RetainFor != 0 {
+		old.RetainFor = changed.RetainFor
+	}
+	if changed.Profile != "" {
+		old.Profile = changed.Profile
+	}
+
+	old.Scheme = override(old.Scheme, changed.Scheme)
+	old.Tier = override(old.Tier, changed.Tier)
+	old.SequenceBy = override(old.SequenceBy, changed.SequenceBy)
+	old.StoragePolicy = override(old.StoragePolicy, changed.StoragePolicy)
+	if changed.Lookup != nil {
+		old.Lookup = changed.Lookup
+	}
+	if changed.Text != nil {
+		old.Text = changed.Text
+	}
+
+	if changed.PrimaryKey != nil {
+		old.PrimaryKey = changed.PrimaryKey
+	}
+
+	return old
+}
+
+// override returns changed, or old if changed is empty. wire.Auto becomes "".
+func override(old, changed string) string {
+	switch changed {
+	case "":
+		return old
+	case wire.Auto:
+		return ""
+	}
+	return changed
+}

@@ -1,0 +1,88 @@
+package catalog
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&CommandPart{}) }
+
+// A command above MaxCommandBytes, such as the restore of a table with thousands of segments, goes through the log in parts:
+//
+//	entry 17   part of x        {"kind":"commit_segments", …
+//	entry 18   part of x        …
+//	entry 19   last part of x   … }    now the command is applied
+
+// CommandPart is a part of an encoded command.
+type CommandPart struct {
+	Of    string `json:"of"` // id of the whole command, unique forever
+	Bytes []byte `json:"bytes"`
+	Last  bool   `json:"last,omitempty"`
+}
+
+func (*CommandPart) kind() kind { return kind{"command_part", onFollower} }
+
+func (*CommandPart) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *CommandPart) apply(s *State) (Result, error) {
+	all := edit(&s.parts)
+	p, known := all.Get(c.Of)
+	if !known {
+		p.since = s.time
+	}
+	p.bytes = append(slices.Clip(p.bytes), c.Bytes)
+	if !c.Last {
+		all.Set(c.Of, p)
+		return Result{}, nil
+	}
+
+	// From here on a rejection is in the result, so that the parts are dropped all the same.
+	all.Delete(c.Of)
+	whole, err := decodeCommand(slices.Concat(p.bytes...), maxWholeBytes)
+	if err != nil {
+		return Result{Err: fault.Errorf(fault.Conflict, "a large command took too long: %w", err).WithHint("try again")}, nil
+	}
+	next, r := s.execute(whole)
+	*s = *next
+	return r, nil
+}
+
+const (
+	partBytes     = 4 << 20
+	maxWholeBytes = 256 << 20
+	keepParts     = time.Hour // of a proposer that is gone
+)
+
+// Parts returns the commands that have the effect of c together. Propose them in order, each after the result of the one before. The result
+// of the last one is that of c.
+func (c Command) Parts(of string) (all []Command, err error) {
+	whole, err := c.encode(maxWholeBytes)
+	if err != nil {
+		return nil, err
+	}
+	var part *CommandPart
+	for b := range slices.Chunk(whole, partBytes) {
+		part = &CommandPart{Of: of, Bytes: b}
+		all = append(all, Command{Change: part})
+	}
+	part.Last = true
+	return all, nil
+}
+
+// parts are those of a command whose last one has not arrived.
+type parts struct {
+	since time.Time
+	bytes [][]byte
+}
+
+// forgetParts drops those of proposers that are gone.
+func (s *State) forgetParts() {
+	for _, id := range s.parts.Keys() {
+		if p, _ := s.parts.Get(id); s.time.Sub(p.since) > keepParts {
+			edit(&s.parts).Delete(id)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package catalog
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// The catalog does not know the keys of a table's rows. A node looks for the keys of new rows in the newest version
+// that it knows, and the commit names that version:
+//
+//	version 7   append              node A has looked at version 6
+//	version 8   append              node B has looked at version 6, too: rejected, because it may have added the same keys
+//	version 8   merge
+//	version 9   append              node B has looked at version 7
+//
+// So every version has each key at most once.
+
+// ArrivalField is the id of a column that the segments of some loads have, until they are merged: the numbers of their
+// rows in the order in which they arrived. It says which of several rows with one key is the last, because a load sorts and
+// divides its rows.
+const ArrivalField = math.MaxInt32
+
+// WithoutArrival returns the columns of a segment that are those of its table.
+func WithoutArrival(s *schema.Schema) *schema.Schema {
+	at := s.ByID(ArrivalField)
+	if at < 0 {
+		return s
+	}
+	return &schema.Schema{ID: s.ID, Fields: slices.Delete(slices.Clone(s.Fields), at, at+1)}
+}
+
+// KeysKept is CommitSegments.KeysAt if the new rows have the keys of the deleted ones.
+const KeysKept Version = -1
+
+// requireValues makes columns of s NOT NULL.
+func requireValues(s *schema.Schema, columns []string) {
+	for _, name := range columns {
+		s.Fields[s.Index(name)].Nullable = false
+	}
+}
+
+// checkKeysAt rejects new rows of a table with a primary key if nobody has looked for their keys in all rows, and new rows
+// that replace others if they do not replace all.
+func (t *table) checkKeysAt(c *CommitSegments) error {
+	if len(t.options.PrimaryKey) == 0 && c.KeysAt == 0 || len(c.Segments) == 0 || c.Operation == OperationMerge || c.KeysAt == KeysKept {
+		return nil
+	}
+	if c.KeysAt > 0 && !t.mayHaveNewKeys(c.KeysAt) {
+		return nil
+	}
+	return fault.Errorf(fault.Conflict, "others have added rows to table %q meanwhile, perhaps with the same primary keys", t.name).WithHint("try again")
+}
+
+// mayHaveNewKeys reports whether a version after v may have added rows. If it has expired, nobody knows.
+func (t *table) mayHaveNewKeys(v Version) bool {
+	commits := t.commits.View()
+	next := t.newest.Version
+	for i := len(commits) - 1; next > v; i-- {
+		if i < 0 || commits[i].Version != next || commits[i].addsKeys() {
+			return true
+		}
+		next--
+	}
+	return false
+}
+
+// MayHaveNewKeys reports whether a table may have got rows after version v.
+func (s *State) MayHaveNewKeys(id TableID, v Version) bool {
+	t, ok := s.tables.Get(id)
+	return ok && t.mayHaveNewKeys(v)
+}
+
+func (c *Commit) addsKeys() bool { return c.Segments > 0 && c.Operation != OperationMerge }
+
+// alterKey gives t, which must be a copy, the primary key of its new options. at is the version for which a node has
+// found that its values are unique and not null.
+func (t *table) alterKey(at Version) error {
+	if len(t.options.PrimaryKey) == 0 {
+		return nil
+	}
+	if t.newest.Commit.TotalRows > 0 && t.mayHaveNewKeys(at) {
+		return fault.Errorf(fault.Conflict, "others have added rows to table %q meanwhile, perhaps with the same primary keys", t.name).WithHint("try again")
+	}
+
+	current := t.newest.Schema
+	next := &schema.Schema{ID: t.lastSchema() + 1, Fields: slices.Clone(current.Fields)}
+	requireValues(next, t.options.PrimaryKey)
+	t.schemas = maps.Clone(t.schemas)
+	t.schemas[next.ID] = next
+	t.keyedSince = next.ID
+	return nil
+}
+
+// lastSchema returns the id of the newest schema.
+func (t *table) lastSchema() int { return slices.Max(slices.Collect(maps.Keys(t.schemas))) }
+
+// checkRollback rejects a version that may have a key twice.
+func (t *table) checkRollback(to *Snapshot) error {
+	if len(t.options.PrimaryKey) == 0 || to.Schema.ID >= t.keyedSince {
+		return nil
+	}
+	return fault.Errorf(fault.InvalidArgument, "table %q had another primary key or none in version %d, so that keys may be there twice", t.name, to.Version).
+		WithHint("first remove the key: tarn table alter %s set primary-key=", t.name)
+}
+
+// CheckSequence rejects a column that cannot be wire.TableOptions.SequenceBy.
+func CheckSequence(t *Snapshot, column string) error {
+	_, err := resolveIndexes(t.Schema, wire.TableOptions{PrimaryKey: t.Options.PrimaryKey, SequenceBy: column})
+	return err
+}

@@ -1,0 +1,79 @@
+package catalog
+
+import (
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&ReplaceDisk{}) }
+
+// ReplaceDisk moves the slots of a disk directly to another one. The old disk may be up, down or
+// lost. The new disk must be up; if Node is set, it is added to that node by this command.
+type ReplaceDisk struct {
+	Disk string    `json:"disk"`
+	By   DiskFacts `json:"by"`
+	Node string    `json:"node,omitempty"`
+}
+
+func (*ReplaceDisk) kind() kind { return kind{"replace_disk", onFollower} }
+
+func (c *ReplaceDisk) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "disk replace", Object: c.Disk, Detail: "by " + c.By.ID}
+}
+
+// apply records which disk gets the slots of another one. The old disk is read until it is
+// empty, if possible. The leading node moves the slots, a few at a time.
+func (c *ReplaceDisk) apply(s *State) (Result, error) {
+	old, ok := s.disks.Get(c.Disk)
+	if !ok {
+		return Result{}, noSuchDisk(c.Disk)
+	}
+	if err := c.check(s, old); err != nil {
+		return Result{}, err
+	}
+	if c.Node != "" {
+		s.attachDisk(c.Node, c.By)
+	}
+
+	next := *old
+	next.ReplacedBy = c.By.ID
+	state := old.State
+	if state == DiskUp || state == DiskSuspect {
+		state = DiskDraining
+	}
+
+	s.setDisk(&next, state, "it is replaced")
+	return Result{}, nil
+}
+
+func (c *ReplaceDisk) check(s *State, old *Disk) error {
+	if err := CheckText("disk id", c.By.ID, MaxIDBytes); err != nil {
+		return err
+	}
+
+	by, known := s.disks.Get(c.By.ID)
+	switch {
+	case c.By.ID == c.Disk:
+		return fault.Errorf(fault.InvalidArgument, "disk %s cannot replace itself", c.Disk).
+			WithHint("mount the new disk first, or name another directory")
+	case c.Node == "" && !known:
+		return noSuchDisk(c.By.ID)
+	case c.Node != "" && known && by.Node != c.Node:
+		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s", c.By.ID, s.nodeName(by.Node))
+	case c.Node != "" && !s.nodeIs(c.Node, NodeUp):
+		return s.checkNodeUp(c.Node)
+	case !known:
+		return sameTier(c.By.ID, c.By.Tier, old)
+	case by.State != DiskUp:
+		return fault.Errorf(fault.Conflict, "disk %s is %s: it cannot take new shards", by.ID, by.State).WithHint("tarn disk use %s", by.ID)
+	}
+
+	return sameTier(by.ID, by.Tier, old)
+}
+
+func sameTier(id, tier string, old *Disk) error {
+	if tier != old.Tier {
+		return fault.Errorf(fault.Conflict, "disk %s is in tier %s, but %s is in tier %s", id, tier, old.ID, old.Tier)
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package catalog
+
+// FoundDeletion is a file with deleted rows that a recovery has found.
+type FoundDeletion struct {
+	File  SegmentID
+	Table TableID             // whose rows are deleted; clones still have them
+	Rows  map[SegmentID]int64 // how many, by segment
+}
+
+// selectDeletions chooses the newest deletion of each segment: it has the most rows. Nobody knows whether
+// it was committed, as for segments.
+func (a *restoration) selectDeletions(found []FoundDeletion) {
+	for _, d := range found {
+		st, ok := a.stripes[d.File]
+		if a.knows(d.File) || !a.s.inDoubt(d.File.Epoch()) || !ok {
+			continue
+		}
+		if err := a.s.checkFound(st); err != nil {
+			a.reject(d.File, err)
+			continue
+		}
+		for id, rows := range d.Rows {
+			at := tableSegment{d.Table, id}
+			if rows > a.deleted[at].Rows {
+				a.deleted[at] = Deleted{File: d.File, Rows: rows}
+			}
+		}
+	}
+
+	a.s.eachLive(func(table TableID, seg *Segment) {
+		if a.deleted[tableSegment{table, seg.ID}].Rows > seg.Rows-seg.LiveRows() {
+			a.tableOf(table).deleted = true
+		}
+	})
+}
+
+// deletionOf returns the deletion that a restored version of a table has for a segment, or nil if it is not newer than
+// that of its entry.
+func (a *restoration) deletionOf(table TableID, seg *Segment, version Version) *Deleted {
+	d := a.deleted[tableSegment{table, seg.ID}]
+	if d.Rows <= seg.Rows-seg.LiveRows() || d.Rows > seg.Rows {
+		return nil
+	}
+	d.Version = version
+	if _, stored := a.s.segments.Get(d.File); !stored {
+		edit(&a.s.segments).Set(d.File, segmentRef{table, version})
+		a.live[a.stripes[d.File].ID]++
+	}
+	return &d
+}

@@ -1,0 +1,85 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/expr"
+)
+
+func init() { register(&RollbackTable{}) }
+
+// RollbackTable gives a table the rows of an earlier version again, as a new version. Its columns and options
+// stay as they are.
+type RollbackTable struct {
+	Name string  `json:"name"`
+	To   Version `json:"to"`
+}
+
+func (*RollbackTable) kind() kind { return kind{"rollback_table", 0} }
+
+func (*RollbackTable) audit(_ *State, r Result) audit.Entry {
+	return audit.Entry{Change: "table rollback", Object: r.Table.Name, Detail: r.Table.Commit.Detail}
+}
+
+// apply ends the entries that the earlier version does not have, and gives its other segments new
+// entries. Nothing is written again, because the kept versions refer to all these segments.
+func (c *RollbackTable) apply(s *State) (Result, error) {
+	before, err := s.Snapshot(c.Name, expr.At{Version: int64(c.To)})
+	if err != nil {
+		return Result{}, err
+	}
+	old, err := s.tableNamed(c.Name)
+	if err != nil {
+		return Result{}, err
+	}
+
+	before = s.WithRestored(before)
+	if err := cmp.Or(old.checkRollback(before), s.checkVaultsKnown(before)); err != nil {
+		return Result{}, err
+	}
+
+	t := *old
+	version := t.newest.Version + 1
+	entry := Commit{Operation: "rollback", Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID}
+	wanted := map[SegmentID]*Segment{}
+	for _, seg := range before.Segments() {
+		wanted[seg.ID] = seg
+	}
+
+	var ended, again []*Segment
+	for seg := range t.live.All() {
+		if seg.sameRows(wanted[seg.ID]) {
+			delete(wanted, seg.ID)
+			continue
+		}
+		ended = append(ended, seg)
+		entry.TotalRows -= seg.LiveRows()
+	}
+	for _, seg := range wanted {
+		next := *seg
+		next.From = version
+		next.Removed = 0
+		again = append(again, &next)
+		entry.TotalRows += seg.LiveRows()
+		entry.Segments++
+	}
+
+	if err := t.checkHeldRollback(s.time, c.To, ended, again); err != nil {
+		return Result{}, err
+	}
+
+	slices.SortFunc(again, compareSegments)
+	t.replace(ended, again, version)
+	return s.commitTo(&t, entry), nil
+}
+
+// rollbackDetail is the Commit.Detail of a rollback, which wire.Commit.RolledBackTo reads.
+const rollbackDetail = "to version %d"
+
+// sameRows reports whether two entries of a segment have the same rows. Other may be nil.
+func (s *Segment) sameRows(other *Segment) bool {
+	return other != nil && s.DeletedFile() == other.DeletedFile()
+}

@@ -1,0 +1,85 @@
+package catalog
+
+import (
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&CreateSchema{}, &DropSchema{}) }
+
+// CreateSchema creates a schema, which then exists even without tables or views.
+type CreateSchema wire.CreateSchema
+
+func (*CreateSchema) kind() kind { return kind{"create_schema", transactional | namespaceStatement} }
+
+func (c *CreateSchema) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "schema create", Object: c.Name}
+}
+
+func (c *CreateSchema) apply(s *State) (Result, error) {
+	_, created := s.schemas.Get(c.Name)
+	switch {
+	case !c.IfNotExists && s.HasSchema(c.Name):
+		return Result{}, fault.Errorf(fault.TableExists, "schema %q exists already", c.Name).WithHint("CREATE SCHEMA IF NOT EXISTS %s", expr.Col(c.Name))
+	case created || wire.IsDefaultSchema(c.Name):
+		return Result{Duplicate: true}, nil
+	}
+	if err := checkSchemaName(c.Name); err != nil {
+		return Result{}, err
+	}
+	edit(&s.schemas).Set(c.Name, struct{}{})
+	return Result{}, nil
+}
+
+// DropSchema removes an empty schema or, with Cascade, a schema with its tables and views.
+type DropSchema wire.DropSchema
+
+func (*DropSchema) kind() kind {
+	return kind{"drop_schema", transactional | namespaceStatement | onFullDisk}
+}
+
+func (c *DropSchema) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "schema drop", Object: c.Name}
+}
+
+func (c *DropSchema) apply(s *State) (Result, error) {
+	inside := s.in(c.Name)
+	_, created := s.schemas.Get(c.Name)
+	switch {
+	case wire.IsDefaultSchema(c.Name) || wire.IsSystemSchema(c.Name):
+		return Result{}, fault.Errorf(fault.InvalidArgument, "schema %q cannot be dropped", c.Name)
+	case !created && len(inside) == 0 && c.IfExists:
+		return Result{Duplicate: true}, nil
+	case !created && len(inside) == 0:
+		near := fault.DidYouMean(c.Name, s.Schemas())
+		return Result{}, fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", c.Name, near).WithHint("tarn table list")
+	case len(inside) > 0 && !c.Cascade:
+		return Result{}, fault.Errorf(fault.Conflict, "schema %q is not empty: %q is in it", c.Name, inside[0]).
+			WithHint("DROP SCHEMA %s CASCADE drops its tables and views, too", expr.Col(c.Name))
+	case len(inside) > maxDropped: // the others could not be brought back
+		return Result{}, fault.Errorf(fault.LimitExceeded, "schema %q has %d tables and views; at most %d can be dropped at once", c.Name, len(inside), maxDropped)
+	}
+
+	for _, name := range inside {
+		if s.kindOf(name) == "view" {
+			edit(&s.views).Delete(name)
+			continue
+		}
+		if _, err := (&DropTable{Name: name}).apply(s); err != nil {
+			return Result{}, err
+		}
+	}
+	edit(&s.schemas).Delete(c.Name)
+	return Result{}, nil
+}
+
+func checkSchemaName(name string) error {
+	if err := checkTableName(name); err != nil || strings.Contains(name, ".") || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) {
+		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: want letters, digits, '_' or '-', and no name that SQL engines use themselves", name)
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&PlaceShards{}, &MissShards{}, &QuarantineShard{}, &ReadmitShards{}) }
+
+// ShardAt is a shard of a stripe on a disk.
+type ShardAt struct {
+	Stripe SegmentID `json:"stripe"`
+	Slot   int       `json:"slot"`
+	Disk   string    `json:"disk"`
+}
+
+// PlaceShards records shards that are durable on the disk of their slot and were read back.
+type PlaceShards struct {
+	Shards []ShardAt `json:"shards"`
+}
+
+func (*PlaceShards) kind() kind { return kind{"place_shards", onFollower} }
+
+func (*PlaceShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+// apply records shards that are now on the disk of their slot. Outdated entries are ignored:
+// the slot has moved, or the stripe is gone.
+func (c *PlaceShards) apply(s *State) (Result, error) {
+	for _, m := range c.Shards {
+		st, g := s.shardAt(m)
+		if st == nil || !st.missing.Has(m.Slot) || g.Slots[m.Slot].Disk != m.Disk || !s.diskHolds(m.Disk) {
+			continue
+		}
+		g = s.editGroup(g.ID)
+		s.change(g, st, func(st *stripe) { st.missing &^= slotBit(m.Slot) })
+		s.finishMove(g, m.Slot)
+	}
+	return Result{}, nil
+}
+
+// MissShards records shards that are damaged or missing on a disk.
+type MissShards struct {
+	Shards []ShardAt `json:"shards"`
+}
+
+func (*MissShards) kind() kind { return kind{"miss_shards", onFollower} }
+
+func (*MissShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *MissShards) apply(s *State) (Result, error) {
+	for _, m := range c.Shards {
+		st, g := s.shardAt(m)
+		if st == nil {
+			continue
+		}
+		g = s.editGroup(g.ID)
+		s.change(g, st, func(st *stripe) {
+			switch m.Disk {
+			case g.Slots[m.Slot].Disk:
+				st.missing |= slotBit(m.Slot)
+			case g.Slots[m.Slot].From:
+				st.gone |= slotBit(m.Slot)
+			}
+		})
+	}
+
+	return Result{}, nil
+}
+
+// QuarantineShard excludes a shard that could not be rebuilt from further attempts.
+type QuarantineShard struct {
+	Stripe SegmentID `json:"stripe"`
+	Slot   int       `json:"slot"`
+	Reason string    `json:"reason"`
+}
+
+func (*QuarantineShard) kind() kind { return kind{"quarantine_shard", onFollower} }
+
+func (*QuarantineShard) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *QuarantineShard) apply(s *State) (Result, error) {
+	st, ok := s.stripes.Get(c.Stripe)
+	if !ok || c.Slot < 0 || c.Slot >= maxWidth || !st.missing.Has(c.Slot) {
+		return Result{}, fault.Errorf(fault.Conflict, "shard %d of stripe %s is not missing", c.Slot, c.Stripe)
+	}
+	reason := c.Reason
+	if len(reason) > maxKeyBytes {
+		reason = strings.ToValidUTF8(reason[:maxKeyBytes], "")
+	}
+	next := *st
+	next.quarantined = slices.DeleteFunc(slices.Clone(st.quarantined), func(p Quarantined) bool { return p.Slot == c.Slot })
+	next.quarantined = append(next.quarantined, Quarantined{Slot: c.Slot, Reason: reason, Since: s.time})
+	edit(&s.stripes).Set(next.ID, &next)
+	return Result{}, nil
+}
+
+// ReadmitShards ends the quarantine of all shards, so that they are rebuilt again.
+type ReadmitShards struct{}
+
+func (*ReadmitShards) kind() kind { return kind{"readmit_shards", onFollower} }
+
+func (*ReadmitShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (*ReadmitShards) apply(s *State) (Result, error) {
+	s.readmitIncomplete()
+	return Result{}, nil
+}
+
+// shardAt returns the stripe and the group of a shard, or nil if it does not exist.
+func (s *State) shardAt(m ShardAt) (*stripe, *group) {
+	st, ok := s.stripes.Get(m.Stripe)
+	if !ok || m.Slot < 0 || m.Slot >= maxWidth || m.Disk == "" {
+		return nil, nil
+	}
+	g, _ := s.groups.Get(st.Group)
+	if !st.used(g.Scheme).Has(m.Slot) {
+		return nil, nil
+	}
+	return st, g
+}
+
+// readmit ends the quarantine of all shards of a group.
+func (s *State) readmit(g *group) {
+	g.stripes.Scan(func(id SegmentID, _ struct{}) bool {
+		if st, _ := s.stripes.Get(id); len(st.quarantined) > 0 {
+			next := *st
+			next.quarantined = nil
+			edit(&s.stripes).Set(id, &next)
+		}
+		return true
+	})
+}
+
+// readmitIncomplete ends the quarantine of all shards. Only missing shards can be in quarantine.
+func (s *State) readmitIncomplete() {
+	s.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
+		if st, _ := s.stripes.Get(id); len(st.quarantined) > 0 {
+			next := *st
+			next.quarantined = nil
+			edit(&s.stripes).Set(id, &next)
+		}
+		return true
+	})
+}

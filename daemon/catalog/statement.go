@@ -1,0 +1,102 @@
+package catalog
+
+import (
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// A client that gets no answer to a statement of SQL sends it again, perhaps to another node. So a table
+// remembers the ids of the statements that changed it, as those of producers with one batch. A dropped
+// table still has them. The state itself remembers those that changed names.
+
+// repeatedStatement returns the result of a command whose statement was applied before.
+func (s *State) repeatedStatement(cmd Command) (Result, bool) {
+	if id, ok := s.statements.Get(cmd.Statement); ok && cmd.has(namespaceStatement) {
+		return s.repeatedNames(cmd, id), true
+	}
+
+	name := cmd.statementTable()
+	if name == "" {
+		return Result{}, false
+	}
+
+	var tables []*table
+	if id, ok := s.names.Get(name); ok {
+		t, _ := s.tables.Get(id)
+		tables = append(tables, t)
+	}
+	if d := s.lastDropped(name); d != nil {
+		tables = append(tables, d.table)
+	}
+
+	for _, t := range tables {
+		if p, ok := t.producers.Get(cmd.Statement); ok {
+			return Result{Index: s.index, Table: t.newest, Version: p.version, Duplicate: true}, true
+		}
+	}
+	return Result{}, false
+}
+
+// repeatedNames returns the result of a command that has already changed names. renamed is the table that got
+// another one.
+func (s *State) repeatedNames(cmd Command, renamed TableID) Result {
+	r := Result{Index: s.index, Duplicate: true}
+	alter, ok := cmd.Change.(*AlterTable)
+	if !ok || renamed == 0 { // no table was renamed
+		return r
+	}
+	t := s.tableEvenDropped(renamed)
+	if t == nil {
+		r.Err = fault.Errorf(fault.TableNotFound, "table %q was renamed, and dropped since then", alter.Name)
+		return r
+	}
+	r.Table = t.newest
+	r.Version = t.newest.Version
+	return r
+}
+
+// rememberStatement notes the statement of a command that was just applied.
+func (s *State) rememberStatement(cmd Command) {
+	if cmd.Statement != "" && cmd.has(namespaceStatement) {
+		var renamed TableID
+		if alter, ok := cmd.Change.(*AlterTable); ok {
+			renamed, _ = s.names.Get(alter.RenameTo)
+		}
+		s.statements = s.statements.Edit()
+		s.statements.Put(cmd.Statement, renamed)
+		s.statements.Trim(statementWindow, func(TableID) bool { return false })
+		return
+	}
+
+	name := cmd.statementTable()
+	if name == "" {
+		return
+	}
+
+	done := &CommitSegments{Producers: []wire.BatchID{{Producer: cmd.Statement, Seq: 1}}}
+	if id, ok := s.names.Get(name); ok {
+		old, _ := s.tables.Get(id)
+		t := *old
+		t.remember(done, t.newest.Version, s.time)
+		s.set(&t)
+	} else if d := s.lastDropped(name); d != nil {
+		t := *d.table
+		t.remember(done, t.newest.Version, s.time)
+		edit(&s.dropped).Set(t.id, &droppedTable{&t, d.at, d.by})
+	}
+}
+
+// HasCommitted reports whether the transaction with an id was committed, as long as the catalog remembers it.
+func (s *State) HasCommitted(id string) bool {
+	_, ok := s.statements.Get(id)
+	return ok && id != ""
+}
+
+// statementTable returns the table that the command's statement changes, or "".
+func (c Command) statementTable() string {
+	names := c.TableNames()
+	if c.Statement == "" || len(names) == 0 {
+		return ""
+	}
+	return names[0]
+}

@@ -1,0 +1,97 @@
+package catalog
+
+import (
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/tiering/policy"
+)
+
+// PolicyOf returns the storage policy of a table with these options, or nil. By is always set. A text that no build should have
+// stored counts as none, so that it cannot end a node.
+func PolicyOf(o wire.TableOptions) *policy.Policy {
+	if o.StoragePolicy == "" || o.StoragePolicy == wire.Auto {
+		return nil
+	}
+	p, err := policy.Parse(o.StoragePolicy)
+	if err != nil {
+		return nil
+	}
+	return p
+}
+
+// resolvePolicy returns a storage policy in its usual form, with the column that has the time of a row. A table with one
+// such column needs no name for it.
+func resolvePolicy(s *schema.Schema, text string) (string, error) {
+	if text == "" || text == wire.Auto {
+		return text, nil
+	}
+	p, err := policy.Parse(text)
+	if err != nil {
+		return "", err
+	}
+
+	var times []string
+	for _, f := range s.Fields {
+		if isDateOrTimestamp(f.Type) {
+			times = append(times, f.Name)
+		}
+	}
+	switch {
+	case p.By == "" && len(times) == 1:
+		p.By = times[0]
+	case p.By == "" && len(times) == 0:
+		return "", fault.Errorf(fault.InvalidArgument, "the rows have no age, because the table has no column with a date or timestamp").
+			WithHint("choose a tier for all rows: tarn table alter TABLE set tier=cold")
+	case p.By == "":
+		return "", fault.Errorf(fault.InvalidArgument, "several columns could say how old a row is: %s", strings.Join(times, ", ")).WithHint("add \"; by %s\" to the policy", times[0])
+	}
+
+	i := s.Index(p.By)
+	if i < 0 {
+		return "", noColumn(s, "storage policy", p.By)
+	}
+	if f := s.Fields[i]; !isDateOrTimestamp(f.Type) {
+		return "", fault.Errorf(fault.InvalidArgument, "column %q cannot say how old a row is: it is a %s, not a date or timestamp", f.Name, schema.TypeText(f.Type))
+	}
+	p.By = s.Fields[i].Name
+	if _, err := policy.Parse(p.String()); err != nil { // it may be longer than text
+		return "", err
+	}
+	return p.String(), nil
+}
+
+func isDateOrTimestamp(t arrow.DataType) bool {
+	return t.ID() == arrow.DATE32 || t.ID() == arrow.TIMESTAMP
+}
+
+// policyIn returns the storage policy for an older version with these columns: none if the version has no such time.
+func (t *table) policyIn(older *schema.Schema) string {
+	p := PolicyOf(t.options)
+	if p == nil {
+		return ""
+	}
+	now := t.newest.Schema
+	i := older.ByID(now.Fields[now.Index(p.By)].ID)
+	if i < 0 || !isDateOrTimestamp(older.Fields[i].Type) {
+		return ""
+	}
+	p.By = older.Fields[i].Name
+	return p.String()
+}
+
+// checkPolicy rejects a storage policy whose vaults are not enough, or that archives rows in which new ones look for their key.
+func (s *State) checkPolicy(t *table) error {
+	by := PolicyOf(t.options)
+	if by == nil || by.Vaults == nil {
+		return nil
+	}
+	if len(t.options.PrimaryKey) > 0 {
+		return fault.Errorf(fault.Unsupported, "table %q has a primary key, so new rows have to be compared with all others, and none can leave the disks", t.name).
+			WithHint("end the policy with a tier: …, then archive")
+	}
+	return s.checkSafe(by.Vaults)
+}

@@ -1,0 +1,128 @@
+package catalog
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// table is one table at its newest version, with the history that retention has kept. It is
+// immutable.
+type table struct {
+	id        TableID
+	name      string
+	options   wire.TableOptions // as set by the user; zero means the default
+	lastField int32
+	schemas   map[int]*schema.Schema // by id; all that the table ever had
+	partition []schema.Transform
+	sort      []schema.SortKey
+	holds     []hold
+	legal     []legalHold
+	sources   []TableID // from which the table was cloned: its source, the source of that, …
+
+	keyedSince int // the first schema whose versions have the primary key; 0: all have it
+
+	commits   immutable.List[Commit]     // kept versions, oldest first
+	all       immutable.Sorted[*Segment] // referenced by a kept version, in the order of compareSegments
+	live      immutable.Sorted[*Segment] // those of all without Removed
+	producers immutable.Window[producer]
+	keys      immutable.Window[Keyed]
+	forgot    time.Time // time of the newest commit of a dropped producer; zero: none was dropped
+
+	newest *Snapshot
+}
+
+// producer is the newest batch of a producer.
+type producer struct {
+	seq     int64
+	version Version
+	at      time.Time // of the version
+}
+
+func (t *table) lastCommit() Commit { return t.commits.View()[t.commits.Len()-1] }
+
+// setSegments replaces all segments of t, which are in the order of compareSegments.
+func (t *table) setSegments(all []*Segment) {
+	var live []*Segment
+	for _, seg := range all {
+		if seg.Removed == 0 {
+			live = append(live, seg)
+		}
+	}
+	t.all = sortedSegments(all)
+	t.live = sortedSegments(live)
+}
+
+// publish creates the snapshot of the newest version. Its cost does not depend on the size of the
+// table.
+func (t *table) publish() *table {
+	live := t.live.View
+	t.newest = t.snapshot(t.lastCommit(), live)
+	t.newest.partitions = sync.OnceValue(func() int { return countPartitions(live()) }) // each mount asks twice a second
+	return t
+}
+
+func (t *table) snapshot(c Commit, segments func() []*Segment) *Snapshot {
+	return &Snapshot{
+		ID: t.id, Name: t.name, Version: c.Version, Commit: c,
+		Schema: t.schemas[c.SchemaID], Schemas: t.schemas,
+		PartitionBy: t.partition, SortBy: t.sort, Options: withDefaults(t.options),
+		segments: segments,
+	}
+}
+
+// at returns the snapshot of a kept version, with the current options.
+func (t *table) at(c Commit) *Snapshot {
+	if c.Version == t.newest.Version {
+		return t.newest
+	}
+	return t.snapshot(c, sync.OnceValue(func() (seen []*Segment) {
+		for s := range t.all.All() {
+			if s.Added > c.Version {
+				break
+			}
+			if s.From <= c.Version && (s.Removed == 0 || s.Removed > c.Version) {
+				seen = append(seen, s)
+			}
+		}
+		return seen
+	}))
+}
+
+// findVersion returns the position of a version in commits, or where it would be inserted.
+func findVersion(commits []Commit, v Version) (i int, found bool) {
+	return slices.BinarySearchFunc(commits, v, func(c Commit, v Version) int { return cmp.Compare(c.Version, v) })
+}
+
+// lastEntry returns the newest entry of a segment that was added by a version, or nil.
+func (t *table) lastEntry(id SegmentID, added Version) (last *Segment) {
+	for seg := range t.all.From(&Segment{ID: id, Added: added}) {
+		if seg.ID != id {
+			break
+		}
+		last = seg
+	}
+	return last
+}
+
+// lastEntries returns the newest entry of each segment.
+func (t *table) lastEntries() iter.Seq[*Segment] {
+	return func(yield func(*Segment) bool) {
+		var last *Segment
+		for seg := range t.all.All() {
+			if last != nil && last.ID != seg.ID && !yield(last) {
+				return
+			}
+			last = seg
+		}
+		if last != nil {
+			yield(last)
+		}
+	}
+}

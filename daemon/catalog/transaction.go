@@ -1,0 +1,51 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&Transaction{}) }
+
+// Transaction makes several changes at once: all of them, or none.
+//
+// While a transaction is open, only its node knows it: see replica.Transaction.
+type Transaction struct {
+	// Names has for each table that the changes name its id, as their author has seen it, or 0 if the name
+	// was free. If that is no longer so, the transaction is rejected with fault.Conflict.
+	Names map[string]TableID `json:"names,omitempty"`
+
+	Changes []Command `json:"changes"` // without Proposal, Time and By
+}
+
+func (*Transaction) kind() kind { return kind{"transaction", namespaceStatement} }
+
+func (*Transaction) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *Transaction) apply(s *State) (Result, error) {
+	for _, name := range slices.Sorted(maps.Keys(c.Names)) {
+		if now, _ := s.names.Get(name); now != c.Names[name] {
+			return Result{}, fault.Errorf(fault.Conflict, "table %q was created, renamed or dropped by somebody else during the transaction", name)
+		}
+	}
+
+	for _, cmd := range c.Changes {
+		if !cmd.IsTransactional() {
+			return Result{}, fault.Errorf(fault.InvalidArgument, "a transaction cannot contain the command %T", cmd.Change)
+		}
+		before := *s
+		r, err := cmd.Change.apply(s)
+		if err != nil {
+			return r, err
+		}
+		if _, rows := cmd.Change.(*CommitSegments); rows && r.Duplicate {
+			return r, fault.Errorf(fault.Conflict, "a change of the transaction was committed before")
+		}
+		r.Index = s.index
+		s.record(cmd.Change, &before, r)
+	}
+	return Result{}, nil
+}

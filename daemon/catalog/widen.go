@@ -1,0 +1,171 @@
+package catalog
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// A column can get any type that holds all its values exactly. Some types hold only a range, as
+// float64 holds the integers up to 2^53. Then the zone maps of the live segments must prove that
+// all values are in the range; they are also checked when a segment with the older type is
+// committed later.
+
+// widenColumn changes the type of a column of next.
+func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
+	i, err := t.column(next, w.Column)
+	if err != nil {
+		return "", err
+	}
+	to, err := schema.ParseType(w.Type)
+	if err != nil {
+		return "", invalid(err)
+	}
+	f := &next.Fields[i]
+	if w.Exact && slices.Contains(t.options.Noncanonical, f.Name) && schema.BecomesText(f.Type, to, func(arrow.DataType) bool { return true }) {
+		return "", fault.Errorf(fault.SchemaMismatch, "table %q: column %q does not become text by itself, because a file had integers such as 17850.0 in it, which would be 17850", t.name, f.Name).
+			WithHint("to make it text all the same: tarn table alter %s widen %s '%s'", t.name, f.Name, schema.TypeText(to))
+	}
+	if err := t.checkWiden(next, *f, to); err != nil {
+		return "", err
+	}
+	f.Type = to
+	return fmt.Sprintf("widen %s to %s", f.Name, schema.TypeText(to)), nil
+}
+
+// checkWiden rejects a type that does not hold all values of a column, or that would change the
+// partitions or the order of its rows.
+func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) error {
+	reject := func(code fault.Code, reason string) *fault.Error {
+		return fault.Errorf(code, "table %q: column %q cannot go from %s to %s: %s", t.name, f.Name, schema.TypeText(f.Type), schema.TypeText(to), reason)
+	}
+	if schema.Widens(f.Type, to) {
+		return nil
+	}
+
+	partitioned := slices.ContainsFunc(t.partition, func(p schema.Transform) bool { return p.FieldID == f.ID })
+	sorted := slices.ContainsFunc(t.sort, func(k schema.SortKey) bool { return k.FieldID == f.ID })
+	switch {
+	case arrow.TypeEqual(f.Type, to):
+		return reject(fault.InvalidArgument, "it has this type already")
+	case schema.Converts(f.Type, to) == schema.NoValues:
+		return reject(fault.InvalidArgument, "not all values would stay the same").
+			WithHint("numbers can get more digits, times a finer unit, structs more fields, and every scalar can become a string")
+	case partitioned:
+		return reject(fault.InvalidArgument, t.useOf(s, f.ID)).WithHint("integers can get more bits, and decimals more digits at the same scale")
+	case sorted && !schema.KeepsOrder(f.Type, to):
+		return reject(fault.InvalidArgument, t.useOf(s, f.ID)+", and the order would change")
+	}
+
+	if err := t.proveFit(f, to); err != nil {
+		return reject(fault.InvalidArgument, err.Error()).WithHint("tarn table alter %s widen %s '%s'", t.name, f.Name, schema.TypeText(roomyType(f.Type, to)))
+	}
+	return nil
+}
+
+// proveFit checks by zone maps that a type holds all values of a column.
+func (t *table) proveFit(f schema.Field, to arrow.DataType) error {
+	if schema.Converts(f.Type, to) == schema.AllValues {
+		return nil
+	}
+
+	zones := map[int]index.Zone{} // by schema
+	for seg := range t.live.All() {
+		zones[seg.SchemaID] = zones[seg.SchemaID].Merge(zoneOf(seg, f.ID))
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(zones)) {
+		types := t.typesSince(id, t.newest.Schema.ID, f.ID)
+		if len(types) == 0 { // the column is younger
+			continue
+		}
+		if _, err := index.ConvertZone(zones[id], append(types, to)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// zoneOf returns the zone map of a column in a segment. An unknown one has no bounds.
+func zoneOf(seg *Segment, field int32) index.Zone {
+	if z, ok := seg.Zones.Of(field); ok {
+		return z
+	}
+	return index.Zone{Rows: seg.Rows}
+}
+
+// roomyType returns a type like to that holds all values of from.
+func roomyType(from, to arrow.DataType) arrow.DataType {
+	scale := int32(0)
+	if d, ok := to.(*arrow.Decimal128Type); ok {
+		scale = d.Scale
+	}
+	for precision := scale + 1; precision <= 38; precision++ {
+		t := &arrow.Decimal128Type{Precision: precision, Scale: scale}
+		if schema.Converts(from, t) == schema.AllValues {
+			return t
+		}
+	}
+	return arrow.BinaryTypes.String
+}
+
+// TypesSince returns the types that a column has had since a schema, without repetition. The last
+// one is the current type. It is empty if the column is not part of the table any more.
+func (t *Snapshot) TypesSince(schemaID int, field int32) []arrow.DataType {
+	return typesBetween(t.Schemas, schemaID, t.Schema.ID, field)
+}
+
+func (t *table) typesSince(schemaID, upTo int, field int32) []arrow.DataType {
+	return typesBetween(t.schemas, schemaID, upTo, field)
+}
+
+func typesBetween(schemas map[int]*schema.Schema, first, last int, field int32) []arrow.DataType {
+	var types []arrow.DataType
+	for _, id := range slices.Sorted(maps.Keys(schemas)) {
+		i := schemas[id].ByID(field)
+		if id < first || id > last || i < 0 {
+			continue
+		}
+		now := schemas[id].Fields[i].Type
+		if n := len(types); n == 0 || !arrow.TypeEqual(types[n-1], now) {
+			types = append(types, now)
+		}
+	}
+	return types
+}
+
+// checkOlder rejects a segment with an older schema if a column has a type by now that does not hold
+// all its values. newest is the id of the current schema.
+func (t *table) checkOlder(seg *Segment, newest int) error {
+	written := t.schemas[seg.SchemaID]
+	if seg.SchemaID == newest || written == nil {
+		return nil
+	}
+	for _, f := range written.Fields {
+		types := doubtful(t.typesSince(seg.SchemaID, newest, f.ID))
+		if len(types) == 0 {
+			continue
+		}
+		if _, err := index.ConvertZone(zoneOf(seg, f.ID), types...); err != nil {
+			return fmt.Errorf("column %q is %s now: %w", f.Name, schema.TypeText(types[len(types)-1]), err)
+		}
+	}
+	return nil
+}
+
+// doubtful returns types up to the last one that does not hold all values of the type before, or
+// nil if each does.
+func doubtful(types []arrow.DataType) []arrow.DataType {
+	for i := len(types) - 1; i > 0; i-- {
+		if schema.Converts(types[i-1], types[i]) != schema.AllValues {
+			return types[:i+1]
+		}
+	}
+	return nil
+}
