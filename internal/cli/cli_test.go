@@ -415,7 +415,7 @@ func TestDialectOfEachFile(t *testing.T) {
 	c.write("in/1.csv", "Report of May\n\nid,name,n\n1,x,2\n2,y,3")
 	c.write("in/2.csv", "id;name;n\n3;'a;b';4;\n4;'c';5;\n")
 	c.write("in/3.csv", "\xff\xfen\x00\t\x00i\x00d\x00\n\x006\x00\t\x005\x00\n\x00")
-	c.run("ingest", "t", "@in", "--explain").matches(`1.csv,,table from line 3,"the lines above are no rows, such as ""Report of May"""`, "2.csv,,quote '\\\\'',", "3.csv,,encoding utf-16le,")
+	c.run("ingest", "t", "@in", "--explain").matches(`1.csv,,table from line 3,"the lines above are not rows, such as ""Report of May"""`, "2.csv,,quote '\\\\'',", "3.csv,,encoding utf-16le,")
 	c.run("ingest", "t", "@in", "--create").matches("^t: 5 rows from 3 files")
 	c.run("query", "SELECT id, name, n FROM t ORDER BY id").ok("id,name,n\n1,x,2\n2,y,3\n3,a;b,4\n4,c,5\n5,,6")
 

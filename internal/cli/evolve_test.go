@@ -124,7 +124,7 @@ func TestShortHeaderOfTable(t *testing.T) {
 	c.write("a.csv", "id,price,qty\n1,10,2\n")
 	c.write("b.csv", "qty,price\n2,3,40\n")
 	c.run("ingest", "t", "@a.csv", "--create").matches("1 row")
-	c.run("ingest", "t", "@b.csv").fails(7, "@b.csv: line 1: has one name less than the rows have fields", "--header=false --skip 1")
+	c.run("ingest", "t", "@b.csv").fails(7, "@b.csv: line 1: the header has one field fewer than the rows", "--header=false --skip 1")
 	c.run("ingest", "t", "@b.csv", "--header=false", "--skip", "1").matches("1 row")
 }
 

@@ -44,7 +44,7 @@ func (p *parser) arguments(open token) []node {
 	return list
 }
 
-// sameFunction are other spellings of functions of expr.Functions.
+// sameFunction maps alternative function names to those in expr.Functions.
 var sameFunction = map[string]string{
 	"dayofmonth": "day", "char_length": "length", "character_length": "length", "lcase": "lower", "ucase": "upper", "ifnull": "coalesce",
 }
@@ -59,7 +59,7 @@ func (p *parser) function(name string, args []node) node {
 	want, ok := expr.Functions[name]
 	switch {
 	case !ok && p.sees("OVER"):
-		return p.nothing() // call says what is wrong
+		return p.nothing() // call reports the error
 	case !ok:
 		p.fail(unknownFunction(name))
 		return p.nothing()
@@ -71,7 +71,7 @@ func (p *parser) function(name string, args []node) node {
 	return p.wrap(&expr.Expr{Op: expr.Call, Name: name}, args...)
 }
 
-// coalesce nests a call with many arguments: the scan knows it with two.
+// coalesce rewrites a call with many arguments as nested calls, because the scan supports only two arguments.
 func (p *parser) coalesce(args []node) node {
 	n := args[len(args)-1]
 	for _, a := range slices.Backward(args[:len(args)-1]) {
@@ -82,7 +82,7 @@ func (p *parser) coalesce(args []node) node {
 
 func unknownFunction(name string) error {
 	if name == "now" || clocks[upper(name)] {
-		return unsupported("the clock (" + name + ")").WithHint("write the time itself: TIMESTAMP '2006-01-02 15:04:05'")
+		return unsupported("the clock (" + name + ")").WithHint("use a literal: TIMESTAMP '2006-01-02 15:04:05'")
 	}
 	known := slices.Sorted(maps.Keys(expr.Functions))
 	e := unsupported("the function " + name + "()")
@@ -125,7 +125,7 @@ func (p *parser) extract() node {
 	return p.wrap(&expr.Expr{Op: expr.Call, Name: strings.ToLower(part.text)}, arg)
 }
 
-// extracts are the parts of a time that EXTRACT gives.
+// extracts are the date parts that EXTRACT supports.
 var extracts = wordSet(`YEAR MONTH DAY HOUR`)
 
 // castCall reads x AS type ).

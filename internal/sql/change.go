@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Change is a statement that changes tables, or that belongs to a transaction. One of its fields is set.
+// Change is a parsed DDL, DML or transaction control statement. Exactly one of its statement fields is set.
 type Change struct {
 	Create      *Create
 	Insert      *Insert
@@ -45,20 +45,20 @@ func (c *Change) Modified() string {
 // Create is CREATE TABLE.
 type Create struct {
 	Table wire.CreateTable
-	Query string // after AS: the table gets its columns and rows; "": none
+	Query string // the query of CREATE TABLE AS; "": none
 }
 
 // Insert is INSERT INTO.
 type Insert struct {
 	Table   string
 	Alias   string          // in RETURNING
-	Columns []string        // of the values; nil: all columns in their order
-	ByName  bool            // the columns are those with the names of the query's columns
-	Rows    [][]*expr.Value // VALUES, if they are only literals
-	Query   string          // otherwise: a query for the rows, of any kind
-	Refusal error           // why VALUES is a query; nil: it is none
+	Columns []string        // target columns; nil: all columns in table order
+	ByName  bool            // BY NAME: match the query's columns to the table's by name
+	Rows    [][]*expr.Value // VALUES, if all are literals
+	Query   string          // otherwise the query that produces the rows
+	Refusal error           // why VALUES could not be parsed as literals and became Query, or nil
 
-	Conflict *OnConflict // nil: a key that the table has already is an error
+	Conflict *OnConflict // nil: a duplicate key is an error
 }
 
 // Drop is DROP TABLE.
@@ -72,7 +72,7 @@ type Drop struct {
 //	CREATE TABLE t (id BIGINT NOT NULL, at TIMESTAMP) WITH (partition_by = 'month(at)')
 //	INSERT INTO t (id) VALUES (1), (2)
 //
-// A query in the statement may be one that only DuckDB knows, so its text is not checked.
+// A query inside the statement is not checked, because it may use syntax that only DuckDB supports.
 func ParseChange(text string) (*Change, error) {
 	if !wire.IsChange(text) {
 		return nil, nil
@@ -82,12 +82,12 @@ func ParseChange(text string) (*Change, error) {
 	p := &parser{text: text, in: tokens, ofTable: map[*expr.Expr]bool{}}
 	c := p.change()
 	switch {
-	case err != nil && !p.unread: // otherwise it is in a query, which DuckDB may know
+	case err != nil && !p.unread: // otherwise the error is inside a query that DuckDB may accept
 		return nil, err
 	case p.err != nil:
 		return nil, p.err
 	case err != nil && c.Insert != nil && c.Insert.Refusal != nil:
-		c.Insert.Refusal = err // the rows end too early because of it
+		c.Insert.Refusal = err // the scan error cut the rows short
 	}
 	return c, nil
 }
@@ -185,7 +185,7 @@ var transactions = map[string]string{
 	"BEGIN": "BEGIN", "START": "BEGIN", "COMMIT": "COMMIT", "END": "COMMIT", "ROLLBACK": "ROLLBACK", "ABORT": "ROLLBACK",
 }
 
-// transaction reads BEGIN, COMMIT or ROLLBACK. Options such as READ ONLY change nothing.
+// transaction reads BEGIN, COMMIT or ROLLBACK. Options such as READ ONLY are ignored.
 func (p *parser) transaction() string {
 	word := transactions[upper(p.at(0).text)]
 	if word == "" {
@@ -230,7 +230,7 @@ func (p *parser) insert(with string) *Insert {
 	}
 
 	if i.ByName && i.Columns != nil {
-		p.fail(fault.Errorf(fault.InvalidArgument, "INSERT BY NAME has a list of columns").WithHint("leave BY NAME out, or the list"))
+		p.fail(fault.Errorf(fault.InvalidArgument, "INSERT BY NAME cannot have a column list").WithHint("remove either BY NAME or the column list"))
 	}
 
 	if p.sees("VALUES") && !i.ByName {
@@ -252,8 +252,7 @@ func (p *parser) insert(with string) *Insert {
 	return i
 }
 
-// defaults replaces DEFAULT by NULL where it is a value from here on, because columns have no defaults. All texts keep
-// their places.
+// defaults replaces each remaining DEFAULT value by NULL, because columns have no defaults. Token offsets do not change.
 func (p *parser) defaults() {
 	text := []byte(p.text)
 	for i := p.pos + 1; i < len(p.in)-1; i++ {
@@ -267,7 +266,7 @@ func (p *parser) defaults() {
 	p.text = string(text)
 }
 
-// rows reads VALUES (…), …, after which the statement ends or returns rows. Rows that are not only literals are an error.
+// rows reads VALUES (…), … up to RETURNING or the end of the statement. A value that is not a literal is an error.
 func (p *parser) rows() [][]*expr.Value {
 	p.expect("VALUES")
 	rows := [][]*expr.Value{p.row()}
@@ -285,7 +284,7 @@ func (p *parser) row() []*expr.Value {
 	var row []*expr.Value
 	for _, n := range p.list() {
 		if n.e.Op != expr.Literal {
-			p.fail(unsupported(fmt.Sprintf("%s, which is not a literal, in VALUES", n.e)).WithHint("write the value itself"))
+			p.fail(unsupported(fmt.Sprintf("%s, which is not a literal, in VALUES", n.e)).WithHint("use a literal"))
 		}
 		row = append(row, n.e.Lit)
 	}
@@ -311,7 +310,7 @@ func (p *parser) queryOfInsert() string {
 	return p.rest()
 }
 
-// rest returns the text from here on, which is a query.
+// rest returns the remaining text, which is a query.
 func (p *parser) rest() string {
 	if p.ended() {
 		p.syntaxError()
@@ -323,7 +322,7 @@ func (p *parser) rest() string {
 	return strings.TrimRight(text, "; \t\r\n")
 }
 
-// refuseWord refuses a word of other engines at this place.
+// refuseWord rejects the current token as a keyword that Tarn does not support here.
 func (p *parser) refuseWord(hint string) {
 	p.fail(fault.Errorf(fault.Unsupported, "%s is not supported here", upper(p.at(0).text)).WithHint("%s", hint))
 }

@@ -64,7 +64,7 @@ func (p *parser) nestedType(tokens []token, depth int) arrow.DataType {
 	last := tokens[n-1]
 	switch {
 	case depth > schema.MaxDepth:
-		p.failType(tokens, "the type nests too deep")
+		p.failType(tokens, "the type is nested too deeply")
 	case n > 2 && tokens[n-2].is("[") && last.is("]"):
 		if elem := p.nestedType(tokens[:n-2], depth+1); elem != nil {
 			return arrow.ListOf(elem)
@@ -84,7 +84,7 @@ func (p *parser) structType(tokens []token, depth int) arrow.DataType {
 	var fields []arrow.Field
 	for _, part := range typeParts(tokens) {
 		if len(part) < 2 || !part[0].isName() {
-			p.failType(tokens, "a field of a struct has a name and a type, as in STRUCT(a INTEGER, b VARCHAR)")
+			p.failType(tokens, "a struct field needs a name and a type, as in STRUCT(a INTEGER, b VARCHAR)")
 			return nil
 		}
 		t := p.nestedType(part[1:], depth)
@@ -100,7 +100,7 @@ func (p *parser) structType(tokens []token, depth int) arrow.DataType {
 func (p *parser) mapType(tokens []token, depth int) arrow.DataType {
 	parts := typeParts(tokens)
 	if len(parts) != 2 || len(parts[0]) == 0 || len(parts[1]) == 0 {
-		p.failType(tokens, "a map has a type for keys and one for values, as in MAP(VARCHAR, INTEGER)")
+		p.failType(tokens, "a map needs a key type and a value type, as in MAP(VARCHAR, INTEGER)")
 		return nil
 	}
 	key := p.nestedType(parts[0], depth)
@@ -125,17 +125,17 @@ func typeParts(tokens []token) (parts [][]token) {
 	return append(parts, tokens[start:])
 }
 
-// resultTypes are types that only results of queries have. Their text keeps all of a value.
+// resultTypes can occur in query results but not in tables. Casting them to text is lossless.
 var resultTypes = map[string]bool{"INTERVAL": true, "TIMETZ": true, "UHUGEINT": true, "BIGNUM": true, "BIT": true, "VARIANT": true}
 
 func (p *parser) simpleType(tokens []token) arrow.DataType {
 	if name := tokens[0].text; len(tokens) == 1 && resultTypes[upper(name)] {
-		p.failType(tokens, "tables do not have the type "+name+": make it a VARCHAR, and read it with CAST(… AS "+name+")")
+		p.failType(tokens, "table columns cannot have the type "+name+": use VARCHAR, and read it with CAST(… AS "+name+")")
 		return nil
 	}
 
 	if name := tokens[0].text; len(tokens) == 1 && strings.HasSuffix(upper(name), "SERIAL") {
-		p.failType(tokens, "tables do not count their rows: make it a BIGINT, and give each row its number, such as (SELECT max(id) FROM t) + row_number() OVER ()")
+		p.failType(tokens, "auto-increment columns are not supported: use BIGINT and compute the value, for example (SELECT max(id) FROM t) + row_number() OVER ()")
 		return nil
 	}
 

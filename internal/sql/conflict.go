@@ -9,30 +9,29 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// OnConflict is what INSERT does with a row whose primary key the table has already:
+// OnConflict specifies how INSERT handles a row whose primary key already exists:
 //
 //	INSERT INTO stock VALUES ('a', 5) ON CONFLICT (item) DO UPDATE SET number = number + excluded.number
 //	INSERT OR REPLACE INTO stock VALUES ('a', 5)
 //	INSERT OR IGNORE INTO stock VALUES ('a', 5)
 type OnConflict struct {
 	Key     []string     // the columns after ON CONFLICT; nil: the primary key
-	Replace bool         // all columns of the row get the new values
-	Set     []Assignment // otherwise; nil: the row stays as it is
+	Replace bool         // overwrite all columns of the existing row
+	Set     []Assignment // DO UPDATE SET; nil without Replace: keep the existing row
 	If      string       // a condition for Set; "": none
 }
 
-// The columns that the source of Upsert has beside excluded.
+// Names in the MERGE source that Upsert builds.
 const (
-	keyMark    = "tarn.key." // begins the columns of the primary key
+	keyMark    = "tarn.key." // prefix of the primary key columns
 	sourceRow  = "tarn.row"  // the number of the row
 	sourceName = "tarn.new"  // the name of the source
 )
 
-// Upsert returns an INSERT with OnConflict as a MERGE. key is the primary key of the table, given are the columns that get
-// values, and from is a relation with them in this order.
+// Upsert rewrites an INSERT with OnConflict as a MERGE. key is the table's primary key, given lists the inserted columns, and
+// from is a relation with these columns in the same order.
 //
-// The source has the new row as one column, the struct excluded. So a name without a table is always a column of the
-// table, as the statement means it.
+// The source holds the new row in a single struct column, excluded, so an unqualified name always refers to the table.
 func (i *Insert) Upsert(key, given []string, from string) (*Merge, error) {
 	c := i.Conflict
 	names := make([]string, len(given))
@@ -53,7 +52,7 @@ func (i *Insert) Upsert(key, given []string, from string) (*Merge, error) {
 	for _, name := range key {
 		at := slices.IndexFunc(given, func(g string) bool { return strings.EqualFold(g, name) })
 		if at < 0 {
-			return nil, fault.Errorf(fault.InvalidArgument, "the rows have no value for the column %q of the primary key", name).WithHint("INSERT INTO %s (%s, …)", expr.Col(i.Table), expr.Col(name))
+			return nil, fault.Errorf(fault.InvalidArgument, "INSERT has no value for primary key column %q", name).WithHint("INSERT INTO %s (%s, …)", expr.Col(i.Table), expr.Col(name))
 		}
 		marked := quote(keyMark + name)
 		columns = append(columns, names[at]+" AS "+marked)
@@ -68,7 +67,7 @@ func (i *Insert) Upsert(key, given []string, from string) (*Merge, error) {
 		m.Cases = append(m.Cases, MergeCase{Action: MergeUpdate, Set: replace})
 	case c.Set != nil:
 		m.Cases = append(m.Cases, MergeCase{Action: MergeUpdate, Set: c.Set, If: c.If})
-	default: // the first of several rows with the same key counts
+	default: // of several rows with the same key, the first wins
 		source = "SELECT DISTINCT ON (" + strings.Join(keys, ", ") + ") * FROM (" + source + ") ORDER BY " + quote(sourceRow)
 	}
 	m.Source = "(" + source + ")"
@@ -76,11 +75,11 @@ func (i *Insert) Upsert(key, given []string, from string) (*Merge, error) {
 	return m, nil
 }
 
-// Ignores reports whether rows with a key that the table has are left out.
+// Ignores reports whether rows with an existing key are skipped (DO NOTHING).
 func (c *OnConflict) Ignores() bool { return c.Set == nil && !c.Replace }
 
-// KeepsNothing reports whether no value of an old row stays if a new one has its key: the new one is left out, or has all
-// values. given are the columns of the new rows, and all those of the table.
+// KeepsNothing reports whether a conflict never mixes old and new values: the new row is either skipped or replaces every
+// column. given lists the inserted columns, and all lists the table's columns.
 func (i *Insert) KeepsNothing(key, given, all []string) bool {
 	c := i.Conflict
 	if c.Ignores() {
@@ -101,10 +100,10 @@ func (i *Insert) KeepsNothing(key, given, all []string) bool {
 	return c.Replace || !slices.ContainsFunc(all, func(name string) bool { return !containsName(changed, name) })
 }
 
-// CheckKey rejects a conflict that the primary key cannot find.
+// CheckKey returns an error unless the table has a primary key and the ON CONFLICT columns match it.
 func (i *Insert) CheckKey(key []string) error {
 	if len(key) == 0 {
-		return fault.Errorf(fault.InvalidArgument, "table %q has no primary key, so no rows can be in conflict", i.Table).
+		return fault.Errorf(fault.InvalidArgument, "table %q has no primary key, which ON CONFLICT requires", i.Table).
 			WithHint("MERGE INTO %s … ON …, or tarn table alter %s set primary-key=…", expr.Col(i.Table), i.Table)
 	}
 	for _, name := range i.Conflict.Key {
@@ -140,14 +139,14 @@ func (p *parser) orConflict() *OnConflict {
 	return nil
 }
 
-// seesConflict reports whether ON CONFLICT comes after n tokens, and not a join ON a column with this name.
+// seesConflict reports whether an ON CONFLICT clause starts n tokens ahead, as opposed to a join ON a column named conflict.
 func (p *parser) seesConflict(n int) bool {
 	next := p.at(n + 2)
 	return p.at(n).is("ON") && p.at(n+1).is("CONFLICT") && (next.is("DO") || next.is("(") || next.is("ON") || next.is("WHERE"))
 }
 
-// onConflict reads ON CONFLICT [(columns)] DO NOTHING, or DO UPDATE SET … [WHERE …], if they are there. given is what
-// orConflict has read.
+// onConflict reads an optional ON CONFLICT [(columns)] DO NOTHING or DO UPDATE SET … [WHERE …]. given is the result of
+// orConflict.
 func (p *parser) onConflict(given *OnConflict) *OnConflict {
 	if !p.seesConflict(0) {
 		return given
@@ -159,7 +158,7 @@ func (p *parser) onConflict(given *OnConflict) *OnConflict {
 	c := &OnConflict{}
 	p.accept("ON", "CONFLICT")
 	if p.sees("ON", "CONSTRAINT") || p.sees("WHERE") {
-		p.refuseWord("name the columns of the primary key: ON CONFLICT (id) DO …")
+		p.refuseWord("list the primary key columns: ON CONFLICT (id) DO …")
 	}
 	if p.sees("(") {
 		c.Key = p.names()

@@ -78,7 +78,7 @@ func (p *parser) columns() (fields []schema.Field, key []string) {
 // oneKey fails if there is a key already.
 func (p *parser) oneKey(key []string) {
 	if key != nil {
-		p.fail(fault.Errorf(fault.InvalidArgument, "a table has only one primary key").WithHint("for a key of several columns: PRIMARY KEY (%s, …)", strings.Join(key, ", ")))
+		p.fail(fault.Errorf(fault.InvalidArgument, "a table can have only one primary key").WithHint("for a composite key: PRIMARY KEY (%s, …)", strings.Join(key, ", ")))
 	}
 }
 
@@ -102,7 +102,7 @@ func (p *parser) columnDefinition() schema.Field {
 }
 
 func (p *parser) refuseConstraint() {
-	p.refuseWord("leave it out: tables have no defaults and checks, and only a PRIMARY KEY is unique")
+	p.refuseWord("remove it: defaults are not supported, and the only constraints are NOT NULL and PRIMARY KEY")
 }
 
 // options reads (name = value, …) of a table.
@@ -122,11 +122,11 @@ func (p *parser) options(t *wire.CreateTable) {
 		case list == nil && text == nil:
 			known := slices.Sorted(maps.Keys(lists))
 			known = append(known, slices.Sorted(maps.Keys(texts))...)
-			p.fail(errorAt(p.text, name.start, name.end, "there is no table option %q", name.text).
-				WithHint("the options are %s; others: tarn table alter %s set …", strings.Join(known, ", "), t.Name))
+			p.fail(errorAt(p.text, name.start, name.end, "unknown table option %q", name.text).
+				WithHint("the options are %s; for more: tarn table alter %s set …", strings.Join(known, ", "), t.Name))
 			return
 		case value.kind != str:
-			p.fail(errorAt(p.text, value.start, value.end, "the value of an option is a text in single quotes, as in sort_by = 'id'"))
+			p.fail(errorAt(p.text, value.start, value.end, "an option value must be a string in single quotes, as in sort_by = 'id'"))
 			return
 		case list != nil:
 			*list = SplitList(value.text)
@@ -177,7 +177,7 @@ func (p *parser) alter() *wire.AlterTable {
 	}
 
 	if p.sees(",") {
-		p.fail(fault.Errorf(fault.Unsupported, "ALTER TABLE makes one change at a time").WithHint("write a statement for each change"))
+		p.fail(fault.Errorf(fault.Unsupported, "ALTER TABLE supports only one change per statement").WithHint("write a statement for each change"))
 	}
 	p.end()
 	return a

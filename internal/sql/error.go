@@ -42,7 +42,7 @@ func pointAt(text string, start, end int) string {
 	return label + string(shown) + "\n" + indent + strings.Repeat("^", mark)
 }
 
-// flatten keeps one character one column wide.
+// flatten replaces characters that would misalign the carets.
 func flatten(r rune) rune {
 	if r < ' ' {
 		return ' '
@@ -50,7 +50,7 @@ func flatten(r rune) rune {
 	return r
 }
 
-// syntaxError records that the next token is not valid at its place.
+// syntaxError records a syntax error at the next token.
 func (p *parser) syntaxError() {
 	if p.err != nil {
 		return
@@ -62,7 +62,7 @@ func (p *parser) syntaxError() {
 	}
 	if at == len(p.in) {
 		end := len(strings.TrimRight(p.text, " \t\r\n;"))
-		p.fail(p.hinted(at, errorAt(p.text, end, end, "syntax error: the text ends too early")))
+		p.fail(p.hinted(at, errorAt(p.text, end, end, "syntax error: unexpected end of input")))
 		return
 	}
 	t := p.in[at]
@@ -79,13 +79,13 @@ func (p *parser) misplaced(at int) string {
 	case at == 0 && !p.fragment && !t.is("SELECT"):
 		return "a query begins with SELECT"
 	case t.is("=") && was(1, "="):
-		return "to compare is a single ="
+		return "the equality operator is a single ="
 	case t.is("*") && was(1, "(") && at > 1 && p.in[at-2].kind == word:
 		return "only count takes *"
 	case t.is("-") && (was(1, "LIMIT") || was(1, "OFFSET")):
-		return "LIMIT and OFFSET want a number of rows, from 0"
+		return "LIMIT and OFFSET require a non-negative number of rows"
 	case t.is("ALL") && was(1, "BY") && was(2, "GROUP"):
-		return "name the columns, or their places: GROUP BY 1, 2"
+		return "list the columns by name or position: GROUP BY 1, 2"
 	}
 	return ""
 }
@@ -101,10 +101,10 @@ func (p *parser) hinted(at int, e *fault.Error) error {
 		}
 		text := p.in[i].text
 		if i < at && (p.in[i].is("ASC") || p.in[i].is("DESC")) {
-			continue // where they belong
+			continue // these keywords are in a valid position
 		}
 		if isStrayKeyword(p.in[i:]) {
-			return e.WithHint("%s is a word of SQL; if it is a column's name, write \"%s\" in double quotes", text, text)
+			return e.WithHint("%s is an SQL keyword; to use it as a column name, write \"%s\" in double quotes", text, text)
 		}
 		if clause := fault.Closest(text, clauses); clause != "" && !expr.IsKeyword(text) && len(text) > 3 {
 			return e.WithHint("did you mean %s?", clause)

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// The rules of expressions, from what binds least to what binds most:
+// The expression grammar, from lowest to highest precedence:
 //
 //	expr        x OR y                                XOR is refused
 //	and         x AND y
@@ -21,11 +21,11 @@ import (
 //	cast        x::type
 //	primary     literals, columns, calls, brackets
 
-// node is an expression with what its tree does not tell.
+// node is an expression plus parse details that its tree does not record.
 type node struct {
 	e        *expr.Expr
 	height   int
-	brackets bool // it stands in brackets of its own
+	brackets bool // the expression is parenthesized
 }
 
 // maxTree is the largest depth of an expression, with or without brackets.
@@ -50,11 +50,11 @@ func (p *parser) wrap(e *expr.Expr, args ...node) node {
 }
 
 func (p *parser) tooDeep() {
-	p.fail(fault.Errorf(fault.LimitExceeded, "an expression nests deeper than %d", maxTree).
+	p.fail(fault.Errorf(fault.LimitExceeded, "expression is nested more than %d levels deep", maxTree).
 		WithHint("write long lists of values as x IN (…)"))
 }
 
-// deeper runs a rule that may run itself again.
+// deeper runs a recursive grammar rule and enforces the depth limit.
 func (p *parser) deeper(rule func() node) node {
 	p.depth++
 	defer func() { p.depth-- }()
@@ -65,7 +65,7 @@ func (p *parser) deeper(rule func() node) node {
 	return rule()
 }
 
-// nothing is the expression after an error.
+// nothing returns the placeholder expression used after an error.
 func (p *parser) nothing() node { return node{e: expr.Lit(expr.Null, "")} }
 
 func (p *parser) expr() node { return p.deeper(p.or) }
@@ -134,7 +134,7 @@ func (p *parser) is(left node) node {
 	case p.sees("TRUE") || p.sees("FALSE"):
 		p.fail(refuse("IS TRUE or IS FALSE"))
 	case p.sees("DISTINCT"):
-		p.fail(unsupported("IS DISTINCT FROM").WithHint("x = y OR (x IS NULL AND y IS NULL) for NOT DISTINCT, NOT (…) for the other"))
+		p.fail(unsupported("IS DISTINCT FROM").WithHint("for IS NOT DISTINCT FROM, write x = y OR (x IS NULL AND y IS NULL); negate it for IS DISTINCT FROM"))
 	default:
 		p.syntaxError()
 	}
@@ -186,7 +186,7 @@ func (p *parser) inList(left node) node {
 	return p.build(expr.In, list...)
 }
 
-// list reads expressions with commas between them.
+// list reads comma-separated expressions.
 func (p *parser) list() []node {
 	list := []node{p.expr()}
 	for p.accept(",") {
@@ -195,11 +195,11 @@ func (p *parser) list() []node {
 	return list
 }
 
-// like reads a pattern. ESCAPE '\' is what LIKE does anyway.
+// like reads a LIKE pattern. ESCAPE '\' is accepted because it is the default.
 func (p *parser) like(op expr.Op, left node) node {
 	n := p.build(op, left, p.unary())
 	if p.accept("ESCAPE") && p.next().text != `\` {
-		p.fail(unsupported("LIKE with another ESCAPE than the backslash").WithHint(`write \%% for a percent sign and \_ for an underscore`))
+		p.fail(unsupported("LIKE with an ESCAPE other than backslash").WithHint(`write \%% for a percent sign and \_ for an underscore`))
 	}
 	return n
 }
@@ -217,7 +217,7 @@ func (p *parser) product() node {
 	return p.arithmetic(p.unary, products)
 }
 
-// arithmetic reads operands with operators of one rank between them.
+// arithmetic reads operands joined by operators of equal precedence.
 func (p *parser) arithmetic(rule func() node, ops map[string]expr.Op) node {
 	left := rule()
 	for {
@@ -235,7 +235,7 @@ func (p *parser) arithmetic(rule func() node, ops map[string]expr.Op) node {
 	return left
 }
 
-// refusedOperators are those of other dialects.
+// refusedOperators are operators of other SQL dialects that this parser rejects.
 var refusedOperators = map[string]bool{"||": true, "|": true, "&": true, "^": true, "<<": true, ">>": true, "->": true, "->>": true, ":=": true}
 
 func (p *parser) refuseOperator() {
@@ -284,7 +284,7 @@ func (p *parser) cast() node {
 		colons := p.next()
 		length := typeLength(p.in[min(p.pos, len(p.in)):])
 		if length == 0 {
-			p.fail(errorAt(p.text, colons.start, colons.end, `"::" wants a column, a value, a call or brackets before it and a type behind it`))
+			p.fail(errorAt(p.text, colons.start, colons.end, `"::" must follow a column, literal, call or parenthesized expression and be followed by a type`))
 			return n
 		}
 		n = p.castTo(n, length)
@@ -292,7 +292,7 @@ func (p *parser) cast() node {
 	return n
 }
 
-// castTo casts n to the type that the next tokens are.
+// castTo casts n to the type spelled by the next length tokens.
 func (p *parser) castTo(n node, length int) node {
 	name, err := p.typeOf(p.in[p.pos : p.pos+length])
 	if err != nil {

@@ -2,7 +2,7 @@ package sql
 
 import "github.com/tarnlake/tarn/client/wire"
 
-// Index is CREATE INDEX: single values of these columns are to be found fast.
+// Index is CREATE INDEX, which requests fast point lookups on the listed columns.
 type Index struct {
 	Table   string
 	Columns []string
@@ -28,14 +28,14 @@ func (p *parser) createIndex() *Change {
 	return &Change{Index: i}
 }
 
-// indexedColumns reads (name [ASC | DESC], …). The order changes nothing.
+// indexedColumns reads (name [ASC | DESC], …). The sort order is ignored.
 func (p *parser) indexedColumns() []string {
 	var names []string
 	p.expect("(")
 	for more := true; more; more = p.accept(",") {
 		names = append(names, p.name())
 		if p.sees("(") {
-			p.refuseWord("an index has columns, not expressions")
+			p.refuseWord("only columns can be indexed, not expressions")
 		}
 		if !p.accept("ASC") {
 			p.accept("DESC")
@@ -45,11 +45,11 @@ func (p *parser) indexedColumns() []string {
 	return names
 }
 
-// dropIndex reads [CONCURRENTLY] IF EXISTS name. There is no index with a name.
+// dropIndex reads [CONCURRENTLY] IF EXISTS name. Indexes have no names, so nothing is dropped.
 func (p *parser) dropIndex() *Change {
 	p.accept("CONCURRENTLY")
 	if !p.accept("IF", "EXISTS") {
-		p.fail(unsupported("DROP INDEX").WithHint("the indexes of a table are an option: tarn table alter t set lookup=id,email"))
+		p.fail(unsupported("DROP INDEX").WithHint("indexes are set by a table option: tarn table alter t set lookup=id,email"))
 	}
 	p.qualifiedName()
 	p.end()

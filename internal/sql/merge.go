@@ -11,16 +11,16 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Merge is MERGE INTO, which changes a table by the rows of a source:
+// Merge is MERGE INTO, which applies the rows of a source to a table:
 //
 //	MERGE INTO customers c USING news n ON c.id = n.id
 //	WHEN MATCHED AND n.gone THEN DELETE
 //	WHEN MATCHED THEN UPDATE SET city = n.city
 //	WHEN NOT MATCHED THEN INSERT (id, city) VALUES (n.id, n.city)
 type Merge struct {
-	With   string // WITH …, which stands before the statement; "": nothing
+	With   string // the leading WITH clause, or ""
 	Table  string
-	Alias  string // the name of the table without its schema, if the statement has none
+	Alias  string // defaults to the unqualified table name
 	Source string // a table or a query, with its alias
 	As     string // the alias of the source
 	On     string // the condition, or USING (…)
@@ -29,53 +29,53 @@ type Merge struct {
 	Returning bool // Query also returns the values of rows that are deleted
 }
 
-// MergeCase is one WHEN. The first that applies to a row decides.
+// MergeCase is one WHEN clause. The first clause that matches a row applies.
 type MergeCase struct {
 	Rows   MergeRows
 	If     string // a further condition; "": none
 	Action MergeAction
-	Set    []Assignment // of an update or insert; nil: each column gets that of the source with the same name
+	Set    []Assignment // for an update or insert; nil: copy the source columns by name
 
-	// Values are those of an insert that names no columns; see Merge.Bind.
+	// Values holds the values of an INSERT without a column list; see Merge.Bind.
 	Values []string
 
 	// Message is the text of MergeError, or "".
 	Message string
 }
 
-// MergeRows is the rows to which a case applies.
+// MergeRows selects the rows to which a WHEN clause applies.
 type MergeRows uint8
 
-// The rows of a case.
+// The kinds of WHEN clause.
 const (
-	Matched     MergeRows = iota // with a row of the source
-	NotInTable                   // of the source, without a row of the table
-	NotInSource                  // of the table, without a row of the source
+	Matched     MergeRows = iota // table rows that match a source row
+	NotInTable                   // source rows without a matching table row
+	NotInSource                  // table rows without a matching source row
 )
 
-// MergeAction is what a case does with its rows. It is the first column of Merge.Query.
+// MergeAction is the action of a WHEN clause. It is the first column of Merge.Query.
 type MergeAction int32
 
-// The actions of a case.
+// The actions of a WHEN clause.
 const (
 	MergeNothing MergeAction = iota
 	MergeUpdate
 	MergeInsert
 	MergeDelete
 
-	// MergeError ends the statement. In Merge.Query, it is MergeError plus the number of the case.
+	// MergeError aborts the statement. Merge.Query returns it as MergeError plus the index of the clause.
 	MergeError
 )
 
-// String returns the action as RETURNING has it in MergeActionColumn.
+// String returns the action as it appears in MergeActionColumn of RETURNING.
 func (a MergeAction) String() string {
 	return [...]string{MergeNothing: "", MergeUpdate: "UPDATE", MergeInsert: "INSERT", MergeDelete: "DELETE", MergeError: "ERROR"}[min(a, MergeError)]
 }
 
-// inSource is a column of the source that is true. Without a row of the source it is null.
+// inSource names a marker column added to the source: true in source rows, null where the join found none.
 const inSource = "tarn.source"
 
-// Bind gives the columns of the table to the values of INSERT VALUES (…).
+// Bind assigns the values of an INSERT VALUES (…) without a column list to the table's columns, by position.
 func (m *Merge) Bind(columns []schema.Field) error {
 	for i, c := range m.Cases {
 		if c.Values == nil {
@@ -83,7 +83,7 @@ func (m *Merge) Bind(columns []schema.Field) error {
 		}
 		if len(c.Values) != len(columns) {
 			return fault.Errorf(fault.InvalidArgument, "INSERT gives %s for %s of table %q", fault.Count(len(c.Values), "value"), fault.Count(len(columns), "column"), m.Table).
-				WithHint("name the columns that get values: INSERT (a, b) VALUES (…)")
+				WithHint("list the target columns: INSERT (a, b) VALUES (…)")
 		}
 		m.Cases[i].Set = nil
 		for k, value := range c.Values {
@@ -93,8 +93,8 @@ func (m *Merge) Bind(columns []schema.Field) error {
 	return nil
 }
 
-// Checks returns queries without rows that fail if a case uses a column which its rows do not have: those without a row
-// of the table have no columns of the table, and likewise for the source. In Query, such a column is null.
+// Checks returns validation queries that yield no rows. They fail if a NOT MATCHED clause refers to the missing side of the
+// join, whose columns would silently be null in Query.
 func (m *Merge) Checks(at int64) (queries []string) {
 	for _, c := range m.Cases {
 		from := m.Source + " AS " + quote(m.As)
@@ -121,7 +121,7 @@ func (m *Merge) Checks(at int64) (queries []string) {
 	return queries
 }
 
-// hasOnly reports whether an expression has no other names than columns that are written with this alias.
+// hasOnly reports whether every name in an expression is a column qualified with alias.
 func hasOnly(value, alias string) bool {
 	tokens, err := scan(value)
 	for i, t := range tokens {
@@ -135,9 +135,9 @@ func hasOnly(value, alias string) bool {
 	return err == nil
 }
 
-// Query returns the query for the rows that change. Its columns are the action, the id of the row of the table if
-// there is one, and columns of the table as they will be. After them are columns of KeptMark, with values that stay as
-// they are; these are null in the first ones. Otherwise all cases would share a type that may not hold them exactly.
+// Query returns the query for the rows that change. Its columns are the action, the id of the table row if any, and the new
+// column values. Unchanged values follow in separate KeptMark columns and are null among the new values; otherwise all clauses
+// would share one type, which might not hold them exactly.
 func (m *Merge) Query(at int64, columns []schema.Field) string {
 	id := column(m.Alias, wire.RowID)
 	action := "CASE"
@@ -215,7 +215,8 @@ func (m *Merge) value(c MergeCase, f schema.Field) string {
 	return "NULL"
 }
 
-// keptApart returns the columns that some cases keep, if others give them values, or if DuckDB cannot hold all of theirs.
+// keptApart returns the columns that need a KeptMark column: some clause keeps them, and either another clause assigns them or
+// DuckDB cannot represent all their values.
 func (m *Merge) keptApart(columns []schema.Field) (apart []schema.Field) {
 	for _, f := range columns {
 		keeps := func(c MergeCase) bool { return m.keeps(c, f.Name) }
@@ -227,7 +228,7 @@ func (m *Merge) keptApart(columns []schema.Field) (apart []schema.Field) {
 	return apart
 }
 
-// keeps reports whether a case needs the value that a column has.
+// keeps reports whether a clause needs the column's current value.
 func (m *Merge) keeps(c MergeCase, name string) bool {
 	return c.Action == MergeDelete && m.Returning || c.Action == MergeUpdate && c.Set != nil && !slices.ContainsFunc(c.Set, func(a Assignment) bool { return strings.EqualFold(a.Column, name) })
 }
@@ -276,7 +277,7 @@ func (p *parser) source() (text, alias string) {
 		text = "(SELECT * FROM " + text + " AS " + quote(alias) + p.brackets() + ")"
 	}
 	if alias == "" && p.err == nil {
-		p.fail(fault.Errorf(fault.InvalidArgument, "the subquery of MERGE needs a name").WithHint("USING (SELECT …) AS news"))
+		p.fail(fault.Errorf(fault.InvalidArgument, "the subquery of MERGE needs an alias").WithHint("USING (SELECT …) AS news"))
 	}
 	return text, alias
 }
@@ -301,7 +302,7 @@ func (p *parser) oldVersion() string {
 	return " " + p.text[start:p.in[p.pos-1].end]
 }
 
-// brackets reads a text in brackets, with them.
+// brackets reads parenthesized text, including the parentheses.
 func (p *parser) brackets() string {
 	start := p.at(0).start
 	p.expect("(")
@@ -382,7 +383,7 @@ func (p *parser) inserted(c *MergeCase) {
 	}
 }
 
-// byName reads BY NAME, which is the rule for a source whose columns are not named.
+// byName reads an optional BY NAME, which is the default when no columns are listed.
 func (p *parser) byName() {
 	if p.sees("BY", "POSITION") {
 		p.refuseWord("name the columns: UPDATE SET a = s.a, INSERT (a) VALUES (s.a)")

@@ -16,11 +16,11 @@ import (
 //	UPDATE orders SET price = price * 2, note = NULL WHERE id = 7
 //	TRUNCATE orders
 //
-// Conditions and values are text, because DuckDB may know what this package does not.
+// Conditions and values stay unparsed, because they may use syntax that only DuckDB supports.
 type Modify struct {
-	With   string // WITH …, which stands before the statement; "": nothing
+	With   string // the leading WITH clause, or ""
 	Table  string
-	Alias  string       // the name of the table without its schema, if the statement has none
+	Alias  string       // defaults to the unqualified table name
 	Set    []Assignment // UPDATE; nil: rows are deleted
 	Others string       // other tables, after FROM or USING; "": none
 	Where  string       // "": all rows
@@ -29,8 +29,8 @@ type Modify struct {
 // Assignment is column = value in UPDATE.
 type Assignment struct{ Column, Value string }
 
-// Query returns the query for the rows of a version of the table. The first column is their ids, the others
-// are columns of the table as they will be.
+// Query returns the query for the affected rows in table version at. The first column is the row id; the rest are the new
+// column values.
 func (m *Modify) Query(at int64, columns []schema.Field) string {
 	values := map[string]string{}
 	for _, a := range m.Set {
@@ -51,7 +51,7 @@ func (m *Modify) Query(at int64, columns []schema.Field) string {
 
 	text := m.With + "SELECT "
 	if m.Others != "" {
-		text += "DISTINCT ON (" + id + ") " // a row may match several others
+		text += "DISTINCT ON (" + id + ") " // a row may have several join matches
 	}
 	text += strings.Join(list, ", ") + " FROM " + version(m.Table, at, m.Alias)
 	if m.Others != "" {
@@ -63,12 +63,12 @@ func (m *Modify) Query(at int64, columns []schema.Field) string {
 	return text
 }
 
-// version returns a version of a table for FROM.
+// version returns the FROM item for a table at a version.
 func version(table string, at int64, alias string) string {
 	return fmt.Sprintf("%s AS OF VERSION %d %s AS %s", quote(table), at, wire.ChangedMark, quote(alias))
 }
 
-// kept returns a column whose values stay as they are.
+// kept returns the select item for a column that the statement does not change.
 func kept(alias string, f schema.Field) string {
 	if isExact(f.Type) {
 		return column(alias, f.Name)
@@ -76,7 +76,7 @@ func kept(alias string, f schema.Field) string {
 	return column(alias, wire.KeptMark+f.Name)
 }
 
-// isExact reports whether DuckDB holds all values of a type, and gives them back as the same type.
+// isExact reports whether all values of a type survive a round trip through DuckDB with the same type.
 func isExact(t arrow.DataType) bool {
 	switch t := t.(type) {
 	case *arrow.TimestampType:
@@ -89,7 +89,7 @@ func isExact(t arrow.DataType) bool {
 	return true
 }
 
-// Inexact returns the columns that DuckDB may change when it reads and returns them.
+// Inexact returns the columns whose values or type may not survive a round trip through DuckDB.
 func Inexact(columns []schema.Field) (some []schema.Field) {
 	for _, f := range columns {
 		if !isExact(f.Type) {
@@ -147,7 +147,7 @@ func (p *parser) assignedRow() []Assignment {
 	p.expect("=")
 	p.accept("ROW")
 	if p.sees("(", "SELECT") || p.sees("(", "WITH") || p.sees("(", "FROM") {
-		p.fail(unsupported("a subquery for several columns").WithHint("write one for each column, or UPDATE … SET … FROM (SELECT …) AS s WHERE …"))
+		p.fail(unsupported("a subquery for several columns").WithHint("write one subquery per column, or UPDATE … SET … FROM (SELECT …) AS s WHERE …"))
 	}
 	return p.rowFor(columns)
 }
@@ -216,7 +216,7 @@ func (p *parser) textUntil(words ...string) string {
 				break
 			}
 			if p.seesWord(queryWords) || p.sees("USING", "SAMPLE") || t.is("OFFSET") && p.at(1).kind == number {
-				p.fail(errorAt(p.text, t.start, t.end, "%s has no place here", upper(t.text)).WithHint("choose rows with a subquery: WHERE id IN (SELECT id FROM … LIMIT 10)"))
+				p.fail(errorAt(p.text, t.start, t.end, "%s is not allowed here", upper(t.text)).WithHint("choose rows with a subquery: WHERE id IN (SELECT id FROM … LIMIT 10)"))
 				return ""
 			}
 		}
@@ -239,5 +239,5 @@ func (p *parser) textUntil(words ...string) string {
 	return p.text[start:end]
 }
 
-// queryWords begin the clauses of a query after WHERE, and the next query. All are names only in quotes.
+// queryWords start a clause after WHERE, or another query. They are identifiers only when quoted.
 var queryWords = wordSet("GROUP HAVING WINDOW QUALIFY ORDER LIMIT FETCH UNION INTERSECT EXCEPT")

@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// quote returns a name in double quotes. Text for DuckDB has all names in them, because its keywords are others than
-// Tarn's, and also depend on the place: time is a column in SELECT, but not in struct_pack(time := 1).
+// quote returns a name in double quotes. All names sent to DuckDB are quoted, because its keywords differ from Tarn's and
+// depend on context: time is a column in SELECT, but not in struct_pack(time := 1).
 func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // qualifiedName reads the name of a table or view, and the schema in front of it, if there is one.
@@ -51,8 +51,7 @@ func (p *parser) dropView() *Change {
 	return &Change{DropView: v}
 }
 
-// dependents reads CASCADE or RESTRICT after a table or view. They change nothing, because views may lack
-// their tables.
+// dependents reads and ignores CASCADE or RESTRICT after a table or view: a view may outlive its tables.
 func (p *parser) dependents() {
 	if !p.accept("CASCADE") {
 		p.accept("RESTRICT")
@@ -64,7 +63,7 @@ func (p *parser) renameView() *wire.AlterTable {
 	in, name := p.qualifiedName()
 	a := &wire.AlterTable{Name: wire.JoinName(in, name)}
 	if !p.accept("RENAME", "TO") {
-		p.refuseWord("only the name of a view can be altered; for another query: CREATE OR REPLACE VIEW " + a.Name + " AS …")
+		p.refuseWord("ALTER VIEW only supports RENAME; to change the query: CREATE OR REPLACE VIEW " + a.Name + " AS …")
 	}
 	a.RenameTo = wire.JoinName(in, p.name()) // it stays in its schema
 	p.end()

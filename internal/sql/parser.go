@@ -13,12 +13,12 @@ type parser struct {
 	pos      int
 	err      error
 	fragment bool // a list without SELECT before it
-	depth    int  // of the rules under way
-	repeated int  // terms, see repeat
-	unread   bool // the text ends with a query that is passed on as it is
+	depth    int  // current recursion depth
+	repeated int  // terms duplicated so far; see repeat
+	unread   bool // the text ends with a query that is passed on unparsed
 
-	qualifiers []qualifier         // in front of columns
-	ofTable    map[*expr.Expr]bool // columns that have one
+	qualifiers []qualifier         // table qualifiers seen on columns
+	ofTable    map[*expr.Expr]bool // columns that have a qualifier
 }
 
 // qualifier is the name of a table before the dot of a column.
@@ -30,7 +30,7 @@ func newParser(text string) (*parser, error) {
 		return nil, err
 	}
 	if len(tokens) == 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "there is no SQL in the text given")
+		return nil, fault.Errorf(fault.InvalidArgument, "the SQL text is empty")
 	}
 	return &parser{text: text, in: tokens, ofTable: map[*expr.Expr]bool{}}, nil
 }
@@ -93,7 +93,7 @@ func (p *parser) fail(err error) {
 	p.pos = len(p.in)
 }
 
-// finish refuses what is left but for a semicolon.
+// finish rejects any remaining token other than a semicolon.
 func (p *parser) finish() {
 	for p.accept(";") {
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// primary reads what no operator is part of.
+// primary reads an operand without operators: a literal, column, call or parenthesized expression.
 func (p *parser) primary() node {
 	if lit := p.literal(); lit != nil {
 		return node{e: &expr.Expr{Op: expr.Literal, Lit: lit}}
@@ -101,7 +101,7 @@ func (p *parser) column() node {
 	return node{e: e}
 }
 
-// choice reads CASE, as one if() in the other: the scan knows no more.
+// choice reads CASE as nested if() calls, the only conditional that the scan supports.
 func (p *parser) choice() node {
 	p.next()
 	var of *node
@@ -127,7 +127,7 @@ func (p *parser) choice() node {
 	}
 	p.expect("END")
 	for i := len(whens) - 1; i >= 0; i-- {
-		if isNull(whens[i][1].e) && isNull(e.e) { // which has no type, and needs no condition
+		if isNull(whens[i][1].e) && isNull(e.e) { // NULL is untyped and needs no condition
 			continue
 		}
 		e = p.wrap(&expr.Expr{Op: expr.Call, Name: "if"}, whens[i][0], whens[i][1], e)

@@ -13,7 +13,7 @@ func unsupported(name string) *fault.Error {
 
 func refuse(name string) *fault.Error { return unsupported(name).WithHint("%s", hintFor(name)) }
 
-// hintFor says what to do instead of something that Tarn does not do.
+// hintFor suggests an alternative to an unsupported feature.
 func hintFor(name string) string {
 	if name == "FILTER" {
 		return "put the condition into WHERE, in one query for each condition"
@@ -21,8 +21,8 @@ func hintFor(name string) string {
 	return "one SELECT over one table with WHERE, GROUP BY, HAVING, ORDER BY and LIMIT; for more, point an engine such as DuckDB at the mount (tarn mount DIR)"
 }
 
-// refuseStatement refuses what other engines do beside SELECT, by its first two
-// words; nil: it is no SQL that we know.
+// refuseStatement returns the error for a statement other than SELECT, recognized by its first two words, or nil if they are
+// not known SQL.
 func refuseStatement(first, second token) error {
 	if first.kind != word {
 		return nil
@@ -34,7 +34,7 @@ func refuseStatement(first, second token) error {
 	case "EXPLAIN":
 		return unsupported("EXPLAIN as a statement").WithHint("tarn query --explain 'SELECT …'")
 	case "INSERT", "UPDATE", "DELETE", "REPLACE", "MERGE":
-		return unsupported(verb).WithHint("rows come in with INSERT INTO, with tarn ingest, with Append or Load of the Go client, or with Flight DoPut")
+		return unsupported(verb).WithHint("add rows with INSERT INTO, tarn ingest, the Go client's Append or Load, or Flight DoPut")
 	case "TRUNCATE":
 		return unsupported(verb).WithHint("DROP TABLE t, and then CREATE TABLE t (…)")
 	case "CREATE", "DROP", "ALTER":
@@ -52,41 +52,41 @@ func refuseStatement(first, second token) error {
 	return nil
 }
 
-// instead says what to do in place of the statements that begin with these words.
+// instead maps the first keyword of an unsupported statement to a hint.
 var instead = map[string]string{
-	"ATTACH":     "a cluster is one database; files come in with tarn ingest TABLE FILE",
+	"ATTACH":     "a cluster is one database; load files with tarn ingest TABLE FILE",
 	"DETACH":     "a cluster is one database",
-	"CALL":       "there are no procedures: write the query itself",
+	"CALL":       "stored procedures are not supported: run the query directly",
 	"COPY":       "tarn ingest TABLE FILE loads files, and tarn query --output parquet 'SELECT …' > FILE writes them; psql also has COPY",
-	"DEALLOCATE": "give values to a statement: tarn query --param 7 'SELECT … WHERE id = ?'",
-	"EXECUTE":    "give values to a statement: tarn query --param 7 'SELECT … WHERE id = ?'",
-	"PREPARE":    "give values to a statement: tarn query --param 7 'SELECT … WHERE id = ?'",
-	"GRANT":      "rights are those of a token: tarn token create NAME --role reader",
+	"DEALLOCATE": "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
+	"EXECUTE":    "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
+	"PREPARE":    "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
+	"GRANT":      "privileges come from the role of a token: tarn token create NAME --role reader",
 	"REVOKE":     "tarn token revoke NAME",
-	"INSTALL":    "extensions of DuckDB cannot be loaded",
-	"LOAD":       "extensions of DuckDB cannot be loaded; files come in with tarn ingest TABLE FILE",
-	"RESET":      "settings belong to sessions, which psql has",
-	"SET":        "settings belong to sessions, which psql has",
-	"USE":        "write the schema in front of the table: FROM shop.orders; sessions of psql have SET search_path",
+	"INSTALL":    "DuckDB extensions cannot be loaded",
+	"LOAD":       "DuckDB extensions cannot be loaded; load files with tarn ingest TABLE FILE",
+	"RESET":      "session settings are only available over the PostgreSQL protocol, as in psql",
+	"SET":        "session settings are only available over the PostgreSQL protocol, as in psql",
+	"USE":        "qualify the table with its schema: FROM shop.orders; in psql, use SET search_path",
 }
 
-// otherwise says how to do without what follows CREATE, DROP or ALTER.
+// otherwise suggests an alternative to an unsupported CREATE, DROP or ALTER of this kind of object.
 func otherwise(object string) string {
 	switch object {
 	case "OR":
 		return "CREATE OR REPLACE TABLE and CREATE OR REPLACE VIEW"
 	case "TEMP", "TEMPORARY":
-		return "WITH t AS (SELECT …) names rows for one statement, and CREATE TABLE t AS … keeps them"
+		return "use WITH t AS (SELECT …) within one statement, or CREATE TABLE t AS … to keep the rows"
 	case "UNIQUE":
-		return "only a primary key is unique: ALTER TABLE t ADD PRIMARY KEY (id)"
+		return "only a primary key enforces uniqueness: ALTER TABLE t ADD PRIMARY KEY (id)"
 	case "SEQUENCE":
-		return "give each row its number: INSERT INTO t SELECT (SELECT coalesce(max(id), 0) FROM t) + row_number() OVER (), …; or use uuid()"
+		return "compute the ids: INSERT INTO t SELECT (SELECT coalesce(max(id), 0) FROM t) + row_number() OVER (), …; or use uuid()"
 	case "FUNCTION", "MACRO", "PROCEDURE":
-		return "a view names a query: CREATE VIEW v AS SELECT …"
+		return "use a view: CREATE VIEW v AS SELECT …"
 	case "TYPE", "DOMAIN":
-		return "write the type itself: VARCHAR for an ENUM, STRUCT(a INTEGER, …) for a composite type"
+		return "use a built-in type: VARCHAR for an ENUM, STRUCT(a INTEGER, …) for a composite type"
 	case "DATABASE":
-		return "a cluster is one database; CREATE SCHEMA shop divides it"
+		return "a cluster is one database; use schemas to group tables: CREATE SCHEMA shop"
 	case "USER", "ROLE":
 		return "tarn token create NAME --role reader"
 	}
@@ -96,10 +96,10 @@ func otherwise(object string) string {
 // RefuseLocks returns the error for SELECT … FOR UPDATE and FOR SHARE.
 func RefuseLocks() *fault.Error {
 	return unsupported("FOR UPDATE or FOR SHARE").
-		WithHint("leave it out: a transaction reads one snapshot. If others change the same rows meanwhile, its own change of them or its COMMIT fails with CONFLICT; then run it again")
+		WithHint("remove the clause: transactions use snapshot isolation. On a write conflict, the statement or its COMMIT fails with CONFLICT; retry the transaction")
 }
 
-// refuseTail refuses what other engines take behind a query.
+// refuseTail rejects clauses that other engines accept after a query.
 func (p *parser) refuseTail() {
 	switch {
 	case p.sees("FOR") || p.sees("LOCK", "IN"):
@@ -111,8 +111,7 @@ func (p *parser) refuseTail() {
 	}
 }
 
-// lacking names what a user most likely meant where the grammar stops: things of
-// other SQL dialects.
+// lacking names the feature of another SQL dialect that the user probably meant where parsing stopped.
 func (p *parser) lacking(at int) string {
 	for _, t := range p.in[max(0, at-2):min(len(p.in), at+2)] {
 		if t.kind != word {
@@ -125,7 +124,7 @@ func (p *parser) lacking(at int) string {
 	return ""
 }
 
-// foreign are words of other dialects, by what they stand for.
+// foreign maps keywords of other SQL dialects to feature names.
 var foreign = map[string]string{
 	"FULL": "JOIN", "JOIN": "JOIN", "OUTER": "JOIN", "LATERAL": "a subquery",
 	"FILTER": "FILTER", "QUALIFY": "QUALIFY", "PIVOT": "PIVOT", "UNPIVOT": "PIVOT",
@@ -134,7 +133,7 @@ var foreign = map[string]string{
 	"OVER": "a window function", "SIMILAR": "SIMILAR TO", "EXCLUDE": "EXCLUDE", "INTERVAL": "INTERVAL",
 }
 
-// refuseAggregate refuses aggregates where rows are looked at one by one.
+// refuseAggregate rejects aggregates in expressions that are evaluated per row.
 func (p *parser) refuseAggregate(e *expr.Expr, where string) {
 	if err := aggregateError(e, where); err != nil {
 		p.fail(err)
@@ -146,8 +145,8 @@ func aggregateError(e *expr.Expr, where string) error {
 	if a == nil {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "the aggregate %s cannot stand %s", a, where).
-		WithHint("conditions on aggregates go into HAVING")
+	return fault.Errorf(fault.InvalidArgument, "the aggregate %s is not allowed %s", a, where).
+		WithHint("conditions on aggregates belong in HAVING")
 }
 
 // refuseNested refuses an aggregate of an aggregate.
@@ -158,7 +157,7 @@ func (p *parser) refuseNested(e *expr.Expr) {
 	}
 	for _, a := range outer.Args {
 		if inner := findAggregate(a); inner != nil {
-			p.fail(fault.Errorf(fault.InvalidArgument, "the aggregate %s cannot stand within another, %s", inner, outer))
+			p.fail(fault.Errorf(fault.InvalidArgument, "the aggregate %s cannot be nested in the aggregate %s", inner, outer))
 		}
 	}
 }

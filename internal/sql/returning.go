@@ -4,12 +4,12 @@ import (
 	"strings"
 )
 
-// Returning is what a statement returns about the rows that it has added, changed or deleted:
+// Returning is the RETURNING clause of a statement:
 //
 //	DELETE FROM orders o WHERE id = 7 RETURNING *
 //	INSERT INTO orders VALUES (7, 2.5) RETURNING id, 2 * price AS double
 //
-// The rows have the values of the table after the statement, and deleted rows those before.
+// Inserted and updated rows have their new values, and deleted rows their old values.
 type Returning struct {
 	Table string
 	Alias string // the name of the table in the list
@@ -18,12 +18,12 @@ type Returning struct {
 
 // Returned is an element of the list after RETURNING.
 type Returned struct {
-	Column string // of the table, if it is nothing else; "*": all columns
-	As     string // its name in the result; "": that of the column
+	Column string // set if the element is a plain column; "*": all columns
+	As     string // output name; "": the column's name
 	Text   string // as written
 }
 
-// Query returns the query for the list over a relation with rows of the table. columns are those of *.
+// Query returns the query that evaluates the list over from, a relation of the affected rows. * expands to columns.
 func (r *Returning) Query(from string, columns []string) string {
 	var list []string
 	for _, item := range r.List {
@@ -55,7 +55,7 @@ func (p *parser) returning(table, alias string) *Returning {
 	return r
 }
 
-// checkReturned refuses what needs more than one row at a time.
+// checkReturned rejects expressions that cannot be evaluated on a single row.
 func (p *parser) checkReturned(tokens []token) {
 	for i, t := range tokens {
 		switch {
@@ -69,8 +69,8 @@ func (p *parser) checkReturned(tokens []token) {
 	}
 }
 
-// plainColumn returns the column that an element of a list is, and its name in the result. It returns "" for all other
-// expressions.
+// plainColumn returns the column and output name of a list element that is a plain column reference, or "" for any other
+// expression.
 func plainColumn(tokens []token, alias string) (column, as string) {
 	if len(tokens) > 2 && tokens[1].is(".") && strings.EqualFold(tokens[0].text, alias) {
 		tokens = tokens[2:]
@@ -85,8 +85,8 @@ func plainColumn(tokens []token, alias string) (column, as string) {
 	return "", ""
 }
 
-// OfOthers returns the first column in the list that has the name of another table before it, such as news.city, or "".
-// columns are those of the table: a.b may be a field of the column a.
+// OfOthers returns the first column in the list that is qualified with another table, such as news.city, or "". columns lists
+// the target table's columns, because a.b may also be a field of column a.
 func (r *Returning) OfOthers(columns []string) string {
 	for _, item := range r.List {
 		tokens, err := scan(item.Text)
@@ -101,8 +101,8 @@ func (r *Returning) OfOthers(columns []string) string {
 	return ""
 }
 
-// MergeActionColumn is the column with what MERGE has done with a row: INSERT, UPDATE or DELETE. Only RETURNING has it.
+// MergeActionColumn is the RETURNING pseudo-column that holds MERGE's action on a row: INSERT, UPDATE or DELETE.
 const MergeActionColumn = "merge_action"
 
-// ReturnedRows is the name of the rows in a query for RETURNING. No table can have it.
+// ReturnedRows is the relation name of the affected rows in a RETURNING query. It is not a valid table name.
 const ReturnedRows = "returned rows"

@@ -54,7 +54,7 @@ func (p *parser) end() {
 		}
 	}
 	if p.sees(";") && more > 0 {
-		p.fail(fault.Errorf(fault.InvalidArgument, "the text holds %d statements; want one", 1+more))
+		p.fail(fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", 1+more))
 		return
 	}
 	p.finish()
@@ -96,7 +96,7 @@ func (p *parser) item() expr.Item {
 	return expr.Item{Expr: n.e, As: p.alias()}
 }
 
-// alias reads the name that an output column or a table is given, if it is.
+// alias reads the optional alias of an output column or table.
 func (p *parser) alias() string {
 	if p.sees("AS") && !p.seesAsOf() {
 		p.next()
@@ -109,7 +109,7 @@ func (p *parser) alias() string {
 	return ""
 }
 
-// name reads a name, which may be a keyword that nothing else could begin with.
+// name reads an identifier, which may be a non-reserved keyword.
 func (p *parser) name() string {
 	if t := p.at(0); !t.isName() || isReserved(t) {
 		p.syntaxError()
@@ -118,13 +118,12 @@ func (p *parser) name() string {
 	return p.next().text
 }
 
-// isReserved reports whether t is a word that is a name only in quotes, wherever
-// it stands.
+// isReserved reports whether t is a reserved keyword.
 func isReserved(t token) bool {
 	return t.kind == word && always[upper(t.text)] && expr.IsKeyword(t.text)
 }
 
-// always are the words that are never a name without quotes.
+// always are the reserved keywords, which are identifiers only when quoted.
 var always = wordSet(`SELECT DISTINCT ALL FROM WHERE GROUP HAVING ORDER LIMIT BY AND OR NOT IN IS LIKE ILIKE BETWEEN AS ON
 	NULL TRUE FALSE ASC DESC CASE WHEN THEN ELSE UNION EXCEPT INTERSECT EXISTS JOIN
 	CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP UTC_DATE UTC_TIME UTC_TIMESTAMP`)
@@ -141,7 +140,7 @@ func wordSet(words string) map[string]bool {
 func (p *parser) from(q *expr.Query) {
 	if !p.accept("FROM") {
 		if p.ended() || p.sees(";") || p.seesWord(clauseWords) {
-			p.fail(fault.Errorf(fault.InvalidArgument, "the query names no table").WithHint("SELECT … FROM TABLE; tarn table list shows the tables"))
+			p.fail(fault.Errorf(fault.InvalidArgument, "the query has no FROM clause").WithHint("SELECT … FROM TABLE; tarn table list shows the tables"))
 			return
 		}
 		p.syntaxError()
@@ -180,24 +179,24 @@ var joins = wordSet("JOIN INNER CROSS LEFT RIGHT NATURAL STRAIGHT_JOIN")
 func (p *parser) refuseTableOptions() {
 	switch {
 	case p.sees("."):
-		p.fail(unsupported("a database before the name of a table").WithHint("leave it out: FROM orders, or FROM shop.orders"))
+		p.fail(unsupported("a database qualifier on a table name").WithHint("remove it: FROM orders, or FROM shop.orders"))
 	case p.sees("TABLESAMPLE"):
 		p.fail(refuse("TABLESAMPLE"))
 	case p.sees("PARTITION", "("):
 		p.fail(unsupported("PARTITION (…)").WithHint("filter on the partition's column in WHERE: only the partitions that match are read"))
 	case p.sees("USE") || p.sees("FORCE") || p.sees("IGNORE"):
-		p.fail(unsupported("an index hint").WithHint("leave it out"))
+		p.fail(unsupported("an index hint").WithHint("remove it"))
 	}
 }
 
-// checkQualifiers lets t.column through where t is the table of the query.
+// checkQualifiers verifies that every t.column refers to the query's table.
 func (p *parser) checkQualifiers(table, alias string) {
 	for _, q := range p.qualifiers {
 		if q.schema == "" && (strings.EqualFold(q.table, table) || alias != "" && strings.EqualFold(q.table, alias)) {
 			continue
 		}
-		p.fail(fault.Errorf(fault.InvalidArgument, "%q before a column is not the table of the query", strings.Trim(q.schema+"."+q.table, ".")).
-			WithHint("leave it out; fields inside of structs cannot be queried yet, and a column whose name has a dot stands in double quotes"))
+		p.fail(fault.Errorf(fault.InvalidArgument, "column qualifier %q is not the table in FROM", strings.Trim(q.schema+"."+q.table, ".")).
+			WithHint("remove the qualifier; struct fields cannot be queried yet, and a column name with a dot needs double quotes"))
 	}
 }
 
@@ -219,7 +218,7 @@ func (p *parser) asOf(q *expr.Query) {
 	case e.Op == expr.Literal && (e.Lit.Kind == expr.String || e.Lit.Kind == expr.Timestamp || e.Lit.Kind == expr.Date):
 		q.At.Time, err = ParseTime(e.Lit.Text)
 	default:
-		err = fault.Errorf(fault.InvalidArgument, "AS OF wants TIMESTAMP '2006-01-02 15:04:05' or VERSION 42; got %s", e)
+		err = fault.Errorf(fault.InvalidArgument, "AS OF requires TIMESTAMP '2006-01-02 15:04:05' or VERSION 42; got %s", e)
 	}
 	if err != nil {
 		p.fail(err)
@@ -229,7 +228,7 @@ func (p *parser) asOf(q *expr.Query) {
 func positive(text, what string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 1 {
-		return 0, fault.Errorf(fault.InvalidArgument, "%s wants a whole number from 1; got %s", what, text)
+		return 0, fault.Errorf(fault.InvalidArgument, "%s requires a positive integer; got %s", what, text)
 	}
 	return n, nil
 }
@@ -243,7 +242,7 @@ func (p *parser) where() *expr.Expr {
 	return e
 }
 
-// groupBy reads GROUP BY, which SELECT DISTINCT stands for as well.
+// groupBy reads GROUP BY, and rewrites SELECT DISTINCT as a GROUP BY.
 func (p *parser) groupBy(q *expr.Query, distinct bool) {
 	if distinct {
 		p.distinct(q)
@@ -268,7 +267,7 @@ func (p *parser) groupBy(q *expr.Query, distinct bool) {
 
 func (p *parser) distinct(q *expr.Query) {
 	if p.sees("GROUP") || p.sees("HAVING") {
-		p.fail(unsupported("SELECT DISTINCT together with GROUP BY").WithHint("leave DISTINCT out: a group is already one row"))
+		p.fail(unsupported("SELECT DISTINCT together with GROUP BY").WithHint("remove DISTINCT: GROUP BY already returns one row per group"))
 		return
 	}
 	if len(q.Select) == 0 {
@@ -297,8 +296,7 @@ func (p *parser) groupKey(q *expr.Query) *expr.Expr {
 	return p.itemKey(q, i-1)
 }
 
-// itemKey returns the key that is item i of the select list. Among keys a number is
-// the place of an item.
+// itemKey returns the GROUP BY key for item i of the select list. A numeric key means a position in that list.
 func (p *parser) itemKey(q *expr.Query, i int) *expr.Expr {
 	if e := q.Select[i].Expr; e.Op != expr.Literal || e.Lit.Kind != expr.Number {
 		return p.repeat(e)
@@ -306,22 +304,21 @@ func (p *parser) itemKey(q *expr.Query, i int) *expr.Expr {
 	return expr.Num(strconv.Itoa(i + 1))
 }
 
-// repeat returns an output column that another clause names. A few letters can stand
-// for thousands of terms, so all that is repeated is counted.
+// repeat returns the expression of an output column that another clause refers to. A short alias can expand to thousands of
+// terms, so the expansions count against a limit.
 func (p *parser) repeat(e *expr.Expr) *expr.Expr {
 	expr.Walk(e, func(*expr.Expr) bool {
 		p.repeated++
 		return p.repeated <= expr.MaxNodes
 	})
 	if p.repeated > expr.MaxNodes {
-		p.fail(fault.Errorf(fault.LimitExceeded, "output columns that other clauses name have more than %d terms in all", expr.MaxNodes).WithHint("split the query"))
+		p.fail(fault.Errorf(fault.LimitExceeded, "references to output columns expand to more than %d terms", expr.MaxNodes).WithHint("split the query"))
 		return p.nothing().e
 	}
 	return e
 }
 
-// having reads HAVING and puts expressions in the place of output names. A name in
-// GROUP BY is that key.
+// having reads HAVING and replaces output aliases by their expressions. A name that is in GROUP BY refers to that key.
 func (p *parser) having(q *expr.Query) *expr.Expr {
 	if !p.accept("HAVING") {
 		return nil
@@ -437,7 +434,7 @@ func (p *parser) count(clause string) *int64 {
 	}
 	n, err := strconv.ParseInt(lit.Text, 10, 64)
 	if err != nil || lit.Kind != expr.Number {
-		p.fail(fault.Errorf(fault.InvalidArgument, "%s wants a whole number; got %s", clause, lit))
+		p.fail(fault.Errorf(fault.InvalidArgument, "%s requires an integer; got %s", clause, lit))
 	}
 	return &n
 }

@@ -1,15 +1,12 @@
-// Package sql turns SQL text into expr.Query and back: one SELECT over one
-// table. It reads text and knows no schema; whether a column exists and what
-// type an expression has is decided where the query runs.
+// Package sql parses SQL: a SELECT over one table into an expr.Query (and back), and DDL and DML into a Change. It knows no
+// schema; column names and types are checked where the query runs.
 //
-// The scanner cuts the text into tokens, and a parser of one function for each
-// rule of the grammar makes an expr.Query of them. What other engines understand
-// and Tarn does not is refused by name.
+// It is a scanner and a recursive-descent parser. Features of other engines that Tarn lacks are rejected with an error that
+// names the feature.
 //
-// Text in double quotes (or backticks) is a name, in single quotes a string;
-// a backslash in a string is a backslash. All functions are safe for
-// concurrent use. Every error is a *fault.Error: fault.InvalidArgument for text
-// that is not SQL, fault.Unsupported for SQL that Tarn does not do.
+// Double quotes or backticks delimit identifiers, and single quotes delimit strings, in which a backslash is not an escape. All
+// functions are safe for concurrent use. Every error is a *fault.Error: fault.InvalidArgument for invalid SQL,
+// fault.Unsupported for unsupported SQL.
 package sql
 
 import (
@@ -45,14 +42,13 @@ func ParseExpr(text string) (*expr.Expr, error) {
 		return nil, err
 	}
 	if len(list) != 1 {
-		return nil, fault.Errorf(fault.InvalidArgument, "%q is %d expressions; want one", text, len(list)).
+		return nil, fault.Errorf(fault.InvalidArgument, "%q has %d expressions; expected one", text, len(list)).
 			WithHint("join conditions with AND or OR")
 	}
 	return list[0], nil
 }
 
-// ParseExprs reads expressions with commas between them, such as a GROUP BY
-// list. Aggregates are refused.
+// ParseExprs reads comma-separated expressions, such as a GROUP BY list. Aggregates are rejected.
 func ParseExprs(text string) ([]*expr.Expr, error) {
 	items, err := ParseItems(text)
 	if err != nil {
@@ -61,7 +57,7 @@ func ParseExprs(text string) ([]*expr.Expr, error) {
 	list := make([]*expr.Expr, len(items))
 	for i, item := range items {
 		if item.As != "" {
-			return nil, fault.Errorf(fault.InvalidArgument, "%q names an output column with AS, which only a select list may do", text)
+			return nil, fault.Errorf(fault.InvalidArgument, "%q has an AS alias, which is only allowed in a select list", text)
 		}
 		if err := aggregateError(item.Expr, "here"); err != nil {
 			return nil, err
@@ -110,12 +106,12 @@ func (p *parser) endList() error {
 }
 
 func notAList(text string) error {
-	return fault.Errorf(fault.InvalidArgument, "%q holds more than a list of expressions", text).
+	return fault.Errorf(fault.InvalidArgument, "%q has extra text after the expression list", text).
 		WithHint("give each clause its own flag, or write the whole statement: tarn query 'SELECT … FROM …'")
 }
 
 // MaxBytes bounds the text of one query.
 const MaxBytes = 1 << 20
 
-// upper is for words, which are ASCII wherever they mean something.
+// upper converts a keyword to upper case.
 func upper(s string) string { return strings.ToUpper(s) }

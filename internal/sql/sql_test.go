@@ -198,7 +198,7 @@ func TestRefused(t *testing.T) {
 		{"SELECT CONVERT(a, CHAR) FROM t", fault.Unsupported, "CAST(x AS type)"},
 		{"SELECT a, * FROM t", fault.Unsupported, "name the columns"},
 		{"SELECT DISTINCT * FROM t", fault.Unsupported, "DISTINCT *"},
-		{"SELECT DISTINCT a FROM t GROUP BY a", fault.Unsupported, "leave DISTINCT out"},
+		{"SELECT DISTINCT a FROM t GROUP BY a", fault.Unsupported, "remove DISTINCT"},
 		{"SELECT a FROM t FOR UPDATE", fault.Unsupported, "snapshot"},
 		{"SELECT a FROM t PARTITION (p)", fault.Unsupported, "PARTITION"},
 		{"SELECT a FROM t TABLESAMPLE SYSTEM (10)", fault.Unsupported, "TABLESAMPLE"},
@@ -207,29 +207,29 @@ func TestRefused(t *testing.T) {
 		{"SELECT a, count(*) FROM t GROUP BY a WITH ROLLUP", fault.Unsupported, "ROLLUP"},
 		{"SELECT extract(second FROM ts) FROM t", fault.Unsupported, "SECOND"},
 
-		{"", fault.InvalidArgument, "no SQL"},
-		{" -- nothing", fault.InvalidArgument, "no SQL"},
+		{"", fault.InvalidArgument, "is empty"},
+		{" -- nothing", fault.InvalidArgument, "is empty"},
 		{"SELECT a FROM t; SELECT b FROM t", fault.InvalidArgument, "2 statements"},
-		{"SELECT 1", fault.InvalidArgument, "no table"},
+		{"SELECT 1", fault.InvalidArgument, "no FROM clause"},
 		{"SELECT u.a FROM t", fault.InvalidArgument, `"u"`},
 		{"SELECT a FROM t WHERE count(*) > 1", fault.InvalidArgument, "HAVING"},
 		{"SELECT a FROM t GROUP BY sum(a)", fault.InvalidArgument, "GROUP BY"},
 		{"SELECT a FROM t GROUP BY 2", fault.InvalidArgument, "1 columns"},
-		{"SELECT sum(count(*)) FROM t", fault.InvalidArgument, "within another"},
+		{"SELECT sum(count(*)) FROM t", fault.InvalidArgument, "cannot be nested"},
 		{"SELECT year(a, b) FROM t", fault.InvalidArgument, "takes 1"},
-		{"SELECT a FROM t LIMIT 1.5", fault.InvalidArgument, "whole number"},
-		{"SELECT a FROM t LIMIT 'x'", fault.InvalidArgument, "whole number"},
+		{"SELECT a FROM t LIMIT 1.5", fault.InvalidArgument, "requires an integer"},
+		{"SELECT a FROM t LIMIT 'x'", fault.InvalidArgument, "requires an integer"},
 		{"SELECT a FROM t AS OF TIMESTAMP 'noon'", fault.InvalidArgument, "point in time"},
-		{"SELECT a FROM t AS OF VERSION 0", fault.InvalidArgument, "from 1"},
-		{"SELECT a FROM t AS OF VERSION x", fault.InvalidArgument, "AS OF wants"},
+		{"SELECT a FROM t AS OF VERSION 0", fault.InvalidArgument, "positive integer"},
+		{"SELECT a FROM t AS OF VERSION x", fault.InvalidArgument, "AS OF requires"},
 		{"SELECT CAST(a AS intt) FROM t", fault.InvalidArgument, "unknown type"},
-		{"SELECT a::, b FROM t", fault.InvalidArgument, `"::" wants`},
+		{"SELECT a::, b FROM t", fault.InvalidArgument, `"::" must follow`},
 		{"SELECT a::decimal(99) FROM t", fault.InvalidArgument, "precision"},
 		{"SELECT X'0' FROM t", fault.InvalidArgument, "even number"},
 		{"SELECT '\xff' FROM t", fault.InvalidArgument, "UTF-8"},
-		{"SELECT " + strings.Repeat("(", 1000), fault.LimitExceeded, "nest deeper"},
-		{"SELECT a FROM t WHERE a = " + strings.Repeat("1+", 2000) + "1", fault.LimitExceeded, "nests deeper"},
-		{"SELECT a FROM t WHERE " + strings.Repeat("NOT ", 200_000) + "a", fault.LimitExceeded, "nests deeper"},
+		{"SELECT " + strings.Repeat("(", 1000), fault.LimitExceeded, "brackets are nested"},
+		{"SELECT a FROM t WHERE a = " + strings.Repeat("1+", 2000) + "1", fault.LimitExceeded, "expression is nested"},
+		{"SELECT a FROM t WHERE " + strings.Repeat("NOT ", 200_000) + "a", fault.LimitExceeded, "expression is nested"},
 		{"SELECT " + strings.Repeat("a + ", 150) + "a FROM t GROUP BY 1" + strings.Repeat(", 1", 10_000), fault.LimitExceeded, "references to output columns"},
 		{"SELECT a IN (1" + strings.Repeat(", 1", 9_000) + ") AS x FROM t GROUP BY a HAVING x" + strings.Repeat(" OR x", 9_000), fault.LimitExceeded, "references to output columns"},
 		{"SELECT '" + strings.Repeat("x", MaxBytes) + "' FROM t", fault.LimitExceeded, "limit is"},
@@ -267,29 +267,29 @@ syntax error at "größt"
   SELECT größe größer größt FROM t
                       ^^^^^`},
 		{"SELECT a FROM t WHERE", `
-syntax error: the text ends too early
+syntax error: unexpected end of input
   SELECT a FROM t WHERE
                        ^`},
 		{"SELECT a FROM t WHERE b == 1", `
 syntax error at "="
   SELECT a FROM t WHERE b == 1
                            ^
-  try: to compare is a single =`},
+  try: the equality operator is a single =`},
 		{"SELECT max(order) FROM t", `
 syntax error at "order"
   SELECT max(order) FROM t
              ^^^^^
-  try: order is a word of SQL; if it is a column's name, write "order" in double quotes`},
+  try: order is an SQL keyword; to use it as a column name, write "order" in double quotes`},
 		{"SELECT desc FROM t", `
 syntax error at "desc"
   SELECT desc FROM t
          ^^^^
-  try: desc is a word of SQL; if it is a column's name, write "desc" in double quotes`},
+  try: desc is an SQL keyword; to use it as a column name, write "desc" in double quotes`},
 		{"SELECT CASE WHEN a THEN desc END FROM t", `
 syntax error at "desc"
   SELECT CASE WHEN a THEN desc END FROM t
                           ^^^^
-  try: desc is a word of SQL; if it is a column's name, write "desc" in double quotes`},
+  try: desc is an SQL keyword; to use it as a column name, write "desc" in double quotes`},
 		{"SELECT cuont(*) FROM t", `
 syntax error at "*"
   SELECT cuont(*) FROM t
@@ -299,7 +299,7 @@ syntax error at "*"
 syntax error at "-"
   SELECT a FROM t LIMIT -1
                         ^
-  try: LIMIT and OFFSET want a number of rows, from 0`},
+  try: LIMIT and OFFSET require a non-negative number of rows`},
 		{"FROM t LIMIT 1", `
 syntax error at "FROM"
   FROM t LIMIT 1
@@ -309,9 +309,9 @@ syntax error at "FROM"
 syntax error at "ALL"
   SELECT a, count(*) FROM t GROUP BY ALL
                                      ^^^
-  try: name the columns, or their places: GROUP BY 1, 2`},
+  try: list the columns by name or position: GROUP BY 1, 2`},
 		{"SELECT a FROM t WHERE b = 'x", `
-the text that starts here has no closing '
+the quoted text has no closing '
   SELECT a FROM t WHERE b = 'x
                             ^^`},
 		{"SELECT (a FROM t", `
@@ -373,19 +373,19 @@ func TestFragmentsRefused(t *testing.T) {
 		{"expr", "a AS b", "AS"},
 		{"expr", "*", "0 expressions"},
 		{"expr", "count(*) > 1", "aggregate"},
-		{"expr", "a = 1) OR (b = 2", "nothing is open"},
-		{"expr", "a = 1 FROM t", "more than a list"},
-		{"expr", "a = 1 LIMIT 3", "more than a list"},
-		{"expr", "a = 1 ORDER BY a", "more than a list"},
+		{"expr", "a = 1) OR (b = 2", "unmatched"},
+		{"expr", "a = 1 FROM t", "extra text"},
+		{"expr", "a = 1 LIMIT 3", "extra text"},
+		{"expr", "a = 1 ORDER BY a", "extra text"},
 		{"expr", "a = 1; DROP TABLE t", "syntax error"},
-		{"expr", "a = ", "too early"},
-		{"expr", "", "no SQL"},
+		{"expr", "a = ", "unexpected end"},
+		{"expr", "", "is empty"},
 		{"exprs", "sum(a)", "aggregate"},
-		{"items", "DISTINCT a", "more than a list"},
-		{"items", "a FROM t WHERE b", "more than a list"},
+		{"items", "DISTINCT a", "extra text"},
+		{"items", "a FROM t WHERE b", "extra text"},
 		{"items", "a UNION SELECT b", "UNION"},
-		{"order", "a LIMIT 3", "more than a list"},
-		{"order", "a,", "too early"},
+		{"order", "a LIMIT 3", "extra text"},
+		{"order", "a,", "unexpected end"},
 	} {
 		err := parse[c.kind](c.in)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

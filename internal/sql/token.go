@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// token is one word of a query. Comments and white space are not tokens.
+// token is a lexical token of a query. Comments and white space are not tokens.
 type token struct {
 	kind       tokenKind
 	text       string // a name or string without its quotes, else as written
@@ -65,7 +65,7 @@ func scan(text string) ([]token, error) {
 			return s.tokens, err
 		}
 		if len(s.tokens) > maxTokens {
-			return s.tokens, fault.Errorf(fault.LimitExceeded, "the query has more than %d words and signs", maxTokens).WithHint("ask in parts")
+			return s.tokens, fault.Errorf(fault.LimitExceeded, "the query has more than %d tokens", maxTokens).WithHint("split the query")
 		}
 	}
 	if n := len(s.open); n > 0 {
@@ -112,7 +112,7 @@ func (s *scanner) next() error {
 		return s.quoted(hex, s.pos-1)
 	case following == '\'' && strings.IndexByte("bBeEnNrRuU", c) >= 0:
 		return fault.Errorf(fault.Unsupported, "strings of the form %c'…' are not supported", c).
-			WithHint("write '…' as it is, or X'…' for bytes in hexadecimal")
+			WithHint("use a plain '…' string, or X'…' for bytes in hexadecimal")
 	case c == '\'':
 		return s.quoted(str, s.pos)
 	case c == '"' || c == '`':
@@ -139,7 +139,7 @@ func (s *scanner) quoted(kind tokenKind, start int) error {
 	for at := s.pos + 1; ; {
 		n := strings.Index(s.in[at:], quote)
 		if n < 0 {
-			return errorAt(s.in, start, len(s.in), "the text that starts here has no closing %s", quote)
+			return errorAt(s.in, start, len(s.in), "the quoted text has no closing %s", quote)
 		}
 		text.WriteString(s.in[at : at+n])
 		at += n + 1
@@ -157,11 +157,11 @@ func (s *scanner) quoted(kind tokenKind, start int) error {
 func (s *scanner) checkQuoted(t token) error {
 	switch {
 	case t.kind == hex && (len(t.text)%2 != 0 || lengthOf(t.text, isHexDigit) != len(t.text)):
-		return errorAt(s.in, t.start, t.end, "X'…' wants an even number of hexadecimal digits")
+		return errorAt(s.in, t.start, t.end, "X'…' requires an even number of hexadecimal digits")
 	case t.kind == quoted && t.text == "":
-		return errorAt(s.in, t.start, t.end, "an empty name").WithHint("strings stand in single quotes: ''")
+		return errorAt(s.in, t.start, t.end, "empty identifier").WithHint("use single quotes for strings: ''")
 	case t.kind == quoted && strings.ContainsRune(t.text, 0):
-		return errorAt(s.in, t.start, t.end, "a name with a zero byte")
+		return errorAt(s.in, t.start, t.end, "identifier contains a NUL byte")
 	}
 	return nil
 }
@@ -184,7 +184,7 @@ func (s *scanner) number() error {
 	if end < len(s.in) && isWordByte(s.in[end]) {
 		bad := end + lengthOf(s.in[end:], isWordByte)
 		return errorAt(s.in, s.pos, bad, "%q is neither a number nor a name", s.in[s.pos:bad]).
-			WithHint("a name that starts with a digit stands in double quotes: \"%s\"", s.in[s.pos:bad])
+			WithHint("a name that starts with a digit needs double quotes: \"%s\"", s.in[s.pos:bad])
 	}
 	return s.add(number, end)
 }
@@ -217,19 +217,18 @@ func (s *scanner) unexpected() error {
 	return err
 }
 
-// bracket keeps count of round and square brackets, so that a text cannot
-// close what it did not open.
+// bracket checks that round and square brackets are balanced.
 func (s *scanner) bracket(t token) error {
 	n := len(s.open)
 	switch t.text {
 	case "(", "[":
 		if n == maxDepth {
-			return fault.Errorf(fault.LimitExceeded, "brackets nest deeper than %d", maxDepth)
+			return fault.Errorf(fault.LimitExceeded, "brackets are nested more than %d levels deep", maxDepth)
 		}
 		s.open = append(s.open, t)
 	case ")", "]":
 		if n == 0 || (s.open[n-1].text == "(") != (t.text == ")") {
-			return errorAt(s.in, t.start, t.end, "nothing is open that %q could close", t.text)
+			return errorAt(s.in, t.start, t.end, "unmatched %q", t.text)
 		}
 		s.open = s.open[:n-1]
 	}

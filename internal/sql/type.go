@@ -41,7 +41,7 @@ func typeLength(in []token) int {
 	return n
 }
 
-// typeOf returns the canonical text of a type that stands in the query.
+// typeOf returns the canonical spelling of a type in the query.
 func (p *parser) typeOf(tokens []token) (string, error) {
 	start, end := tokens[0].start, tokens[len(tokens)-1].end
 	t, err := schema.ParseType(typeText(p.text[start:end]))
@@ -51,8 +51,7 @@ func (p *parser) typeOf(tokens []token) (string, error) {
 	return schema.TypeText(t), nil
 }
 
-// typeText turns SQL spellings of types that schema.ParseType does not read
-// into ones that it does.
+// typeText translates SQL type names into spellings that schema.ParseType accepts.
 func typeText(sql string) string {
 	name, args, _ := strings.Cut(strings.Join(strings.Fields(sql), " "), "(")
 	if as, ok := sqlTypes[upper(strings.TrimSpace(name))]; ok {
@@ -64,8 +63,7 @@ func typeText(sql string) string {
 	return name + "(" + args
 }
 
-// sqlTypes are types by their SQL names, lengths left out: Tarn's strings
-// have none.
+// sqlTypes maps SQL type names to Tarn types. Lengths are omitted, because Tarn's strings are unbounded.
 var sqlTypes = map[string]string{
 	"SIGNED": "int64", "SIGNED INTEGER": "int64", "UNSIGNED": "uint64", "UNSIGNED INTEGER": "uint64",
 	"INT": "int32", "HUGEINT": "decimal(38,0)", "LONG": "int64",

@@ -163,7 +163,7 @@ func TestTypesOfDuckDB(t *testing.T) {
 	n.tarn("query", "INSERT INTO spans SELECT INTERVAL '3 days', NULL, 8::UHUGEINT")
 	n.wantQuery("SELECT max(span::INTERVAL), any_value(list::INTERVAL[]), max(n::UHUGEINT) FROM spans", `1 month 04:05:06.5,"[""1 day""]",8`)
 	refused := n.try("query", "CREATE TABLE t (span INTERVAL)")
-	if refused.status == 0 || !strings.Contains(refused.err, "make it a VARCHAR") {
+	if refused.status == 0 || !strings.Contains(refused.err, "use VARCHAR") {
 		t.Errorf("a column of the type INTERVAL: status %d, %s; want an error that names VARCHAR", refused.status, refused.err)
 	}
 }

@@ -11,11 +11,12 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// arrowFiles is Arrow's IPC file format. A piece is the record batch of a block. The layout tells the size of its buffers, but for the inner
-// levels of nested columns only an upper bound, so a body may end with unused bytes. Source: Apache Arrow, "Columnar Format", version 1.5.
+// arrowFiles is Arrow's IPC file format. A piece is the record batch of a block. The layout gives exact buffer sizes, except
+// for the inner levels of nested columns, where it gives an upper bound; so a body may end with padding. Source: Apache Arrow,
+// "Columnar Format", version 1.5.
 type arrowFiles struct {
 	columns *arrow.Schema
-	schema  []byte // its message, without the prefix
+	schema  []byte // the schema message, without its prefix
 	head    []byte
 	header  int64 // bytes of a piece before its body
 }
@@ -92,7 +93,8 @@ func (a *arrowFiles) plan(layout wire.Layout) (*plan, error) {
 	return p, nil
 }
 
-// bufferBytes returns the most bytes that the buffers of a column take in a block. No level has more values than its first leaf has entries.
+// bufferBytes returns an upper bound on the buffer size of a column in a block. No nesting level has more values than its first
+// leaf has entries.
 func bufferBytes(t arrow.DataType, leaves []wire.LeafSize) (size int) {
 	first := leaves[0]
 	if first.Values < first.Entries {
@@ -116,7 +118,7 @@ func bufferBytes(t arrow.DataType, leaves []wire.LeafSize) (size int) {
 	return size
 }
 
-// encode writes a record batch of size bytes. The last one has the end of the stream behind it, so its size is not aligned.
+// encode writes a record batch of size bytes. The last batch includes the end-of-stream marker, so its size is not aligned.
 func (a *arrowFiles) encode(dst []byte, batches []arrow.RecordBatch, rows, size int) ([]byte, error) {
 	body := arrowBody{b: dst[:a.header], start: int(a.header)}
 	for i, f := range a.columns.Fields() {
@@ -125,17 +127,17 @@ func (a *arrowFiles) encode(dst []byte, batches []arrow.RecordBatch, rows, size 
 
 	end := size - size%alignment
 	if len(body.b) > end {
-		return nil, fmt.Errorf("%d bytes as Arrow, and %d by its layout", len(body.b), end)
+		return nil, fmt.Errorf("Arrow encoding has %d bytes; the layout predicts %d", len(body.b), end)
 	}
 	dst = append(body.b, make([]byte, end-len(body.b))...)
 	copy(dst, body.message(rows, end-body.start))
 	return append(dst, endOfStream[:size-end]...), nil
 }
 
-// checkLayout fails unless a layout has the blocks and leaves of these columns.
+// checkLayout verifies that a layout has the blocks and leaves of these columns.
 func checkLayout(layout wire.Layout, columns *arrow.Schema) error {
 	if len(layout.Columns) != columns.NumFields() {
-		return fmt.Errorf("a layout with %d columns; want %d", len(layout.Columns), columns.NumFields())
+		return fmt.Errorf("the layout has %d columns; expected %d", len(layout.Columns), columns.NumFields())
 	}
 	blocks := len(layout.Rows)
 	for i, c := range layout.Columns {

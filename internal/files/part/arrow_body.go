@@ -9,15 +9,15 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// alignment is that of the buffers in an Arrow file.
+// alignment is the buffer alignment in an Arrow file, in bytes.
 const alignment = 64
 
 func aligned(n int) int { return (n + alignment - 1) &^ (alignment - 1) }
 
 func pad(b []byte) []byte { return append(b, make([]byte, aligned(len(b))-len(b))...) }
 
-// arrowBody writes the buffers of a record batch. In Arrow the bytes of a null are undefined, and differ between scans. So a null is written
-// as zeros, an empty text or an empty list, and the same rows always give the same bytes.
+// arrowBody writes the buffers of a record batch. Arrow leaves the bytes under a null undefined, so they differ between scans.
+// To make the output deterministic, a null is written as zeros, an empty string or an empty list.
 type arrowBody struct {
 	b       []byte
 	start   int        // of the body in b
@@ -38,7 +38,7 @@ func wholeRuns(arrays []arrow.Array) (runs []run) {
 	return runs
 }
 
-// splitNulls returns the same values in runs that have only nulls, or none.
+// splitNulls splits runs so that each is either all null or free of nulls.
 func splitNulls(runs []run) (out []run, length, nulls int) {
 	for _, r := range runs {
 		length += r.to - r.from
@@ -91,7 +91,7 @@ func (w *arrowBody) column(t arrow.DataType, runs []run) {
 	}
 }
 
-// buffer notes what write appends as one buffer.
+// buffer records the bytes that write appends as one buffer.
 func (w *arrowBody) buffer(write func()) {
 	at := len(w.b)
 	write()
@@ -132,7 +132,7 @@ func (w *arrowBody) fixed(runs []run, width int) {
 	}
 }
 
-// offsetsOf returns the offsets of the texts or lists of a run that is not null: one more than it has values.
+// offsetsOf returns the n+1 offsets of the n strings or lists in a non-null run.
 func offsetsOf(r run) []int32 {
 	if r.from == r.to {
 		return []int32{0}
@@ -171,7 +171,7 @@ func (w *arrowBody) texts(runs []run) {
 	}
 }
 
-// fieldRuns returns a field of structs. It is null where they are.
+// fieldRuns returns the runs of one struct field, which is null wherever the struct is null.
 func fieldRuns(structs []run, field int) []run {
 	out := make([]run, len(structs))
 	for i, r := range structs {

@@ -2,9 +2,10 @@ package part
 
 import "encoding/binary"
 
-// The metadata of an Arrow file are FlatBuffers. The two kinds here always have the same fields, so they are laid out by hand, and their size
-// does not depend on their values. A table begins with the distance back to its vtable, which has its own size, that of the table and the
-// offset of each field. Sources: Message.fbs and File.fbs of Apache Arrow; FlatBuffers, "Internals".
+// The metadata of an Arrow file are FlatBuffers. The two kinds here always have the same fields, so they are laid out by hand,
+// and their size does not depend on their values. A table begins with the distance back to its vtable, which holds the vtable
+// size, the table size and the offset of each field. Sources: Message.fbs and File.fbs of Apache Arrow; FlatBuffers,
+// "Internals".
 
 const (
 	prefixBytes     = 8  // before each message

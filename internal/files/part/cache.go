@@ -9,33 +9,33 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Cache keeps the plans and the pieces of files in memory, and bounds the work that makes them. It may serve any number of files. It is safe
-// for concurrent use.
+// Cache holds file plans and rendered pieces in memory, and limits concurrent rendering. It serves any number of files and is
+// safe for concurrent use.
 type Cache struct {
 	plans, pieces *pool
 	memory        memory.Allocator // for pieces
 	layouts       string           // directory
 
-	work    context.Context // of everything that is being made
+	work    context.Context // context of all background rendering
 	stop    context.CancelFunc
-	workers chan struct{} // has an element for each scan
+	workers chan struct{} // semaphore that limits concurrent scans
 }
 
-// NewCache returns a cache that needs about memory bytes: half for pieces and plans, and half for the rows that they are made from and for
-// garbage. A piece that is larger is made while the cache has no other one. Layouts that a node had to measure are kept in the directory
-// layouts, unless that is "".
+// NewCache returns a cache that uses about memory bytes: half for pieces and plans, half for the rows being rendered and for
+// garbage. An oversized piece is rendered only while the cache holds no other piece. Layouts that a node had to compute are
+// stored in the directory layouts, unless it is "".
 func NewCache(memory int64, layouts string) *Cache {
 	const workerBytes = 32 << 20 // of memory
 	workers := min(max(memory/workerBytes, 2), 2*int64(runtime.GOMAXPROCS(0)))
 	c := &Cache{memory: format.Recycled, layouts: layouts, workers: make(chan struct{}, workers)}
 	c.plans = newPool(memory/8, memory/8)
-	c.pieces = newPool(memory*3/8, memory/32) // few finished pieces: the page cache has them, and reused memory needs no page faults
+	c.pieces = newPool(memory*3/8, memory/32) // keep few fully read pieces: the page cache has them, and reused memory causes no page faults
 	c.pieces.free = func(piece any) { format.Recycled.Free(piece.([]byte)) }
 	c.work, c.stop = context.WithCancel(context.Background())
 	return c
 }
 
-// NewServerCache is NewCache for a program whose readers have no page cache. It keeps pieces after they were read.
+// NewServerCache is NewCache for a server, whose readers have no kernel page cache. It retains pieces after they are read.
 func NewServerCache(memory int64) *Cache {
 	c := NewCache(memory, "")
 	c.memory = format.Unzeroed
@@ -43,19 +43,19 @@ func NewServerCache(memory int64) *Cache {
 	return c
 }
 
-// Close ends everything that is being made. Reads that need the lake fail from now on.
+// Close cancels all rendering. From then on, reads that need the cluster fail.
 func (c *Cache) Close() { c.stop() }
 
 // Bytes returns the memory of all plans and pieces.
 func (c *Cache) Bytes() int64 { return c.plans.bytes() + c.pieces.bytes() }
 
-// scanBytes returns the most bytes of pieces that one scan makes.
+// scanBytes returns the maximum size of the pieces that one scan renders.
 func (c *Cache) scanBytes() int64 { return min(16<<20, c.pieces.limit/int64(2*cap(c.workers))) }
 
 var errClosed = fault.Errorf(fault.Unavailable, "the files are closed")
 
-// get returns an entry of a pool. For a new one it calls make in a new goroutine, which must fill it. The caller releases the entry. The end
-// of ctx does not end the work, because others may wait for the same entry.
+// get returns a pool entry, which the caller must release. For a new entry it calls make in a new goroutine to fill it.
+// Canceling ctx does not stop make, because other readers may be waiting for the same entry.
 func (c *Cache) get(ctx context.Context, from *pool, key pieceKey, bytes int64, make func(context.Context, *entry)) (*entry, error) {
 	e, isNew, err := from.take(ctx, key, bytes)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// plan says which bytes are where in a file:
+// plan is the byte layout of a file:
 //
 //	head │ piece │ piece │ unused │ piece │ … │ unused │ footer
 type plan struct {
@@ -22,7 +22,7 @@ type plan struct {
 	encode func(dst []byte, piece int, rows []arrow.RecordBatch) ([]byte, error)
 }
 
-// piece is a column of a block, or all of them. It is made at once.
+// piece is the unit of rendering: one column of a block, or all its columns.
 type piece struct {
 	at, size      int64
 	block, column int
@@ -44,7 +44,7 @@ type File struct {
 	part Part
 }
 
-// file is what all who have opened a file share.
+// file is the state shared by all open handles of a file.
 type file struct {
 	*plan
 	files *Files
@@ -62,7 +62,7 @@ func (f *File) Size() int64 { return f.size }
 // footerAt returns the offset of the footer, which ends the file.
 func (f *file) footerAt() int64 { return f.size - int64(len(f.footer)) }
 
-// extent returns the range of the file that has an offset: the head, the piece i, the footer, or unused bytes.
+// extent returns the region that contains an offset: the head, piece i, the footer, or unused bytes.
 func (f *file) extent(off int64) (end int64, i int, unused bool) {
 	i = sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].at+f.pieces[i].size > off })
 	switch {
@@ -94,7 +94,8 @@ func (f *File) SeekData(off int64, hole bool) (int64, bool) {
 	return off, true
 }
 
-// ReadAt fills b from an offset. Only at the end of the file it reads less, and then returns io.EOF. Its other errors are those of Borrow.
+// ReadAt fills b from an offset. It reads less only at the end of the file, and then returns io.EOF. For other errors, see
+// Borrow.
 func (f *File) ReadAt(ctx context.Context, b []byte, off int64) (n int, err error) {
 	for n < len(b) {
 		some, err := f.Borrow(ctx, off+int64(n), len(b)-n)
@@ -107,7 +108,7 @@ func (f *File) ReadAt(ctx context.Context, b []byte, off int64) (n int, err erro
 	return n, nil
 }
 
-// BytesAt is Borrow for a caller that may need the bytes for long. They stay valid, but do not count for the memory of the cache any more.
+// BytesAt is Borrow for callers that keep the bytes. They stay valid, but no longer count against the cache's memory limit.
 func (f *File) BytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
 	l, err := f.Borrow(ctx, off, most)
 	if l.piece != nil {
@@ -117,15 +118,16 @@ func (f *File) BytesAt(ctx context.Context, off int64, most int) ([]byte, error)
 	return l.Bytes, err
 }
 
-// Loan has bytes of a file, without a copy. They must not be changed.
+// Loan is a read-only, zero-copy view of a byte range of a file.
 type Loan struct {
 	Bytes []byte
 
-	piece *entry // nil: the bytes are not those of a piece
+	piece *entry // nil: the bytes are not part of a piece
 	pool  *pool
 }
 
-// Return ends the loan; the memory may then get other bytes. It must be called once, and soon, because other readers may wait for memory.
+// Return releases the loan, after which its memory may be reused. Call it exactly once, and promptly, because other readers may
+// be waiting for memory.
 func (l Loan) Return() {
 	if l.piece != nil {
 		l.pool.release(l.piece, int64(len(l.Bytes)))
@@ -134,8 +136,9 @@ func (l Loan) Return() {
 
 var zeros [256 << 10]byte
 
-// Borrow returns 1 to most bytes from an offset that is not negative. At the end of the file it returns io.EOF. Besides the errors of the
-// lake, it fails with fault.Corrupt if the rows do not fit the layout. A caller that has a loan must not ask for another one.
+// Borrow returns between 1 and most bytes at a non-negative offset, or io.EOF at the end of the file. It passes on cluster
+// errors, and fails with fault.Corrupt if the rows do not match the layout. A caller must return its loan before it borrows
+// again.
 func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 	if off >= f.size {
 		return Loan{}, io.EOF
@@ -165,7 +168,7 @@ func (f *File) borrowPiece(ctx context.Context, i int, from, n int64) (Loan, err
 	return Loan{e.value.([]byte)[from:][:n], e, f.cache.pieces}, nil
 }
 
-// makeNext makes a piece in the background while a program reads the one before it.
+// makeNext prefetches a piece while the previous piece is being read.
 func (f *File) makeNext(i int) {
 	if i == len(f.pieces) {
 		return

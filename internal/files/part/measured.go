@@ -12,8 +12,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// layout returns the layout of a part. One that a node had to measure is kept on disk, so that it is measured only once. The files are only a
-// cache: if one is damaged or cannot be written, the node measures again.
+// layout returns the layout of a part. Layouts that a node had to compute are cached on disk. If a cache file is damaged or
+// cannot be written, the node computes the layout again.
 func (c *Cache) layout(ctx context.Context, lake Lake, p Part, text bool) (wire.Layout, error) {
 	path := filepath.Join(c.layouts, p.Key+".columns")
 	if text {
@@ -32,7 +32,7 @@ func (c *Cache) layout(ctx context.Context, lake Lake, p Part, text bool) (wire.
 	return layout, err
 }
 
-// writeLayout writes the hash of the JSON of a layout, and the JSON.
+// writeLayout writes a layout as JSON, preceded by its hash.
 func writeLayout(path string, layout wire.Layout) {
 	if text, err := json.Marshal(layout); err == nil {
 		_ = os.WriteFile(path, append(binary.LittleEndian.AppendUint64(nil, xxh3.Hash(text)), text...), 0o600)
@@ -48,7 +48,7 @@ func readLayout(path string) (layout wire.Layout, ok bool) {
 	return layout, true
 }
 
-// DropLayouts removes the layouts on disk that nobody has used since a time.
+// DropLayouts removes the layouts on disk that have not been used since the given time.
 func (c *Cache) DropLayouts(since time.Time) {
 	files, _ := os.ReadDir(c.layouts) // without a directory there is nothing to remove
 	for _, f := range files {

@@ -9,15 +9,16 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Revision is part of every name. Raise it whenever a part gets other bytes in any format; TestNamesKeepTheirBytes notices that.
+// Revision is hashed into every file name. Increment it whenever the rendered bytes of any format change;
+// TestNamesKeepTheirBytes detects that.
 const Revision = 1
 
 // Namer names the parts of one version of a table:
 //
 //	part-00000003-00000001-5f0c2a9e71d4
 //
-// After the id of the segment comes a hash of everything that the bytes of its files depend on. So other rows, other columns and a release
-// that writes other bytes give another name. A Namer is immutable.
+// The segment id is followed by a hash of everything that the file content depends on, so the name changes with the rows, the
+// columns and Revision. A Namer is immutable.
 type Namer struct{ table string }
 
 // NewNamer returns the Namer for a version of a table.
@@ -29,7 +30,7 @@ func NewNamer(info wire.TableInfo) (Namer, error) {
 	return Namer{fmt.Sprintf("%d %s %x", Revision, info.ID, xxh3.Hash128(columns).Bytes())}, nil
 }
 
-// Name returns the name of the files of a segment, without an extension, and the whole hash. That identifies their bytes, also among
+// Name returns the base name of a segment's files, and the full hash as key. The key identifies the content, even across
 // clusters.
 func (n Namer) Name(s wire.Segment) (name, key string) {
 	text := fmt.Appendf(nil, "%s %s %s %s %d", n.table, s.ID, s.Hash, s.Deleted, s.Rows)

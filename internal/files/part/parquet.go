@@ -12,15 +12,15 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// parquetFiles is Parquet. A row group is a block, and a piece has its chunks of one column. The pieces are in the order of columns, so that
-// a kernel that reads ahead reads what a query needs next.
+// parquetFiles is Parquet. A row group is a block, and a piece holds the chunks of one column in it. Pieces are ordered by
+// column, so that kernel read-ahead fetches the data that a query needs next.
 type parquetFiles struct {
 	stored *arrow.Schema // columns of the table
-	file   *arrow.Schema // the same with the types that Parquet has
+	file   *arrow.Schema // the same columns with Parquet's types
 	schema *parquetSchema
 
 	footer   int64 // size of a footer without row groups
-	perGroup int64 // most bytes of a row group in the footer
+	perGroup int64 // maximum footer bytes per row group
 }
 
 func newParquetFiles(columns *arrow.Schema, ids []int32) (*parquetFiles, error) {
@@ -58,11 +58,11 @@ func (p *parquetFiles) largestGroup() int64 {
 	return int64(len(p.schema.appendFooter(nil, []rowGroup{g})))
 }
 
-// columnGap is the number of unused bytes behind each column of a large file. Linux reads up to so many beyond what a program asks for, and
-// whole pages. Without the gaps, a query of one column would have pieces of both neighbors made.
+// columnGap is the padding after each column of a large file, which covers Linux's read-ahead. Without it, reading one column
+// would also render pieces of both neighboring columns.
 const columnGap = 256 << 10
 
-// gapOf returns the gap for a file with so many rows.
+// gapOf returns the column gap for a file with this row count.
 func gapOf(rows int64) int64 {
 	if rows < format.BlockRows/2 {
 		return 0
@@ -153,7 +153,7 @@ func (p *parquetFiles) chunksOf(column int, layout wire.Layout, block int) (chun
 	return chunks
 }
 
-// place returns the entry of a chunk in the footer.
+// place returns the footer entry of a chunk.
 func (p *parquetFiles) place(c chunk, at int64, column int, layout wire.Layout, block int) placed {
 	out := placed{chunk: c, at: at}
 	t := p.stored.Field(column).Type

@@ -9,13 +9,13 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// dictionary numbers texts in the order in which they first come. It is a hash table with linear probing, because a map takes five times as
-// long, and every row of a column passes through it.
+// dictionary assigns codes to strings in order of first occurrence. It is a hash table with linear probing, because a Go map is
+// five times slower and every row passes through it.
 type dictionary struct {
 	texts [][]byte // by code; they share the memory of the arrays
 	bytes int      // of all texts
 	slots []slot   // at most a quarter is in use
-	shift uint     // makes a hash the index of a slot
+	shift uint     // turns a hash into a slot index
 }
 
 // slot has the key and the code of a text. The key of a text below 8 bytes is the text itself with its length, so it needs no comparison.
@@ -25,7 +25,8 @@ type slot struct {
 	code uint32
 }
 
-// encodeTexts returns the dictionary of a leaf, and sets the code of each value. It returns false if there are more than so many distinct ones.
+// encodeTexts builds the dictionary of a leaf and sets the code of each value. It returns false if there are more than distinct
+// different values.
 func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *dictionary, ok bool) {
 	width := uint(max(6, 2+bits.Len(uint(distinct))))
 	d = &dictionary{texts: make([][]byte, 0, distinct), slots: make([]slot, 1<<width), shift: 64 - width}
@@ -42,10 +43,10 @@ func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *dictiona
 	return d, true
 }
 
-// recode is encode for a leaf that has the codes of its page. It looks up each of their texts once.
+// recode is encode for a leaf that is already dictionary-encoded. It looks up each dictionary value once.
 func (d *dictionary) recode(codes []uint32, l schema.Leaf) bool {
 	a := l.Values.(*array.Dictionary)
-	known := make([]uint32, a.Dictionary().Len()) // the code plus 1, by that of the page
+	known := make([]uint32, a.Dictionary().Len()) // new code plus 1, indexed by the page's code
 	for i, stored := range present(codesOf(a), l)[:len(codes)] {
 		if known[stored] == 0 {
 			code, ok := d.codeOf(schema.BytesAt(a.Dictionary(), int(stored)))

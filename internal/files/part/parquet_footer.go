@@ -131,7 +131,7 @@ func (l *leaf) plainBound(t arrow.DataType, key []byte, upper bool) []byte {
 	return le.AppendUint64(nil, v)
 }
 
-// floatBound is plainBound for floats. Zero is the smaller one of both zeros as a lower bound, and the larger one as an upper bound.
+// floatBound is plainBound for floats. Zero is written as -0 in a lower bound and as +0 in an upper bound.
 func floatBound(t arrow.DataType, key []byte, upper bool) []byte {
 	v := index.FloatOfKey(key)
 	if math.IsNaN(v) {

@@ -19,8 +19,8 @@ const (
 	rleDictionary = 8
 )
 
-// chunk is a leaf of one block: a dictionary page, if it has one, and a data page. Its size follows from the layout of the segment, because
-// nothing is compressed, and levels and codes are bit-packed.
+// chunk is a column chunk: one leaf of one block, with an optional dictionary page and a data page. Its size follows from the
+// segment's layout, because nothing is compressed, and levels and codes are bit-packed.
 type chunk struct {
 	leaf *leaf
 	wire.LeafSize
@@ -71,7 +71,7 @@ func (c *chunk) isFlat() bool {
 	return c.leaf.maxDef == 1 && c.leaf.maxRep == 0 && (c.Values == 0 || c.Values == c.Entries)
 }
 
-// pageHeader returns the PageHeader of a dictionary page or a data page of the first version.
+// pageHeader returns the PageHeader of a dictionary page or a version 1 data page.
 func pageHeader(dictionary bool, size, n int, encoding int32) []byte {
 	c := compact{b: make([]byte, 0, 32)}
 	c.begin()
@@ -99,7 +99,8 @@ func pageHeader(dictionary bool, size, n int, encoding int32) []byte {
 	return c.b
 }
 
-// levelBytes returns the size of levels up to most, with their length: one run if they are all the same, otherwise packed.
+// levelBytes returns the encoded size of n levels up to most, including the length prefix: one RLE run if they are all the
+// same, otherwise bit-packed.
 func levelBytes(most, n int, same bool) int {
 	switch {
 	case most == 0:
@@ -140,7 +141,7 @@ func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 	codes := arrow.GetData[uint32](scratch)
 	d, ok := encodeTexts(codes, parts, c.Distinct)
 	if !ok || len(d.texts) != c.Distinct || d.bytes != c.DistinctBytes {
-		return nil, fmt.Errorf("other distinct values than the %d of %d bytes in the layout", c.Distinct, c.DistinctBytes)
+		return nil, fmt.Errorf("the dictionary does not match the layout, which has %d distinct values in %d bytes", c.Distinct, c.DistinctBytes)
 	}
 	b = append(b, pageHeader(true, 4*c.Distinct+c.DistinctBytes, c.Distinct, plain)...)
 	for _, text := range d.texts {

@@ -66,7 +66,8 @@ func newParquetSchema(s *arrow.Schema) (*parquetSchema, error) {
 	return out, nil
 }
 
-// number gives the elements these field ids. Repeated groups have none, because they are only Parquet's way to write lists and maps.
+// number assigns field ids to the elements. Repeated groups get none, because they are only Parquet's encoding of lists and
+// maps.
 func (s *parquetSchema) number(ids []int32) {
 	for i := range s.elements {
 		if s.elements[i].repetition != repeated {

@@ -54,7 +54,7 @@ func appendValues(b []byte, l *leaf, parts []schema.Leaf) []byte {
 	return b
 }
 
-// present returns those of the values of a leaf that are not null.
+// present returns the non-null values of a leaf.
 func present[T any](values []T, l schema.Leaf) []T {
 	if l.Rows == nil {
 		return values
@@ -66,7 +66,7 @@ func present[T any](values []T, l schema.Leaf) []T {
 	return out
 }
 
-// extend returns b with n more bytes, and these. They are not cleared.
+// extend grows b by n uninitialized bytes, and returns the whole slice and the added part.
 func extend(b []byte, n int) (all, added []byte) {
 	all = slices.Grow(b, n)[:len(b)+n]
 	return all, all[len(b):]

@@ -1,5 +1,5 @@
-// Package part presents a segment as a Parquet, CSV, NDJSON or Arrow file. The size of a file is known before anything of it is made, and
-// each piece is made when it is read.
+// Package part presents a segment as a Parquet, CSV, NDJSON or Arrow file. The file size is known in advance, and each piece of
+// a file (a block, or one column of a block) is rendered on demand.
 //
 //	files, err := part.NewFiles(part.Parquet, table.Schema.Schema())
 //	…
@@ -8,11 +8,12 @@
 //	…
 //	n, err := file.ReadAt(ctx, buffer, offset)
 //
-// No file is compressed, so the size of each piece follows from what the segment stores about its values: its layout. The size of a
-// Parquet or Arrow file is an upper bound, which follows from the catalog; the rest is unused bytes.
+// Files are uncompressed, so the size of each piece follows from the segment's layout: stored statistics about value sizes.
+// Parquet and Arrow files are padded to an upper bound that is computed from the catalog.
 //
-// A file depends on nothing but the segment, its deleted rows and the columns of the table, so it has the same bytes on every node. See
-// [Namer] for what keeps that true from release to release, and docs/decisions/0152-files-without-rendering.md for the reasons.
+// A file depends on nothing but the segment, its deleted rows and the columns of the table, so it has the same bytes on every
+// node. See [Namer] for what keeps that true from release to release, and docs/decisions/0152-files-without-rendering.md for
+// the reasons.
 package part
 
 import (
@@ -51,19 +52,19 @@ type Lake interface {
 	Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 }
 
-// Part is a segment in a version of its table.
+// Part is a segment as of one table version, including that version's deletions and columns.
 type Part struct {
 	Key     string // from Namer.Name
 	Table   string
 	Segment wire.Segment
 
-	// At returns a version of the table that has the segment with these rows and columns. It is called for each request.
+	// At returns a table version in which the segment has these rows and columns. It is called for each request.
 	At func(context.Context) expr.At
 
 	Stored int // see expr.Query.Stored
 }
 
-// Empty returns a segment without rows. Its files tell the columns of a table that has no segments.
+// Empty returns a segment without rows. Its files expose the schema of an empty table.
 func Empty() wire.Segment {
 	return wire.Segment{ID: emptyID, Bounds: &schema.FileBounds{}, Text: &schema.TextSize{}}
 }
@@ -77,16 +78,17 @@ type Files struct {
 	encoding
 }
 
-// encoding is the code of a format.
+// encoding implements one file format.
 type encoding interface {
-	// size returns the size of the file of a segment, if the catalog tells.
+	// size returns the file size for a segment, if it can be computed from the catalog.
 	size(wire.Segment) (size int64, known bool)
 
-	// plan says where each piece of a file is.
+	// plan computes the offset of each piece of a file.
 	plan(wire.Layout) (*plan, error)
 }
 
-// NewFiles returns the description for the columns s. It fails with fault.Unsupported if the format cannot hold the type of a column.
+// NewFiles returns the Files for a table with schema s. It fails with fault.Unsupported if the format cannot represent a
+// column's type.
 func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	f := &Files{format: format, columns: s.Arrow()}
 	var err error
@@ -98,7 +100,7 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	case CSV, NDJSON:
 		f.encoding = newTextFiles(format, f.columns)
 	default:
-		err = fault.Errorf(fault.InvalidArgument, "%q is not a format of parts", format)
+		err = fault.Errorf(fault.InvalidArgument, "unknown file format %q", format)
 	}
 	if err != nil {
 		return nil, err
@@ -106,8 +108,8 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	return f, nil
 }
 
-// NewNumberedFiles is NewFiles for Parquet with field ids at all levels. ids has those of all columns and of the fields, elements, keys
-// and values in them, each before those that it contains.
+// NewNumberedFiles is NewFiles for Parquet with field ids at all levels. ids lists the ids of all columns and their nested
+// fields, elements, keys and values, in preorder.
 func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
 	columns := s.Arrow()
 	p, err := newParquetFiles(columns, ids)
@@ -117,13 +119,13 @@ func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
 	return &Files{format: Parquet, columns: columns, encoding: p}, nil
 }
 
-// Size returns the size of the file of a segment, without any request. If it is not known, the file must be opened: that is so for
-// segments without stored sizes, after a nested column got another type, and for CSV and NDJSON after rows were deleted, or columns were dropped
-// or got other types.
+// Size returns the file size for a segment without contacting the cluster. If the size is not known, the file must be opened.
+// That applies to segments without size statistics, after a nested column changed type, and for CSV and NDJSON after rows were
+// deleted or columns were dropped or changed type.
 func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s) }
 
-// Open returns the file of a part. It asks for the layout of the segment, unless the cache has the file or its layout, and for the rows of a
-// small file. Besides the errors of File.Borrow, it fails with fault.Internal if the layout does not fit the catalog.
+// Open returns the file of a part. It fetches the segment's layout unless it is cached, and renders a small file at once.
+// Besides the errors of File.Borrow, it fails with fault.Internal if the layout does not match the catalog.
 func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*File, error) {
 	const pieceBytes, fileBytes = 400, 1 << 10 // of the plan and the footer; estimates
 	pieces := p.Segment.Blocks
@@ -146,8 +148,8 @@ func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*Fil
 	return &File{e.value.(*file), lake, p}, nil
 }
 
-// smallFile is the size up to which a file is made when it is opened, because the kernel reads all of it anyway. Programs that map files
-// survive an error of open, but not one of a read.
+// smallFile is the size up to which a file is rendered on open, because the kernel reads all of it anyway. Programs that use
+// mmap survive a failed open, but not a failed read.
 const smallFile = 256 << 10
 
 func (f *Files) open(ctx context.Context, lake Lake, p Part, cache *Cache) (*file, error) {

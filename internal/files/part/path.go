@@ -77,7 +77,7 @@ func cut(name string) string {
 	return name[:end] + tail
 }
 
-// Partitions names the directories of the partitions of a table, one below the other:
+// Partitions computes the nested Hive-style directory names of a table's partitions:
 //
 //	country=SE/ts_day=2026-03-01
 //
@@ -104,9 +104,8 @@ type partitionKey struct {
 	name string // before the "="
 	text bool   // the value is a string
 
-	// other replaces name for a value that some reader would get wrong. It is
-	// empty if name is not the name of a column, because the value then replaces
-	// no other.
+	// other replaces name for a value that some reader would misinterpret. It is empty if name is not a column name, because
+	// the value then overrides no column.
 	other string
 }
 

@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// pool keeps entries up to a number of bytes. It is safe for concurrent use.
+// pool is a cache with a limit in bytes. It is safe for concurrent use.
 //
-// Entries that were read to their end leave first. One that is still being read stays for a moment even if others wait for memory, because
-// many readers would otherwise evict each other's pieces at every read. Readers get memory in the order in which they ask for it.
+// Fully read entries are evicted first. A partly read entry has a grace period even if readers are waiting for memory;
+// otherwise many readers would evict each other's pieces on every read. Waiting readers get memory in FIFO order.
 type pool struct {
 	limit int64
-	keep  int64           // most bytes of entries that were read to their end
-	free  func(value any) // is called for an evicted entry, unless that is shared; may be nil
-	freed chan struct{}   // gets an element when an entry may be evicted
-	turn  chan struct{}   // has an element while a reader waits for memory
+	keep  int64           // byte limit for fully read entries
+	free  func(value any) // called for an evicted entry that is not shared; may be nil
+	freed chan struct{}   // signaled when an entry becomes evictable
+	turn  chan struct{}   // held by the reader that is waiting for memory
 
 	mu        sync.Mutex
 	used      int64
 	readBytes int64     // of read
-	blocked   time.Time // since then no waiting reader got memory; zero: none waits
+	blocked   time.Time // since when waiting readers have got no memory; zero: none is waiting
 	all       map[pieceKey]*entry
 	read      list.List // of *entry without users that were read to their end, oldest first
 	unread    list.List // of the other *entry without users, oldest first
@@ -32,7 +32,7 @@ func newPool(limit, keep int64) *pool {
 	return &pool{limit: limit, keep: keep, freed: make(chan struct{}, 1), turn: make(chan struct{}, 1), all: map[pieceKey]*entry{}}
 }
 
-// grace is how long a piece that was not read to its end stays after a read, unless no waiting reader got memory for mostBlocked.
+// grace protects a partly read piece from eviction after a read, unless waiting readers have been blocked for mostBlocked.
 const (
 	grace       = 200 * time.Millisecond
 	mostBlocked = time.Second
@@ -53,12 +53,12 @@ type entry struct {
 	value any
 	err   error
 
-	shared atomic.Bool // someone refers to value without being a user
+	shared atomic.Bool // value is referenced outside the user count
 
 	// Guarded by pool.mu.
 	users  int
 	copied int64     // bytes that readers have taken
-	idle   time.Time // since then it has no users
+	idle   time.Time // when the last user released it
 	place  *list.Element
 }
 
@@ -68,7 +68,8 @@ func (p *pool) bytes() int64 {
 	return p.used
 }
 
-// take returns the entry of a key, when there is memory for it. A new one has two users: the caller, and whoever fills it.
+// take returns the entry for a key, waiting for memory if necessary. A new entry has two users: the caller and the goroutine
+// that fills it.
 func (p *pool) take(ctx context.Context, key pieceKey, bytes int64) (e *entry, isNew bool, err error) {
 	if e := p.find(key); e != nil {
 		return e, false, nil
@@ -154,7 +155,7 @@ func (p *pool) add(key pieceKey, bytes int64) *entry {
 	return e
 }
 
-// evictable returns the entry that leaves next, or nil.
+// evictable returns the next entry to evict, or nil.
 func (p *pool) evictable() *entry {
 	const abandoned = time.Minute
 	unread := p.unread.Front()
@@ -179,7 +180,7 @@ func (p *pool) unlist(e *entry) {
 	e.place = nil
 }
 
-// fill ends the making of a piece. After an error the next reader tries again.
+// fill completes an entry with a value or an error. After an error, the next reader tries again.
 func (p *pool) fill(e *entry, value any, err error) {
 	p.mu.Lock()
 	e.value = value
@@ -193,7 +194,7 @@ func (p *pool) fill(e *entry, value any, err error) {
 	p.release(e, 0)
 }
 
-// release ends the use of an entry, of which the user has read so many bytes.
+// release drops one user of an entry. copied is the number of bytes that the user has read.
 func (p *pool) release(e *entry, copied int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

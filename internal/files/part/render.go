@@ -13,17 +13,17 @@ import (
 
 // Limits for the pieces of one scan.
 const (
-	fewBytes   = 2 << 20 // are made at once, because a request costs as much as half of them
+	fewBytes   = 2 << 20 // minimum read-ahead, because a request costs as much as rendering half of it
 	mostPieces = 32
 )
 
-// stream is how a program reads a column.
+// stream is the read-ahead state of one column.
 type stream struct {
-	next  int   // the piece after those that were made last
-	bytes int64 // to make at once
+	next  int   // first piece that has not been rendered yet
+	bytes int64 // size of the read-ahead window
 }
 
-// make makes a piece and, with the same scan, the next ones of its column.
+// make renders a piece and, in the same scan, the following pieces of its column.
 func (f *File) make(ctx context.Context, first int, e *entry) {
 	f.cache.workers <- struct{}{}
 	defer func() { <-f.cache.workers }()
@@ -41,7 +41,7 @@ func (f *File) make(ctx context.Context, first int, e *entry) {
 	}
 }
 
-// guarded turns a panic into an error, so that one part with a wrong layout does not end the process with all its other files.
+// guarded turns a panic into an error, so that one part with a wrong layout does not crash the process.
 func guarded(p Part, work func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -51,7 +51,7 @@ func guarded(p Part, work func() error) (err error) {
 	return work()
 }
 
-// takeAhead returns the entries to fill, beginning with e: more and more while a program reads a column in order.
+// takeAhead returns the entries to fill, beginning with e. The read-ahead grows while a column is read sequentially.
 func (f *File) takeAhead(first int, e *entry) []*entry {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -96,8 +96,8 @@ func (f *file) restOfColumn(first int) (bytes int64) {
 	return bytes
 }
 
-// render scans the rows of the pieces from first to end-1, and yields the bytes of each. The last one waits for the end of the scan, in
-// case there are too many rows.
+// render scans the rows of the pieces from first to end-1, and yields the bytes of each. The last piece is held back until the
+// scan ends, to detect surplus rows.
 func (f *File) render(ctx context.Context, first, end int, yield func([]byte)) error {
 	var rows []arrow.RecordBatch // of the next piece
 	defer func() { release(rows) }()
@@ -149,7 +149,7 @@ func (f *File) query(ctx context.Context, first, end int) *expr.Query {
 	return q
 }
 
-// checkColumns fails if a scan returns other types than the table has.
+// checkColumns verifies that a scan returned the table's column types.
 func (f *File) checkColumns(batch arrow.RecordBatch, column int) error {
 	want := f.files.columns.NumFields()
 	if column != allColumns {
@@ -177,7 +177,7 @@ func (f *File) finish(i int, rows []arrow.RecordBatch, yield func([]byte)) error
 		return f.damaged("block %d: %v", f.pieces[i].block, err)
 	}
 	if int64(len(data)) != size {
-		return f.damaged("block %d has %d bytes as %s, and %d by its layout", f.pieces[i].block, len(data), f.files.format, size)
+		return f.damaged("block %d has %d bytes as %s, but its layout predicts %d", f.pieces[i].block, len(data), f.files.format, size)
 	}
 	yield(data)
 	return nil

@@ -40,7 +40,7 @@ func (t *textFiles) size(s wire.Segment) (int64, bool) {
 
 func (t *textFiles) plan(layout wire.Layout) (*plan, error) {
 	if len(layout.Text) != len(layout.Rows) {
-		return nil, fmt.Errorf("a layout with the lengths of %d blocks; want %d", len(layout.Text), len(layout.Rows))
+		return nil, fmt.Errorf("the layout has text lengths for %d blocks; expected %d", len(layout.Text), len(layout.Rows))
 	}
 	p := newPlan(t.head)
 	for block, rows := range layout.Rows {

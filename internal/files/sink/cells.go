@@ -9,24 +9,24 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// run is the rows from ≤ i < to of a batch, with width cells for each.
+// run holds the cells of the rows from ≤ i < to of a batch, width cells per row.
 type run struct {
 	cells    [][]byte
 	width    int
 	from, to int
 }
 
-// lineColumn makes the cells of a column. They begin with its prefix, unless they are copied.
+// lineColumn renders the cells of one column. Each cell starts with prefix, unless the kind is copied.
 type lineColumn struct {
 	prefix  []byte // separator and key
-	null    []byte // a cell
+	null    []byte // the cell for null
 	memo    *memo  // nil: not needed yet
-	scratch []byte // has the cells that were written for the current run
+	scratch []byte // backs the cells rendered for the current run
 
 	// For the current batch.
 	values arrow.Array
 	nulls  arrow.Array // nil: there are none
-	place  int         // among the cells of a line
+	place  int         // index of the column's cell in a line
 	kind   cellKind
 	text   schema.AppendText
 	codes  []uint16 // of each row, if kind is coded
@@ -36,13 +36,13 @@ type lineColumn struct {
 type cellKind uint8
 
 const (
-	written    cellKind = iota // by text
-	remembered                 // by text, or from memo
-	copied                     // from the memory of values
-	coded                      // written once for each value of a dictionary
+	written    cellKind = iota // rendered by the text function
+	remembered                 // taken from memo, or rendered on a miss
+	copied                     // points into the array's buffer
+	coded                      // rendered once per dictionary value
 )
 
-// choose decides how the cells of an array are made.
+// choose picks the cell kind for an array.
 func (l *Lines) choose(c *lineColumn, a arrow.Array) {
 	c.values = a
 	if a.NullN() > 0 {
@@ -66,7 +66,7 @@ func (l *Lines) choose(c *lineColumn, a arrow.Array) {
 	}
 }
 
-// textOf returns the text of the values of an array, with quotes where they are needed.
+// textOf returns the function that renders the values of an array, quoted where needed.
 func (l *Lines) textOf(a arrow.Array) schema.AppendText {
 	if l.json {
 		return schema.JSONOf(a)
@@ -86,7 +86,7 @@ func needsNoQuotes(text []byte) bool {
 	return !slices.ContainsFunc([]byte("\",\r\n"), func(c byte) bool { return bytes.IndexByte(text, c) >= 0 })
 }
 
-// useCodes writes the cells of a dictionary, unless it is large. text is that of its values.
+// useCodes renders each dictionary value once with text, unless the dictionary is large.
 func (c *lineColumn) useCodes(a *array.Dictionary, text schema.AppendText) {
 	const mostBytes = 64 << 10
 	codes := a.Indices().(*array.Uint16).Values()
@@ -119,7 +119,7 @@ func (c *lineColumn) appendCell(dst []byte, i int) []byte {
 	return c.text(append(dst, c.prefix...), i)
 }
 
-// forget drops all references to the batch, and the memory for long cells.
+// forget drops all references to the batch and frees oversized buffers.
 func (c *lineColumn) forget() {
 	const keptBytes = 64 << 10
 	if cap(c.scratch) > keptBytes {
@@ -172,7 +172,7 @@ func (c *lineColumn) writeCells(r run) {
 
 var emptyCell = padded(`""`)
 
-// copyCells is for CSV and texts without special characters. Only the empty one has quotes.
+// copyCells sets CSV cells for strings without special characters. Only the empty string is quoted.
 func copyCells(r run, a *array.String) {
 	data := a.ValueBytes()
 	first := a.ValueOffsets()[0]

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// flushBytes is about the amount of text that is collected before it is written.
+// flushBytes is the approximate amount of text buffered before a write.
 const flushBytes = 256 << 10
 
 // lineSink writes CSV or NDJSON.
@@ -24,7 +24,7 @@ func newCSV(w io.Writer, s *arrow.Schema, opts Options) (*lineSink, error) {
 	return &lineSink{w: w, lines: NewCSVLines(s, opts.Null)}, err
 }
 
-// CSVHeader returns the first line of CSV. null is the text of null.
+// CSVHeader returns the CSV header line. null is the text that represents NULL.
 func CSVHeader(s *arrow.Schema, null string) (line []byte) {
 	for i, f := range s.Fields() {
 		if i > 0 {

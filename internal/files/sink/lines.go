@@ -14,19 +14,20 @@ import (
 // predictable.
 type Lines struct {
 	columns []lineColumn
-	end     []byte // of a line
+	end     []byte // line terminator
 	null    string
 	json    bool
 	cells   [][]byte // of a run, row by row
 }
 
-// Limits of a run, so that it stays in the caches of the processor.
+// Size limits that keep a run in the CPU caches.
 const (
 	runRows  = 64
 	runCells = 640
 )
 
-// NewCSVLines returns the lines of CSV for columns with types of results. null is the text of null.
+// NewCSVLines returns a CSV renderer for a schema of result types (see schema.ResultType). null is the text that represents
+// NULL.
 func NewCSVLines(s *arrow.Schema, null string) *Lines {
 	l := &Lines{end: padded("\n"), null: null}
 	separator := ""
@@ -37,7 +38,7 @@ func NewCSVLines(s *arrow.Schema, null string) *Lines {
 	return l
 }
 
-// NewJSONLines returns lines with an object for each row, for columns with types of results.
+// NewJSONLines returns a renderer of one JSON object per row, for a schema of result types (see schema.ResultType).
 func NewJSONLines(s *arrow.Schema) *Lines {
 	l := &Lines{end: padded("}\n"), null: "null", json: true}
 	separator := "{"
@@ -57,7 +58,7 @@ func (l *Lines) addColumn(prefix string) {
 	l.columns = append(l.columns, lineColumn{prefix: padded(prefix), null: padded(prefix + l.null)})
 }
 
-// Separators returns the bytes of a line besides its values.
+// Separators returns the number of bytes per line that are not values: keys, commas and the terminator.
 func (l *Lines) Separators() int {
 	n := len(l.end)
 	for i := range l.columns {
@@ -66,7 +67,8 @@ func (l *Lines) Separators() int {
 	return n
 }
 
-// Append appends the lines of a batch. It may overwrite 32 bytes of the capacity behind them. The batch may be one of format.DecodeUnexpanded.
+// Append appends the lines of a batch to dst. It may overwrite 32 bytes of dst's capacity past the result. The batch may come
+// from format.DecodeUnexpanded.
 func (l *Lines) Append(dst []byte, batch arrow.RecordBatch) []byte {
 	line := l.prepare(batch)
 	rows := int(batch.NumRows())
@@ -84,7 +86,7 @@ func (l *Lines) Append(dst []byte, batch arrow.RecordBatch) []byte {
 		dst = join(dst, l.cells[:(r.to-from)*r.width])
 	}
 
-	clear(l.cells) // the batch is the caller's
+	clear(l.cells) // the caller owns the batch
 	for i := range l.columns {
 		l.columns[i].forget()
 	}
@@ -105,7 +107,7 @@ func (l *Lines) prepare(batch arrow.RecordBatch) (line [][]byte) {
 	return append(line, l.end)
 }
 
-// shortBytes is the most bytes that are copied without a call, if the source has that capacity.
+// shortBytes is the longest cell that is copied inline, provided that the source has this much capacity.
 const shortBytes = 32
 
 func padded(text string) []byte { return append(make([]byte, 0, len(text)+shortBytes), text...) }

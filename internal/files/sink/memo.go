@@ -9,13 +9,13 @@ import (
 
 const (
 	memoBits    = 12
-	memoBytes   = 64 << 10 // of texts; then a memo begins again
+	memoBytes   = 64 << 10 // cached text at which a memo is reset
 	memoRows    = 512      // smaller batches are written without memos
 	memoColumns = 64       // and so are wider rows, because a memo takes up to 150 KiB
 )
 
-// memo remembers the cells of recent values of a column, because finding a date or a price is several times as fast as writing it. The key
-// of a value is its bits.
+// memo caches the cells of a column's recent values, because looking up a date or a price is several times faster than
+// formatting it. The key is the value's bit pattern.
 type memo struct {
 	slots [1 << memoBits]memoSlot // by hash
 	texts []byte
@@ -24,7 +24,7 @@ type memo struct {
 	rows, misses int
 }
 
-// memoSlot says where the text of a key is. No text is empty, so the zero value has none.
+// memoSlot locates the cached text of a key. Texts are never empty, so the zero value is an empty slot.
 type memoSlot struct {
 	key        uint64
 	start, end uint32
@@ -101,7 +101,7 @@ func widen[T uint8 | uint16 | uint32](keys []uint64, values []T) {
 	}
 }
 
-// narrow copies the lower halves of numbers with 128 bits, and reports whether they tell the upper ones.
+// narrow copies the low halves of 128-bit numbers, and reports whether all the numbers fit in 64 bits.
 func narrow(keys []uint64, halves []int64) bool {
 	other := int64(0)
 	for i := range len(halves) / 2 {

@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// A row group is in memory until it is written.
+// Row group limits. A row group is buffered in memory until it is written.
 const (
 	groupRows  = 1 << 20
 	groupBytes = 64 << 20 // compressed
@@ -41,7 +41,7 @@ func newParquet(w io.Writer, s *arrow.Schema) (*parquetSink, error) {
 	return p, err
 }
 
-// ParquetSchema returns the columns with the types in which Parquet stores them. The error names a column that it cannot store.
+// ParquetSchema returns s with the types that Parquet stores. The error names the first column that Parquet cannot store.
 func ParquetSchema(s *arrow.Schema) (*arrow.Schema, error) {
 	fields := make([]arrow.Field, s.NumFields())
 	for i, f := range s.Fields() {
@@ -55,7 +55,7 @@ func ParquetSchema(s *arrow.Schema) (*arrow.Schema, error) {
 	return arrow.NewSchema(fields, nil), nil
 }
 
-// unclosed hides a Close of the writer below.
+// unclosed hides the Close method of the underlying writer.
 type unclosed struct{ io.Writer }
 
 func (p *parquetSink) Write(b arrow.RecordBatch) error {
@@ -97,7 +97,7 @@ func parquetType(t arrow.DataType) (arrow.DataType, error) {
 		return arrow.BinaryTypes.String, nil
 	case *arrow.Decimal128Type:
 		if t.Scale < 0 && t.Precision-t.Scale > 38 {
-			return nil, fmt.Errorf("decimal(%d,%d) does not fit Parquet, which has no negative scale", t.Precision, t.Scale)
+			return nil, fmt.Errorf("decimal(%d,%d) cannot be written to Parquet, which does not support a negative scale", t.Precision, t.Scale)
 		}
 		if t.Scale < 0 {
 			return &arrow.Decimal128Type{Precision: t.Precision - t.Scale}, nil
@@ -143,7 +143,7 @@ func ToParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
 		return rebuild(a, t, func(b array.Builder, i int) error {
 			hi, lo := bits.Mul64(uint64(max(a.Value(i), -a.Value(i))), 1000)
 			if hi != 0 || lo > 1<<63-1 {
-				return fmt.Errorf("row %d: %s seconds from 1970 are too many milliseconds for Parquet", i, a.ValueStr(i))
+				return fmt.Errorf("row %d: timestamp %s (seconds since 1970) is out of range for Parquet's milliseconds", i, a.ValueStr(i))
 			}
 			b.(*array.TimestampBuilder).Append(a.Value(i) * 1000)
 			return nil

@@ -28,9 +28,8 @@ func Printable(s string) string {
 	return b.String()
 }
 
-// PrintableWriter writes text for people. Control characters other than the end of a line and
-// the tab are escaped, as by Printable, because names and values in the text may come from
-// files or other machines. It is safe for concurrent use.
+// PrintableWriter escapes control characters other than newline and tab, as Printable does, because names and values from files
+// or other machines could control the terminal. It is safe for concurrent use.
 type PrintableWriter struct {
 	w    io.Writer
 	mu   sync.Mutex
@@ -40,7 +39,7 @@ type PrintableWriter struct {
 // NewPrintableWriter returns a writer that writes to w.
 func NewPrintableWriter(w io.Writer) *PrintableWriter { return &PrintableWriter{w: w} }
 
-// Unwrap returns the writer below, which escapes nothing.
+// Unwrap returns the underlying writer, which does not escape.
 func (p *PrintableWriter) Unwrap() io.Writer { return p.w }
 
 // Write writes text. A character may be split between two calls.
@@ -58,7 +57,7 @@ func (p *PrintableWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// incomplete returns the length of the character at the end of text that needs more bytes.
+// incomplete returns the length of a truncated UTF-8 sequence at the end of text.
 func incomplete(text []byte) int {
 	for n := 1; n < utf8.UTFMax && n <= len(text); n++ {
 		last := text[len(text)-n:]

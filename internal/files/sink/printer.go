@@ -10,12 +10,11 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Printer prints results as a command does: with colors and in the width of the terminal, or unchanged into a
-// file or a pipe.
+// Printer prints query results for the command line: colored and fitted to a terminal, or unchanged to a file or pipe.
 type Printer struct {
-	Out      io.Writer // gets rows as they are, and colors
+	Out      io.Writer // receives unescaped rows and color codes
 	Format   string    // one of Formats
-	Terminal bool      // somebody reads Out on a terminal
+	Terminal bool      // Out is a terminal
 	Color    bool
 	Width    int // columns of the terminal; 0: no limit
 }
@@ -24,7 +23,7 @@ type Printer struct {
 func (p Printer) Check() error {
 	switch {
 	case !slices.Contains(Formats(), p.Format):
-		return fault.Errorf(fault.InvalidArgument, "%q is not a format%s", p.Format, fault.DidYouMean(p.Format, Formats())).
+		return fault.Errorf(fault.InvalidArgument, "unknown output format %q%s", p.Format, fault.DidYouMean(p.Format, Formats())).
 			WithHint("the formats are %s", strings.Join(Formats(), ", "))
 	case p.Terminal && (p.Format == "arrow" || p.Format == "parquet"):
 		return fault.Errorf(fault.InvalidArgument, "%s cannot be shown on a terminal", p.Format).WithHint("write it to a file: … > FILE.%s", p.Format)
@@ -32,8 +31,7 @@ func (p Printer) Check() error {
 	return nil
 }
 
-// Print writes all batches and returns the number of rows. A table shows at most maxRows of them, as
-// Options.MaxRows says.
+// Print writes all batches and returns the number of rows. The table format shows at most maxRows rows; see Options.MaxRows.
 func (p Printer) Print(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error], maxRows int) (rows int64, err error) {
 	if err := p.Check(); err != nil {
 		return 0, err
@@ -56,8 +54,7 @@ func (p Printer) Print(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, err
 	return rows, out.Close()
 }
 
-// out returns the writer for rows. On a terminal, formats that leave control characters as they are get them
-// escaped.
+// out returns the writer for rows. On a terminal it escapes control characters for formats that do not do so themselves.
 func (p Printer) out() io.Writer {
 	if p.Terminal && p.Format != "table" {
 		return NewPrintableWriter(p.Out)

@@ -31,9 +31,9 @@ var mem = memory.NewGoAllocator()
 // Options are settings of New. The zero value is valid.
 type Options struct {
 	MaxRows int    // table: rows shown; 0 means 40, negative all (which are then held in memory)
-	Null    string // what null is in a table (default NULL) and in CSV (default nothing at all)
-	Color   bool   // table: dim what is not data
-	Width   int    // table: columns of the terminal; 0: no limit. A wider table has one column per line instead
+	Null    string // text for NULL in a table (default NULL) and in CSV (default empty)
+	Color   bool   // table: dim everything but the data
+	Width   int    // table: terminal width; 0: no limit. A wider table is printed with one line per column
 }
 
 // A Sink writes batches in one format. It is not safe for concurrent use.
@@ -50,10 +50,8 @@ type Sink interface {
 // Formats returns the names of the formats that New accepts.
 func Formats() []string { return []string{"table", "csv", "ndjson", "json", "arrow", "parquet"} }
 
-// New returns a sink that writes to w in one of Formats. Values are converted to
-// the type of their column in results (see schema.ResultType); for a type that Tarn
-// does not have, New fails with the name of the column. Equal names of columns get
-// a number: a, a_2.
+// New returns a sink that writes to w in one of Formats. Values are converted to their column's result type (see
+// schema.ResultType); an unsupported type is an error that names the column. Duplicate column names are numbered: a, a_2.
 func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error) {
 	s, err := canonical(s)
 	if err != nil {
@@ -74,7 +72,7 @@ func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error
 	case "parquet":
 		out, err = newParquet(w, s)
 	default:
-		return nil, fault.Errorf(fault.InvalidArgument, "%q is not an output format%s", format, fault.DidYouMean(format, Formats())).
+		return nil, fault.Errorf(fault.InvalidArgument, "unknown output format %q%s", format, fault.DidYouMean(format, Formats())).
 			WithHint("formats are %s", strings.Join(Formats(), ", "))
 	}
 	if err != nil {
@@ -83,7 +81,7 @@ func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error
 	return &canonicalizer{out, s}, nil
 }
 
-// canonical returns the schema with canonical types and names that differ.
+// canonical returns the schema with canonical types and unique names.
 func canonical(s *arrow.Schema) (*arrow.Schema, error) {
 	fields := slices.Clone(s.Fields())
 	names := make([]string, len(fields))

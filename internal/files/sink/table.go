@@ -13,7 +13,7 @@ import (
 const (
 	defaultMaxRows = 40
 	maxCellWidth   = 60
-	maxRecordCell  = 600 // of a record, where a long text takes several lines
+	maxRecordCell  = 600 // cell limit in record layout, where long text wraps
 )
 
 // tableSink draws a box: names and types on top, the first rows, how many more
@@ -71,7 +71,7 @@ func style() table.Style {
 	return s
 }
 
-// alignment puts numbers to the right, as they are compared.
+// alignment right-aligns numbers, so that they are easy to compare.
 func alignment(t arrow.DataType) text.Align {
 	if id := t.ID(); arrow.IsInteger(id) || arrow.IsFloating(id) || arrow.IsDecimal(id) {
 		return text.AlignRight

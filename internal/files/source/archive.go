@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// foreign is a format that Tarn does not read, with a command that converts it. In the command, FILE and
-// TABLE stand for the names that the user has given.
+// foreign is an unsupported file format, with a command that converts it. FILE and TABLE in the command are replaced by the
+// user's arguments.
 type foreign struct{ prefix, what, command string }
 
 // tarMark is at tarMarkAt in the first file of a tar archive.
@@ -32,10 +32,10 @@ var foreigners = []foreign{
 
 const toCSV = "save it as CSV, or: soffice --headless --convert-to csv FILE"
 
-// refuse returns the error about a file of another format that begins with head.
+// refuse returns an error if head is the start of a file in a known but unsupported format.
 func refuse(name string, head []byte) error {
 	if len(head) > tarMarkAt && bytes.HasPrefix(head[tarMarkAt:], []byte(tarMark)) {
-		return foreign{what: "is a tar archive", command: "unpack it and ingest its files, or, if it has one: tar -xOf FILE | tarn ingest TABLE -"}.refuse(name)
+		return foreign{what: "is a tar archive", command: "unpack it and ingest its files, or, for a single file: tar -xOf FILE | tarn ingest TABLE -"}.refuse(name)
 	}
 	for _, f := range foreigners {
 		if bytes.HasPrefix(head, []byte(f.prefix)) && (f.prefix != "ORC" || bytes.IndexByte(head, 0) >= 0) {
@@ -63,7 +63,7 @@ func (in *input) openZip() (string, error) {
 	z, err := zip.NewReader(at, size)
 	if err != nil {
 		return "", fault.Errorf(fault.BadInput, "%s: the zip archive is damaged or incomplete: %w", in.name, err).
-			WithHint("get the file again; unzip -t %s tells what is wrong with it", in.name)
+			WithHint("download or copy the file again; unzip -t %s shows the damage", in.name)
 	}
 	member, err := onlyMember(in.name, z.File)
 	if err != nil {
@@ -93,8 +93,8 @@ func onlyMember(name string, all []*zip.File) (*zip.File, error) {
 	case len(files) == 0:
 		return nil, fault.Errorf(fault.BadInput, "%s: there is no file in this archive", name)
 	case len(files) > 1:
-		return nil, fault.Errorf(fault.Unsupported, "%s: has %d files, such as %s and %s; an archive is read if it has one", name, len(files), files[0].Name, files[1].Name).
-			WithHint("unzip it and ingest the files, or take one: unzip -p %s '%s' | tarn ingest TABLE -", name, files[0].Name)
+		return nil, fault.Errorf(fault.Unsupported, "%s: has %d files, such as %s and %s; only archives with a single file are supported", name, len(files), files[0].Name, files[1].Name).
+			WithHint("unzip it and ingest the files, or extract one file: unzip -p %s '%s' | tarn ingest TABLE -", name, files[0].Name)
 	case files[0].Flags&1 != 0:
 		return nil, fault.Errorf(fault.Unsupported, "%s: is encrypted", name).WithHint("unzip -p %s | tarn ingest TABLE -", name)
 	}

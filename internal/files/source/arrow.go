@@ -19,7 +19,7 @@ type arrowReader struct {
 	mem     *wire.Budget
 	conform *conformer
 	done    int64
-	batch   arrow.RecordBatch // what next has not handed out yet
+	batch   arrow.RecordBatch // rows that next has not returned yet
 	maxRows int64
 }
 
@@ -75,8 +75,8 @@ func (r *arrowReader) next() (arrow.RecordBatch, error) {
 	return out, nil
 }
 
-// sound conforms a batch. Before that, it checks offsets, indices and lengths, because the format allows
-// values that point outside of the data.
+// sound validates a batch and converts it to the source's schema. Offsets, indices and lengths need checking, because a file
+// can make them point outside of the data.
 func (r *arrowReader) sound(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
 	first := r.done + 1
 	r.done += batch.NumRows()

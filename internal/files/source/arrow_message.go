@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// A whole IPC message is in memory, because its buffers are parts of it.
+// Size limits of an IPC message, which is held in memory as a whole.
 const (
 	maxIPCMetadata = 64 << 20
 	maxIPCBody     = 1 << 30
@@ -56,7 +56,7 @@ func (m *ipcMessages) Message() (*ipc.Message, error) {
 		return nil, m.end()
 	}
 	if n > maxIPCMetadata {
-		return nil, fmt.Errorf("metadata of %d bytes; at most %d are read", n, maxIPCMetadata)
+		return nil, fmt.Errorf("message metadata has %d bytes; the limit is %d", n, maxIPCMetadata)
 	}
 	meta := make([]byte, n)
 	if _, err := io.ReadFull(m.r, meta); err != nil {
@@ -67,7 +67,7 @@ func (m *ipcMessages) Message() (*ipc.Message, error) {
 		return nil, err
 	}
 	if message.BodyBytes < 0 || message.BodyBytes > maxIPCBody {
-		return nil, fmt.Errorf("a message of %d bytes; at most %d are read: write smaller batches", message.BodyBytes, maxIPCBody)
+		return nil, fmt.Errorf("a message has %d bytes; the limit is %d: write smaller batches", message.BodyBytes, maxIPCBody)
 	}
 	body, err := m.body(message.BodyBytes)
 	if err != nil {
@@ -89,7 +89,7 @@ func (m *ipcMessages) metadataLength() (uint32, error) {
 	return binary.LittleEndian.Uint32(word[:]), noEOF(err)
 }
 
-// body reads a body in steps, so that a wrong length needs no memory.
+// body reads a message body incrementally, so that a corrupt length cannot cause a huge allocation.
 func (m *ipcMessages) body(n int64) ([]byte, error) {
 	if n <= 1<<20 {
 		buf := m.mem.Allocate(int(n))

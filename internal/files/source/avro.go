@@ -21,7 +21,7 @@ type avroReader struct {
 	file    *ocf.Reader
 	batch   *batchBuilder
 	columns []avroAppender
-	names   []string // nil: the values are no records, and go to one column
+	names   []string // nil: the values are not records, and form a single column
 	conform *conformer
 	done    int64
 	maxRows int
@@ -304,7 +304,7 @@ func avroMap(b *array.MapBuilder) avroAppender {
 			return fmt.Errorf("%T instead of a map", v)
 		}
 		b.Append(true)
-		for _, k := range slices.Sorted(maps.Keys(values)) { // one order for ever
+		for _, k := range slices.Sorted(maps.Keys(values)) { // sorted, for a deterministic order
 			if err := errors.Join(key(k), item(values[k])); err != nil {
 				return err
 			}

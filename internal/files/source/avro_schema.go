@@ -45,7 +45,7 @@ var avroPlain = map[string]arrow.DataType{
 // avroTypes turns Avro schemas into Arrow types.
 type avroTypes struct {
 	named map[string]*avro.SchemaNode
-	open  []string // named types around this one: a type inside itself has no end
+	open  []string // enclosing named types, to detect recursive types
 }
 
 func newAvroTypes(root *avro.SchemaNode) *avroTypes {

@@ -12,7 +12,7 @@ type batchBuilder struct {
 	schema   *arrow.Schema
 	builders []array.Builder
 	rows     int
-	bad      []int // rows to cut out, rising
+	bad      []int // rows to remove, in ascending order
 }
 
 func newBatchBuilder(s *schema.Schema) *batchBuilder {

@@ -14,8 +14,8 @@ import (
 // hold is an error.
 type caster func(arrow.Array) (arrow.Array, error)
 
-// Convert converts a column to type to, with the rules for files: a value that the type cannot hold exactly
-// is an error, and so are types that have nothing in common.
+// Convert casts a column to type to by the rules for loading files: a lossy conversion is an error, and so are incompatible
+// types.
 func Convert(a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	if a.NullN() == a.Len() {
 		return array.MakeArrayOfNull(mem, to, a.Len()), nil
@@ -26,12 +26,12 @@ func Convert(a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	}
 	cast := newCaster(a.DataType(), to)
 	if cast == nil {
-		return nil, fmt.Errorf("a value of type %s does not become %s by itself", schema.TypeText(a.DataType()), schema.TypeText(to))
+		return nil, fmt.Errorf("type %s cannot be implicitly cast to %s", schema.TypeText(a.DataType()), schema.TypeText(to))
 	}
 	return cast(a)
 }
 
-// newCaster returns nil if no value of one type has an exact value of the other.
+// newCaster returns nil if the two types have no values in common.
 func newCaster(from, to arrow.DataType) caster {
 	switch {
 	case arrow.TypeEqual(from, to):
@@ -169,7 +169,7 @@ func midnights(from *arrow.TimestampType) caster {
 	}
 }
 
-// unitOf returns the unit of a type of time, and the kind of time. Values of the same kind can be converted.
+// unitOf returns the unit and the kind of a temporal type. Values of the same kind can be converted.
 func unitOf(t arrow.DataType) (arrow.TimeUnit, string, bool) {
 	switch t := t.(type) {
 	case *arrow.TimestampType:
@@ -209,7 +209,7 @@ func count64(a arrow.Array, i int) int64 {
 	case *array.Duration:
 		return int64(a.Value(i))
 	}
-	panic("BUG: no count of time in type " + a.DataType().String())
+	panic("BUG: not a temporal type: " + a.DataType().String())
 }
 
 func appendCount(b array.Builder, v int64) bool {

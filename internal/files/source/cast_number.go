@@ -85,7 +85,7 @@ func floatCaster(to arrow.DataType) caster {
 	}
 }
 
-// floatAt returns a number as a float, and whether it is the same number.
+// floatAt returns a number as a float, and whether the conversion is exact.
 func floatAt(a arrow.Array, i int) (v float64, same bool) {
 	switch a := a.(type) {
 	case *array.Float16:
@@ -100,8 +100,7 @@ func floatAt(a arrow.Array, i int) (v float64, same bool) {
 	return v, err == nil && strconv.FormatFloat(v, 'f', 0, 64) == text
 }
 
-// floatAppender adds a float to a column of floats or integers, and reports
-// whether the column holds the same number.
+// floatAppender returns a function that adds a float to a float or integer column, and reports whether it was stored exactly.
 func floatAppender(b array.Builder) func(float64) bool {
 	switch b := b.(type) {
 	case *array.Float64Builder:

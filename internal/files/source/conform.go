@@ -68,8 +68,8 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error)
 	return c, nil
 }
 
-// losesText reports whether a type has integers, at any depth, that the file may have in
-// another form, such as the text or the decimal 17850.0.
+// losesText reports whether to contains integers, at any depth, that the file may spell differently, such as the text or
+// decimal 17850.0.
 func losesText(from, to arrow.DataType) bool {
 	if arrow.IsInteger(to.ID()) {
 		d, isDecimal := from.(*arrow.Decimal128Type)
@@ -100,13 +100,13 @@ func childType(from arrow.DataType, i int, name string) arrow.DataType {
 	return from
 }
 
-// tidy returns the schema of the file with canonical types, and with names that a table can have.
+// tidy returns the file's schema with canonical types and valid column names.
 func (s *Source) tidy(from *arrow.Schema, table *schema.Schema) (*arrow.Schema, error) {
 	if from.NumFields() == 0 {
 		return nil, fault.Errorf(fault.BadInput, "%s: has no columns", s.name)
 	}
 	if from.NumFields() > maxColumns {
-		return nil, fault.Errorf(fault.LimitExceeded, "%s: has %d columns; at most %d are read", s.name, from.NumFields(), maxColumns)
+		return nil, fault.Errorf(fault.LimitExceeded, "%s: has %d columns; the limit is %d", s.name, from.NumFields(), maxColumns)
 	}
 	names := make([]string, from.NumFields())
 	for i := range names {
@@ -207,7 +207,7 @@ func (c *conformer) column(col conformed, batch arrow.RecordBatch) (arrow.Array,
 		return nil, err
 	}
 	if !col.field.Nullable && a.NullN() > 0 {
-		return nil, fmt.Errorf("%d of %d values are null, but the column has no nulls", a.NullN(), a.Len())
+		return nil, fmt.Errorf("%d of %d values are null, but the column is NOT NULL", a.NullN(), a.Len())
 	}
 	return a, nil
 }

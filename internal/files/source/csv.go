@@ -25,7 +25,7 @@ type csvReader struct {
 
 	plain    stretch
 	misfits  []misfitCell // of plain
-	oneByOne bool         // for tests: no row is plain
+	oneByOne bool         // for tests: disables the fast path for plain rows
 }
 
 // csvColumn adds the cells of one column to the batch.
@@ -36,8 +36,8 @@ type csvColumn struct {
 	null     func()
 	nullable bool
 	text     bool     // string or binary: an empty cell in quotes is a value
-	nulls    []string // texts that mean null, besides nothing at all
-	emptyOK  bool     // nothing at all is an empty text, not null
+	nulls    []string // texts that mean null, besides the empty field
+	emptyOK  bool     // an empty field is an empty string, not null
 }
 
 // startCSV infers the dialect and the types from the sample, and returns to the first row.
@@ -58,8 +58,8 @@ func (s *Source) startCSV(format string, opts Options) error {
 		return rejectError(s.name, Reject{Line: first.Line, Reason: fmt.Sprintf("the name %s %s", quoted(first.Fields[i].Text), notUTF8)})
 	}
 	if d.NoNames && opts.Want != nil {
-		return fault.Errorf(fault.BadInput, "%s: line %d: has one name less than the rows have fields", s.name, first.Line-1).
-			WithHint("add the missing name; or take the columns in the order of the table: --header=false --skip %d", first.Line-1)
+		return fault.Errorf(fault.BadInput, "%s: line %d: the header has one field fewer than the rows", s.name, first.Line-1).
+			WithHint("add the missing name; or match the columns by position: --header=false --skip %d", first.Line-1)
 	}
 	names := s.columnNames(first.Fields, d, opts.Want)
 	target, err := s.csvSchema(names, text, opts)
@@ -97,12 +97,12 @@ func (s *Source) startEmpty(opts Options) error {
 	return nil
 }
 
-// calledInFile adds the original names of changed columns to an error about names.
+// calledInFile adds the original names of renamed columns to an error about column names.
 func (s *Source) calledInFile(err error) error {
 	var mended []string
 	for _, f := range s.findings {
 		if f.Found == foundName {
-			mended = append(mended, fmt.Sprintf("column %q has that name here; %s", f.Column, f.Why))
+			mended = append(mended, fmt.Sprintf("column %q was renamed; %s", f.Column, f.Why))
 		}
 	}
 	if len(mended) == 0 {
@@ -118,7 +118,7 @@ func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.
 		return opts.Want, nil
 	}
 	if len(names) > maxColumns {
-		return nil, fault.Errorf(fault.LimitExceeded, "%s: has %d columns; at most %d are read", s.name, len(names), maxColumns)
+		return nil, fault.Errorf(fault.LimitExceeded, "%s: has %d columns; the limit is %d", s.name, len(names), maxColumns)
 	}
 	types, err := overrides(s.name, opts.Types, names)
 	if err != nil {
@@ -203,7 +203,7 @@ func (s *Source) csvColumns(names []string, target *schema.Schema, b *batchBuild
 		case !c.text:
 			c.nulls = nullTokens
 		}
-		if opts.CSV.Null == nil { // or what looks like a number might mean null
+		if opts.CSV.Null == nil { // otherwise a number might be a null marker
 			c.plain = newPlainColumn(builder)
 		}
 		columns[i] = c
@@ -214,9 +214,9 @@ func (s *Source) csvColumns(names []string, target *schema.Schema, b *batchBuild
 	return columns, nil
 }
 
-// refuseExtra rejects text behind the delimiter at the end of a row.
+// refuseExtra rejects text after a row's trailing delimiter.
 func refuseExtra(text []byte) error {
-	return fmt.Errorf("%s stands behind the last column, where other rows have nothing", quoted(text))
+	return fmt.Errorf("unexpected value %s after the last column", quoted(text))
 }
 
 // matchColumns returns the field for each column of the file: by name, or by position if byName is false.
@@ -254,7 +254,7 @@ func matchColumns(file string, names []string, target *schema.Schema, byName boo
 func (r *csvReader) skipHeader() error {
 	for {
 		row, err := r.split.row()
-		if err != nil || !dialect.IsBlank(row) { // blank lines may stand before it
+		if err != nil || !dialect.IsBlank(row) { // blank lines may precede it
 			return err
 		}
 	}
@@ -337,7 +337,7 @@ func (c *csvColumn) append(f field) error {
 	return nil
 }
 
-var errNull = errors.New("is null, but the column has no nulls")
+var errNull = errors.New("is null, but the column is NOT NULL")
 
 func (c *csvColumn) isNull(f field) bool {
 	if len(f.Text) == 0 {

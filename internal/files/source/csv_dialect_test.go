@@ -98,7 +98,7 @@ func TestCSVRejectsWhatIsUnclear(t *testing.T) {
 		"1,x,2\n2,y\n3,z,4\n4,w,5\n":                                     "line 2: has 2 fields where most rows have 3",
 		"1,2\n1,x,2\n2,y,3\n3,z,4\n":                                     "line 1: has 2 fields where most rows have 3",
 		"id,t,n\n1,one\ntext,5\n2,x,6\n3,y,7\n":                          "line 2: has 2 fields where most rows have 3",
-		"a,b\n1,2,\n3,4,\n" + strings.Repeat("5,6,\n", 1000) + "5,6,7\n": `line 1004: "7" stands behind the last column, where other rows have nothing`,
+		"a,b\n1,2,\n3,4,\n" + strings.Repeat("5,6,\n", 1000) + "5,6,7\n": `line 1004: unexpected value "7" after the last column`,
 		"a,b\n1,2\n3,4\nx,y,z\n1,2,3\n4,5,6\n7,8,9\n8,9,1\n":             "line 1: has 2 fields where most rows have 3",
 		"x,y\na,b,c\nd,e,f\ng,h,i\n":                                     "line 1: has 2 fields where most rows have 3",
 		"caf\xe9,b\n1,2\n":                                               `line 1: the name "caf\xe9" is not valid UTF-8`,
@@ -149,7 +149,7 @@ func TestCSVExplainsDialect(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := fmt.Sprint(s.Explain())
-	for _, want := range []string{"delimiter ';'", `quote '\''`, `escape '\\'`, "comment '#'", `table from line 2: the lines above are no rows, such as "Report of May"`, "trailing delimiter", `header: "id" stands above numbers`} {
+	for _, want := range []string{"delimiter ';'", `quote '\''`, `escape '\\'`, "comment '#'", `table from line 2: the lines above are not rows, such as "Report of May"`, "trailing delimiter", `header: "id" stands above numbers`} {
 		if !strings.Contains(all, want) {
 			t.Errorf("%s is missing in %s", want, all)
 		}

@@ -18,10 +18,10 @@ type span struct{ from, to uint32 }
 
 // stretch is a sequence of plain rows.
 type stretch struct {
-	data   []byte // from the first byte of the first row; what is behind the last row may be looked at
+	data   []byte // starts at the first row; bytes past the last row are readable
 	spans  []span // of all fields, row by row
-	ends   []int  // by row: where the next one begins
-	texts  bool   // all of it is valid UTF-8
+	ends   []int  // per row: offset of the next row
+	texts  bool   // the whole stretch is valid UTF-8
 	fields int    // of a row
 }
 
@@ -50,8 +50,7 @@ func (s *stretch) cell(row, column int, quote byte) field {
 	return field{Text: s.data[at.from:at.to], Quoted: at.from > 0 && s.data[at.from-1] == quote}
 }
 
-// cut splits the plain rows at the beginning of data: at most rows many, and none that begins at limit or
-// later.
+// cut splits the plain rows at the start of data. It stops after rows rows, or at a row that starts at or after limit.
 func (s *stretch) cut(data []byte, delim, quote byte, rows, limit int) {
 	s.data = data
 	s.spans = s.spans[:0]
@@ -69,9 +68,9 @@ type plainCutter struct {
 	*stretch
 	delim, quote byte
 	rows, limit  int
-	from         int // where the field at hand begins
-	row          int // how many spans there were when its row began
-	skip         int // what is before it has been looked at already
+	from         int // start of the current field
+	row          int // number of spans before the current row
+	skip         int // bytes before this offset are already processed
 }
 
 const (
@@ -197,7 +196,7 @@ func (r *csvReader) nextPlain(limit int) (int, error) {
 	slices.SortStableFunc(r.misfits, func(a, b misfitCell) int { return a.row - b.row })
 	for i, m := range r.misfits {
 		if i > 0 && m.row == r.misfits[i-1].row {
-			continue // the first column that does not fit is the one to name
+			continue // report only the first column that fails
 		}
 		r.batch.bad = append(r.batch.bad, first+m.row)
 		err := r.rejects.add(Reject{Line: line + int64(m.row), Column: m.column.name, Reason: m.why.Error(), Text: string(s.raw(m.row))})
@@ -208,8 +207,7 @@ func (r *csvReader) nextPlain(limit int) (int, error) {
 	return s.ends[rows-1], nil
 }
 
-// plainLimit returns the position of the first line with a comment or an escape, which plainCutter does not
-// know, or limit.
+// plainLimit returns the offset of the first line with a comment or an escape, which plainCutter cannot handle, or limit.
 func (r *csvReader) plainLimit(data []byte, limit int) int {
 	data = data[:min(len(data), limit, stretchBytes)]
 	if r.split.Comment != 0 && len(data) > 0 && data[0] == r.split.Comment {
@@ -236,8 +234,7 @@ type misfitCell struct {
 	why    error
 }
 
-// takeColumn adds the fields of column i to its builder: sequences of plain ones at once, and others one by
-// one.
+// takeColumn adds the fields of column i to its builder: runs of plain fields in bulk, the rest individually.
 func (r *csvReader) takeColumn(i int) {
 	c := &r.columns[i]
 	s := &r.plain

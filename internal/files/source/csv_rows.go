@@ -17,7 +17,7 @@ type splitter struct {
 	w          *window
 	line       int64  // of the next row
 	start      int64  // of the row that row returned last
-	raw        []byte // the row as it stands, without its line end
+	raw        []byte // the unparsed row, without its line end
 	consumedBy int    // bytes of the last row
 	comments   *atomic.Int64
 }

@@ -16,20 +16,20 @@ import (
 type CSVOptions struct {
 	Delimiter rune     // one ASCII character; sniffed among , ; tab |
 	Quote     rune     // one ASCII character, or NoCharacter; sniffed among " ' and none
-	Escape    rune     // before a quote inside quotes; the quote itself if quotes are doubled; sniffed among these and \
-	Comment   rune     // begins lines that are no rows, or NoCharacter; sniffed among # and none
-	Parts     bool     // other files of the same export have \ as escape (see AnyEscapes), and this one may only not need it
+	Escape    rune     // escapes a quote inside quotes; equal to Quote if quotes are doubled; sniffed among Quote and \
+	Comment   rune     // starts comment lines, or NoCharacter; sniffed among # and none
+	Parts     bool     // other files of the same export use \ as escape (see AnyEscapes), even if this file does not show it
 	Skip      *int     // lines above the header or the first row
 	Header    *bool    // whether the first row is column names
 	Pad       *bool    // whether rows may end early: the missing fields are null
-	Null      []string // texts that mean null; nil: nothing between delimiters, and in columns other than string also NULL, null, NA, N/A, #N/A, \N, None and -
+	Null      []string // texts that mean null; nil: the empty field, and in non-string columns also NULL, null, NA, N/A, #N/A, \N, None and -
 }
 
 // NoCharacter means that a dialect has no quotes or no comments.
 const NoCharacter = dialect.None
 
-// NamesByLook is the reason of a finding: the first row was taken for names, because it has no number, no
-// date and no empty cell. If the other rows are texts as well, this may be wrong.
+// NamesByLook is the Finding.Why of a header that was assumed only because the first row has no number, date or empty cell. The
+// guess may be wrong if all rows are text.
 const NamesByLook = dialect.ByLook
 
 // csvText is the sample of a CSV file, from its header or first row.
@@ -119,8 +119,7 @@ func (g *guess) look(text []byte) dialect.Look {
 	return dialect.Number
 }
 
-// firstBytes reads the first bytes of a text file, without a byte order mark. whole means that there are no
-// more.
+// firstBytes reads the start of a text file, without its byte order mark. whole reports whether that is the entire file.
 func (in *input) firstBytes() (sample []byte, whole bool, err error) {
 	if head, _ := in.head.Peek(3); bytes.Equal(head, utf8BOM) {
 		in.head.Discard(3)

@@ -216,7 +216,7 @@ func TestCSVUnclosedQuote(t *testing.T) {
 	}{
 		"a,b\n1,2\n3,\"x\n4,5\n":          {"x.csv: line 3: the quote that opens field 2 never closes", []string{"1|2", "4|5"}},
 		"1,\"y,3\n2,z,4":                  {"x.csv: line 1: the quote that opens field 2 never closes", nil},
-		"a,b\n1,\"x\n2,\"y\"\n3,z\n4,w\n": {"x.csv: line 2: the quote that opens field 2 closes only 1 lines below, with text behind it", []string{"2|y", "3|z", "4|w"}},
+		"a,b\n1,\"x\n2,\"y\"\n3,z\n4,w\n": {"x.csv: line 2: the quote that opens field 2 closes only 1 lines below, and text follows it", []string{"2|y", "3|z", "4|w"}},
 	} {
 		_, _, err := readText(t, "x.csv", text, Options{})
 		if !fault.IsCode(err, fault.BadInput) || err.(*fault.Error).Message != c.want || !strings.Contains(err.(*fault.Error).Hint, "--quote none") {

@@ -40,7 +40,7 @@ func expandOne(pattern string) ([]string, error) {
 		if info.IsDir() {
 			return walk(pattern)
 		}
-		return []string{pattern}, nil // also where its name has [ or *
+		return []string{pattern}, nil // even if its name contains [ or *
 	}
 	matches, err := filepath.Glob(pattern)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // for the float. So 0.1 is accepted, and so is every float that a program has printed with up to 17 digits.
 // 9007199254740993 is rejected, because the nearest float is 9007199254740992.
 
-// sureDigits returns the number of digits that a float of that size always keeps.
+// sureDigits returns the number of decimal digits that a float of this size always preserves.
 func sureDigits(bitSize int) int {
 	if bitSize == 32 {
 		return 6
@@ -58,7 +58,7 @@ func mantissaDigits(b []byte) (n int, ok bool) {
 	return n, len(b) > 0
 }
 
-// spells reports whether text is accepted for the float v, by the rule above.
+// spells reports whether text is an acceptable spelling of the float v, by the rule at the top of this file.
 func spells(v float64, text []byte, bitSize int) bool {
 	var room, room2, room3 [48]byte
 	want, exponent := significand(text, room[:0])
@@ -88,7 +88,7 @@ func significand(text, room []byte) (digits []byte, exponent int) {
 		case c == '.':
 			behind = true
 		case c == 'e' || c == 'E':
-			e, _ := strconv.Atoi(string(text[i+1:])) // a float has been read of it
+			e, _ := strconv.Atoi(string(text[i+1:])) // the text has already parsed as a float
 			return bytes.TrimRight(digits, "0"), exponent + e
 		case c == '0' && len(digits) == 0 && behind:
 			exponent--

@@ -17,25 +17,23 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Part is a column in the path of a file. Hive, Spark, DuckDB and others store the column of a partition as
-// the name of a directory, such as country=IT/part-0.parquet, and often leave it out of the file. A column in
-// the file takes precedence.
+// Part is a partition column in a file's path. Hive, Spark and DuckDB store it as a directory name, such as
+// country=IT/part-0.parquet, and often omit it from the file. A column in the file takes precedence.
 type Part struct {
 	Name string
 	Text string // the value; meaningless where Null
 	Null bool
 
-	// Maybe is set if the directory is the given one, or above it. Then the column is used only if the table
-	// has it, for example to load the files of one day.
+	// Maybe is set if the directory is at or above the path that the user gave, as when loading the files of one day. The
+	// column is then used only if the table has it.
 	Maybe bool
 }
 
-// hiveNull is the name of the directory of nulls.
+// hiveNull is the directory value that means null.
 const hiveNull = "__HIVE_DEFAULT_PARTITION__"
 
-// Roots returns the directories below which the names of directories are columns. For a directory, that is
-// the directory itself; for a glob, the directories before the first pattern; and for single files, the
-// directory that contains all of them.
+// Roots returns the directories below which directory names are partition columns: a directory itself, the part of a glob
+// before its first wildcard, and the common parent of single files.
 func Roots(patterns []string) []string {
 	var roots, dirs []string
 	for _, p := range patterns {
@@ -72,8 +70,8 @@ func below(root, path string) bool {
 	return err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator)) || filepath.Dir(root) == root
 }
 
-// PathParts returns the columns in the path of a file below its root, the outermost first. Before them are
-// those in the path of the root itself, with Maybe.
+// PathParts returns the partition columns in a file's path, outermost first. Columns in the path of the root itself have Maybe
+// set.
 func PathParts(roots []string, file string) []Part {
 	i := slices.IndexFunc(roots, func(root string) bool { return below(root, file) })
 	if i < 0 || file == "-" {
@@ -130,7 +128,7 @@ func openParts(ctx context.Context, path string, opts Options) (*Source, error) 
 
 func openWith(ctx context.Context, path string, opts Options, parts []Part) (*Source, error) {
 	if twice := doubled(parts); twice != "" {
-		return nil, fault.Errorf(fault.BadInput, "%s: %s= is twice in the path", path, twice).WithHint("use --hive=false to ignore columns in paths")
+		return nil, fault.Errorf(fault.BadInput, "%s: %s= appears twice in the path", path, twice).WithHint("use --hive=false to ignore columns in paths")
 	}
 	opts.Parts = nil
 	plain := opts
@@ -145,7 +143,7 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 			return s.schema.Index(p.Name) >= 0 || ofMount(path, p.Name, s.schema)
 		})
 	}
-	if err != nil || opts.Want != nil || len(plain.Types) != len(opts.Types) { // now for good
+	if err != nil || opts.Want != nil || len(plain.Types) != len(opts.Types) { // reopen with the final options
 		if s != nil {
 			s.Close()
 		}
@@ -171,9 +169,8 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 // part-00000003-00000001-5f0c2a9e71d4.parquet.
 var mountPart = regexp.MustCompile(`^part-[0-9a-f]{8}-[0-9a-f]{8}-`)
 
-// ofMount reports whether the mount has made up the name of a column in a path. The files of a mount have all
-// columns, but their directories may have names such as country-text=007 or time_day=2025-01-02, after the
-// columns country and time.
+// ofMount reports whether a partition key in a path was derived by a Tarn mount. Mounted files contain all columns, but their
+// directories may be named country-text=007 or time_day=2025-01-02, after the columns country and time.
 func ofMount(path, name string, s *schema.Schema) bool {
 	return mountPart.MatchString(filepath.Base(path)) && slices.ContainsFunc(s.Names(), func(column string) bool {
 		n := len(column)
@@ -322,7 +319,7 @@ func (c *constant) of(n int) (arrow.Array, error) {
 type partReader struct {
 	inner    reader
 	schema   *arrow.Schema
-	constant []*constant // by column; nil: the next one of inner
+	constant []*constant // by column; nil: take the next column of inner
 }
 
 func (r *partReader) next() (arrow.RecordBatch, error) {

@@ -86,7 +86,7 @@ func TestPartColumns(t *testing.T) {
 		"of a mount, hash": {file: "part-00000003-0000000a-5f0c2a9e71d4.csv", text: "a\n1\n", opts: Options{Parts: part("a_text", "x")}, types: "a int64", rows: []string{"1"}},
 		"of a mount, new":  {file: "part-00000003-0000000a.csv", text: "a\n1\n", opts: Options{Parts: part("region", "eu")}, types: "a int64, region string", rows: []string{"1|eu"}},
 		"of Spark":         {file: "part-00000-0a.csv", text: "a\n1\n", opts: Options{Parts: part("a_text", "x")}, types: "a int64, a_text string", rows: []string{"1|x"}},
-		"twice":            {file: "x.csv", text: "a\n1\n", opts: Options{Parts: append(part("q", "x"), part("Q", "y")...)}, err: "Q= is twice in the path"},
+		"twice":            {file: "x.csv", text: "a\n1\n", opts: Options{Parts: append(part("q", "x"), part("Q", "y")...)}, err: "Q= appears twice in the path"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), c.file)

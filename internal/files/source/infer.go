@@ -10,7 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// kind is the form of a text, such as a number.
+// kind is the lexical class of a field, such as integer or date.
 type kind int
 
 const (
@@ -40,9 +40,9 @@ type guess struct {
 	whole    int    // most digits before the point
 	frac     int    // most digits after it
 	fine     string // the first timestamp with more than six digits of fraction
-	far      string // the first date that no int64 of nanoseconds reaches
+	far      string // the first date outside the range of int64 nanoseconds
 	bigInt   bool   // some integer is beyond int64
-	notFloat string // the first number that no float holds
+	notFloat string // the first number that a float cannot represent
 }
 
 type sighting struct {
@@ -181,8 +181,8 @@ const maxNanoDays = 106_750
 // NoValue is the reason for the type of a column without any value in the sample, which is string.
 const NoValue = "no value in the sample"
 
-// IsEmpty reports whether a column has no value in the sample, or only empty lists and objects. Then another
-// file may decide its type.
+// IsEmpty reports whether a finding is about a column without any value in the sample, or with only empty lists and objects.
+// Another file may then decide its type.
 func IsEmpty(f Finding) bool {
 	why := f.Why
 	for strings.HasPrefix(why, elementsWhy) {
@@ -220,11 +220,11 @@ func (g *guess) decide() (arrow.DataType, string) {
 	case g.only(kindDate):
 		return arrow.FixedWidthTypes.Date32, all
 	case g.fine != "" && g.far != "" && (g.only(kindDate, kindStamp) || g.only(kindZoned)):
-		return arrow.BinaryTypes.String, fmt.Sprintf("%s needs nanoseconds, which do not reach %s", g.fine, g.far)
+		return arrow.BinaryTypes.String, fmt.Sprintf("%s needs nanoseconds, whose range excludes %s", g.fine, g.far)
 	case g.only(kindDate, kindStamp):
 		return &arrow.TimestampType{Unit: g.unit()}, all
 	case g.only(kindZoned):
-		return &arrow.TimestampType{Unit: g.unit(), TimeZone: "UTC"}, all + "; offsets are turned to UTC"
+		return &arrow.TimestampType{Unit: g.unit(), TimeZone: "UTC"}, all + "; offsets are converted to UTC"
 	}
 	return arrow.BinaryTypes.String, g.whyText()
 }
@@ -256,7 +256,7 @@ func (g *guess) decideDecimal(all string) (arrow.DataType, string) {
 	return arrow.BinaryTypes.String, why + ": more than a decimal holds"
 }
 
-// whyText returns the first text that has prevented a narrower type.
+// whyText explains why the column is a string, citing the first value that ruled out a narrower type.
 func (g *guess) whyText() string {
 	if t := g.first[kindText]; g.seen[kindText] > 0 {
 		if g.seen[kindText] == g.typed() {

@@ -27,7 +27,7 @@ import (
 type input struct {
 	name    string
 	raw     *hashingReader // the bytes as they are in the file
-	head    *bufio.Reader  // the same, or what a decompressor makes of them
+	head    *bufio.Reader  // the same bytes after decompression
 	at      io.ReaderAt    // nil for a stream
 	size    int64          // -1: not known
 	read    atomic.Int64   // bytes taken so far
@@ -153,7 +153,7 @@ func (in *input) detect(path, asked, encoding string) (string, error) {
 	}
 	if asked != "" {
 		if !slices.Contains(formats, asked) {
-			return "", fault.Errorf(fault.InvalidArgument, "%q is not a format%s", asked, fault.DidYouMean(asked, formats)).
+			return "", fault.Errorf(fault.InvalidArgument, "unknown input format %q%s", asked, fault.DidYouMean(asked, formats)).
 				WithHint("formats are %s", strings.Join(formats, ", "))
 		}
 		in.why = "as asked"
@@ -171,7 +171,7 @@ func (in *input) detect(path, asked, encoding string) (string, error) {
 	return in.sniff(head)
 }
 
-// maxPacked is how often a file may be compressed. Some are compressed twice by mistake.
+// maxPacked limits the layers of compression. Some files are compressed twice by mistake.
 const maxPacked = 3
 
 // compare checks the format in the name of a file against its first bytes. Text with the name of a binary
@@ -189,7 +189,7 @@ func (in *input) compare(named string, head []byte) (string, error) {
 	}
 
 	if (named == "csv" || named == "tsv") && in.startsWithObject() {
-		in.why = "its rows are JSON objects, whatever its name says"
+		in.why = "its rows are JSON objects, despite the file name"
 		return "json", nil
 	}
 	return named, nil
@@ -250,7 +250,7 @@ func (in *input) sniff(head []byte) (string, error) {
 	return format, in.checkNoBinary(head)
 }
 
-// textFormat returns the format of a text whose name says nothing.
+// textFormat guesses the format of a text file without a known extension.
 func textFormat(head []byte) string {
 	if text := bytes.TrimLeft(bytes.TrimPrefix(head, utf8BOM), " \t\r\n"); len(text) > 0 && (text[0] == '{' || text[0] == '[') {
 		return "json"
@@ -293,7 +293,7 @@ func (in *input) decode(head []byte, format, encoding string) ([]byte, error) {
 		found := false
 		name, found = charset.Find(encoding)
 		if !found {
-			return nil, fault.Errorf(fault.InvalidArgument, "%q is not an encoding", encoding).WithHint("encodings are %s", charset.Names)
+			return nil, fault.Errorf(fault.InvalidArgument, "unknown encoding %q", encoding).WithHint("encodings are %s", charset.Names)
 		}
 		why = "as asked"
 	}
@@ -340,7 +340,7 @@ func (in *input) unpack(packer string) ([]byte, error) {
 	return in.peek()
 }
 
-// unpacked adds to an error that the compressed stream is damaged.
+// unpacked wraps the errors of a decompressor to say that the stream is damaged.
 type unpacked struct {
 	r      io.Reader
 	packer string
@@ -372,8 +372,7 @@ func (in *input) decompressor(packer string) (io.Reader, error) {
 	return r, nil
 }
 
-// randomAccess returns the input as an io.ReaderAt. It copies a stream to a temporary file that is deleted
-// already.
+// randomAccess returns the input as an io.ReaderAt. A stream is first copied to an unlinked temporary file.
 func (in *input) randomAccess() (io.ReaderAt, int64, error) {
 	if in.at != nil {
 		return &countingReaderAt{in.at, &in.read, in.size}, in.size, nil
@@ -393,8 +392,8 @@ func (in *input) randomAccess() (io.ReaderAt, int64, error) {
 	return f, n, nil
 }
 
-// spoolError returns the error of a copy in the directory for temporary files, which may have
-// no space left or be missing. An error of the input stays as it is.
+// spoolError explains a failure to write the temporary copy, such as a full or missing directory. Input errors are returned
+// unchanged.
 func (in *input) spoolError(err error) error {
 	var ofFile *fs.PathError
 	if !errors.As(err, &ofFile) {

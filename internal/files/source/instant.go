@@ -158,12 +158,12 @@ func takeZone(b []byte) (offset int64, rest []byte, ok bool) {
 	return sign * (hours*3600 + minutes*60), b, true
 }
 
-// stamp is a timestamp with the fields of its text.
+// stamp is a parsed timestamp.
 type stamp struct {
 	days  int64
 	clock clock
 	zoned bool
-	east  int64 // of Greenwich, in seconds
+	east  int64 // UTC offset in seconds
 }
 
 // parseStamp parses a timestamp. A date alone means midnight.

@@ -8,8 +8,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// parseInterval returns the length of an interval as DuckDB writes it, such as 2 days 03:04:05.5 or -30:00:00. A day has
-// 24 hours. Months and years are no fixed length, so that ok is false, and likewise for a fraction of the unit.
+// parseInterval returns the length of an interval as DuckDB writes it, such as 2 days 03:04:05.5 or -30:00:00. A day has 24
+// hours. ok is false for months and years, which have no fixed length, and for a fraction of the unit.
 func parseInterval(text string, unit arrow.TimeUnit) (length int64, ok bool) {
 	seconds := int64(0)
 	words := strings.Fields(text)

@@ -32,9 +32,9 @@ type jsonScanner struct {
 	w       *window
 	v       value
 	lines   bool
-	arrays  bool // arrays at the top are values, because there are several
+	arrays  bool // top-level arrays are values, because there are several
 	inArray bool
-	comma   bool   // inArray: a value was before
+	comma   bool   // inArray: a comma must come before the next value
 	open    bool   // no line end yet after the last value
 	joins   byte   // first byte of a value that may directly follow the last one, or 0
 	rest    []byte // lines: the text after the last value
@@ -253,7 +253,7 @@ type jsonReader struct {
 	scan    *jsonScanner
 	batch   *batchBuilder
 	columns []jsonAppender
-	byKey   map[string]int // nil: the rows are values, of the one column
+	byKey   map[string]int // nil: each value is the single column of a row
 	fields  []schema.Field
 	at      []int32
 	maxRows int
@@ -304,7 +304,7 @@ func sampleShape(sample []byte, whole, lines bool) (root *shape, bad, err error)
 		case errors.As(err, &line) && bad == nil:
 			bad = fmt.Errorf("line %d: %w", scan.start, line.err)
 		case errors.As(err, &line):
-		case err == io.EOF, err != nil && !whole: // the sample cuts a value off; the reader meets other errors again
+		case err == io.EOF, err != nil && !whole: // the sample cut a value off; other errors recur during reading
 			return root, bad, nil
 		case err != nil:
 			return root, bad, err
@@ -337,7 +337,7 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 			shapes = append(shapes, root.fields[key])
 			byKey[key] = i
 		}
-		for _, name := range slices.Sorted(maps.Keys(opts.Types)) { // keys that the sample has not got
+		for _, name := range slices.Sorted(maps.Keys(opts.Types)) { // keys that are not in the sample
 			if _, ok := byKey[name]; !ok {
 				byKey[name] = len(shapes)
 				shapes = append(shapes, &shape{})
@@ -371,9 +371,8 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 	return out, byKey, out.Validate()
 }
 
-// wantedKeys returns the column of each key in the sample. Upper and lower case only matter if several
-// columns match. Later keys must match exactly. A key that cannot be the name of a column has the column that
-// inference would have made of it.
+// wantedKeys returns the column of each key in the sample. Upper and lower case only matter if several columns match. Later
+// keys must match exactly. A key that cannot be the name of a column maps to the name that inference would give it.
 func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schema) (map[string]int, error) {
 	root, _, err := sampleShape(sample, whole, lines)
 	if err != nil {
@@ -391,7 +390,7 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 	}
 	keys := root.keys
 	of := map[int]string{}
-	names := s.mendNames(slices.Clone(keys), want) // as they were by inference
+	names := s.mendNames(slices.Clone(keys), want) // the same renaming as in inference
 	for k, key := range keys {
 		i := fieldNamed(want, names[k])
 		if i < 0 {
@@ -407,7 +406,7 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 	return byKey, nil
 }
 
-// areRows reports whether most of the values are objects. The others are rejected then.
+// areRows reports whether most values are objects. If so, all other values are rejected.
 func (s *shape) areRows() bool { return 2*s.seen[nodeObject] > s.typed() }
 
 // haveKeys reports whether the keys of the rows can be columns. Because a column has one value in each row,
@@ -493,7 +492,7 @@ func (r *jsonReader) fill(v *value) (column string, err error) {
 	return column, err
 }
 
-const keyTwice = "is there twice"
+const keyTwice = "appears twice"
 
 func (r *jsonReader) cell(v *value, i int, add jsonAppender) error {
 	missing := r.byKey != nil && r.at[i] == 0

@@ -37,7 +37,7 @@ func newJSONAppender(b array.Builder, s *spelling) jsonAppender {
 	}
 }
 
-// misfitNode returns the error about a value of another kind than its column.
+// misfitNode returns the error for a JSON value that does not match its column's type.
 func misfitNode(n node, t arrow.DataType) error {
 	return fmt.Errorf("%s %s is not of type %s", nodeNames[n.kind], quoted(n.raw), schema.TypeText(t))
 }
@@ -132,7 +132,7 @@ func locate(v *value, i int32, index map[string]int, at []int32) error {
 // errKey is the error about a key whose value cannot be stored.
 type errKey struct {
 	key   string
-	twice bool // or the type does not have it
+	twice bool // false: the type has no such key
 }
 
 func (e errKey) Error() string {
@@ -142,8 +142,7 @@ func (e errKey) Error() string {
 	return fmt.Sprintf("has key %q, which the type does not have", e.key)
 }
 
-// mapAppender adds objects, and arrays of {"key": …, "value": …}, which is the form of maps with other keys
-// than strings.
+// mapAppender adds objects, and arrays of {"key": …, "value": …}, which is the form of maps with non-string keys.
 func mapAppender(b *array.MapBuilder, s *spelling) jsonAppender {
 	key := newJSONAppender(b.KeyBuilder(), s)
 	item := newJSONAppender(b.ItemBuilder(), s)

@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// shape counts the kinds of JSON values at one place of the sample.
+// shape counts the kinds of JSON values seen at one path in the sample.
 type shape struct {
 	seen    [nodeObject + 1]int64
 	first   [nodeObject + 1]sighting
@@ -126,8 +126,7 @@ func (s *shape) decide(depth int) (arrow.DataType, string) {
 	return arrow.BinaryTypes.String, s.whyMixed()
 }
 
-// decideString returns a type of time if all strings are dates or times. All others are strings, also "17"
-// and "true".
+// decideString returns a temporal type if all strings are dates or times, and string otherwise, even for "17" and "true".
 func (s *shape) decideString() (arrow.DataType, string) {
 	g := &s.strings
 	if g.only(kindDate) || g.only(kindDate, kindStamp) || g.only(kindZoned) {
@@ -153,7 +152,7 @@ func (s *shape) decideObject(all string, depth int) (arrow.DataType, string) {
 		fields[i] = arrow.Field{Name: key, Type: t, Nullable: true}
 	}
 	t := arrow.StructOf(fields...)
-	if _, err := schema.Canonical(t); err != nil { // a key that no field can have as its name
+	if _, err := schema.Canonical(t); err != nil { // a key is not a valid field name
 		return arrow.BinaryTypes.String, fmt.Sprintf("JSON text: %v", err)
 	}
 	return t, all

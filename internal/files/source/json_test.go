@@ -99,7 +99,7 @@ func TestJSONKeyTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantRows(t, batches, "1", "4", "5", "6")
-	if want := `[2 a key "a" is there twice {"a":2,"a":3} 3  ends inside a JSON value {"a":]`; fmt.Sprint(got) != want {
+	if want := `[2 a key "a" appears twice {"a":2,"a":3} 3  ends inside a JSON value {"a":]`; fmt.Sprint(got) != want {
 		t.Errorf("rejects: got %s; want %s", got, want)
 	}
 }
@@ -119,7 +119,7 @@ func TestJSONRejects(t *testing.T) {
 	wantRejects := []string{
 		`2 a "x" is not of type int64`,
 		`3  ends inside a JSON value`,
-		`4 a is null, but the column has no nulls`,
+		`4 a is null, but the column is NOT NULL`,
 		`5 b "y" is not of type int64`,
 		`6  array "[4]" is not an object`,
 	}

@@ -27,9 +27,9 @@ const (
 
 type node struct {
 	kind nodeKind
-	end  int32  // index of the node behind this one and its members
-	text []byte // a string decoded; anything else as it stands in the file
-	raw  []byte // as it stands in the file
+	end  int32  // index of the node after this node and its members
+	text []byte // a string decoded; anything else verbatim
+	raw  []byte // verbatim from the file
 }
 
 // Limits of JSON values.

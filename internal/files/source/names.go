@@ -26,9 +26,8 @@ func (s *Source) columnNames(first []field, d dialect.Dialect, table *schema.Sch
 	return s.mendNames(names, table)
 }
 
-// mendNames names the columns without a name, and adds a number to the second of two names that differ only
-// in upper and lower case. Names that are also in table, which may be nil, stay: a file with V,v makes the
-// columns V and v_2, and one with v,V matches them. It changes and returns names.
+// mendNames names unnamed columns, and numbers names that differ only in case. Names that are in table, which may be nil, are
+// kept: a file with V,v creates the columns V and v_2, and a file with v,V matches them. It modifies and returns names.
 func (s *Source) mendNames(names []string, table *schema.Schema) []string {
 	seen := map[string]bool{}
 	for _, i := range exactFirst(names, table) {
@@ -58,7 +57,7 @@ func exactFirst(names []string, table *schema.Schema) []int {
 	var exact, others []int
 	for i, name := range names {
 		if known[name] {
-			delete(known, name) // a second one gets a number, too
+			delete(known, name) // a duplicate is numbered, too
 			exact = append(exact, i)
 		} else {
 			others = append(others, i)
@@ -81,8 +80,8 @@ func mendName(name string, i int) string {
 	return name
 }
 
-// fieldNamed returns the position of the column with a name of the file, or -1. In a table with V and v_2,
-// which was made from a file with V and v, the column of v is the second one.
+// fieldNamed returns the index of the table column for a name in the file, or -1. In a table with V and v_2, created from a
+// file with V and v, the name v maps to v_2.
 func fieldNamed(table *schema.Schema, name string) int {
 	i := table.Index(name)
 	if i < 0 || table.Fields[i].Name == name {

@@ -38,14 +38,14 @@ func splitNumeral(b []byte) (n numeral, ok bool) {
 // maybeThousands reports whether a number such as 1.000 may mean a thousand, as in many European countries.
 func (n numeral) maybeThousands() bool { return len(n.frac) == 3 && len(n.whole) <= 3 }
 
-// spelling records whether a file has an integer in another form than the canonical text, such as 17850.0 and
-// -0. A nil *spelling records nothing.
+// spelling records whether a file spells an integer in a non-canonical form, such as 17850.0 or -0. A nil *spelling records
+// nothing.
 type spelling struct {
 	column       string
 	noncanonical bool
 }
 
-// noting returns an appender of integers that records their texts.
+// noting wraps an integer appender to record non-canonical spellings.
 func (s *spelling) noting(add appender) appender {
 	if s == nil {
 		return add

@@ -85,7 +85,7 @@ func (s *Source) startParquet(opts Options) error {
 	for g := range pf.NumRowGroups() {
 		r.total += pf.MetaData().RowGroup(g).NumRows()
 	}
-	if said := pf.NumRows(); said < 0 || said > 0 && r.total == 0 { // some writers say 0 of files with rows
+	if said := pf.NumRows(); said < 0 || said > 0 && r.total == 0 { // some writers store 0 for files that have rows
 		return fmt.Errorf("the footer says %d rows; the row groups have %d", said, r.total)
 	}
 	return nil

@@ -20,11 +20,10 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// arrow-go rejects some columns, or reads them as another type than the file means. So their types are
-// changed before it reads the schema, and the values are converted afterwards. For example, an INT96 is read
-// as 12 bytes, which are then converted to a timestamp.
+// arrow-go rejects some columns, or reads them as the wrong type. So their types are changed before it reads the schema, and
+// the values are converted afterwards. For example, an INT96 is read as 12 bytes, which are then converted to a timestamp.
 
-// remedy has the actual type of a top-level column, and the conversion from the type that arrow-go reads.
+// remedy is a workaround for one top-level column: its actual type, and the conversion from the type that arrow-go reads.
 type remedy struct {
 	t     arrow.DataType
 	cast  caster // nil: arrow-go is right
@@ -154,7 +153,7 @@ func listToMap(t *arrow.MapType) caster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		pairs := a.(array.ListLike).ListValues().(*array.Struct)
 		if pairs.NullN() > 0 || pairs.Field(0).NullN() > 0 {
-			return nil, errors.New("a key of a map is null")
+			return nil, errors.New("a map key is null")
 		}
 		entries := relabel(pairs, t.Elem()).Data()
 		d := a.Data()
@@ -307,7 +306,7 @@ func (s *Source) chooseUnits(fr *pqarrow.FileReader, remedies []remedy, rows int
 		}
 		c, err := fr.GetColumn(s.ctx, i)
 		if err != nil {
-			continue // reading will tell
+			continue // the error recurs during reading
 		}
 		if chunks, err := c.NextBatch(rows); err == nil && slices.ContainsFunc(chunks.Chunks(), func(a arrow.Array) bool { _, err := r.cast(a); return err != nil }) {
 			remedies[i] = int96Remedy(arrow.Microsecond)

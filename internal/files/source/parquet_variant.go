@@ -16,8 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/parquet/variant"
 )
 
-// withoutVariants returns t with strings in place of VARIANT, whose values have a type of their own, as in
-// JSON.
+// withoutVariants returns t with string in place of VARIANT, Parquet's dynamically typed value.
 func withoutVariants(t arrow.DataType) arrow.DataType {
 	switch t := t.(type) {
 	case *arrowext.VariantType:
@@ -118,7 +117,7 @@ func variantTime(at arrow.Timestamp, t variant.Type) string {
 	return text
 }
 
-// appendVariant appends the JSON of v. That of the library depends on the time zone of the machine.
+// appendVariant appends v as JSON. The library's own encoder is not used, because it depends on the local time zone.
 func appendVariant(dst []byte, v variant.Value) ([]byte, error) {
 	if text, ok := variantScalar(v); ok {
 		return appendJSON(dst, text)

@@ -11,9 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 )
 
-// plainColumn adds the fields of one column to its builder, from a row until the first field that is null or
-// has a rare notation. It returns the number of added fields. The appender of the column would add the same
-// values.
+// plainColumn is the fast path for one column. It adds fields from a row on, stops at the first that is null or in an unusual
+// notation, and returns the number added. The column's appender would add the same values.
 type plainColumn func(s *stretch, column, row int) int
 
 // newPlainColumn returns nil for types without a faster parser.
@@ -73,7 +72,7 @@ func plainTexts(b *array.StringBuilder) plainColumn {
 			n++
 		}
 		b.Reserve(n)
-		if b.DataLen()+size > b.DataCap() { // which grows by no more than what is asked for
+		if b.DataLen()+size > b.DataCap() { // the builder grows only by the requested amount
 			b.ReserveData(max(size, b.DataLen()))
 		}
 		for i := range n {

@@ -1,11 +1,10 @@
-// Package source reads CSV, NDJSON, JSON, Parquet, Avro and Arrow files into Arrow batches of canonical
-// types. It explains what it has inferred, reports bad rows with their line, and needs little memory for
-// files of any size.
+// Package source reads CSV, NDJSON, JSON, Parquet, Avro and Arrow files into Arrow batches of canonical types. It explains what
+// it has inferred, reports bad rows with their line, and needs little memory for files of any size.
 //
-// The sample is the first bytes of a text file, from which the dialect and the types are inferred. A finding
-// is one inferred fact. A reject is a row that could not be read.
+// The sample is the first bytes of a text file, from which the dialect and the types are inferred. A finding is one inferred
+// fact. A reject is a row that could not be read.
 //
-// The package does not talk to nodes; see client.Load.
+// The package does not connect to a cluster; see client.Load.
 package source
 
 import (
@@ -24,13 +23,13 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Limits of one source, because the sizes in a file may be wrong.
+// Limits that bound the memory of a source, because sizes stored in a file cannot be trusted.
 const (
 	sampleBytes  = 8 << 20  // text that types are inferred from
 	batchBytes   = 8 << 20  // a batch is cut at about this size
 	batchRows    = 65536    // and at this many rows
 	maxRowBytes  = 32 << 20 // one row or value of a text file
-	maxTextBytes = 64 << 10 // of a row as it stands in a Reject
+	maxTextBytes = 64 << 10 // length of Reject.Text
 	maxColumns   = 10000
 )
 
@@ -48,11 +47,10 @@ type Options struct {
 	// columns of the file are an error. nil: the schema is that of the file, or inferred.
 	Want *schema.Schema
 
-	// Types has the types of columns by name, as text of schema.ParseType, instead of the inferred ones. It
-	// is for files without Want.
+	// Types overrides inferred column types by name, in the syntax of schema.ParseType. It cannot be combined with Want.
 	Types map[string]string
 
-	// Parts are the columns in the path of a file, for Open. A column in the file itself takes precedence.
+	// Parts are the partition columns in the file's path, for Open. A column in the file itself takes precedence.
 	Parts []Part
 
 	// Encoding is the encoding of a text file, such as windows-1252. Empty: UTF-8, or UTF-16 if the first
@@ -66,11 +64,11 @@ type Options struct {
 	// which names file, line, column and reason.
 	MaxRejects int64
 
-	// OnReject, if not nil, receives each reject, also the one that is too many. It is called by the
+	// OnReject, if not nil, receives each rejected row, including the row that exceeds MaxRejects. It is called by the
 	// goroutine that reads the batches.
 	OnReject func(Reject)
 
-	// Hash is necessary for Source.Hash.
+	// Hash enables Source.Hash.
 	Hash bool
 
 	// BatchRows is the largest number of rows in a batch; 0 means 65,536. A batch also ends at about 8 MiB.
@@ -94,10 +92,10 @@ type Reject struct {
 	Line   int64  // where the row starts, from 1; for Avro and binary files the row
 	Column string // the first column that did not fit, or "" for the row as a whole
 	Reason string
-	Text   string // the row as it stands in the file, cut at 64 KiB
+	Text   string // the verbatim row, truncated to 64 KiB
 }
 
-// Finding is one inferred fact, with the reason.
+// Finding is one inferred property of a file or column, such as a delimiter or a type, with the reason for it.
 type Finding struct {
 	Column string // "" for the file itself
 	Found  string // "int64", "delimiter ','"
@@ -183,7 +181,7 @@ func open(ctx context.Context, in *input, path string, opts Options) (*Source, e
 
 func (s *Source) start(path string, opts Options) error {
 	if opts.Want != nil && len(opts.Types) > 0 {
-		return fault.Errorf(fault.InvalidArgument, "the table has its types already, so they cannot be given").
+		return fault.Errorf(fault.InvalidArgument, "column types cannot be specified for an existing table").
 			WithHint("tarn table alter TABLE widen COLUMN TYPE")
 	}
 	format, err := s.in.detect(path, opts.Format, opts.Encoding)
@@ -231,8 +229,8 @@ func (s *Source) keepSampled(column string, t arrow.DataType) {
 	s.sampled[column] = t
 }
 
-// Noncanonical returns the columns whose integers have another form in the file than their canonical text,
-// such as 17850.0. The result is complete after the last batch.
+// Noncanonical returns the integer columns that the file spells in a non-canonical form, such as 17850.0. The result is
+// complete after the last batch.
 func (s *Source) Noncanonical() []string {
 	var names []string
 	for _, sp := range s.spelled {
@@ -249,7 +247,7 @@ func (s *Source) spellingOf(column string) *spelling {
 	return sp
 }
 
-// NoRows reports whether the source is known to be empty. Then its schema means nothing.
+// NoRows reports whether the source is known to be empty, in which case its schema is meaningless.
 func (s *Source) NoRows() bool { return s.noRows }
 
 // Explain returns the findings: first those about the file, then one for each column.
@@ -261,7 +259,7 @@ func (s *Source) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for {
 			batch, err := s.next()
-			if err == io.EOF { // one with words around it is an error: the file ends too early
+			if err == io.EOF { // a wrapped io.EOF is an error: the file is truncated
 				return
 			}
 			if err != nil {
@@ -322,8 +320,7 @@ func (s *Source) Progress() (rows, bytes, totalBytes int64) {
 // Rejects returns the number of rejected rows.
 func (s *Source) Rejects() int64 { return s.rejects.n.Load() }
 
-// Comments returns the number of lines that were skipped as comments although Options has no character for
-// comments.
+// Comments returns the number of lines skipped as comments with a comment character that was sniffed, not configured.
 func (s *Source) Comments() int64 { return s.comments.Load() }
 
 // Close closes the file. It may be called twice.
@@ -370,24 +367,24 @@ func (r *rejects) add(x Reject) error {
 // rejectError returns an error with the place of a bad row, the reason, and the option that helps.
 func rejectError(file string, x Reject) *fault.Error {
 	where := fmt.Sprintf("%s: line %d", file, x.Line)
-	hint := "--max-rejects N sets up to N bad rows aside and goes on"
+	hint := "--max-rejects N skips up to N bad rows"
 	if x.Column != "" {
 		where += fmt.Sprintf(", column %q", x.Column)
 		hint = fmt.Sprintf("--types '%s=string' gives the column another type; %s", x.Column, hint)
 	}
 	switch {
 	case strings.HasSuffix(x.Reason, notUTF8):
-		hint = "--encoding windows-1252, or whatever encoding the file has"
+		hint = "--encoding windows-1252, or the file's actual encoding"
 	case strings.Contains(x.Reason, "the quote that opens field"):
-		hint = "--quote none takes quotes as text; " + hint
+		hint = "--quote none treats quotes as literal; " + hint
 	case strings.Contains(x.Reason, "closing quote"):
-		hint = `--escape '\' if a backslash stands before quotes inside quotes, --quote none takes quotes as text; ` + hint
+		hint = `--escape '\' if a backslash escapes quotes, --quote none treats quotes as literal; ` + hint
 	case strings.Contains(x.Reason, "as comments do"):
-		hint = "--comment '#' or --comment none says which; " + hint
+		hint = "--comment '#' or --comment none resolves the ambiguity; " + hint
 	case strings.HasPrefix(x.Reason, "has 1 field ") && x.Line <= maxTitleLine:
 		hint = fmt.Sprintf("--skip %d if that line is a title; %s", x.Line, hint)
 	case strings.HasSuffix(x.Reason, keyTwice):
-		hint = "remove one of the two values, or set up to N bad rows aside: --max-rejects N"
+		hint = "remove one of the two values, or skip up to N bad rows: --max-rejects N"
 	}
 	return fault.Errorf(fault.BadInput, "%s: %s", where, x.Reason).WithHint("%s", hint)
 }

@@ -99,7 +99,7 @@ func scalar[T any](b interface {
 	}
 }
 
-// misfit returns the error about a text that is not of type t.
+// misfit returns the error for a text that is not a valid value of type t.
 func misfit(text []byte, t arrow.DataType) error {
 	return fmt.Errorf("%s is not of type %s", quoted(text), schema.TypeText(t))
 }
@@ -125,8 +125,8 @@ func stringAppender(b *array.StringBuilder) appender {
 	}
 }
 
-// parseBool accepts only the words true and false. The text 1 is a number, and t may be any letter, and both
-// would be written in another form.
+// parseBool accepts only true and false. 1 and t are rejected, because they may be a number or a letter, and would not be
+// written back the same way.
 func parseBool(text []byte) (v, ok bool) {
 	v = bytes.EqualFold(text, []byte("true"))
 	return v, v || bytes.EqualFold(text, []byte("false"))

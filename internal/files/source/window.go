@@ -26,7 +26,7 @@ func (w *window) rest() []byte { return w.buf[w.pos:w.end] }
 
 // more reads further bytes after the rest. At the end of the stream it sets eof.
 func (w *window) more() error {
-	if w.r == nil { // a sample: nothing comes behind it, and nobody moves it
+	if w.r == nil { // a sample has no further data and must not be moved
 		return io.ErrUnexpectedEOF
 	}
 	if w.pos > 0 {

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// WithoutComments returns text with spaces in place of its comments. So all else stays at its place, also its line.
+// WithoutComments replaces the comments in text by spaces, so that all offsets and line numbers are preserved.
 //
-// It rejects what keeps the parsers of DuckDB and PostgreSQL busy for minutes: comments that never end, and operators
-// without spaces between them that are longer than any operator.
+// It rejects input that would keep the parsers of DuckDB and PostgreSQL busy for minutes: unterminated comments, and overlong
+// runs of operator characters.
 func WithoutComments(text string) (string, error) {
 	out := []byte(text)
 	operators := 0 // bytes since the last space or other token
@@ -78,7 +78,7 @@ func commentEnd(text string) (n int, closed bool) {
 	return len(text), false
 }
 
-// blank replaces all but the ends of lines by spaces.
+// blank replaces everything except line breaks by spaces.
 func blank(text []byte) {
 	for i, c := range text {
 		if c != '\n' && c != '\r' {

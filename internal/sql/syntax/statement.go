@@ -2,7 +2,7 @@ package syntax
 
 import "strings"
 
-// Statement is one statement.
+// Statement is the token sequence of one SQL statement.
 type Statement struct {
 	Tokens []Token
 	text   string
@@ -41,7 +41,7 @@ func appendStatement(all []Statement, s Statement) []Statement {
 	return append(all, s)
 }
 
-// skip returns the place of the next token: it skips spaces and comments.
+// skip returns the offset of the next token after spaces and comments.
 func skip(text string, at int) int {
 	for at < len(text) {
 		n, _ := commentLength(text[at:])
@@ -59,8 +59,8 @@ func skip(text string, at int) int {
 
 func isSpace(c byte) bool { return strings.IndexByte(" \t\r\n\f\v", c) >= 0 }
 
-// String returns the statement with the present text of its tokens. It puts a space between words that would become one,
-// as in id=ANY(x) with IN for =ANY.
+// String returns the statement with the current text of its tokens. It separates words that would otherwise merge, as in
+// id=ANY(x) after =ANY is replaced by IN.
 func (s Statement) String() string {
 	var b strings.Builder
 	last := byte(0)
@@ -89,13 +89,13 @@ func lastByte(text string, before byte) byte {
 	return text[len(text)-1]
 }
 
-// Start returns the place of the first token in the text given to Split, in bytes.
+// Start returns the byte offset of the first token in the text given to Split.
 func (s Statement) Start() int { return s.Tokens[0].from }
 
 // From returns the statement that begins with token i, such as the query in DECLARE … FOR SELECT ….
 func (s Statement) From(i int) Statement { return Statement{Tokens: s.Tokens[i:], text: s.text} }
 
-// Until returns the statement without token i and those behind it.
+// Until returns the statement up to, but not including, token i.
 func (s Statement) Until(i int) Statement { return Statement{Tokens: s.Tokens[:i], text: s.text} }
 
 // Replace puts text in place of n tokens.
@@ -138,7 +138,7 @@ func (s Statement) Word(i int) string {
 	return ""
 }
 
-// Parameters returns the largest number of a parameter.
+// Parameters returns the highest parameter number: 2 for $2.
 func (s Statement) Parameters() int {
 	most := 0
 	for _, t := range s.Tokens {

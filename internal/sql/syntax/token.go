@@ -1,5 +1,5 @@
-// Package syntax divides SQL into statements and tokens, as DuckDB and PostgreSQL do. That is enough to find out
-// who answers a statement, and to change parts of it. It accepts any text.
+// Package syntax splits SQL into statements and tokens by the rules of DuckDB and PostgreSQL. That is enough to route a
+// statement and to rewrite parts of it. It accepts any text.
 //
 //	for _, s := range syntax.Split("BEGIN; SELECT * FROM orders WHERE id = $1") {
 //		s.Tokens[0].Is("select")
@@ -16,7 +16,7 @@ import (
 // Kind is the kind of a token.
 type Kind uint8
 
-// Kinds of tokens. Spaces and comments are between tokens.
+// Kinds of tokens. Spaces and comments are not tokens.
 const (
 	Word   Kind = iota // a keyword or a name
 	Quoted             // a name in double quotes
@@ -26,18 +26,18 @@ const (
 	Symbol    // an operator, a bracket, a comma, a dot
 )
 
-// Token is a part of a statement.
+// Token is a lexical token of a statement.
 type Token struct {
 	Kind Kind
 	Text string // as written; it may be changed
-	from int    // place in the text of the statement
+	from int    // byte offset in the text given to Split
 	to   int
 }
 
-// Start returns the place of t in the text given to Split, in bytes.
+// Start returns the byte offset of t in the text given to Split.
 func (t Token) Start() int { return t.from }
 
-// End returns the place behind t in the text given to Split, in bytes.
+// End returns the byte offset just past t in the text given to Split.
 func (t Token) End() int { return t.to }
 
 // Is reports whether t is a keyword or an unquoted name, in any case.
@@ -46,8 +46,8 @@ func (t Token) Is(word string) bool { return t.Kind == Word && strings.EqualFold
 // IsSymbol reports whether t is an operator or a bracket.
 func (t Token) IsSymbol(text string) bool { return t.Kind == Symbol && t.Text == text }
 
-// Name returns the name that t stands for, as PostgreSQL reads it: without quotes, or in lower case. It is
-// "" for other tokens.
+// Name returns t as an identifier by PostgreSQL's rules: unquoted if it is quoted, otherwise in lower case. It is "" for other
+// tokens.
 func (t Token) Name() string {
 	switch t.Kind {
 	case Word:
@@ -58,7 +58,7 @@ func (t Token) Name() string {
 	return ""
 }
 
-// Value returns the text that a literal stands for, or the text of another token as it is.
+// Value returns the content of a string literal, or the unchanged text of any other token.
 func (t Token) Value() string {
 	if t.Kind != Text || t.Text[0] != '\'' {
 		return t.Text
@@ -66,7 +66,7 @@ func (t Token) Value() string {
 	return unquoted(t.Text)
 }
 
-// unquoted returns the content of a quoted text, which may lack its end.
+// unquoted returns the content of a quoted string, which may be unterminated.
 func unquoted(text string) string {
 	quote := text[:1]
 	return strings.ReplaceAll(strings.TrimSuffix(text[1:], quote), quote+quote, quote)
@@ -112,8 +112,8 @@ const operatorBytes = "+-*/<>=~!@#%^&|`?:"
 // maxOperator is the length of the longest operator that DuckDB and PostgreSQL know, in bytes.
 const maxOperator = 64
 
-// operatorEnd returns the length of an operator, which ends before a comment. It looks at a few characters only, or the
-// time for a long row of them would grow with its square.
+// operatorEnd returns the length of an operator, which ends before a comment. The lookahead is bounded to avoid quadratic time
+// on long runs of operator characters.
 func operatorEnd(text string) int {
 	n := runEnd(text[:min(len(text), maxOperator)], func(c byte) bool { return strings.IndexByte(operatorBytes, c) >= 0 })
 	for _, comment := range []string{"--", "/*"} {
@@ -127,7 +127,7 @@ func operatorEnd(text string) int {
 	return n
 }
 
-// quotedEnd returns the length of a quoted text. A text without an end goes on until the end.
+// quotedEnd returns the length of a quoted string. An unterminated string extends to the end of text.
 func quotedEnd(text string, escapes bool) int {
 	quote := text[0]
 	for i := 1; i < len(text); i++ {

@@ -1,5 +1,4 @@
-// Package charset turns text of other encodings into UTF-8 while it is read: UTF-16, and the code pages of one byte for
-// each character, such as Windows-1252.
+// Package charset transcodes streams to UTF-8 from UTF-16 and from single-byte code pages such as Windows-1252.
 //
 // Bytes that an encoding does not define become invalid UTF-8, never another character, so that the reader rejects them.
 package charset
@@ -114,7 +113,7 @@ func NewReader(r io.Reader, name string) (io.Reader, error) {
 	return newReader(r, decodePage(page)), nil
 }
 
-// decodePage looks bytes up. An undefined one stays as it is, which is invalid UTF-8.
+// decodePage returns the decoder for a code page. An undefined byte is passed through, which makes the output invalid UTF-8.
 func decodePage(page *charmap.Charmap) decoder {
 	var table [256][]byte
 	for b := range table {

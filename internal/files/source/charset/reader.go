@@ -18,7 +18,7 @@ type reader struct {
 	decode  decoder
 	in, out []byte
 	taken   int // of out
-	pending int // bytes at the beginning of in that wait for more
+	pending int // undecoded bytes of an incomplete character at the start of in
 	err     error
 }
 
@@ -74,7 +74,7 @@ func decodeUTF16(bigEndian int) decoder {
 	}
 }
 
-// pair combines a surrogate with the one behind it. Without a partner it is returned as it is.
+// pair combines a surrogate with the following code unit. An unpaired surrogate is returned unchanged.
 func pair(first rune, rest []byte, unit func([]byte) rune) (rune, int) {
 	if len(rest) >= 2 {
 		if r := utf16.DecodeRune(first, unit(rest)); r != utf8.RuneError {

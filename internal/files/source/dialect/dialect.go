@@ -1,7 +1,7 @@
 // Package dialect detects the dialect of a CSV file, and splits it into rows.
 //
-// A cut is the sample, split into rows by one dialect. A look is the form of a text, such as a number, before
-// it has a type. A preamble is the lines above the header or the first row.
+// A cut is the file's sample as split by one candidate dialect. A look is the rough class of a field, such as number or word,
+// before types are inferred. A preamble is the lines above the header or the first row.
 package dialect
 
 import (
@@ -15,21 +15,21 @@ import (
 type Options struct {
 	Delimiter rune  // one ASCII character; sniffed among , ; tab |
 	Quote     rune  // one ASCII character, or None; sniffed among " ' and None
-	Escape    rune  // before a quote inside quotes; the quote itself if quotes are doubled; sniffed among these and \
-	Comment   rune  // begins lines that are no rows, or None; sniffed among # and None
-	Parts     bool  // the text is part of an export whose other parts have \ as escape: it is one here, too, unless that makes less sense
+	Escape    rune  // escapes a quote inside quotes; equal to Quote if quotes are doubled; sniffed among Quote and \
+	Comment   rune  // starts comment lines, or None; sniffed among # and None
+	Parts     bool  // other files of the same export use \ as escape; assume so here unless it breaks rows
 	Skip      *int  // lines above the header or the first row
 	Header    *bool // whether the first row is column names
 	Pad       *bool // whether rows may end early: the missing fields are null
 
-	Look  func(text []byte) Look // tells numbers and times
-	Known func(name string) bool // tells columns of the table; nil if there is none
+	Look  func(text []byte) Look // classifies a field as a number, a time and so on
+	Known func(name string) bool // reports whether the target table has a column; nil if there is no table
 }
 
-// None, as a character of Options, means that the file has none.
+// None is the value of Options.Quote or Options.Comment for a file without such a character.
 const None rune = -1
 
-// Dialect is the way in which a CSV file is written.
+// Dialect describes the syntax of a CSV file: delimiter, quoting, comments and header.
 type Dialect struct {
 	Delimiter byte // 0: rows have one field
 	Quote     byte // 0: none
@@ -37,23 +37,23 @@ type Dialect struct {
 	Comment   byte // 0: none
 	Header    bool
 
-	GuessedComment bool // nobody asked for Comment: a line that begins with it may be a row
-	SpacedComments bool // a space follows it in all comments, and tells them from rows
+	GuessedComment bool // Comment was sniffed, so a line that starts with it may still be a row
+	SpacedComments bool // all comments have a space after Comment, which distinguishes them from rows
 
-	LoneEscapes bool // an escape may stand before an ordinary character, where it is text
+	LoneEscapes bool // an escape before an ordinary character is literal text
 
-	Line     int64 // where the header or the first row stands, from 1
-	Fields   int   // of most rows, with the empty one behind a trailing delimiter
-	Trailing bool  // most rows have such a field, and the header does not
+	Line     int64 // line of the header or first row, from 1
+	Fields   int   // field count of most rows, including the empty field after a trailing delimiter
+	Trailing bool  // most rows have a trailing delimiter, but the header does not
 	Pad      bool  // rows may end early
-	NoNames  bool  // the line above the first row has one name too few: which column lacks it is not known
-	RowNames bool  // the header has no name for the first column, and no delimiter either
+	NoNames  bool  // the header is one name short, and it is unknown for which column
+	RowNames bool  // the header omits the first column entirely, as R does for row names
 }
 
 // Field is one cell of a row.
 type Field struct {
 	Text   []byte
-	Quoted bool // it stood in quotes: an empty one is a value, not a null
+	Quoted bool // the field was quoted, so an empty field is a value, not a null
 }
 
 // Columns returns the number of columns.
@@ -97,7 +97,7 @@ func IsBlank(row []Field) bool {
 
 var delimiters = []byte{',', ';', '\t', '|'}
 
-// characters returns the dialect with the characters of the options. Those to detect are 0.
+// characters returns a dialect with the characters set in the options. Characters still to be detected are 0.
 func (o Options) characters() (d Dialect, err error) {
 	for _, c := range []struct {
 		name  string
@@ -107,7 +107,7 @@ func (o Options) characters() (d Dialect, err error) {
 		switch r := c.asked; {
 		case r == 0 || r == None && c.to != &d.Delimiter:
 		case r < 0 || r > 126 || r == '\n' || r == '\r':
-			return d, fault.Errorf(fault.InvalidArgument, "%s %q: want one ASCII character that is not a line end", c.name, r)
+			return d, fault.Errorf(fault.InvalidArgument, "%s %q: expected one ASCII character that is not a line end", c.name, r)
 		default:
 			*c.to = byte(r)
 		}

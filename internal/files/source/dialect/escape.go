@@ -53,7 +53,7 @@ func (s *Splitter) isSpecial(c byte) bool {
 	return c == '\n' || s.Quote != 0 && c == s.Quote || s.Delimiter != 0 && c == s.Delimiter
 }
 
-// seeLone counts an escape before text[at], which needs none. The null \N of databases is no text.
+// seeLone counts an escape before text[at], which needs none. The null marker \N does not count.
 func (s *Splitter) seeLone(text []byte, at int) {
 	if at == len(text) || at == 1 && string(text[at:]) == "N" {
 		return
@@ -64,7 +64,8 @@ func (s *Splitter) seeLone(text []byte, at int) {
 	s.Lone++
 }
 
-// loneEscape is the reason of a row with a lone escape in a file whose other rows have none: \\ and \ would be the same text.
+// loneEscape returns the reject reason for a lone escape in a file that otherwise doubles them, where \\ and \ would be
+// indistinguishable.
 func (s *Splitter) loneEscape() string {
-	return fmt.Sprintf("has a single %c before %q, while the rows above write a %c that is text twice", s.Escape, rune(s.loneBefore), s.Escape)
+	return fmt.Sprintf("has a single %c before %q, but earlier rows double a literal %c", s.Escape, rune(s.loneBefore), s.Escape)
 }

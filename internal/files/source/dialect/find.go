@@ -16,7 +16,7 @@ type Table struct {
 	Findings    []Finding
 }
 
-// Finding is one choice, with the reason.
+// Finding is one detected property of the dialect, with the reason for it.
 type Finding struct{ Found, Why string }
 
 // How much of the sample decides the dialect.
@@ -93,9 +93,9 @@ func newSniffer(o Options, asked Dialect, sample []byte, whole bool) *sniffer {
 	return n
 }
 
-// takeEscape makes the backslash the escape if it stands before a quote further down in the sample, and more rows are valid
-// with it. Part of an export whose other parts escape with it needs no such quote: as many valid rows are enough, or C:\\new
-// would keep both backslashes there.
+// takeEscape makes the backslash the escape if it precedes a quote later in the sample and more rows parse with it. With
+// Options.Parts it is enough that as many rows parse; otherwise C:\
+// ew would keep both backslashes in some files of an export.
 func (n *sniffer) takeEscape(c *cut, sample []byte, whole bool) {
 	shown := bytes.Contains(sample, []byte{'\\', c.Quote})
 	part := n.opts.Parts && bytes.IndexByte(sample, '\\') >= 0
@@ -125,7 +125,7 @@ func oddRows(sample []byte, whole bool, d Dialect) int {
 	}
 }
 
-// hasLoneEscapes reports whether escapes stand before ordinary characters.
+// hasLoneEscapes reports whether escapes precede ordinary characters.
 func hasLoneEscapes(sample []byte, whole bool, d Dialect) bool {
 	if d.Escape == 0 {
 		return false
@@ -139,8 +139,7 @@ func hasLoneEscapes(sample []byte, whole bool, d Dialect) bool {
 	return true
 }
 
-// withCR returns a table with carriage returns as line ends, if that has more
-// rows than the best without, and its sniffer.
+// withCR tries carriage returns as line ends. If that yields more rows than best, it returns the new table and its sniffer.
 func (n *sniffer) withCR(best *cut) (other *sniffer, table *cut) {
 	if bytes.Count(n.text, []byte{'\r'}) == bytes.Count(n.text, []byte("\r\n")) {
 		return nil, nil
@@ -162,7 +161,7 @@ func (n *sniffer) withCR(best *cut) (other *sniffer, table *cut) {
 	return other, table
 }
 
-// quotings are the quotes in which line ends may be text, with their escapes.
+// quotings returns the candidate pairs of quote and escape, within which line ends are literal.
 func (n *sniffer) quotings() []Dialect {
 	if n.opts.Quote != 0 {
 		return []Dialect{{Quote: n.asked.Quote, Escape: n.asked.Escape}, {Quote: n.asked.Quote, Escape: '\\'}}
@@ -173,7 +172,7 @@ func (n *sniffer) quotings() []Dialect {
 	return []Dialect{{Quote: '"'}, {Quote: '"', Escape: '\\'}, {Quote: '\''}, {Quote: '\'', Escape: '\\'}, {}}
 }
 
-// skipLines returns where a sample goes on behind its first lines.
+// skipLines returns the offset in sample after the given number of lines.
 func skipLines(sample []byte, lines int) (int, error) {
 	if lines < 0 {
 		return 0, fault.Errorf(fault.InvalidArgument, "cannot skip %d lines", lines)

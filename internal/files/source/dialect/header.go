@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-const lookRows = 200 // below the first, which it is compared with
+const lookRows = 200 // rows that are compared with the first row
 
-// columnLooks returns how at least nine of ten values of each column look; if
-// they differ, they are words. Rows of another width do not count.
+// columnLooks returns the look shared by at least 90% of each column's values, or the look of words if there is none. Rows of
+// another width are ignored.
 func (n *sniffer) columnLooks(rows []Row, width int) []Look {
 	seen := make([][looks]int, width)
 	for _, r := range rows[:min(len(rows), lookRows)] {
@@ -43,7 +43,7 @@ func (n *sniffer) columnLooks(rows []Row, width int) []Look {
 // verdict is the decision whether a row is the header.
 type verdict struct {
 	header bool
-	sure   bool // a column has values that look otherwise, or a name that the table has
+	sure   bool // a column's values look different from its first cell, or the name is a column of the table
 	why    string
 }
 
@@ -66,7 +66,7 @@ func (n *sniffer) evaluate(rows []Row, width int) verdict {
 		case l == Nothing || l == Word && below[i] <= Word:
 		case below[i] > Word && (l == Word || l == Time) && !alike(l, below[i]) && !recurs(rows[1:], i, f.Text):
 			names++
-			name = fmt.Sprintf("%s stands above %ss", quoted(f.Text), lookNames[below[i]])
+			name = fmt.Sprintf("%s is above a column of %ss", quoted(f.Text), lookNames[below[i]])
 		default:
 			values++
 			value = fmt.Sprintf("the first row has the %s %s", lookNames[l], quoted(f.Text))
@@ -93,12 +93,11 @@ func recurs(rows []Row, column int, text []byte) bool {
 	})
 }
 
-// ByLook is the reason of a finding: the first row was taken for names, because it has no number, no date and
-// no empty cell. If the other rows are texts as well, this may be wrong.
+// ByLook is the Finding.Why of a header that was assumed only because the first row has no number, date or empty cell. The
+// guess may be wrong if all rows are text.
 const ByLook = "all cells of the first row look like names"
 
-// knownName returns a name of the first row that the table has, if it has at
-// least half of them.
+// knownName returns a cell of the first row that is a column of the target table, provided that at least half of the cells are.
 func (n *sniffer) knownName(first []Field) string {
 	if n.opts.Known == nil {
 		return ""
@@ -151,8 +150,8 @@ func parseYear(text []byte) (int, bool) {
 	return n, err == nil && n >= 1800 && n <= 2200
 }
 
-// gap returns the first empty cell behind one that is not, above a column that
-// has values; 0 if there is none. Row numbers often have no name.
+// gap returns the index of the first empty cell that follows a non-empty cell and is above a column with values, or 0. Leading
+// empty cells do not count, because row numbers often have no name.
 func gap(first []Field, below []Look) int {
 	named := false
 	for i, f := range first[:min(len(first), len(below))] {

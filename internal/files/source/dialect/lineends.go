@@ -6,14 +6,13 @@ import (
 	"io"
 )
 
-// lineEnds replaces carriage returns at the end of lines by line feeds. Those in quotes and those before a
-// line feed stay.
+// lineEnds converts CR line ends to LF. A CR inside quotes or before an LF is kept.
 type lineEnds struct {
 	r             *bufio.Reader
 	quote, escape byte // 0: none
 	last          byte // the byte before
 	quoted        bool
-	escaped       bool // the byte at hand is text
+	escaped       bool // the current byte is escaped
 }
 
 // NewLineEnds returns r with line feeds in place of the carriage returns that end lines. A quote or an escape
@@ -45,7 +44,7 @@ func (l *lineEnds) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// next returns the byte behind the one at hand, whose successors are rest.
+// next returns the byte after the current one. rest is the remainder of the buffer.
 func (l *lineEnds) next(rest []byte) byte {
 	if len(rest) > 0 {
 		return rest[0]

@@ -6,10 +6,10 @@ import (
 	"unicode"
 )
 
-// Look is the form of a text, independent of types: 1.234,50 is a number, although no type accepts it.
+// Look is the rough class of a field, independent of types: 1.234,50 is a number, although no type accepts it.
 type Look int
 
-// The looks of texts.
+// The classes of fields.
 const (
 	Nothing Look = iota // empty, or a word for null
 	Word

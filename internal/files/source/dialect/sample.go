@@ -17,7 +17,7 @@ type Row struct {
 	Raw    []byte // without its line end
 	At     int    // where it begins in the sample
 	Line   int64
-	Broken string // why its quotes make no sense, or ""
+	Broken string // why the row's quoting is invalid, or ""
 }
 
 // NewSample splits text, whose first line has the number d.Line.
@@ -25,8 +25,8 @@ func NewSample(text []byte, whole bool, d Dialect) *Sample {
 	return &Sample{Splitter: Splitter{Dialect: d}, text: text, whole: whole, line: max(1, d.Line)}
 }
 
-// maxSampleQuote is how long a field in quotes may be in a sample that ends within it. A longer one has a quote that never
-// closes, most likely.
+// maxSampleQuote is the maximum length of a quoted field that is cut off by the end of the sample. A longer field most likely
+// has an unclosed quote.
 const maxSampleQuote = 256 << 10
 
 // Next returns the next row, or false at the end. It leaves out a row that the sample cuts off, unless the

@@ -6,16 +6,15 @@ import (
 	"slices"
 )
 
-// A sniffer finds the dialect of a file by trying: it cuts the sample with each
-// dialect in question and takes the one that leaves the best table. For
+// A sniffer finds the dialect of a file by trial: it splits the sample with each candidate and picks the one that yields the
+// best table. For
 //
 //	Report of May
 //	id;price
 //	1;2,50
 //	2;3,50
 //
-// the comma makes a table of two rows below two lines that do not fit, the
-// semicolon one of three rows below a title.
+// the comma makes a table of two rows below two lines that do not fit, the semicolon one of three rows below a title.
 type sniffer struct {
 	opts  Options
 	asked Dialect // 0 where the options leave a character open
@@ -23,10 +22,10 @@ type sniffer struct {
 	whole bool // text is the whole file
 }
 
-// goodScore is that of a table with half of the rows.
+// goodScore is the score of a table that covers half of the rows.
 const goodScore = 0.25
 
-// A cut is the text as one dialect cuts it into rows.
+// A cut is the sample as split into rows by one candidate dialect.
 type cut struct {
 	Dialect
 	rows   []Row   // without blank lines
@@ -35,17 +34,17 @@ type cut struct {
 	fit    int     // rows that have its width
 	score  float64 // 1: all rows have its width, and no field looks like several
 	quoted int     // rows with a field in quotes
-	broken int     // rows whose quotes make no sense
+	broken int     // rows with invalid quoting
 	stray  int     // fields with quotes that are neither doubled nor escaped
 }
 
-// has reports whether the row has the columns of a table that is so wide.
+// has reports whether the row fits a table with width columns.
 func (r *Row) has(width int) bool {
 	n := len(r.Fields)
 	return r.Broken == "" && (n == width || n == width+1 && endsOpen(r.Fields))
 }
 
-// best returns the best table of all dialects in question.
+// best returns the best table among all candidate dialects.
 func (n *sniffer) best() *cut {
 	if n.asked.Delimiter != 0 {
 		return n.quoting(n.asked.Delimiter)
@@ -96,8 +95,8 @@ func (n *sniffer) quoting(delim byte) *cut {
 	return best
 }
 
-// quotesAllWords reports whether all texts below the first row stand in quotes, as they do
-// in files of some programs. Otherwise 'q' may be a text with apostrophes.
+// quotesAllWords reports whether all text fields below the first row are quoted, as some programs write them. Otherwise the
+// apostrophes in 'q' may be literal.
 func (n *sniffer) quotesAllWords(c *cut) bool {
 	for i := range c.rows[min(len(c.rows), c.from+1):] {
 		r := &c.rows[c.from+1+i]
@@ -114,9 +113,8 @@ func (n *sniffer) opens(quote, delim byte) bool {
 	return n.text[0] == quote || bytes.Contains(n.text, []byte{'\n', quote}) || delim != 0 && bytes.Contains(n.text, []byte{delim, quote})
 }
 
-// escaping tries a backslash as escape, if one stands before a quote, a
-// delimiter or a line end and nothing else is asked for. It has to make sense
-// of quotes or rows that make none without it: "[""\""""]" is the JSON ["\""].
+// escaping tries backslash as the escape, if none is configured and a backslash precedes a quote, delimiter or line end. It is
+// chosen only if it repairs otherwise invalid rows: "[""\""""]" is the JSON ["\""].
 func (n *sniffer) escaping(d Dialect) *cut {
 	best := n.cut(d)
 	before := func(c byte) bool { return c != 0 && bytes.Contains(n.text, []byte{'\\', c}) }
@@ -161,8 +159,8 @@ func (c *cut) add(r Row) {
 	}
 }
 
-// findTable takes the width that most rows have, from the first row on that
-// has it. What stands above is a preamble, or rows that do not fit.
+// findTable picks the most common row width, and starts the table at the first row with that width. Earlier lines are a
+// preamble or bad rows.
 func (n *sniffer) findTable(c *cut) {
 	c.width = 1
 	first := map[int]int{}
@@ -191,8 +189,8 @@ func (n *sniffer) findTable(c *cut) {
 	c.score *= c.score * (1 + c.tidy()) / 2
 }
 
-// measure counts the rows of a table, and takes it if it is better than the last. Rows that are too short count for half, if
-// the table begins with a row that is not: they may omit empty fields.
+// measure scores a candidate table and keeps it if it is the best so far. Short rows count half if the first row is complete,
+// because they may omit empty fields.
 func (n *sniffer) measure(c *cut, width, from int) {
 	fit := 0
 	short := 0
@@ -228,7 +226,7 @@ func (n *sniffer) measure(c *cut, width, from int) {
 	}
 }
 
-// tidy returns the share of Fields that do not look like several.
+// tidy returns the fraction of fields that do not look like several unsplit fields.
 func (c *cut) tidy() float64 {
 	all := 0
 	tidy := 0
@@ -259,7 +257,7 @@ func (c *cut) isLump(text []byte) bool {
 
 func (c *cut) whyDelimiter() string {
 	if c.width == 1 {
-		return "no delimiter in the sample makes columns"
+		return "no delimiter splits the sample into columns"
 	}
 	fit := 0
 	rows := c.rows[c.from:]

@@ -17,12 +17,12 @@ type Splitter struct {
 	Dialect
 	Fields []Field // of the last row, until the next one
 	Stray  int     // fields so far with quotes inside quotes that are neither doubled nor escaped
-	Lone   int     // escapes so far that stand before ordinary characters, as in C:\new
+	Lone   int     // escapes so far that precede ordinary characters, as in C:\new
 	Strict bool    // a lone escape breaks its row, unless the dialect has them
 
 	atEnd      bool
 	scratch    []byte // texts with escapes taken out
-	loneBefore byte   // the character behind the first lone escape
+	loneBefore byte   // the character after the first lone escape
 }
 
 // Broken is the error about a row with wrong quotes. It covers one line, even if the quotes span several,
@@ -34,7 +34,7 @@ func (e Broken) Error() string { return e.Reason }
 
 // Results of Split for text that is not a row.
 var (
-	ErrMore    = errors.New("the row does not end in the bytes at hand")
+	ErrMore    = errors.New("the row continues past the end of the buffer")
 	ErrComment = errors.New("the line is a comment")
 )
 
@@ -159,8 +159,7 @@ func lineEnd(data []byte) int {
 	return len(data)
 }
 
-// splitField adds the field that data begins with and returns its length: up
-// to the delimiter, the LF or the CRLF behind it, or the end of the stream.
+// splitField adds the first field of data and returns its length, up to the delimiter, the line end or the end of the stream.
 func (s *Splitter) splitField(data []byte) (int, error) {
 	if n, ok, err := s.splitIndented(data); ok {
 		return n, err
@@ -194,8 +193,8 @@ func (s *Splitter) splitField(data []byte) (int, error) {
 	return next, nil
 }
 
-// splitIndented adds a field in quotes behind spaces, as in 1, "a, b". If it
-// has text behind the quotes, the quotes are text.
+// splitIndented adds a quoted field that follows spaces, as in 1, "a, b". If text follows the closing quote, the quotes are
+// literal.
 func (s *Splitter) splitIndented(data []byte) (n int, ok bool, err error) {
 	spaces := 0
 	for spaces < len(data) && data[spaces] == ' ' && s.Delimiter != ' ' {
@@ -218,8 +217,7 @@ func (s *Splitter) splitIndented(data []byte) (n int, ok bool, err error) {
 // errStray: text follows the quote.
 var errStray = errors.New("text follows the closing quote")
 
-// behindQuote returns where the delimiter or the line end stands behind the
-// quote at end. Spaces before it belong to nothing.
+// behindQuote returns the offset of the delimiter or line end after the quote at end, skipping spaces.
 func (s *Splitter) behindQuote(data []byte, end int) (int, error) {
 	p := end + 1
 	for p < len(data) && data[p] == ' ' && s.Delimiter != ' ' {
@@ -237,8 +235,8 @@ func (s *Splitter) behindQuote(data []byte, end int) (int, error) {
 	return 0, errStray
 }
 
-// laterQuote returns the quote that closes a field on the same line though one
-// at end did not, and where the field ends.
+// laterQuote looks on the same line for a later closing quote, because the quote at end did not close the field. It returns
+// that quote and the end of the field.
 func (s *Splitter) laterQuote(data []byte, end int) (quote, next int, err error) {
 	if bytes.IndexByte(data[:end], '\n') >= 0 || data[end-1] == '\\' {
 		return 0, 0, Broken{s.afterQuote(data[:end])} // the quote may open a field of another row, or the backslash escape it
@@ -262,10 +260,10 @@ func (s *Splitter) laterQuote(data []byte, end int) (quote, next int, err error)
 	return 0, 0, Broken{s.afterQuote(data[:end])}
 }
 
-// afterQuote is the reason of a row with text behind a field in quotes.
+// afterQuote returns the reject reason for a row with text after a quoted field.
 func (s *Splitter) afterQuote(quoted []byte) string {
 	if lines := bytes.Count(quoted, newline); lines > 0 {
-		return fmt.Sprintf("the quote that opens field %d closes only %d lines below, with text behind it", len(s.Fields)+1, lines)
+		return fmt.Sprintf("the quote that opens field %d closes only %d lines below, and text follows it", len(s.Fields)+1, lines)
 	}
 	return fmt.Sprintf("text after the closing quote of field %d (a quote inside quotes is written twice)", len(s.Fields)+1)
 }
@@ -296,8 +294,7 @@ func (s *Splitter) unquotedEnd(data []byte) (n int, escaped bool, err error) {
 	return len(data), escaped, nil
 }
 
-// closingQuote returns where the quote stands that closes data[0], and
-// whether escapes are on the way.
+// closingQuote returns the offset of the quote that closes data[0], and whether the field contains escapes.
 func (s *Splitter) closingQuote(data []byte) (end int, escaped bool, err error) {
 	p := 1
 	for {
@@ -324,7 +321,7 @@ func (s *Splitter) closingQuote(data []byte) (end int, escaped bool, err error) 
 	}
 }
 
-// plainText copies a field without what makes quotes and other characters text.
+// plainText copies a field with its escapes and doubled quotes resolved.
 func (s *Splitter) plainText(text []byte, quoted bool) []byte {
 	start := len(s.scratch)
 	if s.Escape == 0 {
@@ -335,7 +332,7 @@ func (s *Splitter) plainText(text []byte, quoted bool) []byte {
 	return s.scratch[start:]
 }
 
-// undouble copies text with each doubled quote made one.
+// undouble copies text, collapsing doubled quotes.
 func (s *Splitter) undouble(text []byte) {
 	for {
 		i := bytes.IndexByte(text, s.Quote)

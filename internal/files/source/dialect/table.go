@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// isComment reports whether a row that does not fit the table is a comment that nobody asked for.
+// isComment reports whether a row that does not fit the table is a comment, although no comment character is configured.
 func (n *sniffer) isComment(c *cut, r *Row) bool {
 	return n.opts.Comment == 0 && c.Delimiter != 0 && bytes.HasPrefix(r.Raw, []byte{'#'})
 }
 
-const maxTitles = 20 // lines above a table that are no comments
+const maxTitles = 20 // maximum of non-comment lines above a table
 
-// isPreamble reports whether the rows above a table of some width are titles and notes. A line that has as many delimiters as
-// the rows is none: it is a row with a stray quote. Nor is another table.
+// isPreamble reports whether the lines above a table are titles and notes. They are not if they form another table, or if a
+// line has as many delimiters as a row, which suggests a row with a stray quote.
 func (n *sniffer) isPreamble(c *cut, from, width int) bool {
 	if n.opts.Skip != nil {
 		return false
@@ -47,7 +47,7 @@ func (n *sniffer) isPreamble(c *cut, from, width int) bool {
 	return prose && width > 2 && rows >= 3 && rows >= titles && !slices.ContainsFunc(c.rows[from:], short)
 }
 
-// hasHeader reports whether some rows are a table on their own. Facts such as "From,2024-01-01" are none.
+// hasHeader reports whether rows form a table of their own. Key-value lines such as "From,2024-01-01" do not.
 func (n *sniffer) hasHeader(rows []Row) bool {
 	i := slices.IndexFunc(rows, func(r Row) bool { return len(r.Fields) > 1 })
 	if i < 0 {
@@ -101,8 +101,8 @@ func (n *sniffer) isShortHeader(c *cut, from, width int) bool {
 	return len(header) == width-1 && !slices.ContainsFunc(header, notWord) && (from == 1 || len(c.rows[from-2].Fields) < width-1)
 }
 
-// takeShortHeader finds out which column has no name. A last column that is mostly empty needs none. R writes none above the
-// names of rows, which stand in quotes. For all others, no name is better than a wrong one.
+// takeShortHeader determines which column lacks a name: a mostly empty last column, or a first column of quoted row names as R
+// writes them. Otherwise the header is not used, because wrong names are worse than none.
 func (n *sniffer) takeShortHeader(c *cut) verdict {
 	rows := 0
 	empty := 0
@@ -124,10 +124,10 @@ func (n *sniffer) takeShortHeader(c *cut) verdict {
 	case 2*empty >= rows:
 	case quoted == rows && !slices.ContainsFunc(c.rows[c.from-1].Fields, func(f Field) bool { return !f.Quoted }):
 		c.RowNames = true
-		why = "the first column has no name, as R writes the names of rows"
+		why = "the first column has no name, like the row names that R writes"
 	default:
 		c.NoNames = true
-		return verdict{why: "the line above the first row has a name too few"}
+		return verdict{why: "the line above the first row is one name short"}
 	}
 	c.from--
 	c.Line = c.rows[c.from].Line
@@ -232,10 +232,8 @@ func (c *cut) takeTrailing() {
 	}
 }
 
-// takeShortRows finds out whether rows leave out their last fields if these are
-// empty. It takes a first row that has all fields, several rows that have not,
-// and none that has more; and their values must fit the columns, because a text
-// with a line end in it makes two short rows as well.
+// takeShortRows detects whether rows omit trailing empty fields. That requires a complete first row, several short rows and no
+// longer row. The values must also fit their columns, because an unquoted line break produces two short rows as well.
 func (n *sniffer) takeShortRows(c *cut) {
 	rows := c.rows[c.from:]
 	width := len(rows[0].Fields)
@@ -265,7 +263,7 @@ func (n *sniffer) takeShortRows(c *cut) {
 	}
 }
 
-// isTorn reports whether short rows have words where all others have numbers, as they do if a line end in a text tears its row.
+// isTorn reports whether short rows have words in numeric columns, which suggests a row split by an unquoted line break.
 func (n *sniffer) isTorn(rows []Row, width int) bool {
 	looks := n.columnLooks(rows, width)
 	for i := range rows {

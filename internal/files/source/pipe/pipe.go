@@ -1,10 +1,10 @@
-// Package pipe opens files that may be named pipes. Opening one waits for a process at the
-// other end, and no signal ends that wait:
+// Package pipe opens files that may be named pipes. A plain open of a named pipe blocks until another process opens the other
+// end, and signals do not interrupt it:
 //
 //	mkfifo rows.csv
 //	tarn ingest t rows.csv   # waits for: cat data.csv > rows.csv
 //
-// Here it ends with a context.
+// The functions here return when their context is canceled.
 package pipe
 
 import (
@@ -18,14 +18,13 @@ import (
 // by two processes at about the same time.
 const noticeAfter = time.Second
 
-// Open is os.Open that ends with ctx. It calls waiting once if path is a named pipe that
-// no process writes to.
+// Open is os.Open that returns when ctx is canceled. It calls waiting once if path is a named pipe without a writer.
 func Open(ctx context.Context, path string, waiting func()) (*os.File, error) {
 	return OpenFile(ctx, path, os.O_RDONLY, 0, waiting)
 }
 
-// OpenFile is os.OpenFile that ends with ctx. It calls waiting once if path is a named pipe
-// without a process at the other end.
+// OpenFile is os.OpenFile that returns when ctx is canceled. It calls waiting once if path is a named pipe without a process at
+// the other end.
 func OpenFile(ctx context.Context, path string, flag int, mode fs.FileMode, waiting func()) (*os.File, error) {
 	info, err := os.Stat(path)
 	if err != nil || info.Mode()&fs.ModeNamedPipe == 0 {

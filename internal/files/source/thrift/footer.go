@@ -19,9 +19,8 @@ const (
 	unusedType         = 9
 )
 
-// WithKnownTypes returns a Parquet file without the logical types that arrow-go does not
-// know, because it panics over them. Their columns then have their physical type, as the
-// format demands of older readers.
+// WithKnownTypes returns a Parquet file without the logical types that arrow-go does not know, because it panics on them. Their
+// columns then have their physical type, as the format demands of older readers.
 func WithKnownTypes(at io.ReaderAt, size int64) (io.ReaderAt, error) {
 	const tail = 8 // length of the footer and "PAR1"
 	end := make([]byte, tail)
@@ -61,7 +60,7 @@ func hide(footer []byte, head int) {
 	footer[head+1] += 2 // the id itself, in zigzag
 }
 
-// unknownTypes returns where the logical types begin that arrow-go does not know.
+// unknownTypes returns the offsets of the logical types that arrow-go does not know.
 func unknownTypes(footer []byte) (heads []int) {
 	t := &reader{r: bufio.NewReader(bytes.NewReader(footer)), left: len(footer)}
 	for id := int16(0); t.err == nil; {

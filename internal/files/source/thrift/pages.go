@@ -49,7 +49,7 @@ func VerifyPages(at io.ReaderAt, c *metadata.ColumnChunkMetaData) error {
 	}
 }
 
-// A pageHeader is what we need of Parquet's PageHeader.
+// A pageHeader is the subset of Parquet's PageHeader that VerifyPages needs.
 type pageHeader struct {
 	size   int64 // field 3: bytes of the page as stored
 	crc    uint32

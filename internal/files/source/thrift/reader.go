@@ -96,7 +96,7 @@ func (t *reader) fields() iter.Seq2[int16, byte] {
 
 func (t *reader) skip(kind byte, depth int) {
 	if depth > 16 {
-		t.fail("nests too deep")
+		t.fail("nested too deeply")
 	}
 	if t.err != nil {
 		return
