@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// recorder notes the status and the size of an answer.
+// recorder records the status and size of a response.
 type recorder struct {
 	http.ResponseWriter
 	status int
@@ -39,7 +39,7 @@ func newAccessLog(w io.Writer) *slog.Logger {
 	}}))
 }
 
-// logRequest leaves out the query, because that of a presigned URL lets anyone read.
+// logRequest omits the query string, because in a presigned URL it grants read access.
 func (g *Gateway) logRequest(r *request, start time.Time) {
 	if g.log != nil {
 		g.log.Info("", "method", r.Method, "path", r.URL.Path, "status", r.w.status, "bytes", r.w.bytes,

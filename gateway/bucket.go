@@ -48,7 +48,7 @@ func (b *bucket) List(ctx context.Context, page *s3.Page) error {
 	return b.listParts(ctx, page)
 }
 
-// checkScope rejects a key or a prefix beyond the table for which the catalog has given out the user's key.
+// checkScope rejects a key or prefix outside the table for which the user's temporary credentials were issued.
 func (b *bucket) checkScope(key string) error {
 	if prefix := iceberg.Prefix(b.user.Table); b.user.Table != "" && !strings.HasPrefix(key, prefix) {
 		return s3.Errorf(s3.AccessDenied, "this temporary key may read only below %s", prefix)
@@ -63,7 +63,7 @@ func splitIceberg(key string) (table, name string, is bool) {
 	return table, name, isBelow && hasTable && isNumber(table)
 }
 
-// isNumber reports whether a text is a positive number, in its only spelling.
+// isNumber reports whether text is a positive integer in canonical form.
 func isNumber(text string) bool {
 	const mostDigits = 18
 	return text != "" && text[0] != '0' && len(text) <= mostDigits && strings.Trim(text, "0123456789") == ""
@@ -83,7 +83,7 @@ func (r reader) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordB
 	return r.lake.Scan(client.For(ctx, r.user), q)
 }
 
-// lazyFile is a file of a part that is opened only if its bytes are needed, or if the catalog does not tell its size.
+// lazyFile is a part's file that is opened only if its bytes are needed, or if its size cannot be computed from the catalog.
 type lazyFile struct {
 	files *part.Files
 	lake  part.Lake
@@ -99,7 +99,7 @@ func (f *lazyFile) open(ctx context.Context) (err error) {
 	return err
 }
 
-// size returns the size of the file. That of archived rows may be a guess, because nobody can read them.
+// size returns the file size. For archived rows, which cannot be read, it may be an estimate.
 func (f *lazyFile) size(ctx context.Context) (int64, error) {
 	size, known := f.files.Size(f.part.Segment)
 	switch {
@@ -124,14 +124,14 @@ func (f *lazyFile) bytesAt(ctx context.Context, off int64, most int) ([]byte, er
 	return patiently(ctx, func() ([]byte, error) { return f.file.BytesAt(ctx, off, most) })
 }
 
-// object returns the file as an object. It is for one request at a time.
+// object returns the file as an S3 object, for use by one request at a time.
 func (f *lazyFile) object(ctx context.Context, contentType string) (s3.Object, error) {
 	size, err := f.size(ctx)
 	info := s3.Info{Size: size, ETag: f.part.Key, Modified: f.part.Segment.Committed, Archived: len(f.part.Segment.Archived) > 0}
 	return s3.Object{Info: info, Type: contentType, BytesAt: f.bytesAt}, err
 }
 
-// inParallel calls work for the numbers below n, some at a time, until one fails.
+// inParallel calls work for 0 to n-1 with bounded concurrency, and stops at the first error.
 func inParallel(ctx context.Context, n int, work func(ctx context.Context, i int) error) error {
 	const atOnce = 8
 	g, ctx := errgroup.WithContext(ctx)

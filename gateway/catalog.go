@@ -19,7 +19,8 @@ import (
 
 // This file is the REST catalog of Apache Iceberg. Source: its rest-catalog-open-api.yaml, version 1.10.
 
-// defaultNamespace has the tables that are in no schema. It has PostgreSQL's name, because DuckDB never asks a catalog for main.
+// defaultNamespace holds the tables that are in no schema. It is named as in PostgreSQL, because DuckDB never asks a catalog
+// for main.
 const defaultNamespace = "public"
 
 type object = map[string]any
@@ -31,7 +32,7 @@ type call struct {
 	namespace, table string
 }
 
-// route is an operation of the catalog. One without a function is rejected by its name.
+// route is an operation of the REST catalog. A route without a handler is reported as unsupported, by name.
 type route struct {
 	name, method, path string
 	serve              func(call) (object, error)
@@ -80,7 +81,7 @@ func (g *Gateway) serveCatalog(r *request) (err error) {
 	c := call{reader: g.readerFor(r.user), Request: r.Request}
 	found := c.route(path)
 	if found.serve == nil {
-		return &catalogError{http.StatusNotAcceptable, "UnsupportedOperationException", "Tarn does not support " + found.name + ": its Iceberg catalog only reads tables"}
+		return &catalogError{http.StatusNotAcceptable, "UnsupportedOperationException", "Tarn does not support " + found.name + ": its Iceberg catalog is read-only"}
 	}
 	answer, err := found.serve(c)
 	switch {
@@ -94,7 +95,7 @@ func (g *Gateway) serveCatalog(r *request) (err error) {
 	return nil
 }
 
-// route returns the operation of a path, and sets the names in it.
+// route returns the operation for a path, and stores the namespace and table named in the path.
 func (c *call) route(path string) route {
 	if c.Method == http.MethodGet && path == "config" {
 		return route{serve: call.config}
@@ -125,7 +126,7 @@ func (c call) config() (object, error) {
 	return object{"defaults": c.whereS3(), "overrides": object{}, "endpoints": endpoints}, nil
 }
 
-// whereS3 returns the properties that lead to the bucket.
+// whereS3 returns the client properties for reaching the bucket.
 func (c call) whereS3() map[string]string {
 	return map[string]string{"s3.endpoint": c.endpoint(c.Request), "s3.path-style-access": "true", "s3.region": s3.Region, "client.region": s3.Region}
 }
@@ -177,7 +178,7 @@ func (c call) listTables() (object, error) {
 	return c.page("identifiers", names, func(name string) any { return object{"namespace": []string{c.namespace}, "name": name} }), err
 }
 
-// page returns the page of names that a request wants. Its token is the last name of the page before.
+// page returns the requested page of names. The page token is the last name of the previous page.
 func (c call) page(field string, names []string, show func(string) any) object {
 	query := c.URL.Query()
 	slices.Sort(names)
@@ -196,14 +197,14 @@ func (c call) page(field string, names []string, show func(string) any) object {
 	return answer
 }
 
-// theTable returns the table of the request, with all commits up to now.
+// theTable returns the requested table, including its latest commit.
 func (c call) theTable() (*iceberg.Table, error) {
 	t, err := c.newest(c.Context(), wire.GetLedger{Name: wire.JoinName(c.namespace, c.table)})
 	switch {
 	case fault.IsCode(err, fault.TableNotFound):
 		return nil, &catalogError{http.StatusNotFound, "NoSuchTableException", "Table does not exist: " + fault.FromError(err).Message}
 	case fault.IsCode(err, fault.Unsupported):
-		return nil, &catalogError{http.StatusNotFound, "NoSuchTableException", fault.FromError(err).Message + "; the catalog shows no views"}
+		return nil, &catalogError{http.StatusNotFound, "NoSuchTableException", fault.FromError(err).Message + "; the Iceberg catalog does not expose views"}
 	}
 	return t, err
 }
@@ -261,7 +262,7 @@ type catalogError struct {
 // Error implements error.
 func (e *catalogError) Error() string { return e.Type + ": " + e.Message }
 
-// exceptions are the types of errors by their status.
+// exceptions maps HTTP statuses to Iceberg exception types.
 var exceptions = map[int]string{
 	http.StatusBadRequest: "BadRequestException", http.StatusForbidden: "ForbiddenException", http.StatusNotFound: "NoSuchTableException",
 	http.StatusInternalServerError: "ServiceFailureException", http.StatusNotImplemented: "UnsupportedOperationException",
@@ -283,7 +284,7 @@ func writeCatalogError(w http.ResponseWriter, err error) {
 
 func writeJSON(w http.ResponseWriter, status int, answer object) {
 	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-store") // answers have keys
+	w.Header().Set("Cache-Control", "no-store") // responses contain credentials
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(answer) // the client may have left
 }

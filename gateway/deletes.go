@@ -18,7 +18,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// deleted returns the rows that a file deletes.
+// deleted returns the row numbers that a delete file lists.
 func (r reader) deleted(ctx context.Context, t *iceberg.Table, f iceberg.File) (index.RowNumbers, error) {
 	b, err := r.bodies.get(ctx, "rows of "+fileKey(t, f), forever, func(ctx context.Context) (body, error) {
 		bitmap, err := ask(ctx, r.user, r.lake.Deleted, wire.GetDeleted{Table: t.Table, Segment: wire.SegmentID(f.Entry.Segment), Since: f.Entry.Since})
@@ -36,11 +36,11 @@ func (r reader) deletionVector(ctx context.Context, t *iceberg.Table, f iceberg.
 	return file, vectorSize, nil
 }
 
-// positionFiles are the files of position deletes. Parquet has their types, so there is no error.
+// positionFiles renders position delete files. Parquet supports their column types, so there is no error.
 var positionFiles, _ = part.NewFiles(part.Parquet, iceberg.PositionColumns)
 
-// positionDeletes returns a file of position deletes. It is a part of a table of its own, so its size follows from the number of rows, and
-// only the blocks that are read are made.
+// positionDeletes returns a position delete file. It is rendered as a part of a virtual table, so its size follows from the row
+// count, and only the blocks that are read are rendered.
 func (r reader) positionDeletes(t *iceberg.Table, f iceberg.File) *lazyFile {
 	const blockRoom = 128 // for the headers of two pages
 	lake := positions{url: t.DataURL(f), count: f.Entry.Deleted, load: func(ctx context.Context) (index.RowNumbers, error) { return r.deleted(ctx, t, f) }}
@@ -53,7 +53,7 @@ func (r reader) positionDeletes(t *iceberg.Table, f iceberg.File) *lazyFile {
 	return &lazyFile{files: positionFiles, lake: lake, part: p, cache: r.pieces}
 }
 
-// positions is a lake with one segment of iceberg.PositionColumns.
+// positions is a part.Lake with a single virtual segment of iceberg.PositionColumns.
 type positions struct {
 	url   string
 	count int64
@@ -106,7 +106,7 @@ func (p positions) from(ctx context.Context, block int) (roaring.IntPeekable, er
 	}
 	bitmap, err := numbers.Bitmap()
 	if err != nil || int64(bitmap.GetCardinality()) != p.count {
-		return nil, fault.Errorf(fault.Corrupt, "the deleted rows of %s are not the %d of the catalog", p.url, p.count)
+		return nil, fault.Errorf(fault.Corrupt, "the number of deleted rows of %s differs from the catalog's %d", p.url, p.count)
 	}
 	first, err := bitmap.Select(uint32(block * format.BlockRows))
 	rows := bitmap.Iterator()

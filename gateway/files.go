@@ -18,7 +18,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// stored describes the segments of files that have one schema.
+// stored fetches the segment descriptions for files that share a schema.
 func (r reader) stored(ctx context.Context, t *iceberg.Table, files []iceberg.File) (all []wire.Stored, _ error) {
 	s := files[0].Schema
 	for some := range slices.Chunk(files, wire.MaxStoredZones/len(s.Stored.Fields)) {
@@ -35,7 +35,7 @@ func (r reader) stored(ctx context.Context, t *iceberg.Table, files []iceberg.Fi
 	return all, nil
 }
 
-// details returns what a manifest says about a file. Usually that needs no further request.
+// details returns the statistics of a file for its manifest entry, usually without another request.
 func (r reader) details(ctx context.Context, t *iceberg.Table, f iceberg.File, seg wire.Stored) (d iceberg.Details, err error) {
 	d.Segment = seg
 	switch f.Kind {
@@ -114,7 +114,7 @@ func (r reader) dataFile(ctx context.Context, t *iceberg.Table, f iceberg.File, 
 		return nil, err
 	}
 
-	if format.widens && seg.Bounds != nil { // no value gets more than twice its bytes
+	if format.widens && seg.Bounds != nil { // no value more than doubles in size
 		seg.Bounds = &schema.FileBounds{Parquet: 2 * seg.Bounds.Parquet}
 	}
 	seg.Committed = icebergTime
@@ -123,7 +123,7 @@ func (r reader) dataFile(ctx context.Context, t *iceberg.Table, f iceberg.File, 
 	return &lazyFile{files: format.Files, lake: fileTypes{r, s.Stored}, part: p, cache: r.pieces}, nil
 }
 
-// fileTypes is a lake whose columns have the types of data files.
+// fileTypes is a part.Lake that converts columns to the types of Iceberg data files.
 type fileTypes struct {
 	part.Lake
 	stored *schema.Schema
@@ -168,7 +168,7 @@ func toFile(stored arrow.RecordBatch) (arrow.RecordBatch, error) {
 	for i, a := range stored.Columns() {
 		converted, err := iceberg.ToFile(a)
 		if err != nil {
-			return nil, fault.Errorf(fault.Unsupported, "column %q does not fit Iceberg: %w", fields[i].Name, err).WithHint("read the table as Arrow, CSV or NDJSON")
+			return nil, fault.Errorf(fault.Unsupported, "column %q cannot be represented in Iceberg: %w", fields[i].Name, err).WithHint("read the table as Arrow, CSV or NDJSON")
 		}
 		defer converted.Release()
 		columns[i] = converted

@@ -1,18 +1,18 @@
-// Package gateway serves the tables of a cluster to engines on other machines: as files over S3, and as tables of an Iceberg REST catalog,
-// on one port.
+// Package gateway serves the tables of a cluster to engines on other machines: as files over S3, and as tables of an Iceberg
+// REST catalog, on one port.
 //
 //	g, err := gateway.Start(ctx, lake, gateway.Config{Listen: ":9000", CertFile: "cert.pem", KeyFile: "key.pem"})
 //	…
 //	defer g.Close()
 //
-// A gateway is a client of its cluster. It holds nothing that a node does not have, so any number of them may run, and each request may go to
-// another one. It only reads, and it does so for a user: the node applies the role of that user.
+// A gateway is a client of its cluster. It is stateless, so any number of gateways may run behind a load balancer. It is
+// read-only and acts on behalf of a user, whose role the node enforces.
 //
-//	users.go                          who asks
+//	users.go                          authentication
 //	bucket.go, parts.go, listing.go   the files of the mount as objects
 //	catalog.go, login.go              the REST catalog
 //	objects.go, files.go, deletes.go  Iceberg's files as objects
-//	ledgers.go, leases.go             which versions a table has, and that they stay
+//	ledgers.go, leases.go             table versions, and leases that retain them
 package gateway
 
 import (
@@ -40,13 +40,13 @@ const Bucket = "lake"
 
 // Config has the options of a gateway. Only Listen is required.
 type Config struct {
-	Listen            string // host:port; port 0: any free port. If the node has no tokens, an empty host is loopback.
-	CertFile, KeyFile string // the certificate for HTTPS, with its chain, and its key, in PEM; they are read again when they change
+	Listen            string // host:port; port 0: any free port. If the node has no tokens, an empty host means loopback.
+	CertFile, KeyFile string // PEM certificate chain and key for HTTPS; reloaded when they change
 	PlainHTTP         bool   // allows HTTP beyond loopback
-	URL               string // under which engines reach the gateway; default: the one that each request has used
+	URL               string // public URL of the gateway; default: the URL of each request
 	MemoryBytes       int64  // for the contents of files and for metadata; default 256 MiB
 
-	AccessLog io.Writer    // gets a line of JSON for each request; nil: none
+	AccessLog io.Writer    // receives one line of JSON per request; nil: none
 	Logger    *slog.Logger // default: slog.Default()
 
 	now func() time.Time // default: time.Now
@@ -60,13 +60,13 @@ type Gateway struct {
 	url     string // of the listener
 
 	users     *memo[wire.User]
-	ledgers   *memo[*iceberg.Table] // the newest one of each table, by id
+	ledgers   *memo[*iceberg.Table] // latest ledger of each table, by id
 	seen      *memo[string]         // table ids, by user and requested table name or id
 	versions  *memo[*version]
-	pins      *memo[string]       // of listings, by where their last page has ended
+	pins      *memo[string]       // pinned versions of listings, by the last key of the previous page
 	segments  *memo[wire.Segment] // of data files
 	formats   *memo[dataFormat]
-	bodies    *memo[body] // files that are made at once
+	bodies    *memo[body] // small files that are rendered whole
 	summaries *memo[iceberg.Summary]
 	pieces    *part.Cache
 	leases    leases
@@ -78,7 +78,8 @@ type Gateway struct {
 	ended  chan error
 }
 
-// Start serves a cluster until Close. lake must have the role gateway or admin, and stay open until then. ctx limits only the start.
+// Start serves a cluster until Close. lake must have the gateway or admin role, and stay open until then. ctx applies only to
+// startup.
 func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, error) {
 	hello, err := lake.Hello(ctx)
 	if fault.IsCode(err, fault.PermissionDenied) {
@@ -139,7 +140,7 @@ func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
 // URL returns the URL of the listener, such as https://127.0.0.1:9000.
 func (g *Gateway) URL() string { return g.url }
 
-// Failed gets an error if the gateway cannot accept connections any more.
+// Failed returns a channel that receives an error if the gateway can no longer accept connections.
 func (g *Gateway) Failed() <-chan error { return g.ended }
 
 // Close stops the gateway. Running requests have five seconds to end.
@@ -154,7 +155,7 @@ func (g *Gateway) Close() {
 	g.work.Wait()
 }
 
-// request is a request with its answer.
+// request is an HTTP request with its response writer and user.
 type request struct {
 	*http.Request
 	w    *recorder
@@ -163,7 +164,7 @@ type request struct {
 
 // ServeHTTP implements http.Handler.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	const readTime, answerTime = time.Minute, 15 * time.Minute // objects extend the second
+	const readTime, answerTime = time.Minute, 15 * time.Minute // object downloads extend answerTime
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Now().Add(answerTime)) // the server of Start has deadlines
 	if r.ContentLength != 0 {
@@ -173,7 +174,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer g.logRequest(req, time.Now())
 
 	err := g.serve(req)
-	if fault.IsCode(err, fault.Unauthenticated) { // a token was just revoked: this user's, or that of one who needed the same bytes
+	if fault.IsCode(err, fault.Unauthenticated) { // a token was just revoked: this user's, or that of a user who shared the load
 		g.users.clear()
 		err = g.serve(req)
 	}
@@ -194,12 +195,12 @@ func (g *Gateway) serve(r *request) error {
 	return g.serveS3(r)
 }
 
-// fail answers a request with an error, and logs it if it is not the client's.
+// fail sends an error response, and logs the error unless the client caused it.
 func (g *Gateway) fail(r *request, err error) {
 	_, broken := errors.AsType[*s3.Broken](err)
 	status := catalogErrorOf(err).Code
 	if r.Context().Err() == nil && (broken || status >= http.StatusInternalServerError && status != http.StatusNotImplemented) {
-		g.cfg.Logger.Warn("a request has failed", "method", r.Method, "path", r.URL.Path, "user", r.user.Name, "error", err)
+		g.cfg.Logger.Warn("request failed", "method", r.Method, "path", r.URL.Path, "user", r.user.Name, "error", err)
 	}
 	switch {
 	case broken:
@@ -219,7 +220,7 @@ func (g *Gateway) serveS3(r *request) (err error) {
 	return s3.Serve(r.w, r.Request, Bucket, &bucket{g.readerFor(r.user)})
 }
 
-// reader reads the lake for a user.
+// reader reads the cluster on behalf of a user.
 type reader struct {
 	*Gateway
 	user wire.User
@@ -227,7 +228,7 @@ type reader struct {
 
 func (g *Gateway) readerFor(user wire.User) reader { return reader{g, user} }
 
-// patience is how long a request waits for a cluster that does not answer, for example while it elects a leader.
+// patience is how long a request retries an unavailable cluster, for example during a leader election.
 const patience = 20 * time.Second
 
 // patiently repeats a read while the cluster is unavailable, because most engines give up the whole query after a few errors.
@@ -239,7 +240,7 @@ func patiently[T any](ctx context.Context, read func() (T, error)) (result T, er
 	return result, err
 }
 
-// ask calls a method of the client for a user, patiently.
+// ask calls a client method on behalf of a user, with retries.
 func ask[Req, Res any](ctx context.Context, user wire.User, method func(context.Context, Req) (Res, error), req Req) (Res, error) {
 	return patiently(ctx, func() (Res, error) { return method(client.For(ctx, user), req) })
 }

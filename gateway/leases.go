@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// An engine plans a query once, and reads its files much later. Meanwhile merges replace segments, and retention may drop these after ten
-// seconds. So a version that an engine has planned with is kept for a while.
+// An engine plans a query once and reads its files much later. Meanwhile merges replace segments, which retention may drop
+// after ten seconds. So a version that an engine has planned with is leased for a while.
 const (
 	leaseTime  = 15 * time.Minute
 	renewEvery = 3 * time.Second
@@ -38,7 +38,8 @@ func (l *leases) begin(table string, version int64, now time.Time) {
 	}
 }
 
-// extend extends the leases of the versions that have an entry which the newest version lacks: some engine still reads one of them.
+// extend renews the leases of the versions that contain e, an entry that the newest version lacks: some engine is still reading
+// one of them.
 func (l *leases) extend(table string, e wire.Entry, now time.Time) {
 	if e.Until == 0 {
 		return
@@ -52,8 +53,8 @@ func (l *leases) extend(table string, e wire.Entry, now time.Time) {
 	}
 }
 
-// leastNeeded returns the version with the nearest neighbors, because these have most of its segments. If no version is between two others,
-// it is the one whose lease ends first.
+// leastNeeded picks the lease to evict: the version with the nearest neighbors, which share most of its segments. If no version
+// lies between two others, it picks the lease that expires first.
 func (l *leases) leastNeeded() wire.TableVersion {
 	all := l.sorted()
 	least := slices.MinFunc(all, func(a, b wire.TableVersion) int { return l.until[a].Compare(l.until[b]) })
@@ -73,7 +74,7 @@ func (l *leases) sorted() []wire.TableVersion {
 	})
 }
 
-// running returns the versions whose leases have not ended.
+// running returns the versions whose leases have not expired.
 func (l *leases) running(now time.Time) []wire.TableVersion {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -81,7 +82,7 @@ func (l *leases) running(now time.Time) []wire.TableVersion {
 	return l.sorted()
 }
 
-// renewLeases tells a node about the leases again and again, because it forgets them, and because it may be another one next time.
+// renewLeases periodically sends the leases to a node, because they expire there and the gateway may have switched nodes.
 func (g *Gateway) renewLeases(ctx context.Context) {
 	tick := time.NewTicker(renewEvery)
 	defer tick.Stop()
@@ -92,7 +93,7 @@ func (g *Gateway) renewLeases(ctx context.Context) {
 		case <-tick.C:
 		}
 		if versions := g.leases.running(g.cfg.now()); len(versions) > 0 {
-			_ = g.lake.KeepVersions(ctx, versions) // requests report a cluster that does not answer
+			_ = g.lake.KeepVersions(ctx, versions) // requests already report an unavailable cluster
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/iceberg"
 )
 
-// ledgerBytes is an estimate.
+// ledgerBytes estimates the memory of a ledger.
 func ledgerBytes(t *iceberg.Table) int64 {
 	bytes := 64*len(t.Entries) + 200*len(t.Commits) + 24*len(t.Kept)
 	for _, s := range t.Schemas {
@@ -21,7 +21,7 @@ func (r reader) seenKey(which wire.GetLedger) string {
 	return fmt.Sprintf("%s/%s/%s", r.user.ID, which.Table, which.Name)
 }
 
-// newest returns a table with all commits up to now.
+// newest returns a table including its latest commit.
 func (r reader) newest(ctx context.Context, which wire.GetLedger) (*iceberg.Table, error) {
 	start := r.cfg.now()
 	id, found := r.seen.find(r.seenKey(which), forever)
@@ -45,7 +45,7 @@ func (r reader) newest(ctx context.Context, which wire.GetLedger) (*iceberg.Tabl
 	return t, nil
 }
 
-// recent returns a table as the user has seen it within the last second.
+// recent returns a table from the cache if the same user has loaded it within the last second.
 func (r reader) recent(ctx context.Context, which wire.GetLedger) (*iceberg.Table, error) {
 	id, err := r.seen.get(ctx, r.seenKey(which), recently, func(ctx context.Context) (string, error) {
 		t, err := r.newest(ctx, which)

@@ -52,19 +52,19 @@ func (g *Gateway) listen() (net.Listener, error) {
 func checkURL(text string) error {
 	u, err := url.Parse(text)
 	if text != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "") {
-		return fault.Errorf(fault.InvalidArgument, "%q is not a URL for a gateway", text).WithHint("write it like https://lake.example.com:9000, without a path")
+		return fault.Errorf(fault.InvalidArgument, "%q is not a valid gateway URL", text).WithHint("write it like https://lake.example.com:9000, without a path")
 	}
 	return nil
 }
 
-// checkExposed rejects an address on a network if anyone there could read rows or keys.
+// checkExposed rejects a non-loopback address if it would expose rows or credentials.
 func (g *Gateway) checkExposed(addr *net.TCPAddr, secure bool) error {
 	switch {
 	case addr.IP.IsLoopback():
 		return nil
 	case g.cluster.Open:
 		return fault.Errorf(fault.InvalidArgument, "a node without tokens serves S3 on loopback only, not on %s", addr).
-			WithHint("tarn cluster init --dir DIR gives it tokens; then start it again")
+			WithHint("tarn cluster init --dir DIR enables tokens; then restart the node")
 	case !secure && !g.cfg.PlainHTTP:
 		return fault.Errorf(fault.InvalidArgument, "S3 on %s would send rows and tokens without encryption", addr).
 			WithHint("give a certificate (tarn gateway: --tls-cert and --tls-key; tarn server: --s3-cert and --s3-key), or allow it (--plain-http; --s3-plain-http on)")
@@ -72,7 +72,7 @@ func (g *Gateway) checkExposed(addr *net.TCPAddr, secure bool) error {
 	return nil
 }
 
-// checkHost protects a gateway without keys from web pages, whose own name may resolve to 127.0.0.1 (DNS rebinding).
+// checkHost protects an unauthenticated gateway from DNS rebinding: a web page whose host name resolves to 127.0.0.1.
 func (g *Gateway) checkHost(r *http.Request) error {
 	if !g.cluster.Open {
 		return nil
@@ -82,7 +82,7 @@ func (g *Gateway) checkHost(r *http.Request) error {
 	if _, err := netip.ParseAddr(host); err == nil || host == "localhost" || host == public.Hostname() {
 		return nil
 	}
-	return s3.Errorf(s3.AccessDenied, "this gateway has no keys, so it serves only localhost and IP addresses, in path style, not %.80q", host)
+	return s3.Errorf(s3.AccessDenied, "this gateway has no authentication, so it serves only path-style requests to localhost or an IP address, not to %.80q", host)
 }
 
 // endpoint returns the URL under which a client reaches the gateway.
@@ -97,16 +97,16 @@ func (g *Gateway) tlsConfig() (*tls.Config, error) {
 	case g.cfg.CertFile == "" && g.cfg.KeyFile == "":
 		return nil, nil
 	case g.cfg.CertFile == "" || g.cfg.KeyFile == "":
-		return nil, fault.Errorf(fault.InvalidArgument, "HTTPS needs both a certificate and its key").WithHint("if one file has both, name it twice")
+		return nil, fault.Errorf(fault.InvalidArgument, "HTTPS needs both a certificate and its key").WithHint("if one file has both, pass it for both")
 	}
 	c := &certificate{paths: [2]string{g.cfg.CertFile, g.cfg.KeyFile}, logger: g.cfg.Logger}
 	if err := c.reload(); err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "certificate %s with key %s: %w", g.cfg.CertFile, g.cfg.KeyFile, err).WithHint("both must be files in PEM")
+		return nil, fault.Errorf(fault.InvalidArgument, "certificate %s with key %s: %w", g.cfg.CertFile, g.cfg.KeyFile, err).WithHint("both must be PEM files")
 	}
 	return &tls.Config{GetCertificate: c.get}, nil
 }
 
-// certificate is a certificate that follows its files. It is safe for concurrent use.
+// certificate is a TLS certificate that is reloaded when its files change. It is safe for concurrent use.
 type certificate struct {
 	paths  [2]string // of the certificate and of the key
 	logger *slog.Logger
@@ -116,13 +116,13 @@ type certificate struct {
 	current *tls.Certificate
 }
 
-// get returns the newest certificate that was valid. The two files do not fit each other while they are replaced.
+// get returns the most recent valid certificate. While the two files are being replaced, they may not match.
 func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.read
 	if err := c.reload(); err != nil && c.read != before {
-		c.logger.Warn("the gateway keeps its old certificate", "certificate", c.paths[0], "error", err)
+		c.logger.Warn("cannot reload the gateway certificate; keeping the old one", "certificate", c.paths[0], "error", err)
 	}
 	return c.current, nil
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/tarnlake/tarn/gateway/s3"
 )
 
-// listParts fills a page with files of the mount. All pages of a listing have the same version of a table, because a merge between two pages
-// would otherwise double or lose rows. The token or the marker has that version. For clients that go on with the last key, the gateway remembers it.
+// listParts fills a page with the same files as the mount shows. All pages of a listing use one table version, because a merge
+// between pages would otherwise duplicate or lose rows. The continuation token or marker carries the version; for clients that
+// continue from the last key, the gateway remembers it.
 func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 	at := placeOf(page.Prefix)
 	dirs, err := r.tableDirs(ctx, at, page.Prefix)
@@ -53,7 +54,7 @@ func (r reader) listTable(ctx context.Context, dir string, page *s3.Page) error 
 		return err
 	case continues:
 		return noSuchKey(dropped, placeOf(dir).table)
-	case v != nil: // the client has seen none of them, and asks for the page again
+	case v != nil: // the client has seen none of the files, and will retry the page
 		return fault.Errorf(fault.Unavailable, dropped, placeOf(dir).table)
 	}
 	return nil
@@ -76,8 +77,8 @@ func (r reader) list(ctx context.Context) (wire.TableList, error) {
 	return ask(ctx, r.user, func(ctx context.Context, _ struct{}) (wire.TableList, error) { return r.lake.List(ctx) }, struct{}{})
 }
 
-// versionToList returns the version of a directory: the one in its name, the one of the page before, or the newest. It also reports
-// whether the page before has ended in the directory.
+// versionToList returns the version to list in a directory: the version in its name, else that of the previous page, else the
+// newest. It also reports whether the previous page ended in this directory.
 func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_ *version, continues bool, _ error) {
 	at := placeOf(dir)
 	which := wire.GetLedger{Name: at.table}

@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/s3"
 )
 
-// anyone stands for all credentials if the cluster has no tokens, because clients insist on some.
+// anyone is a placeholder credential for a cluster without tokens, because clients require one.
 const anyone = "anyone"
 
 // catalogUser returns the user of a request to the catalog, which has a bearer token or a signature.
@@ -36,7 +36,7 @@ func (g *Gateway) catalogUser(r *http.Request) (user wire.User, err error) {
 		return user, notAuthorized(refusal.Message)
 	}
 	if user.Table != "" {
-		return user, notAuthorized("a temporary key for the files of a table is not valid for the catalog")
+		return user, notAuthorized("temporary credentials for a table's files are not valid for the catalog")
 	}
 	return user, err
 }
@@ -45,7 +45,8 @@ func notAuthorized(message string) error {
 	return &catalogError{http.StatusUnauthorized, "NotAuthorizedException", message}
 }
 
-// login gives out a bearer token for an hour. It has the grants for client credentials (RFC 6749) and for the exchange of a token (RFC 8693).
+// login issues a bearer token that is valid for an hour. It supports the client credentials grant (RFC 6749) and token exchange
+// (RFC 8693).
 func (g *Gateway) login(r *request) error {
 	const maxForm = 16 << 10
 	refuse := func(status int, code, description string) error {
@@ -59,7 +60,7 @@ func (g *Gateway) login(r *request) error {
 	}
 	claim, known := claimOf(r.Request)
 	if !known {
-		return refuse(http.StatusBadRequest, "unsupported_grant_type", "grant_type is neither client_credentials nor the exchange of a token")
+		return refuse(http.StatusBadRequest, "unsupported_grant_type", "grant_type must be client_credentials or token-exchange")
 	}
 
 	session, err := g.sessionFor(r, claim)
@@ -76,7 +77,8 @@ func (g *Gateway) login(r *request) error {
 	return nil
 }
 
-// claimOf returns what a login shows. A client's secret is an access token, with any id, or the secret of a key.
+// claimOf extracts the credentials of a login request. The client secret is an access token, with any client id, or the secret
+// of an S3 key.
 func claimOf(r *http.Request) (claim wire.Claim, known bool) {
 	id, secret, isBasic := r.BasicAuth()
 	if !isBasic {

@@ -16,11 +16,11 @@ import (
 const (
 	forever = time.Duration(math.MaxInt64)
 
-	// recently is how long the gateway believes that a key is valid and that a table exists.
+	// recently is how long the gateway caches that a key is valid and that a table exists.
 	recently = time.Second
 )
 
-// memo keeps the values that were used last, up to a number of bytes, and at least one. It is safe for concurrent use.
+// memo is an LRU cache with a limit in bytes; it always keeps at least one value. It is safe for concurrent use.
 type memo[V any] struct {
 	now     func() time.Time
 	limit   int64
@@ -30,21 +30,21 @@ type memo[V any] struct {
 	mu    sync.Mutex
 	used  int64
 	byKey map[string]*list.Element
-	order list.List // of memoEntry, the one that was used last at the front
+	order list.List // of memoEntry, most recently used first
 }
 
 type memoEntry[V any] struct {
 	key   string
 	value V
 	bytes int64
-	at    time.Time // the value was right then
+	at    time.Time // when the value was known to be current
 }
 
 func newMemo[V any](now func() time.Time, limit int64, bytesOf func(V) int64) *memo[V] {
 	return &memo[V]{now: now, limit: limit, bytesOf: bytesOf, byKey: map[string]*list.Element{}}
 }
 
-// constant is for values of about the same size.
+// constant returns a size function for values of about the same size.
 func constant[V any](bytes int64) func(V) int64 { return func(V) int64 { return bytes } }
 
 // find returns a value that is younger than maxAge.
@@ -59,7 +59,7 @@ func (m *memo[V]) find(key string, maxAge time.Duration) (value V, found bool) {
 	return place.Value.(memoEntry[V]).value, true
 }
 
-// put adds a value that was right at a time, unless the memo has a newer one.
+// put adds a value that was current at the given time, unless the memo has a newer value.
 func (m *memo[V]) put(key string, value V, at time.Time) {
 	e := memoEntry[V]{key, value, int64(len(key)) + m.bytesOf(value), at}
 	m.mu.Lock()
@@ -91,8 +91,8 @@ func (m *memo[V]) remove(place *list.Element) {
 	m.used -= e.bytes
 }
 
-// get returns a value that is younger than maxAge, or loads one. Callers share a load, so it goes on when its first caller leaves.
-// Errors are not kept.
+// get returns a cached value younger than maxAge, or loads it. Concurrent callers share one load, which continues if its first
+// caller cancels. Errors are not cached.
 func (m *memo[V]) get(ctx context.Context, key string, maxAge time.Duration, load func(context.Context) (V, error)) (V, error) {
 	const loadTime = 10 * time.Minute // older segments have to be measured
 	value, found := m.find(key, maxAge)

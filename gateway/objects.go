@@ -13,7 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// body is a file that is made at once.
+// body is a small file that is rendered whole.
 type body struct {
 	bytes []byte
 	etag  string
@@ -21,7 +21,8 @@ type body struct {
 
 func newBody(b []byte) body { return body{b, fmt.Sprintf("%x", xxh3.Hash128(b).Bytes())} }
 
-// icebergTime is the time of all of Iceberg's files, because the times of commits expire, and that of a file must not change.
+// icebergTime is the modification time of all Iceberg files. Commit times expire from the ledger, but a file's time must never
+// change.
 var icebergTime = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const binaryType = "application/octet-stream"
@@ -38,7 +39,7 @@ func memoKey(t *iceberg.Table, name string) string {
 	return t.Cluster + t.Lineage + iceberg.Prefix(t.Table) + name
 }
 
-var errUnknownFile = fault.Errorf(fault.VersionNotFound, "no kept version of the table has this file").WithHint("load the table again")
+var errUnknownFile = fault.Errorf(fault.VersionNotFound, "no retained version of the table has this file").WithHint("load the table again")
 
 // openIceberg returns a file below the iceberg.Prefix of a table.
 func (r reader) openIceberg(ctx context.Context, table, name string) (s3.Object, error) {
@@ -53,7 +54,7 @@ func (r reader) openIceberg(ctx context.Context, table, name string) (s3.Object,
 		}
 	}
 
-	t, err := r.newest(ctx, which) // another gateway may have named a file of the last second
+	t, err := r.newest(ctx, which) // another gateway may have named a file that was created within the last second
 	if err != nil {
 		return s3.Object{}, err
 	}

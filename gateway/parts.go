@@ -60,7 +60,7 @@ func newVersion(info wire.TableInfo, segments []wire.Segment) (*version, error) 
 	if err != nil {
 		return nil, err
 	}
-	if len(segments) == 0 { // engines take a pattern without files for a mistake
+	if len(segments) == 0 { // engines treat a glob without matches as an error
 		segments = []wire.Segment{part.Empty()}
 		segments[0].Committed = info.Committed
 	}
@@ -78,16 +78,16 @@ func newVersion(info wire.TableInfo, segments []wire.Segment) (*version, error) 
 	return v, nil
 }
 
-// search returns the position of the first part whose path is not below a text.
+// search returns the index of the first part whose path is not less than text.
 func (v *version) search(text string) (int, bool) {
 	return slices.BinarySearchFunc(v.parts, text, func(p placedPart, text string) int { return strings.Compare(p.path, text) })
 }
 
-// place is the beginning of a key or a prefix, such as .csv/orders@42/.
+// place is the parsed start of a key or prefix, such as .csv/orders@42/.
 type place struct {
 	tree    string // with its slash; "": Parquet
 	format  part.Format
-	table   string // "": the text ends before the slash behind the table
+	table   string // "": the text ends before the slash after the table name
 	version int64  // 0: the newest
 	rest    string
 }
@@ -125,12 +125,13 @@ func (r reader) partObject(ctx context.Context, v *version, p placedPart, format
 	return f.object(ctx, contentTypes[format])
 }
 
-// openPart returns a file of the mount. It may be of any kept version, because merges replace segments while engines read a listing.
+// openPart returns a file as the mount shows it. It may belong to any retained version, because merges replace segments while
+// engines work through a listing.
 func (r reader) openPart(ctx context.Context, key string) (s3.Object, error) {
 	at := placeOf(key)
 	stem, isFile := strings.CutSuffix(at.rest, string(at.format))
 	if at.table == "" || !isFile {
-		return s3.Object{}, noSuchKey("it is not the name of a file of a table")
+		return s3.Object{}, noSuchKey("it is not the name of a table file")
 	}
 
 	for _, load := range []func(context.Context, wire.GetLedger) (*iceberg.Table, error){r.recent, r.newest} {
@@ -152,16 +153,17 @@ func (r reader) openPart(ctx context.Context, key string) (s3.Object, error) {
 			}
 		}
 	}
-	return s3.Object{}, noSuchKey("no kept version of table %q has this file", at.table)
+	return s3.Object{}, noSuchKey("no retained version of table %q has this file", at.table)
 }
 
-// candidate is a version with an entry.
+// candidate is a version that may contain a requested file.
 type candidate struct {
 	version int64
 	entry   wire.Entry
 }
 
-// candidates returns the versions that may have a file: for each entry of its segment the newest one of each schema.
+// candidates returns the versions that may contain a file: for each ledger entry of its segment, the newest version of each
+// schema.
 func candidates(t *iceberg.Table, at place) (found []candidate) {
 	const most = 8
 	if at.version != 0 {

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/gateway/s3"
 )
 
-// identify returns the user who makes a claim, or an *s3.Error with the refusal. It asks the node again each second, so that a revocation
-// also ends the reading of what the gateway has in memory.
+// identify authenticates a claim and returns its user, or an *s3.Error. The result is cached for only a second, so that a
+// revocation also stops reads from the gateway's caches.
 func (g *Gateway) identify(ctx context.Context, claim wire.Claim) (wire.User, error) {
 	key := sha256.Sum256(fmt.Appendf(nil, "%q", claim))
 	user, err := g.users.get(ctx, string(key[:]), recently, func(ctx context.Context) (wire.User, error) {
@@ -28,7 +28,7 @@ func (g *Gateway) identify(ctx context.Context, claim wire.Claim) (wire.User, er
 	return user, nil
 }
 
-// signer returns the user who has signed a request. If the cluster has no tokens, it is the zero User, whatever the request has.
+// signer returns the user who signed a request. If the cluster has no tokens, it returns the zero User for any request.
 func (g *Gateway) signer(r *http.Request) (wire.User, error) {
 	if g.cluster.Open {
 		return wire.User{}, nil

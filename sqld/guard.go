@@ -9,20 +9,21 @@ import (
 	"time"
 )
 
-// DuckDB neither counts the memory of single values nor interrupts the function that computes one, such as
-// list_sum(range(3000000000)). So the process ends if that takes too much. Its parent, a node or supervise, starts another
-// one, and the clients get an error that says why.
+// DuckDB neither accounts for the memory of a single value nor interrupts the function that computes it, as in
+// list_sum(range(3000000000)). So the process exits if that takes too much memory or time. Its parent (a node, or supervise)
+// starts a new process, and clients get an error with the reason.
 
 const (
 	memorySpare  = 256 << 20 // bytes beyond twice the limit
 	memoryPause  = 100 * time.Millisecond
-	endAfterStop = 30 * time.Second // for a statement whose client has left
+	endAfterStop = 30 * time.Second // grace period for a statement whose client has disconnected
 )
 
-// mostMemory returns how much memory the process may have for a moment, if its statements share limit bytes.
+// mostMemory returns the hard memory limit of a process whose statements share limit bytes.
 func mostMemory(limit int64) int64 { return 2*limit + memorySpare }
 
-// guardMemory ends the process when it has more than most bytes. limit is what its users have set. It never returns.
+// guardMemory exits the process when it uses more than most bytes. limit is the configured limit, for the message. It never
+// returns.
 func guardMemory(most, limit int64) {
 	for range time.Tick(memoryPause) {
 		if used := memoryInUse(); used > most {
@@ -31,7 +32,7 @@ func guardMemory(most, limit int64) {
 	}
 }
 
-// memoryInUse returns the bytes that the process shares with no other one, or 0 if the system does not tell.
+// memoryInUse returns the private memory of the process in bytes, or 0 if it is unknown.
 func memoryInUse() int64 {
 	text, _ := os.ReadFile("/proc/self/statm")
 	pages := bytes.Fields(text)
@@ -43,14 +44,14 @@ func memoryInUse() int64 {
 	return (resident - shared) * int64(os.Getpagesize())
 }
 
-// guardEnd ends the process if a statement goes on long after its client has left. The caller calls ended.
+// guardEnd exits the process if a statement keeps running long after its client has disconnected. The caller must call ended.
 func guardEnd(ctx context.Context) (ended func()) {
 	over := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		select {
 		case <-over:
 		case <-time.After(endAfterStop):
-			end("a statement did not end %v after it was canceled", endAfterStop)
+			end("a statement was still running %v after it was canceled", endAfterStop)
 		}
 	})
 	return func() {
@@ -59,7 +60,7 @@ func guardEnd(ctx context.Context) (ended func()) {
 	}
 }
 
-// beforeEnd tells the clients why the process ends, if it has connections of its own. It is set before a guard starts.
+// beforeEnd notifies directly connected clients of why the process exits. It must be set before a guard starts.
 var beforeEnd = func(reason string) {}
 
 func end(format string, args ...any) {

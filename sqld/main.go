@@ -1,12 +1,12 @@
-// Tarn-sqld answers the SQL that a node's own engine does not know, such as joins, with DuckDB. A node
-// starts it as a child process when it needs it:
+// Tarn-sqld runs in DuckDB the SQL that a node's own engine does not support, such as joins. A node starts it on demand as a
+// child process:
 //
 //	tarn-sqld --memory-limit 1073741824 --spill-dir DIR --spill-limit 10737418240
 //
-// It serves Arrow Flight to the node on one inherited connection, and reads tables from the node on
-// another. It ends with the node. It has no state, so it may be killed at any time.
+// It serves Arrow Flight to the node on one inherited connection, and reads tables from the node on another. It exits with the
+// node. It has no state, so it may be killed at any time.
 //
-// People start it as a server for the clients of PostgreSQL:
+// Operators run it as a server for PostgreSQL clients:
 //
 //	tarn-sqld serve --listen 127.0.0.1:5432 --addr 127.0.0.1:7460
 package main
@@ -28,7 +28,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// maxStatement is the size of a message with a statement and its rows, in bytes. The node has counted them.
+// maxStatement limits a message with a statement and its rows, in bytes. The node has already accounted for them.
 const maxStatement = 64 << 20
 
 // The inherited connections.
@@ -43,7 +43,7 @@ func main() {
 	}
 
 	memory := flag.Int64("memory-limit", 1<<30, "`BYTES` of memory for the process")
-	spillDir := flag.String("spill-dir", "", "`DIR` for what does not fit in memory; its content is removed")
+	spillDir := flag.String("spill-dir", "", "`DIR` for spilling data that does not fit in memory; its content is removed")
 	spillLimit := flag.Int64("spill-limit", 0, "`BYTES` in --spill-dir")
 	flag.Parse()
 
@@ -55,15 +55,15 @@ func main() {
 	}
 }
 
-// sacrifice makes the kernel kill this process first if the machine has too little memory.
+// sacrifice makes this process the first victim of the kernel's OOM killer.
 func sacrifice() {
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0o644) // without /proc, the process has the usual chance
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0o644) // without /proc, the default score applies
 }
 
 // run serves until the node closes its connection.
 func run(memory int64, spillDir string, spillLimit int64) error {
 	debug.SetMemoryLimit(memory / 4) // for the rows that come from the node
-	debug.SetGCPercent(400)          // blocks of rows are large and live shortly, so more often would be a tenth of the CPU time
+	debug.SetGCPercent(400)          // blocks of rows are large and short-lived; collecting more often would cost a tenth of the CPU time
 	db, err := duck.Open(duck.Options{MemoryBytes: memory / 4 * 3, SpillDir: spillDir, SpillBytes: spillLimit, Threads: runtime.GOMAXPROCS(0)})
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func run(memory int64, spillDir string, spillLimit int64) error {
 
 	toNode, err := inherit.Conn(nodeFD)
 	if err != nil {
-		return fmt.Errorf("a node starts this program, with a connection: %w", err)
+		return fmt.Errorf("no inherited connection: without \"serve\", this program must be started by a node: %w", err)
 	}
 
 	node, err := client.Dial(context.Background(), "127.0.0.1:0", client.WithConnection(toNode))

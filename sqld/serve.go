@@ -24,11 +24,11 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres"
 )
 
-const serveHelp = `Let psql, BI tools and other clients of PostgreSQL query the tables of a cluster.
-With --flight, programs with ADBC or another client of Arrow Flight SQL can do so, too.
+const serveHelp = `Serve the tables of a cluster to psql, BI tools and other PostgreSQL clients.
+With --flight, also serve Arrow Flight SQL clients, such as ADBC drivers.
 
-If the nodes have TLS, give --ca. Each client then needs an access token as its
-password, from "tarn token create NAME", and a connection with TLS.
+If the nodes use TLS, pass --ca. Each client must then connect with TLS, and use
+an access token from "tarn token create NAME" as its password.
 
 Usage:
   tarn-sqld serve [flags]
@@ -55,14 +55,14 @@ type serveFlags struct {
 func (f *serveFlags) set() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("tarn-sqld serve", pflag.ContinueOnError)
 	flags.SortFlags = false
-	flags.StringVar(&f.listen, "listen", cmp.Or(os.Getenv("TARN_SQLD_LISTEN"), "127.0.0.1:5432"), "`HOST:PORT` address for clients; port 0 is any free port (TARN_SQLD_LISTEN)")
-	flags.StringVar(&f.flight, "flight", os.Getenv("TARN_SQLD_FLIGHT"), "`HOST:PORT` address for clients of Arrow Flight SQL; none without it (TARN_SQLD_FLIGHT)")
-	flags.StringVar(&f.addr, "addr", cmp.Or(os.Getenv("TARN_ADDR"), client.DefaultAddr), "`HOST:PORT` address of a node, or several addresses separated by commas: the first one that answers is used (TARN_ADDR)")
-	flags.StringVar(&f.ca, "ca", os.Getenv("TARN_CA"), "`FILE` certificate of the cluster's authority: the output of \"tarn cluster ca\" (TARN_CA)")
-	flags.StringVar(&f.cert, "tls-cert", os.Getenv("TARN_SQLD_TLS_CERT"), "`FILE` certificate that clients see, with those of its issuers (TARN_SQLD_TLS_CERT)")
-	flags.StringVar(&f.key, "tls-key", os.Getenv("TARN_SQLD_TLS_KEY"), "`FILE` private key of that certificate (TARN_SQLD_TLS_KEY)")
-	flags.IntVar(&f.sessions, "max-sessions", 100, "`N` largest number of connections")
-	flags.StringVar(&f.memory, "memory", "2GiB", "`SIZE` memory of the process that serves clients; if a statement needs more, that process ends and starts again")
+	flags.StringVar(&f.listen, "listen", cmp.Or(os.Getenv("TARN_SQLD_LISTEN"), "127.0.0.1:5432"), "`HOST:PORT` address for PostgreSQL clients; port 0 is any free port (TARN_SQLD_LISTEN)")
+	flags.StringVar(&f.flight, "flight", os.Getenv("TARN_SQLD_FLIGHT"), "`HOST:PORT` address for Arrow Flight SQL clients; disabled by default (TARN_SQLD_FLIGHT)")
+	flags.StringVar(&f.addr, "addr", cmp.Or(os.Getenv("TARN_ADDR"), client.DefaultAddr), "`HOST:PORT` address of a node, or several addresses separated by commas: the first reachable node is used (TARN_ADDR)")
+	flags.StringVar(&f.ca, "ca", os.Getenv("TARN_CA"), "`FILE` CA certificate of the cluster: the output of \"tarn cluster ca\" (TARN_CA)")
+	flags.StringVar(&f.cert, "tls-cert", os.Getenv("TARN_SQLD_TLS_CERT"), "`FILE` TLS certificate chain presented to clients (TARN_SQLD_TLS_CERT)")
+	flags.StringVar(&f.key, "tls-key", os.Getenv("TARN_SQLD_TLS_KEY"), "`FILE` private key of the TLS certificate (TARN_SQLD_TLS_KEY)")
+	flags.IntVar(&f.sessions, "max-sessions", 100, "`N` maximum number of connections")
+	flags.StringVar(&f.memory, "memory", "2GiB", "`SIZE` memory limit of the worker process, which restarts if a statement exceeds it")
 	flags.Usage = func() { fmt.Fprint(os.Stderr, serveHelp, usage(flags)) }
 	return flags
 }
@@ -147,7 +147,7 @@ func (f *serveFlags) work(cfg postgres.Config) error {
 	defer stop()
 	context.AfterFunc(ctx, func() { l.Close() })
 
-	cfg.Logger.Info("ready for clients of PostgreSQL", "addr", l.Addr().String(), "nodes", f.addr)
+	cfg.Logger.Info("ready for PostgreSQL clients", "addr", l.Addr().String(), "nodes", f.addr)
 	return s.Serve(l)
 }
 
@@ -166,10 +166,10 @@ func (f *serveFlags) startFlight(cfg postgres.Config) (stop func(), err error) {
 	}
 	go func() {
 		if err := s.Serve(l); err != nil {
-			cfg.Logger.Error("serving Arrow Flight SQL", "error", err)
+			cfg.Logger.Error("the Arrow Flight SQL server failed", "error", err)
 		}
 	}()
-	cfg.Logger.Info("ready for clients of Arrow Flight SQL", "addr", l.Addr().String())
+	cfg.Logger.Info("ready for Arrow Flight SQL clients", "addr", l.Addr().String())
 	return s.Close, nil
 }
 
@@ -219,12 +219,11 @@ func (f *serveFlags) checkMemory() error {
 	return fault.Errorf(fault.InvalidArgument, "--memory %s is not a size of %d MiB or more", f.memory, 2*catalogBytes>>20).WithHint("tarn-sqld serve --memory 2GiB")
 }
 
-// checkAccess makes sure that nobody reads tables without a token from another machine, and that no token
-// travels without TLS.
+// checkAccess rejects configurations that allow remote access without a token, or that send tokens without TLS.
 func (f *serveFlags) checkAccess() error {
 	if f.ca != "" && f.cert == "" {
 		return fault.Errorf(fault.InvalidArgument, "--ca needs --tls-cert and --tls-key, because clients send their tokens only over TLS").
-			WithHint("use a certificate for the name of this machine, as for a web server")
+			WithHint("use a certificate for this machine's host name, as for a web server")
 	}
 
 	for _, flag := range []struct{ name, value string }{{"--listen", f.listen}, {"--flight", f.flight}} {
@@ -236,7 +235,7 @@ func (f *serveFlags) checkAccess() error {
 			return fault.Errorf(fault.InvalidArgument, "%s: %w", flag.name, err).WithHint("tarn-sqld serve %s 127.0.0.1:5432", flag.name)
 		}
 		if f.ca == "" && !addr.IP.IsLoopback() {
-			return fault.Errorf(fault.InvalidArgument, "%s %s: without --ca, everybody who reaches this address could read all tables", flag.name, flag.value).
+			return fault.Errorf(fault.InvalidArgument, "%s %s: without --ca, anyone who can reach this address could read all tables", flag.name, flag.value).
 				WithHint("listen on 127.0.0.1, or protect the cluster: tarn cluster init")
 		}
 	}

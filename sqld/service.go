@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// service answers the node. Tickets and commands are a wire.Statement in JSON.
+// service is the Flight service that the parent node calls. Tickets and commands are a wire.Statement in JSON.
 type service struct {
 	flight.BaseFlightServer
 	engine *lake.Engine
@@ -53,8 +53,8 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 	}
 }
 
-// checked returns the error of a statement. If DuckDB cannot go on after it, the process ends, and the
-// node starts another one.
+// checked converts the error of a statement. If the error has left DuckDB unusable, the process exits, and the node starts a
+// new one.
 func checked(err error) error {
 	if lake.IsFatal(err) {
 		end("%v", err)
@@ -94,7 +94,7 @@ func parse(request []byte) (s wire.Statement, err error) {
 	return s, nil
 }
 
-// delegated returns a context for calls to the node that name the call with ctx.
+// delegated returns a context for calls back to the node, which identifies the incoming call that they serve.
 func delegated(ctx context.Context) context.Context {
 	for _, header := range []string{wire.DelegateHeader, wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader} {
 		for _, id := range metadata.ValueFromIncomingContext(ctx, header) {

@@ -15,8 +15,8 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres"
 )
 
-// "tarn-sqld serve" serves clients in a child process, the worker. guard.go ends it when a statement cannot be stopped in
-// another way, and then the parent starts the next one. The parent keeps the addresses, so clients that connect meanwhile
+// "tarn-sqld serve" serves clients in a child process, the worker. guard.go exits the worker when a statement cannot be stopped
+// otherwise, and the parent then starts a new one. The parent keeps the listening sockets, so clients that connect meanwhile
 // only wait.
 
 const (
@@ -24,7 +24,7 @@ const (
 	firstSocket    = 3                  // of the worker; the others follow
 
 	restartPause = 100 * time.Millisecond
-	stopTime     = 5 * time.Second // for the worker to end, if a statement does not keep it
+	stopTime     = 5 * time.Second // grace period for the worker to exit
 	notStarted   = 78              // exit status of a worker that cannot start
 )
 
@@ -39,7 +39,7 @@ func (f *serveFlags) supervise(cfg postgres.Config) error {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	runtime.LockOSThread() // because Linux sends Pdeathsig when the thread ends that has started the process
+	runtime.LockOSThread() // because Linux sends Pdeathsig when the thread that started the child exits
 	for {
 		err := runWorker(ctx, sockets)
 		var exit *exec.ExitError
@@ -47,14 +47,14 @@ func (f *serveFlags) supervise(cfg postgres.Config) error {
 		case err == nil || ctx.Err() != nil:
 			return nil
 		case !errors.As(err, &exit) || exit.ExitCode() == notStarted:
-			return fault.Errorf(fault.Unavailable, "the process that serves clients does not start: %w", err)
+			return fault.Errorf(fault.Unavailable, "the worker process failed to start: %w", err)
 		}
-		cfg.Logger.Warn("the process that serves clients has ended, and starts again", "status", err)
+		cfg.Logger.Warn("the worker process exited; restarting it", "status", err)
 		time.Sleep(restartPause)
 	}
 }
 
-// sockets listens at the addresses for clients: for those of PostgreSQL, and then for those of Flight SQL, if any.
+// sockets opens the listening sockets: first for PostgreSQL, then for Flight SQL if it is enabled.
 func (f *serveFlags) sockets() ([]*os.File, error) {
 	var all []*os.File
 	for _, flag := range []struct{ name, value string }{{"--listen", f.listen}, {"--flight", f.flight}} {

@@ -13,8 +13,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// avro is values in the binary encoding of Apache Avro 1.12. Libraries write random markers, and maps in any order, so their files would
-// differ between nodes.
+// avro is a buffer in the binary encoding of Apache Avro 1.12. No library is used, because they write random sync markers and
+// unordered maps, so files would differ between nodes.
 type avro []byte
 
 func (a *avro) long(v int64) { *a = binary.AppendVarint(*a, v) }
@@ -24,7 +24,7 @@ func (a *avro) text(v string) {
 	*a = append(*a, v...)
 }
 
-// present writes which branch of an optional value follows, and returns is.
+// present writes the union branch of an optional value, and returns is.
 func (a *avro) present(is bool) bool {
 	branch := int64(0)
 	if is {
@@ -42,7 +42,7 @@ func (a *avro) someLong(v int64) {
 	a.long(v)
 }
 
-// items is the elements of an array, which are encoded already.
+// items holds the encoded elements of an array.
 type items struct {
 	avro
 	n int64
@@ -125,7 +125,7 @@ func optional(id int, name string, typ any) object {
 
 func arrayOf(id int, typ any) object { return object{"type": "array", "items": typ, "element-id": id} }
 
-// byField is a map with field ids as its keys. Its values have the id after that of the keys.
+// byField returns the schema of a map keyed by field id. The value's own field id is keyID+1.
 func byField(keyID int, typ string) object {
 	pair := record(fmt.Sprintf("k%d_v%d", keyID, keyID+1), required(keyID, "key", "int"), required(keyID+1, "value", typ))
 	return object{"type": "array", "logicalType": "map", "items": pair}
@@ -150,7 +150,7 @@ func avroType(t arrow.DataType, id int) any {
 	return primitiveName(t)
 }
 
-// avroName escapes what a name of Avro must not have, as Iceberg's own library does.
+// avroName escapes characters that are invalid in Avro names, as Iceberg's own library does.
 func avroName(name string) string {
 	var b strings.Builder
 	for i, r := range name {

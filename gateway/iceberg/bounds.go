@@ -12,11 +12,11 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Values are keys here, as in zone maps (see index.AppendKey), until they are written.
+// In this file, values are held as zone map keys (see index.AppendKey) until they are written.
 
 var be, le = binary.BigEndian, binary.LittleEndian
 
-// FileKey returns the key that a value of a stored type has in its FileType, or nil if it has none.
+// FileKey converts the key of a value of a stored type to the key in its FileType. It returns nil if there is no such key.
 func FileKey(stored arrow.DataType, key []byte) []byte {
 	if len(key) == 0 {
 		return key
@@ -55,7 +55,7 @@ func decimalKey(v decimal128.Num) []byte {
 	return be.AppendUint64(index.IntKey(nil, v.HighBits()), v.LowBits())
 }
 
-// twosComplement returns the 16 bytes of a decimal, the highest first.
+// twosComplement returns a decimal as 16 big-endian bytes.
 func twosComplement(key []byte) []byte { return append([]byte{key[0] ^ 0x80}, key[1:]...) }
 
 // single returns a value of a FileType in Iceberg's "binary single-value serialization".
@@ -77,7 +77,7 @@ func single(t arrow.DataType, key []byte) []byte {
 
 // bounds returns the lower and the upper bound of a column in a data file; nil: none.
 func bounds(stored arrow.DataType, z wire.Zone) (lower, upper []byte) {
-	if len(z.Max) == 0 { // also if all texts are empty, because nodes do not tell that from no bound
+	if len(z.Max) == 0 { // also if all strings are empty, which nodes do not distinguish from no bound
 		return nil, nil
 	}
 	t := FileType(stored)
@@ -100,7 +100,7 @@ func bounds(stored arrow.DataType, z wire.Zone) (lower, upper []byte) {
 	return single(t, low), single(t, high)
 }
 
-// floatBounds has no bounds for a column with NaN, because its zone map does not have the largest number.
+// floatBounds returns no bounds for a column with NaN, because its zone map then lacks the largest number.
 func floatBounds(t arrow.DataType, low, high float64) (lower, upper []byte) {
 	if math.IsNaN(high) {
 		return nil, nil
@@ -114,7 +114,8 @@ func floatBounds(t arrow.DataType, low, high float64) (lower, upper []byte) {
 	return le.AppendUint64(nil, math.Float64bits(low)), le.AppendUint64(nil, math.Float64bits(high))
 }
 
-// validPrefix returns the beginning of b that is UTF-8. Zone maps cut texts at any byte, and Java cannot plan with such a bound.
+// validPrefix returns the longest prefix of b that is valid UTF-8. Zone maps truncate strings at any byte, and Iceberg's Java
+// planner fails on such a bound.
 func validPrefix(b []byte) []byte {
 	for !utf8.Valid(b) {
 		b = b[:len(b)-1]
@@ -122,7 +123,7 @@ func validPrefix(b []byte) []byte {
 	return b
 }
 
-// upperText returns a text in UTF-8 that is not below b, or nil if there is none.
+// upperText returns a valid UTF-8 string that is at least b, or nil if there is none.
 func upperText(b []byte) []byte {
 	prefix := validPrefix(b)
 	if len(prefix) == len(b) {

@@ -16,7 +16,8 @@ const (
 	rowPositionField = 2147483645
 )
 
-// PositionColumns are the columns of a file of PositionDeletes: the DataURL, and the number of a row in it. Do not change them.
+// PositionColumns is the schema of a PositionDeletes file: the DataURL, and a row number in that file. Callers must not modify
+// it.
 var PositionColumns = &schema.Schema{Fields: []schema.Field{
 	{ID: pathField, Name: "file_path", Type: arrow.BinaryTypes.String},
 	{ID: positionField, Name: "pos", Type: arrow.PrimitiveTypes.Int64},

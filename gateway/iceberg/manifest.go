@@ -15,20 +15,20 @@ import (
 // boundedColumns is the number of columns for which manifests have counts and bounds. Iceberg's own default is 100.
 const boundedColumns = 256
 
-// Details is what a manifest says about a file, and the ledger does not.
+// Details is the information about a file that a manifest needs and the ledger lacks.
 type Details struct {
 	Segment wire.Stored // with the schema of the file
 	Size    int64       // of the file
 	Vector  int64       // size of the deletion vector in it
 }
 
-// Summary is what a manifest list says about a manifest, and its files do not.
+// Summary is the information about a manifest that a manifest list needs in addition to its files.
 type Summary struct {
 	length     int
 	partitions []valueRange // of each partition field
 }
 
-// valueRange has keys; nil: there are only nulls.
+// valueRange holds the bounds of a partition field as keys; nil: there are only nulls.
 type valueRange struct {
 	null      bool
 	low, high []byte
@@ -47,8 +47,8 @@ func (r *valueRange) add(key []byte) {
 	}
 }
 
-// Manifest returns the bytes of a manifest, given the details of each of its files. It fails with fault.Unsupported for a partition value that
-// Iceberg's type does not hold.
+// Manifest encodes a manifest, given the details of each of its files. It fails with fault.Unsupported if Iceberg's type cannot
+// represent a partition value.
 func (t *Table) Manifest(m Manifest, details []Details) ([]byte, Summary, error) {
 	s := m.Files[0].Schema
 	sum := Summary{partitions: make([]valueRange, len(t.spec))}
@@ -86,8 +86,8 @@ func (f File) records() int64 {
 	return f.Entry.Deleted
 }
 
-// snapshotOf returns the snapshot that has added a file. For a file with converted values it is one that does not exist, because ClickHouse
-// takes the columns of a file from its snapshot, and otherwise from its manifest.
+// snapshotOf returns the id of the snapshot that added a file. For a file with converted values it returns a nonexistent id, so
+// that ClickHouse takes the file's schema from the manifest instead of the snapshot.
 func (g group) snapshotOf(f File) int64 {
 	if g.addedBy == 0 && int64(f.Schema.ID) != f.Entry.Schema {
 		return 0

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Metadata returns the JSON of the table as it was at a version, and its name below Prefix. Later it has fewer snapshots, because versions
-// expire, and then another name. It fails with fault.VersionNotFound unless the version is kept. With onlyNewest it has no older snapshots.
+// Metadata returns the table metadata JSON as of a version, and its file name below Prefix. Content and name change as older
+// versions expire. It fails with fault.VersionNotFound unless the version is retained. onlyNewest omits older snapshots.
 func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []byte, _ error) {
 	s, err := t.SchemaAt(version)
 	if err != nil {
@@ -49,7 +49,7 @@ func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []by
 
 func nameUUID(of []byte) string { return uuid.NewSHA1(uuid.NameSpaceURL, of).String() }
 
-// FindMetadata returns the version in the name of a file of metadata: one of Metadata, or metadata/v42.metadata.json.
+// FindMetadata returns the version in the name of a metadata file: a name from Metadata, or metadata/v42.metadata.json.
 func (t *Table) FindMetadata(name string) (version int64, _ error) {
 	var rest string
 	if _, err := fmt.Sscanf(name, "metadata/v%d.metadata.json", &version); err == nil && name == HintedName(version) {
@@ -57,19 +57,19 @@ func (t *Table) FindMetadata(name string) (version int64, _ error) {
 	}
 	_, _ = fmt.Sscanf(name, "metadata/%d-%36s", &version, &rest) // the next line checks the result
 	if uuid.Validate(rest) != nil || name != fmt.Sprintf("metadata/%05d-%s.metadata.json", version, rest) {
-		return 0, fault.Errorf(fault.VersionNotFound, "no kept version of table %q has this file", t.Name)
+		return 0, fault.Errorf(fault.VersionNotFound, "no retained version of table %q has this file", t.Name)
 	}
 	return version, nil
 }
 
-// HintName is the file with the newest version, for engines without a catalog.
+// HintName is the file that holds the newest version number, for engines without a catalog.
 const HintName = "metadata/version-hint.text"
 
-// HintedName returns the name under which these engines look for the metadata of a version.
+// HintedName returns the name under which engines without a catalog look for the metadata of a version.
 func HintedName(version int64) string { return fmt.Sprintf("metadata/v%d.metadata.json", version) }
 
-// commitsUpTo returns the commits of the snapshots, which end with a version. If the ledger does not show that any more, it gets the time
-// of the next one that it shows.
+// commitsUpTo returns the commits that become snapshots, ending with version. If the ledger no longer lists that commit, it
+// gets the time of the next listed commit.
 func (t *Table) commitsUpTo(version int64, s *Schema) []wire.Commit {
 	i := sort.Search(len(t.Commits)-1, func(i int) bool { return t.Commits[i].Version >= version })
 	if t.Commits[i].Version == version {
@@ -78,7 +78,7 @@ func (t *Table) commitsUpTo(version int64, s *Schema) []wire.Commit {
 	return append(t.Commits[:i:i], wire.Commit{Version: version, Time: t.Commits[i].Time, SchemaID: s.ID})
 }
 
-// operations are Iceberg's names for those of Tarn. All others are "overwrite".
+// operations maps Tarn's commit operations to Iceberg's. The default is "overwrite".
 var operations = map[string]string{"create": "append", "append": "append", "alter": "append", "undrop": "append", "merge": "replace", "delete": "delete"}
 
 func (t *Table) snapshots(commits []wire.Commit) (snapshots, log []object) {
@@ -112,7 +112,7 @@ func (n *totals) add(other totals, sign int64) {
 	n.deleted += sign * other.deleted
 }
 
-// totals returns the numbers of each commit. It notes where each entry begins and ends, and then adds that up.
+// totals returns the snapshot summary of each commit, as a running sum over the versions in which entries begin and end.
 func (t *Table) totals(commits []wire.Commit) []totals {
 	at := func(version int64) int {
 		return sort.Search(len(commits), func(i int) bool { return commits[i].Version >= version })

@@ -10,20 +10,21 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// The files of the table with the id 7 are below .iceberg/7/, so they keep their names if the table gets another one:
+// The files of the table with the id 7 are below .iceberg/7/, so they keep their names if the table is renamed:
 //
 //	metadata/00042-HASH.metadata.json                  version 42, with the snapshots up to it
 //	metadata/snap-42-SEAL.avro                         the manifest list of version 42
 //	metadata/manifest-…-FIRST-LAST-HASH-SEAL.avro      a manifest; see Table.ManifestName
 //	data/part-SEGMENT-3-SEAL.parquet                   all rows of a segment, with the columns of schema 3
-//	data/deletes-SEGMENT-3-42-SEAL.parquet or .puffin  those of them that are deleted since version 42
+//	data/deletes-SEGMENT-3-42-SEAL.parquet or .puffin  the segment's deleted rows as of version 42
 //
-// A SEAL is a hash of what else the bytes depend on, because engines cache files by their names.
+// A SEAL is a hash of all other inputs to the content, because engines cache files by their names.
 
 // Root is the prefix of the files of all tables in a bucket.
 const Root = ".iceberg/"
 
-// revision is part of every name. Raise it whenever a file gets other bytes; TestFilesKeepTheirBytes notices that.
+// revision is hashed into every file name. Increment it whenever the content of any file changes; TestFilesKeepTheirBytes
+// detects that.
 const revision = 1
 
 // Prefix returns the prefix of the files of the table with an id.
@@ -42,14 +43,14 @@ func (t *Table) ListName(version int64, s *Schema) string {
 	return fmt.Sprintf("metadata/snap-%d-%s.avro", version, t.seal(s))
 }
 
-// FindList returns the version of a manifest list. It returns false unless that is kept.
+// FindList returns the version of a manifest list. It returns false unless that version is retained.
 func (t *Table) FindList(name string) (version int64, ok bool) {
 	_, _ = fmt.Sscanf(name, "metadata/snap-%d-", &version) // no table has version 0
 	s, err := t.SchemaAt(version)
 	return version, err == nil && name == t.ListName(version, s)
 }
 
-// Kind is what a file says about a segment.
+// Kind distinguishes data files from the two kinds of delete file.
 type Kind int
 
 // The kinds of files. Position deletes are Parquet files of format 2, and deletion vectors are Puffin files of format 3.
@@ -81,13 +82,13 @@ func (t *Table) deletesName(f File) string {
 	return fmt.Sprintf("data/deletes-%s-%d-%d-%s", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, t.seal(f.Schema))
 }
 
-// DataURL returns the URL of a data file, or of the one whose rows a file deletes.
+// DataURL returns the URL of a data file, or for a delete file that of the data file to which it applies.
 func (t *Table) DataURL(f File) string {
 	f.Kind = Data
 	return t.Location() + "/" + t.FileName(f)
 }
 
-// FindFile returns the file with a name. It returns false unless a kept version has its segment.
+// FindFile returns the file with the given name. It returns false unless a retained version has its segment.
 func (t *Table) FindFile(name string) (File, bool) {
 	_, rest, _ := strings.Cut(name, "-")
 	segment, _ := ParseSegmentID(rest) // no segment has id 0

@@ -17,7 +17,7 @@ import (
 
 const firstPartitionID = 1000
 
-// partitionField is a partition expression that Iceberg has, too.
+// partitionField is a partition expression that has an Iceberg equivalent.
 type partitionField struct {
 	schema.Transform
 	id        int
@@ -28,9 +28,8 @@ type partitionField struct {
 // periods are the transforms of times, from coarse to fine.
 var periods = []schema.TransformKind{schema.Year, schema.Month, schema.Day, schema.Hour}
 
-// newSpec returns the partition expressions of Iceberg. It leaves out those for which engines would compute other values, because they
-// would then skip files with rows that they need: buckets have another hash function. It also leaves out what follows from another
-// expression, because Iceberg forbids that.
+// newSpec returns the Iceberg partition spec. It omits expressions for which engines would compute different values and so skip
+// needed files: buckets use a different hash function. It also omits expressions implied by another, which Iceberg forbids.
 func newSpec(s *schema.Schema, by []schema.Transform) (spec []partitionField) {
 	for i, t := range by {
 		period := slices.Index(periods, t.Kind)
@@ -124,14 +123,14 @@ func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) 
 
 	switch {
 	case n == nil, n.BitLen() >= 128:
-		return nil, fmt.Errorf("partition %s=%s is no value of Iceberg's type %s", p.Name(s.Stored), v.Text, primitiveName(t))
+		return nil, fmt.Errorf("partition %s=%s is not a valid value of Iceberg's type %s", p.Name(s.Stored), v.Text, primitiveName(t))
 	case t.ID() == arrow.DECIMAL128:
 		return decimalKey(decimal128.FromBigInt(n)), nil
 	}
 	return index.IntKey(nil, nearest(n, schema.BitWidth(t))), nil
 }
 
-// nearest returns the nearest integer with so many bits. So the hour of a time that stands for infinity is still after all others.
+// nearest clamps n to a signed integer of the given width, so that the hour of an "infinite" timestamp still sorts last.
 func nearest(n *big.Int, bits int) int64 {
 	most := int64(math.MaxInt64) >> (64 - bits)
 	switch {
@@ -143,7 +142,7 @@ func nearest(n *big.Int, bits int) int64 {
 	return n.Int64()
 }
 
-// count returns the years, months, days, hours or units of a timestamp from 1970 to the text of a time, or nil if it is none.
+// count returns the years, months, days, hours or timestamp units from 1970 to the time in text, or nil if text is not a time.
 func (p partitionField) count(t arrow.DataType, text string) *big.Int {
 	year, rest, ok := parseTime(text)
 	if !ok {

@@ -10,28 +10,29 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Iceberg finds everything by field id, also within nested columns. The catalog of Tarn keeps all schemas that a table ever had, so the ids
-// follow from going through them in order:
+// Iceberg finds everything by field id, also within nested columns. The catalog of Tarn keeps all schemas that a table ever
+// had, so the ids follow from going through them in order:
 //
 //	schema 1  a int32, s struct<x int32>             a 1, s 2, x 3
 //	schema 2  a int64, s struct<x int32, y string>   y 4; Iceberg reads an int as a long
 //	schema 3  a string, …                            a 5; Iceberg cannot read a long as a string
 //
-// So for Iceberg, schema 3 has dropped a column and added another one. Older segments get other data files, which have that column.
+// So for Iceberg, schema 3 has dropped a column and added another one. Older segments get new data files that contain the new
+// column.
 
-// Schema is a schema of a table. It is immutable.
+// Schema is one version of a table's schema, with Iceberg field ids. It is immutable.
 type Schema struct {
 	ID     int
 	Stored *schema.Schema // as Tarn has it
 	File   *schema.Schema // as data files have it
-	Format int            // the version of the table format: 3 if the table has or had nanoseconds, otherwise 2
+	Format int            // Iceberg format version: 3 if the table ever had nanosecond timestamps, otherwise 2
 
 	columns []column // in the order of Stored
 	lastID  int32
 	hash    func() uint64 // of the columns
 }
 
-// column is a field at the top of a schema.
+// column is a top-level field of a schema.
 type column struct {
 	field
 	since    int // the schema in which it got its id
@@ -83,7 +84,7 @@ func (s *Schema) next(stored *schema.Schema) *Schema {
 	return next
 }
 
-// number returns a field with the ids of an older one, unless that is nil, and with new ids for the rest.
+// number returns a field that reuses the ids of old, which may be nil, and assigns new ids to the rest.
 func (s *Schema) number(name string, t arrow.DataType, old *field) field {
 	if old == nil {
 		s.lastID++
@@ -116,7 +117,7 @@ func childrenOf(t arrow.DataType) []arrow.Field {
 	return nil
 }
 
-// evolves reports whether engines get the right values if they read a data file for one stored type as that of another one.
+// evolves reports whether Iceberg's schema evolution reads data files of one stored type correctly as another.
 func evolves(from, to arrow.DataType) bool {
 	if isNested(from) || isNested(to) {
 		return from.ID() == to.ID() && childrenEvolve(from, to)
@@ -143,13 +144,13 @@ func childrenEvolve(from, to arrow.DataType) bool {
 	return true
 }
 
-// countsUnits reports whether data files have a time as a number without its unit.
+// countsUnits reports whether data files store a temporal type as a bare integer.
 func countsUnits(t arrow.DataType) bool {
 	return !arrow.IsInteger(t.ID()) && FileType(t).ID() == arrow.INT64
 }
 
-// fileSchema returns the id of the schema of a data file, in a snapshot with the schema s. It is the one with which the segment was
-// written, unless one of these columns has got another id since.
+// fileSchema returns the schema id of a data file in a snapshot with schema s. That is the schema with which the segment was
+// written, unless one of its columns has since been given a new id.
 func (s *Schema) fileSchema(written *Schema) int {
 	id := written.ID
 	had := make(map[int32]bool, len(written.columns))
@@ -164,7 +165,7 @@ func (s *Schema) fileSchema(written *Schema) int {
 	return id
 }
 
-// FieldIDs returns the ids of all fields, each before those that it contains.
+// FieldIDs returns the ids of all fields, including nested fields, in preorder.
 func (s *Schema) FieldIDs() (ids []int32) {
 	var add func(field)
 	add = func(f field) {
@@ -179,7 +180,7 @@ func (s *Schema) FieldIDs() (ids []int32) {
 	return ids
 }
 
-// object is an object of JSON. Its keys are written in order, so its bytes are always the same.
+// object is a JSON object. Its keys are written in sorted order, so the output is deterministic.
 type object = map[string]any
 
 func (s *Schema) json() object {

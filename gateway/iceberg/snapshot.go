@@ -13,25 +13,25 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// manifestFiles is the most files in a manifest. Each commit makes one of them again.
+// manifestFiles is the maximum number of files in a manifest. Each commit causes one manifest to be rendered again.
 const manifestFiles = 1000
 
-// Manifest says which files a manifest has. The files that a version adds are in manifests of their own, so that an incremental scan finds
-// each file once. All other manifests are the same in every version that has their files.
+// Manifest lists the files of an Iceberg manifest. The files that a version adds get their own manifests, so that an
+// incremental scan finds each file once. All other manifests are identical in every version that has their files.
 type Manifest struct {
 	group
 	Files []File // ordered by segment
 }
 
-// group is what the files of a manifest have in common.
+// group holds the attributes shared by all files of a manifest.
 type group struct {
 	kind    Kind
 	format  int
 	schema  int   // of the data files
-	addedBy int64 // the version that adds the files; 0: earlier versions have
+	addedBy int64 // the version that adds the files; 0: earlier versions added them
 }
 
-// sequence returns the version that has made a file.
+// sequence returns the version that created a file.
 func (f File) sequence() int64 {
 	if f.Kind == Data {
 		return f.Entry.Added
@@ -79,7 +79,7 @@ func (t *Table) Manifests(version int64) (all []Manifest, _ error) {
 	}
 
 	deletes := map[int]Kind{2: PositionDeletes, 3: DeletionVector}[s.Format]
-	fileSchemas := map[int64]*Schema{} // by the written one
+	fileSchemas := map[int64]*Schema{} // by the schema that the segment was written with
 	for _, e := range t.Entries {
 		if !has(e, version) {
 			continue
@@ -102,8 +102,8 @@ func (t *Table) Manifests(version int64) (all []Manifest, _ error) {
 	return all, nil
 }
 
-// divide appends m in pieces that are small enough. It cuts at the highest bit in which the ids of segments differ, so files that come or
-// go elsewhere do not move the cuts.
+// divide appends m, split into manifests that are small enough. It splits at the highest bit in which segment ids differ, so
+// adding or removing files elsewhere does not move the boundaries.
 func divide(all []Manifest, m Manifest) []Manifest {
 	if len(m.Files) <= manifestFiles {
 		return append(all, m)
@@ -178,7 +178,7 @@ func (t *Table) members(g group, entries []wire.Entry) (members []member) {
 	return members
 }
 
-// spansWith returns the versions in which segments that were written with one schema have data files with another one.
+// spansWith returns the version ranges in which segments written with schema written have data files with schema file.
 func (t *Table) spansWith(written, file int) (spans []wire.Span) {
 	same := false
 	for i, span := range t.Kept {

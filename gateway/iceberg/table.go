@@ -1,14 +1,14 @@
-// Package iceberg presents a table of Tarn as a table of Apache Iceberg. It is pure: a ledger goes in, and the bytes of metadata come out,
-// the same on every node.
+// Package iceberg presents a Tarn table as an Apache Iceberg table. It is a pure function from a ledger (the table's retained
+// versions and their segments) to metadata files, which are identical on every node.
 //
 //	t, err := iceberg.New(bucket, ledger)
 //	metadata, err := t.Metadata(t.Newest())        // names a manifest list for each version
-//	manifests, err := t.Manifests(version)         // what that list has
+//	manifests, err := t.Manifests(version)         // the entries of that list
 //	body, summary, err := t.Manifest(m, files)     // one of them
 //	list, err := t.ManifestList(version, manifests, summaries)
 //
-// A version is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored: the name of each file says
-// how to make it again (see name.go).
+// A version is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored: each file can
+// be regenerated from its name (see name.go).
 //
 // Source: the Iceberg Table Spec, versions 2 and 3. docs/decisions/0154-iceberg-from-the-ledger.md has the reasons.
 package iceberg
@@ -23,7 +23,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Table is a table with its kept versions. It is immutable.
+// Table is a table with its retained versions. It is immutable.
 type Table struct {
 	wire.Ledger // Entries are ordered by segment, then by version
 
@@ -32,7 +32,8 @@ type Table struct {
 	spec    []partitionField
 }
 
-// New returns the table of a complete ledger, and takes over its memory. Its files are in a bucket, below Prefix.
+// New returns the table for a complete ledger, and takes ownership of the ledger. The table's files are below Prefix in the
+// given bucket.
 func New(bucket string, ledger wire.Ledger) (*Table, error) {
 	if len(ledger.Schemas) == 0 || len(ledger.Kept) == 0 || len(ledger.Commits) == 0 {
 		return nil, fault.Errorf(fault.Internal, "the ledger of table %q has no version", ledger.Name)
@@ -57,16 +58,16 @@ func (t *Table) Schema(id int) *Schema {
 	return t.schemas[i]
 }
 
-// SchemaAt returns the schema of a version. It fails with fault.VersionNotFound unless the version is kept.
+// SchemaAt returns the schema of a version. It fails with fault.VersionNotFound unless the version is retained.
 func (t *Table) SchemaAt(version int64) (*Schema, error) {
 	i := sort.Search(len(t.Kept), func(i int) bool { return t.Kept[i].Last >= version })
 	if i == len(t.Kept) || version < t.Kept[i].First {
-		return nil, fault.Errorf(fault.VersionNotFound, "table %q does not keep version %d", t.Name, version).WithHint("tarn table history %s", t.Name)
+		return nil, fault.Errorf(fault.VersionNotFound, "table %q does not retain version %d", t.Name, version).WithHint("tarn table history %s", t.Name)
 	}
 	return t.Schema(t.Kept[i].Schema), nil
 }
 
-// EntriesOf returns the entries of the segments from first to last. Do not change them.
+// EntriesOf returns the ledger entries of the segments from first to last. Callers must not modify them.
 func (t *Table) EntriesOf(first, last uint64) []wire.Entry {
 	from := sort.Search(len(t.Entries), func(i int) bool { return t.Entries[i].Segment >= first })
 	end := sort.Search(len(t.Entries), func(i int) bool { return t.Entries[i].Segment > last })

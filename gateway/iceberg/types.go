@@ -12,7 +12,7 @@ import (
 
 const maxDigits = 38
 
-// FileType returns the type in which a data file has the values of a canonical type. Iceberg has no small and no unsigned numbers, no
+// FileType returns the type with which data files store a canonical type. Iceberg has no 8-bit, 16-bit or unsigned integers, no
 // negative scales and no durations, and its times are in microseconds.
 func FileType(t arrow.DataType) arrow.DataType {
 	switch t := t.(type) {
@@ -96,7 +96,7 @@ func ToFile(a arrow.Array) (arrow.Array, error) {
 	return schema.Convert(memory.DefaultAllocator, a, to)
 }
 
-// withType returns the buffers of a as another type, with converted children.
+// withType reinterprets the buffers of a as another type, and converts its children.
 func withType(a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	d := a.Data()
 	var children []arrow.ArrayData

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Code is a kind of error, as S3 spells it.
+// Code is an S3 error code with its HTTP status.
 type Code struct {
 	Name   string
 	Status int
@@ -37,7 +37,7 @@ var (
 	SlowDown               = Code{"SlowDown", http.StatusServiceUnavailable}
 )
 
-// Error is an error for a client of S3.
+// Error is an S3 error response.
 type Error struct {
 	Code    Code
 	Message string
@@ -51,20 +51,20 @@ func Errorf(code Code, format string, args ...any) error {
 // Error implements error.
 func (e *Error) Error() string { return e.Code.Name + ": " + e.Message }
 
-// Broken is an error after an answer has begun. The connection must be closed, so that the client notices.
+// Broken is an error that occurred after the response began. The connection must be closed, so that the client notices.
 type Broken struct{ Cause error }
 
-// Error implements error. The cause is not wrapped, because nobody can act on it any more.
+// Error implements error. The cause is not wrapped, because it is too late to handle it.
 func (b *Broken) Error() string { return b.Cause.Error() }
 
-// codes translate the errors of a cluster. Unauthenticated is about the gateway itself.
+// codes maps cluster errors to S3 codes. Unauthenticated concerns the gateway's own token, not the client's.
 var codes = map[fault.Code]Code{
 	fault.TableNotFound: NoSuchKey, fault.VersionNotFound: NoSuchKey, fault.PermissionDenied: AccessDenied, fault.Archived: InvalidObjectState,
 	fault.Unsupported: NotImplemented, fault.LimitExceeded: SlowDown, fault.Unavailable: ServiceUnavailable, fault.Unauthenticated: ServiceUnavailable,
 	fault.DeadlineExceeded: ServiceUnavailable, fault.Canceled: ServiceUnavailable,
 }
 
-// ErrorOf returns any error as one of S3.
+// ErrorOf converts any error to an S3 error.
 func ErrorOf(err error) *Error {
 	if e, is := errors.AsType[*Error](err); is {
 		return e
@@ -80,7 +80,7 @@ func ErrorOf(err error) *Error {
 	return e
 }
 
-// WriteError answers a request with an error.
+// WriteError writes an S3 error response.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	e := ErrorOf(err)
 	w.Header().Set("Content-Type", "application/xml")

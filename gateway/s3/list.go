@@ -12,7 +12,7 @@ import (
 
 const maxKeys = 1000
 
-// Page is one answer to a listing. A Bucket offers keys in ascending order until it is Full:
+// Page is one page of a listing. A Bucket offers keys in ascending order until it is Full:
 //
 //	for _, key := range keys {
 //		if page.Offer(key) {
@@ -24,8 +24,8 @@ type Page struct {
 	After             string // only keys and common prefixes above it are listed
 	Max               int
 
-	// Pin is for the bucket. It gets the value back with the next page, and can then list the same snapshot. It is digits and "@".
-	// Clients of ListObjects lose it if they go on with the last key instead of NextMarker.
+	// Pin is an opaque value of digits and "@" that the Bucket gets back with the next page, so that it can list the same
+	// snapshot. It is lost if a ListObjects client continues from the last key instead of NextMarker.
 	Pin string
 
 	Objects []Info
@@ -36,7 +36,8 @@ type Page struct {
 	count    int
 }
 
-// Offer reports whether the caller must add the object with a key. Otherwise the key is not wanted, or is part of a common prefix.
+// Offer reports whether the caller must add the object with this key. It returns false if the key is filtered out or rolled up
+// into a common prefix.
 func (p *Page) Offer(key string) bool {
 	if !strings.HasPrefix(key, p.Prefix) {
 		return false
@@ -58,7 +59,7 @@ func (p *Page) Offer(key string) bool {
 	return !common
 }
 
-// Enter offers the beginning of some keys, such as a directory, and reports whether the caller must offer these.
+// Enter offers a key prefix, such as a directory, and reports whether the caller must offer the keys below it.
 func (p *Page) Enter(dir string) bool {
 	if p.Full || dir < p.After && !strings.HasPrefix(p.After, dir) {
 		return false
@@ -152,7 +153,7 @@ func serveList(w http.ResponseWriter, r *http.Request, name string, b Bucket) er
 	return writeXML(w, out)
 }
 
-// marker returns the last key with the pin. It sorts directly behind that key.
+// marker returns the last key with the pin appended, which sorts directly after that key.
 func (p *Page) marker() string {
 	if p.Pin == "" {
 		return p.Last
@@ -176,12 +177,12 @@ func isV2(query url.Values) bool { return query.Get("list-type") == "2" }
 func pageOf(query url.Values) (*Page, error) {
 	p := &Page{Prefix: query.Get("prefix"), Delimiter: query.Get("delimiter"), Max: maxKeys}
 	if encoding := query.Get("encoding-type"); encoding != "" && encoding != "url" {
-		return nil, Errorf(InvalidArgument, "encoding-type %.40q is not url", encoding)
+		return nil, Errorf(InvalidArgument, "invalid encoding-type %.40q: only url is supported", encoding)
 	}
 	if text := query.Get("max-keys"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 {
-			return nil, Errorf(InvalidArgument, "max-keys %.40q is not a number of keys", text)
+			return nil, Errorf(InvalidArgument, "max-keys %.40q is not a non-negative integer", text)
 		}
 		p.Max = min(n, maxKeys)
 	}
@@ -195,7 +196,7 @@ func pageOf(query url.Values) (*Page, error) {
 		text, err := base64.RawURLEncoding.DecodeString(token)
 		p.resume(string(text))
 		if err != nil {
-			return nil, Errorf(InvalidArgument, "the continuation token is not one of Tarn")
+			return nil, Errorf(InvalidArgument, "the continuation token is not valid")
 		}
 	}
 	return p, nil

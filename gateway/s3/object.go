@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A client must take writeBytes within writeTime, because the bytes stay in memory until then.
+// A client must accept writeBytes within writeTime, because the bytes stay in memory until then.
 const (
 	writeBytes = 1 << 20
 	writeTime  = 5 * time.Minute
@@ -40,7 +40,7 @@ func serveObject(w http.ResponseWriter, r *http.Request, b Bucket, key string) e
 		return Errorf(InvalidRange, "the range %.80q is not within the %d bytes of the object", r.Header.Get("Range"), o.Size)
 	}
 
-	var first []byte // is read before the status is sent, so that most errors have their code
+	var first []byte // read before the status is sent, so that most errors get a proper error response
 	if r.Method == http.MethodGet && from < end {
 		first, err = o.BytesAt(r.Context(), from, int(min(end-from, writeBytes)))
 		if err != nil {
@@ -66,11 +66,11 @@ func serveObject(w http.ResponseWriter, r *http.Request, b Bucket, key string) e
 func (o *Object) send(w http.ResponseWriter, r *http.Request, next []byte, off, end int64) (err error) {
 	control := http.NewResponseController(w)
 	for len(next) > 0 {
-		_ = control.SetWriteDeadline(time.Now().Add(writeTime)) // recorders of tests have none
+		_ = control.SetWriteDeadline(time.Now().Add(writeTime)) // test recorders have no deadlines
 		_, err = w.Write(next)
 		off += int64(len(next))
 		if err != nil || off == end {
-			return nil // a client may leave whenever it has enough
+			return nil // a client may disconnect at any time
 		}
 		next, err = o.BytesAt(r.Context(), off, int(min(end-off, writeBytes)))
 		if err != nil {
@@ -90,7 +90,7 @@ func (o *Info) describe(h http.Header) {
 	}
 }
 
-// quotedETag looks like that of an upload in parts, because clients take any other for the MD5 of the content.
+// quotedETag returns an ETag in multipart-upload form, because clients take any other ETag for the MD5 of the content.
 func (o *Info) quotedETag() string { return `"` + o.ETag + `-1"` }
 
 func (o *Info) storageClass() string {
@@ -100,7 +100,7 @@ func (o *Info) storageClass() string {
 	return "STANDARD"
 }
 
-// precondition returns the status that the conditions of a request give, as in RFC 9110, section 13.2.2.
+// precondition evaluates the conditional headers and returns the resulting status (RFC 9110, section 13.2.2).
 func (o *Info) precondition(h http.Header) int {
 	match := h.Get("If-Match")
 	if newer, valid := o.newerThan(h.Get("If-Unmodified-Since")); match != "" && !o.matches(match) || match == "" && valid && newer {
@@ -131,7 +131,7 @@ func (o *Info) newerThan(date string) (newer, valid bool) {
 	return o.Modified.Unix() > t.Unix(), err == nil
 }
 
-// rangeOf returns the bytes that a request wants. Like S3, it ignores a malformed range, and several ranges.
+// rangeOf returns the requested byte range. Like S3, it ignores malformed and multiple ranges.
 func (o *Info) rangeOf(h http.Header) (from, end int64, partial bool) {
 	spec, isBytes := strings.CutPrefix(h.Get("Range"), "bytes=")
 	first, last, isRange := strings.Cut(spec, "-")
@@ -153,7 +153,7 @@ func (o *Info) rangeOf(h http.Header) (from, end int64, partial bool) {
 	return 0, o.Size, false
 }
 
-// offset reads digits. A number that is too large is the largest one.
+// offset parses digits, and saturates on overflow.
 func offset(text string) (int64, bool) {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n, text != "" && strings.Trim(text, "0123456789") == ""

@@ -1,10 +1,11 @@
-// Package s3 speaks the reading part of the protocol of Amazon S3, for one bucket in path style:
+// Package s3 implements the read-only part of the Amazon S3 protocol, for one bucket with path-style addressing:
 //
 //	GET /                                     ListBuckets
 //	GET /lake?list-type=2&prefix=orders/      ListObjectsV2, and ListObjects without list-type
 //	GET /lake/orders/part-….parquet           GetObject and HeadObject, with ranges and conditions
 //
-// It knows nothing about tables: a [Bucket] has the objects. [ParseSignature] reads who asks. Source: the Amazon S3 API Reference.
+// It knows nothing about tables: a [Bucket] supplies the objects, and [ParseSignature] identifies the caller. Source: the
+// Amazon S3 API Reference.
 package s3
 
 import (
@@ -16,10 +17,10 @@ import (
 	"time"
 )
 
-// Region is the region that Tarn names. Signatures may have any.
+// Region is the region that Tarn reports. Signatures may use any region.
 const Region = "tarn"
 
-// Bucket has objects. Its errors are an *Error, or of package fault.
+// Bucket lists and opens objects. Its errors are *Error or *fault.Error.
 type Bucket interface {
 	// List fills a page.
 	List(context.Context, *Page) error
@@ -40,26 +41,26 @@ type Info struct {
 // Object is an object that can be read.
 type Object struct {
 	Info
-	Type string // of its content
+	Type string // content type
 
-	// BytesAt returns 1 to most bytes from an offset in the object. The caller does not change them.
+	// BytesAt returns between 1 and most bytes at an offset in the object. The caller must not modify them.
 	BytesAt func(ctx context.Context, off int64, most int) ([]byte, error)
 }
 
-// Serve answers a request for the bucket with a name. The caller has checked who asks. An error is for WriteError, unless the answer has
-// begun: then it is a *Broken.
+// Serve handles a request for the named bucket. The caller must have authenticated the request. Pass a returned error to
+// WriteError, unless it is a *Broken, which means that the response has already begun.
 func Serve(w http.ResponseWriter, r *http.Request, name string, b Bucket) error {
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	query := r.URL.Query()
 	if operation := unsupported(r, key); operation != "" {
-		return Errorf(NotImplemented, "Tarn does not support %s: its S3 endpoint only reads; load rows with tarn ingest", operation)
+		return Errorf(NotImplemented, "Tarn does not support %s: its S3 endpoint is read-only; load rows with tarn ingest", operation)
 	}
 
 	switch {
 	case bucket == "" && key == "":
 		return writeXML(w, bucketList{Owner: theOwner, Buckets: []bucketEntry{{name, stamp(time.Unix(0, 0))}}})
 	case bucket != name:
-		return Errorf(NoSuchBucket, "bucket %.80q does not exist: the only one is %q, and clients must use path style", bucket, name)
+		return Errorf(NoSuchBucket, "bucket %.80q does not exist: the only bucket is %q, and clients must use path-style addressing", bucket, name)
 	case key != "":
 		return serveObject(w, r, b, key)
 	case r.Method == http.MethodHead:
@@ -78,7 +79,7 @@ var subresources = strings.Fields(`accelerate acl analytics attributes cors dele
 	logging metrics notification object-lock ownershipControls partNumber policy policyStatus publicAccessBlock replication requestPayment
 	restore retention select tagging torrent uploadId uploads versions website`)
 
-// operations are the names of operations by method, target and subresource, where they do not follow from these.
+// operations maps method, target and subresource to operation names that cannot be derived from them.
 var operations = map[string]string{
 	"POST Object uploads": "CreateMultipartUpload", "PUT Object partNumber": "UploadPart", "POST Object uploadId": "CompleteMultipartUpload",
 	"DELETE Object uploadId": "AbortMultipartUpload", "GET Object uploadId": "ListParts", "GET Bucket uploads": "ListMultipartUploads",
@@ -86,7 +87,7 @@ var operations = map[string]string{
 	"POST Object restore": "RestoreObject", "POST Object select": "SelectObjectContent",
 }
 
-// unsupported returns the name of the operation of a request, or "" if Serve has it.
+// unsupported returns the name of a request's operation, or "" if Serve supports it.
 func unsupported(r *http.Request, key string) string {
 	target := "Object"
 	if key == "" {
@@ -138,7 +139,7 @@ type versioning struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`
 }
 
-// stamp has whole seconds, as Last-Modified has.
+// stamp formats a time with whole seconds, to match Last-Modified.
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05") + ".000Z" }
 
 func writeXML(w http.ResponseWriter, v any) error {
@@ -146,7 +147,7 @@ func writeXML(w http.ResponseWriter, v any) error {
 	return encode(w, v)
 }
 
-// encode writes quotes as S3 does, because DuckDB and some other clients know no other way.
+// encode writes XML with quotes escaped as &quot;, as S3 does, because DuckDB and some other clients understand no other form.
 func encode(w io.Writer, v any) error {
 	text, err := xml.Marshal(v)
 	if err == nil {

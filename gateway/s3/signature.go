@@ -30,7 +30,7 @@ type Signature struct {
 	time, headers, payload, value string
 }
 
-// ParseSignature returns the signature of a request, if its time is valid now. The errors are an *Error.
+// ParseSignature parses the signature of a request and checks its time against now. Errors are *Error.
 func ParseSignature(r *http.Request, now time.Time) (*Signature, error) {
 	scheme, fields, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	query := r.URL.Query()
@@ -61,7 +61,7 @@ func parseHeader(r *http.Request, text string, now time.Time) (*Signature, error
 
 	signed, err := s.complete(fields["Credential"], MalformedAuthorization)
 	if err == nil && now.Sub(signed).Abs() > maxSkew {
-		err = Errorf(RequestTimeTooSkewed, "the request was signed at %s, and the time is %s", s.time, now.UTC().Format(timeLayout))
+		err = Errorf(RequestTimeTooSkewed, "the request was signed at %s, but the server time is %s", s.time, now.UTC().Format(timeLayout))
 	}
 	return s, err
 }
@@ -98,11 +98,11 @@ func (s *Signature) complete(credential string, malformed Code) (time.Time, erro
 	headers := strings.Split(strings.ToLower(s.headers), ";")
 	switch {
 	case len(fields) != 5 || fields[4] != "aws4_request" || len(credential) > longest || len(s.SessionToken) > longest:
-		return signed, Errorf(malformed, "the credential is not KEY/DATE/REGION/SERVICE/aws4_request of a key of Tarn")
+		return signed, Errorf(malformed, "the credential must have the form KEY/DATE/REGION/SERVICE/aws4_request, with a Tarn access key")
 	case err != nil || fields[1] != signed.Format("20060102"):
-		return signed, Errorf(malformed, "X-Amz-Date is not a time on the date of the credential")
+		return signed, Errorf(malformed, "X-Amz-Date is malformed or does not match the date of the credential")
 	case !slices.Contains(headers, "host"):
-		return signed, Errorf(malformed, "the header Host is not signed")
+		return signed, Errorf(malformed, "the Host header is not signed")
 	case len(slices.Compact(slices.Sorted(slices.Values(headers)))) < len(headers): // each would be copied
 		return signed, Errorf(malformed, "a header is signed twice")
 	}
@@ -113,10 +113,10 @@ func (s *Signature) complete(credential string, malformed Code) (time.Time, erro
 	return signed, nil
 }
 
-// Verify fails with SignatureDoesNotMatch unless the request was signed with a signing key. It does not check the body, because no
-// operation reads one.
+// Verify fails with SignatureDoesNotMatch unless the request was signed with the given signing key. It does not check the body,
+// because no operation reads it.
 func (s *Signature) Verify(r *http.Request, key []byte) error {
-	given, _ := hex.DecodeString(s.value) // a part of it matches nothing
+	given, _ := hex.DecodeString(s.value) // a partly decoded value matches nothing
 	rest := s.canonicalRest(r)
 
 	// Clients sign the canonical path or the raw path. For services other than S3, they encode the raw path twice.
@@ -129,7 +129,7 @@ func (s *Signature) Verify(r *http.Request, key []byte) error {
 			return nil
 		}
 	}
-	return Errorf(SignatureDoesNotMatch, "the signature does not match the request: check the secret of key %s, and that no proxy changes the header Host", s.KeyID)
+	return Errorf(SignatureDoesNotMatch, "the signature does not match the request: check the secret of key %s, and that no proxy changes the Host header", s.KeyID)
 }
 
 // canonicalRest returns the canonical request from its query on.

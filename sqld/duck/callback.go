@@ -46,14 +46,13 @@ func (d *DB) registerScan() error {
 	duckdb.TableFunctionSupportsProjectionPushdown(f, true)
 
 	if duckdb.RegisterTableFunction(d.convert, f) == duckdb.StateError {
-		return fmt.Errorf("DuckDB does not accept the function %s", scanName)
+		return fmt.Errorf("cannot register the function %s in DuckDB", scanName)
 	}
 
 	return nil
 }
 
-// keep returns a pointer that stands for v in C. tarnDrop frees it, and closes v if it is an
-// io.Closer.
+// keep returns a C handle for v. tarnDrop frees it, and closes v if it is an io.Closer.
 func keep(v any) unsafe.Pointer {
 	p := (*C.uintptr_t)(C.malloc(C.sizeof_uintptr_t))
 	*p = C.uintptr_t(cgo.NewHandle(v))
@@ -111,12 +110,12 @@ func tarnInit(p unsafe.Pointer) {
 	duckdb.InitSetInitData(info, keep(s), unsafe.Pointer(C.oneArgument(C.tarnDrop)))
 }
 
-// maxThreads is how many threads of DuckDB may read one table. It has fewer.
+// maxThreads is the limit given to DuckDB for threads per table scan. It exceeds the actual number of threads.
 const maxThreads = 1024
 
 //export tarnInitThread
 func tarnInitThread(p unsafe.Pointer) {
-	// DuckDB gives the data of tarnInit only to tarnFill, so that sets the scan.
+	// DuckDB passes the init data only to tarnFill, so tarnFill sets the reader's scan.
 	duckdb.InitSetInitData(duckdb.InitInfo{Ptr: p}, keep(&reader{}), unsafe.Pointer(C.oneArgument(C.tarnDrop)))
 }
 

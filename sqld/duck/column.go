@@ -9,13 +9,13 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Column is a column of a statement's rows.
+// Column is a column of a statement's result.
 type Column struct {
 	Name string
 	Type arrow.DataType // in results: see schema.ResultType
 
-	// Cast is the type of SQL in which DuckDB must send the values, because Arrow would change them: the zone of
-	// a TIMETZ would be lost, for example, and the hours of a long INTERVAL. It is "" if no cast is needed.
+	// Cast is the SQL type to which DuckDB must cast the values, because its Arrow export would alter them, for example by
+	// dropping the zone of a TIMETZ or overflowing a long INTERVAL. It is "" if no cast is needed.
 	Cast string
 }
 
@@ -40,11 +40,11 @@ func (s *Statement) Columns() ([]Column, error) {
 	return columns, nil
 }
 
-// form is how values of a type of DuckDB get to clients.
+// form describes how values of a DuckDB type are sent to clients.
 type form struct {
-	name   string // type of SQL in which DuckDB sends them; "": it has no known name
+	name   string // SQL type in which DuckDB sends them; "": no known name
 	result arrow.DataType
-	cast   bool // whether name is another type than that of the values
+	cast   bool // name differs from the values' own type
 }
 
 var asText = form{name: "VARCHAR", result: arrow.BinaryTypes.String, cast: true}
@@ -63,7 +63,7 @@ func formOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	return f, nil
 }
 
-// anyFormOf is formOf for all types, also those that results do not have.
+// anyFormOf is formOf for all types, including those that results cannot have.
 func anyFormOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	switch id := duckdb.GetTypeId(t); id {
 	case duckdb.TypeList:
@@ -147,7 +147,7 @@ func structForm(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error)
 	return f, nil
 }
 
-// plainForm returns the form of values that Arrow has as they are.
+// plainForm returns the form of values that Arrow represents unchanged.
 func plainForm(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	name := plainNames[duckdb.GetTypeId(t)]
 	if duckdb.GetTypeId(t) == duckdb.TypeDecimal {
@@ -160,7 +160,7 @@ func plainForm(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) 
 	return form{name: name, result: found.Field(0).Type}, nil
 }
 
-// plainNames are the names of types in SQL. Inside of a value with another form, ENUM is text.
+// plainNames maps DuckDB types to SQL names. ENUM becomes text inside a value that needs a cast.
 var plainNames = map[duckdb.Type]string{
 	duckdb.TypeBoolean: "BOOLEAN", duckdb.TypeTinyInt: "TINYINT", duckdb.TypeSmallInt: "SMALLINT", duckdb.TypeInteger: "INTEGER",
 	duckdb.TypeBigInt: "BIGINT", duckdb.TypeHugeInt: "HUGEINT", duckdb.TypeUTinyInt: "UTINYINT", duckdb.TypeUSmallInt: "USMALLINT",

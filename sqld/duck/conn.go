@@ -16,14 +16,14 @@ type Conn struct {
 	conn    duckdb.Connection
 	numbers []int64 // of its tables
 	inOrder bool    // see JoinInOrder
-	checked string  // the text that check has accepted last
+	checked string  // the text that check last accepted
 }
 
 // Connect returns a connection without tables.
 func (d *DB) Connect() (*Conn, error) {
 	c := &Conn{db: d}
 	if duckdb.Connect(d.db, &c.conn) == duckdb.StateError {
-		return nil, fmt.Errorf("DuckDB accepts no connection")
+		return nil, fmt.Errorf("cannot connect to DuckDB")
 	}
 	return c, nil
 }
@@ -36,7 +36,7 @@ func (c *Conn) Close() {
 	}
 }
 
-// AddTable makes a table known under a name. The table's number stands for it in plans.
+// AddTable registers a table under a name, and returns the number that identifies it in plans.
 func (c *Conn) AddTable(name string, t Table) (number int64, err error) {
 	s, err := c.db.newSource(t)
 	if err != nil {
@@ -48,22 +48,22 @@ func (c *Conn) AddTable(name string, t Table) (number int64, err error) {
 	return number, c.Define(fmt.Sprintf("CREATE TEMP VIEW %s AS FROM %s(%d)", quoteName(name), scanName, number))
 }
 
-// Define runs a definition of the caller's own, such as CREATE TEMP VIEW. Statements of users go to Prepare.
+// Define runs a trusted definition, such as CREATE TEMP VIEW. User statements must go through Prepare.
 func (c *Conn) Define(text string) error {
 	defer c.db.planning.prepare()()
 	return run(c.conn, text)
 }
 
-// Begin starts a transaction, which ends with the connection. In it, now() is always the same.
+// Begin starts a transaction that lasts until the connection closes. Within it, now() is constant.
 func (c *Conn) Begin() error { return run(c.conn, "BEGIN TRANSACTION READ ONLY") }
 
-// JoinInOrder says whether joins stay in the order of the text from now on. DuckDB's own order is usually better.
+// JoinInOrder sets whether later statements join tables in the order written. DuckDB's own order is usually better.
 func (c *Conn) JoinInOrder(inOrder bool) { c.inOrder = inOrder }
 
 const joinOrder = "join_order" // an optimizer
 
-// Plan returns the optimized plan of a SELECT in JSON, or "" if DuckDB does not give it. Its form may
-// change with each version of DuckDB.
+// Plan returns the optimized plan of a SELECT as JSON, or "" if it is unavailable. The format may change with any DuckDB
+// version.
 func (c *Conn) Plan(text string) string {
 	text, err := withoutComments(text)
 	if err != nil || c.check(text) != nil {
@@ -82,8 +82,8 @@ func (c *Conn) Plan(text string) string {
 	return plan
 }
 
-// BoundPlan returns the plan of a SELECT before its optimization, or "" if DuckDB does not give it. Unlike Plan, it does not
-// depend on what others do at the same time.
+// BoundPlan returns the unoptimized plan of a SELECT, or "" if it is unavailable. Unlike Plan, it does not depend on concurrent
+// statements.
 func (c *Conn) BoundPlan(text string) string {
 	text, err := withoutComments(text)
 	if err != nil || c.check(text) != nil {
@@ -101,14 +101,14 @@ func (c *Conn) serialized(text, optimize string) string {
 	return plan
 }
 
-// Statement is a statement that DuckDB has checked.
+// Statement is a prepared statement.
 type Statement struct {
 	conn     *Conn
 	prepared duckdb.PreparedStatement
 	kind     duckdb.StatementType
 }
 
-// Prepare checks a statement, which must be one of those that only read.
+// Prepare validates and prepares a statement, which must be read-only.
 func (c *Conn) Prepare(text string) (*Statement, error) {
 	text, err := withoutComments(text)
 	if err != nil {
@@ -123,7 +123,7 @@ func (c *Conn) Prepare(text string) (*Statement, error) {
 	}
 
 	if n > 1 && !pivot.MatchString(text) {
-		return nil, &Error{Kind: "Not implemented", Message: fmt.Sprintf("these are %d statements; send them one by one", n)}
+		return nil, &Error{Kind: "Not implemented", Message: fmt.Sprintf("found %d statements; send them one by one", n)}
 	}
 
 	for i := range n - 1 {
@@ -137,15 +137,15 @@ func (c *Conn) Prepare(text string) (*Statement, error) {
 		return nil, err
 	}
 
-	if s.kind != duckdb.StatementTypeSelect && s.kind != duckdb.StatementTypeExplain { // check has looked at what it explains
+	if s.kind != duckdb.StatementTypeSelect && s.kind != duckdb.StatementTypeExplain { // check has validated the explained statement
 		s.Close()
 		return nil, ErrOnlyReads
 	}
 	return s, nil
 }
 
-// prepareColumns runs what DuckDB makes of a PIVOT before its query: it creates temporary types with the values that become
-// columns.
+// prepareColumns runs the statements that DuckDB generates ahead of a PIVOT: they create temporary types with the values that
+// become columns.
 func (c *Conn) prepareColumns(parsed duckdb.ExtractedStatements, i duckdb.IdxT) error {
 	s, err := c.prepare(parsed, i)
 	if err != nil {
@@ -220,14 +220,14 @@ func (s *Statement) Run(ctx context.Context) (*Rows, error) {
 	return r, nil
 }
 
-// The pauses of work. A statement may end that much later.
+// Polling intervals of work. A statement may finish that much later.
 const (
 	firstPause = 20 * time.Microsecond
 	lastPause  = 500 * time.Microsecond
 )
 
-// work runs tasks of a statement until it has a result. ExecutePending could do the same, but it asks for the
-// next task without a pause, and would keep a processor busy while other threads wait for rows.
+// work runs a statement's tasks until it has a result. ExecutePending would busy-wait for the next task while other threads
+// wait for rows.
 func work(pending duckdb.PendingResult) error {
 	pause := firstPause
 	for {
@@ -245,7 +245,7 @@ func work(pending duckdb.PendingResult) error {
 	}
 }
 
-// orEnded returns the reason of an interrupted statement.
+// orEnded returns the cancellation cause if the statement was interrupted, and otherwise err.
 func orEnded(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -253,7 +253,7 @@ func orEnded(ctx context.Context, err error) error {
 	return err
 }
 
-// Parameters returns the types of the parameters, by number. Those that DuckDB cannot tell are missing.
+// Parameters returns the parameter types by number, omitting those that DuckDB cannot infer.
 func (s *Statement) Parameters() map[int]arrow.DataType {
 	var options duckdb.ArrowOptions
 	duckdb.ConnectionGetArrowOptions(s.conn.conn, &options)

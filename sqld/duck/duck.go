@@ -24,12 +24,12 @@ import (
 // Options are the limits of a DB.
 type Options struct {
 	MemoryBytes int64  // for all statements together
-	SpillDir    string // for what does not fit in memory; created when necessary; "": nothing spills
+	SpillDir    string // for data that does not fit in memory; created on demand; "": no spilling
 	SpillBytes  int64  // size limit of SpillDir
 	Threads     int    // 0: one for each processor
 }
 
-// DB is a DuckDB without tables of its own. It is safe for concurrent use.
+// DB is an in-memory DuckDB instance without stored tables. It is safe for concurrent use.
 type DB struct {
 	db      duckdb.Database
 	convert duckdb.Connection // converts rows, and runs no statement
@@ -44,11 +44,11 @@ func Open(o Options) (*DB, error) {
 		if err := os.MkdirAll(o.SpillDir, 0o700); err != nil {
 			return nil, err
 		}
-		o.SpillDir = filepath.Join(o.SpillDir, rand.Text()) // a second wall around the rows in it: nobody can guess the name
+		o.SpillDir = filepath.Join(o.SpillDir, rand.Text()) // defense in depth: the name of the spill directory cannot be guessed
 	}
 	d := &DB{}
 	if duckdb.Open("", &d.db) == duckdb.StateError {
-		return nil, fmt.Errorf("DuckDB does not start")
+		return nil, fmt.Errorf("cannot start DuckDB")
 	}
 
 	if err := d.begin(o); err != nil {
@@ -59,15 +59,15 @@ func Open(o Options) (*DB, error) {
 	return d, nil
 }
 
-// begin prepares what all connections share.
+// begin sets up the state shared by all connections.
 func (d *DB) begin(o Options) error {
 	if duckdb.Connect(d.db, &d.convert) == duckdb.StateError || duckdb.Connect(d.db, &d.planning.settings) == duckdb.StateError {
-		return fmt.Errorf("DuckDB accepts no connection")
+		return fmt.Errorf("cannot connect to DuckDB")
 	}
 
 	for _, s := range o.settings() {
 		if err := run(d.convert, "SET GLOBAL "+s); err != nil {
-			return fmt.Errorf("DuckDB does not accept %s: %w", s, err)
+			return fmt.Errorf("DuckDB rejected %s: %w", s, err)
 		}
 	}
 
@@ -99,7 +99,7 @@ func (o Options) settings() []string {
 	)
 }
 
-// Close ends DuckDB. All connections must be closed.
+// Close shuts DuckDB down. All connections must be closed first.
 func (d *DB) Close() {
 	for _, c := range []*duckdb.Connection{&d.convert, &d.planning.settings} {
 		if c.Ptr != nil {
@@ -112,7 +112,7 @@ func (d *DB) Close() {
 // Version returns the version of DuckDB, such as v1.5.5.
 func Version() string { return duckdb.LibraryVersion() }
 
-// Error is an error of DuckDB.
+// Error is an error reported by DuckDB.
 type Error struct {
 	Kind    string // such as "Parser", "Binder" or "Out of Memory"
 	Message string // with the line of the statement and a caret, if DuckDB knows the place
@@ -148,8 +148,8 @@ func run(conn duckdb.Connection, text string) error {
 	return nil
 }
 
-// quoteText returns text as a literal of SQL.
+// quoteText returns text as an SQL string literal.
 func quoteText(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
-// quoteName returns name as an identifier of SQL.
+// quoteName returns name as a quoted SQL identifier.
 func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }

@@ -7,12 +7,12 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// planning lets statements be prepared while no other one is planned. DuckDB cannot write many plans with joins after
-// its optimizer has removed columns that are no longer needed, and the setting is for all connections. A statement whose
-// joins stay in the order of its text needs the setting, too.
+// planning is a lock around DuckDB's disabled_optimizers setting, which applies to all connections. Optimizers are disabled to
+// get a plan, because DuckDB cannot serialize many join plans after it has pruned unused columns, and to keep joins in the
+// order written.
 //
-// Nobody waits longer than patience, because DuckDB computes constants meanwhile: list_sum(range(1000000000)) takes long,
-// and cannot be interrupted. Who goes on too early only misses the optimization.
+// No caller waits longer than patience, because planning folds constants: list_sum(range(1000000000)) is slow and cannot be
+// interrupted. A caller that proceeds early only misses an optimization.
 type planning struct {
 	mu       sync.RWMutex
 	settings duckdb.Connection
@@ -20,7 +20,7 @@ type planning struct {
 
 const patience = 100 * time.Millisecond
 
-// prepare waits until no statement is planned. The caller calls done.
+// prepare waits until no statement has optimizers disabled. The caller must call done.
 func (p *planning) prepare() (done func() (inTime bool)) {
 	p.mu.RLock()
 	return afterPatience(p.mu.RUnlock)

@@ -11,11 +11,11 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// DuckDB already acts when it prepares a statement: EXPORT DATABASE creates a directory, and read_csv looks into the file.
-// So a statement of a user is checked before, by its syntax tree alone.
+// Preparing a statement already has side effects in DuckDB: EXPORT DATABASE creates a directory, and read_csv opens the file.
+// So user statements are first checked by their syntax tree alone.
 //
-// That DuckDB has no access to files (enable_external_access) is not enough, because it has access to its temporary files,
-// which have rows of other users.
+// Turning off enable_external_access is not enough, because DuckDB can still read its own spill files, which hold other users'
+// rows.
 
 // fileFunctions are the functions of DuckDB that read files, or show which files there are.
 var fileFunctions = []string{
@@ -24,8 +24,8 @@ var fileFunctions = []string{
 	"read_json_objects_auto", "read_ndjson", "read_ndjson_auto", "read_ndjson_objects", "read_parquet", "read_text", "sniff_csv", "sql_auto_complete",
 }
 
-// systemFunctions are the functions that change DuckDB for all connections, or show what others do: its log has all
-// statements. Some run a text, which could hide the others, or take an address in memory.
+// systemFunctions change DuckDB for all connections, or expose other users' activity, as the query log does. Some execute a
+// string, which could conceal the other functions, or take a memory address.
 var systemFunctions = []string{
 	"enable_logging", "disable_logging", "truncate_duckdb_logs", "duckdb_logs", "duckdb_logs_parsed", "duckdb_log_contexts",
 	"enable_profiling", "disable_profiling", "enable_peg_parser", "disable_peg_parser", "checkpoint", "force_checkpoint",
@@ -33,16 +33,16 @@ var systemFunctions = []string{
 	"duckdb_settings", "duckdb_temporary_files", "duckdb_external_file_cache", "duckdb_secrets", "which_secret", "duckdb_extensions",
 }
 
-// scalarFunctions are refused like systemFunctions, but are no table functions.
+// scalarFunctions are rejected like systemFunctions, but are not table functions.
 var scalarFunctions = []string{"json_serialize_plan", "write_log"}
 
-// hideFunctions defines macros with the names of table functions, because DuckDB does not drop its own functions. It finds
-// the macros first when it reads a file that a statement names like a table, as in FROM 'orders.csv'.
+// hideFunctions shadows table functions with macros, because built-in functions cannot be dropped. DuckDB also resolves to the
+// macros when a statement names a file as a table, as in FROM 'orders.csv'.
 func (d *DB) hideFunctions() error {
 	for _, name := range slices.Concat(fileFunctions, systemFunctions) {
 		text := fmt.Sprintf("CREATE MACRO %s(a := NULL, b := NULL) AS TABLE SELECT error(%s)", quoteName(name), quoteText(refused(name).Message))
 		if err := run(d.convert, text); err != nil {
-			return fmt.Errorf("DuckDB does not hide %s: %w", name, err)
+			return fmt.Errorf("cannot disable the DuckDB function %s: %w", name, err)
 		}
 	}
 	return nil
@@ -59,8 +59,8 @@ func refused(function string) *Error {
 	return nil
 }
 
-// ErrOnlyReads is the error for statements that are no queries.
-var ErrOnlyReads = &Error{Kind: "Not implemented", Message: "only statements that read are supported"}
+// ErrOnlyReads is the error for statements that are not queries.
+var ErrOnlyReads = &Error{Kind: "Not implemented", Message: "only read-only statements are supported"}
 
 // check rejects a statement that may do more than read tables. text has no comments. A statement with a syntax error
 // passes, because DuckDB has a better message for it.
@@ -90,19 +90,19 @@ func (c *Conn) checkParsed(text string) error {
 	case err == nil && problem.Kind == "parser":
 		return nil
 	case n > 1:
-		return &Error{Kind: "Not implemented", Message: fmt.Sprintf("these are %d statements; send them one by one", n)}
+		return &Error{Kind: "Not implemented", Message: fmt.Sprintf("found %d statements; send them one by one", n)}
 	case explained == text && pivot.MatchString(text):
 		return checkPivot(text)
 	}
 	return ErrOnlyReads
 }
 
-// explainWords finds what stands before the statement that an EXPLAIN explains.
+// explainWords matches the EXPLAIN prefix of a statement.
 var explainWords = regexp.MustCompile(`(?i)^\s*explain\b(?:\s*\(\s*(?:analyze|format)\b[\w\s,]*\)|\s+(?:analyze|verbose)\b)?`)
 
 func isTree(text string) bool { return strings.HasPrefix(text, `{"error":false`) }
 
-// calledFunction finds the functions in a syntax tree. A text in the tree has no quote without a backslash.
+// calledFunction matches function names in a JSON syntax tree. String constants cannot match, because their quotes are escaped.
 var calledFunction = regexp.MustCompile(`"function_name":"([^"]*)"`)
 
 func checkTree(tree string) error {
@@ -112,13 +112,13 @@ func checkTree(tree string) error {
 			return err
 		}
 		if name == "current_setting" && !settingsShown(tree) {
-			return &Error{Kind: "Not implemented", Message: "current_setting shows no directories, and its argument is a text in quotes"}
+			return &Error{Kind: "Not implemented", Message: "current_setting requires a string literal, and does not expose directory settings"}
 		}
 	}
 	return nil
 }
 
-// settingsShown reports whether all calls of current_setting in a syntax tree name a setting that everybody may see.
+// settingsShown reports whether all calls of current_setting in a syntax tree name a public setting.
 func settingsShown(tree string) bool {
 	var root any
 	if err := json.Unmarshal([]byte(tree), &root); err != nil {
@@ -145,11 +145,11 @@ func settingsShown(tree string) bool {
 	return shown(root)
 }
 
-// isShown reports whether the arguments of current_setting are a text that is not the name of a directory.
+// isShown reports whether the argument of current_setting is a string literal that does not name a directory setting.
 func isShown(arguments any) bool {
 	list, _ := arguments.([]any)
 	if len(list) == 0 {
-		return true // DuckDB has an error for that
+		return true // DuckDB reports the error
 	}
 	constant, _ := list[0].(map[string]any)
 	value, _ := constant["value"].(map[string]any)
@@ -157,8 +157,8 @@ func isShown(arguments any) bool {
 	return isText && !strings.Contains(strings.ToLower(name), "director")
 }
 
-// DuckDB gives no syntax tree for a PIVOT that finds its columns by itself, because it makes several statements of it. So
-// these are checked by their text, which may reject more than necessary.
+// DuckDB has no syntax tree for a PIVOT with inferred columns, because it expands it into several statements. Such statements
+// are checked by their text, which may reject more than necessary.
 var (
 	pivot       = regexp.MustCompile(`(?i)\bpivot`)
 	pivotStarts = regexp.MustCompile(`(?i)^[\s(]*(?:pivot|pivot_wider|select|from|with|describe|summarize)\b`)
@@ -180,20 +180,20 @@ func checkPivot(text string) error {
 	return &Error{Kind: "Not implemented", Message: fmt.Sprintf("%q is not supported in a PIVOT that does not name its columns: ON … IN (…)", found[0])}
 }
 
-// withoutComments returns a statement as DuckDB gets it, because its parser can take minutes for comments.
+// withoutComments strips the comments of a statement, because DuckDB's parser can take minutes on them.
 func withoutComments(text string) (string, error) {
 	plain, err := syntax.WithoutComments(text)
 	if err != nil {
-		return "", &Error{Kind: "Invalid Input", Message: err.Error()} // not "Parser", because the message of a node would replace it
+		return "", &Error{Kind: "Invalid Input", Message: err.Error()} // not "Parser", or the node's own syntax error would replace the message
 	}
 	return plain, nil
 }
 
-// Parses reports whether text is correct SQL for DuckDB, whatever the tables and functions are.
+// Parses reports whether text is syntactically valid for DuckDB, regardless of the tables and functions that it names.
 func (d *DB) Parses(text string) bool {
 	c, err := d.Connect()
 	if err != nil {
-		return true // nobody knows
+		return true // unknown
 	}
 	defer c.Close()
 

@@ -8,7 +8,7 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// Rows are the result of a statement. They come while DuckDB still works.
+// Rows is the streaming result of a statement.
 type Rows struct {
 	ctx     context.Context
 	conn    *Conn
@@ -70,7 +70,7 @@ func (r *Rows) end() error {
 	return io.EOF
 }
 
-// Close ends the statement, also in the middle.
+// Close ends the statement, even if rows remain.
 func (r *Rows) Close() {
 	duckdb.DestroyArrowOptions(&r.options)
 	duckdb.DestroyResult(&r.result)

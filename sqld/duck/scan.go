@@ -8,7 +8,7 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// scan reads a table for one place in a statement. Several threads of DuckDB take batches of it.
+// scan reads a table for one reference in a statement. Several DuckDB threads take batches from it.
 type scan struct {
 	source  *source
 	columns []int // by column of DuckDB's output; rowID: any value will do
@@ -25,8 +25,7 @@ type batchOrError struct {
 	err  error
 }
 
-// begin starts to read. DuckDB first reads all of the small side of a join, and only then begins
-// with the other side.
+// begin starts reading. It is deferred until needed, because DuckDB reads the whole build side of a join before the probe side.
 func (s *scan) begin() {
 	s.once.Do(func() { go s.produce() })
 }
@@ -55,7 +54,7 @@ func (s *scan) produce() {
 	}
 }
 
-// Close ends the scan, also in the middle. DuckDB no longer uses it.
+// Close ends the scan, even if rows remain. It is called once DuckDB no longer uses the scan.
 func (s *scan) Close() error {
 	close(s.done)
 	s.once.Do(func() { close(s.batches) }) // it never began
@@ -106,7 +105,7 @@ func (r *reader) take() (from, to int64, more bool, err error) {
 	return from, r.next, true, nil
 }
 
-// fill puts the next rows into a chunk of DuckDB. An empty chunk is the end.
+// fill writes the next rows into a DuckDB chunk. An empty chunk marks the end.
 func (r *reader) fill(out duckdb.DataChunk) error {
 	r.scan.begin()
 	from, to, more, err := r.take()
@@ -131,7 +130,7 @@ func (r *reader) fill(out duckdb.DataChunk) error {
 	return nil
 }
 
-// fillVector puts the rows from to to of a column into a vector.
+// fillVector writes the rows [from, to) of a column into a vector.
 func (s *source) fillVector(v duckdb.Vector, number int, values arrow.Array, from, to int64) error {
 	c := s.columns[number]
 	if c.write != nil {

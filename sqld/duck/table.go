@@ -15,15 +15,14 @@ import (
 // Table is a table whose rows come from Go.
 type Table struct {
 	Schema *arrow.Schema
-	Rows   func() int64 // exact, because DuckDB chooses the order of joins by it
+	Rows   func() int64 // must be accurate, because DuckDB orders joins by it
 
-	// Scan returns the rows with the given columns, which are numbers in Schema. Without columns
-	// it returns batches that only have a number of rows. It is called once for each time that the
-	// statement names the table, from any goroutine.
+	// Scan returns the given columns, which are indexes into Schema. Without columns, the batches carry only a row count. It is
+	// called once per reference to the table in a statement, from any goroutine.
 	Scan func(columns []int) iter.Seq2[arrow.RecordBatch, error]
 }
 
-// source is a Table with the types of DuckDB.
+// source is a Table with its DuckDB column types.
 type source struct {
 	Table
 	db      *DB
@@ -38,9 +37,8 @@ type column struct {
 	write     writer // nil: toChunk converts
 }
 
-// tables are the sources by number. A view on the function tarn_scan(number) gives each a name in
-// one connection. DuckDB's replacement scans would be simpler, but do not say which connection
-// asks for a name.
+// tables holds the sources by number. A view over tarn_scan(number) names a source within one connection. DuckDB's replacement
+// scans would be simpler, but do not identify the calling connection.
 type tables struct {
 	mu       sync.Mutex
 	byNumber map[int64]*source
@@ -52,7 +50,7 @@ func (t *tables) add(s *source) int64 {
 	if t.byNumber == nil {
 		t.byNumber = map[int64]*source{}
 	}
-	number := rand.Int64() // a statement cannot guess the tables of others
+	number := rand.Int64() // random, so that a statement cannot guess other users' tables
 	t.byNumber[number] = s
 	return number
 }
@@ -96,7 +94,7 @@ func (s *source) close() {
 	s.columns = nil
 }
 
-// newColumn finds the type of a column in DuckDB by converting a null.
+// newColumn determines a column's DuckDB type by converting a null.
 func (d *DB) newColumn(f arrow.Field) (c column, err error) {
 	f.Nullable = true
 	c.schema = arrow.NewSchema([]arrow.Field{f}, nil)
@@ -147,9 +145,8 @@ func takeError(data duckdb.ErrorData) error {
 	return parseError(duckdb.ErrorDataMessage(data))
 }
 
-// aligned returns values so that they start at the beginning of their memory, if they contain structs.
-// The offset of a struct would count twice, once in arrow-go and once in DuckDB. The caller must release
-// the result.
+// aligned returns values with offset 0 if they contain structs, because arrow-go and DuckDB would both apply a struct's offset.
+// The caller must release the result.
 func aligned(values arrow.Array) (arrow.Array, error) {
 	if !hasStruct(values.DataType()) {
 		values.Retain()

@@ -9,12 +9,11 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// writer copies the rows from to to of a column into a vector of DuckDB, without its nulls.
+// writer copies the rows [from, to) of a column into a DuckDB vector. It does not set nulls.
 type writer func(v duckdb.Vector, values arrow.Array, from, to int)
 
-// writerFor returns a writer for a type of Arrow whose vectors have the type logical, or nil if there is none.
-// Then DuckDB converts the values itself, which takes several times as long: it gets a schema and memory of its
-// own for each vector.
+// writerFor returns a writer from an Arrow type to vectors of type logical, or nil if there is none. DuckDB then converts the
+// values itself, which is several times slower, because each vector needs its own schema and memory.
 func writerFor(t arrow.DataType, logical duckdb.LogicalType) writer {
 	switch t.ID() {
 	case arrow.INT8, arrow.UINT8:
@@ -77,8 +76,7 @@ func writeDecimals[T int16 | int32 | int64](v duckdb.Vector, values arrow.Array,
 	}
 }
 
-// duckString is a string_t of DuckDB. Up to 12 bytes are in the struct itself. Of a longer text, it has the
-// first four bytes and the address.
+// duckString is DuckDB's string_t. Up to 12 bytes are stored inline; a longer string is a 4-byte prefix and a pointer.
 type duckString struct {
 	length uint32
 	start  [4]byte
@@ -87,7 +85,7 @@ type duckString struct {
 
 const inlineBytes = 12
 
-// writeStrings copies all texts at once to the memory of the vector, which DuckDB gives for a single text.
+// writeStrings copies all strings at once into one block of the vector's memory, which it allocates as if for a single string.
 func writeStrings(v duckdb.Vector, values arrow.Array, from, to int) {
 	texts := values.(*array.String)
 	offsets := texts.ValueOffsets()[from : to+1]

@@ -6,8 +6,8 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// AddView makes a query known under a name. columns are the names of its columns, or nil for those that the
-// query gives them. The query must be one statement that reads, and its tables must be known already.
+// AddView registers a query as a view. columns renames its columns, unless it is nil. The query must be a single read-only
+// statement whose tables are already registered.
 func (c *Conn) AddView(name string, columns []string, query string) error {
 	head := "CREATE OR REPLACE TEMP VIEW " + quoteName(name)
 	if columns != nil {
@@ -33,13 +33,12 @@ func (c *Conn) checkSingle(text string) error {
 	defer duckdb.DestroyExtracted(&parsed)
 	n, err := c.extract(text, &parsed)
 	if err == nil && n > 1 {
-		err = &Error{Kind: "Not implemented", Message: "a view has one query, and a PIVOT in it names its columns: ON … IN (…)"}
+		err = &Error{Kind: "Not implemented", Message: "a view must be a single query, and a PIVOT in it must list its columns: ON … IN (…)"}
 	}
 	return err
 }
 
-// Tree returns the syntax tree of a SELECT in JSON, or "" if DuckDB does not give it. Like that of Plan, its
-// form may change with each version of DuckDB.
+// Tree returns the syntax tree of a SELECT as JSON, or "" if it is unavailable. The format may change with any DuckDB version.
 func (c *Conn) Tree(text string) string {
 	text, err := withoutComments(text)
 	if err != nil {
@@ -48,7 +47,7 @@ func (c *Conn) Tree(text string) string {
 	return c.tree(text)
 }
 
-// tree is Tree for a text without comments. After a syntax error it returns what DuckDB says about it, also in JSON.
+// tree is Tree for text without comments. For a syntax error it returns DuckDB's error as JSON.
 func (c *Conn) tree(text string) string {
 	defer c.db.planning.prepare()()
 	return c.text("SELECT json_serialize_sql(" + quoteText(text) + ")")

@@ -11,8 +11,7 @@ import (
 // maxClients is how many users may be connected to the nodes at the same time.
 const maxClients = 100
 
-// clients has one client for the nodes for each token, because a call does not tell to which session it
-// belongs. It is safe for concurrent use.
+// clients caches one node client per token, because Flight SQL calls do not identify a session. It is safe for concurrent use.
 type clients struct {
 	dial func(ctx context.Context, token string) (*client.Client, error)
 
@@ -24,8 +23,8 @@ type clients struct {
 // shared is the client of a token.
 type shared struct {
 	*client.Client
-	calls int   // that use it
-	last  int64 // clock of the last one
+	calls int   // calls in progress
+	last  int64 // clock value of the last call
 }
 
 func newClients(dial func(context.Context, string) (*client.Client, error)) *clients {
@@ -66,7 +65,7 @@ func (c *clients) use(s *shared) {
 	s.calls++
 }
 
-// add keeps a new client, unless another call was faster. Then it is closed.
+// add caches a new client, or closes it if another call has already added a client for the token.
 func (c *clients) add(token string, fresh *client.Client) (*shared, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,8 +78,8 @@ func (c *clients) add(token string, fresh *client.Client) (*shared, error) {
 
 	if len(c.of) >= maxClients && !c.closeOldest() {
 		fresh.Close()
-		return nil, fault.Errorf(fault.LimitExceeded, "%d users run statements already, which is the limit", maxClients).
-			WithHint("try again when some have ended, or start another tarn-sqld")
+		return nil, fault.Errorf(fault.LimitExceeded, "too many concurrent users: the limit is %d", maxClients).
+			WithHint("try again later, or start another tarn-sqld")
 	}
 	found = &shared{Client: fresh}
 	c.of[token] = found
@@ -88,7 +87,7 @@ func (c *clients) add(token string, fresh *client.Client) (*shared, error) {
 	return found, nil
 }
 
-// closeOldest closes the client that was not used for the longest time. It reports false if all are in use.
+// closeOldest closes the least recently used idle client. It returns false if all are in use.
 func (c *clients) closeOldest() bool {
 	oldest := ""
 	found := false

@@ -13,8 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// plain returns an error as people should see it. Between nodes and their clients, errors also have a form
-// for programs, which drivers of Flight SQL would show.
+// plain returns an error without the machine-readable details that nodes attach, which Flight SQL drivers would show to users.
 func plain(err error) error {
 	e, ok := errors.AsType[*fault.Error](err)
 	if !ok {
@@ -43,12 +42,11 @@ func plainStream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, ha
 	return plain(err)
 }
 
-// errNothing is for drivers of ADBC, which send nothing if there are no batches, as for an empty DataFrame: neither the
-// columns nor the name of the table.
-var errNothing = fault.Errorf(fault.InvalidArgument, "the client has sent neither rows nor the name of a table").
+// errNothing is for ADBC drivers, which send nothing for an empty DataFrame: neither the schema nor the table name.
+var errNothing = fault.Errorf(fault.InvalidArgument, "the client sent neither rows nor a table name").
 	WithHint("load an empty DataFrame as a batch: cursor.adbc_ingest(name, pyarrow.RecordBatch.from_pandas(frame), …)")
 
-// watchedStream notes whether a client ends its messages before the first one.
+// watchedStream records whether a client closes its stream without sending a message.
 type watchedStream struct {
 	grpc.ServerStream
 	begun   bool
@@ -63,10 +61,10 @@ func (w *watchedStream) RecvMsg(m any) error {
 	return err
 }
 
-// survive fails only one call if there is a bug.
+// survive turns a panic into the error of a single call.
 func survive(err *error) {
 	if p := recover(); p != nil {
-		slog.Error("panic in a call of Flight SQL", "panic", p, "stack", string(debug.Stack()))
+		slog.Error("panic in a Flight SQL call", "panic", p, "stack", string(debug.Stack()))
 		*err = status.Errorf(codes.Internal, "internal error: %v", p)
 	}
 }

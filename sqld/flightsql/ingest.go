@@ -18,7 +18,7 @@ import (
 // table if the client asks for that.
 func (s *service) DoPutCommandStatementIngest(ctx context.Context, req flightsql.StatementIngest, rows flight.MessageReader) (int64, error) {
 	if req.GetTemporary() {
-		return 0, fault.Errorf(fault.Unsupported, "temporary tables").WithHint("load into a new table, and drop it later")
+		return 0, fault.Errorf(fault.Unsupported, "temporary tables are not supported").WithHint("load into a new table, and drop it later")
 	}
 	ctx = within(ctx, req.GetTransactionId())
 	node, release, err := s.node(ctx)
@@ -41,15 +41,15 @@ func (s *service) DoPutCommandStatementIngest(ctx context.Context, req flightsql
 	return receipt.Rows, err
 }
 
-// target makes sure that the table exists, or returns an error if the client does not want it as it is. made
-// drops a table that was created.
+// target creates the table or checks that it exists, as the client's options demand. If it created the table, made is the
+// request that drops it again.
 func target(ctx context.Context, node *client.Client, name string, want *flightsql.TableDefinitionOptions, rows flight.MessageReader) (made *wire.DropTable, err error) {
 	_, err = node.Table(ctx, name, expr.At{})
 	switch {
 	case err == nil && want.GetIfExists() == flightsql.TableDefinitionOptionsTableExistsOptionFail:
-		return nil, fault.Errorf(fault.TableExists, "table %q exists already", name).WithHint("append to it: mode=\"append\"")
+		return nil, fault.Errorf(fault.TableExists, "table %q already exists", name).WithHint("append to it: mode=\"append\"")
 	case err == nil && want.GetIfExists() == flightsql.TableDefinitionOptionsTableExistsOptionReplace:
-		return nil, fault.Errorf(fault.Unsupported, "replacing table %q", name).WithHint("DROP TABLE, and then mode=\"create\"")
+		return nil, fault.Errorf(fault.Unsupported, "replacing table %q is not supported", name).WithHint("DROP TABLE, and then mode=\"create\"")
 	case !fault.IsCode(err, fault.TableNotFound), want.GetIfNotExist() == flightsql.TableDefinitionOptionsTableNotExistOptionFail:
 		return nil, err
 	}

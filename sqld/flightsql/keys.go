@@ -9,9 +9,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql/schema_ref"
 )
 
-// Tables have no keys. BI tools ask for them all the same, and take an error for a failure.
+// Keys are not reported. BI tools request them anyway and fail on an error, so these calls return empty results.
 
-// GetFlightInfoPrimaryKeys returns a ticket for no keys.
+// GetFlightInfoPrimaryKeys returns a ticket for an empty list of keys.
 func (s *service) GetFlightInfoPrimaryKeys(_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
 	return s.info(schema_ref.PrimaryKeys, d, d.GetCmd()), nil
 }
@@ -21,7 +21,7 @@ func (s *service) DoGetPrimaryKeys(context.Context, flightsql.TableRef) (*arrow.
 	return s.list(schema_ref.PrimaryKeys, nil)
 }
 
-// GetFlightInfoImportedKeys returns a ticket for no keys.
+// GetFlightInfoImportedKeys returns a ticket for an empty list of keys.
 func (s *service) GetFlightInfoImportedKeys(_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
 	return s.info(schema_ref.ImportedKeys, d, d.GetCmd()), nil
 }
@@ -31,7 +31,7 @@ func (s *service) DoGetImportedKeys(context.Context, flightsql.TableRef) (*arrow
 	return s.list(schema_ref.ImportedKeys, nil)
 }
 
-// GetFlightInfoExportedKeys returns a ticket for no keys.
+// GetFlightInfoExportedKeys returns a ticket for an empty list of keys.
 func (s *service) GetFlightInfoExportedKeys(_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
 	return s.info(schema_ref.ExportedKeys, d, d.GetCmd()), nil
 }

@@ -14,15 +14,15 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// handle is what a client has of a prepared statement.
+// handle is the client-side state of a prepared statement.
 type handle struct {
 	Text        string `json:"text"`
-	Bound       string `json:"bound,omitempty"`       // Text with the newest values for its parameters
+	Bound       string `json:"bound,omitempty"`       // Text with the latest parameter values substituted
 	Transaction []byte `json:"transaction,omitempty"` // in which it was prepared
 }
 
 func (h handle) bytes() []byte {
-	b, _ := json.Marshal(h) // texts always have a form in JSON
+	b, _ := json.Marshal(h) // strings always marshal
 	return b
 }
 
@@ -88,7 +88,7 @@ func (s *service) DoGetPreparedStatement(ctx context.Context, q flightsql.Prepar
 	return s.run(within(ctx, h.Transaction), h.statement())
 }
 
-// DoPutPreparedStatementQuery returns the handle of the statement with the values of the client.
+// DoPutPreparedStatementQuery binds the client's parameter values, and returns an updated handle.
 func (s *service) DoPutPreparedStatementQuery(_ context.Context, q flightsql.PreparedStatementQuery, values flight.MessageReader, _ flight.MetadataWriter) ([]byte, error) {
 	next, err := parseHandle(q.GetPreparedStatementHandle())
 	if err != nil {
@@ -97,7 +97,7 @@ func (s *service) DoPutPreparedStatementQuery(_ context.Context, q flightsql.Pre
 	next.Bound = ""
 	err = eachRow(values, func(row []any) (err error) {
 		if next.Bound != "" {
-			return fault.Errorf(fault.Unsupported, "a query with several rows of values").WithHint("run it once for each row")
+			return fault.Errorf(fault.Unsupported, "a query cannot be bound to several rows of parameters").WithHint("run it once for each row")
 		}
 		next.Bound, err = wire.Bind(next.Text, row...)
 		return err
@@ -155,7 +155,7 @@ func eachRow(rows flight.MessageReader, f func([]any) error) error {
 	return rows.Err()
 }
 
-// valueOf returns a value as wire.Bind takes it.
+// valueOf returns an array element in the form that wire.Bind accepts.
 func valueOf(a arrow.Array, row int) (any, error) {
 	if a.IsNull(row) {
 		return nil, nil
@@ -200,5 +200,5 @@ func valueOf(a arrow.Array, row int) (any, error) {
 	case *array.MonthDayNanoInterval:
 		return string(schema.TextOf(a)(nil, row)), nil
 	}
-	return nil, fault.Errorf(fault.Unsupported, "parameters of type %s", a.DataType()).WithHint("send text, and cast it: CAST(? AS …)")
+	return nil, fault.Errorf(fault.Unsupported, "parameters of type %s are not supported", a.DataType()).WithHint("send text, and cast it: CAST(? AS …)")
 }

@@ -1,11 +1,10 @@
-// Package flightsql lets programs query and load tables through Arrow Flight SQL, with drivers for ADBC or
-// JDBC:
+// Package flightsql lets programs query and load tables through Arrow Flight SQL, with drivers for ADBC or JDBC:
 //
 //	s := flightsql.New(flightsql.Config{Dial: dial, Version: "v1.2.3"})
 //	err := s.Serve(listener)
 //
-// Nodes answer the statements; see docs/reference/sql.md. The server keeps no statements: the handle of a prepared one
-// has its text, and the text with the values that the client has sent.
+// Nodes answer the statements; see docs/reference/sql.md. The server keeps no statements: the handle of a prepared statement
+// carries its text and bound parameters.
 //
 // The protocol: https://arrow.apache.org/docs/format/FlightSql.html
 package flightsql
@@ -34,13 +33,13 @@ type Config struct {
 // maxMessage limits a batch that a client loads, in bytes.
 const maxMessage = 64 << 20
 
-// Server answers calls. It is safe for concurrent use.
+// Server is an Arrow Flight SQL server. It is safe for concurrent use.
 type Server struct {
 	calls   *grpc.Server
 	clients *clients
 }
 
-// New returns a server, which does not listen yet. End it with Close.
+// New returns a server that is not listening yet. Stop it with Close.
 func New(cfg Config) (*Server, error) {
 	s := &Server{clients: newClients(cfg.Dial)}
 	answers := &service{clients: s.clients}
@@ -71,8 +70,7 @@ func (s *Server) Close() {
 	s.clients.close()
 }
 
-// passwords takes an access token as the password of any user, or as the bearer token of a call. The node
-// checks it, with each call.
+// passwords accepts an access token as the password of any user, or as a bearer token. The node verifies it on each call.
 type passwords struct{}
 
 func (passwords) Validate(_, password string) (string, error) { return password, nil }
@@ -84,7 +82,7 @@ type service struct {
 	clients *clients
 }
 
-// describe sets what clients learn about the server.
+// describe registers the server's SqlInfo metadata.
 func (s *service) describe(version string) error {
 	for id, value := range map[flightsql.SqlInfo]any{
 		flightsql.SqlInfoFlightSqlServerName:         "Tarn",

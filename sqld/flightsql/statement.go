@@ -19,8 +19,7 @@ func (s *service) GetFlightInfoStatement(ctx context.Context, q flightsql.Statem
 	return s.start(ctx, q.GetQuery(), q.GetTransactionId(), d)
 }
 
-// ticket is for a query that runs when the client uses it, or for the number of rows that a statement has
-// written.
+// ticket holds either a query that runs when the ticket is redeemed, or the row count of a write that has already run.
 type ticket struct {
 	Query       string `json:"query,omitempty"`
 	Transaction []byte `json:"transaction,omitempty"` // of the query
@@ -29,8 +28,8 @@ type ticket struct {
 
 var countSchema = arrow.NewSchema([]arrow.Field{{Name: "count", Type: arrow.PrimitiveTypes.Int64}}, nil)
 
-// start returns a ticket for the result of a statement. A statement that writes runs now, because clients that do
-// not want its result may never use the ticket, or cancel it. With RETURNING, they want it.
+// start returns a ticket for a statement's result. A write runs immediately, because clients that ignore its result may never
+// redeem the ticket, or may cancel it. A write with RETURNING is deferred like a query.
 func (s *service) start(ctx context.Context, text string, transaction []byte, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
 	ctx = within(ctx, transaction)
 	t := ticket{Query: text, Transaction: transaction}
@@ -41,7 +40,7 @@ func (s *service) start(ctx context.Context, text string, transaction []byte, d 
 		found, err = s.schemaOf(ctx, text)
 	case wire.ReturnsRows(text):
 		found, err = s.schemaOf(ctx, text)
-		t.Query = wire.MarkStatement(rand.Text(), text) // a ticket that is used twice has one effect
+		t.Query = wire.MarkStatement(rand.Text(), text) // makes a second use of the ticket a no-op
 	default:
 		var rows int64
 		rows, err = s.update(ctx, text)
@@ -106,7 +105,7 @@ func (s *service) info(found *arrow.Schema, d *flight.FlightDescriptor, ticket [
 	}
 }
 
-// run sends the rows of a statement to the channel, which ends with them or after an error.
+// run streams the rows of a statement to a channel, which is closed at the end or after an error.
 func (s *service) run(ctx context.Context, text string) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	node, release, err := s.node(ctx)
 	if err != nil {

@@ -107,7 +107,7 @@ func (s *service) DoGetTables(ctx context.Context, req flightsql.GetTables) (*ar
 	return s.list(tablesSchema(req), rows)
 }
 
-// columnsOf returns the columns of a table or view as an Arrow schema. A view that lacks a table has none.
+// columnsOf returns the Arrow schema of a table or view. A view that refers to a missing table has no columns.
 func (s *service) columnsOf(ctx context.Context, node *client.Client, t wire.TableInfo, kind string) []byte {
 	found := t.Schema.Schema().Arrow()
 	if kind == view {
@@ -120,7 +120,7 @@ func (s *service) columnsOf(ctx context.Context, node *client.Client, t wire.Tab
 	return flight.SerializeSchema(found, s.Alloc)
 }
 
-// listed returns what a node lists, and the node, which the caller releases.
+// listed returns the table list and the node client, which the caller must release.
 func (s *service) listed(ctx context.Context) (all wire.TableList, node *client.Client, release func(), err error) {
 	node, release, err = s.node(ctx)
 	if err != nil {

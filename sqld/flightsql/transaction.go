@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// A client of Flight SQL begins a transaction with an action, and names it in its commands. Its node has the
-// transaction; see client.Transaction.
+// A Flight SQL client begins a transaction with an action, and passes its id in later commands. The node holds the
+// transaction's state; see client.Transaction.
 
 // BeginTransaction begins a transaction.
 func (s *service) BeginTransaction(ctx context.Context, _ flightsql.ActionBeginTransactionRequest) ([]byte, error) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// quoteAt writes the name at in quotes. It is the usual name for a column of times, but a keyword of DuckDB:
+// quoteAt quotes the identifier at, which is a common name for a timestamp column but a keyword in DuckDB:
 //
 //	SELECT median(x) FROM t WHERE at > '2026-01-01'
 //	SELECT median(x) FROM t WHERE "at" > '2026-01-01'
@@ -30,7 +30,7 @@ func quoteAt(text string) string {
 }
 
 var (
-	// textParts finds words, and what can hide one: texts, names in quotes and comments.
+	// textParts matches words, and the tokens that can contain one: strings, quoted identifiers and comments.
 	textParts = regexp.MustCompile(`(?s)[eE]'(?:[^'\\]|''|\\.)*'|'(?:[^']|'')*'|"(?:[^"]|"")*"|--[^\n]*|/\*.*?\*/|\$\$.*?\$\$|[\pL_][\pL_0-9$]*`)
 
 	keywordAt = regexp.MustCompile(`(?i)^\s*(?:time\s+zone\b|\()`)

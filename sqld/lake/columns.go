@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// ViewColumns returns the columns of views by name. Those of views that cannot be read are missing.
+// ViewColumns returns the schemas of views by name, omitting views that cannot be read.
 func (e *Engine) ViewColumns(ctx context.Context, views []wire.TableInfo) (map[string]*arrow.Schema, error) {
 	if len(views) == 0 {
 		return nil, nil

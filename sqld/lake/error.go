@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// codes are the codes of DuckDB's errors by kind. All others are fault.InvalidArgument.
+// codes maps DuckDB's error kinds to fault codes. The default is fault.InvalidArgument.
 var codes = map[string]fault.Code{
 	"Not implemented": fault.Unsupported,
 	"Permission":      fault.Unsupported, // files and extensions, which are disabled
@@ -25,7 +25,7 @@ var codes = map[string]fault.Code{
 	"":                fault.Internal,
 }
 
-// faultOf returns an error of DuckDB as one of Tarn. It does not change other errors.
+// faultOf converts a DuckDB error to a *fault.Error, and returns other errors unchanged.
 func faultOf(err error) error {
 	var e *duck.Error
 	if !errors.As(err, &e) {
@@ -41,7 +41,7 @@ func faultOf(err error) error {
 		return other
 	}
 	if strings.Contains(e.Message, "does not support time travel") {
-		return fault.Errorf(fault.InvalidArgument, "the version of a table is a number or a time, not an expression").
+		return fault.Errorf(fault.InvalidArgument, "a table version must be a number or a timestamp, not an expression").
 			WithHint("FROM t AT (VERSION => 42), or FROM t AT (TIMESTAMP => TIMESTAMP '2026-01-31 12:00:00')")
 	}
 	if strings.Contains(e.Message, "locking clause") {
@@ -54,7 +54,7 @@ func faultOf(err error) error {
 	}
 
 	if code == fault.LimitExceeded {
-		reason, _, _ := strings.Cut(e.Message, "\n") // what follows is advice for who can change settings
+		reason, _, _ := strings.Cut(e.Message, "\n") // the rest is advice about settings that users cannot change
 		return fault.Errorf(code, "the statement needs too much memory: %s", reason).
 			WithHint("select fewer rows or columns, or raise --sqld-memory of the node")
 	}
@@ -62,7 +62,7 @@ func faultOf(err error) error {
 	return fault.Errorf(code, "%w", e)
 }
 
-// What DuckDB says about a missing column:
+// DuckDB's message for a missing column:
 //
 //	Referenced column "contry" not found in FROM clause!
 //	Candidate bindings: "country", "id"
@@ -70,16 +70,16 @@ func faultOf(err error) error {
 //	LINE 1: SELECT contry FROM orders
 //	               ^
 //
-// or, with the name or alias of a table: Table "orders" does not have a column named "contry". If it is a table of the
-// lake or a subquery, the message begins with Values list "o".
+// or, with the name or alias of a table: Table "orders" does not have a column named "contry". If it is a table of the lake or
+// a subquery, the message begins with Values list "o".
 var (
 	noColumn   = regexp.MustCompile(`^(?:[\w ]+ "(.*)" does not have a column named|Referenced column) "(.*?)"(?: not found|\s|$)`)
 	candidates = regexp.MustCompile(`(?m)^Candidate bindings:.*$`)
 	quotedName = regexp.MustCompile(`"([^"]*)"`)
 )
 
-// missingColumn returns the error of the nodes about a missing column, with the place in the statement, or nil if
-// the message is about something else.
+// missingColumn rewrites DuckDB's missing-column message as the node's own error, keeping the position in the statement. It
+// returns nil for other messages.
 func missingColumn(message string) error {
 	found := noColumn.FindStringSubmatch(message)
 	if found == nil {
@@ -102,10 +102,10 @@ func missingColumn(message string) error {
 	if near != "" {
 		return e.WithHint("tarn table describe TABLE")
 	}
-	return e.WithHint("tarn table describe TABLE; if a text is meant, write it in single quotes: %s", expr.Str(name))
+	return e.WithHint("tarn table describe TABLE; for a string, use single quotes: %s", expr.Str(name))
 }
 
-// placeOf returns the end of a message of DuckDB that shows the place in the statement, or "".
+// placeOf returns the trailing part of a DuckDB message that points into the statement, or "".
 func placeOf(message string) string {
 	if at := strings.Index(message, "\nLINE "); at >= 0 {
 		return message[at:]
@@ -113,7 +113,7 @@ func placeOf(message string) string {
 	return ""
 }
 
-// What DuckDB says about arguments of wrong types, followed by all types that the function takes:
+// DuckDB's message for wrong argument types, which is followed by all the function's signatures:
 //
 //	No function matches the given name and argument types 'sum(VARCHAR)'. You might need to add explicit type casts.
 var (
@@ -121,8 +121,8 @@ var (
 	typeNames  = strings.NewReplacer("VARCHAR", "string", "STRING_LITERAL", "string", "INTEGER_LITERAL", "integer")
 )
 
-// textArgument returns the error for a function that does not take texts, such as the sum of a column whose numbers
-// were loaded as text. It returns nil if the message is about something else.
+// textArgument returns the error for a function that does not accept strings, such as sum over numbers that were loaded as
+// text. It returns nil for other messages.
 func textArgument(message string) error {
 	found := noFunction.FindStringSubmatch(message)
 	if found == nil || !slices.Contains(strings.Split(found[2], ", "), "VARCHAR") {
@@ -135,7 +135,7 @@ func textArgument(message string) error {
 // missingFunction finds the name in DuckDB's error about a function that does not exist.
 var missingFunction = regexp.MustCompile(`^\w+ Function with name (\w+) does not exist`)
 
-// functions are those of DuckDB that do the same as some of other databases.
+// functions maps functions of other databases to their DuckDB equivalents.
 var functions = map[string]string{
 	"charindex":   "instr(text, part)",
 	"convert":     "CAST(x AS type)",
@@ -164,7 +164,7 @@ func otherFunction(message string) error {
 	return fault.Errorf(fault.InvalidArgument, "there is no function %s%s", found[1], placeOf(message)).WithHint("%s", functions[strings.ToLower(found[1])])
 }
 
-// IsFatal reports whether DuckDB cannot go on after an error.
+// IsFatal reports whether an error has left DuckDB unusable.
 func IsFatal(err error) bool {
 	var e *duck.Error
 	return errors.As(err, &e) && (e.Kind == "FATAL" || e.Kind == "INTERNAL")
@@ -190,7 +190,7 @@ func missingTable(err error) (name string, ok bool) {
 	return wire.JoinName(found[2], strings.TrimPrefix(found[1], found[2]+".")), true // the name may have the schema, too
 }
 
-// missing replaces DuckDB's error about an unknown table by that of the nodes.
+// missing replaces DuckDB's unknown-table error by the node's own.
 func (a *Answer) missing(err error, all []wire.TableInfo) error {
 	name, ok := missingTable(err)
 	if !ok {
@@ -208,7 +208,7 @@ func noSuchTable(name string, all []wire.TableInfo) *fault.Error {
 		names = append(names, lakeName(t.Name))
 	}
 	if slices.Contains(names, name) {
-		return fault.Errorf(fault.TableNotFound, "table %q is in no other database", name).WithHint("leave out the database: FROM %s", name)
+		return fault.Errorf(fault.TableNotFound, "table %q has an unknown database qualifier", name).WithHint("remove the qualifier: FROM %s", name)
 	}
 	return fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, fault.DidYouMean(name, names)).WithHint("tarn table list")
 }

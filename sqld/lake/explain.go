@@ -15,13 +15,13 @@ import (
 
 var explainWords = regexp.MustCompile(`(?i)^\s*explain\s+(analyze\s+)?`)
 
-// explainedBy returns the statement that text explains, or text if it explains none.
+// explainedBy strips the EXPLAIN prefix of text, if it has one.
 func explainedBy(text string) (statement string, isExplain bool) {
 	words := explainWords.FindString(text)
 	return text[len(words):], words != ""
 }
 
-// describe says who does what for a statement. inOrder is the result of orderJoins.
+// describe explains how a statement is divided between DuckDB and the nodes. inOrder is the result of orderJoins.
 func describe(tables map[int64]*table, inOrder bool) string {
 	var lines []string
 	for _, t := range tables {

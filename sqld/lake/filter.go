@@ -10,12 +10,11 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// DuckDB's plan has conditions on the rows of a single table directly above its scan. With them, the nodes send
-// fewer rows. DuckDB checks the conditions again, so it is correct to leave out parts that Tarn does not know.
+// Filter pushdown. In DuckDB's plan, conditions on a single table sit directly above its scan. Pushing them to the nodes
+// reduces the rows sent. DuckDB evaluates them again, so it is safe to omit parts that Tarn does not support.
 
-// filters returns the conditions for the tables that a plan reads, by the number of the table; none: all rows.
-// Rows must pass all of them. tables are the names of the columns; "": one without conditions. A table that the
-// plan reads at several places has no conditions, because each place needs other rows.
+// filters returns the conjuncts to push down, by table number. tables gives the column names of each table, with "" for columns
+// that cannot be filtered. A table that the plan reads more than once gets no filter, because each scan needs different rows.
 func filters(plans []planNode, tables map[int64][]string) map[int64][]*expr.Expr {
 	f := &finder{tables: tables, found: map[int64][]*expr.Expr{}, reads: map[int64]int{}}
 	for i := range plans {
@@ -33,7 +32,7 @@ type finder struct {
 	found  map[int64][]*expr.Expr
 }
 
-// visit looks for scans in n and below. above is the operator that gets the rows of n.
+// visit looks for scans in n and its descendants. above is the parent of n.
 func (f *finder) visit(n, above *planNode) {
 	if number, ok := n.table(); ok {
 		f.found[number] = nil
@@ -46,7 +45,7 @@ func (f *finder) visit(n, above *planNode) {
 	}
 }
 
-// conditions returns those that Tarn knows.
+// conditions translates the conditions that Tarn supports, and drops the rest.
 func (f *finder) conditions(scan *planNode, names []string, all []planExpr) (known []*expr.Expr) {
 	c := &condition{}
 	for _, column := range scan.Columns {
@@ -107,7 +106,7 @@ func (c *condition) translate(e *planExpr) *expr.Expr {
 	return nil
 }
 
-// like returns a search in a text. DuckDB writes LIKE '%green%' as contains(name, 'green').
+// like translates a text search. DuckDB rewrites LIKE '%green%' as contains(name, 'green').
 func (c *condition) like(e *planExpr) *expr.Expr {
 	column := c.column(&e.Children[0])
 	value := c.literal(&e.Children[1], planType{ID: "VARCHAR"})
@@ -134,7 +133,7 @@ func (c *condition) like(e *planExpr) *expr.Expr {
 // wildcards escapes what LIKE would not take literally.
 var wildcards = strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`)
 
-// isCostly reports whether a condition takes longer than to compare a stored column with constants.
+// isCostly reports whether a condition costs more than comparing a stored column with constants.
 func isCostly(e *expr.Expr) (costly bool) {
 	expr.Walk(e, func(e *expr.Expr) bool {
 		costly = costly || e.Op == expr.Like || len(e.Args) == 2 && e.Args[0].Op == expr.Column && e.Args[1].Op == expr.Column
@@ -168,7 +167,7 @@ func (c *condition) in(column planExpr, values []planExpr) *expr.Expr {
 	return expr.New(expr.In, args...)
 }
 
-// comparisons are the operators, and those with the sides exchanged.
+// comparisons maps DuckDB's comparisons to an operator and its mirror image, for swapped operands.
 var comparisons = map[string][2]expr.Op{
 	"COMPARE_EQUAL":                {expr.Eq, expr.Eq},
 	"COMPARE_NOTEQUAL":             {expr.Ne, expr.Ne},
@@ -214,7 +213,7 @@ func (c *condition) compareColumns(op expr.Op, x, y *planExpr) *expr.Expr {
 	return expr.New(op, left, right)
 }
 
-// between returns the bounds that are known.
+// between translates those bounds of a BETWEEN that can be translated.
 func (c *condition) between(e *planExpr) *expr.Expr {
 	lower := planExpr{Class: "BOUND_COMPARISON", Type: "COMPARE_GREATERTHAN", Left: e.Input, Right: e.Lower}
 	if e.LowerInclusive {
@@ -237,7 +236,7 @@ func (c *condition) column(e *planExpr) *expr.Expr {
 	return expr.Col(c.columns[e.Index])
 }
 
-// literal returns a constant of the type of the column beside it, or nil for another expression.
+// literal translates a constant that has the type of the column it is compared with, or returns nil.
 func (c *condition) literal(e *planExpr, beside planType) *expr.Expr {
 	v := e.Value
 	if e.Class != "BOUND_CONSTANT" || v.Null || v.Type.ID != beside.ID {
@@ -278,7 +277,7 @@ func (c *condition) literal(e *planExpr, beside planType) *expr.Expr {
 	return nil
 }
 
-// instant returns a time as a literal, if its text has the usual four digits of a year.
+// instant returns a time as a literal, if its year has four digits.
 func instant(kind expr.Kind, t time.Time, layout string) *expr.Expr {
 	if t.Year() < 1 || t.Year() > 9999 {
 		return nil // or infinity

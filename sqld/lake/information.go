@@ -11,8 +11,8 @@ import (
 
 const informationSchema = "information_schema."
 
-// informationViews are those views of the information schema in which DuckDB would show all tables as views of
-// one schema. lake_names has the right names.
+// informationViews replace the information_schema views in which DuckDB would list all tables as views of a single schema.
+// lake_names supplies the real names.
 var informationViews = []struct{ name, query string }{
 	{"tables", `SELECT t.* REPLACE (n.in_schema AS table_schema, n.name AS table_name, n.kind AS table_type)
 		FROM information_schema.tables t JOIN lake_names n ON t.table_name = n.whole`},

@@ -2,33 +2,33 @@ package lake
 
 import "slices"
 
-// A join needs only rows that have a partner on its other side. DuckDB reads the small side first. So its keys
-// are known when DuckDB begins to read the large side, and the nodes send only rows that have one of them:
+// Join key pushdown. DuckDB reads the small side of a join first, so its keys are known before the large side is scanned, and
+// the nodes send only rows with a matching key:
 //
 //	SELECT sum(l.price) FROM lines l JOIN parts p ON l.part = p.id WHERE p.brand = 'Brand#23'
 //
 // This holds over several joins, and for subqueries that DuckDB has turned into joins.
 
-// place is a column of a table that a statement reads.
+// place identifies a column of a table that a statement reads.
 type place struct {
 	table  int64 // its number in DuckDB; 0: none
 	column int
 }
 
-// matched says that rows of a table are only needed if the value of a column is in another column, too.
+// matched records that a table's rows are needed only if the value of one column also occurs in another column.
 type matched struct {
 	rows, keys place
 	nulls      bool // a null matches a null
 }
 
-// output is a column of an operator.
+// output is an output column of a plan operator.
 type output struct {
-	values place // all its values come from there
+	values place // the table column from which all its values come
 	nulls  bool  // the operator may have added nulls
-	rows   place // rows of this table may be left out if only other values of the column are needed
+	rows   place // the table column whose rows can be filtered if only some values are needed
 }
 
-// matches returns what the joins of a plan say about its tables.
+// matches returns the key constraints that a plan's joins imply for its tables.
 func matches(plans []planNode) []matched { return joinsIn(plans).found }
 
 // joinsIn looks for the joins in a plan.
@@ -46,9 +46,9 @@ func joinsIn(plans []planNode) *matcher {
 type matcher struct {
 	found []matched
 	pairs [][][2]place     // the columns of each inner join of two tables
-	reads map[int64]int    // how often a plan reads a table; if twice, each place needs other rows
-	ctes  map[int][]output // of common table expressions that DuckDB keeps
-	delim [][]output       // of the joins around an operator that give it their distinct keys
+	reads map[int64]int    // scans of each table in the plan; with two, each needs different rows
+	ctes  map[int][]output // of materialized common table expressions
+	delim [][]output       // distinct keys supplied by the enclosing delim joins
 }
 
 // outputs returns the columns of an operator, or nil if it is unknown, and looks for joins below it.
@@ -125,7 +125,7 @@ func references(list []planExpr, below []output) []output {
 	return columns
 }
 
-// onlyValues returns columns whose rows must all stay. nulls is whether the operator may add nulls.
+// onlyValues marks columns as not filterable, keeping the source of their values. nulls is whether the operator may add nulls.
 func onlyValues(columns []output, nulls bool) []output {
 	if columns == nil {
 		return nil
@@ -155,7 +155,7 @@ func (f *matcher) join(n *planNode) []output {
 		return right
 	case isOne(n.Join, "SEMI", "ANTI"):
 		return left
-	case n.Join == "MARK": // adds a column that tells whether there is a partner
+	case n.Join == "MARK": // adds a column that says whether the row has a match
 		right = make([]output, 1)
 	case isOne(n.Join, "LEFT", "SINGLE"):
 		right = onlyValues(right, true)
@@ -166,7 +166,7 @@ func (f *matcher) join(n *planNode) []output {
 	return beside(left, right)
 }
 
-// beside returns the columns of both sides, or nil if the number of them is unknown.
+// beside concatenates the columns of both sides, or returns nil if either is unknown.
 func beside(left, right []output) []output {
 	if left == nil || right == nil {
 		return nil
@@ -194,7 +194,7 @@ func (f *matcher) sides(n *planNode) (left, right []output) {
 	return giving, taking
 }
 
-// match notes for which rows a join needs a partner. nulls is whether a null matches a null.
+// match records which side of a join needs only matching rows. nulls is whether null matches null.
 func (f *matcher) match(join string, left, right output, nulls bool) {
 	if isOne(join, "INNER", "SEMI", "RIGHT_SEMI", "RIGHT", "RIGHT_ANTI") {
 		f.note(left.rows, right, nulls)

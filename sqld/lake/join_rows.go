@@ -8,23 +8,23 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// DuckDB orders joins by the rows that it expects. It knows how many rows a table has, but not how many values its
-// columns have. So it may begin with a join that has far more rows than its tables:
+// DuckDB orders joins by estimated cardinality. It knows each table's row count, but not the number of distinct values in its
+// columns. So it may begin with a join that has far more rows than its tables:
 //
 //	SELECT … FROM returns r, people a, people b
 //	WHERE r.buyer = a.id AND r.sender = b.id AND a.education = b.education
 //
-// a JOIN b has few values and billions of rows. Then the joins stay in the order of the statement, in which people
-// mostly begin with the table that the others describe.
+// a JOIN b has few distinct keys and billions of rows. In that case the joins keep the order written, which usually starts with
+// the fact table.
 
-// manyRows is the number of rows, and how many times those of a table, from which a join is too large.
+// Thresholds above which a join is too large: an absolute row count, and a multiple of a table's rows.
 const (
 	manyRows  = 10_000_000
 	manyTimes = 20
 )
 
-// orderJoins has DuckDB join the tables in the order of the statement if its own order has a join that is too large,
-// and the other one has none. It reports whether that is so.
+// orderJoins makes DuckDB join tables in the order written if its own order contains an oversized join and the written order
+// does not. It reports whether it did so.
 func (e *Engine) orderJoins(ctx context.Context, conn *duck.Conn, text string, tables map[int64]*table) (inOrder bool) {
 	if len(tables) <= 2 || !e.hasLargeJoin(ctx, conn.Plan(text), tables) {
 		return false
@@ -83,7 +83,7 @@ func (f *matcher) pair(conditions []joinCondition, left, right []output) {
 	}
 }
 
-// isText reports whether all columns of a join are text. Others are mostly keys.
+// isText reports whether all columns of a join are strings. Columns of other types are usually keys.
 func isText(left *table, pairs [][2]place) bool {
 	fields := left.info.Schema.Fields
 	for _, p := range pairs {
@@ -94,7 +94,7 @@ func isText(left *table, pairs [][2]place) bool {
 	return true
 }
 
-// countValues returns how many values a column has, or 0 after an error.
+// countValues returns the number of distinct values in a column, or 0 after an error.
 func (e *Engine) countValues(ctx context.Context, t *table, column int) (values int64) {
 	q := t.query()
 	q.Where = nil

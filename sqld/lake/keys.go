@@ -12,12 +12,12 @@ import (
 
 // Limits for the keys of one column.
 const (
-	maxKeys     = 4 << 20 // values that are kept while a scan goes on
+	maxKeys     = 4 << 20 // values collected during a scan
 	maxKeyBytes = 4 << 20 // of the set that is sent to the nodes
-	mostMatched = 50      // the largest share of a table's rows, in percent, whose keys are worth sending
+	mostMatched = 50      // keys that match more than this percentage of a table's rows are not sent
 )
 
-// keys are the values of an integer column that a scan has given to DuckDB. They are known when it has ended.
+// keys holds the values of an integer column that a scan has passed to DuckDB. They are complete when the scan ends.
 type keys struct {
 	of     *table
 	column int // of the table
@@ -25,14 +25,14 @@ type keys struct {
 	nulls  bool // there is a null; for readers of set
 }
 
-// partner is a column of a table, with the keys that its rows must have.
+// partner is a join column of a table, with the keys that its rows must match.
 type partner struct {
 	column string
 	keys   *keys
 	nulls  bool // a null is a key
 }
 
-// match tells tables which of their rows have partners in other tables.
+// match links the join columns of tables to the keys collected from other tables.
 func match(found []matched, tables map[int64]*table) {
 	for _, m := range found {
 		rows := tables[m.rows.table]
@@ -70,7 +70,7 @@ func (t *table) partnerColumns() []string {
 	return slices.Compact(names)
 }
 
-// matching returns the conditions for rows that have partners, as far as their keys are known now.
+// matching returns filters for the join keys that are known so far.
 func (t *table) matching() []*expr.Expr {
 	var conditions []*expr.Expr
 	for _, p := range t.partners {
@@ -81,7 +81,7 @@ func (t *table) matching() []*expr.Expr {
 	return conditions
 }
 
-// collect passes the batches of a scan on, and keeps the keys in them. columns are those of the batches.
+// collect passes through the batches of a scan and collects their join keys. columns lists the table columns in the batches.
 func (t *table) collect(columns []int, batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	var lists []*keyList
 	for _, k := range t.keys {
@@ -148,8 +148,7 @@ func appendKeys[T int8 | int16 | int32 | int64](l *keyList, column arrow.Array, 
 	}
 }
 
-// set returns the keys, or nil if they are too far apart. Without a key, no row has a partner, and
-// the set has no integer.
+// set returns the keys, or nil if their range is too wide. Without keys it returns an empty set, which matches no row.
 func (l *keyList) set() *expr.Keys {
 	if len(l.values) == 0 {
 		return expr.NewKeys(0, 0)

@@ -1,5 +1,5 @@
-// Package lake answers SQL over the tables of a Tarn lake: DuckDB runs the statement, and nodes scan
-// the tables for it.
+// Package lake runs SQL over the tables of a Tarn cluster: DuckDB executes the statement, and the nodes scan the tables for it,
+// with filters and join keys pushed down.
 package lake
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// Engine answers statements. It is safe for concurrent use.
+// Engine runs SQL statements in DuckDB. It is safe for concurrent use.
 type Engine struct {
 	db    *duck.DB
 	node  *client.Client
@@ -35,8 +35,7 @@ type Extension interface {
 // New returns an engine over the tables of a node's cluster.
 func New(db *duck.DB, node *client.Client) *Engine { return &Engine{db: db, node: node} }
 
-// With returns an engine with an extension. Its statements get what DuckDB says about all tables, such as
-// information_schema, from there.
+// With returns an engine with an extension. The extension then supplies catalog metadata such as information_schema.
 func (e *Engine) With(x Extension) *Engine { return &Engine{e.db, e.node, x} }
 
 // Answer is the result of a statement.
@@ -45,16 +44,16 @@ type Answer struct {
 	statement *duck.Statement
 	rows      *duck.Rows
 	schema    *arrow.Schema
-	text      string // of the statement, as DuckDB takes it
-	plan      string // what nodes do for the statement, if it is an EXPLAIN
+	text      string // the statement as rewritten for DuckDB
+	plan      string // for EXPLAIN: the description of the nodes' scans
 	views     views
 	scans     scanErrors
 	nanos     nanoseconds
 	cancel    context.CancelFunc
 }
 
-// Query starts a statement. It reads each table at the version that is the newest now. Scans use ctx,
-// whose metadata names the caller. Close the answer.
+// Query starts a statement, reading each table at its latest version. Scans use ctx, whose metadata identifies the caller. The
+// caller must close the answer.
 func (e *Engine) Query(ctx context.Context, s wire.Statement) (_ *Answer, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	a := &Answer{cancel: cancel}
@@ -73,7 +72,7 @@ func (e *Engine) Query(ctx context.Context, s wire.Statement) (_ *Answer, err er
 	return a, err
 }
 
-// Schema returns the schema of the rows that a statement would have.
+// Schema returns the result schema of a statement without running it.
 func (e *Engine) Schema(ctx context.Context, s wire.Statement) (*arrow.Schema, error) {
 	a := &Answer{cancel: func() {}}
 	defer a.Close()
@@ -83,7 +82,7 @@ func (e *Engine) Schema(ctx context.Context, s wire.Statement) (*arrow.Schema, e
 	return a.schema, nil
 }
 
-// Parameters returns the types of the parameters of a statement by number, as far as DuckDB can tell.
+// Parameters returns the parameter types of a statement by number, as far as DuckDB can infer them.
 func (e *Engine) Parameters(ctx context.Context, s wire.Statement) map[int]arrow.DataType {
 	a := &Answer{cancel: func() {}}
 	defer a.Close()
@@ -108,10 +107,11 @@ func (e *Engine) Parameters(ctx context.Context, s wire.Statement) map[int]arrow
 	return types
 }
 
-// connect opens a connection with the tables and views that a statement may read. all are those of the lake.
+// connect opens a connection with the tables and views that a statement may read. all lists every table and view in the
+// cluster.
 func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Statement) (all []wire.TableInfo, read map[int64]*table, err error) {
 	if i := strings.IndexByte(s.SQL, 0); i >= 0 { // DuckDB would not see what follows
-		return nil, nil, fault.Errorf(fault.InvalidArgument, "the statement has a zero byte after %d bytes", i)
+		return nil, nil, fault.Errorf(fault.InvalidArgument, "the statement has a NUL byte at offset %d", i)
 	}
 	list, err := e.node.List(ctx)
 	if err != nil {
@@ -171,7 +171,7 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Statement) (all 
 	return all, read, a.conn.Begin()
 }
 
-// addTables makes tables known to DuckDB, and returns them by number. It notes the views.
+// addTables registers tables with DuckDB and returns them by number. It also records the views.
 func (e *Engine) addTables(ctx context.Context, a *Answer, found []wire.TableInfo) (map[int64]*table, error) {
 	read := map[int64]*table{}
 	added := map[string]bool{}
@@ -222,7 +222,7 @@ func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Statement) error
 
 	if a.nanos == checked && !haveTimes(columns, "timestamp[us, tz=") {
 		for _, t := range read {
-			t.nanos = cutOff // the rows have only what was computed of them
+			t.nanos = cutOff // the result has only values derived from the timestamps
 		}
 	}
 
@@ -256,7 +256,7 @@ func (e *Engine) plan(ctx context.Context, a *Answer, text string, read map[int6
 	var err error
 	run := text[:len(text)-len(explained)] + separated
 	a.statement, err = a.conn.Prepare(run)
-	if err != nil && separated != explained { // the error must be about the text of the user
+	if err != nil && separated != explained { // the error must quote the user's own text
 		for _, t := range read {
 			t.needAll()
 		}
@@ -293,7 +293,7 @@ func (a *Answer) Next() (arrow.RecordBatch, error) {
 	return array.NewRecordBatch(a.schema, values, rows.NumRows()), nil
 }
 
-// Close ends the statement, also in the middle.
+// Close ends the statement, even if rows remain.
 func (a *Answer) Close() {
 	a.cancel()
 	if a.rows != nil {
@@ -307,7 +307,7 @@ func (a *Answer) Close() {
 	}
 }
 
-// scanErrors keeps the first error of a scan, because DuckDB only knows its text.
+// scanErrors keeps the first scan error, because DuckDB passes on only its text.
 type scanErrors struct {
 	mu    sync.Mutex
 	first error
@@ -334,14 +334,14 @@ func (a *Answer) scanError(err error) error {
 	return faultOf(err)
 }
 
-// explain returns the error of a statement that does not run.
+// explain picks the most helpful error for a statement that failed to prepare.
 func (a *Answer) explain(s wire.Statement, err error) error {
 	isOther := !isQuery.MatchString(s.SQL)
 	if s.Refusal != nil && (isSyntax(err) && (s.Refusal.Code != fault.Unsupported || isOther) || errors.Is(err, duck.ErrOnlyReads) && isOther) {
-		return s.Refusal // it knows the usual mistakes
+		return s.Refusal // the node's parser recognizes common mistakes
 	}
 	return a.scanError(err)
 }
 
-// isQuery finds the beginning of a statement that reads.
+// isQuery matches the start of a read-only statement.
 var isQuery = regexp.MustCompile(`(?i)^[\s(]*(select|with|from|values|table|describe|desc|show|summarize|explain|pivot|unpivot)\b`)

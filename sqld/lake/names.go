@@ -11,17 +11,16 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// A connection of DuckDB cannot have schemas of its own. So the table orders of the schema shop is there as
-// "shop.orders", and a statement is changed to it:
+// DuckDB has no schemas that are private to a connection. So table orders of schema shop is registered as "shop.orders", and
+// statements are rewritten to match:
 //
 //	SELECT shop.orders.id FROM shop.orders
 //	SELECT orders.id FROM "shop.orders" AS "orders"
 //
-// DuckDB's syntax tree says which names are tables, and where they are in the text. If it has another form than
-// expected, the statement stays as it is, and only the name in quotes works.
+// DuckDB's syntax tree says which names are tables, and where they are in the text. If it has another form than expected, the
+// statement stays as it is, and only the name in quotes works.
 
-// flatten returns a statement as DuckDB takes it: without schemas in front of the tables of a lake, and with the
-// column at in quotes.
+// flatten rewrites a statement for DuckDB: it folds schemas into table names, and quotes the column name at.
 func flatten(conn *duck.Conn, text string, all []wire.TableInfo) string {
 	text = quoteAt(text)
 	f := newFlattener(text, all)
@@ -41,7 +40,7 @@ func flatten(conn *duck.Conn, text string, all []wire.TableInfo) string {
 	return text[:head] + f.changed()
 }
 
-// leadingWords finds what may stand before a query or the name of a table.
+// leadingWords matches the keywords that may precede a query or table name.
 var leadingWords = regexp.MustCompile(`(?i)^\s*(explain\s+analyze|explain|describe|desc|show|summarize)\s+`)
 
 // tableWord finds the beginning of TABLE shop.orders, which is a query, but takes no alias.
@@ -56,7 +55,7 @@ type flattener struct {
 	named   []named
 }
 
-// named is the name of a table in a text.
+// named is an occurrence of a table name in a statement.
 type named struct {
 	name  string
 	alias bool
@@ -169,7 +168,7 @@ func (f *flattener) table(place int, node map[string]any) {
 	f.edits = append(f.edits, edit{place, place + len(written), by})
 }
 
-// calledInColumns returns the name that stands before the columns of a table: orders for "shop.orders @42".
+// calledInColumns returns the qualifier with which columns refer to a table: orders for "shop.orders @42".
 func calledInColumns(table string) string {
 	if name := lakeName(table); name != table {
 		_, table = wire.SplitName(name)

@@ -15,24 +15,24 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// DuckDB cuts off the nanoseconds of times with a zone. A query may show them like this, but values that go into a table
-// are never changed:
+// DuckDB truncates zoned timestamps to microseconds. That is acceptable in a query result, but not for values written to a
+// table:
 //
 //	UPDATE log SET at = old.at FROM old WHERE old.id = log.id
 //
-// So DuckDB gets the times of such a statement without their zone, which is UTC. It has nanoseconds for these. If the
+// For such statements DuckDB gets the timestamps without their zone (UTC), a type for which it keeps nanoseconds. If the
 // statement also needs the zone, a value that would lose digits is an error.
 
-// nanoseconds is what a statement does with them.
+// nanoseconds is how a statement treats the nanoseconds of zoned timestamps.
 type nanoseconds byte
 
 const (
 	cutOff  nanoseconds = iota
-	checked             // a value that would lose some is an error
-	exact               // the same, but times have no zone, and lose none
+	checked             // truncating a value is an error
+	exact               // like checked, but timestamps are passed without a zone and keep all digits
 )
 
-// nanosecondsOf returns what a statement needs at most.
+// nanosecondsOf returns the strictest mode that a statement may need.
 func nanosecondsOf(text string) nanoseconds {
 	if strings.Contains(text, wire.ChangedMark) || strings.HasSuffix(text, wire.StoredMark) || strings.HasSuffix(text, wire.CreatedMark) {
 		return exact
@@ -40,7 +40,7 @@ func nanosecondsOf(text string) nanoseconds {
 	return cutOff
 }
 
-// isCut reports whether DuckDB cuts off nanoseconds of a type.
+// isCut reports whether DuckDB truncates the nanoseconds of a type.
 func isCut(t arrow.DataType) bool {
 	time, ok := t.(*arrow.TimestampType)
 	return ok && time.Unit == arrow.Nanosecond && time.TimeZone != ""
@@ -93,8 +93,8 @@ func (n nanoseconds) convert(table string, batch arrow.RecordBatch) (arrow.Recor
 			fields[i].Type = to
 			columns[i] = array.MakeFromData(array.NewData(to, d.Len(), d.Buffers(), nil, d.NullN(), d.Offset()))
 		case losesDigits(columns[i]):
-			return nil, fault.Errorf(fault.Unsupported, "table %q, column %q: DuckDB would cut off nanoseconds of type %s, and values are never rounded by themselves", table, f.Name, schema.TypeText(f.Type)).
-				WithHint("leave the column out of this statement, or its time zone and texts of it; CREATE TABLE first, and then INSERT INTO … SELECT; a statement about one table without functions of DuckDB has all digits")
+			return nil, fault.Errorf(fault.Unsupported, "table %q, column %q: DuckDB would truncate the nanoseconds of type %s, and stored values are never rounded implicitly", table, f.Name, schema.TypeText(f.Type)).
+				WithHint("omit the column, or avoid time zone functions and casts to text on it; use CREATE TABLE and then INSERT INTO … SELECT; single-table statements without DuckDB functions keep all digits")
 		}
 	}
 	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, batch.NumRows()), nil
@@ -114,7 +114,7 @@ func losesDigits(a arrow.Array) bool {
 	return false
 }
 
-// needed returns what a statement does with nanoseconds whose tables have them exactly.
+// needed returns the mode that a statement actually needs, after its tables were registered in exact mode.
 func (a *Answer) needed(text string) nanoseconds {
 	if !needsZone(a.conn.BoundPlan(a.text)) && !strings.HasSuffix(text, wire.CreatedMark) { // a new column would have no zone
 		return exact
@@ -128,18 +128,18 @@ func (a *Answer) needed(text string) nanoseconds {
 	if err != nil || haveTimes(columns, "timestamp[ns]") {
 		return checked
 	}
-	return cutOff // the rows have only what was computed of them
+	return cutOff // the result has only values derived from the timestamps
 }
 
-// haveTimes reports whether a column may have values as they are in a table: times of a type of Arrow.
+// haveTimes reports whether any column contains the Arrow timestamp type typ, and so may carry stored values unchanged.
 func haveTimes(columns []duck.Column, typ string) bool {
 	return slices.ContainsFunc(columns, func(c duck.Column) bool {
 		return strings.Contains(c.Type.String(), typ)
 	})
 }
 
-// needsZone reports whether a plan makes something of times in nanoseconds that depends on their zone, or that has fewer
-// digits. It also does if the form of the plan is unknown.
+// needsZone reports whether a plan uses nanosecond timestamps in a way that depends on the zone or loses digits. It also
+// returns true for a plan in an unknown format.
 func needsZone(plan string) bool {
 	var root struct {
 		Plans []any `json:"plans"`

@@ -11,14 +11,14 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// A statement may name a table several times, and need other rows each time. So each place gets a table of its
-// own in DuckDB:
+// A statement may name a table several times, with a different filter each time. So each reference (a place) gets its own table
+// in DuckDB:
 //
 //	SELECT … FROM nation n1, nation n2 WHERE n1.name = 'FRANCE' AND n2.name = 'PERU'
 //	SELECT … FROM nation n1, "nation (2)" n2 WHERE n1.name = 'FRANCE' AND n2.name = 'PERU'
 
-// separate returns a statement in which each place has a table of its own, and adds these tables to the
-// connection and to read. Views stay as they are.
+// separate rewrites a statement so that each table reference has its own copy of the table, and adds the copies to the
+// connection and to read. Views are not copied.
 func (e *Engine) separate(ctx context.Context, a *Answer, text string, read map[int64]*table) string {
 	f := &separator{flattener: flattener{text: text, tables: map[string]string{}}, found: map[int]foundTable{}}
 	byName := map[string]wire.TableInfo{}
@@ -45,7 +45,7 @@ func (e *Engine) separate(ctx context.Context, a *Answer, text string, read map[
 	return f.changed()
 }
 
-// separator finds the places of tables in a syntax tree.
+// separator finds the table references in a syntax tree.
 type separator struct {
 	flattener
 	found  map[int]foundTable // by place in the text
@@ -76,7 +76,7 @@ func (s *separator) read(tree string) bool {
 	return statements != nil
 }
 
-// hide removes the names of common table expressions, which stand for other rows than those of a table.
+// hide removes the names of common table expressions, which shadow tables.
 func (s *separator) hide(node map[string]any) {
 	ctes, _ := node["cte_map"].(map[string]any)
 	list, _ := ctes["map"].([]any)
@@ -119,8 +119,8 @@ func (s *separator) rename(at int, t foundTable, name string) {
 // copiedName finds a copy of a table, with the alias under which the statement knows it.
 var copiedName = regexp.MustCompile(`"([^"]+) \(\d+\)" AS (` + name + `)`)
 
-// withoutCopies returns the name of a column as it would be without copies of tables. DuckDB makes it from the text of
-// the expression: (SELECT max(id) FROM "orders (2)" AS orders).
+// withoutCopies removes the names of table copies from a column name, which DuckDB derives from the expression's text: (SELECT
+// max(id) FROM "orders (2)" AS orders).
 func withoutCopies(column string) string {
 	return copiedName.ReplaceAllStringFunc(column, func(text string) string {
 		parts := copiedName.FindStringSubmatch(text)

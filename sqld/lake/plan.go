@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// The plan of DuckDB in JSON tells which rows of its tables a statement needs:
+// DuckDB's JSON plan shows which rows of its tables a statement needs:
 //
 //	{"type": "LOGICAL_FILTER", "expressions": […], "children": [{"type": "LOGICAL_GET", "name": "tarn_scan", …}]}
 //
-// filter.go reads conditions on a single table, and join.go those of joins. The JSON is not a stable interface:
-// what does not look as expected is ignored, and then DuckDB gets all rows.
+// filter.go reads conditions on a single table, and join.go those of joins. The JSON is not a stable interface: anything
+// unexpected is ignored, and then DuckDB gets all rows.
 
 // planNode is an operator of the plan.
 type planNode struct {
@@ -30,7 +30,7 @@ type planNode struct {
 	// Of joins.
 	Join       string          `json:"join_type"`
 	Conditions []joinCondition `json:"conditions"`
-	Left       []int           `json:"left_projection_map"` // columns of the left side that go on; empty: all
+	Left       []int           `json:"left_projection_map"` // columns of the left side that are passed on; empty: all
 	Right      []int           `json:"right_projection_map"`
 	Distinct   []planExpr      `json:"duplicate_eliminated_columns"` // for each LOGICAL_DELIM_GET on the other side
 	Flipped    bool            `json:"delim_flipped"`                // Distinct are columns of the right side
@@ -112,8 +112,7 @@ func (n *planNode) reads(count map[int64]int) {
 	}
 }
 
-// pick returns the values at some places, or all of them if there are no places. A place that does not exist
-// gives the zero value.
+// pick returns the values at the given indexes, or all values if there are none. An index out of range yields the zero value.
 func pick[T any](values []T, places []int) []T {
 	if len(places) == 0 {
 		return values

@@ -48,8 +48,7 @@ func withCasts(text string, columns []duck.Column) string {
 	return "SELECT " + strings.Join(items, ", ") + " FROM (" + text + "\n) AS t(" + strings.Join(names, ", ") + ")"
 }
 
-// resultValues returns the values of a column of DuckDB as its type in the result: see duck.Column. The caller
-// must release them.
+// resultValues converts a DuckDB result column to its result type; see duck.Column. The caller must release the array.
 func resultValues(a arrow.Array, want arrow.DataType) (arrow.Array, error) {
 	plain, err := schema.ResultValues(memory.DefaultAllocator, a)
 	if err != nil {
@@ -59,7 +58,7 @@ func resultValues(a arrow.Array, want arrow.DataType) (arrow.Array, error) {
 	return parsed(plain, want)
 }
 
-// parsed returns a with type want, which has other types in place of some texts.
+// parsed converts a to type want by parsing the values that DuckDB sent as text.
 func parsed(a arrow.Array, want arrow.DataType) (arrow.Array, error) {
 	if arrow.TypeEqual(a.DataType(), want) {
 		a.Retain()
@@ -96,14 +95,14 @@ func parseTexts(texts *array.String, want arrow.DataType) (arrow.Array, error) {
 			continue
 		}
 		if !appendParsed(b, texts.Value(i)) {
-			return nil, fault.Errorf(fault.Unsupported, "%s does not fit the type %s of results", texts.Value(i), schema.TypeText(want)).
+			return nil, fault.Errorf(fault.Unsupported, "%s does not fit the type %s", texts.Value(i), schema.TypeText(want)).
 				WithHint("get it as text: CAST(… AS VARCHAR)")
 		}
 	}
 	return b.NewArray(), nil
 }
 
-// appendParsed appends the value whose text DuckDB has written. It reports whether the type holds it.
+// appendParsed parses and appends a value from DuckDB's text form. It reports whether the value fits the type.
 func appendParsed(b array.Builder, text string) bool {
 	switch b := b.(type) {
 	case *array.MonthDayNanoIntervalBuilder:
@@ -124,8 +123,8 @@ func appendParsed(b array.Builder, text string) bool {
 	return false
 }
 
-// parseInterval reads 1 year 2 months 3 days -04:05:06.5. It returns false if the hours are too many for
-// nanoseconds in 64 bits, which is so after 292 years.
+// parseInterval parses 1 year 2 months 3 days -04:05:06.5. It returns false if the time part overflows 64-bit nanoseconds (292
+// years).
 func parseInterval(text string) (v arrow.MonthDayNanoInterval, ok bool) {
 	words := strings.Fields(text)
 	for len(words) > 1 {

@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// addReturned makes the rows of wire.Statement.Rows known to DuckDB.
+// addReturned registers wire.Statement.Rows as a table in DuckDB.
 func addReturned(conn *duck.Conn, stream []byte, nanos nanoseconds) error {
 	schema.RegisterTypes()
 	in, err := ipc.NewReader(bytes.NewReader(stream))

@@ -23,11 +23,11 @@ func columnName(i int) string { return fmt.Sprintf("c%d", i) }
 // aboutTables finds statements that may name all tables, such as SHOW TABLES.
 var aboutTables = regexp.MustCompile(`(?i)\b(show|describe|information_schema|duckdb_\w+|pg_\w+|sqlite_\w+)\b`)
 
-// mentioned returns the tables that a statement may read: those whose names are somewhere in its text.
-// It may return too many, because a table is only read if DuckDB finds it in the statement.
+// mentioned returns the tables whose names occur anywhere in a statement. False positives are harmless, because a table is
+// scanned only if DuckDB resolves it.
 //
-// DuckDB ignores the case of names. Of two tables whose names differ only in that, it gets the one that is
-// written as in the text. lists is whether DuckDB answers statements about all tables.
+// DuckDB ignores case, so of two names that differ only in case, the one spelled as in the text wins. lists is whether DuckDB
+// itself answers catalog statements such as SHOW TABLES.
 func mentioned(text string, all []wire.TableInfo, lists bool) []wire.TableInfo {
 	everything := lists && aboutTables.MatchString(text)
 	lower := strings.ToLower(text)
@@ -66,11 +66,11 @@ type table struct {
 	changed bool // it also has the columns wire.RowID and wire.KeptMark
 	nanos   nanoseconds
 
-	passing *int64 // rows that pass all conditions that were counted; nil: none was
+	passing *int64 // rows that pass all counted conditions; nil: none was counted
 
-	partners []partner    // that its rows need
-	more     []*expr.Expr // conditions that are only worth their time beside those for partners
-	keys     []*keys      // that other tables need
+	partners []partner    // join keys that its rows must match
+	more     []*expr.Expr // conditions that pay off only together with a join key filter
+	keys     []*keys      // join keys to collect for other tables
 }
 
 // duckTable returns t for DuckDB. Its scans use ctx.
@@ -111,7 +111,7 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 		if slices.ContainsFunc(numbers, func(n int) bool { return n > stored }) {
 			batches = keptAsText(batches)
 		}
-		if q.Where == nil { // all keys would not leave out rows of other tables
+		if q.Where == nil { // the keys of an unfiltered table would exclude no rows elsewhere
 			return batches
 		}
 		return t.collect(numbers, batches)
@@ -158,15 +158,15 @@ func asText(a arrow.Array) arrow.Array {
 	return b.NewArray()
 }
 
-// needAll makes the nodes send all rows.
+// needAll disables pushdown, so that the nodes send all rows.
 func (t *table) needAll() {
 	*t = table{info: t.info, rows: t.info.Rows, read: t.read, old: t.old, changed: t.changed, nanos: t.nanos}
 }
 
-// assumedShare is the share of rows, in percent, that pass a filter if DuckDB knows nothing about the columns.
+// assumedShare is DuckDB's default filter selectivity in percent, used when it has no column statistics.
 const assumedShare = 20
 
-// estimate returns the number of rows for which DuckDB expects the right number after its own filter.
+// estimate returns the row count to report, inflated so that it is correct after DuckDB applies assumedShare.
 func (t *table) estimate() int64 {
 	if t.passing == nil {
 		return t.rows
@@ -187,8 +187,7 @@ func (t *table) query() *expr.Query {
 	return &expr.Query{Table: t.info.Name, At: expr.At{Version: t.info.Version, Table: t.info.ID}, Where: t.filter}
 }
 
-// filterable returns the names of the columns whose values are the same in DuckDB, and "" for others. For
-// example, DuckDB cuts off nanoseconds of times with a zone.
+// filterable returns the column names, with "" for columns whose values DuckDB alters, such as zoned nanosecond timestamps.
 func (t *table) filterable() []string {
 	var names []string
 	for _, f := range t.info.Schema.Schema().Arrow().Fields() {
@@ -204,12 +203,12 @@ func (t *table) filterable() []string {
 	return names
 }
 
-// mostFiltered is the largest share of rows, in percent, for which a filter is worth its time in the
-// nodes, which send whole blocks faster than parts of them.
+// mostFiltered is the highest selectivity, in percent, at which a filter is pushed down. Nodes send whole blocks faster than
+// parts of blocks.
 const mostFiltered = 30
 
-// push finds out which rows of its tables a statement needs, and has the nodes send only those. Without
-// a result, they send all.
+// push derives filters and join keys from a statement's plan and pushes them down to the nodes. If that fails, the nodes send
+// all rows.
 func (e *Engine) push(ctx context.Context, conn *duck.Conn, text string, tables map[int64]*table) {
 	names := map[int64][]string{}
 	for number, t := range tables {
@@ -228,10 +227,10 @@ func (e *Engine) push(ctx context.Context, conn *duck.Conn, text string, tables 
 	match(matches(plans), tables)
 }
 
-// mostSearched is the largest number of rows for which costly conditions are counted.
+// mostSearched is the largest row count for which the selectivity of costly conditions is measured.
 const mostSearched = 1 << 20
 
-// restrict decides which conditions the nodes check.
+// restrict chooses the conditions to push down.
 func (e *Engine) restrict(ctx context.Context, t *table, conditions []*expr.Expr) {
 	var counted []*expr.Expr
 	for _, c := range conditions {
@@ -283,7 +282,7 @@ func knownType(t arrow.DataType) arrow.DataType {
 	case *arrow.Float16Type:
 		return arrow.PrimitiveTypes.Float32
 	case *arrow.Decimal128Type:
-		if t.Scale < 0 { // DuckDB has no decimals that end in zeros
+		if t.Scale < 0 { // DuckDB has no negative scale
 			return &arrow.Decimal128Type{Precision: min(38, t.Precision-t.Scale)}
 		}
 	}

@@ -9,16 +9,15 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// Names in DuckDB are the same in upper and lower case, those of Tarn are not. So if there are tables Orders and
-// orders, DuckDB gets them under names that differ, and flatten writes these into the statement:
+// Table names are case-sensitive in Tarn, but not in DuckDB. So if there are tables Orders and orders, DuckDB gets them under
+// names that differ, and flatten writes these into the statement:
 //
 //	SELECT a.id FROM Orders a JOIN orders b USING (id)
 //	SELECT a.id FROM "Orders #1" a JOIN "orders #2" b USING (id)
 
-const twinMark = " #" // which no name of a table has
+const twinMark = " #" // cannot occur in a table name
 
-// twins returns the tables and views whose names differ from others only in upper and lower case, with the names that
-// they have in DuckDB.
+// twins returns the tables and views whose names collide when case is ignored, renamed for DuckDB.
 func twins(all []wire.TableInfo) []wire.TableInfo {
 	count := map[string]int{} // by name in lower case
 	for _, info := range all {
@@ -34,22 +33,22 @@ func twins(all []wire.TableInfo) []wire.TableInfo {
 	return found
 }
 
-// lakeName returns the name that a table of DuckDB has in the lake.
+// lakeName maps a table's name in DuckDB back to its name in the cluster.
 func lakeName(name string) string {
 	whole, _, _ := strings.Cut(name, twinMark)
 	whole, _, _ = strings.Cut(whole, versionMark)
 	return whole
 }
 
-// checkCase returns an error if a text reads two tables whose names differ only in upper and lower case, but does not
-// give both an alias. DuckDB would take columns of one of them for those of the other. all has the twins.
+// checkCase returns an error if a statement reads two tables whose names differ only in case without aliasing both, because
+// DuckDB would confuse their columns. all includes the twins.
 func checkCase(conn *duck.Conn, text string, all []wire.TableInfo) error {
 	named := map[string]string{} // in the text, by name in lower case
 	for _, info := range all {
 		name := lakeName(info.Name)
 		other := named[strings.ToLower(name)]
 		if other != "" && other != name && strings.Contains(text, name) && !separates(conn, text, all, strings.ToLower(name)) {
-			return fault.Errorf(fault.Unsupported, "the names %q and %q differ only in upper and lower case, so that columns of one would be taken for those of the other", other, name).
+			return fault.Errorf(fault.Unsupported, "the names %q and %q differ only in case, so their columns would be ambiguous", other, name).
 				WithHint("give both an alias: FROM %s a JOIN %s b ON …", other, name)
 		}
 		if strings.Contains(text, name) {

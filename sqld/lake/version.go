@@ -13,14 +13,13 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// A statement may read old versions of tables, with the words of Tarn or of DuckDB. Each of them is a table of its own
-// in DuckDB:
+// A statement may read old versions of tables, in Tarn's or DuckDB's syntax. Each version is a separate table in DuckDB:
 //
 //	SELECT … FROM orders AS OF VERSION 42 o JOIN orders n USING (id)
 //	SELECT … FROM orders o AT (VERSION => 42) JOIN orders n USING (id)
 //	SELECT … FROM "orders @42" o JOIN orders n USING (id)
 
-const versionMark = " @" // which no name of a table has
+const versionMark = " @" // cannot occur in a table name
 
 // changedMark ends the name of the table whose rows a statement changes; see wire.ChangedMark.
 const changedMark = " changed"
@@ -31,7 +30,7 @@ func isChanged(info wire.TableInfo) bool {
 
 func isOldVersion(info wire.TableInfo) bool { return strings.Contains(info.Name, versionMark) }
 
-// oldVersions returns a statement with the names that old versions have in DuckDB, and these versions.
+// oldVersions rewrites the time travel clauses of a statement as table names, and returns the versions that they select.
 func (e *Engine) oldVersions(ctx context.Context, text string, all []wire.TableInfo) (string, []wire.TableInfo, error) {
 	s := &versionFinder{text: text}
 	if !versionWords.MatchString(text) {
@@ -52,7 +51,7 @@ func (e *Engine) oldVersions(ctx context.Context, text string, all []wire.TableI
 
 		first, last := s.table(i - 1)
 		if last < 0 {
-			continue // DuckDB has an error for that
+			continue // DuckDB reports the error
 		}
 		info, err := e.oldVersion(ctx, s.name(first, last), at, all)
 		if err != nil {
@@ -171,7 +170,7 @@ func (s *versionFinder) value(kind, value int) (at expr.At, err error) {
 		at.Time, err = sql.ParseTime(strings.Trim(text, "'"))
 	}
 	if err != nil || at == (expr.At{}) {
-		return at, fault.Errorf(fault.InvalidArgument, "%s is not a version of a table", text).
+		return at, fault.Errorf(fault.InvalidArgument, "%s is not a valid table version", text).
 			WithHint("AS OF VERSION 42, or AS OF TIMESTAMP '2006-01-02 15:04:05'")
 	}
 	return at, nil

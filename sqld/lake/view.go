@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// withView returns the views with one that is being created, in place of an older one with its name.
+// withView adds a view that is being created to all, replacing any view with the same name.
 func withView(all []wire.TableInfo, created *wire.View) []wire.TableInfo {
 	if created == nil {
 		return all
@@ -19,7 +19,7 @@ func withView(all []wire.TableInfo, created *wire.View) []wire.TableInfo {
 	return append(others, wire.TableInfo{Name: created.Name, View: created})
 }
 
-// needed returns the tables and views that a statement may read, also by way of views.
+// needed returns the tables and views that a statement may read, directly or through views.
 func needed(text string, all []wire.TableInfo, lists bool) []wire.TableInfo {
 	taken := map[string]bool{}
 	for {
@@ -50,8 +50,8 @@ func (v *views) add(info wire.TableInfo) { v.all = append(v.all, info) }
 // showTables finds the statement that needs only the names of views.
 var showTables = regexp.MustCompile(`(?i)^\s*show\s+tables\b`)
 
-// define makes the views known to DuckDB, each after those that it reads. A view that cannot be defined may
-// have nothing to do with the statement, so its error is kept until the statement needs it.
+// define registers the views with DuckDB in dependency order. The error of a broken view is reported only if the statement uses
+// that view.
 func (v *views) define(conn *duck.Conn, onlyNames bool) {
 	if onlyNames {
 		for _, info := range v.all {
@@ -84,8 +84,8 @@ func (v *views) define(conn *duck.Conn, onlyNames bool) {
 	}
 }
 
-// problem returns why a view cannot be read, or nil if the name is not that of a broken view. A view may be
-// broken because one that it reads is.
+// problem returns why a view cannot be read, or nil if name is not a broken view. A view is also broken if it depends on a
+// broken view.
 func (v *views) problem(name string) error {
 	at := strings.ToLower(name)
 	if v.broken[at] == nil {
@@ -103,7 +103,7 @@ func (v *views) problem(name string) error {
 		}
 		at = next
 	}
-	return fault.Errorf(fault.InvalidArgument, "view %q reads itself", name).WithHint("CREATE OR REPLACE VIEW %s AS …", quoted(name))
+	return fault.Errorf(fault.InvalidArgument, "view %q refers to itself", name).WithHint("CREATE OR REPLACE VIEW %s AS …", quoted(name))
 }
 
 func inView(name string, e *fault.Error) error {

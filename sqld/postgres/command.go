@@ -12,7 +12,7 @@ import (
 
 const show = "SHOW"
 
-// plan finds out what a statement does, and who answers it.
+// plan classifies a statement and decides where it runs.
 func (s *session) plan(st syntax.Statement) (job, error) {
 	switch word := st.Word(0); word {
 	case "BEGIN", "START":
@@ -63,12 +63,12 @@ func (s *session) plan(st syntax.Statement) (job, error) {
 	return s.planQuery(st), nil
 }
 
-// command is a job without rows, of which nodes know nothing.
+// command returns a job that has no rows and does not involve a node.
 func command(tag string, do func() error) job {
 	return job{outside: true, do: func(context.Context) (string, error) { return tag, do() }}
 }
 
-// planQuery has a node answer a statement, or the catalog of this process if it is about that.
+// planQuery routes a query to a node, or to the local catalog emulation if it reads system catalogs.
 func (s *session) planQuery(st syntax.Statement) job {
 	if catalog.Knows(st) {
 		return s.planLocal(st)
@@ -137,8 +137,8 @@ func (s *session) forgetAll() {
 	}
 }
 
-// discard plans DISCARD ALL, which makes the session as new, and DISCARD TEMP, which removes its temporary tables. Others
-// remove what Tarn does not have.
+// discard plans DISCARD ALL, which resets the session, and DISCARD TEMP, which drops its temporary tables. Other forms are
+// no-ops.
 func (s *session) discard(st syntax.Statement) job {
 	return command(strings.TrimSpace("DISCARD "+st.Word(1)), func() error {
 		if word := st.Word(1); word == "ALL" || word == "TEMP" || word == "TEMPORARY" {
@@ -193,7 +193,7 @@ func (s *session) changeReturning(text string) job {
 	}
 }
 
-// changeTag returns what PostgreSQL says after a statement, such as INSERT 0 5 or CREATE TABLE.
+// changeTag returns the command tag of a statement, such as INSERT 0 5 or CREATE TABLE.
 func changeTag(st syntax.Statement, count string) string {
 	switch word := changed(st); word {
 	case "INSERT":
@@ -205,7 +205,7 @@ func changeTag(st syntax.Statement, count string) string {
 	}
 }
 
-// changed returns the words for what a statement does, such as DELETE or CREATE TABLE.
+// changed returns the command name of a statement, such as DELETE or CREATE TABLE.
 func changed(st syntax.Statement) string {
 	switch word := wire.Verb(st.String()); word {
 	case "INSERT", "UPDATE", "DELETE", "MERGE":

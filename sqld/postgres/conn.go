@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// conn is the connection of a client. While a statement runs, it finds out whether the client is still
-// there.
+// conn is a client connection that can detect a disconnect while a statement runs.
 type conn struct {
 	net.Conn
 	in     *bufio.Reader
@@ -49,9 +48,9 @@ type message interface {
 }
 
 const (
-	flushBytes = 32 << 10        // messages are sent when there are so many bytes
-	keepBytes  = 256 << 10       // a larger buffer, for a large value, is not kept
-	sendTime   = 5 * time.Minute // for flushBytes; a client that reads nothing for so long is cut off
+	flushBytes = 32 << 10        // buffered messages are sent at this size
+	keepBytes  = 256 << 10       // a buffer that has grown beyond this is not reused
+	sendTime   = 5 * time.Minute // per flushBytes; a client that reads nothing for this long is disconnected
 )
 
 // send adds a message to the output. An error comes from the next flush.

@@ -43,7 +43,7 @@ func (s *session) planCopy(st syntax.Statement) (job, error) {
 	return j, nil
 }
 
-// outside returns the first place of a word outside of brackets, or -1.
+// outside returns the index of the first occurrence of word outside of brackets, or -1.
 func outside(st syntax.Statement, word string) int {
 	depth := 0
 	for i, t := range st.Tokens {
@@ -85,7 +85,7 @@ func parseCopy(options syntax.Statement) (*copyFormat, error) {
 			f.name = strings.ToLower(t.Text)
 		case t.Is("header"):
 			if strings.EqualFold(next, "match") {
-				return nil, errorf(featureNotSupported, "HEADER MATCH of COPY is not supported").WithHint("name the columns in the order of the file: COPY t (b, a) FROM STDIN (FORMAT csv, HEADER)")
+				return nil, errorf(featureNotSupported, "COPY option HEADER MATCH is not supported").WithHint("list the columns in file order: COPY t (b, a) FROM STDIN (FORMAT csv, HEADER)")
 			}
 			f.header = !slices.Contains([]string{"false", "off", "0"}, strings.ToLower(next))
 		case t.Is("delimiter"):
@@ -93,7 +93,7 @@ func parseCopy(options syntax.Statement) (*copyFormat, error) {
 		case t.Is("null"):
 			null = &next
 		case t.Is("quote") || t.Is("escape") || t.Is("force_quote") || t.Is("encoding") || t.Is("force_null") || t.Is("force_not_null") || t.Is("default"):
-			return nil, errorf(featureNotSupported, "the option %s of COPY is not supported", strings.ToUpper(t.Text))
+			return nil, errorf(featureNotSupported, "COPY option %s is not supported", strings.ToUpper(t.Text))
 		}
 	}
 
@@ -115,8 +115,7 @@ func parseCopy(options syntax.Statement) (*copyFormat, error) {
 	return f, nil
 }
 
-// copyOut sends all rows as a file. Each row is a message. The first one also has what a binary file begins
-// with, because clients expect it there.
+// copyOut sends all rows, one per message. The first message includes the binary file header, because clients expect it there.
 func (p *portal) copyOut(c *conn) error {
 	f := p.job.copy
 	response := &pgproto3.CopyOutResponse{ColumnFormatCodes: make([]uint16, p.rows.Schema().NumFields())}
@@ -198,7 +197,7 @@ func (f *copyFormat) appendRow(dst []byte, rows *cells) []byte {
 	return append(dst, '\n')
 }
 
-// appendText writes a value so that it is neither a null nor several values.
+// appendText escapes or quotes a value so that it cannot be mistaken for a null or for several values.
 func (f *copyFormat) appendText(dst, text []byte) []byte {
 	if f.name == "csv" {
 		if string(text) != f.null && !bytes.ContainsAny(text, f.delimiter+"\"\r\n") && string(text) != `\.` {

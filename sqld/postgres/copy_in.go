@@ -33,7 +33,7 @@ func (s *session) planCopyIn(st syntax.Statement, from int) (job, error) {
 		return job{}, err
 	}
 	if format.name == "binary" {
-		return job{}, errorf(featureNotSupported, "COPY … FROM STDIN takes text and CSV, not PostgreSQL's binary format").WithHint("WITH (FORMAT csv)")
+		return job{}, errorf(featureNotSupported, "COPY … FROM STDIN supports text and CSV, but not the binary format").WithHint("WITH (FORMAT csv)")
 	}
 
 	c := &copyIn{session: s, format: format}
@@ -52,7 +52,7 @@ func (s *session) planCopyIn(st syntax.Statement, from int) (job, error) {
 	return job{do: c.run, changes: "COPY FROM"}, nil
 }
 
-// written returns a name as nodes read it, which keep the case of names without quotes.
+// written returns an identifier as nodes read it: they preserve the case of unquoted names.
 func written(t syntax.Token) string {
 	if t.Kind == syntax.Word {
 		return t.Text
@@ -123,7 +123,7 @@ func (c *copyIn) fields(ctx context.Context) ([]schema.Field, error) {
 	return fields, nil
 }
 
-// receiveCopy writes what the client copies to w.
+// receiveCopy writes the client's COPY data to w.
 func (s *session) receiveCopy(w io.Writer) error {
 	for {
 		m, err := s.in.Receive()
@@ -138,10 +138,10 @@ func (s *session) receiveCopy(w io.Writer) error {
 		case *pgproto3.CopyDone:
 			return nil
 		case *pgproto3.CopyFail:
-			return errorf(codes[fault.Canceled], "the client has ended COPY: %s", m.Message)
+			return errorf(codes[fault.Canceled], "the client aborted COPY: %s", m.Message)
 		case *pgproto3.Sync, *pgproto3.Flush: // of the statement
 		default:
-			return errorf(protocolViolation, "a message of the type %T came in the middle of COPY", m)
+			return errorf(protocolViolation, "unexpected message type %T during COPY", m)
 		}
 	}
 }

@@ -25,7 +25,7 @@ const (
 	copyReadBytes  = 64 << 10
 )
 
-// copyRows reads rows of text or CSV, with the exact values that "tarn ingest" reads.
+// copyRows reads COPY rows in text or CSV format, with the same lossless conversions as "tarn ingest".
 type copyRows struct {
 	format *copyFormat
 	fields []schema.Field
@@ -159,7 +159,7 @@ func mapTexts(texts arrow.Array, change func([]byte) ([]byte, error)) (arrow.Arr
 	return b.NewArray(), nil
 }
 
-// fromHex: \x00ff is two bytes. Other text is itself.
+// fromHex decodes bytea hex format: \x00ff is two bytes. Other text is returned unchanged.
 func fromHex(text []byte) ([]byte, error) {
 	digits, isHex := bytes.CutPrefix(text, []byte(`\x`))
 	if !isHex {
@@ -179,7 +179,7 @@ func longBool(text []byte) ([]byte, error) {
 }
 
 // errWidth is wrapped by the error of a row with too few or too many values.
-var errWidth = errors.New("another number of columns")
+var errWidth = errors.New("wrong number of columns")
 
 // next reads the next row into cells, or returns io.EOF.
 func (r *copyRows) next() error {
@@ -204,7 +204,7 @@ func (r *copyRows) next() error {
 			return io.EOF
 		}
 		if len(r.cells) != len(r.fields) {
-			return fault.Errorf(fault.BadInput, "row %d has %s; want %d: %w", r.row, fault.Count(len(r.cells), "value"), len(r.fields), errWidth)
+			return fault.Errorf(fault.BadInput, "row %d has %s; expected %d: %w", r.row, fault.Count(len(r.cells), "value"), len(r.fields), errWidth)
 		}
 		return nil
 	}

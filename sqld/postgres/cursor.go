@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// declare plans DECLARE name [NO SCROLL] CURSOR [WITH HOLD] FOR query. It starts the query, so that
-// the cursor has the rows of this moment.
+// declare plans DECLARE name [NO SCROLL] CURSOR [WITH HOLD] FOR query. It starts the query at once, which fixes the cursor's
+// snapshot.
 func (s *session) declare(st syntax.Statement) (job, error) {
 	query := indexOf(st, "for") + 1
 	if query == 0 || query == len(st.Tokens) || len(st.Tokens) < 4 {
@@ -28,10 +28,10 @@ func (s *session) declare(st syntax.Statement) (job, error) {
 
 	return job{do: func(ctx context.Context) (string, error) {
 		if s.tx.status == idle && !hold {
-			return "", errorf(noActiveTransaction, "a cursor ends with its transaction, and there is none").WithHint("BEGIN, or DECLARE … CURSOR WITH HOLD FOR …")
+			return "", errorf(noActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks").WithHint("BEGIN, or DECLARE … CURSOR WITH HOLD FOR …")
 		}
 		if s.portals[name] != nil {
-			return "", errorf(duplicateCursor, "there is a cursor %q already", name).WithHint("CLOSE %s", name)
+			return "", errorf(duplicateCursor, "cursor %q already exists", name).WithHint("CLOSE %s", name)
 		}
 		return "DECLARE CURSOR", s.openCursor(ctx, name, st.From(query), hold)
 	}}, nil
@@ -59,13 +59,13 @@ func (s *session) openCursor(ctx context.Context, name string, query syntax.Stat
 	}
 	if p.rows == nil {
 		p.close()
-		return errorf(syntaxError, "a cursor needs a query with rows")
+		return errorf(syntaxError, "a cursor needs a query that returns rows")
 	}
 	return s.keep(name, p)
 }
 
-// follow cancels p with ctx, the context of a statement that uses p, until the returned function is called. The
-// normal end of that statement does not count.
+// follow cancels p if ctx, the context of a statement that uses p, is canceled before the returned function is called. Normal
+// completion of that statement does not cancel p.
 func (p *portal) follow(ctx context.Context) func() {
 	stop := context.AfterFunc(ctx, func() {
 		if cause := context.Cause(ctx); cause != context.Canceled {
@@ -130,7 +130,7 @@ func distance(st syntax.Statement) (int64, error) {
 			most = n
 		case t.Is("next") || t.Is("forward") || t.Is("from") || t.Is("in"):
 		default:
-			return 0, errorf(featureNotSupported, "a cursor only goes forward; %s is not supported", t.Text).WithHint("FETCH 100 FROM c")
+			return 0, errorf(featureNotSupported, "cursors can only scan forward; %s is not supported", t.Text).WithHint("FETCH 100 FROM c")
 		}
 	}
 	return most, nil
@@ -160,7 +160,7 @@ func (f *fetched) Next() (arrow.RecordBatch, error) {
 	return rows, nil
 }
 
-// Close implements source. The cursor goes on.
+// Close implements source. The cursor stays open.
 func (f *fetched) Close() { f.leave() }
 
 // moved skips rows.

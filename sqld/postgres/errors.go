@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Codes of PostgreSQL for errors that no code of package fault describes exactly enough.
+// SQLSTATE codes for errors that no fault code describes precisely enough.
 const (
 	protocolViolation    = "08P01"
 	featureNotSupported  = "0A000"
@@ -31,7 +31,7 @@ const (
 	limitExceeded        = "54000"
 )
 
-// codes are the codes of PostgreSQL for those of Tarn.
+// codes maps fault codes to SQLSTATE codes.
 var codes = map[fault.Code]string{
 	fault.InvalidArgument:  invalidParameter,
 	fault.Unsupported:      featureNotSupported,
@@ -56,7 +56,7 @@ var codes = map[fault.Code]string{
 	fault.Internal:         "XX000",
 }
 
-// codedError is an error with a code of PostgreSQL.
+// codedError is an error with a SQLSTATE code.
 type codedError struct {
 	code    string
 	message string
@@ -70,13 +70,13 @@ func errorf(code, format string, args ...any) *codedError {
 // Error implements error.
 func (e *codedError) Error() string { return e.message }
 
-// WithHint returns e with the next step.
+// WithHint returns e with a hint.
 func (e *codedError) WithHint(format string, args ...any) *codedError {
 	e.hint = fmt.Sprintf(format, args...)
 	return e
 }
 
-// response returns the message about an error. severity is ERROR, or FATAL if the session ends.
+// response returns the ErrorResponse message for an error. severity is ERROR, or FATAL if the session ends.
 func response(err error, severity string) *pgproto3.ErrorResponse {
 	e := coded(err)
 	return &pgproto3.ErrorResponse{Severity: severity, SeverityUnlocalized: severity, Code: e.code, Message: e.message, Hint: e.hint}

@@ -11,8 +11,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// greet opens the session of a new client. It returns nil if there is none: the client wanted to cancel a
-// statement, or it got an error.
+// greet performs the startup handshake with a new client. It returns nil for a cancel request or after an error.
 func (s *Server) greet(ctx context.Context, accepted net.Conn) *session {
 	n := &session{server: s, conn: newConn(accepted)}
 	end := time.Now().Add(greetingTime)
@@ -46,7 +45,8 @@ func (s *Server) greet(ctx context.Context, accepted net.Conn) *session {
 // maxPassword limits the bytes that a client without a session can send.
 const maxPassword = 8 << 10
 
-// secure starts TLS if there is a certificate. Otherwise the client decides whether it goes on.
+// secure answers an SSLRequest: it starts TLS if there is a certificate, and otherwise lets the client decide whether to
+// continue.
 func (s *Server) secure(n *session, accepted net.Conn) error {
 	if s.cfg.TLS == nil || n.secured {
 		_, err := n.conn.Write([]byte("N"))
@@ -57,7 +57,7 @@ func (s *Server) secure(n *session, accepted net.Conn) error {
 		return err
 	}
 
-	n.conn = newConn(tls.Server(accepted, s.cfg.TLS)) // what was read ahead is dropped: it had no TLS
+	n.conn = newConn(tls.Server(accepted, s.cfg.TLS)) // discards read-ahead bytes, which were not encrypted
 	n.secured = true
 	return nil
 }
@@ -99,19 +99,19 @@ func (n *session) open(ctx context.Context, parameters map[string]string) error 
 	defer cancel()
 	n.node, err = n.server.cfg.Dial(ctx, token)
 	if err != nil {
-		return refused(err, fault.InvalidArgument) // it is no token at all
+		return refused(err, fault.InvalidArgument) // the password is not even a well-formed token
 	}
 
 	_, err = n.node.Status(ctx) // only a call shows whether the cluster accepts the token
 	return refused(err, fault.Unauthenticated)
 }
 
-// refused returns an error of the kind that a wrong token causes as one about the password.
+// refused converts an error with the code wrongToken into an invalid-password error.
 func refused(err error, wrongToken fault.Code) error {
 	if !fault.IsCode(err, wrongToken) {
 		return err
 	}
-	return errorf(invalidPassword, "the cluster does not accept the password: %s", fault.FromError(err).Message).
+	return errorf(invalidPassword, "password authentication failed: %s", fault.FromError(err).Message).
 		WithHint("the password is an access token: tarn token create NAME")
 }
 
@@ -122,7 +122,7 @@ func (n *session) password() (string, error) {
 	}
 
 	if !n.secured {
-		return "", errorf(invalidAuthorization, "the password is an access token of the cluster, and is only taken over TLS").
+		return "", errorf(invalidAuthorization, "the password is an access token of the cluster, and is only accepted over TLS").
 			WithHint("connect with sslmode=require")
 	}
 
@@ -131,7 +131,7 @@ func (n *session) password() (string, error) {
 		return "", err
 	}
 
-	_ = n.in.SetAuthType(pgproto3.AuthTypeCleartextPassword) // it is known
+	_ = n.in.SetAuthType(pgproto3.AuthTypeCleartextPassword) // a known type, so no error
 	m, err := n.in.Receive()
 	if err != nil {
 		return "", err

@@ -74,12 +74,12 @@ func (s *session) insertTypes(ctx context.Context, st syntax.Statement) map[int]
 	}
 	found, err := s.node.Schema(ctx, catalog.ForNode(query[0], s.settings.database).String())
 	if err != nil {
-		return nil // the statement will say why
+		return nil // executing the statement reports the error
 	}
 	return valueTypes(st.From(values+1), found)
 }
 
-// valueTypes returns the types of parameters in ($1, $2), ($3, now()) that are values by themselves.
+// valueTypes returns the types of the parameters in ($1, $2), ($3, now()) that form a whole value.
 func valueTypes(st syntax.Statement, columns *arrow.Schema) map[int]arrow.DataType {
 	types := map[int]arrow.DataType{}
 	depth := 0
@@ -102,7 +102,7 @@ func valueTypes(st syntax.Statement, columns *arrow.Schema) map[int]arrow.DataTy
 	return types
 }
 
-// isAlone reports whether token i is between two of ( , and ).
+// isAlone reports whether token i is a whole list element, delimited by brackets or commas.
 func isAlone(st syntax.Statement, i int) bool {
 	if i == 0 || i+1 == len(st.Tokens) {
 		return false
@@ -112,7 +112,7 @@ func isAlone(st syntax.Statement, i int) bool {
 	return (before.IsSymbol("(") || before.IsSymbol(",")) && (after.IsSymbol(",") || after.IsSymbol(")"))
 }
 
-// inferOpen finds out what parameters are whose text has several meanings, if the client leaves their type open:
+// inferOpen infers the types of untyped parameters whose text is ambiguous:
 //
 //   - A time with an offset. The driver for Java sends it, and expects that the offset is ignored beside a column without
 //     a zone.

@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// planLocal has the DuckDB of this process answer a statement. DuckDB cannot always be interrupted, so Config.Watch knows
-// when it works.
+// planLocal runs a statement in this process's DuckDB. DuckDB cannot always be interrupted, so each step is reported to
+// Config.Watch.
 func (s *session) planLocal(st syntax.Statement) job {
 	local := s.catalog()
 	watch := s.server.cfg.Watch
@@ -45,9 +45,9 @@ func (r *localRows) Next() (arrow.RecordBatch, error) {
 
 const crashShutdown = "57P02"
 
-// Abort tells the clients of all sessions why the process ends at once. It waits only a moment for slow ones.
+// Abort tells all clients why the process is about to exit. It waits only briefly for slow clients.
 func (s *Server) Abort(reason string) {
-	text, err := response(errorf(crashShutdown, "tarn-sqld starts again: %s", reason).WithHint("connect again"), "FATAL").Encode(nil)
+	text, err := response(errorf(crashShutdown, "tarn-sqld is restarting: %s", reason).WithHint("reconnect"), "FATAL").Encode(nil)
 	if err != nil {
 		return
 	}
@@ -57,7 +57,7 @@ func (s *Server) Abort(reason string) {
 	told := make(chan struct{}, len(s.sessions))
 	for _, n := range s.sessions {
 		go func() {
-			_, _ = n.conn.Write(text) // between two messages, because each of them is one call, too
+			_, _ = n.conn.Write(text) // cannot split a message, because each message is a single Write
 			told <- struct{}{}
 		}()
 	}

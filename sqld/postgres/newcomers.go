@@ -14,8 +14,8 @@ const (
 	greetingTime  = 15 * time.Second // for a client to get a session
 )
 
-// newcomers are the clients that have no session yet. Anybody can open a connection and be silent. So if there are too many,
-// the place of the next one is that of the oldest from the address with the most of them. It is safe for concurrent use.
+// newcomers tracks connections that have not authenticated yet. Anyone can open a connection and stay silent, so at the limit a
+// new connection evicts the oldest one from the address that has the most. It is safe for concurrent use.
 type newcomers struct {
 	mu  sync.Mutex
 	all []*newcomer // the oldest first
@@ -27,7 +27,7 @@ type newcomer struct {
 	drop func() // ends its connection
 }
 
-// add takes a place for a client, until remove.
+// add registers a connection until remove is called.
 func (n *newcomers) add(from net.Addr, drop func()) *newcomer {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -41,7 +41,7 @@ func (n *newcomers) add(from net.Addr, drop func()) *newcomer {
 	return added
 }
 
-// last returns the client that loses its place first.
+// last returns the index of the next connection to evict.
 func (n *newcomers) last() int {
 	count := map[netip.Prefix]int{}
 	most := 0
@@ -52,7 +52,7 @@ func (n *newcomers) last() int {
 	return slices.IndexFunc(n.all, func(c *newcomer) bool { return count[c.from] == most })
 }
 
-// remove does nothing if the client has lost its place.
+// remove does nothing if the connection was already evicted.
 func (n *newcomers) remove(c *newcomer) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

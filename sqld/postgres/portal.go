@@ -15,14 +15,14 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
-// portal is a statement with its parameters that runs, perhaps in several steps. A cursor is one, too.
+// portal is a statement bound to parameters, which may be executed in several steps. Cursors are portals, too.
 type portal struct {
 	session   *session
 	statement syntax.Statement
 	job       job
 	formats   []int16 // of columns; see formatOf
 	expected  []value.Type
-	hold      bool // it lives on after the transaction
+	hold      bool // WITH HOLD: it outlives the transaction
 	size      int  // in session.held
 
 	ctx    context.Context
@@ -31,19 +31,19 @@ type portal struct {
 	ended  bool    // all rows are sent
 }
 
-// job is what a statement does. It has either rows or a command.
+// job is the plan of a statement: either a row source or a command.
 type job struct {
 	verb   string // of rows: SELECT, FETCH or SHOW
 	schema func(context.Context) (*arrow.Schema, error)
 	open   func(context.Context) (source, error)
 	do     func(context.Context) (tag string, err error)
 	copy   *copyFormat // the rows are sent as a file
-	always bool        // also in a failed transaction
-	writes bool        // it changes tables, and so only runs when the client says execute
+	always bool        // allowed even in an aborted transaction
+	writes bool        // it changes tables, so it runs only on Execute, never on Describe
 
-	changes string // the words for a statement that changes tables, such as DELETE; "": it changes none
+	changes string // command name of a statement that changes tables, such as DELETE; otherwise ""
 
-	outside bool // it is no statement of the node's transaction
+	outside bool // it runs outside the node's transaction
 }
 
 func (s *session) newPortal(statement syntax.Statement, formats []int16) (*portal, error) {
@@ -59,8 +59,8 @@ func (s *session) newPortal(statement syntax.Statement, formats []int16) (*porta
 	return p, nil
 }
 
-// within returns the context of the statement in the transaction of its session. A cursor that lives longer than the
-// transaction has the rows that others see, too.
+// within returns the statement's context in the session's transaction. A cursor that outlives the transaction sees only
+// committed rows.
 func (p *portal) within() (context.Context, error) {
 	if p.hold || p.job.outside || p.job.always {
 		return p.ctx, nil
@@ -68,7 +68,7 @@ func (p *portal) within() (context.Context, error) {
 	return p.session.tx.within(p.ctx, p.session.node)
 }
 
-// close ends the statement, also in the middle.
+// close ends the statement, even if rows remain.
 func (p *portal) close() {
 	p.cancel(context.Canceled)
 	if p.rows != nil {
@@ -113,7 +113,7 @@ func (p *portal) start() error {
 	return nil
 }
 
-// describe sends the columns, if there are rows that are not copied.
+// describe sends the row description, unless there are no rows or they are sent with COPY.
 func (p *portal) describe(c *conn) error {
 	if p.job.writes {
 		return p.describeChange(c)
@@ -148,7 +148,7 @@ func (p *portal) describeChange(c *conn) error {
 	return err
 }
 
-// execute runs the statement, and sends at most so many rows; 0: all.
+// execute runs the statement and sends up to most rows; 0 means all.
 func (p *portal) execute(c *conn, most int64) error {
 	switch {
 	case len(p.statement.Tokens) == 0:
@@ -208,7 +208,7 @@ func (p *portal) tag(rows int64) string {
 
 func complete(tag string) message { return &pgproto3.CommandComplete{CommandTag: []byte(tag)} }
 
-// sendRows sends at most so many rows.
+// sendRows sends up to most rows.
 func (p *portal) sendRows(c *conn, most int64) (sent int64, err error) {
 	return p.each(most, func(rows *cells) error {
 		c.send(rows)
@@ -216,7 +216,7 @@ func (p *portal) sendRows(c *conn, most int64) (sent int64, err error) {
 	})
 }
 
-// each calls send for at most so many rows.
+// each calls send for up to most rows.
 func (p *portal) each(most int64, send func(*cells) error) (sent int64, err error) {
 	for sent < most && !p.ended {
 		batch, err := p.rows.take(most - sent)

@@ -14,8 +14,8 @@ import (
 type prepared struct {
 	statement  syntax.Statement
 	parameters []uint32     // types; 0: unknown
-	columns    []value.Type // that the client has seen; nil: none
-	openKnown  bool         // inferOpen has looked
+	columns    []value.Type // as described to the client; nil: not described
+	openKnown  bool         // inferOpen has run
 	size       int          // in session.held
 }
 
@@ -27,12 +27,12 @@ const (
 
 func (s *session) parse(m *pgproto3.Parse) error {
 	if m.Name != "" && s.statements[m.Name] != nil {
-		return errorf(duplicateStatement, "there is a prepared statement %q already", m.Name).WithHint("DEALLOCATE %s", m.Name)
+		return errorf(duplicateStatement, "prepared statement %q already exists", m.Name).WithHint("DEALLOCATE %s", m.Name)
 	}
 
 	all := syntax.Split(m.Query)
 	if len(all) > 1 {
-		return errorf(syntaxError, "a prepared statement is one statement; these are %d", len(all))
+		return errorf(syntaxError, "cannot prepare multiple statements: found %d", len(all))
 	}
 
 	p := &prepared{}
@@ -46,7 +46,7 @@ func (s *session) parse(m *pgproto3.Parse) error {
 
 	count := max(p.statement.Parameters(), len(m.ParameterOIDs))
 	if count > maxParameters {
-		return errorf(limitExceeded, "a statement has at most %d parameters", maxParameters)
+		return errorf(limitExceeded, "a statement can have at most %d parameters", maxParameters)
 	}
 	p.parameters = make([]uint32, count)
 	copy(p.parameters, m.ParameterOIDs)
@@ -61,7 +61,7 @@ func (s *session) parse(m *pgproto3.Parse) error {
 	return nil
 }
 
-// hold counts the memory of a statement or portal.
+// hold charges the memory of a statement or portal to the session's limit.
 func (s *session) hold(size *int, bytes int) error {
 	if s.held+bytes > maxHeld {
 		return errorf(limitExceeded, "the prepared statements and cursors of this session need more than %d bytes", maxHeld).
@@ -83,7 +83,7 @@ func (s *session) forget(name string) {
 func (s *session) prepared(name string) (*prepared, error) {
 	p := s.statements[name]
 	if p == nil {
-		return nil, errorf(invalidStatementName, "there is no prepared statement %q", name)
+		return nil, errorf(invalidStatementName, "prepared statement %q does not exist", name)
 	}
 	return p, nil
 }
@@ -110,7 +110,7 @@ func (s *session) bind(m *pgproto3.Bind) error {
 	}
 
 	if m.DestinationPortal != "" && s.portals[m.DestinationPortal] != nil {
-		return errorf(duplicateCursor, "there is a cursor %q already", m.DestinationPortal)
+		return errorf(duplicateCursor, "cursor %q already exists", m.DestinationPortal)
 	}
 
 	s.closePortal(m.DestinationPortal)
@@ -126,7 +126,7 @@ func (s *session) bind(m *pgproto3.Bind) error {
 	return nil
 }
 
-// keep gives a portal its name.
+// keep stores a portal under a name.
 func (s *session) keep(name string, p *portal) error {
 	size := overhead + tokenBytes*len(p.statement.Tokens) + 2*len(p.formats)
 	for _, t := range p.statement.Tokens {
@@ -147,8 +147,8 @@ func (s *session) closePortal(name string) {
 	}
 }
 
-// closePortals ends the portals of a transaction, or all. That of the running statement stays, because the statement, such
-// as COMMIT, is not done.
+// closePortals closes the portals of the transaction, or all portals. The portal of the running statement, such as COMMIT,
+// stays open.
 func (s *session) closePortals(all bool) {
 	for name, p := range s.portals {
 		if p != s.running && (all || !p.hold) {
@@ -168,7 +168,7 @@ func (s *session) execute(m *pgproto3.Execute) error {
 func (s *session) portal(name string) (*portal, error) {
 	p := s.portals[name]
 	if p == nil {
-		return nil, errorf(invalidCursorName, "there is no cursor %q", name)
+		return nil, errorf(invalidCursorName, "cursor %q does not exist", name)
 	}
 	return p, nil
 }
@@ -209,7 +209,7 @@ func (s *session) describePrepared(name string) error {
 	return s.study(p, func(ctx context.Context) error { return s.sendTypes(ctx, p) })
 }
 
-// study does work about a statement that does not run yet.
+// study runs work that analyzes a prepared statement without executing it.
 func (s *session) study(p *prepared, work func(context.Context) error) error {
 	sample, err := s.newPortal(syntax.Statement{}, nil)
 	if err != nil {
@@ -240,7 +240,7 @@ func (s *session) sendTypes(ctx context.Context, p *prepared) error {
 
 	description, err := s.describeSample(ctx, p, p.statement.Bind(samples))
 	if err != nil && len(samples) > 0 {
-		description, err = s.describeSample(ctx, p, p.statement.Bind(nulls)) // a sample may not fit where it stands
+		description, err = s.describeSample(ctx, p, p.statement.Bind(nulls)) // a sample value may be invalid in its position
 	}
 	if err != nil {
 		return err

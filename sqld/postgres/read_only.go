@@ -70,7 +70,7 @@ func onOrOff(on bool) string {
 	return "off"
 }
 
-// shown returns the settings as SHOW has them.
+// shown returns the settings as SHOW displays them.
 func (s *session) shown() map[string]string {
 	all := s.settings.all()
 	all["transaction_read_only"] = onOrOff(s.readOnly())

@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
-// source has the rows of a statement.
+// source yields the rows of a statement.
 type source interface {
 	Schema() *arrow.Schema
 	Next() (arrow.RecordBatch, error) // io.EOF after the last one; the caller must release it
@@ -91,14 +91,14 @@ func (r *oneText) Next() (arrow.RecordBatch, error) {
 // Close implements source.
 func (r *oneText) Close() {}
 
-// reader takes rows out of a source, as many as the client wants.
+// reader takes rows from a source in the portions that the client requests.
 type reader struct {
 	source
 	batch arrow.RecordBatch // nil: take the next one
 	next  int64             // row in batch
 }
 
-// take returns the next rows, at most so many. The caller must release them.
+// take returns up to most rows. The caller must release them.
 func (r *reader) take(most int64) (arrow.RecordBatch, error) {
 	for r.batch == nil || r.next == r.batch.NumRows() {
 		r.release()
@@ -175,7 +175,7 @@ func framed(dst []byte, kind byte, content func([]byte) []byte) ([]byte, error) 
 	dst = content(append(dst, kind, 0, 0, 0, 0))
 	size := len(dst) - start
 	if size > math.MaxInt32 {
-		return dst[:start-1], errorf(limitExceeded, "a row has %d bytes, which is too much for the protocol", size)
+		return dst[:start-1], errorf(limitExceeded, "a row has %d bytes, which exceeds the protocol's limit", size)
 	}
 	binary.BigEndian.PutUint32(dst[start:], uint32(size))
 	return dst, nil

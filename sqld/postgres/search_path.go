@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres/catalog"
 )
 
-// resolve returns a statement with a schema before each table that the session finds without one: its temporary tables,
-// and those in the schemas of search_path. After SET search_path = shop, a statement about orders is one about shop.orders.
+// resolve qualifies the table names that resolve to the session's temporary schema or to a schema in search_path. After SET
+// search_path = shop, orders means shop.orders.
 func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 	if st.Is(0, "show") && s.settings.known(shownSetting(st)) {
 		return st, nil // not a table
@@ -48,7 +48,7 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 			continue
 		}
 		if place < 0 {
-			place = len(path) - 1 // where it is not: a path without public does not find it
+			place = len(path) - 1 // a schema that lacks the table: a path without public must not find it
 		}
 		table = strings.ToLower(table)
 		if before, found := places[table]; !found || place < before {

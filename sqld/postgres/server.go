@@ -1,11 +1,10 @@
-// Package postgres lets psql, BI tools and all other clients of PostgreSQL query the tables of a cluster.
+// Package postgres serves the PostgreSQL wire protocol, so that psql, BI tools and drivers can query a cluster.
 //
 //	s := postgres.New(postgres.Config{Dial: dial, DB: db, MaxSessions: 100})
 //	err := s.Serve(listener)
 //
-// Nodes answer the statements. What clients ask about the system catalogs of PostgreSQL is answered here,
-// by a DuckDB with the same tables; see package catalog. A session is a connection of one client. It has
-// a client for the nodes of its own, with the token that came as its password.
+// Statements are forwarded to the nodes. Queries of PostgreSQL's system catalogs run in a local DuckDB; see package catalog.
+// Each session has its own node connection, which uses the session's password as its access token.
 package postgres
 
 import (
@@ -31,13 +30,13 @@ type Config struct {
 	Tokens      bool                                                            // each session needs a token
 	TLS         *tls.Config                                                     // nil: no TLS
 	OpenDB      func() (*duck.DB, error)                                        // starts a DuckDB for the system catalogs
-	Watch       func(context.Context) (done func())                             // is called before each step of that DuckDB, and done after it; nil: nobody watches
+	Watch       func(context.Context) (done func())                             // called before each step of that DuckDB, and done after it; may be nil
 	MaxSessions int
 	Logger      *slog.Logger
 	Version     string // of this program
 }
 
-// Server serves sessions. It is safe for concurrent use.
+// Server is a PostgreSQL protocol server. It is safe for concurrent use.
 type Server struct {
 	cfg      Config
 	ctx      context.Context
@@ -45,14 +44,14 @@ type Server struct {
 	greeting newcomers
 	running  sync.WaitGroup
 
-	temporary string // how the names of schemas for temporary tables begin
+	temporary string // name prefix of the schemas for temporary tables
 
 	mu       sync.Mutex
 	sessions map[uint32]*session
 	db       *duck.DB
 }
 
-// New returns a server, which does not listen yet. End it with Close.
+// New returns a server that is not listening yet. Stop it with Close.
 func New(cfg Config) (*Server, error) {
 	db, err := cfg.OpenDB()
 	if err != nil {
@@ -74,7 +73,7 @@ func (s *Server) Serve(l net.Listener) error {
 			return nil
 		}
 		if err != nil {
-			s.cfg.Logger.Warn("accepting a client", "error", err) // too many open files, for example
+			s.cfg.Logger.Warn("cannot accept a connection", "error", err) // too many open files, for example
 			time.Sleep(100 * time.Millisecond)
 			continue
 		}
@@ -117,7 +116,7 @@ func (s *Server) renew(failed *duck.DB) {
 	s.db = db
 }
 
-// serve serves one client. ctx ends if it loses its place before it has a session.
+// serve serves one client. ctx is canceled if the connection is evicted before it authenticates.
 func (s *Server) serve(ctx context.Context, accepted net.Conn, place *newcomer) {
 	disconnect := context.AfterFunc(ctx, func() { accepted.Close() })
 	defer disconnect()
@@ -135,20 +134,19 @@ func (s *Server) serve(ctx context.Context, accepted net.Conn, place *newcomer) 
 	opened.serve()
 }
 
-// survive ends only one session if there is a bug.
+// survive recovers from a panic, so that a bug ends only one session.
 func (s *Server) survive() {
 	if p := recover(); p != nil {
 		s.cfg.Logger.Error("panic in a session", "panic", p, "stack", string(debug.Stack()))
 	}
 }
 
-// register gives a session the number and the secret with which its client can cancel statements. It fails
-// if there are too many sessions.
+// register assigns a session the id and secret for cancel requests. It fails if there are too many sessions.
 func (s *Server) register(n *session) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.sessions) >= s.cfg.MaxSessions {
-		return errorf(tooManyConnections, "there are %d sessions already, which is the limit", len(s.sessions)).
+		return errorf(tooManyConnections, "too many connections: the limit is %d", len(s.sessions)).
 			WithHint("close other sessions, or raise --max-sessions of tarn-sqld")
 	}
 

@@ -31,7 +31,7 @@ type session struct {
 	statements map[string]*prepared
 	portals    map[string]*portal
 	held       int  // bytes of statements and portals
-	skipping   bool // messages up to the next Sync, after an error
+	skipping   bool // after an error, messages are discarded until the next Sync
 
 	hasTemporary bool // its schema for temporary tables exists
 
@@ -58,14 +58,14 @@ func (s *session) close() {
 	}
 }
 
-// abandon undoes the transaction of a client that has gone.
+// abandon rolls back the transaction of a disconnected client.
 func (s *session) abandon() {
 	if s.tx.node == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), dropTime)
 	defer cancel()
-	_ = s.tx.end(ctx, true) // the node does it by itself after a while
+	_ = s.tx.end(ctx, true) // on failure, the node times the transaction out
 }
 
 // serve answers messages until the client goes away.
@@ -95,8 +95,8 @@ func (s *session) fatal(err error) {
 	_ = s.conn.flush() // the client may be gone
 }
 
-// drain reads what the client still sends, because it does not read the error before. Otherwise the end of
-// the connection could overtake the error.
+// drain discards the client's remaining input. The client reads the error only after it has finished sending, and closing
+// earlier could reset the connection first.
 func (s *session) drain() {
 	_ = s.conn.SetReadDeadline(time.Now().Add(drainTime))
 	_, _ = io.Copy(io.Discard, s.conn) // until the client has read the error, and ends the connection
@@ -149,16 +149,16 @@ func (s *session) extended(m pgproto3.FrontendMessage) error {
 	case *pgproto3.CopyData, *pgproto3.CopyDone, *pgproto3.CopyFail:
 		return nil // of a COPY that has failed
 	}
-	return errorf(featureNotSupported, "messages of the type %T are not supported", m)
+	return errorf(featureNotSupported, "message type %T is not supported", m)
 }
 
-// ready tells the client that the next statement can come.
+// ready sends ReadyForQuery.
 func (s *session) ready() error {
 	s.conn.send(&pgproto3.ReadyForQuery{TxStatus: s.tx.status})
 	return s.conn.flush()
 }
 
-// fail sends an error, which also ends the transaction.
+// fail sends an error, which also aborts the transaction.
 func (s *session) fail(err error) {
 	s.tx.fail()
 	s.conn.send(response(err, "ERROR"))
@@ -197,7 +197,7 @@ func (s *session) runOnce(statement syntax.Statement) error {
 	})
 }
 
-// run does a part of the work of a portal. Meanwhile, the client can cancel it, and its time is limited.
+// run executes one step of a portal, subject to cancel requests and statement_timeout.
 func (s *session) run(p *portal, work func() error) error {
 	s.setRunning(p)
 	defer s.setRunning(nil)
@@ -237,7 +237,7 @@ func (s *session) interrupt() {
 	}
 }
 
-// exact finds out whether an invalid statement is a syntax error, which Tarn's codes do not tell.
+// exact detects whether an invalid statement is a syntax error, which fault codes do not distinguish.
 func (s *session) exact(p *portal, err error) error {
 	if !fault.IsCode(err, fault.InvalidArgument) || s.server.catalogDB().Parses(p.statement.String()) {
 		return err

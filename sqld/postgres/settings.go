@@ -12,9 +12,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// settings are the parameters of a session, which clients set with SET and read with SHOW. Most are only
-// stored, because they have no meaning for Tarn. Those that would change results accept only what results
-// look like anyway.
+// settings are the session parameters of SET and SHOW. Most are only stored, because they mean nothing to Tarn. Those that
+// would change results accept only the value that matches Tarn's behavior.
 type settings struct {
 	user     string
 	database string
@@ -44,7 +43,7 @@ var defaults = map[string]string{
 	"standard_conforming_strings": "on", "statement_timeout": "0", "timezone": "UTC", "transaction_isolation": "repeatable read", "transaction_read_only": "off",
 }
 
-// fixed are the settings with only one meaning, and the beginnings of the values that have it, in lower case.
+// fixed maps settings with a single supported behavior to the lower-case prefixes of the accepted values.
 var fixed = map[string][]string{
 	"bytea_output":                {"hex"},
 	"client_encoding":             {"utf8", "utf-8", "unicode"},
@@ -54,7 +53,7 @@ var fixed = map[string][]string{
 	"session_authorization":       {"default"},
 }
 
-// constants are settings that nobody can change.
+// constants are the read-only settings.
 var constants = []string{"in_hot_standby", "integer_datetimes", "is_superuser", "max_identifier_length", "max_index_keys", "server_encoding", "server_version", "server_version_num"}
 
 func newSettings(parameters map[string]string, version string) *settings {
@@ -76,10 +75,10 @@ func newSettings(parameters map[string]string, version string) *settings {
 	return s
 }
 
-// check checks the settings with which a client begins.
+// check validates a client's startup parameters.
 func (s *settings) check() error {
 	if s.user == "" {
-		return errorf(invalidAuthorization, "the client has sent no user name")
+		return errorf(invalidAuthorization, "the client sent no user name")
 	}
 	for name, v := range s.initial {
 		if !allowed(name, v) && name != "session_authorization" {
@@ -101,7 +100,7 @@ func (s *settings) known(name string) bool {
 // all returns a copy of the settings.
 func (s *settings) all() map[string]string { return maps.Clone(s.values) }
 
-// allowed reports whether results look as a setting wants.
+// allowed reports whether a setting's value matches Tarn's behavior.
 func allowed(name, v string) bool {
 	forms, ok := fixed[name]
 	return !ok || slices.ContainsFunc(forms, func(form string) bool { return strings.HasPrefix(strings.ToLower(v), form) })
@@ -121,13 +120,13 @@ func (s *settings) change(name, v string) error {
 	case !allowed(name, v):
 		return unsupportedValue(name, v)
 	case len(name)+len(v) > maxSettingBytes || len(s.values) >= maxSettings && !s.known(name):
-		return errorf(limitExceeded, "a session has at most %d settings of %d bytes", maxSettings, maxSettingBytes)
+		return errorf(limitExceeded, "a session can have at most %d settings of %d bytes", maxSettings, maxSettingBytes)
 	case name == "statement_timeout":
 		if _, err := parseTimeout(v); err != nil {
 			return err
 		}
 	case name == "default_transaction_read_only" && accessMode(v) == "":
-		return errorf(invalidParameter, "%s is on or off, not %q", name, v)
+		return errorf(invalidParameter, "%s must be on or off, not %q", name, v)
 	case name == "timezone" || fixed[name] != nil:
 		return nil
 	}

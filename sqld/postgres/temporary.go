@@ -18,10 +18,10 @@ import (
 //	CREATE TEMP TABLE lines AS SELECT …    creates temp_5a1fe2c3_4d2.lines
 //	SELECT count(*) FROM lines             reads it
 //
-// So nodes answer all statements about it, and it may be as large as any table.
+// So the nodes run all statements on it, and it may be as large as any table.
 
-// temporaryPrefix returns how the names of such schemas begin for all sessions of a server. A server has it again
-// after a crash, and finds what it has left behind.
+// temporaryPrefix returns the name prefix of a server's temporary schemas. It is stable across restarts, so that the server can
+// clean up after a crash.
 func temporaryPrefix(l net.Listener) string {
 	host, _ := os.Hostname() // "" is a name, too
 	h := fnv.New32a()
@@ -33,8 +33,7 @@ func (s *session) temporarySchema() string {
 	return s.server.temporary + strconv.FormatUint(uint64(s.id), 16)
 }
 
-// createdTemporary returns a statement that creates a temporary table or view without the words that say so, or false
-// if st is another one.
+// createdTemporary strips TEMP or TEMPORARY from a CREATE of a temporary table or view. It returns false for other statements.
 func createdTemporary(st syntax.Statement) (syntax.Statement, bool) {
 	i := 1
 	if st.Is(i, "local") || st.Is(i, "global") {
@@ -59,7 +58,7 @@ func (s *session) createTemporary(st syntax.Statement) (job, error) {
 	case name+1 == len(st.Tokens) || !st.Tokens[name+1].IsSymbol("."):
 		st.Tokens[name].Text = schema + "." + st.Tokens[name].Text
 	case st.Tokens[name].Name() != schema: // it was pg_temp
-		return job{}, errorf(invalidTable, "a temporary table cannot be in the schema %q", st.Tokens[name].Name()).WithHint("leave out the schema")
+		return job{}, errorf(invalidTable, "a temporary table cannot be in the schema %q", st.Tokens[name].Name()).WithHint("remove the schema")
 	}
 	if err := keepRows(st); err != nil {
 		return job{}, err
@@ -76,7 +75,7 @@ func (s *session) createTemporary(st syntax.Statement) (job, error) {
 	return work, nil
 }
 
-// keepRows removes ON COMMIT PRESERVE ROWS, which is how temporary tables are.
+// keepRows removes ON COMMIT PRESERVE ROWS, which is the only supported behavior.
 func keepRows(st syntax.Statement) error {
 	for i := range st.Tokens {
 		switch {
@@ -89,8 +88,8 @@ func keepRows(st syntax.Statement) error {
 	return nil
 }
 
-// openTemporary creates the schema of the session, and removes those of sessions that a crash has ended. A rollback may
-// have removed the schema.
+// openTemporary creates the session's temporary schema, which a rollback may have removed, and drops the schemas of crashed
+// sessions.
 func (s *session) openTemporary(ctx context.Context) error {
 	if s.hasTemporary {
 		return s.createSchema(ctx)
@@ -115,7 +114,7 @@ func (s *session) createSchema(ctx context.Context) error {
 	return err
 }
 
-// isAbandoned reports whether a schema has the temporary tables of a session that is no more.
+// isAbandoned reports whether a schema holds the temporary tables of a session that no longer exists.
 func (s *Server) isAbandoned(schema string) bool {
 	id, ours := strings.CutPrefix(schema, s.temporary)
 	number, err := strconv.ParseUint(id, 16, 32)
@@ -132,7 +131,7 @@ func (s *session) dropSchema(ctx context.Context, schema string) error {
 	return err
 }
 
-// dropTemporary removes the temporary tables at the end of the session, also if the server ends.
+// dropTemporary drops the temporary tables when the session ends, also on server shutdown.
 func (s *session) dropTemporary() {
 	if !s.hasTemporary {
 		return
@@ -140,7 +139,7 @@ func (s *session) dropTemporary() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), dropTime)
 	defer cancel()
 	if err := s.dropSchema(ctx, s.temporarySchema()); err != nil {
-		s.server.cfg.Logger.Warn("temporary tables are left", "schema", s.temporarySchema(), "error", err)
+		s.server.cfg.Logger.Warn("cannot drop temporary tables", "schema", s.temporarySchema(), "error", err)
 	}
 	s.hasTemporary = false
 }

@@ -8,13 +8,13 @@ import (
 
 // States of a transaction, as clients see them.
 const (
-	idle   = 'I' // there is none
+	idle   = 'I' // not in a transaction
 	active = 'T'
-	failed = 'E' // an error has ended it; the client has to say ROLLBACK
+	failed = 'E' // aborted by an error; the client must send ROLLBACK
 )
 
-// transaction is what BEGIN starts. A node has it from its first statement on, because many clients begin one that
-// they never use.
+// transaction is the session's transaction. It starts on the node only with its first statement, because many clients begin
+// transactions that they never use.
 type transaction struct {
 	status   byte
 	readOnly bool
@@ -49,7 +49,7 @@ func (t *transaction) within(ctx context.Context, node *client.Client) (context.
 	return t.node.In(ctx), nil
 }
 
-// end commits the transaction, or undoes it.
+// end commits or rolls back the transaction.
 func (t *transaction) end(ctx context.Context, undo bool) error {
 	node := t.node
 	*t = transaction{status: idle}
@@ -62,10 +62,10 @@ func (t *transaction) end(ctx context.Context, undo bool) error {
 	return node.Commit(ctx)
 }
 
-// check rejects statements after an error, because the client expects that they have no effect.
+// check rejects statements in an aborted transaction.
 func (t *transaction) check() error {
 	if t.status == failed {
-		return errorf(failedTransaction, "an error has ended the transaction: this statement is ignored").WithHint("ROLLBACK")
+		return errorf(failedTransaction, "current transaction is aborted, commands ignored until end of transaction block").WithHint("ROLLBACK")
 	}
 	return nil
 }
@@ -73,7 +73,7 @@ func (t *transaction) check() error {
 // checkInside rejects savepoints without a transaction.
 func (t *transaction) checkInside() error {
 	if t.status == idle {
-		return errorf(noActiveTransaction, "savepoints are only possible in a transaction").WithHint("BEGIN")
+		return errorf(noActiveTransaction, "savepoints can only be used in transaction blocks").WithHint("BEGIN")
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (t *transaction) release(ctx context.Context, name string) error {
 	return t.node.Release(ctx, name)
 }
 
-// resume undoes all since a savepoint, and goes on from there, also after an error.
+// resume rolls back to a savepoint, which also recovers an aborted transaction.
 func (t *transaction) resume(ctx context.Context, name string) error {
 	if err := t.checkInside(); err != nil {
 		return err

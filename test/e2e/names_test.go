@@ -90,13 +90,13 @@ func TestBrokenViews(t *testing.T) {
 		}
 	}
 	try("CREATE VIEW v AS SELECT * FROM nosuch", fault.TableNotFound, `table "nosuch" does not exist`)
-	try("CREATE VIEW v AS SELECT * FROM v", fault.InvalidArgument, "reads itself")
+	try("CREATE VIEW v AS SELECT * FROM v", fault.InvalidArgument, "refers to itself")
 	try("CREATE VIEW v AS SELECT nosuch FROM countries", fault.ColumnNotFound, "nosuch")
-	try("CREATE VIEW v AS SELECT 1; SELECT 2", fault.Unsupported, "one query")
+	try("CREATE VIEW v AS SELECT 1; SELECT 2", fault.Unsupported, "a single query")
 	try("CREATE VIEW countries AS SELECT 1", fault.TableExists, "exists")
 	try("INSERT INTO totals VALUES ('de', 5)", fault.Unsupported, "is a view")
 	n.query("CREATE VIEW middle AS SELECT * FROM totals")
-	try("CREATE OR REPLACE VIEW totals AS SELECT * FROM middle", fault.InvalidArgument, "reads itself")
+	try("CREATE OR REPLACE VIEW totals AS SELECT * FROM middle", fault.InvalidArgument, "refers to itself")
 
 	n.query("ALTER TABLE countries RENAME TO lands")
 	try("SELECT * FROM middle", fault.TableNotFound, `table "countries" does not exist`)
@@ -180,7 +180,7 @@ func TestViewCycle(t *testing.T) {
 		both.Go(func() { first = create("a", "SELECT * FROM b") })
 		both.Go(func() { second = create("b", "SELECT * FROM a") })
 		both.Wait()
-		if (first == nil) == (second == nil) || !strings.Contains(errors.Join(first, second).Error(), "reads itself") {
+		if (first == nil) == (second == nil) || !strings.Contains(errors.Join(first, second).Error(), "refers to itself") {
 			t.Fatalf("got %v and %v; want that one view reads itself", first, second)
 		}
 		n.tarn("query", "SELECT * FROM a JOIN b USING (i)")

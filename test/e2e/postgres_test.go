@@ -55,7 +55,7 @@ func serveClients(t *testing.T, n *node, protocol string, flags ...string) (host
 		t.Fatal(err)
 	}
 	var found []string
-	ready := regexp.MustCompile(`clients of ` + protocol + `" addr=([0-9.]+):([0-9]+)`)
+	ready := regexp.MustCompile(protocol + ` clients" addr=([0-9.]+):([0-9]+)`)
 	lines := bufio.NewReader(log)
 	for found == nil {
 		line, err := lines.ReadString('\n')
@@ -94,7 +94,7 @@ func TestHungryClient(t *testing.T) {
 		"the client": hungry.QueryRow(t.Context(), "SELECT list_sum(range(1000000000))").Scan(&got),
 		"another":    other.QueryRow(t.Context(), "SELECT 1").Scan(&got),
 	} {
-		if err == nil || !strings.Contains(err.Error(), "tarn-sqld starts again: a statement has values that need") {
+		if err == nil || !strings.Contains(err.Error(), "tarn-sqld is restarting: a statement has values that need") {
 			t.Errorf("%s got %v", who, err)
 		}
 	}

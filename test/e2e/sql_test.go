@@ -126,7 +126,7 @@ func TestSQLErrors(t *testing.T) {
 		{"SELECT * FROM read_text('/etc/hostname') JOIN orders ON true", "disabled"},
 		{"COPY orders TO 'orders.csv'", "tarn query --output parquet"},
 		{strings.Repeat("/*", 20_000) + " SELECT 1", "never closed"},
-		{"EXPLAIN ANALYZE SET GLOBAL threads = 1", "only statements that read"},
+		{"EXPLAIN ANALYZE SET GLOBAL threads = 1", "only read-only statements"},
 		{"SELECT 1; DROP TABLE orders", "one by one"},
 		{"CREATE TABLE t AS SELECT 1; DROP TABLE orders", "one by one"},
 		{"INSERT INTO orders (order_id) SELECT nosuch FROM orders JOIN products ON true", `no column "nosuch"`},
@@ -408,7 +408,7 @@ func TestOldVersions(t *testing.T) {
 		"SELECT median(id) FROM shop.prices AS OF VERSION 99":    "99",
 		"SELECT median(id) FROM shop.price AS OF VERSION 2":      `did you mean "shop.prices"?`,
 		"SELECT median(id) FROM first AS OF VERSION 2":           "is a view",
-		"SELECT median(id) FROM shop.prices AS OF VERSION 'two'": "not a version",
+		"SELECT median(id) FROM shop.prices AS OF VERSION 'two'": "not a valid table version",
 	} {
 		if r := n.try("query", statement); r.status == 0 || !strings.Contains(r.err, want) {
 			t.Errorf("%s: status %d, %s; want an error with %q", statement, r.status, r.err, want)

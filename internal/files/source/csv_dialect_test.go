@@ -149,7 +149,7 @@ func TestCSVExplainsDialect(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := fmt.Sprint(s.Explain())
-	for _, want := range []string{"delimiter ';'", `quote '\''`, `escape '\\'`, "comment '#'", `table from line 2: the lines above are not rows, such as "Report of May"`, "trailing delimiter", `header: "id" stands above numbers`} {
+	for _, want := range []string{"delimiter ';'", `quote '\''`, `escape '\\'`, "comment '#'", `table from line 2: the lines above are not rows, such as "Report of May"`, "trailing delimiter", `header: "id" is above a column of numbers`} {
 		if !strings.Contains(all, want) {
 			t.Errorf("%s is missing in %s", want, all)
 		}

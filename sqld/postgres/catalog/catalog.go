@@ -1,6 +1,5 @@
-// Package catalog answers what clients of PostgreSQL ask about the system catalogs, such as \d in psql. A
-// DuckDB runs the statements on views with the names and columns of PostgreSQL, whose rows describe the
-// tables of a cluster.
+// Package catalog emulates PostgreSQL's system catalogs, for commands such as \d in psql. DuckDB runs the queries on views that
+// have PostgreSQL's names and columns and describe the cluster's tables.
 //
 //	c := catalog.New(db, node, catalog.Session{User: "ana", Database: "shop"})
 //	rows, err := c.Query(ctx, syntax.Split("SELECT relname FROM pg_catalog.pg_class")[0])
@@ -22,14 +21,14 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
-// Session is what the catalogs say about the client.
+// Session holds the client's identity and settings as the system catalogs report them.
 type Session struct {
 	User     string
 	Database string
 	Settings map[string]string
 }
 
-// Catalog answers statements of one session.
+// Catalog runs the system catalog queries of one session.
 type Catalog struct {
 	session Session
 	engine  *lake.Engine
@@ -53,7 +52,7 @@ func (c *Catalog) Schema(ctx context.Context, st syntax.Statement) (*arrow.Schem
 	return c.engine.Schema(ctx, c.translate(st))
 }
 
-// Parameters returns the types of the parameters of a statement, as far as they follow from it, by number.
+// Parameters returns the parameter types of a statement by number, as far as they can be inferred.
 func (c *Catalog) Parameters(ctx context.Context, st syntax.Statement) map[int]arrow.DataType {
 	return c.engine.Parameters(ctx, c.translate(st))
 }
@@ -74,8 +73,8 @@ func (c *Catalog) Extend(ctx context.Context, conn *duck.Conn, text string, all 
 	return nil
 }
 
-// Knows reports whether a statement is one for the catalog: it names something that only PostgreSQL has, or
-// it reads no table at all, as SELECT 1, with which tools test a connection.
+// Knows reports whether the catalog should run a statement: it names a PostgreSQL system object, or it reads no table, like the
+// SELECT 1 with which tools test a connection.
 func Knows(st syntax.Statement) bool {
 	if first := st.Word(0); first != "SELECT" && first != "WITH" && first != "VALUES" {
 		return false
@@ -90,7 +89,7 @@ func Knows(st syntax.Statement) bool {
 	return !reads
 }
 
-// isOurs reports whether token i is a name of PostgreSQL's.
+// isOurs reports whether token i names a PostgreSQL system object.
 func isOurs(st syntax.Statement, i int) bool {
 	t := st.Tokens[i]
 	name := t.Name()
@@ -110,10 +109,8 @@ func isOurs(st syntax.Statement, i int) bool {
 	return sessionWord(st, i) && !t.Is("user")
 }
 
-// ForNode returns a statement as nodes understand it. They know neither databases nor the schema public, so
-// shop.public.orders is orders there. LIMIT '5' and ANY('{a,b}'), which clients send because PostgreSQL takes
-// them, are LIMIT 5 and ANY(['a', 'b']), and x = ANY(['a', 'b']) is x IN ('a', 'b'). TABLESAMPLE SYSTEM (5) means
-// percent.
+// ForNode rewrites PostgreSQL idioms for the nodes: shop.public.orders becomes orders, LIMIT '5' becomes LIMIT 5, ANY('{a,b}')
+// becomes ANY(['a', 'b']), and x = ANY(['a', 'b']) becomes x IN ('a', 'b'). TABLESAMPLE SYSTEM (5) means percent.
 func ForNode(st syntax.Statement, database string) syntax.Statement {
 	plain := st
 	plain.Tokens = slices.Clone(st.Tokens)
@@ -173,7 +170,7 @@ func isArray(st syntax.Statement, i int) bool {
 	return is(st, i-2, "any", "(") || is(st, i-2, "all", "(") || is(st, i+1, "::") && is(st, i+3, "[", "]")
 }
 
-// literalAs returns a text as a literal of another type, if it is one.
+// literalAs converts a string to a literal of the given type, if it is valid for that type.
 func literalAs(oid uint32, text string) string {
 	content := syntax.Token{Kind: syntax.Text, Text: text}.Value()
 	if literal, err := value.Literal(oid, value.TextFormat, []byte(content)); err == nil {
@@ -182,7 +179,7 @@ func literalAs(oid uint32, text string) string {
 	return text
 }
 
-// qualifiers returns how many tokens from i on only say in which database and schema a table is.
+// qualifiers returns the number of tokens from i on that are redundant database and schema qualifiers.
 func qualifiers(st syntax.Statement, i int, database string) int {
 	qualifier := func(i int, name string) bool {
 		return i+2 < len(st.Tokens) && st.Tokens[i+1].IsSymbol(".") && strings.EqualFold(st.Tokens[i].Name(), name)

@@ -30,7 +30,7 @@ func nameColumns(st syntax.Statement, _ Session) {
 // clauses are the words that end the list of columns.
 var clauses = []string{"from", "where", "group", "having", "window", "order", "limit", "offset", "fetch", "union", "intersect", "except"}
 
-// itemEnd returns the token behind the column that begins with token i.
+// itemEnd returns the index after the select item that starts at token i.
 func itemEnd(st syntax.Statement, i int) int {
 	for ; i < len(st.Tokens); i++ {
 		switch t := st.Tokens[i]; {
@@ -43,7 +43,7 @@ func itemEnd(st syntax.Statement, i int) int {
 	return len(st.Tokens)
 }
 
-// columnName returns the name of a column that is a function, a literal or a word for the session, or "".
+// columnName returns PostgreSQL's name for a select item that is a function call, a literal or a session keyword, or "".
 func columnName(st syntax.Statement, first, end int) string {
 	if first >= end {
 		return ""

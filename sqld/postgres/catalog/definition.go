@@ -52,7 +52,7 @@ func noRows(columns string) string {
 	return "SELECT " + strings.Join(items, ", ") + " WHERE false"
 }
 
-// definer adds to a connection what a statement names, and what that names in turn.
+// definer defines on a connection the views and functions that a statement uses, with their dependencies.
 type definer struct {
 	conn    *duck.Conn
 	session Session

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// object is a table, a view or a schema, with the number by which clients ask for it.
+// object is a table, view or schema with its OID.
 type object struct {
 	oid    int64
 	kind   string // as in pg_class: r for a table and v for a view; n for a schema
@@ -24,7 +24,7 @@ func (o object) query() string {
 	return o.info.View.Query
 }
 
-// newObjects returns what a lake has.
+// newObjects returns the objects of a cluster.
 func newObjects(all wire.TableList) []object {
 	var found []object
 	schemas := slices.Clone(all.Schemas)
@@ -47,11 +47,10 @@ func newObjects(all wire.TableList) []object {
 	return found
 }
 
-// firstOID is the first one that is not PostgreSQL's own.
+// firstOID is the first OID that PostgreSQL does not reserve.
 const firstOID = 16384
 
-// number gives each object a number. It follows from the id, so that it is the same in all sessions and on
-// all nodes.
+// number assigns each object an OID. It is derived from the id, so that it is the same in all sessions and on all nodes.
 func number(all []object) {
 	slices.SortFunc(all, func(a, b object) int { return cmp.Compare(a.info.ID, b.info.ID) })
 	taken := map[int64]bool{}

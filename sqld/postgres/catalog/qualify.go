@@ -23,8 +23,8 @@ func SearchPath(setting string) []string {
 	return path
 }
 
-// Qualify returns a statement that names the schemas of tables. schemas has them by the name of the table in lower case,
-// and the schema that the session calls pg_temp. If that of lines is shop:
+// Qualify adds schemas to the unqualified table names of a statement. schemas maps lower-case table names to their schema, and
+// pg_temp to the session's temporary schema. If lines is in shop:
 //
 //	SELECT lines.id FROM lines JOIN orders USING (id)
 //	SELECT lines.id FROM "shop".lines JOIN orders USING (id)
@@ -44,7 +44,7 @@ func Qualify(st syntax.Statement, schemas map[string]string) syntax.Statement {
 	return qualified
 }
 
-// QualifyNew returns a statement that creates a table or view in a schema, if it names no other one.
+// QualifyNew adds a schema to the table or view that a statement creates, unless the name is already qualified.
 func QualifyNew(st syntax.Statement, schema string) syntax.Statement {
 	name := 1
 	if is(st, name, "or", "replace") {

@@ -20,8 +20,8 @@ var sources = map[string]func(*definer) duck.Table{
 	"tarn_settings": (*definer).settingTable,
 }
 
-// table is a table for DuckDB of values of the types int64, string and bool. Its rows are made when DuckDB reads them. Columns
-// that it does not read may have any value.
+// table returns a DuckDB table of int64, string and bool values, whose rows are generated on read. Columns that are not read
+// may have any value.
 func table(names []string, types []arrow.DataType, count int, rows func(columns []int) (iter.Seq[[]any], error)) duck.Table {
 	var fields []arrow.Field
 	for i, name := range names {
@@ -96,8 +96,8 @@ func (d *definer) objectTable() duck.Table {
 	})
 }
 
-// columnsOf returns the columns of a table or a view. DuckDB has to study all views for that, so nobody calls it for
-// statements that only name them, such as \d.
+// columnsOf returns the columns of a table or view. That makes DuckDB bind all views, so it is not called for statements that
+// only list names, such as \d.
 func (d *definer) columnsOf(o object) []arrow.Field {
 	if o.kind != "v" {
 		return o.info.Schema.Schema().Arrow().Fields()

@@ -7,12 +7,12 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// tableNames returns the tokens that name a table or view which exists, without its schema:
+// tableNames returns the tokens that are unqualified references to a table or view:
 //
 //	DELETE FROM a USING b, c JOIN d USING (id) WHERE a.id IN (TABLE e)
 //	            a       b  c      d                                 e
 //
-// They follow certain words, such as FROM. Names that WITH gives to the rows of a query are no tables.
+// They follow certain words, such as FROM. Names of common table expressions are excluded.
 func tableNames(st syntax.Statement) []int {
 	f := &nameFinder{st: st, levels: []level{{}}}
 	for i := range st.Tokens {
@@ -27,12 +27,12 @@ type nameFinder struct {
 	found  []int
 }
 
-// level is what the tokens in a pair of brackets have said so far.
+// level is the parser state within one pair of brackets.
 type level struct {
 	next    nameKind // what the next token names
 	begun   bool     // there was a token
 	isQuery bool     // there was SELECT or WITH
-	isList  bool     // a comma is before the next table
+	isList  bool     // a comma introduces another table
 	isUsed  bool     // USING begins a list of tables, because this is DELETE or MERGE
 	defined []queryName
 }
@@ -45,7 +45,7 @@ const (
 	target           // a table, perhaps before a list of columns
 )
 
-// queryName is a name that WITH gives to the rows of a query, for all tokens from one on.
+// queryName is the name of a common table expression, with the token at which its scope starts.
 type queryName struct {
 	name string
 	from int
@@ -89,12 +89,12 @@ func (f *nameFinder) read(i int) {
 	l.begun = true
 }
 
-// queryWords may stand where a table stands, and begin a query there.
+// queryWords start a subquery where a table name could appear.
 var queryWords = map[string]bool{
 	"select": true, "with": true, "from": true, "table": true, "values": true, "pivot": true, "unpivot": true, "describe": true, "summarize": true, "show": true,
 }
 
-// keyword notes what a word says about the names after it.
+// keyword updates the state for the names that follow a keyword.
 func (f *nameFinder) keyword(i int, l *level) {
 	opens := !l.begun || is(f.st, i-1, ")") || f.st.Is(i-1, "explain") || f.st.Is(i-1, "analyze") // WITH a AS (…) UPDATE b
 	switch f.st.Word(i) {
@@ -185,7 +185,7 @@ func (f *nameFinder) definitions(i int) (all []queryName) {
 		}
 		i = closing(f.st, i)
 		if !recursive {
-			d.from = i // its own query means the table of this name
+			d.from = i // within its own query, the name refers to the table
 		}
 		all = append(all, d)
 		if !is(f.st, i+1, ",") {

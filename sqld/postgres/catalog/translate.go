@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
-// translate writes a statement for DuckDB, which has no schema pg_catalog of ours, no types of object numbers,
-// and other regular expressions.
+// translate rewrites a statement for DuckDB, which lacks the emulated pg_catalog schema and OID types, and matches regular
+// expressions differently.
 func translate(st syntax.Statement, s Session) string {
 	text := ForNode(st, s.Database).String()
 	for _, rule := range []func(syntax.Statement, Session){dropSchemas, dropCollations, dropOperators, dropTableOIDs, nameColumns, skipArrays, renameFunctions, formats, nameSeries, unnestSeries, searchArrays, matchParts, castObjects, castTypes, nameSession} {
@@ -81,7 +81,7 @@ func dropTableOIDs(st syntax.Statement, _ Session) {
 	}
 }
 
-// functions are those that have another name in DuckDB.
+// functions maps PostgreSQL function names to DuckDB's.
 var functions = map[string]string{
 	"json_build_object": "json_object", "jsonb_build_object": "json_object", "json_build_array": "json_array", "jsonb_build_array": "json_array",
 	"json_agg": "json_group_array", "jsonb_agg": "json_group_array", "json_object_agg": "json_group_object", "jsonb_object_agg": "json_group_object",
@@ -167,7 +167,7 @@ func skipArrays(st syntax.Statement, _ Session) {
 	}
 }
 
-// isEmpty reports whether tokens call a view without rows by a name, as in FROM pg_index AS i.
+// isEmpty reports whether tokens use name as the alias of an empty catalog view, as in FROM pg_index AS i.
 func isEmpty(tokens []syntax.Token, name string) bool {
 	for i, t := range tokens {
 		d, known := definitions()[t.Name()]
@@ -258,8 +258,7 @@ func matchParts(st syntax.Statement, _ Session) {
 	}
 }
 
-// objectTypes are PostgreSQL's types for the numbers of objects. A text becomes a number, and a number becomes
-// the name of the object.
+// objectTypes are PostgreSQL's OID alias types. A cast converts a name to an OID, and an OID to a name.
 var objectTypes = []string{"regclass", "regtype", "regproc", "regprocedure", "regnamespace", "regrole"}
 
 // castObjects: 'orders'::regclass → tarn_to_regclass('orders'), c.oid::regclass → tarn_from_regclass(c.oid), and
@@ -295,7 +294,7 @@ func castObjects(st syntax.Statement, _ Session) {
 	}
 }
 
-// types are those of PostgreSQL's system catalogs that DuckDB does not have.
+// types maps system catalog types that DuckDB lacks to replacements.
 var types = map[string]string{
 	"name": "VARCHAR", "cstring": "VARCHAR", "unknown": "VARCHAR", "pg_node_tree": "VARCHAR", "sql_identifier": "VARCHAR", "character_data": "VARCHAR", "yes_or_no": "VARCHAR",
 	"xid": "BIGINT", "cid": "BIGINT", "cardinal_number": "INTEGER", "int2vector": "BIGINT[]", "oidvector": "BIGINT[]", "jsonb": "JSON",
@@ -355,14 +354,14 @@ func isText(st syntax.Statement, first, end int) bool {
 	return end == first+1 && last.Kind == syntax.Text || end > first+1 && is(st, end-2, "::") && (last.Is("text") || last.Is("varchar"))
 }
 
-// sessionWord reports whether token i is a word that stands for the user or the place.
+// sessionWord reports whether token i is a session keyword, such as current_user.
 func sessionWord(st syntax.Statement, i int) bool {
 	t := st.Tokens[i]
 	known := t.Is("current_user") || t.Is("session_user") || t.Is("current_role") || t.Is("user") || t.Is("current_catalog") || t.Is("current_schema")
 	return known && !is(st, i+1, "(") && !is(st, i-1, ".") && !is(st, i-1, "as")
 }
 
-// nameSession puts in the words for the user and the place.
+// nameSession replaces session keywords, such as current_user, by their values.
 func nameSession(st syntax.Statement, s Session) {
 	for i, t := range st.Tokens {
 		switch {

@@ -73,7 +73,7 @@ func int8s[T uint32 | int64](value func(int) T) schema.AppendText {
 	return func(dst []byte, i int) []byte { return order.AppendUint64(dst, uint64(int64(value(i)))) }
 }
 
-// timeBinary returns what counts time, or the text of other types.
+// timeBinary returns the binary encoder for temporal types, or the text encoder for other types.
 func timeBinary(a arrow.Array) schema.AppendText {
 	switch a := a.(type) {
 	case *array.Date32:
@@ -172,7 +172,7 @@ func arrayBinary(a *array.List, element uint32) schema.AppendText {
 	}
 }
 
-// AppendCell appends a value behind its length, which is -1 for a null.
+// AppendCell appends a length-prefixed value. The length of a null is -1.
 func AppendCell(dst []byte, a arrow.Array, cell schema.AppendText, i int) []byte {
 	if a.IsNull(i) {
 		return order.AppendUint32(dst, math.MaxUint32)

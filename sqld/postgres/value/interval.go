@@ -14,8 +14,8 @@ func appendInterval(dst []byte, v arrow.MonthDayNanoInterval) []byte {
 	return order.AppendUint32(order.AppendUint32(order.AppendUint64(dst, uint64(micros)), uint32(v.Days)), uint32(v.Months))
 }
 
-// appendIntervalText writes an interval in PostgreSQL's default style, which drivers parse: 1 year 2 mons 3 days
-// 04:05:06.5. What follows a negative part has a sign: -1 days +02:00:00.
+// appendIntervalText writes an interval in PostgreSQL's default style, which drivers parse: 1 year 2 mons 3 days 04:05:06.5.
+// The part after a negative part has an explicit sign: -1 days +02:00:00.
 func appendIntervalText(dst []byte, v arrow.MonthDayNanoInterval) []byte {
 	start := len(dst)
 	before := int32(0)
@@ -47,7 +47,7 @@ func appendIntervalText(dst []byte, v arrow.MonthDayNanoInterval) []byte {
 	return schema.AppendHours(dst, v.Nanoseconds)
 }
 
-// appendSpace separates what follows from the text that begins at start.
+// appendSpace appends a space unless dst ends at start.
 func appendSpace(dst []byte, start int) []byte {
 	if len(dst) == start {
 		return dst

@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Literal returns a parameter as a literal of SQL that both engines know. A nil value is a null.
+// Literal converts a parameter to an SQL literal that both Tarn and DuckDB accept. A nil value is NULL.
 func Literal(oid uint32, format int16, value []byte) (string, error) {
 	if value == nil {
 		return "NULL", nil
@@ -40,8 +40,8 @@ var (
 	float   = regexp.MustCompile(`^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?$`)
 )
 
-// literal writes text as a literal of a type. Types without literals of their own are text, which takes the
-// type of the column beside it.
+// literal formats text as a literal of a type. Types without their own literal syntax become strings, which are coerced to the
+// type of the column they are used with.
 func literal(oid uint32, text string) (string, error) {
 	trimmed := strings.TrimSpace(text)
 	switch oid {
@@ -73,8 +73,8 @@ func literal(oid uint32, text string) (string, error) {
 	return Quote(text), nil
 }
 
-// number checks a number, because it goes into the statement without quotes. Brackets keep its sign apart
-// from what is before and after it.
+// number validates a number, because it is inserted into the statement unquoted. Brackets keep its sign from merging with
+// adjacent operators.
 func number(form *regexp.Regexp, text, want, suffix string) (string, error) {
 	if !form.MatchString(text) {
 		return "", invalid(text, want)
@@ -100,7 +100,7 @@ func boolLiteral(text string) (string, error) {
 	return "", invalid(text, "a bool")
 }
 
-// Quote returns text as a literal.
+// Quote returns text as an SQL string literal.
 func Quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
 // offset finds the time and the offset in 2024-05-06 07:08:09+02. PostgreSQL ignores the offset of a timestamp without
@@ -131,7 +131,7 @@ func binaryText(oid uint32, v []byte) (string, error) {
 		return arrayFromBinary(v)
 	}
 	if size, ok := sizes[oid]; ok && int(size) != len(v) {
-		return "", fault.Errorf(fault.BadInput, "a binary parameter of type %d has %d bytes; want %d", oid, len(v), size)
+		return "", fault.Errorf(fault.BadInput, "a binary parameter of type %d has %d bytes; expected %d", oid, len(v), size)
 	}
 
 	switch oid {
@@ -212,8 +212,8 @@ func numericText(v []byte) (string, error) {
 	return b.String(), nil
 }
 
-// Sample returns a literal of a type, with which a node can tell the columns of a statement before the
-// client has sent the parameters.
+// Sample returns a placeholder literal of a type, with which a node can describe a statement's result before the parameters are
+// bound.
 func Sample(oid uint32) string {
 	if element, ok := elements[oid]; ok {
 		return "[" + Sample(element) + "]"

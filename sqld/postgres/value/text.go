@@ -12,14 +12,14 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Formats of values.
+// The protocol's format codes.
 const (
 	TextFormat   = 0
 	BinaryFormat = 1
 )
 
-// Cells returns a function that appends the value of a row, which is not null, in one of the formats. The
-// type of the array must be one of results.
+// Cells returns a function that appends a row's non-null value in the given format. The array must have a result type (see
+// schema.ResultType).
 func Cells(a arrow.Array, format int16) schema.AppendText {
 	if format == BinaryFormat {
 		return binaryOf(a)
@@ -27,7 +27,7 @@ func Cells(a arrow.Array, format int16) schema.AppendText {
 	return textOf(a)
 }
 
-// textOf is schema.CellOf with the differences of PostgreSQL.
+// textOf is schema.CellOf with PostgreSQL's text formats.
 func textOf(a arrow.Array) schema.AppendText {
 	switch a := a.(type) {
 	case *array.Boolean:
@@ -90,8 +90,8 @@ func stampText(a *array.Timestamp) schema.AppendText {
 	}
 }
 
-// microsOf returns a function that converts a time to microseconds, the unit of PostgreSQL. It loses digits
-// towards the past, and times beyond 292,000 years become the last one.
+// microsOf returns a function that converts a time to microseconds, PostgreSQL's unit. It rounds down, and saturates beyond
+// 292,000 years.
 func microsOf(unit arrow.TimeUnit) func(int64) int64 {
 	if unit == arrow.Nanosecond {
 		return func(v int64) int64 { return (v - (v%1000+1000)%1000) / 1000 }

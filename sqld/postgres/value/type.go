@@ -1,5 +1,4 @@
-// Package value writes the values of results as PostgreSQL's clients read them, in text or binary, and reads
-// the parameters that they send.
+// Package value encodes result values in PostgreSQL's text and binary formats, and decodes parameters.
 //
 //	column := value.TypeOf(arrow.PrimitiveTypes.Int64) // int8
 //	cell, err := value.Cells(values, column, value.Binary)
@@ -11,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Type is a type of PostgreSQL as clients see it in the description of a result.
+// Type is a PostgreSQL type as it appears in a RowDescription.
 type Type struct {
 	OID      uint32
 	Size     int16 // in bytes; -1: variable
@@ -42,13 +41,13 @@ const (
 	UUID        = 2950
 )
 
-// arrays are the types of arrays by that of their elements.
+// arrays maps element OIDs to array OIDs.
 var arrays = map[uint32]uint32{
 	Bool: 1000, Bytea: 1001, Int2: 1005, Int4: 1007, Text: TextArray, Varchar: 1015, Int8: 1016, Float4: 1021, Float8: 1022, OID: 1028,
 	Timestamp: 1115, Date: 1182, Time: 1183, TimestampTZ: 1185, Interval: 1187, Numeric: 1231, UUID: 2951, JSON: 199,
 }
 
-// elements are the types of elements by that of their arrays.
+// elements maps array OIDs to element OIDs.
 var elements = func() map[uint32]uint32 {
 	of := map[uint32]uint32{}
 	for element, array := range arrays {
@@ -57,10 +56,10 @@ var elements = func() map[uint32]uint32 {
 	return of
 }()
 
-// IsArray reports whether a type is one of arrays.
+// IsArray reports whether oid is an array type.
 func IsArray(oid uint32) bool { return elements[oid] != 0 }
 
-// ArrayOf returns the type of arrays of a type, or of texts if there is none.
+// ArrayOf returns the array type for an element type, or text[] if there is none.
 func ArrayOf(element uint32) uint32 {
 	if array, ok := arrays[element]; ok {
 		return array
@@ -78,8 +77,7 @@ func fixed(oid uint32) Type {
 	return Type{OID: oid, Size: size, Modifier: -1}
 }
 
-// TypeOf returns the type of PostgreSQL for values of a type of results. Values of types that PostgreSQL does
-// not have, such as structs, are JSON.
+// TypeOf returns the PostgreSQL type for a result type. Types that PostgreSQL lacks, such as structs, are sent as JSON.
 func TypeOf(t arrow.DataType) Type {
 	if schema.IsUUID(t) {
 		return fixed(UUID)
@@ -122,8 +120,8 @@ func numeric(precision, scale int32) Type {
 	return Type{OID: Numeric, Size: -1, Modifier: precision<<16 | scale + 4}
 }
 
-// listOf returns the type of a list. In PostgreSQL a list of lists is an array of equal rows, which lists of
-// Tarn need not be, so these are JSON.
+// listOf returns the type of a list. Nested lists are sent as JSON, because PostgreSQL's multidimensional arrays must be
+// rectangular.
 func listOf(element Type) Type {
 	array, ok := arrays[element.OID]
 	if !ok || element.OID == JSON {
