@@ -21,7 +21,7 @@ import (
 // concurrent use.
 type catalog struct {
 	lake   Lake
-	life   context.Context // ends with the mount: a request continues when its first caller leaves
+	life   context.Context // lasts as long as the mount, so that a shared request outlives its first caller
 	maxAge time.Duration
 	now    func() time.Time
 	asking singleflight.Group
@@ -39,7 +39,7 @@ type listing struct {
 	order []string
 }
 
-// leaseHold is an entry that is no longer listed, but still readable.
+// leaseHold is an entry that is no longer listed, but stays readable until its lease expires.
 type leaseHold struct {
 	entry entry
 	until time.Time
@@ -52,7 +52,7 @@ func newCatalog(life context.Context, lake Lake, maxAge time.Duration, now func(
 	}
 }
 
-// clear drops all that was loaded.
+// clear drops all cached listings and snapshots.
 func (c *catalog) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,7 +168,7 @@ func (c *catalog) load(dir string, info wire.TableInfo) (*table, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.tables[dir]
-	same.Name = info.Name // an older version may have had another one
+	same.Name = info.Name // the table may have been renamed since that version
 	t, err := newTable(same, list, old)
 	if err != nil {
 		return nil, err
@@ -179,8 +179,8 @@ func (c *catalog) load(dir string, info wire.TableInfo) (*table, error) {
 	return t, nil
 }
 
-// retire starts a lease for each entry that old has in dir and t has not, ends
-// the leases of entries in t, and removes expired ones. The caller holds c.mu.
+// retire starts a lease for each entry in dir that old has and t lacks, ends the leases of entries in t, and removes expired
+// leases. The caller holds c.mu.
 func (c *catalog) retire(dir string, old, t *table) {
 	shown := map[string]bool{}
 	if t != nil {
@@ -227,14 +227,13 @@ func (c *catalog) find(ctx context.Context, path string) (entry, error) {
 	return entry{}, err
 }
 
-// tableOrOutage returns the newest snapshot, or what stands for it if the
-// cluster does not answer.
+// tableOrOutage returns the newest snapshot, or a placeholder tree (see newOutage) if the cluster is unavailable.
 func (c *catalog) tableOrOutage(ctx context.Context, dir string) (*table, error) {
 	t, err := c.table(ctx, dir)
 	switch errnoOf(err) {
 	case 0, syscall.ENOENT:
 		return t, err
-	case syscall.EINTR: // programs would repeat the open of a part for ever
+	case syscall.EINTR: // otherwise programs would retry the open of a part forever
 		err = fault.Errorf(fault.Unavailable, "the program was interrupted while it listed the table")
 	}
 
@@ -249,7 +248,7 @@ func (c *catalog) tableOrOutage(ctx context.Context, dir string) (*table, error)
 	return t, nil
 }
 
-// outageAt returns the directory at path if an outage has shown it lately.
+// outageAt returns the placeholder directory at path if a recent outage has shown it.
 func (c *catalog) outageAt(path string) *folder {
 	c.mu.Lock()
 	defer c.mu.Unlock()

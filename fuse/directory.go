@@ -27,7 +27,7 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 	d.measureLater(f)
 	h := &dirHandle{d: d, folder: f, end: errnoOf(f.cause), leave: leave}
 
-	// Directories with directories are listed each time, because that brings the attributes of all entries at once.
+	// Directories with subdirectories are listed each time, because that refreshes the attributes of all entries at once.
 	h.kept = len(f.folders) == 0 && len(f.parts) > 0 && f.cause == nil &&
 		d.kept.use(f.order, time.Now(), func() bool { return d.NotifyContent(0, 0) == 0 })
 	if !h.kept {
@@ -37,8 +37,8 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 	return h, fuse.FOPEN_CACHE_DIR, 0
 }
 
-// visit returns the directory as the calling process sees it: at the snapshot
-// that the process is going through, or else at the newest one.
+// visit returns the directory as the calling process sees it: at the snapshot of its current walk, or else at the newest
+// snapshot.
 func (d *dirNode) visit(ctx context.Context) (f *folder, leave func(), err error) {
 	names := strings.Split(d.path[1:], "/")
 	process, thread := d.m.threads.callerOf(ctx)
@@ -79,8 +79,7 @@ func (d *dirNode) entries(f *folder) []fuse.DirEntry {
 	return entries
 }
 
-// tables lists the root of a tree. With an error, these are the tables that were
-// known before.
+// tables lists the root of a tree. On error it also returns the last known tables.
 func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 	l, err := d.view.catalog.list(ctx)
 	if err != nil {
@@ -136,8 +135,8 @@ func (h *dirHandle) all() []fuse.DirEntry {
 	return h.entries
 }
 
-// Lookup returns the attributes of an entry with the listing, if they are known without a request. Otherwise the kernel asks for them when
-// a program does.
+// Lookup supplies an entry's attributes along with the listing (READDIRPLUS), if they are known without a request. Otherwise
+// the kernel fetches them on demand.
 func (h *dirHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	d := h.d
 	if h.folder == nil || h.folder.cause != nil {
@@ -154,9 +153,8 @@ func (h *dirHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut)
 	return d.partChild(ctx, p, out), 0
 }
 
-// Readdirent returns the next entry, or nil after the last one. Programs ask
-// until a request gets no entry at all, or an error. Then they are done with the
-// directory: Releasedir comes later, and may come after the next listing.
+// Readdirent returns the next entry, or nil after the last. A program is done with the directory once a request returns no
+// entry or an error; Releasedir comes later, possibly after the next listing.
 func (h *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
 	if h.next == len(h.all()) {
 		if h.ended || h.next == 0 || h.end != 0 {

@@ -18,8 +18,8 @@ import (
 // change; its name disappears some time after it was last listed.
 const partTimeout = time.Minute
 
-// partFile is a part in one format. Nothing of it is on the local disk: its size follows from the listing, and its pieces are made when they
-// are read. The page cache of the kernel keeps them.
+// partFile is a part in one format. It is never stored on the local disk: its size follows from the listing, and its pieces are
+// rendered on read and kept in the kernel's page cache.
 type partFile struct {
 	view   *view
 	part   *tablePart
@@ -64,7 +64,7 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 	return file, err
 }
 
-// at returns the newest known version of the table that has the part, because retention drops the oldest ones.
+// at returns the newest known table version that contains the part, because retention drops the oldest versions first.
 func (f partFile) at(ctx context.Context) expr.At {
 	// The part may have left and come back, by a rollback for example, while the kernel kept its inode.
 	if t, err := f.view.catalog.table(ctx, f.part.dir); err == nil && t.parts[f.part.identity] != nil {
@@ -73,8 +73,8 @@ func (f partFile) at(ctx context.Context) expr.At {
 	return expr.At{Version: f.part.version.Load(), Table: f.part.tableID}
 }
 
-// measureLater has the files of a directory measured whose sizes are not known, because a program that lists files asks for their sizes
-// next. If too many directories wait, stat measures them.
+// measureLater queues the files of unknown size in a directory for background measurement, because a program that lists files
+// usually stats them next. If the queue is full, stat measures them.
 func (d *dirNode) measureLater(in *folder) {
 	var unsized []partFile
 	for _, name := range in.order {
@@ -125,13 +125,12 @@ var (
 	_ fs.NodeListxattrer = (*partNode)(nil)
 )
 
-// placeholderSize is the size of a part while its real size cannot be found
-// out. It is larger than any part: whoever reads that many bytes finds the end.
+// placeholderSize is the reported size of a part whose real size cannot be determined. It exceeds any real size, so readers
+// still reach the end of the file.
 const placeholderSize = 1 << 40
 
-// fill sets the attributes, and reports whether the size is exact. It never
-// fails, because query engines skip a file without attributes, and return the
-// rows of the others. They report the error of Open, which comes next.
+// fill sets the attributes, and reports whether the size is exact. It never fails, because query engines silently skip a file
+// that they cannot stat. They do report the error of the Open that follows.
 func (n *partNode) fill(ctx context.Context, out *fuse.Attr) (exact bool) {
 	if _, known := n.size(); !known && n.part.cause == nil {
 		_, err := n.open(ctx)
@@ -144,7 +143,7 @@ func (n *partNode) fill(ctx context.Context, out *fuse.Attr) (exact bool) {
 
 	n.m.attr(out, 0o444, size, n.part.segment.Committed)
 	out.Blksize = 4096
-	out.Blocks = uint64(max(1, n.part.segment.Bytes)+511) / 512 // in the lake
+	out.Blocks = uint64(max(1, n.part.segment.Bytes)+511) / 512 // the stored size in the cluster
 	return exact
 }
 
@@ -156,7 +155,7 @@ func (n *partNode) Getattr(ctx context.Context, _ fs.FileHandle, out *fuse.AttrO
 	return 0
 }
 
-// failed returns the errno for an error of a file. The file was listed, so a reader must not take it for missing.
+// failed returns the errno for a file's error. It avoids ENOENT, because a reader must not treat a listed file as missing.
 func (n *partNode) failed(op string, err error) syscall.Errno {
 	if no := n.m.fail(op, n.path(), err); no != syscall.ENOENT {
 		return no
@@ -191,7 +190,7 @@ var (
 	_ fs.FileLseeker = (*handle)(nil)
 )
 
-// Read returns as many bytes as dest has, and fewer only at the end of the file.
+// Read fills dest. It returns fewer bytes only at the end of the file.
 func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	if len(dest) == 0 { // go-fuse does not call Done for an empty answer
 		return fuse.ReadResultData(nil), 0
@@ -213,7 +212,7 @@ func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadRes
 	return lentResult{l}, 0
 }
 
-// lentResult is the answer to a read, with bytes of the cache.
+// lentResult is a read result that borrows its bytes from the cache.
 type lentResult struct{ loan part.Loan }
 
 // Size implements fuse.ReadResult.
@@ -230,7 +229,7 @@ func (r lentResult) Bytes(dest []byte) ([]byte, fuse.Status) {
 // Done implements fuse.ReadResult.
 func (r lentResult) Done() { r.loan.Return() }
 
-// Lseek finds the unused bytes in front of a footer, so that cp and rsync do not copy them.
+// Lseek reports the padding before a footer as a hole, so that cp and rsync do not copy it.
 func (h *handle) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
 	at, ok := h.file.SeekData(int64(off), whence == unix.SEEK_HOLE)
 	if !ok {

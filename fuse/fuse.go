@@ -1,18 +1,15 @@
-// Package fuse mounts the tables of a cluster as a read-only filesystem, so
-// that any program that opens files can read them.
+// Package fuse mounts the tables of a cluster as a read-only filesystem, so that any program that opens files can read them.
 //
 //	DIR/TABLE/KEY=VALUE/…/part-SEGMENT-HASH.parquet
 //	DIR/.csv/TABLE/…/part-….csv    the same rows as CSV; likewise .ndjson and .arrow
 //	DIR/.at/42/…                   all of these at an older version, or at a time
 //	DIR/.status                    the state of the mount, as JSON
 //
-// Each format has a tree of its own. A part is one segment with one schema, and
-// one file in each tree. It never changes: other rows or another schema give it
-// another name. Package part tells its size and makes its bytes when they are
-// read; nothing of it is written to a disk.
+// Each format has a tree of its own. A part is one segment with one schema, and one file in each tree. It never changes:
+// different rows or a different schema give it a new name. Package part computes its size and renders its bytes on read;
+// nothing is written to disk.
 //
-// The package reads tables through a Lake, such as a *client.Client. Only the
-// drop box, package dropbox, writes to them.
+// The package reads tables through a Lake, such as a *client.Client. Only the drop box, package dropbox, writes to them.
 package fuse
 
 import (
@@ -44,14 +41,14 @@ type Lake interface {
 	// Segments lists the segments of the table called name at the snapshot at.
 	Segments(ctx context.Context, name string, at expr.At) (wire.SegmentList, error)
 
-	// NextNode sends further calls to another node, and reports whether there is one.
+	// NextNode switches further calls to another node, and reports whether there is one.
 	NextNode() bool
 }
 
 // Options are the settings of a mount. A zero field means its default.
 type Options struct {
-	// CacheDir is the directory for the sizes of parts that a node had to measure;
-	// the default is tarn/mount below os.UserCacheDir. Several mounts may share it.
+	// CacheDir is the directory for cached file sizes that a node had to compute; the default is tarn/mount below
+	// os.UserCacheDir. Several mounts may share it.
 	CacheDir string
 
 	// MemoryBytes limits the memory for the contents of files; the default is
@@ -66,8 +63,8 @@ type Options struct {
 	// mounts has access, not even root.
 	AllowOther bool
 
-	// Ingest receives the files of the drop box DIR/.ingest, which keeps them
-	// below CacheDir until then. nil: the mount has no drop box.
+	// Ingest loads the files written to the drop box DIR/.ingest, which are spooled below CacheDir until then. nil: the mount
+	// has no drop box.
 	Ingest dropbox.Lake
 
 	// Addr is the address of the cluster, as Mounts reports it.
@@ -76,7 +73,7 @@ type Options struct {
 	// Refresh is the maximum age of a listing; the default is 1 second.
 	Refresh time.Duration
 
-	// For tests: without the kernel's own read-only lock.
+	// For tests: mount without the kernel's read-only flag.
 	writable bool
 }
 
@@ -116,7 +113,7 @@ func (o Options) withDefaults() (Options, error) {
 func defaultCacheDir() (string, error) {
 	dir, err := os.UserCacheDir()
 	if err != nil {
-		return "", fault.Errorf(fault.InvalidArgument, "cannot find a directory for the cache of the mount: %w", err).WithHint("set XDG_CACHE_HOME or HOME, or name a cache directory")
+		return "", fault.Errorf(fault.InvalidArgument, "cannot find a cache directory for the mount: %w", err).WithHint("set XDG_CACHE_HOME or HOME, or name a cache directory")
 	}
 	return filepath.Join(dir, "tarn", "mount"), nil
 }
@@ -125,7 +122,7 @@ func defaultCacheDir() (string, error) {
 func openCache(o Options) (*part.Cache, error) {
 	layouts := filepath.Join(o.CacheDir, "layouts")
 	if err := os.MkdirAll(layouts, 0o700); err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "cache of the mount: %w", err).WithHint("name another directory with --cache-dir")
+		return nil, fault.Errorf(fault.InvalidArgument, "mount cache: %w", err).WithHint("choose another directory with --cache-dir")
 	}
 	cache := part.NewCache(o.MemoryBytes, layouts)
 	cache.DropLayouts(time.Now().AddDate(0, -1, 0))

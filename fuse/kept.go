@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// keptListing is the listing of a directory that the kernel keeps, so that reading it again needs no request. The kernel has one for all
-// processes, but they may see different versions (see walks). So a handle may use it only if it has the same names. It is safe for
-// concurrent use.
+// keptListing tracks a directory listing that the kernel caches, so that rereading it needs no request. The kernel has one
+// cache for all processes, which may see different versions (see walks), so a handle may use it only if it has the same names.
+// It is safe for concurrent use.
 type keptListing struct {
 	mu      sync.Mutex
 	names   []string // nil: the kernel has none

@@ -13,7 +13,7 @@ const (
 	Dead    = "dead"    // its process has ended: every access fails
 )
 
-// Info describes a mount of any process.
+// Info describes a Tarn mount, which may belong to any process.
 type Info struct {
 	Dir   string
 	Addr  string // Options.Addr

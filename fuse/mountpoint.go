@@ -125,7 +125,7 @@ func mountAt(dir string) (point string, m mountEntry, found bool, err error) {
 	return point, m, found, nil
 }
 
-// resolve returns dir without symbolic links, its last element only if follow.
+// resolve resolves the symbolic links in dir; in its last element only if follow is set.
 func resolve(dir string, follow bool) (string, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {

@@ -34,7 +34,7 @@ type lakeFS struct {
 	dirTimeout time.Duration
 }
 
-// view is the tables at one point in time, or at their newest versions. It has a tree for each format.
+// view is the set of all tables at one point in time, or at their newest versions. It has one tree per format.
 type view struct {
 	*lakeFS
 	dir     string // "" or "/.at/POINT"
@@ -42,7 +42,7 @@ type view struct {
 	walks   *walks
 }
 
-// newView returns the view of the tables of lake, with listings of at most maxAge.
+// newView returns a view of lake whose listings are cached for at most maxAge.
 func (m *lakeFS) newView(dir string, lake Lake, maxAge time.Duration) *view {
 	return &view{
 		lakeFS: m, dir: dir, catalog: newCatalog(m.life, lake, maxAge, time.Now),
@@ -55,7 +55,7 @@ var hiddenTrees = map[string]part.Format{".arrow": part.Arrow, ".csv": part.CSV,
 
 func extension(f part.Format) string { return "." + string(f) }
 
-// stable returns the inode of a name: the same at all times and in all mounts.
+// stable derives an inode number from a name, so that it is the same at all times and in all mounts.
 func stable(mode uint32, name string) fs.StableAttr {
 	h := xxh3.HashString128(name)
 	return fs.StableAttr{Mode: mode, Ino: h.Lo>>1 | 2, Gen: h.Hi} // never 0, 1 or the reserved top
@@ -89,7 +89,7 @@ func (m *lakeFS) attr(out *fuse.Attr, mode uint32, size int64, mtime time.Time) 
 	out.SetTimes(&mtime, &mtime, &mtime)
 }
 
-// node is what all files and directories do in the same way.
+// node implements the operations common to all files and directories.
 type node struct {
 	fs.Inode
 	readOnly
@@ -101,7 +101,8 @@ var (
 	_ fs.NodeAccesser = (*node)(nil)
 )
 
-// Access allows everything but writing, and running files. The kernel lets no other user in, unless the mount allows others.
+// Access allows everything except writing and executing files. The kernel keeps other users out, unless Options.AllowOther is
+// set.
 func (n *node) Access(_ context.Context, mask uint32) syscall.Errno {
 	switch {
 	case mask&unix.W_OK != 0:
@@ -112,8 +113,7 @@ func (n *node) Access(_ context.Context, mask uint32) syscall.Errno {
 	return 0
 }
 
-// Statfs returns the size of all tables. The filesystem is full, like every
-// read-only one.
+// Statfs reports the total size of all tables, and no free space.
 func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	const block = 4096
 	out.Bsize = block
@@ -219,8 +219,8 @@ func (d *dirNode) child(ctx context.Context, f part.Format, path string, mtime t
 	return d.NewInode(ctx, d.view.newDir(f, path), d.view.stableDir(f, path))
 }
 
-// attrTimeout returns how long the kernel may cache the time of a directory. That of a partition stays longer, because ls -lR would otherwise
-// ask for it again before it opens the directory.
+// attrTimeout returns how long the kernel may cache a directory's attributes. It is longer for partitions, because ls -lR would
+// otherwise fetch them again before it opens the directory.
 func (m *lakeFS) attrTimeout(path string) time.Duration {
 	if strings.Count(path, "/") > 1 {
 		return 10 * m.dirTimeout

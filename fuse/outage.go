@@ -6,18 +6,16 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// unavailable is the name of a partition and, after "part-", of a part that
-// stand for what a directory cannot list.
+// unavailable is the name of the placeholder partition and, after "part-", of the placeholder part in a directory that cannot
+// be listed.
 const unavailable = "unavailable"
 
-// newOutage returns a tree for a table of which no snapshot can be had, for
-// example because the node is down:
+// newOutage returns a placeholder tree for a table whose snapshot cannot be loaded, for example because the node is down:
 //
 //	country=SE/part-unavailable             for each partition in old
 //	country=unavailable/part-unavailable    for new partitions
 //
-// The part cannot be opened. DuckDB and ClickHouse skip a directory that cannot
-// be listed, and return the rows of the others. But they report a file that
+// The part cannot be opened. DuckDB and ClickHouse silently skip a directory that cannot be listed, but they report a file that
 // cannot be opened.
 func newOutage(info wire.TableInfo, old *table, cause error) *table {
 	keys := part.NewPartitions(info)

@@ -44,7 +44,7 @@ func (n *pastNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 
 	child := n.GetChild(name)
 	if child == nil {
-		const slower = 10 // than the newest versions are listed, because only retention changes the past
+		const slower = 10 // refresh this many times less often than the newest versions, because only retention changes the past
 		var v *view
 		v = n.m.newView("/"+pastName+"/"+name, pastLake{n.m.lake, at, func() { n.m.past.use(v) }}, slower*n.m.dirTimeout)
 		child = n.NewInode(ctx, v.newDir(part.Parquet, ""), v.stableDir(part.Parquet, ""))
@@ -65,7 +65,7 @@ func (n *pastNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut
 	return 0
 }
 
-// parsePoint reads a version, or a time that has passed.
+// parsePoint parses a version number or a time in the past.
 func parsePoint(name string, now time.Time) (at expr.At, ok bool) {
 	if version, err := strconv.ParseInt(name, 10, 64); err == nil {
 		return expr.At{Version: version}, version > 0
@@ -77,12 +77,12 @@ func parsePoint(name string, now time.Time) (at expr.At, ok bool) {
 // pastViews bounds the memory of the views below pastName, because the kernel may know any number of them. It is safe for concurrent use.
 type pastViews struct {
 	mu     sync.Mutex
-	loaded []*view // that may have snapshots, the one that was used last at the end
+	loaded []*view // views that may hold snapshots, most recently used last
 }
 
 const loadedViews = 8
 
-// use notes that a view loads snapshots. The view that was used first drops its own, and loads them again when it needs them.
+// use marks a view as recently used. The least recently used view drops its snapshots, and reloads them on demand.
 func (p *pastViews) use(v *view) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,14 +94,14 @@ func (p *pastViews) use(v *view) {
 	}
 }
 
-// pastLake is a lake whose newest versions are those of a point in time.
+// pastLake is a Lake that presents the tables as of a version or a point in time.
 type pastLake struct {
 	Lake
 	at   expr.At
 	used func() // is called for each listing
 }
 
-// Tables returns the tables that have the point.
+// Tables returns the tables that exist at the version or time.
 func (l pastLake) Tables(ctx context.Context) (then []wire.TableInfo, _ error) {
 	l.used()
 	now, err := l.Lake.Tables(ctx)

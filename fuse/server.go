@@ -119,7 +119,7 @@ func (m *lakeFS) serve(point, source string) (*fuse.Server, error) {
 	return kernel, nil
 }
 
-// canMount returns an error with a hint if something is missing.
+// canMount checks the prerequisites of a FUSE mount, and returns an error with a hint if one is missing.
 func canMount() error {
 	if _, err := os.Stat("/dev/fuse"); err != nil {
 		return fault.Errorf(fault.Unsupported, "this machine has no /dev/fuse: %w", err).WithHint("modprobe fuse   (in a container: run it with --device /dev/fuse --cap-add SYS_ADMIN)")
@@ -205,9 +205,8 @@ func (s *Server) Wait() error {
 	return s.err
 }
 
-// Unmount unmounts the filesystem. If files are still open, the mount
-// disappears from the directory tree immediately. What is cached of the files
-// stays readable while this process runs. Later calls return the same result.
+// Unmount unmounts the filesystem. If files are still open, the mount disappears from the directory tree immediately. Cached
+// file contents stay readable while this process runs. Later calls return the same result.
 func (s *Server) Unmount() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,13 +20,13 @@ type tablePart struct {
 	name    string // file name without its extension
 	key     string // identifies its bytes
 	segment wire.Segment
-	cause   error // why nothing can be read: see newOutage, and newPart for archived rows
+	cause   error // why the part cannot be read: see newOutage, and newPart for archived rows
 
-	// identity tells parts with the same bytes from each other, if they are read in different ways.
+	// identity distinguishes parts that have the same bytes but are read in different ways.
 	identity string
 
 	files    func(part.Format) (*part.Files, error)
-	measured sync.Map // sizes of its files that the catalog does not tell, by format
+	measured sync.Map // file sizes that cannot be computed from the catalog, by format
 
 	// version is the newest known version of the table that holds the part:
 	// older ones go first when retention drops versions.
@@ -75,7 +75,7 @@ func newTable(info wire.TableInfo, list wire.SegmentList, old *table) (*table, e
 		}
 		add(seg, keys)
 	}
-	if len(list.Segments) == 0 { // engines take a pattern without files for a mistake
+	if len(list.Segments) == 0 { // engines treat a glob without matches as an error
 		empty := part.Empty()
 		empty.Committed = info.Committed
 		add(empty, nil)

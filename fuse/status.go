@@ -19,7 +19,8 @@ const (
 	// statusName is the file that describes the mount, as JSON.
 	statusName = ".status"
 
-	// statusBytes is its size. Spaces fill it up, so that stat is right although the text changes.
+	// statusBytes is the fixed size of the status file. It is padded with spaces, so that stat stays correct when the text
+	// changes.
 	statusBytes = 12 << 10
 )
 
@@ -59,7 +60,7 @@ func (c *counters) fail(op, path string, err error) {
 	c.last.Store(&failure{time.Now().UTC(), op, brief(path), brief(err.Error())})
 }
 
-// brief cuts a text, so that five of them fit statusBytes, also if JSON needs six bytes for each character.
+// brief truncates a text so that five such texts fit in statusBytes, even at six JSON bytes per character.
 func brief(text string) string { return fmt.Sprintf("%.300s", text) }
 
 func (m *lakeFS) status(ctx context.Context) status {
@@ -97,7 +98,7 @@ func (n *statusNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrO
 	return 0
 }
 
-// Open takes the status, which stays the same for the handle.
+// Open takes a snapshot of the status for the new handle.
 func (n *statusNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	if writes(flags) {
 		return nil, 0, syscall.EROFS

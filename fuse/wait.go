@@ -30,8 +30,8 @@ func share[T any](ctx context.Context, group *singleflight.Group, key string, do
 	})
 }
 
-// patiently calls wait until it returns for another reason than the end of its context, or until the caller of a system call is killed. wait
-// must wait for work that goes on without it.
+// patiently calls wait again after each interruption, unless the process that made the system call is being killed. wait must
+// only wait for work that continues without it.
 func patiently[T any](ctx context.Context, wait func(context.Context) (T, error)) (T, error) {
 	answer, err := wait(ctx)
 	for interrupted := ctx.Err(); err != nil && err == interrupted; interrupted = context.DeadlineExceeded {
@@ -48,10 +48,9 @@ func patiently[T any](ctx context.Context, wait func(context.Context) (T, error)
 // deadly lists the signals that end the wait of a caller.
 var deadly = []syscall.Signal{syscall.SIGKILL, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 
-// leaves returns the reason why an interrupted caller should stop waiting, or
-// nil. The kernel interrupts for any signal, and Go programs send themselves
-// SIGURG many times a second. Programs do not expect a stat to fail because of
-// that, so only a pending deadly signal counts.
+// leaves returns why an interrupted caller should stop waiting, or nil. The kernel interrupts on any signal, and Go programs
+// send themselves SIGURG many times a second. Programs do not expect stat to fail for that reason, so only a pending fatal
+// signal counts.
 func leaves(ctx context.Context) error {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok {

@@ -13,16 +13,14 @@ import (
 	"github.com/tarnlake/tarn/internal/files/part"
 )
 
-// walks keeps the snapshots that processes are going through. DuckDB lists the
-// directory of a table and then one partition after another. Commits must not
-// show in between: each may change several partitions, and the rows of some of
-// them are the rows of no version.
+// walks pins a snapshot for each process that is traversing a table. DuckDB lists a table's directory and then one partition
+// after another. A commit in between must stay invisible, because it may change several partitions, and a mix of old and new
+// partitions matches no version.
 //
-// FUSE names the thread that makes a call, but not its query, and some engines
-// list directories with several threads. So a process has one walk for each
-// table, which its concurrent queries share.
+// FUSE identifies the calling thread but not its query, and some engines list directories with several threads. So a process
+// has one walk per table, which its concurrent queries share.
 type walks struct {
-	pause time.Duration // a walk that rests for longer is not joined
+	pause time.Duration // a walk that is idle for longer is not joined
 	now   func() time.Time
 
 	mu sync.Mutex
@@ -44,19 +42,17 @@ type walk struct {
 	open   int             // open directories
 	rounds int             // listings of the table's own directory
 	seen   map[*folder]int // listings of each directory below it
-	thread int             // that has made all listings, or severalThreads
+	thread int             // the thread that made all listings, or severalThreads
 }
 
 const (
 	severalThreads = -1
 
-	// walkLimit is how long queries may join a walk that rests between two
-	// directories. Then a shorter rest ends it, so that a process that never
-	// visits all directories sees new rows, too.
+	// walkLimit is how long queries may join a walk that is idle between two directories. After that, a shorter idle time ends
+	// the walk, so that a process that never visits all directories still sees new rows.
 	walkLimit = 10 * time.Second
 
-	// walkLife is how long the rest of a walk waits for a process that reads
-	// files before it lists the next directory.
+	// walkLife is how long an unfinished walk is kept for a process that reads files before it lists the next directory.
 	walkLife = time.Minute
 )
 
@@ -97,8 +93,7 @@ func (w *walks) begin(at place, thread int, root *folder) (f *folder, leave func
 	return k.root, w.enter(k, k.root, thread)
 }
 
-// find returns what a process that is still under way has listed at path, or
-// nothing. A query may list a part long before it looks it up.
+// find returns the entry at path in any active walk, or the zero entry. A query may list a part long before it looks it up.
 func (w *walks) find(path string) entry {
 	names := strings.Split(strings.TrimPrefix(path, "/"), "/")
 	w.mu.Lock()
@@ -142,10 +137,8 @@ func (w *walks) enter(k *walk, f *folder, thread int) (leave func()) {
 	})
 }
 
-// covers reports whether a thread that lists f goes on with the walk. For the
-// pattern t/**/*.parquet DuckDB lists each directory twice, that of the table
-// included; for t/*/**/*.parquet it lists only those below twice. The caller
-// holds w.mu.
+// covers reports whether a thread that lists f continues the walk. For the pattern t/**/*.parquet DuckDB lists each directory
+// twice, that of the table included; for t/*/**/*.parquet it lists only those below twice. The caller holds w.mu.
 func (w *walks) covers(k *walk, f *folder, thread int) bool {
 	now := w.now()
 	rests := k.idle(now) >= w.pause
@@ -158,8 +151,7 @@ func (w *walks) covers(k *walk, f *folder, thread int) bool {
 	return !rests && k.seen[f] < 2*k.rounds
 }
 
-// over reports whether no query is under way that lists the directories of the
-// walk.
+// over reports whether no running query is still listing the walk's directories.
 func (k *walk) over(now time.Time, pause time.Duration, thread int) bool {
 	shortPause := pause / 20
 	switch {
@@ -185,7 +177,7 @@ func (k *walk) finished() bool {
 	return all
 }
 
-// threads finds the processes of threads. It remembers the last one for a moment, because reading /proc takes longer than listing a
+// threads maps thread ids to process ids. It briefly caches the last result, because reading /proc takes longer than listing a
 // directory. It is safe for concurrent use.
 type threads struct{ last atomic.Pointer[knownThread] }
 

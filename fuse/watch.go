@@ -23,13 +23,13 @@ const (
 	// probeTimeout is how long a node may take to list its tables.
 	probeTimeout = 10 * time.Second
 
-	// shortFailure is how long a probe may take to fail without consequences for other calls.
+	// shortFailure is the time within which a probe may fail without affecting other calls.
 	shortFailure = 100 * time.Millisecond
 )
 
-// watchedLake is a Lake whose node may hang. Programs wait for such a node once. Then their calls go to another node. If there is none, all
-// calls fail at once, until a probe in the background gets an answer. Otherwise a program that visits many files would wait at each of them.
-// It is safe for concurrent use.
+// watchedLake is a Lake that detects a hung node and fails over to another. If there is none, all calls fail immediately until
+// a background probe succeeds; otherwise a program that visits many files would wait at each of them. It is safe for concurrent
+// use.
 type watchedLake struct {
 	lake    Lake
 	life    context.Context
@@ -37,9 +37,9 @@ type watchedLake struct {
 
 	mu     sync.Mutex
 	outage error           // nil: calls are sent
-	calls  context.Context // ends when the node is given up
+	calls  context.Context // canceled when the node is abandoned
 	giveUp context.CancelCauseFunc
-	down   time.Time // since then no node was available; zero: the last call had one
+	down   time.Time // start of the current outage; zero: the last call reached a node
 }
 
 // errNextNode ends the calls of a node that hangs, so that they are sent to another one.
@@ -51,7 +51,7 @@ func watch(life context.Context, lake Lake) *watchedLake {
 	return w
 }
 
-// run runs a call, and again if another node takes over.
+// run runs a call, and repeats it after a failover.
 func (w *watchedLake) run(ctx context.Context, call func(context.Context) error) error {
 	for {
 		if err := w.runOnce(ctx, call); err != errNextNode {
@@ -85,7 +85,7 @@ func (w *watchedLake) runOnce(ctx context.Context, call func(context.Context) er
 	return err
 }
 
-// persist is run, and repeats the call while a node restarts or the cluster elects a leader. Only the first calls wait for that.
+// persist is run with retries while a node restarts or the cluster elects a leader. It retries only at the start of an outage.
 func (w *watchedLake) persist(ctx context.Context, call func(context.Context) error) error {
 	for begun := time.Now(); ; {
 		err := w.run(ctx, call)
@@ -98,7 +98,7 @@ func (w *watchedLake) persist(ctx context.Context, call func(context.Context) er
 	}
 }
 
-// downFor notes that no node is available, and returns for how long.
+// downFor records that no node is available, and returns the duration of the outage.
 func (w *watchedLake) downFor() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -119,7 +119,7 @@ func (w *watchedLake) watchCall(call context.Context) {
 	}
 }
 
-// check returns when a node answers. If this one does not, it ends the running calls.
+// check returns once a node responds. If the current node does not, it cancels the running calls.
 func (w *watchedLake) check() {
 	err := w.probe()
 	if err == nil {
@@ -136,7 +136,7 @@ func (w *watchedLake) check() {
 	w.restart(errNextNode, nil)
 }
 
-// restart ends the running calls with an error, and sets the outage for the next ones.
+// restart cancels the running calls with one error, and sets the outage error for later calls.
 func (w *watchedLake) restart(running, outage error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -145,7 +145,7 @@ func (w *watchedLake) restart(running, outage error) {
 	w.outage = outage
 }
 
-// probe returns an error if the node lets a caller wait in vain.
+// probe returns an error if the node hangs or is slow to fail.
 func (w *watchedLake) probe() error {
 	ctx, cancel := context.WithTimeout(w.life, probeTimeout)
 	defer cancel()
@@ -191,8 +191,8 @@ func (w *watchedLake) Layout(ctx context.Context, req wire.GetLayout) (wire.Layo
 // NextNode implements Lake.
 func (w *watchedLake) NextNode() bool { return w.lake.NextNode() }
 
-// Scan implements Lake. It waits for a node longer than other calls, because a failed read kills a program that has mapped the file. At
-// another node it continues behind the rows that it has yielded.
+// Scan implements Lake. It waits for a node longer than other calls, because a failed read kills a program that has mapped the
+// file. After a failover it resumes after the rows already yielded.
 func (w *watchedLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		yielded := int64(0)

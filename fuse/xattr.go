@@ -34,9 +34,8 @@ func (*node) Getxattr(_ context.Context, name string, _ []byte) (uint32, syscall
 	return noXattr(name)
 }
 
-// noXattr returns the error for an attribute that is not there. After
-// EOPNOTSUPP, ls -l no longer asks for security.selinux and
-// system.posix_acl_access at each file.
+// noXattr returns the error for a missing attribute. After EOPNOTSUPP, ls -l stops requesting security.selinux and
+// system.posix_acl_access for every file.
 func noXattr(name string) (uint32, syscall.Errno) {
 	if strings.HasPrefix(name, "user.") {
 		return 0, syscall.ENODATA

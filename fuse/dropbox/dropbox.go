@@ -42,7 +42,7 @@ type Lake interface {
 	// Table describes the table called name at the snapshot at.
 	Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error)
 
-	// History returns the versions that retention keeps, oldest first.
+	// History returns the retained versions, oldest first.
 	History(ctx context.Context, name string) ([]wire.Commit, error)
 
 	// Loaded returns the receipt of an earlier load with the same key.
@@ -52,17 +52,16 @@ type Lake interface {
 	LoadOnce(ctx context.Context, table string, once client.Once, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error)
 }
 
-// Options are the settings of a drop box. Only Delay may be zero.
+// Options are the settings of a drop box. All fields except Delay are required.
 type Options struct {
-	// CacheDir is the directory below which the spool is.
+	// CacheDir is the parent directory of the spool.
 	CacheDir string
 
 	// MountDir is the absolute path of the mount. Together with the id of the
 	// cluster it selects the spool.
 	MountDir string
 
-	// Tables returns the tables by the names of their directories. While the
-	// cluster is down it returns the last known ones. The map is only read.
+	// Tables returns the tables by directory name, or the last known tables while the cluster is down. The map is not modified.
 	Tables func(ctx context.Context) map[string]wire.TableInfo
 
 	// Logger receives a line for each rejected file and each failure.
@@ -147,7 +146,7 @@ func Open(ctx context.Context, lake Lake, opts Options) (*Box, error) {
 	return b, nil
 }
 
-// Stats returns the counters. It makes no request and reads no file.
+// Stats returns the counters, without network or disk access.
 func (b *Box) Stats() Stats {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -74,7 +74,7 @@ func TestSameNameAgain(t *testing.T) {
 	x.sh(`printf 'n\n1\n' > a.csv`)
 	x.wantReceipt("a.csv.done", "duplicate: true", "version: 2", "rows: 1")
 	x.sh(`printf 'n\n2\n' > a.csv`)
-	x.wantReceipt("a.csv.rejected", "other contents was loaded in version 2", "try: mv "+x.path("a.csv"))
+	x.wantReceipt("a.csv.rejected", "different contents was loaded in version 2", "try: mv "+x.path("a.csv"))
 	x.wantValues(1)
 
 	x.sh(`eval "$(sed -n 's/^try: \(mv.*\)   (.*/\1/p' a.csv.rejected)"`)

@@ -26,7 +26,7 @@ type file struct {
 	writers map[*handle]bool // handles that are open for writing
 	changed bool             // by these writers
 	changes int              // counts writes, to notice one during an fsync
-	damage  string           // why the contents may be cut short; "": no reason is known
+	damage  string           // why the contents may be truncated; "": no known reason
 
 	timer    *time.Timer   // runs during the delay
 	queued   *list.Element // in the queue of the box
@@ -37,9 +37,8 @@ type file struct {
 
 func (f *file) path() string { return f.folder.path(f.name) }
 
-// busy reports whether the file was taken. Then its name and its contents must
-// stay, because its rows may be in the table already, and because the spool may
-// have their only copy while the cluster is down.
+// busy reports whether the file has been accepted for loading. Its name and contents must then stay fixed, because its rows may
+// already be in the table, and the spool may hold their only copy while the cluster is down.
 func (f *file) busy() bool {
 	return f.loading || f.first != nil || f.mark == complete && (f.queued != nil || f.failures > 0)
 }
@@ -74,7 +73,7 @@ func (f *file) spoil(why string) error {
 	return err
 }
 
-// retry takes a rejected file again, as it is.
+// retry queues a rejected file again, unchanged.
 func (f *file) retry() error {
 	f.damage = ""
 	f.folder.removeReceipts(f.name)

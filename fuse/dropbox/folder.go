@@ -36,8 +36,7 @@ func (d *folder) path(name string) string { return d.spoolPath("files", name) }
 
 func (d *folder) attemptPath(name string) string { return d.spoolPath("attempts", name) }
 
-// store creates the folder in the spool. The name of the table comes last, so
-// a folder without it has no files.
+// store creates the folder in the spool. The file with the table name is written last, so a folder without it has no files.
 func (d *folder) store() error {
 	if d.stored {
 		return nil
@@ -90,8 +89,7 @@ func (d *folder) create(name string) (*file, *os.File, error) {
 	return f, data, nil
 }
 
-// removeReceipts removes the receipts of an earlier file with this name, so
-// that nobody takes them for those of the new one.
+// removeReceipts removes the receipts of an earlier file with this name, so that they are not mistaken for the new file's.
 func (d *folder) removeReceipts(name string) {
 	os.Remove(d.path(name + doneSuffix)) // most names have none
 	os.Remove(d.path(name + rejectedSuffix))
@@ -111,8 +109,7 @@ func (d *folder) remove(name string) error {
 	return removeIfExists(d.attemptPath(name))
 }
 
-// rename gives a file another name, and replaces a file with that name. A
-// rejected file is tried again.
+// rename renames a file, replacing any file with the new name. A rejected file is retried.
 func (d *folder) rename(from, to string) error {
 	f := d.files[from]
 	replaced := d.files[to]
@@ -197,7 +194,7 @@ func (d *folder) readFiles() error {
 	return nil
 }
 
-// readAttempts gives the files their attempts, and removes those of finished files.
+// readAttempts loads the recorded attempts of the files, and removes those of finished files.
 func (d *folder) readAttempts() error {
 	entries, err := os.ReadDir(d.attemptPath(""))
 	if err != nil {

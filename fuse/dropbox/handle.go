@@ -81,7 +81,7 @@ func (h *handle) Write(ctx context.Context, data []byte, off int64) (uint32, sys
 	return uint32(len(data)), 0
 }
 
-// truncate changes the size. An empty file is a new start.
+// truncate changes the size. Truncating to zero starts the file afresh.
 func (h *handle) truncate(ctx context.Context, size int64) error {
 	if err := h.change(ctx, func() error { return h.data.Truncate(size) }); err != nil || size > 0 {
 		return err
@@ -108,7 +108,7 @@ func (h *handle) change(ctx context.Context, operation func() error) error {
 	return h.spoilAfter(err)
 }
 
-// spoilAfter keeps a file from being loaded after an error, which it returns.
+// spoilAfter marks the file as damaged if err is not nil, so that it is not loaded. It returns err.
 func (h *handle) spoilAfter(err error) error {
 	if err == nil {
 		return nil

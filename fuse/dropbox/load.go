@@ -27,9 +27,8 @@ type load struct {
 	rejects []source.Reject
 }
 
-// attempt is the table before the rows of a file were first sent. It is durable
-// by then. A later attempt learns from it whether the table would still know
-// the key of a commit, and whether that commit was its own.
+// attempt records the table's id and version, durably, before a file's rows are first sent. A retry uses it to tell whether the
+// table would still remember the idempotency key, and whether a commit with that key was its own.
 type attempt struct {
 	Table   string `json:"table"` // id
 	Version int64  `json:"version"`
@@ -68,7 +67,7 @@ func (l *load) run(ctx context.Context) (result, error) {
 		return result{}, err
 	}
 
-	// The key comes first, because the file may not fit the table any more.
+	// Check the key first, because the file may no longer match the table's schema.
 	once := client.Once{Key: keyOf(l.file.name), Hash: func() (string, error) { return source.HashFile(l.file.path()) }}
 	receipt, known, err := l.box.lake.Loaded(ctx, table.Name, once)
 	var comments int64
@@ -78,7 +77,7 @@ func (l *load) run(ctx context.Context) (result, error) {
 
 	switch {
 	case errors.Is(err, client.ErrOtherContent):
-		return result{}, fault.Errorf(fault.BadInput, "a file with this name and other contents was loaded in version %d", receipt.Version).
+		return result{}, fault.Errorf(fault.BadInput, "a file with this name but different contents was loaded in version %d", receipt.Version).
 			WithHint("%s", l.renameHint("to add all its rows to those of the earlier file"))
 	case err != nil:
 		return result{}, err
@@ -90,7 +89,7 @@ func (l *load) run(ctx context.Context) (result, error) {
 	return result{version: receipt.Version, rows: receipt.Rows, comments: comments}, nil
 }
 
-// checkComplete rejects a file that may be cut short, or that is gone.
+// checkComplete rejects a file that may be truncated or has disappeared.
 func (l *load) checkComplete() error {
 	if _, err := os.Stat(l.file.path()); errors.Is(err, fs.ErrNotExist) {
 		return fault.Errorf(fault.BadInput, "the file was removed from the spool %s", l.box.spool.dir).WithHint("write the file again")
@@ -125,8 +124,8 @@ func (l *load) send(ctx context.Context, table wire.TableInfo) (wire.Receipt, in
 	return receipt, src.Comments(), err
 }
 
-// batches yields the rows of a file. After a bad row it only looks for more of
-// them, and ends with an error, so that nothing is committed.
+// batches yields the rows of a file. After a bad row it only collects further bad rows, and ends with an error, so that nothing
+// is committed.
 func (l *load) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range src.Batches() {
@@ -144,15 +143,14 @@ func (l *load) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
 	}
 }
 
-// begin records the first attempt. Before a later one it checks that an unknown
-// key proves that no earlier attempt was committed.
+// begin records the first attempt. On a retry, it checks that the table would still remember the key of an earlier commit.
 func (l *load) begin(ctx context.Context, table wire.TableInfo) error {
 	first := l.file.first
 	if first == nil {
 		return l.record(&attempt{Table: table.ID, Version: table.Version})
 	}
 	if first.Table != table.ID {
-		return l.unknownOutcome("the table was replaced by another one with its name")
+		return l.unknownOutcome("the table was replaced by another table with the same name")
 	}
 	if table.Version-first.Version <= keyWindow { // a version has at most one key
 		return nil
@@ -166,7 +164,7 @@ func (l *load) begin(ctx context.Context, table wire.TableInfo) error {
 }
 
 func (l *load) unknownOutcome(why string) error {
-	return fault.Errorf(fault.BadInput, "it is unknown whether an earlier attempt has loaded the file: %s", why).
+	return fault.Errorf(fault.BadInput, "it is unknown whether an earlier attempt loaded the file: %s", why).
 		WithHint("look for its rows in the table\ntouch %s   (to load it if they are missing)", l.shellPath())
 }
 
@@ -200,7 +198,7 @@ func (l *load) earlier(ctx context.Context, version int64) (result, error) {
 		}
 	}
 	if client.IsUndone(commits, version) {
-		return r, fault.Errorf(fault.BadInput, "the file was loaded in version %d, but the table was rolled back to an earlier one since", version).
+		return r, fault.Errorf(fault.BadInput, "the file was loaded in version %d, but the table has since been rolled back to an earlier version", version).
 			WithHint("%s", l.renameHint("to load it again"))
 	}
 	return r, nil

@@ -57,7 +57,7 @@ func (f *file) endLoad() {
 func (b *Box) retryLater(f *file, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.noteError("the load failed and will be repeated", f, err)
+	b.noteError("the load failed and will be retried", f, err)
 	f.endLoad()
 	f.schedule(min(firstWait<<min(f.failures, 10), lastWait))
 	f.failures++
@@ -81,8 +81,8 @@ func (l *load) finish(ctx context.Context) error {
 	return err
 }
 
-// permanent lists the errors that the same file would get again. Others are
-// retried, also those about credentials, which the next mount may correct.
+// permanent lists the errors that a retry would get again. All others are retried, including credential errors, which the next
+// mount may fix.
 var permanent = []fault.Code{
 	fault.InvalidArgument, fault.Unsupported, fault.TableNotFound, fault.ColumnNotFound, fault.SchemaMismatch,
 	fault.KeyExists, fault.BadInput, fault.Held, fault.LimitExceeded,
@@ -96,8 +96,8 @@ func isPermanent(err error) bool {
 	return slices.Contains(permanent, fault.FromError(err).Code)
 }
 
-// publish shows a receipt and runs mark, as one step for the users of the
-// mount. After a crash in between, the next attempt has the same result.
+// publish writes a receipt and runs mark, atomically as seen through the mount. After a crash in between, the next attempt has
+// the same result.
 func (l *load) publish(suffix, text string, mark func() error) error {
 	f := l.file
 	staged, err := l.box.spool.stage([]byte(text))

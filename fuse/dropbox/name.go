@@ -16,14 +16,13 @@ const (
 // maxName is the longest file name in Linux, in bytes.
 const maxName = 255
 
-// Programs give such names to files that they have not finished, and to files
-// without rows.
+// Name patterns that programs use for unfinished files and for files without data.
 var (
 	temporaryPrefixes = []string{".", "_", "#", "~", "tmp_"}
 	temporarySuffixes = []string{"~", ".tmp", ".temp", ".part", ".partial", ".filepart", ".crdownload", ".swp", ".bak", ".crc", "._copying_"}
 )
 
-// isTemporary reports whether a file stays until it gets another name.
+// isTemporary reports whether a file is ignored until it is renamed.
 func isTemporary(name string) bool {
 	name = strings.ToLower(name)
 	return slices.ContainsFunc(temporaryPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) ||
@@ -34,7 +33,7 @@ func isReceipt(name string) bool {
 	return strings.HasSuffix(name, doneSuffix) || strings.HasSuffix(name, rejectedSuffix)
 }
 
-// checkName rejects the name of a receipt, and a name too long to have one.
+// checkName rejects receipt names, and names too long for a receipt suffix.
 func checkName(name string) syscall.Errno {
 	switch {
 	case isReceipt(name):

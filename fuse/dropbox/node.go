@@ -63,8 +63,7 @@ func errnoOf(err error) syscall.Errno {
 	return no
 }
 
-// inodeOf returns the identity of a node. Bit 1 of the number is clear; in the
-// numbers of the rest of the mount it is set.
+// inodeOf returns the inode identity of a node. Bit 1 of the inode number is clear here, and set in the rest of the mount.
 func inodeOf(mode uint32, name string) fs.StableAttr {
 	h := xxh3.HashString128(name)
 	return fs.StableAttr{Mode: mode, Ino: h.Lo>>1&^2 | 4, Gen: h.Hi}

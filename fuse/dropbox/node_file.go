@@ -139,8 +139,8 @@ func (n *fileNode) truncate(ctx context.Context, open fs.FileHandle, size int64)
 	return errnoOf(err)
 }
 
-// touch sets the time. The current time, as touch(1) sets it, retries a
-// rejected file. The caller holds the mutex.
+// touch sets the modification time. Setting the current time, as touch(1) does, retries a rejected file. The caller holds the
+// mutex.
 func (n *fileNode) touch(mtime time.Time, now bool) error {
 	path, err := n.path()
 	if err != nil {

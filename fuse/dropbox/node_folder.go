@@ -49,8 +49,7 @@ func (n *folderNode) Setattr(ctx context.Context, _ fs.FileHandle, _ *fuse.SetAt
 	return n.box.admit(ctx)
 }
 
-// inode returns the identity of an entry. That of a file stays when it is
-// renamed. The caller holds the mutex.
+// inode returns the inode identity of an entry. A file keeps it across renames. The caller holds the mutex.
 func (d *folder) inode(name string) fs.StableAttr {
 	if f := d.files[name]; f != nil {
 		return inodeOf(syscall.S_IFREG, "/"+strconv.FormatUint(f.id, 10))
@@ -124,7 +123,7 @@ func (n *folderNode) Unlink(ctx context.Context, name string) syscall.Errno {
 	if no != 0 || isReceipt(name) {
 		return no
 	}
-	return errnoOf(syncPath(n.folder.path(""))) // otherwise a power failure could load the file
+	return errnoOf(syncPath(n.folder.path(""))) // otherwise the file could reappear after a power failure, and be loaded
 }
 
 // Rename renames a file within its directory. For another table it returns

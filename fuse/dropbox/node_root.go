@@ -58,8 +58,7 @@ func (r *rootNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 	return r.NewInode(ctx, child, inodeOf(syscall.S_IFDIR, name)), 0
 }
 
-// findFolder returns a folder, or nil. One with entries needs no request, so a
-// cluster that hangs does not delay its writers.
+// findFolder returns a folder, or nil. A folder with entries needs no request, so a hung cluster does not delay its writers.
 func (b *Box) findFolder(ctx context.Context, name string) *folder {
 	b.mu.Lock()
 	d := b.folders[name]

@@ -15,7 +15,7 @@ import (
 // shows what it is doing. A thread in a pid namespace that the mount cannot see
 // has the id 0, and nothing is known about it.
 
-// thread is what /proc says about the sender of a request.
+// thread holds the /proc information about the sender of a request.
 type thread struct {
 	id      uint32
 	process uint32 // 0: unknown
@@ -64,9 +64,9 @@ func (t thread) failure() string {
 
 	switch status := exitStatus(stat); {
 	case status.Signaled():
-		return fmt.Sprintf("its writer %s (process %d) was ended by signal %d (%v)", t.name, t.process, status.Signal(), status.Signal())
+		return fmt.Sprintf("its writer %s (process %d) was killed by signal %d (%v)", t.name, t.process, status.Signal(), status.Signal())
 	case status.ExitStatus() > 0:
-		return fmt.Sprintf("its writer %s (process %d) ended with status %d and had not closed it", t.name, t.process, status.ExitStatus())
+		return fmt.Sprintf("its writer %s (process %d) exited with status %d without closing it", t.name, t.process, status.ExitStatus())
 	}
 	return ""
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// doneAge is how long NAME.done stays. Rejected files stay until they are removed.
+// doneAge is how long NAME.done is kept. Rejected files are kept until the user removes them.
 const doneAge = 7 * 24 * time.Hour
 
 // receipt builds lines of the form "key: value".
@@ -64,12 +64,12 @@ func (l *load) rejectedText(err error) string {
 	return r.String()
 }
 
-// hints returns the next commands for a rejected file. Hints of package source
-// are options of tarn ingest, so they get their command.
+// hints returns suggested commands for a rejected file. Hints from package source are flags of tarn ingest, so that command is
+// prepended.
 func (l *load) hints(e *fault.Error) []string {
 	ingest := "tarn ingest " + quote(l.file.folder.table) + " " + l.shellPath()
-	correct := "correct " + l.shellPath() + ", which is then taken again"
-	touch := "touch " + l.shellPath() + "   (to try again, after a change of the table)"
+	correct := "correct " + l.shellPath() + ", which is then retried"
+	touch := "touch " + l.shellPath() + "   (to retry after altering the table)"
 	switch {
 	case strings.Contains(e.Hint, l.shellPath()):
 		return strings.Split(e.Hint, "\n")

@@ -40,7 +40,7 @@ const (
 	rejected   mark = 0o644 // not loaded, until the user changes it
 )
 
-// lockWait is how long a mount waits for the end of the one before it.
+// lockWait is how long a mount waits for the previous mount to release the spool.
 const lockWait = 10 * time.Second
 
 func openSpool(ctx context.Context, cacheDir, cluster, mountDir string) (*spool, error) {
@@ -66,7 +66,7 @@ func openSpool(ctx context.Context, cacheDir, cluster, mountDir string) (*spool,
 
 func spoolError(dir string, err error) error {
 	return fault.Errorf(fault.InvalidArgument, "the drop box cannot keep its files in %s: %w", dir, err).
-		WithHint("--cache-dir DIR, with a directory of yours on a local disk")
+		WithHint("--cache-dir DIR, with a writable directory on a local disk")
 }
 
 func (s *spool) tablesDir() string { return filepath.Join(s.dir, "tables") }
@@ -106,7 +106,7 @@ func (s *spool) prepare(mountDir string) error {
 			return err
 		}
 		if info, err := s.lock.Stat(); err != nil || mark(info.Mode()) != m {
-			return errors.Join(err, errors.New("its filesystem does not store the modes of files"))
+			return errors.Join(err, errors.New("its filesystem does not preserve file modes"))
 		}
 	}
 	return nil

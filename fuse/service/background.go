@@ -15,9 +15,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Start runs this program with args in a session of its own, and appends its
-// output to the file log. It returns when the child has called Ready, or with
-// the error of the child. If ctx ends first, the child is ended.
+// Start runs this program with args in a session of its own, and appends its output to the file log. It returns when the child
+// has called Ready, or with the error of the child. If ctx is canceled first, the child is terminated.
 func Start(ctx context.Context, args []string, log string) (pid int, err error) {
 	reports, child, err := startChild(args, log)
 	if err != nil {
@@ -40,7 +39,7 @@ func Start(ctx context.Context, args []string, log string) (pid int, err error) 
 	case r.Error != nil:
 		return 0, r.Error
 	}
-	return 0, fault.Errorf(fault.Internal, "the mount ended before it was ready: %v", child.ProcessState).WithHint("tail %s", log)
+	return 0, fault.Errorf(fault.Internal, "the mount process exited before it was ready: %v", child.ProcessState).WithHint("tail %s", log)
 }
 
 func startChild(args []string, log string) (reports *os.File, child *exec.Cmd, err error) {
@@ -78,7 +77,7 @@ func openLog(path string) (*os.File, error) {
 	_ = os.MkdirAll(filepath.Dir(path), 0o700) // the next error says more
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "cannot write the log of the mount: %w", err).WithHint("--log-file FILE")
+		return nil, fault.Errorf(fault.InvalidArgument, "cannot write the mount log: %w", err).WithHint("--log-file FILE")
 	}
 	return f, nil
 }

@@ -52,7 +52,7 @@ func SetOptions(flags *pflag.FlagSet, options []string, sloppy bool) error {
 	}
 
 	if ingest, _ := flags.GetBool("ingest"); ingest && slices.Contains(all, "ro") {
-		return fault.Errorf(fault.InvalidArgument, "the mount options ro and ingest exclude each other, because programs write to the drop box").
+		return fault.Errorf(fault.InvalidArgument, "the mount options ro and ingest are mutually exclusive, because programs write to the drop box").
 			WithHint("omit ro: the tables are always read-only")
 	}
 	return nil

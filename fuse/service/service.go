@@ -1,6 +1,5 @@
-// Package service makes a mount a part of the system. It starts the mount in
-// the background, reports to systemd that it is ready, and translates the
-// options of mount(8) and fstab to flags.
+// Package service runs a mount as a system service. It starts the mount in the background, notifies systemd when it is ready,
+// and translates mount(8) and fstab options to flags.
 package service
 
 import (
@@ -25,8 +24,7 @@ type report struct {
 	Error *fault.Error `json:"error,omitempty"` // nil: the mount is ready
 }
 
-// Supervisor is whoever waits for the start of this mount: systemd, a process
-// in Start, or nobody.
+// Supervisor is the process that waits for this mount to start, if any: systemd, or a parent in Start.
 type Supervisor struct {
 	socket string   // of systemd
 	pipe   *os.File // to Start; nil after the report
@@ -42,8 +40,8 @@ func FindSupervisor(getenv func(string) string) *Supervisor {
 	return s
 }
 
-// Ready reports that the mount can be used. A process in the background then
-// leaves its working directory, so that its filesystem can be unmounted.
+// Ready reports that the mount can be used. A background process then leaves its working directory, so that it does not keep
+// that filesystem busy.
 func (s *Supervisor) Ready() error {
 	if s.pipe != nil {
 		return errors.Join(os.Chdir("/"), s.report(report{}))

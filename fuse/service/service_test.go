@@ -103,7 +103,7 @@ func TestSetOptions(t *testing.T) {
 		"cache_dir":                   "needs a value",
 		"ingest=maybe":                "not a valid value",
 		"token=hunter2":               "token=@FILE",
-		"ro,ingest":                   "exclude each other",
+		"ro,ingest":                   "mutually exclusive",
 		"remount":                     "mount it again",
 	} {
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)

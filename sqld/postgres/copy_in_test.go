@@ -38,7 +38,7 @@ func TestCopyIn(t *testing.T) {
 
 	for _, test := range []struct{ copy, data, code, want string }{
 		{"COPY t (id, price) FROM STDIN", "1\t2\n2\t1.255\n", "22P02", `row 2, column "price"`},
-		{"COPY t (id, price) FROM STDIN CSV HEADER", "a,b\n1,2\n2\n", "22P02", "row 3 has 1 value; want 2"},
+		{"COPY t (id, price) FROM STDIN CSV HEADER", "a,b\n1,2\n2\n", "22P02", "row 3 has 1 value; expected 2"},
 		{"COPY t (id) FROM STDIN CSV", "1\n\n", "42804", "NOT NULL"},
 		{"COPY t (name) FROM STDIN CSV", "a\n", "42804", "NOT NULL"},
 		{"COPY t (id, nosuch) FROM STDIN", "", "42703", "nosuch"},
