@@ -169,46 +169,6 @@ func (c *Client) Tiers(ctx context.Context, table string) (wire.TierList, error)
 	return Call(ctx, c, wire.ActionTiers, wire.GetTable{Name: table})
 }
 
-// Disks lists the disks of the cluster.
-func (c *Client) Disks(ctx context.Context) ([]wire.Disk, error) {
-	list, err := Call(ctx, c, wire.ActionDisks, wire.None{})
-	return list.Disks, err
-}
-
-// ScrubDisk starts a scrub, which reads and verifies all shards of a disk. Disks returns its
-// progress.
-func (c *Client) ScrubDisk(ctx context.Context, id string) error {
-	return Do(ctx, c, wire.ActionScrubDisk, wire.DiskName{ID: id})
-}
-
-// SetDisk uses, drains, evicts or removes a disk. id may be abbreviated. change is
-// wire.DiskUse, DiskDrain, DiskEvict or DiskRemove.
-func (c *Client) SetDisk(ctx context.Context, id, change string) error {
-	return Do(ctx, c, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: change})
-}
-
-// DescribeDisk changes the tier of a disk, unless it is "", and its cost for a TB (10^12 bytes) and month in any currency, unless
-// it is nil. The rows of another tier then move to other disks.
-func (c *Client) DescribeDisk(ctx context.Context, id, tier string, cost *float64) error {
-	return Do(ctx, c, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskDescribe, Tier: tier, Cost: cost})
-}
-
-// MeasureDisk measures a disk of the node to which c is connected, by its id or a prefix of it. That takes a few seconds.
-func (c *Client) MeasureDisk(ctx context.Context, id string) (wire.DiskSpeed, error) {
-	return Call(ctx, c, wire.ActionMeasureDisk, wire.DiskName{ID: id})
-}
-
-// TierReport returns the storage of each table by tier, and what it costs.
-func (c *Client) TierReport(ctx context.Context) (wire.TierReport, error) {
-	return Call(ctx, c, wire.ActionTierReport, wire.None{})
-}
-
-// EvictDiskAnyway evicts a disk even if it has the last readable copies of some rows. These
-// are lost.
-func (c *Client) EvictDiskAnyway(ctx context.Context, id string) error {
-	return Do(ctx, c, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskEvict, Force: true})
-}
-
 // Status returns the state of the node and the health of its cluster.
 func (c *Client) Status(ctx context.Context) (wire.Status, error) {
 	return Call(ctx, c, wire.ActionStatus, wire.None{})

@@ -7,12 +7,6 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// AccessKey returns the S3 key of an access token, by its name or id. Without either, it is that of the caller's token; only an admin gets
-// the keys of others.
-func (c *Client) AccessKey(ctx context.Context, token string) (wire.AccessKey, error) {
-	return Call(ctx, c, wire.ActionAccessKey, wire.GetAccessKey{Token: token})
-}
-
 // For returns a context whose calls have the rights of a user, as far as they only read. It needs the role gateway.
 func For(ctx context.Context, user wire.User) context.Context {
 	if user.ID == "" {

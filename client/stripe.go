@@ -35,8 +35,3 @@ func (c *Client) TableStripes(ctx context.Context, table string) (all []wire.Str
 		req.From = list.Stripes[len(list.Stripes)-1].ID
 	}
 }
-
-// RetryQuarantined retries the rebuild of all quarantined shards.
-func (c *Client) RetryQuarantined(ctx context.Context) error {
-	return Do(ctx, c, wire.ActionRetry, wire.None{})
-}

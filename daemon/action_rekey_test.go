@@ -76,15 +76,15 @@ func TestRotateAuthority(t *testing.T) {
 	before := c.running().engine.Catalog.View().Trust()
 	at := c.leader()
 	finish := wire.RotateAuthority{Finish: true}
-	if _, err := c.dial(at).RotateAuthority(t.Context(), finish); !fault.IsCode(err, fault.Conflict) {
+	if _, err := client.Call(t.Context(), c.dial(at), wire.ActionRotate, finish); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("finished before it was begun: got %v; want CONFLICT", err)
 	}
 
-	r, err := c.dial(at).RotateAuthority(t.Context(), wire.RotateAuthority{})
+	r, err := client.Call(t.Context(), c.dial(at), wire.ActionRotate, wire.RotateAuthority{})
 	if err != nil || len(r.Outdated) != 1 || r.Outdated[0] != "admin" {
 		t.Fatalf("got %+v, %v; want that the admin needs a new certificate", r, err)
 	}
-	if _, err := c.dial(at).RotateAuthority(t.Context(), finish); !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "admin") {
+	if _, err := client.Call(t.Context(), c.dial(at), wire.ActionRotate, finish); !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "admin") {
 		t.Errorf("with an old client: got %v; want CONFLICT and its name", err)
 	}
 	old := c.newAdmin("root")
@@ -108,7 +108,7 @@ func TestRotateAuthority(t *testing.T) {
 	admin := c.dial((at + 1) % 3)
 	done := make(chan error, 1)
 	go func() {
-		_, err := admin.RotateAuthority(t.Context(), finish)
+		_, err := client.Call(t.Context(), admin, wire.ActionRotate, finish)
 		done <- err
 	}()
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
@@ -35,19 +36,19 @@ func TestDiskReplaced(t *testing.T) {
 	r.append(0, 100)
 	old := r.disk(r.disks[1].Path)
 	others := []wire.Disk{r.disk(r.disks[0].Path), r.disk(r.disks[2].Path)}
-	err := r.c.SetDisk(t.Context(), old.ID, wire.DiskRemove)
+	err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove})
 	if !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "still has slots in") {
 		t.Errorf("removing a disk in use: %v; want CONFLICT with what is left", err)
 	}
 	fresh := filepath.Join(t.TempDir(), "fresh")
-	if err := r.c.ReplaceDisk(t.Context(), wire.ReplaceDisk{ID: old.ID, By: fresh}); !fault.IsCode(err, fault.InvalidArgument) {
+	if err := client.Do(t.Context(), r.c, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh}); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("by a directory that is not there: %v; want INVALID_ARGUMENT", err)
 	}
 	fresh = t.TempDir()
-	if err := r.c.ReplaceDisk(t.Context(), wire.ReplaceDisk{ID: old.ID, By: fresh}); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh}); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.c.ReplaceDisk(t.Context(), wire.ReplaceDisk{ID: old.ID, By: fresh}); err != nil { // again: no harm
+	if err := client.Do(t.Context(), r.c, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: fresh}); err != nil { // again: no harm
 		t.Fatal(err)
 	}
 	r.append(100, 200)
@@ -62,7 +63,7 @@ func TestDiskReplaced(t *testing.T) {
 		}
 	}
 	r.checkRows(200)
-	if err := r.c.SetDisk(t.Context(), old.ID, wire.DiskRemove); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove}); err != nil {
 		t.Error(err)
 	}
 	r.until("the node has let it go", func(*catalog.State) bool {
@@ -73,8 +74,8 @@ func TestDiskReplaced(t *testing.T) {
 	r.stop()
 	r.disks = slices.Delete(r.disks, 1, 2)
 	r.start()
-	if list, err := r.c.Disks(t.Context()); err != nil || len(list) != 3 {
-		t.Errorf("after a restart there are %d disks, %v; want 3 without the old one", len(list), err)
+	if list, err := client.Call(t.Context(), r.c, wire.ActionDisks, wire.None{}); err != nil || len(list.Disks) != 3 {
+		t.Errorf("after a restart there are %d disks, %v; want 3 without the old one", len(list.Disks), err)
 	}
 	if got := r.disk(fresh); got.ID != by.ID || got.State != "up" {
 		t.Errorf("after a restart the new disk is %+v; want %s, up", got, by.ID)
@@ -89,11 +90,11 @@ func TestDiskReplacedInPlace(t *testing.T) {
 	makeTable(t, r.c)
 	r.append(0, 100)
 	spare := r.disk(r.disks[3].Path)
-	if err := r.c.SetDisk(t.Context(), spare.ID, wire.DiskDrain); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: spare.ID, Change: wire.DiskDrain}); err != nil {
 		t.Fatal(err)
 	}
 	r.until("an empty disk", func(view *catalog.State) bool { return slotsOn(view, spare.ID) == 0 })
-	if err := r.c.SetDisk(t.Context(), spare.ID, wire.DiskRemove); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: spare.ID, Change: wire.DiskRemove}); err != nil {
 		t.Fatal(err)
 	}
 	r.until("the node has let it go", func(*catalog.State) bool {
@@ -108,7 +109,7 @@ func TestDiskReplacedInPlace(t *testing.T) {
 	} {
 		path := r.disks[i].Path
 		old := r.disk(path)
-		if err := r.c.ReplaceDisk(t.Context(), wire.ReplaceDisk{ID: old.ID, By: path}); !fault.IsCode(err, fault.InvalidArgument) {
+		if err := client.Do(t.Context(), r.c, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: path}); !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("by itself: %v; want INVALID_ARGUMENT", err)
 		}
 		if err := os.Rename(path, path+".broken"); err != nil {
@@ -117,18 +118,18 @@ func TestDiskReplacedInPlace(t *testing.T) {
 		if err := mount(path); err != nil {
 			t.Fatal(err)
 		}
-		_, err := r.c.AddDisk(t.Context(), wire.AddDisk{Path: path})
+		_, err := client.Call(t.Context(), r.c, wire.ActionAddDisk, wire.AddDisk{Path: path})
 		if hint := fault.FromError(err).Hint; err == nil || !strings.Contains(hint, "tarn disk replace "+old.ID) {
 			t.Errorf("adding it: %v, %s; want the command that replaces the old disk", err, hint)
 		}
-		if err := r.c.ReplaceDisk(t.Context(), wire.ReplaceDisk{ID: old.ID, By: path}); err != nil {
+		if err := client.Do(t.Context(), r.c, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: old.ID, By: path}); err != nil {
 			t.Fatal(err)
 		}
 		r.until("nothing on the old disk", func(view *catalog.State) bool { return slotsOn(view, old.ID) == 0 && complete(view) })
 		if now := r.disk(path); now.ID == old.ID || now.State != "up" || shardsIn(t, path) != 10 {
 			t.Errorf("the new disk is %+v with %d shards; want another one, up, with 10", now, shardsIn(t, path))
 		}
-		if err := r.c.SetDisk(t.Context(), old.ID, wire.DiskRemove); err != nil {
+		if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove}); err != nil {
 			t.Error(err)
 		}
 		r.checkRows(100)
@@ -150,34 +151,34 @@ func TestDiskAdded(t *testing.T) {
 		"not there":  {Path: filepath.Join(t.TempDir(), "mistyped")},
 	}
 	for name, req := range refused {
-		if id, err := r.c.AddDisk(t.Context(), req); err == nil {
-			t.Errorf("%s: became disk %s", name, id)
+		if id, err := client.Call(t.Context(), r.c, wire.ActionAddDisk, req); err == nil {
+			t.Errorf("%s: became disk %s", name, id.ID)
 		}
 	}
 	fresh := t.TempDir()
-	id, err := r.c.AddDisk(t.Context(), wire.AddDisk{Path: fresh})
+	id, err := client.Call(t.Context(), r.c, wire.ActionAddDisk, wire.AddDisk{Path: fresh})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := r.c.AddDisk(t.Context(), wire.AddDisk{Path: fresh}); err != nil || again != id {
-		t.Errorf("again: disk %s, %v; want %s", again, err, id)
+	if again, err := client.Call(t.Context(), r.c, wire.ActionAddDisk, wire.AddDisk{Path: fresh}); err != nil || again.ID != id.ID {
+		t.Errorf("again: disk %s, %v; want %s", again.ID, err, id.ID)
 	}
-	r.until("places on the new disk", func(view *catalog.State) bool { return slotsOn(view, id) > 0 && complete(view) })
+	r.until("places on the new disk", func(view *catalog.State) bool { return slotsOn(view, id.ID) > 0 && complete(view) })
 	r.append(100, 200)
 	r.checkRows(200)
-	if err := r.c.SetDisk(t.Context(), id, wire.DiskEvict); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskEvict}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.c.AddDisk(t.Context(), wire.AddDisk{Path: fresh}); !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "disk use") {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionAddDisk, wire.AddDisk{Path: fresh}); !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "disk use") {
 		t.Errorf("an evicted disk: %v; want CONFLICT and how to take it back", err)
 	}
-	if err := r.c.SetDisk(t.Context(), id, wire.DiskUse); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: id.ID, Change: wire.DiskUse}); err != nil {
 		t.Fatal(err)
 	}
 	r.stop()
 	r.start()
-	if got := r.disk(fresh); got.ID != id || got.State != "up" {
-		t.Errorf("after a restart it is %+v; want %s, up", got, id)
+	if got := r.disk(fresh); got.ID != id.ID || got.State != "up" {
+		t.Errorf("after a restart it is %+v; want %s, up", got, id.ID)
 	}
 	r.checkRows(200)
 }
@@ -191,12 +192,12 @@ func TestTierOfAKnownDisk(t *testing.T) {
 	r.disks[1].Tier = "cold"
 	r.start()
 	cold := r.disk(r.disks[1].Path)
-	_, err := r.c.AddDisk(t.Context(), wire.AddDisk{Path: cold.Path, Tier: "warm"})
+	_, err := client.Call(t.Context(), r.c, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path, Tier: "warm"})
 	if hint := fault.FromError(err).Hint; !fault.IsCode(err, fault.Conflict) || !strings.Contains(hint, "tarn disk set "+cold.ID+" tier=warm") {
 		t.Errorf("adding it: got %v, %s; want CONFLICT and the command", err, hint)
 	}
-	if id, err := r.c.AddDisk(t.Context(), wire.AddDisk{Path: cold.Path}); err != nil || id != cold.ID {
-		t.Errorf("adding it without a tier: %s, %v; want %s", id, err, cold.ID)
+	if id, err := client.Call(t.Context(), r.c, wire.ActionAddDisk, wire.AddDisk{Path: cold.Path}); err != nil || id.ID != cold.ID {
+		t.Errorf("adding it without a tier: %s, %v; want %s", id.ID, err, cold.ID)
 	}
 
 	for given, want := range map[string]bool{"warm": true, "": false, "cold": false} {
@@ -226,11 +227,11 @@ func TestForeignDisksAreRejected(t *testing.T) {
 	}
 	for _, path := range []string{theirs.Dir(), clone} {
 		to := c.dial(1)
-		_, err := to.AddDisk(t.Context(), wire.AddDisk{Path: path})
+		_, err := client.Call(t.Context(), to, wire.ActionAddDisk, wire.AddDisk{Path: path})
 		if !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("adding %s: %v; want CONFLICT", path, err)
 		}
-		if err := to.ReplaceDisk(t.Context(), wire.ReplaceDisk{ID: mine.ID(), By: path}); !fault.IsCode(err, fault.Conflict) {
+		if err := client.Do(t.Context(), to, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: mine.ID(), By: path}); !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("replacing a disk by %s: %v; want CONFLICT", path, err)
 		}
 		c.stop(1)
@@ -262,11 +263,11 @@ func TestNodeReplaced(t *testing.T) {
 	c.stop(gone)
 	c.leader()
 	cl := c.dial(at)
-	if err := cl.RemoveNode(t.Context(), id); !fault.IsCode(err, fault.Conflict) || !strings.Contains(fmt.Sprint(err), "placement groups") {
+	if err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id}); !fault.IsCode(err, fault.Conflict) || !strings.Contains(fmt.Sprint(err), "placement groups") {
 		t.Errorf("removing a node in use: %v; want CONFLICT with what is left", err)
 	}
 	c.join(3)
-	if err := cl.ReplaceNode(t.Context(), id, "node3"); err != nil {
+	if err := client.Do(t.Context(), cl, wire.ActionReplaceNode, wire.ReplaceNode{Node: id, By: "node3"}); err != nil {
 		t.Fatal(err)
 	}
 	c.until("nothing on the node that is gone", func() bool {
@@ -281,7 +282,7 @@ func TestNodeReplaced(t *testing.T) {
 	if rows, sum := c.sums(3); rows != 100 || sum != 99*100/2 {
 		t.Errorf("%d rows of sum %d; want 100 of %d", rows, sum, 99*100/2)
 	}
-	if err := cl.RemoveNode(t.Context(), id); err != nil {
+	if err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id}); err != nil {
 		t.Error(err)
 	}
 }
@@ -295,14 +296,14 @@ func TestEvictCostsRows(t *testing.T) {
 	r.until("both copies", complete)
 	a := r.disk(r.disks[0].Path)
 	b := r.disk(r.disks[1].Path)
-	if err := r.c.SetDisk(t.Context(), a.ID, wire.DiskEvict); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: a.ID, Change: wire.DiskEvict}); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.c.SetDisk(t.Context(), b.ID, wire.DiskEvict); !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "5 stripes would lose") {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: b.ID, Change: wire.DiskEvict}); !fault.IsCode(err, fault.Conflict) || !strings.Contains(err.Error(), "5 stripes would lose") {
 		t.Errorf("losing the last copies: %v; want CONFLICT", err)
 	}
 	r.checkRows(50)
-	if err := r.c.EvictDiskAnyway(t.Context(), b.ID); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: b.ID, Change: wire.DiskEvict, Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	if got := r.redundancy(); !strings.HasPrefix(got, "ROWS CANNOT BE READ") {

@@ -14,7 +14,7 @@ import (
 func TestAuditLog(t *testing.T) {
 	c := newTestCluster(t, 1)
 	admin := c.dial(0)
-	secret, err := admin.CreateToken(t.Context(), wire.CreateToken{Name: "etl", Role: "writer"})
+	secret, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "etl", Role: "writer"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestAuditLog(t *testing.T) {
 	if err := etl.DropTable(t.Context(), "t"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := etl.AuditLog(t.Context()); !fault.IsCode(err, fault.PermissionDenied) {
+	if _, err := client.Call(t.Context(), etl, wire.ActionAudit, wire.None{}); !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("the log for a writer: got %v; want PERMISSION_DENIED", err)
 	}
 	if dropped, err := etl.DroppedTables(t.Context()); err != nil || len(dropped) != 1 || dropped[0].By != "etl" || dropped[0].Rows != 10 {
@@ -48,19 +48,19 @@ func TestAuditLog(t *testing.T) {
 		t.Errorf("after undrop: got %d rows; want 10", rows)
 	}
 
-	log, err := admin.AuditLog(t.Context())
+	log, err := client.Call(t.Context(), admin, wire.ActionAudit, wire.None{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, e := range log {
+	for _, e := range log.Changes {
 		got = append(got, fmt.Sprintf("%s %s %s", e.By, e.Change, e.Object))
 	}
 	want := "admin token create etl|admin table create t|admin table append t|etl table drop t|admin table undrop t"
 	if text := strings.Join(got, "|"); !strings.HasSuffix(text, want) {
 		t.Errorf("got %s\nwant %s", text, want)
 	}
-	if via := log[len(log)-2].Via; via != "token "+secret.ID {
+	if via := log.Changes[len(log.Changes)-2].Via; via != "token "+secret.ID {
 		t.Errorf("the drop was made via %q; want the token %s", via, secret.ID)
 	}
 

@@ -40,13 +40,13 @@ func TestArchive(t *testing.T) {
 	places := map[string]string{}
 	for _, name := range []string{"tape", "shelf"} {
 		places[name] = filepath.Join(t.TempDir(), name)
-		if _, err := r.c.AddVault(t.Context(), wire.AddVault{Name: name, Place: places[name]}); !fault.IsCode(err, fault.Unavailable) {
+		if _, err := client.Call(t.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: name, Place: places[name]}); !fault.IsCode(err, fault.Unavailable) {
 			t.Errorf("a directory that does not exist: %v", err)
 		}
 		if err := os.Mkdir(places[name], 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.c.AddVault(t.Context(), wire.AddVault{Name: name, Place: places[name], Encrypt: name == "tape"}); err != nil {
+		if _, err := client.Call(t.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: name, Place: places[name], Encrypt: name == "tape"}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -81,7 +81,7 @@ func TestArchive(t *testing.T) {
 
 	r.damageVolume(places["shelf"])
 	for _, want := range []int{1, 0} { // the first call repairs
-		report, err := r.c.VerifyBackup(t.Context(), "shelf", "")
+		report, err := client.Call(t.Context(), r.c, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "shelf"})
 		if err != nil || len(report.Problems) != want || want == 1 && !strings.Contains(report.Problems[0], "copied again from vault tape") {
 			t.Errorf("verifying a vault: %+v, %v; want %d problems", report, err, want)
 		}
@@ -105,7 +105,7 @@ func TestArchive(t *testing.T) {
 	if got := r.answerWith(wire.ArchivedSkip, all); got != "[6 615 new]" {
 		t.Errorf("without archived rows: %s", got)
 	}
-	if err := r.c.RemoveVault(t.Context(), "tape"); !fault.IsCode(err, fault.Conflict) {
+	if err := client.Do(t.Context(), r.c, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("removing a vault with rows: %v", err)
 	}
 	if got := r.answerWith(wire.ArchivedRestore, all); got != before {
@@ -119,7 +119,7 @@ func TestArchive(t *testing.T) {
 	}
 	f.passed.Store(int64(3670 * 24 * time.Hour))
 	r.untilArchived(5)
-	done, err := r.c.RestoreRows(t.Context(), wire.RestoreRows{Table: "t", For: time.Hour, Wait: true})
+	done, err := client.Call(t.Context(), r.c, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true})
 	if err != nil || done.Rows != 5 || done.Pending != 0 {
 		t.Errorf("%+v, %v; want 5 rows", done, err)
 	}
@@ -142,11 +142,11 @@ func TestArchive(t *testing.T) {
 func (r *testNode) checkBurntBuilding(places map[string]string, query, want string) {
 	r.t.Helper()
 	backups := r.t.TempDir()
-	if _, err := r.c.CreateBackup(r.t.Context(), wire.CreateBackup{Vault: backups, New: true}); err != nil {
+	if _, err := client.Call(r.t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true}); err != nil {
 		r.t.Fatal(err)
 	}
 	other := newTestNode(r.t, 1)
-	if _, err := other.c.RestoreBackup(r.t.Context(), wire.RestoreBackup{Vault: backups}); err != nil {
+	if _, err := client.Call(r.t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: backups}); err != nil {
 		r.t.Fatal(err)
 	}
 	if got := other.answerWith(wire.ArchivedRestore, query); got != want {
@@ -156,11 +156,11 @@ func (r *testNode) checkBurntBuilding(places map[string]string, query, want stri
 		"an encrypted vault without its key": {Name: "x", Place: places["tape"]},
 		"a key for a plain vault":            {Name: "x", Place: places["shelf"], Encrypt: true},
 	} {
-		if _, err := newTestNode(r.t, 1).c.AddVault(r.t.Context(), add); !fault.IsCode(err, fault.InvalidArgument) {
+		if _, err := client.Call(r.t.Context(), newTestNode(r.t, 1).c, wire.ActionAddVault, add); !fault.IsCode(err, fault.InvalidArgument) {
 			r.t.Errorf("%s: %v; want INVALID_ARGUMENT", name, err)
 		}
 	}
-	if _, err := r.c.AddVault(r.t.Context(), wire.AddVault{Name: "second", Place: places["shelf"] + "/"}); !fault.IsCode(err, fault.Conflict) {
+	if _, err := client.Call(r.t.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: "second", Place: places["shelf"] + "/"}); !fault.IsCode(err, fault.Conflict) {
 		r.t.Errorf("one place with two names: %v; want CONFLICT", err)
 	}
 }
@@ -257,11 +257,11 @@ func TestBucketVault(t *testing.T) {
 	const all = "SELECT count(*), sum(id) FROM t"
 	before := r.count(all)
 	place := server.Address("lake")
-	added, err := r.c.AddVault(t.Context(), wire.AddVault{Name: "cloud", Place: place, Encrypt: true, Durable: true})
+	added, err := client.Call(t.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: "cloud", Place: place, Encrypt: true, Durable: true})
 	if err != nil || added.Key == "" {
 		t.Fatalf("%+v, %v; want a key", added, err)
 	}
-	if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: "cloud"}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "cloud"}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -273,19 +273,19 @@ func TestBucketVault(t *testing.T) {
 	}
 
 	site := newTestNode(t, 1)
-	if _, err := site.c.RestoreBackup(t.Context(), wire.RestoreBackup{Vault: place}); err == nil || !strings.Contains(err.Error(), "encrypted") {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place}); err == nil || !strings.Contains(err.Error(), "encrypted") {
 		t.Errorf("without the key: %v", err)
 	}
-	if old, err := site.c.AddVault(t.Context(), wire.AddVault{Name: "old", Place: place, Key: added.Key}); err != nil || !old.Foreign {
+	if old, err := client.Call(t.Context(), site.c, wire.ActionAddVault, wire.AddVault{Name: "old", Place: place, Key: added.Key}); err != nil || !old.Foreign {
 		t.Errorf("the vault of another cluster: %+v, %v; want one to read", old, err)
 	}
-	if _, err := site.c.RestoreBackup(t.Context(), wire.RestoreBackup{Vault: "old"}); err != nil {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: "old"}); err != nil {
 		t.Fatal(err)
 	}
 	if got := site.count(all); got != before {
 		t.Errorf("after the building burnt down: %s; want %s", got, before)
 	}
-	if _, err := site.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: "old"}); !fault.IsCode(err, fault.Conflict) {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "old"}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a backup to the vault of another cluster: %v; want CONFLICT", err)
 	}
 }
@@ -313,7 +313,7 @@ func newArchivingNode(t *testing.T, f *fakeClock, policy string, deleted ...int)
 func (r *testNode) addVault(name string) (place string) {
 	r.t.Helper()
 	place = r.t.TempDir()
-	if _, err := r.c.AddVault(r.t.Context(), wire.AddVault{Name: name, Place: place, Durable: true}); err != nil {
+	if _, err := client.Call(r.t.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: name, Place: place, Durable: true}); err != nil {
 		r.t.Fatal(err)
 	}
 	return place
@@ -324,7 +324,7 @@ func TestHeldArchivedVersion(t *testing.T) {
 	f := &fakeClock{}
 	r := newArchivingNode(t, f, "hot for 1 year, then vault tape; delete after 20 years")
 	held := int64(r.table().Version)
-	if _, err := r.c.SetHold(t.Context(), wire.SetHold{Name: "case", Table: "t", Version: held}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t", Version: held}); err != nil {
 		t.Fatal(err)
 	}
 	f.passed.Store(int64(21 * 365 * 24 * time.Hour))
@@ -333,7 +333,7 @@ func TestHeldArchivedVersion(t *testing.T) {
 		t.Fatalf("after 21 years: %s; want no rows", got)
 	}
 	r.alter(wire.TableOptions{StoragePolicy: wire.Auto})
-	if err := r.c.RemoveVault(t.Context(), "tape"); !fault.IsCode(err, fault.Held) {
+	if err := client.Do(t.Context(), r.c, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); !fault.IsCode(err, fault.Held) {
 		t.Errorf("removing a vault with rows of a held version: %v; want HELD", err)
 	}
 	r.alter(wire.TableOptions{StoragePolicy: "hot for 1 year, then vault tape; delete after 20 years"})
@@ -361,10 +361,10 @@ func TestHeldArchivedVersion(t *testing.T) {
 func TestLostVault(t *testing.T) {
 	f := &fakeClock{}
 	r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
-	if err := r.c.RemoveVault(t.Context(), "tape"); err == nil || !strings.Contains(err.Error(), "tarn tier set t") {
+	if err := client.Do(t.Context(), r.c, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err == nil || !strings.Contains(err.Error(), "tarn tier set t") {
 		t.Errorf("removing the vault of a policy: %v; want the command that changes the policy", err)
 	}
-	if _, err := r.c.RestoreRows(t.Context(), wire.RestoreRows{Table: "t", For: time.Hour, Wait: true}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true}); err != nil {
 		t.Fatal(err)
 	}
 	list, err := r.c.Tiers(t.Context(), "t")
@@ -373,10 +373,10 @@ func TestLostVault(t *testing.T) {
 	}
 
 	r.alter(wire.TableOptions{StoragePolicy: wire.Auto})
-	if err := r.c.RemoveVault(t.Context(), "tape"); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.c.AddVault(t.Context(), wire.AddVault{Name: "tape", Place: t.TempDir(), Durable: true}); !fault.IsCode(err, fault.Conflict) {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: "tape", Place: t.TempDir(), Durable: true}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("another vault with the name of one that old versions need: %v; want CONFLICT", err)
 	}
 	r.addVault("other")
@@ -396,7 +396,7 @@ func TestVaultsAreNotMistaken(t *testing.T) {
 	if err := os.Symlink(place, link); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.c.AddVault(t.Context(), wire.AddVault{Name: "second", Place: link}); !fault.IsCode(err, fault.Conflict) {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: "second", Place: link}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a link to a vault as another one: %v; want CONFLICT", err)
 	}
 
@@ -407,10 +407,10 @@ func TestVaultsAreNotMistaken(t *testing.T) {
 	if err := os.CopyFS(place, os.DirFS(r.addVault("other"))); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.c.VerifyBackup(t.Context(), "tape", ""); !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "right disk") {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "tape"}); !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "right disk") {
 		t.Errorf("another disk in the place of a vault: %v; want UNAVAILABLE", err)
 	}
-	if _, err := r.c.AddVault(t.Context(), wire.AddVault{Name: "tape", Place: moved, Durable: true}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: "tape", Place: moved, Durable: true}); err != nil {
 		t.Fatal(err)
 	}
 	if got := r.answerWith(wire.ArchivedRestore, "SELECT sum(id) FROM t"); got != "[6]" {
@@ -425,7 +425,7 @@ func TestVaultIsReplaced(t *testing.T) {
 	r.alter(wire.TableOptions{StoragePolicy: "hot for 1 year, then vault next"})
 	r.until("the rows to be in the next vault", func(*catalog.State) bool {
 		r.node.archiver.Step(t.Context())
-		return r.c.RemoveVault(t.Context(), "tape") == nil
+		return client.Do(t.Context(), r.c, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}) == nil
 	})
 	if got := r.answerWith(wire.ArchivedRestore, "SELECT sum(id) FROM t"); got != "[6]" {
 		t.Errorf("from the next vault: %s; want [6]", got)
@@ -436,7 +436,7 @@ func TestVaultIsReplaced(t *testing.T) {
 func TestVaultForgets(t *testing.T) {
 	f := &fakeClock{}
 	r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
-	if _, err := r.c.RestoreRows(t.Context(), wire.RestoreRows{Table: "t", For: time.Hour, Wait: true}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true}); err != nil {
 		t.Fatal(err)
 	}
 	view := r.node.engine.Catalog.View()
@@ -459,10 +459,10 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 	follow := func(want string) {
 		t.Helper()
 		f.passed.Add(int64(time.Second))
-		if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: backups, New: true}); err != nil {
+		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := site.c.Follow(t.Context(), backups); err != nil {
+		if _, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: backups}); err != nil {
 			t.Fatal(err)
 		}
 		if got := site.answerWith(wire.ArchivedRestore, "SELECT sum(id) FROM t"); got != want {
@@ -472,14 +472,14 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 	follow("[6]")
 	r.query("INSERT INTO t VALUES (10, DATE '2020-01-01')")
 	follow("[16]")
-	if _, err := r.c.SetHold(t.Context(), wire.SetHold{Name: "case", Table: "t"}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := r.c.SQL(t.Context(), "DELETE FROM t WHERE id = 1"); !fault.IsCode(err, fault.Held) {
 		t.Errorf("deleting a held, archived row: %v; want HELD, because a restore would not help", err)
 	}
 	follow("[16]")
-	if _, err := site.c.Promote(t.Context()); err != nil {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.None{}); err != nil {
 		t.Fatal(err)
 	}
 	site.addVault("own") // because the other one belongs to the first cluster
@@ -501,27 +501,27 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 	r.addVault("tape")
 	r.query("CREATE TABLE t (id BIGINT, at DATE)")
 	r.query(fmt.Sprintf("INSERT INTO t VALUES (1, DATE '%s'), (2, DATE '%[1]s')", r.node.clock.Now().UTC().Format(time.DateOnly)))
-	if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: "tape"}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"}); err != nil {
 		t.Fatal(err)
 	}
 	r.alter(wire.TableOptions{StoragePolicy: "hot for 1 year, then vault tape"})
 	f.passed.Store(int64(10 * 365 * 24 * time.Hour))
 	r.untilArchived(2)
 	other := t.TempDir()
-	if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: other, New: true}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: other, New: true}); err != nil {
 		t.Fatal(err)
 	}
 
 	r.query("DROP TABLE t")
 	f.passed.Add(int64(30 * 24 * time.Hour))
 	r.until("the dropped table to be deleted", func(s *catalog.State) bool { return !s.HasDropped() })
-	if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: "tape"}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.c.PruneBackups(t.Context(), wire.PruneBackups{Vault: "tape", Keep: time.Hour}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionPruneBackups, wire.PruneBackups{Vault: "tape", Keep: time.Hour}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.c.RestoreBackup(t.Context(), wire.RestoreBackup{Vault: other}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: other}); err != nil {
 		t.Fatal(err)
 	}
 	if got := r.answerWith(wire.ArchivedRestore, "SELECT sum(id) FROM t"); got != "[3]" {
@@ -549,7 +549,7 @@ func TestArchivedClones(t *testing.T) {
 	if _, err := r.c.AlterTable(t.Context(), wire.AlterTable{Name: "trial", Options: &wire.TableOptions{StoragePolicy: wire.Auto}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.c.RemoveVault(t.Context(), "tape"); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := r.c.RollbackTable(t.Context(), "t", expr.At{Version: archived}); !fault.IsCode(err, fault.Archived) {

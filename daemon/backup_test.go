@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/backup"
@@ -58,7 +59,7 @@ func TestBackup(t *testing.T) {
 		before[table] = r.answers(table)
 	}
 
-	first, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: vault, New: true})
+	first, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,19 +68,19 @@ func TestBackup(t *testing.T) {
 	}
 	r.query("INSERT INTO orders VALUES (400, 'IT', 'later')")
 	r.query("DELETE FROM shop.keyed")
-	second, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: vault, New: true})
+	second, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
 	if err != nil || second.CopiedFiles > first.CopiedFiles/2 && second.CopiedFiles > 3 {
 		t.Errorf("the second backup copied %d files, %v; the first one %d", second.CopiedFiles, err, first.CopiedFiles)
 	}
-	report, err := r.c.VerifyBackup(t.Context(), vault, "")
+	report, err := client.Call(t.Context(), r.c, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
 	if err != nil || len(report.Problems) > 0 || report.Files < first.CopiedFiles {
 		t.Errorf("%+v, %v; want intact files", report, err)
 	}
 
-	if _, err := r.c.RestoreBackup(t.Context(), wire.RestoreBackup{Vault: vault}); !fault.IsCode(err, fault.TableExists) {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}); !fault.IsCode(err, fault.TableExists) {
 		t.Errorf("restoring over live tables: %v; want TABLE_EXISTS", err)
 	}
-	if _, err := r.c.RestoreBackup(t.Context(), wire.RestoreBackup{Vault: vault, Backup: first.Name, Table: "orders", As: "was"}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name, Table: "orders", As: "was"}); err != nil {
 		t.Fatal(err)
 	}
 	if got := r.answers("was"); got != before["orders"] {
@@ -89,11 +90,11 @@ func TestBackup(t *testing.T) {
 	other := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
 	other.addDisks(6)
 	other.start()
-	done, err := other.c.RestoreBackup(t.Context(), wire.RestoreBackup{Vault: vault, Backup: first.Name})
+	done, err := client.Call(t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name})
 	if err != nil || len(done.Tables) != 3 {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	if again, err := other.c.RestoreBackup(t.Context(), wire.RestoreBackup{Vault: vault, Backup: first.Name}); err != nil || len(again.Tables) > 0 {
+	if again, err := client.Call(t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name}); err != nil || len(again.Tables) > 0 {
 		t.Errorf("the same again: %+v, %v; want nothing to do", again, err)
 	}
 	for table, want := range before {
@@ -101,7 +102,7 @@ func TestBackup(t *testing.T) {
 			t.Errorf("%s in another cluster:\n%s\nwant\n%s", table, got, want)
 		}
 	}
-	if _, err := other.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: vault, New: true}); !fault.IsCode(err, fault.Conflict) {
+	if _, err := client.Call(t.Context(), other.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a backup into the vault of another cluster: %v", err)
 	}
 	if _, err := other.c.SQL(t.Context(), "INSERT INTO shop.keyed VALUES (1, 'DE', 'again')"); err == nil {
@@ -124,7 +125,7 @@ func TestDamagedVault(t *testing.T) {
 	makeTable(t, r.c)
 	r.append(0, 100)
 	vault := t.TempDir()
-	if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: vault, New: true}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
 		t.Fatal(err)
 	}
 	volumes, err := filepath.Glob(filepath.Join(vault, "volumes", "*.tar"))
@@ -140,14 +141,14 @@ func TestDamagedVault(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	report, err := r.c.VerifyBackup(t.Context(), vault, "")
+	report, err := client.Call(t.Context(), r.c, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
 	if err != nil || len(report.Problems) != 1 {
 		t.Errorf("%+v, %v; want one problem", report, err)
 	}
-	if _, err := r.c.RestoreBackup(t.Context(), wire.RestoreBackup{Vault: vault, Table: "t", As: "again"}); !fault.IsCode(err, fault.Corrupt) {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t", As: "again"}); !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("%v; want CORRUPT", err)
 	}
-	if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: filepath.Join(vault, "not", "mounted"), New: true}); !fault.IsCode(err, fault.Unavailable) {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: filepath.Join(vault, "not", "mounted"), New: true}); !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("a vault that is not there: %v", err)
 	}
 	r.checkRows(100)
@@ -165,19 +166,19 @@ func TestPruneBackups(t *testing.T) {
 		f.passed.Store(int64(day) * int64(24*time.Hour))
 		r.query("TRUNCATE t")
 		r.append(0, 50*(day+1))
-		if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: vault, New: true}); err != nil {
+		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	pruned, err := r.c.PruneBackups(t.Context(), wire.PruneBackups{Vault: vault, Keep: 30 * time.Hour})
+	pruned, err := client.Call(t.Context(), r.c, wire.ActionPruneBackups, wire.PruneBackups{Vault: vault, Keep: 30 * time.Hour})
 	if err != nil || len(pruned.Backups) != 2 || pruned.Volumes != 2 {
 		t.Errorf("%+v, %v; want two backups and their volumes", pruned, err)
 	}
-	list, err := r.c.Backups(t.Context(), vault)
-	if err != nil || len(list) != 2 || list[0].Rows != 200 || list[1].Rows != 150 {
-		t.Errorf("%+v, %v; want the backups of the last two days", list, err)
+	list, err := client.Call(t.Context(), r.c, wire.ActionBackups, wire.VaultName{Vault: vault})
+	if err != nil || len(list.Backups) != 2 || list.Backups[0].Rows != 200 || list.Backups[1].Rows != 150 {
+		t.Errorf("%+v, %v; want the backups of the last two days", list.Backups, err)
 	}
-	if report, err := r.c.VerifyBackup(t.Context(), vault, ""); err != nil || len(report.Problems) > 0 {
+	if report, err := client.Call(t.Context(), r.c, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault}); err != nil || len(report.Problems) > 0 {
 		t.Errorf("%+v, %v", report, err)
 	}
 }
@@ -190,7 +191,7 @@ func TestFollow(t *testing.T) {
 	vault := t.TempDir()
 	backUp := func() {
 		t.Helper()
-		if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: vault, New: true}); err != nil {
+		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -207,7 +208,7 @@ func TestFollow(t *testing.T) {
 	site.start()
 	follow := func() wire.Followed {
 		t.Helper()
-		done, err := site.c.Follow(t.Context(), vault)
+		done, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: vault})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -234,7 +235,7 @@ func TestFollow(t *testing.T) {
 	r.query("INSERT INTO orders VALUES (100, 'FR', 'new', 5)")
 	r.query("DELETE FROM orders WHERE id = 7")
 	r.query("CREATE TABLE more (id BIGINT PRIMARY KEY)")
-	if _, err := r.c.SetHold(t.Context(), wire.SetHold{Name: "case", Table: "more"}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "more"}); err != nil {
 		t.Fatal(err)
 	}
 	r.query("INSERT INTO more VALUES (1), (2)")
@@ -252,7 +253,7 @@ func TestFollow(t *testing.T) {
 	if err := os.RemoveAll(vault); err != nil {
 		t.Fatal(err)
 	}
-	done, err := site.c.Promote(t.Context())
+	done, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.None{})
 	if err != nil || done.Backup != second.Backup || done.Problem == "" || done.Missing <= 0 {
 		t.Errorf("%+v, %v; want the second backup, although the vault is gone", done, err)
 	}
@@ -263,7 +264,7 @@ func TestFollow(t *testing.T) {
 	if _, err := site.c.SQL(t.Context(), "DELETE FROM more"); !fault.IsCode(err, fault.Held) {
 		t.Errorf("the site has forgotten a legal hold: %v", err)
 	}
-	if _, err := site.c.Promote(t.Context()); !fault.IsCode(err, fault.Conflict) {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.None{}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("promoting again: %v", err)
 	}
 }
@@ -282,7 +283,7 @@ func TestPromoteHalfway(t *testing.T) {
 		if n == 1 {
 			r.query("CREATE TABLE c (x BIGINT)")
 		}
-		if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: vault, New: true}); err != nil {
+		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
 			t.Fatal(err)
 		}
 		if n == 0 {
@@ -311,19 +312,19 @@ func TestPromoteHalfway(t *testing.T) {
 	if err := os.Rename(second[1], second[1]+".later"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := site.c.Follow(t.Context(), vault); err != nil {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: vault}); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Rename(second[1]+".later", second[1]); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := site.c.Follow(t.Context(), vault); !fault.IsCode(err, fault.Corrupt) {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: vault}); !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("a damaged volume: %v; want CORRUPT", err)
 	}
 	if got := site.count("SELECT count(*) FROM a"); got != "[2]" {
 		t.Errorf("the interrupted step gave table a %s rows; want 2, or this test is about nothing", got)
 	}
-	done, err := site.c.Promote(t.Context())
+	done, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.None{})
 	if err != nil || done.Problem == "" {
 		t.Errorf("%+v, %v; want the first backup, and why not the second", done, err)
 	}
@@ -342,10 +343,10 @@ func TestFollowReplacedTable(t *testing.T) {
 	vault := t.TempDir()
 	step := func() error {
 		t.Helper()
-		if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: vault, New: true}); err != nil {
+		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
 			t.Fatal(err)
 		}
-		_, err := site.c.Follow(t.Context(), vault)
+		_, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: vault})
 		return err
 	}
 	r.query("CREATE TABLE a (x BIGINT)")
@@ -379,14 +380,14 @@ func TestFollowReplacedTable(t *testing.T) {
 	r.query("DROP TABLE b")
 	r.query("CREATE TABLE z (x BIGINT)")
 	r.query("INSERT INTO z VALUES (1)")
-	if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: vault}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault}); err != nil {
 		t.Fatal(err)
 	}
 	r.damageLast(vault)
-	if _, err := site.c.Follow(t.Context(), vault); !fault.IsCode(err, fault.Corrupt) {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: vault}); !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("a damaged volume: %v; want CORRUPT", err)
 	}
-	if done, err := site.c.Promote(t.Context()); err != nil || done.Problem == "" {
+	if done, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.None{}); err != nil || done.Problem == "" {
 		t.Errorf("%+v, %v; want the backup before, and why not the newest", done, err)
 	}
 	if got := site.count("SELECT count(*), min(name) FROM a") + site.count("SELECT z FROM b"); got != "[1 new][5]" {
@@ -446,7 +447,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	place := t.TempDir()
 	for n := range 4 {
 		time.Sleep(200 * time.Millisecond)
-		if _, err := r.c.CreateBackup(t.Context(), wire.CreateBackup{Vault: place, New: true}); err != nil {
+		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true}); err != nil {
 			t.Fatal(err)
 		}
 		v, err := vault.Open(vault.Dir(place))
@@ -458,7 +459,7 @@ func TestBackupUnderLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 		site := newTestNode(t, 1)
-		if _, err := site.c.RestoreBackup(t.Context(), wire.RestoreBackup{Vault: place}); err != nil {
+		if _, err := client.Call(t.Context(), site.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place}); err != nil {
 			t.Fatal(err)
 		}
 		for _, table := range b.Tables {

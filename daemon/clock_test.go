@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
@@ -76,11 +77,11 @@ func TestClockOfOneNode(t *testing.T) {
 	}
 	c.startWith(2, cfg)
 	c.until("the others to see the clock", func() bool {
-		nodes, err := c.dial(0).Nodes(t.Context())
+		nodes, err := client.Call(t.Context(), c.dial(0), wire.ActionNodes, wire.None{})
 		if err != nil {
 			return false
 		}
-		for _, n := range nodes {
+		for _, n := range nodes.Nodes {
 			if n.Name == "node2" {
 				return strings.Contains(n.Reason, "ahead of the other nodes'")
 			}

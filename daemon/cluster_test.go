@@ -377,10 +377,10 @@ func TestEvictedNode(t *testing.T) {
 	c := newLoadedCluster(t, 3)
 	given := (c.leader() + 1) % 3
 	name := fmt.Sprintf("node%d", given)
-	if err := c.dial(c.leader()).EvictNode(t.Context(), name); !fault.IsCode(err, fault.Conflict) {
+	if err := client.Do(t.Context(), c.dial(c.leader()), wire.ActionEvictNode, wire.NodeName{Node: name}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("giving up a node that answers: %v; want CONFLICT", err)
 	}
-	if err := c.dial(c.leader()).EvictNodeAnyway(t.Context(), name); err != nil {
+	if err := client.Do(t.Context(), c.dial(c.leader()), wire.ActionEvictNode, wire.NodeName{Node: name, Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	n := c.nodes[given]
@@ -423,21 +423,21 @@ func TestEvictedNodeIsLockedOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer thief.Close()
-	if _, err := thief.Nodes(t.Context()); err != nil {
+	if _, err := client.Call(t.Context(), thief, wire.ActionNodes, wire.None{}); err != nil {
 		t.Fatal(err)
 	}
 
 	c.stop(given)
-	if err := c.dial(at).EvictNode(t.Context(), fmt.Sprintf("node%d", given)); err != nil {
+	if err := client.Do(t.Context(), c.dial(at), wire.ActionEvictNode, wire.NodeName{Node: fmt.Sprintf("node%d", given)}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := thief.Nodes(t.Context()); !fault.IsCode(err, fault.PermissionDenied) {
+	if _, err := client.Call(t.Context(), thief, wire.ActionNodes, wire.None{}); !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("on the old connection: got %v; want PERMISSION_DENIED", err)
 	}
 	again, err := client.Dial(t.Context(), c.nodes[at].Addr(), client.WithCertificate(cert))
 	if err == nil {
 		defer again.Close()
-		_, err = again.Nodes(t.Context())
+		_, err = client.Call(t.Context(), again, wire.ActionNodes, wire.None{})
 	}
 	if !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("on a new connection: got %v; want PERMISSION_DENIED", err)

@@ -172,16 +172,16 @@ func (r *testNode) redundancy() string {
 
 func (r *testNode) disk(path string) wire.Disk {
 	r.t.Helper()
-	all, err := r.c.Disks(r.t.Context())
+	all, err := client.Call(r.t.Context(), r.c, wire.ActionDisks, wire.None{})
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	for _, d := range all {
+	for _, d := range all.Disks {
 		if d.Path == path {
 			return d
 		}
 	}
-	r.t.Fatalf("no disk in %s: %+v", path, all)
+	r.t.Fatalf("no disk in %s: %+v", path, all.Disks)
 	return wire.Disk{}
 }
 
@@ -233,7 +233,7 @@ func TestDiskLost(t *testing.T) {
 		t.Errorf("with a disk gone: got %s; want %s", got, want)
 	}
 	r.append(200, 300)
-	if err := r.c.SetDisk(t.Context(), gone.ID[:8], wire.DiskEvict); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: gone.ID[:8], Change: wire.DiskEvict}); err != nil {
 		t.Fatal(err)
 	}
 	r.until("one spare", func(*catalog.State) bool { return strings.HasPrefix(r.redundancy(), "any 1 disk may be lost") })
@@ -249,7 +249,7 @@ func TestDiskLost(t *testing.T) {
 	if got := r.redundancy(); got != "any 2 disks may be lost, but not a node" {
 		t.Errorf("redundancy at the end: %s", got)
 	}
-	if err := r.c.SetDisk(t.Context(), gone.ID, wire.DiskRemove); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: gone.ID, Change: wire.DiskRemove}); err != nil {
 		t.Error(err)
 	}
 }
@@ -260,10 +260,10 @@ func TestDiskDrained(t *testing.T) {
 	makeTable(t, r.c)
 	r.append(0, 100)
 	leaving := r.disk(r.disks[0].Path)
-	if err := r.c.SetDisk(t.Context(), leaving.ID, wire.DiskRemove); !fault.IsCode(err, fault.Conflict) {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskRemove}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("removing a disk in use: %v; want CONFLICT", err)
 	}
-	if err := r.c.SetDisk(t.Context(), leaving.ID, wire.DiskDrain); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskDrain}); err != nil {
 		t.Fatal(err)
 	}
 	r.append(100, 200)
@@ -278,7 +278,7 @@ func TestDiskDrained(t *testing.T) {
 		return complete(view)
 	})
 	r.checkRows(200)
-	if err := r.c.SetDisk(t.Context(), leaving.ID, wire.DiskRemove); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskRemove}); err != nil {
 		t.Error(err)
 	}
 }
@@ -293,14 +293,14 @@ func TestPlacementDuringRebuild(t *testing.T) {
 	r.append(0, 100)
 	leaving := r.disk(r.disks[0].Path).ID
 	lost := r.disk(r.disks[1].Path).ID
-	if err := r.c.SetDisk(t.Context(), leaving, wire.DiskDrain); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: leaving, Change: wire.DiskDrain}); err != nil {
 		t.Fatal(err)
 	}
 	r.until("slots on their way", func(view *catalog.State) bool { return !complete(view) })
 	for !r.node.engine.Repairing() {
 		time.Sleep(time.Millisecond)
 	}
-	if err := r.c.SetDisk(t.Context(), lost, wire.DiskEvict); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: lost, Change: wire.DiskEvict}); err != nil {
 		t.Fatal(err)
 	}
 	r.until("other places", func(view *catalog.State) bool { return slotsOn(view, lost) == 0 })
@@ -390,7 +390,7 @@ func TestScrubRepairs(t *testing.T) {
 	evictOne(t, r.disks[1].Path)
 	for i, bad := range []int64{5, 1, 0} {
 		d := r.disk(r.disks[i].Path)
-		if err := r.c.ScrubDisk(t.Context(), d.ID[:8]); err != nil {
+		if err := client.Do(t.Context(), r.c, wire.ActionScrubDisk, wire.DiskName{ID: d.ID[:8]}); err != nil {
 			t.Fatal(err)
 		}
 		for d.Scrub.Last.IsZero() {
@@ -413,7 +413,7 @@ func TestScrubRepairs(t *testing.T) {
 	if d := r.disk(r.disks[0].Path); d.Scrub.Last.IsZero() || d.Scrub.LastBad != 5 {
 		t.Errorf("after a restart: %+v; want what the pass has found", d.Scrub)
 	}
-	if err := r.c.ScrubDisk(t.Context(), "nosuch"); !fault.IsCode(err, fault.InvalidArgument) {
+	if err := client.Do(t.Context(), r.c, wire.ActionScrubDisk, wire.DiskName{ID: "nosuch"}); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("of no disk: %v", err)
 	}
 }
@@ -441,7 +441,7 @@ func TestMovedShardsAreTrashed(t *testing.T) {
 	leaving := r.disk(r.disks[0].Path)
 	n := r.node
 	n.engine.ClearMoved(t.Context())
-	if err := r.c.SetDisk(t.Context(), leaving.ID, wire.DiskDrain); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: leaving.ID, Change: wire.DiskDrain}); err != nil {
 		t.Fatal(err)
 	}
 	r.until("nothing left on the disk", func(view *catalog.State) bool {

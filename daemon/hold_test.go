@@ -23,7 +23,7 @@ func newHeldNode(t *testing.T) *testNode {
 	r.query("CREATE TABLE orders (id BIGINT PRIMARY KEY, country VARCHAR, at TIMESTAMP) WITH (partition_by = 'country')")
 	r.query("INSERT INTO orders VALUES (1, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (2, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (3, 'DE', NULL)")
 	r.query("INSERT INTO orders VALUES (11, 'FR', TIMESTAMP '2001-01-01 00:00:00'), (12, 'FR', NULL)")
-	if _, err := r.c.SetHold(t.Context(), wire.SetHold{Name: "case-4711", Table: "orders", Partition: "country=DE", Reason: "lawsuit of Miller"}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, wire.SetHold{Name: "case-4711", Table: "orders", Partition: "country=DE", Reason: "lawsuit of Miller"}); err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -69,7 +69,7 @@ func TestLegalHold(t *testing.T) {
 	r.query("INSERT INTO orders VALUES (4, 'DE', NULL), (13, 'FR', NULL)")
 	r.query("DELETE FROM orders WHERE id = 12")
 	r.query("UPDATE orders SET at = NULL WHERE id = 13")
-	if err := r.c.ReleaseHold(t.Context(), "case-4711"); err != nil {
+	if err := client.Do(t.Context(), r.c, wire.ActionReleaseHold, wire.ReleaseHold{Name: "case-4711"}); err != nil {
 		t.Fatal(err)
 	}
 	r.query("DELETE FROM orders WHERE id < 4")
@@ -77,7 +77,7 @@ func TestLegalHold(t *testing.T) {
 		t.Errorf("after the release the table has the rows %s; want 4 11 13", got)
 	}
 	r.query("DROP TABLE orders")
-	if _, err := r.c.SetHold(t.Context(), wire.SetHold{Name: "late", Table: "orders"}); !fault.IsCode(err, fault.TableNotFound) {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, wire.SetHold{Name: "late", Table: "orders"}); !fault.IsCode(err, fault.TableNotFound) {
 		t.Errorf("a hold on a dropped table: %v", err)
 	}
 }
@@ -99,7 +99,7 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 	}
 	version := r.versionOf("orders")
 
-	if _, err := r.c.SetHold(t.Context(), wire.SetHold{Name: "all", Table: "orders"}); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, wire.SetHold{Name: "all", Table: "orders"}); err != nil {
 		t.Fatal(err)
 	}
 	r.query("INSERT INTO orders VALUES (14, 'FR', TIMESTAMP '2001-01-01 00:00:00')")
@@ -117,7 +117,7 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 		t.Errorf("with a hold on the table it has %s at version %d; want only the new row at %d", got, r.versionOf("orders"), version+1)
 	}
 	for _, name := range []string{"all", "case-4711"} {
-		if err := r.c.ReleaseHold(t.Context(), name); err != nil {
+		if err := client.Do(t.Context(), r.c, wire.ActionReleaseHold, wire.ReleaseHold{Name: name}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -131,7 +131,7 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 func TestHoldSurvivesRecovery(t *testing.T) {
 	r := newHeldNode(t)
 	held := wire.SetHold{Name: "audit", Table: "orders", Version: 2, Until: time.Now().AddDate(1, 0, 0), Locked: true}
-	if _, err := r.c.SetHold(t.Context(), held); err != nil {
+	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, held); err != nil {
 		t.Fatal(err)
 	}
 	r.stop()
@@ -145,14 +145,14 @@ func TestHoldSurvivesRecovery(t *testing.T) {
 
 	_, err := r.c.SQL(t.Context(), "DELETE FROM orders WHERE id = 1")
 	wantHeld(t, "after a recovery", err)
-	if err := r.c.ReleaseHold(t.Context(), "audit"); !fault.IsCode(err, fault.Held) {
+	if err := client.Do(t.Context(), r.c, wire.ActionReleaseHold, wire.ReleaseHold{Name: "audit"}); !fault.IsCode(err, fault.Held) {
 		t.Errorf("release of a locked hold: %v", err)
 	}
 	if got := r.count("SELECT count(*) FROM orders AS OF VERSION 2"); got != "[3]" {
 		t.Errorf("the held version has %s rows; want 3", got)
 	}
-	list, err := r.c.Holds(t.Context())
-	if err != nil || len(list) != 2 || list[0].Name != "audit" || list[1].Partition != "country=DE" {
-		t.Errorf("the holds are %+v, %v", list, err)
+	list, err := client.Call(t.Context(), r.c, wire.ActionHolds, wire.None{})
+	if err != nil || len(list.Holds) != 2 || list.Holds[0].Name != "audit" || list.Holds[1].Partition != "country=DE" {
+		t.Errorf("the holds are %+v, %v", list.Holds, err)
 	}
 }

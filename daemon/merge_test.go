@@ -195,7 +195,7 @@ func TestMergeFormsStripes(t *testing.T) {
 	}
 	r.start()
 	for _, m := range lost {
-		if err := r.c.SetDisk(t.Context(), m.Disk, wire.DiskEvict); err != nil {
+		if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: m.Disk, Change: wire.DiskEvict}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -214,7 +214,7 @@ func TestNodeIsUsedAgain(t *testing.T) {
 	c.form(5)
 	c.createTable(0)
 	away := c.nodes[(c.leader()+1)%5].id.Node
-	if err := c.dial(0).DrainNode(t.Context(), away); err != nil {
+	if err := client.Do(t.Context(), c.dial(0), wire.ActionDrainNode, wire.NodeName{Node: away}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -228,7 +228,7 @@ func TestNodeIsUsedAgain(t *testing.T) {
 	})
 
 	for _, d := range disksOfNode(c.nodes[0].engine.Catalog.View(), away) {
-		if err := c.dial(0).SetDisk(t.Context(), d.ID, wire.DiskUse); err != nil {
+		if err := client.Do(t.Context(), c.dial(0), wire.ActionSetDisk, wire.SetDisk{ID: d.ID, Change: wire.DiskUse}); err != nil {
 			t.Fatal(err)
 		}
 	}

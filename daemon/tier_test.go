@@ -18,6 +18,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
@@ -103,16 +104,16 @@ func (r *testNode) untilPlaced(now time.Time, hot, warm int) {
 // checkTierReport compares the report with the bytes on the disks.
 func (r *testNode) checkTierReport() {
 	r.t.Helper()
-	disks, err := r.c.Disks(r.t.Context())
+	disks, err := client.Call(r.t.Context(), r.c, wire.ActionDisks, wire.None{})
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	for _, d := range disks {
-		if err := r.c.DescribeDisk(r.t.Context(), d.ID, "", new(map[string]float64{"hot": 100, "warm": 20, "cold": 4}[d.Tier])); err != nil {
+	for _, d := range disks.Disks {
+		if err := client.Do(r.t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: d.ID, Change: wire.DiskDescribe, Cost: new(map[string]float64{"hot": 100, "warm": 20, "cold": 4}[d.Tier])}); err != nil {
 			r.t.Fatal(err)
 		}
 	}
-	report, err := r.c.TierReport(r.t.Context())
+	report, err := client.Call(r.t.Context(), r.c, wire.ActionTierReport, wire.None{})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -226,25 +227,27 @@ func TestColdBitRot(t *testing.T) {
 func TestDisksChangeTier(t *testing.T) {
 	r := coldNode(t)
 	for _, d := range r.disks[2:] {
-		if err := r.c.DescribeDisk(t.Context(), r.disk(d.Path).ID, "warm", nil); err != nil {
+		if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: r.disk(d.Path).ID, Change: wire.DiskDescribe, Tier: "warm"}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	r.untilTier("warm")
 	r.checkRows(800)
-	if err := r.c.DescribeDisk(t.Context(), r.disk(r.disks[2].Path).ID, "frozen", nil); !fault.IsCode(err, fault.InvalidArgument) {
+	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: r.disk(r.disks[2].Path).ID, Change: wire.DiskDescribe, Tier: "frozen"}); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("a tier that does not exist: %v", err)
 	}
 
 	var drained []string
 	for _, d := range r.disks[2:] {
 		drained = append(drained, r.disk(d.Path).ID)
-		if err := r.c.SetDisk(t.Context(), drained[len(drained)-1], wire.DiskDrain); err != nil {
+		if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: drained[len(drained)-1], Change: wire.DiskDrain}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, id := range drained {
-		r.until("an empty disk", func(*catalog.State) bool { return r.c.SetDisk(t.Context(), id, wire.DiskRemove) == nil })
+		r.until("an empty disk", func(*catalog.State) bool {
+			return client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskRemove}) == nil
+		})
 	}
 	r.checkRows(800)
 	r.untilTier("hot")
@@ -360,7 +363,7 @@ func retailRows(t *testing.T) (all []arrow.RecordBatch) {
 func (r *testNode) archiveAndRestore(answers map[string]string) {
 	r.t.Helper()
 	for _, name := range []string{"tape", "shelf"} {
-		if _, err := r.c.AddVault(r.t.Context(), wire.AddVault{Name: name, Place: r.t.TempDir()}); err != nil {
+		if _, err := client.Call(r.t.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: name, Place: r.t.TempDir()}); err != nil {
 			r.t.Fatal(err)
 		}
 	}
@@ -376,7 +379,7 @@ func (r *testNode) archiveAndRestore(answers map[string]string) {
 			r.t.Errorf("restored, %s: got %s; want %s", q, got, want)
 		}
 	}
-	if _, err := r.c.RestoreRows(r.t.Context(), wire.RestoreRows{Table: "t", For: 5 * 365 * 24 * time.Hour}); err != nil { // so that they stay
+	if _, err := client.Call(r.t.Context(), r.c, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: 5 * 365 * 24 * time.Hour}); err != nil { // so that they stay
 		r.t.Fatal(err)
 	}
 }

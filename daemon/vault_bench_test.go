@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -63,14 +64,14 @@ func BenchmarkVault(b *testing.B) {
 	r.node.archiver.Places = places
 	r.node.backups.Places = places
 	r.fill("t", tierRows/2)
-	if _, err := r.c.AddVault(b.Context(), wire.AddVault{Name: "slow", Place: b.TempDir(), Durable: true}); err != nil {
+	if _, err := client.Call(b.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: "slow", Place: b.TempDir(), Durable: true}); err != nil {
 		b.Fatal(err)
 	}
 
 	backUp := func() time.Duration {
 		disk.begin()
 		begin := time.Now()
-		if _, err := r.c.CreateBackup(b.Context(), wire.CreateBackup{Vault: "slow"}); err != nil {
+		if _, err := client.Call(b.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "slow"}); err != nil {
 			b.Fatal(err)
 		}
 		return time.Since(begin)
@@ -82,7 +83,7 @@ func BenchmarkVault(b *testing.B) {
 		b.ReportMetric(float64(backUp())/float64(full), "incremental")
 
 		disk.begin()
-		if _, err := r.c.RestoreBackup(b.Context(), wire.RestoreBackup{Vault: "slow", Table: "t", As: "again"}); err != nil {
+		if _, err := client.Call(b.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: "slow", Table: "t", As: "again"}); err != nil {
 			b.Fatal(err)
 		}
 		b.ReportMetric(disk.load(), "restore")
@@ -93,11 +94,11 @@ func BenchmarkVault(b *testing.B) {
 		}
 		for archived := false; !archived; time.Sleep(20 * time.Millisecond) {
 			r.node.archiver.Step(b.Context())
-			list, err := r.c.Vaults(b.Context())
+			list, err := client.Call(b.Context(), r.c, wire.ActionVaults, wire.None{})
 			if err != nil {
 				b.Fatal(err)
 			}
-			archived = list[0].Rows == tierRows/2
+			archived = list.Vaults[0].Rows == tierRows/2
 		}
 		b.ReportMetric(disk.load(), "archive")
 	}

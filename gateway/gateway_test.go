@@ -182,7 +182,7 @@ func TestRefusals(t *testing.T) {
 	vended.wantCode(loaded.Location, "NoSuchKey")
 	l.ana().wantCode(file, "NoSuchKey")
 
-	must(0, l.admin.RevokeToken(t.Context(), "ana"))
+	must(0, client.Do(t.Context(), l.admin, wire.ActionRevokeToken, wire.Revoke{Name: "ana"}))
 	l.ana().wantCode("v/part.parquet", "InvalidAccessKeyId") // at once, because the node is asked
 	l.aSecondLater()
 	vended.wantCode(loaded.Location, "InvalidAccessKeyId")

@@ -58,7 +58,7 @@ func newTestLake(t *testing.T) *testLake {
 	l := &testLake{T: t, node: startNode(t, dir)}
 	l.admin = dial(t, l.node, client.WithCertificate(pem))
 	l.token = l.newToken("ana", "reader")
-	l.key = must(l.admin.AccessKey(t.Context(), "ana"))
+	l.key = must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "ana"}))
 	l.own = dial(t, l.node, client.WithToken(l.newToken("gw", "gateway"), must(l.admin.Authorities(t.Context()))))
 	l.Gateway = l.startGateway()
 	return l
@@ -77,7 +77,7 @@ func dial(t *testing.T, node *daemon.Node, options ...client.Option) *client.Cli
 }
 
 func (l *testLake) newToken(name, role string) string {
-	return must(l.admin.CreateToken(l.Context(), wire.CreateToken{Name: name, Role: role})).Text
+	return must(client.Call(l.Context(), l.admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: role})).Text
 }
 
 // startGateway returns a gateway that knows nothing yet.

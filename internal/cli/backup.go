@@ -43,7 +43,7 @@ the place of a disk that is not mounted.`,
 	c.RunE = func(c *cobra.Command, args []string) error {
 		req.Vault = args[0]
 		return repeat(c.Context(), conn, term, every, func(ctx context.Context, n *client.Client) error {
-			b, err := n.CreateBackup(ctx, req)
+			b, err := client.Call(ctx, n, wire.ActionCreateBackup, req)
 			if err == nil {
 				fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s were copied\n", b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
 				printArchived(term, b.Archived, req.Vault)
@@ -102,7 +102,7 @@ On the other cluster, run "tarn backup create VAULT --every 1m" for the same vau
 	c.RunE = func(c *cobra.Command, args []string) error {
 		last := ""
 		return repeat(c.Context(), conn, term, every, func(ctx context.Context, n *client.Client) error {
-			f, err := n.Follow(ctx, args[0])
+			f, err := client.Call(ctx, n, wire.ActionFollow, wire.VaultName{Vault: args[0]})
 			if err == nil && f.Backup != last {
 				fmt.Fprintf(term.stdout, "as in backup %s: %s changed, %s were copied\n", f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
 				last = f.Backup
@@ -121,7 +121,7 @@ func backupPromote(conn *connection, term *terminal) *cobra.Command {
 		Args:    args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
-				p, err := n.Promote(ctx)
+				p, err := client.Call(ctx, n, wire.ActionPromote, wire.None{})
 				if err != nil {
 					return err
 				}
@@ -142,16 +142,17 @@ func backupList(conn *connection, out *output) *cobra.Command {
 		Example: "  tarn backup list /mnt/shelf",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			list, err := n.Backups(ctx, args[0])
+			list, err := client.Call(ctx, n, wire.ActionBackups, wire.VaultName{Vault: args[0]})
 			if err != nil {
 				return err
 			}
+			s := list.Backups
 			return out.printList(
-				texts("backup", list, func(b wire.Backup) string { return b.Name }),
-				texts("tables", list, func(b wire.Backup) string { return strings.Join(b.Tables, ", ") }),
-				numbers("rows", list, func(b wire.Backup) int64 { return b.Rows }),
-				numbers("bytes", list, func(b wire.Backup) int64 { return b.Bytes }),
-				texts("problem", list, func(b wire.Backup) string { return b.Problem }),
+				texts("backup", s, func(b wire.Backup) string { return b.Name }),
+				texts("tables", s, func(b wire.Backup) string { return strings.Join(b.Tables, ", ") }),
+				numbers("rows", s, func(b wire.Backup) int64 { return b.Rows }),
+				numbers("bytes", s, func(b wire.Backup) int64 { return b.Bytes }),
+				texts("problem", s, func(b wire.Backup) string { return b.Problem }),
 			)
 		}),
 	})
@@ -171,7 +172,7 @@ func backupVerify(conn *connection, term *terminal) *cobra.Command {
 
 func verifyVault(c *cobra.Command, conn *connection, term *terminal, vault, backup string) error {
 	return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
-		r, err := n.VerifyBackup(ctx, vault, backup)
+		r, err := client.Call(ctx, n, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault, Backup: backup})
 		if err != nil {
 			return err
 		}
@@ -206,7 +207,7 @@ func backupPrune(conn *connection, term *terminal) *cobra.Command {
 		return conn.withClient(c.Context(), func(n *client.Client) error {
 			req.Vault = args[0]
 			req.Keep = age
-			p, err := n.PruneBackups(c.Context(), req)
+			p, err := client.Call(c.Context(), n, wire.ActionPruneBackups, req)
 			if err == nil {
 				fmt.Fprintf(term.stdout, "%s removed\n", fault.Count(len(p.Backups), "backup"))
 			}
@@ -232,7 +233,7 @@ never changed: a table that is still there needs another name.`,
 	c.RunE = func(c *cobra.Command, args []string) error {
 		req.Vault = args[0]
 		return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
-			done, err := n.RestoreBackup(ctx, req)
+			done, err := client.Call(ctx, n, wire.ActionRestoreBackup, req)
 			for _, t := range done.Tables {
 				fmt.Fprintf(term.stdout, "%s: %s\n", t.Name, fault.Count(t.Rows, "row"))
 			}

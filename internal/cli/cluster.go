@@ -36,7 +36,7 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 				return fault.Errorf(fault.InvalidArgument, "--uses %d: want 1 or more", req.Uses).WithHint("tarn cluster token --uses 1")
 			}
 			return conn.withClient(c.Context(), func(n *client.Client) error {
-				secret, err := n.CreateJoinToken(c.Context(), req)
+				secret, err := client.Call(c.Context(), n, wire.ActionJoinToken, req)
 				if err != nil {
 					return err
 				}
@@ -48,7 +48,9 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 	c.Flags().StringVar(&span, "for", "", "`TIME` lifetime of the token, such as 1h (default 1d)")
 	c.AddCommand(joinTokenList(conn, out),
 		nameCommand(conn, "revoke ID", "Revoke a join token; nodes that have joined with it stay", "  tarn cluster token revoke 4x7qz3",
-			func(ctx context.Context, n *client.Client, id string) error { return n.RevokeJoinToken(ctx, id) }))
+			func(ctx context.Context, n *client.Client, id string) error {
+				return client.Do(ctx, n, wire.ActionRevokeJoin, wire.Revoke{Name: id})
+			}))
 	return c
 }
 
@@ -59,10 +61,11 @@ func joinTokenList(conn *connection, out *output) *cobra.Command {
 		Example: "  tarn cluster token list",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			s, err := n.JoinTokens(ctx)
+			list, err := client.Call(ctx, n, wire.ActionListJoins, wire.None{})
 			if err != nil {
 				return err
 			}
+			s := list.Tokens
 			type row = wire.JoinToken
 			return out.printList(
 				texts("id", s, func(r row) string { return r.ID }),
@@ -83,7 +86,9 @@ func clusterRekey(conn *connection) *cobra.Command {
 knew it has left. All nodes must be up. None is restarted.`,
 		Example: "  tarn cluster rekey",
 		Args:    args(cobra.NoArgs),
-		RunE:    conn.run(func(ctx context.Context, n *client.Client, _ []string) error { return n.Rekey(ctx) }),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			return client.Do(ctx, n, wire.ActionRekey, wire.None{})
+		}),
 	}
 }
 
@@ -142,7 +147,7 @@ DIR/node.pem on each node is always good for --cert.`,
 		Example: "  tarn cluster rotate-authority\n  tarn cluster rotate-authority --finish",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			r, err := n.RotateAuthority(ctx, req)
+			r, err := client.Call(ctx, n, wire.ActionRotate, req)
 			if err != nil {
 				return err
 			}
@@ -181,10 +186,11 @@ certificates.`,
 		Example: "  tarn cluster audit\n  tarn cluster audit --output json",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			s, err := n.AuditLog(ctx)
+			list, err := client.Call(ctx, n, wire.ActionAudit, wire.None{})
 			if err != nil {
 				return err
 			}
+			s := list.Changes
 			type row = wire.Change
 			return out.printList(
 				times("time", s, func(r row) time.Time { return r.Time }),

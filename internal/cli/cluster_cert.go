@@ -18,9 +18,11 @@ func certCommand(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{Use: "cert", Short: "Issue, list and revoke client certificates"}
 	c.AddCommand(certIssue(conn), certList(conn, out),
 		forceFlag(conn, nameCommand(conn, "revoke NAME", "Revoke the certificates of a client, by name or serial number", "  tarn cluster cert revoke etl",
-			func(ctx context.Context, n *client.Client, name string) error { return n.RevokeCertificate(ctx, name) }), noAdmin,
 			func(ctx context.Context, n *client.Client, name string) error {
-				return n.RevokeCertificateAnyway(ctx, name)
+				return client.Do(ctx, n, wire.ActionRevokeCert, wire.Revoke{Name: name})
+			}), noAdmin,
+			func(ctx context.Context, n *client.Client, name string) error {
+				return client.Do(ctx, n, wire.ActionRevokeCert, wire.Revoke{Name: name, Force: true})
 			}))
 	return group(c)
 }
@@ -92,10 +94,11 @@ func certList(conn *connection, out *output) *cobra.Command {
 		Example: "  tarn cluster cert list",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			s, err := n.Certificates(ctx)
+			list, err := client.Call(ctx, n, wire.ActionListCerts, wire.None{})
 			if err != nil {
 				return err
 			}
+			s := list.Certificates
 			type row = wire.Certificate
 			return out.printList(
 				texts("name", s, func(r row) string { return r.Name }),

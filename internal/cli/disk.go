@@ -40,7 +40,9 @@ read until the disk is back in use.
 
 Use "tarn disk drain" for a disk that can still be read.`)
 	return forceFlag(conn, c, rowsLost,
-		func(ctx context.Context, n *client.Client, id string) error { return n.EvictDiskAnyway(ctx, id) })
+		func(ctx context.Context, n *client.Client, id string) error {
+			return client.Do(ctx, n, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskEvict, Force: true})
+		})
 }
 
 func diskList(conn *connection, out *output) *cobra.Command {
@@ -50,10 +52,11 @@ func diskList(conn *connection, out *output) *cobra.Command {
 		Example: "  tarn disk list\n  tarn disk list --output json",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			s, err := n.Disks(ctx)
+			list, err := client.Call(ctx, n, wire.ActionDisks, wire.None{})
 			if err != nil {
 				return err
 			}
+			s := list.Disks
 			slices.SortStableFunc(s, func(a, b wire.Disk) int {
 				return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Path, b.Path), cmp.Compare(a.ID, b.ID))
 			})
@@ -99,7 +102,7 @@ result.`,
 		Example: "  tarn disk bench 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			speed, err := n.MeasureDisk(ctx, args[0])
+			speed, err := client.Call(ctx, n, wire.ActionMeasureDisk, wire.DiskName{ID: args[0]})
 			if err == nil {
 				fmt.Fprintln(term.stdout, speedText(&speed))
 			}
@@ -139,7 +142,9 @@ Every disk is also scrubbed in the background, once in two weeks. This command
 starts a scrub now, at full speed.`,
 		Example: "  tarn disk scrub 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE:    conn.run(func(ctx context.Context, n *client.Client, args []string) error { return n.ScrubDisk(ctx, args[0]) }),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			return client.Do(ctx, n, wire.ActionScrubDisk, wire.DiskName{ID: args[0]})
+		}),
 	}
 }
 
@@ -172,13 +177,13 @@ PRICE is what a TB costs in a month, for "tarn tier report".`,
 			return err
 		}
 		return conn.withClient(c.Context(), func(n *client.Client) error {
-			id, err := n.AddDisk(c.Context(), wire.AddDisk{Path: d.Path, Tier: d.Tier, Node: node})
+			added, err := client.Call(c.Context(), n, wire.ActionAddDisk, wire.AddDisk{Path: d.Path, Tier: d.Tier, Node: node})
 			if err != nil {
 				return err
 			}
-			fmt.Fprintln(term.stdout, id)
+			fmt.Fprintln(term.stdout, added.ID)
 			if priced {
-				return n.DescribeDisk(c.Context(), id, "", &cost)
+				return client.Do(c.Context(), n, wire.ActionSetDisk, wire.SetDisk{ID: added.ID, Change: wire.DiskDescribe, Cost: &cost})
 			}
 			return nil
 		})
@@ -203,7 +208,9 @@ PRICE is what a TB costs in a month, in any currency. "tarn tier report" adds it
 			if err != nil {
 				return err
 			}
-			return conn.withClient(c.Context(), func(n *client.Client) error { return n.DescribeDisk(c.Context(), args[0], tier, cost) })
+			return conn.withClient(c.Context(), func(n *client.Client) error {
+				return client.Do(c.Context(), n, wire.ActionSetDisk, wire.SetDisk{ID: args[0], Change: wire.DiskDescribe, Tier: tier, Cost: cost})
+			})
 		},
 	}
 }
@@ -261,7 +268,7 @@ the id of a disk of "tarn disk list". The node keeps running.
 	}
 	c.Flags().StringVar(&node, "node", "", "`NODE` node of the new disk (default: that of the old disk)")
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-		return n.ReplaceDisk(ctx, wire.ReplaceDisk{ID: args[0], By: args[1], Node: node})
+		return client.Do(ctx, n, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: args[0], By: args[1], Node: node})
 	})
 	return c
 }
@@ -274,7 +281,7 @@ func diskChange(conn *connection, name, change, short, long string) *cobra.Comma
 		Example: "  tarn disk " + name + " 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			return n.SetDisk(ctx, args[0], change)
+			return client.Do(ctx, n, wire.ActionSetDisk, wire.SetDisk{ID: args[0], Change: change})
 		}),
 	}
 }

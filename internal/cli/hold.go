@@ -52,7 +52,7 @@ later end extends a hold. A hold never gets shorter.`,
 			return err
 		}
 		return conn.withClient(c.Context(), func(n *client.Client) error {
-			h, err := n.SetHold(c.Context(), req)
+			h, err := client.Call(c.Context(), n, wire.ActionSetHold, req)
 			if err == nil {
 				fmt.Fprintf(term.stdout, "%s holds %s\n", h.Name, heldText(h))
 			}
@@ -111,21 +111,22 @@ func holdList(conn *connection, out *output) *cobra.Command {
 		Example: "  tarn hold list\n  tarn hold list --output json",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := n.Holds(ctx)
+			list, err := client.Call(ctx, n, wire.ActionHolds, wire.None{})
 			if err != nil {
 				return err
 			}
+			s := list.Holds
 			type row = wire.Hold
 			return out.printList(
-				texts("hold", list, func(r row) string { return r.Name }),
-				texts("table", list, func(r row) string { return r.Table }),
-				texts("partition", list, func(r row) string { return r.Partition }),
-				texts("version", list, heldVersion),
-				times("until", list, func(r row) time.Time { return r.Until }),
-				flags("locked", list, func(r row) bool { return r.Locked }),
-				texts("reason", list, func(r row) string { return r.Reason }),
-				times("set", list, func(r row) time.Time { return r.Set }),
-				texts("by", list, func(r row) string { return r.By }),
+				texts("hold", s, func(r row) string { return r.Name }),
+				texts("table", s, func(r row) string { return r.Table }),
+				texts("partition", s, func(r row) string { return r.Partition }),
+				texts("version", s, heldVersion),
+				times("until", s, func(r row) time.Time { return r.Until }),
+				flags("locked", s, func(r row) bool { return r.Locked }),
+				texts("reason", s, func(r row) string { return r.Reason }),
+				times("set", s, func(r row) time.Time { return r.Set }),
+				texts("by", s, func(r row) string { return r.By }),
 			)
 		}),
 	})
@@ -146,7 +147,7 @@ func holdRelease(conn *connection, term *terminal) *cobra.Command {
 		Example: "  tarn hold release case-4711",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			err := n.ReleaseHold(ctx, args[0])
+			err := client.Do(ctx, n, wire.ActionReleaseHold, wire.ReleaseHold{Name: args[0]})
 			if err == nil {
 				fmt.Fprintf(term.stdout, "%s is released\n", args[0])
 			}

@@ -13,15 +13,21 @@ func nodeCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "node", Short: "List, drain, replace and evict nodes"})
 	c.AddCommand(nodeList(conn, out), nodeReplace(conn), nodeEvict(conn),
 		nameCommand(conn, "drain NODE", "Move all data of a node to other nodes", "  tarn node drain n3",
-			func(ctx context.Context, n *client.Client, node string) error { return n.DrainNode(ctx, node) }),
+			func(ctx context.Context, n *client.Client, node string) error {
+				return client.Do(ctx, n, wire.ActionDrainNode, wire.NodeName{Node: node})
+			}),
 		nameCommand(conn, "remove NODE", "Remove a node that holds no data from the cluster", "  tarn node remove n3",
-			func(ctx context.Context, n *client.Client, node string) error { return n.RemoveNode(ctx, node) }))
+			func(ctx context.Context, n *client.Client, node string) error {
+				return client.Do(ctx, n, wire.ActionRemoveNode, wire.NodeName{Node: node})
+			}))
 	return group(c)
 }
 
 func nodeEvict(conn *connection) *cobra.Command {
 	c := nameCommand(conn, "evict NODE", "Give up a node that will not come back", "  tarn node evict n3",
-		func(ctx context.Context, n *client.Client, node string) error { return n.EvictNode(ctx, node) })
+		func(ctx context.Context, n *client.Client, node string) error {
+			return client.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node})
+		})
 	c.Long = `Give up a node that will not come back. Its shards are rebuilt on other nodes.
 The command fails if rows would be lost, unless --force is given.
 
@@ -31,7 +37,9 @@ the keys of the cluster: tarn cluster rotate-authority
 
 Use "tarn node drain" for a node that still runs.`
 	return forceFlag(conn, c, rowsLost,
-		func(ctx context.Context, n *client.Client, node string) error { return n.EvictNodeAnyway(ctx, node) })
+		func(ctx context.Context, n *client.Client, node string) error {
+			return client.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node, Force: true})
+		})
 }
 
 func nodeReplace(conn *connection) *cobra.Command {
@@ -47,7 +55,7 @@ If both nodes have the same name, evict OLD first and give its id.`,
 		Example: "  tarn node replace n3 n7",
 		Args:    args(cobra.ExactArgs(2)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			return n.ReplaceNode(ctx, args[0], args[1])
+			return client.Do(ctx, n, wire.ActionReplaceNode, wire.ReplaceNode{Node: args[0], By: args[1]})
 		}),
 	}
 }
@@ -59,10 +67,11 @@ func nodeList(conn *connection, out *output) *cobra.Command {
 		Example: "  tarn node list\n  tarn node list --output json",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			s, err := n.Nodes(ctx)
+			list, err := client.Call(ctx, n, wire.ActionNodes, wire.None{})
 			if err != nil {
 				return err
 			}
+			s := list.Nodes
 			type row = wire.Node
 			return out.printList(
 				texts("name", s, func(r row) string { return r.Name }),

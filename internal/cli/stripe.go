@@ -103,6 +103,8 @@ func stripeRetry(conn *connection) *cobra.Command {
 "tarn status --output json" lists them with the reason.`,
 		Example: "  tarn stripe retry",
 		Args:    args(cobra.NoArgs),
-		RunE:    conn.run(func(ctx context.Context, n *client.Client, _ []string) error { return n.RetryQuarantined(ctx) }),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			return client.Do(ctx, n, wire.ActionRetry, wire.None{})
+		}),
 	}
 }

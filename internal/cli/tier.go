@@ -90,7 +90,7 @@ connected to a node.`,
 			return err
 		}
 		return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
-			done, err := n.RestoreRows(ctx, req)
+			done, err := client.Call(ctx, n, wire.ActionRestoreRows, req)
 			if err == nil && done.Rows == 0 {
 				fmt.Fprintln(term.stdout, "none of these rows is archived")
 			} else if err == nil {
@@ -191,7 +191,7 @@ The prices are those of the disks: tarn disk set ID cost=4`,
 		Example: "  tarn tier report\n  tarn tier report --output json",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			r, err := n.TierReport(ctx)
+			r, err := client.Call(ctx, n, wire.ActionTierReport, wire.None{})
 			if err != nil {
 				return err
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/shell/chart"
 	"github.com/tarnlake/tarn/tiering"
@@ -90,7 +91,7 @@ func (f *forecast) read(ctx context.Context, n *client.Client, table string) err
 	if err != nil {
 		return err
 	}
-	report, err := n.TierReport(ctx)
+	report, err := client.Call(ctx, n, wire.ActionTierReport, wire.None{})
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ keeps no copy. Clients use it with --token and --ca: see "tarn cluster ca".`,
 				return about("--role", err)
 			}
 			return conn.withClient(c.Context(), func(n *client.Client) error {
-				secret, err := n.CreateToken(c.Context(), wire.CreateToken{Name: args[0], Role: role, For: life})
+				secret, err := client.Call(c.Context(), n, wire.ActionCreateToken, wire.CreateToken{Name: args[0], Role: role, For: life})
 				if err != nil {
 					return err
 				}
@@ -57,7 +57,7 @@ of this call. The keys of other tokens need the role admin.`,
 		Example: "  export $(tarn token key dashboard)",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			key, err := n.AccessKey(ctx, strings.Join(args, ""))
+			key, err := client.Call(ctx, n, wire.ActionAccessKey, wire.GetAccessKey{Token: strings.Join(args, "")})
 			if err != nil {
 				return err
 			}
@@ -84,10 +84,11 @@ func tokenList(conn *connection, out *output) *cobra.Command {
 		Example: "  tarn token list",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			s, err := n.Tokens(ctx)
+			list, err := client.Call(ctx, n, wire.ActionListTokens, wire.None{})
 			if err != nil {
 				return err
 			}
+			s := list.Tokens
 			type row = wire.Token
 			return out.printList(
 				texts("name", s, func(r row) string { return r.Name }),
@@ -102,6 +103,10 @@ func tokenList(conn *connection, out *output) *cobra.Command {
 
 func tokenRevoke(conn *connection) *cobra.Command {
 	return forceFlag(conn, nameCommand(conn, "revoke NAME", "Revoke an access token, by name or id", "  tarn token revoke dashboard",
-		func(ctx context.Context, n *client.Client, name string) error { return n.RevokeToken(ctx, name) }), noAdmin,
-		func(ctx context.Context, n *client.Client, name string) error { return n.RevokeTokenAnyway(ctx, name) })
+		func(ctx context.Context, n *client.Client, name string) error {
+			return client.Do(ctx, n, wire.ActionRevokeToken, wire.Revoke{Name: name})
+		}), noAdmin,
+		func(ctx context.Context, n *client.Client, name string) error {
+			return client.Do(ctx, n, wire.ActionRevokeToken, wire.Revoke{Name: name, Force: true})
+		})
 }

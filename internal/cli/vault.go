@@ -52,7 +52,7 @@ AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
 			req.Key = strings.TrimSpace(string(text))
 		}
 		return conn.withClient(c.Context(), func(n *client.Client) error {
-			added, err := n.AddVault(c.Context(), req)
+			added, err := client.Call(c.Context(), n, wire.ActionAddVault, req)
 			if err != nil {
 				return err
 			}
@@ -77,20 +77,21 @@ func vaultList(conn *connection, out *output) *cobra.Command {
 		Example: "  tarn vault list",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := n.Vaults(ctx)
+			list, err := client.Call(ctx, n, wire.ActionVaults, wire.None{})
 			if err != nil {
 				return err
 			}
+			s := list.Vaults
 			type row = wire.Vault
 			return out.printList(
-				texts("vault", list, func(v row) string { return v.Name }),
-				texts("place", list, func(v row) string { return v.Place }),
-				texts("state", list, stateOfVault),
-				numbers("rows", list, func(v row) int64 { return v.Rows }),
-				numbers("bytes", list, func(v row) int64 { return v.Bytes }),
-				numbers("waiting", list, func(v row) int64 { return v.Waiting }),
-				numbers("restoring", list, func(v row) int64 { return v.Restoring }),
-				texts("problem", list, func(v row) string { return v.Problem }),
+				texts("vault", s, func(v row) string { return v.Name }),
+				texts("place", s, func(v row) string { return v.Place }),
+				texts("state", s, stateOfVault),
+				numbers("rows", s, func(v row) int64 { return v.Rows }),
+				numbers("bytes", s, func(v row) int64 { return v.Bytes }),
+				numbers("waiting", s, func(v row) int64 { return v.Waiting }),
+				numbers("restoring", s, func(v row) int64 { return v.Restoring }),
+				texts("problem", s, func(v row) string { return v.Problem }),
 			)
 		}),
 	})
@@ -126,6 +127,8 @@ func vaultRemove(conn *connection) *cobra.Command {
 		Short:   "Forget a vault that has no archived rows; its files stay",
 		Example: "  tarn vault remove tape",
 		Args:    args(cobra.ExactArgs(1)),
-		RunE:    conn.run(func(ctx context.Context, n *client.Client, args []string) error { return n.RemoveVault(ctx, args[0]) }),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			return client.Do(ctx, n, wire.ActionRemoveVault, wire.VaultName{Vault: args[0]})
+		}),
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 )
 
@@ -28,13 +29,13 @@ func TestReplacedNode(t *testing.T) {
 		}
 	}
 	cl := c.dial()
-	if err := cl.EvictNode(t.Context(), old.ID); err != nil {
+	if err := client.Do(t.Context(), cl, wire.ActionEvictNode, wire.NodeName{Node: old.ID}); err != nil {
 		t.Fatal(err)
 	}
 	c.join(gone)
 	w.more(20)
 	c.untilEmpty(old.ID)
-	if err := cl.RemoveNode(t.Context(), old.ID); err != nil {
+	if err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: old.ID}); err != nil {
 		t.Fatal(err)
 	}
 	if now := c.nodeInfo(gone.name); now.ID == old.ID {
@@ -50,11 +51,11 @@ func TestReplacedNode(t *testing.T) {
 
 func (c *cluster) nodeInfo(name string) (info wire.Node) {
 	c.t.Helper()
-	nodes, err := c.dial().Nodes(c.t.Context())
+	nodes, err := client.Call(c.t.Context(), c.dial(), wire.ActionNodes, wire.None{})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	for _, n := range nodes {
+	for _, n := range nodes.Nodes {
 		if n.Name == name {
 			info = n
 		}
@@ -67,18 +68,18 @@ func (c *cluster) nodeInfo(name string) (info wire.Node) {
 func (c *cluster) untilEmpty(node string) {
 	c.t.Helper()
 	cl, name := c.dial(), node
-	nodes, err := cl.Nodes(c.t.Context())
+	nodes, err := client.Call(c.t.Context(), cl, wire.ActionNodes, wire.None{})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	for _, n := range nodes {
+	for _, n := range nodes.Nodes {
 		if n.ID == node {
 			name = n.Name
 		}
 	}
 	c.until("an empty node", func(ctx context.Context) bool {
-		disks, err := cl.Disks(ctx)
-		for _, d := range disks {
+		disks, err := client.Call(ctx, cl, wire.ActionDisks, wire.None{})
+		for _, d := range disks.Disks {
 			if d.Node == name && (d.State == "lost" || d.State == "draining") && d.Slots > 0 {
 				return false
 			}
@@ -102,13 +103,13 @@ func TestAddAndDrain(t *testing.T) {
 	id := c.nodeInfo(leaves.name).ID
 	stays := c.without(leaves)
 	cl := c.dialAt(stays[0].addr + "," + stays[1].addr)
-	if err := cl.DrainNode(t.Context(), id); err != nil {
+	if err := client.Do(t.Context(), cl, wire.ActionDrainNode, wire.NodeName{Node: id}); err != nil {
 		t.Fatal(err)
 	}
 	c.untilEmpty(id)
 	w.more(20)
 	leaves.kill()
-	if err := cl.RemoveNode(t.Context(), id); err != nil {
+	if err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id}); err != nil {
 		t.Fatal(err)
 	}
 	w.more(20)

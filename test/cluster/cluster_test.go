@@ -135,7 +135,7 @@ func (c *cluster) init(n *node) {
 // join starts a new node with a token.
 func (c *cluster) join(n *node) {
 	c.t.Helper()
-	token, err := c.dial().CreateJoinToken(c.t.Context(), wire.CreateJoinToken{Uses: 1, For: time.Hour})
+	token, err := client.Call(c.t.Context(), c.dial(), wire.ActionJoinToken, wire.CreateJoinToken{Uses: 1, For: time.Hour})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -212,9 +212,9 @@ func (c *cluster) untilVoting() {
 	cl, replicas := c.dial(), len(c.running())
 	votes := 1 + 2*min(max(0, (replicas-1)/2), 2)
 	c.until("votes", func(ctx context.Context) bool {
-		nodes, err := cl.Nodes(ctx)
+		nodes, err := client.Call(ctx, cl, wire.ActionNodes, wire.None{})
 		parts := map[string]int{}
-		for _, n := range nodes {
+		for _, n := range nodes.Nodes {
 			parts[n.Vote]++
 		}
 		voters := parts["leader"] + parts["voter"]
@@ -234,11 +234,11 @@ func (c *cluster) leader() (leader *node) {
 }
 
 func (c *cluster) leaderAt(ctx context.Context, cl *client.Client) *node {
-	nodes, err := cl.Nodes(ctx)
+	nodes, err := client.Call(ctx, cl, wire.ActionNodes, wire.None{})
 	if err != nil {
 		return nil
 	}
-	for _, n := range nodes {
+	for _, n := range nodes.Nodes {
 		if n.Vote == "leader" {
 			return c.named(n.Name)
 		}
@@ -283,8 +283,8 @@ func (c *cluster) untilWhole() {
 	c.t.Helper()
 	cl := c.dial()
 	c.until("repair", func(ctx context.Context) bool {
-		disks, err := cl.Disks(ctx)
-		for _, d := range disks {
+		disks, err := client.Call(ctx, cl, wire.ActionDisks, wire.None{})
+		for _, d := range disks.Disks {
 			if d.Missing > 0 {
 				return false
 			}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -118,7 +119,7 @@ func TestWipedDisk(t *testing.T) {
 	n.disks[1] += "-new"
 	c.restart(n)
 	w.more(20)
-	if err := c.dial().SetDisk(t.Context(), lost.ID, wire.DiskEvict); err != nil {
+	if err := client.Do(t.Context(), c.dial(), wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict}); err != nil {
 		t.Fatal(err)
 	}
 	c.untilWhole()
@@ -133,16 +134,16 @@ func TestWipedDisk(t *testing.T) {
 // diskAt returns what a node calls its disk at a path.
 func (c *cluster) diskAt(n *node, path string) wire.Disk {
 	c.t.Helper()
-	disks, err := c.dialAt(n.addr).Disks(c.t.Context())
+	disks, err := client.Call(c.t.Context(), c.dialAt(n.addr), wire.ActionDisks, wire.None{})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	for _, d := range disks {
+	for _, d := range disks.Disks {
 		if d.Path == path {
 			return d
 		}
 	}
-	c.t.Fatalf("no disk of %s is at %s: %+v", n.name, path, disks)
+	c.t.Fatalf("no disk of %s is at %s: %+v", n.name, path, disks.Disks)
 	return wire.Disk{}
 }
 

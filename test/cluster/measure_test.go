@@ -343,7 +343,7 @@ func (m *measured) rebuild(t *testing.T) {
 	away := c.nodes[3]
 	lost := c.diskAt(away, away.disks[0])
 	begin := time.Now()
-	if err := cl.SetDisk(t.Context(), lost.ID, wire.DiskEvict); err != nil {
+	if err := client.Do(t.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict}); err != nil {
 		t.Fatal(err)
 	}
 	c.untilWhole()
