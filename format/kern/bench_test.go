@@ -1,7 +1,6 @@
 package kern
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -50,23 +49,6 @@ func BenchmarkPacked(b *testing.B) {
 	benchPacked[uint64](b, 10, 20, 43)
 }
 
-func BenchmarkWithinBlock(b *testing.B) {
-	var masks [64]Mask
-	widths := bytes.Repeat([]byte{10}, 64)
-	bases := make([]uint32, 64)
-	packed := make([]uint32, 64*Words[uint32](10))
-	for i := range packed {
-		packed[i] = rand.Uint32()
-	}
-	benchTiers(b, "set", 64*Vector, func() { WithinBlock(masks[:], packed, widths, bases, 100, 300) })
-	benchTiers(b, "and", 64*Vector, func() {
-		for k := range masks {
-			masks[k][0] = 1 // no vector is skipped
-		}
-		WithinBlockAnd(masks[:], packed, widths, bases, 100, 300)
-	})
-}
-
 func BenchmarkIn(b *testing.B) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	set := make([]uint64, 64)
@@ -113,7 +95,7 @@ func BenchmarkMasks(b *testing.B) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	x := make([]Mask, 64)
 	y := make([]Mask, 64)
-	benchTiers(b, "And/64", 64*Vector, func() { AndMasks(x, y) })
+	benchTiers(b, "Or/64", 64*Vector, func() { OrMasks(x, y) })
 	benchTiers(b, "Count/64", 64*Vector, func() { CountMasks(x) })
 	for _, every := range []int{100, 10, 2} {
 		m := randomMask(rng, every)
@@ -136,7 +118,6 @@ func BenchmarkAggregate(b *testing.B) {
 	benchTiers(b, "Sum/int64", Vector, func() { Sum(&i64, &m) })
 	benchTiers(b, "SumNarrow/int64", Vector, func() { SumNarrow(&i64, &m) })
 	benchTiers(b, "Sum/int32", Vector, func() { Sum(&i32, &m) })
-	benchTiers(b, "SumFloats/float64", Vector, func() { SumFloats(&f64, &m) })
 	benchTiers(b, "MinMaxOf/int64", Vector, func() { MinMaxOf(&i64, &m) })
 	benchTiers(b, "MinMaxOf/float64", Vector, func() { MinMaxOf(&f64, &m) })
 	for _, groups := range []int{4, 16, 256} {
@@ -145,9 +126,7 @@ func BenchmarkAggregate(b *testing.B) {
 			codes[i] = uint8(rng.IntN(groups))
 		}
 		counts := make([]int64, groups)
-		sums := make([]Split, groups)
 		benchTiers(b, fmt.Sprintf("GroupCount/%d", groups), Vector, func() { GroupCount(counts, &codes, &most) })
-		benchTiers(b, fmt.Sprintf("GroupSum/%d", groups), Vector, func() { GroupSum(sums, &codes, &i64, &most) })
 	}
 }
 

@@ -84,7 +84,7 @@ func withinFast[T Uint](m *Mask, src []T, width int, lo, span T) bool {
 	return true
 }
 
-func combineFast(m, o []Mask, op int) bool {
+func orFast(m, o []Mask) bool {
 	if len(m) == 0 {
 		return true
 	}
@@ -92,9 +92,9 @@ func combineFast(m, o []Mask, op int) bool {
 	s := unsafe.Pointer(&o[0])
 	switch now {
 	case avx512:
-		combinez(d, s, len(m), op)
+		orz(d, s, len(m))
 	case avx2:
-		combiney(d, s, len(m), op)
+		ory(d, s, len(m))
 	default:
 		return false
 	}
@@ -347,23 +347,6 @@ func sumHalves(v, m unsafe.Pointer, bits int, flip uint64) (even, odd uint64) {
 	}
 
 	return sum64y(v, m, flip)
-}
-
-func sumFloatsFast(lanes *[FloatLanes]float64, v unsafe.Pointer, m *Mask, k kind) bool {
-	at := unsafe.Pointer(m)
-	switch {
-	case now == avx512 && k == floating|3:
-		sumFloat64z(lanes, v, at)
-	case now == avx512:
-		sumFloat32z(lanes, v, at)
-	case now == avx2 && k == floating|3:
-		sumFloat64y(lanes, v, at)
-	case now == avx2:
-		sumFloat32y(lanes, v, at)
-	default:
-		return false
-	}
-	return true
 }
 
 // minMaxFast compares signed integers. It inverts the sign bits of unsigned

@@ -75,40 +75,8 @@ func SumOf(both int64) int64 { return both >> CountBits }
 // are added without branches, with zeros for the rows that are not set.
 const dense = 40
 
-// Split is a sum in two parts: High*2^32 + Low. It can add 2^31 values of 64
-// bits before Low or High could overflow. Before that, convert it with Total.
-type Split struct{ Low, High int64 }
-
-// Total returns the sum.
-func (s Split) Total() Total { return totalOf(uint64(s.Low), s.High) }
-
-// GroupSum adds to sums[c], for every group c, the values of the rows of group
-// c whose bits are set in m. Every code must be less than len(sums).
-func GroupSum[C Code](sums []Split, codes *[Vector]C, v *[Vector]int64, m *Mask) {
-	for k, w := range m {
-		at := codes[k*64:][:64]
-		x := v[k*64:][:64]
-		if bits.OnesCount64(w) > dense {
-			for i, c := range at {
-				sums[c].add(x[i] & -int64(w&1))
-				w >>= 1
-			}
-			continue
-		}
-		for ; w != 0; w &= w - 1 {
-			i := bits.TrailingZeros64(w) & 63
-			sums[at[i]].add(x[i])
-		}
-	}
-}
-
-func (s *Split) add(x int64) {
-	s.Low += x & (1<<32 - 1)
-	s.High += x >> 32
-}
-
-// GroupSumNarrow is like GroupSum, for callers that know from the bounds of v
-// that no sum can overflow.
+// GroupSumNarrow adds to sums[c], for every group c, the values of its rows whose bits are set in m. Every code
+// must be less than len(sums), and the caller must know from the bounds of v that no sum can overflow.
 func GroupSumNarrow[C Code](sums []int64, codes *[Vector]C, v *[Vector]int64, m *Mask) {
 	for k, w := range m {
 		at := codes[k*64:][:64]

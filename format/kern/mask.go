@@ -92,33 +92,13 @@ func MaskWordsOf(m []Mask) []uint64 {
 	return unsafe.Slice((*uint64)(unsafe.Pointer(unsafe.SliceData(m))), len(m)*MaskWords)
 }
 
-// AndMasks calls Mask.And for each mask of m with the mask of o at the same
+// OrMasks calls Mask.Or for each mask of m with the mask of o at the same
 // index. o must have at least as many masks as m.
-func AndMasks(m, o []Mask) {
-	o = o[:len(m)]
-	if !combineFast(m, o, opAnd) {
-		for k := range m {
-			m[k].And(&o[k])
-		}
-	}
-}
-
-// OrMasks does the same with Mask.Or.
 func OrMasks(m, o []Mask) {
 	o = o[:len(m)]
-	if !combineFast(m, o, opOr) {
+	if !orFast(m, o) {
 		for k := range m {
 			m[k].Or(&o[k])
-		}
-	}
-}
-
-// AndNotMasks does the same with Mask.AndNot.
-func AndNotMasks(m, o []Mask) {
-	o = o[:len(m)]
-	if !combineFast(m, o, opAndNot) {
-		for k := range m {
-			m[k].AndNot(&o[k])
 		}
 	}
 }
@@ -134,13 +114,6 @@ func CountMasks(m []Mask) int {
 	}
 	return n
 }
-
-// How combineFast combines masks.
-const (
-	opAnd = iota
-	opOr
-	opAndNot
-)
 
 func bit(b bool) uint64 {
 	if b {

@@ -11,7 +11,7 @@ func unpackFast[T Uint](*[Vector]T, []T, T, int) bool { return false }
 
 func withinFast[T Uint](*Mask, []T, int, T, T) bool { return false }
 
-func combineFast(_, _ []Mask, _ int) bool { return false }
+func orFast(_, _ []Mask) bool { return false }
 
 func countFast([]Mask) (int, bool) { return 0, false }
 
@@ -38,8 +38,6 @@ func lookupFast[C uint8 | uint16 | uint32, T uint32 | uint64](*[Vector]T, *[Vect
 func compareFast(*Mask, Op, operand, operand, kind) bool { return false }
 
 func sumFast(unsafe.Pointer, *Mask, kind) (Total, bool) { return Total{}, false }
-
-func sumFloatsFast(*[FloatLanes]float64, unsafe.Pointer, *Mask, kind) bool { return false }
 
 func minMaxFast(unsafe.Pointer, *Mask, kind) (lo, hi int64, ok bool) { return 0, 0, false }
 

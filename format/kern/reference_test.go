@@ -82,10 +82,6 @@ func TestSumMeans(t *testing.T) {
 		if got, ok := Sum(&small, &first).Int64(); got != -15 || !ok {
 			t.Errorf("-7-8: got %d, %v; want -15", got, ok)
 		}
-		floats := [Vector]float64{0: 1e16, 1: 1, 16: 1, 17: -1}
-		if got := SumFloats(&floats, &all); got != 1e16 { // lane 0 loses its 1, lane 1 cancels
-			t.Errorf("floats: got %v; want 1e16", got)
-		}
 	})
 }
 
@@ -99,9 +95,6 @@ func TestTotal(t *testing.T) {
 	total.Add(Total{-1, 0})
 	if v, ok := total.Int64(); v != -1 || !ok {
 		t.Errorf("got %d, %v; want -1", v, ok)
-	}
-	if got := (Split{Low: 1 << 40, High: -1 << 40}).Total(); got != (Total{-256, 1 << 40}) {
-		t.Errorf("split: got %v", got)
 	}
 }
 
@@ -148,18 +141,18 @@ func TestMaskOperations(t *testing.T) {
 
 func TestGroupsMean(t *testing.T) {
 	codes := [Vector]uint8{0: 2, 1: 2, 2: 0, 3: 1}
-	v := [Vector]int64{math.MaxInt64, math.MaxInt64, -1, 5}
+	v := [Vector]int64{1 << 40, 2, -1, 5}
 	onBoth(t, func(t *testing.T) {
 		counts := make([]int64, 3)
-		sums := make([]Split, 3)
+		sums := make([]int64, 3)
 		m := Mask{0: 15}
 		GroupCount(counts, &codes, &m)
-		GroupSum(sums, &codes, &v, &m)
+		GroupSumNarrow(sums, &codes, &v, &m)
 		if !slices.Equal(counts, []int64{1, 1, 2}) {
 			t.Errorf("counts: got %v; want 1, 1, 2", counts)
 		}
-		if got := sums[2].Total(); got != (Total{0, math.MaxUint64 - 1}) {
-			t.Errorf("sum of group 2: got %v; want twice the greatest int64", got)
+		if !slices.Equal(sums, []int64{-1, 5, 1<<40 + 2}) {
+			t.Errorf("sums: got %v; want -1, 5, 2^40+2", sums)
 		}
 	})
 }
@@ -233,7 +226,7 @@ func TestNoAllocations(t *testing.T) {
 		dict := make([]uint64, 16)
 		wide := make([]uint64, Vector)
 		counts := make([]int64, 4)
-		sums := make([]Split, 4)
+		sums := make([]int64, 4)
 		text := Strings{[]int32{0, 3, 3, 9}, []byte("abcdefghi")}
 		got := testing.AllocsPerRun(20, func() {
 			var v, w [Vector]uint32
@@ -259,14 +252,13 @@ func TestNoAllocations(t *testing.T) {
 			Sum(&i64, m)
 			SumNarrow(&i64, m)
 			SumSmall(&v)
-			SumFloats(&f64, m)
 			MinMaxOf(&f64, m)
 			GroupCount(counts, &codes, m)
-			GroupSum(sums, &codes, &i64, m)
+			GroupSumNarrow(sums, &codes, &i64, m)
 			Affine(&i64, &i64, 1, 2)
 			Mul(&i64, &i64, &i64)
 			Widen(&i64, &codes, false)
-			AndMasks(masks[:], masks[:])
+			OrMasks(masks[:], masks[:])
 			m.First(text.Rows())
 			text.Contains(masks[:], []byte("gh"))
 			text.HasPrefix(masks[:], []byte("ab"))

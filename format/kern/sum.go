@@ -86,33 +86,3 @@ func SumSmall(v *[Vector]uint32) uint32 {
 	}
 	return sum
 }
-
-// FloatLanes is the number of running sums that SumFloats keeps.
-const FloatLanes = 16
-
-// SumFloats returns the sum of the values of v whose bits are set in m, as
-// float64. The order of additions is fixed, so that the result is the same on
-// every tier: value i is added to running sum i%FloatLanes, in ascending order;
-// then lane k+8 is added to lane k, for all k below 8, k+4 to k, k+2 to k and 1
-// to 0.
-func SumFloats[T Float](v *[Vector]T, m *Mask) float64 {
-	var lanes [FloatLanes]float64
-	if !sumFloatsFast(&lanes, unsafe.Pointer(v), m, kindOf[T]()) {
-		sumFloatsScalar(&lanes, v, m)
-	}
-	for n := FloatLanes / 2; n > 0; n /= 2 {
-		for k := range n {
-			lanes[k] += lanes[k+n]
-		}
-	}
-	return lanes[0]
-}
-
-func sumFloatsScalar[T Float](lanes *[FloatLanes]float64, v *[Vector]T, m *Mask) {
-	for k, w := range m {
-		for at := v[k*64:][:64]; w != 0; w &= w - 1 {
-			i := bits.TrailingZeros64(w) & 63
-			lanes[i%FloatLanes] += float64(at[i])
-		}
-	}
-}

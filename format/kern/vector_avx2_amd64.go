@@ -54,25 +54,10 @@ func lanes64(bits uint8) archsimd.Int64x4 {
 	return archsimd.BroadcastInt64x4(int64(bits)).And(one).Equal(one).ToInt64x4()
 }
 
-func floats64(x archsimd.Int64x4, bits uint8) archsimd.Float64x4 {
-	return x.And(lanes64(bits)).AsFloat64x4()
-}
-
-// combiney combines n masks at dst with those at src.
-func combiney(dst, src unsafe.Pointer, n, op int) {
-	switch op {
-	case opAnd:
-		for i := range n * (128 / 32) {
-			archsimd.LoadUint64x4((*[4]uint64)(unsafe.Add(dst, i*32))).And(archsimd.LoadUint64x4((*[4]uint64)(unsafe.Add(src, i*32)))).Store((*[4]uint64)(unsafe.Add(dst, i*32)))
-		}
-	case opAndNot:
-		for i := range n * (128 / 32) {
-			archsimd.LoadUint64x4((*[4]uint64)(unsafe.Add(dst, i*32))).AndNot(archsimd.LoadUint64x4((*[4]uint64)(unsafe.Add(src, i*32)))).Store((*[4]uint64)(unsafe.Add(dst, i*32)))
-		}
-	case opOr:
-		for i := range n * (128 / 32) {
-			archsimd.LoadUint64x4((*[4]uint64)(unsafe.Add(dst, i*32))).Or(archsimd.LoadUint64x4((*[4]uint64)(unsafe.Add(src, i*32)))).Store((*[4]uint64)(unsafe.Add(dst, i*32)))
-		}
+// ory sets the bits of n masks at dst that are set at src.
+func ory(dst, src unsafe.Pointer, n int) {
+	for i := range n * (128 / 32) {
+		archsimd.LoadUint64x4((*[4]uint64)(unsafe.Add(dst, i*32))).Or(archsimd.LoadUint64x4((*[4]uint64)(unsafe.Add(src, i*32)))).Store((*[4]uint64)(unsafe.Add(dst, i*32)))
 	}
 	archsimd.ClearAVXUpperBits()
 }
@@ -664,40 +649,6 @@ func sumSmally(v unsafe.Pointer) uint32 {
 		sum += x
 	}
 	return sum
-}
-
-// sumFloat64y and sumFloat32y add to the 16 lanes in the order of SumFloats.
-func sumFloat64y(lanes *[FloatLanes]float64, v, m unsafe.Pointer) {
-	var a, b, c, d archsimd.Float64x4
-	for i := range 64 {
-		bits := *(*uint16)(unsafe.Add(m, i*2))
-		a = a.Add(floats64(archsimd.LoadInt64x4((*[4]int64)(unsafe.Add(v, i*128))), uint8(bits)))
-		b = b.Add(floats64(archsimd.LoadInt64x4((*[4]int64)(unsafe.Add(v, i*128+32))), uint8(bits>>4)))
-		c = c.Add(floats64(archsimd.LoadInt64x4((*[4]int64)(unsafe.Add(v, i*128+64))), uint8(bits>>8)))
-		d = d.Add(floats64(archsimd.LoadInt64x4((*[4]int64)(unsafe.Add(v, i*128+96))), uint8(bits>>12)))
-	}
-	a.Store((*[4]float64)(lanes[:4]))
-	b.Store((*[4]float64)(lanes[4:8]))
-	c.Store((*[4]float64)(lanes[8:12]))
-	d.Store((*[4]float64)(lanes[12:]))
-	archsimd.ClearAVXUpperBits()
-}
-
-func sumFloat32y(lanes *[FloatLanes]float64, v, m unsafe.Pointer) {
-	var a, b, c, d archsimd.Float64x4
-	for i := range 64 {
-		x := archsimd.LoadInt32x8((*[8]int32)(unsafe.Add(v, i*64))).And(lanes32(*(*uint8)(unsafe.Add(m, i*2)))).AsFloat32x8()
-		y := archsimd.LoadInt32x8((*[8]int32)(unsafe.Add(v, i*64+32))).And(lanes32(*(*uint8)(unsafe.Add(m, i*2+1)))).AsFloat32x8()
-		a = a.Add(x.GetLo().ConvertToFloat64())
-		b = b.Add(x.GetHi().ConvertToFloat64())
-		c = c.Add(y.GetLo().ConvertToFloat64())
-		d = d.Add(y.GetHi().ConvertToFloat64())
-	}
-	a.Store((*[4]float64)(lanes[:4]))
-	b.Store((*[4]float64)(lanes[4:8]))
-	c.Store((*[4]float64)(lanes[8:12]))
-	d.Store((*[4]float64)(lanes[12:]))
-	archsimd.ClearAVXUpperBits()
 }
 
 // alp64y converts the integers at v to floats, and multiplies them by up, then by down.

@@ -10,21 +10,10 @@ import (
 	"unsafe"
 )
 
-// combinez combines n masks at dst with those at src.
-func combinez(dst, src unsafe.Pointer, n, op int) {
-	switch op {
-	case opAnd:
-		for i := range n * (128 / 64) {
-			archsimd.LoadUint64x8((*[8]uint64)(unsafe.Add(dst, i*64))).And(archsimd.LoadUint64x8((*[8]uint64)(unsafe.Add(src, i*64)))).Store((*[8]uint64)(unsafe.Add(dst, i*64)))
-		}
-	case opAndNot:
-		for i := range n * (128 / 64) {
-			archsimd.LoadUint64x8((*[8]uint64)(unsafe.Add(dst, i*64))).AndNot(archsimd.LoadUint64x8((*[8]uint64)(unsafe.Add(src, i*64)))).Store((*[8]uint64)(unsafe.Add(dst, i*64)))
-		}
-	case opOr:
-		for i := range n * (128 / 64) {
-			archsimd.LoadUint64x8((*[8]uint64)(unsafe.Add(dst, i*64))).Or(archsimd.LoadUint64x8((*[8]uint64)(unsafe.Add(src, i*64)))).Store((*[8]uint64)(unsafe.Add(dst, i*64)))
-		}
+// orz sets the bits of n masks at dst that are set at src.
+func orz(dst, src unsafe.Pointer, n int) {
+	for i := range n * (128 / 64) {
+		archsimd.LoadUint64x8((*[8]uint64)(unsafe.Add(dst, i*64))).Or(archsimd.LoadUint64x8((*[8]uint64)(unsafe.Add(src, i*64)))).Store((*[8]uint64)(unsafe.Add(dst, i*64)))
 	}
 	archsimd.ClearAVXUpperBits()
 }
@@ -541,31 +530,6 @@ func sumSmallz(v unsafe.Pointer) uint32 {
 		sum += x
 	}
 	return sum
-}
-
-// sumFloat64z and sumFloat32z add to the 16 lanes in the order of SumFloats.
-func sumFloat64z(lanes *[FloatLanes]float64, v, m unsafe.Pointer) {
-	var a, b archsimd.Float64x8
-	for i := range 64 {
-		bits := *(*uint16)(unsafe.Add(m, i*2))
-		a = a.Add(archsimd.LoadFloat64x8((*[8]float64)(unsafe.Add(v, i*128))).Masked(archsimd.Mask64x8FromBits(uint8(bits))))
-		b = b.Add(archsimd.LoadFloat64x8((*[8]float64)(unsafe.Add(v, i*128+64))).Masked(archsimd.Mask64x8FromBits(uint8(bits >> 8))))
-	}
-	a.Store((*[8]float64)(lanes[:8]))
-	b.Store((*[8]float64)(lanes[8:]))
-	archsimd.ClearAVXUpperBits()
-}
-
-func sumFloat32z(lanes *[FloatLanes]float64, v, m unsafe.Pointer) {
-	var a, b archsimd.Float64x8
-	for i := range 64 {
-		x := archsimd.LoadFloat32x16((*[16]float32)(unsafe.Add(v, i*64))).Masked(archsimd.Mask32x16FromBits(*(*uint16)(unsafe.Add(m, i*2))))
-		a = a.Add(x.GetLo().ConvertToFloat64())
-		b = b.Add(x.GetHi().ConvertToFloat64())
-	}
-	a.Store((*[8]float64)(lanes[:8]))
-	b.Store((*[8]float64)(lanes[8:]))
-	archsimd.ClearAVXUpperBits()
 }
 
 // alp64z converts the integers at v to floats, and multiplies them by up, then by down.

@@ -108,14 +108,6 @@ func diffFloats[T Float](t *testing.T, rng *rand.Rand) {
 	diffNumbers[T](t, rng)
 	v := randomNumbers[T](rng)
 	check(t, "IsNaN", func() (m Mask) { IsNaN(&m, &v); return m })
-	for i, x := range v {
-		if x != x || x-x != 0 {
-			v[i] = T(rng.NormFloat64())
-		}
-	}
-	for _, m := range testMasks(rng) {
-		check(t, "SumFloats", func() uint64 { return math.Float64bits(SumFloats(&v, &m)) })
-	}
 }
 
 func diffWords[T Uint](t *testing.T, rng *rand.Rand) {
@@ -160,13 +152,11 @@ func diffWords[T Uint](t *testing.T, rng *rand.Rand) {
 func diffMasks(t *testing.T, rng *rand.Rand) {
 	masks := testMasks(rng)
 	others := append(slices.Clone(masks[3:]), masks[:3]...)
-	for name, f := range map[string]func(a, b []Mask){"And": AndMasks, "Or": OrMasks, "AndNot": AndNotMasks} {
-		check(t, name, func() any {
-			dst := slices.Clone(masks)
-			f(dst, others)
-			return fmt.Sprint(dst, CountMasks(dst))
-		})
-	}
+	check(t, "Or", func() any {
+		dst := slices.Clone(masks)
+		OrMasks(dst, others)
+		return fmt.Sprint(dst, CountMasks(dst))
+	})
 	for _, m := range masks {
 		check(t, "Rows 16", func() any {
 			var dst [Vector]uint16
@@ -237,15 +227,13 @@ func diffGroups[C Code](t *testing.T, rng *rand.Rand) {
 			checkCountSum(t, groups, &codes, &v, &m)
 			check(t, "Group", func() any {
 				counts := make([]int64, groups)
-				sums := make([]Split, groups)
 				GroupCount(counts, &codes, &m)
-				GroupSum(sums, &codes, &v, &m)
 				narrow := make([]int64, groups)
 				least := make([]int64, groups)
 				most := make([]int64, groups)
 				GroupSumNarrow(narrow, &codes, &v, &m)
 				GroupMinMax(least, most, &codes, &v, &m)
-				return fmt.Sprint(counts, sums, narrow, least, most)
+				return fmt.Sprint(counts, narrow, least, most)
 			})
 		}
 	}

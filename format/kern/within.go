@@ -28,28 +28,6 @@ func WithinAnd[T Uint](m *Mask, src []T, width int, lo, span T) {
 	m.And(&found)
 }
 
-// WithinBlock is like Within, for adjacent packed vectors with a width and a
-// base each, one for each mask. Here lo is a value including its base. Vectors
-// whose base and width determine the result are not read. widths and bases must
-// have an element for each mask, and src the words for all widths.
-func WithinBlock[T Uint](masks []Mask, src []T, widths []uint8, bases []T, lo, span T) {
-	bases = bases[:len(masks)]
-	for k, w := range widths[:len(masks)] {
-		Within(&masks[k], src, int(w), lo-bases[k], span)
-		src = src[Words[T](int(w)):]
-	}
-}
-
-// WithinBlockAnd is to WithinBlock what WithinAnd is to Within. Vectors with an
-// empty mask are not read.
-func WithinBlockAnd[T Uint](masks []Mask, src []T, widths []uint8, bases []T, lo, span T) {
-	bases = bases[:len(masks)]
-	for k, w := range widths[:len(masks)] {
-		WithinAnd(&masks[k], src, int(w), lo-bases[k], span)
-		src = src[Words[T](int(w)):]
-	}
-}
-
 // withinScalar is the reference of Within.
 func withinScalar[T Uint](m *Mask, src []T, width int, lo, span T) {
 	var v [Vector]T
