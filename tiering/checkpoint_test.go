@@ -1,4 +1,4 @@
-package tiering
+package tiering_test
 
 import (
 	"errors"
@@ -8,6 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	. "github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 func putCheckpoint(m *Disk, n int) error {
@@ -22,7 +25,7 @@ func putCheckpoint(m *Disk, n int) error {
 // one, is whole, and never fewer than one is there.
 func TestCheckpointsOutliveCrashes(t *testing.T) {
 	for cut := 0; ; cut++ {
-		disk := NewCrashFS()
+		disk := crashfs.New()
 		m := format(t, disk)
 		if err := putCheckpoint(m, 1); err != nil {
 			t.Fatal(err)
@@ -55,8 +58,8 @@ func TestCheckpointsOutliveCrashes(t *testing.T) {
 			}
 		}
 		if done == 4 {
-			if len(all) != checkpointKeep {
-				t.Errorf("%d are kept; want %d", len(all), checkpointKeep)
+			if len(all) != CheckpointKeep {
+				t.Errorf("%d are kept; want %d", len(all), CheckpointKeep)
 			}
 			return
 		}
@@ -85,7 +88,7 @@ func TestCheckpointsAreSecret(t *testing.T) {
 }
 
 func TestCheckpointThatFailsLeavesNothing(t *testing.T) {
-	disk := NewCrashFS()
+	disk := crashfs.New()
 	m := format(t, disk)
 	broken := errors.New("broken")
 	if err := m.PutCheckpoint("a", func(io.Writer) error { return broken }); !errors.Is(err, broken) {

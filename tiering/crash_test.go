@@ -1,11 +1,15 @@
-package tiering
+package tiering_test
 
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	. "github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 const cluster = "c1"
@@ -111,7 +115,7 @@ func (s *script) run() error {
 // TestCrashAnywhere cuts the power before every operation of a script, with
 // several ideas of what of the unsynced state survives.
 func TestCrashAnywhere(t *testing.T) {
-	fresh := NewCrashFS()
+	fresh := crashfs.New()
 	format(t, fresh)
 	for cut := 0; ; cut++ {
 		finished := false
@@ -127,7 +131,7 @@ func TestCrashAnywhere(t *testing.T) {
 	}
 }
 
-func crashAt(t *testing.T, disk *CrashFS, cut int, seed uint64) (finished bool) {
+func crashAt(t *testing.T, disk *crashfs.FS, cut int, seed uint64) (finished bool) {
 	t.Helper()
 	m, err := Mount(disk, "/m", cluster)
 	if err != nil {
@@ -136,7 +140,7 @@ func crashAt(t *testing.T, disk *CrashFS, cut int, seed uint64) (finished bool) 
 	s := &script{m: m, fates: map[string]fate{}}
 	disk.CutAt(cut)
 	err = s.run()
-	if err != nil && !errors.Is(err, ErrCrashed) {
+	if err != nil && !errors.Is(err, crashfs.ErrCrashed) {
 		t.Fatalf("cut %d: got %v; want the power cut", cut, err)
 	}
 	var rng *rand.Rand
@@ -207,7 +211,7 @@ func contents(t *testing.T, where string, m *Disk) map[string]string {
 func trashedContent(t *testing.T, m *Disk, name string) string {
 	t.Helper()
 	for _, index := range []uint64{7, 8} {
-		f, err := m.fs.Open(m.trashAt(index) + "/" + name)
+		f, err := m.OpenTrashed(index, name)
 		if IsNotExist(err) {
 			continue
 		}
@@ -218,7 +222,11 @@ func trashedContent(t *testing.T, m *Disk, name string) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return readAll(t, &File{f, f, info.Size()})
+		b, err := io.ReadAll(io.NewSectionReader(f, 0, info.Size()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(b)
 	}
 	return ""
 }
@@ -227,7 +235,7 @@ func trashedContent(t *testing.T, m *Disk, name string) string {
 // that can be formatted.
 func TestCrashInFormat(t *testing.T) {
 	for cut := 0; ; cut++ {
-		disk := NewCrashFS()
+		disk := crashfs.New()
 		disk.CutAt(cut)
 		err := Format(disk, "/m", cluster, "m1")
 		for seed := range uint64(4) {

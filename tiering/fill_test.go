@@ -1,8 +1,11 @@
-package tiering
+package tiering_test
 
 import (
 	"errors"
 	"testing"
+
+	. "github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 func TestWatermarks(t *testing.T) {
@@ -158,9 +161,9 @@ func TestTrashUnderPressure(t *testing.T) {
 }
 
 // newFullable mounts a disk of that many bytes, with the default marks and no reserve.
-func newFullable(t *testing.T, bytes int64) (*CrashFS, *Disk) {
+func newFullable(t *testing.T, bytes int64) (*crashfs.FS, *Disk) {
 	t.Helper()
-	disk := NewCrashFS()
+	disk := crashfs.New()
 	m := format(t, disk)
 	m.SetReserve(0)
 	m.SetWatermarks(DefaultWatermarks)

@@ -11,7 +11,7 @@ import (
 // FS is the filesystem under a disk. Paths are those of the operating system. Errors are *fs.PathError or wrap a syscall error;
 // errors.Is works for fs.ErrNotExist and fs.ErrExist. Implementations are safe for concurrent use.
 //
-// OSFS is the real filesystem. Guard adds time limits. CrashFS, for tests, loses unsynced data.
+// OSFS is the real filesystem. Guard adds time limits. Package crashfs, for tests, loses unsynced data.
 type FS interface {
 	Create(path string, mode fs.FileMode) (Handle, error) // a new file to write; fs.ErrExist if it exists
 	Open(path string) (Handle, error)                     // an existing file to read

@@ -1,4 +1,4 @@
-package tiering
+package tiering_test
 
 import (
 	"bytes"
@@ -10,6 +10,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	. "github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 // stallBound is how long the disks of these tests may take.
@@ -18,7 +21,7 @@ const stallBound = 10 * time.Second
 // guardedDisk is a disk on a disk that hangs at an operation until it is let go.
 type guardedDisk struct {
 	t     *testing.T
-	fs    *CrashFS
+	fs    *crashfs.FS
 	guard *Guard
 	disk  *Disk
 	asked atomic.Int32  // operations that reached the disk while it hung
@@ -26,7 +29,7 @@ type guardedDisk struct {
 }
 
 func newGuardedDisk(t *testing.T) *guardedDisk {
-	d := &guardedDisk{t: t, fs: NewCrashFS(), let: make(chan struct{})}
+	d := &guardedDisk{t: t, fs: crashfs.New(), let: make(chan struct{})}
 	if err := Format(d.fs, "/m", "c", "d"); err != nil {
 		t.Fatal(err)
 	}
@@ -40,8 +43,8 @@ func newGuardedDisk(t *testing.T) *guardedDisk {
 }
 
 // hang has the disk hang at an operation, which fails with err once it is let go.
-func (d *guardedDisk) hang(at Op, err error) {
-	d.fs.Before(func(op Op, _ string) error {
+func (d *guardedDisk) hang(at crashfs.Op, err error) {
+	d.fs.Before(func(op crashfs.Op, _ string) error {
 		if op != at {
 			return nil
 		}
@@ -66,7 +69,7 @@ func (d *guardedDisk) put(name string) error {
 // TestGuardReturns: whatever operation hangs, its caller goes on after the bound,
 // nobody else waits for the disk, and it is not trusted at once when it is back.
 func TestGuardReturns(t *testing.T) {
-	for _, op := range []Op{OpCreate, OpWrite, OpSync, OpRename, OpSyncDir} {
+	for _, op := range []crashfs.Op{crashfs.OpCreate, crashfs.OpWrite, crashfs.OpSync, crashfs.OpRename, crashfs.OpSyncDir} {
 		synctest.Test(t, func(t *testing.T) {
 			d := newGuardedDisk(t)
 			d.hang(op, nil)
@@ -91,9 +94,9 @@ func TestGuardReturns(t *testing.T) {
 			if err := d.disk.Hung(); err != nil {
 				t.Errorf("%s hangs: %v; want that it may come back", op, err)
 			}
-			time.Sleep(longStall)
+			time.Sleep(LongStall)
 			if d.disk.Hung() == nil {
-				t.Errorf("%s has hung for %v; want the disk to be gone", op, longStall)
+				t.Errorf("%s has hung for %v; want the disk to be gone", op, LongStall)
 			}
 			close(d.let)
 			synctest.Wait()
@@ -103,13 +106,13 @@ func TestGuardReturns(t *testing.T) {
 			if err := d.put("c"); err != nil {
 				t.Errorf("%s is back: %v", op, err)
 			}
-			there, _ := d.disk.has("a") // its rename was only late
+			there, _ := d.disk.Has("a") // its rename was only late
 			if err := d.put("a"); there != errors.Is(err, fs.ErrExist) || !there && err != nil {
 				t.Errorf("%s is back: the same shard again, which is there: %v: %v", op, there, err)
 			}
-			time.Sleep(stallRecovery)
+			time.Sleep(StallRecovery)
 			if err := d.disk.RecentlyStalled(); err != nil {
-				t.Errorf("%s was back for %v: %v; want no doubt", op, stallRecovery, err)
+				t.Errorf("%s was back for %v: %v; want no doubt", op, StallRecovery, err)
 			}
 		})
 	}
@@ -126,7 +129,7 @@ func TestGuardedRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.hang(OpRead, nil)
+		d.hang(crashfs.OpRead, nil)
 		p := make([]byte, 7)
 		if _, err := f.ReadAt(p, 0); !errors.Is(err, ErrStalled) {
 			t.Errorf("got %v; want that the disk is stalled", err)
@@ -148,7 +151,7 @@ func TestGuardedRead(t *testing.T) {
 // TestLateSyncFails: an fsync that fails after everybody has left it is still a
 // failed fsync: the disk takes nothing until it is mounted again.
 func TestLateSyncFails(t *testing.T) {
-	for _, op := range []Op{OpSync, OpSyncDir} {
+	for _, op := range []crashfs.Op{crashfs.OpSync, crashfs.OpSyncDir} {
 		synctest.Test(t, func(t *testing.T) {
 			d := newGuardedDisk(t)
 			bad := errors.New("input/output error")
@@ -174,7 +177,7 @@ func TestGuardOnRealFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := bytes.Repeat([]byte("0123456789abcdef"), 3*maxGuardedRead/16)
+	want := bytes.Repeat([]byte("0123456789abcdef"), 3*MaxGuardedRead/16)
 	if _, err := w.Write(want); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +189,7 @@ func TestGuardOnRealFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	for _, r := range []struct{ off, n int }{{0, len(want)}, {1, maxGuardedRead}, {5, 10}, {len(want) - 3, 3}, {maxGuardedRead - 1, maxGuardedRead + 2}} {
+	for _, r := range []struct{ off, n int }{{0, len(want)}, {1, MaxGuardedRead}, {5, 10}, {len(want) - 3, 3}, {MaxGuardedRead - 1, MaxGuardedRead + 2}} {
 		got := make([]byte, r.n)
 		if n, err := f.ReadAt(got, int64(r.off)); n != r.n || err != nil || !bytes.Equal(got, want[r.off:r.off+r.n]) {
 			t.Errorf("%d bytes at %d: %d, %v; or they are wrong", r.n, r.off, n, err)
@@ -195,8 +198,8 @@ func TestGuardOnRealFiles(t *testing.T) {
 	if n, err := f.ReadAt(make([]byte, 10), int64(len(want)-4)); n != 4 || err != io.EOF {
 		t.Errorf("past the end: %d, %v; want 4, EOF", n, err)
 	}
-	direct := &guardedFile{struct{ Handle }{f.(*guardedFile).file}, g, path} // without the kernel's cache
-	got := make([]byte, 2*maxGuardedRead+5)
+	direct := Uncached(f) // without the kernel's cache
+	got := make([]byte, 2*MaxGuardedRead+5)
 	if n, err := direct.ReadAt(got, 7); n != len(got) || err != nil || !bytes.Equal(got, want[7:7+n]) {
 		t.Errorf("from the disk: %d, %v; or the bytes are wrong", n, err)
 	}

@@ -1,10 +1,12 @@
-package tiering
+package tiering_test
 
 import (
 	"errors"
 	"strings"
 	"syscall"
 	"testing"
+
+	. "github.com/tarnlake/tarn/tiering"
 )
 
 // TestSyncTime: a sound disk says what an fsync takes and keeps nothing of
@@ -25,7 +27,7 @@ func TestSyncTime(t *testing.T) {
 	}
 	disk.SetCapacity(100_000)
 	disk.FailSync(func(path string) error {
-		if strings.Contains(path, probeName) {
+		if strings.Contains(path, ProbeName) {
 			return syscall.EIO
 		}
 		return nil

@@ -1,4 +1,4 @@
-package tiering
+package tiering_test
 
 import (
 	"bytes"
@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	. "github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 	"github.com/zeebo/xxh3"
 )
 
@@ -58,7 +60,7 @@ func commit(t *testing.T, m *Disk, name, text string) Receipt {
 
 // eachFS runs a test on both filesystems.
 func eachFS(t *testing.T, test func(t *testing.T, m *Disk)) {
-	t.Run("crashfs", func(t *testing.T) { test(t, format(t, NewCrashFS())) })
+	t.Run("crashfs", func(t *testing.T) { test(t, format(t, crashfs.New())) })
 	t.Run("osfs", func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "m")
 		if err := Format(OSFS{}, dir, cluster, "m1"); err != nil {
@@ -118,7 +120,7 @@ func TestShardLife(t *testing.T) {
 // TestTrashAll: each shard has its own error, and those without one outlive a crash in
 // the trash.
 func TestTrashAll(t *testing.T) {
-	fsys := NewCrashFS()
+	fsys := crashfs.New()
 	m := format(t, fsys)
 	for _, name := range []string{"a", "b"} {
 		commit(t, m, name, name)
@@ -193,7 +195,7 @@ func TestWriterEndsOnce(t *testing.T) {
 }
 
 func TestNamesStayInside(t *testing.T) {
-	m := format(t, NewCrashFS())
+	m := format(t, crashfs.New())
 	for _, name := range []string{"", ".", "..", "../x", "a/b", ".hidden", "a\x00", "ä", strings.Repeat("a", 256)} {
 		_, createErr := m.Create(name)
 		_, openErr := m.Open(name)
@@ -205,7 +207,7 @@ func TestNamesStayInside(t *testing.T) {
 
 func TestFailedFsyncMakesSuspect(t *testing.T) {
 	for _, part := range []string{"/m/tmp/", "/m/data/"} {
-		disk := NewCrashFS()
+		disk := crashfs.New()
 		m := format(t, disk)
 		commit(t, m, "old", "old")
 		disk.FailSync(func(path string) error {
@@ -243,7 +245,7 @@ func TestFailedFsyncMakesSuspect(t *testing.T) {
 }
 
 func TestDiskFull(t *testing.T) {
-	disk := NewCrashFS()
+	disk := crashfs.New()
 	m := format(t, disk)
 	commit(t, m, "old", "old")
 	disk.SetCapacity(10_000) // the default reserve is 500
@@ -276,7 +278,7 @@ func TestDiskFull(t *testing.T) {
 }
 
 func TestReserve(t *testing.T) {
-	disk := NewCrashFS()
+	disk := crashfs.New()
 	m := format(t, disk)
 	if s, err := m.Space(); err != nil || s.Reserve != 1<<30 {
 		t.Errorf("default reserve of 1 TiB: got %v, %v; want 1 GiB", s, err)
@@ -291,7 +293,7 @@ func TestReserve(t *testing.T) {
 
 // TestPurge deletes single files from the trash.
 func TestPurge(t *testing.T) {
-	m := format(t, NewCrashFS())
+	m := format(t, crashfs.New())
 	commit(t, m, "a", "old")
 	commit(t, m, "b", "old")
 	if err := errors.Join(m.TrashAll([]string{"a", "b"}, 7)...); err != nil {
@@ -310,7 +312,7 @@ func TestPurge(t *testing.T) {
 }
 
 func TestFormatRefuses(t *testing.T) {
-	disk := NewCrashFS()
+	disk := crashfs.New()
 	m := format(t, disk)
 	commit(t, m, "a", "precious")
 	if err := Format(disk, "/m", cluster, "m2"); err == nil || !strings.Contains(err.Error(), "already") {
@@ -334,7 +336,7 @@ func TestFormatRefuses(t *testing.T) {
 }
 
 func TestMountRefuses(t *testing.T) {
-	disk := NewCrashFS()
+	disk := crashfs.New()
 	format(t, disk)
 	if _, err := Mount(disk, "/m", "c2"); err == nil || !strings.Contains(err.Error(), "belongs to cluster c1") {
 		t.Errorf("another cluster: got %v", err)
@@ -357,8 +359,8 @@ func TestHeaderFlips(t *testing.T) {
 	for bit := range len(b) * 8 {
 		flipped := bytes.Clone(b)
 		flipped[bit/8] ^= 1 << (bit % 8)
-		h, err := parseHeader(flipped)
-		if err == nil && (h.Disk != "m1" || h.Cluster != cluster || h.Version != headerVersion) {
+		h, err := ParseHeader(flipped)
+		if err == nil && (h.Disk != "m1" || h.Cluster != cluster || h.Version != HeaderVersion) {
 			t.Errorf("bit %d: got %+v; want an error or the header as it was", bit, h)
 		}
 	}
@@ -366,19 +368,23 @@ func TestHeaderFlips(t *testing.T) {
 
 func headerBytes(t testing.TB) []byte {
 	t.Helper()
-	disk := NewCrashFS()
+	disk := crashfs.New()
 	if err := Format(disk, "/m", cluster, "m1"); err != nil {
 		t.Fatal(err)
 	}
-	n, err := disk.find("read", "/m/disk.json")
+	f, err := disk.Open("/m/disk.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return n.data
+	b, err := io.ReadAll(io.NewSectionReader(f, 0, 1<<20))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
 }
 
 func TestNewerHeader(t *testing.T) {
-	_, err := parseHeader([]byte(`{"format":"tarn disk","version":2,"disk":"m","cluster":"c","checksum":"?"}`))
+	_, err := ParseHeader([]byte(`{"format":"tarn disk","version":2,"disk":"m","cluster":"c","checksum":"?"}`))
 	if err == nil || !strings.Contains(err.Error(), "newer build") {
 		t.Errorf("got %v; want advice to use a newer build", err)
 	}
@@ -388,7 +394,7 @@ func FuzzHeader(f *testing.F) {
 	f.Add(headerBytes(f))
 	f.Add([]byte(`{"format":"tarn disk","version":-1}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if h, err := parseHeader(b); err == nil && h.Checksum != h.sum() {
+		if h, err := ParseHeader(b); err == nil && h.Checksum != h.Sum() {
 			t.Errorf("a header with a wrong checksum was taken: %+v", h)
 		}
 	})
@@ -461,7 +467,7 @@ func TestLargeShard(t *testing.T) {
 		}
 		part := bytes.Repeat([]byte("0123456789abcde\n"), 1<<15)
 		var all []byte
-		for len(all) <= 2*writeBehind {
+		for len(all) <= 2*WriteBehind {
 			if _, err := w.Write(part); err != nil {
 				t.Fatal(err)
 			}

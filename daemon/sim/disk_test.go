@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 	"github.com/zeebo/xxh3"
 )
 
@@ -23,8 +24,8 @@ import (
 type drive struct {
 	id   string // changed under the mutex of the node
 	node *node
-	fs   atomic.Pointer[tiering.CrashFS] // another one after each crash
-	disk atomic.Pointer[tiering.Disk]    // of the process that there is, or was
+	fs   atomic.Pointer[crashfs.FS]   // another one after each crash
+	disk atomic.Pointer[tiering.Disk] // of the process that there is, or was
 
 	broken atomic.Bool // every read fails
 	sick   atomic.Bool // every fsync fails
@@ -49,20 +50,20 @@ func (d *drive) mount(l *process) tiering.FS {
 // processDisk is a drive in one process of its node.
 type processDisk struct {
 	drive   *drive
-	fs      *tiering.CrashFS
+	fs      *crashfs.FS
 	process *process
 }
 
 func (m *processDisk) change() error {
 	if !m.process.power.change() {
-		return tiering.ErrCrashed
+		return crashfs.ErrCrashed
 	}
 	return nil
 }
 
 func (m *processDisk) read(name string) error {
 	if !m.process.power.on() {
-		return tiering.ErrCrashed
+		return crashfs.ErrCrashed
 	}
 	if m.drive.broken.Load() && strings.HasSuffix(name, ".seg") {
 		return &fs.PathError{Op: "read", Path: name, Err: syscall.EIO}
@@ -212,7 +213,7 @@ func newDrive(n *node, number int) *drive {
 
 // format empties the drive and formats it.
 func (d *drive) format() {
-	d.fs.Store(tiering.NewCrashFS())
+	d.fs.Store(crashfs.New())
 	d.disk.Store(nil)
 	if err := tiering.Format(d.fs.Load(), mountAt, d.node.c.id, d.id); err != nil {
 		panic(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 // network connects the nodes. Each call is a request and an answer; both take time and
@@ -378,7 +379,7 @@ func (f remoteFile) ReadAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	n, err := f.File.ReadAt(p, off)
-	if errors.Is(err, tiering.ErrCrashed) && there.power.on() { // the file was opened by an earlier process of the node
+	if errors.Is(err, crashfs.ErrCrashed) && there.power.on() { // the file was opened by an earlier process of the node
 		var again shards.File
 		again, err = disk.Open(context.Background(), f.name)
 		if err == nil {

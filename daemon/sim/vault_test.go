@@ -21,7 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -69,7 +69,7 @@ func (s *vaultOf) use(changes bool) error {
 	switch {
 	case !s.process.power.on(), changes && !s.process.power.change():
 		s.mu.Unlock()
-		return tiering.ErrCrashed
+		return crashfs.ErrCrashed
 	case s.offline:
 		s.mu.Unlock()
 		return errOffline

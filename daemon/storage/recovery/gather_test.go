@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 const cluster = "c1"
@@ -23,7 +24,7 @@ const cluster = "c1"
 // disks 0 and 1, and parity on 2 and 3.
 type diskSet struct {
 	t     *testing.T
-	fs    *tiering.CrashFS
+	fs    *crashfs.FS
 	disks []*tiering.Disk
 	files []string
 }
@@ -32,7 +33,7 @@ var ids = []catalog.SegmentID{catalog.NewSegmentID(1, 1), catalog.NewSegmentID(1
 
 func newDiskSet(t *testing.T) *diskSet {
 	t.Helper()
-	s := &diskSet{t: t, fs: tiering.NewCrashFS()}
+	s := &diskSet{t: t, fs: crashfs.New()}
 	for i := range 4 {
 		dir := fmt.Sprintf("/d%d", i)
 		if err := tiering.Format(s.fs, dir, cluster, fmt.Sprintf("disk%d", i)); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 // content returns n random bytes.
@@ -512,8 +513,8 @@ func TestTwoNodesTwoCopies(t *testing.T) {
 func TestReadOnlyDiskIsPassedOver(t *testing.T) {
 	r := shardstest.New(t, 3, 1)
 	r.Group(copies(3), three...)
-	r.FS("n1d1").Before(func(op tiering.Op, _ string) error {
-		if op == tiering.OpCreate {
+	r.FS("n1d1").Before(func(op crashfs.Op, _ string) error {
+		if op == crashfs.OpCreate {
 			return syscall.EROFS
 		}
 		return nil
@@ -567,7 +568,7 @@ func TestStalledDiskOfThisNode(t *testing.T) {
 		}
 		r.Apply(r.CommitOf(st))
 		let := make(chan struct{})
-		r.FS("n1d1").Before(func(tiering.Op, string) error {
+		r.FS("n1d1").Before(func(crashfs.Op, string) error {
 			<-let
 			return nil
 		})

@@ -15,12 +15,13 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 // newLoneIngester returns an Ingester of a node with one disk and the table t.
 func newLoneIngester(t *testing.T) *Ingester {
 	t.Helper()
-	fs := tiering.NewCrashFS()
+	fs := crashfs.New()
 	if err := tiering.Format(fs, "/m", "c", "d"); err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
 // Cluster is the id of the test cluster.
@@ -40,7 +41,7 @@ const Dir = "/m"
 type TestCluster struct {
 	t      testing.TB
 	nodes  []string
-	disks  map[string]*tiering.CrashFS
+	disks  map[string]*crashfs.FS
 	lastID uint32
 	net    network
 	bound  time.Duration // time limit for disk operations; 0: none
@@ -54,7 +55,7 @@ type TestCluster struct {
 // test.
 func New(t testing.TB, nodes, disks int) *TestCluster {
 	t.Helper()
-	r := &TestCluster{t: t, stores: map[string]*shards.Store{}, disks: map[string]*tiering.CrashFS{}, view: catalog.NewState()}
+	r := &TestCluster{t: t, stores: map[string]*shards.Store{}, disks: map[string]*crashfs.FS{}, view: catalog.NewState()}
 	for n := range nodes {
 		node := fmt.Sprint("n", n+1)
 		r.nodes = append(r.nodes, node)
@@ -72,8 +73,8 @@ func New(t testing.TB, nodes, disks int) *TestCluster {
 	return r
 }
 
-func (r *TestCluster) format(disk string) *tiering.CrashFS {
-	fs := tiering.NewCrashFS()
+func (r *TestCluster) format(disk string) *crashfs.FS {
+	fs := crashfs.New()
 	if err := tiering.Format(fs, Dir, Cluster, disk); err != nil {
 		r.t.Fatal(err)
 	}
@@ -169,9 +170,9 @@ func (r *TestCluster) NewID(node string) catalog.SegmentID {
 }
 
 // FS returns the filesystem of a disk.
-func (r *TestCluster) FS(disk string) *tiering.CrashFS { return r.disks[disk] }
+func (r *TestCluster) FS(disk string) *crashfs.FS { return r.disks[disk] }
 
-// Reboot cuts the power of a node and starts it again; see tiering.CrashFS.Reboot.
+// Reboot cuts the power of a node and starts it again; see crashfs.FS.Reboot.
 func (r *TestCluster) Reboot(node string, rng *rand.Rand) {
 	r.t.Helper()
 	for _, m := range r.Store(node).LocalDisks() {

@@ -1,4 +1,5 @@
-package tiering
+// Package crashfs is an in-memory tiering.FS that simulates power cuts and disk faults, for tests.
+package crashfs
 
 import (
 	"errors"
@@ -12,14 +13,16 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/tarnlake/tarn/tiering"
 )
 
-// ErrCrashed is the error of every operation of a CrashFS without power.
+// ErrCrashed is the error of every operation of a FS without power.
 var ErrCrashed = errors.New("power cut")
 
-// CrashFS is a filesystem in memory, for tests of crashes:
+// FS is a filesystem in memory, for tests of crashes:
 //
-//	fs := NewCrashFS()
+//	fs := New()
 //	…                       // write, rename, sync
 //	fs = fs.Reboot(rng)     // what was not synced is kept or lost at random
 //
@@ -29,7 +32,7 @@ var ErrCrashed = errors.New("power cut")
 // directory was synced.) It can also cut the power before any operation, fail an fsync
 // and then, like Linux, report success although the data is gone, be full, and flip bits.
 // It is safe for concurrent use.
-type CrashFS struct {
+type FS struct {
 	mu       sync.Mutex
 	root     *crashNode
 	ops      int // operations that change something, so far
@@ -44,7 +47,7 @@ type CrashFS struct {
 // Op is an operation of a filesystem.
 type Op string
 
-// Operations that CrashFS.Before receives.
+// Operations that FS.Before receives.
 const (
 	OpCreate  Op = "create"
 	OpOpen    Op = "open"
@@ -67,25 +70,25 @@ func newCrashDir(mode fs.FileMode) *crashNode {
 	return &crashNode{names: map[string]*crashNode{}, onDisk: map[string]*crashNode{}, mode: mode}
 }
 
-// NewCrashFS returns an empty filesystem of 1 TiB.
-func NewCrashFS() *CrashFS { return &CrashFS{root: newCrashDir(modeDir), cut: -1, capacity: 1 << 40} }
+// New returns an empty filesystem of 1 TiB.
+func New() *FS { return &FS{root: newCrashDir(0o700), cut: -1, capacity: 1 << 40} }
 
 // CutAt cuts the power before the n-th modifying operation from now; 0 is the next one.
-func (c *CrashFS) CutAt(n int) {
+func (c *FS) CutAt(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cut = c.ops + n
 }
 
 // Ops returns the number of modifying operations so far.
-func (c *CrashFS) Ops() int {
+func (c *FS) Ops() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ops
 }
 
 // SetCapacity sets the size of the disk in bytes of file content.
-func (c *CrashFS) SetCapacity(bytes int64) {
+func (c *FS) SetCapacity(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.capacity = bytes
@@ -93,7 +96,7 @@ func (c *CrashFS) SetCapacity(bytes int64) {
 
 // FailSync calls f before each sync of a file or directory; an error fails the sync. Nil
 // removes f.
-func (c *CrashFS) FailSync(f func(path string) error) {
+func (c *FS) FailSync(f func(path string) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.failSync = f
@@ -101,13 +104,13 @@ func (c *CrashFS) FailSync(f func(path string) error) {
 
 // Before calls f before each operation; an error fails the operation. f may block without
 // blocking others. Nil removes f.
-func (c *CrashFS) Before(f func(op Op, path string) error) {
+func (c *FS) Before(f func(op Op, path string) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.before = f
 }
 
-func (c *CrashFS) ask(op Op, path string) error {
+func (c *FS) ask(op Op, path string) error {
 	c.mu.Lock()
 	f := c.before
 	c.mu.Unlock()
@@ -118,7 +121,7 @@ func (c *CrashFS) ask(op Op, path string) error {
 }
 
 // Flip flips one bit of a file, on the disk and in the cache.
-func (c *CrashFS) Flip(name string, bit int64) error {
+func (c *FS) Flip(name string, bit int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n, err := c.find("flip", name)
@@ -135,7 +138,7 @@ func (c *CrashFS) Flip(name string, bit int64) error {
 }
 
 // Durable returns the synced content of a file; false if even its name is not durable.
-func (c *CrashFS) Durable(name string) ([]byte, bool) {
+func (c *FS) Durable(name string) ([]byte, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.root
@@ -150,14 +153,14 @@ func (c *CrashFS) Durable(name string) ([]byte, bool) {
 
 // Reboot cuts the power and returns the filesystem as the next start finds it. rng
 // decides which unsynced changes survive; with nil none does.
-func (c *CrashFS) Reboot(rng *rand.Rand) *CrashFS {
+func (c *FS) Reboot(rng *rand.Rand) *FS {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dead = true
 	named := map[*crashNode]bool{}
 	c.root.markNamed(named)
 	root := c.root.reboot(rng, named)
-	return &CrashFS{root: root, cut: -1, capacity: c.capacity, used: root.bytes()}
+	return &FS{root: root, cut: -1, capacity: c.capacity, used: root.bytes()}
 }
 
 // markNamed collects what has a name in the cache.
@@ -211,7 +214,7 @@ func (n *crashNode) survivor(rng *rand.Rand) []byte {
 }
 
 // change counts an operation that changes something.
-func (c *CrashFS) change() error {
+func (c *FS) change() error {
 	if c.dead || c.ops == c.cut {
 		c.dead = true
 		return ErrCrashed
@@ -221,7 +224,7 @@ func (c *CrashFS) change() error {
 }
 
 // find resolves a path to its node.
-func (c *CrashFS) find(op, name string) (*crashNode, error) {
+func (c *FS) find(op, name string) (*crashNode, error) {
 	if c.dead {
 		return nil, ErrCrashed
 	}
@@ -240,7 +243,7 @@ func (c *CrashFS) find(op, name string) (*crashNode, error) {
 
 // parent returns the directory that holds or would hold name, and the last
 // part of the name.
-func (c *CrashFS) parent(op, name string) (*crashNode, string, error) {
+func (c *FS) parent(op, name string) (*crashNode, string, error) {
 	dir, base := path.Split(path.Clean("/" + name))
 	n, err := c.find(op, dir)
 	if err == nil && n.names == nil {
@@ -249,7 +252,7 @@ func (c *CrashFS) parent(op, name string) (*crashNode, string, error) {
 	return n, base, err
 }
 
-func (c *CrashFS) add(op, name string, child *crashNode) error {
+func (c *FS) add(op, name string, child *crashNode) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	dir, base, err := c.parent(op, name)
@@ -267,7 +270,7 @@ func (c *CrashFS) add(op, name string, child *crashNode) error {
 }
 
 // Create creates a file for writing.
-func (c *CrashFS) Create(name string, mode fs.FileMode) (Handle, error) {
+func (c *FS) Create(name string, mode fs.FileMode) (tiering.Handle, error) {
 	if err := c.ask(OpCreate, name); err != nil {
 		return nil, err
 	}
@@ -279,12 +282,12 @@ func (c *CrashFS) Create(name string, mode fs.FileMode) (Handle, error) {
 }
 
 // Mkdir creates a directory.
-func (c *CrashFS) Mkdir(name string, mode fs.FileMode) error {
+func (c *FS) Mkdir(name string, mode fs.FileMode) error {
 	return c.add("mkdir", name, newCrashDir(mode))
 }
 
 // Open opens a file for reading.
-func (c *CrashFS) Open(name string) (Handle, error) {
+func (c *FS) Open(name string) (tiering.Handle, error) {
 	if err := c.ask(OpOpen, name); err != nil {
 		return nil, err
 	}
@@ -298,7 +301,7 @@ func (c *CrashFS) Open(name string) (Handle, error) {
 }
 
 // Rename renames a file or directory.
-func (c *CrashFS) Rename(from, to string) error {
+func (c *FS) Rename(from, to string) error {
 	if err := c.ask(OpRename, from); err != nil {
 		return err
 	}
@@ -328,7 +331,7 @@ func (c *CrashFS) Rename(from, to string) error {
 }
 
 // Remove removes a file or an empty directory.
-func (c *CrashFS) Remove(name string) error {
+func (c *FS) Remove(name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n, err := c.find("remove", name)
@@ -349,7 +352,7 @@ func (c *CrashFS) Remove(name string) error {
 }
 
 // ReadDir lists a directory, by name.
-func (c *CrashFS) ReadDir(name string) ([]fs.DirEntry, error) {
+func (c *FS) ReadDir(name string) ([]fs.DirEntry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n, err := c.find("readdir", name)
@@ -367,7 +370,7 @@ func (c *CrashFS) ReadDir(name string) ([]fs.DirEntry, error) {
 }
 
 // SyncDir makes the names in a directory durable.
-func (c *CrashFS) SyncDir(name string) error {
+func (c *FS) SyncDir(name string) error {
 	if err := c.ask(OpSyncDir, name); err != nil {
 		return err
 	}
@@ -385,7 +388,7 @@ func (c *CrashFS) SyncDir(name string) error {
 }
 
 // sync counts a sync and returns its error, if it should fail.
-func (c *CrashFS) sync(name string) error {
+func (c *FS) sync(name string) error {
 	if err := c.change(); err != nil {
 		return err
 	}
@@ -396,13 +399,13 @@ func (c *CrashFS) sync(name string) error {
 }
 
 // Space returns capacity and free space.
-func (c *CrashFS) Space(string) (Space, error) {
+func (c *FS) Space(string) (tiering.Space, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.dead {
-		return Space{}, ErrCrashed
+		return tiering.Space{}, ErrCrashed
 	}
-	return Space{Total: c.capacity, Free: c.capacity - c.used}, nil
+	return tiering.Space{Total: c.capacity, Free: c.capacity - c.used}, nil
 }
 
 func (n *crashNode) bytes() int64 {
@@ -413,9 +416,9 @@ func (n *crashNode) bytes() int64 {
 	return total
 }
 
-// crashHandle is an open file of a CrashFS.
+// crashHandle is an open file of a FS.
 type crashHandle struct {
-	fs   *CrashFS
+	fs   *FS
 	node *crashNode
 	name string
 }
