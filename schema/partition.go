@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"math"
 	"strconv"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -117,7 +116,7 @@ func (t Transform) truncated(a arrow.Array) (func([]byte, int) []byte, func([]by
 		scale := a.DataType().(*arrow.Decimal128Type).Scale
 		step := decimalStep(t.N, scale)
 		return func(b []byte, i int) []byte {
-			return append(b, decimalText(truncateDecimal(a.Value(i), step), scale)...)
+			return appendDecimal(b, truncateDecimal(a.Value(i), step), scale)
 		}, asText
 	case *array.Uint64:
 		n := uint64(t.N)
@@ -151,7 +150,7 @@ func valueText(a arrow.Array, i int) string {
 		}
 		return instantOf(a)(i).text("-01-02 15:04:05.999999999")
 	case *array.Decimal128:
-		return decimalText(a.Value(i), a.DataType().(*arrow.Decimal128Type).Scale)
+		return DecimalText(a.Value(i), a.DataType().(*arrow.Decimal128Type).Scale)
 	}
 	return a.ValueStr(i)
 }
@@ -186,27 +185,4 @@ func truncateDecimal(v, step decimal128.Num) decimal128.Num {
 		return decimal128.New(math.MinInt64, 0)
 	}
 	return down
-}
-
-// decimalText returns all digits of v, with scale digits after the decimal
-// point.
-func decimalText(v decimal128.Num, scale int32) string {
-	digits := v.BigInt().String()
-	sign := ""
-	if digits[0] == '-' {
-		digits = digits[1:]
-		sign = "-"
-	}
-	if scale <= 0 {
-		if digits != "0" {
-			digits += strings.Repeat("0", int(-scale))
-		}
-		return sign + digits
-	}
-	if short := int(scale) + 1 - len(digits); short > 0 {
-		digits = strings.Repeat("0", short) + digits
-	}
-
-	point := len(digits) - int(scale)
-	return sign + digits[:point] + "." + digits[point:]
 }

@@ -134,6 +134,9 @@ func appendFloat(dst []byte, v float64, bits int) []byte {
 	return strconv.AppendFloat(dst, v, format, -1, bits)
 }
 
+// DecimalText formats the unscaled value v with all digits of its scale: 250 with scale 2 is 2.50.
+func DecimalText(v decimal128.Num, scale int32) string { return string(appendDecimal(nil, v, scale)) }
+
 // appendDecimal writes all digits of the scale: 2.50 of decimal(9,2).
 func appendDecimal(dst []byte, v decimal128.Num, scale int32) []byte {
 	if _, small := smallDecimal(v); small && scale >= 0 {

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // Filter pushdown. In DuckDB's plan, conditions on a single table sit directly above its scan. Pushing them to the nodes
@@ -261,8 +263,8 @@ func (c *condition) literal(e *planExpr, beside planType) *expr.Expr {
 	case "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "UTINYINT", "USMALLINT", "UINTEGER", "UBIGINT":
 		return expr.Num(n.String())
 	case "DECIMAL":
-		if v.Type.Info != nil {
-			return expr.Num(decimalText(n, v.Type.Info.Scale))
+		if v.Type.Info != nil && n.BitLen() < 128 {
+			return expr.Num(schema.DecimalText(decimal128.FromBigInt(n), int32(v.Type.Info.Scale)))
 		}
 	case "DATE":
 		if n.IsInt64() {
@@ -283,20 +285,4 @@ func instant(kind expr.Kind, t time.Time, layout string) *expr.Expr {
 		return nil // or infinity
 	}
 	return expr.Lit(kind, t.Format(layout))
-}
-
-// decimalText writes 525 with the scale 2 as 5.25.
-func decimalText(n *big.Int, scale int) string {
-	if scale <= 0 {
-		return n.String()
-	}
-	digits := new(big.Int).Abs(n).String()
-	if missing := scale + 1 - len(digits); missing > 0 {
-		digits = strings.Repeat("0", missing) + digits
-	}
-	text := digits[:len(digits)-scale] + "." + digits[len(digits)-scale:]
-	if n.Sign() < 0 {
-		return "-" + text
-	}
-	return text
 }

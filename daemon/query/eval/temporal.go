@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // Dates and times as text. Seconds and nanoseconds are separate fields, so that no year overflows.
@@ -19,42 +20,24 @@ type instant struct {
 
 const secondsPerDay = 24 * 60 * 60
 
-// timestampLayouts are the accepted forms of a timestamp. Package time also accepts a fraction
-// after the seconds.
-var timestampLayouts = []string{
-	"2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05Z07", "2006-01-02 15:04:05 Z07:00", "2006-01-02 15:04:05",
-	"2006-01-02 15:04Z07:00", "2006-01-02 15:04", "2006-01-02",
-}
-
 // parseTimestamp parses a date, optionally followed by a time of day and an offset from UTC.
 // Without an offset, the time is in UTC.
 func parseTimestamp(text string) (instant, error) {
-	s := strings.TrimSpace(text)
-	if len(s) > 10 && (s[10] == 'T' || s[10] == 't') {
-		s = s[:10] + " " + s[11:]
+	s := strings.TrimSuffix(strings.TrimSpace(text), " UTC")
+	t, err := schema.ParseTimestamp([]byte(s), schema.LiteralSyntax)
+	switch {
+	case errors.Is(err, schema.ErrTimeSyntax):
+		return instant{}, fmt.Errorf("%q is not a date or timestamp such as 2006-01-02, 2006-01-02 15:04:05.999 or 2006-01-02T15:04:05Z", text)
+	case err != nil:
+		return instant{}, fmt.Errorf("%q is not a valid date or time: %w", text, err)
 	}
-
-	s = strings.TrimSuffix(s, " UTC")
-	for _, layout := range timestampLayouts {
-		t, err := time.Parse(layout, s)
-		if err == nil {
-			return instant{t.Unix(), int64(t.Nanosecond())}, nil
-		}
-		var wrong *time.ParseError
-		if errors.As(err, &wrong) && strings.HasSuffix(wrong.Message, " out of range") {
-			return instant{}, fmt.Errorf("%q is not a valid date or time%s", text, wrong.Message)
-		}
-	}
-
-	return instant{}, fmt.Errorf("%q is not a date or timestamp such as 2006-01-02, 2006-01-02 15:04:05.999 or 2006-01-02T15:04:05Z", text)
+	return instant{t.Unix(), t.Clock.Nanos}, nil
 }
 
 // parseTimeOfDay parses a time such as 15:04:05, with an optional fraction.
 func parseTimeOfDay(text string) (instant, error) {
-	for _, layout := range []string{"15:04:05", "15:04"} {
-		if t, err := time.Parse(layout, strings.TrimSpace(text)); err == nil {
-			return instant{int64(t.Hour()*3600 + t.Minute()*60 + t.Second()), int64(t.Nanosecond())}, nil
-		}
+	if c, err := schema.ParseClock([]byte(strings.TrimSpace(text)), schema.LiteralSyntax); err == nil {
+		return instant{c.Seconds, c.Nanos}, nil
 	}
 	return instant{}, fmt.Errorf("%q is not a time of day such as 15:04:05.999", text)
 }

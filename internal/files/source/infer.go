@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // kind is the lexical class of a field, such as integer or date.
@@ -135,20 +136,20 @@ func (g *guess) seeFloat(text []byte, n numeral) {
 }
 
 func (g *guess) classifyStamp(text []byte) (kind, bool) {
-	s, ok := parseStamp(text)
-	if !ok || s.days != int64(int32(s.days)) {
+	s, err := schema.ParseTimestamp(text, schema.FileSyntax)
+	if err != nil || s.Days != int64(int32(s.Days)) {
 		return 0, false
 	}
-	if g.fine == "" && s.clock.nanos%1000 != 0 {
+	if g.fine == "" && s.Clock.Nanos%1000 != 0 {
 		g.fine = string(text)
 	}
-	if g.far == "" && (s.days > maxNanoDays || s.days < -maxNanoDays) {
+	if g.far == "" && (s.Days > maxNanoDays || s.Days < -maxNanoDays) {
 		g.far = string(text)
 	}
 	switch {
 	case bytes.IndexByte(text, ':') < 0:
 		return kindDate, true
-	case s.zoned:
+	case s.Zoned:
 		return kindZoned, true
 	}
 	return kindStamp, true

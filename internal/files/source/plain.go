@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // plainColumn is the fast path for one column. It adds fields from a row on, stops at the first that is null or in an unusual
@@ -233,7 +234,7 @@ const (
 // monthStarts has the first day of each month in days from 1970, with one more month at the end.
 var monthStarts = func() (days [(lastYear-firstYear+1)*12 + 1]int32) {
 	for i := range days {
-		days[i] = int32(daysFrom1970(firstYear+int64(i/12), 1+int64(i%12), 1))
+		days[i] = int32(schema.DaysSince1970(firstYear+int64(i/12), 1+int64(i%12), 1))
 	}
 	return days
 }()
@@ -283,8 +284,8 @@ func plainStamps(b *array.TimestampBuilder, t *arrow.TimestampType) plainColumn 
 		}
 		b := s.data[at.from:at.to]
 		days, ok := dateOf(b[:10])
-		c, rest, ok2 := takeClock(b[11:])
-		ok = ok && ok2 && len(rest) == 0 && (b[10] == ' ' || b[10] == 'T')
-		return arrow.Timestamp((int64(days)*86400 + c.seconds) * perSecond), ok
+		c, err := schema.ParseClock(b[11:], schema.FileSyntax)
+		ok = ok && err == nil && (b[10] == ' ' || b[10] == 'T')
+		return arrow.Timestamp((int64(days)*86400 + c.Seconds) * perSecond), ok
 	})
 }

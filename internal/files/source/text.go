@@ -177,19 +177,19 @@ func uuidAppender(b *array.ExtensionBuilder) appender {
 
 // parseDate parses a date. It accepts a timestamp at midnight.
 func parseDate(text []byte) (arrow.Date32, bool) {
-	s, ok := parseStamp(text)
-	return arrow.Date32(s.days), ok && s.clock == clock{} && !s.zoned && int64(int32(s.days)) == s.days
+	s, err := schema.ParseTimestamp(text, schema.FileSyntax)
+	return arrow.Date32(s.Days), err == nil && s.Clock == schema.Clock{} && !s.Zoned && int64(int32(s.Days)) == s.Days
 }
 
 func clockParser[T arrow.Time32 | arrow.Time64](unit arrow.TimeUnit) func([]byte) (T, bool) {
 	perSecond := int64(1e9) / int64(unit.Multiplier())
 	return func(text []byte) (T, bool) {
-		c, rest, ok := takeClock(text)
-		if !ok || len(rest) > 0 {
+		c, err := schema.ParseClock(text, schema.FileSyntax)
+		if err != nil {
 			return 0, false
 		}
-		frac, ok := c.fraction(unit)
-		return T(c.seconds*perSecond + frac), ok
+		frac, ok := c.Fraction(unit)
+		return T(c.Seconds*perSecond + frac), ok
 	}
 }
 
@@ -210,20 +210,16 @@ func durationParser(unit arrow.TimeUnit) func([]byte) (arrow.Duration, bool) {
 func stampAppender(b *array.TimestampBuilder, t *arrow.TimestampType) appender {
 	utc := readsUTC(t)
 	return func(text []byte) error {
-		s, ok := parseStamp(text)
-		v := int64(0)
-		fits := false
-		if ok {
-			v, fits = s.in(t.Unit)
-		}
+		s, err := schema.ParseTimestamp(text, schema.FileSyntax)
+		v, fits := s.In(t.Unit)
 		switch {
-		case !ok || !fits:
+		case err != nil || !fits:
 			b.AppendNull()
 			return misfit(text, t)
-		case s.zoned && t.TimeZone == "":
+		case s.Zoned && t.TimeZone == "":
 			b.AppendNull()
 			return fmt.Errorf("%s has an offset; %s has no zone", quoted(text), schema.TypeText(t))
-		case !s.zoned && !utc:
+		case !s.Zoned && !utc:
 			b.AppendNull()
 			return fmt.Errorf("%s has no offset; %s needs one, such as Z or +01:00", quoted(text), schema.TypeText(t))
 		}
