@@ -1,0 +1,63 @@
+package transaction
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func TestLifecycle(t *testing.T) {
+	ctx := t.Context()
+	c, err := replica.Open(replica.Config{Dir: t.TempDir(), Node: "n", Cluster: "c", Bootstrap: true, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	commits := 0
+	released := make(chan bool, 2)
+	o := &Open{
+		Catalog: c, Idle: time.Hour, Discard: func([]catalog.Command) {},
+		CommitChanges: func(context.Context, *replica.Transaction, string) error { commits++; return nil },
+		Keep:          func(*catalog.State) func() { return func() { released <- true } },
+	}
+	id, err := o.Begin(ctx, "ada")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for i, step := range []struct {
+		err  error
+		want fault.Code
+	}{
+		{o.Save("ada", id, "a"), ""},
+		{o.Save("ada", id, "b"), ""},
+		{o.Save("bob", id, "c"), fault.Conflict}, // another user
+		{o.Commit(ctx, "bob", id), fault.Conflict},
+		{o.RollBackTo("ada", id, "a"), ""},
+		{o.RollBackTo("ada", id, "b"), fault.InvalidArgument}, // rolled back
+		{o.Release("ada", id, "a"), ""},
+		{o.RollBackTo("ada", id, "a"), fault.InvalidArgument}, // released
+		{o.Commit(ctx, "ada", id), ""},
+		{o.RollBack(ctx, "ada", id), fault.Conflict},
+	} {
+		if (step.err == nil) != (step.want == "") || step.err != nil && !fault.IsCode(step.err, step.want) {
+			t.Errorf("step %d: got %v; want code %q", i, step.err, step.want)
+		}
+	}
+	if commits != 1 || len(released) != 1 {
+		t.Fatalf("%d commits and %d released snapshots; want 1 each", commits, len(released))
+	}
+
+	<-released
+	o.Idle = time.Millisecond
+	id, _ = o.Begin(ctx, "ada")
+	<-released
+	if err := o.Commit(ctx, "ada", id); !fault.IsCode(err, fault.Conflict) {
+		t.Errorf("commit after the idle timeout: %v", err)
+	}
+}
