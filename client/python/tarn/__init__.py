@@ -1,4 +1,4 @@
-"""Query and fill the tables of a Tarn lakehouse.
+"""Query and load the tables of a Tarn lakehouse.
 
     import tarn
 

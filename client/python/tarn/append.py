@@ -1,4 +1,4 @@
-"""Rows that are added to tables, once, however often they are sent."""
+"""Exactly-once writes: retries never duplicate rows."""
 
 from __future__ import annotations
 
@@ -19,14 +19,13 @@ from .connection import Connection
 from .error import Error, FlightFailure, error, from_flight
 from .interrupt import interruptible
 
-# Rows up to this size go into a commit with those of other clients. More rows are a commit of their own, because then
-# they are added all or not at all.
+# Writes up to this size join a group commit with other clients. Larger writes get their own commit, so that they are atomic.
 _GROUPED_BYTES = 1 << 20
 
 # The approximate size of a message.
 _MESSAGE_BYTES = 2 << 20
 
-# Seconds between attempts: the first, and the longest pause.
+# The initial and maximum backoff between attempts, in seconds.
 _FIRST_PAUSE = 0.02
 _LAST_PAUSE = 1.0
 
@@ -34,8 +33,8 @@ _LAST_PAUSE = 1.0
 class Receipt(NamedTuple):
     """Confirms that rows are on disk and visible.
 
-    duplicate: they had been added before, so nothing was added now. replaced says how many of the rows have replaced one
-    with the same primary key, and deleted how many were deleted without that.
+    duplicate is True if an earlier call had already added the rows. replaced counts the rows that replaced a row with
+    the same primary key, and deleted counts the rows that were deleted without a replacement.
     """
 
     version: int
@@ -46,7 +45,7 @@ class Receipt(NamedTuple):
 
 
 class Change(NamedTuple):
-    """What happens to the rows of a table: mode is append, upsert, delete or replace, and where is for replace."""
+    """How a write changes a table: mode is append, upsert, delete or replace. where selects the rows to replace."""
 
     mode: str = "append"
     where: str = ""
@@ -61,14 +60,14 @@ class Appender:
         self._idle: dict[tuple[str, str], list[_Producer]] = {}
 
     def append(self, table: str, rows: pa.Table, key: str | None, timeout: float, change: Change) -> Receipt:
-        """Adds rows, and repeats that for so many seconds while no node can do it."""
+        """Adds rows, and retries for up to timeout seconds while no node is available."""
         if key is None and change.mode != "replace" and _size(rows) <= _GROUPED_BYTES:
             return self._append_grouped(table, rows, timeout, change.mode)
         load = _Load(self._connection, table, rows, key, change)
         return self._retry(load.send, load.stop, timeout)
 
     def close(self) -> None:
-        """Ends the streams that wait for more rows."""
+        """Closes the idle streams."""
         with self._lock:
             idle = [producer for producers in self._idle.values() for producer in producers]
             self._idle.clear()
@@ -82,7 +81,7 @@ class Appender:
         producer.begin()
         batch = _one_batch(rows)
         receipt = self._retry(lambda client: producer.send(client, batch), lambda: None, timeout)
-        with self._lock:  # after an error, the number may have been used, so the producer never comes back
+        with self._lock:  # a producer is not reused after an error, because its sequence number may have been consumed
             idle.append(producer)
         return receipt
 
@@ -112,7 +111,7 @@ class Appender:
 
 
 class _Producer:
-    """Sends numbered batches, one at a time. So a number that the node knows always means the same rows."""
+    """Sends batches one at a time with sequence numbers, by which the node detects duplicates."""
 
     def __init__(self, connection: Connection, table: str, mode: str) -> None:
         self._connection = connection
@@ -155,7 +154,7 @@ class _Producer:
 
 
 class _Load:
-    """Rows that are one commit. Its key makes sure that they are added once."""
+    """Rows that form one commit. An idempotency key ensures that they are added only once."""
 
     def __init__(self, connection: Connection, table: str, rows: pa.Table, key: str | None, change: Change) -> None:
         self._connection = connection
@@ -200,7 +199,7 @@ class _Load:
         if receipt.duplicate and self._content and stream.content not in ("", self._content):
             raise error(
                 "BAD_INPUT",
-                f"other rows were added with the key {self._put['key']!r}, in version {receipt.version}: nothing was added now",
+                f"different rows were already added with the key {self._put['key']!r}, in version {receipt.version}: nothing was added now",
                 "use a new key for new rows",
             )
         return receipt if receipt.duplicate else None
@@ -246,7 +245,7 @@ class _Stream:
         answer = self._reader.read()
         if answer is None:
             self._writer.close()  # raises the error of the node
-            raise error("UNAVAILABLE", "the node has ended the stream without an answer", answered=False)
+            raise error("UNAVAILABLE", "the node closed the stream without a response", answered=False)
         sent = json.loads(answer.to_pybytes())
         self.content = sent.get("content", "")
         return Receipt(sent["version"], sent["rows"], sent.get("duplicate", False), sent.get("replaced", 0), sent.get("deleted", 0))
@@ -258,7 +257,7 @@ def _one_batch(rows: pa.Table) -> pa.RecordBatch:
 
 
 def _size(rows: pa.Table) -> int:
-    """Returns the number of bytes, or a larger one for slices with views of text, which pyarrow 22 cannot count."""
+    """Returns the size in bytes, or an upper bound for sliced string views, which pyarrow 22 cannot measure."""
     try:
         return int(rows.nbytes)
     except pa.ArrowTypeError:

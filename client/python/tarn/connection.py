@@ -1,4 +1,4 @@
-"""Connections to a cluster: to one node at a time, and to another one if that fails."""
+"""Connections to a cluster: to one node at a time, with failover."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ DEFAULT_ADDRESS = "127.0.0.1:7460"
 # Seconds to wait for the first answer of a node.
 CONNECT_SECONDS = 5.0
 
-# The header of a call whose node went away while it worked on it. The call may be the reason.
+# Marks the retry of a call during which a node died, because the call may have crashed it.
 _suspect = (b"tarn-suspect", b"1")
 
 
 class Connection:
-    """A connection to the first of several nodes that answers. It is safe for concurrent use."""
+    """A connection to the first reachable node in a list. It is safe for concurrent use."""
 
     def __init__(self, addresses: str, credentials: Credentials) -> None:
         self.addresses = [address.strip() for address in addresses.split(",")]
@@ -63,7 +63,7 @@ class Connection:
             return self._client
 
     def leave(self, client: flight.FlightClient, skip: bool) -> None:
-        """Ends the use of a client that failed. With skip, the next address is tried first."""
+        """Discards a client that failed. With skip, the next address is tried first."""
         with self._lock:
             if self._client is client:  # else another thread was faster
                 self._client = None
@@ -97,7 +97,7 @@ class Connection:
         scheme = "grpc+tls" if self.credentials.secure else "grpc"
         options: list[tuple[str, str | int]] = [
             ("grpc.enable_http_proxy", 0),
-            ("grpc.use_local_subchannel_pool", 1),  # so that a new client does not wait because of the attempts of an old one
+            ("grpc.use_local_subchannel_pool", 1),  # so that a new client does not inherit the backoff of an old one
         ]
         if self.credentials.secure:  # another machine may fail without closing the connection
             options += [("grpc.keepalive_time_ms", 20_000), ("grpc.keepalive_timeout_ms", 10_000)]
@@ -110,17 +110,17 @@ class Connection:
             return worst
         hint = worst.hint or f"start a node with: tarn server --dir DIR --listen {self.addresses[0]}"
         if self.credentials.secure:
-            hint = worst.hint or "start its nodes again, each with the directory that it had"
+            hint = worst.hint or "restart the cluster's nodes, each with its previous --dir"
         if len(self.addresses) == 1:
             return error("UNAVAILABLE", f"no Tarn node answers at {self.addresses[0]}: {worst.message}", hint)
         reasons = "; ".join(f"{a}: {e.message}" for a, e in zip(self.addresses, failures))
         return error("UNAVAILABLE", f"none of {len(self.addresses)} nodes answers: {reasons}", hint)
 
     def repeat(self, call: Callable[[flight.FlightClient, Headers], T]) -> T:
-        """Returns call(client, headers). If the node stops or cannot answer, another one gets the call.
+        """Returns call(client, headers). If the node stops or is unavailable, the call fails over to another node.
 
-        A node that went away during the call may have been ended by the call itself. So it is repeated only once
-        then, and marked as suspect.
+        A node that died during the call may have been crashed by it. The call is then retried only once, and marked
+        as suspect.
         """
         headers: Headers = []
         for left in range(len(self.addresses), -1, -1):
@@ -135,7 +135,7 @@ class Connection:
         raise AssertionError("unreachable")
 
     def _after(self, failure: Error, client: flight.FlightClient, left: int, suspect: bool) -> None:
-        """Leaves the node if the call may be repeated at another one, and else raises the failure."""
+        """Abandons the node if the call may be retried on another node, and otherwise raises the failure."""
         other = failure.is_unable and len(self.addresses) > 1
         if not other and not failure.is_lost and failure.code != "CANCELED":
             raise failure
@@ -143,8 +143,8 @@ class Connection:
         if failure.is_lost and suspect:
             raise error(
                 "UNAVAILABLE",
-                f"a second node went away while it worked on this call. No further node gets it, because it may be the reason: {failure.message}",
-                "narrow the query, and look for the reason in the logs of the nodes",
+                f"a second node failed while running this call. It is not retried again, because it may be the cause: {failure.message}",
+                "narrow the query, and check the node logs for the cause",
                 answered=False,
             )
         if left == 0:
@@ -177,5 +177,5 @@ def _act(client: flight.FlightClient, action: str, request: Any, options: flight
 
 
 def waited(began: float) -> bytes:
-    """Returns the time since began, as the header of a repeated statement has it."""
+    """Returns the time since began, formatted for the header of a retried statement."""
     return f"{int(1000 * (time.monotonic() - began))}ms".encode()

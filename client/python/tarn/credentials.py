@@ -13,7 +13,7 @@ from typing import Any
 
 from .error import error
 
-# The name in the certificate of every node, whatever its address. The authority of the cluster signs no other names.
+# The name in the certificate of every node, whatever its address. The cluster's CA signs no other names.
 NODE_NAME = "node.tarn.internal"
 
 _certificates = re.compile(rb"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.S)
@@ -30,15 +30,15 @@ class Credentials:
 
     @classmethod
     def find(cls, cert: str, token: str, ca: str, env: Mapping[str, str] = os.environ) -> Credentials:
-        """Returns the arguments, or else what TARN_CERT, TARN_TOKEN and TARN_CA have."""
+        """Returns credentials from the arguments, or else from TARN_CERT, TARN_TOKEN and TARN_CA."""
         if ca and not cert and not token:
-            raise error("INVALID_ARGUMENT", "ca identifies the cluster, not who calls", "give token with it, or cert")
+            raise error("INVALID_ARGUMENT", "ca identifies the cluster, not the user", "also pass token, or pass cert")
         if not cert and not token:
             cert = env.get("TARN_CERT", "")
             token = env.get("TARN_TOKEN", "")
         found = cls(cert, token, ca or env.get("TARN_CA", ""))
         if cert and token:
-            raise error("INVALID_ARGUMENT", "both a certificate and a token are given; a call uses only one", "give cert, or token and ca")
+            raise error("INVALID_ARGUMENT", "both a certificate and a token are given; a call uses only one", "pass cert, or token and ca")
         if token and not found.ca:
             raise error(
                 "INVALID_ARGUMENT",
@@ -79,7 +79,7 @@ class Credentials:
             raise error("INVALID_ARGUMENT", f"cert: {self.cert} does not have both a private key and a certificate, in PEM")
         roots = chain[1:] + (_certificates.findall(_read("ca", self.ca)) if self.ca else [])
         if not roots:
-            raise error("INVALID_ARGUMENT", f"cert: {self.cert} lacks the certificate of the cluster's authority", 'append it to the file, or give ca="FILE"')
+            raise error("INVALID_ARGUMENT", f"cert: {self.cert} lacks the cluster's CA certificate", 'append it to the file, or pass ca="FILE"')
         return {
             "tls_root_certs": b"\n".join(roots),
             "cert_chain": b"\n".join(chain),
@@ -96,7 +96,7 @@ def _read(what: str, path: str) -> bytes:
 
 
 def check_loopback(address: str) -> None:
-    """Rejects an address on another machine, because a connection without TLS must not leave this one.
+    """Rejects an address on another machine, because connections without TLS must stay on this machine.
 
     Unknown names are accepted: connecting to them fails with a better error.
     """
@@ -108,4 +108,4 @@ def check_loopback(address: str) -> None:
     for *_, where in found:
         ip = ip_address(str(where[0]).partition("%")[0])
         if not ip.is_loopback and not ip.is_unspecified:
-            raise error("INVALID_ARGUMENT", f"{address} is another machine, and without TLS only addresses on loopback are allowed", "give cert, or token and ca")
+            raise error("INVALID_ARGUMENT", f"{address} is a remote address, and without TLS only loopback addresses are allowed", "pass cert, or token and ca")

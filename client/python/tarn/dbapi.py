@@ -49,12 +49,12 @@ threadsafety = 2  # threads may share the module and connections
 paramstyle = "qmark"
 
 
-class Warning(Exception):  # the name that PEP 249 wants
+class Warning(Exception):  # the name that PEP 249 requires
     """Not raised by this module."""
 
 
 class _Kind:
-    """Equals the type codes of columns that have such values."""
+    """A PEP 249 type object, which compares equal to the type codes of matching columns."""
 
     def __init__(self, *names: str) -> None:
         self._names = names
@@ -116,13 +116,13 @@ class Connection:
         return Cursor(self)
 
     def commit(self) -> None:
-        """Makes the changes since the last commit visible. With autocommit they are already."""
+        """Commits the current transaction. With autocommit it does nothing."""
         self._changed = False
         if ended := self._end():
             ended.commit()
 
     def rollback(self) -> None:
-        """Undoes the changes since the last commit. With autocommit that is not possible."""
+        """Rolls back the current transaction. With autocommit, changes cannot be rolled back."""
         changed = self._changed
         self._changed = False
         if ended := self._end():
@@ -131,7 +131,7 @@ class Connection:
             raise NotSupportedError("each statement is committed at once, so rollback cannot undo it", "UNSUPPORTED", "connect(…, autocommit=False)")
 
     def close(self) -> None:
-        """Closes the connection. Changes without a commit are undone."""
+        """Closes the connection. Uncommitted changes are rolled back."""
         if ended := self._end():
             ended.close()
         self.lake.close()
@@ -159,7 +159,7 @@ class Connection:
 # The VALUES of an INSERT with one row of parameters.
 _one_row = re.compile(r"(\s*INSERT\s+INTO\b.*?\bVALUES\s*)(\((?:\s*\?\s*,)*\s*\?\s*\))\s*;?\s*", re.I | re.S)
 
-# Characters of a statement that executemany makes. A node accepts 1 MiB.
+# The maximum length of a statement that executemany builds, in characters. A node accepts 1 MiB.
 _MOST_TEXT = 500_000
 
 
@@ -217,7 +217,7 @@ class Cursor:
         return [row for _, row in zip(range(size or self.arraysize), self._rows)]
 
     def fetchall(self) -> list[tuple[Any, ...]]:
-        """Returns the rows that are left."""
+        """Returns the remaining rows."""
         self._check_rows()
         return list(self._rows)
 
@@ -244,7 +244,7 @@ class Cursor:
 
     def _check_rows(self) -> None:
         if self.description is None:
-            raise InterfaceError("there is no result with rows", "INVALID_ARGUMENT", "execute a query first")
+            raise InterfaceError("there is no result set", "INVALID_ARGUMENT", "execute a query first")
 
     def _end(self) -> None:
         if self._result is not None:
@@ -259,7 +259,7 @@ def _digits(kind: pa.DataType) -> tuple[int | None, int | None]:
 
 
 def _groups(row: str, values: Sequence[Sequence[Any]]) -> Iterator[str]:
-    """Yields texts of many rows."""
+    """Yields comma-separated VALUES rows, in groups that fit into one statement."""
     group: list[str] = []
     size = 0
     for parameters in values:

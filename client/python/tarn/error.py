@@ -13,7 +13,7 @@ from .show import printable
 class Error(Exception):
     """An error of a node or of this package.
 
-    code is permanent, such as TABLE_NOT_FOUND: see the list in docs/reference/cli.md. message says what failed and why, and
+    code is a stable identifier, such as TABLE_NOT_FOUND: see the list in docs/reference/cli.md. message says what failed and why, and
     hint is the next step, or "".
     """
 
@@ -26,7 +26,7 @@ class Error(Exception):
 
     @property
     def is_lost(self) -> bool:
-        """Whether the connection broke, so that the node has not answered."""
+        """Whether the connection broke before the node responded."""
         return self.code == "UNAVAILABLE" and not self._answered
 
     @property
@@ -41,7 +41,7 @@ class Error(Exception):
 
 
 class InterfaceError(Error):
-    """The package was used in a wrong way."""
+    """The package was used incorrectly."""
 
 
 class DatabaseError(Error):
@@ -53,11 +53,11 @@ class DataError(DatabaseError):
 
 
 class OperationalError(DatabaseError):
-    """The node cannot be reached, or lacks memory, disk space or rights."""
+    """The node cannot be reached, or lacks memory, disk space or permissions."""
 
 
 class IntegrityError(DatabaseError):
-    """Rows do not fit the table."""
+    """The rows violate the table's schema, its primary key or a legal hold."""
 
 
 class InternalError(DatabaseError):
@@ -69,7 +69,7 @@ class ProgrammingError(DatabaseError):
 
 
 class NotSupportedError(DatabaseError):
-    """Tarn cannot do this."""
+    """Tarn does not support the operation."""
 
 
 _classes: dict[str, type[Error]] = {
@@ -93,7 +93,7 @@ def error(code: str, message: str, hint: str = "", answered: bool = True) -> Err
     return _classes.get(code, OperationalError)(message, code, hint, answered)
 
 
-# What pyarrow raises for a failed call.
+# The exceptions that pyarrow raises for a failed call.
 FlightFailure = (pa.ArrowException, flight.FlightError, OSError)
 
 # A node ends the text of its errors with the same error in JSON.

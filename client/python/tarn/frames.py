@@ -1,4 +1,4 @@
-"""Rows of other libraries as Arrow tables, and back."""
+"""Conversions between Arrow tables and the DataFrames of other libraries."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 def to_arrow(rows: Any, index: bool | None = None) -> pa.Table:
     """Returns rows as a table: a DataFrame of pandas or polars, Arrow data, a list of dicts, or a dict of columns.
 
-    index says what happens to the index of a pandas.DataFrame: True sends it as columns, False leaves it out. None
-    leaves out a plain number of the row, and is an error for any other index.
+    index says what happens to the index of a pandas.DataFrame: True sends it as columns, False omits it. None
+    omits a default row-number index, and is an error for any other index.
     """
     pandas = sys.modules.get("pandas")  # whoever has a DataFrame has imported it
     try:
@@ -35,9 +35,9 @@ def to_arrow(rows: Any, index: bool | None = None) -> pa.Table:
             names = dict.fromkeys(name for row in rows for name in row)  # Arrow would take only those of the first row
             table = pa.table({name: [row.get(name) for row in rows] for name in names})
         else:
-            raise error("INVALID_ARGUMENT", f"rows cannot be a {type(rows).__name__}", "give a DataFrame, a pyarrow.Table, or a list of dicts")
+            raise error("INVALID_ARGUMENT", f"rows cannot be a {type(rows).__name__}", "pass a DataFrame, a pyarrow.Table, or a list of dicts")
     except (pa.ArrowException, TypeError, ValueError, OverflowError) as cause:
-        raise error("BAD_INPUT", f"the rows cannot be sent: {_message(cause)}", "each column needs a name of its own and values of one type, such as after astype(str)") from cause
+        raise error("BAD_INPUT", f"the rows cannot be sent: {_message(cause)}", "each column needs a unique name and values of a single type; try astype(str)") from cause
 
     for field in table.schema:
         if isinstance(field.type, pa.BaseExtensionType) and str(field.type.extension_name).startswith("pandas."):
@@ -50,7 +50,7 @@ def _from_pandas(frame: pandas.DataFrame, index: bool | None) -> pa.Table:
     plain = not names and frame.index.nlevels == 1 and frame.index.dtype.kind in "iuO" and frame.index.inferred_type in ("integer", "empty")
     if index is None and not plain:
         what = f"the index {', '.join(map(str, names))}" if names else f"an index of {frame.index.inferred_type} values"
-        raise error("INVALID_ARGUMENT", f"the DataFrame has {what}, which is not a column", "index=True sends it, index=False leaves it out")
+        raise error("INVALID_ARGUMENT", f"the DataFrame has {what}, which is not a column", "index=True sends it, index=False omits it")
     if index:
         frame = frame.reset_index()
     return pa.Table.from_pandas(frame, preserve_index=False)
@@ -62,7 +62,7 @@ def _message(cause: BaseException) -> str:
 
 
 def to_pandas(table: pa.Table, exact: bool) -> pandas.DataFrame:
-    """Returns a table as a DataFrame. Without exact, decimals become floats, dates times at midnight, and intervals durations."""
+    """Returns a table as a DataFrame. Unless exact, it converts decimals to floats, dates to timestamps and intervals to durations."""
     if not exact:
         table = with_durations(table)
         for i, field in enumerate(table.schema):
@@ -97,7 +97,7 @@ def _fit_floats(column: pa.ChunkedArray) -> bool:
 def _unchanged(column: pa.ChunkedArray) -> Any:
     """Returns the values of a column that pyarrow would change, or None.
 
-    It makes floats of integers with nulls, also inside lists and structs.
+    pyarrow converts integers with nulls to floats, also inside lists and structs.
     """
     import pandas
 

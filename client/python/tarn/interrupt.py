@@ -12,7 +12,7 @@ T = TypeVar("T")
 def interruptible(call: Callable[[], T], cancel: Callable[[], object]) -> T:
     """Returns call(). If Ctrl-C interrupts it, cancel() is called, which should end it soon.
 
-    pyarrow does not look at signals while it waits for a node, so the call has a thread of its own. Only the main
+    pyarrow ignores signals while it waits for a node, so the call runs in its own thread. Only the main
     thread gets signals; in others, call runs directly.
     """
     if threading.current_thread() is not threading.main_thread():

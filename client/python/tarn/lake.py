@@ -33,9 +33,9 @@ def connect(address: str = "", *, cert: str = "", token: str = "", ca: str = "",
         lake = tarn.connect("n1:7460,n2:7460", cert="ana.pem")
         lake = tarn.connect("n1:7460,n2:7460", token="@ana.token", ca="ca.pem")
 
-    The first address that answers is used, and another one if that node fails. cert, token and ca are as on the command
-    line. What is not given comes from TARN_ADDR, TARN_CERT, TARN_TOKEN and TARN_CA. program is the tarn program for
-    Lake.load; without it, TARN_BIN or the first one in PATH.
+    The first reachable address is used, with failover to the rest. cert, token and ca are as on the command line.
+    Omitted arguments default to TARN_ADDR, TARN_CERT, TARN_TOKEN and TARN_CA. program is the tarn executable for
+    Lake.load; the default is TARN_BIN, or tarn in PATH.
     """
     address = address or os.environ.get("TARN_ADDR", "") or DEFAULT_ADDRESS
     return Lake(Connection(address, Credentials.find(cert, token, ca)), program)
@@ -48,15 +48,15 @@ class Lake:
         self._connection = connection
         self._program = program
         self._appender = Appender(connection)
-        self._schemas: dict[str, pa.Schema] = {}  # of the tables that append has filled
+        self._schemas: dict[str, pa.Schema] = {}  # cached schemas of the tables that append has written to
 
     def sql(self, text: str, parameters: Sequence[Any] = ()) -> Result:
-        """Runs a statement of SQL.
+        """Runs an SQL statement.
 
             lake.sql("SELECT country, sum(total) FROM orders WHERE total > ? GROUP BY 1", [100]).df()
 
         Each parameter takes the place of a ?, or of $1, $2 and so on. A statement that changes tables is committed when
-        sql returns, and has its effect once, even if the node fails. Ctrl-C cancels the statement on the node.
+        sql returns, and takes effect only once, even if the node fails. Ctrl-C cancels the statement on the node.
         """
         return Result(Statement(self._connection, bind(text, parameters) if parameters else text))
 
@@ -82,19 +82,19 @@ class Lake:
         index: bool | None = None,
         timeout: float = 60,
     ) -> Receipt:
-        """Adds rows to a table: all of them, or none.
+        """Adds rows to a table atomically.
 
             lake.append("orders", frame)
 
         rows is a DataFrame of pandas or polars, Arrow data, a list of dicts, or a dict of columns. When append returns,
-        the rows are on disk and visible. It repeats itself for timeout seconds if nodes fail, and never adds rows twice.
+        the rows are on disk and visible. It retries for up to timeout seconds if nodes fail, and never adds rows twice.
 
         mode="upsert" replaces the rows with the same primary keys, and mode="delete" deletes them. mode="replace" replaces
-        all rows of the partitions that the new ones are in, or those that match where, a condition of SQL.
+        all partitions that the new rows fall into, or the rows that match the SQL condition where.
 
-        create makes the table if it does not exist. With a key, a second call adds nothing, also from another program.
-        index says what happens to the index of a pandas.DataFrame that has more than row numbers: True sends it as
-        columns, False leaves it out.
+        create creates the table if it does not exist. key is an idempotency key: a second call with it adds nothing, even
+        from another program. index controls a non-default index of a pandas.DataFrame: True sends it as columns, False
+        omits it.
         """
         sent = to_arrow(rows, index)
         change = Change(mode, where)
@@ -113,7 +113,7 @@ class Lake:
         return self._appender.append(table, conform(sent, current), key, timeout, change)  # the table has changed since the last call
 
     def _target(self, table: str, rows: pa.Table, create: bool) -> pa.Schema:
-        """Returns the columns of a table, which it creates if that is wanted."""
+        """Returns the schema of a table, after creating the table if create is set."""
         if create:
             fields = [{"id": i + 1, "name": f.name, "type": type_text(f.type), "nullable": True} for i, f in enumerate(rows.schema)]
             self._connection.act("tarn.table.create", {"name": table, "fields": fields, "if_not_exists": True}, repeatable=False)
@@ -127,12 +127,12 @@ class Lake:
 
             lake.load("orders", "data/*.csv", create=True, partition_by="month(at)", sort_by="at")
 
-        The tarn program does that, so types are inferred as on the command line. options are the flags of
+        This runs the tarn program, so types are inferred as on the command line. options are the flags of
         "tarn ingest": max_rejects=100 is --max-rejects 100. With a key, each file is loaded only once.
         """
         for file in files:
             if not isinstance(file, (str, os.PathLike)):
-                raise error("INVALID_ARGUMENT", f"load reads files, and {type(file).__name__} is none", "lake.append(table, rows)")
+                raise error("INVALID_ARGUMENT", f"load expects file paths, not a {type(file).__name__}", "lake.append(table, rows)")
         program = find_program(self._program)
         environment = {"TARN_ADDR": ",".join(self._connection.addresses), **self._connection.credentials.environment()}
         arguments = flags({"create": create, "key": key, **options})
@@ -183,7 +183,7 @@ class Lake:
 
 
 def _with_create(failure: Error) -> Error:
-    """Returns the error of a call that adds rows, with the next step if the table does not exist."""
+    """Returns the error of a call that adds rows, with a hint if the table does not exist."""
     if failure.code != "TABLE_NOT_FOUND":
         return failure
-    return error(failure.code, failure.message, "create=True, which makes the table from the rows")
+    return error(failure.code, failure.message, "create=True, which creates the table from the rows")

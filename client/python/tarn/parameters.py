@@ -12,7 +12,7 @@ from uuid import UUID
 
 from .error import error
 
-# What can hide a parameter, and parameters: texts, names, comments, words, ? and $1.
+# Parameters (? and $1), and the tokens that can contain such characters: strings, quoted names, comments and words.
 _parts = re.compile(
     r"""[eE]'(?:[^'\\]|''|\\.)*'|'(?:[^']|'')*'|"(?:[^"]|"")*"|--[^\n]*|/\*.*?\*/|\$\$.*?\$\$|[^\W\d][\w$]*|\?|\$[0-9]+""",
     re.S,
@@ -22,7 +22,7 @@ _parts = re.compile(
 def bind(statement: str, values: Sequence[Any]) -> str:
     """Returns a statement with values in the place of ?, or of $1, $2 and so on. Each value must be used."""
     if isinstance(values, (str, bytes, Mapping)):
-        raise error("INVALID_ARGUMENT", f"the parameters are a {type(values).__name__}", "give a list of values")
+        raise error("INVALID_ARGUMENT", f"the parameters cannot be a {type(values).__name__}", "pass a list of values")
     literals = [literal(value) for value in values]
     used: set[int] = set()
     following = 0
@@ -80,7 +80,7 @@ def literal(value: Any) -> str:
         return f"INTERVAL '{value.days} days {value.seconds} seconds {value.microseconds} microseconds'"
     if isinstance(value, (tuple, list)) and value:
         return "(" + ", ".join(literal(v) for v in value) + ")"
-    raise error("INVALID_ARGUMENT", f"a parameter cannot be {value!r}", "give a number, text, bytes, a date or time, or a list of them for IN ?")
+    raise error("INVALID_ARGUMENT", f"a parameter cannot be {value!r}", "pass a number, text, bytes, a date or time, or a list of them for IN ?")
 
 
 def _bracketed(number: str) -> str:

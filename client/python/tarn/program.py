@@ -1,4 +1,4 @@
-"""The tarn program, which loads files: so types are inferred by the same code as on the command line."""
+"""Runs the tarn program to load files, so that types are inferred by the same code as on the command line."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ def find_program(given: str) -> str:
     if found is None:
         raise error(
             "INVALID_ARGUMENT",
-            f'there is no program "{wanted}", which reads the files for load',
-            'tarn.connect(…, program="/path/to/bin/tarn"): "make build" makes it; or read the file with pandas, and use append',
+            f'cannot find the program "{wanted}", which load needs to read files',
+            'tarn.connect(…, program="/path/to/bin/tarn"): "make build" builds it; or read the file with pandas, and use append',
         )
     return found
 
 
 def run_program(program: str, arguments: Sequence[str], environment: Mapping[str, str]) -> str:
-    """Runs the program and returns its output. Its warnings become warnings of Python."""
+    """Runs the program and returns its output. Its warnings become Python warnings."""
     done = subprocess.run(
         [program, *arguments], env={**os.environ, **environment, "NO_COLOR": "1"}, stdin=subprocess.DEVNULL, capture_output=True, text=True, encoding="utf-8"
     )
@@ -39,7 +39,7 @@ def run_program(program: str, arguments: Sequence[str], environment: Mapping[str
         message, _, hint = done.stderr.strip().removeprefix("tarn: ").partition("\n  try: ")
         if "--" in hint:
             hint += "\n  in Python, the flag --max-rejects 10 is the argument max_rejects=10"
-        raise error(_codes.get(done.returncode, "INTERNAL"), message or f"{program} ended with status {done.returncode}", hint)
+        raise error(_codes.get(done.returncode, "INTERNAL"), message or f"{program} exited with status {done.returncode}", hint)
     if done.stderr.strip():
         warnings.warn(done.stderr.strip(), stacklevel=4)
     return done.stdout

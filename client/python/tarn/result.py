@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 class Result:
     """The rows of a query: as a DataFrame, an Arrow table, or in batches.
 
-    The first rows are there already. df, arrow, pl and fetchall read the rest and keep the rows, so they can be called
-    several times. Iteration gives batches, and keeps nothing.
+    df, arrow, pl and fetchall read all rows and cache them, so they can be called several times. Iteration streams
+    batches without caching them.
     """
 
     def __init__(self, statement: Statement) -> None:
@@ -34,8 +34,8 @@ class Result:
     def df(self, exact: bool = False) -> pandas.DataFrame:
         """Returns the rows as a pandas.DataFrame.
 
-        pandas can compute with the values and plot them: dates become times at midnight, decimals of up to 15 digits
-        floats, and intervals durations, in which a month has 30 days. With exact=True, they are objects of datetime.date,
+        For arithmetic and plotting, dates are converted to timestamps, decimals of up to 15 digits to floats, and intervals
+        to durations (a month is 30 days). With exact=True, they stay objects of type datetime.date,
         decimal.Decimal and pandas.DateOffset. Integers with nulls get a nullable type, such as Int64. For other types, call
         arrow().to_pandas(…).
         """
@@ -90,7 +90,7 @@ class Result:
 
     def _check_unread(self) -> None:
         if self._given:
-            raise error("INVALID_ARGUMENT", "the rows of this result were read already, by a loop", "keep its batches, or run the query again")
+            raise error("INVALID_ARGUMENT", "the rows of this result were already consumed by iteration", "keep the batches, or run the query again")
 
     def _batches(self) -> Iterator[pa.RecordBatch]:
         while self._read:

@@ -9,7 +9,7 @@ import pyarrow as pa
 ROWS = 20  # that are shown
 _WIDTH = 40  # characters of a value
 
-# Notebooks draw what is between two dollar signs as a formula, which may have links, unless the table has these classes.
+# Notebooks render text between two dollar signs as a formula, which may have links, unless the table has these classes.
 NO_FORMULAS = 'class="tex2jax_ignore mathjax_ignore"'
 
 
@@ -36,7 +36,7 @@ def html(table: pa.Table, more: bool) -> str:
 
 
 def printable(text: str, keep: str = "") -> str:
-    """Replaces control characters by escapes, except those to keep: names and values of others must not control a terminal."""
+    """Replaces control characters by escapes, except those in keep, so that untrusted names and values cannot control a terminal."""
     return "".join(c if c.isprintable() or c in keep else c.encode("unicode_escape").decode() for c in text)
 
 

@@ -1,4 +1,4 @@
-"""Statements of SQL that run on a node."""
+"""SQL statements that run on a node."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def returns_rows(text: str) -> bool:
 
 
 class Statement:
-    """A statement with an id. So a change has its effect once, however often the statement is sent."""
+    """A statement with a unique id, so that a retried write takes effect only once."""
 
     def __init__(self, connection: Connection, text: str) -> None:
         self._connection = connection
@@ -65,7 +65,7 @@ class Statement:
         self.schema: pa.Schema = self._run(lambda reader: reader.schema)
 
     def read_all(self) -> pa.Table:
-        """Returns all rows. If the node stops meanwhile, another one runs the statement again."""
+        """Returns all rows. If the node fails meanwhile, the statement is run again on another node."""
 
         def read(reader: flight.FlightStreamReader) -> pa.Table:
             table = reader.read_all()

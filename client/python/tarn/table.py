@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class Commit(NamedTuple):
-    """One version of a table. rows is the number that it added, total_rows that of the table."""
+    """One version of a table. rows is the number of rows that it added, and total_rows the table's row count."""
 
     version: int
     time: dt.datetime
@@ -33,7 +33,7 @@ class Commit(NamedTuple):
 
 
 class Table:
-    """A table or a view, as it was when this object was made. Its methods read the newest version."""
+    """A table or a view. Its attributes are a snapshot from when it was fetched; its methods read the newest version."""
 
     def __init__(self, lake: Lake, info: dict[str, Any]) -> None:
         self._lake = lake
@@ -56,11 +56,11 @@ class Table:
         at: int | dt.date | str | None = None,
         limit: int | None = None,
     ) -> Result:
-        """Returns rows.
+        """Reads the table, optionally with selected columns, a filter or an earlier version.
 
             orders.scan(columns=["order_id", "total"], where="country = ?", parameters=["IT"], at="2024-05-06")
 
-        where is an expression of SQL. at is a version, or a time: as a datetime or text.
+        where is an SQL condition. at is a version number, or a time as a datetime or string.
         """
         selected = ", ".join(map(quote, columns)) if columns is not None else "*"
         text = f"SELECT {selected} FROM {quote(self.name)}{_as_of(at)}"
@@ -75,7 +75,7 @@ class Table:
         return self.scan().df(exact)
 
     def history(self) -> list[Commit]:
-        """Returns the versions that the table keeps, oldest first."""
+        """Returns the retained versions, oldest first."""
         commits = self._lake._act("tarn.table.history", {"name": self.name})["commits"]
         return [
             Commit(c["version"], _time(c["time"]), c["operation"], c["rows"], c["total_rows"], c.get("detail", ""), c.get("key", ""), c.get("by", ""))
@@ -88,12 +88,12 @@ class Table:
             trial = orders.clone("trial")
             march = orders.clone("orders_march", at="2024-03-31")
 
-        Afterwards both tables live on independently. at is a version, or a time, as in scan.
+        The two tables then change independently. at is a version, or a time, as in scan.
         """
         return Table(self._lake, self._lake._act("tarn.table.clone", {"name": self.name, "as": name, "at": _at(at)}))
 
     def rollback(self, to: int | dt.date | str) -> Table:
-        """Gives the table the rows of an earlier version again, as a new version, and returns it."""
+        """Rolls the table back to an earlier version, in a new commit, and returns the table."""
         return Table(self._lake, self._lake._act("tarn.table.rollback", {"name": self.name, "to": _at(to)}))
 
     def __repr__(self) -> str:

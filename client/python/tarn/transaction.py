@@ -1,4 +1,4 @@
-"""Statements that take effect together."""
+"""Transactions."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ if TYPE_CHECKING:
 
 
 class Transaction(Lake):
-    """A lake as a transaction sees it: as it was at the beginning, with the changes of the transaction.
+    """A Lake within a transaction: it reads a snapshot from the start of the transaction, plus its own changes.
 
         with lake.transaction() as tx:
             tx.sql("DELETE FROM orders WHERE day = ?", [day])
             tx.append("orders", frame)
 
-    Nobody else sees the changes before the end of the block. Then all of them take effect, or none after an error. If
-    somebody else has changed the same rows meanwhile, the block raises an Error with the code CONFLICT, and can run
-    again. A transaction ends with its node, and after 15 minutes without a call.
+    The changes are committed atomically at the end of the block, or rolled back after an exception. On a write
+    conflict, the block raises an Error with the code CONFLICT, and can be retried. A transaction is aborted if its
+    node stops, or after 15 idle minutes.
     """
 
     def __init__(self, connection: Connection, program: str) -> None:
@@ -33,7 +33,7 @@ class Transaction(Lake):
         self._end("commit")
 
     def rollback(self) -> None:
-        """Ends the transaction without any change."""
+        """Discards all changes, and ends the transaction."""
         self._end("rollback")
 
     def close(self) -> None:

@@ -1,4 +1,4 @@
-"""Types of columns: their names in Tarn, and exact conversions between them."""
+"""Column types: their names in Tarn, and lossless conversions between them."""
 
 from __future__ import annotations
 
@@ -48,14 +48,14 @@ def _field_name(name: str) -> str:
 
 
 def conform(rows: pa.Table, schema: pa.Schema) -> pa.Table:
-    """Returns rows with the types of a table, where that changes no value. The node rejects other types."""
+    """Casts rows to the types of a table where that is lossless. The node rejects other types."""
     wanted = {field.name.lower(): field.type for field in schema}
     for i, field in enumerate(rows.schema):
         to = wanted.get(field.name.lower(), field.type)
         column = rows.column(i)
         if field.type == to:
             continue
-        if column.null_count == len(column):  # pandas does not know which values are missing
+        if column.null_count == len(column):  # pandas cannot infer the type of an all-null column
             rows = rows.set_column(i, field.name, pa.nulls(len(column), to))
         elif _family(field.type) == _family(to) != "":
             rows = rows.set_column(i, field.name, _exact(field.name, column, to))
@@ -69,7 +69,7 @@ def conform(rows: pa.Table, schema: pa.Schema) -> pa.Table:
 
 
 def _family(kind: pa.DataType) -> str:
-    """Returns the same text for types between which values can be exact, or ""."""
+    """Returns the name of a family of types that can be cast to each other, or ""."""
     if pa.types.is_dictionary(kind):
         kind = kind.value_type
     if pa.types.is_integer(kind) or pa.types.is_floating(kind) or pa.types.is_decimal(kind):

@@ -40,7 +40,7 @@ def test_key(lake: tarn.Lake) -> None:
     first = lake.append("keyed", LARGE, create=True, key="2024-05-06")
     again = lake.append("keyed", LARGE, key="2024-05-06")
     assert not first.duplicate and again.duplicate and again.version == first.version
-    with pytest.raises(tarn.DataError, match="other rows"):
+    with pytest.raises(tarn.DataError, match="different rows"):
         lake.append("keyed", {"n": [1]}, key="2024-05-06")
     assert lake.table("keyed").rows == 1_000_000
 

@@ -102,10 +102,10 @@ def test_load(lake: tarn.Lake, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     with pytest.raises(tarn.Error, match="bad.csv") as failure:
         lake.load("loaded", tmp_path / "bad.csv")
     assert failure.value.code in ("BAD_INPUT", "SCHEMA_MISMATCH") and "max_rejects=10" in failure.value.hint
-    with pytest.raises(tarn.Error, match=r"(?s)dict is none.*lake\.append"):
+    with pytest.raises(tarn.Error, match=r"(?s)not a dict.*lake\.append"):
         lake.load("loaded", {"id": [1]})  # type: ignore[arg-type]
     with pytest.raises(tarn.Error, match="nosuch"):
         lake.load("loaded", tmp_path / "nosuch.csv")
     monkeypatch.setenv("TARN_BIN", str(tmp_path / "missing"))
-    with pytest.raises(tarn.Error, match="no program .*missing.*\n.*make build"):
+    with pytest.raises(tarn.Error, match="cannot find the program .*missing.*\n.*make build"):
         lake.load("loaded", "x.csv")
