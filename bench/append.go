@@ -18,8 +18,8 @@ import (
 
 const appends = 300
 
-// appendLatency times one writer's acknowledged appends of 100 rows beside
-// what one fsync of the same disk takes, in turn.
+// appendLatency times one writer's acknowledged appends of 100 rows, alternating with a plain fsync on the same disk as the
+// baseline.
 func appendLatency(ctx context.Context, b *bench, w work) (*result.Work, error) {
 	dir, err := os.MkdirTemp(b.cache, "append")
 	if err != nil {

@@ -51,8 +51,8 @@ func buildInWorktree(ctx context.Context, commit, bin string) error {
 	return copyProgram(filepath.Join(tree, "bin", "tarn"), bin)
 }
 
-// ofMake reports whether a variable hands the settings of one make to another:
-// those of make bench are not for the build of another commit.
+// ofMake reports whether an environment variable passes settings to a sub-make. The settings of make bench must not affect the
+// build of another commit.
 func ofMake(variable string) bool {
 	name, _, _ := strings.Cut(variable, "=")
 	return slices.Contains([]string{"MAKEFLAGS", "MFLAGS", "MAKELEVEL", "MAKEOVERRIDES", "VERSION"}, name)

@@ -28,7 +28,7 @@ const (
 	enoughRounds  = 100
 )
 
-// pass measures works in a number of sessions, and picks some by their summary.
+// pass measures workloads in a number of sessions, and selects some of them by their summary.
 type pass struct {
 	sessions int
 	picks    func(compare.Summary) bool
@@ -40,8 +40,7 @@ var (
 	secondPass = pass{11, compare.Summary.Slower, "SLOWER"} // only for what the first one has picked
 )
 
-// compare fails if a work takes the current binary more than 10% longer than
-// that of another commit.
+// compare fails if the current binary is more than 10% slower than that of another commit on any workload.
 func (b *bench) compare(revision, only string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -74,7 +73,7 @@ func (b *bench) side(name, bin, dir string) *side {
 	return &side{bench: &other, name: name, dir: filepath.Join(dir, name), tables: map[string]*prepared{}}
 }
 
-// run measures all works, and those that seem slower once more.
+// run measures all workloads, then measures again those that seem slower.
 func (c *comparison) run(ctx context.Context, revision, only string) error {
 	chosen, err := comparable(only)
 	if err != nil {
@@ -98,7 +97,7 @@ func (c *comparison) run(ctx context.Context, revision, only string) error {
 	return nil
 }
 
-// comparable returns the chosen works in which a binary of Tarn takes part.
+// comparable returns the selected workloads that involve a tarn binary.
 func comparable(only string) (ws []work, err error) {
 	for _, w := range works {
 		if w.trial != nil && chosen(w.name, only) {
@@ -119,7 +118,7 @@ func names(ws []work) string {
 	return strings.Join(all, ", ")
 }
 
-// all measures works, prints them, and returns those that the pass picks.
+// all measures and prints workloads, and returns those that the pass selects.
 func (c *comparison) all(ctx context.Context, ws []work, p pass) (picked []work) {
 	for _, w := range ws {
 		all, unit, err := c.measure(ctx, w, p.sessions)
@@ -203,7 +202,7 @@ func session(before, now *trial) (*compare.Pairs, error) {
 	return pairs, nil
 }
 
-// enough reports whether a session may end after so many rounds.
+// enough reports whether a session has run enough rounds.
 func enough(done, wanted int, took time.Duration) bool {
 	if wanted > 0 {
 		return done >= wanted

@@ -65,7 +65,7 @@ func wholesaleCSV(b *bench, rows int64) ([]string, error) {
 	return []string{file}, b.writeOnce(file, func(f *os.File) error { return writeCSV(f, generate.Wholesale(seed, rows)) })
 }
 
-// writeOnce writes a file of generated rows, which later runs take as it is.
+// writeOnce writes a file of generated rows, unless an earlier run has written it.
 func (b *bench) writeOnce(file string, write func(*os.File) error) error {
 	if there(file) {
 		return nil
@@ -149,8 +149,7 @@ func once(file, dir, script string) error {
 	return err
 }
 
-// load puts the files into a new lake, in one commit, through the Go client,
-// and leaves the lake without a node. It returns how many rows are in it.
+// load loads the files into a new lake in one commit through the Go client, and stops the node. It returns the number of rows.
 func (d dataSet) load(ctx context.Context, b *bench, files []string, lake string) (rows int64, err error) {
 	if err := os.RemoveAll(lake); err != nil {
 		return 0, err
@@ -184,7 +183,7 @@ func (d dataSet) sourceOptions(want *schema.Schema) source.Options {
 	return o
 }
 
-// batches reads all files, as often as the data set says.
+// batches reads all files, repeated as often as the data set specifies.
 func (d dataSet) batches(ctx context.Context, files []string, want *schema.Schema) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for _, file := range slices.Concat(slices.Repeat([][]string{files}, d.times)...) {

@@ -12,11 +12,11 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// filteredSum reads one row of a hundred, anywhere in the table.
+// filteredSum selects 1% of the rows, scattered over the table.
 const filteredSum = "SELECT sum(balance) FROM customers WHERE balance BETWEEN %d AND %d"
 
-// deletions times the deletion of one row of a hundred. It should take no longer than an append and three queries with the
-// same filter.
+// deletions times the deletion of 1% of the rows. It should take no longer than an append and three queries with the same
+// filter.
 func deletions(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	n, stop, err := b.customersNode(ctx)
 	if err != nil {
@@ -40,7 +40,7 @@ func deletions(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	return b.beside([]*loading{deleting, reading}, 1)
 }
 
-// deletedRows times a query of a table of which one row in twenty is deleted, beside the same table with all its rows.
+// deletedRows times a query on a table with 5% of its rows deleted, against the same table without deletions.
 func deletedRows(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	n, stop, err := b.customersNode(ctx)
 	if err != nil {
@@ -96,7 +96,7 @@ func timed(ctx context.Context, n *engine.Node, statements ...string) (time.Dura
 	return time.Since(start), nil
 }
 
-// beside runs the loadings in turn. The first one should take at most 1/least of the time of the second.
+// beside runs the loadings alternately. The first should take at most 1/least of the time of the second.
 func (b *bench) beside(all []*loading, least float64) (*result.Work, error) {
 	if err := inTurn(all); err != nil {
 		return nil, err

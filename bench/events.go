@@ -36,7 +36,7 @@ func events(sorted bool) dataSet {
 	}
 }
 
-// eventRows is how many events a run loads: 3,000,000, unless -rows says otherwise.
+// eventRows is the number of events that a run loads: half of -rows, 3,000,000 by default.
 func (b *bench) eventRows() int64 { return b.rows / 2 }
 
 func eventsCSV(b *bench, rows int64, sorted bool) ([]string, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/internal/generate"
 )
 
-// growthQueries are the five scans of the work growth.
+// growthQueries are the five scans of the growth workload.
 var growthQueries = []struct{ name, sql string }{
 	{"sum-product", sumProductSQL},
 	{"group-eight", eightSQL},
@@ -18,13 +18,12 @@ var growthQueries = []struct{ name, sql string }{
 	{"top", topSQL},
 }
 
-// growthMemory is what engines are told to stay under where their memory is
-// looked at, and Tarn keeps no pages there: what grows then is what scans hold.
+// growthMemory is the engines' memory limit when memory is measured. Tarn then caches no pages, so any growth comes from the
+// scans.
 const growthMemory = 64 << 20
 
-// growth asks the same five scans of 1, 4 and 16 times the rows, and then looks
-// at the most memory that each engine's process has held, in processes that
-// are short of it.
+// growth runs the same five scans on 1, 4 and 16 times the rows, and then measures each engine's peak memory under a tight
+// limit.
 func growth(ctx context.Context, b *bench, w work) (*result.Work, error) {
 	kinds := []engine.Kind{engine.Tarn, engine.DuckDB}
 	r := &result.Work{Data: "lines", Rows: 16 * b.growthBase, Unit: "ms", Ours: result.Figure{Engine: string(engine.Tarn)},
@@ -50,9 +49,8 @@ func growth(ctx context.Context, b *bench, w work) (*result.Work, error) {
 	return r, nil
 }
 
-// growthOf adds a point to the curves of an engine. Where memory is looked at
-// the engine asks each query more often, by a factor: what garbage it lets lie
-// comes with the work that a process has done, and is not the query's.
+// growthOf adds a point to an engine's curves. When memory is measured, each query is repeated factor times as often, because
+// uncollected garbage depends on the total work of a process, not on the query.
 func (b *bench) growthOf(ctx context.Context, k engine.Kind, p *prepared, factor int, curves map[string]*result.Curve) error {
 	times, _, err := b.growthPoints(ctx, k, p.place, b.runs)
 	if err != nil {
@@ -75,8 +73,8 @@ func (b *bench) growthOf(ctx context.Context, k engine.Kind, p *prepared, factor
 	return nil
 }
 
-// growthPoints returns milliseconds and the most megabytes held, by query, of
-// one process that asks each of them so often.
+// growthPoints returns the milliseconds and peak megabytes of each query, in one process that repeats each query the given
+// number of times.
 func (b *bench) growthPoints(ctx context.Context, k engine.Kind, place engine.Place, often int) (times, peaks []float64, err error) {
 	e, err := engine.Start(ctx, k, place)
 	if err != nil {
@@ -106,8 +104,7 @@ func (b *bench) growthPoints(ctx context.Context, k engine.Kind, place engine.Pl
 	return times, peaks, nil
 }
 
-// flatness: 16 times the rows may take Tarn at most a quarter more memory than
-// the first size did, and at most 16 times as long (and a little noise).
+// flatness returns the targets for 16 times the rows: at most 25% more memory, and at most 16 times the time (plus noise).
 func flatness(curves []result.Curve) []result.Target {
 	var ts []result.Target
 	for _, c := range curves {

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// floors are what one core is to do at least, by the benchmarks of the kernels.
+// floors are the minimum single-core throughputs for the kernel benchmarks.
 var floors = []struct {
 	what, bench string
 	least       float64 // in unit
@@ -25,7 +25,7 @@ var floors = []struct {
 
 var kernelLine = regexp.MustCompile(`(?m)^Benchmark(\S+)\s.*?([\d.]+) (values/ns|MB/s)`)
 
-// kernels takes what the kernels' own benchmarks say, on data in the first cache.
+// kernels reports the kernels' own Go benchmarks, whose data fits in the L1 cache.
 func kernels(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	cmd := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", "^Benchmark(Packed|Decode|FSSTDecode)$/^(Unpack|Within|ALP64|prose)$",
 		"-benchtime", "50ms", "-count", strconv.Itoa(b.runs), "-cpu", "1", "./format/kern", "./format/codec")

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// describe says what machine this is, and measures how fast its memory is.
+// describe identifies the machine and measures its memory bandwidth.
 func describe(threads int) result.Machine {
 	m := result.Machine{CPU: fromFile("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU()}
 	if kib, _, ok := strings.Cut(fromFile("/proc/meminfo", "MemTotal"), " "); ok {
@@ -75,7 +75,7 @@ func timeSums(words []uint64, threads int) time.Duration {
 	return took
 }
 
-// sum has eight sums under way, so that memory is what it waits for.
+// sum uses eight accumulators, so that it is bound by memory.
 func sum(words []uint64) uint64 {
 	var a, b, c, d, e, f, g, h uint64
 	for ; len(words) >= 8; words = words[8:] {

@@ -1,13 +1,11 @@
-// Command bench measures Tarn beside its peers: in one run, on the same rows,
-// with the same number of threads, one engine after the other in turn so that
-// the machine's noise hits all, and only after their answers were found equal.
-// A different answer ends the run.
+// Command bench benchmarks Tarn against other engines (its peers), in one run, on the same rows and with the same number of
+// threads. The engines are interleaved, so that machine noise affects all of them. A difference between their answers ends the
+// run.
 //
-// It writes one JSON file for each work; the command in ./report makes
-// docs/internals/benchmarks.md of them.
+// It writes one JSON file per workload (a work); ./report generates docs/internals/benchmarks.md from these files.
 //
-// With -base COMMIT it measures Tarn alone, the binary of that commit and the
-// current one in turn, and fails if a work has become more than 10% slower.
+// With -base COMMIT it compares the current tarn binary with that of the commit, and fails if a workload has become more than
+// 10% slower.
 package main
 
 import (
@@ -49,20 +47,20 @@ type bench struct {
 }
 
 func main() {
-	kind, place := flag.String("engine", "", "be this engine on -place: for the benchmark itself"), flag.String("place", "", "see -engine")
+	kind, place := flag.String("engine", "", "run as this engine on -place (internal use)"), flag.String("place", "", "see -engine")
 	b := &bench{ready: map[string]*prepared{}}
-	only := flag.String("work", "", "run only works whose name begins with one of these, separated by commas")
+	only := flag.String("work", "", "run only workloads whose name starts with one of these comma-separated prefixes")
 	base := flag.String("base", "", "compare the current binary with that of this `commit`, without peers, and write no results")
-	list := flag.Bool("list", false, "list the works and stop")
+	list := flag.Bool("list", false, "list the workloads and exit")
 	flag.Int64Var(&b.rows, "rows", generate.WholesaleRows, "rows of the generated table")
-	flag.Int64Var(&b.growthBase, "growth", 0, "rows of the smallest table of work growth (default a sixth of -rows)")
-	flag.IntVar(&b.runs, "runs", 5, "warm runs of each engine; the median counts")
-	flag.IntVar(&b.cold, "cold", 5, "cold runs of each engine; the median counts, and 0 leaves them out")
-	flag.IntVar(&b.keys, "keys", 1000, "keys that each lookup work asks for over all warm runs, if that does not take minutes")
+	flag.Int64Var(&b.growthBase, "growth", 0, "rows of the smallest table of the growth workload (default a sixth of -rows)")
+	flag.IntVar(&b.runs, "runs", 5, "warm runs of each engine; the median is reported")
+	flag.IntVar(&b.cold, "cold", 5, "cold runs of each engine; the median is reported, and 0 skips them")
+	flag.IntVar(&b.keys, "keys", 1000, "keys to look up per lookup workload over all warm runs; fewer for slow engines")
 	flag.IntVar(&b.threads, "threads", min(2, runtime.NumCPU()), "threads of each engine")
-	flag.BoolVar(&b.reuse, "reuse", false, "take the lake of the last run: its format has not changed since")
-	flag.StringVar(&b.profiles, "cpuprofile", "", "write a CPU profile of Tarn's warm runs of each work into this `directory`")
-	flag.StringVar(&b.out, "out", "", "`directory` for the results (default results; with fewer rows one in the cache)")
+	flag.BoolVar(&b.reuse, "reuse", false, "reuse the lake of the last run; valid only if the storage format is unchanged")
+	flag.StringVar(&b.profiles, "cpuprofile", "", "write a CPU profile of Tarn's warm runs of each workload into this `directory`")
+	flag.StringVar(&b.out, "out", "", "`directory` for the results (default results; with fewer rows, a directory in the cache)")
 	flag.Parse()
 	err := error(nil)
 	switch {
@@ -87,7 +85,7 @@ func listWorks() {
 	}
 }
 
-// all runs the works that are asked for, each to its end, and writes what it has found.
+// all runs the selected workloads one after the other, and writes their results.
 func (b *bench) all(ctx context.Context, only string) error {
 	if err := b.setUp(); err != nil {
 		return err
@@ -147,7 +145,7 @@ func (b *bench) keep(r *result.Work, w work, order int) error {
 	return r.Write(b.out)
 }
 
-// setUp finds programs and folders, and looks at the machine.
+// setUp locates programs and directories, and describes the machine.
 func (b *bench) setUp() error {
 	if err := b.locatePrograms(); err != nil {
 		return err
@@ -164,7 +162,7 @@ func (b *bench) setUp() error {
 	return nil
 }
 
-// locatePrograms finds tarn and the folders, and keeps other runs out of the cache.
+// locatePrograms finds tarn and the directories, and locks the cache against other runs.
 func (b *bench) locatePrograms() (err error) {
 	b.cache, err = engine.CacheDir()
 	if err != nil {
@@ -210,10 +208,10 @@ func (b *bench) findDuckDB() error {
 	return nil
 }
 
-// chdbVersion of the npm package that brings ClickHouse.
+// chdbVersion is the version of the npm package that provides ClickHouse.
 const chdbVersion = "3.4.0"
 
-// findClickHouse installs it into the cache, where node and npm are there.
+// findClickHouse installs ClickHouse into the cache, if node and npm are available.
 func (b *bench) findClickHouse() {
 	dir := filepath.Join(b.cache, "chdb-"+chdbVersion)
 	err := once(filepath.Join(dir, "node_modules", "chdb", "package.json"), dir,

@@ -9,9 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dropFromCache asks the kernel to forget the files below the paths and
-// returns the share of their pages that it still holds. It cannot reach what
-// a hypervisor caches below it.
+// dropFromCache evicts the files below the paths from the page cache, and returns the fraction of their pages still resident.
+// It cannot evict a hypervisor's cache.
 func dropFromCache(paths []string) (left float64, err error) {
 	held, all := 0, 0
 	for _, path := range paths {

@@ -18,8 +18,7 @@ const (
 	mergeTree     = "clickhouse" // its own storage
 )
 
-// mostForPartitions is how many times longer a load into many partitions may
-// take than one of the same file into a table without partitions.
+// mostForPartitions is the maximum slowdown of a load into many partitions, relative to an unpartitioned table.
 const mostForPartitions = 1.5
 
 // loading is one way to load the events.

@@ -21,10 +21,10 @@ type prepared struct {
 	keys  map[string][]int64 // samples of columns
 }
 
-// sampledKeys is more than all rounds ask for.
+// sampledKeys exceeds the number of keys that all rounds look up.
 const sampledKeys = 4000
 
-// sampleKeys picks keys that are there, the same ones in every run.
+// sampleKeys picks existing keys, the same in every run.
 func (p *prepared) sampleKeys(column string) error {
 	if p.keys[column] != nil {
 		return nil
@@ -39,9 +39,8 @@ func (p *prepared) sampleKeys(column string) error {
 	return err
 }
 
-// prepare makes a data set readable for all engines. What the peers read is
-// kept from run to run; Tarn's lake is made anew, because its format is what
-// is being worked on, unless -reuse says that it is the same.
+// prepare makes a data set readable by all engines. The peers' files are kept between runs. Tarn's lake is rebuilt unless
+// -reuse is set, because its format may have changed.
 func (b *bench) prepare(ctx context.Context, name string, rows int64) (*prepared, error) {
 	p, err := b.locate(name, rows, b.cache)
 	if err != nil {
@@ -131,8 +130,7 @@ func bytesBelow(path string) (sum int64, err error) {
 	return sum, err
 }
 
-// lock keeps other runs out of the cache, whose lakes this one remakes, and
-// off the cores. It goes with the process.
+// lock excludes concurrent runs, which would share the cached lakes and the cores. It is released when the process exits.
 func (b *bench) lock() error {
 	f, err := os.OpenFile(filepath.Join(b.cache, "LOCK"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {

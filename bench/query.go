@@ -11,21 +11,21 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// work is one thing to measure.
+// work is one benchmark workload.
 type work struct {
 	name, title string
 	run         func(context.Context, *bench, work) (*result.Work, error)
 	trial       func(context.Context, *side) (*trial, error) // for two commits; nil if no binary of Tarn takes part
 }
 
-// unavailable says that a work cannot be run here, through no fault of ours.
+// unavailable is the error of a workload that this machine cannot run.
 type unavailable struct{ reason error }
 
 func (u *unavailable) Error() string { return u.reason.Error() }
 
 func asUnavailable(err error, into **unavailable) bool { return errors.As(err, into) }
 
-// question is a work that all engines can be asked in SQL.
+// question is a workload that all engines run as SQL.
 type question struct {
 	data      string
 	sql       string
@@ -39,7 +39,7 @@ type question struct {
 	figure    func(*result.Work, *prepared) // adds what else follows from the times
 }
 
-// promise is what the ratio to a peer shall be.
+// promise is a target for the ratio to a peer.
 type promise struct {
 	peer       engine.Kind
 	least, aim float64
@@ -72,7 +72,7 @@ func (q question) run(ctx context.Context, b *bench, w work) (*result.Work, erro
 	return m.result(), nil
 }
 
-// ask returns what to ask in a round: one query, or a number of lookups.
+// ask returns the SQL for a round: one query, or a number of lookups.
 func (q question) ask(p *prepared, round, lookups int) []string {
 	if q.keyColumn == "" {
 		return []string{q.sql}
@@ -86,8 +86,8 @@ func (q question) ask(p *prepared, round, lookups int) []string {
 	return sql
 }
 
-// A round of lookups asks for a few keys to begin with, and then for as many
-// as it should, or as fit into a long round if an engine is slow.
+// A lookup round starts with a few keys, and then grows to the full number, or to as many as fit in a long round if an engine
+// is slow.
 const (
 	fewLookups = 10
 	longRound  = 20 * time.Second
@@ -162,10 +162,8 @@ func (m *measurement) profile(ours *engine.Engine, name string) error {
 	return err
 }
 
-// round asks each engine once. Another one begins in each round, so that no
-// engine always comes after the same neighbour. The first question is asked
-// twice, and timed the second time: before, what the processor and its caches
-// were last busy with was another engine.
+// round queries each engine once. The starting engine rotates, so that no engine always follows the same neighbor. The first
+// query is run twice and timed the second time, because the CPU caches still hold another engine's data.
 func (m *measurement) round(running []*engine.Engine, round int) error {
 	sql := m.question.ask(m.on, round, m.lookups)
 	answers, nanos := make([][]engine.Answer, len(running)), int64(0)
@@ -229,8 +227,7 @@ func (q question) same(sql []string, first, other []engine.Answer) error {
 	return nil
 }
 
-// coldQueries bounds how many queries of a round are asked cold, each of them
-// after the page cache was dropped.
+// coldQueries limits the queries of a round that run cold, each after dropping the page cache.
 const coldQueries = 5
 
 // coldRuns asks engines that have just been started, with their files out of
@@ -316,9 +313,8 @@ func (m *measurement) result() *result.Work {
 	return w
 }
 
-// limit tells how far ours is from the time that memory alone needs to hand
-// over the bytes that the scan reads. Files that are read at all are in the
-// page cache, so this is memory and not the disk.
+// limit compares Tarn's time with the time that memory bandwidth alone needs for the scanned bytes. The files are in the page
+// cache, so the disk is not the limit.
 func (m *measurement) limit(w *result.Work) []string {
 	if m.read == 0 {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bytesStored compares files: all of the disk, the database, the Parquet.
+// bytesStored compares the stored sizes of Tarn's lake, DuckDB's database and the Parquet file.
 func bytesStored(data string) func(context.Context, *bench, work) (*result.Work, error) {
 	return func(ctx context.Context, b *bench, w work) (*result.Work, error) {
 		p, err := b.prepare(ctx, data, b.rows)
@@ -50,7 +50,7 @@ func bytesStored(data string) func(context.Context, *bench, work) (*result.Work,
 	}
 }
 
-// bytesCompact compares the profile of slow tiers with what most lakes on S3 have, Parquet with Snappy.
+// bytesCompact compares the compression profile of slow tiers with Snappy Parquet, which most lakes on S3 use.
 func bytesCompact(data string) func(context.Context, *bench, work) (*result.Work, error) {
 	return func(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 		p, err := b.locate(data, b.rows, b.cache)
@@ -96,8 +96,7 @@ func bytesCompact(data string) func(context.Context, *bench, work) (*result.Work
 
 const snappyParquet = "Parquet with Snappy"
 
-// declaredBytes returns what the segments of a lake spend on indexes that
-// somebody declared.
+// declaredBytes returns the size of the user-declared indexes in a lake's segments.
 func declaredBytes(lake string) (n int64, err error) {
 	return n, filepath.WalkDir(lake, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || filepath.Base(filepath.Dir(filepath.Dir(path))) != "data" {
@@ -134,7 +133,7 @@ func declaredIn(f *os.File) (n int64, err error) {
 	return n, err
 }
 
-// loadRuns: a load takes long, and long things vary less.
+// loadRuns is small, because loads are slow and vary little.
 const loadRuns = 3
 
 // Whether a load declares the lookup keys of the table, and so indexes them:

@@ -15,14 +15,14 @@ import (
 	"github.com/tarnlake/tarn/internal/generate"
 )
 
-// mostCPU is the CPU time that TPC-H may take, in times of DuckDB's on its own storage.
+// mostCPU is the target CPU time for TPC-H, as a multiple of DuckDB's on its own storage.
 const mostCPU = 2.6
 
-// tpchTables are small ones first.
+// tpchTables lists the TPC-H tables, smallest first.
 var tpchTables = []string{"region", "nation", "supplier", "customer", "part", "partsupp", "orders", "lineitem"}
 
-// tpch asks the 22 queries of TPC-H, which have joins: a node has them answered by tarn-sqld, which reads the
-// tables from the node. CPU time counts, of all processes together, because nodes have other things to do.
+// tpch runs the 22 TPC-H queries. They have joins, so the node delegates them to tarn-sqld. The metric is the total CPU time of
+// all processes, because nodes have other work to do.
 func tpch(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	place, rows, err := b.prepareTPCH(ctx)
 	if err != nil {

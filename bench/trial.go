@@ -12,8 +12,7 @@ import (
 	"github.com/tarnlake/tarn/internal/generate"
 )
 
-// side is one of the two binaries of a comparison. Its lakes are its own,
-// because the format may differ between the two.
+// side is one of the two binaries of a comparison. It has its own lakes, because the storage format may differ.
 type side struct {
 	*bench                      // whose bin is this binary
 	name   string               // before or now
@@ -21,7 +20,7 @@ type side struct {
 	tables map[string]*prepared // that this binary has written, by data set
 }
 
-// trial measures one binary at one work.
+// trial measures one binary on one workload.
 type trial struct {
 	unit   string
 	rounds int // of a session; 0: as many as fit into its time, after one that does not count

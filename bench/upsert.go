@@ -15,8 +15,8 @@ import (
 	"github.com/tarnlake/tarn/internal/files/source"
 )
 
-// The customers of the works that change rows: a table with a primary key, and files of 100,000 rows in any order, of
-// which nine in ten have keys that the table has.
+// The data of the workloads that change rows: a table with a primary key, and files of 100,000 unordered rows, of which 90%
+// have existing keys.
 const (
 	changedRows  = 100_000
 	customerRow  = `i::BIGINT AS id, 'customer ' || hash(i) %% 1000000 AS name, (hash(i + %d) %% 1000000)::BIGINT AS balance, DATE '2020-01-01' + (hash(i) %% 1500)::INTEGER AS since`
@@ -26,7 +26,7 @@ const (
 // replacing is ClickHouse's table whose older rows a query with FINAL leaves out.
 const replacing = "clickhouse, ReplacingMergeTree with FINAL"
 
-// upsert times 100,000 rows that replace others by their key, with the next query of the whole table.
+// upsert times an upsert of 100,000 rows, plus the next query of the whole table.
 func upsert(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	dir, err := os.MkdirTemp(b.cache, "upsert")
 	if err != nil {
@@ -102,7 +102,7 @@ type changing struct {
 	answers map[int]string // of the query after each round
 }
 
-// inRounds returns a loading that changes the table with the next file in each round. The answer must be that of the others.
+// inRounds returns a loading that applies the next file to the table in each round. Its answer must match the other engines'.
 func (c *changing) inRounds(name string, change func(file string) (took time.Duration, answer string, err error)) *loading {
 	round := 0
 	return &loading{figure: result.Figure{Engine: name}, once: func() (time.Duration, error) {

@@ -29,9 +29,8 @@ const (
 	wideOpens   = 21
 )
 
-// openWide opens a file of 10,000 columns from nothing, as far as knowing
-// where the pages of ten of them are and what they hold (their bounds), and
-// counts the bytes that this reads. The peer is arrow-go's reader of Parquet.
+// openWide opens a file of 10,000 columns cold, reads the page locations and bounds of ten columns, and counts the bytes read.
+// The peer is arrow-go's Parquet reader.
 func openWide(_ context.Context, b *bench, w work) (*result.Work, error) {
 	dir, err := os.MkdirTemp(b.cache, "wide")
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/internal/generate"
 )
 
-// The queries that more than one work asks.
+// Queries shared by several workloads.
 const (
 	sumProductSQL = `SELECT sum(extended_price * discount), count(*) FROM lines WHERE shipped >= DATE '2019-01-01' AND shipped < DATE '2020-01-01' AND discount BETWEEN 0.05 AND 0.07 AND quantity < 24`
 	eightSQL      = `SELECT return_flag, line_status, sum(quantity), sum(extended_price), sum(extended_price * (1 - discount)), sum(extended_price * (1 - discount) * (1 + tax)), avg(quantity), avg(extended_price), avg(discount), count(*) FROM lines WHERE shipped <= DATE '2023-08-01' GROUP BY return_flag, line_status ORDER BY return_flag, line_status`
@@ -21,7 +21,7 @@ func likeSQL(word string) string {
 	return fmt.Sprintf(`SELECT count(*) FROM lines WHERE comment LIKE '%%%s%%'`, word)
 }
 
-// works is everything that is measured, in the order of the report.
+// works lists all workloads, in the order of the report.
 var works []work
 
 func init() { works = allWorks() }
@@ -101,7 +101,8 @@ func allWorks() []work {
 	)
 }
 
-// groupBy groups by so many columns: 10,000 groups by one, 70,000 by two, more than a million by all five.
+// groupBy returns the workload that groups by the given number of columns: 10,000 groups for one, 70,000 for two, over a
+// million for five.
 func groupBy(keys int) work {
 	columns := strings.Join([]string{"supplier_key", "mode", "return_flag", "line_status", "line_number"}[:keys], ", ")
 	return ask(fmt.Sprintf("group-keys-%d", keys), fmt.Sprintf("Grouped aggregation by %s, CPU time", columns),
@@ -112,7 +113,7 @@ func ask(name, title string, q question) work { return work{name, title, q.run, 
 
 func against(peer engine.Kind, least, aim float64) []promise { return []promise{{peer, least, aim}} }
 
-// rowsPerSecond is the one promise that is not in times of a peer.
+// rowsPerSecond adds the only target that is absolute instead of relative to a peer.
 func rowsPerSecond(w *result.Work, p *prepared) {
 	giga := float64(p.rows) / w.Ours.Median / 1e6
 	w.Targets = append(w.Targets, result.Against("3 billion rows/s of a core", giga/3, 1, 0))

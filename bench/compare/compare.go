@@ -1,8 +1,7 @@
-// Package compare decides whether a program has become slower, from times that
-// the old and the new binary took in turn.
+// Package compare detects performance regressions from interleaved timings of an old and a new binary.
 //
-// Example: three rounds take 10, 20 and 10 ms before, and 11, 22 and 11 ms now.
-// The machine was busy in the second round, but the ratio is 1.1 in each.
+// Example: three rounds take 10, 20 and 10 ms before, and 11, 22 and 11 ms now. The machine was busy in the second round, but
+// the ratio is 1.1 in each.
 package compare
 
 import (
@@ -13,8 +12,8 @@ import (
 // Limit is the largest ratio that does not count as slower.
 const Limit = 1.10
 
-// Pairs holds the values of both binaries in one session, in which the same
-// processes run: one pair for each round, in any unit of which less is better.
+// Pairs holds the measurements of both binaries in one session (one set of processes): one pair per round, in any unit where
+// lower is better.
 type Pairs struct {
 	before, now []float64
 }
@@ -34,7 +33,7 @@ func (p *Pairs) ratio() float64 {
 	return quantile(ratios, 0.5)
 }
 
-// Summary is what all sessions of one work say.
+// Summary aggregates all sessions of one workload.
 type Summary struct {
 	Before, Now float64 // medians
 	Ratio       float64 // median of the sessions' ratios now/before: 1.2 means 20% slower
@@ -62,16 +61,15 @@ func Summarize(sessions []*Pairs) Summary {
 	}
 }
 
-// margin returns how far from the middle of n sorted values the true median
-// may be, as a share of them, with a confidence of 99%. This holds for values
-// of any distribution: how many of them are below the median is binomial.
+// margin returns the half-width of the 99% confidence interval for the median of n values, as a quantile. It holds for any
+// distribution, because the number of values below the median is binomial.
 func margin(n int) float64 { return min(0.5, 2.576/2/math.Sqrt(float64(n))) }
 
 // Suspicious reports whether the new binary seems slower by more than the limit.
 func (s Summary) Suspicious() bool { return s.Ratio > Limit }
 
-// Slower reports whether it is also certain that the new binary is slower at
-// all. On a busy machine a ratio above the limit alone can be noise.
+// Slower reports whether the new binary is Suspicious and the slowdown is statistically significant. On a busy machine, a ratio
+// above the limit alone can be noise.
 func (s Summary) Slower() bool { return s.Suspicious() && s.Low > 1 }
 
 // quantile returns the value below which a share of the values lies, from 0 to

@@ -9,18 +9,15 @@ import (
 	"time"
 )
 
-// Answer is the rows of one query as text that every engine spells alike:
-// decimals without zeros at the end, dates as 2006-01-02, timestamps with a
-// space and no zone, and a ~ before what is a float and so not exact.
+// Answer holds the rows of one query as normalized text: decimals without trailing zeros, dates as 2006-01-02, timestamps with
+// a space and no zone, and floats prefixed with ~ because they are inexact.
 type Answer [][]string
 
 const null = "NULL"
 
-// Same returns an error that says where two answers differ. Rows are compared
-// as they come if they are ordered, else as a set. Floats may differ in the
-// tenth digit. With a tie column (from 0; -1 is none), rows that share the
-// last row's value in it are compared in that column alone: a top-N may pick
-// any of them.
+// Same returns an error that says where two answers differ. Rows are compared in order if ordered is set, otherwise as a set.
+// Floats may differ in the tenth digit. With a tie column (from 0; -1 is none), rows that share the last row's value in it are
+// compared in that column alone: a top-N may pick any of them.
 func Same(a, b Answer, ordered bool, tie int) error {
 	if len(a) != len(b) {
 		return fmt.Errorf("%d rows and %d rows", len(a), len(b))

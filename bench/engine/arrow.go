@@ -13,8 +13,7 @@ type batches struct {
 	bytes int64
 }
 
-// keepRows bounds what is kept to be compared. What is larger is an export,
-// of which rows and bytes are counted.
+// keepRows limits the rows kept for comparison. A larger result is an export, of which only rows and bytes are counted.
 const keepRows = 1 << 16
 
 func (b *batches) add(batch arrow.RecordBatch) {

@@ -13,8 +13,7 @@ import (
 	"github.com/tarnlake/tarn/internal/generate/extension"
 )
 
-// Duck is DuckDB, on its own storage or with a view of a Parquet file in the
-// table's place.
+// Duck is a DuckDB database that holds a table either in its own storage or as a view of a Parquet file.
 type Duck struct {
 	db   *sql.DB
 	conn *sql.Conn // one, so that settings hold
@@ -55,13 +54,13 @@ func (d *Duck) Exec(text string) error {
 	return err
 }
 
-// LoadExtension loads an extension, of which it writes a file into dir. Open the database with
+// LoadExtension loads an extension, after writing its library file into dir. Open the database with
 // allow_unsigned_extensions=true.
 func (d *Duck) LoadExtension(ctx context.Context, name, dir string) error {
 	return extension.Load(ctx, d.conn, name, dir)
 }
 
-// Integers returns the one column of a query.
+// Integers runs a query with a single integer column, and returns its values.
 func (d *Duck) Integers(text string) ([]int64, error) {
 	rows, err := d.conn.QueryContext(context.Background(), text)
 	if err != nil {
@@ -88,7 +87,7 @@ func (d *Duck) Answer(ctx context.Context, text string) (Answer, error) {
 	return rows.answer()
 }
 
-// Version is what DuckDB says it is.
+// Version returns DuckDB's version.
 func (d *Duck) Version() string { return d.version() }
 
 func (d *Duck) read() int64 { return 0 }

@@ -7,13 +7,13 @@ import (
 	"errors"
 )
 
-// errNoDuck is what every call returns in a build without cgo. The comparison
-// of two commits needs no DuckDB, and such a build takes minutes less.
+// errNoDuck is returned by every call in a build without cgo. Comparing two commits needs no DuckDB, and such a build is
+// minutes faster.
 var errNoDuck = errors.New("no DuckDB in this build: build with CGO_ENABLED=1")
 
 func openDuck(Kind, Place) (asker, error) { return nil, errNoDuck }
 
-// Duck is DuckDB, which this build lacks.
+// Duck is a stub for builds without DuckDB.
 type Duck struct{}
 
 // OpenDuckDB returns an error.

@@ -1,13 +1,10 @@
-// Package engine runs the engines that the benchmarks compare, each in a
-// process of its own: Tarn in process, Tarn through Flight, DuckDB on its own
-// storage, DuckDB on Parquet, and ClickHouse on the same Parquet. Loads are
-// also measured into tables of ClickHouse's own.
+// Package engine runs the engines that the benchmarks compare, each in a process of its own: Tarn in process, Tarn through
+// Flight, DuckDB on its own storage, DuckDB on Parquet, and ClickHouse on the same Parquet. Loads are also measured into tables
+// of ClickHouse's own.
 //
-// A process each, because then nobody's garbage collector, threads or caches
-// stand in another's way, peak memory can be told apart, and to be cold is to
-// start again. Requests and replies are lines of JSON on standard input and
-// output; an engine measures its own time, from the text of a query to its
-// last row, so the pipe costs nothing.
+// Separate processes isolate garbage collectors, threads and caches, give each engine its own peak memory, and make a cold run
+// a simple restart. Requests and replies are lines of JSON on standard input and output; an engine measures its own time, from
+// the text of a query to its last row, so the pipe costs nothing.
 package engine
 
 import (
@@ -27,7 +24,7 @@ import (
 	"time"
 )
 
-// Kind is one engine. The values stand in result files.
+// Kind identifies an engine. The values appear in result files.
 type Kind string
 
 // The engines.
@@ -39,7 +36,7 @@ const (
 	ClickHouse  Kind = "clickhouse-parquet"
 )
 
-// Place says where the rows are that an engine reads, and with what means.
+// Place specifies the data that an engine reads, and its resource limits.
 type Place struct {
 	Table    string `json:"table"`
 	Lake     string `json:"lake"`    // directory of a node
@@ -53,7 +50,7 @@ type Place struct {
 	Home     string `json:"home,omitempty"` // directory for ClickHouse's own tables; empty: a temporary one
 }
 
-// Request is one line to an engine.
+// Request is a message to an engine process, sent as one line of JSON.
 type Request struct {
 	SQL     []string `json:"sql,omitempty"`     // asked one after the other
 	Count   bool     `json:"count,omitempty"`   // read all rows, return only how many and how large
@@ -71,7 +68,7 @@ type Reply struct {
 	Error   string   `json:"error,omitempty"`
 }
 
-// Engine is a running engine process. It is for one goroutine.
+// Engine is a running engine process. It is not safe for concurrent use.
 type Engine struct {
 	Kind    Kind
 	Version string // as the engine gives it
@@ -84,7 +81,7 @@ type Engine struct {
 //go:embed chdb.mjs
 var chdbScript string
 
-// Start runs an engine and returns when it has opened what it reads.
+// Start starts an engine process, and returns once it has opened its data.
 func Start(ctx context.Context, k Kind, p Place) (*Engine, error) {
 	cmd, err := command(ctx, k, p)
 	if err != nil {
@@ -108,7 +105,7 @@ func Start(ctx context.Context, k Kind, p Place) (*Engine, error) {
 	hello, err := e.receive()
 	if err != nil {
 		e.Stop()
-		return nil, fmt.Errorf("%s does not start: %w", k, err)
+		return nil, fmt.Errorf("%s failed to start: %w", k, err)
 	}
 	e.Version = hello.Version
 	return e, nil
@@ -165,7 +162,7 @@ func (e *Engine) receive() (Reply, error) {
 	return r, nil
 }
 
-// Ask runs the queries one after the other and returns the time of all.
+// Ask runs the queries in sequence, and returns their total time and their answers.
 func (e *Engine) Ask(sql ...string) (time.Duration, []Answer, error) {
 	r, err := e.Do(Request{SQL: sql})
 	return time.Duration(r.Nanos), r.Answers, err
@@ -181,7 +178,7 @@ func (e *Engine) Stop() error {
 	return nil
 }
 
-// ResetPeak makes Peak start again from what the process holds now.
+// ResetPeak resets the peak memory of the process to its current usage.
 func (e *Engine) ResetPeak() error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", e.cmd.Process.Pid), []byte("5"), 0)
 }
@@ -198,7 +195,7 @@ func (e *Engine) Peak() (int64, error) {
 			return n << 10, err
 		}
 	}
-	return 0, errors.New("the kernel does not tell peak memory")
+	return 0, errors.New("the kernel does not report peak memory")
 }
 
 // Files returns the directories and files that an engine reads rows from, to

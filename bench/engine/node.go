@@ -27,8 +27,8 @@ type Node struct {
 
 var readyLine = regexp.MustCompile(`ready at ([^ ,]+)`)
 
-// StartNode runs bin on a lake with a number of threads. Older binaries must
-// know its flags, too, because make bench BASE=COMMIT starts them.
+// StartNode starts bin as a node on a lake directory, with the given number of threads. It must use only flags that older
+// binaries also have, because make bench BASE=COMMIT starts them.
 func StartNode(ctx context.Context, bin, lake string, threads int) (*Node, error) {
 	n := &Node{cmd: exec.Command(bin, "server", "--dir", lake, "--listen", "127.0.0.1:0", "--http", "none", "--merge", "off", "--log-level", "warn")}
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -48,7 +48,7 @@ func StartNode(ctx context.Context, bin, lake string, threads int) (*Node, error
 			return n, err
 		}
 	}
-	return nil, fmt.Errorf("the node did not get ready: %v", n.cmd.Wait())
+	return nil, fmt.Errorf("the node did not become ready: %v", n.cmd.Wait())
 }
 
 // CPU returns the CPU time, user and system, that the node has used since it began.
@@ -63,7 +63,7 @@ func (n *Node) Close() error {
 	return n.cmd.Wait()
 }
 
-// flight asks a node through the Go client.
+// flight queries a node through the Go client.
 type flight struct{ node *Node }
 
 func openFlight(ctx context.Context, p Place) (*flight, error) {

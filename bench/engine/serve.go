@@ -20,15 +20,13 @@ type asker interface {
 	close() error
 }
 
-// A result is rows that an engine has handed over completely, in whatever
-// shape it does. Reading them is not timed.
+// A result is the complete output of a query, in the engine's native form. Reading it is not timed.
 type result interface {
 	answer() (Answer, error)
 	size() (rows, bytes int64)
 }
 
-// Serve is an engine process: it opens the place, answers requests until
-// standard input ends, and returns.
+// Serve is the main loop of an engine process: it opens the data, and answers requests until standard input ends.
 func Serve(ctx context.Context, k Kind, place string) error {
 	var p Place
 	if err := json.Unmarshal([]byte(place), &p); err != nil {
@@ -67,7 +65,7 @@ func open(ctx context.Context, k Kind, p Place) (asker, error) {
 	case DuckDB, DuckParquet:
 		return openDuck(k, p)
 	}
-	return nil, fmt.Errorf("no engine is called %q", k)
+	return nil, fmt.Errorf("unknown engine %q", k)
 }
 
 func handle(ctx context.Context, a asker, line []byte) (out Reply) {

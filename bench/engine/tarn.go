@@ -22,8 +22,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// tarn runs the daemon's scan on a lake whose node may or may not be running:
-// it needs the catalog's state, which SaveState has put aside, and the files.
+// tarn runs the daemon's scan in process, whether or not the lake's node is running. It needs only the files and the catalog
+// state saved by SaveState.
 type tarn struct {
 	state *catalog.State
 	disk  *tiering.Disk
@@ -51,7 +51,7 @@ func openTarn(p Place) (*tarn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The limits of a node: what is measured is what a user gets.
+	// Use a node's limits, so that the measurement matches what users get.
 	t.limit = cmp.Or(p.Memory, daemon.DefaultMemoryLimit)
 	daemon.LimitMemory(t.limit)
 	t.pool, t.cache = daemon.ReadMemory(t.limit, p.Threads)
@@ -101,7 +101,7 @@ func (t *tarn) ask(ctx context.Context, text string) (result, error) {
 	return out, nil
 }
 
-// OpenSegment keeps readers, as a node does (see scan.Opener).
+// OpenSegment opens a segment and caches its reader, as a node does (see scan.Opener).
 func (t *tarn) OpenSegment(_ context.Context, s *catalog.Segment) (*format.Reader, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -119,7 +119,7 @@ func (t *tarn) OpenSegment(_ context.Context, s *catalog.Segment) (*format.Reade
 	return r, err
 }
 
-// counted adds up what is read.
+// counted counts the bytes read.
 type counted struct {
 	*tiering.File
 	sum *atomic.Int64
@@ -143,9 +143,8 @@ func readIdentity(lake string) (id identity, err error) {
 
 func stateFile(lake string) string { return lake + ".state" }
 
-// SaveState puts the catalog of a lake aside, beside its directory, so that
-// engines can read the lake while a node runs on it. The node must not run
-// yet: this opens its catalog.
+// SaveState saves a lake's catalog state next to its directory, so that engines can read the lake while a node runs on it. The
+// node must not be running yet, because SaveState opens its catalog.
 func SaveState(ctx context.Context, lake string) error {
 	id, err := readIdentity(lake)
 	if err != nil {

@@ -29,10 +29,11 @@ func (b *bench) engines(ctx context.Context) error {
 	})
 }
 
-// temporary finds the properties of temporary keys, which a plain server does not know.
+// temporary matches the properties of temporary credentials, which a plain S3 server does not support.
 var temporary = regexp.MustCompile(`"(s3.session-token|client.refresh)[^,]*,|,"s3.session-token[^,}]*`)
 
-// catalogFor returns a catalog for a plain server, which has none: that of a gateway, with another endpoint for all files.
+// catalogFor returns an Iceberg catalog for a plain S3 server, which has none: it proxies a gateway's catalog and replaces the
+// S3 endpoint.
 func catalogFor(plain, gateway string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var answer strings.Builder

@@ -111,7 +111,7 @@ func get(w io.Writer, url, span string, buffer []byte) error {
 // namedKey finds the keys in a listing, and in Iceberg's metadata.
 var namedKey = regexp.MustCompile(`(?:<Key>|s3://lake/)([-\w./=]+\.(?:parquet|avro|json))`)
 
-// copyNamed copies the objects that an answer of the gateway names to root/lake, and those that these name.
+// copyNamed copies the objects named in a gateway response to root/lake, recursively.
 func copyNamed(gateway, path, root string) (files []file, _ error) {
 	var body strings.Builder
 	if err := get(&body, gateway+path, "", nil); err != nil {

@@ -1,5 +1,5 @@
-// Command files measures the mount beside Parquet files with zstd on the local disk, which have the same rows in the same
-// partitions, and the gateway beside plain servers. It prints a table in Markdown. "make bench-files" runs it.
+// Command files benchmarks the mount against local zstd Parquet files with the same rows and partitions, and the gateway
+// against plain file and S3 servers. It prints a table in Markdown. "make bench-files" runs it.
 //
 // The rows are generated once, and later runs reuse the local files and the lake.
 package main
@@ -54,11 +54,11 @@ type bench struct {
 
 func main() {
 	b := &bench{bin: cmp.Or(os.Getenv("TARN_BIN"), "bin/tarn")}
-	names := flag.String("work", "", "`names` of the works, with commas: "+workNames()+" (default all)")
+	names := flag.String("work", "", "comma-separated `names` of the workloads: "+workNames()+" (default all)")
 	flag.Int64Var(&b.rows, "rows", generate.WholesaleRows, "`number` of rows for the queries; the large file has twice as many")
-	flag.IntVar(&b.runs, "runs", 5, "`number` of runs of which the median counts")
+	flag.IntVar(&b.runs, "runs", 5, "`number` of runs; the median is reported")
 	flag.BoolVar(&b.fresh, "fresh", false, "load the lake again, for example after a change of the segment format")
-	root := flag.String("file-server", "", "only serve this `directory`; the work serve starts such a process")
+	root := flag.String("file-server", "", "only serve this `directory`; used internally by the serve workload")
 	flag.Parse()
 	if *root != "" {
 		serveFiles(*root)
@@ -102,7 +102,7 @@ func (b *bench) run(ctx context.Context, names string) error {
 		return err
 	}
 	if b.rows < 1000 || b.runs < 1 {
-		return errors.New("it takes at least 1,000 rows and one run")
+		return errors.New("at least 1,000 rows and one run are required")
 	}
 	if err := b.makeDir(); err != nil {
 		return err

@@ -20,7 +20,7 @@ type mount struct {
 	pid int
 }
 
-// withMount calls use with a new mount, of which neither the process nor the kernel has cached anything.
+// withMount calls use with a new mount, whose caches are all cold.
 func (b *bench) withMount(ctx context.Context, use func(mount) error, flags ...string) error {
 	home, err := os.MkdirTemp("", "tarn-bench-files")
 	if err != nil {
@@ -89,7 +89,7 @@ func filesBelow(dir string) (files []file, err error) {
 	return files, err
 }
 
-// eachExtent calls use for each range of a file that is no hole.
+// eachExtent calls use for each range of a file that is not a hole.
 func (f file) eachExtent(use func(f *os.File, start, end int64) error) error {
 	open, err := os.Open(f.path)
 	if err != nil {

@@ -44,7 +44,7 @@ type trial struct {
 	ours, local timings
 }
 
-// newTrial takes the right answer from the local files, which also brings them into the page cache.
+// newTrial computes the expected answer from the local files, which also loads them into the page cache.
 func (b *bench) newTrial(ctx context.Context, q query) (*trial, error) {
 	want, err := b.duck.Answer(ctx, q.on(b.path("local")))
 	return &trial{bench: b, query: q, want: want}, err
@@ -127,7 +127,7 @@ func (b *bench) firstTouch(ctx context.Context) error {
 }
 
 // smallCache repeats a query of all columns on a mount whose memory limit is a tenth of the table. The page cache may still
-// hold the table, so the query also runs after the kernel has dropped it: that is the work of the first touch again.
+// hold the table, so the query also runs after the kernel has dropped it: that costs as much as the first read.
 func (b *bench) smallCache(ctx context.Context) error {
 	t, err := b.newTrial(ctx, allColumns)
 	if err != nil {

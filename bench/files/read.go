@@ -21,7 +21,7 @@ import (
 
 var formats = []string{"parquet", "csv", "ndjson", "arrow"}
 
-// firstRow measures the time from the name of the largest file to its first row, on a new mount.
+// firstRow measures the time from opening the largest file to its first row, on a new mount.
 func (b *bench) firstRow(ctx context.Context) error {
 	list, err := b.node.Client.Segments(ctx, large.name, expr.At{})
 	if err != nil {
@@ -144,7 +144,7 @@ func (b *bench) addRates(format string, ours, both, wall float64) {
 	b.figures = append(b.figures, f)
 }
 
-// usage is what reading some files has taken.
+// usage is the cost of reading some files.
 type usage struct {
 	bytes             int64 // without holes
 	mount, node, wall time.Duration

@@ -1,5 +1,4 @@
-// Command report makes docs/internals/benchmarks.md and its plots of the results that
-// the benchmarks have written. Nobody edits a number by hand.
+// Command report generates docs/internals/benchmarks.md and its plots from the benchmark results. No number is edited by hand.
 package main
 
 import (
@@ -13,7 +12,7 @@ import (
 )
 
 func main() {
-	why := flag.String("why", "why.json", "`file` with the reasons for misses, by work; the only words that are written by hand")
+	why := flag.String("why", "why.json", "`file` with hand-written explanations of missed targets, by workload")
 	in, out := flag.String("in", "results", "`directory` of the results"), flag.String("out", filepath.Join("..", "docs", "internals"), "`directory` for benchmarks.md")
 	flag.Parse()
 	if err := run(*in, *out, *why); err != nil {

@@ -64,7 +64,7 @@ type text struct{ strings.Builder }
 
 func (t *text) line(format string, args ...any) { fmt.Fprintf(t, format+"\n", args...) }
 
-// machines says where and when; results of several runs are told apart.
+// machines describes the machine and date of each run.
 func machines(p *text, works []*result.Work) {
 	seen := map[string]bool{}
 	for _, w := range works {
@@ -84,7 +84,7 @@ func machines(p *text, works []*result.Work) {
 	}
 }
 
-// small warns of figures that are not of the size that targets are about.
+// small warns of results measured on less data than the targets assume.
 func small(p *text, works []*result.Work) {
 	for _, w := range works {
 		if w.Data == "lines" && w.Rows < 6_000_000 && len(w.Growth) == 0 {
@@ -125,7 +125,7 @@ func verdict(t result.Target) string {
 	return "**missed**"
 }
 
-// misses names what was promised and not kept, each with its reason.
+// misses lists the missed targets, each with its reason.
 func misses(p *text, works []*result.Work, why map[string]string) {
 	all, missed := 0, &text{}
 	for _, w := range works {
@@ -146,7 +146,7 @@ func misses(p *text, works []*result.Work, why map[string]string) {
 	}
 }
 
-// cold names the targets against peers that are met warm, and not cold.
+// cold lists the targets against peers that are met warm but missed cold.
 func cold(p *text, works []*result.Work, why map[string]string) {
 	all, missed := 0, &text{}
 	for _, w := range works {
@@ -244,7 +244,7 @@ func others(p *text, works []*result.Work) {
 	}
 }
 
-// suites shows the works of many queries.
+// suites shows the workloads that consist of many queries.
 func suites(p *text, works []*result.Work) {
 	for _, w := range works {
 		if len(w.Queries) == 0 {
@@ -309,7 +309,7 @@ func thousands(n int64) string {
 	return s
 }
 
-// number shows three digits that count.
+// number formats a value with three significant digits.
 func number(v float64) string {
 	switch {
 	case v >= 100:

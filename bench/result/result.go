@@ -1,5 +1,5 @@
-// Package result is what a run of the benchmarks leaves behind: one JSON file
-// for each work, from which docs/internals/benchmarks.md is made.
+// Package result defines the benchmark result files: one JSON file per workload, from which docs/internals/benchmarks.md is
+// generated.
 package result
 
 import (
@@ -11,10 +11,9 @@ import (
 	"time"
 )
 
-// Work is one thing measured: what Tarn takes and what its peers take.
+// Work is the result of one workload, for Tarn and its peers.
 //
-// Ratios say how many times better Tarn is: above 1 it is ahead, whatever the
-// unit.
+// Ratios say how many times better Tarn is: above 1 it is ahead, whatever the unit.
 type Work struct {
 	Name    string   `json:"work"`
 	Title   string   `json:"title"`
@@ -34,7 +33,7 @@ type Work struct {
 	Run     Run      `json:"run"`
 }
 
-// Figure is what one engine takes.
+// Figure is one engine's measurement of a workload.
 type Figure struct {
 	Engine string    `json:"engine"`
 	Median float64   `json:"median"`         // warm
@@ -46,17 +45,17 @@ type Figure struct {
 	ColdRatio float64   `json:"cold_ratio,omitempty"`
 }
 
-// Query is one of the queries of a Work that has many: its medians in the unit of the work.
+// Query holds the medians of one query of a multi-query Work, in the Work's unit.
 type Query struct {
 	Name string  `json:"query"`
 	Ours float64 `json:"ours"`
 	Peer float64 `json:"peer"`
 }
 
-// Cost returns ours in times of the peer's.
+// Cost returns Tarn's cost as a multiple of the peer's.
 func (q Query) Cost() float64 { return ratio(q.Ours, q.Peer) }
 
-// Target is a promise and what became of it.
+// Target is a performance goal and whether it was met.
 type Target struct {
 	Against string  `json:"against"` // a peer, or in words
 	Ratio   float64 `json:"ratio"`
@@ -66,28 +65,28 @@ type Target struct {
 	Aimed   bool    `json:"aim_met"`
 }
 
-// Curve is how one engine's cost of a work grows with the rows.
+// Curve shows how one engine's cost of a workload grows with the row count.
 type Curve struct {
 	Engine string  `json:"engine"`
 	Query  string  `json:"query"`
 	Points []Point `json:"points"`
 }
 
-// Point is one size of a Curve.
+// Point is one measurement of a Curve.
 type Point struct {
 	Rows   int64   `json:"rows"`
 	Millis float64 `json:"ms"`
 	PeakMB float64 `json:"peak_mb"` // of the whole process
 }
 
-// Run says when and where.
+// Run records when and on which machine a workload was measured.
 type Run struct {
 	Date     time.Time         `json:"date"`
 	Machine  Machine           `json:"machine"`
 	Versions map[string]string `json:"versions"`
 }
 
-// Machine is what the figures depend on.
+// Machine describes the hardware and software of a run.
 type Machine struct {
 	CPU         string  `json:"cpu"`
 	Cores       int     `json:"cores"`
@@ -99,12 +98,12 @@ type Machine struct {
 	LoadAverage float64 `json:"load_average"` // when the run began, without us
 }
 
-// Against makes the target of being better than a peer, or a bound, by a ratio.
+// Against returns the Target for a measured ratio to a peer or bound. least is the required ratio, and aim the desired ratio.
 func Against(what string, ratio, least, aim float64) Target {
 	return Target{Against: what, Ratio: ratio, Least: least, Aim: aim, Met: ratio >= least, Aimed: ratio >= max(aim, least)}
 }
 
-// Median returns the middle of the values; of an even number the upper one.
+// Median returns the median; for an even count, the upper of the two middle values.
 func Median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -113,7 +112,7 @@ func Median(values []float64) float64 {
 	return s[len(s)/2]
 }
 
-// Compare fills the ratios of all peers in, for units of which less is better.
+// Compare computes the ratios to all peers, for units where lower is better.
 func (w *Work) Compare() {
 	for i := range w.Peers {
 		p := &w.Peers[i]
@@ -144,7 +143,7 @@ func (w *Work) Met() bool {
 	return !slices.ContainsFunc(w.Targets, func(t Target) bool { return !t.Met })
 }
 
-// Write puts the work into dir as NAME.json.
+// Write stores the result in dir as NAME.json.
 func (w *Work) Write(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -156,7 +155,7 @@ func (w *Work) Write(dir string) error {
 	return os.WriteFile(filepath.Join(dir, w.Name+".json"), append(b, '\n'), 0o644)
 }
 
-// ReadAll reads every work of a directory, in the order of the works.
+// ReadAll reads all results in a directory, in workload order.
 func ReadAll(dir string) ([]*Work, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	if err != nil {

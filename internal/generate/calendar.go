@@ -5,13 +5,12 @@ import (
 	"time"
 )
 
-// calendar says when a shop is busy: it spreads events over two years as
-// hours, weekdays, seasons and growth ask for.
+// calendar distributes a shop's events over two years, weighted by hour, weekday, season and growth.
 type calendar struct {
 	until []int64 // weight of all hours up to and with this one
 }
 
-// How much is bought at an hour (UTC), on a weekday from Sunday, in a month.
+// Relative sales by hour (UTC), by weekday from Sunday, and by month.
 var (
 	hourWeight  = [24]int64{3, 2, 1, 1, 1, 2, 4, 7, 10, 12, 13, 12, 12, 11, 11, 12, 14, 17, 20, 22, 20, 15, 9, 5}
 	dayWeight   = [7]int64{9, 11, 10, 10, 11, 13, 14}

@@ -1,7 +1,6 @@
 package generate
 
-// Free text for wholesale lines: one or two short clauses over a small
-// vocabulary, in which a search finds what it is known to find.
+// Free text for wholesale lines: one or two short clauses over a small vocabulary, so that searches have known results.
 
 // Words whose frequency is known, for searches in comments.
 const (
@@ -18,7 +17,7 @@ var (
 	articles = []string{"the ", "all ", "some ", "our ", "their ", "no "}
 )
 
-// appendComment appends what the random numbers of r say.
+// appendComment appends a random comment drawn from r.
 func appendComment(b []byte, r random) []byte {
 	if r.below(10_000) == 0 {
 		b = append(b, RareWord...)
@@ -32,7 +31,7 @@ func appendComment(b []byte, r random) []byte {
 	return b
 }
 
-// appendClause takes one random number apart: there are many clauses.
+// appendClause derives a whole clause from one random number, for speed.
 func appendClause(b []byte, r *random) []byte {
 	bits := r.next()
 	die := func(n int) int {

@@ -1,14 +1,14 @@
-// Package generate generates example tables from a seed: products, orders, order lines and clicks of a retail
-// shop, for the demo and the tests, and a wide table of a wholesaler, for the benchmarks.
+// Package generate generates example tables from a seed: products, orders, order lines and clicks of a retail shop, for the
+// demo and the tests, and a wide table of a wholesaler, for the benchmarks.
 //
-// The rows resemble those of real shops: few products and customers make most of the sales, there are quiet
-// nights and a busy December, returns, guests without an id, late rows, and descriptions in many scripts.
+// The rows resemble those of real shops: few products and customers make most of the sales, there are quiet nights and a busy
+// December, returns, guests without an id, late rows, and descriptions in many scripts.
 //
-// The same seed and number of rows give the same rows on every machine, because all calculations use integers
-// and a random generator of this package. A golden test ensures that new versions do not change them. Each
-// row depends only on its number, so that a table of any size needs the memory of one batch.
+// The same seed and number of rows give the same rows on every machine, because all calculations use integers and a random
+// generator of this package. A golden test ensures that new versions do not change them. Each row depends only on its number,
+// so that a table of any size needs the memory of one batch.
 //
-// The package writes no files, and does not talk to nodes.
+// The package writes no files, and does not connect to a cluster.
 package generate
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// DefaultRows is the size of the demo's lake, over all tables.
+// DefaultRows is the total number of rows in the demo's tables.
 const DefaultRows = 2_000_000
 
 // Table is one generated table. It is safe for concurrent use.
@@ -43,7 +43,7 @@ func Retail(seed uint64, rows int64) []Table {
 	return []Table{s.productTable(), s.orderTable(), s.lineTable(), s.clickTable()}
 }
 
-// batchRows is about how many rows a batch has.
+// batchRows is the approximate number of rows in a batch.
 const batchRows = 8192
 
 // Batches returns the rows in the order of their arrival. A batch is valid until the next iteration; call

@@ -2,7 +2,7 @@ package generate
 
 import "fmt"
 
-// product is one thing that the shop sells, as its number says.
+// product is an item that the shop sells, derived from its id.
 type product struct {
 	id       int64
 	sku      string
@@ -14,14 +14,14 @@ type product struct {
 	tags     []string
 }
 
-// A category has a price range and things in the languages of its suppliers.
+// A category has a price range, and product names in its suppliers' languages.
 type category struct {
 	name      string
 	low, high int64 // cents
 	things    []string
 }
 
-// The words reach golden tests: add at the end only.
+// Golden tests depend on these words: only append.
 var (
 	categories = []category{
 		{"kitchen", 299, 8900, []string{"teapot", "Teekanne", "théière", "急須", "чайник", "mug", "espresso cup", "salad bowl", "Käsehobel"}},
@@ -37,8 +37,8 @@ var (
 	tags    = []string{"gift", "handmade", "new", "sale", "organic", "second hand", "été"}
 )
 
-// priced returns a product's category and price, and the random numbers that
-// the rest of it is made of. Order lines ask for no more.
+// priced returns a product's category and price, which is all that order lines need, and the random stream for its other
+// attributes.
 func (s *shop) priced(id int64) (random, *category, int64) {
 	r := randomOf(s.seed, kindProduct, id)
 	c := &categories[r.skewed(int64(len(categories)), 1)]

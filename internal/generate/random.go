@@ -2,12 +2,11 @@ package generate
 
 import "math/bits"
 
-// random is SplitMix64 (Steele, Lea and Flood 2014): one word of state, good
-// enough for a shop, and ours, so that no Go release can change the rows.
+// random is SplitMix64 (Steele, Lea and Flood 2014). It is implemented here so that no Go release can change the generated
+// rows.
 type random uint64
 
-// Kinds of things that have random numbers of their own. They reach golden
-// tests: never renumber.
+// Kinds of entities with their own random streams. Golden tests depend on the values: never renumber.
 const (
 	kindProduct   = 1
 	kindOrder     = 2
@@ -20,7 +19,7 @@ const (
 	kindPart      = 9
 )
 
-// randomOf returns the random numbers of the i-th thing of a kind.
+// randomOf returns the random stream of the i-th entity of a kind.
 func randomOf(seed uint64, kind, i int64) random {
 	r := random(seed)
 	r = random(r.next() ^ uint64(kind))
@@ -61,8 +60,7 @@ func (r *random) skewed(n int64, flat uint) int64 {
 	}
 }
 
-// scatter gives rank a place in [0, n), each rank another one, so that the
-// popular are not the first.
+// scatter permutes the ranks in [0, n), so that popular items do not have the lowest ids.
 func scatter(rank, n int64) int64 {
 	const prime = 2_654_435_761
 	_, place := mulDiv(rank, prime, n)

@@ -22,7 +22,7 @@ func newShop(seed uint64, rows int64) *shop {
 	return s
 }
 
-// order is one order, or the return of one: then all quantities are negative.
+// order is an order or a return. A return has negative quantities.
 type order struct {
 	id         int64
 	customer   int64 // 0 for a guest
@@ -45,8 +45,7 @@ type line struct {
 
 func (l line) amount() int64 { return l.quantity * l.price }
 
-// groupOrders is how many orders share out their lines among themselves, so
-// that baskets vary and yet the number of lines is exact.
+// groupOrders is the number of orders that share a fixed budget of lines, so that basket sizes vary but the total is exact.
 const groupOrders = 64
 
 // eachOrder calls f with the orders as they come in, until f returns false.
@@ -113,8 +112,7 @@ func (s *shop) order(i, size int64) order {
 	return o
 }
 
-// late returns how long something was under way: mostly nothing or a moment,
-// in n of 1,000 cases up to most.
+// late returns an arrival delay: usually zero or tiny, but up to most in n of 1,000 cases.
 func (r *random) late(n, most int64) int64 {
 	if r.chance(n) {
 		return r.skewed(most, 30)
@@ -138,12 +136,12 @@ func (s *shop) line(r *random, comesBack bool) line {
 	return l
 }
 
-// someProduct returns a product's number: a few of them most of the time.
+// someProduct returns a product id, skewed towards bestsellers.
 func (s *shop) someProduct(r *random) int64 {
 	return scatter(r.skewed(s.products, 3), s.products) + 1
 }
 
-// someCustomer returns a customer's number: the regulars more often.
+// someCustomer returns a customer id, skewed towards regular customers.
 func (s *shop) someCustomer(r *random) int64 {
 	return scatter(r.skewed(s.customers, 6), s.customers) + 1
 }

@@ -35,8 +35,7 @@ func Wholesale(seed uint64, rows int64) Table {
 
 var amountType = &arrow.Decimal128Type{Precision: 15, Scale: 2}
 
-// The days between which orders come in, and the day on which the books were
-// closed: what is under way then has no outcome yet.
+// The date range of orders, and the cutoff date after which outcomes are unknown.
 var (
 	firstOrder = dayOf(2017, time.January, 1)
 	lastOrder  = dayOf(2023, time.August, 1)
@@ -81,8 +80,7 @@ func (w wholesaler) walk(b *array.RecordBuilder, more func() bool) {
 	}
 }
 
-// orderKey gives the i-th order to come in its key. Each step swaps orders in
-// pairs, so no two have the same.
+// orderKey returns the key of the i-th order to arrive. Each step swaps orders in pairs, so keys stay unique.
 func (w wholesaler) orderKey(i int64) int64 {
 	if i%16 == 5 {
 		far := randomOf(w.seed, kindTill, i>>12)
@@ -128,8 +126,7 @@ func (w wholesaler) unitPrice(part int64) int64 {
 	return 90_000 + r.below(120_000)
 }
 
-// outcome tells what the books say of a line: Kept or Returned once received,
-// Unknown before; Done once shipped, Open before.
+// outcome returns a line's flags: Kept or Returned once received, Unknown before; Done once shipped, Open before.
 func outcome(r *random, shipped, received int64) (returnFlag, status string) {
 	returnFlag = "U"
 	status = "O"
@@ -145,8 +142,7 @@ func outcome(r *random, shipped, received int64) (returnFlag, status string) {
 	return returnFlag, status
 }
 
-// wholesaleRow appends rows: the builders of all columns, found once, because
-// there are many rows.
+// wholesaleRow appends rows. It looks up the column builders once, for speed.
 type wholesaleRow struct {
 	order, part, supplier          *array.Int64Builder
 	number                         *array.Int32Builder

@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// What every table assumes of the hardware.
+// Hardware assumptions of all tables.
 const (
 	disksPerNode = 24
 	diskBytes    = 20e12
@@ -19,14 +19,14 @@ const (
 	shardBytes = 256 << 20 // of a segment that is merged for good
 )
 
-// cluster is a shape that is simulated.
+// cluster is a cluster configuration to simulate.
 type cluster struct {
 	nodes   int
 	perNode int // disks
 	mix     mix
 }
 
-// mix is how sizes of disks differ: a third each of 10, 20 and 30 TB.
+// mix is the distribution of disk sizes, such as a third each of 10, 20 and 30 TB.
 type mix string
 
 const (
@@ -35,7 +35,7 @@ const (
 	mixedNodes mix = ", mixed nodes" // all of a node the same
 )
 
-// upTo returns the clusters to simulate that have so many nodes at most.
+// upTo returns the clusters to simulate, up to the given number of nodes.
 func upTo(nodes int) []cluster {
 	var all []cluster
 	for _, c := range []cluster{
@@ -74,7 +74,7 @@ func (c cluster) node(n int) []tiering.Candidate {
 	return disks
 }
 
-// schemeOf returns what merged segments of a cluster of so many such nodes get.
+// schemeOf returns the erasure coding scheme of merged segments in a cluster of this size.
 func schemeOf(nodes int) tiering.Scheme {
 	return tiering.DefaultSchemes(tiering.Shape{Zones: 1, Nodes: nodes, DisksPerNode: disksPerNode}).Merged
 }

@@ -22,8 +22,7 @@ const (
 	streamBytes = 4 << 20 // the most that gossip takes in one message
 )
 
-// gossipTables computes memberlist's own formulas for its LAN settings, which
-// daemon/cluster/gossip takes.
+// gossipTables evaluates memberlist's formulas for its LAN settings, which daemon/cluster/gossip uses.
 func gossipTables() ([]table, error) {
 	t := table{name: "gossip", head: []string{"nodes", "storm, at most", "probes", "push/pull", "every", "its average", "a rumour reaches all in", "first noticed", "suspected for", "thought dead after", "leader's pings"}}
 	c := memberlist.DefaultLANConfig()
@@ -31,7 +30,7 @@ func gossipTables() ([]table, error) {
 		storm := float64(c.GossipNodes*c.UDPBufferSize) / c.GossipInterval.Seconds()
 		exchange := float64(n*stateBytes + sealBytes)
 		if most := n*(stateBytes-metaBytes+mostMeta) + sealBytes; most > streamBytes {
-			return nil, fmt.Errorf("what is said of %d nodes may take %d bytes; gossip takes %d", n, most, streamBytes)
+			return nil, fmt.Errorf("the gossip state of %d nodes may need %d bytes; the limit is %d", n, most, streamBytes)
 		}
 		every := pushPullEvery(c, n)
 		least, most := suspicion(c, n)
@@ -73,8 +72,8 @@ func firstNoticed(c *memberlist.Config, n int) time.Duration {
 	return time.Duration(intervals * float64(c.ProbeInterval))
 }
 
-// rumour is how long until all have heard: each that knows tells three others
-// at each interval, so the first half multiplies by four and the second half dies out.
+// rumour returns the time for news to reach all nodes. Each informed node gossips to three others per interval, so the informed
+// set quadruples until it covers half, and then the rest decays.
 func rumour(c *memberlist.Config, n int) time.Duration {
 	fan := float64(c.GossipNodes)
 	rounds := math.Log(float64(n))/math.Log(1+fan) + math.Log(float64(n))/fan

@@ -7,15 +7,14 @@ import (
 	"slices"
 )
 
-// trials of each simulation; what happens less often than in one of them is
-// not seen, only computed.
+// trials is the number of runs of each simulation. Rarer events are computed, not observed.
 const trials = 200_000
 
 func lossTable() table {
 	return table{name: "loss", head: []string{"nodes", "at once", "of", "stripes anywhere", "in groups", "simulated", "lost on average", "lost if at all"}}
 }
 
-// losses adds what m+1 deaths at a time lose: of disks, then of nodes.
+// losses adds the data loss from m+1 simultaneous failures, first of disks and then of nodes.
 func (l *layout) losses(t *table) {
 	deaths := l.scheme.Parity + 1
 	l.loss(t, "disks", deaths, len(l.disks), func(d int) int { return d })
@@ -33,8 +32,7 @@ func (l *layout) loss(t *table, what string, deaths, domains int, domain func(di
 		scaled(data*hit), scaled(data*hit/inGroups))
 }
 
-// simulate kills random domains, so many at a time, and returns how often a
-// group lost more than it may.
+// simulate fails the given number of random failure domains at once, and returns how often a group lost too many shards.
 func (l *layout) simulate(deaths, domains int, domain func(disk int) int) string {
 	of := l.domainsOf(domain)
 	in := make([][]int, domains) // the groups that have a shard there
@@ -82,7 +80,7 @@ func hasAll(shards, dead []int) bool {
 	return true
 }
 
-// distinct draws so many different numbers below n.
+// distinct draws many distinct numbers below n.
 func distinct(rng *rand.Rand, many, n int) []int {
 	drawn := make([]int, 0, many)
 	for len(drawn) < many {
@@ -93,7 +91,7 @@ func distinct(rng *rand.Rand, many, n int) []int {
 	return drawn
 }
 
-// choose returns in how many ways k of n can be taken.
+// choose returns the binomial coefficient of n and k.
 func choose(n, k int) float64 {
 	ways := 1.0
 	for i := range k {

@@ -1,14 +1,12 @@
-// Command scale computes the tables of docs/internals/scale.md: what becomes of Tarn at
-// 10, 100 and 1,000 nodes and at an exabyte. It takes the real code where there is
-// some (placement, the catalog's state and its encoding, gossip's settings)
-// and formulas where there is none.
+// Command scale computes the tables of docs/internals/scale.md: how Tarn behaves at 10, 100 and 1,000 nodes and at an exabyte.
+// It runs the real code where possible (placement, the catalog's state and its encoding, gossip's settings) and uses formulas
+// elsewhere.
 //
 //	go run ./tools/scale                        prints all tables; how long each took goes to stderr
 //	go run ./tools/scale -nodes 100             leaves larger clusters out of the simulation of placement
 //	go run ./tools/scale -write docs/internals/scale.md   puts the tables in their places in the page
 //
-// Everything is computed from fixed seeds: two runs print the same, but for
-// the bytes in memory, which depend on the Go release.
+// Everything is computed from fixed seeds: the output is reproducible, except for memory sizes, which depend on the Go release.
 package main
 
 import (
@@ -19,8 +17,8 @@ import (
 )
 
 func main() {
-	nodes := flag.Int("nodes", 1000, "simulate placement up to so many nodes")
-	page := flag.String("write", "", "put the tables into this page instead of printing them")
+	nodes := flag.Int("nodes", 1000, "simulate placement for clusters of up to this many nodes")
+	page := flag.String("write", "", "write the tables into this Markdown file instead of printing them")
 	flag.Parse()
 	if err := run(*nodes, *page); err != nil {
 		fmt.Fprintln(os.Stderr, "scale:", err)

@@ -17,7 +17,7 @@ const (
 	maxCommits  = 4000     // a second, of one Raft group
 )
 
-// size is what a catalog takes.
+// size is the footprint of a catalog.
 type size struct{ lines, snapshot, memory float64 }
 
 func (a size) minus(b size) size {
@@ -26,8 +26,7 @@ func (a size) minus(b size) size {
 
 func (a size) times(x float64) size { return size{a.lines * x, a.snapshot * x, a.memory * x} }
 
-// slope measures what one more of something takes: what make makes of many,
-// less what it makes of a third.
+// slope measures the marginal catalog size per item, from catalogs with many and with a third as many items.
 func slope(many int, make func(n int) *synthetic) (size, error) {
 	more, err := measure(func() *synthetic { return make(many) })
 	if err != nil {
@@ -62,8 +61,7 @@ func heap() float64 {
 	return float64(m.HeapAlloc)
 }
 
-// unpacked returns how many bytes the lines of a snapshot are: all but its
-// first eight bytes is one zstd stream.
+// unpacked returns the uncompressed size of a snapshot, which is a zstd stream after its first eight bytes.
 func unpacked(snapshot []byte) (float64, error) {
 	z, err := zstd.NewReader(bytes.NewReader(snapshot[8:]))
 	if err != nil {
@@ -74,7 +72,7 @@ func unpacked(snapshot []byte) (float64, error) {
 	return float64(n), err
 }
 
-// counter counts what is written to it.
+// counter counts the bytes written to it.
 type counter struct{ n *float64 }
 
 func (c counter) Write(b []byte) (int, error) { *c.n += float64(len(b)); return len(b), nil }
@@ -111,7 +109,7 @@ func measureCosts() (c costs, err error) {
 	return c, nil
 }
 
-// filledWith returns what makes a catalog of n stripes, so many a commit.
+// filledWith returns a function that builds a catalog of n stripes, perCommit in each commit.
 func filledWith(s tiering.Scheme, columns, perCommit int) func(n int) *synthetic {
 	return func(n int) *synthetic {
 		c := newSynthetic(s, 50, 20, columns)
@@ -153,7 +151,7 @@ var shards = []struct {
 	bytes float64
 }{{"256 MiB", 256 << 20}, {"1 GiB", 1 << 30}, {"4 GiB", 4 << 30}}
 
-// exabyte is what the catalog of an exabyte takes if nothing is folded.
+// exabyte tabulates the catalog size for an exabyte without folding.
 func (c costs) exabyte() table {
 	t := table{name: "exabyte", head: []string{"segments of", "segments", "stripes", "snapshot", "memory", "Raft groups for it", "the groups' map alone"}}
 	groups := lakeOf("", 1e18).groups()
@@ -166,7 +164,7 @@ func (c costs) exabyte() table {
 	return t
 }
 
-// split is how much one Raft group holds before a threshold is reached.
+// split tabulates how much data one Raft group holds before it reaches a threshold.
 func (c costs) split() table {
 	t := table{name: "split", head: []string{"segments of", "snapshot of 2 GiB at", "segments", "nodes of 336 TB", "memory of 64 GiB at", "first reached"}}
 	for _, m := range shards {
@@ -184,7 +182,7 @@ func (c costs) split() table {
 	return t
 }
 
-// commits is how many a second the nodes make that append.
+// commits tabulates the commits per second made by appending nodes.
 func commits() table {
 	t := table{name: "commits", head: []string{"nodes that append", "one flush in 250 ms", "one in 20 ms, the default", "one in 2 s, under backpressure"}}
 	for _, n := range []float64{10, 80, 100, 1000, 8000} {

@@ -7,15 +7,15 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// What the chain assumes.
+// Assumptions of the Markov model.
 const (
 	hoursPerYear = 8760
 	lossRate     = 0.02  // of a slot, per year: disks die at 1.5 %, nodes for good at 0.5 %
 	bitErrors    = 1e-15 // unreadable bits per bit read
 )
 
-// chain is a group of n slots of which m may be lost, as a Markov chain over how many are:
-// each is lost at rate lossRate and rebuilt at rate 1/mttr, all lost ones at a time.
+// chain models a group of n slots that tolerates m losses as a Markov chain over the number of lost slots. Each slot fails at
+// rate lossRate, and all lost slots are rebuilt in parallel at rate 1/mttr.
 type chain struct {
 	tiering.Scheme
 	mttr float64 // hours
@@ -25,8 +25,8 @@ type chain struct {
 // year, once the chain has run a while.
 func (c chain) lossPerYear() float64 { return -math.Expm1(-1 / c.yearsTo(c.Parity+1)) }
 
-// yearsTo returns the mean time from none lost to so many lost. It is the sum
-// of the times from j to j+1: up directly, or first down and back again.
+// yearsTo returns the mean time from no lost slots to the given number. It sums the times from j to j+1, directly or after a
+// repair.
 func (c chain) yearsTo(lost int) float64 {
 	repair := hoursPerYear / c.mttr
 	step := 0.0
@@ -40,8 +40,8 @@ func (c chain) yearsTo(lost int) float64 {
 	return sum
 }
 
-// sectorPerYear returns the probability that a stripe has lost m shards within
-// a year and one of the k that are left cannot be read where it has to be.
+// sectorPerYear returns the annual probability that a stripe loses m shards and then hits an unreadable sector in one of the
+// remaining k.
 func (c chain) sectorPerYear(shard float64) float64 {
 	bad := -math.Expm1(float64(c.Data) * shard * 8 * math.Log1p(-bitErrors))
 	return -math.Expm1(-bad / c.yearsTo(c.Parity))
@@ -71,7 +71,7 @@ func stripeNines() table {
 	return t
 }
 
-// lake is an amount of rows and the cluster that holds it.
+// lake is a data volume and the cluster that holds it.
 type lake struct {
 	name    string
 	logical float64
@@ -80,7 +80,7 @@ type lake struct {
 	used    float64 // of a disk, bytes
 }
 
-// lakeOf takes as many nodes as the bytes need, ten at least.
+// lakeOf returns a lake with as many nodes as its bytes need, but at least ten.
 func lakeOf(name string, logical float64) lake {
 	l := lake{name: name, logical: logical, nodes: 10}
 	for {

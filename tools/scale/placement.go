@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// layout is a cluster's groups, placed and evened out.
+// layout is a cluster's placement groups after rebalancing.
 type layout struct {
 	cluster
 	scheme tiering.Scheme
@@ -19,8 +19,7 @@ type layout struct {
 	moved  int   // slots, to even that out
 }
 
-// placementTables simulates clusters: how they are laid out, what moves, and
-// what is lost when too many disks die at a time.
+// placementTables simulates clusters and tabulates their balance, data movement, and loss from simultaneous disk failures.
 func placementTables(clusters []cluster) ([]table, error) {
 	places := table{name: "placement", head: []string{"nodes", "disks", "scheme", "groups", "slots a disk", "fill as drawn", "fill evened out", "moved for it"}}
 	moves := table{name: "moves", head: []string{"nodes", "a node more: it is", "moves", "fill after", "a node less: it was", "moves", "fill after", "a disk less: slots", "to nodes", "from nodes"}}
@@ -43,7 +42,7 @@ func placementTables(clusters []cluster) ([]table, error) {
 	return []table{places, moves, losses}, nil
 }
 
-// lay places all groups of merged segments and evens them out.
+// lay places and rebalances all groups of merged segments.
 func lay(c cluster) (*layout, error) {
 	l := &layout{cluster: c, scheme: schemeOf(c.nodes), disks: c.disks()}
 	t, err := tiering.NewTopology(l.disks, "hot")
@@ -118,7 +117,7 @@ func (l *layout) places(t *table) error {
 	return nil
 }
 
-// moves adds what moves when a node comes, a node goes, and a disk goes.
+// moves adds the data moved when a node joins, a node leaves, and a disk leaves.
 func (l *layout) moves(t *table) error {
 	come := l.node(l.nodes)
 	more, err := l.with(append(l.cluster.disks(), come...))
@@ -143,7 +142,7 @@ func (l *layout) moves(t *table) error {
 	return nil
 }
 
-// change is what Rebalance makes of other disks.
+// change is the outcome of Rebalance after the set of disks changes.
 type change struct {
 	moves []tiering.Move
 	fills fills

@@ -6,17 +6,15 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// detection is how long a node is silent before what it held is rebuilt:
-// liveness's time for "lost". A disk that fails says so itself.
+// detection is how long a node is silent before its data is rebuilt: liveness's timeout for "lost". A failed disk is reported
+// at once.
 const detection = 0.25 // hours
 
-// bandwidths are what a node gives to repair, network and disks alike.
+// bandwidths are the per-node repair bandwidths, for both network and disks.
 var bandwidths = []float64{200e6, 1e9}
 
-// repairHours returns how long it takes to rebuild bytes that were in so many
-// slots, at so many bytes a second of each node. A byte costs k that are
-// read and one that is written. Each slot is rebuilt by one node, so of many
-// nodes only as many take part as there were slots.
+// repairHours returns the time to rebuild bytes spread over slots, at a per-node bandwidth in bytes per second. Each byte costs
+// k reads and one write. One node rebuilds each slot, so at most slots nodes take part.
 func repairHours(s tiering.Scheme, bytes float64, slots, nodes int, bandwidth float64) float64 {
 	cost := float64(s.Data + 1)
 	if s.Copies() {
@@ -55,8 +53,8 @@ func repairTables() ([]table, error) {
 	return []table{t}, nil
 }
 
-// criticalPart returns, of what the m-th node to be lost held, how much is in
-// stripes that have lost m-1 shards before: what is repaired first.
+// criticalPart returns the fraction of the m-th lost node's data that is in stripes with m-1 earlier losses. That data is
+// repaired first.
 func criticalPart(s tiering.Scheme, nodes int) float64 {
 	part := 1.0
 	for lost := 1; lost < s.Parity; lost++ {

@@ -13,9 +13,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// synthetic is a catalog filled by commands, as a cluster would fill it. What
-// varies in a real one (ids, hashes, bounds of columns) is random here, so
-// that it compresses no better. The first error stays.
+// synthetic is a catalog filled by commands, as a cluster would fill it. Ids, hashes and column bounds are random, so that it
+// compresses no better than a real catalog. It keeps the first error.
 type synthetic struct {
 	state   *catalog.State
 	rng     *rand.Rand
@@ -77,7 +76,7 @@ func (c *synthetic) addGroup(id catalog.GroupID) {
 	c.apply(catalog.Command{Change: &catalog.SetGroup{ID: id, Tier: "hot", Scheme: c.scheme, Disks: disks}})
 }
 
-// commit makes a version of so many stripes, each as full as can be.
+// commit commits a version with the given number of full stripes.
 func (c *synthetic) commit(stripes int) {
 	cmd := &catalog.CommitSegments{Txn: c.uuid(), Epoch: c.epoch, Table: c.table.ID, SchemaID: c.table.Schema.ID, Operation: "merge"}
 	for range stripes {

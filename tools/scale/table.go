@@ -32,7 +32,7 @@ const endMark = "<!-- end -->"
 
 func beginMark(name string) string { return "<!-- scale " + name + " -->\n" }
 
-// between returns what is between the marks of a table, as two positions.
+// between returns the offsets of the text between a table's markers.
 func between(page, name string) (from, to int, err error) {
 	mark := beginMark(name)
 	from = strings.Index(page, mark)
@@ -59,7 +59,7 @@ func fill(page string, tables map[string]table) (string, error) {
 	return page, nil
 }
 
-// count writes a whole number with commas: 109,715.
+// count formats an integer with commas: 109,715.
 func count(n float64) string {
 	digits := fmt.Sprintf("%.0f", n)
 	for i := len(digits) - 3; i > 0; i -= 3 {
@@ -68,7 +68,7 @@ func count(n float64) string {
 	return digits
 }
 
-// few writes a number with three digits that count.
+// few formats a number with three significant digits.
 func few(x float64) string {
 	if x == 0 || x >= 999.5 {
 		return count(x)
@@ -77,7 +77,7 @@ func few(x float64) string {
 	return fmt.Sprintf("%.*f", max(decimals, 0), x)
 }
 
-// percent writes a part of one: small ones as a power of ten.
+// percent formats a fraction as a percentage, or as a power of ten if it is tiny.
 func percent(x float64) string {
 	switch {
 	case x > 0 && x < 1e-5:
@@ -91,7 +91,7 @@ func percent(x float64) string {
 // power writes a small number: 9e-07.
 func power(x float64) string { return fmt.Sprintf("%.0e", x) }
 
-// scaled writes bytes in units of a thousand.
+// scaled formats bytes with decimal units.
 func scaled(bytes float64) string {
 	units := []string{"B", "KB", "MB", "GB", "TB", "PB", "EB"}
 	i := 0
@@ -101,7 +101,7 @@ func scaled(bytes float64) string {
 	return few(bytes) + " " + units[i]
 }
 
-// hours writes a time that is long.
+// hours formats a long duration.
 func hours(h float64) string {
 	switch {
 	case h < 1.0/60:

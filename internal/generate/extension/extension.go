@@ -25,8 +25,8 @@ type Conn interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// Load loads an extension such as tpch, of which it writes a file into dir. DuckDB must have been opened
-// with allow_unsigned_extensions=true.
+// Load loads an extension such as tpch, after writing its library file into dir. DuckDB must have been opened with
+// allow_unsigned_extensions=true.
 func Load(ctx context.Context, duck Conn, name, dir string) error {
 	path := filepath.Join(dir, name+".duckdb_extension")
 	if err := link(name, path); err != nil {
