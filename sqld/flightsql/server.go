@@ -3,7 +3,7 @@
 //	s := flightsql.New(flightsql.Config{Dial: dial, Version: "v1.2.3"})
 //	err := s.Serve(listener)
 //
-// Nodes answer the statements; see docs/reference/sql.md. The server keeps no statements: the handle of a prepared statement
+// Nodes answer the statements; see docs/guides/sql-clients.md. The server keeps no statements: the handle of a prepared statement
 // carries its text and bound parameters.
 //
 // The protocol: https://arrow.apache.org/docs/format/FlightSql.html

@@ -39,7 +39,7 @@ with flight.connect(sys.argv[1], autocommit=True) as connection, connection.curs
     except flight.Error as error:
         assert "RecordBatch.from_pandas" in str(error), error
     else:
-        raise AssertionError("the driver can send an empty DataFrame now: change docs/reference/sql.md")
+        raise AssertionError("the driver can send an empty DataFrame now: change docs/guides/sql-clients.md")
     assert cursor.adbc_ingest("customers", pa.RecordBatch.from_pandas(nobody), mode="create") == 0
     cursor.execute("SELECT * FROM customers")
     assert cursor.fetch_arrow_table().schema.names == ["id", "name"]
