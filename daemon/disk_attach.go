@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/api"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/storage/diskcheck"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
@@ -211,7 +212,7 @@ type disks struct {
 	fills        atomic.Pointer[map[string]tiering.Fill]  // of disks of other nodes
 	slow         atomic.Pointer[map[string]bool]          // disks of other nodes
 	syncTimes    sync.Map                                 // time.Duration of an fsync, by disk; 0: not known
-	latencies    latencies                                // of disks of this node
+	latencies    diskcheck.Latencies                      // of disks of this node
 	logLatencies atomic.Pointer[map[string]time.Duration] // of a write to the Raft log, by node
 	slowLog      atomic.Pointer[error]                    // why this node should not lead
 	listMu       sync.Mutex                               // held while the list of disks changes

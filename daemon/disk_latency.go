@@ -1,60 +1,15 @@
 package daemon
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/daemon/storage/diskcheck"
 	"github.com/tarnlake/tarn/tiering"
 )
-
-// A slow disk delays all writes that include it. A disk is slow if its fsync takes slowTimes
-// the median of comparable disks, and at least slowLeast, in every check for slowFor.
-const (
-	slowTimes = 5
-	slowLeast = 50 * time.Millisecond
-	slowFor   = time.Minute
-)
-
-// latencies remembers since when disks of this node have been slow. The zero value is
-// empty. It is safe for concurrent use.
-type latencies struct {
-	mu   sync.Mutex
-	slow map[string]time.Time
-}
-
-// evaluate returns why a disk is slow, or nil. took is the duration of an fsync on the
-// disk, others that on comparable disks.
-func (p *latencies) evaluate(now time.Time, disk string, took time.Duration, others []time.Duration) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(others) < 2 || took < slowLeast || took < slowTimes*median(others) {
-		delete(p.slow, disk)
-		return nil
-	}
-
-	if p.slow == nil {
-		p.slow = map[string]time.Time{}
-	}
-
-	if _, slow := p.slow[disk]; !slow {
-		p.slow[disk] = now
-	}
-
-	if now.Sub(p.slow[disk]) < slowFor {
-		return nil
-	}
-
-	return fmt.Errorf("it is slow: an fsync takes %v, and %v on others like it", took.Round(time.Millisecond), median(others).Round(100*time.Microsecond))
-}
-
-func median(all []time.Duration) time.Duration {
-	return slices.Sorted(slices.Values(all))[len(all)/2]
-}
 
 // evaluateLatencies compares the fsync latency of the disks and the log of this node with
 // the reports of all nodes.
@@ -62,7 +17,7 @@ func (ds *disks) evaluateLatencies(view *catalog.State, reports map[string]healt
 	for _, m := range ds.n.engine.Shards.LocalDisks() {
 		took, _ := ds.syncTimes.Load(m.ID())
 		known, _ := took.(time.Duration)
-		m.SetSlow(ds.latencies.evaluate(time.Now(), m.ID(), known, latenciesBeside(view, m, reports)))
+		m.SetSlow(ds.latencies.Evaluate(time.Now(), m.ID(), known, latenciesBeside(view, m, reports)))
 	}
 
 	logs := map[string]time.Duration{}
@@ -75,7 +30,7 @@ func (ds *disks) evaluateLatencies(view *catalog.State, reports map[string]healt
 	others := maps.Clone(logs)
 	delete(others, ds.n.id.Node)
 	ds.logLatencies.Store(&logs)
-	if err := ds.latencies.evaluate(time.Now(), "log", logs[ds.n.id.Node], slices.Collect(maps.Values(others))); err != nil {
+	if err := ds.latencies.Evaluate(time.Now(), "log", logs[ds.n.id.Node], slices.Collect(maps.Values(others))); err != nil {
 		ds.slowLog.Store(&err)
 	} else {
 		ds.slowLog.Store(nil)
@@ -103,5 +58,28 @@ func (ds *disks) logsFaster(node string) bool {
 		return true
 	}
 	other, known := (*latencies)[node]
-	return known && slowTimes*other <= (*latencies)[ds.n.id.Node]
+	return known && diskcheck.SlowTimes*other <= (*latencies)[ds.n.id.Node]
+}
+
+// measureSync measures the duration of an fsync on a disk. The first result is logged
+// together with the type of the cache.
+func (ds *disks) measureSync(m *tiering.Disk) {
+	known, again := ds.syncTimes.LoadOrStore(m.ID(), time.Duration(0))
+	took, err := m.SyncTime()
+	if err != nil {
+		ds.syncTimes.Store(m.ID(), time.Duration(0))
+		if !again {
+			ds.n.cfg.Logger.Warn("the duration of an fsync could not be measured", "disk", m.ID(), "path", m.Dir(), "error", err)
+		}
+		return
+	}
+
+	ds.syncTimes.Store(m.ID(), took)
+	if known.(time.Duration) > 0 {
+		return
+	}
+
+	cache := diskcheck.CacheOf("/sys", m.Dir())
+	level, text := diskcheck.EvaluatePower(cache, took)
+	ds.n.cfg.Logger.Log(ds.n.background, level, text, "disk", m.ID(), "path", m.Dir(), "fsync", took, "cache", string(cache))
 }

@@ -75,17 +75,6 @@ const DelegateHeader = "tarn-delegate"
 // runs. tarn-sqld sends the header with the scans for a statement.
 const ProgressHeader = "tarn-progress"
 
-// Progress is how much of a running DoGet is done. Without a total, nothing is known.
-type Progress struct {
-	Rows  int64 `json:"rows"`  // read or skipped
-	Total int64 `json:"total"` // of the scans that have begun
-}
-
-// GetProgress asks for the progress of a DoGet.
-type GetProgress struct {
-	ID string `json:"id"`
-}
-
 // Statement is the ticket, and the command, of a call from a node to tarn-sqld.
 type Statement struct {
 	SQL     string       `json:"sql"`

@@ -97,3 +97,16 @@ type Votes struct {
 	Up     int    `json:"up"`
 	Leader string `json:"leader,omitempty"` // name of the node; empty: this node knows no leader
 }
+
+// Status is the state of a node and the health of its cluster.
+type Status struct {
+	Version    string    `json:"version"`
+	Node       string    `json:"node"`
+	Cluster    string    `json:"cluster"`
+	Started    time.Time `json:"started"`
+	Ready      bool      `json:"ready"`
+	Tables     int       `json:"tables"`
+	Redundancy string    `json:"redundancy"` // in words: how many disks and nodes may fail now
+	Health     Health    `json:"health"`     // of the cluster
+	Protocol   int       `json:"protocol"`   // version of the protocol that the cluster uses
+}

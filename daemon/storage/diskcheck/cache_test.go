@@ -1,4 +1,4 @@
-package daemon
+package diskcheck
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 // flushed its cache.
 func TestEvaluatePower(t *testing.T) {
 	for _, c := range []struct {
-		cache writeCache
+		cache WriteCache
 		took  time.Duration
 		level slog.Level
 		says  string
@@ -25,7 +25,7 @@ func TestEvaluatePower(t *testing.T) {
 		{cacheNone, 20 * time.Microsecond, slog.LevelInfo, "fsync latency"},
 		{cacheUnknown, 20 * time.Microsecond, slog.LevelInfo, "fsync latency"},
 	} {
-		if level, text := evaluatePower(c.cache, c.took); level != c.level || !strings.Contains(text, c.says) {
+		if level, text := EvaluatePower(c.cache, c.took); level != c.level || !strings.Contains(text, c.says) {
 			t.Errorf("%q, %v: got %v, %q; want %v and %q in it", c.cache, c.took, level, text, c.level, c.says)
 		}
 	}
@@ -58,7 +58,7 @@ func TestCacheOfDevice(t *testing.T) {
 	device(8, 16, "sdb", "of a new kind")
 	for _, c := range []struct {
 		major, minor uint32
-		want         writeCache
+		want         WriteCache
 	}{{259, 0, cacheVolatile}, {259, 1, cacheVolatile}, {8, 0, cacheNone}, {8, 16, cacheUnknown}, {0, 43, cacheUnknown}} {
 		if got := cacheOfDevice(sys, c.major, c.minor); got != c.want {
 			t.Errorf("%d:%d: got %q; want %q", c.major, c.minor, got, c.want)

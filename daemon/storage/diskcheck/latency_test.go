@@ -1,4 +1,4 @@
-package daemon
+package diskcheck
 
 import (
 	"testing"
@@ -9,7 +9,7 @@ import (
 // as fast as the others.
 func TestLatencies(t *testing.T) {
 	const ms = time.Millisecond
-	p := &latencies{}
+	p := &Latencies{}
 	start := time.Unix(0, 0)
 	for _, c := range []struct {
 		at, took time.Duration
@@ -26,7 +26,7 @@ func TestLatencies(t *testing.T) {
 		{160 * time.Second, 40 * ms, []time.Duration{1 * ms, 1 * ms}, false},    // nobody minds
 		{300 * time.Second, 40 * ms, []time.Duration{1 * ms, 1 * ms}, false},
 	} {
-		if err := p.evaluate(start.Add(c.at), "d", c.took, c.others); err != nil != c.slow {
+		if err := p.Evaluate(start.Add(c.at), "d", c.took, c.others); err != nil != c.slow {
 			t.Errorf("after %v, %v beside %v: got %v; want slow: %v", c.at, c.took, c.others, err, c.slow)
 		}
 	}

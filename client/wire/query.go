@@ -1,0 +1,52 @@
+package wire
+
+import (
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// Actions on queries.
+var (
+	ActionExplain  = declare[expr.Query, Explanation]("tarn.query.explain", credential.Reader, retry, "show the plan of a query")
+	ActionProgress = declare[GetProgress, Progress]("tarn.query.progress", credential.Reader, once, "show the progress of a running query")
+	ActionCancel   = declare[CancelQuery, Canceled]("tarn.query.cancel", credential.Reader, once, "cancel a running query of the caller")
+)
+
+// Explanation is the plan of a query, with the amounts that it would read.
+type Explanation struct {
+	Query           string   `json:"query"`
+	Version         int64    `json:"version"`
+	Segments        int      `json:"segments"`
+	SegmentsRead    int      `json:"segments_read"`
+	PrunedPartition int      `json:"pruned_by_partition"`
+	PrunedZone      int      `json:"pruned_by_zone_map"`
+	Blocks          int      `json:"blocks"`
+	BlocksRead      int      `json:"blocks_read"`
+	BlocksByIndex   int      `json:"blocks_pruned_by_index,omitempty"`
+	Rows            int64    `json:"rows"`
+	RowsRead        int64    `json:"rows_read"`
+	Columns         []string `json:"columns"`
+	Plan            []string `json:"plan"` // one line for each step, starting with the last one
+}
+
+// CancelQuery cancels a running DoGet of the same caller, on the node that gets the request. It is for clients
+// whose library cannot cancel a call before its first rows, such as pyarrow.
+type CancelQuery struct {
+	Statement string `json:"statement"` // its StatementHeader
+}
+
+// Canceled is the answer to CancelQuery.
+type Canceled struct {
+	Running bool `json:"running"` // false: there is no such call, or it has ended
+}
+
+// GetProgress asks for the progress of a DoGet.
+type GetProgress struct {
+	ID string `json:"id"`
+}
+
+// Progress is how much of a running DoGet is done. Without a total, nothing is known.
+type Progress struct {
+	Rows  int64 `json:"rows"`  // read or skipped
+	Total int64 `json:"total"` // of the scans that have begun
+}
