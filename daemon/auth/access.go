@@ -14,7 +14,7 @@ const AccessPrefix = "tarn_token_"
 
 var accessKind = tokenKind{name: "an access token", prefix: AccessPrefix, size: 1 + idSize + secretSize + checksumSize}
 
-// AccessToken is what the state keeps of an access token, never its text.
+// AccessToken is the stored record of an access token. It has the token's hash, never its text.
 type AccessToken struct {
 	ID      string    `json:"id"` // part of the text, not secret
 	Name    string    `json:"name"`
@@ -118,5 +118,5 @@ type Principal struct {
 const (
 	ViaCertificate = "certificate"
 	ViaToken       = "token"
-	ViaGateway     = "gateway" // which has named the id of a token
+	ViaGateway     = "gateway" // a gateway calls on behalf of a token's owner
 )

@@ -13,7 +13,7 @@ func (s State) CheckAdminLeft(next State, now time.Time) error {
 	if !s.hasAdmin(now) || next.hasAdmin(now) {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "this would revoke the last admin, and nobody could issue or revoke anything afterwards").
+	return fault.Errorf(fault.Conflict, "cannot revoke the last admin: nobody could manage tokens or certificates afterwards").
 		WithHint("first create another admin: tarn cluster cert issue NAME --role admin --out FILE; to revoke it anyway: --force")
 }
 

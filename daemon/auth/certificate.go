@@ -19,7 +19,7 @@ type Certificate struct {
 	Expires time.Time `json:"expires"`
 	Revoked bool      `json:"revoked,omitempty"`
 
-	// Authority names the authority that signed it, for certificates since its first rotation.
+	// Authority identifies the signing authority. It is set only after the cluster's first rotation.
 	Authority string `json:"authority,omitempty"`
 }
 
@@ -104,7 +104,7 @@ func (s State) Recognize(p Peer) (Principal, error) {
 	c, listed := s.Certificates[p.Serial]
 	if !listed || c.Revoked || c.Name != p.Name || c.Role != p.Role {
 		return Principal{}, fault.Errorf(fault.Unauthenticated, "certificate %s of client %s was revoked, or this node does not know it yet", p.Serial, p.Name).
-			WithHint("issue a new one with tarn cluster cert issue %s", p.Name)
+			WithHint("issue a new certificate with tarn cluster cert issue %s", p.Name)
 	}
 	return who, nil
 }

@@ -10,15 +10,14 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Delegates are the callers for whom tarn-sqld works. It names the call in the header
-// wire.DelegateHeader, and then may do what the caller of that call may do, until the call ends. So it
-// needs no rights of its own.
+// Delegates records the callers on whose behalf tarn-sqld runs statements. tarn-sqld sends the delegation id in the header
+// wire.DelegateHeader, and has the caller's rights until the statement ends. So it needs no rights of its own.
 type Delegates struct {
 	mu   sync.Mutex
 	byID map[string]Principal
 }
 
-// Begin returns the id for a caller, and a function that ends its validity.
+// Begin returns a delegation id for a caller, and a function that invalidates the id.
 func (d *Delegates) Begin(p Principal) (id string, end func()) {
 	id = rand.Text()
 	d.mu.Lock()
@@ -34,7 +33,7 @@ func (d *Delegates) Begin(p Principal) (id string, end func()) {
 	}
 }
 
-// caller returns the principal that a call names.
+// caller returns the principal for the delegation id of a call.
 func (d *Delegates) caller(ctx context.Context) (Principal, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -43,5 +42,5 @@ func (d *Delegates) caller(ctx context.Context) (Principal, error) {
 			return p, nil
 		}
 	}
-	return Principal{}, fault.Errorf(fault.Unauthenticated, "the call belongs to no statement that runs")
+	return Principal{}, fault.Errorf(fault.Unauthenticated, "the call does not belong to a running statement")
 }

@@ -27,11 +27,10 @@ type Guard struct {
 	// so that a node is locked out at once and not only on its next connection. Nil accepts all.
 	Check func(Peer) error
 
-	// Delegates makes this the guard of calls from tarn-sqld, which have neither a certificate nor a
-	// token. Nil: of all other calls.
+	// Delegates is set only for the guard of calls from tarn-sqld, which have neither a certificate nor a token.
 	Delegates *Delegates
 
-	// Own makes this the guard of calls from the node's own process, which is this principal.
+	// Own is set only for the guard of calls from the node's own process. It is the principal of these calls.
 	Own *Principal
 }
 

@@ -25,8 +25,8 @@ const (
 
 var joinKind = tokenKind{name: "a join token", prefix: JoinPrefix, size: 1 + joinFieldsSize + checksumSize}
 
-// JoinToken is what a machine needs to become a node: the cluster, the fingerprint of its
-// authority, and a secret. Keep it as safe as its text.
+// JoinToken lets a machine join a cluster. It has the cluster's id, the fingerprint of its authority, and a secret. Keep it as
+// safe as its text.
 type JoinToken struct {
 	Cluster string
 	CA      [sha256.Size]byte // SHA-256 of the SPKI of the authority
@@ -57,7 +57,7 @@ func take(b *[]byte, n int) []byte {
 	return head
 }
 
-// JoinSecret is what the state keeps of a join token, never its text.
+// JoinSecret is the stored record of a join token. It has the token's hash, never its text.
 type JoinSecret struct {
 	ID      string    `json:"id"`
 	Hash    []byte    `json:"hash"` // SHA-256 of the text
@@ -119,7 +119,7 @@ func (s State) NewJoinToken(now time.Time, random io.Reader, uses int, life time
 
 func (j JoinSecret) check() error {
 	if j.Uses < 1 || j.Uses > MaxJoinUses {
-		return fault.Errorf(fault.InvalidArgument, "a join token cannot be for %d nodes", j.Uses).WithHint("1 to %d", MaxJoinUses)
+		return fault.Errorf(fault.InvalidArgument, "invalid number of nodes for a join token: %d", j.Uses).WithHint("1 to %d", MaxJoinUses)
 	}
 	return nil
 }
@@ -189,7 +189,7 @@ func (s State) checkNewNode(u Use) error {
 	for _, j := range s.Joins {
 		if slices.ContainsFunc(j.Used, func(v Use) bool { return v.Node == u.Node }) {
 			return fault.Errorf(fault.Conflict, "node %s has joined before, with another key", u.Node).
-				WithHint("start it with its old directory, or join with an empty one as a new node")
+				WithHint("start it with its old directory, or join with an empty directory as a new node")
 		}
 	}
 	return nil

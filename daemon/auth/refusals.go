@@ -10,9 +10,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Refusals logs rejected connections and calls. The rate is limited, so that an attack cannot fill
-// the disk: after refusalBurst lines there is one line per second, with the number of omitted ones.
-// It is safe for concurrent use.
+// Refusals logs rejected connections and calls. The rate is limited, so that an attack cannot fill the disk: after refusalBurst
+// lines there is one line per second, with the number of omitted lines. It is safe for concurrent use.
 type Refusals struct {
 	log *slog.Logger
 	now func() time.Time
@@ -41,7 +40,7 @@ func (r *Refusals) Total() uint64 {
 	return r.total
 }
 
-// Note logs one rejection: of what, from which address, why, and the caller if it is known.
+// Note logs one rejection: the operation, the remote address, the reason, and the caller if it is known.
 func (r *Refusals) Note(what, from string, err error, who string) {
 	leftOut, ok := r.take()
 	if !ok {

@@ -12,9 +12,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Renewer keeps a machine's certificate valid. It requests a new one, with a new key, after two
-// thirds of its life. New connections use the newest certificate, existing ones keep theirs. It is
-// safe for concurrent use.
+// Renewer keeps a machine's certificate valid. After two thirds of its lifetime it requests a new certificate, with a new key.
+// Only new connections use the new certificate. It is safe for concurrent use.
 type Renewer struct {
 	cfg     RenewerConfig
 	current atomic.Pointer[tls.Certificate]
@@ -27,8 +26,7 @@ type RenewerConfig struct {
 	Logger *slog.Logger
 	Roots  func() *Roots
 
-	// Issue has a certificate request signed, by this node's state or by another node. It returns
-	// the chain in DER.
+	// Issue signs a certificate request, locally or through another node. It returns the chain in DER.
 	Issue func(ctx context.Context, csr []byte) ([][]byte, error)
 
 	// Outdated reports whether a certificate must be renewed before its time, because the cluster has
@@ -104,7 +102,7 @@ func (r *Renewer) outdated() bool { return r.cfg.Outdated(r.current.Load().Leaf)
 func (r *Renewer) Wake() {
 	select {
 	case r.wake <- struct{}{}:
-	default: // it knows already
+	default: // a wake-up is already pending
 	}
 }
 
@@ -150,7 +148,7 @@ func (r *Renewer) check(now time.Time, next *tls.Certificate) error {
 		return fault.Errorf(fault.Unauthenticated, "the new certificate is for %s; this is %s", p.Identity, want)
 	}
 	if !p.Expires.After(old.NotAfter) && !r.early(now) && !r.outdated() {
-		return fault.Errorf(fault.Unavailable, "the new certificate expires at %s, no later than the old one", credential.Stamp(p.Expires))
+		return fault.Errorf(fault.Unavailable, "the new certificate expires at %s, no later than the old certificate", credential.Stamp(p.Expires))
 	}
 
 	return nil

@@ -24,7 +24,7 @@ import (
 // because they trust A, and so do all certificates of nodes. An operator ends this step. In the
 // second step the nodes renew their certificates. It takes seconds.
 
-// Rotation is the current step of the replacement of the authority, or RotateNot.
+// Rotation is the current step of a certificate authority rotation, or RotateNot.
 type Rotation string
 
 // Steps of a rotation.
@@ -37,9 +37,9 @@ const (
 // NewAuthority creates the next authority of the cluster.
 func (s State) NewAuthority(now time.Time) (CA, error) { return newCA(s.Cluster, now) }
 
-// WithRotation returns s in the next step. next is the new authority for RotateClients, and nil for
-// the others. At the end the certificates of clients that the old authority has signed count as
-// revoked, and join tokens as expired, because they name the old authority.
+// WithRotation returns s in the next step. next is the new authority for RotateClients, and otherwise nil. The last step
+// revokes the client certificates that the old authority has signed, and expires all join tokens, because they name the old
+// authority.
 func (s State) WithRotation(now time.Time, to Rotation, next *CA) (State, error) {
 	switch {
 	case s.Rotation == RotateNot && to == RotateClients && next != nil:
@@ -51,7 +51,7 @@ func (s State) WithRotation(now time.Time, to Rotation, next *CA) (State, error)
 	case s.Rotation == RotateNodes && to == RotateNot:
 		s = s.withoutOldAuthorities(now)
 	default:
-		return s, fault.Errorf(fault.Conflict, "the replacement of the authority has gone on meanwhile").WithHint("tarn cluster rotate-authority")
+		return s, fault.Errorf(fault.Conflict, "the certificate authority rotation was advanced concurrently").WithHint("tarn cluster rotate-authority")
 	}
 
 	s.Rotation = to
@@ -102,7 +102,7 @@ func (ca CA) name() string {
 func (s State) authorityFor(r Role) (CA, error) {
 	if len(s.CAs) == 0 {
 		return CA{}, fault.Errorf(fault.Unavailable, "the cluster has no certificate authority yet").
-			WithHint("wait until the node has caught up; if it has always been alone: tarn cluster init --dir DIR")
+			WithHint("wait until the node has caught up; for a standalone node: tarn cluster init --dir DIR")
 	}
 	if r == Node && s.Rotation == RotateClients {
 		return s.CAs[len(s.CAs)-1], nil
@@ -110,8 +110,7 @@ func (s State) authorityFor(r Role) (CA, error) {
 	return s.CAs[0], nil
 }
 
-// NodeIsOutdated reports whether the certificate of a node is not of the authority that signs for
-// nodes now, so that the node must renew it.
+// NodeIsOutdated reports whether a node must renew its certificate, because another authority now signs node certificates.
 func (s State) NodeIsOutdated(leaf *x509.Certificate) bool {
 	ca, err := s.authorityFor(Node)
 	if err != nil {

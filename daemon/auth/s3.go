@@ -38,10 +38,10 @@ const (
 // NewS3Root returns a random State.S3Root.
 func NewS3Root(random io.Reader) ([]byte, error) { return randomBytes(random, s3RootSize) }
 
-// WithS3Root returns s with a root, unless it has one. So nodes that need it at the same time agree.
+// WithS3Root returns s with the root secret for S3 keys. An existing root stays, so that concurrent proposals agree.
 func (s State) WithS3Root(root []byte) (State, error) {
 	if len(root) != s3RootSize {
-		return s, fault.Errorf(fault.InvalidArgument, "the root of S3 keys needs %d bytes", s3RootSize)
+		return s, fault.Errorf(fault.InvalidArgument, "the root secret for S3 keys must have %d bytes", s3RootSize)
 	}
 	if s.S3Root == nil {
 		s.S3Root = root
@@ -71,7 +71,7 @@ func (s State) AccessKey(now time.Time, caller Principal, idOrName string) (wire
 	own := caller.Via == ViaToken && (idOrName == "" || idOrName == caller.ID || idOrName == caller.Name)
 	switch {
 	case caller.Via == ViaGateway:
-		return wire.AccessKey{}, fault.Errorf(fault.PermissionDenied, "a gateway gets no lasting keys of its users")
+		return wire.AccessKey{}, fault.Errorf(fault.PermissionDenied, "a gateway may not read the permanent S3 keys of its users")
 	case own:
 		idOrName = caller.ID
 	case idOrName == "":
@@ -115,7 +115,8 @@ func (s State) NewSession(now time.Time, req wire.NewSession) (wire.Session, err
 	return out, nil
 }
 
-// Identify returns the user who makes a claim, or a refusal that contains no secret. s must have an S3Root.
+// Identify returns the user of an S3 key, session token or bearer token, or a refusal that contains no secret. s must have an
+// S3Root.
 func (s State) Identify(now time.Time, c wire.Claim) wire.User {
 	if c.Bearer != "" {
 		return s.bearer(now, c.Bearer)
@@ -123,7 +124,7 @@ func (s State) Identify(now time.Time, c wire.Claim) wire.User {
 
 	id := strings.ToLower(strings.TrimPrefix(c.KeyID, keyPrefix))
 	if c.KeyID != keyID(id) {
-		return refusal(`this is not the id of a key of Tarn; "tarn token key" prints one`)
+		return refusal(`this is not a Tarn access key id; "tarn token key" prints the key of a token`)
 	}
 	user := s.user(now, id)
 	secret := s.derive("key", id)
@@ -151,7 +152,7 @@ func (s State) bearer(now time.Time, text string) wire.User {
 	if strings.HasPrefix(text, sessionPrefix) {
 		user := s.session(now, text)
 		if user.Table != "" {
-			return refusal("a session token of S3 is not a bearer token")
+			return refusal("an S3 session token is not a bearer token")
 		}
 		return user
 	}
@@ -202,7 +203,7 @@ func refusal(format string, args ...any) wire.User {
 func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Scope) wire.User {
 	day, err := time.Parse("20060102", scope.Date)
 	if err != nil || day.Before(now.Add(-scopeBefore)) || day.After(now.Add(scopeAfter)) {
-		return refusal("the date %s of the signature is not near %s", credential.Quote(scope.Date), credential.Stamp(now))
+		return refusal("the signature date %s is too far from the current time, %s", credential.Quote(scope.Date), credential.Stamp(now))
 	}
 	user.SigningKey = []byte("AWS4" + secret)
 	for _, step := range []string{scope.Date, scope.Region, scope.Service, "aws4_request"} {

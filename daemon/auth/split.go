@@ -19,7 +19,7 @@ import (
 // SplitConfig limits connections that are not authenticated. Zeros mean the defaults.
 type SplitConfig struct {
 	Handshake       time.Duration // time for a handshake and for Accept; default 10 seconds
-	Handshakes      int           // at the same time; default 256
+	Handshakes      int           // concurrent handshakes; default 256
 	Unauthenticated int           // connections without a valid certificate or token; default 256
 }
 
@@ -120,7 +120,7 @@ func (s *Splitter) Close() error {
 
 var (
 	errSlow    = errors.New("the TLS handshake took too long")
-	errEvicted = errors.New("there are too many TLS handshakes, and this one was the oldest")
+	errEvicted = errors.New("too many concurrent TLS handshakes: the oldest was closed")
 )
 
 // receive starts the handshake of a connection. Connections enter the limiter in the order of
@@ -166,7 +166,7 @@ func (s *Splitter) deliver(ctx context.Context, raw net.Conn) error {
 	state := inner.ConnectionState()
 	l, ok := s.listeners[state.NegotiatedProtocol]
 	if !ok {
-		return fault.Errorf(fault.InvalidArgument, "it requests no known protocol (ALPN)")
+		return fault.Errorf(fault.InvalidArgument, "the client requests no known protocol (ALPN)")
 	}
 
 	conn := &Conn{Conn: inner, raw: raw, leave: func() {}}
@@ -191,7 +191,7 @@ func shakeError(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case errors.As(err, &plain):
-		return fault.Errorf(fault.InvalidArgument, "it does not use TLS")
+		return fault.Errorf(fault.InvalidArgument, "the client does not use TLS")
 	}
 	return err
 }
@@ -278,7 +278,7 @@ func (s *Splitter) recheckCertificate(c *Conn) error {
 	return err
 }
 
-// rootsChanged reports whether the authorities are others than at the last call.
+// rootsChanged reports whether the authorities have changed since the last call.
 func (s *Splitter) rootsChanged() bool {
 	now := string(s.side.Roots().PEM())
 	s.mu.Lock()

@@ -59,7 +59,7 @@ func NewGossipKey(random io.Reader) ([]byte, error) { return randomBytes(random,
 func (s State) WithGossipKeys(old, keys [][]byte) (State, error) {
 	switch {
 	case !slices.EqualFunc(s.GossipKeys, old, bytes.Equal):
-		return s, fault.Errorf(fault.Conflict, "the gossip keys have changed meanwhile").WithHint("tarn cluster rekey")
+		return s, fault.Errorf(fault.Conflict, "the gossip keys were changed concurrently").WithHint("tarn cluster rekey")
 	case len(keys) < 1 || len(keys) > 2 || slices.ContainsFunc(keys, func(k []byte) bool { return len(k) != gossipKeySize }):
 		return s, fault.Errorf(fault.InvalidArgument, "gossip needs one or two keys of %d bytes", gossipKeySize)
 	}
@@ -80,8 +80,8 @@ func (s State) Roots() (*Roots, error) {
 	return r, err
 }
 
-// WithoutKeys returns s without the keys that impersonate nodes or users: those of the authorities, of
-// gossip and of S3. What remains may leave with a disk: certificates, and hashes of random tokens.
+// WithoutKeys returns s without its secret keys: the authority keys, the gossip keys and the S3 root. The rest, certificates
+// and token hashes, is safe to store on data disks.
 func (s State) WithoutKeys() State {
 	public := make([]CA, len(s.CAs))
 	for i, ca := range s.CAs {

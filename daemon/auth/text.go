@@ -57,7 +57,7 @@ func (k tokenKind) read(text string) ([]byte, error) {
 		return nil, k.wrongKind(text)
 	}
 	if i := strings.IndexFunc(body, notALetter); i >= 0 {
-		return nil, k.bad("is mistyped: character %d cannot be in one", len(k.prefix)+i+1)
+		return nil, k.bad("is mistyped: character %d is invalid", len(k.prefix)+i+1)
 	}
 	if want := letters.EncodedLen(k.size); len(body) < want {
 		return nil, k.bad("is cut short: %d of %d characters", len(text), len(k.prefix)+want)
@@ -100,7 +100,7 @@ func (k tokenKind) wrongKind(text string) error {
 			return fault.Errorf(fault.InvalidArgument, "this is %s; expected %s, which begins with %s", other.name, k.name, k.prefix)
 		}
 	}
-	return fault.Errorf(fault.InvalidArgument, "this is not %s: those begin with %s", k.name, k.prefix)
+	return fault.Errorf(fault.InvalidArgument, "this is not %s, which begins with %s", k.name, k.prefix)
 }
 
 // randomBytes returns n bytes from random.

@@ -17,9 +17,8 @@ const (
 	ProtocolJoin = "tarn-join"
 )
 
-// Side is one end of TLS connections: which authorities it trusts and which certificate it
-// presents. The functions are called concurrently for each connection, so authorities and
-// certificates can change at any time. Sessions are not resumed, so each connection is verified.
+// Side is one end of TLS connections: its trusted authorities and its own certificate. The functions are called concurrently
+// for each connection, so both can change at any time. Sessions are not resumed, so each connection is verified.
 type Side struct {
 	Roots       func() *Roots
 	Certificate func() *tls.Certificate // nil, or returning nil: no certificate

@@ -22,7 +22,7 @@ const (
 	MaxSkew = 500 * time.Millisecond
 	// JumpTimeout is how long a jump must last until it is accepted without confirmation.
 	JumpTimeout = time.Hour
-	// observationLife is how long a measurement by another node is valid.
+	// observationLife is how long an offset that another node has measured stays valid.
 	observationLife = 10 * time.Second
 )
 
@@ -124,7 +124,7 @@ func (g *Guard) Now() time.Time {
 	return now
 }
 
-// Accept ends the doubt about a jump: from now on the wall clock is right. It returns the time.
+// Accept confirms a clock jump, so that the wall clock is trusted again. It returns the time.
 func (g *Guard) Accept() time.Time {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -182,7 +182,7 @@ func aheadText(d time.Duration) string {
 	return fmt.Sprintf("%v ahead of", d.Round(time.Millisecond))
 }
 
-// Offset is how far the clock of another node is ahead of ours, and the largest error of that.
+// Offset is how far another node's clock is ahead of the local clock, with the error bound of the measurement.
 type Offset struct{ Ahead, Error time.Duration }
 
 // Measure computes the offset of another node's clock. sent is when we sent the request, trip how

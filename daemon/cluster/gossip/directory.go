@@ -94,8 +94,7 @@ func (b *directory) changed() {
 	}
 }
 
-// NotifyAlive implements memberlist.AliveDelegate. It accepts a node only if the metadata is valid
-// and its own.
+// NotifyAlive implements memberlist.AliveDelegate. It accepts a node only if the metadata is valid and has that node's id.
 func (b *directory) NotifyAlive(n *memberlist.Node) error {
 	m, err := decodeMeta(n.Meta)
 	if err == nil && m.Node != n.Name {
@@ -197,16 +196,15 @@ type sighting struct {
 }
 
 const (
-	// copyMemory is how long a copy is remembered. A running one talks to one node every thirty
-	// seconds.
+	// copyMemory is how long a duplicate process is remembered. While it runs, it contacts one node every thirty seconds.
 	copyMemory = 3 * time.Minute
-	// deathTime is more than it takes to notice that a node has died. A node that has restarted at
-	// another address looks like a copy until then.
+	// deathTime is an upper bound for detecting a dead node. Until then, a node that has restarted at another address looks
+	// like a duplicate.
 	deathTime = 15 * time.Second
 )
 
-// Copies returns the addresses of processes that have the identity of a node that is alive elsewhere,
-// by node. Most often the directory of the node was copied.
+// Copies returns the addresses of duplicate processes, by node: they have the identity of a node that is alive elsewhere. The
+// usual cause is a copied node directory.
 func (b *directory) Copies() map[string]string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

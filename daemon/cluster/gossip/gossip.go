@@ -115,7 +115,7 @@ func settings(cfg Config, b *directory, t *sealedTransport, advertise netip.Addr
 	return c
 }
 
-// advertised returns the address for other nodes; the zero value means the one that is bound.
+// advertised returns the address for other nodes; the zero value means the bound address.
 func advertised(cfg Config) (netip.AddrPort, error) {
 	if cfg.Advertise != "" {
 		addrs, err := resolve(context.Background(), cfg.Advertise)

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Meta is what a node tells others about itself:
+// Meta is the metadata that a node gossips about itself:
 //
 //	version  1 byte    metaVersion
 //	node     16 bytes

@@ -27,9 +27,9 @@ const (
 
 // Reasons to reject a message.
 var (
-	errGarbage = errors.New("it is not a gossip message")
-	errForeign = errors.New("it comes from another cluster")
-	errKey     = errors.New("it is encrypted with an unknown key")
+	errGarbage = errors.New("not a gossip message")
+	errForeign = errors.New("the message comes from another cluster")
+	errKey     = errors.New("the message is encrypted with an unknown key")
 )
 
 // sealer encrypts and decrypts the messages of one cluster. keys is called for each message: the

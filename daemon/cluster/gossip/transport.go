@@ -187,7 +187,7 @@ func (c *sealedConn) Write(message []byte) (int, error) {
 	return len(message), nil
 }
 
-var errTooLong = errors.New("a message of more than 4 MiB")
+var errTooLong = errors.New("the gossip message exceeds 4 MiB")
 
 // Read reads from one message after another.
 func (c *sealedConn) Read(p []byte) (int, error) {

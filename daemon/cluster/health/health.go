@@ -1,6 +1,5 @@
-// Package health describes the state of a cluster for operators: what can be lost now,
-// what is being repaired, which problems there are, and the next command for each of
-// them. It is behind "tarn status" and the health endpoint. For example:
+// Package health describes the state of a cluster for operators: fault tolerance, repairs in progress, and problems, each with
+// the next command. It is behind "tarn status" and the health endpoint. For example:
 //
 //	disk 7f3a… of node n2 is down (not mounted): …
 //	next: mount it and restart its node; …
@@ -22,7 +21,7 @@ import (
 // Facts is the state of a cluster, from the catalog and from reports of its nodes.
 type Facts struct {
 	Now       time.Time
-	Ahead     time.Duration // of the time of the catalog, compared with the clocks of the nodes
+	Ahead     time.Duration // how far the catalog's time is ahead of the node clocks
 	Shards    repair.Health
 	Nodes     []*catalog.Node
 	Disks     []*catalog.Disk
@@ -30,18 +29,17 @@ type Facts struct {
 	Held      map[string]string // by node: why a node that seems to be down is not marked as down
 	Reports   map[string]Report // by node; a node that is up and has none did not answer
 	Recovered time.Time         // the last recovery of the cluster; zero: never
-	Rotating  bool              // the authority is being replaced
+	Rotating  bool              // a certificate authority rotation is in progress
 }
 
-// Report is the part of the state that only the node itself has. Nodes send it to each
-// other, so fields may be added, but their names in JSON never change.
+// Report has the facts that only a node itself knows. Nodes exchange it as JSON.
 type Report struct {
 	Node      string            `json:"node"`
 	Rate      int64             `json:"rate"`              // speed of rebuilds over the last minute, in bytes per second
 	Rebuilt   int64             `json:"rebuilt"`           // bytes since it started
 	Backlog   int               `json:"backlog"`           // fresh segments that wait for a merge
 	Log       time.Duration     `json:"log,omitempty"`     // latency of a write to the catalog's log; 0: unknown
-	Clock     string            `json:"clock,omitempty"`   // what is wrong with its clock
+	Clock     string            `json:"clock,omitempty"`   // description of a clock error
 	Unready   string            `json:"unready,omitempty"` // why it accepts no calls
 	Disks     []DiskReport      `json:"disks"`
 	Evictions []PendingEviction `json:"evictions,omitempty"` // disks that are down, on any node; only from the leader
@@ -64,9 +62,9 @@ type PendingEviction struct {
 type DiskReport struct {
 	ID     string        `json:"id"`
 	Path   string        `json:"path"`
-	Tier   string        `json:"tier,omitempty"` // given to the node at its start; the disk may be of another one
+	Tier   string        `json:"tier,omitempty"` // tier in the node's --disk flag; the catalog may have another tier
 	Total  int64         `json:"total"`          // bytes; 0: unknown
-	Free   int64         `json:"free"`           // likewise
+	Free   int64         `json:"free"`           // bytes; 0: unknown
 	Fill   tiering.Fill  `json:"fill"`
 	Sync   time.Duration `json:"sync"`           // latency of an fsync; 0: unknown
 	Slow   bool          `json:"slow,omitempty"` // slower than comparable disks

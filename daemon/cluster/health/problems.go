@@ -14,8 +14,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Codes of problems. They are for programs, and in the table of
-// docs/operations/health.md.
+// Problem codes, for programs. docs/operations/health.md lists them.
 const (
 	RowsOutOfReach    = "rows_out_of_reach"
 	RowsAtRisk        = "rows_at_risk"
@@ -48,10 +47,9 @@ var Codes = []string{
 }
 
 const (
-	// fillingPercent is the fill level at which a disk should be added: a disk gets no
-	// more slots of placement groups from here on.
+	// fillingPercent is the fill level at which a disk gets no more placement group slots, and the operator should add a disk.
 	fillingPercent = 85
-	// manyFreshSegments is half of the number at which a table rejects rows.
+	// manyFreshSegments is half the number of unmerged segments at which a table rejects writes.
 	manyFreshSegments = 1024
 )
 
@@ -62,13 +60,13 @@ func (f Facts) problems() []wire.Problem {
 	return all
 }
 
-// authority returns a problem while the replacement of the authority is not finished.
+// authority returns a problem while a certificate authority rotation is unfinished.
 func (f Facts) authority() []wire.Problem {
 	if !f.Rotating {
 		return nil
 	}
 	return []wire.Problem{{Code: OldAuthority, Level: wire.LevelWarning,
-		Text: "the cluster has a new authority, and still trusts the old one",
+		Text: "the cluster has a new certificate authority, and still trusts the old authority",
 		Next: "give clients new certificates, then: tarn cluster rotate-authority --finish"}}
 }
 
@@ -82,11 +80,10 @@ func rank(level string) int {
 // consequences are problems that end when their cause is fixed, which is another problem.
 var consequences = []string{RowsOutOfReach, RowsAtRisk, VotesShort, ShardsQuarantined}
 
-// causes are the usual causes of these, the first to fix first.
+// causes are the usual causes of consequences, the most urgent first.
 var causes = []string{NodeDown, NodeSilent, NodeHeld, NodeLost, DiskDown, DiskSuspect, NodeUnready}
 
-// next returns what to do first. It is the answer to the cause of the worst problem, because
-// an operator can do one thing at a time.
+// next returns the first command for the operator. It addresses the cause of the worst problem.
 func next(problems []wire.Problem) string {
 	if len(problems) == 0 {
 		return ""
@@ -179,8 +176,8 @@ func (f Facts) agreement() (all []wire.Problem) {
 	return all
 }
 
-// nodes returns the problems of nodes. Only the catalog's states have a known beginning: a node
-// that is silent has been up in the catalog for long.
+// nodes returns the problems of nodes. Only catalog states have a start time; a silent node is still up in the catalog, so it
+// has none.
 func (f Facts) nodes() (all []wire.Problem) {
 	for _, n := range f.Nodes {
 		p := wire.Problem{Level: wire.LevelWarning, Node: n.Name}
@@ -223,8 +220,8 @@ func (f Facts) nodes() (all []wire.Problem) {
 	return all
 }
 
-// lockedOut completes the problem of a node that cannot return. It can be removed only when other
-// nodes have its shards, and with three nodes there may be none that can take them.
+// lockedOut completes the problem of a node that cannot return. It can be removed only after its shards have moved, and a
+// cluster of three may have no other node for them.
 func (f Facts) lockedOut(n *catalog.Node, p *wire.Problem) {
 	held := 0
 	unplaceable := 0
@@ -248,8 +245,8 @@ func (f Facts) lockedOut(n *catalog.Node, p *wire.Problem) {
 	}
 }
 
-// copied returns a problem for each node of which a copy runs. The copy waits, because the
-// original has the connections, and takes its place as soon as the original stops.
+// copied returns a problem for each node with a duplicate process. The duplicate waits while the original has the connections,
+// and takes over when the original stops.
 func (f Facts) copied() (all []wire.Problem) {
 	for _, n := range f.Nodes {
 		at := ""
@@ -265,8 +262,7 @@ func (f Facts) copied() (all []wire.Problem) {
 	return all
 }
 
-// restart says how to bring a node back. A node that was not part of a recovery has an
-// old catalog and refuses to start with it; it must rejoin.
+// restart returns the advice for bringing a node back. A node that missed a recovery has an outdated catalog, and must rejoin.
 func (f Facts) restart(n *catalog.Node) string {
 	again := fmt.Sprintf("start node %s again", n.Name)
 	if !f.Recovered.IsZero() && !n.Since.After(f.Recovered) {
@@ -327,7 +323,7 @@ func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 	return wire.Problem{}
 }
 
-// noPlace returns the problem of a disk with slots that no other disk can have.
+// noPlace returns the problem of a disk whose slots no other disk can take.
 func (f Facts) noPlace(d *catalog.Disk, slots int) wire.Problem {
 	ofTier := ""
 	withTier := ""
@@ -340,8 +336,7 @@ func (f Facts) noPlace(d *catalog.Disk, slots int) wire.Problem {
 		Next: "add a disk or a node: tarn disk add PATH" + withTier + f.takeBack(d)}
 }
 
-// sinceFailure returns since when a disk has failed, or zero if the catalog has not noticed it:
-// then its state is older.
+// sinceFailure returns when a disk failed, or zero if the catalog has not recorded the failure yet.
 func sinceFailure(d *catalog.Disk) time.Time {
 	if d.State == catalog.DiskUp {
 		return time.Time{}
@@ -403,7 +398,7 @@ func (f Facts) evictionOf(disk string) string {
 	return ""
 }
 
-// takeBack says how a disk can be kept that was to be removed.
+// takeBack returns the advice for keeping a disk that was to be removed.
 func (f Facts) takeBack(d *catalog.Disk) string {
 	if slices.ContainsFunc(f.Nodes, func(n *catalog.Node) bool { return n.ID == d.Node && n.LockedOut() }) {
 		return "; the disk itself may go into another node"
@@ -447,14 +442,13 @@ func (f Facts) fillOf(d *catalog.Disk, r DiskReport, reported bool) wire.Problem
 	return p
 }
 
-// tierOf returns a problem if the node was started with another tier for a disk. The disk keeps its
-// own.
+// tierOf returns a problem if a --disk flag names another tier than the catalog. The catalog's tier applies.
 func tierOf(d *catalog.Disk, r DiskReport) wire.Problem {
 	if r.Tier == "" || r.Tier == d.Tier || d.Leaves() {
 		return wire.Problem{}
 	}
 	return wire.Problem{Code: DiskTier, Text: fmt.Sprintf("is of tier %s, although its node was started with --disk %s,tier=%s", d.Tier, r.Path, r.Tier),
-		Next: fmt.Sprintf("start the node without that tier; or change that of the disk: tarn disk set %s tier=%s", d.ID, r.Tier)}
+		Next: fmt.Sprintf("start the node without that tier; or change the disk's tier: tarn disk set %s tier=%s", d.ID, r.Tier)}
 }
 
 func (f Facts) quarantined() []wire.Problem {

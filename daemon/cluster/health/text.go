@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// nextLoss says what is lost if one more disk fails.
+// nextLoss describes the data loss that one more disk failure would cause.
 func nextLoss(h repair.Health) string {
 	if h.Stripes == 0 || h.Spare.Disks > 0 {
 		return "if one more disk fails, nothing is lost"
@@ -25,8 +25,8 @@ func nextLoss(h repair.Health) string {
 	return "if one more disk fails, more rows may be lost"
 }
 
-// writing says how many nodes may fail so that rows are still accepted. That is another number
-// than that of nodes that may be lost without losing a row.
+// writing describes how many nodes may fail before writes stop. This differs from the number of failures that the stored rows
+// survive.
 func (f Facts) writing() string {
 	v := f.votes()
 	spare := v.Up - (v.Voters/2 + 1)
@@ -70,8 +70,8 @@ func (f Facts) ownLog() string {
 	return "stops if the disk of --dir fails; then rebuild the catalog from the others: tarn recover --from-disks"
 }
 
-// RemainingText says what still has to leave a disk or node before it can be removed.
-// leaves means that the shards are moving, at rate bytes per second.
+// RemainingText describes the shards that must leave a disk or node before it can be removed. leaves means that they are
+// moving, at rate bytes per second.
 func RemainingText(what string, held repair.Held, leaves bool, rate int64) string {
 	text := fmt.Sprintf("%s still has slots in %s, with %s", what, count(int64(held.Slots), "placement group", "placement groups"), Bytes(held.Bytes))
 	switch {

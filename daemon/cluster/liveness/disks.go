@@ -34,7 +34,7 @@ const (
 	retryAfter = time.Minute
 )
 
-// DiskSign is what is known of one disk.
+// DiskSign is the observed state of one disk in a round.
 type DiskSign struct {
 	Disk  string
 	Epoch catalog.Epoch // of its node; a new epoch restarts the timeout, because an operator may be at work
@@ -71,10 +71,9 @@ func NewDiskDetector(cfg DiskConfig) *DiskDetector {
 	return &DiskDetector{cfg: cfg.withDefaults(), last: -1}
 }
 
-// Round processes the signs of all disks of the catalog, including lost ones, at a monotonic time.
-// It returns the disk that is lost now, or "", and what to expect of the other disks that are down.
-// keep returns why a disk must not become lost, or "". Because keep uses the catalog, only one disk
-// becomes lost at a time; the next one waits until the catalog shows the change.
+// Round processes the signs of all disks in the catalog, including lost disks, at a monotonic time. It returns the disk that
+// becomes lost now, or "", and the pending losses of the other down disks. keep returns why a disk must not become lost, or "".
+// Because keep uses the catalog, only one disk becomes lost at a time; the next disk waits until the catalog shows the change.
 func (j *DiskDetector) Round(now time.Duration, disks []DiskSign, keep func(disk string) string) (lost string, pending []PendingLoss) {
 	if j.last < 0 || now-j.last > maxPause {
 		j.disks = nil
@@ -130,7 +129,7 @@ func (j *DiskDetector) down(disks []DiskSign) (all []string) {
 // held returns why a disk is not lost now, or "".
 func (j *DiskDetector) held(disk string, limit int, keep func(disk string) string) string {
 	if j.lost.spent(j.last-j.cfg.Window) >= limit {
-		return fmt.Sprintf("already %d of the disks were lost within %v: more at once usually have a common cause", limit, j.cfg.Window)
+		return fmt.Sprintf("already %d of the disks were lost within %v: simultaneous failures usually have a common cause", limit, j.cfg.Window)
 	}
 	return keep(disk)
 }

@@ -47,16 +47,15 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Round is what the leader knows at one moment. Rounds should be about a second apart. After a
-// pause of more than half of Config.Silence the detector starts again, because the leader itself
-// may have been suspended.
+// Round has the leader's observations of all nodes at one moment. Rounds should be about a second apart. After a pause of more
+// than half of Config.Silence the detector starts again, because the leader itself may have been suspended.
 type Round struct {
 	Now   time.Duration // monotonic time; a smaller value than before counts as no progress
 	Self  string        // the leading node, which always counts as up
 	Nodes []Sign        // all nodes of the catalog, including lost ones
 }
 
-// Sign is what is known of one node.
+// Sign is the observed state of one node in a round.
 type Sign struct {
 	Node   string
 	State  catalog.NodeState // in the catalog
@@ -71,7 +70,7 @@ type Verdict struct {
 	Held     []Held                 // changes that a limit prevents
 }
 
-// Held is a change that a limit prevents.
+// Held is a state change that a safety limit has postponed.
 type Held struct {
 	Node   string
 	State  catalog.NodeState // that the node would get
@@ -235,7 +234,7 @@ func (h *evaluation) allow(s suspect, state catalog.NodeState, left int, a *allo
 	case left < minUp(h.all):
 		reason = fmt.Sprintf("only %d of %d nodes would be up, less than a majority: the leader or its network may be the cause", left, h.all)
 	case a.spent(h.now-h.cfg.Window) >= limit:
-		reason = fmt.Sprintf("%d of %d nodes already became %s within %v: more at once usually have a common cause", limit, h.all, state, h.cfg.Window)
+		reason = fmt.Sprintf("%d of %d nodes already became %s within %v: simultaneous failures usually have a common cause", limit, h.all, state, h.cfg.Window)
 	default:
 		a.spend(h.now)
 		return true

@@ -26,13 +26,13 @@ import (
 type ClientConfig struct {
 	Cluster, Node string // UUIDs
 	Epoch         func() catalog.Epoch
-	Hello         func() replica.Hello // of this node; nil: that of a node without a catalog
+	Hello         func() replica.Hello // describes this node; nil: a node without a catalog
 	View          func() *catalog.State
 
 	// Locate returns the address of a node. Nil takes it from View.
 	Locate func(node string) (address string, err error)
-	// TLS returns the configuration for a connection to a node, which verifies its
-	// identity (trust.Side.Client). Nil means no TLS, for tests.
+	// TLS returns the configuration for a connection to a node, which verifies its identity (auth.Side.Client). Nil means no
+	// TLS, for tests.
 	TLS func(node string) *tls.Config
 	// Dial opens a connection; default net.Dialer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -56,7 +56,7 @@ type Client struct {
 	mu    sync.Mutex
 	conns map[string]*connection // by node
 	disks map[string]*disk       // by id
-	old   []*connection          // that Redial has replaced
+	old   []*connection          // connections that Redial has replaced
 	done  bool
 }
 
@@ -107,8 +107,8 @@ func (c *Client) Close() error {
 	return errors.Join(errs...)
 }
 
-// Redial makes new calls use new connections, because this node has a new certificate. Calls under
-// way go on; the connections of the last Redial are closed.
+// Redial makes new calls use new connections, because this node has a new certificate. Running calls continue; the connections
+// that the previous Redial replaced are closed.
 func (c *Client) Redial() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -194,7 +194,7 @@ func (c *Client) connect(node string) (*grpc.ClientConn, error) {
 		if conn.address == address {
 			return conn.ClientConn, nil
 		}
-		conn.Close() // it has moved; calls under way end as if it had stopped
+		conn.Close() // the node has a new address; running calls fail as if it had stopped
 	}
 	c.closeRemoved()
 	conn, err := c.dial(node, address)
@@ -260,7 +260,7 @@ func (c *Client) nodeOf(disk string) (string, error) {
 		return "", fault.Errorf(fault.Unavailable, "disk %s is not in the catalog", disk)
 	}
 	if d.Node == c.cfg.Node {
-		return "", fault.Errorf(fault.Unavailable, "disk %s is this node's and not there", disk)
+		return "", fault.Errorf(fault.Unavailable, "disk %s belongs to this node, but is not mounted", disk)
 	}
 	return d.Node, nil
 }

@@ -31,7 +31,7 @@ func (d *disk) header(file catalog.ShardFile) shardHeader {
 // node returns the node to call, or an error before retryAt.
 func (d *disk) node() (string, error) {
 	if left := time.Duration(d.retryAt.Load() - d.client.cfg.Now().UnixNano()); left > 0 {
-		return "", fault.Errorf(fault.Unavailable, "disk %s did not answer; it is asked again in %v", d.id, left.Round(time.Millisecond))
+		return "", fault.Errorf(fault.Unavailable, "disk %s did not answer; next attempt in %v", d.id, left.Round(time.Millisecond))
 	}
 	return d.client.nodeOf(d.id)
 }
@@ -147,7 +147,7 @@ func (c *Client) readRange(ctx context.Context, node string, h rangeHeader, p []
 		err = stream.RecvMsg(f)
 		if err == nil {
 			if len(f.DataBody) == 0 || len(f.DataBody) > len(p)-n {
-				return n, fault.Errorf(fault.Internal, "node %s sent %d bytes of a range that misses %d", node, len(f.DataBody), len(p)-n)
+				return n, fault.Errorf(fault.Internal, "node %s sent %d bytes, but only %d remain of the requested range", node, len(f.DataBody), len(p)-n)
 			}
 			n += copy(p[n:], f.DataBody)
 		}
@@ -212,7 +212,7 @@ func (d *disk) Create(ctx context.Context, file catalog.ShardFile) (shards.NewSh
 type remoteWriter struct {
 	disk      *disk
 	asked     context.Context // the caller's
-	streaming context.Context // done: it has ended
+	streaming context.Context // canceled when the stream has ended
 	cancel    context.CancelCauseFunc
 	stream    grpc.ClientStream
 	size      int64
@@ -220,7 +220,7 @@ type remoteWriter struct {
 
 // step runs a part of the transfer with a time limit, and ends the stream if it fails.
 func (w *remoteWriter) step(limit time.Duration, do func() error) error {
-	if w.streaming.Err() != nil { // what is sent now might wait somewhere, and seem to be sent
+	if w.streaming.Err() != nil { // a send could be buffered, and seem to succeed
 		return w.disk.checkError(w.asked, fault.Errorf(fault.Canceled, "the write of the shard was canceled"))
 	}
 	late := time.AfterFunc(limit, func() { w.cancel(shards.ErrUnreachable) })

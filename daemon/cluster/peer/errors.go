@@ -17,7 +17,7 @@ func encodeError(err error) error {
 	if _, wired := err.(*fault.Error); wired || err == nil {
 		return err
 	}
-	code := fault.Corrupt // what is left is a disk that does not give its bytes
+	code := fault.Corrupt // any other error means that the disk cannot be read
 	var wired *fault.Error
 	var isStatus interface{ GRPCStatus() *status.Status }
 	switch {

@@ -11,8 +11,8 @@ import (
 
 const movedRows = "MovedRows"
 
-// maxRowNumbers limits the rows of one call, in bytes: 4 billion rows of one segment without any order take 512 MiB,
-// but a segment has a few million.
+// maxRowNumbers limits the encoded row numbers of one call, in bytes. The worst case of 4 billion rows would take 512 MiB, but
+// a segment has only a few million.
 const maxRowNumbers = 16 << 20
 
 type segmentHeader struct {
@@ -26,7 +26,7 @@ func (c *Client) Moved(ctx context.Context, node string, id catalog.SegmentID, r
 		return nil, err
 	}
 	if err := json.Unmarshal(body, &to); err != nil {
-		return nil, fault.Errorf(fault.Internal, "node %s says where rows of segment %s are, but not in JSON: %w", node, id, err)
+		return nil, fault.Errorf(fault.Internal, "node %s sent invalid JSON for the moved rows of segment %s: %w", node, id, err)
 	}
 	for segment, rows := range to {
 		if _, err := rows.Count(); err != nil {

@@ -108,8 +108,8 @@ type Pong struct {
 	Clock     int64                 `json:"clock"` // its wall clock, in nanoseconds since 1970
 
 	InUse []catalog.TableVersion `json:"in_use,omitempty"` // versions that its queries read
-	// Keys is the index up to which the node has the authorities of the catalog in its directory, and
-	// a certificate of the one that signs for nodes.
+	// Keys is the catalog index up to which the node has stored the certificate authorities, and has a certificate from the
+	// current signing authority.
 	Keys uint64 `json:"keys,omitempty"`
 }
 
@@ -128,16 +128,16 @@ func newFrame(header any, body []byte) (*frame, error) {
 func decode[H any](f *frame, maxBody int) (h H, err error) {
 	switch {
 	case len(f.DataHeader) > maxHeader:
-		return h, fault.Errorf(fault.LimitExceeded, "a header of %d bytes; at most %d", len(f.DataHeader), maxHeader)
+		return h, fault.Errorf(fault.LimitExceeded, "the header has %d bytes; the limit is %d", len(f.DataHeader), maxHeader)
 	case len(f.DataBody) > maxBody:
-		return h, fault.Errorf(fault.LimitExceeded, "a message with %d bytes; at most %d", len(f.DataBody), maxBody)
+		return h, fault.Errorf(fault.LimitExceeded, "the message has %d bytes; the limit is %d", len(f.DataBody), maxBody)
 	}
 	d := json.NewDecoder(bytes.NewReader(f.DataHeader))
 	if err := d.Decode(&h); err != nil {
-		return h, fault.Errorf(fault.InvalidArgument, "the header does not parse: %w", err)
+		return h, fault.Errorf(fault.InvalidArgument, "invalid message header: %w", err)
 	}
 	if d.More() {
-		return h, fault.Errorf(fault.InvalidArgument, "something follows the header")
+		return h, fault.Errorf(fault.InvalidArgument, "unexpected data after the message header")
 	}
 	return h, nil
 }
@@ -154,7 +154,7 @@ func (h shardHeader) shard() (catalog.ShardFile, error) {
 // check rejects impossible ranges.
 func (h rangeHeader) check() error {
 	if h.Offset < 0 || h.Length < 0 || h.Length > maxRead || h.Offset+h.Length < 0 {
-		return fault.Errorf(fault.InvalidArgument, "a range of %d bytes at %d", h.Length, h.Offset)
+		return fault.Errorf(fault.InvalidArgument, "invalid range of %d bytes at offset %d", h.Length, h.Offset)
 	}
 	return nil
 }

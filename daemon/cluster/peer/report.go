@@ -34,18 +34,18 @@ func (c *Client) Scrub(ctx context.Context, node, disk string) error {
 
 func (s *Server) report(ctx context.Context, _ empty, _ []byte) (raw, error) {
 	if s.cfg.Report == nil {
-		return nil, fault.Errorf(fault.Unavailable, "node %s has nothing to report", s.cfg.Node)
+		return nil, fault.Errorf(fault.Unavailable, "node %s does not serve health reports", s.cfg.Node)
 	}
 	b, err := s.cfg.Report(ctx)
 	if err == nil && len(b) > maxReport {
-		err = fault.Errorf(fault.LimitExceeded, "the report has %d bytes; at most %d", len(b), maxReport)
+		err = fault.Errorf(fault.LimitExceeded, "the report has %d bytes; the limit is %d", len(b), maxReport)
 	}
 	return b, err
 }
 
 func (s *Server) scrubDisk(_ context.Context, h shardHeader, _ []byte) (empty, error) {
 	if s.cfg.Scrub == nil {
-		return empty{}, fault.Errorf(fault.Unavailable, "node %s reads no disks back", s.cfg.Node)
+		return empty{}, fault.Errorf(fault.Unavailable, "node %s does not support scrubbing", s.cfg.Node)
 	}
 	return empty{}, s.cfg.Scrub(h.Disk)
 }
@@ -66,7 +66,7 @@ func (c *Client) AttachDisk(ctx context.Context, node string, p AttachDisk) (cat
 
 func (s *Server) attachDisk(_ context.Context, p AttachDisk, _ []byte) (catalog.DiskFacts, error) {
 	if s.cfg.AttachDisk == nil {
-		return catalog.DiskFacts{}, fault.Errorf(fault.Unavailable, "node %s takes no disks", s.cfg.Node)
+		return catalog.DiskFacts{}, fault.Errorf(fault.Unavailable, "node %s does not support adding disks", s.cfg.Node)
 	}
 	return s.cfg.AttachDisk(p)
 }

@@ -23,9 +23,8 @@ const (
 // heartbeatInterval is how often a scanning node sends a heartbeat, which also has its progress.
 const heartbeatInterval = 500 * time.Millisecond
 
-// ErrLost is in the error of a call whose node went away, or fell silent, while it worked on
-// it.
-var ErrLost = errors.New("the node was lost while it worked")
+// ErrLost is wrapped by the error of a call whose node disconnected or stopped responding during the call.
+var ErrLost = errors.New("the connection to the node was lost during the call")
 
 // Scan makes a node execute a fragment of a scan, and yields the frames of its result,
 // which belong to the caller. The last element may be an error of the node or of the
@@ -57,7 +56,7 @@ func (c *Client) work(ctx context.Context, node, name string, request []byte, me
 			if err != nil {
 				break
 			}
-			silent.Stop() // who takes the frame may take its time
+			silent.Stop() // a slow consumer is not a stall of the node
 			remote.read(f)
 			if len(f.DataBody) > 0 && !yield(f.DataBody, nil) {
 				return
@@ -135,7 +134,7 @@ func (s *Server) scan(stream grpc.ServerStream) error {
 // statement runs a statement for another node.
 func (s *Server) statement(stream grpc.ServerStream) error {
 	if s.cfg.Statement == nil {
-		return fault.Errorf(fault.Unsupported, "node %s runs no statements", s.cfg.Node)
+		return fault.Errorf(fault.Unsupported, "node %s does not run SQL statements", s.cfg.Node)
 	}
 	return answerWork(stream, s.cfg.Statement)
 }
@@ -190,7 +189,7 @@ func (b *heartbeatStream) beat(ctx context.Context) (stop func()) {
 				return
 			case <-tick.C:
 				if b.send(nil) != nil {
-					return // whoever sends rows hears of it
+					return // the sender of the rows gets the same error
 				}
 			}
 		}

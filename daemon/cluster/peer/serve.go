@@ -39,8 +39,8 @@ func (s *Server) createShard(stream grpc.ServerStream) error {
 			return err
 		case <-words:
 			idle.Reset(s.cfg.Idle)
-		case <-idle.C: // to return ends the stream, and with it receive
-			return fault.Errorf(fault.DeadlineExceeded, "no word of the writer, or of the disk, for %v", s.cfg.Idle)
+		case <-idle.C: // returning ends the stream, and so receive
+			return fault.Errorf(fault.DeadlineExceeded, "the shard write made no progress for %v", s.cfg.Idle)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func (s *Server) receive(stream grpc.ServerStream, alive func()) (err error) {
 		return err
 	}
 	if err := s.admit(stream.Context(), false); err != nil {
-		return err // it took long: the epoch may be over
+		return err // the epoch may have been closed during the transfer
 	}
 	receipt, err := to.Commit()
 	if err != nil {
@@ -92,7 +92,7 @@ func copyChunks(stream grpc.ServerStream, to shards.NewShard, alive func()) (int
 		f := new(frame)
 		if err := stream.RecvMsg(f); err != nil {
 			if errors.Is(err, io.EOF) {
-				err = fault.Errorf(fault.Canceled, "the writer went away after %d bytes", size)
+				err = fault.Errorf(fault.Canceled, "the writer disconnected after %d bytes", size)
 			}
 			return size, err
 		}
@@ -101,7 +101,7 @@ func copyChunks(stream grpc.ServerStream, to shards.NewShard, alive func()) (int
 			return size, checkEnd(f, size)
 		}
 		if len(f.DataBody) > maxChunk {
-			return size, fault.Errorf(fault.LimitExceeded, "a chunk of %d bytes; at most %d", len(f.DataBody), maxChunk)
+			return size, fault.Errorf(fault.LimitExceeded, "the chunk has %d bytes; the limit is %d", len(f.DataBody), maxChunk)
 		}
 		if _, err := to.Write(f.DataBody); err != nil {
 			return size, err
@@ -116,7 +116,7 @@ func checkEnd(f *frame, size int64) error {
 		return err
 	}
 	if end.Size != size {
-		return fault.Errorf(fault.InvalidArgument, "the writer sent %d bytes, %d came", end.Size, size)
+		return fault.Errorf(fault.InvalidArgument, "the writer sent %d bytes, but %d arrived", end.Size, size)
 	}
 	return nil
 }

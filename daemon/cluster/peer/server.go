@@ -31,7 +31,7 @@ type Catalog interface {
 type ServerConfig struct {
 	Cluster, Node string               // UUIDs
 	Version       string               // of this build
-	Epoch         func() catalog.Epoch // the current one
+	Epoch         func() catalog.Epoch // returns this node's current epoch
 	Shards        *shards.Store
 	Catalog       Catalog
 
@@ -66,7 +66,7 @@ type ServerConfig struct {
 	Report func(ctx context.Context) ([]byte, error)
 	Scrub  func(disk string) error
 
-	// Plug makes a directory a disk of the node. nil: it takes none.
+	// AttachDisk makes a directory a disk of the node. Nil rejects such calls.
 	AttachDisk func(AttachDisk) (catalog.DiskFacts, error)
 
 	// Idle is how long a shard may receive nothing from its writer; default 2 minutes,
@@ -177,11 +177,11 @@ func (s *Server) admit(ctx context.Context, lifeless bool) error {
 		return err
 	}
 	if p, known := auth.PrincipalOf(ctx); known && (p.Role != auth.Node || p.Name != c.node) {
-		return fault.Errorf(fault.PermissionDenied, "the call says to be of node %s, its certificate is that of %s", c.node, p.Name)
+		return fault.Errorf(fault.PermissionDenied, "the caller claims to be node %s, but has the certificate of %s", c.node, p.Name)
 	}
 	switch {
 	case c.cluster != s.cfg.Cluster:
-		return fault.Errorf(fault.Conflict, "the call is of cluster %s; this node is of %s", c.cluster, s.cfg.Cluster)
+		return fault.Errorf(fault.Conflict, "the call comes from cluster %s; this node belongs to cluster %s", c.cluster, s.cfg.Cluster)
 	case c.to != s.cfg.Node:
 		return fault.Errorf(fault.Conflict, "the call is for node %s; this is %s", c.to, s.cfg.Node)
 	}
@@ -193,16 +193,15 @@ func (s *Server) admit(ctx context.Context, lifeless bool) error {
 	case c.epoch == 0 && lifeless:
 		return nil
 	case c.epoch == 0:
-		return fault.Errorf(fault.Conflict, "node %s calls before its life has begun", c.node)
+		return fault.Errorf(fault.Conflict, "node %s has not opened an epoch yet", c.node)
 	case isClosed(s.cfg.Catalog.View(), c.epoch):
-		return fault.Errorf(fault.Conflict, "epoch %d of node %s is over", c.epoch, c.node)
+		return fault.Errorf(fault.Conflict, "epoch %d of node %s is closed", c.epoch, c.node)
 	}
 	return nil
 }
 
-// isClosed reports whether the catalog has closed an epoch, because the node has begun
-// another one or was evicted. Every file of a closed epoch that is not committed is
-// garbage, so the verdict on segment 0, which is never used, tells.
+// isClosed reports whether the catalog has closed an epoch, because the node has restarted or was evicted. It checks the
+// verdict on segment 0, which is never used: every uncommitted file of a closed epoch is garbage.
 func isClosed(view *catalog.State, epoch catalog.Epoch) bool {
 	return view.Verdict("", catalog.SegmentFile(catalog.NewSegmentID(epoch, 0))) == catalog.Trash
 }
@@ -260,7 +259,7 @@ func (s *Server) find(h shardHeader) (shards.Disk, catalog.ShardFile, error) {
 	}
 	disk, here := s.cfg.Shards.Local(h.Disk)
 	if !here {
-		return nil, file, fault.Errorf(fault.Unavailable, "disk %.64q is not in node %s", h.Disk, s.cfg.Node)
+		return nil, file, fault.Errorf(fault.Unavailable, "disk %.64q is not attached to node %s", h.Disk, s.cfg.Node)
 	}
 	return disk, file, nil
 }
@@ -286,9 +285,8 @@ func (s *Server) hashShard(ctx context.Context, h shardHeader, _ []byte) (receip
 	return receiptHeader{got.Size, got.Hash}, err
 }
 
-// trashShard moves a shard to the trash if the state of this node calls it garbage. If
-// the state cannot know that yet, the caller may still trash the files that its own
-// current epoch has written.
+// trashShard moves a shard to the trash if it is garbage according to this node's catalog. If the catalog cannot decide yet,
+// the caller may still trash the files of its own current epoch.
 func (s *Server) trashShard(ctx context.Context, h trashHeader, _ []byte) (empty, error) {
 	disk, file, err := s.find(h.shardHeader)
 	if err != nil {
@@ -303,7 +301,7 @@ func (s *Server) trashShard(ctx context.Context, h trashHeader, _ []byte) (empty
 		return empty{}, err
 	}
 	if view.Verdict(h.Disk, file) != catalog.Trash && !view.OwnedBy(c.node, c.epoch, file) {
-		return empty{}, fault.Errorf(fault.Conflict, "%s is not trash on disk %s", file, h.Disk)
+		return empty{}, fault.Errorf(fault.Conflict, "shard %s on disk %s is not garbage", file, h.Disk)
 	}
 	return empty{}, disk.Trash(ctx, file, view.Index())
 }
