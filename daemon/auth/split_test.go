@@ -273,7 +273,7 @@ func TestSilentConnectionsPushOutTheirOwn(t *testing.T) {
 		}
 		defer silent.Close()
 	}
-	p.waitLog("this one was the oldest")
+	p.waitLog("the oldest was closed")
 	p.wantEcho(sideOf(t, s, nil).Client(ProtocolGRPC, ""))
 	if got := p.split.handshakes.len(); got > 4 {
 		t.Errorf("%d handshakes at once; want at most 4", got)

@@ -89,12 +89,12 @@ func TestWhatIsWrongWithAToken(t *testing.T) {
 		other = 'b'
 	}
 	for name, c := range map[string]struct{ text, want string }{
-		"empty":     {"", "those begin with tarn_join_"},
+		"empty":     {"", "which begins with tarn_join_"},
 		"cut":       {join[:60], "cut short: 60 of 148 characters"},
 		"longer":    {join + "a", "too long: 149 characters instead of 148"},
 		"mistyped":  {join[:40] + string(other) + join[41:], "checksum does not match"},
 		"other":     {access, "this is an access token; expected a join token"},
-		"character": {join[:20] + "0" + join[21:], "character 21 cannot be in one"},
+		"character": {join[:20] + "0" + join[21:], "character 21 is invalid"},
 	} {
 		_, err := ParseJoinToken(c.text)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -121,7 +121,7 @@ type Engine struct {
 	Rebuild *repair.Rebuilder
 	Rebuilt *repair.Meter     // bytes of shards
 	InUse   VersionsInUse     // of queries of this node
-	Places  *lifecycle.Places // of segments by the storage policies
+	Places  *lifecycle.Placer // of segments by the storage policies
 
 	cfg    Config
 	epoch  atomic.Uint32 // of this life of the node; 0 before Register
@@ -176,7 +176,7 @@ func Open(cfg Config) (*Engine, error) {
 	e.Jobs = &job.Runner{Leads: e.Catalog.Leads, Logger: cfg.Logger}
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
 	e.Readers.blocks = cfg.Blocks
-	e.Places = &lifecycle.Places{Open: e.Readers.OpenSegment, Now: e.Catalog.Now, Logger: cfg.Logger, Reads: lifecycle.Reads{Now: e.Catalog.Now}}
+	e.Places = &lifecycle.Placer{Open: e.Readers.OpenSegment, Now: e.Catalog.Now, Logger: cfg.Logger, Reads: lifecycle.Reads{Now: e.Catalog.Now}}
 	e.Sweeper = &repair.Sweeper{
 		Shards: e.Shards, Logger: cfg.Logger, Read: e.Catalog.Read, View: e.Catalog.View, Propose: e.Must, Forget: e.Readers.Forget,
 	}

@@ -248,7 +248,7 @@ warning: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
-old_authority warning: the cluster has a new authority, and still trusts the old one
+old_authority warning: the cluster has a new certificate authority, and still trusts the old authority
   give clients new certificates, then: tarn cluster rotate-authority --finish
 next give clients new certificates, then: tarn cluster rotate-authority --finish
 `},
@@ -413,8 +413,8 @@ if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
 disk_tier warning: disk D2 of node n2 is of tier hot, although its node was started with --disk /mnt/b,tier=cold
-  start the node without that tier; or change that of the disk: tarn disk set D2 tier=cold
-next start the node without that tier; or change that of the disk: tarn disk set D2 tier=cold
+  start the node without that tier; or change the disk's tier: tarn disk set D2 tier=cold
+next start the node without that tier; or change the disk's tier: tarn disk set D2 tier=cold
 `},
 	{"others fill a disk", func(f *Facts) {
 		report(f, "N2", func(d *DiskReport) { d.Path = "/mnt/b"; d.Free = 5 << 30 })

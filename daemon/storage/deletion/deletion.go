@@ -1,11 +1,11 @@
-// Package deletion has the files that say which rows of segments are deleted. For example, after
+// Package deletion reads and writes deletion files, which list the deleted rows of segments. For example, after
 //
 //	DELETE FROM orders WHERE country = 'DE'
 //
-// one new file has for each segment with such rows the set of its deleted rows, also of those that
-// were deleted before. The catalog refers to the file until no version needs it (see catalog.Deleted).
+// one new file has a bitmap for each affected segment, including the rows that were deleted before. The catalog refers to the
+// file until no version needs it (see catalog.Deleted).
 //
-// A file is a segment of two columns, so it is stored, verified and repaired like all others.
+// A deletion file is a segment of two columns, so it is stored, verified and repaired like any segment.
 package deletion
 
 import (
@@ -26,17 +26,17 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Property is the property in the info of a segment by which such a file is known.
+// Property is the segment property that marks a deletion file.
 const Property = "deleted_rows"
 
 // RowID returns the id of a row in one version of a table. segment is the position of its segment in
 // catalog.Snapshot.Segments.
 func RowID(segment int, row uint32) int64 { return int64(segment)<<32 | int64(row) }
 
-// PlaceOf returns the segment and the row of RowID.
+// PlaceOf splits a RowID into the segment position and the row number.
 func PlaceOf(id int64) (segment int, row uint32) { return int(id >> 32), uint32(id) }
 
-// columns are those of a file, in the order of segments.
+// columns is the schema of a deletion file, whose rows are ordered by segment.
 var columns = &schema.Schema{ID: 1, Fields: []schema.Field{
 	{ID: 1, Name: "segment", Type: arrow.PrimitiveTypes.Uint64},
 	{ID: 2, Name: "rows", Type: arrow.BinaryTypes.Binary},
@@ -63,8 +63,7 @@ func Write(to io.Writer, id catalog.SegmentID, table catalog.TableID, deleted ma
 	return err
 }
 
-// Files reads deleted rows. It keeps the files that it has read, so it should not live longer than a
-// query. It is not safe for concurrent use.
+// Files reads deletion files. It caches them, so it should not outlive a query. It is not safe for concurrent use.
 type Files struct {
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error)
 
@@ -151,8 +150,7 @@ func read(ctx context.Context, r *format.Reader) (*file, error) {
 	return out, nil
 }
 
-// Count returns how many rows of each segment are deleted according to a file. is reports whether r is such a
-// file at all.
+// Count returns the number of deleted rows of each segment in a deletion file. is reports whether r is a deletion file.
 func Count(ctx context.Context, r *format.Reader) (rows map[catalog.SegmentID]int64, is bool, err error) {
 	if r.Info().Properties[Property] == "" {
 		return nil, false, nil

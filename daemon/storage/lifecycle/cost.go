@@ -11,8 +11,8 @@ import (
 
 const terabyte = 1e12
 
-// Report returns how many bytes each table has on each tier, and what they cost. All bytes of shards on disks of the
-// cluster count, also those of older versions.
+// Report returns each table's bytes and cost on each tier. All shards on the cluster's disks count, including the shards of old
+// versions.
 func Report(view *catalog.State) (r wire.TierReport) {
 	owners := map[catalog.SegmentID]string{}
 	for _, t := range view.Tables() {
@@ -81,7 +81,7 @@ func ownerOf(owners map[catalog.SegmentID]string, at catalog.Location) string {
 	return ""
 }
 
-// pricesOf returns the cost of each disk, for a TB and month.
+// pricesOf returns the price of each disk, per TB and month.
 func pricesOf(view *catalog.State) map[string]float64 {
 	prices := map[string]float64{}
 	for _, d := range view.Disks() {
@@ -90,7 +90,7 @@ func pricesOf(view *catalog.State) map[string]float64 {
 	return prices
 }
 
-// hotPrice returns the mean price of the disks of the fastest tier that has some.
+// hotPrice returns the mean disk price of the fastest tier that has disks.
 func hotPrice(view *catalog.State) float64 {
 	for _, tier := range tiering.Tiers {
 		sum := 0.0
@@ -108,7 +108,7 @@ func hotPrice(view *catalog.State) float64 {
 	return 0
 }
 
-// Prices returns the mean price of the disks of each tier, for a TB and month. Disks without a price do not count.
+// Prices returns the mean disk price of each tier, per TB and month. Disks without a price do not count.
 func Prices(view *catalog.State) map[string]float64 {
 	sums := map[string]float64{}
 	disks := map[string]float64{}

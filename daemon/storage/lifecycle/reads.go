@@ -16,13 +16,12 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// Reads counts how often queries read each partition of the tables whose policy depends on it. Each read counts less from
-// day to day:
+// Reads counts partition reads, for tables whose storage policy depends on them. The count decays exponentially:
 //
 //	count = sum of exp(-age / week) over all reads
 //
-// So a partition that is always read n times a week has about the count n. The node that plans a query counts, and the nodes
-// tell each other. It is safe for concurrent use.
+// So a partition that is always read n times a week has a count of about n. The node that plans a query counts it, and nodes
+// exchange their counts. It is safe for concurrent use.
 type Reads struct {
 	Now func() time.Time
 
@@ -47,7 +46,7 @@ func (c readCount) now(now time.Time) float64 {
 	return c.count * math.Exp(-float64(now.Sub(c.at))/float64(policy.Week))
 }
 
-// PartitionReads is the count of a partition, in files and between nodes.
+// PartitionReads is a partition's read count, as it is saved and sent to other nodes.
 type PartitionReads struct {
 	Table     catalog.TableID `json:"table"`
 	Partition string          `json:"partition"`
@@ -55,7 +54,7 @@ type PartitionReads struct {
 }
 
 const (
-	maxReads = 10_000 // partitions with a count; the others are read less
+	maxReads = 10_000 // only the most read partitions keep a count
 	minReads = 0.1    // a lower count is forgotten
 )
 
@@ -85,7 +84,7 @@ func (r *Reads) Count(t *catalog.Snapshot, segments []*catalog.Segment) {
 	}
 }
 
-// Of returns about how often a group was read within the last week, by all nodes.
+// Of estimates how often all nodes have read a group in the last week.
 func (r *Reads) of(table catalog.TableID, group string) float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,7 +92,7 @@ func (r *Reads) of(table catalog.TableID, group string) float64 {
 	return r.own[at].now(r.Now()) + r.others[at]
 }
 
-// Own returns what this node has counted, the most read partitions first. It forgets those that are hardly read.
+// Own returns this node's read counts, the highest first. It drops negligible counts.
 func (r *Reads) Own() (all []PartitionReads) {
 	now := r.Now()
 	r.mu.Lock()
@@ -112,7 +111,7 @@ func (r *Reads) Own() (all []PartitionReads) {
 	return all
 }
 
-// SetOthers replaces what the other nodes have counted.
+// SetOthers replaces the read counts of the other nodes.
 func (r *Reads) SetOthers(nodes [][]PartitionReads) {
 	others := map[readKey]float64{}
 	for _, counts := range nodes {
@@ -125,7 +124,7 @@ func (r *Reads) SetOthers(nodes [][]PartitionReads) {
 	r.others = others
 }
 
-// Save writes what this node has counted to a file.
+// Save writes this node's read counts to a file.
 func (r *Reads) Save(file string) error {
 	text, err := json.Marshal(r.Own())
 	if err != nil {

@@ -10,14 +10,14 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// When the rows of a tier take more than fullAt of its disks, the oldest ones move on to the next tier of their policy before
-// their time. They return when there is room again. The rest of the disks is for old versions, merges and repair.
+// When rows take more than fullAt of a tier's capacity, the oldest partitions move to the next tier of their policy early. They
+// return when space is free again. The remaining capacity is for old versions, merges and repair.
 const (
 	fullAt = 0.75
-	roomAt = 0.65 // less, so that rows do not go to and fro
+	roomAt = 0.65 // lower than fullAt, so that partitions do not oscillate
 )
 
-// member is a group of a table with a policy, as one that competes for room.
+// member is a group that competes for space on a tier.
 type member struct {
 	*Group
 	at     readKey
@@ -27,8 +27,8 @@ type member struct {
 }
 
 // makeRoom returns the groups that have to leave the tier of their policy, and where they go.
-func (p *Places) makeRoom(view *catalog.State) map[readKey]string {
-	size := map[string]float64{} // of the disks of each tier, in bytes
+func (p *Placer) makeRoom(view *catalog.State) map[readKey]string {
+	size := map[string]float64{} // capacity of each tier, in bytes
 	for _, d := range view.Disks() {
 		if d.State != catalog.DiskLost && !d.Leaves() {
 			size[d.Tier] += float64(d.Bytes)
@@ -39,11 +39,11 @@ func (p *Places) makeRoom(view *catalog.State) map[readKey]string {
 	return fit(members, used, size)
 }
 
-// fit moves groups on until the rest fits, and returns where these belong now. used has the bytes of other tables by tier, and
-// size those of the disks.
+// fit demotes groups until the rest fits, and returns the new tiers of the demoted groups. used has the bytes of other tables
+// by tier, and size the capacities.
 func fit(members []*member, used, size map[string]float64) map[readKey]string {
 	moved := map[readKey]string{}
-	for _, tier := range tiering.Tiers { // what leaves one tier may need room on the next one
+	for _, tier := range tiering.Tiers { // a demoted group needs space on the next tier
 		for _, m := range members {
 			if m.Tier != tier {
 				continue
@@ -66,9 +66,9 @@ func fit(members []*member, used, size map[string]float64) map[readKey]string {
 	return moved
 }
 
-// members returns the groups of all tables with a policy, those first that stay the longest: the ones that are read often, and
-// then the newest. used has the bytes of the other tables by tier.
-func (p *Places) members(view *catalog.State) (members []*member, used map[string]float64) {
+// members returns the groups of all tables with a policy, in the order of priority: frequently read groups, then the newest.
+// used has the bytes of the other tables by tier.
+func (p *Placer) members(view *catalog.State) (members []*member, used map[string]float64) {
 	used = map[string]float64{}
 	for _, t := range view.Tables() {
 		by := catalog.PolicyOf(t.Options)
@@ -95,7 +95,7 @@ func (p *Places) members(view *catalog.State) (members []*member, used map[strin
 	return members, used
 }
 
-// before compares two conditions: the one that holds comes first.
+// before orders true before false.
 func before(a, b bool) int {
 	switch {
 	case a == b:

@@ -1,11 +1,11 @@
-// Package lifecycle applies the storage policies of tables: it says on which tier each segment belongs.
+// Package lifecycle applies the storage policies of tables: it computes each segment's target tier.
 //
-//	places := &lifecycle.Places{Open: readers.OpenSegment, Now: catalog.Now}
-//	places.ByTier(state)   // for package merge, which writes segments again that are on the wrong tier
-//	places.Of(ctx, t, policy)  // for people
+//	placer := &lifecycle.Placer{Open: readers.OpenSegment, Now: catalog.Now}
+//	placer.ByTier(state)       // for package merge, which rewrites segments that are on the wrong tier
+//	placer.Of(ctx, t, policy)  // for reports
 //
-// A segment is as old as its newest row, and all segments of a partition are as old as the newest of them. So the
-// partition moves as a whole, and stripes of its segments stay complete. See docs/decisions/0144-storage-policies.md.
+// A segment's age is the age of its newest row, and a partition's age is the age of its newest segment. So a partition moves as
+// a whole, and its stripes stay complete. See docs/decisions/0144-storage-policies.md.
 package lifecycle
 
 import (
@@ -25,9 +25,9 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// Places finds the places of segments. It remembers how old segments are, because they never change. It is safe for
+// Placer computes each segment's target tier. It caches the newest row time of segments, which are immutable. It is safe for
 // concurrent use.
-type Places struct {
+type Placer struct {
 	Open   func(context.Context, *catalog.Segment) (*format.Reader, error)
 	Now    func() time.Time
 	Logger *slog.Logger
@@ -36,19 +36,19 @@ type Places struct {
 	mu       sync.Mutex
 	newest   map[segmentColumn]time.Time
 	divided  map[catalog.TableID]division
-	moved    map[readKey]string // groups that left the tier of their policy for lack of room, and their tier
+	moved    map[readKey]string // new tiers of the groups that were demoted for lack of space
 	movedAt  time.Time
 	policies []string // as of movedAt
 }
 
-// division is a table that ByTier has divided.
+// division is a table's segments, split by target tier.
 type division struct {
 	version catalog.Version
 	at      time.Time
 	tables  []*catalog.Snapshot
 }
 
-// divideEvery is how long a division of the same version stays as it is, although its rows grow older.
+// divideEvery is how long the division of a table version is cached, although its rows age.
 const divideEvery = time.Minute
 
 // segmentColumn is a column of a segment.
@@ -62,14 +62,14 @@ type Group struct {
 	Partition []schema.PartitionValue
 	Segments  []*catalog.Segment
 	Newest    time.Time // the newest row; zero: no row has a time
-	Reads     float64   // of the last week, about; 0 if the policy does not depend on it
-	Full      string    // the tier that has no room for it, or ""
+	Reads     float64   // estimated reads in the last week; 0 if the policy does not use them
+	Full      string    // the tier that has no space for the group, or ""
 	Err       error     // of a segment whose age cannot be read; the group stays where it is
 	policy.Decision
 }
 
-// Of returns the groups of a table and their places by the policy, and by the room on the tiers as of the last ByTier.
-func (p *Places) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
+// Of returns the groups of a table with their target tiers, according to the policy and to the free space at the last ByTier.
+func (p *Placer) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
 	groups := p.decided(ctx, t, by)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,8 +82,8 @@ func (p *Places) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy)
 	return groups
 }
 
-// decided returns the groups of a table and their places by the policy alone.
-func (p *Places) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
+// decided returns the groups of a table with their target tiers according to the policy alone.
+func (p *Placer) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
 	now := p.Now()
 	groups := groupsOf(t)
 	for _, g := range groups {
@@ -107,7 +107,7 @@ func (p *Places) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Po
 	return groups
 }
 
-// decide sets the place of a group. Without any time it never becomes old.
+// decide sets a group's target tier. A group without any row time never ages.
 func (g *Group) decide(by *policy.Policy, now time.Time) {
 	age := time.Duration(0)
 	if !g.Newest.IsZero() {
@@ -137,7 +137,7 @@ func groupsOf(t *catalog.Snapshot) []*Group {
 }
 
 // newestRow returns the time of the newest row of a segment. Without any time, its rows are always new.
-func (p *Places) newestRow(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, column string) (time.Time, error) {
+func (p *Placer) newestRow(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, column string) (time.Time, error) {
 	field := t.Schema.Fields[t.Schema.Index(column)].ID
 	if seg.IsArchived() {
 		return newestArchived(t, seg, field)
@@ -185,10 +185,10 @@ func newestArchived(t *catalog.Snapshot, seg *catalog.Segment, field int32) (new
 // maxRemembered limits the memory for the ages of segments; they are 40 bytes each.
 const maxRemembered = 1 << 20
 
-func (p *Places) remember(at segmentColumn, newest time.Time) {
+func (p *Placer) remember(at segmentColumn, newest time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.newest == nil || len(p.newest) >= maxRemembered { // most of the old ones were merged
+	if p.newest == nil || len(p.newest) >= maxRemembered { // most cached segments were merged away
 		p.newest = map[segmentColumn]time.Time{}
 	}
 	p.newest[at] = newest
@@ -215,7 +215,7 @@ func newestValue(r *format.Reader, of *schema.Schema, field int32) (newest time.
 	return newest, nil
 }
 
-// timeOf converts a value of a date or timestamp. Other types give the zero time: the column had one of them before.
+// timeOf converts a date or timestamp value. Other types, which the column may have had earlier, give the zero time.
 func timeOf(t arrow.DataType, value int64) time.Time {
 	switch t := t.(type) {
 	case *arrow.Date32Type:
@@ -226,9 +226,9 @@ func timeOf(t arrow.DataType, value int64) time.Time {
 	return time.Time{}
 }
 
-// ByTier returns the tables of a state, without segments that vaults have. A table with a policy is there once for each tier, with the
-// segments that belong on it. Segments whose age cannot be read are left out for now.
-func (p *Places) ByTier(view *catalog.State) []*catalog.Snapshot {
+// ByTier returns the tables of a state, without the segments that have copies in vaults. A table with a policy appears once for
+// each tier, with the segments that belong there. Segments whose age cannot be read are left out.
+func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 	p.updateRoom(view)
 	var all []*catalog.Snapshot
 	divided := map[catalog.TableID]division{}
@@ -250,7 +250,7 @@ func (p *Places) ByTier(view *catalog.State) []*catalog.Snapshot {
 	return all
 }
 
-// onlyOnDisks returns a table without the segments of which vaults have copies. These stay as they are, so that the copies stay valid.
+// onlyOnDisks returns a table without the segments that have copies in vaults. A merge would invalidate these copies.
 func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
 	if view.Following() != nil {
 		return t.WithSegments(nil) // a merge would make them differ from those of the other cluster
@@ -264,8 +264,8 @@ func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
 	}))
 }
 
-// updateRoom finds the groups for which a tier has no room, unless that was done a moment ago for the same policies.
-func (p *Places) updateRoom(view *catalog.State) {
+// updateRoom finds the groups that do not fit on their tier. A recent result for the same policies is reused.
+func (p *Placer) updateRoom(view *catalog.State) {
 	now := p.Now()
 	var policies []string
 	for _, t := range view.Tables() {
@@ -289,8 +289,8 @@ func (p *Places) updateRoom(view *catalog.State) {
 	p.divided = nil
 }
 
-// divisionOf divides a table, unless that was done a moment ago.
-func (p *Places) divisionOf(t *catalog.Snapshot, by *policy.Policy) division {
+// divisionOf splits a table by target tier, or returns the cached division.
+func (p *Placer) divisionOf(t *catalog.Snapshot, by *policy.Policy) division {
 	now := p.Now()
 	p.mu.Lock()
 	last := p.divided[t.ID]
@@ -301,7 +301,7 @@ func (p *Places) divisionOf(t *catalog.Snapshot, by *policy.Policy) division {
 	return division{t.Version, now, p.divide(t, by)}
 }
 
-func (p *Places) divide(t *catalog.Snapshot, by *policy.Policy) (tables []*catalog.Snapshot) {
+func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) (tables []*catalog.Snapshot) {
 	on := map[string]map[catalog.SegmentID]bool{} // by tier
 	for _, g := range p.Of(context.Background(), t, by) {
 		if g.Err != nil {
@@ -333,7 +333,7 @@ func profileOn(tier string) string {
 	return ""
 }
 
-// Why says why a group belongs on its tier. by is the policy of its table.
+// Why explains a group's target tier. by is the storage policy of its table.
 func (g *Group) Why(by *policy.Policy) string {
 	if g.Err != nil {
 		return g.Err.Error()
@@ -346,7 +346,7 @@ func (g *Group) Why(by *policy.Policy) string {
 		return fmt.Sprintf("%s, but rows were read about %.0f times in a week", newest, g.Reads)
 	}
 	if g.Full != "" {
-		return fmt.Sprintf("%s, but the disks of tier %s are full, and others are newer", newest, g.Full)
+		return fmt.Sprintf("%s, but the disks of tier %s are full, and newer partitions have priority", newest, g.Full)
 	}
 	if g.Expired {
 		return newest + ", and rows are deleted after " + policy.Text(by.Delete)

@@ -21,7 +21,7 @@ import (
 // DiskConfig is a directory that the node may use as a disk, best on a device of its own.
 type DiskConfig struct {
 	Path string
-	Tier string // hot, warm, cold or archive; default: that of a known disk, and hot for a new one
+	Tier string // hot, warm, cold or archive; default: a known disk keeps its tier, a new disk is hot
 }
 
 // ParseDisk reads "PATH" or "PATH,tier=warm". The error is fault.InvalidArgument.
@@ -59,7 +59,7 @@ type Dir struct {
 	locks      []*os.File // of the directory, and of each disk
 	added      []string   // ids of disks that are new since this start
 
-	// FS returns the file system of the disk at a path. Nil: that of the operating system.
+	// FS returns the file system of the disk at a path. Nil: the operating system's.
 	FS func(disk string) tiering.FS
 }
 
@@ -77,8 +77,7 @@ func Open(path string, stallAfter time.Duration, logger *slog.Logger) (*Dir, err
 	return n, nil
 }
 
-// Load reads the identity of the node. A new node gets one in the given cluster, or in a
-// new cluster if cluster is empty.
+// Load reads the node's identity. A new node gets an identity in the given cluster, or in a new cluster if cluster is empty.
 func (n *Dir) Load(cluster string) (err error) {
 	n.Identity, err = LoadIdentity(n.path, cluster)
 	return err
@@ -94,10 +93,9 @@ func (n *Dir) Close() error {
 	return errors.Join(errs...)
 }
 
-// MountDisks mounts the known disks of the node, and adds the given ones. An empty
-// directory is formatted; a disk from another node of the cluster keeps its files. A
-// known disk that is missing is never formatted again: the node starts without it, unless
-// no disk is left.
+// MountDisks mounts the known disks of the node, and adds the given disks. An empty directory is formatted; a disk from another
+// node of the cluster keeps its files. A known disk that is missing is never formatted again: the node starts without it,
+// unless no disk is left.
 func (n *Dir) MountDisks(given []DiskConfig) ([]*tiering.Disk, error) {
 	if len(given) == 0 && len(n.Disks) == 0 {
 		given = []DiskConfig{{Path: filepath.Join(n.path, "disks", "0"), Tier: tiering.Tiers[0]}}
@@ -189,8 +187,8 @@ func (n *Dir) AddDisk(d DiskConfig) (*tiering.Disk, error) {
 	}
 
 	if slices.ContainsFunc(id.Disks, func(have DiskEntry) bool { return have.ID == m.ID() }) {
-		return nil, fault.Errorf(fault.Conflict, "the disk in %s is one that this node has elsewhere: it was copied or moved", at).
-			WithHint("mount it where it was, or take the copy away")
+		return nil, fault.Errorf(fault.Conflict, "the disk in %s is already attached to this node at another path: it was copied or moved", at).
+			WithHint("mount it at its original path, or remove the copy")
 	}
 
 	if err := n.lockDisk(at); err != nil {
@@ -318,7 +316,7 @@ func mountOrFormat(disk tiering.FS, at, cluster string) (*tiering.Disk, error) {
 	}
 
 	if errors.Is(err, tiering.ErrForeign) {
-		return nil, fault.Errorf(fault.Conflict, "%w", err).WithHint("give it an empty directory; what is there stays as it is")
+		return nil, fault.Errorf(fault.Conflict, "%w", err).WithHint("use an empty directory; the existing files were left unchanged")
 	}
 
 	if !errors.Is(err, fs.ErrNotExist) {

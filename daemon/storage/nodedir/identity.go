@@ -5,12 +5,11 @@
 //	raft/         log and snapshots of the catalog
 //	disks/0/      a disk, unless --disk names others
 //	node.pem      certificate and key, in a cluster
-//	peers.json  last known addresses of the other nodes
+//	peers.json    last known addresses of the other nodes
 //	node.key      key of a joining node that has no certificate yet
 //
-// A running node holds the lock of the directory and of each of its disks, so that no two
-// processes use the same files. Files are replaced atomically. The package does not read
-// the catalog.
+// A running node holds the lock of the directory and of each of its disks, so that no two processes use the same files. Files
+// are replaced atomically. The package does not read the catalog.
 package nodedir
 
 import (
@@ -27,7 +26,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// RaftDir returns the directory of the catalog below that of its node.
+// RaftDir returns the catalog's directory within a node directory.
 func RaftDir(dir string) string { return filepath.Join(dir, "raft") }
 
 // Identity is the content of node.json. A node is identified by its UUID, never by its
@@ -77,7 +76,7 @@ func LoadIdentity(dir, cluster string) (id Identity, err error) {
 	}
 
 	if err := json.Unmarshal(b, &id); err != nil {
-		return id, fault.Errorf(fault.Corrupt, "%s does not parse: %w", filepath.Join(dir, IdentityName), err)
+		return id, fault.Errorf(fault.Corrupt, "%s is not valid JSON: %w", filepath.Join(dir, IdentityName), err)
 	}
 
 	id.Fresh = !id.Initialized
@@ -120,7 +119,7 @@ func DirError(dir string, err error) error {
 		return fault.Errorf(fault.DiskFull, "%s cannot be a node's directory: %w", dir, err)
 	}
 	return fault.Errorf(fault.InvalidArgument, "%s cannot be a node's directory: %w", dir, err).
-		WithHint("give --dir a directory that this user may make and write to")
+		WithHint("give --dir a directory that this user can create and write to")
 }
 
 // MarkInitialized records that the first start has succeeded.
@@ -200,7 +199,7 @@ func LockDir(dir string) (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		return nil, fault.Errorf(fault.Conflict, "another node runs in %s", dir).
-			WithHint("stop it first, or give this one another --dir")
+			WithHint("stop it first, or give this node another --dir")
 	}
 
 	return f, nil

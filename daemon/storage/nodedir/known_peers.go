@@ -19,15 +19,14 @@ import (
 // knownPeer is the last known address of another node.
 type knownPeer struct {
 	Node    string `json:"node"`
-	Address string `json:"address"`          // host:port of the one port
+	Address string `json:"address"`          // host:port for gRPC and Raft
 	Gossip  string `json:"gossip,omitempty"` // host:port of gossip
 }
 
-// KnownPeers is the file with everything that a node needs to contact its cluster after a
-// start: addresses of the other nodes, gossip keys and certificate authorities. A
-// starting node cannot take these from its own catalog replica, because only the other
-// nodes can tell how much of it is committed. The file is updated whenever the catalog
-// changes. It is safe for concurrent use.
+// KnownPeers is the file with everything that a node needs to contact its cluster after a start: addresses of the other nodes,
+// gossip keys and certificate authorities. A starting node cannot read them from its own catalog replica, because only the
+// other nodes can tell how much of it is committed. The file is updated whenever the catalog changes. It is safe for concurrent
+// use.
 type KnownPeers struct {
 	path string
 
@@ -35,16 +34,16 @@ type KnownPeers struct {
 	known KnownPeersFile
 }
 
-// KnownPeersFile is the content of peers.json. Fields may be added, but never changed.
+// KnownPeersFile is the content of peers.json.
 type KnownPeersFile struct {
 	Keys  [][]byte    `json:"gossip_keys"` // the first one encrypts, all decrypt
 	Nodes []knownPeer `json:"nodes"`
 
-	// CAs are the certificate authorities of the cluster. With them, a node whose
-	// certificate has expired while it was off issues itself a new one.
+	// CAs are the cluster's certificate authorities. They let a node renew its own certificate if it expired while the node was
+	// off.
 	CAs []auth.CA `json:"cas,omitempty"`
 
-	// Rotation says which of them signs.
+	// Rotation determines which authority signs.
 	Rotation auth.Rotation `json:"rotation,omitempty"`
 
 	// S3Root is here for a recovery, because checkpoints on disks have no keys.

@@ -99,7 +99,7 @@ func RecoverFromCheckpoint(dir, file string, confirm func(RecoveryPlan) (string,
 
 // noKeys is the error of a node that cannot continue a cluster without its keys.
 func noKeys(dir string) error {
-	return fault.Errorf(fault.Conflict, "the checkpoint has no keys, and neither has %s", filepath.Join(dir, nodedir.KnownPeersName)).
+	return fault.Errorf(fault.Conflict, "the cluster's keys are neither in the checkpoint nor in %s", filepath.Join(dir, nodedir.KnownPeersName)).
 		WithHint("copy that file from another node or a backup, or use a checkpoint from tarn checkpoint export; without any: tarn recover --from-disks")
 }
 

@@ -32,7 +32,7 @@ import (
 // creates nothing.
 func lockStopped(dir string, how int) (*os.File, error) {
 	if dir == "" {
-		return nil, fault.Errorf(fault.InvalidArgument, "no directory of a node was given").WithHint("--dir DIR")
+		return nil, fault.Errorf(fault.InvalidArgument, "no node directory was given").WithHint("--dir DIR")
 	}
 
 	if err := nodedir.CheckFormat(dir); err != nil {
@@ -122,9 +122,8 @@ type FsckReport struct {
 
 func (c *FsckReport) problem(p recovery.Problem) { c.Problems = append(c.Problems, p) }
 
-// Fsck verifies everything that a stopped node has: its identity, its catalog, and every
-// file on its disks and on the additional disks. It changes nothing. Damage is in the
-// report; the error is only for something that cannot be checked at all.
+// Fsck verifies a stopped node: its identity, its catalog, and every file on its disks and on the additional disks. It changes
+// nothing. Damage is in the report; the error is only for something that cannot be checked at all.
 func Fsck(ctx context.Context, dir string, disks []nodedir.DiskConfig) (c FsckReport, err error) {
 	lock, id, err := openStopped(dir, unix.LOCK_SH)
 	if err != nil {
@@ -140,7 +139,7 @@ func Fsck(ctx context.Context, dir string, disks []nodedir.DiskConfig) (c FsckRe
 	return c, c.disks(ctx, dir, id, state, disks)
 }
 
-const nextCatalog = "of a cluster: tarn recover --rejoin --dir DIR, if other voters have the catalog; else: tarn recover --from-disks --dir DIR"
+const nextCatalog = "in a cluster: tarn recover --rejoin --dir DIR, if other voters have the catalog; else: tarn recover --from-disks --dir DIR"
 
 // catalog checks the catalog. It returns the state, or nil if it cannot be read.
 func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, error) {

@@ -68,10 +68,10 @@ func checkReplica(r *replica.Contents, id nodedir.Identity) error {
 			WithHint("choose another survivor; if there is none: tarn recover --from-disks --dir DIR, which begins with the newest checkpoint on the disks")
 	}
 	if r.Node != id.Node || r.Cluster != id.Cluster {
-		return fault.Errorf(fault.Conflict, "the catalog here is of node %s in cluster %s, this is node %s in cluster %s", r.Node, r.Cluster, id.Node, id.Cluster)
+		return fault.Errorf(fault.Conflict, "the catalog belongs to node %s in cluster %s; this is node %s in cluster %s", r.Node, r.Cluster, id.Node, id.Cluster)
 	}
 	if r.Last == 0 {
-		return fault.Errorf(fault.InvalidArgument, "this node has nothing of the catalog yet").WithHint("choose another survivor")
+		return fault.Errorf(fault.InvalidArgument, "this node's catalog replica is empty").WithHint("choose another survivor")
 	}
 	return nil
 }
@@ -99,8 +99,8 @@ func rebuildCatalog(dir string, id nodedir.Identity, s *catalog.State, term uint
 	return RecoveryResult{Number: next.Recovery().Number, OldCatalog: before}, err
 }
 
-// lastRecovery returns the highest recovery number in the replica and on the disks of a
-// node. The next recovery needs a higher one, or it would count as older.
+// lastRecovery returns the highest recovery number in the replica and on the disks of a node. The next recovery needs a higher
+// number, or it would count as older.
 func lastRecovery(dir string, id nodedir.Identity) (last uint64) {
 	if r, err := replica.Inspect(nodedir.RaftDir(dir)); err == nil && r.State != nil {
 		last = r.State.Recovery().Number
@@ -156,7 +156,7 @@ func Rejoin(dir string, anyway bool, confirm func(RecoveryPlan) (string, error))
 
 	if s.SoleVoter && !anyway {
 		return "", fault.Errorf(fault.Conflict, "the catalog in %s may be the only one, because it names no other voter", dir).
-			WithHint("run this on the node that was left behind, and start this one; if the cluster goes on without this one: tarn recover --rejoin --force --dir %s", dir)
+			WithHint("start this node, and run --rejoin on the node that missed the recovery; if the cluster runs without this node: tarn recover --rejoin --force --dir %s", dir)
 	}
 
 	if err := checkConfirmation(confirm, s); err != nil {

@@ -80,7 +80,7 @@ type diskRecovery struct {
 	own     *replica.Contents // nil: none, or damaged
 	disks   []*tiering.Disk
 	state   *catalog.State
-	keyless bool // the newest checkpoint is of a cluster whose keys are nowhere
+	keyless bool // the cluster's keys for the newest checkpoint were not found
 	report  RebuildReport
 }
 
@@ -120,7 +120,7 @@ func (r *diskRecovery) identify(more []nodedir.DiskConfig) error {
 func (r *diskRecovery) examine() error {
 	x, err := replica.Inspect(nodedir.RaftDir(r.dir))
 	if err != nil || x.State == nil || x.Last == 0 {
-		return nil // missing or damaged: the disks have to do
+		return nil // missing or damaged: rebuild from the disks alone
 	}
 	r.own = x
 	return checkReplica(x, r.id)
@@ -156,7 +156,7 @@ func (r *diskRecovery) mount(more []nodedir.DiskConfig) error {
 			err = fmt.Errorf("the disk in %s is %s; this node's is %s", d.Path, m.ID(), d.ID)
 		}
 		if err != nil && i < known {
-			r.problem(recovery.Problem{Kind: recovery.Unreadable, Where: d.Path, What: err.Error(), Next: "mount it, if it can be"})
+			r.problem(recovery.Problem{Kind: recovery.Unreadable, Where: d.Path, What: err.Error(), Next: "mount the disk, if possible"})
 			mounted = append(mounted, d)
 			continue
 		}

@@ -12,8 +12,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Trashed lists the files in the trash of a disk, the last deleted ones at the end. The
-// node may be running.
+// Trashed lists the files in a disk's trash, in the order of their deletion. The node may be running.
 func Trashed(dir string) ([]tiering.Deleted, error) {
 	m, err := mountDisk(dir)
 	if err != nil {

@@ -1,14 +1,11 @@
-// Package recovery checks the disks of a stopped node, and collects what is needed to rebuild a
-// lost catalog from them.
+// Package recovery checks the disks of a stopped node, and collects the metadata to rebuild a lost catalog from them.
 //
-// [Checker] compares files with their checksums and with a catalog state, and reports each
-// [Problem]. [Gatherer] does without a catalog. It reads all segments and parity files, and returns
-// the tables, segments and stripes that they describe. For example, a disk with two copies of
-// segment 0000000a-00000001 gives one segment of table "orders" in one stripe with the scheme 1+1;
-// catalog.State.Restore then makes a table of it.
+// [Checker] compares files with their checksums and with a catalog state, and reports each [Problem]. [Gatherer] does without a
+// catalog. It reads all segments and parity files, and returns the tables, segments and stripes that they describe. For
+// example, a disk with two copies of segment 0000000a-00000001 gives one segment of table "orders" in one stripe with the
+// scheme 1+1; catalog.State.Restore then makes a table of it.
 //
-// The package works offline on one node. It changes no file, and does not write the new catalog
-// itself.
+// The package works offline on one node. It changes no file, and does not write the new catalog itself.
 package recovery
 
 import (
@@ -87,8 +84,8 @@ func References(s *catalog.State, disk string) map[string]Reference {
 	return want
 }
 
-// Disk reads every file of a disk and changes nothing. The error is only that of ctx; everything
-// else is reported as a problem.
+// Disk reads every file of a disk and changes nothing. It returns an error only if ctx ends; all other failures are reported as
+// problems.
 func (c *Checker) Disk(ctx context.Context, m *tiering.Disk) (DiskReport, error) {
 	r := DiskReport{Disk: m.ID(), Path: m.Dir()}
 	c.stripes = map[string]Reference{}

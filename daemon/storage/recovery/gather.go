@@ -71,8 +71,8 @@ func (g *Gatherer) problem(kind Kind, where, what string, args ...any) {
 	g.Report(Problem{Kind: kind, Where: where, What: fmt.Sprintf(what, args...), Next: "keep it; see docs/operations/recovery.md"})
 }
 
-// Gather reads the files for which want holds. Of other segments it reads only their metadata. The
-// error is only that of ctx; damage is reported, and the intact files are returned.
+// Gather reads the files for which want holds, and only the metadata of other segments. It returns an error only if ctx ends;
+// damage is reported, and the intact files are returned.
 func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool) (catalog.Found, error) {
 	g.found = catalog.Found{}
 	g.copied = map[catalog.SegmentID]bool{}

@@ -311,8 +311,8 @@ func (j *assessment) addHeld(g catalog.Group) {
 	}
 }
 
-// addUnplaceable counts the slots of a group that have to leave their disk and have no
-// other one, because each slot needs its own disk.
+// addUnplaceable counts the slots of a group that must leave their disk and have no destination, because each slot needs its
+// own disk.
 func (j *assessment) addUnplaceable(g catalog.Group) {
 	stripes, _, _ := j.view.GroupLoad(g.ID)
 	if stripes == 0 || j.staying[g.Tier] >= len(g.Slots) {
@@ -342,7 +342,7 @@ func mustEmpty(d *catalog.Disk) bool {
 	return d.ReplacedBy == "" && (d.State == catalog.DiskLost || d.Leaves())
 }
 
-// updateSpare records what a group survives without some of its slots.
+// updateSpare records how many failures a group survives without some of its slots.
 func (j *assessment) updateSpare(g catalog.Group, without catalog.Slots) {
 	if j.counted[loss{g.ID, without}] {
 		return

@@ -2,10 +2,9 @@ package repair
 
 import "github.com/tarnlake/tarn/daemon/catalog"
 
-// cancelMoves gives slots back to their old disk if the new one has failed or is away: it may
-// never come back, and the other slots of the group wait for the move. Nothing is lost with
-// that, because the old disk keeps its shards until all have moved. A slot that an operator has
-// given to a replacement waits for it.
+// cancelMoves returns slots to their old disk if the destination disk has failed or is down: it may never return, and the
+// group's other slots wait for the move. No data is lost, because the old disk keeps its shards until all have moved. A move to
+// a replacement disk that an operator has chosen is not canceled.
 func (p *planner) cancelMoves() {
 	for _, g := range p.groups {
 		for slot, s := range g.Slots {
@@ -31,9 +30,8 @@ func (p *planner) isReplacement(s catalog.Slot) bool {
 	return ok && from.ReplacedBy == s.Disk
 }
 
-// canReturn reports whether the old disk of a slot is there, and whether all stripes survive
-// that the slot returns to it: those that were written meanwhile may have their shard only on
-// the new disk.
+// canReturn reports whether a slot's old disk is available, and whether all stripes survive the return. Stripes that were
+// written during the move may have their shard only on the new disk.
 func (p *planner) canReturn(g catalog.Group, slot int) bool {
 	if !p.view.Readable(g.Slots[slot].From) {
 		return false

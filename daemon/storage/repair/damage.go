@@ -36,7 +36,7 @@ func (s *Scrub) needed(all []Damage) []Damage {
 	})
 }
 
-// CountDamage returns the number of Damaged, and how many of them cannot be rebuilt now.
+// CountDamage returns the number of damaged shards, and how many of them cannot be rebuilt now.
 func (s *Scrub) CountDamage() (damaged, unrecoverable int) {
 	view := s.cfg.View()
 	for _, d := range s.Damaged() {

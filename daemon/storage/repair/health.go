@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Health is the state of all shards, and what it means for the rows.
+// Health summarizes the state of all shards and the resulting fault tolerance.
 type Health struct {
 	Stripes           int                // stripes in use by any version
 	Spare             tiering.Loss       // how many disks, nodes or zones may be lost now without losing a row
@@ -22,8 +22,7 @@ type Health struct {
 	Pending           []PendingShards    // shards that have to be written
 	Held              map[string]Held    // by disk
 
-	// Unplaceable counts, by disk, the slots that must leave the disk and for which there
-	// is no other one.
+	// Unplaceable counts, by disk, the slots that must leave the disk and have no destination.
 	Unplaceable map[string]int
 }
 
@@ -67,7 +66,7 @@ type PendingShards struct {
 	Bytes  int64
 }
 
-// Held is what still has to leave a disk before it can be removed.
+// Held counts the slots and bytes that must leave a disk before it can be removed.
 type Held struct {
 	Slots int   // of placement groups, including those that are moving away
 	Bytes int64 // of shards that are not on another disk of their slot yet

@@ -25,7 +25,7 @@ func NewLimiter(bytesPerSecond int64, now func() time.Time, sleep func(context.C
 // limiterSlack is how much unused time an idle limiter makes up for.
 const limiterSlack = time.Second
 
-// Wait blocks until bytes may pass, or returns why ctx has ended.
+// Wait blocks until the limit admits bytes, or ctx ends.
 func (l *Limiter) Wait(ctx context.Context, bytes int64) error {
 	if ahead := l.take(bytes); ahead > 0 {
 		return l.sleep(ctx, ahead)

@@ -1,17 +1,15 @@
-// Package repair brings every shard to the disk where the catalog expects it. It has four
-// parts:
+// Package repair brings every shard to the disk where the catalog expects it. It has four parts:
 //   - PlanPlacement decides which disks the placement groups should have (leader only).
 //   - Rebuilder writes the shards that are missing on the disks of this node.
 //   - Scrub reads all shards of a disk back and reports damage.
 //   - Sweeper compares disks with the catalog and moves garbage to the trash.
 //
-// Example: a disk is lost. PlanPlacement gives its slots other disks; the catalog then
-// calls the shards of these slots missing; the Rebuilder of each new disk's node copies
-// or decodes them, most endangered stripes first, and confirms them in the catalog.
+// Example: a disk is lost. PlanPlacement gives its slots other disks; the catalog then calls the shards of these slots missing;
+// the Rebuilder of each new disk's node copies or decodes them, most endangered stripes first, and confirms them in the
+// catalog.
 //
-// HealthOf says what can still be lost. Plans are pure functions of a catalog state, and
-// it is harmless to execute a plan twice or in part. The package does not decide when a
-// disk or node is lost; see package liveness.
+// HealthOf computes the fault tolerance. Plans are pure functions of a catalog state, and it is harmless to execute a plan
+// twice or in part. The package does not decide when a disk or node is lost; see package liveness.
 package repair
 
 import (
@@ -129,13 +127,12 @@ func tiers(view *catalog.State) []string {
 	return slices.Compact(all)
 }
 
-// planner is a PlanPlacement for one tier. overflow also has the fuller disks, which
-// accept only what fits nowhere else.
+// planner is a PlanPlacement for one tier.
 type planner struct {
 	view       *catalog.State
 	tier       string
 	disks      *tiering.Topology
-	overflow   *tiering.Topology // disks, plus fuller ones that accept only slots without another disk
+	overflow   *tiering.Topology // disks, plus fuller disks that accept only slots with no other destination
 	writable   map[string]bool   // disks that accept rebuilt shards
 	want       tiering.Schemes   // defaults for the disks
 	merged     []tiering.Scheme  // schemes with parity for new stripes
@@ -188,9 +185,8 @@ func markFull(disks []tiering.Candidate, fill func(string) tiering.Fill, level t
 	return disks
 }
 
-// StorageClassOf returns where merged segments of a table with these options are stored.
-// The scheme is the one that the table asks for, if its tier has enough disks, and
-// otherwise the default for the disks.
+// StorageClassOf returns where merged segments of a table with these options are stored. It uses the table's scheme if the tier
+// has enough disks, and otherwise the default scheme.
 func StorageClassOf(view *catalog.State, o wire.TableOptions) shards.StorageClass {
 	tier := shards.TierOf(view, o)
 	return shards.StorageClass{Tier: tier, Scheme: mergedScheme(tier, disksOf(view, tier), o)}
@@ -200,7 +196,7 @@ func mergedScheme(tier string, disks []tiering.Candidate, o wire.TableOptions) t
 	if o.Scheme != "" {
 		own, err := tiering.ParseScheme(o.Scheme)
 		if err != nil {
-			panic("BUG: repair: the catalog let a scheme pass: " + err.Error())
+			panic("BUG: repair: the catalog accepted an invalid scheme: " + err.Error())
 		}
 		if own.Fits(disks) == nil {
 			return own
@@ -209,9 +205,8 @@ func mergedScheme(tier string, disks []tiering.Candidate, o wire.TableOptions) t
 	return tiering.MergedScheme(tier, disks)
 }
 
-// LessSafe reports whether stripes of an old scheme survive the loss of fewer nodes than new ones
-// would, and than fresh rows do. Such stripes are formed while the cluster has fewer nodes: 4+2
-// on four nodes has two shards on a node, also when the fifth one is back.
+// LessSafe reports whether stripes of an old scheme survive fewer node failures than new stripes and fresh rows. Such stripes
+// are written while the cluster is smaller: 4+2 on four nodes keeps two shards on one node, also after the fifth node returns.
 func LessSafe(view *catalog.State, tier string, old, merged tiering.Scheme) bool {
 	disks := disksOf(view, tier)
 	t, err := tiering.NewTopology(disks, tier)
@@ -242,12 +237,12 @@ func mergedSchemes(view *catalog.State, tier string, disks []tiering.Candidate) 
 // the scheme, or would store merged rows less safely than fresh ones.
 func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
 	if slices.Contains(tiering.Tiers, o.Tier) && len(disksOf(view, o.Tier)) == 0 {
-		return fault.Errorf(fault.InvalidArgument, "there are no disks of tier %s", o.Tier).WithHint("add some first: tarn disk add PATH,tier=%s", o.Tier)
+		return fault.Errorf(fault.InvalidArgument, "there are no disks of tier %s", o.Tier).WithHint("add disks first: tarn disk add PATH,tier=%s", o.Tier)
 	}
 
 	if slices.Contains(tiering.Tiers, o.Tier) && !shards.SafeTier(view, o.Tier) {
-		return fault.Errorf(fault.InvalidArgument, "merged rows would be less safe on tier %s than fresh rows: it has too few disks, or disks on too few nodes", o.Tier).
-			WithHint("add some first: tarn disk add PATH,tier=%s --node NODE", o.Tier)
+		return fault.Errorf(fault.InvalidArgument, "merged rows would be less safe on tier %s than newly appended rows: the tier has too few disks, or disks on too few nodes", o.Tier).
+			WithHint("add disks first: tarn disk add PATH,tier=%s --node NODE", o.Tier)
 	}
 
 	own, err := tiering.ParseScheme(o.Scheme)
@@ -266,8 +261,8 @@ func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
 	return nil
 }
 
-// disksOf returns the disks of a tier that are not lost, as candidates for placement.
-// Suspect and unreachable disks keep what they have.
+// disksOf returns the disks of a tier that are not lost, as candidates for placement. Suspect and unreachable disks keep their
+// slots.
 func disksOf(view *catalog.State, tier string) []tiering.Candidate {
 	var all []tiering.Candidate
 	for _, d := range view.Disks() {
@@ -386,9 +381,8 @@ func slotsOf(g catalog.Group) []string {
 	return disks
 }
 
-// replaceLostDisks gives the slots of lost disks other disks: the replacement disk, if an
-// operator has named one, then any disk, then fuller ones. These slots do not wait for
-// other moves, because rows are less safe until their shards are rebuilt.
+// replaceLostDisks reassigns the slots of lost disks: to the replacement disk, if an operator has named it, then to any disk,
+// then to fuller disks. These slots do not wait for other moves, because redundancy is reduced until their shards are rebuilt.
 func (p *planner) replaceLostDisks() {
 	for _, g := range p.groups {
 		for slot, s := range g.Slots {
@@ -462,8 +456,7 @@ func sourcesOf(g catalog.Group) (disks []string) {
 	return disks
 }
 
-// rebalance plans up to most of the topology's moves, those that wanted accepts, and
-// returns how many.
+// rebalance plans the topology's moves that wanted accepts, up to the limit most, and returns their number.
 func (p *planner) rebalance(disks *tiering.Topology, most int, wanted func(tiering.Move) bool) (moved int) {
 	groups, at := p.currentGroups()
 	for _, m := range disks.Rebalance(groups, max(most, 0)) {

@@ -37,10 +37,9 @@ type Rebuilder struct {
 	// damaged and is not.
 	Whole func(catalog.ShardAt)
 
-	// Throttle, if not nil, is called before bytes of a shard are written or read back,
-	// and returns when they may be. An error ends the rebuild. It may be called from
-	// several goroutines. lost means that no disk has the shard. Stripes that cannot lose
-	// another shard are not throttled.
+	// Throttle, if not nil, is called before shard bytes are written or read back, and blocks to limit the rate. An error ends
+	// the rebuild. It may be called concurrently. lost means that no disk has the shard. Stripes that cannot lose another shard
+	// are not throttled.
 	Throttle func(ctx context.Context, lost bool, bytes int64) error
 
 	damaged map[catalog.ShardAt]bool // cannot be rebuilt yet; used by ReportDamaged and RetryDamaged only
@@ -189,7 +188,7 @@ func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) er
 func (r *Rebuilder) syncExisting(i item) error {
 	disk, here := r.Shards.LocalDisk(i.disk())
 	if !here {
-		return fmt.Errorf("disk %s: %w: it is no longer in this node", i.disk(), shards.ErrUnreachable)
+		return fmt.Errorf("disk %s: %w: it is no longer attached to this node", i.disk(), shards.ErrUnreachable)
 	}
 	return disk.Keep(i.file().String())
 }
@@ -328,7 +327,7 @@ func verifyOn(ctx context.Context, disk shards.Disk, i item) error {
 // verify compares size and hash with the catalog.
 func (i item) verify(got tiering.Receipt) error {
 	if want := i.want(); got.Size != want.Bytes || got.Hash != want.Hash {
-		return fmt.Errorf("%w: %s has %d bytes of hash %s, the catalog says %d of hash %s", tiering.ErrCorrupt, i.file(), got.Size, got.Hash, want.Bytes, want.Hash)
+		return fmt.Errorf("%w: %s has %d bytes with hash %s; the catalog expects %d bytes with hash %s", tiering.ErrCorrupt, i.file(), got.Size, got.Hash, want.Bytes, want.Hash)
 	}
 	return nil
 }

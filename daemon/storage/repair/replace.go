@@ -6,9 +6,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// moveToReplacements moves slots from replaced disks to their replacements, at most most
-// slots, and returns how many more may move. Other slots of such disks wait for their
-// turn, except those that the new disk cannot have.
+// moveToReplacements moves slots from replaced disks to their replacements, up to the limit most, and returns the rest of the
+// limit. Further slots wait for their turn, except slots that the new disk cannot take.
 func (p *planner) moveToReplacements(most int) (left int) {
 	for i, g := range p.groups {
 		if g.Slots == nil || p.isMoving(g) {

@@ -7,10 +7,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// When retention drops old versions, the segments that were merged away go to the trash. Their rows
-// are in newer segments, so these files are the least useful ones there, and a table that is written
-// steadily leaves several times its size of them each day. So they may take only a sixteenth of what
-// the disk holds, and the oldest of them are deleted first.
+// When retention drops old versions, the input segments of merges go to the trash. They are the least useful files there,
+// because newer segments have their rows, and a busy table produces several times its own size of them each day. So they may
+// take only a sixteenth of the disk's data, and the oldest are deleted first.
 const (
 	replacedShare = 16
 	maxReplaced   = 10_000 // files of a disk, because their names are kept in memory
@@ -23,9 +22,8 @@ type trashedFile struct {
 	space int64  // bytes
 }
 
-// replacedFiles are the trashed files of each disk whose rows are in newer segments, the oldest
-// first. A new process does not know those of the last one, which leave the trash by their age. It
-// is safe for concurrent use; the zero value is empty.
+// replacedFiles are the trashed files of each disk whose rows are in newer segments, the oldest first. The list does not
+// survive a restart; such files then leave the trash by age. It is safe for concurrent use; the zero value is empty.
 type replacedFiles struct {
 	mu    sync.Mutex
 	files map[string][]trashedFile // by disk

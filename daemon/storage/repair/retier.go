@@ -36,8 +36,8 @@ func formerDisks(view *catalog.State, tier string) (all []tiering.Candidate) {
 	return all
 }
 
-// retierGroups gives the groups of tiers without disks another tier. Copies on a disk that drains also go to a faster tier if theirs has too
-// few disks left: on two cold disks and two hot ones, the second cold disk would otherwise never become empty.
+// retierGroups moves the groups of tiers without disks to another tier. Copies on a draining disk also go to a faster tier if
+// their tier has too few disks left: with two cold and two hot disks, the second cold disk would otherwise never become empty.
 func retierGroups(view *catalog.State) (all []catalog.Command) {
 	staying := map[string]int{} // disks of each tier
 	for _, tier := range tiering.Tiers {
@@ -68,8 +68,8 @@ func drains(view *catalog.State, g catalog.Group) bool {
 	})
 }
 
-// successorOf returns the tier that takes over a group, or "" if no other one has disks. It prefers tiers with enough disks, then the
-// one to which most disks of the group belong now, and then the nearest one.
+// successorOf returns the tier that takes over a group, or "" if no other tier has disks. It prefers tiers with enough disks,
+// then the tier of most of the group's disks, then the nearest tier.
 func successorOf(view *catalog.State, g catalog.Group, staying map[string]int) string {
 	now := map[string]int{}
 	for _, s := range g.Slots {

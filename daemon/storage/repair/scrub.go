@@ -57,7 +57,7 @@ type ScrubState struct {
 	Pass ScrubPass `json:"pass"` // the current pass; none if Started is zero
 	Last ScrubPass `json:"last"` // the last complete pass; likewise
 
-	Damage []Damage `json:"damage,omitempty"` // what is wrong now
+	Damage []Damage `json:"damage,omitempty"` // shards that are damaged now
 }
 
 // ScrubPass is one reading of all shards of a disk.
@@ -75,9 +75,8 @@ type ScrubPass struct {
 	Unrecoverable int64 `json:"unrecoverable"` // of these, shards that could not be rebuilt
 }
 
-// Scrub reads all shards of a disk back, again and again, and reports damaged ones. After
-// a restart it continues where it was. Run is for one goroutine; the other methods are
-// safe for concurrent use.
+// Scrub periodically reads all shards of a disk, and reports damaged shards. It resumes after a restart. Run is for one
+// goroutine; the other methods are safe for concurrent use.
 type Scrub struct {
 	cfg  ScrubConfig
 	wake chan struct{} // of capacity 1: a pass was requested
@@ -104,7 +103,7 @@ func NewScrub(cfg ScrubConfig, from ScrubState) *Scrub {
 	return &Scrub{cfg: cfg, wake: make(chan struct{}, 1), state: from, closed: closed, cancel: cancel}
 }
 
-// Close ends Run for good, because the disk is no longer in this node.
+// Close stops Run permanently, because the disk was removed from this node.
 func (s *Scrub) Close() { s.cancel() }
 
 // State returns the current progress.
@@ -269,8 +268,7 @@ func bytesOn(view *catalog.State, disk string) (bytes int64) {
 	return bytes
 }
 
-// check reads a shard. Damage is reported; the error is only for a disk that is gone, or
-// for the end of ctx.
+// check reads a shard and reports damage. It returns an error only if the disk is gone or ctx ends.
 func (s *Scrub) check(ctx context.Context, at catalog.Location, slot int) error {
 	i := item{at, slot}
 	err := s.read(ctx, i)

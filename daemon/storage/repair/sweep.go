@@ -163,7 +163,7 @@ func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missin
 func (s *Sweeper) ReconcileDisk(ctx context.Context, disk string) (missing int, err error) {
 	m, here := s.Shards.LocalDisk(disk)
 	if !here {
-		return 0, fault.Errorf(fault.Unavailable, "disk %s is not in this node", disk)
+		return 0, fault.Errorf(fault.Unavailable, "disk %s is not attached to this node", disk)
 	}
 	if err := m.Check(); err != nil {
 		return 0, err
@@ -206,7 +206,7 @@ func (s *Sweeper) reportMissing(ctx context.Context, view *catalog.State, there 
 	}
 
 	for some := range slices.Chunk(missed, maxPerCommand) {
-		s.Logger.Error("files of the catalog are not on their disk", "files", len(some), "stripe", some[0].Stripe, "slot", some[0].Slot, "disk", some[0].Disk)
+		s.Logger.Error("shard files are missing from their disk", "files", len(some), "stripe", some[0].Stripe, "slot", some[0].Slot, "disk", some[0].Disk)
 		if err := s.Propose(ctx, catalog.Command{Change: &catalog.MissShards{Shards: some}}); err != nil {
 			s.Logger.Warn("reporting missing files", "error", err)
 		}
@@ -215,10 +215,9 @@ func (s *Sweeper) reportMissing(ctx context.Context, view *catalog.State, there 
 	return len(missed)
 }
 
-// Damaged reports a shard that could not be read correctly, for the reason why, so that
-// it is rebuilt. It returns false if it cannot be rebuilt now; the file then stays,
-// because most of it may still be readable. A file that does not exist is missing in any
-// case.
+// Damaged reports a shard that could not be read, with the error why, so that it is rebuilt. It
+// returns false if the shard cannot be rebuilt now; the file then stays, because most of it may
+// still be readable. A file that does not exist is always reported as missing.
 func (s *Sweeper) Damaged(ctx context.Context, at catalog.ShardAt, why error) (rebuilt bool) {
 	view, err := s.Read(ctx)
 	if err != nil {

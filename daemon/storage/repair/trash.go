@@ -68,8 +68,7 @@ func (c *trashCount) log(to *slog.Logger) {
 	c.since = time.Now()
 }
 
-// undelete takes a file out of the trash. If the shard was rebuilt meanwhile, that one
-// stays.
+// undelete takes a file out of the trash, unless the shard was rebuilt in the meantime.
 func (s *Sweeper) undelete(m *tiering.Disk, f catalog.ShardFile, index uint64) {
 	if err := m.Undelete(f.String(), index); err != nil && !errors.Is(err, fs.ErrExist) {
 		s.Logger.Error("a file that is needed again could not be restored from the trash", "file", f, "disk", m.ID(), "index", index, "error", err)

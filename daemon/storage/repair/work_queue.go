@@ -64,9 +64,8 @@ type attempt struct {
 	delay time.Duration
 }
 
-// A refresh reads all missing shards, so it is limited to one part in refreshShare of the
-// time. A shard that had to wait is tried again after retryAfter, and each time after
-// twice as long, so that others have their turn.
+// A refresh reads all missing shards, so it may take only 1/refreshShare of the time. A shard that had to wait is retried after
+// retryAfter, with exponential backoff, so that it does not starve other shards.
 const (
 	refreshInterval = 2 * time.Second
 	refreshShare    = 20

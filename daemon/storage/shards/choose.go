@@ -12,7 +12,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// From these fill levels on a disk accepts no segments of the kind.
+// Fill levels at which a disk stops accepting fresh and merged segments.
 const (
 	fresh  = tiering.FillNoWrites
 	merged = tiering.FillNoMerges
@@ -60,7 +60,7 @@ type groupScore struct {
 	enough bool   // its writable disks suffice for a commit
 	open   int    // writable disks
 	here   bool   // one of them is in this node and needs no network
-	weight uint64 // rendezvous weight, for a draw among equals
+	weight uint64 // rendezvous weight, to break ties
 }
 
 func (p groupScore) compare(q groupScore) int {
@@ -131,7 +131,7 @@ func (s *Store) avoids(disk string) bool {
 	return s.failures.has(disk) || here && m.RecentlyStalled() != nil
 }
 
-// isSlow reports whether a disk is slower than comparable ones.
+// isSlow reports whether a disk is slower than comparable disks.
 func (s *Store) isSlow(disk string) bool {
 	if m, here := s.LocalDisk(disk); here {
 		return m.Slow() != nil

@@ -53,7 +53,7 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 	}
 	left := st
 	left.Placed = slices.DeleteFunc(slices.Clone(st.Placed), func(disk string) bool { return slices.Contains(placed, disk) })
-	_ = s.Discard(left, view.Index()) // what stays goes when the epoch is over
+	_ = s.Discard(left, view.Index()) // the rest becomes garbage when the epoch is closed
 	st.Placed = placed
 	return st, nil
 }

@@ -32,8 +32,8 @@ type Disk interface {
 	Trash(ctx context.Context, file catalog.ShardFile, index uint64) error
 }
 
-// ErrUnreachable is in errors of disks that cannot be accessed now: their node is down,
-// too slow or refuses the call, or the disk is stalled.
+// ErrUnreachable is wrapped by errors of disks that cannot be accessed now: their node is down, too slow or refuses the call,
+// or the disk is stalled.
 var ErrUnreachable = tiering.ErrUnreachable
 
 // unavailable gives errors of unreachable disks the code fault.Unavailable.
@@ -91,7 +91,7 @@ func (l local) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receip
 func (s *Store) HashLocal(ctx context.Context, disk string, file catalog.ShardFile, throttle func(ctx context.Context, bytes int64) error) (tiering.Receipt, error) {
 	m, here := s.LocalDisk(disk)
 	if !here {
-		return tiering.Receipt{}, fault.Errorf(fault.Unavailable, "%w: disk %s is not in this node", ErrUnreachable, disk)
+		return tiering.Receipt{}, fault.Errorf(fault.Unavailable, "%w: disk %s is not attached to this node", ErrUnreachable, disk)
 	}
 	return hashFile(ctx, m, file, throttle)
 }

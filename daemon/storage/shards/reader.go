@@ -69,7 +69,7 @@ func (s *Store) Open(view *catalog.State, id catalog.SegmentID, report Report) (
 	}
 	slices.SortStableFunc(seg.copies, func(a, b *segmentCopy) int { return cmp.Compare(a.rank, b.rank) })
 	if len(seg.copies) == 0 {
-		return nil, fault.Errorf(fault.Corrupt, "segment %s is lost: no disk that is left has it", id).WithHint("tarn status")
+		return nil, fault.Errorf(fault.Corrupt, "segment %s is lost: none of the remaining disks has it", id).WithHint("tarn status")
 	}
 	return seg, seg.openAny()
 }
@@ -153,10 +153,10 @@ func (seg *Segment) copy(n int) (File, error) {
 	return f, nil
 }
 
-// failed takes note that a copy could not be read.
+// failed records that a copy could not be read.
 func (seg *Segment) failed(n int, err error) {
 	switch {
-	case NoFilesLeft(err): // which says nothing of the disk
+	case NoFilesLeft(err): // not the disk's fault
 	case errors.Is(err, ErrUnreachable):
 		c := seg.copies[n]
 		c.state.CompareAndSwap(copyOK, copyUnreachable)

@@ -1,5 +1,5 @@
-// Package shards writes, finds and reads the shards of stripes: the files that hold the
-// rows of a cluster, each on a disk of some node.
+// Package shards writes, finds and reads the shards of stripes: the files that hold the rows of a cluster, each on a disk of
+// some node.
 //
 // Where a stripe is written:
 //   - [Writer] (writer.go) writes one segment as a stripe of copies, for example 1+2: the
@@ -7,16 +7,14 @@
 //   - [StripeWriter] (stripe_writer.go) writes a stripe with parity, for example 4+2: four
 //     segments and two parity files on six disks. Package merge uses it.
 //
-// When a node dies meanwhile, a Writer goes on without the copies on its disks, as long
-// as two nodes have a copy (see quorumOf). A StripeWriter fails and trashes what it has
-// written; its rows are still in the segments that were to be merged.
+// When a node dies meanwhile, a Writer goes on without the copies on its disks, as long as two nodes have a copy (see
+// quorumOf). A StripeWriter fails and trashes what it has written; its rows are still in the segments that were to be merged.
 //
-// [Segment] reads a segment from the best copy, then from the other copies, and then by
-// decoding it from the other shards of its stripe.
+// [Segment] reads a segment from the best copy, then from the other copies, and then by decoding it from the other shards of
+// its stripe.
 //
-// The package does not decide which disks a placement group has, what is missing or what
-// is garbage: its callers pass a catalog.State that says so. Package repair rebuilds
-// shards.
+// The package does not decide which disks a placement group has, or which shards are missing or garbage: its callers pass a
+// catalog.State. Package repair rebuilds shards.
 package shards
 
 import (
@@ -36,12 +34,12 @@ type Store struct {
 	disks  map[string]*tiering.Disk       // of this node, by disk id
 	remote func(disk string) Disk         // nil: this node is alone
 	fills  func(disk string) tiering.Fill // nil: nothing is known
-	slow   func(disk string) bool         // likewise
+	slow   func(disk string) bool         // nil: no disk is slow
 
 	failures recentFailures
 }
 
-// NewStore returns a store of these disks of this node.
+// NewStore returns a store with the given local disks.
 func NewStore(disks ...*tiering.Disk) *Store {
 	s := &Store{disks: map[string]*tiering.Disk{}}
 	for _, m := range disks {
@@ -57,7 +55,7 @@ func (s *Store) Add(m *tiering.Disk) {
 	s.disks[m.ID()] = m
 }
 
-// Remove removes a disk of this node that is no longer there.
+// Remove removes a local disk that was detached.
 func (s *Store) Remove(disk string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,16 +70,15 @@ func (s *Store) SetRemoteDisks(remote func(disk string) Disk) {
 	s.remote = remote
 }
 
-// SetRemoteFills sets where the fill levels of other nodes' disks come from. fills must
-// not block; it returns tiering.FillOpen for unknown disks.
+// SetRemoteFills sets the function that returns the fill levels of remote disks. fills must not block; it returns
+// tiering.FillOpen for unknown disks.
 func (s *Store) SetRemoteFills(fills func(disk string) tiering.Fill) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fills = fills
 }
 
-// SetRemoteSlow sets how to find out which disks of other nodes are slower than
-// comparable ones. slow must not block.
+// SetRemoteSlow sets the function that reports whether a remote disk is slower than comparable disks. slow must not block.
 func (s *Store) SetRemoteSlow(slow func(disk string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,7 +118,7 @@ func (s *Store) LocalDisk(disk string) (*tiering.Disk, bool) {
 	return m, ok
 }
 
-// Local is LocalDisk with the interface that remote disks have, too.
+// Local is LocalDisk as a Disk, the interface that remote disks implement, too.
 func (s *Store) Local(disk string) (Disk, bool) {
 	m, here := s.LocalDisk(disk)
 	return local{m}, here
@@ -136,7 +133,7 @@ func (s *Store) Disk(disk string) (Disk, error) {
 		return local{m}, nil
 	}
 	if s.remote == nil {
-		return nil, fault.Errorf(fault.Unavailable, "%w: it is not in this node", ErrUnreachable)
+		return nil, fault.Errorf(fault.Unavailable, "%w: it is not attached to this node", ErrUnreachable)
 	}
 	return s.remote(disk), nil
 }

@@ -21,10 +21,9 @@ import (
 //	for each segment: Create, Write…, Commit    // data shards, one after the other
 //	Seal                                        // parity shards, then verification
 //
-// Each shard goes to the disk of its slot, on any node. Parity is computed from what the
-// disks return, not from what was sent, and every shard is read back twice before Seal
-// succeeds: by the node that has it and by this node. A StripeWriter is not safe for
-// concurrent use. It ends with Seal or Abort.
+// Each shard goes to the disk of its slot, on any node. Parity is computed from the bytes on the disks, not from the bytes that
+// were sent, and every shard is read back twice before Seal succeeds: by the node that has it and by this node. A StripeWriter
+// is not safe for concurrent use. It ends with Seal or Abort.
 type StripeWriter struct {
 	store *Store
 	index uint64 // of the state that chose the group
@@ -113,7 +112,7 @@ func (s *StripeWriter) Commit() (catalog.Shard, error) {
 	m := catalog.Shard{Segment: s.id, Bytes: r.Size, Hash: r.Hash}
 	s.markPlaced(len(s.made.Data))
 	if want := hashText(s.sent); (r.Size != s.size || r.Hash != want) && !failpoint.On(failpoint.TrustReceipt) {
-		err = fault.Errorf(fault.Corrupt, "segment %s: its disk received %d bytes of hash %s; sent were %d of %s", s.id, r.Size, r.Hash, s.size, want)
+		err = fault.Errorf(fault.Corrupt, "segment %s: its disk received %d bytes with hash %s; %d bytes with hash %s were sent", s.id, r.Size, r.Hash, s.size, want)
 	}
 	s.made.Data = append(s.made.Data, m)
 	if len(s.made.Data) == 1 {
@@ -198,7 +197,7 @@ func (s *StripeWriter) commitParity(files []NewShard, sent []tiering.Receipt) er
 		if err == nil {
 			s.markPlaced(s.group.Scheme.Data + n)
 			if r != sent[n] {
-				err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s: the disk received %v; sent was %v", n, s.made.ID, r, sent[n])
+				err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s: the disk received %v; %v was sent", n, s.made.ID, r, sent[n])
 			}
 		}
 		if err != nil {
@@ -217,9 +216,8 @@ func abortAll(files []NewShard) error {
 	return errors.Join(errs...)
 }
 
-// EncodeParity writes parity shard n of a stripe again from its data shards, all of which
-// must be readable. It is for stripes that have lost all parity, and with it the trailer
-// that a Decoder needs. After an error, what was written to to is worthless.
+// EncodeParity recomputes parity shard n of a stripe from its data shards, which must all be readable. It is for stripes that
+// have lost all parity, and with it the trailer that a Decoder needs. After an error, discard the output.
 func (st *Stripe) EncodeParity(ctx context.Context, n int, to io.Writer) error {
 	described, err := describeData(st.at.ID, st.scheme, st.at.Data)
 	if err != nil {
@@ -283,7 +281,7 @@ func (s *StripeWriter) hashOnDisk(ctx context.Context, slot int, want catalog.Sh
 	file := at.FileOf(s.group.Scheme, slot)
 	got, err := disk.Hash(ctx, file)
 	if err == nil && (got.Size != want.Bytes || got.Hash != want.Hash) {
-		err = fault.Errorf(fault.Corrupt, "%s was read back as %d bytes of hash %s; written were %d of %s", file, got.Size, got.Hash, want.Bytes, want.Hash)
+		err = fault.Errorf(fault.Corrupt, "%s was read back as %d bytes with hash %s; %d bytes with hash %s were written", file, got.Size, got.Hash, want.Bytes, want.Hash)
 	}
 	return err
 }

@@ -16,9 +16,8 @@ type StorageClass struct {
 	Scheme tiering.Scheme
 }
 
-// IngestTiers returns the tiers for fresh segments, the preferred one first. Safety comes
-// before speed, because a single fast disk could lose rows that two slow ones keep: of
-// the safest tiers the fastest is first.
+// IngestTiers returns the tiers for fresh segments in the order of preference: the safest first, and among equally safe tiers
+// the fastest. A single fast disk could lose rows that two slow disks keep.
 func IngestTiers(view *catalog.State) []string {
 	kept := tiersWithCopies(view)
 	if len(kept) == 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// How long a copy on another node may hold up the rest.
+// Timeouts after which a stalled copy on another node is left out.
 const (
 	// spareStallTimeout is for a copy that a commit can do without. Repair writes it
 	// later.
@@ -24,14 +24,14 @@ const (
 	stallTimeout = 30 * time.Second
 )
 
-// ErrNoSecondNode is in errors of a group that needs copies on two nodes and has disks on
-// one only. The leader gives it a slot on a second node within seconds.
+// ErrNoSecondNode is wrapped by errors of a group that needs copies on two nodes and has disks on only one node. The leader
+// gives it a slot on a second node within seconds.
 var ErrNoSecondNode = fmt.Errorf("%w: the group has no disk on a second node yet", ErrUnreachable)
 
 // Reasons for leaving out a copy.
 var (
-	errLate    = fmt.Errorf("%w: it took too long", ErrUnreachable)
-	errAvoided = fmt.Errorf("%w: it has failed lately", ErrUnreachable)
+	errLate    = fmt.Errorf("%w: the write timed out", ErrUnreachable)
+	errAvoided = fmt.Errorf("%w: the disk has failed recently", ErrUnreachable)
 )
 
 // Writer writes one segment to the disks of a placement group, as a stripe of copies. A
@@ -46,15 +46,15 @@ type Writer struct {
 	group      catalog.Group
 	need       quorum
 	kind       tiering.Fill
-	fixedGroup bool             // no other group will do
+	fixedGroup bool             // the segment may not move to another group
 	view       *catalog.State   // that chose the group
 	copies     []*replicaWriter // by slot; nil: left out
 	errs       []error          // of those left out
 
-	ended chan int     // slots whose lane has ended; nil without lanes
-	chunk []byte       // not sent to the lanes yet
-	hash  *xxh3.Hasher // of all that was written; nil without lanes
-	size  int64        // likewise
+	ended chan int     // slots whose asyncWriter has ended; nil without any
+	chunk []byte       // bytes that are not queued yet
+	hash  *xxh3.Hasher // hash of the written bytes; nil without an asyncWriter
+	size  int64        // number of these bytes
 }
 
 // replicaWriter writes one copy: directly to a disk of this node, or with an asyncWriter.
@@ -63,7 +63,7 @@ type replicaWriter struct {
 	local   NewShard
 	async   *asyncWriter
 	durable bool
-	receipt tiering.Receipt // of one that is
+	receipt tiering.Receipt // valid when the copy is durable
 }
 
 // groupsTried is the number of placement groups that Create tries.
@@ -73,7 +73,7 @@ const groupsTried = 3
 // its disks accept the segment it tries other groups. It does not wait for other nodes.
 // The error is fault.Unavailable if other nodes are the reason.
 func (s *Store) Create(view *catalog.State, id catalog.SegmentID) (*Writer, error) {
-	var first error // that of the tier which should have taken it
+	var first error // error of the preferred tier
 	for _, tier := range IngestTiers(view) {
 		w, err := s.create(view, tier, id, fresh)
 		if err == nil {
@@ -146,7 +146,7 @@ func (w *Writer) begin(view *catalog.State, slot int) (*replicaWriter, error) {
 	c := &replicaWriter{}
 	if d, ok := view.Disk(id); ok {
 		c.node = d.Node
-		if d.State == catalog.DiskLost { // to find that out later would cost the copy on another disk
+		if d.State == catalog.DiskLost { // failing later would cost the copy on another disk
 			return nil, ErrUnreachable
 		}
 	}
@@ -495,7 +495,7 @@ func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
 			errs[i] = disk.Trash(ctx, file, index)
 			continue
 		}
-		calls.Go(func() { _ = disk.Trash(ctx, file, index) }) // its own node sees to it otherwise
+		calls.Go(func() { _ = disk.Trash(ctx, file, index) }) // otherwise the disk's node sweeps it later
 	}
 	calls.Wait()
 	return errors.Join(errs...)
