@@ -33,7 +33,7 @@ def test_unreachable() -> None:
     assert failure.value.code == "UNAVAILABLE" and "tarn server" in failure.value.hint
     with pytest.raises(tarn.Error, match="none of 2 nodes answers"):
         tarn.connect(f"{DEAD},127.0.0.1:2")
-    with pytest.raises(tarn.Error, match="without TLS only addresses on loopback"):
+    with pytest.raises(tarn.Error, match="without TLS only loopback addresses"):
         tarn.connect("192.0.2.1:7460")
     with pytest.raises(tarn.Error, match="HOST:PORT"):
         tarn.connect("localhost")

@@ -29,7 +29,7 @@ def test_result_forms(lake: tarn.Lake) -> None:
 def test_batches(lake: tarn.Lake) -> None:
     result = lake.sql("SELECT n FROM numbers")
     assert sum(pa.compute.sum(batch["n"]).as_py() for batch in result) == 199_999 * 100_000
-    with pytest.raises(tarn.Error, match="were read already"):
+    with pytest.raises(tarn.Error, match="already consumed"):
         result.df()
 
 
