@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/client/credential"
@@ -142,6 +143,30 @@ type TableInfo struct {
 	Segments    int                `json:"segments"`
 	Partitions  int                `json:"partitions"`
 	View        *View              `json:"view,omitempty"` // nil: it is a table
+}
+
+// PartitionText returns the partition expressions, such as "country, day(at)".
+func (info TableInfo) PartitionText() string {
+	parts := make([]string, len(info.PartitionBy))
+	for i, t := range info.PartitionBy {
+		parts[i] = t.Text(info.Schema.Schema())
+	}
+	return strings.Join(parts, ", ")
+}
+
+// SortText returns the sort key, such as "at, id desc".
+func (info TableInfo) SortText() string {
+	s := info.Schema.Schema()
+	parts := make([]string, len(info.SortBy))
+	for i, k := range info.SortBy {
+		if at := s.ByID(k.FieldID); at >= 0 {
+			parts[i] = s.Fields[at].Name
+		}
+		if k.Desc {
+			parts[i] += " desc"
+		}
+	}
+	return strings.Join(parts, ", ")
 }
 
 // SchemaInfo is a schema in a message.

@@ -16,12 +16,13 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/files/load"
 	"github.com/tarnlake/tarn/internal/files/source"
 )
 
-// load is the work of one loader on one file. It reads the file without the
+// job is the work of one loader on one file. It reads the file without the
 // mutex, because nothing else changes a file that is loading.
-type load struct {
+type job struct {
 	box     *Box
 	file    *file
 	rejects []source.Reject
@@ -55,34 +56,32 @@ const (
 )
 
 // run makes one attempt.
-func (l *load) run(ctx context.Context) (result, error) {
-	if err := l.checkComplete(); err != nil {
+func (j *job) run(ctx context.Context) (result, error) {
+	if err := j.checkComplete(); err != nil {
 		return result{}, err
 	}
-	table, err := l.box.lake.Table(ctx, l.file.folder.table, expr.At{})
-	if fault.IsCode(err, fault.TableNotFound) && l.file.first != nil {
-		return result{}, l.unknownOutcome("the table was renamed or dropped")
+	table, err := j.box.lake.Table(ctx, j.file.folder.table, expr.At{})
+	if fault.IsCode(err, fault.TableNotFound) && j.file.first != nil {
+		return result{}, j.unknownOutcome("the table was renamed or dropped")
 	}
 	if err != nil {
 		return result{}, err
 	}
 
-	// Check the key first, because the file may no longer match the table's schema.
-	once := client.Once{Key: keyOf(l.file.name), Hash: func() (string, error) { return source.HashFile(l.file.path()) }}
-	receipt, known, err := l.box.lake.Loaded(ctx, table.Name, once)
+	receipt, known, err := load.Previous(ctx, j.box.lake, table.Name, keyOf(j.file.name), j.file.path())
 	var comments int64
 	if err == nil && !known {
-		receipt, comments, err = l.send(ctx, table)
+		receipt, comments, err = j.send(ctx, table)
 	}
 
 	switch {
 	case errors.Is(err, client.ErrOtherContent):
 		return result{}, fault.Errorf(fault.BadInput, "a file with this name but different contents was loaded in version %d", receipt.Version).
-			WithHint("%s", l.renameHint("to add all its rows to those of the earlier file"))
+			WithHint("%s", j.renameHint("to add all its rows to those of the earlier file"))
 	case err != nil:
 		return result{}, err
 	case receipt.Duplicate:
-		return l.earlier(ctx, receipt.Version)
+		return j.earlier(ctx, receipt.Version)
 	case receipt.Rows == 0:
 		return result{comments: comments}, nil
 	}
@@ -90,51 +89,50 @@ func (l *load) run(ctx context.Context) (result, error) {
 }
 
 // checkComplete rejects a file that may be truncated or has disappeared.
-func (l *load) checkComplete() error {
-	if _, err := os.Stat(l.file.path()); errors.Is(err, fs.ErrNotExist) {
-		return fault.Errorf(fault.BadInput, "the file was removed from the spool %s", l.box.spool.dir).WithHint("write the file again")
+func (j *job) checkComplete() error {
+	if _, err := os.Stat(j.file.path()); errors.Is(err, fs.ErrNotExist) {
+		return fault.Errorf(fault.BadInput, "the file was removed from the spool %s", j.box.spool.dir).WithHint("write the file again")
 	}
-	if l.file.mark == complete {
+	if j.file.mark == complete {
 		return nil
 	}
 
-	why := cmp.Or(l.file.damage, notClosed)
+	why := cmp.Or(j.file.damage, notClosed)
 	return fault.Errorf(fault.BadInput, "the file may be incomplete: %s", why).
-		WithHint("write the file again\ntouch %s   (to load it as it is)", l.shellPath())
+		WithHint("write the file again\ntouch %s   (to load it as it is)", j.shellPath())
 }
 
 // send loads the rows, and also returns the number of lines taken for comments.
-func (l *load) send(ctx context.Context, table wire.TableInfo) (wire.Receipt, int64, error) {
-	if err := l.begin(ctx, table); err != nil {
+func (j *job) send(ctx context.Context, table wire.TableInfo) (wire.Receipt, int64, error) {
+	if err := j.begin(ctx, table); err != nil {
 		return wire.Receipt{}, 0, err
 	}
 
-	l.rejects = nil
-	src, err := source.Open(ctx, l.file.path(), source.Options{
-		Name: l.file.name, Want: table.Schema.Schema(), Hash: true, MaxRejects: shownRejects - 1,
-		OnReject: func(r source.Reject) { l.rejects = append(l.rejects, r) },
+	j.rejects = nil
+	src, err := source.Open(ctx, j.file.path(), source.Options{
+		Name: j.file.name, Want: table.Schema.Schema(), Hash: true, MaxRejects: shownRejects - 1,
+		OnReject: func(r source.Reject) { j.rejects = append(j.rejects, r) },
 	})
 	if err != nil {
 		return wire.Receipt{}, 0, err
 	}
 	defer src.Close()
 
-	once := client.Once{Key: keyOf(l.file.name), Hash: src.Hash, Noncanonical: src.Noncanonical}
-	receipt, err := l.box.lake.LoadOnce(ctx, table.Name, once, l.batches(src))
+	receipt, err := j.box.lake.LoadOnce(ctx, table.Name, load.Once(keyOf(j.file.name), src), j.batches(src))
 	return receipt, src.Comments(), err
 }
 
 // batches yields the rows of a file. After a bad row it only collects further bad rows, and ends with an error, so that nothing
 // is committed.
-func (l *load) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
+func (j *job) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range src.Batches() {
-			if len(l.rejects) == 0 && !yield(batch, err) {
+			if len(j.rejects) == 0 && !yield(batch, err) {
 				return
 			}
 		}
 
-		switch n := len(l.rejects); {
+		switch n := len(j.rejects); {
 		case n >= shownRejects:
 			yield(nil, fault.Errorf(fault.BadInput, "the file has at least %d bad rows", n))
 		case n > 0:
@@ -144,73 +142,73 @@ func (l *load) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
 }
 
 // begin records the first attempt. On a retry, it checks that the table would still remember the key of an earlier commit.
-func (l *load) begin(ctx context.Context, table wire.TableInfo) error {
-	first := l.file.first
+func (j *job) begin(ctx context.Context, table wire.TableInfo) error {
+	first := j.file.first
 	if first == nil {
-		return l.record(&attempt{Table: table.ID, Version: table.Version})
+		return j.record(&attempt{Table: table.ID, Version: table.Version})
 	}
 	if first.Table != table.ID {
-		return l.unknownOutcome("the table was replaced by another table with the same name")
+		return j.unknownOutcome("the table was replaced by another table with the same name")
 	}
 	if table.Version-first.Version <= keyWindow { // a version has at most one key
 		return nil
 	}
 
-	commits, err := l.box.lake.History(ctx, table.Name)
+	commits, err := j.box.lake.History(ctx, table.Name)
 	if err != nil || len(commits) > 0 && commits[0].Version <= first.Version+1 {
 		return err
 	}
-	return l.unknownOutcome("the table has had too many commits since version " + strconv.FormatInt(first.Version, 10) + " to remember it")
+	return j.unknownOutcome("the table has had too many commits since version " + strconv.FormatInt(first.Version, 10) + " to remember it")
 }
 
-func (l *load) unknownOutcome(why string) error {
+func (j *job) unknownOutcome(why string) error {
 	return fault.Errorf(fault.BadInput, "it is unknown whether an earlier attempt loaded the file: %s", why).
-		WithHint("look for its rows in the table\ntouch %s   (to load it if they are missing)", l.shellPath())
+		WithHint("look for its rows in the table\ntouch %s   (to load it if they are missing)", j.shellPath())
 }
 
-func (l *load) record(first *attempt) error {
+func (j *job) record(first *attempt) error {
 	data, err := json.Marshal(first)
 	if err != nil {
 		return err
 	}
-	if err := l.box.spool.write(l.file.folder.attemptPath(l.file.name), data); err != nil {
+	if err := j.box.spool.write(j.file.folder.attemptPath(j.file.name), data); err != nil {
 		return err
 	}
 
-	l.box.mu.Lock()
-	defer l.box.mu.Unlock()
-	l.file.first = first
+	j.box.mu.Lock()
+	defer j.box.mu.Unlock()
+	j.file.first = first
 	return nil
 }
 
 // earlier describes the commit that has the key of the file. It fails if that
 // commit was rolled back, because then the table lacks the rows.
-func (l *load) earlier(ctx context.Context, version int64) (result, error) {
-	commits, err := l.box.lake.History(ctx, l.file.folder.table)
+func (j *job) earlier(ctx context.Context, version int64) (result, error) {
+	commits, err := j.box.lake.History(ctx, j.file.folder.table)
 	if err != nil {
 		return result{}, err
 	}
 
-	r := result{version: version, rows: -1, duplicate: l.file.first == nil || version <= l.file.first.Version}
+	r := result{version: version, rows: -1, duplicate: j.file.first == nil || version <= j.file.first.Version}
 	for _, c := range commits {
-		if c.Version == version && c.Key == keyOf(l.file.name) {
+		if c.Version == version && c.Key == keyOf(j.file.name) {
 			r.rows = c.Rows
 		}
 	}
 	if client.IsUndone(commits, version) {
 		return r, fault.Errorf(fault.BadInput, "the file was loaded in version %d, but the table has since been rolled back to an earlier version", version).
-			WithHint("%s", l.renameHint("to load it again"))
+			WithHint("%s", j.renameHint("to load it again"))
 	}
 	return r, nil
 }
 
 // mountPath returns the path of a name in the directory of the file, as users see it.
-func (l *load) mountPath(name string) string {
-	return filepath.Join(l.box.opts.MountDir, Name, l.file.folder.name, name)
+func (j *job) mountPath(name string) string {
+	return filepath.Join(j.box.opts.MountDir, Name, j.file.folder.name, name)
 }
 
-func (l *load) shellPath() string { return quote(l.mountPath(l.file.name)) }
+func (j *job) shellPath() string { return quote(j.mountPath(j.file.name)) }
 
-func (l *load) renameHint(purpose string) string {
-	return "mv " + l.shellPath() + " " + quote(l.mountPath("2-"+l.file.name)) + "   (" + purpose + ")"
+func (j *job) renameHint(purpose string) string {
+	return "mv " + j.shellPath() + " " + quote(j.mountPath("2-"+j.file.name)) + "   (" + purpose + ")"
 }

@@ -22,8 +22,8 @@ const (
 // work takes files from the queue until the box is closed.
 func (b *Box) work(ctx context.Context) {
 	for f := b.next(); f != nil; f = b.next() {
-		l := &load{box: b, file: f}
-		if err := l.finish(ctx); err != nil && ctx.Err() == nil {
+		j := &job{box: b, file: f}
+		if err := j.finish(ctx); err != nil && ctx.Err() == nil {
 			b.retryLater(f, err)
 			retry.Sleep(ctx, firstWait) // limits the requests to a cluster that is down
 		}
@@ -65,18 +65,18 @@ func (b *Box) retryLater(f *file, err error) {
 
 // finish loads or rejects the file, and publishes its receipt. After an error
 // the file has to be tried again.
-func (l *load) finish(ctx context.Context) error {
-	result, err := l.run(ctx)
+func (j *job) finish(ctx context.Context) error {
+	result, err := j.run(ctx)
 	if fault.IsCode(err, fault.SchemaMismatch) || fault.IsCode(err, fault.KeyExists) {
 		// The table may have changed meanwhile, also by a late commit of an earlier attempt.
-		result, err = l.run(ctx)
+		result, err = j.run(ctx)
 	}
 
 	switch {
 	case err == nil:
-		return l.publish(doneSuffix, l.doneText(result), l.markDone)
+		return j.publish(doneSuffix, j.doneText(result), j.markDone)
 	case isPermanent(err) && ctx.Err() == nil:
-		return l.publish(rejectedSuffix, l.rejectedText(err), func() error { return l.markRejected(err) })
+		return j.publish(rejectedSuffix, j.rejectedText(err), func() error { return j.markRejected(err) })
 	}
 	return err
 }
@@ -98,15 +98,15 @@ func isPermanent(err error) bool {
 
 // publish writes a receipt and runs mark, atomically as seen through the mount. After a crash in between, the next attempt has
 // the same result.
-func (l *load) publish(suffix, text string, mark func() error) error {
-	f := l.file
-	staged, err := l.box.spool.stage([]byte(text))
+func (j *job) publish(suffix, text string, mark func() error) error {
+	f := j.file
+	staged, err := j.box.spool.stage([]byte(text))
 	if err != nil {
 		return err
 	}
 
-	l.box.mu.Lock()
-	defer l.box.mu.Unlock()
+	j.box.mu.Lock()
+	defer j.box.mu.Unlock()
 	f.folder.removeReceipts(f.name)
 	if err := os.Rename(staged, f.path()+suffix); err != nil {
 		return errors.Join(err, os.Remove(staged))
@@ -116,7 +116,7 @@ func (l *load) publish(suffix, text string, mark func() error) error {
 	}
 
 	if err := removeIfExists(f.folder.attemptPath(f.name)); err != nil {
-		l.box.noteError("the spool cannot be cleaned", f, err) // the next start tries again
+		j.box.noteError("the spool cannot be cleaned", f, err) // the next start tries again
 	}
 	f.first = nil
 	f.failures = 0
@@ -124,23 +124,23 @@ func (l *load) publish(suffix, text string, mark func() error) error {
 	return nil
 }
 
-func (l *load) markDone() error {
-	if err := os.Remove(l.file.path()); err != nil {
+func (j *job) markDone() error {
+	if err := os.Remove(j.file.path()); err != nil {
 		return err
 	}
-	l.file.forget()
-	l.box.stats.Done++
+	j.file.forget()
+	j.box.stats.Done++
 	return nil
 }
 
-func (l *load) markRejected(why error) error {
-	err := errors.Join(os.Chmod(l.file.path(), fs.FileMode(rejected)), syncPath(l.file.path()))
+func (j *job) markRejected(why error) error {
+	err := errors.Join(os.Chmod(j.file.path(), fs.FileMode(rejected)), syncPath(j.file.path()))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 
-	l.file.mark = rejected
-	l.box.stats.Rejected++
-	l.box.noteError("rejected", l.file, why)
+	j.file.mark = rejected
+	j.box.stats.Rejected++
+	j.box.noteError("rejected", j.file, why)
 	return nil
 }

@@ -23,16 +23,16 @@ func (r *receipt) add(key string, value any) {
 	fmt.Fprintf(r, "%s: %s\n", key, strings.ReplaceAll(fmt.Sprint(value), "\n", "\n  "))
 }
 
-func (l *load) newReceipt() *receipt {
+func (j *job) newReceipt() *receipt {
 	r := &receipt{}
-	r.add("file", l.file.name)
-	r.add("table", l.file.folder.table)
+	r.add("file", j.file.name)
+	r.add("table", j.file.folder.table)
 	r.add("time", time.Now().UTC().Format(time.RFC3339))
 	return r
 }
 
-func (l *load) doneText(done result) string {
-	r := l.newReceipt()
+func (j *job) doneText(done result) string {
+	r := j.newReceipt()
 	if done.rows >= 0 {
 		r.add("rows", done.rows)
 	}
@@ -46,19 +46,19 @@ func (l *load) doneText(done result) string {
 	return r.String()
 }
 
-func (l *load) rejectedText(err error) string {
+func (j *job) rejectedText(err error) string {
 	e := fault.FromError(err)
-	r := l.newReceipt()
+	r := j.newReceipt()
 	r.add("code", e.Code)
 	r.add("reason", e.Message)
-	for _, x := range l.rejects {
+	for _, x := range j.rejects {
 		where := fmt.Sprintf("line %d", x.Line)
 		if x.Column != "" {
 			where += fmt.Sprintf(", column %q", x.Column)
 		}
 		r.add(where, x.Reason)
 	}
-	for _, hint := range l.hints(e) {
+	for _, hint := range j.hints(e) {
 		r.add("try", hint)
 	}
 	return r.String()
@@ -66,14 +66,14 @@ func (l *load) rejectedText(err error) string {
 
 // hints returns suggested commands for a rejected file. Hints from package source are flags of tarn ingest, so that command is
 // prepended.
-func (l *load) hints(e *fault.Error) []string {
-	ingest := "tarn ingest " + quote(l.file.folder.table) + " " + l.shellPath()
-	correct := "correct " + l.shellPath() + ", which is then retried"
-	touch := "touch " + l.shellPath() + "   (to retry after altering the table)"
+func (j *job) hints(e *fault.Error) []string {
+	ingest := "tarn ingest " + quote(j.file.folder.table) + " " + j.shellPath()
+	correct := "correct " + j.shellPath() + ", which is then retried"
+	touch := "touch " + j.shellPath() + "   (to retry after altering the table)"
 	switch {
-	case strings.Contains(e.Hint, l.shellPath()):
+	case strings.Contains(e.Hint, j.shellPath()):
 		return strings.Split(e.Hint, "\n")
-	case len(l.rejects) > 0:
+	case len(j.rejects) > 0:
 		return []string{correct, ingest + " --max-rejects N   (to load the other rows)"}
 	case e.Code == fault.TableNotFound:
 		return []string{ingest + " --create"}

@@ -16,7 +16,7 @@ import (
 )
 
 func backupCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "backup", Short: "Back up all tables, and restore them"})
+	c := conn.addFlags(&cobra.Command{Use: "backup", Short: "Back up and restore tables, and run a standby cluster"})
 	c.AddCommand(backupCreate(conn, out.terminal), backupList(conn, out), backupVerify(conn, out.terminal), backupPrune(conn, out.terminal), backupRestore(conn, out.terminal), backupFollow(conn, out.terminal), backupPromote(conn, out.terminal))
 	return group(c)
 }
@@ -27,25 +27,25 @@ func backupCreate(conn *connection, term *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "create VAULT",
 		Short: "Back up all tables",
-		Long: `Back up all tables, as they are at one moment. The cluster goes on working.
+		Long: `Create a consistent, incremental backup of all tables while the cluster is running.
 
-VAULT is the name of a vault (tarn vault add), or its place: a directory of the node at
---addr, such as a removable disk, or s3://BUCKET/FOLDER. Each backup copies only the
-segments that the vault does not have yet. Its volumes are plain tar archives.
+VAULT is a vault name (see "tarn vault add"), a directory on the node at --addr, or
+s3://BUCKET/FOLDER. Only segments that are not yet in the vault are copied. Backups
+are stored as plain tar archives.
 
-The first backup in an empty directory needs --new, because the directory may be
-the place of a disk that is not mounted.`,
+The first backup into an empty directory requires --new. This prevents a backup
+into the mount point of an unmounted disk.`,
 		Example: "  tarn backup create /mnt/shelf --new\n  tarn backup create tape\n  tarn backup create cloud --every 1m",
 		Args:    args(cobra.ExactArgs(1)),
 	}
-	c.Flags().BoolVar(&req.New, "new", false, "the directory may be empty")
-	c.Flags().StringVar(&every, "every", "", "`TIME` after which the next one follows, until the command is ended")
+	c.Flags().BoolVar(&req.New, "new", false, "allow the first backup into an empty directory")
+	c.Flags().StringVar(&every, "every", "", "`TIME` interval between backups; runs until interrupted (default: back up once)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		req.Vault = args[0]
 		return repeat(c.Context(), conn, term, every, func(ctx context.Context, n *client.Client) error {
 			b, err := client.Call(ctx, n, wire.ActionCreateBackup, req)
 			if err == nil {
-				fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s were copied\n", b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
+				fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s copied\n", b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
 				printArchived(term, b.Archived, req.Vault)
 			}
 			return err
@@ -54,14 +54,14 @@ the place of a disk that is not mounted.`,
 	return c
 }
 
-// printArchived says which rows are neither on the disks nor in the vault of a backup.
+// printArchived names the other vaults that hold archived rows of a backup.
 func printArchived(term *terminal, elsewhere wire.ArchivedElsewhere, vault string) {
 	if others := slices.DeleteFunc(elsewhere.Vaults, func(name string) bool { return name == vault }); len(others) > 0 {
-		fmt.Fprintf(term.stdout, "%s are archived: keep the vaults %s, too\n", fault.Count(elsewhere.Rows, "row"), strings.Join(others, " and "))
+		fmt.Fprintf(term.stdout, "%s are archived: also keep the vaults %s\n", fault.Count(elsewhere.Rows, "row"), strings.Join(others, " and "))
 	}
 }
 
-// repeat calls f once, or again and again if every is not empty. Then errors that may pass are only reported.
+// repeat calls f once, or periodically if every is set. In that case retryable errors are printed and do not end the loop.
 func repeat(ctx context.Context, conn *connection, term *terminal, every string, f func(context.Context, *client.Client) error) error {
 	if every == "" {
 		return conn.withProgress(ctx, f)
@@ -88,23 +88,23 @@ func backupFollow(conn *connection, term *terminal) *cobra.Command {
 	every := ""
 	c := &cobra.Command{
 		Use:   "follow VAULT",
-		Short: "Keep an empty cluster up to date with another one, by its backups",
-		Long: `Keep an empty cluster up to date with another one, by its backups: a second site that
-can take over. The tables can be read here, and changed only there, until
-"tarn backup promote". The command copies what has changed since the last time, and
-looks again after --every.
+		Short: "Replicate another cluster's backups into a standby cluster",
+		Long: `Replicate another cluster's backups into this cluster, for disaster recovery. This
+cluster must be empty at first. It becomes a standby (a second site): its tables are
+read-only until "tarn backup promote". Each run copies only the changes since the
+previous run.
 
-On the other cluster, run "tarn backup create VAULT --every 1m" for the same vault.`,
+On the primary cluster, run "tarn backup create VAULT --every 1m" with the same vault.`,
 		Example: "  tarn backup follow 's3://lake/backups?region=eu-central-1' --every 1m",
 		Args:    args(cobra.ExactArgs(1)),
 	}
-	c.Flags().StringVar(&every, "every", "", "`TIME` between two looks for a new backup, until the command is ended (default: look once)")
+	c.Flags().StringVar(&every, "every", "", "`TIME` interval between checks for a new backup; runs until interrupted (default: check once)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		last := ""
 		return repeat(c.Context(), conn, term, every, func(ctx context.Context, n *client.Client) error {
 			f, err := client.Call(ctx, n, wire.ActionFollow, wire.VaultName{Vault: args[0]})
 			if err == nil && f.Backup != last {
-				fmt.Fprintf(term.stdout, "as in backup %s: %s changed, %s were copied\n", f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
+				fmt.Fprintf(term.stdout, "applied backup %s: %s changed, %s copied\n", f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
 				last = f.Backup
 			}
 			return err
@@ -116,7 +116,7 @@ On the other cluster, run "tarn backup create VAULT --every 1m" for the same vau
 func backupPromote(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:     "promote",
-		Short:   "Make the tables of a second site writable, because the other cluster is lost",
+		Short:   "Fail over to this standby cluster and make its tables writable",
 		Example: "  tarn backup promote",
 		Args:    args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -125,7 +125,7 @@ func backupPromote(conn *connection, term *terminal) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				fmt.Fprintf(term.stdout, "the tables are writable, as in backup %s\nmissing: commits of the last %.0f seconds, since %s\n", p.Backup, p.Missing.Seconds(), p.Time.Format(time.DateTime))
+				fmt.Fprintf(term.stdout, "the tables are writable, as of backup %s\nmissing: commits of the last %.0f seconds, since %s\n", p.Backup, p.Missing.Seconds(), p.Time.Format(time.DateTime))
 				if p.Problem != "" {
 					fmt.Fprintf(term.stderr, "no newer backup was found: %s\n", p.Problem)
 				}
@@ -138,7 +138,7 @@ func backupPromote(conn *connection, term *terminal) *cobra.Command {
 func backupList(conn *connection, out *output) *cobra.Command {
 	return out.formatFlag(&cobra.Command{
 		Use:     "list VAULT",
-		Short:   "List the backups in a vault, the newest first",
+		Short:   "List the backups in a vault, newest first",
 		Example: "  tarn backup list /mnt/shelf",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
@@ -161,7 +161,7 @@ func backupList(conn *connection, out *output) *cobra.Command {
 func backupVerify(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:     "verify VAULT [BACKUP]",
-		Short:   "Read the files of backups back, and compare their checksums",
+		Short:   "Verify the checksums of backup files",
 		Example: "  tarn backup verify /mnt/shelf\n  tarn backup verify /mnt/shelf 2026-12-24",
 		Args:    args(cobra.RangeArgs(1, 2)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -180,7 +180,7 @@ func verifyVault(c *cobra.Command, conn *connection, term *terminal, vault, back
 			fmt.Fprintln(term.stdout, p)
 		}
 		if len(r.Problems) > 0 {
-			return fault.Errorf(fault.Corrupt, "%s", fault.Count(len(r.Problems), "problem")).WithHint("tarn backup create %s copies files of backups again; archived rows are copied from another vault that is connected", vault)
+			return fault.Errorf(fault.Corrupt, "%s", fault.Count(len(r.Problems), "problem")).WithHint("tarn backup create %s rewrites damaged backup files; archived rows are copied from another connected vault", vault)
 		}
 		fmt.Fprintf(term.stdout, "%s with %s are intact\n", fault.Count(r.Files, "file"), health.Bytes(r.Bytes))
 		return nil
@@ -192,12 +192,12 @@ func backupPrune(conn *connection, term *terminal) *cobra.Command {
 	req := wire.PruneBackups{}
 	c := &cobra.Command{
 		Use:     "prune VAULT --keep AGE",
-		Short:   "Remove old backups, but never the newest one",
+		Short:   "Delete old backups, always keeping the newest backup",
 		Example: "  tarn backup prune /mnt/shelf --keep 30d",
 		Args:    args(cobra.ExactArgs(1)),
 	}
-	c.Flags().StringVar(&keep, "keep", "", "`AGE` up to which backups are kept, such as 30d")
-	c.Flags().BoolVar(&req.Archives, "archives", false, "also remove archived rows that no table needs any more; make sure that no backup in another vault does")
+	c.Flags().StringVar(&keep, "keep", "", "`AGE` retention period for backups, such as 30d")
+	c.Flags().BoolVar(&req.Archives, "archives", false, "also delete archived rows that no table references; first check that no backup in another vault needs these rows")
 	_ = c.MarkFlagRequired("keep")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		age, err := parseSpan(keep)
@@ -221,15 +221,15 @@ func backupRestore(conn *connection, term *terminal) *cobra.Command {
 	var req wire.RestoreBackup
 	c := &cobra.Command{
 		Use:   "restore VAULT",
-		Short: "Bring back all tables of a backup, or one",
-		Long: `Bring back all tables and views of a backup, or one table. Tables that exist are
-never changed: a table that is still there needs another name.`,
+		Short: "Restore all tables, or a single table, from a backup",
+		Long: `Restore all tables and views, or a single table, from a backup. Existing tables are
+never overwritten: use --as to restore a table under another name.`,
 		Example: "  tarn backup restore /mnt/shelf\n  tarn backup restore /mnt/shelf --backup 2026-12-24 --table orders --as orders_before",
 		Args:    args(cobra.ExactArgs(1)),
 	}
-	c.Flags().StringVar(&req.Backup, "backup", "", "`BACKUP` or the beginning of its name (default: the newest one)")
+	c.Flags().StringVar(&req.Backup, "backup", "", "`BACKUP` backup name or name prefix (default: the newest backup)")
 	c.Flags().StringVar(&req.Table, "table", "", "`TABLE` restore only this table")
-	c.Flags().StringVar(&req.As, "as", "", "`NAME` new name of the table")
+	c.Flags().StringVar(&req.As, "as", "", "`NAME` with --table: name for the restored table")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		req.Vault = args[0]
 		return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {

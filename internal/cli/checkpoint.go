@@ -6,7 +6,7 @@ import (
 )
 
 func checkpointCommand(term *terminal) *cobra.Command {
-	c := &cobra.Command{Use: "checkpoint", Short: "Export copies of the catalog, for recovery"}
+	c := &cobra.Command{Use: "checkpoint", Short: "Export catalog checkpoints for disaster recovery"}
 	c.AddCommand(checkpointExport(term))
 	return group(c)
 }
@@ -15,12 +15,12 @@ func checkpointExport(term *terminal) *cobra.Command {
 	var dir string
 	c := &cobra.Command{
 		Use:   "export --dir DIR FILE",
-		Short: "Copy the newest checkpoint of the catalog into a file",
-		Long: `Copy the newest checkpoint of the catalog from the disks of a node into a new
-file. The node may run. It writes a checkpoint every five minutes if anything has
-changed, to up to three of its disks.
+		Short: "Export the newest catalog checkpoint to a file",
+		Long: `Export the newest catalog checkpoint from a node's disks to a new file. The node may
+be running. If the catalog has changed, a node writes a checkpoint every five minutes,
+to up to three of its disks.
 
-The file contains the keys of the cluster: keep it secret.`,
+The file contains the cluster's private keys: keep it secret.`,
 		Example: "  tarn checkpoint export --dir ./lake lake.checkpoint",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -28,10 +28,10 @@ The file contains the keys of the cluster: keep it secret.`,
 			if err != nil {
 				return err
 			}
-			return term.printLine("the catalog as of entry %d is in %s", index, args[0])
+			return term.printLine("exported the catalog as of log entry %d to %s", index, args[0])
 		},
 	}
-	c.Flags().StringVar(&dir, "dir", "", "`DIR` directory of the node")
+	c.Flags().StringVar(&dir, "dir", "", "`DIR` data directory of the node")
 	_ = c.MarkFlagDirname("dir")
 	return c
 }

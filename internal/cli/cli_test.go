@@ -445,7 +445,7 @@ func TestEscapesOfParts(t *testing.T) {
 func TestFirstRowOfTexts(t *testing.T) {
 	c := newCLI(t)
 	c.write("1.csv", "bob,rome\namy,oslo\n")
-	c.run("ingest", "t", "@1.csv", "--create").matches("^the first row was taken for the names of the columns: bob, rome; use --header=false", "^t: 1 row")
+	c.run("ingest", "t", "@1.csv", "--create").matches("^the first row was used as the header: bob, rome; use --header=false", "^t: 1 row")
 	c.run("ingest", "u", "@1.csv", "--create", "--header=false").matches("^u: 2 rows")
 	c.write("2.csv", "n\ncaf\xe9\n")
 	c.run("ingest", "v", "@2.csv", "--create").fails(7, "line 2", "--encoding windows-1252")

@@ -14,7 +14,7 @@ import (
 )
 
 func clusterCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "cluster", Short: "Create a cluster, add nodes, and issue client certificates"})
+	c := conn.addFlags(&cobra.Command{Use: "cluster", Short: "Create a cluster, and manage join tokens, certificates and keys"})
 	c.AddCommand(clusterInit(out.terminal), clusterToken(conn, out), clusterRekey(conn), clusterClock(conn, out), clusterRotate(conn, out.terminal), clusterAudit(conn, out), clusterCA(conn, out.terminal), certCommand(conn, out))
 	return group(c)
 }
@@ -24,7 +24,7 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 	var span string
 	c := &cobra.Command{
 		Use:     "token",
-		Short:   "Create and print a token that lets a new node join",
+		Short:   "Create a join token for new nodes",
 		Example: "  tarn cluster token --uses 3 --for 1h",
 		Args:    args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
@@ -33,7 +33,7 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 				return err
 			}
 			if req.Uses < 1 {
-				return fault.Errorf(fault.InvalidArgument, "--uses %d: want 1 or more", req.Uses).WithHint("tarn cluster token --uses 1")
+				return fault.Errorf(fault.InvalidArgument, "--uses %d: must be 1 or more", req.Uses).WithHint("tarn cluster token --uses 1")
 			}
 			return conn.withClient(c.Context(), func(n *client.Client) error {
 				secret, err := client.Call(c.Context(), n, wire.ActionJoinToken, req)
@@ -44,10 +44,10 @@ func clusterToken(conn *connection, out *output) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().IntVar(&req.Uses, "uses", 1, "number `N` of nodes that may join with the token")
-	c.Flags().StringVar(&span, "for", "", "`TIME` lifetime of the token, such as 1h (default 1d)")
+	c.Flags().IntVar(&req.Uses, "uses", 1, "`N` number of nodes that can join with the token")
+	c.Flags().StringVar(&span, "for", "", "`TIME` token lifetime, such as 1h (default 1d)")
 	c.AddCommand(joinTokenList(conn, out),
-		nameCommand(conn, "revoke ID", "Revoke a join token; nodes that have joined with it stay", "  tarn cluster token revoke 4x7qz3",
+		nameCommand(conn, "revoke ID", "Revoke a join token; nodes that already joined are not affected", "  tarn cluster token revoke 4x7qz3",
 			func(ctx context.Context, n *client.Client, id string) error {
 				return client.Do(ctx, n, wire.ActionRevokeJoin, wire.Revoke{Name: id})
 			}))
@@ -81,9 +81,9 @@ func joinTokenList(conn *connection, out *output) *cobra.Command {
 func clusterRekey(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rekey",
-		Short: "Change the key that encrypts gossip between nodes",
-		Long: `Change the key that encrypts gossip between nodes, for example after a machine that
-knew it has left. All nodes must be up. None is restarted.`,
+		Short: "Rotate the gossip encryption key",
+		Long: `Rotate the key that encrypts gossip between nodes, for example after removing a
+node. All nodes must be up. No restart is needed.`,
 		Example: "  tarn cluster rekey",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
@@ -96,18 +96,18 @@ func clusterClock(conn *connection, out *output) *cobra.Command {
 	var set bool
 	c := out.formatFlag(&cobra.Command{
 		Use:   "clock",
-		Short: "Compare the time of the catalog with the clocks of the nodes, and set it",
-		Long: `Compare the time of the catalog with the clocks of the nodes, and set it.
+		Short: "Show or reset the catalog clock",
+		Long: `Compare the catalog clock, which timestamps commits, with the clocks of the nodes.
 
-The time of the catalog never runs backwards by itself. If the clock of a node was
-a year ahead for a moment, new versions get that time for a year, and old ones do
-not expire. When all clocks are right again, --set ends that. It also corrects the
-times of the versions since then.`,
+The catalog clock never runs backwards. If a node's clock briefly jumps a year ahead,
+new versions get that timestamp for a year, and old versions do not expire. After
+fixing the node clocks, reset the catalog clock with --set. This also corrects the
+timestamps of the affected versions.`,
 		Example: "  tarn cluster clock\n  tarn cluster clock --set",
 		Args:    args(cobra.NoArgs),
 		RunE:    conn.run(func(ctx context.Context, n *client.Client, _ []string) error { return showClock(ctx, out, n, set) }),
 	})
-	c.Flags().BoolVar(&set, "set", false, "set the time of the catalog to the clocks of the nodes")
+	c.Flags().BoolVar(&set, "set", false, "reset the catalog clock to the time of the nodes")
 	return c
 }
 
@@ -129,21 +129,21 @@ func clusterRotate(conn *connection, term *terminal) *cobra.Command {
 	var req wire.RotateAuthority
 	c := &cobra.Command{
 		Use:   "rotate-authority",
-		Short: "Replace the keys of the cluster, for example after a machine was stolen",
-		Long: `Replace the keys of the cluster: those of its authority, of all nodes, and of gossip.
-Nothing is restarted, and reading and writing go on.
+		Short: "Rotate the certificate authority (CA) and all node keys",
+		Long: `Rotate the certificate authority (CA), all node keys and the gossip key, for example
+after a machine was stolen. No restart is needed, and reads and writes continue.
 
-  1. Run "tarn cluster rotate-authority". The cluster then trusts the old
-     authority and a new one.
-  2. Give each client with a certificate a new one: tarn cluster cert issue NAME
-     Tokens stay valid, but their clients need a new file for --ca, which
+  1. Run "tarn cluster rotate-authority". The cluster now trusts both the old
+     and the new CA.
+  2. Reissue each client certificate: tarn cluster cert issue NAME
+     Tokens stay valid, but their clients need the new --ca file, which
      "tarn cluster ca" prints.
-  3. Run it again with --finish. Nodes get new certificates, and the old
-     authority is refused. Join tokens end as well.
+  3. Run the command again with --finish. Nodes get new certificates, the old
+     CA is no longer trusted, and all join tokens are revoked.
 
-If the command is interrupted, run it again. If somebody may use the old key right now,
-do not wait for the clients: --finish --force refuses those with old certificates.
-DIR/node.pem on each node is always good for --cert.`,
+If the command is interrupted, run it again. If the old key is compromised, use
+--finish --force to reject old client certificates immediately. DIR/node.pem on any
+node always works with --cert.`,
 		Example: "  tarn cluster rotate-authority\n  tarn cluster rotate-authority --finish",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
@@ -154,14 +154,14 @@ DIR/node.pem on each node is always good for --cert.`,
 			return printRotation(term, r, req.Finish)
 		}),
 	}
-	c.Flags().BoolVar(&req.Finish, "finish", false, "give nodes new certificates, and refuse the old authority")
+	c.Flags().BoolVar(&req.Finish, "finish", false, "reissue node certificates and stop trusting the old CA")
 	c.Flags().BoolVar(&req.Force, "force", false, "with --finish: proceed even if clients have old certificates")
 	return c
 }
 
 func printRotation(term *terminal, r wire.Rotation, finished bool) error {
 	if finished {
-		return term.printLine("the keys of the cluster are replaced, and the old authority is refused")
+		return term.printLine("the cluster keys are rotated, and the old CA is no longer trusted")
 	}
 	if len(r.Outdated) > 0 {
 		err := term.printLine("clients that need a new certificate: %s\nnext: tarn cluster cert issue NAME --role ROLE --out FILE", strings.Join(r.Outdated, ", "))
@@ -175,14 +175,14 @@ func printRotation(term *terminal, r wire.Rotation, finished bool) error {
 func clusterAudit(conn *connection, out *output) *cobra.Command {
 	return out.formatFlag(&cobra.Command{
 		Use:   "audit",
-		Short: "List who has changed tables, tokens, certificates, nodes and disks",
-		Long: `List who has changed tables, tokens, certificates, nodes and disks, oldest first. Each
-change has the name of the client's certificate or token, and the command that makes
-such a change. Appends of one client to one table within an hour are one line. The
-newest 10,000 lines about tables are kept, and as many about everything else.
+		Short: "Show the audit log",
+		Long: `Show the audit log of changes to tables, tokens, certificates, nodes and disks, oldest
+first. Each entry names the client's certificate or token and the equivalent command.
+A client's appends to the same table within an hour share an entry. The log keeps the
+newest 10,000 table entries and the newest 10,000 other entries.
 
-A change without a name was made by the cluster itself, or on a node without
-certificates.`,
+An entry without a client name comes from the cluster itself, or from a node that
+runs without TLS.`,
 		Example: "  tarn cluster audit\n  tarn cluster audit --output json",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
@@ -209,7 +209,7 @@ certificates.`,
 func clusterCA(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:     "ca",
-		Short:   "Print the certificate of the cluster's authority, for --ca",
+		Short:   "Print the cluster's CA certificate, for --ca",
 		Example: "  tarn cluster ca --cert admin.pem > ca.pem",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
@@ -228,17 +228,17 @@ func clusterInit(term *terminal) *cobra.Command {
 		Use:   "init --dir DIR",
 		Short: "Turn a single node into a cluster that other nodes can join",
 		Long: `Turn a single node into a cluster that other nodes can join. The node must be
-stopped, and keeps all its tables. If DIR is empty or missing, a new node is made.
+stopped, and keeps all its tables. If DIR is empty or missing, a new node is created.
 
-From now on the node requires TLS. The command writes DIR/admin.pem, the key and
-certificate of an admin. Keep it secret, and pass it to commands with --cert or
+Afterwards the node requires TLS. The command writes an admin key and certificate to
+DIR/admin.pem. Keep this file secret, and pass it to commands with --cert or
 TARN_CERT.`,
 		Example: `  tarn cluster init --dir ./lake
   tarn server --dir ./lake --listen 0.0.0.0:7460
   tarn cluster token --cert ./lake/admin.pem`,
 		Args: args(cobra.NoArgs),
 	}
-	dir := c.Flags().String("dir", "", "`DIR` directory of the node, created if missing")
+	dir := c.Flags().String("dir", "", "`DIR` data directory of the node, created if missing")
 	_ = c.MarkFlagDirname("dir")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if *dir == "" {
@@ -253,7 +253,7 @@ TARN_CERT.`,
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\ncertificate of an admin %s\nnext: tarn server --dir %s --listen HOST:PORT\n", f.Cluster, f.Node, f.Admin, *dir)
+		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\nadmin certificate %s\nnext: tarn server --dir %s --listen HOST:PORT\n", f.Cluster, f.Node, f.Admin, *dir)
 		return nil
 	}
 	return c

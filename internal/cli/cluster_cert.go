@@ -17,7 +17,7 @@ import (
 func certCommand(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{Use: "cert", Short: "Issue, list and revoke client certificates"}
 	c.AddCommand(certIssue(conn), certList(conn, out),
-		forceFlag(conn, nameCommand(conn, "revoke NAME", "Revoke the certificates of a client, by name or serial number", "  tarn cluster cert revoke etl",
+		forceFlag(conn, nameCommand(conn, "revoke NAME", "Revoke client certificates, by client name or serial number", "  tarn cluster cert revoke etl",
 			func(ctx context.Context, n *client.Client, name string) error {
 				return client.Do(ctx, n, wire.ActionRevokeCert, wire.Revoke{Name: name})
 			}), noAdmin,
@@ -31,10 +31,10 @@ func certIssue(conn *connection) *cobra.Command {
 	var role, span, path string
 	c := &cobra.Command{
 		Use:   "issue NAME",
-		Short: "Issue a certificate to a client",
-		Long: `Issue a certificate to a client. The file has everything that --cert needs: private
-key, certificate and the certificate of the cluster's authority. Only its owner
-can read it. The private key is made on this machine and never leaves it.`,
+		Short: "Issue a client certificate",
+		Long: `Issue a client certificate. The output file works with --cert: it contains the private
+key, the client certificate and the cluster's CA certificate. Only the file's owner can
+read it. The private key is generated locally and is never sent to the cluster.`,
 		Example: "  tarn cluster cert issue etl --role writer --out etl.pem",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -51,16 +51,16 @@ can read it. The private key is made on this machine and never leaves it.`,
 			return conn.withClient(c.Context(), func(n *client.Client) error { return issueInto(c.Context(), n, path, args[0], role, life) })
 		},
 	}
-	c.Flags().StringVar(&path, "out", "", "`FILE` new file for the certificate")
-	c.Flags().StringVar(&span, "for", "", "`TIME` lifetime of the certificate, such as 90d (default 365d)")
+	c.Flags().StringVar(&path, "out", "", "`FILE` output file; must not exist")
+	c.Flags().StringVar(&span, "for", "", "`TIME` certificate lifetime, such as 90d (default 365d)")
 	return withRole(c, &role)
 }
 
-// issueInto creates the file first, so that no certificate is issued without one.
+// issueInto writes a new certificate to path. It creates the file first, so that no certificate is issued that cannot be saved.
 func issueInto(ctx context.Context, n *client.Client, path, name, role string, life time.Duration) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fault.Errorf(fault.InvalidArgument, "--out: %s exists already, and may hold a key in use", path).WithHint("name a new file")
+		return fault.Errorf(fault.InvalidArgument, "--out: %s exists already, and may hold a key in use", path).WithHint("choose another file name")
 	}
 	if err != nil {
 		return fault.Errorf(fault.InvalidArgument, "--out: %w", err)

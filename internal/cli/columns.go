@@ -39,12 +39,12 @@ func parseColumn(text string) (schema.Field, error) {
 	f.Type, err = schema.ParseType(strings.TrimSpace(rest))
 	if err != nil {
 		return f, fault.Errorf(fault.InvalidArgument, "column %q: %w", name, err).
-			WithHint(`write each column as: name type, such as "id int64 not null, price decimal(10,2), at timestamp[us]"`)
+			WithHint(`define each column as NAME TYPE, such as "id int64 not null, price decimal(10,2), at timestamp[us]"`)
 	}
 	return f, nil
 }
 
-// quotedName is a name in double quotes as in SQL: a quote within it is doubled.
+// quotedName matches a quoted SQL identifier, in which double quotes are doubled.
 var quotedName = regexp.MustCompile(`^"(?:[^"]|"")*"`)
 
 func columnName(text string) (name, rest string, err error) {
@@ -59,7 +59,7 @@ func columnName(text string) (name, rest string, err error) {
 	name, rest, ok := strings.Cut(text, " ")
 	if !ok || name == "" {
 		return "", "", fault.Errorf(fault.InvalidArgument, "column %q has no type", text).
-			WithHint(`write each column as: name type, such as "id int64 not null, price decimal(10,2), at timestamp[us]"`)
+			WithHint(`define each column as NAME TYPE, such as "id int64 not null, price decimal(10,2), at timestamp[us]"`)
 	}
 	return name, rest, nil
 }

@@ -10,11 +10,10 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// completionTimeout is how long the Tab key waits for the node.
+// completionTimeout limits how long shell completion waits for the node.
 const completionTimeout = 500 * time.Millisecond
 
-// suggest returns words from the node to complete with, or none if it does not answer
-// in time.
+// suggest returns the completions that f fetches from the node, or nil if the node does not answer in time.
 func (conn *connection) suggest(ctx context.Context, f func(context.Context, *client.Client) []string) []string {
 	if ctx == nil {
 		ctx = context.Background()
@@ -29,8 +28,7 @@ func (conn *connection) suggest(ctx context.Context, f func(context.Context, *cl
 	return f(ctx, c)
 }
 
-// completeTables completes the first argument with table names. Later ones are files
-// if files is set.
+// completeTables completes the first argument with table names and, if files is set, later arguments with file names.
 func (conn *connection) completeTables(files bool) cobra.CompletionFunc {
 	return func(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {

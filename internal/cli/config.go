@@ -17,9 +17,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// serverFile is the configuration file of a node. Every key is also a flag, such as
-// --memory-limit for memory_limit, and an environment variable, TARN_MEMORY_LIMIT.
-// Flags take precedence over the environment, and that over the file.
+// serverFile is a node's configuration file. Every key is also a flag (--memory-limit for memory_limit) and an environment variable
+// (TARN_MEMORY_LIMIT). Flags override the environment, which overrides the file.
 type serverFile struct {
 	Dir         string   `toml:"dir"`
 	Name        string   `toml:"name"`
@@ -75,7 +74,7 @@ func sizeText(v any) string {
 	return fmt.Sprint(v)
 }
 
-// readConfig reads a configuration file. An unknown key is an error with its line.
+// readConfig reads a configuration file. Unknown keys are reported with their line number.
 func readConfig(ctx context.Context, term *terminal, path string) (*serverFile, error) {
 	f, err := term.openInput(ctx, path)
 	if err != nil {
@@ -97,7 +96,7 @@ func configError(path string, err error) error {
 		line, _ := first.Position()
 		key := strings.Join(first.Key(), ".")
 		return fault.Errorf(fault.InvalidArgument, "%s:%d: unknown key %q%s", path, line, key, fault.DidYouMean(key, serverKeys)).
-			WithHint("the keys are %s", strings.Join(serverKeys, ", "))
+			WithHint("valid keys: %s", strings.Join(serverKeys, ", "))
 	}
 	var syntax *toml.DecodeError
 	if errors.As(err, &syntax) {
@@ -105,18 +104,18 @@ func configError(path string, err error) error {
 		reason := strings.TrimPrefix(syntax.Error(), "toml: ")
 		shown := syntax.String()
 		if strings.Contains(reason, "struct field") { // all keys have text values
-			shown = strings.ReplaceAll(shown, reason, "want text in double quotes")
-			reason = fmt.Sprintf("the value of %s must be text in double quotes", strings.Join(syntax.Key(), "."))
+			shown = strings.ReplaceAll(shown, reason, "expected a quoted string")
+			reason = fmt.Sprintf("the value of %s must be a quoted string", strings.Join(syntax.Key(), "."))
 		}
 		return fault.Errorf(fault.InvalidArgument, "%s:%d:%d: %s\n%s", path, line, column, reason, shown)
 	}
 	return fault.Errorf(fault.InvalidArgument, "%s: %w", path, err)
 }
 
-// minMemoryLimit is enough to load and scan, in bytes.
+// minMemoryLimit is the least memory in which a node can load and scan, in bytes.
 const minMemoryLimit = 64 << 20
 
-// memoryLimit reads the setting of that name: a size, or auto.
+// memoryLimit parses a memory limit: a size, or auto.
 func memoryLimit(text string) (int64, error) {
 	if text == "auto" {
 		return autoMemory(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)), nil
@@ -128,9 +127,8 @@ func memoryLimit(text string) (int64, error) {
 	return n, err
 }
 
-// autoMemory returns a quarter of the memory of the machine or container, because the system needs the
-// rest to cache files. Up to 2 GiB it is more: 512 MiB, or half. If the memory is unknown, it is the
-// daemon's default.
+// autoMemory returns a quarter of the machine's or container's memory, leaving the rest for the page cache. Machines under 2 GiB get
+// 512 MiB, but at most half. If the memory size is unknown, it returns the daemon's default.
 func autoMemory(memory memlimit.Provider) int64 {
 	all, err := memory()
 	if err != nil {
@@ -139,8 +137,7 @@ func autoMemory(memory memlimit.Provider) int64 {
 	return int64(max(all/4, min(all/2, daemon.DefaultMemoryLimit), minMemoryLimit))
 }
 
-// setting returns the value of a key: that of its flag if it was given, else
-// of the environment, else of the file, else the flag's default.
+// setting returns the value of a key from the first source that has it: flag, environment, file, flag default.
 func setting(c *cobra.Command, term *terminal, file *serverFile, key string) string {
 	flag := c.Flags().Lookup(strings.ReplaceAll(key, "_", "-"))
 	if flag.Changed {
@@ -155,8 +152,7 @@ func setting(c *cobra.Command, term *terminal, file *serverFile, key string) str
 	return flag.Value.String()
 }
 
-// diskSettings returns the disks of the flags, else of the environment, else
-// of the file.
+// diskSettings returns the disks from the first source that has any: flags, environment, file.
 func diskSettings(c *cobra.Command, term *terminal, file *serverFile) ([]nodedir.DiskConfig, error) {
 	given, _ := c.Flags().GetStringArray("disk")
 	if v := term.getenv("TARN_DISK"); len(given) == 0 && v != "" {
@@ -182,7 +178,7 @@ func joinSettings(c *cobra.Command, term *terminal, address string) (daemon.Join
 	return daemon.Join{Address: address, Token: token}, err
 }
 
-// nodeConfig is a node with its gateway; nil: none.
+// nodeConfig configures a node and its optional gateway.
 type nodeConfig struct {
 	daemon.Config
 	s3 *gatewayConfig
@@ -279,7 +275,7 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	if size := get("read_cache"); size != "none" {
 		cfg.ReadCache, err = parseBytes(size)
 		if err == nil && cfg.ReadCache < minReadCache {
-			err = fault.Errorf(fault.InvalidArgument, "%s is too little for a cache", size)
+			err = fault.Errorf(fault.InvalidArgument, "%s is too small for the read cache", size)
 		}
 		if err != nil {
 			err = fault.FromError(err).WithHint("read_cache = 10GiB, or none")
@@ -294,7 +290,7 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	return cfg, err
 }
 
-// minReadCache is enough for some blocks.
+// minReadCache is the smallest read cache, in bytes: room for a few blocks.
 const minReadCache = 16 << 20
 
 // sqldPath returns the path of tarn-sqld, which need not exist yet, or "" for none.
@@ -312,21 +308,20 @@ func sqldPath(given string) string {
 	return filepath.Join(filepath.Dir(self), "tarn-sqld")
 }
 
-// repairRate returns 0 for auto.
+// repairRate parses a rate in bytes per second. It returns 0 for auto.
 func repairRate(text string) (int64, error) {
 	if text == "auto" {
 		return 0, nil
 	}
 	n, err := parseBytes(text)
 	if err == nil && n <= 0 {
-		err = fault.Errorf(fault.InvalidArgument, "%s is not a rate", text).WithHint("write auto, or 100MiB for 100 MiB per second")
+		err = fault.Errorf(fault.InvalidArgument, "%s is not a rate", text).WithHint("use auto, or 100MiB for 100 MiB per second")
 	}
 	return n, err
 }
 
-// Bounds of merged segments, in bytes. Small ones fill the catalog, because each is
-// an entry there. Large ones make repairs slow, because a rebuild of one shard reads
-// its whole stripe.
+// Size limits of merged segments, in bytes. Small segments bloat the catalog. Large segments slow down repairs, because rebuilding a
+// shard reads its whole stripe.
 const minMergeTarget = 4 << 10
 const maxMergeTarget = 4 << 30
 

@@ -20,13 +20,13 @@ type connection struct {
 	cert, token, ca string
 }
 
-// addFlags adds the flags of a connection to a node.
+// addFlags adds --addr and the credential flags to a command and its subcommands.
 func (conn *connection) addFlags(c *cobra.Command) *cobra.Command {
 	f := c.PersistentFlags()
-	f.StringVar(&conn.addr, "addr", cmp.Or(conn.term.getenv("TARN_ADDR"), client.DefaultAddr), "`HOST:PORT` address of a node, or several addresses separated by commas: the first one that answers is used (TARN_ADDR)")
-	f.StringVar(&conn.cert, "cert", "", "`FILE` your private key, your certificate and the certificate of the cluster's authority (TARN_CERT)")
-	f.StringVar(&conn.token, "token", "", "`TOKEN` access token, or @FILE that contains it; needs --ca (TARN_TOKEN)")
-	f.StringVar(&conn.ca, "ca", "", "`FILE` certificate of the cluster's authority (TARN_CA)")
+	f.StringVar(&conn.addr, "addr", cmp.Or(conn.term.getenv("TARN_ADDR"), client.DefaultAddr), "`HOST:PORT` node address, or a comma-separated list; the first reachable node is used (TARN_ADDR)")
+	f.StringVar(&conn.cert, "cert", "", "`FILE` PEM file with the client key, the client certificate and the CA certificate (TARN_CERT)")
+	f.StringVar(&conn.token, "token", "", "`TOKEN` access token, or @FILE to read it from a file; requires --ca (TARN_TOKEN)")
+	f.StringVar(&conn.ca, "ca", "", "`FILE` CA certificate of the cluster (TARN_CA)")
 	return c
 }
 
@@ -70,13 +70,13 @@ func (conn *connection) credentials(ctx context.Context) ([]client.Option, error
 	}
 	switch {
 	case cert != "" && token != "":
-		return nil, fault.Errorf(fault.InvalidArgument, "both a certificate and a token are given; a call uses only one").WithHint("give --cert, or --token and --ca")
+		return nil, fault.Errorf(fault.InvalidArgument, "both a certificate and a token are set; only one can be used").WithHint("use either --cert, or --token and --ca")
 	case cert != "":
 		return conn.certificateOptions(ctx, cert, ca)
 	case token != "":
 		return conn.tokenOptions(ctx, token, ca)
 	case conn.ca != "":
-		return nil, fault.Errorf(fault.InvalidArgument, "--ca identifies the cluster, not who calls").WithHint("give --token with it, or --cert")
+		return nil, fault.Errorf(fault.InvalidArgument, "--ca verifies the cluster, but does not authenticate the client").WithHint("add --token, or use --cert")
 	}
 	return nil, nil
 }
@@ -98,7 +98,7 @@ func (conn *connection) certificateOptions(ctx context.Context, cert, ca string)
 
 func (conn *connection) tokenOptions(ctx context.Context, token, ca string) ([]client.Option, error) {
 	if ca == "" {
-		return nil, fault.Errorf(fault.InvalidArgument, "a token needs --ca: without it, the token could be sent to a node of another cluster").
+		return nil, fault.Errorf(fault.InvalidArgument, "a token needs --ca, so that it is never sent to an unverified server").
 			WithHint("--ca FILE, or TARN_CA: the output of \"tarn cluster ca\"")
 	}
 	pem, err := conn.term.readSecret(ctx, "--ca", ca)
@@ -119,7 +119,7 @@ func (t *terminal) tokenText(ctx context.Context, given string) (string, error) 
 	return strings.TrimSpace(string(text)), err
 }
 
-// maxSecret is more than any certificate or token has, in bytes.
+// maxSecret limits the size of a certificate or token file, in bytes.
 const maxSecret = 128 << 10
 
 func (t *terminal) readSecret(ctx context.Context, flag, path string) ([]byte, error) {
@@ -135,7 +135,7 @@ func (t *terminal) readSecret(ctx context.Context, flag, path string) ([]byte, e
 	return b, nil
 }
 
-// withProgress is withClient for a call that may take long. On a terminal it shows how much is done.
+// withProgress is withClient for long calls. On a terminal it shows their progress.
 func (conn *connection) withProgress(ctx context.Context, f func(context.Context, *client.Client) error) error {
 	return conn.withClient(ctx, func(n *client.Client) error {
 		ctx, stop := shell.ShowProgress(ctx, n, conn.term.progressWriter())

@@ -20,25 +20,24 @@ import (
 )
 
 func diskCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "disk", Short: "List, add, replace, drain and evict disks"})
+	c := conn.addFlags(&cobra.Command{Use: "disk", Short: "Manage disks: add, replace, drain, evict and scrub"})
 	c.AddCommand(diskList(conn, out), diskAdd(conn, out.terminal), diskSet(conn), diskBench(conn, out.terminal), diskScrub(conn), diskUndelete(out), diskReplace(conn), diskEvict(conn),
-		diskChange(conn, "drain", wire.DiskDrain, "Move all data of a disk to other disks", `Move all data of a disk to other disks. The disk accepts no new data, and can be
-read until everything has moved.
+		diskChange(conn, "drain", wire.DiskDrain, "Move all data off a disk", `Move all data from a disk to other disks. The disk accepts no new data, and stays
+readable until it is empty.
 
 "tarn disk list" shows the progress. Then remove the disk: tarn disk remove ID`),
-		diskChange(conn, "use", wire.DiskUse, "Put a disk back into use", `Put a disk back into use after it was drained or evicted, or was marked as suspect.`),
-		diskChange(conn, "remove", wire.DiskRemove, "Remove a disk that holds no data from the cluster", `Remove a disk that holds no data from the cluster, after it was drained, replaced
-or evicted. If data is still on its way to other disks, the command fails and
-says how much is left and how long that takes.`))
+		diskChange(conn, "use", wire.DiskUse, "Return a drained, evicted or suspect disk to service", `Return a disk to service after it was drained, evicted or marked as suspect.`),
+		diskChange(conn, "remove", wire.DiskRemove, "Remove an empty disk from the cluster", `Remove an empty disk from the cluster, after it was drained, replaced or evicted. If
+data is still being moved, the command fails and shows the remaining size and time.`))
 	return group(c)
 }
 
 func diskEvict(conn *connection) *cobra.Command {
-	c := diskChange(conn, "evict", wire.DiskEvict, "Give up a disk that will not come back", `Give up a disk that will not come back. Its shards are rebuilt on other disks. The
-command fails if rows would be lost, unless --force is given: then they cannot be
-read until the disk is back in use.
+	c := diskChange(conn, "evict", wire.DiskEvict, "Mark a disk as permanently failed and rebuild its data", `Mark a disk as permanently failed, and rebuild its shards on other disks. The command
+fails if rows would be lost. With --force it proceeds, and those rows are unreadable
+unless the disk returns to service.
 
-Use "tarn disk drain" for a disk that can still be read.`)
+Use "tarn disk drain" for a disk that is still readable.`)
 	return forceFlag(conn, c, rowsLost,
 		func(ctx context.Context, n *client.Client, id string) error {
 			return client.Do(ctx, n, wire.ActionSetDisk, wire.SetDisk{ID: id, Change: wire.DiskEvict, Force: true})
@@ -48,7 +47,7 @@ Use "tarn disk drain" for a disk that can still be read.`)
 func diskList(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
-		Short:   "List the disks, their state and their fill",
+		Short:   "List the disks with their state and usage",
 		Example: "  tarn disk list\n  tarn disk list --output json",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
@@ -84,7 +83,7 @@ func diskList(conn *connection, out *output) *cobra.Command {
 	return out.formatFlag(c)
 }
 
-// speedText describes how fast a disk is, or "" if nobody has measured it.
+// speedText formats a disk's benchmark result. It returns "" for an unmeasured disk.
 func speedText(s *wire.DiskSpeed) string {
 	if s == nil {
 		return ""
@@ -96,9 +95,9 @@ func diskBench(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:   "bench ID",
 		Short: "Measure the speed of a disk",
-		Long: `Measure the speed of a disk of the node at --addr with a file of 256 MiB. That takes
-a few seconds, in which the disk is slower for others. "tarn disk list" shows the last
-result.`,
+		Long: `Measure the speed of a disk on the node at --addr, with a 256 MiB test file. The test
+takes a few seconds and slows down other I/O on the disk. "tarn disk list" shows the
+latest result.`,
 		Example: "  tarn disk bench 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
@@ -134,12 +133,12 @@ func percent(part, whole int64) int64 {
 func diskScrub(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "scrub ID",
-		Short: "Check all data of a disk now",
-		Long: `Read all data of a disk and compare the checksums. What is damaged or missing is
-rebuilt from other disks. "tarn disk list" shows the progress and the result.
+		Short: "Verify the checksums of all data on a disk",
+		Long: `Verify the checksums of all data on a disk. Damaged or missing shards are rebuilt from
+other disks. "tarn disk list" shows the progress and the result.
 
-Every disk is also scrubbed in the background, once in two weeks. This command
-starts a scrub now, at full speed.`,
+Every disk is also scrubbed in the background every two weeks. This command starts a
+scrub immediately, at full speed.`,
 		Example: "  tarn disk scrub 7f3c",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
@@ -153,19 +152,19 @@ func diskAdd(conn *connection, term *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add PATH[,tier=TIER][,cost=PRICE]",
 		Short: "Add a disk to a running node",
-		Long: `Add a disk to a running node. PATH is an empty directory on the disk, or a disk
-that was in another node and keeps its data. The node uses it after a restart,
-too.
+		Long: `Add a disk to a running node. PATH is an empty directory on the disk, or the directory
+of a disk moved from another node, which keeps its data. The disk stays attached
+after a restart.
 
-TIER is hot (the default), warm, cold or archive. New rows go to the fastest tier
-with enough disks to be safe. Merged rows stay there, unless their table has a
-storage policy: tarn tier set TABLE 'hot for 30 days, then cold'
+TIER is hot (the default), warm, cold or archive. New rows go to the fastest tier that
+has enough disks for redundancy. Merged rows stay on that tier unless their table has
+a storage policy: tarn tier set TABLE 'hot for 30 days, then cold'
 
-PRICE is what a TB costs in a month, for "tarn tier report".`,
+PRICE is the cost per TB and month, for "tarn tier report".`,
 		Example: "  tarn disk add /mnt/b\n  tarn disk add /mnt/c,tier=cold,cost=4 --node n2",
 		Args:    args(cobra.ExactArgs(1)),
 	}
-	c.Flags().StringVar(&node, "node", "", "`NODE` node of the disk (default: the one at --addr)")
+	c.Flags().StringVar(&node, "node", "", "`NODE` node that has the disk (default: the node at --addr)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		path, price, priced := strings.Cut(args[0], ",cost=")
 		d, err := nodedir.ParseDisk(path)
@@ -195,12 +194,12 @@ func diskSet(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set ID [tier=TIER] [cost=PRICE]",
 		Short: "Change the tier or the price of a disk",
-		Long: `Change the tier of a disk, its price, or both. The disk may be in use.
+		Long: `Change the tier or the price of a disk. The disk may be in use.
 
-TIER is hot, warm, cold or archive. The data on the disk moves to other disks of the
-old tier. Without another disk there, it stays until a storage policy moves it.
+TIER is hot, warm, cold or archive. The disk's data moves to other disks of the old
+tier. If that tier has no other disk, the data stays until a storage policy moves it.
 
-PRICE is what a TB costs in a month, in any currency. "tarn tier report" adds it up.`,
+PRICE is the cost per TB and month, in any currency, for "tarn tier report".`,
 		Example: "  tarn disk set 7f3c tier=cold cost=4",
 		Args:    args(cobra.RangeArgs(2, 3)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -221,7 +220,7 @@ func parseDiskOptions(options []string) (tier string, cost *float64, err error) 
 		switch name, value, _ := strings.Cut(o, "="); name {
 		case "tier":
 			if !slices.Contains(tiering.Tiers, value) {
-				return "", nil, fault.Errorf(fault.InvalidArgument, "there is no tier %q", value).WithHint("choose one of %s", strings.Join(tiering.Tiers, ", "))
+				return "", nil, fault.Errorf(fault.InvalidArgument, "unknown tier %q", value).WithHint("choose one of %s", strings.Join(tiering.Tiers, ", "))
 			}
 			tier = value
 		case "cost":
@@ -231,7 +230,7 @@ func parseDiskOptions(options []string) (tier string, cost *float64, err error) 
 			}
 			cost = &price
 		default:
-			return "", nil, fault.Errorf(fault.InvalidArgument, "a disk has no option %q", name).WithHint("tarn disk set ID tier=cold cost=4")
+			return "", nil, fault.Errorf(fault.InvalidArgument, "unknown disk option %q", name).WithHint("tarn disk set ID tier=cold cost=4")
 		}
 	}
 	return tier, cost, nil
@@ -240,7 +239,7 @@ func parseDiskOptions(options []string) (tier string, cost *float64, err error) 
 func parsePrice(text string) (float64, error) {
 	cost, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(cost >= 0) {
-		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a price for a TB and month, such as 4 or 12.5", text)
+		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a price per TB and month, such as 4 or 12.5", text)
 	}
 	return cost, nil
 }
@@ -257,16 +256,16 @@ func diskReplace(conn *connection) *cobra.Command {
 	var node string
 	c := &cobra.Command{
 		Use:   "replace OLD NEW",
-		Short: "Move all data of a disk to a new disk",
-		Long: `Move all data of a disk to a new disk. Data is copied from OLD if it can be read,
-and else rebuilt from other disks. NEW is an empty directory on the new disk, or
-the id of a disk of "tarn disk list". The node keeps running.
+		Short: "Replace a disk, moving its data to a new disk",
+		Long: `Replace a disk while its node keeps running. Data is copied from OLD if that disk is
+readable, and is otherwise rebuilt from other disks. NEW is an empty directory on the
+new disk, or a disk id from "tarn disk list".
 
 "tarn status" shows the progress. Then remove the old disk: tarn disk remove OLD`,
 		Example: "  tarn disk replace 7f3c /mnt/new\n  tarn disk replace 7f3c a04e",
 		Args:    args(cobra.ExactArgs(2)),
 	}
-	c.Flags().StringVar(&node, "node", "", "`NODE` node of the new disk (default: that of the old disk)")
+	c.Flags().StringVar(&node, "node", "", "`NODE` node that has the new disk (default: the old disk's node)")
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
 		return client.Do(ctx, n, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: args[0], By: args[1], Node: node})
 	})
@@ -289,14 +288,13 @@ func diskChange(conn *connection, name, change, short, long string) *cobra.Comma
 func diskUndelete(out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "undelete PATH [FILE…]",
-		Short: "List deleted files of a disk, or restore some",
-		Long: `List the deleted files of a disk on this machine, the newest last, or restore the
-given ones. Files stay in the trash for the time of "tarn server --trash-for".
-If a file was deleted several times, the newest is restored, unless INDEX/FILE
-names another.
+		Short: "List or restore the deleted files in a disk's trash",
+		Long: `List the files in the trash of a local disk, oldest first, or restore the given files.
+"tarn server --trash-for" sets how long deleted files stay in the trash. If a file was
+deleted several times, its newest copy is restored; INDEX/FILE selects an older copy.
 
-The node may run. Afterwards run "tarn stripe retry", so that it finds restored
-shards. Files that nothing needs are deleted again when the node restarts.`,
+The node may be running. Afterwards run "tarn stripe retry", so that repair finds the
+restored shards. Unreferenced files are deleted again when the node restarts.`,
 		Example: "  tarn disk undelete /mnt/a\n  tarn disk undelete /mnt/a 0000000a-0000002f.seg\n  tarn disk undelete /mnt/a 4711/0000000a-0000002f.seg",
 		Args:    args(cobra.MinimumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -27,7 +27,7 @@ func splitLists(texts []string) []string {
 }
 
 func atFlag(c *cobra.Command, at *string) {
-	c.Flags().StringVar(at, "at", "", "`SNAPSHOT` version to read: a number (42), a time in UTC ('2024-05-06 07:08:09') or how long ago (2h)")
+	c.Flags().StringVar(at, "at", "", "`SNAPSHOT` table version to read: a version number (42), a UTC time ('2024-05-06 07:08:09') or a duration ago (2h)")
 }
 
 // parseAt parses the value of a flag such as --at: a version (42), a time (2024-05-06) or a duration before now
@@ -58,12 +58,12 @@ func parseAt(flag, text string, now time.Time) (expr.At, error) {
 
 // archivedFlag adds --archived to a command that reads tables.
 func archivedFlag(c *cobra.Command) *cobra.Command {
-	what := ""
-	c.Flags().StringVar(&what, "archived", wire.ArchivedFail, "`WHAT` becomes of archived rows: fail, skip or restore")
+	mode := ""
+	c.Flags().StringVar(&mode, "archived", wire.ArchivedFail, "`MODE` handling of archived rows: fail, skip or restore")
 	_ = c.RegisterFlagCompletionFunc("archived", oneOf(wire.ArchivedFail, wire.ArchivedSkip, wire.ArchivedRestore))
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
-		ctx, err := client.WithArchived(c.Context(), what)
+		ctx, err := client.WithArchived(c.Context(), mode)
 		if err != nil {
 			return err
 		}
@@ -75,9 +75,9 @@ func archivedFlag(c *cobra.Command) *cobra.Command {
 
 // withRole adds the flag --role to a command.
 func withRole(c *cobra.Command, role *string) *cobra.Command {
-	c.Flags().StringVar(role, "role", string(credential.Reader), "`ROLE` reader, writer, admin or gateway")
+	c.Flags().StringVar(role, "role", string(credential.Reader), "`ROLE` access role: reader, writer, admin or gateway")
 	roles := []cobra.Completion{string(credential.Reader), string(credential.Writer), string(credential.Admin), string(credential.Gateway)}
-	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp)) // the flag is there
+	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp)) // fails only for an unknown flag
 	return c
 }
 
@@ -85,8 +85,8 @@ const rowsLost = "rows are lost"
 
 const noAdmin = "no admin remains"
 
-// forceFlag gives a command the flag --force, which runs force instead of the
-// command's own action. The consequence is what the command otherwise prevents.
+// forceFlag adds the flag --force, which runs force instead of the command's own action. consequence completes the help text
+// "proceed even if …".
 func forceFlag(conn *connection, c *cobra.Command, consequence string, force func(context.Context, *client.Client, string) error) *cobra.Command {
 	forced := c.Flags().Bool("force", false, "proceed even if "+consequence)
 	run := c.RunE
@@ -119,7 +119,7 @@ func parseBytes(text string) (int64, error) {
 			return n * u.factor, nil
 		}
 	}
-	return 0, fault.Errorf(fault.InvalidArgument, "%q is not a size", text).WithHint("write 512MiB, 4GiB or a number of bytes")
+	return 0, fault.Errorf(fault.InvalidArgument, "%q is not a size", text).WithHint("use 512MiB, 4GiB or a number of bytes")
 }
 
 // parseSpan parses a positive duration, which may be in days: 7d.
@@ -131,12 +131,12 @@ func parseSpan(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d <= 0 {
-		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a duration", text).WithHint("write 20ms, 5s, 2h or 7d, at most 99999d")
+		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a duration", text).WithHint("use 20ms, 5s, 2h or 7d, at most 99999d")
 	}
 	return d, nil
 }
 
-// optionalSpan parses the value of a duration flag. An empty one is 0, the default.
+// optionalSpan parses the value of a duration flag. An empty value is 0, which selects the default.
 func optionalSpan(flag, text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
@@ -173,7 +173,7 @@ func checkAddr(flag, addr string) error {
 	return nil
 }
 
-// about adds the flag or the key that an error is about to its message.
+// about prefixes an error's message with the name of a flag or configuration key.
 func about(what string, err error) error {
 	e := *fault.FromError(err)
 	e.Message = what + ": " + e.Message

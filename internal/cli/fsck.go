@@ -16,16 +16,16 @@ func fsckCommand(out *output) *cobra.Command {
 	var disks []string
 	c := &cobra.Command{
 		Use:   "fsck --dir DIR",
-		Short: "Check all files of a stopped node",
-		Long: `Check all files of a stopped node: its catalog, and every byte on its disks. The
-result is compared with the newest catalog that the node has. Nothing is changed.
+		Short: "Check a stopped node's catalog and disks for corruption",
+		Long: `Check a stopped node for corruption. The command verifies the catalog and every byte on
+the disks, and compares the files with the node's newest catalog. Nothing is modified.
 
-The exit status is 0 if nothing is wrong, and 1 otherwise.`,
+The exit status is 0 if no problem is found, and 1 otherwise.`,
 		Example: "  tarn fsck --dir ./lake\n  tarn fsck --dir ./lake --disk /mnt/old --output json",
 		Args:    args(cobra.NoArgs),
 	}
-	c.Flags().StringVar(&dir, "dir", "", "`DIR` directory of the node")
-	c.Flags().StringArrayVar(&disks, "disk", nil, "`PATH` further disk to check; may be repeated")
+	c.Flags().StringVar(&dir, "dir", "", "`DIR` data directory of the node")
+	c.Flags().StringArrayVar(&disks, "disk", nil, "`PATH` additional disk to check; may be repeated")
 	_ = c.MarkFlagDirname("dir")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		var more []nodedir.DiskConfig
@@ -39,7 +39,7 @@ The exit status is 0 if nothing is wrong, and 1 otherwise.`,
 		if err := out.printMessage(found, func() error { return printCheckup(out.stdout, found) }); err != nil || len(found.Problems) == 0 {
 			return err
 		}
-		return fault.Errorf(fault.Internal, "%s", fault.Count(len(found.Problems), "problem")).WithHint("the next step is listed with each problem")
+		return fault.Errorf(fault.Internal, "%s", fault.Count(len(found.Problems), "problem")).WithHint("each problem is listed with its fix")
 	}
 	return out.reportFlag(c)
 }
@@ -55,7 +55,7 @@ func printCheckup(w io.Writer, c offline.FsckReport) error {
 		fmt.Fprintf(w, "%s: %s: %s\n  next: %s\n", p.Kind, p.Where, p.What, p.Next)
 	}
 	if len(c.Problems) == 0 {
-		fmt.Fprintln(w, "nothing is wrong")
+		fmt.Fprintln(w, "no problems found")
 	}
 	return nil
 }
@@ -65,14 +65,14 @@ func printCatalog(w io.Writer, c offline.CatalogReport) {
 	if !c.Intact {
 		whole = "DAMAGED"
 	}
-	fmt.Fprintf(w, "catalog: %s; last entry %d of term %d, of %s; %s with %s and %s\n",
+	fmt.Fprintf(w, "catalog: %s; last entry %d of term %d, written %s; %s with %s and %s\n",
 		whole, c.Last, c.LastTerm, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"), fault.Count(c.Rows, "row"))
 	fmt.Fprintf(w, "  voters, according to this node: %v\n", c.Voters)
 }
 
 func timeOrNever(c offline.CatalogReport) string {
 	if c.Time.IsZero() {
-		return "no time"
+		return "at an unknown time"
 	}
 	return c.Time.UTC().Format("2006-01-02 15:04:05.000 UTC")
 }

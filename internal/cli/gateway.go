@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/gateway"
 )
 
-// gatewayConfig is a gateway with the path of its access log; "": none.
+// gatewayConfig configures a gateway and its optional access log.
 type gatewayConfig struct {
 	gateway.Config
 	accessLog string
@@ -25,28 +25,28 @@ func gatewayCommand(conn *connection, term *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "gateway",
 		Short: "Serve all tables over S3 and as an Iceberg catalog",
-		Long: `Serve all tables on one port, read-only, until Ctrl-C or SIGTERM:
+		Long: `Serve all tables read-only on one port, until Ctrl-C or SIGTERM:
 
-  s3://lake/TABLE/…            the files of the mount
-  s3://lake/TABLE@VERSION/…    the files of an older version
+  s3://lake/TABLE/…            the same files as in a mount
+  s3://lake/TABLE@VERSION/…    the files of an earlier version
   http://HOST:PORT             an Iceberg REST catalog
 
-Users log in with an access token, or with its key: see "tarn token key". The
-gateway itself needs a token or a certificate with the role gateway. Any number of
-gateways may run. A node runs one itself with "tarn server --s3 HOST:PORT".`,
+Users authenticate with an access token or its S3 key: see "tarn token key". The
+gateway itself needs a token or a certificate with the gateway role. Any number of
+gateways can run. "tarn server --s3 HOST:PORT" runs a gateway inside a node.`,
 		Example: `  tarn gateway
   tarn gateway --listen :9000 --tls-cert lake.pem --tls-key lake.key \
     --addr rack1:7460,rack2:7460 --token @gateway.token --ca ca.pem`,
 		Args: args(cobra.NoArgs),
 	}
 	f := c.Flags()
-	f.StringVar(&cfg.Listen, "listen", "127.0.0.1:9000", "`HOST:PORT` address for engines; port 0 is any free port")
-	f.StringVar(&cfg.CertFile, "tls-cert", "", "`FILE` certificate for HTTPS, in PEM; it is read again when it changes")
-	f.StringVar(&cfg.KeyFile, "tls-key", "", "`FILE` private key of that certificate")
-	f.BoolVar(&cfg.PlainHTTP, "plain-http", false, "allow HTTP without TLS beyond loopback")
-	f.StringVar(&cfg.URL, "url", "", "`URL` under which engines reach the gateway, if a proxy is in between")
-	f.StringVar(&memory, "memory-limit", "1GiB", "`SIZE` memory for the contents of files and for metadata")
-	f.StringVar(&cfg.accessLog, "access-log", "", "`FILE` to which a line of JSON is appended for each request")
+	f.StringVar(&cfg.Listen, "listen", "127.0.0.1:9000", "`HOST:PORT` listen address; port 0 picks a free port")
+	f.StringVar(&cfg.CertFile, "tls-cert", "", "`FILE` HTTPS certificate in PEM format; reloaded when the file changes")
+	f.StringVar(&cfg.KeyFile, "tls-key", "", "`FILE` private key of the HTTPS certificate")
+	f.BoolVar(&cfg.PlainHTTP, "plain-http", false, "allow unencrypted HTTP on non-loopback addresses")
+	f.StringVar(&cfg.URL, "url", "", "`URL` public URL of the gateway, if it is behind a proxy")
+	f.StringVar(&memory, "memory-limit", "1GiB", "`SIZE` memory limit for cached file contents and metadata")
+	f.StringVar(&cfg.accessLog, "access-log", "", "`FILE` access log, with one JSON line per S3 or Iceberg request")
 	c.RunE = func(c *cobra.Command, _ []string) (err error) {
 		cfg.MemoryBytes, err = gatewayMemory("--memory-limit", memory)
 		if err == nil {
@@ -73,19 +73,19 @@ func gatewayMemory(setting, text string) (int64, error) {
 	return n, nil
 }
 
-// addS3Flags adds the flags of a gateway in a node.
+// addS3Flags adds the flags for a gateway that runs inside a node.
 func addS3Flags(c *cobra.Command) {
 	f := c.Flags()
-	f.String("s3", "none", "`HOST:PORT` for S3 and the Iceberg catalog, or none; see \"tarn gateway\"")
-	f.String("s3-cert", "", "`FILE` certificate for HTTPS there, in PEM; it is read again when it changes")
-	f.String("s3-key", "", "`FILE` private key of that certificate")
-	f.String("s3-plain-http", "off", "`on|off`: allow HTTP without TLS beyond loopback")
-	f.String("s3-url", "", "`URL` under which engines reach that port, if a proxy is in between")
-	f.String("s3-memory", "256MiB", "`SIZE` memory for the contents of its files, in addition to --memory-limit")
-	f.String("s3-access-log", "", "`FILE` to which a line of JSON is appended for each request")
+	f.String("s3", "none", "`HOST:PORT` listen address for S3 and the Iceberg catalog, or none; see \"tarn gateway\"")
+	f.String("s3-cert", "", "`FILE` HTTPS certificate for --s3, in PEM format; reloaded when the file changes")
+	f.String("s3-key", "", "`FILE` private key of the HTTPS certificate")
+	f.String("s3-plain-http", "off", "`on|off`: allow unencrypted HTTP if --s3 is not a loopback address")
+	f.String("s3-url", "", "`URL` public URL of the S3 gateway, if it is behind a proxy")
+	f.String("s3-memory", "256MiB", "`SIZE` memory limit of the S3 gateway, in addition to --memory-limit")
+	f.String("s3-access-log", "", "`FILE` access log, with one JSON line per S3 or Iceberg request")
 }
 
-// s3Settings returns the gateway of a node; nil: it has none.
+// s3Settings returns the configuration of a node's gateway, or nil if the gateway is disabled.
 func s3Settings(get func(key string) string) (cfg *gatewayConfig, err error) {
 	if get("s3") == "none" {
 		return nil, nil

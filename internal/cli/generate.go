@@ -22,20 +22,20 @@ type generateFlags struct {
 	format         string
 }
 
-// lakeFormats are the formats that a lake's files can have.
+// lakeFormats are the file formats that tarn generate writes.
 var lakeFormats = []string{"parquet", "csv", "ndjson", "arrow"}
 
 func generateCommand(term *terminal) *cobra.Command {
 	var f generateFlags
 	c := &cobra.Command{
 		Use:   "generate DIR",
-		Short: "Write example files of a retail shop, for demos and tests",
-		Long: `Write example files of a retail shop, in one directory per table: products, orders,
-order_lines and clicks. Like real data they are skewed, and have returns, guests
-without an id and late rows. The same seed and number of rows always give the
-same rows. Existing files are not overwritten.
+		Short: "Generate sample retail data for demos and tests",
+		Long: `Generate sample retail data, with one directory per table: products, orders,
+order_lines and clicks. Like real data, it is skewed and includes returns, guest
+orders and late rows. The same seed and row count always produce the same rows.
+Existing files are not overwritten.
 
-The last two lines of the output are a query and its correct result, as CSV.`,
+The last two lines of output are a test query and its expected result, as CSV.`,
 		Example: `  tarn generate ./shop
   tarn generate ./shop --rows 100000000 --seed 7 --format csv
   tarn ingest orders ./shop/orders --create --partition-by 'month(ordered_at)' --sort-by ordered_at`,
@@ -43,10 +43,10 @@ The last two lines of the output are a query and its correct result, as CSV.`,
 		ValidArgsFunction: completeDirs,
 	}
 	flags := c.Flags()
-	flags.Int64Var(&f.rows, "rows", generate.DefaultRows, "total number `N` of rows")
-	flags.Uint64Var(&f.seed, "seed", 1, "`N` seed of the random numbers")
-	flags.StringVar(&f.format, "format", "parquet", "`FORMAT` parquet, csv, ndjson or arrow")
-	flags.Int64Var(&f.fileRows, "file-rows", 250_000, "begin a new file after about `N` rows")
+	flags.Int64Var(&f.rows, "rows", generate.DefaultRows, "`N` total number of rows")
+	flags.Uint64Var(&f.seed, "seed", 1, "`N` random seed")
+	flags.StringVar(&f.format, "format", "parquet", "`FORMAT` file format: parquet, csv, ndjson or arrow")
+	flags.Int64Var(&f.fileRows, "file-rows", 250_000, "start a new file after about `N` rows")
 	_ = c.RegisterFlagCompletionFunc("format", oneOf(lakeFormats...))
 	c.RunE = func(_ *cobra.Command, args []string) error {
 		if err := f.check(); err != nil {
@@ -91,7 +91,7 @@ func printAnswers(term *terminal, t generate.Totals) error {
 	return term.printLine("correct result: %d,%s,%d,%d", t.Orders, revenue, t.Returns, t.Guests)
 }
 
-// writeTable writes the files of one table into dir and returns how many.
+// writeTable writes a table's files into dir and returns their number.
 func writeTable(dir string, table generate.Table, f generateFlags) (files int, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return 0, err
@@ -122,7 +122,7 @@ func writeTable(dir string, table generate.Table, f generateFlags) (files int, e
 	return files, out.close()
 }
 
-// dataFile is a file that rows are written to. One that fails is removed.
+// dataFile is an output file. It is removed after a write error.
 type dataFile struct {
 	file *os.File
 	sink sink.Sink

@@ -12,14 +12,14 @@ import (
 	"github.com/tarnlake/tarn/internal/files/sink"
 )
 
-// help writes the description of a command, and its usage.
+// help prints a command's description and usage.
 func (t *terminal) help(c *cobra.Command, _ []string) {
 	fmt.Fprintf(c.OutOrStdout(), "%s\n\n", t.fitted(cmp.Or(c.Long, c.Short)))
 	_ = t.usage(c)
 }
 
-// fitted wraps the paragraphs of a text if one of its lines is wider than the terminal. Indented lines stay,
-// because they are lists and commands.
+// fitted rewraps the paragraphs of a text if any line is wider than the terminal. Indented lines are lists or commands, and are left
+// unchanged.
 func (t *terminal) fitted(text string) string {
 	tooWide := func(line string) bool { return utf8.RuneCountInString(line) > t.width }
 	lines := strings.Split(text, "\n")
@@ -43,8 +43,7 @@ func (t *terminal) fitted(text string) string {
 	return strings.Join(out[:len(out)-1], "\n")
 }
 
-// usage writes the part of a help text behind the description: usage, examples,
-// subcommands and flags. Lines fit the terminal.
+// usage prints a command's usage, examples, subcommands and flags, wrapped to the terminal width.
 func (t *terminal) usage(c *cobra.Command) error {
 	var b strings.Builder
 	part := func(title, text string) {
@@ -68,7 +67,7 @@ func usageLines(c *cobra.Command) string {
 	switch {
 	case !c.HasAvailableSubCommands():
 		return "  " + c.UseLine()
-	case c.Example == "": // it only holds others
+	case c.Example == "": // a group without an action of its own
 		return sub
 	}
 	return "  " + c.UseLine() + "\n" + sub
@@ -121,7 +120,7 @@ func flagUsage(f *pflag.Flag) (placeholder, text string) {
 	return placeholder, text
 }
 
-// defaultText returns the default of a flag, or "" for one that means nothing.
+// defaultText returns a flag's default, or "" if the default means "not set".
 func defaultText(f *pflag.Flag) string {
 	switch f.DefValue {
 	case "false", "0", "-1", "[]":

@@ -15,7 +15,7 @@ import (
 )
 
 func holdCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "hold", Short: "Keep rows from being removed, for a court or by law"})
+	c := conn.addFlags(&cobra.Command{Use: "hold", Short: "Manage legal holds and retention locks"})
 	c.AddCommand(holdSet(conn, out.terminal), holdList(conn, out), holdRelease(conn, out.terminal))
 	return group(c)
 }
@@ -26,25 +26,25 @@ func holdSet(conn *connection, term *terminal) *cobra.Command {
 	end := ""
 	c := &cobra.Command{
 		Use:   "set NAME --table TABLE",
-		Short: "Keep the rows of a table, a partition or a version",
-		Long: `Keep the rows of a table, a partition or a version. Nobody can remove them, also no
-administrator. New rows can be added, and are held as well.
+		Short: "Place a legal hold on a table, a partition or a version",
+		Long: `Place a legal hold on a table, a partition or a version. Held rows cannot be deleted,
+even by an admin. New rows can still be added, and are held too.
 
-A hold stays until "tarn hold release". With --for or --until it also ends by
-itself, and with --locked nobody can release it before. The same command with a
-later end extends a hold. A hold never gets shorter.`,
+A hold lasts until "tarn hold release", or until the expiry set by --for or --until.
+With --locked, it cannot be released before it expires. To extend a hold, repeat the
+command with a later expiry. A hold cannot be shortened.`,
 		Example: "  tarn hold set case-4711 --table orders --reason 'lawsuit of Miller'\n" +
 			"  tarn hold set tax-2026 --table orders --partition ordered_at_year=2026 --for 10y --locked\n" +
 			"  tarn hold set audit --table orders --version 42 --until 2033-01-01",
 		Args: args(cobra.ExactArgs(1)),
 	}
-	c.Flags().StringVar(&req.Table, "table", "", "`TABLE` whose rows are held")
-	c.Flags().StringVar(&req.Partition, "partition", "", "`PARTITION` hold only its rows, as in country=DE")
-	c.Flags().Int64Var(&req.Version, "version", 0, "`N` keep this version readable; newer ones may change")
-	c.Flags().StringVar(&length, "for", "", "`AGE` after which the hold ends, such as 90d or 7y")
-	c.Flags().StringVar(&end, "until", "", "`DATE` on which the hold ends, in UTC")
-	c.Flags().BoolVar(&req.Locked, "locked", false, "nobody can release the hold before its end")
-	c.Flags().StringVar(&req.Reason, "reason", "", "`TEXT` shown to everybody whose change is refused")
+	c.Flags().StringVar(&req.Table, "table", "", "`TABLE` table to hold")
+	c.Flags().StringVar(&req.Partition, "partition", "", "`PARTITION` hold only this partition, such as country=DE")
+	c.Flags().Int64Var(&req.Version, "version", 0, "`N` hold only this table version; later versions can still change")
+	c.Flags().StringVar(&length, "for", "", "`AGE` duration of the hold, such as 90d or 7y")
+	c.Flags().StringVar(&end, "until", "", "`DATE` expiry date of the hold, in UTC")
+	c.Flags().BoolVar(&req.Locked, "locked", false, "forbid releasing the hold before it expires")
+	c.Flags().StringVar(&req.Reason, "reason", "", "`TEXT` reason for the hold, shown in the error for each blocked change")
 	_ = c.MarkFlagRequired("table")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		req.Name = args[0]
@@ -62,7 +62,7 @@ later end extends a hold. A hold never gets shorter.`,
 	return c
 }
 
-// parseEnd sets the end of a hold from the values of --for and --until. The node refuses both.
+// parseEnd sets a hold's expiry from --for or --until. The node rejects a request that has both.
 func parseEnd(req *wire.SetHold, length, end string, now time.Time) (err error) {
 	if length != "" {
 		req.For, err = parseAge(length, now)
@@ -79,7 +79,7 @@ func parseEnd(req *wire.SetHold, length, end string, now time.Time) (err error) 
 	return nil
 }
 
-// parseAge is parseSpan, also with years of the calendar, such as 7y.
+// parseAge is parseSpan with calendar years, such as 7y.
 func parseAge(text string, now time.Time) (time.Duration, error) {
 	years, inYears := strings.CutSuffix(text, "y")
 	n, err := strconv.Atoi(years)
@@ -89,7 +89,7 @@ func parseAge(text string, now time.Time) (time.Duration, error) {
 	return parseSpan(text)
 }
 
-// heldText says what a hold keeps, and for how long.
+// heldText describes a hold's scope and expiry.
 func heldText(h wire.Hold) string {
 	text := "table " + h.Table
 	if h.Partition != "" {
@@ -107,7 +107,7 @@ func heldText(h wire.Hold) string {
 func holdList(conn *connection, out *output) *cobra.Command {
 	return out.formatFlag(&cobra.Command{
 		Use:     "list",
-		Short:   "List the holds, with their reasons",
+		Short:   "List the legal holds and their reasons",
 		Example: "  tarn hold list\n  tarn hold list --output json",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
@@ -143,7 +143,7 @@ func heldVersion(h wire.Hold) string {
 func holdRelease(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:     "release NAME",
-		Short:   "End a hold, unless it is locked",
+		Short:   "Release a legal hold, unless it is locked",
 		Example: "  tarn hold release case-4711",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {

@@ -16,7 +16,7 @@ type column struct {
 	values arrow.Array
 }
 
-// texts makes a column of strings; an empty one is null.
+// texts builds a string column. Empty strings become null.
 func texts[R any](name string, rows []R, value func(R) string) column {
 	b := array.NewStringBuilder(memory.DefaultAllocator)
 	for _, r := range rows {
@@ -37,7 +37,7 @@ func numbers[R any](name string, rows []R, value func(R) int64) column {
 	return column{name: name, values: b.NewArray()}
 }
 
-// amounts makes a column of money, in hundredths.
+// amounts builds a column of prices, rounded to two decimals.
 func amounts[R any](name string, rows []R, value func(R) float64) column {
 	b := array.NewFloat64Builder(memory.DefaultAllocator)
 	for _, r := range rows {
@@ -79,7 +79,7 @@ func listOf(columns ...column) (*arrow.Schema, arrow.RecordBatch) {
 	return s, array.NewRecordBatch(s, values, int64(values[0].Len()))
 }
 
-// one is the sequence of a single batch.
+// one returns a sequence with a single batch.
 func one(batch arrow.RecordBatch) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) }
 }

@@ -1,5 +1,6 @@
-// Package cli is the command line of the tarn program. It parses flags, calls the client, the daemon, the mount or
-// the gateway, and prints the results. Each file has one command with its subcommands.
+// Package cli implements the tarn command line. It parses flags, calls the client, loader, daemon, mount or gateway, and prints the
+// results. Each command group has its own file, in which its subcommands are declared and registered. A command is a function of the
+// parts that it needs: terminal, output and connection.
 package cli
 
 import (
@@ -16,10 +17,10 @@ import (
 	"golang.org/x/term"
 )
 
-// version is the release that the build has set, or empty.
+// version is the release number set at build time, or empty.
 var version = ""
 
-// Main runs the command in os.Args and returns its exit code. An empty release stands for the version that Go recorded.
+// Main runs the command in os.Args and returns its exit code. If release is empty, the Go module version is used.
 func Main(release string) int {
 	version = release
 
@@ -39,7 +40,7 @@ func Main(release string) int {
 	})
 }
 
-// buildVersion returns the version set by the build, or else the one that Go recorded.
+// buildVersion returns the release number set at build time, or else the Go module version.
 func buildVersion() string {
 	if version != "" {
 		return version

@@ -27,21 +27,21 @@ func mountCommand(conn *connection, out *output) *cobra.Command {
 	var logFile string
 	c := &cobra.Command{
 		Use:   "mount DIR",
-		Short: "Show all tables as read-only files",
-		Long: `Show all tables as read-only files in DIR:
+		Short: "Mount all tables as read-only files",
+		Long: `Mount all tables as read-only files in DIR, with FUSE:
 
   DIR/TABLE/COLUMN=VALUE/part-….parquet
   DIR/.csv/TABLE/…/part-….csv            the same rows as CSV
   DIR/.ndjson/TABLE/…/part-….ndjson      the same rows as NDJSON
   DIR/.arrow/TABLE/…/part-….arrow        the same rows as Arrow IPC
-  DIR/.at/VERSION/… and DIR/.at/TIME/…   all of these as they were
-  DIR/.status                            the state of the mount
+  DIR/.at/VERSION/… and DIR/.at/TIME/…   earlier versions (time travel)
+  DIR/.status                            the status of the mount
 
-With --ingest, a file that is written to DIR/.ingest/TABLE/ is loaded into that
-table, once. Then NAME.done or NAME.rejected appears there.
+With --ingest, each file written to the drop box DIR/.ingest/TABLE/ is loaded into
+TABLE exactly once. A receipt, NAME.done or NAME.rejected, then appears there.
 
 The command runs until Ctrl-C or "tarn umount DIR". With --background, it returns
-when the mount is ready.`,
+as soon as the mount is ready.`,
 		Example: `  tarn mount ./mnt
   duckdb -c "SELECT count(*) FROM read_parquet('mnt/orders/**/*.parquet')"
   tarn umount ./mnt
@@ -51,12 +51,12 @@ when the mount is ready.`,
 		ValidArgsFunction: completeDirs,
 	}
 	f := c.Flags()
-	f.StringVar(&opts.CacheDir, "cache-dir", "", "`DIR` directory for measured sizes and for the drop box (default: tarn/mount in your cache directory)")
-	f.StringVar(&memory, "memory-limit", "256MiB", "`SIZE` memory for the contents of files")
-	f.BoolVar(&opts.AllowOther, "allow-other", false, "let other users read the files, too")
-	f.BoolVar(&ingest, "ingest", false, "load files that you write to DIR/.ingest/TABLE/")
-	f.BoolVar(&background, "background", false, "return when the mount is ready, and keep it running")
-	f.StringVar(&logFile, "log-file", "", "`FILE` log of a mount in the background (default: in ~/.local/state/tarn)")
+	f.StringVar(&opts.CacheDir, "cache-dir", "", "`DIR` directory for cached file sizes and the drop box spool (default: tarn/mount in your cache directory)")
+	f.StringVar(&memory, "memory-limit", "256MiB", "`SIZE` memory limit for cached file contents")
+	f.BoolVar(&opts.AllowOther, "allow-other", false, "allow other users to read the files")
+	f.BoolVar(&ingest, "ingest", false, "enable the drop box: load files written to DIR/.ingest/TABLE/")
+	f.BoolVar(&background, "background", false, "run the mount in the background, and return when it is ready")
+	f.StringVar(&logFile, "log-file", "", "`FILE` log file for --background (default: in ~/.local/state/tarn)")
 	_ = c.MarkFlagDirname("cache-dir")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		opts.MemoryBytes, err = parseBytes(memory)
@@ -67,7 +67,7 @@ when the mount is ready.`,
 			return mountInBackground(c, conn, out.terminal, args[0], cmp.Or(logFile, service.DefaultLog(args[0])))
 		}
 		if logFile != "" {
-			return fault.Errorf(fault.InvalidArgument, "--log-file is only for a mount in the background").WithHint("add --background, or redirect standard error")
+			return fault.Errorf(fault.InvalidArgument, "--log-file requires --background").WithHint("add --background, or redirect standard error")
 		}
 		return serveMount(c.Context(), conn, out.terminal, args[0], opts, ingest)
 	}
@@ -93,29 +93,29 @@ func serveMount(ctx context.Context, conn *connection, term *terminal, dir strin
 		if err := supervisor.Ready(); err != nil {
 			return errors.Join(err, m.Unmount())
 		}
-		fmt.Fprintf(term.stdout, "tarn: the lake at %s is mounted at %s; end it with Ctrl-C or: tarn umount %s\n", n.Addr(), dir, dir)
+		fmt.Fprintf(term.stdout, "tarn: the lake at %s is mounted at %s; unmount with Ctrl-C or: tarn umount %s\n", n.Addr(), dir, dir)
 		return m.Wait()
 	})
 	supervisor.Failed(err)
 	return err
 }
 
-// mountInBackground runs the command c again, in a process of its own.
+// mountInBackground runs the command c again in a background process.
 func mountInBackground(c *cobra.Command, conn *connection, term *terminal, dir, log string) error {
 	flags := service.FlagArgs(c.Flags(), "background", "log-file")
 	pid, err := service.Start(c.Context(), slices.Concat([]string{"mount"}, flags, []string{"--", dir}), log)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(term.stdout, "tarn: the lake at %s is mounted at %s by process %d; its log is %s; end it with: tarn umount %[2]s\n", conn.addr, dir, pid, log)
+	fmt.Fprintf(term.stdout, "tarn: the lake at %s is mounted at %s by process %d; its log is %s; unmount with: tarn umount %[2]s\n", conn.addr, dir, pid, log)
 	return nil
 }
 
-// mountHelperCommand is what mount(8) runs; see service.Args.
+// mountHelperCommand is the helper that mount(8) runs; see service.Args.
 func mountHelperCommand(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:     service.HelperCommand + " ADDR DIR",
-		Short:   "Mount for mount(8) and fstab",
+		Short:   "Mount helper for mount(8) and fstab",
 		Example: "  mount -t fuse.tarn 127.0.0.1:7460 /mnt/lake -o allow_other",
 		Hidden:  true,
 		Args:    args(cobra.ExactArgs(2)),
@@ -124,7 +124,7 @@ func mountHelperCommand(conn *connection, out *output) *cobra.Command {
 	options := f.StringArrayP("options", "o", nil, "`OPTION,…` flags of tarn mount, without dashes")
 	sloppy := f.BoolP("sloppy", "s", false, "ignore unknown options")
 	fake := f.BoolP("fake", "f", false, "only check the options")
-	verbose := f.BoolP("verbose", "v", false, "print the process and its log")
+	verbose := f.BoolP("verbose", "v", false, "print the process id and the log file")
 	f.BoolP("no-mtab", "n", false, "has no effect")
 	f.StringP("type", "t", "", "`TYPE` has no effect")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -134,7 +134,7 @@ func mountHelperCommand(conn *connection, out *output) *cobra.Command {
 			return err
 		}
 
-		// mount -a cannot tell that a line of fstab is mounted, because the kernel shows another source.
+		// mount -a does not recognize an fstab entry as mounted, because the kernel reports a different source.
 		if m, found := fuse.MountAt(args[1]); *fake || found && m.Addr == args[0] && m.State != fuse.Dead {
 			return nil
 		}
@@ -149,12 +149,12 @@ func mountHelperCommand(conn *connection, out *output) *cobra.Command {
 func mountListCommand(out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
-		Short: "List the mounts of this machine",
-		Long: `List the mounts of this machine, without accessing them. The states are:
+		Short: "List the Tarn mounts on this machine",
+		Long: `List the Tarn mounts on this machine, without accessing them. The states are:
 
-  running   the mount works, as far as its cluster does
-  stopped   its process is stopped by a signal; every access waits
-  dead      its process has ended; "tarn umount DIR" or a new mount removes it`,
+  running   the mount process is running
+  stopped   the process is suspended by a signal; every access blocks
+  dead      the process has exited; "tarn umount DIR" or a new mount cleans up`,
 		Example: "  tarn mount list",
 		Args:    args(cobra.NoArgs),
 	}
@@ -177,7 +177,7 @@ func umountCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "umount DIR",
 		Aliases:           []string{"unmount"},
-		Short:             "End a mount",
+		Short:             "Unmount a directory mounted by \"tarn mount\"",
 		Example:           "  tarn umount ./mnt",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: completeDirs,

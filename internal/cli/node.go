@@ -12,11 +12,11 @@ import (
 func nodeCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "node", Short: "List, drain, replace and evict nodes"})
 	c.AddCommand(nodeList(conn, out), nodeReplace(conn), nodeEvict(conn),
-		nameCommand(conn, "drain NODE", "Move all data of a node to other nodes", "  tarn node drain n3",
+		nameCommand(conn, "drain NODE", "Move all data off a node", "  tarn node drain n3",
 			func(ctx context.Context, n *client.Client, node string) error {
 				return client.Do(ctx, n, wire.ActionDrainNode, wire.NodeName{Node: node})
 			}),
-		nameCommand(conn, "remove NODE", "Remove a node that holds no data from the cluster", "  tarn node remove n3",
+		nameCommand(conn, "remove NODE", "Remove an empty node from the cluster", "  tarn node remove n3",
 			func(ctx context.Context, n *client.Client, node string) error {
 				return client.Do(ctx, n, wire.ActionRemoveNode, wire.NodeName{Node: node})
 			}))
@@ -24,18 +24,18 @@ func nodeCommand(conn *connection, out *output) *cobra.Command {
 }
 
 func nodeEvict(conn *connection) *cobra.Command {
-	c := nameCommand(conn, "evict NODE", "Give up a node that will not come back", "  tarn node evict n3",
+	c := nameCommand(conn, "evict NODE", "Mark a node as permanently failed and rebuild its data", "  tarn node evict n3",
 		func(ctx context.Context, n *client.Client, node string) error {
 			return client.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node})
 		})
-	c.Long = `Give up a node that will not come back. Its shards are rebuilt on other nodes.
-The command fails if rows would be lost, unless --force is given.
+	c.Long = `Mark a node as permanently failed, and rebuild its shards on other nodes. The command
+fails if rows would be lost, unless --force is given.
 
-All other nodes refuse its certificate from now on. To use the machine again, start
-it in an empty directory with a new join token. If it may be in other hands, replace
-the keys of the cluster: tarn cluster rotate-authority
+The node's certificate is revoked. To reuse the machine, start it with an empty
+directory and a new join token. If the machine may be compromised, rotate the
+cluster's keys: tarn cluster rotate-authority
 
-Use "tarn node drain" for a node that still runs.`
+Use "tarn node drain" for a node that is still running.`
 	return forceFlag(conn, c, rowsLost,
 		func(ctx context.Context, n *client.Client, node string) error {
 			return client.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node, Force: true})
@@ -45,13 +45,13 @@ Use "tarn node drain" for a node that still runs.`
 func nodeReplace(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "replace OLD NEW",
-		Short: "Move all data of a node to a new node",
-		Long: `Move all data of a node to a new node, which has joined the cluster already. Data
-is copied from OLD if it can be read, and else rebuilt from other nodes.
+		Short: "Replace a node, moving its data to a new node",
+		Long: `Replace a node with a new node that has already joined the cluster. Data is copied from
+OLD if that node is reachable, and is otherwise rebuilt from other nodes.
 
 "tarn status" shows the progress. Then remove the old node: tarn node remove OLD
 
-If both nodes have the same name, evict OLD first and give its id.`,
+If both nodes have the same name, evict OLD first and refer to it by its id.`,
 		Example: "  tarn node replace n3 n7",
 		Args:    args(cobra.ExactArgs(2)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {

@@ -27,7 +27,7 @@ func (o *output) formatFlag(c *cobra.Command) *cobra.Command {
 	if output == "" {
 		output = "table"
 	}
-	c.Flags().StringVar(&o.format, "output", output, "`FORMAT` "+strings.Join(sink.Formats(), ", ")+" (TARN_OUTPUT)")
+	c.Flags().StringVar(&o.format, "output", output, "`FORMAT` output format: "+strings.Join(sink.Formats(), ", ")+" (TARN_OUTPUT)")
 	_ = c.RegisterFlagCompletionFunc("output", oneOf(sink.Formats()...))
 	return c
 }
@@ -41,8 +41,8 @@ func (o *output) reportFlag(c *cobra.Command) *cobra.Command {
 	if strings.HasSuffix(o.getenv("TARN_OUTPUT"), "json") { // json or ndjson; other formats are for rows
 		output = "json"
 	}
-	// A variable of its own, because a flag sets its default at once, also for other commands.
-	c.Flags().StringVar(&output, "output", output, "`FORMAT` table or json")
+	// Not o.format, because defining a flag stores its default immediately, which would affect other commands.
+	c.Flags().StringVar(&output, "output", output, "`FORMAT` output format: table or json")
 	_ = c.RegisterFlagCompletionFunc("output", oneOf(reportFormats...))
 
 	run := c.RunE
@@ -56,11 +56,11 @@ func (o *output) reportFlag(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// all shows every row of a table.
+// all is the row limit that shows every row.
 const all = -1
 
-// printRows writes batches in the format of --output and returns the number of rows.
-// A table shows at most maxRows of them (0: the default of package sink).
+// printRows prints batches in the --output format and returns the row count. The table format shows at most maxRows rows (0: the
+// default of package sink).
 func (o *output) printRows(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error], maxRows int) (rows int64, err error) {
 	return o.printer().Print(s, batches, maxRows)
 }
@@ -69,8 +69,8 @@ func (o *output) printer() sink.Printer {
 	return sink.Printer{Out: unescaped(o.stdout), Format: o.format, Terminal: o.outTerminal, Color: o.outTerminal && o.wantsColor(), Width: o.width}
 }
 
-// dataOut returns the writer for rows. Files and pipes get them unchanged. On a terminal,
-// formats that leave control characters as they are get them escaped.
+// dataOut returns the writer for data. Files and pipes get the data unchanged. On a terminal, control characters are escaped, unless
+// the format has done so.
 func (o *output) dataOut() io.Writer {
 	if o.outTerminal && o.format != "table" {
 		return o.stdout
@@ -87,8 +87,7 @@ func (o *output) printList(columns ...column) error {
 	return err
 }
 
-// printMessage writes a message of the node as JSON with --output json or ndjson,
-// and else calls text.
+// printMessage prints a node's response as JSON if --output is json or ndjson. Otherwise it calls text.
 func (o *output) printMessage(message any, text func() error) error {
 	switch o.format {
 	case "json", "ndjson":
@@ -102,7 +101,7 @@ func (o *output) printMessage(message any, text func() error) error {
 	return text()
 }
 
-// printChart draws a result. Package chart has made its names and labels printable.
+// printChart draws a result. Package chart escapes control characters in names and labels.
 func (o *output) printChart(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error]) error {
 	text, err := chart.Draw(s, batches, chart.Options{Width: o.width, Color: o.printer().Color})
 	if err != nil {

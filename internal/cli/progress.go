@@ -13,8 +13,7 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 )
 
-// progress shows a progress bar for an ingest on a terminal. Elsewhere it only prints
-// lines.
+// progress shows a load's progress bar if standard error is a terminal, and prints lines above the bar.
 type progress struct {
 	term    *terminal
 	bars    *mpb.Progress
@@ -26,8 +25,8 @@ type progress struct {
 
 	mu    sync.Mutex
 	path  string
-	src   *source.Source // being read; nil between files
-	rows  int64          // of the files before
+	src   *source.Source // being read; nil for a skipped file
+	rows  int64          // totals of the finished files
 	bytes int64
 	index int
 	files int
@@ -35,19 +34,21 @@ type progress struct {
 
 const redraw = 100 * time.Millisecond
 
-func startProgress(term *terminal, files []string) *progress {
-	m := &progress{term: term, started: time.Now(), files: len(files), quit: make(chan struct{})}
-	if !term.errTerminal || term.isDumb() {
-		return m
+// start shows the bar, if standard error is a terminal.
+func (m *progress) start(files []string) {
+	if m.term.progressWriter() == nil {
+		return
 	}
-	m.bars = mpb.New(mpb.WithOutput(unescaped(term.stderr)), mpb.WithAutoRefresh(), mpb.WithWidth(40))
+	m.started = time.Now()
+	m.files = len(files)
+	m.quit = make(chan struct{})
+	m.bars = mpb.New(mpb.WithOutput(m.term.progressWriter()), mpb.WithAutoRefresh(), mpb.WithWidth(40))
 	m.bar = m.bars.AddBar(totalSize(files),
 		mpb.PrependDecorators(decor.Any(func(decor.Statistics) string { return m.label() })),
 		mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { return m.speed() })),
 		mpb.BarRemoveOnComplete())
 	m.ticks = time.NewTicker(redraw)
 	m.wg.Go(m.follow)
-	return m
 }
 
 // totalSize returns the total size of the files, as far as it is known.
@@ -76,6 +77,10 @@ func (m *progress) follow() {
 func (m *progress) sums() (rows, bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return m.sumsLocked()
+}
+
+func (m *progress) sumsLocked() (rows, bytes int64) {
 	rows = m.rows
 	bytes = m.bytes
 	if m.src != nil {
@@ -98,40 +103,28 @@ func (m *progress) speed() string {
 	return fmt.Sprintf(" %s  %.0f rows/s  %.1f MB/s", fault.Count(rows, "row"), float64(rows)/seconds, float64(bytes)/1e6/seconds)
 }
 
-// watch shows the progress of src until finish.
+// watch switches the bar to the next file, or to a retry of the current file. src is nil for a skipped file.
 func (m *progress) watch(path string, src *source.Source) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if path != m.path {
+		m.rows, m.bytes = m.sumsLocked()
+		m.index++
+	}
+	if src == nil {
+		m.bytes += totalSize([]string{path})
+	}
 	m.path = path
 	m.src = src
-	m.index++
-}
-
-// pass counts a file that does not have to be read.
-func (m *progress) pass(path string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.path = path
-	m.index++
-	m.bytes += totalSize([]string{path})
-}
-
-func (m *progress) finish(src *source.Source) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	rows, bytes, _ := src.Progress()
-	m.rows += rows
-	m.bytes += bytes
-	m.src = nil
 }
 
 // print writes a line of output above the bar.
-func (m *progress) print(format string, args ...any) {
+func (m *progress) print(line string) {
 	if m.bars != nil && m.term.outTerminal {
-		fmt.Fprintln(m.bars, sink.Printable(fmt.Sprintf(format, args...)))
+		fmt.Fprintln(m.bars, sink.Printable(line))
 		return
 	}
-	fmt.Fprintf(m.term.stdout, format+"\n", args...)
+	fmt.Fprintln(m.term.stdout, line)
 }
 
 // stop removes the bar.

@@ -25,15 +25,15 @@ func queryCommand(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "query 'SELECT … FROM TABLE …'",
 		Short: "Run an SQL statement",
-		Long: `Run an SQL statement. The node itself answers SELECT on one table with WHERE, GROUP BY,
-HAVING, ORDER BY, LIMIT and OFFSET. For all other SQL that reads, such as joins, it
-starts tarn-sqld, if "make sql" has built it.
+		Long: `Run an SQL statement. The node's built-in engine runs single-table SELECT statements with
+WHERE, GROUP BY, HAVING, ORDER BY, LIMIT and OFFSET. Other queries, such as joins, run
+in tarn-sqld (DuckDB), which "make sql" builds.
 
-CREATE TABLE, INSERT INTO, UPDATE, DELETE, MERGE, ALTER TABLE and DROP TABLE change the
-lake. Each statement is one commit.
+CREATE TABLE, INSERT INTO, UPDATE, DELETE, MERGE, ALTER TABLE and DROP TABLE are also
+supported. Each statement is one commit.
 
-Old versions of tables are read with FROM orders AS OF VERSION 42, or
-AS OF TIMESTAMP '…'. --at does so for statements that the node itself answers.`,
+For time travel, write FROM orders AS OF VERSION 42 or AS OF TIMESTAMP '…'. The --at
+flag does the same for queries that the built-in engine runs.`,
 		Example: `  tarn query 'SELECT country, count(*), sum(price) FROM orders GROUP BY country ORDER BY 3 DESC LIMIT 10'
   tarn query --output parquet "SELECT * FROM orders WHERE at >= DATE '2024-01-01'" > orders.parquet
   tarn query 'SELECT p.name, sum(l.quantity) FROM order_lines l JOIN products p USING (product_id) GROUP BY ALL'
@@ -44,16 +44,16 @@ AS OF TIMESTAMP '…'. --at does so for statements that the node itself answers.
 		Args: args(cobra.MinimumNArgs(1)),
 	}
 	atFlag(c, &at)
-	c.Flags().BoolVar(&explain, "explain", false, "show what the query would read, without running it")
-	c.Flags().BoolVar(&out.chart, "chart", false, "draw the result: bars for categories, columns or lines for times")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "only count the rows that UPDATE, DELETE, MERGE or TRUNCATE would change")
-	c.Flags().StringArrayVar(&values, "param", nil, "`VALUE` next parameter: the query has ? or $1 in its place (repeatable)")
+	c.Flags().BoolVar(&explain, "explain", false, "show the query plan without running the query")
+	c.Flags().BoolVar(&out.chart, "chart", false, "draw the result as a chart: bars for categories, columns or lines for time series")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "count the rows that UPDATE, DELETE, MERGE or TRUNCATE would change, without changing them")
+	c.Flags().StringArrayVar(&values, "param", nil, "`VALUE` value for the next placeholder (? or $1) in the statement; may be repeated")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 1 {
 			return unquoted(args)
 		}
 		if out.chart && explain {
-			return fault.Errorf(fault.InvalidArgument, "--chart draws a result, and --explain gets none").WithHint("leave out one of them")
+			return fault.Errorf(fault.InvalidArgument, "--chart and --explain cannot be combined").WithHint("omit one of the two flags")
 		}
 		if err := bind(&args[0], values); err != nil {
 			return err
@@ -66,7 +66,7 @@ AS OF TIMESTAMP '…'. --at does so for statements that the node itself answers.
 			return runStatement(c, conn, out, &statement{args[0], q, err}, explain)
 		}
 		if fault.IsCode(err, fault.Unsupported) {
-			return fault.FromError(err).WithHint("--at needs a statement that the node itself answers; in all others, write the version behind the table: FROM orders AS OF VERSION 42")
+			return fault.FromError(err).WithHint("--at works only with the built-in engine; write the version after the table name instead: FROM orders AS OF VERSION 42")
 		}
 		if err != nil {
 			return err
@@ -79,7 +79,7 @@ AS OF TIMESTAMP '…'. --at does so for statements that the node itself answers.
 	return conn.addFlags(out.formatFlag(archivedFlag(c)))
 }
 
-// bind puts the values of --param into a query. They are texts, which SQL reads as the type beside them.
+// bind substitutes the --param values into a query, as strings that SQL casts implicitly.
 func bind(query *string, values []string) (err error) {
 	if len(values) == 0 {
 		return nil
@@ -92,15 +92,14 @@ func bind(query *string, values []string) (err error) {
 	return err
 }
 
-// statement is SQL for a node, which may know more of it than this program.
+// statement is SQL text with the result of parsing it locally. The node may support more syntax than the local parser.
 type statement struct {
 	text    string
-	query   *expr.Query // nil if the parser of this program has refused text
-	refusal error       // of the parser
+	query   *expr.Query // nil if the local parser rejected text
+	refusal error       // the local parser's error
 }
 
-// runStatement runs or explains a statement. If no node can be reached, an error of the parser is the more
-// useful one, unless the node might know the statement.
+// runStatement runs or explains a statement. If no node is reachable, it prefers a local syntax error to the connection error.
 func runStatement(c *cobra.Command, conn *connection, out *output, s *statement, explain bool) error {
 	if err := out.checkFormat(); err != nil {
 		return err
@@ -141,7 +140,7 @@ func runStatement(c *cobra.Command, conn *connection, out *output, s *statement,
 // runDry prints how many rows a statement would change.
 func runDry(c *cobra.Command, conn *connection, term *terminal, text string) error {
 	if !wire.IsChange(text) {
-		return fault.Errorf(fault.InvalidArgument, "--dry-run is for statements that change rows: UPDATE, DELETE, MERGE and TRUNCATE").WithHint("leave it out")
+		return fault.Errorf(fault.InvalidArgument, "--dry-run applies only to UPDATE, DELETE, MERGE and TRUNCATE").WithHint("omit --dry-run")
 	}
 	return conn.withClient(c.Context(), func(n *client.Client) error {
 		started := time.Now()
@@ -153,7 +152,7 @@ func runDry(c *cobra.Command, conn *connection, term *terminal, text string) err
 	})
 }
 
-// printChange prints how many rows a statement has written, changed or deleted, if it is of such a kind.
+// printChange prints the number of rows that a statement wrote, updated or deleted, if the result has one.
 func printChange(term *terminal, result *client.Result, rowsAre string, started time.Time) error {
 	for batch, err := range result.Batches() {
 		if err != nil {
@@ -168,10 +167,10 @@ func printChange(term *terminal, result *client.Result, rowsAre string, started 
 	return nil
 }
 
-// explainStatement shows what the engine of the node would read, or else the plan of DuckDB.
+// explainStatement prints the plan of the built-in engine, or else DuckDB's plan.
 func explainStatement(c *cobra.Command, out *output, n *client.Client, s *statement) error {
 	if wire.IsChange(s.text) {
-		return fault.Errorf(fault.Unsupported, "--explain is only for statements that read").WithHint("explain the query in the statement: tarn query --explain 'SELECT …'")
+		return fault.Errorf(fault.Unsupported, "--explain applies only to read-only statements").WithHint("explain only the statement's SELECT: tarn query --explain 'SELECT …'")
 	}
 
 	refusal := s.refusal
@@ -254,18 +253,17 @@ func printResult(out *output, result *client.Result, shown int, started time.Tim
 	}
 
 	text := fmt.Sprintf("in %s", time.Since(started).Round(time.Millisecond))
-	if result.Version() > 0 { // of the only table
+	if result.Version() > 0 { // single-table queries only
 		text = fmt.Sprintf("from version %d %s", result.Version(), text)
 	}
-	if out.format != "table" { // which ends with the number of rows
+	if out.format != "table" { // the table format prints its own row count
 		text = fault.Count(rows, "row") + " " + text
 	}
 	out.note("%s", text)
 	return nil
 }
 
-// shown returns how many rows a table shows: all rows of a query with a LIMIT, unless
-// they are too many for the memory.
+// shown returns the row limit of the table format: all rows if the query has a LIMIT small enough to buffer, else the default.
 func shown(q *expr.Query) int {
 	const most = 100_000
 	if q.Limit != nil && *q.Limit <= most {
@@ -300,9 +298,8 @@ func explainQuery(c *cobra.Command, out *output, n *client.Client, q *expr.Query
 //
 //	tarn query SELECT * FROM orders
 //
-// the shell passes each word as an argument, and the names of all files here
-// instead of the star. The hint is the command as it was meant, unless the shell may
-// have removed quotes around texts as well.
+// the shell passes each word as an argument and expands the star to file names. The hint is the intended command, unless the shell
+// may also have removed the quotes of string literals.
 func unquoted(args []string) error {
 	restored := restoreStars(args, shellFiles("."))
 	message := "the query must be one argument in quotes"
@@ -313,7 +310,7 @@ func unquoted(args []string) error {
 	e := fault.Errorf(fault.InvalidArgument, "%s", message)
 	query := strings.Join(restored, " ")
 	if hasCondition.MatchString(query) && !strings.Contains(query, "'") {
-		return e.WithHint(`put texts in single quotes inside double quotes: tarn query "SELECT … WHERE country = 'IT'"`)
+		return e.WithHint(`put string literals in single quotes, and the query in double quotes: tarn query "SELECT … WHERE country = 'IT'"`)
 	}
 	return e.WithHint("tarn query '%s'", strings.ReplaceAll(query, "'", `'\''`))
 }

@@ -20,41 +20,41 @@ func recoverCommand(term *terminal) *cobra.Command {
 	var rejoin, force, fromDisks, sure bool
 	c := &cobra.Command{
 		Use:   "recover --dir DIR",
-		Short: "Recover a cluster that has lost most of its voters or its catalog",
-		Long: `Recover a cluster that has lost the majority of its voters for good. If they can
-still be started, start them instead: that loses nothing.
+		Short: "Recover a cluster after losing its quorum or its catalog",
+		Long: `Recover a cluster that has permanently lost the majority of its voters (its quorum).
+If the voters can still be started, start them instead: then no data is lost.
 
-  1. Run this command on each remaining node, and press Enter. Nothing is
-     changed; each node prints what it has.
-  2. Choose the node with the highest last term; among equals, the one with the
-     highest last entry. Run the command there again, and confirm by typing the
-     id of the cluster. The node becomes the only voter.
-  3. Run "tarn recover --rejoin" on every other node. It keeps the data on its
-     disks, and takes the catalog of the recovered cluster.
+  1. Run this command on each remaining node, and press Enter at the prompt.
+     Each node prints the state of its catalog, and nothing is changed.
+  2. Choose the node with the highest last term, then the highest last entry.
+     Run the command there again, and confirm by typing the cluster id. That
+     node becomes the only voter.
+  3. Run "tarn recover --rejoin" on every other node. These nodes keep the data
+     on their disks, and copy the catalog of the recovered cluster.
 
-Rows that only lost nodes had are lost.
+Rows that were stored only on the lost nodes are lost.
 
-With --from-disks, the catalog is rebuilt from the newest copy on any disk and from
-the segments that the copy does not list. Rows that were dropped, or never
-acknowledged, may come back; you see what is restored before you confirm. With
---from-checkpoint, the catalog is restored from that file alone.`,
+--from-disks rebuilds the catalog from the newest checkpoint on any disk, plus the
+segments that the checkpoint does not list. Dropped or unacknowledged rows may
+reappear; the command shows a preview before you confirm. --from-checkpoint restores
+the catalog from a checkpoint file alone.`,
 		Example: "  tarn recover --dir ./lake\n  tarn recover --rejoin --dir ./lake\n  tarn recover --from-disks --dir ./lake --disk /mnt/a --disk /mnt/b\n  tarn recover --from-checkpoint lake.checkpoint --dir ./lake",
 		Args:    args(cobra.NoArgs),
 	}
-	c.Flags().StringVar(&dir, "dir", "", "`DIR` directory of the node")
-	c.Flags().BoolVar(&rejoin, "rejoin", false, "replace the catalog of this node by that of the recovered cluster")
-	c.Flags().BoolVar(&force, "force", false, "with --rejoin: proceed even if this node is the only voter that it knows")
-	c.Flags().StringVar(&checkpoint, "from-checkpoint", "", "`FILE` checkpoint to restore")
+	c.Flags().StringVar(&dir, "dir", "", "`DIR` data directory of the node")
+	c.Flags().BoolVar(&rejoin, "rejoin", false, "discard this node's catalog and rejoin the recovered cluster")
+	c.Flags().BoolVar(&force, "force", false, "with --rejoin: proceed even if this node's catalog lists no other voter")
+	c.Flags().StringVar(&checkpoint, "from-checkpoint", "", "`FILE` restore the catalog from this checkpoint file")
 	c.Flags().BoolVar(&fromDisks, "from-disks", false, "rebuild the catalog from the disks")
-	c.Flags().StringArrayVar(&disks, "disk", nil, "`PATH[,tier=TIER]` further disk for --from-disks; may be repeated")
+	c.Flags().StringArrayVar(&disks, "disk", nil, "`PATH[,tier=TIER]` additional disk for --from-disks; may be repeated")
 	c.Flags().BoolVar(&sure, "yes", false, "do not ask for confirmation")
 	_ = c.MarkFlagDirname("dir")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if rejoin && (fromDisks || checkpoint != "") || fromDisks && checkpoint != "" {
-			return fault.Errorf(fault.InvalidArgument, "--rejoin, --from-checkpoint and --from-disks exclude each other")
+			return fault.Errorf(fault.InvalidArgument, "--rejoin, --from-checkpoint and --from-disks cannot be combined")
 		}
 		if force && !rejoin {
-			return fault.Errorf(fault.InvalidArgument, "--force is for --rejoin")
+			return fault.Errorf(fault.InvalidArgument, "--force requires --rejoin")
 		}
 		privateFiles()
 		confirm := confirmCluster(term, sure)
@@ -78,14 +78,14 @@ acknowledged, may come back; you see what is restored before you confirm. With
 			}
 		}
 		if done.NoTrust {
-			return term.printLine("next: tarn cluster init --dir %s, because the authority of the cluster is lost; other nodes join again, with empty directories", dir)
+			return term.printLine("next: tarn cluster init --dir %s, because the cluster's CA key is lost; other nodes must join again with empty directories", dir)
 		}
 		return term.printLine("next: tarn server --dir %s, then on each node that comes back: tarn recover --rejoin --dir DIR", dir)
 	}
 	return c
 }
 
-// recovered makes the catalog of what the flags say.
+// recovered runs the kind of recovery that the flags select.
 func recovered(ctx context.Context, dir, checkpoint string, fromDisks bool, disks []string, confirm func(offline.RecoveryPlan) (string, error)) (offline.RecoveryResult, error) {
 	switch {
 	case fromDisks:
@@ -95,7 +95,7 @@ func recovered(ctx context.Context, dir, checkpoint string, fromDisks bool, disk
 		}
 		return offline.RecoverFromDisks(ctx, dir, more, confirm)
 	case len(disks) > 0:
-		return offline.RecoveryResult{}, fault.Errorf(fault.InvalidArgument, "--disk is for --from-disks")
+		return offline.RecoveryResult{}, fault.Errorf(fault.InvalidArgument, "--disk requires --from-disks")
 	case checkpoint != "":
 		if info, err := os.Stat(checkpoint); err == nil && !info.Mode().IsRegular() { // a named pipe would wait for ever
 			return offline.RecoveryResult{}, fault.Errorf(fault.BadInput, "%s is not a regular file: its mode is %s", checkpoint, info.Mode())
@@ -105,12 +105,12 @@ func recovered(ctx context.Context, dir, checkpoint string, fromDisks bool, disk
 	return offline.Recover(dir, confirm)
 }
 
-// printRebuilt says what a catalog that is made of disks will have, and what not.
+// printRebuilt previews a catalog rebuilt from disks: its sources, recovered tables and skipped segments.
 func printRebuilt(w io.Writer, r *offline.RebuildReport) {
 	if r.Replica > 0 {
-		fmt.Fprintf(w, "  from the node's own catalog up to entry %d, of %s, and segments on %s\n", r.Replica, r.Kept.Format(time.RFC3339), fault.Count(r.Disks, "disk"))
+		fmt.Fprintf(w, "  from the node's own catalog up to entry %d, written %s, and segments on %s\n", r.Replica, r.Kept.Format(time.RFC3339), fault.Count(r.Disks, "disk"))
 	} else if r.Checkpoint > 0 {
-		fmt.Fprintf(w, "  from a checkpoint of entry %d, of %s, and segments on %s\n", r.Checkpoint, r.Kept.Format(time.RFC3339), fault.Count(r.Disks, "disk"))
+		fmt.Fprintf(w, "  from a checkpoint of entry %d, written %s, and segments on %s\n", r.Checkpoint, r.Kept.Format(time.RFC3339), fault.Count(r.Disks, "disk"))
 	} else {
 		fmt.Fprintf(w, "  from segments on %s alone, because no checkpoint was found; table options, old versions and idempotency keys are incomplete\n", fault.Count(r.Disks, "disk"))
 	}
@@ -131,11 +131,11 @@ func printRebuilt(w io.Writer, r *offline.RebuildReport) {
 		fmt.Fprintf(w, "  %s: %s: %s\n", p.Kind, p.Where, p.What)
 	}
 	if r.NoTrust {
-		fmt.Fprintln(w, "  the authority of the cluster is lost: all nodes and clients need new certificates")
+		fmt.Fprintln(w, "  the cluster's CA key is lost: all nodes and clients need new certificates")
 	}
 }
 
-// confirmCluster shows what there is and has the operator type the cluster's id.
+// confirmCluster returns a callback that prints the recovery plan and prompts for the cluster id.
 func confirmCluster(term *terminal, sure bool) func(offline.RecoveryPlan) (string, error) {
 	return func(s offline.RecoveryPlan) (string, error) {
 		fmt.Fprintf(term.stdout, "node %s of cluster %s\n", s.Node, s.Cluster)
@@ -144,7 +144,7 @@ func confirmCluster(term *terminal, sure bool) func(offline.RecoveryPlan) (strin
 			printRebuilt(term.stdout, s.Rebuilt)
 		}
 		if s.SoleVoter {
-			fmt.Fprintln(term.stdout, "  this node is the only voter, so it starts without a recovery")
+			fmt.Fprintln(term.stdout, "  this node is the only voter, so it can start without recovery")
 		}
 		if len(s.Others) > 0 {
 			fmt.Fprintf(term.stdout, "  other nodes, which must rejoin: %s\n", strings.Join(s.Others, ", "))
@@ -152,7 +152,7 @@ func confirmCluster(term *terminal, sure bool) func(offline.RecoveryPlan) (strin
 		if sure {
 			return s.Cluster, nil
 		}
-		fmt.Fprint(term.stdout, "type the id of the cluster to proceed, or nothing to cancel: ")
+		fmt.Fprint(term.stdout, "type the cluster id to proceed, or press Enter to cancel: ")
 		line, err := bufio.NewReader(term.stdin).ReadString('\n')
 		if typed := strings.TrimSpace(line); typed != "" {
 			return typed, nil

@@ -28,7 +28,7 @@ func run(ctx context.Context, args []string, term terminal) int {
 	case err == nil:
 		return 0
 	case errors.Is(err, syscall.EPIPE):
-		return exitBrokenPipe // the reader wants no more
+		return exitBrokenPipe // the reader closed the pipe
 	case ctx.Err() != nil && (errors.Is(err, context.Canceled) || fault.IsCode(err, fault.Canceled)):
 		fmt.Fprintln(term.stderr, "tarn: interrupted")
 		return fault.ExitCode(fault.Errorf(fault.Canceled, "interrupted"))
@@ -58,12 +58,12 @@ func rootCommand(term *terminal) *cobra.Command {
 		Use:   "tarn",
 		Short: "A data lakehouse for your own hardware",
 		Long: `Tarn is a data lakehouse for your own hardware: it stores tables in columnar
-files, runs queries, and shows every table as Parquet, CSV and Arrow files.
+files, runs queries, and exposes every table as Parquet, CSV and Arrow files.
 
   tarn server --dir ./lake                      start a node
   tarn ingest orders data/*.csv --create        load files into a new table
   tarn query 'SELECT count(*) FROM orders'      run a query
-  tarn mount ./mnt                              show all tables as files
+  tarn mount ./mnt                              mount all tables as files
 
 Commands connect to the node at --addr, TARN_ADDR or ` + client.DefaultAddr + `. For a cluster,
 add --cert, or --token and --ca.`,
@@ -89,8 +89,7 @@ add --cert, or --token and --ca.`,
 	return root
 }
 
-// group makes a command that only has subcommands fail for an unknown one. Cobra
-// would print the help and succeed.
+// group makes a command group fail for an unknown subcommand. By default, cobra prints the help and succeeds.
 func group(c *cobra.Command) *cobra.Command {
 	c.Args = cobra.ArbitraryArgs
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -142,8 +141,7 @@ func valueText(f *pflag.Flag) string {
 	return "a valid value"
 }
 
-// args returns cobra's check of the number of arguments, with an error that shows
-// how the command is called.
+// args wraps a cobra argument check, so that its error shows the command's usage.
 func args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if err := check(c, args); err != nil {
@@ -153,7 +151,7 @@ func args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// nameCommand returns a command whose only argument is the name of what it changes.
+// nameCommand returns a command that calls do with its only argument, an object name.
 func nameCommand(conn *connection, use, short, example string, do func(context.Context, *client.Client, string) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Example: example,

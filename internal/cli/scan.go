@@ -18,7 +18,7 @@ type scanFlags struct {
 	explain                            bool
 }
 
-// clauseFlags are the flags with SQL.
+// clauseFlags are the flags whose values are SQL.
 var clauseFlags = []string{"where", "select", "group-by", "order-by"}
 
 func scanCommand(conn *connection, out *output) *cobra.Command {
@@ -34,13 +34,13 @@ func scanCommand(conn *connection, out *output) *cobra.Command {
 		ValidArgsFunction: conn.completeTables(false),
 	}
 	flags := c.Flags()
-	flags.StringVar(&f.where, "where", "", "`CONDITION` filter, as in SQL")
-	flags.StringVar(&f.items, "select", "", "`COLUMNS` output columns, as in SQL (default: all, or the keys of --group-by and count(*))")
-	flags.StringVar(&f.groupBy, "group-by", "", "`KEYS` groups: expressions, or names or positions of output columns")
+	flags.StringVar(&f.where, "where", "", "`CONDITION` row filter, as in an SQL WHERE clause")
+	flags.StringVar(&f.items, "select", "", "`COLUMNS` output columns, as in an SQL SELECT list (default: all columns, or the --group-by keys and count(*))")
+	flags.StringVar(&f.groupBy, "group-by", "", "`KEYS` grouping keys: expressions, or names or positions of output columns")
 	flags.StringVar(&f.orderBy, "order-by", "", "`KEYS` sort order, as in 'country, 2 DESC NULLS FIRST'")
 	flags.Int64Var(&f.limit, "limit", -1, "return at most `N` rows")
 	flags.Int64Var(&f.offset, "offset", 0, "skip the first `N` rows")
-	flags.BoolVar(&f.explain, "explain", false, "show what the query would read, without running it")
+	flags.BoolVar(&f.explain, "explain", false, "show the query plan without running the query")
 	atFlag(c, &f.at)
 	for _, name := range clauseFlags {
 		_ = c.RegisterFlagCompletionFunc(name, conn.completeColumns)

@@ -84,7 +84,7 @@ func listSegments(ctx context.Context, out *output, n *client.Client, table stri
 	)
 }
 
-// partitionOf returns a partition as in the names of its directories.
+// partitionOf formats partition values as a directory path, such as country=IT/day=2024-05-06.
 func partitionOf(info wire.TableInfo, values []schema.PartitionValue) string {
 	parts := make([]string, len(values))
 	for i, v := range values {
@@ -104,12 +104,12 @@ func partitionOf(info wire.TableInfo, values []schema.PartitionValue) string {
 func segmentVerify(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify TABLE [ID…] | FILE…",
-		Short: "Check every byte of segments",
-		Long: `Check every byte of the segments of a table, or of some of them. The node reads
-them from its disks.
+		Short: "Verify the checksums of segments",
+		Long: `Verify every byte of a table's segments, or of the segments with the given ids. The
+node reads the segments from its disks.
 
-A FILE has a slash in its name or ends in .seg. It is checked on this machine and
-needs no node, but is not compared with the catalog.`,
+An argument that contains a slash or ends in .seg is a local FILE. A file is verified
+without a node, and is not compared with the catalog.`,
 		Example:           "  tarn segment verify orders\n  tarn segment verify orders 0000000a-0000002f\n  tarn segment verify ./backup/0000000a-0000002f.seg",
 		Args:              args(cobra.MinimumNArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -128,13 +128,12 @@ needs no node, but is not compared with the catalog.`,
 	}
 }
 
-// isFileName reports whether name is a file, not a table, whose name has no slash.
+// isFileName reports whether name is a file path rather than a table name.
 func isFileName(name string) bool {
 	return strings.ContainsRune(name, os.PathSeparator) || strings.HasSuffix(name, ".seg")
 }
 
-// verifyFiles checks segment files on this machine, all of them even if some
-// are damaged.
+// verifyFiles verifies local segment files. It continues after a damaged file.
 func verifyFiles(ctx context.Context, term *terminal, names []string) error {
 	damaged := 0
 	for _, name := range names {
@@ -188,8 +187,8 @@ func segmentStats(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stats FILE|ID",
 		Short: "Show the size of each column and index in a segment",
-		Long: `Show the size of each column and index in a segment. FILE is on this machine. ID is
-the id of a segment on a node that runs on this machine.`,
+		Long: `Show the size of each column and index in a segment. FILE is a local segment file. ID
+is the id of a segment on a node that runs on this machine.`,
 		Example: "  tarn segment stats 0000000a-0000002f\n  tarn segment stats ./lake/…/0000000a-0000002f.seg",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -260,10 +259,10 @@ func encodingsText(uses map[codec.Encoding]int) string {
 func segmentExport(conn *connection, out *output) *cobra.Command {
 	return out.formatFlag(&cobra.Command{
 		Use:   "export FILE|ID",
-		Short: "Write the rows of a segment file in another format",
-		Long: `Write the rows of a segment file in another format, without a cluster: for
-example of a file in a backup. Rows that were deleted later are among them. FILE is
-on this machine. ID is the id of a segment on a node that runs on this machine.`,
+		Short: "Convert a segment file to Parquet, CSV or another format",
+		Long: `Convert a segment file to another format without a cluster, for example a file from a
+backup. The output includes rows that were deleted later. FILE is a local segment file.
+ID is the id of a segment on a node that runs on this machine.`,
 		Example: "  tarn segment export orders/0000000a-0000002f.seg --output parquet > orders.parquet",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -306,9 +305,9 @@ func rowsOf(ctx context.Context, r *format.Reader) iter.Seq2[arrow.RecordBatch, 
 func segmentDump(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:   "dump FILE|ID",
-		Short: "Show the byte ranges of a segment file",
-		Long: `Show the byte ranges of a segment file. FILE is on this machine. ID is the id of a
-segment on a node that runs on this machine.`,
+		Short: "Show the internal layout of a segment file",
+		Long: `Show the internal layout of a segment file, as byte ranges. FILE is a local segment
+file. ID is the id of a segment on a node that runs on this machine.`,
 		Example: "  tarn segment dump 0000000a-0000002f",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -317,7 +316,7 @@ segment on a node that runs on this machine.`,
 	}
 }
 
-// withSegment opens a segment: a file, or else the id of one on the node.
+// withSegment calls f with the open segment file. name is a local path or a segment id.
 func withSegment(ctx context.Context, conn *connection, name string, f func(file io.ReaderAt, size int64) error) error {
 	file, size, err := openRegular(name)
 	if errors.Is(err, os.ErrNotExist) {
@@ -334,8 +333,7 @@ func withSegment(ctx context.Context, conn *connection, name string, f func(file
 	return err
 }
 
-// openRegular opens a regular file. It checks the type first, because opening a named
-// pipe waits for a writer, and no signal ends that.
+// openRegular opens a regular file. It checks the file type first, because opening a named pipe blocks and cannot be interrupted.
 func openRegular(name string) (*os.File, int64, error) {
 	info, err := os.Stat(name)
 	switch {
@@ -344,7 +342,7 @@ func openRegular(name string) (*os.File, int64, error) {
 	case err != nil:
 		return nil, 0, fault.Errorf(fault.BadInput, "%w", err)
 	case !info.Mode().IsRegular():
-		return nil, 0, fault.Errorf(fault.BadInput, "%s is not a regular file: its mode is %s", name, info.Mode()).WithHint("copy it into a file")
+		return nil, 0, fault.Errorf(fault.BadInput, "%s is not a regular file: its mode is %s", name, info.Mode()).WithHint("copy the data to a regular file")
 	}
 	file, err := os.Open(name)
 	if err != nil {
@@ -353,7 +351,7 @@ func openRegular(name string) (*os.File, int64, error) {
 	return file, info.Size(), nil
 }
 
-// openSegmentOf opens the file of a segment. The node knows its path.
+// openSegmentOf opens a segment's local file, at the path that the node reports.
 func openSegmentOf(ctx context.Context, conn *connection, id string) (file *os.File, size int64, err error) {
 	err = conn.withClient(ctx, func(n *client.Client) error {
 		path, err := findSegment(ctx, n, id)

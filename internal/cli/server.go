@@ -15,47 +15,47 @@ func serverCommand(term *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "server --dir DIR",
 		Short: "Run a node",
-		Long: `Run a node until Ctrl-C or SIGTERM. The first start creates DIR, and a new cluster
-of one node. With --join, the node joins an existing cluster.
+		Long: `Run a node until Ctrl-C or SIGTERM. The first start creates DIR and a single-node
+cluster. With --join, the node joins an existing cluster instead.
 
 Other nodes can join after "tarn cluster init". Until then, the node has no TLS and
 listens on loopback only.
 
-Each flag is also a key of the configuration file, such as memory_limit, and an
-environment variable, such as TARN_MEMORY_LIMIT. Flags take precedence over the
-environment, and that over the file.`,
+Each flag is also a configuration file key, such as memory_limit, and an environment
+variable, such as TARN_MEMORY_LIMIT. Flags override the environment, which overrides
+the file.`,
 		Example: `  tarn server --dir ./lake
   tarn server --config /etc/tarn.toml --listen 0.0.0.0:7460
   tarn server --dir ./lake --listen 0.0.0.0:7460 --join rack1:7460 --token @join.token`,
 		Args: args(cobra.NoArgs),
 	}
 	flags := c.Flags()
-	flags.String("dir", "", "`DIR` directory of the node, created at the first start")
-	flags.StringArray("disk", nil, "`PATH[,tier=TIER]` directory on a disk; TIER is hot, warm, cold or archive; may be repeated (default: DIR). TARN_DISK separates disks by colons")
+	flags.String("dir", "", "`DIR` data directory of the node, created at the first start")
+	flags.StringArray("disk", nil, "`PATH[,tier=TIER]` storage directory on a disk; TIER is hot, warm, cold or archive; may be repeated (default: DIR). In TARN_DISK, separate disks with colons")
 	flags.String("name", "", "`NAME` node name (default: the host name)")
-	flags.String("listen", client.DefaultAddr, "`HOST:PORT` address for clients and other nodes; port 0 is any free port")
-	flags.String("join", "", "`HOST:PORT` address of a node of the cluster to join; needs --token")
-	flags.String("token", "", "`TOKEN` join token of \"tarn cluster token\", or @FILE that contains it (TARN_JOIN_TOKEN)")
-	flags.String("advertise", "", "`HOST:PORT` address of this node for others, if it is not that of --listen")
-	flags.String("gossip", "", "`HOST:PORT` address for gossip between nodes, UDP and TCP (default: port "+daemon.DefaultGossip+" of the host of --listen)")
-	flags.String("zone", "", "`ZONE` location of the node, such as its rack; copies of rows are kept in different zones")
-	flags.String("http", "127.0.0.1:7461", "`HOST:PORT` for health checks and metrics, or none")
-	flags.String("http-hosts", "", "`NAME,…`: host names that HTTP requests may have, besides the addresses and names of the node")
-	flags.String("profiles", "off", "`on|off`: serve profiles of the process to this machine, at /debug/pprof/ of --http")
-	flags.String("memory-limit", "auto", "`SIZE` limit of the memory of the process, or auto: a quarter of the machine's, at least 512MiB")
-	flags.String("trash-for", "24h", "`TIME` how long deleted files can be restored")
+	flags.String("listen", client.DefaultAddr, "`HOST:PORT` listen address for clients and other nodes; port 0 picks a free port")
+	flags.String("join", "", "`HOST:PORT` address of any node in the cluster to join; requires --token")
+	flags.String("token", "", "`TOKEN` join token from \"tarn cluster token\", or @FILE to read it from a file (TARN_JOIN_TOKEN)")
+	flags.String("advertise", "", "`HOST:PORT` address at which other nodes reach this node, if it differs from --listen")
+	flags.String("gossip", "", "`HOST:PORT` address for gossip between nodes, UDP and TCP (default: port "+daemon.DefaultGossip+" on the --listen host)")
+	flags.String("zone", "", "`ZONE` failure domain of the node, such as its rack; replicas are placed in different zones")
+	flags.String("http", "127.0.0.1:7461", "`HOST:PORT` listen address for health checks and metrics, or none")
+	flags.String("http-hosts", "", "`NAME,…`: additional host names accepted in the Host header of HTTP requests")
+	flags.String("profiles", "off", "`on|off`: serve pprof profiles to local clients, at /debug/pprof/ on the --http address")
+	flags.String("memory-limit", "auto", "`SIZE` memory limit of the process, or auto: a quarter of the machine's memory, at least 512MiB")
+	flags.String("trash-for", "24h", "`TIME` how long deleted files stay in the trash and can be restored")
 	flags.String("send-timeout", "5m", "cancel a query if the client reads no rows for `TIME`")
-	flags.String("repair-rate", "auto", "`SIZE` bytes per second for repairs, or auto: depends on the disks, without a limit for rows in danger")
-	flags.String("merge", "on", "`on|off`: merge small segments into large ones in the background")
+	flags.String("repair-rate", "auto", "`SIZE` repair bandwidth limit per second, or auto: based on disk speed, and unlimited for rows at risk")
+	flags.String("merge", "on", "`on|off`: merge (compact) small segments in the background")
 	flags.String("merge-target", "256MiB", "`SIZE` target size of merged segments")
-	flags.String("watermarks", "85,90,93,95", "`PERCENT` fill levels at which a disk stops accepting new placement groups, merges, repairs and all writes; or none")
-	flags.String("stall-after", "10s", "avoid a disk that does not respond for `TIME`")
-	flags.String("sqld", "", "`FILE` program for the SQL that the node does not know itself, such as joins, or none (default: tarn-sqld beside this program)")
-	flags.String("sqld-memory", "1GiB", "`SIZE` memory that statements in that program share; it ends itself if it ever has more than twice as much and 256MiB")
-	flags.String("sqld-spill", "10GiB", "`SIZE` limit for its temporary files in DIR")
-	flags.String("read-cache", "10GiB", "`SIZE` space in DIR for rows on slower disks that are read again and again, or none")
-	flags.String("log-level", "info", "`LEVEL` debug, info, warn or error")
-	flags.String("config", term.getenv("TARN_CONFIG"), "`FILE` configuration in TOML (TARN_CONFIG)")
+	flags.String("watermarks", "85,90,93,95", "`PERCENT` four disk usage thresholds, which stop new placement groups, merges, repairs and all writes; or none")
+	flags.String("stall-after", "10s", "treat a disk as stalled, and avoid it, if it does not respond for `TIME`")
+	flags.String("sqld", "", "`FILE` path of tarn-sqld, which runs joins and other SQL that the built-in engine lacks; or none (default: next to the tarn binary)")
+	flags.String("sqld-memory", "1GiB", "`SIZE` memory limit shared by all statements in tarn-sqld; that process exits if it uses more than twice this limit plus 256MiB")
+	flags.String("sqld-spill", "10GiB", "`SIZE` limit for the temporary spill files of tarn-sqld in DIR")
+	flags.String("read-cache", "10GiB", "`SIZE` size of the cache in DIR for frequently read data from slower tiers, or none")
+	flags.String("log-level", "info", "`LEVEL` log level: debug, info, warn or error")
+	flags.String("config", term.getenv("TARN_CONFIG"), "`FILE` TOML configuration file (TARN_CONFIG)")
 	addS3Flags(c)
 	_ = c.MarkFlagDirname("dir")
 	_ = c.MarkFlagFilename("config", "toml")
@@ -69,8 +69,7 @@ environment, and that over the file.`,
 	return c
 }
 
-// privateFiles closes all files that this process creates from now on to other users, also
-// those that libraries create, because the files of a node contain rows and keys.
+// privateFiles sets the umask so that other users cannot read new files, because a node's files contain rows and keys.
 func privateFiles() { unix.Umask(0o077) }
 
 // serve runs a node until ctx ends or the node fails.

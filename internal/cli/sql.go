@@ -18,21 +18,22 @@ func sqlCommand(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sql [FILE]",
 		Short: "Run SQL interactively, or from a file",
-		Long: `Without FILE, open a shell for SQL. A statement ends with a semicolon. Tab completes
-names, \d lists the tables, \chart draws the last result, and \? shows all commands.
+		Long: `Without FILE, open an interactive SQL shell. Statements end with a semicolon. Tab
+completes names, \d lists the tables, \chart draws the last result, and \? lists all
+commands.
 
-With FILE, --command or piped input, run the statements there. The command stops at the
-first error, names its file and line, and exits with status 1.`,
+With FILE, --command or piped input, run the statements as a script. The script stops at
+the first error, reports its file and line, and exits with status 1.`,
 		Example: `  tarn sql
   tarn sql report.sql --output csv > report.csv
   tarn sql -c 'CREATE SCHEMA shop; CREATE TABLE shop.orders (id BIGINT, price DECIMAL(10,2))'
   echo 'SELECT count(*) FROM orders;' | tarn sql`,
 		Args: args(cobra.MaximumNArgs(1)),
 	}
-	c.Flags().StringArrayVarP(&statements, "command", "c", nil, "`STATEMENTS` to run, separated by semicolons, or a command such as '\\d' (repeatable)")
+	c.Flags().StringArrayVarP(&statements, "command", "c", nil, "`STATEMENTS` SQL statements separated by semicolons, or a shell command such as '\\d'; may be repeated")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 && len(statements) > 0 {
-			return fault.Errorf(fault.InvalidArgument, "both a file and --command are given").WithHint("tarn sql FILE, or tarn sql -c 'STATEMENTS'")
+			return fault.Errorf(fault.InvalidArgument, "FILE and --command cannot be combined").WithHint("tarn sql FILE, or tarn sql -c 'STATEMENTS'")
 		}
 		if err := out.checkFormat(); err != nil {
 			return err
@@ -83,7 +84,7 @@ func newShell(out *output, n *client.Client) *shell.Shell {
 	})
 }
 
-// describeTo prints what "tarn table describe" prints.
+// describeTo prints the output of "tarn table describe" to a shell's printer.
 func describeTo(term *terminal, p sink.Printer, info wire.TableInfo) error {
 	redirected := *term
 	redirected.stdout = sink.NewPrintableWriter(p.Out)
@@ -91,7 +92,7 @@ func describeTo(term *terminal, p sink.Printer, info wire.TableInfo) error {
 	return describe(&output{terminal: &redirected, format: p.Format}, info)
 }
 
-// historyFile returns the file with the statements of earlier shells, or "" if there is no home directory.
+// historyFile returns the path of the shell history, or "" if there is no home directory.
 func historyFile(term *terminal) string {
 	home := term.getenv("HOME")
 	if home == "" {
@@ -100,7 +101,7 @@ func historyFile(term *terminal) string {
 	return filepath.Join(home, ".tarn_history")
 }
 
-// pager returns the command of PAGER, or else less, if it is installed.
+// pager returns $PAGER, or else "less" if that program is installed.
 func pager(term *terminal) string {
 	if term.isDumb() {
 		return ""

@@ -16,11 +16,11 @@ import (
 func statusCommand(conn *connection, out *output) *cobra.Command {
 	return conn.addFlags(out.reportFlag(&cobra.Command{
 		Use:   "status",
-		Short: "Show the health of the cluster, and what to do next",
-		Long: `Show the health of the cluster: which failures it survives now, what is being
-repaired and how long that takes, what is wrong, and what to do about it.
+		Short: "Show cluster health, problems and the recommended next step",
+		Long: `Show cluster health: how many disk and node failures the cluster can tolerate now,
+running repairs with their estimated time, problems, and the recommended next step.
 
-Scripts use --output json. The field "level" is ok, busy, warning or danger.`,
+For scripts, use --output json. The field "level" is ok, busy, warning or danger.`,
 		Example: "  tarn status\n  tarn status --output json | jq .health.level",
 		Args:    args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -49,25 +49,25 @@ func statusPairs(s wire.Status, addr string, now time.Time) []pair {
 	if s.Health.Survives.Disks == 0 && len(s.Health.Risk) > 0 {
 		pairs = append(pairs, pair{"", s.Health.NextLoss})
 	}
-	pairs = append(pairs, pair{"writing", s.Health.Writing})
+	pairs = append(pairs, pair{"writes", s.Health.Writing})
 	pairs = append(pairs, problemPairs(s.Health, now)...)
-	pairs = append(pairs, section("doing", s.Health.Work, workText)...)
+	pairs = append(pairs, section("activity", s.Health.Work, workText)...)
 	return append(pairs,
 		pair{"tables", fmt.Sprint(s.Tables)},
 		pair{"node", nodeText(s, addr, now)},
 		pair{"version", fmt.Sprintf("%s; the cluster uses protocol %d", s.Version, s.Protocol)},
 		pair{"cluster", s.Cluster},
-		pair{"votes", votesText(s.Health.Votes)},
+		pair{"voters", votesText(s.Health.Votes)},
 	)
 }
 
-// problemPairs lists the worst problems, and the one thing to do next.
+// problemPairs lists the worst problems and the recommended next step.
 func problemPairs(h wire.Health, now time.Time) []pair {
 	if len(h.Problems) == 0 {
 		return nil
 	}
 	listed := h.Problems[:min(len(h.Problems), maxProblems)]
-	pairs := section("wrong", listed, func(p wire.Problem) string { return p.Text + ago(p.Since, now) })
+	pairs := section("problems", listed, func(p wire.Problem) string { return p.Text + ago(p.Since, now) })
 	if more := len(h.Problems) - len(listed); more > 0 {
 		pairs = append(pairs, pair{"", fmt.Sprintf("and %d more: tarn status --output json", more)})
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 func stripeCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "stripe", Short: "Show stripes and the disks that hold their shards"})
+	c := conn.addFlags(&cobra.Command{Use: "stripe", Short: "Inspect erasure-coded stripes, and retry failed repairs"})
 	c.AddCommand(stripeShow(conn, out), stripeRetry(conn))
 	return group(c)
 }
@@ -24,19 +24,19 @@ func stripeShow(conn *connection, out *output) *cobra.Command {
 state. ID is the id of a stripe or of a segment, or the name of a file.
 
   present      the shard is on its disk
-  moving       it is on the disk "from", and is being copied to its disk
-  away         its disk or node is not available now
-  missing      it is lost, and is being rebuilt
-  quarantined  it could not be rebuilt; "reason" says why`,
+  moving       the shard is being copied from the disk in column "from"
+  away         the shard's disk or node is unavailable
+  missing      the shard is lost and is being rebuilt
+  quarantined  the rebuild failed; "reason" says why`,
 		Example:           "  tarn stripe show 0000000a-0000002f\n  tarn stripe show --table orders --output json",
 		Args:              args(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	c.Flags().StringVar(&table, "table", "", "show all stripes of `TABLE`, in its newest version")
+	c.Flags().StringVar(&table, "table", "", "show all stripes in the newest version of `TABLE`")
 	_ = c.RegisterFlagCompletionFunc("table", conn.completeTables(false))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if (len(args) == 0) == (table == "") {
-			return fault.Errorf(fault.InvalidArgument, "want the id of a stripe, or --table").WithHint("tarn stripe show --table TABLE")
+			return fault.Errorf(fault.InvalidArgument, "specify either a stripe id or --table").WithHint("tarn stripe show --table TABLE")
 		}
 		return conn.withClient(c.Context(), func(n *client.Client) error {
 			if table != "" {
@@ -98,9 +98,9 @@ func shardState(out *output, state string) string {
 func stripeRetry(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "retry",
-		Short: "Rebuild quarantined shards again",
-		Long: `Try again to rebuild all quarantined shards, which could not be rebuilt before.
-"tarn status --output json" lists them with the reason.`,
+		Short: "Retry the repair of quarantined shards",
+		Long: `Retry the repair of all quarantined shards, which are shards whose rebuild failed.
+"tarn status --output json" lists these shards with the reason for each failure.`,
 		Example: "  tarn stripe retry",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {

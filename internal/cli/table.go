@@ -20,7 +20,7 @@ import (
 )
 
 func tableCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "table", Short: "Create, list, describe, alter, rename, clone, compare, drop, undrop and roll back tables"})
+	c := conn.addFlags(&cobra.Command{Use: "table", Short: "Manage tables: create, alter, clone, roll back and drop"})
 	c.AddCommand(tableCreate(conn, out.terminal), tableList(conn, out), tableDescribe(conn, out), tableHistory(conn, out), tableAlter(conn, out.terminal), tableRename(conn, out.terminal), tableDrop(conn, out.terminal), tableUndrop(conn, out.terminal), tableRollback(conn, out.terminal), tableClone(conn, out.terminal), tableDiff(conn, out))
 	return group(c)
 }
@@ -37,20 +37,20 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 		Args: args(cobra.ExactArgs(1)),
 	}
 	f := c.Flags()
-	f.StringVar(&columns, "schema", "", "`COLUMNS` names and types, as in 'id int64 not null, name string'")
-	f.StringArrayVar(&partitionBy, "partition-by", nil, "`EXPR,…` partitions: COL, year(COL), month(COL), day(COL), hour(COL), bucket(N, COL) or truncate(N, COL)")
-	f.StringArrayVar(&sortBy, "sort-by", nil, "`COL,…` sort key, each column with or without desc")
-	f.StringArrayVar(&key, "primary-key", nil, "`COL,…` columns whose values together are unique in the table, and never null")
-	f.StringVar(&req.Options.SequenceBy, "sequence-by", "", "`COL` of several rows with one primary key, the one with the highest value wins, whenever it arrives")
-	f.StringArrayVar(&lookup, "lookup", nil, "`COL,…` columns with an index for single values")
-	f.StringArrayVar(&text, "text", nil, "`COL,…` columns with an index for has_token")
-	f.StringVar(&req.Options.Profile, "profile", "", "`PROFILE` compression: default, fast or compact")
-	f.StringVar(&req.Options.Scheme, "scheme", "", "`K+M` data and parity shards of a stripe, of which any M may be lost (default: depends on the size of the cluster)")
-	f.StringVar(&req.Options.Tier, "tier", "", "`TIER` disks for merged rows: hot, warm, cold or archive (default: that of new rows)")
+	f.StringVar(&columns, "schema", "", "`COLUMNS` column names and types, such as 'id int64 not null, name string'")
+	f.StringArrayVar(&partitionBy, "partition-by", nil, "`EXPR,…` partition key: COL, year(COL), month(COL), day(COL), hour(COL), bucket(N, COL) or truncate(N, COL)")
+	f.StringArrayVar(&sortBy, "sort-by", nil, "`COL,…` sort key; add desc after a column for descending order")
+	f.StringArrayVar(&key, "primary-key", nil, "`COL,…` primary key: unique and not null")
+	f.StringVar(&req.Options.SequenceBy, "sequence-by", "", "`COL` sequence column: for each primary key, the row with the highest value wins, regardless of arrival order")
+	f.StringArrayVar(&lookup, "lookup", nil, "`COL,…` columns that get a point lookup index")
+	f.StringArrayVar(&text, "text", nil, "`COL,…` columns that get a full-text index, for has_token")
+	f.StringVar(&req.Options.Profile, "profile", "", "`PROFILE` compression profile: default, fast or compact")
+	f.StringVar(&req.Options.Scheme, "scheme", "", "`K+M` erasure coding scheme: K data and M parity shards, tolerating M failures (default: based on the cluster size)")
+	f.StringVar(&req.Options.Tier, "tier", "", "`TIER` storage tier for merged rows: hot, warm, cold or archive (default: the same tier as new rows)")
 	f.Int64Var(&req.Options.RetainVersions, "retain-versions", 0, "`N` number of newest versions to keep (default 1000)")
 	f.StringVar(&retainFor, "retain-for", "", "`TIME` how long to keep older versions, thinned to one per minute, then one per hour (default 7d)")
-	f.StringVar(&flush, "flush-interval", "", "`TIME` how long appends wait for each other to share a commit, 5ms to 5s (default 20ms)")
-	f.BoolVar(&req.IfNotExists, "if-not-exists", false, "succeed if the table exists")
+	f.StringVar(&flush, "flush-interval", "", "`TIME` group commit window: how long appends are batched, 5ms to 5s (default 20ms)")
+	f.BoolVar(&req.IfNotExists, "if-not-exists", false, "do not fail if the table already exists")
 	_ = c.RegisterFlagCompletionFunc("profile", oneOf(codec.Profiles...))
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		req.Name, req.PartitionBy, req.SortBy = args[0], splitLists(partitionBy), splitLists(sortBy)
@@ -58,7 +58,7 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 		req.Options.PrimaryKey = splitLists(key)
 		if columns == "" {
 			return fault.Errorf(fault.InvalidArgument, "a table needs columns").
-				WithHint("--schema \"id int64 not null, name string\", or take them from files: tarn ingest %s FILE… --create", req.Name)
+				WithHint("--schema \"id int64 not null, name string\", or infer the columns from files: tarn ingest %s FILE… --create", req.Name)
 		}
 		req.Fields, err = parseColumns(columns)
 		if err != nil {
@@ -98,7 +98,7 @@ func tableList(conn *connection, out *output) *cobra.Command {
 			return conn.withClient(c.Context(), func(n *client.Client) error { return list(c.Context(), out, n) })
 		},
 	}
-	c.Flags().BoolVar(&dropped, "dropped", false, "list the dropped tables that can be brought back")
+	c.Flags().BoolVar(&dropped, "dropped", false, "list dropped tables that can still be restored")
 	return out.formatFlag(c)
 }
 
@@ -135,8 +135,8 @@ func listTables(ctx context.Context, out *output, n *client.Client) error {
 		numbers("partitions", t, func(r row) int64 { return int64(r.Partitions) }),
 		numbers("version", t, func(r row) int64 { return r.Version }),
 		times("committed", t, func(r row) time.Time { return r.Committed }),
-		texts("partition_by", t, partitionText),
-		texts("sort_by", t, sortText),
+		texts("partition_by", t, row.PartitionText),
+		texts("sort_by", t, row.SortText),
 		texts("kind", t, kindOf),
 	)
 }
@@ -148,34 +148,12 @@ func kindOf(info wire.TableInfo) string {
 	return "table"
 }
 
-func partitionText(info wire.TableInfo) string {
-	parts := make([]string, len(info.PartitionBy))
-	for i, t := range info.PartitionBy {
-		parts[i] = t.Text(info.Schema.Schema())
-	}
-	return strings.Join(parts, ", ")
-}
-
-func sortText(info wire.TableInfo) string {
-	s := info.Schema.Schema()
-	parts := make([]string, len(info.SortBy))
-	for i, k := range info.SortBy {
-		if at := s.ByID(k.FieldID); at >= 0 {
-			parts[i] = s.Fields[at].Name
-		}
-		if k.Desc {
-			parts[i] += " desc"
-		}
-	}
-	return strings.Join(parts, ", ")
-}
-
 func tableDescribe(conn *connection, out *output) *cobra.Command {
 	var at string
 	c := &cobra.Command{
 		Use:               "describe TABLE",
 		Short:             "Show the columns and options of a table or view",
-		Long:              "Show the columns of a table or view. With --output table, the default, also the options or the query.",
+		Long:              "Show the columns of a table or view. The default output format also shows the table's\noptions or the view's query.",
 		Example:           "  tarn table describe orders\n  tarn table describe orders --at 3",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -223,8 +201,8 @@ func settings(info wire.TableInfo) []pair {
 		{"version", fmt.Sprintf("%d, committed %s", info.Version, info.Committed.UTC().Format(time.RFC3339))},
 		{"rows", fmt.Sprint(info.Rows)},
 		{"stored", fmt.Sprintf("%s in %s, %s", health.Bytes(info.Bytes), fault.Count(info.Segments, "segment"), fault.Count(info.Partitions, "partition"))},
-		{"partition by", partitionText(info)},
-		{"sort by", sortText(info)},
+		{"partition by", info.PartitionText()},
+		{"sort by", info.SortText()},
 		{"primary key", strings.Join(info.Options.PrimaryKey, ", ")},
 		{"sequence by", info.Options.SequenceBy},
 		{"lookup", strings.Join(info.Options.Lookup, ", ")},
@@ -245,7 +223,7 @@ func retained(o wire.TableOptions) string {
 	case o.RetainFor == 0:
 		return fault.Count(o.RetainVersions, "version")
 	}
-	return fmt.Sprintf("the newest %s, and older ones for %s, thinned to one per minute, then one per hour", fault.Count(o.RetainVersions, "version"), spanText(o.RetainFor))
+	return fmt.Sprintf("the newest %s, and older versions for %s, thinned to one per minute, then one per hour", fault.Count(o.RetainVersions, "version"), spanText(o.RetainFor))
 }
 
 func tableHistory(conn *connection, out *output) *cobra.Command {
@@ -287,9 +265,9 @@ func printCommits(out *output, h []wire.Commit) error {
 func tableRename(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rename TABLE NAME",
-		Short: "Give a table another name",
-		Long: `Give a table another name. It keeps its versions, and loads that are running go on.
-Queries that begin later must use the new name.`,
+		Short: "Rename a table",
+		Long: `Rename a table. The table keeps its versions, and running loads continue. New queries
+must use the new name.`,
 		Example:           "  tarn table rename orders orders_old\n  tarn table rename orders shop.orders",
 		Args:              args(cobra.ExactArgs(2)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -307,9 +285,9 @@ func tableDrop(conn *connection, term *terminal) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use:   "drop TABLE",
-		Short: "Delete a table with all its versions",
-		Long: `Delete a table with all its versions. "tarn table undrop" brings it back for 7 days,
-or until a full disk needs the space.`,
+		Short: "Drop a table with all its versions",
+		Long: `Drop a table with all its versions. "tarn table undrop" can restore the table for
+7 days, or until a full disk needs the space.`,
 		Example:           "  tarn table drop orders --yes",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -322,7 +300,7 @@ or until a full disk needs the space.`,
 		if err := n.DropTable(ctx, args[0]); err != nil {
 			return err
 		}
-		term.note("to bring it back: tarn table undrop %s", args[0])
+		term.note("to restore it: tarn table undrop %s", args[0])
 		return term.printLine("table %s is dropped", args[0])
 	})
 	return c
@@ -332,10 +310,11 @@ func tableUndrop(conn *connection, term *terminal) *cobra.Command {
 	var req wire.UndropTable
 	c := &cobra.Command{
 		Use:   "undrop TABLE",
-		Short: "Bring back a dropped table with all its versions",
-		Long: `Bring back a dropped table with all its versions. That works for 7 days, or until a
-full disk needs the space. "tarn table list --dropped" lists the tables. Of several
-with the same name the last dropped comes back; the others are named by their id.`,
+		Short: "Restore a dropped table with all its versions",
+		Long: `Restore a dropped table with all its versions. This works for 7 days, or until a full
+disk needs the space. "tarn table list --dropped" lists the restorable tables. If several
+have the same name, the most recently dropped table is restored; use a table id to
+restore an earlier table.`,
 		Example: "  tarn table undrop orders\n  tarn table undrop orders --as orders_old",
 		Args:    args(cobra.ExactArgs(1)),
 		ValidArgsFunction: func(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
@@ -348,11 +327,11 @@ with the same name the last dropped comes back; the others are named by their id
 				if err != nil {
 					return err
 				}
-				return term.printLine("table %s is back, version %d, %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
+				return term.printLine("table %s is restored, version %d, %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
 			})
 		},
 	}
-	c.Flags().StringVar(&req.As, "as", "", "`NAME` for the table, if the old one is taken")
+	c.Flags().StringVar(&req.As, "as", "", "`NAME` restore the table under this name")
 	return c
 }
 
@@ -360,15 +339,15 @@ func tableRollback(conn *connection, term *terminal) *cobra.Command {
 	var to string
 	c := &cobra.Command{
 		Use:   "rollback TABLE --to VERSION|TIME",
-		Short: "Give a table the rows of an earlier version again",
-		Long: `Give a table the rows of an earlier version again. That makes a new version, and
-nothing is written again, so it takes no time and can itself be rolled back. The
-columns and options of the table stay as they are.`,
+		Short: "Roll back a table to an earlier version",
+		Long: `Roll back a table to an earlier version. The rollback is a new version that rewrites
+no data, so it is instant and can itself be rolled back. The table's columns and
+options do not change.`,
 		Example:           "  tarn table rollback orders --to 42\n  tarn table rollback orders --to 30m",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
-	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: the number of a version, or a time as in --at")
+	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: version to roll back to: a version number (42), a UTC time or a duration ago (2h)")
 	c.MarkFlagRequired("to")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		at, err := parseAt("--to", to, time.Now())
@@ -393,12 +372,12 @@ func tableClone(conn *connection, term *terminal) *cobra.Command {
 	var when string
 	c := &cobra.Command{
 		Use:   "clone TABLE NEW",
-		Short: "Create a table with the rows of another one, without a copy",
-		Long: `Create a table with the rows, columns and options of another one. That copies no row,
-so it takes no time and no space. Afterwards both tables live on independently: a
-change of one does not concern the other, and either can be dropped.
+		Short: "Create a zero-copy clone of a table",
+		Long: `Create a zero-copy clone of a table, with the same rows, columns and options. Cloning
+is instant and uses no extra space. The two tables are independent: either can be
+changed or dropped without affecting the other.
 
-The new table continues the version numbers of the old one.`,
+The clone's version numbers continue from the source table's version.`,
 		Example:           "  tarn table clone orders trial\n  tarn table clone orders orders_march --at 2026-03-31",
 		Args:              args(cobra.ExactArgs(2)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -426,16 +405,16 @@ func tableDiff(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "diff TABLE --from VERSION|TIME",
 		Short: "Show the rows that were removed and added between two versions",
-		Long: `Show the rows that were removed and added between two versions. The first column has
-"-" for a removed row and "+" for an added one; a changed row has both. Only what is
-different between the versions is read.`,
+		Long: `Show the rows that were removed and added between two versions. The first column is
+"-" for a removed row and "+" for an added row; an updated row appears as both. Only
+data that differs between the versions is read.`,
 		Example:           "  tarn table diff orders --from 42\n  tarn table diff orders --from 2h --to 42 --count\n  tarn table diff orders --from 42 --output parquet > changes.parquet",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
-	c.Flags().StringVar(&from, "from", "", "`VERSION|TIME`: the number of the earlier version, or a time as in --at")
-	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: the later version (default: the newest)")
-	c.Flags().BoolVar(&count, "count", false, "only count the rows")
+	c.Flags().StringVar(&from, "from", "", "`VERSION|TIME`: earlier version: a version number (42), a UTC time or a duration ago (2h)")
+	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: later version (default: the newest version)")
+	c.Flags().BoolVar(&count, "count", false, "print only the numbers of removed and added rows")
 	c.MarkFlagRequired("from")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		earlier, err := parseAt("--from", from, time.Now())
@@ -510,7 +489,7 @@ func confirmDrop(ctx context.Context, term *terminal, n *client.Client, name str
 	fmt.Fprintf(term.stderr, "This deletes table %s with %s, version %d. Type its name to proceed: ", info.Name, fault.Count(info.Rows, "row"), info.Version)
 	typed, _ := bufio.NewReader(term.stdin).ReadString('\n')
 	if strings.TrimSpace(typed) != info.Name {
-		return fault.Errorf(fault.InvalidArgument, "table %s is unchanged, because %q was typed", info.Name, strings.TrimSpace(typed))
+		return fault.Errorf(fault.InvalidArgument, "table %s was not dropped: the confirmation %q does not match its name", info.Name, strings.TrimSpace(typed))
 	}
 	return nil
 }

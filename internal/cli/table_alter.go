@@ -19,38 +19,35 @@ func tableAlter(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:   "alter TABLE add|drop|rename|widen|set …",
 		Short: "Change a table's columns or options",
-		Long: `Change a table's columns or options. This makes a new version of the table.
-Existing rows are not rewritten: a new column is null in them, and values of an
-older type are converted when they are read.
+		Long: `Change a table's columns or options. Each change creates a new table version.
+Existing rows are not rewritten: a new column reads as null, and values of a widened
+column are converted on read.
 
-  add "COLUMN TYPE"         add a column, which may be null
-  drop COLUMN               remove a column
+  add "COLUMN TYPE"         add a nullable column
+  drop COLUMN               drop a column
   rename COLUMN TO          rename a column
-  widen COLUMN TYPE         change the type to one that holds all values
-                            exactly: more digits, a finer unit of time, more
-                            fields in a struct, or string
+  widen COLUMN TYPE         change the type without loss: more digits, a finer
+                            time unit, more struct fields, or string
   set OPTION=VALUE…         change options
 
-Options for all rows:
+Options that apply to all rows:
 
-  tier=TIER                 disks for merged rows: hot, warm, cold, archive, or
-                            auto (the disks of new rows)
-  scheme=K+M                data and parity shards of a stripe, as in 4+2, or
-                            auto (depends on the size of the cluster)
-  retain-versions=N         number of old versions to keep
-  retain-for=TIME           how long older versions are kept, thinned out
+  tier=TIER                 storage tier for merged rows: hot, warm, cold,
+                            archive, or auto (the same tier as new rows)
+  scheme=K+M                erasure coding scheme, such as 4+2, or auto (based
+                            on the cluster size)
+  retain-versions=N         number of newest versions to keep
+  retain-for=TIME           how long to keep a sample of older versions
+  primary-key=COL,…         primary key; existing rows must be unique
 
-Options for new rows:
+Options that apply to new rows:
 
-  flush-interval=TIME       how long appends wait for each other
-  lookup=COL,…              columns with an index for single values
-  text=COL,…                columns with an index for has_token
-  profile=PROFILE           compression: default, fast or compact
-
-  primary-key=COL,…         columns whose values together are unique; the rows
-                            that are there are checked
-  sequence-by=COL           of several rows with one primary key, the one with
-                            the highest value wins, whenever it arrives`,
+  flush-interval=TIME       group commit window: how long appends are batched
+  lookup=COL,…              columns that get a point lookup index
+  text=COL,…                columns that get a full-text index, for has_token
+  profile=PROFILE           compression profile: default, fast or compact
+  sequence-by=COL           sequence column: for each primary key, the row with
+                            the highest value wins, regardless of arrival order`,
 		Example: `  tarn table alter orders add "note string"
   tarn table alter orders rename price unit_price
   tarn table alter orders widen quantity 'decimal(12,2)'
@@ -106,7 +103,7 @@ func alteration(ctx context.Context, n *client.Client, table, verb string, args 
 	return req, err
 }
 
-// changedOptions returns the table's options with the given ones replaced.
+// changedOptions returns the table's options with the OPTION=VALUE changes applied.
 func changedOptions(ctx context.Context, n *client.Client, table string, changes []string) (*wire.TableOptions, error) {
 	info, err := n.Table(ctx, table, expr.At{})
 	if err != nil {
@@ -125,7 +122,7 @@ var optionNames = []string{"flush-interval", "retain-versions", "retain-for", "p
 func setOption(o *wire.TableOptions, change string) (err error) {
 	name, value, ok := strings.Cut(change, "=")
 	if !ok {
-		return fault.Errorf(fault.InvalidArgument, "%q is not of the form OPTION=VALUE", change).WithHint("the options are %s", strings.Join(optionNames, ", "))
+		return fault.Errorf(fault.InvalidArgument, "%q is not of the form OPTION=VALUE", change).WithHint("valid options: %s", strings.Join(optionNames, ", "))
 	}
 	switch strings.ReplaceAll(name, "_", "-") {
 	case "flush-interval":
@@ -134,7 +131,7 @@ func setOption(o *wire.TableOptions, change string) (err error) {
 		o.RetainFor, err = parseSpan(value)
 	case "profile":
 		if _, known := codec.ParseProfile(value); !known || value == "" {
-			return fault.Errorf(fault.InvalidArgument, "profile is %[2]q; want one of %[1]s", strings.Join(codec.Profiles, ", "), value)
+			return fault.Errorf(fault.InvalidArgument, "profile is %[2]q; it must be one of %[1]s", strings.Join(codec.Profiles, ", "), value)
 		}
 		o.Profile = value
 	case "tier":
@@ -154,11 +151,11 @@ func setOption(o *wire.TableOptions, change string) (err error) {
 	case "retain-versions":
 		o.RetainVersions, err = strconv.ParseInt(value, 10, 64)
 		if err != nil || o.RetainVersions < 1 {
-			return fault.Errorf(fault.InvalidArgument, "retain-versions is %q; want 1 or more", value)
+			return fault.Errorf(fault.InvalidArgument, "retain-versions is %q; it must be 1 or more", value)
 		}
 	default:
-		return fault.Errorf(fault.InvalidArgument, "a table has no option %q%s", name, fault.DidYouMean(name, optionNames)).
-			WithHint("the options are %s", strings.Join(optionNames, ", "))
+		return fault.Errorf(fault.InvalidArgument, "unknown table option %q%s", name, fault.DidYouMean(name, optionNames)).
+			WithHint("valid options: %s", strings.Join(optionNames, ", "))
 	}
 	return err
 }

@@ -49,14 +49,14 @@ func (t *terminal) printLine(format string, args ...any) error {
 	return err
 }
 
-// note prints a remark about the output, on a terminal only.
+// note prints a remark to standard error, but only in interactive use.
 func (t *terminal) note(format string, args ...any) {
 	if t.outTerminal && t.errTerminal {
 		fmt.Fprintf(t.stderr, format+"\n", args...)
 	}
 }
 
-// progressWriter returns the terminal for the progress of queries, or nil if nobody reads it.
+// progressWriter returns the stream for progress displays, or nil if standard error is not a capable terminal.
 func (t *terminal) progressWriter() io.Writer {
 	if !t.errTerminal || t.isDumb() {
 		return nil
@@ -64,11 +64,11 @@ func (t *terminal) progressWriter() io.Writer {
 	return unescaped(t.stderr)
 }
 
-// pair is one property of what a command describes.
+// pair is a name and a value in a two-column listing.
 type pair struct{ name, value string }
 
-// printPairs writes names and values in two columns, and leaves out empty values.
-// Values may have control characters, because some come from other machines.
+// printPairs prints names and values in two columns, omitting empty values. It escapes control characters, because values may come
+// from other machines.
 func (t *terminal) printPairs(pairs []pair) error {
 	pairs = slices.DeleteFunc(pairs, func(p pair) bool { return p.value == "" })
 	for i := range pairs {
@@ -78,7 +78,7 @@ func (t *terminal) printPairs(pairs []pair) error {
 	return err
 }
 
-// printWrapped writes a line. On a narrow terminal it continues indented.
+// printWrapped prints a line, wrapped to the terminal width with a hanging indent.
 func (t *terminal) printWrapped(text string) error {
 	const indent = "  "
 	if t.width == 0 {
@@ -122,11 +122,10 @@ func (t *terminal) aligned(pairs []pair, gap int) string {
 // wantsColor reports whether colors may be written to a terminal.
 func (t *terminal) wantsColor() bool { return t.getenv("NO_COLOR") == "" && !t.isDumb() }
 
-// isDumb reports whether the terminal knows no control characters, such as that of an editor.
+// isDumb reports whether the terminal lacks support for escape sequences, as in some editors.
 func (t *terminal) isDumb() bool { return t.getenv("TERM") == "dumb" }
 
-// unescaped returns the stream below a.out or a.err that takes control characters, for data,
-// colors and progress bars. Text that may come from elsewhere must not be written to it.
+// unescaped returns the raw stream under stdout or stderr, for data, colors and progress bars. Untrusted text must not be written to it.
 func unescaped(w io.Writer) io.Writer {
 	if p, ok := w.(*sink.PrintableWriter); ok {
 		return p.Unwrap()
@@ -134,7 +133,7 @@ func unescaped(w io.Writer) io.Writer {
 	return w
 }
 
-// openInput opens a file that a flag names. A named pipe without a writer is reported.
+// openInput opens a file for reading. It prints a notice while it waits for a named pipe's writer.
 func (t *terminal) openInput(ctx context.Context, path string) (*os.File, error) {
 	return pipe.Open(ctx, path, func() { t.reportWait(path) })
 }

@@ -17,7 +17,7 @@ import (
 )
 
 func tierCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "tier", Short: "Move rows to other disks by their age"})
+	c := conn.addFlags(&cobra.Command{Use: "tier", Short: "Manage storage tiers and lifecycle policies"})
 	c.AddCommand(tierSet(conn, out.terminal), tierPlan(conn, out), tierExplain(conn, out), tierRestore(conn, out.terminal), tierReport(conn, out), tierForecast(conn, out))
 	return group(c)
 }
@@ -25,18 +25,19 @@ func tierCommand(conn *connection, out *output) *cobra.Command {
 func tierSet(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set TABLE POLICY",
-		Short: "Say on which tier rows are, by their age",
-		Long: `Say on which tier the rows of a table are, by their age. They move by themselves.
+		Short: "Set a table's storage policy, which moves rows between tiers by age",
+		Long: `Set a table's storage (lifecycle) policy, which moves rows between tiers by age, in
+the background. A policy consists of these clauses:
 
-  hot for 30 days       new rows are on tier hot for so long
-  warm until 1 year     then on warm, until they are a year old
-  then cold             and then on cold
-  then vault tape and cloud   instead of the last tier: only in these vaults
-  delete after 10 years
+  hot for 30 days               keep new rows on the hot tier for 30 days
+  warm until 1 year             then on the warm tier until they are a year old
+  then cold                     then on the cold tier
+  then vault tape and cloud     or, as the last step, archive to these vaults
+  delete after 10 years         delete rows at this age (TTL)
   keep hot while read more than 20 times a week
 
-The age of a row is that of its date or timestamp. If the table has several such
-columns, name one: "…; by ordered_at". "auto" removes the policy.`,
+A row's age comes from its date or timestamp column. If the table has several such
+columns, name the column: "…; by ordered_at". The policy "auto" removes the policy.`,
 		Example:           "  tarn tier set orders 'hot for 30 days, warm until 1 year, then cold; delete after 10 years'\n  tarn tier set orders auto",
 		Args:              args(cobra.ExactArgs(2)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -57,7 +58,7 @@ func setPolicy(ctx context.Context, term *terminal, n *client.Client, table, tex
 		return err
 	}
 	if info.Options.StoragePolicy == "" {
-		fmt.Fprintf(term.stdout, "%s has no storage policy any more; its rows stay where they are, until: tarn table alter %[1]s set tier=hot; or, for archived ones: tarn tier restore %[1]s\n", info.Name)
+		fmt.Fprintf(term.stdout, "%s has no storage policy any more, and its rows stay on their current tiers; to move them: tarn table alter %[1]s set tier=hot; to restore archived rows: tarn tier restore %[1]s\n", info.Name)
 		return nil
 	}
 	fmt.Fprintf(term.stdout, "%s: %s\n", info.Name, info.Options.StoragePolicy)
@@ -70,16 +71,16 @@ func tierRestore(conn *connection, term *terminal) *cobra.Command {
 	span := ""
 	c := &cobra.Command{
 		Use:   "restore TABLE",
-		Short: "Bring archived rows back from their vaults, for a while",
-		Long: `Bring archived rows back from their vaults, for a while. The command waits until they
-are there. If it ends before, the rows come back all the same, as soon as their vault is
-connected to a node.`,
+		Short: "Temporarily restore archived rows from their vaults",
+		Long: `Temporarily restore archived rows from their vaults to the cluster's disks. The command
+waits for the restore to finish. If it is interrupted, the restore continues in the
+background as soon as the vault is connected to a node.`,
 		Example:           "  tarn tier restore orders --where \"ordered_at < DATE '2020-01-01'\" --for 7d",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
-	c.Flags().StringVar(&where, "where", "", "`CONDITION` of the rows (default: all archived rows of the table)")
-	c.Flags().StringVar(&span, "for", "7d", "`AGE` after which they are only in the vaults again")
+	c.Flags().StringVar(&where, "where", "", "`CONDITION` SQL condition that selects the rows to restore (default: all archived rows of the table)")
+	c.Flags().StringVar(&span, "for", "7d", "`AGE` how long the restored rows stay on disk")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		req.Table = args[0]
 		req.For, err = parseSpan(span)
@@ -92,7 +93,7 @@ connected to a node.`,
 		return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
 			done, err := client.Call(ctx, n, wire.ActionRestoreRows, req)
 			if err == nil && done.Rows == 0 {
-				fmt.Fprintln(term.stdout, "none of these rows is archived")
+				fmt.Fprintln(term.stdout, "no matching rows are archived")
 			} else if err == nil {
 				fmt.Fprintf(term.stdout, "%s with %s are on the disks until %s\n", fault.Count(done.Rows, "row"), health.Bytes(done.Bytes), done.Until.Format(time.DateOnly))
 			}
@@ -105,7 +106,7 @@ connected to a node.`,
 func tierPlan(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:               "plan TABLE",
-		Short:             "List the rows that are on their way to another tier",
+		Short:             "List a table's pending moves between tiers",
 		Example:           "  tarn tier plan orders",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -119,7 +120,7 @@ func tierPlan(conn *connection, out *output) *cobra.Command {
 func tierExplain(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:               "explain TABLE [PARTITION]",
-		Short:             "Say why rows are on their tier, and when they move",
+		Short:             "Explain each partition's tier, and when it moves next",
 		Example:           "  tarn tier explain orders\n  tarn tier explain orders ordered_at_month=2025-03",
 		Args:              args(cobra.RangeArgs(1, 2)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -130,7 +131,7 @@ func tierExplain(conn *connection, out *output) *cobra.Command {
 	return out.formatFlag(c)
 }
 
-// listPlaces prints the places of a table for which choose returns true.
+// listPlaces prints the tier placements of a table for which choose returns true.
 func listPlaces(ctx context.Context, conn *connection, out *output, table string, choose func(wire.TierPlace) bool) error {
 	return conn.withClient(ctx, func(n *client.Client) error {
 		list, err := n.Tiers(ctx, table)
@@ -138,7 +139,7 @@ func listPlaces(ctx context.Context, conn *connection, out *output, table string
 			return err
 		}
 		if len(list.Places) > 0 && !slices.ContainsFunc(list.Places, choose) {
-			fmt.Fprintln(out.stderr, "nothing to show: all rows of the table are where they belong, or it has no such partition")
+			fmt.Fprintln(out.stderr, "nothing to show: all rows are on their target tier, or the partition does not exist")
 		}
 		all := slices.DeleteFunc(list.Places, func(p wire.TierPlace) bool { return !choose(p) })
 		type row = wire.TierPlace
@@ -158,7 +159,7 @@ func listPlaces(ctx context.Context, conn *connection, out *output, table string
 	})
 }
 
-// printMoves says how long all moves take, and what they save.
+// printMoves prints the estimated duration and the monthly savings of the pending moves.
 func printMoves(term *terminal, all []wire.TierPlace, rate int64) {
 	bytes := int64(0)
 	saves := 0.0
@@ -172,7 +173,7 @@ func printMoves(term *terminal, all []wire.TierPlace, rate int64) {
 		return
 	}
 	took := time.Duration(2*bytes/rate+1) * time.Second // they are written and read back
-	fmt.Fprintf(term.stdout, "\n%s move, in about %v.", health.Bytes(bytes), took)
+	fmt.Fprintf(term.stdout, "\n%s to move, in about %v.", health.Bytes(bytes), took)
 	if saves > 0 {
 		fmt.Fprintf(term.stdout, " That saves %.2f a month.", saves)
 	}
@@ -182,12 +183,11 @@ func printMoves(term *terminal, all []wire.TierPlace, rate int64) {
 func tierReport(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "report",
-		Short: "Show what the storage of each table costs in a month",
-		Long: `Show how many bytes each table has on each tier, and what they cost in a month.
-Redundancy is parity and further copies. A line without a table has older versions
-and dropped tables.
+		Short: "Show the monthly storage cost of each table",
+		Long: `Show each table's size and monthly cost on each tier. The redundancy column counts
+parity and replicas. A line without a table name covers old versions and dropped tables.
 
-The prices are those of the disks: tarn disk set ID cost=4`,
+Costs are based on the disk prices: tarn disk set ID cost=4`,
 		Example: "  tarn tier report\n  tarn tier report --output json",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
@@ -201,7 +201,7 @@ The prices are those of the disks: tarn disk set ID cost=4`,
 	return out.formatFlag(c)
 }
 
-// cloudPrices are those of S3 for a TB and month, in dollars (us-east-1, 2026).
+// cloudPrices are S3's prices in dollars per TB and month (us-east-1, 2026).
 var cloudPrices = []struct {
 	class string
 	cost  float64
@@ -226,7 +226,7 @@ func printTierReport(out *output, r wire.TierReport) error {
 		data += s.Data
 		cost += s.Cost
 	}
-	fmt.Fprintf(out.stdout, "\nIn a month this costs %.2f. All on the fastest tier: %.2f.\n", cost, r.Hot)
+	fmt.Fprintf(out.stdout, "\nMonthly cost: %.2f. With all data on the fastest tier: %.2f.\n", cost, r.Hot)
 	fmt.Fprint(out.stdout, "The same data in the cloud, in dollars:")
 	for i, p := range cloudPrices {
 		if i > 0 {

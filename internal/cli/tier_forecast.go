@@ -17,19 +17,19 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// forecast is what a storage policy will cost, month by month.
+// forecast holds the inputs of a storage cost forecast.
 type forecast struct {
 	policy   *policy.Policy
-	rows     []policy.Rows // those of now
-	perMonth float64       // new bytes
+	rows     []policy.Rows // existing rows
+	perMonth float64       // growth in bytes
 	prices   map[string]float64
 }
 
-// costs is what storage costs in a month.
+// costs is the forecast for one month.
 type costs struct {
 	month         time.Time
 	bytes         int64
-	cost, fastest float64 // by the policy, and if all rows stayed on the first tier
+	cost, fastest float64 // with the policy, and with all rows on the first tier
 }
 
 func tierForecast(conn *connection, out *output) *cobra.Command {
@@ -41,29 +41,29 @@ func tierForecast(conn *connection, out *output) *cobra.Command {
 	svg := ""
 	c := &cobra.Command{
 		Use:   "forecast [TABLE]",
-		Short: "Show what the storage of a table will cost, month by month",
-		Long: `Show what the storage of a table will cost, month by month, if as many new rows
-arrive as in the last one. fastest is the price without a policy.
+		Short: "Forecast a table's monthly storage cost",
+		Long: `Forecast a table's monthly storage cost, assuming that it keeps growing as in the last
+month. The column "fastest" is the cost if all rows stay on the fastest tier.
 
-With --policy it needs no table and no cluster.`,
+With --policy, --new and --price, no table and no cluster is needed.`,
 		Example: "  tarn tier forecast orders --chart\n" +
 			"  tarn tier forecast --policy 'hot for 30 days, then cold' --new 800GB --price hot=25,cold=4 --months 120 --every 12 --svg cost.svg",
 		Args:              args(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
-	c.Flags().IntVar(&months, "months", months, "`N` months from now")
-	c.Flags().IntVar(&every, "every", every, "`N` list only each Nth month")
-	c.Flags().StringVar(&text, "policy", "", "`POLICY` instead of that of the table")
-	c.Flags().StringVar(&arriving, "new", "", "`SIZE` of the new rows in a month, on the disks")
-	c.Flags().StringToStringVar(&prices, "price", nil, "`TIER=PRICE,…` of a TB and month, instead of those of the disks")
-	c.Flags().StringVar(&svg, "svg", "", "`FILE` for a picture")
-	c.Flags().BoolVar(&out.chart, "chart", false, "draw the costs")
+	c.Flags().IntVar(&months, "months", months, "`N` number of months to forecast")
+	c.Flags().IntVar(&every, "every", every, "`N` list only every Nth month")
+	c.Flags().StringVar(&text, "policy", "", "`POLICY` storage policy to simulate (default: the table's policy)")
+	c.Flags().StringVar(&arriving, "new", "", "`SIZE` growth per month on disk, including redundancy (default: last month's growth)")
+	c.Flags().StringToStringVar(&prices, "price", nil, "`TIER=PRICE,…` price per TB and month for each tier (default: the disk prices)")
+	c.Flags().StringVar(&svg, "svg", "", "`FILE` also write the chart to this SVG file")
+	c.Flags().BoolVar(&out.chart, "chart", false, "draw the costs as a chart")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if every < 1 {
-			return fault.Errorf(fault.InvalidArgument, "--every is %d; want at least 1 month", every)
+			return fault.Errorf(fault.InvalidArgument, "--every is %d; it must be at least 1 month", every)
 		}
 		if months < 1 || months > 1200 {
-			return fault.Errorf(fault.InvalidArgument, "a forecast has 1 to 1200 months")
+			return fault.Errorf(fault.InvalidArgument, "--months must be from 1 to 1200")
 		}
 		f := &forecast{prices: map[string]float64{}}
 		if len(args) == 1 {
@@ -81,7 +81,7 @@ With --policy it needs no table and no cluster.`,
 	return out.formatFlag(c)
 }
 
-// read reads the rows of a table, its policy and the prices of the disks.
+// read fetches a table's size by age, its policy and the disk prices.
 func (f *forecast) read(ctx context.Context, n *client.Client, table string) error {
 	list, err := n.Tiers(ctx, table)
 	if err != nil {
@@ -116,7 +116,7 @@ func (f *forecast) read(ctx context.Context, n *client.Client, table string) err
 	return nil
 }
 
-// set replaces what flags name.
+// set applies --policy, --new and --price, and checks that the inputs are complete.
 func (f *forecast) set(text, arriving string, prices map[string]string) (err error) {
 	if text != "" {
 		f.policy, err = policy.Parse(text)
@@ -125,14 +125,14 @@ func (f *forecast) set(text, arriving string, prices map[string]string) (err err
 		}
 	}
 	if f.policy == nil {
-		return fault.Errorf(fault.InvalidArgument, "name a table, or give a --policy").WithHint("tarn tier forecast --policy '%s' --new 1TB --price hot=25,warm=12,cold=4", policy.Example)
+		return fault.Errorf(fault.InvalidArgument, "a table or --policy is required").WithHint("tarn tier forecast --policy '%s' --new 1TB --price hot=25,warm=12,cold=4", policy.Example)
 	}
 	switch arriving {
 	case "0":
 		f.perMonth = 0
 	case "":
 		if f.perMonth == 0 && len(f.rows) == 0 {
-			return fault.Errorf(fault.InvalidArgument, "there are no rows yet").WithHint("say how many arrive in a month: --new 1TB")
+			return fault.Errorf(fault.InvalidArgument, "the growth rate is unknown, because there are no rows yet").WithHint("specify the growth per month: --new 1TB")
 		}
 	default:
 		bytes, err := parseBytes(arriving)
@@ -141,12 +141,12 @@ func (f *forecast) set(text, arriving string, prices map[string]string) (err err
 		}
 		f.perMonth = float64(bytes)
 	}
-	if f.prices == nil { // no disk has one
+	if f.prices == nil { // no disk has a price
 		f.prices = map[string]float64{}
 	}
 	for tier, price := range prices {
 		if !slices.Contains(tiering.Tiers, tier) {
-			return fault.Errorf(fault.InvalidArgument, "there is no tier %q; the tiers are %s", tier, strings.Join(tiering.Tiers, ", "))
+			return fault.Errorf(fault.InvalidArgument, "unknown tier %q; the tiers are %s", tier, strings.Join(tiering.Tiers, ", "))
 		}
 		f.prices[tier], err = parsePrice(price)
 		if err != nil {
@@ -175,7 +175,7 @@ func (f *forecast) costs(now time.Time, months int) []costs {
 	return all
 }
 
-// printForecast prints costs as a list or a chart, and writes a picture of them to a file if svg names one.
+// printForecast prints the costs as a list or a chart. If svg is set, it also writes the chart to that file.
 func printForecast(out *output, all []costs, every int, svg string) error {
 	month := func(c costs) time.Time { return c.month }
 	s, drawn := listOf(times("month", all, month), amounts("cost", all, func(c costs) float64 { return c.cost }), amounts("fastest", all, func(c costs) float64 { return c.fastest }))
@@ -209,7 +209,7 @@ func printForecast(out *output, all []costs, every int, svg string) error {
 		amounts("fastest", some, func(c costs) float64 { return c.fastest }),
 	)
 	if err == nil && out.format == "table" {
-		fmt.Fprintf(out.stdout, "\nIn %d months this costs %.0f. All on the fastest tier: %.0f.\n", len(all), cost, fastest)
+		fmt.Fprintf(out.stdout, "\nCost over %d months: %.0f. With all data on the fastest tier: %.0f.\n", len(all), cost, fastest)
 	}
 	return err
 }

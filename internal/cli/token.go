@@ -22,8 +22,8 @@ func tokenCreate(conn *connection, term *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create and print an access token",
-		Long: `Create and print an access token. It cannot be shown again, because the cluster
-keeps no copy. Clients use it with --token and --ca: see "tarn cluster ca".`,
+		Long: `Create and print an access token. The token cannot be shown again, because the cluster
+does not store it. Clients use it with --token and --ca: see "tarn cluster ca".`,
 		Example: "  tarn token create dashboard --role reader --for 90d > dashboard.token",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -43,17 +43,17 @@ keeps no copy. Clients use it with --token and --ca: see "tarn cluster ca".`,
 			})
 		},
 	}
-	c.Flags().StringVar(&span, "for", "", "`TIME` lifetime of the token, such as 90d (default: unlimited)")
+	c.Flags().StringVar(&span, "for", "", "`TIME` token lifetime, such as 90d (default: unlimited)")
 	return withRole(c, &role)
 }
 
 func tokenKey(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:   "key [NAME]",
-		Short: "Print the S3 key of an access token",
-		Long: `Print the S3 key of an access token, as variables of the environment. The key has
-the role of the token, and ends with it. Without NAME, it is the key of the token
-of this call. The keys of other tokens need the role admin.`,
+		Short: "Print the S3 credentials of an access token",
+		Long: `Print the S3 access key of an access token, as environment variables. The key has the
+token's role and expires with the token. NAME defaults to the token that this command
+authenticates with. Other tokens' keys require the admin role.`,
 		Example: "  export $(tarn token key dashboard)",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
@@ -66,8 +66,7 @@ of this call. The keys of other tokens need the role admin.`,
 	}
 }
 
-// printSecret prints only the secret on standard output, so that it can go into a
-// file. The rest is a note on the terminal.
+// printSecret prints only the token on standard output, so that it can be redirected to a file. Its id and expiry go to standard error.
 func printSecret(term *terminal, s wire.Secret) error {
 	until := "forever"
 	if !s.Expires.IsZero() {

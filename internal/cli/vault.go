@@ -13,7 +13,7 @@ import (
 )
 
 func vaultCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "vault", Short: "Name disks, tapes and buckets outside of the cluster"})
+	c := conn.addFlags(&cobra.Command{Use: "vault", Short: "Manage backup and archive targets (vaults)"})
 	c.AddCommand(vaultAdd(conn, out.terminal), vaultList(conn, out), vaultVerify(conn, out.terminal), vaultRemove(conn))
 	return group(c)
 }
@@ -23,24 +23,24 @@ func vaultAdd(conn *connection, term *terminal) *cobra.Command {
 	keyFile := ""
 	c := &cobra.Command{
 		Use:   "add NAME PLACE",
-		Short: "Make a directory or a bucket a vault",
-		Long: `Make a directory or a bucket a vault, for backups and for the rows that storage
-policies archive.
+		Short: "Register a directory or an S3 bucket as a vault",
+		Long: `Register a directory or an S3 bucket as a vault: a target for backups and for rows
+that storage policies archive.
 
-PLACE is a directory of the node at --addr: a removable disk, a tape with a file
-system, or a directory of another machine. Or it is a bucket: s3://BUCKET/PREFIX, with
-?endpoint=https://HOST if it is not on AWS. The node takes the access key from
-AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
+PLACE is a directory on the node at --addr, such as a removable disk, an LTFS tape or
+a network share. Or it is s3://BUCKET/PREFIX, with ?endpoint=https://HOST for services
+other than AWS. The node reads its S3 credentials from AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
 
---encrypt prints the key of the vault. Keep it outside of the building.`,
+--encrypt prints the vault's encryption key. Store the key off-site.`,
 		Example: `  tarn vault add shelf /mnt/shelf
   tarn vault add tape /mnt/ltfs --encrypt
   tarn vault add cloud 's3://lake/archive?region=eu-central-1' --durable`,
 		Args: args(cobra.ExactArgs(2)),
 	}
-	c.Flags().BoolVar(&req.Durable, "durable", false, "rows may be in this vault alone, because it has several copies itself")
-	c.Flags().BoolVar(&req.Encrypt, "encrypt", false, "encrypt everything in the vault")
-	c.Flags().StringVar(&keyFile, "key-file", "", "`FILE` with the key of a vault that is encrypted already")
+	c.Flags().BoolVar(&req.Durable, "durable", false, "the vault is redundant itself, so it may hold the only copy of archived rows")
+	c.Flags().BoolVar(&req.Encrypt, "encrypt", false, "encrypt all data in the vault")
+	c.Flags().StringVar(&keyFile, "key-file", "", "`FILE` file with the key of an existing encrypted vault")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		req.Name = args[0]
 		req.Place = args[1]
@@ -58,10 +58,10 @@ AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
 			}
 			fmt.Fprintf(term.stderr, "vault %s is at %s\n", req.Name, req.Place)
 			if added.Foreign {
-				fmt.Fprintln(term.stderr, "it belongs to another cluster, so this one only reads it: tarn backup restore "+req.Name)
+				fmt.Fprintln(term.stderr, "the vault belongs to another cluster and is read-only here: tarn backup restore "+req.Name)
 			}
 			if added.Key != "" && keyFile == "" {
-				fmt.Fprintln(term.stderr, "keep this key outside of the building, because nobody can read the vault without it:")
+				fmt.Fprintln(term.stderr, "store this encryption key off-site; the vault cannot be read without it:")
 				fmt.Fprintln(term.stdout, added.Key)
 			}
 			return nil
@@ -73,7 +73,7 @@ AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.
 func vaultList(conn *connection, out *output) *cobra.Command {
 	return out.formatFlag(&cobra.Command{
 		Use:     "list",
-		Short:   "List vaults, and what is in them",
+		Short:   "List the vaults with their state and size",
 		Example: "  tarn vault list",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
@@ -114,7 +114,7 @@ func stateOfVault(v wire.Vault) string {
 func vaultVerify(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{
 		Use:     "verify NAME",
-		Short:   "Read everything in a vault back, and compare its checksums",
+		Short:   "Verify the checksums of all files in a vault",
 		Example: "  tarn vault verify tape",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE:    func(c *cobra.Command, args []string) error { return verifyVault(c, conn, term, args[0], "") },
@@ -124,7 +124,7 @@ func vaultVerify(conn *connection, term *terminal) *cobra.Command {
 func vaultRemove(conn *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove NAME",
-		Short:   "Forget a vault that has no archived rows; its files stay",
+		Short:   "Unregister a vault without archived rows; its files are kept",
 		Example: "  tarn vault remove tape",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {

@@ -1,4 +1,4 @@
-package cli
+package load
 
 import (
 	"errors"
@@ -16,25 +16,25 @@ func TestRepeatable(t *testing.T) {
 	stopped := fault.Errorf(fault.Canceled, "no receipt came: %w", client.ErrUnknownOutcome)
 	for _, c := range []struct {
 		what string
-		in   ingest
+		l    Loader
 		err  error
 		want bool
 	}{
-		{"a node that stops", ingest{}, stops, true},
-		{"a lost answer", ingest{}, unknown, false},
-		{"a lost answer, with a key", ingest{flags: ingestFlags{key: "k"}}, unknown, true},
-		{"a node that stopped in the commit", ingest{}, stopped, false},
-		{"a node that stopped in the commit, with a key", ingest{flags: ingestFlags{key: "k"}}, stopped, true},
-		{"bad rows were set aside, with a key", ingest{flags: ingestFlags{maxRejects: 1, key: "k"}}, unknown, false},
-		{"bad rows were set aside", ingest{flags: ingestFlags{maxRejects: 1}}, stops, false},
-		{"a bad file", ingest{}, fault.Errorf(fault.InvalidArgument, "bad"), false},
-		{"another error", ingest{}, errors.New("bad"), false},
+		{"a node that stops", Loader{}, stops, true},
+		{"a lost answer", Loader{}, unknown, false},
+		{"a lost answer, with a key", Loader{opts: Options{Key: "k"}}, unknown, true},
+		{"a node that stopped in the commit", Loader{}, stopped, false},
+		{"a node that stopped in the commit, with a key", Loader{opts: Options{Key: "k"}}, stopped, true},
+		{"bad rows were set aside, with a key", Loader{opts: Options{MaxRejects: 1, Key: "k"}}, unknown, false},
+		{"bad rows were set aside", Loader{opts: Options{MaxRejects: 1}}, stops, false},
+		{"a bad file", Loader{}, fault.Errorf(fault.InvalidArgument, "bad"), false},
+		{"another error", Loader{}, errors.New("bad"), false},
 	} {
-		if got := c.in.repeatable("x.csv", c.err); got != c.want {
+		if got := c.l.repeatable("x.csv", c.err); got != c.want {
 			t.Errorf("%s: got %v; want %v", c.what, got, c.want)
 		}
 		for _, pipe := range []string{"-", os.DevNull} {
-			if c.in.repeatable(pipe, c.err) {
+			if c.l.repeatable(pipe, c.err) {
 				t.Errorf("%s: what was read of %s is read again, which cannot be", c.what, pipe)
 			}
 		}

@@ -1,4 +1,4 @@
-package cli
+package load
 
 import (
 	"fmt"
@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// A load that makes this many partitions of so few rows each is slow, and so is every
-// later scan, because each partition has files of its own.
+// Thresholds for the warning about over-partitioning. Many tiny partitions slow down loads and scans, because each partition has its
+// own files.
 const (
 	manyPartitions = 1000
 	tinyPartition  = 10_000 // rows
@@ -22,17 +22,17 @@ const (
 
 // warnPartitions prints a warning before the first batch is loaded if the load would
 // create thousands of tiny partitions. It passes the batches on unchanged.
-func (in *ingest) warnPartitions(src *source.Source, batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
-	if in.checked || len(in.table.PartitionBy) == 0 {
+func (l *Loader) warnPartitions(src *source.Source, batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
+	if l.checked || len(l.table.PartitionBy) == 0 {
 		return batches
 	}
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range batches {
-			if err == nil && !in.checked {
-				in.checked = true
+			if err == nil && !l.checked {
+				l.checked = true
 				_, read, size := src.Progress()
-				if warning := partitionWarning(in.table, batch, float64(size)/float64(max(1, read))); warning != "" {
-					in.progress.print("%s", warning)
+				if warning := partitionWarning(l.table, batch, float64(size)/float64(max(1, read))); warning != "" {
+					l.notice("%s", warning)
 				}
 			}
 			if !yield(batch, err) {
@@ -42,8 +42,8 @@ func (in *ingest) warnPartitions(src *source.Source, batches iter.Seq2[arrow.Rec
 	}
 }
 
-// partitionWarning estimates the partitions of a file from its first batch. scale is the
-// size of the file relative to that of the batch. It returns "" if all is well.
+// partitionWarning estimates a file's partition count from its first batch, and returns a warning or "". scale is the file size
+// divided by the batch size.
 func partitionWarning(t wire.TableInfo, first arrow.RecordBatch, scale float64) string {
 	seen := partitionsOf(t, first)
 	if len(seen) == 0 {
@@ -55,11 +55,11 @@ func partitionWarning(t wire.TableInfo, first arrow.RecordBatch, scale float64) 
 		return ""
 	}
 	return fmt.Sprintf("warning: partitioning by %s makes about %d partitions of %s each, which are slow to load and to scan; a coarser partition, such as %s, makes fewer",
-		partitionText(t), partitions, fault.Count(max(1, rows/partitions), "row"), coarser(t))
+		t.PartitionText(), partitions, fault.Count(max(1, rows/partitions), "row"), coarser(t))
 }
 
-// partitionsOf returns a key for each row of a batch, which is the same for rows of the
-// same partition. It returns nil if the batch lacks a column, which the load reports.
+// partitionsOf returns a partition key for each row of a batch. It returns nil if a partition column is missing; the load reports
+// that error.
 func partitionsOf(t wire.TableInfo, batch arrow.RecordBatch) []string {
 	s := t.Schema.Schema()
 	keys := make([]string, batch.NumRows())
@@ -79,9 +79,8 @@ func partitionsOf(t wire.TableInfo, batch arrow.RecordBatch) []string {
 	return keys
 }
 
-// estimateDistinct estimates how many distinct values a column of so many rows has, from
-// its first values. If the second half of these still brings new values, as in a sorted
-// file, the rest is assumed to do so at the same rate.
+// estimateDistinct estimates the distinct values among rows values, from a prefix. It extrapolates the rate of new values in the
+// prefix's second half, which suits sorted files.
 func estimateDistinct[T comparable](first []T, rows int64) int64 {
 	seen := map[T]bool{}
 	half := 0

@@ -1,4 +1,4 @@
-package cli
+package load
 
 import (
 	"encoding/csv"
@@ -13,20 +13,18 @@ import (
 	"github.com/tarnlake/tarn/internal/files/source"
 )
 
-// rejectFile collects rejected rows as CSV. It is created at the first one. An
-// existing file is appended to, never overwritten.
+// rejectFile appends rejected rows to a CSV file, which it opens at the first rejected row.
 type rejectFile struct {
 	path   string
 	create func(path string) (*os.File, error) // opens it for appending
-	count  int64
 	file   *os.File
 	err    error
 
 	of    string          // the file that is being read
-	first []source.Reject // of it, the first few
+	first []source.Reject // that file's first rejected rows
 }
 
-// shownRejects is how many rejects an error names.
+// shownRejects is the number of rejected rows that an error lists.
 const shownRejects = 3
 
 func (r *rejectFile) add(path string, x source.Reject) {
@@ -70,8 +68,7 @@ func (r *rejectFile) write(fields ...string) error {
 	return errors.Join(err, w.Error())
 }
 
-// before yields the rows of a file, and at the end an error if the rejected ones could
-// not be written to disk, so that no row is lost.
+// before passes batches through, then syncs the reject file. A write error fails the load before its commit, so that no row is lost.
 func (r *rejectFile) before(batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for b, err := range batches {
@@ -90,16 +87,16 @@ func (r *rejectFile) before(batches iter.Seq2[arrow.RecordBatch, error]) iter.Se
 
 // acceptable yields the rows of a file, and at the end an error if more rows were
 // rejected than accepted: then the columns or the dialect are probably wrong.
-func (in *ingest) acceptable(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
-	return in.rejects.before(func(yield func(arrow.RecordBatch, error) bool) {
+func (l *Loader) acceptable(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
+	return l.rejects.before(func(yield func(arrow.RecordBatch, error) bool) {
 		for b, err := range src.Batches() {
 			if !yield(b, err) {
 				return
 			}
 		}
 		rows, _, _ := src.Progress()
-		if src.Rejects() > rows && !in.flags.mostlyRejected {
-			yield(nil, in.rejects.tooMany(src.Rejects(), rows))
+		if src.Rejects() > rows && !l.opts.AllowMostlyRejected {
+			yield(nil, l.rejects.tooMany(src.Rejects(), rows))
 		}
 	})
 }
@@ -114,7 +111,7 @@ func (r *rejectFile) tooMany(rejected, rows int64) error {
 		text += ": " + x.Reason
 	}
 	return fault.Errorf(fault.BadInput, "%s", text).
-		WithHint("see what is taken for columns and types: --explain\nto load the accepted rows anyway: --allow-mostly-rejected")
+		WithHint("check the inferred columns and types: --explain\nto load the accepted rows anyway: --allow-mostly-rejected")
 }
 
 // close returns the first error of all writes.

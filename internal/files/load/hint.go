@@ -1,0 +1,47 @@
+package load
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// withHint adapts an error's hint to this load. For example, --types cannot fix an existing table.
+func (l *Loader) withHint(err error) error {
+	e := fault.FromError(err)
+	if e.Code == fault.Unavailable && !errors.Is(err, client.ErrUnknownOutcome) && e.Hint == "" {
+		again := "run the same command again"
+		if l.result.Committed > 0 && l.opts.Key == "" {
+			again = "run the command again for the uncommitted files only (with --key, repeating a command is always safe)"
+		}
+		return e.WithHint("check the node with tarn status; then %s", again)
+	}
+	if l.created == nil && strings.HasPrefix(e.Hint, "--types ") {
+		if l.opts.Evolve { // evolution never converts numbers and times to strings; see losesSpelling
+			return e.WithHint("correct the file, or %s", l.workaround(e.Hint))
+		}
+		return e.WithHint("correct the file, let --evolve widen the column, or reject up to N rows with --max-rejects N")
+	}
+	if l.created == nil && e.Code == fault.SchemaMismatch && e.Hint == "" {
+		return e.WithHint("tarn table describe %s shows the column types; convert the column to that type, or load the file into another table", l.opts.Table)
+	}
+	return e
+}
+
+// workaround suggests how to load a value for which evolution finds no type. It takes the column name from the hint for a new table:
+// --types 'ver=string' ….
+func (l *Loader) workaround(hint string) string {
+	column, _, _ := strings.Cut(strings.TrimPrefix(hint, "--types '"), "=string'")
+	at := l.want.Index(column)
+	if at >= 0 && arrow.IsNested(l.want.Fields[at].Type.ID()) { // nested types cannot be widened to string
+		return "ingest it into another table: tarn ingest TABLE FILE --create"
+	}
+	if strings.ContainsAny(column, " '\"$`\\;&|<>()*?#~") {
+		column = "'" + strings.ReplaceAll(column, "'", `'\''`) + "'"
+	}
+	return fmt.Sprintf("convert the column to string, formatted as in query results: tarn table alter %s widen %s string", l.opts.Table, column)
+}

@@ -1,0 +1,53 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
+)
+
+const loadTries = 6
+
+// loadWithRetries retries load after transient failures, but only if nothing was committed or a key prevents duplicates.
+func (l *Loader) loadWithRetries(ctx context.Context, path string) error {
+	backoff := retry.Policy{Delay: 250 * time.Millisecond, MaxDelay: time.Minute}
+	unknown := false
+	for tries := 1; ; tries++ {
+		err := l.load(ctx, path)
+		if err == nil {
+			return nil
+		}
+		unknown = unknown || errors.Is(err, client.ErrUnknownOutcome)
+		if tries == loadTries || !l.repeatable(path, err) {
+			return stillUnknown(err, unknown)
+		}
+		l.notice("%s: %v; retrying", path, fault.FromError(err).Message)
+		if retry.Sleep(ctx, backoff.Backoff(tries)) != nil {
+			return stillUnknown(err, unknown)
+		}
+	}
+}
+
+// stillUnknown returns the last attempt's error, wrapping client.ErrUnknownOutcome if an earlier attempt may have committed.
+func stillUnknown(err error, unknown bool) error {
+	if !unknown || errors.Is(err, client.ErrUnknownOutcome) {
+		return err
+	}
+	e := fault.FromError(err)
+	return fault.Errorf(e.Code, "%s; the outcome of an earlier attempt is unknown: %w", e.Message, client.ErrUnknownOutcome).WithHint("%s", e.Hint)
+}
+
+// repeatable reports whether load may be called again after err.
+func (l *Loader) repeatable(path string, err error) bool {
+	if readOnce(path) || l.opts.MaxRejects > 0 { // a pipe, or rows that are in the reject file already
+		return false
+	}
+	if errors.Is(err, client.ErrUnknownOutcome) { // whatever the error code
+		return l.opts.Key != ""
+	}
+	return fault.IsCode(err, fault.Unavailable)
+}
