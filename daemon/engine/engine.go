@@ -1,5 +1,5 @@
-// Package engine is the storage engine of a node: disks, catalog, ingest, merge, scrub and
-// repair, wired together. A node and the simulation open it with the same call:
+// Package engine is the storage engine of a node: disks, catalog, ingest, merge, scrub and repair, wired together. A node and
+// the simulation open it with the same call:
 //
 //	e, err := engine.Open(cfg)   // disks and catalog; other nodes may call it from now on
 //	err = e.Register(ctx)        // catches up with the cluster and opens an epoch
@@ -7,7 +7,7 @@
 //	e.Run(ctx)                   // places, rebuilds, scrubs and expires, until ctx ends
 //	err = e.Close()
 //
-// It knows no network, no clients and no flags: package daemon has these.
+// Networking, clients and flags belong to package daemon.
 package engine
 
 import (
@@ -35,67 +35,67 @@ import (
 	"github.com/tarnlake/tarn/tiering/blockcache"
 )
 
-// Config says what an engine works on. Functions may be called from several goroutines.
+// Config configures an engine. Its functions may be called concurrently.
 type Config struct {
 	Disks   []*tiering.Disk // mounted disks of this node
 	Replica replica.Config  // of the catalog; Connect fills in the network
 	Logger  *slog.Logger
 
-	// Connect, if not nil, returns the way to other nodes. It is called once, before the catalog is
-	// opened; the engine has its disks by then, and no epoch yet.
+	// Connect, if not nil, returns the connections to other nodes. It is called once, before the catalog is opened and before
+	// the engine has an epoch.
 	Connect func(*Engine) (Network, error)
 
-	// Registration returns what the catalog is to know of this node.
+	// Registration returns the command that registers this node and its disks.
 	Registration func() (*catalog.RegisterNode, error)
 
-	Memory int64         // bytes; a quarter of them for rows that are being written, an eighth for merges
-	Parts  *format.Cache // of segments that are read
+	Memory int64         // in bytes; a quarter is for ingest, an eighth for merges
+	Parts  *format.Cache // read cache for segments
 
 	// Blocks, if not nil, returns the cache for segments on slow tiers, or nil if there is none.
 	Blocks func() *blockcache.Cache
 
-	NoMerge     bool        // segments stay as they were written
+	NoMerge     bool        // disables merges
 	MergeTarget int64       // stored bytes of a merged segment; default merge.DefaultTarget
 	MergeRoom   func() bool // reports whether there is memory to spare for a merge; nil: always
 
-	// Fill returns how full a disk of another node is, Slow whether it is slower than others; nil: not known.
+	// Fill returns the fill level of a remote disk, and Slow whether it is unusually slow; nil: unknown.
 	Fill func(disk string) tiering.Fill
 	Slow func(disk string) bool
 
-	// Throttle, if not nil, is repair.Rebuilder.Pace.
+	// Throttle, if not nil, limits the repair bandwidth.
 	Throttle func(ctx context.Context, lost bool, bytes int64) error
 
-	// Damaged, if not nil, is called for each damaged shard that is found. It must not wait.
+	// Damaged, if not nil, is called for each damaged shard that is found. It must not block.
 	Damaged func(at catalog.ShardAt, err error)
 
-	// LoadScrub returns how far the scrub of a disk was, KeepScrub makes that durable.
+	// LoadScrub returns the saved scrub progress of a disk, and KeepScrub saves it durably.
 	LoadScrub func(disk string) repair.ScrubState
 	KeepScrub func(disk string, st repair.ScrubState) error
 	Scrub     repair.ScrubConfig // Every and Wait
 
-	// ClockRight, if not nil, reports whether the wall clock of the node may expire versions.
+	// ClockRight, if not nil, reports whether the node's clock can be trusted to expire versions.
 	ClockRight func() bool
 
 	// VersionsInUse returns the versions that queries of other nodes read; false: not known yet.
 	// Nil: there are no other nodes.
 	VersionsInUse func() ([]catalog.TableVersion, bool)
 
-	TrashFor      time.Duration // how long deleted files can be brought back
+	TrashFor      time.Duration // how long deleted files stay in the trash
 	MaintainEvery time.Duration // default 10 seconds
-	DoubtEvery    time.Duration // how often damaged shards are tried again; default a minute
+	DoubtEvery    time.Duration // retry interval for damaged shards; default 1 minute
 }
 
-// Network is the way to other nodes.
+// Network connects the engine to other nodes.
 type Network struct {
 	Transport replica.Transport
 	Peers     replica.Peers
 	Disk      func(disk string) shards.Disk // a disk of another node
 
-	// Moved calls Engine.Moved of another node. Nil: merges of other nodes are not asked for.
+	// Moved calls Engine.Moved on another node. If nil, only local merges are consulted.
 	Moved movedOf
 }
 
-// movedOf returns where a merge of a node has put rows of a segment, or nil; see merge.Merger.Moved.
+// movedOf returns the new positions of a segment's rows after a merge on a node, or nil; see merge.Merger.Moved.
 type movedOf = func(ctx context.Context, node string, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 
 func (c Config) withDefaults() Config {
@@ -124,7 +124,7 @@ type Engine struct {
 	Places  *lifecycle.Placer // of segments by the storage policies
 
 	cfg    Config
-	epoch  atomic.Uint32 // of this life of the node; 0 before Register
+	epoch  atomic.Uint32 // of this process; 0 before Register
 	ingest atomic.Pointer[ingest.Ingester]
 	merger atomic.Pointer[merge.Merger]
 	scrubs sync.Map // *repair.Scrub by disk
@@ -143,8 +143,7 @@ type Engine struct {
 	wg sync.WaitGroup
 }
 
-// Open opens the catalog and what works on the disks. Close ends it, also after an error of
-// Register or Begin.
+// Open opens the catalog and the storage components. Call Close afterwards, even if Register or Begin fails.
 func Open(cfg Config) (*Engine, error) {
 	cfg = cfg.withDefaults()
 	e := &Engine{
@@ -192,29 +191,28 @@ func Open(cfg Config) (*Engine, error) {
 	return e, nil
 }
 
-// Epoch returns the epoch of this life of the node, or 0 before Register.
+// Epoch returns the epoch of this process, or 0 before Register.
 func (e *Engine) Epoch() catalog.Epoch { return catalog.Epoch(e.epoch.Load()) }
 
-// Ingester returns what writes rows, or nil before Begin.
+// Ingester returns the node's ingester, or nil before Begin.
 func (e *Engine) Ingester() *ingest.Ingester { return e.ingest.Load() }
 
-// Must puts a command through the catalog. A rejection is an error.
+// Must commits a catalog command. A rejection is an error.
 func (e *Engine) Must(ctx context.Context, cmd catalog.Command) error {
 	_, err := e.Catalog.Change(ctx, cmd)
 	return err
 }
 
-// ErrOldCopy is wrapped by the error of Register if the catalog is an older copy: the disks know
-// of commits that it does not have.
+// ErrOldCopy is wrapped by the error of Register if the catalog is stale: the disks contain commits that it lacks.
 var ErrOldCopy = errors.New("the catalog of this node is an older copy, and rows that were acknowledged since are not in it")
 
-// Register catches up with the cluster, makes the node and its disks known, and opens an epoch.
-// It may be called again after an error.
+// Register catches up with the cluster, registers the node and its disks, and opens an epoch. It may be called again after an
+// error.
 func (e *Engine) Register(ctx context.Context) error {
 	if err := e.Catalog.Ready(ctx); err != nil {
 		return err
 	}
-	if e.votesAlone() { // nobody else could know better what is committed
+	if e.votesAlone() { // no other voter can have newer commits
 		if newer := recovery.AheadOf(e.Catalog.View(), e.Shards.LocalDisks()); newer != nil {
 			return fault.Errorf(fault.Conflict, "%w: %w", ErrOldCopy, newer)
 		}
@@ -236,8 +234,7 @@ func (e *Engine) votesAlone() bool {
 	return true
 }
 
-// register registers the node and opens its epoch. The cluster may evict its last life between the two:
-// then it registers again, as a new one.
+// register registers the node and opens its epoch. If the cluster evicts the node between these steps, it registers again.
 func (e *Engine) register(ctx context.Context) (catalog.Epoch, error) {
 	for tries := 3; ; tries-- {
 		reg, err := e.cfg.Registration()
@@ -257,8 +254,8 @@ func (e *Engine) register(ctx context.Context) (catalog.Epoch, error) {
 	}
 }
 
-// Begin gives fresh segments a place, takes rows from then on, compares the disks with the catalog, and
-// begins to merge. It may be called again after an error.
+// Begin creates placement groups, reconciles the disks with the catalog, and starts ingest and merging. It may be called again
+// after an error.
 func (e *Engine) Begin(ctx context.Context) error {
 	if err := e.Place(ctx); err != nil {
 		return err
@@ -292,7 +289,7 @@ func (e *Engine) StopMerging() {
 	}
 }
 
-// StopIngest takes no more rows. Appends that wait are refused.
+// StopIngest stops accepting rows. Pending appends fail.
 func (e *Engine) StopIngest() {
 	if g := e.ingest.Load(); g != nil {
 		g.Close()

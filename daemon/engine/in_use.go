@@ -11,20 +11,18 @@ import (
 
 // Limits of VersionsInUse.
 const (
-	// shortQuery is the duration from which on a query keeps its version. All versions of the last
-	// 10 seconds are kept anyway.
+	// shortQuery is the duration after which a query pins its version. All versions of the last 10 seconds are kept anyway.
 	shortQuery = 2 * time.Second
 
-	// readAgain is how long a version stays in use if its reader may come back, such as a mount that
-	// reads one file after the other.
+	// readAgain is how long a version stays pinned for a reader that may return, such as a mount that reads several files.
 	readAgain = time.Minute
 
 	// maxInUse limits the list, which is sent with each ping.
 	maxInUse = 256
 )
 
-// VersionsInUse is the versions that queries of a node read, so that retention keeps them. It is safe
-// for concurrent use; the zero value is empty.
+// VersionsInUse tracks the table versions that a node's queries read, so that they do not expire. It is safe for concurrent
+// use; the zero value is empty.
 type VersionsInUse struct {
 	mu  sync.Mutex
 	all map[catalog.TableVersion]*versionUse
@@ -32,12 +30,11 @@ type VersionsInUse struct {
 
 type versionUse struct {
 	queries int       // running
-	since   time.Time // the oldest of them, or one before it
-	until   time.Time // when its last reader will not come back any more
+	since   time.Time // no later than the start of the oldest running query
+	until   time.Time // end of the grace period for returning readers
 }
 
-// Begin records that a query reads a version, until end is called. again says whether the reader may
-// come back.
+// Begin pins a version until end is called. again extends the pin for a reader that may return.
 func (u *VersionsInUse) Begin(v catalog.TableVersion) (end func(again bool)) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -56,7 +53,7 @@ func (u *VersionsInUse) Begin(v catalog.TableVersion) (end func(again bool)) {
 	return func(again bool) { u.end(v, use, again) }
 }
 
-// Keep keeps the versions that a state of the catalog has of all tables, until release is called.
+// Keep pins the version of every table in a catalog state until release is called.
 func (u *VersionsInUse) Keep(s *catalog.State) (release func()) {
 	var ends []func(bool)
 	for _, t := range s.Tables() {
@@ -81,8 +78,7 @@ func (u *VersionsInUse) end(v catalog.TableVersion, use *versionUse, again bool)
 	}
 }
 
-// List returns the versions in use, except those of short queries. Of very many it returns the
-// oldest.
+// List returns the pinned versions, except those of short queries. If there are more than maxInUse, it returns the oldest.
 func (u *VersionsInUse) List() []catalog.TableVersion {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -29,9 +29,8 @@ func (e *Engine) maintenanceJob() job.Job {
 	}}
 }
 
-// Relieve empties the trash of disks that are nearly full before its time, the
-// oldest first: from where merges stop on, room for rows is worth more than that
-// a file can be brought back.
+// Relieve empties the trash of nearly full disks early, oldest entries first. Once a disk is too full for merges, free space
+// matters more than undeleting files.
 func (e *Engine) Relieve() {
 	for _, m := range e.Shards.LocalDisks() {
 		emptied, err := m.EmptyTrashAt(tiering.FillNoMerges)
@@ -44,8 +43,7 @@ func (e *Engine) Relieve() {
 	}
 }
 
-// groupsByDisk are the placement groups that have a place on each disk, or a slot on its way
-// off it.
+// groupsByDisk lists for each disk the placement groups that have a slot on it, or are moving a slot off it.
 type groupsByDisk map[string]map[catalog.GroupID]bool
 
 func groupsByDiskOf(view *catalog.State) groupsByDisk {
@@ -63,7 +61,7 @@ func groupsByDiskOf(view *catalog.State) groupsByDisk {
 	return now
 }
 
-// left reports whether a group is not on a disk any more.
+// left reports whether any group has left a disk since before.
 func (h groupsByDisk) left(disk string, before groupsByDisk) bool {
 	for g := range before[disk] {
 		if !h[disk][g] {
@@ -73,8 +71,7 @@ func (h groupsByDisk) left(disk string, before groupsByDisk) bool {
 	return false
 }
 
-// ClearMoved trashes what placement groups have left on disks of this node that they have moved away
-// from since the last call.
+// ClearMoved trashes the shards of placement groups that have moved off this node's disks since the last call.
 func (e *Engine) ClearMoved(ctx context.Context) {
 	e.moving.Lock()
 	defer e.moving.Unlock()
@@ -83,17 +80,16 @@ func (e *Engine) ClearMoved(ctx context.Context) {
 	for _, m := range e.Shards.LocalDisks() {
 		if now.left(m.ID(), before) {
 			if _, err := e.Sweeper.Reconcile(ctx, m); err != nil {
-				e.cfg.Logger.Warn("clearing what has moved away", "disk", m.ID(), "error", err)
-				now[m.ID()] = before[m.ID()] // again
+				e.cfg.Logger.Warn("removing shards that were moved to other disks", "disk", m.ID(), "error", err)
+				now[m.ID()] = before[m.ID()] // retried by the next call
 			}
 		}
 	}
 	e.placed = now
 }
 
-// trashClock says how long this process has seen a trash directory. Its
-// entries are garbage by the catalog's word already; the wait is only there
-// so that an operator can bring a file back.
+// trashClock records when this process first saw each trash directory. The catalog has already released these files; the delay
+// only lets an operator undelete them.
 type trashClock struct{ first map[uint64]time.Time }
 
 func (c trashClock) olderThan(age time.Duration) func(index uint64) bool {
@@ -106,9 +102,8 @@ func (c trashClock) olderThan(age time.Duration) func(index uint64) bool {
 	}
 }
 
-// Expire drops old versions, unless the clock of this node is wrong, and trashes
-// their segments. When a disk is nearly full, dropped
-// tables go as well.
+// Expire drops old versions, unless this node's clock is wrong, and trashes their segments. If a disk is nearly full, it also
+// purges dropped tables.
 func (e *Engine) Expire(ctx context.Context) {
 	inUse, known := e.versionsInUse()
 	view := e.Catalog.View()
@@ -122,7 +117,7 @@ func (e *Engine) Expire(ctx context.Context) {
 	if e.Catalog.Leads() && view.HasDropped() && e.nearlyFull(view) {
 		e.cfg.Logger.Info("dropped tables are deleted early, because a disk is nearly full")
 		if err := e.Must(ctx, catalog.Command{Change: &catalog.PurgeDropped{}}); err != nil {
-			e.cfg.Logger.Warn("giving up dropped tables", "error", err)
+			e.cfg.Logger.Warn("purging dropped tables", "error", err)
 		}
 	}
 
@@ -148,9 +143,8 @@ func (e *Engine) clockRight() bool {
 	return ahead <= catalog.ClockLag && !time.Now().Before(e.expireFrom)
 }
 
-// A node that starts with a clock that is a year ahead has nothing to compare it with. It looks as if
-// the node had been off for a year, and then nearly all old versions would expire at once. So after
-// a leap of the time versions stay for an hour, in which an operator can correct the clock.
+// A node that starts with its clock a year ahead cannot tell that from a year of downtime, and would expire nearly all old
+// versions at once. So after a time jump, expiry waits an hour, in which an operator can correct the clock.
 const (
 	maxLeap  = 24 * time.Hour
 	leapWait = time.Hour
@@ -171,12 +165,12 @@ func (e *Engine) nearlyFull(view *catalog.State) bool {
 	})
 }
 
-// KeepBallast keeps room on the disk of the catalog for deletes when it is full.
+// KeepBallast reserves space on the catalog's disk, so that deletes still work when the disk is full.
 func (e *Engine) KeepBallast() {
 	if e.cfg.Replica.Volume != nil {
-		return // it is on no disk
+		return // the catalog is in memory
 	}
 	if err := e.Catalog.KeepBallast(); err != nil {
-		e.cfg.Logger.Warn("keeping room for deletes on a full disk", "error", err)
+		e.cfg.Logger.Warn("reserving disk space for the catalog", "error", err)
 	}
 }

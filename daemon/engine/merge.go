@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// startMerging merges small segments from now on, unless the configuration says otherwise.
+// startMerging starts the merger, unless NoMerge is set.
 func (e *Engine) startMerging(g *ingest.Ingester) {
 	if e.cfg.NoMerge || e.merger.Load() != nil {
 		return
@@ -21,7 +21,7 @@ func (e *Engine) startMerging(g *ingest.Ingester) {
 	e.merger.Store(m)
 }
 
-// MergeConfig returns how the engine merges the segments that g writes.
+// MergeConfig returns the merger configuration for an ingester.
 func (e *Engine) MergeConfig(g *ingest.Ingester) merge.Config {
 	cfg := merge.Config{
 		Node: e.cfg.Replica.Node, View: e.Catalog.View, Ingest: g, Shards: e.Shards, Open: e.Readers.OpenSegment,
@@ -38,7 +38,7 @@ func (e *Engine) MergeConfig(g *ingest.Ingester) merge.Config {
 	return cfg
 }
 
-// Moved returns where a merge of this node has put rows of a segment, or nil; see merge.Merger.Moved.
+// Moved returns the new positions of a segment's rows after a merge on this node, or nil; see merge.Merger.Moved.
 func (e *Engine) Moved(id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
 	m := e.merger.Load()
 	if m == nil {
@@ -81,7 +81,7 @@ func (e *Engine) BacklogOfAll() (waiting int) {
 	return waiting
 }
 
-// Merges returns what merges have done since Begin.
+// Merges returns the merge statistics since Begin.
 func (e *Engine) Merges() merge.Totals {
 	m := e.merger.Load()
 	if m == nil {

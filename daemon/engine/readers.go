@@ -20,8 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxReaders bounds how many segments are kept open: a quarter of the files
-// that the process may have, for the rest are connections and writes.
+// maxReaders limits the open segments to a quarter of the file descriptor limit. The rest is for connections and writes.
 var maxReaders = func() int {
 	var l unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &l); err != nil {
@@ -30,18 +29,17 @@ var maxReaders = func() int {
 	return int(min(max(l.Cur/4, 8), 1024))
 }()
 
-// Readers keeps the readers of the segments used last, so that a second scan
-// need not read footers again. It is safe for concurrent use.
+// Readers is an LRU cache of open segment readers, so that repeated scans do not read footers again. It is safe for concurrent
+// use.
 //
-// A reader that falls out is not closed but let go: scans may still read from
-// it, and the file closes when the last of them has.
+// An evicted reader is not closed, because scans may still use it. Its file closes when it is garbage collected.
 type Readers struct {
 	shards *shards.Store
 	view   func() *catalog.State
 	report shards.Report
 	cache  *format.Cache                    // of all readers
 	blocks func() *blockcache.Cache         // for segments on slow tiers; nil: none
-	opened atomic.Pointer[blockcache.Cache] // what blocks has returned; nil: it was not called
+	opened atomic.Pointer[blockcache.Cache] // result of blocks; nil before the first call
 	mu     sync.Mutex
 	open   map[catalog.SegmentID]*list.Element
 	recent *list.List // of *openReader, newest first
@@ -49,11 +47,11 @@ type Readers struct {
 
 type openReader struct {
 	id     catalog.SegmentID
-	copies []catalog.ShardAt // that it knows; others may be there by now, and these gone
+	copies []catalog.ShardAt // shard locations when the reader was opened; they may be outdated
 	reader *format.Reader
 }
 
-// NewReaders returns readers of the segments of a store. Damage is reported; cache keeps parts of segments.
+// NewReaders returns a reader cache for a shard store. report receives damaged shards; cache holds parts of segments.
 func NewReaders(m *shards.Store, view func() *catalog.State, report shards.Report, cache *format.Cache) *Readers {
 	return &Readers{shards: m, view: view, report: report, cache: cache, open: map[catalog.SegmentID]*list.Element{}, recent: list.New()}
 }
@@ -77,8 +75,8 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 		return nil, fault.Errorf(fault.Unavailable, "segment %s: %w", s.ID, err).WithHint("raise the limit of open files (ulimit -n) of the node")
 	}
 	if tiering.IsNotExist(err) && !rs.view().IsReferenced(s.ID) {
-		return nil, fault.Errorf(fault.VersionNotFound, "segment %s is gone: its table was dropped, or its version was let go, while the scan ran", s.ID).
-			WithHint("scan again; if that takes long, a version that is kept for a day: --at 30m")
+		return nil, fault.Errorf(fault.VersionNotFound, "segment %s is gone: its table was dropped, or its version expired, during the scan", s.ID).
+			WithHint("retry; for a long scan, read a version that is retained longer: --at 30m")
 	}
 	if err != nil {
 		return nil, err
@@ -95,7 +93,7 @@ func (rs *Readers) viewOf(ctx context.Context) *catalog.State {
 	return rs.view()
 }
 
-// letGo closes the files of all readers that no scan holds.
+// letGo closes the files of all readers that no scan uses.
 func (rs *Readers) letGo() {
 	rs.mu.Lock()
 	clear(rs.open)
@@ -163,7 +161,7 @@ func segmentError(s *catalog.Segment, err error) error {
 	return err
 }
 
-// lookup returns a reader that is open and knows those copies, or nil.
+// lookup returns an open reader for these shard locations, or nil.
 func (rs *Readers) lookup(id catalog.SegmentID, copies []catalog.ShardAt) *format.Reader {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -191,7 +189,7 @@ func (rs *Readers) keep(id catalog.SegmentID, copies []catalog.ShardAt, r *forma
 	}
 }
 
-// Forget drops what is kept of a segment whose file goes away.
+// Forget drops the reader and cached data of a deleted segment.
 func (rs *Readers) Forget(id catalog.SegmentID) {
 	rs.cache.Drop(uint64(id))
 	if blocks := rs.opened.Load(); blocks != nil {
@@ -209,5 +207,5 @@ func (rs *Readers) remove(e *list.Element) {
 	rs.recent.Remove(e)
 }
 
-// Cache returns what keeps parts of the segments.
+// Cache returns the read cache for segments.
 func (rs *Readers) Cache() *format.Cache { return rs.cache }

@@ -21,7 +21,7 @@ func (e *Engine) ScrubOf(disk string) (*repair.Scrub, bool) {
 	return s.(*repair.Scrub), true
 }
 
-// OpenScrub makes the scrub of a disk, which goes on where the last one stopped.
+// OpenScrub creates the scrubber of a disk, which resumes from its saved progress.
 func (e *Engine) OpenScrub(m *tiering.Disk) *repair.Scrub {
 	cfg := e.cfg.Scrub
 	cfg.Disk = m.ID()
@@ -40,7 +40,7 @@ func (e *Engine) OpenScrub(m *tiering.Disk) *repair.Scrub {
 	return s
 }
 
-// markWhole tells the scrub of a disk that a shard on it was rebuilt.
+// markWhole clears the scrubber's damage record of a rebuilt shard.
 func (e *Engine) markWhole(at catalog.ShardAt) {
 	if s, here := e.ScrubOf(at.Disk); here {
 		s.Whole(at)
@@ -51,7 +51,7 @@ func (e *Engine) markWhole(at catalog.ShardAt) {
 // there, because the path may have another disk now.
 func (e *Engine) Detach(disk string) {
 	if m, here := e.Shards.LocalDisk(disk); here {
-		m.SetSuspect(errDetached) // for those who still use it
+		m.SetSuspect(errDetached) // for readers that still hold it
 	}
 	e.Shards.Remove(disk)
 	if s, here := e.scrubs.LoadAndDelete(disk); here {
@@ -91,7 +91,7 @@ const yieldFor = 100 * time.Millisecond
 func (e *Engine) StartScrub(disk string) error {
 	scrub, here := e.ScrubOf(disk)
 	if !here {
-		return fault.Errorf(fault.Unavailable, "disk %.64q is not in this node", disk)
+		return fault.Errorf(fault.Unavailable, "disk %.64q is not on this node", disk)
 	}
 	scrub.Start()
 	return nil

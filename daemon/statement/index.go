@@ -10,8 +10,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// createIndex adds columns to those with an index for single values. Of two statements at the same moment, the second may
-// undo the first.
+// createIndex adds columns to the table's lookup index. Of two concurrent statements, the second may undo the first.
 func (n *Node) createIndex(ctx context.Context, i *sql.Index) error {
 	if i.Table == "" { // DROP INDEX IF EXISTS
 		return nil
@@ -27,7 +26,7 @@ func (n *Node) createIndex(ctx context.Context, i *sql.Index) error {
 
 	indexed := slices.Clone(t.Options.Lookup)
 	for _, name := range i.Columns {
-		if at := t.Schema.Index(name); at >= 0 { // Alter rejects others
+		if at := t.Schema.Index(name); at >= 0 { // Alter rejects unknown columns
 			name = t.Schema.Fields[at].Name
 		}
 		if !slices.Contains(indexed, name) && !slices.Contains(t.Options.PrimaryKey, name) {

@@ -25,20 +25,21 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// DELETE, UPDATE and MERGE read the rows that they change from one version of the table, with a query like
-// those of clients. The first column has their ids:
+// DELETE, UPDATE and MERGE read the rows that they change from one version of the table, with a query like those of clients.
+// The first column has their ids:
 //
 //	UPDATE orders SET price = 2 * price WHERE id = 7
 //	SELECT "tarn.rowid", id, 2 * price AS price FROM orders AS OF VERSION 42 WHERE id = 7
 //
-// One commit deletes these rows and adds the new ones. It is rejected if another commit has changed the same
-// segments meanwhile. Then the statement begins again. If that was a merge, it holds merges off this time, because a
-// long statement would otherwise lose against each of them.
+// One commit deletes these rows and adds the new ones. It is rejected if another commit has changed the same segments
+// meanwhile. The statement is then retried. After a conflict with a merge, the retry blocks merges, because they would starve a
+// long statement.
 
-// maxConflicts is how often a statement begins again.
+// maxConflicts limits the retries of a statement after write conflicts.
 const maxConflicts = 50
 
-// untilCommitted runs a statement that changes rows of a table. collect reads them, and returns how many there are.
+// untilCommitted runs a statement that changes rows, and retries it after write conflicts. collect reads the affected rows and
+// returns their number.
 func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent, collect func(*ingest.Load) (rows int64, err error)) (*wire.Receipt, error) {
 	lostToMerge := false
 	for try := 0; ; try++ {
@@ -87,8 +88,8 @@ func (n *Node) tryOnce(ctx context.Context, table string, sent wire.Sent, collec
 	return &r, n.orConflict(ctx, load.Table(), err)
 }
 
-// orConflict returns fault.Conflict for fault.KeyExists if others have changed the table t meanwhile. Their rows may have
-// the key, so that INSERT … ON CONFLICT and MERGE must see them.
+// orConflict turns fault.KeyExists into fault.Conflict if t was changed concurrently. The new rows may have the key, so INSERT
+// … ON CONFLICT and MERGE must retry to see them.
 func (n *Node) orConflict(ctx context.Context, t *catalog.Snapshot, err error) error {
 	if !fault.IsCode(err, fault.KeyExists) {
 		return err
@@ -105,15 +106,15 @@ func (n *Node) orConflict(ctx context.Context, t *catalog.Snapshot, err error) e
 	return fault.Errorf(fault.Conflict, "%s", e.Message).WithHint("%s", e.Hint)
 }
 
-// checkName returns fault.Conflict if the query of a statement may have read another table or had no version to read,
-// because the table t was renamed, or its version has expired meanwhile. err is that of the query.
+// checkName returns fault.Conflict if t was renamed or its version expired during the statement, because the query may then
+// have read the wrong table. err is the query's error.
 func (n *Node) checkName(ctx context.Context, t *catalog.Snapshot, err error) error {
 	view, failed := n.Ingester.Catalog.Read(ctx)
 	if failed != nil {
 		return failed
 	}
 	if now, failed := view.Table(t.Name); failed != nil || now.ID != t.ID {
-		return fault.Errorf(fault.Conflict, "table %q was renamed or dropped meanwhile", t.Name)
+		return fault.Errorf(fault.Conflict, "table %q was renamed or dropped concurrently", t.Name)
 	}
 	if !fault.IsCode(err, fault.VersionNotFound) {
 		return nil
@@ -226,7 +227,7 @@ func (n *Node) checkMerge(ctx context.Context, m *sql.Merge, t *catalog.Snapshot
 func checkActions(m *sql.Merge, actions arrow.Array) error {
 	for _, action := range actions.(*array.Int32).Int32Values() {
 		if i := action - int32(sql.MergeError); i >= 0 {
-			return fault.Errorf(fault.InvalidArgument, "%s", cmp.Or(m.Cases[i].Message, fmt.Sprintf("MERGE has a row for case %d, which is an error", i+1)))
+			return fault.Errorf(fault.InvalidArgument, "%s", cmp.Or(m.Cases[i].Message, fmt.Sprintf("a row matches WHEN clause %d of MERGE, whose action is ERROR", i+1)))
 		}
 	}
 	return nil
@@ -255,7 +256,7 @@ func (n *Node) each(ctx context.Context, query string, f func(arrow.RecordBatch)
 	}
 }
 
-// withoutPlace returns an error without the line of the query, which is not that of the user.
+// withoutPlace removes the query position from an error, because the query is generated and not the user's text.
 func withoutPlace(err error) error {
 	e := fault.FromError(err)
 	text, _, found := strings.Cut(e.Message, "\nLINE ")
@@ -265,11 +266,11 @@ func withoutPlace(err error) error {
 	return fault.Errorf(e.Code, "%s", text).WithHint("%s", e.Hint)
 }
 
-// deleteRows deletes the rows with these ids. Null is no row.
+// deleteRows deletes the rows with these ids. Null ids are skipped.
 func deleteRows(load *ingest.Load, ids arrow.Array) error {
 	numbers, ok := ids.(*array.Int64)
 	if !ok {
-		return fault.Errorf(fault.Internal, "ids of rows have the type %s", ids.DataType())
+		return fault.Errorf(fault.Internal, "row ids have unexpected type %s", ids.DataType())
 	}
 	if numbers.NullN() == 0 {
 		return load.Delete(numbers.Int64Values())
@@ -313,8 +314,8 @@ func takeRows(batch arrow.RecordBatch, rows []int32) (arrow.RecordBatch, error) 
 	return array.NewRecordBatch(batch.Schema(), columns, int64(len(rows))), nil
 }
 
-// changed returns rows as they are in the table. Their values are the columns of batch from the given one on. Columns of
-// wire.KeptMark follow them.
+// changed converts the columns of batch, starting at from, to rows of the table. Columns marked with wire.KeptMark follow these
+// columns.
 func (to *target) changed(batch arrow.RecordBatch, from int) (arrow.RecordBatch, error) {
 	end := from + len(to.fields)
 	values := array.NewRecordBatch(arrow.NewSchema(batch.Schema().Fields()[from:end], nil), batch.Columns()[from:end], batch.NumRows())
@@ -337,7 +338,7 @@ func (to *target) changed(batch arrow.RecordBatch, from int) (arrow.RecordBatch,
 	return array.NewRecordBatch(rows.Schema(), columns, rows.NumRows()), nil
 }
 
-// withKept returns a column with the values that MERGE keeps, where it has null.
+// withKept combines new values with the old values that MERGE keeps. A non-null value in kept wins.
 func withKept(values, kept arrow.Array) (arrow.Array, error) {
 	old, err := source.Convert(kept, values.DataType())
 	if err != nil {
@@ -357,7 +358,7 @@ func withKept(values, kept arrow.Array) (arrow.Array, error) {
 	return schema.Take(memory.DefaultAllocator, both, from)
 }
 
-// checkColumns rejects a table with a column that has the name of one which the query for its rows has, too.
+// checkColumns rejects a table that has a column name reserved by the generated query.
 func checkColumns(t *catalog.Snapshot) error {
 	for _, f := range t.Schema.Fields {
 		if name := strings.ToLower(f.Name); name == wire.RowID || strings.HasPrefix(name, wire.KeptMark) {
@@ -368,7 +369,7 @@ func checkColumns(t *catalog.Snapshot) error {
 	return nil
 }
 
-// assignsKey reports whether a column of the primary key gets another value.
+// assignsKey reports whether set assigns to a primary key column.
 func assignsKey(t *catalog.Snapshot, set []sql.Assignment) bool {
 	return slices.ContainsFunc(set, func(a sql.Assignment) bool {
 		i := t.Schema.Index(a.Column)
@@ -376,7 +377,7 @@ func assignsKey(t *catalog.Snapshot, set []sql.Assignment) bool {
 	})
 }
 
-// checkAssignments rejects columns that do not exist or get two values.
+// checkAssignments rejects unknown columns and columns that are assigned twice.
 func checkAssignments(t *catalog.Snapshot, set []sql.Assignment) error {
 	seen := map[int]bool{}
 	for _, a := range set {
@@ -385,7 +386,7 @@ func checkAssignments(t *catalog.Snapshot, set []sql.Assignment) error {
 			return missingColumn(t.Name, a.Column, t.Schema.Fields)
 		}
 		if seen[i] {
-			return fault.Errorf(fault.InvalidArgument, "column %q gets two values", t.Schema.Fields[i].Name)
+			return fault.Errorf(fault.InvalidArgument, "column %q is assigned more than once", t.Schema.Fields[i].Name)
 		}
 		seen[i] = true
 	}

@@ -12,8 +12,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// checkSchema rejects a new table or view in a schema that does not exist, which is most likely misspelled.
-// "" stands for none.
+// checkSchema rejects a new table or view in a schema that does not exist. An empty name is accepted.
 func (n *Node) checkSchema(ctx context.Context, name string) error {
 	if name == "" {
 		return nil
@@ -46,9 +45,9 @@ func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 	return err
 }
 
-const viewAttempts = 10 // of a view, while others change those that it reads
+const viewAttempts = 10 // limits retries when underlying views change concurrently
 
-// createView checks a view and stores it. If a view that it reads has changed meanwhile, it begins again.
+// createView validates and stores a view. It retries if an underlying view changes concurrently.
 func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
 	return retry.Policy{Attempts: viewAttempts}.Do(ctx, func() (bool, error) {
 		view, err := n.Ingester.Catalog.Read(ctx)
@@ -59,7 +58,7 @@ func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
 		if err := n.CheckView(ctx, *v); err != nil {
 			return false, err
 		}
-		if err := n.CheckCaller(ctx); err != nil { // the check has taken a while
+		if err := n.CheckCaller(ctx); err != nil { // rights may have changed during the check
 			return false, err
 		}
 		_, err = n.Propose(ctx, catalog.Command{Change: &catalog.CreateView{CreateView: *v, ViewsBehind: behind}})

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// query is the query of a statement, and its rows. End it with close.
+// query is a statement's running query and its result rows. The caller must close it.
 type query struct {
 	*wire.RowReader
 	rows *stream
@@ -28,7 +28,7 @@ func (n *Node) run(ctx context.Context, text string, refusal error) (*query, err
 	})
 }
 
-// start returns the rows that run sends.
+// start calls run in the background, and returns a reader of the rows that it sends.
 func start(ctx context.Context, run func(*stream) error) (*query, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	md = md.Copy()
@@ -46,13 +46,13 @@ func start(ctx context.Context, run func(*stream) error) (*query, error) {
 	return &query{rows, s}, nil
 }
 
-// close ends the query, also in the middle.
+// close cancels the query if it is still running.
 func (q *query) close() {
 	q.Close()
 	q.rows.end()
 }
 
-// stream takes the rows of a query like the stream of a client.
+// stream is an in-process DoGet stream that receives the rows of a query.
 type stream struct {
 	flight.FlightService_DoGetServer // nil: a query uses only the methods below
 
@@ -83,7 +83,7 @@ func (s *stream) end() {
 // Context implements grpc.ServerStream.
 func (s *stream) Context() context.Context { return s.ctx }
 
-// SetHeader implements grpc.ServerStream. Nobody reads the header.
+// SetHeader implements grpc.ServerStream. The header is ignored.
 func (s *stream) SetHeader(metadata.MD) error { return nil }
 
 // Send implements flight.FlightService_DoGetServer.

@@ -13,8 +13,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// ReplaceWhere makes a load replace the rows that match a condition. A new row that does not match is an error, because
-// it would be outside of what is replaced.
+// ReplaceWhere makes a load replace the rows that match a condition. Every new row must also match the condition.
 func (n *Node) ReplaceWhere(ctx context.Context, l *ingest.Load, where string) error {
 	t := l.Table()
 	e, err := sql.ParseExpr(where)

@@ -21,23 +21,23 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// answer is the rows that a statement with RETURNING sends after its commit. They are computed before it, so that an
-// error changes nothing. A nil answer takes no rows.
+// answer collects the RETURNING rows of a statement. They are computed before the commit, so that an error changes nothing, and
+// sent after it. A nil answer ignores rows.
 //
-// The node itself picks columns. If the list has anything else, tarn-sqld computes it.
+// The node evaluates plain column lists itself; tarn-sqld evaluates expressions.
 type answer struct {
 	node    *Node
-	places  []int  // of the columns in the rows; nil: tarn-sqld computes the list
+	places  []int  // column positions; nil: tarn-sqld evaluates the list
 	query   string // for tarn-sqld
 	schema  *arrow.Schema
 	batches []arrow.RecordBatch
 	bytes   int64 // of batches
 }
 
-// mergeAction is the column that the rows of MERGE have after those of the table. It has no id, and * does not stand for it.
+// mergeAction is the extra column after the table columns in MERGE rows. It has no id, and * does not include it.
 var mergeAction = schema.Field{Name: sql.MergeActionColumn, Type: arrow.BinaryTypes.String}
 
-// returnedColumns returns the columns that RETURNING needs, or nil if the statement does not have it.
+// returnedColumns returns the columns that RETURNING needs, or nil without RETURNING.
 func (n *Node) returnedColumns(all []schema.Field) (some []schema.Field) {
 	if n.returning == nil {
 		return nil
@@ -54,7 +54,7 @@ func (n *Node) returnedColumns(all []schema.Field) (some []schema.Field) {
 	return some
 }
 
-// placesOf returns the places of a list that has only columns, or nil.
+// placesOf returns the column positions of a RETURNING list, or nil if the list has expressions.
 func placesOf(r *sql.Returning, columns []schema.Field) (places []int) {
 	known := schema.Schema{Fields: columns}
 	for _, item := range r.List {
@@ -75,7 +75,7 @@ func placesOf(r *sql.Returning, columns []schema.Field) (places []int) {
 	return places
 }
 
-// beginAnswer begins the answer for rows with these columns. It rejects a list that does not fit them.
+// beginAnswer prepares the RETURNING result for rows with these columns, and validates the list.
 func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
 	if n.answer != nil { // of an attempt that had a conflict
 		n.Keep(-n.answer.bytes)
@@ -111,14 +111,14 @@ func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
 		return err
 	}
 	if countRows(batches) > 0 {
-		return fault.Errorf(fault.InvalidArgument, "aggregate functions are not possible in RETURNING").WithHint("SELECT from the table afterwards")
+		return fault.Errorf(fault.InvalidArgument, "aggregate functions are not allowed in RETURNING").WithHint("SELECT from the table afterwards")
 	}
 	a.schema = found
 	n.answer = a
 	return nil
 }
 
-// checkNames rejects a list with a single name that is no column.
+// checkNames rejects unknown column names in a RETURNING list.
 func checkNames(r *sql.Returning, columns []schema.Field) error {
 	known := schema.Schema{Fields: columns}
 	for _, item := range r.List {
@@ -129,7 +129,7 @@ func checkNames(r *sql.Returning, columns []schema.Field) error {
 	return nil
 }
 
-// picked returns the schema of a list that has only columns.
+// picked returns the result schema of a plain column list.
 func (a *answer) picked(columns []schema.Field) *arrow.Schema {
 	var names []string
 	for _, item := range a.node.returning.List {
@@ -171,7 +171,7 @@ func countRows(batches []arrow.RecordBatch) (rows int64) {
 	return rows
 }
 
-// computedBytes is the size of the rows that tarn-sqld gets at once.
+// computedBytes is the batch size sent to tarn-sqld.
 const computedBytes = 1 << 20
 
 // add adds rows of the table to the answer.
@@ -193,7 +193,7 @@ func (a *answer) add(ctx context.Context, rows arrow.RecordBatch) error {
 			return err
 		}
 		if got := countRows(batches); got != part.NumRows() {
-			return fault.Errorf(fault.InvalidArgument, "RETURNING makes %s of %s; want one for each", fault.Count(int(got), "row"), fault.Count(int(part.NumRows()), "row"))
+			return fault.Errorf(fault.InvalidArgument, "RETURNING produced %s from %s; want one result row per input row", fault.Count(int(got), "row"), fault.Count(int(part.NumRows()), "row"))
 		}
 		if err := a.keep(batches...); err != nil {
 			return err
@@ -202,12 +202,12 @@ func (a *answer) add(ctx context.Context, rows arrow.RecordBatch) error {
 	return nil
 }
 
-// keep counts the memory of batches until the statement ends.
+// keep charges batches to the memory budget until the statement ends.
 func (a *answer) keep(batches ...arrow.RecordBatch) error {
 	for _, b := range batches {
 		size := schema.BatchBytes(b)
 		if !a.node.Keep(size) {
-			return fault.Errorf(fault.LimitExceeded, "the node has no memory for %d bytes of rows of RETURNING: nothing was changed", a.bytes+size).
+			return fault.Errorf(fault.LimitExceeded, "not enough memory for %d bytes of RETURNING rows: nothing was changed", a.bytes+size).
 				WithHint("change fewer rows at once, leave RETURNING out, or raise --memory-limit of the node")
 		}
 		a.bytes += size
@@ -216,7 +216,7 @@ func (a *answer) keep(batches ...arrow.RecordBatch) error {
 	return nil
 }
 
-// compute has tarn-sqld run a query over rows.
+// compute runs a query over rows in tarn-sqld.
 func (n *Node) compute(ctx context.Context, query string, rows arrow.RecordBatch) (*arrow.Schema, []arrow.RecordBatch, error) {
 	content, err := encode(rows)
 	if err != nil {
@@ -242,7 +242,7 @@ func (n *Node) compute(ctx context.Context, query string, rows arrow.RecordBatch
 	}
 }
 
-// encode returns rows as a stream of Arrow.
+// encode serializes rows as an Arrow IPC stream.
 func encode(rows arrow.RecordBatch) ([]byte, error) {
 	var content bytes.Buffer
 	w := ipc.NewWriter(&content, ipc.WithSchema(rows.Schema()))
@@ -312,7 +312,7 @@ func (n *Node) Schema(ctx context.Context, c *sql.Change) (*arrow.Schema, error)
 	return n.answer.schema, nil
 }
 
-// Result returns the rows with which a statement answers after Run: those of RETURNING, or else how many it has written.
+// Result returns the result of a statement after Run: its RETURNING rows, or else the affected row count.
 func (n *Node) Result(c *sql.Change, r *wire.Receipt) (*arrow.Schema, []arrow.RecordBatch, error) {
 	if n.returning == nil {
 		return countSchema, []arrow.RecordBatch{countOf(r)}, nil

@@ -1,10 +1,10 @@
-// Package statement runs the statements of SQL that change tables:
+// Package statement executes SQL statements that change tables (DML and DDL):
 //
 //	change, err := sql.ParseChange("INSERT INTO t SELECT …")
 //	receipt, err := node.Run(ctx, change, sent)
 //
-// The query of a statement runs like that of any client, and its rows go into the table without leaving
-// the node. Each statement is one commit. With the same id it has its effect only once; see wire.Sent.
+// A statement's query runs like a client query, but its rows go into the table without leaving the node. Each statement is one
+// commit, and is idempotent under its id; see wire.Sent.
 package statement
 
 import (
@@ -26,17 +26,17 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// Node is what a statement needs of its node.
+// Node holds the node functions that one statement needs.
 type Node struct {
 	Ingester *ingest.Ingester
 	Create   func(context.Context, wire.CreateTable) (wire.TableInfo, error)
 	Alter    func(context.Context, wire.AlterTable) (wire.TableInfo, error)
 	Drop     func(context.Context, wire.DropTable) (struct{}, error)
 
-	// CheckCreate rejects a table that Create would reject before it asks the catalog.
+	// CheckCreate validates a table definition without changing the catalog.
 	CheckCreate func(context.Context, wire.CreateTable) error
 
-	// CheckCaller rejects a caller who may not write, or not any more. It is called again before a commit.
+	// CheckCaller rejects a caller without write permission. It is called again before the commit.
 	CheckCaller func(context.Context) error
 
 	// DryRun only counts the rows that a statement would change.
@@ -45,18 +45,18 @@ type Node struct {
 	// CheckSpace rejects new rows while the catalog has no disk space.
 	CheckSpace func() error
 
-	// Propose changes the catalog, once for each statement. CheckView rejects a view that cannot be read.
+	// Propose commits a catalog command, once for each statement. CheckView rejects a view whose query is invalid.
 	Propose   func(context.Context, catalog.Command) (catalog.Result, error)
 	CheckView func(context.Context, wire.CreateView) error
 
-	// Query sends the rows of a query. refusal is the reason for which the node's own engine cannot run it,
-	// or nil if that is not known.
+	// Query sends the rows of a query to out. refusal is why the built-in engine cannot run it, or nil if unknown.
 	Query func(text string, refusal error, out flight.FlightService_DoGetServer) error
 
-	// Compute has tarn-sqld run a query over sql.ReturnedRows. rows is a stream of Arrow with them.
+	// Compute runs a query over sql.ReturnedRows in tarn-sqld. rows is their Arrow IPC stream.
 	Compute func(text string, rows []byte, out flight.FlightService_DoGetServer) error
 
-	// Keep counts bytes of memory until the statement ends, or fewer again. It reports false if the node has none left.
+	// Keep reserves memory until the statement ends; a negative size releases memory. It returns false if the budget is
+	// exhausted.
 	Keep func(bytes int64) bool
 
 	given     []byte         // rows that the queries of the statement can read as sql.ReturnedRows; nil: none
@@ -64,8 +64,7 @@ type Node struct {
 	answer    *answer
 }
 
-// Run runs a statement. The receipt says how many rows it has written; it is nil if the statement is of a
-// kind that writes none.
+// Run executes a statement. The receipt has the affected row count; it is nil for statements that write no rows.
 func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Receipt, error) {
 	if c.Transaction != "" {
 		return nil, transaction(c.Transaction)
@@ -106,7 +105,7 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 	return nil, n.changeNames(ctx, c)
 }
 
-// alter changes a table. A primary key is added, but takes the place of no other one.
+// alter changes a table. It can add a primary key, but not replace an existing key.
 func (n *Node) alter(ctx context.Context, a wire.AlterTable) error {
 	if a.Options != nil {
 		view, err := n.Ingester.Catalog.Read(ctx)
@@ -130,7 +129,7 @@ func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
 	return err
 }
 
-// transaction rejects BEGIN and COMMIT, because statements that are sent one by one have nothing in common.
+// transaction rejects BEGIN and COMMIT, which need a session.
 func transaction(word string) error {
 	return fault.Errorf(fault.Unsupported, "%s needs a session; a single statement commits at once", word).
 		WithHint(`tarn sql -c "BEGIN; …; COMMIT", psql, or Begin of the client libraries`)
@@ -149,7 +148,7 @@ func (n *Node) insert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire
 	return n.insertQuery(ctx, i, sent)
 }
 
-// insertValues adds rows that are in the statement.
+// insertValues runs INSERT … VALUES.
 func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
 	view, err := n.Ingester.Catalog.Read(ctx)
 	if err != nil {
@@ -180,7 +179,7 @@ func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) 
 	return &r, err
 }
 
-// insertQuery adds the rows of a query.
+// insertQuery runs INSERT … SELECT.
 func (n *Node) insertQuery(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
 	load, before, err := n.Ingester.NewStatement(ctx, i.Table, sent)
 	if err != nil || before != nil {
@@ -210,7 +209,7 @@ func (n *Node) insertQuery(ctx context.Context, i *sql.Insert, sent wire.Sent) (
 	return n.load(ctx, load, rows, target)
 }
 
-// createAs creates a table with the rows of a query.
+// createAs runs CREATE TABLE … AS SELECT.
 func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wire.Receipt, error) {
 	if err := n.CheckSpace(); err != nil {
 		return nil, err
@@ -273,7 +272,7 @@ func (n *Node) write(ctx context.Context, load *ingest.Load, rows *query, to *ta
 	}
 }
 
-// countOf returns how many rows a statement has written, as DuckDB does.
+// countOf returns the affected row count as a one-row result, as DuckDB does.
 func countOf(r *wire.Receipt) arrow.RecordBatch {
 	b := array.NewInt64Builder(memory.DefaultAllocator)
 	defer b.Release()

@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// target is the columns of a table to which a statement gives values, in the order of the values.
+// target is the list of table columns that a statement assigns, in value order.
 type target struct {
 	table  string
 	fields []schema.Field
@@ -35,7 +35,7 @@ func newTarget(t *catalog.Snapshot, names []string, given int) (*target, error) 
 			return nil, missingColumn(t.Name, name, t.Schema.Fields)
 		}
 		if slices.ContainsFunc(to.fields, func(f schema.Field) bool { return f.ID == t.Schema.Fields[i].ID }) {
-			return nil, fault.Errorf(fault.InvalidArgument, "column %q gets two values", t.Schema.Fields[i].Name)
+			return nil, fault.Errorf(fault.InvalidArgument, "column %q is assigned more than once", t.Schema.Fields[i].Name)
 		}
 		to.fields = append(to.fields, t.Schema.Fields[i])
 	}
@@ -58,7 +58,7 @@ func (to *target) wrongNumber(given int) error {
 		names = append(names, f.Name)
 	}
 	return fault.Errorf(fault.InvalidArgument, "the statement gives %s for %s of table %q", fault.Count(given, "value"), fault.Count(len(names), "column"), to.table).
-		WithHint("name the columns that get values: INSERT INTO %s (%s) …", to.table, strings.Join(names, ", "))
+		WithHint("list the target columns: INSERT INTO %s (%s) …", to.table, strings.Join(names, ", "))
 }
 
 func namesOf(s *arrow.Schema) []string {
@@ -94,11 +94,10 @@ func (to *target) convert(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
 
 func (to *target) misfit(f schema.Field, err error) error {
 	return fault.Errorf(fault.SchemaMismatch, "table %q, column %q: %w", to.table, f.Name, err).
-		WithHint("values are never rounded or cut off by themselves; to do that: CAST(… AS %s)", schema.TypeText(f.Type))
+		WithHint("values are never rounded or truncated implicitly; cast them: CAST(… AS %s)", schema.TypeText(f.Type))
 }
 
-// inUTC converts between timestamps with and without a zone, because SQL's times without an offset are in
-// UTC here.
+// inUTC converts between timestamps with and without a zone, treating times without an offset as UTC.
 func inUTC(a arrow.Array, to arrow.DataType) arrow.Array {
 	from, isTime := a.DataType().(*arrow.TimestampType)
 	t, toTime := to.(*arrow.TimestampType)
@@ -131,7 +130,7 @@ func (to *target) literals(rows [][]*expr.Value) (arrow.RecordBatch, error) {
 	return array.NewRecordBatch(to.schema(), columns, int64(len(rows))), nil
 }
 
-// literals returns column i of some rows as bytes for a binary column, and as text for all others.
+// literals returns column i of a VALUES list, as bytes for a binary column and as text otherwise.
 func literals(rows [][]*expr.Value, i int, t arrow.DataType) (arrow.Array, error) {
 	b := array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
 	defer b.Release()
@@ -154,8 +153,8 @@ func literals(rows [][]*expr.Value, i int, t arrow.DataType) (arrow.Array, error
 	return source.Convert(b.NewArray(), arrow.BinaryTypes.String)
 }
 
-// literal returns a value as source.Convert reads it: the bytes of a binary, the hexadecimal digits of a
-// fixed one, and the text of all others.
+// literal encodes a value for source.Convert: raw bytes for binary, hexadecimal digits for fixed-size binary, and text
+// otherwise.
 func literal(lit *expr.Value, t arrow.DataType) ([]byte, error) {
 	isFixed := t.ID() == arrow.FIXED_SIZE_BINARY
 	switch {
@@ -169,8 +168,7 @@ func literal(lit *expr.Value, t arrow.DataType) ([]byte, error) {
 	return []byte(lit.Text), nil
 }
 
-// FieldsOf returns the columns of a table for the rows of a query. Of several columns with the same name, the
-// others get a number.
+// FieldsOf returns table columns for a query's result schema. Duplicate names get a numeric suffix.
 func FieldsOf(s *arrow.Schema) ([]schema.Field, error) {
 	names := make([]string, s.NumFields())
 	for i, f := range s.Fields() {

@@ -23,7 +23,7 @@ func (n *Node) upsert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire
 	})
 }
 
-// upsertValues is upsert for VALUES. They get the types of the table first.
+// upsertValues is upsert for VALUES, which are first converted to the column types.
 func (n *Node) upsertValues(ctx context.Context, load *ingest.Load, i *sql.Insert) (int64, error) {
 	t := load.Table()
 	to, err := newTarget(t, i.Columns, len(i.Rows[0]))
@@ -73,8 +73,7 @@ func (n *Node) upsertQuery(ctx context.Context, load *ingest.Load, i *sql.Insert
 	return n.mergeInto(ctx, load, m)
 }
 
-// replaceRows adds rows in place of those with the same primary key, or leaves them out. It needs no tarn-sqld, because no
-// value of an old row stays.
+// replaceRows replaces or skips rows whose primary key exists. It needs no tarn-sqld, because no old values are kept.
 func (n *Node) replaceRows(ctx context.Context, load *ingest.Load, i *sql.Insert, rows arrow.RecordBatch) (int64, error) {
 	ids, again, err := load.FindKeys(ctx, rows)
 	if err != nil {

@@ -1,15 +1,15 @@
-// Package archive moves old rows to vaults, and brings them back:
+// Package archive moves old rows to vaults, and restores them:
 //
 //	a := archive.New(e, id, logger)
 //	e.Jobs.Start(ctx, a.Job())
 //
-// Storage policies say what belongs in which vaults ("… cold until 7 years, then vault tape and bucket"). Every node looks for vaults that
-// it can reach, because a disk may be connected to any of them. In four steps, each of which can be interrupted:
+// Storage policies assign rows to vaults ("… cold until 7 years, then vault tape and bucket"). Every node serves the vaults
+// that it can reach, because a vault disk may be connected to any node. Each of the four steps can be interrupted:
 //
-//	copy.go      a node copies segments to a vault and reads them back; the catalog notes that
+//	copy.go      a node copies segments to a vault, verifies the copies and records them in the catalog
 //	commit.go    when all vaults of the policy have a segment, the leader replaces it by an entry without files
-//	restore.go   a node brings back segments that somebody wants to read
-//	commit.go    when their time is over, the leader replaces them again by entries without files
+//	restore.go   a node restores requested segments
+//	commit.go    when the restore period ends, the leader replaces them again by entries without files
 //
 // See docs/decisions/0150-archives.md.
 package archive
@@ -30,22 +30,22 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Archiver works for the policies of all tables. It is safe for concurrent use.
+// Archiver carries out the vault rules of all storage policies. It is safe for concurrent use.
 type Archiver struct {
 	Engine  *engine.Engine
 	Cluster string // id of the cluster
 	Logger  *slog.Logger
 	Places  transfer.Places // default transfer.StoreOf
 
-	// Committed, if not nil, is called after rows have left the disks, which a recovery has to know.
+	// Committed, if not nil, is called after rows were archived, so that the node can write a checkpoint for recovery.
 	Committed func()
 
 	wake job.Signal
 	step sync.Mutex
 
 	mu       sync.Mutex
-	busy     map[catalog.Vault]bool // at which a goroutine works
-	problems map[string]string      // why a vault has to wait, by its name
+	busy     map[catalog.Vault]bool // vaults that a goroutine is serving
+	problems map[string]string      // last error by vault name
 }
 
 // interval is the time between two steps.
@@ -80,7 +80,7 @@ func (a *Archiver) Step(ctx context.Context) error {
 	return a.commit(ctx)
 }
 
-// maxWait is how long a step waits for its vaults. One that hangs, such as a directory of a dead server, keeps its goroutine and no other.
+// maxWait is how long a step waits for its vaults. A hanging vault, such as a dead NFS mount, blocks only its own goroutine.
 const maxWait = time.Minute
 
 func (a *Archiver) serveAll(ctx context.Context, view *catalog.State) {
@@ -94,7 +94,7 @@ func (a *Archiver) serveAll(ctx context.Context, view *catalog.State) {
 			err := a.serve(ctx, view, v, missing[v.Name])
 			a.end(v, err)
 			if err != nil && ctx.Err() == nil {
-				a.Logger.Warn("a vault has to wait", "vault", v.Name, "error", err)
+				a.Logger.Warn("vault operation failed and will be retried", "vault", v.Name, "error", err)
 			}
 		})
 	}
@@ -109,7 +109,7 @@ func (a *Archiver) serveAll(ctx context.Context, view *catalog.State) {
 	}
 }
 
-// begin reports whether nobody works at a vault yet.
+// begin marks a vault as busy. It returns false if the vault was already busy.
 func (a *Archiver) begin(v catalog.Vault) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -128,14 +128,14 @@ func (a *Archiver) end(v catalog.Vault, err error) {
 	}
 }
 
-// problem returns why a vault has to wait, as far as this node knows, or "".
+// problem returns the last error of a vault on this node, or "".
 func (a *Archiver) problem(name string) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.problems[name]
 }
 
-// serve restores from a vault and copies to it, if this node can reach it and there is something to do.
+// serve performs the pending restores and copies of a vault, if this node can reach it.
 func (a *Archiver) serve(ctx context.Context, view *catalog.State, v catalog.Vault, missing missing) error {
 	if view.Following() != nil { // the vault belongs to the other cluster, which checks and fills it
 		missing.segments = nil
@@ -152,7 +152,7 @@ func (a *Archiver) serve(ctx context.Context, view *catalog.State, v catalog.Vau
 	return errors.Join(restored, a.complete(ctx, view, v, missing))
 }
 
-// complete gives a vault what it is to have.
+// complete copies the missing files to a vault.
 func (a *Archiver) complete(ctx context.Context, view *catalog.State, v catalog.Vault, missing missing) error {
 	if missing.isEmpty() {
 		return nil
@@ -166,7 +166,7 @@ func (a *Archiver) complete(ctx context.Context, view *catalog.State, v catalog.
 	}
 
 	open, leave, err := a.Places.Open(ctx, view, v.Name, false)
-	if fault.IsCode(err, fault.Conflict) { // a backup is being written: next time
+	if fault.IsCode(err, fault.Conflict) { // a backup is running; the next step retries
 		return nil
 	}
 	if err != nil {
@@ -185,13 +185,13 @@ func (a *Archiver) complete(ctx context.Context, view *catalog.State, v catalog.
 	return a.copy(ctx, view, open, v, missing.segments)
 }
 
-// inTable are segments of a table.
+// inTable lists segments of one table.
 type inTable struct {
 	table    *catalog.Snapshot
 	segments []*catalog.Segment
 }
 
-// archivable calls f for the segments that belong in vaults, also for those that are there only, and says in which vaults.
+// archivable calls f with each segment that a policy assigns to vaults, including archived segments, and with the vault names.
 func (a *Archiver) archivable(ctx context.Context, view *catalog.State, f func(t *catalog.Snapshot, seg *catalog.Segment, names []string)) {
 	now := a.Engine.Catalog.Now()
 	for _, t := range view.Tables() {
@@ -219,8 +219,8 @@ func (a *Archiver) eachOld(ctx context.Context, t *catalog.Snapshot, by *policy.
 	}
 }
 
-// hasOrigin reports whether a segment was restored from files that vaults should still have, with the same rows. Then it can leave the
-// disks again without a copy.
+// hasOrigin reports whether a restored segment is unchanged and its original files are in the named vaults. It can then be
+// archived again without a copy.
 func hasOrigin(seg *catalog.Segment, names []string) bool {
 	return seg.Archived != nil && seg.IsCopied() && containsAll(seg.Archived.Vaults, names)
 }

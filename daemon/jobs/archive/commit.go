@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// commit replaces segments that vaults have by entries without files.
+// commit replaces segments whose vault copies are complete by entries without files.
 func (a *Archiver) commit(ctx context.Context) error {
 	view := a.Engine.Catalog.View()
 	changes := map[catalog.TableID][]change{}
@@ -36,10 +36,10 @@ func (a *Archiver) commit(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// change is a segment on the disks, and its entry without files.
+// change pairs a segment on disk with its archived entry.
 type change struct{ from, to *catalog.Segment }
 
-// archived returns the entry for a segment that vaults have.
+// archived returns the archived entry for a segment that was copied to vaults.
 func archived(view *catalog.State, seg *catalog.Segment, names []string) change {
 	from := catalog.Archived{File: seg.ID, Hash: seg.Hash, Bytes: seg.Bytes, Vaults: names}
 	if file := seg.DeletedFile(); file != 0 {
@@ -50,7 +50,7 @@ func archived(view *catalog.State, seg *catalog.Segment, names []string) change 
 	return withoutFiles(seg, from)
 }
 
-// again returns the entry for a segment whose vaults have the files from which it was restored.
+// again returns the archived entry for a restored segment, which refers to its original files.
 func again(seg *catalog.Segment, names []string) change {
 	from := *seg.Archived
 	from.Until = time.Time{}
@@ -71,7 +71,7 @@ func withoutFiles(seg *catalog.Segment, from catalog.Archived) change {
 	return change{seg, &next}
 }
 
-// expire removes archived rows that the storage policy does not keep any longer. Their files stay, until somebody prunes the vaults.
+// expire removes archived rows that are past their retention. Their files stay until the vaults are pruned.
 func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.Snapshot) error {
 	by := catalog.PolicyOf(t.Options)
 	if by == nil || by.Delete == 0 {
@@ -95,7 +95,7 @@ func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.S
 	return err
 }
 
-// replace commits the entries of a table. If some of its rows were changed meanwhile, the next step tries again.
+// replace commits the archived entries of a table. After a write conflict, the next step retries.
 func (a *Archiver) replace(ctx context.Context, t *catalog.Snapshot, changes []change) error {
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge}
 	for _, c := range changes {

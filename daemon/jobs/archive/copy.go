@@ -11,16 +11,16 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// missing is what a vault does not have, as far as the catalog knows.
+// missing lists the segments that a vault lacks, according to the catalog.
 type missing struct {
 	segments []inTable          // to copy
-	restored []*catalog.Segment // whose files the vault had before they were restored
+	restored []*catalog.Segment // whose original files must be verified in the vault
 	archived []inTable          // that only other vaults have, because the policy has changed
 }
 
 func (m missing) isEmpty() bool { return len(m.segments)+len(m.restored)+len(m.archived) == 0 }
 
-// missing returns what each vault is to have and does not.
+// missing returns the missing segments by vault name.
 func (a *Archiver) missing(ctx context.Context, view *catalog.State) map[string]missing {
 	all := map[string]missing{}
 	a.archivable(ctx, view, func(t *catalog.Snapshot, seg *catalog.Segment, names []string) {
@@ -47,7 +47,7 @@ func (a *Archiver) missing(ctx context.Context, view *catalog.State) map[string]
 	return all
 }
 
-// appendTo adds a segment of the table that is the last in the list, or comes next.
+// appendTo adds a segment to a list that is grouped by table. Segments must arrive table by table.
 func appendTo(all []inTable, t *catalog.Snapshot, seg *catalog.Segment) []inTable {
 	if len(all) == 0 || all[len(all)-1].table != t {
 		all = append(all, inTable{table: t})
@@ -57,8 +57,8 @@ func appendTo(all []inTable, t *catalog.Snapshot, seg *catalog.Segment) []inTabl
 	return all
 }
 
-// copy copies segments to a vault, reads them back, and notes in the catalog that the vault has them. After an error, such as a full vault,
-// this concerns those before it.
+// copy copies segments to a vault, verifies the copies, and records them in the catalog. After an error, such as a full vault,
+// it still records the finished copies.
 func (a *Archiver) copy(ctx context.Context, view *catalog.State, open *vault.Vault, v catalog.Vault, all []inTable) error {
 	if len(all) == 0 {
 		return nil
@@ -71,7 +71,7 @@ func (a *Archiver) copy(ctx context.Context, view *catalog.State, open *vault.Va
 	return errors.Join(err, a.note(ctx, open, v, ids))
 }
 
-// copyAll copies segments, and adds their files to ids. Those that cannot be read are left out, and are in the error.
+// copyAll copies segments, and adds their files to ids. Unreadable segments are skipped and reported in the error.
 func (a *Archiver) copyAll(ctx context.Context, c *transfer.Copier, all []inTable, ids map[vault.Ref]catalog.SegmentID) error {
 	var unread []error
 	for _, in := range all {
@@ -98,7 +98,7 @@ func (a *Archiver) copyAll(ctx context.Context, c *transfer.Copier, all []inTabl
 	return errors.Join(append(unread, c.End())...)
 }
 
-// note reads files back, and records those that are there and intact.
+// note verifies files in a vault, and records the intact copies in the catalog.
 func (a *Archiver) note(ctx context.Context, open *vault.Vault, v catalog.Vault, ids map[vault.Ref]catalog.SegmentID) error {
 	damaged, err := open.Verify(func(r vault.Ref) bool { return ids[r] != 0 }, func(vault.File) error { return ctx.Err() })
 	if err != nil {
@@ -120,10 +120,10 @@ func (a *Archiver) note(ctx context.Context, open *vault.Vault, v catalog.Vault,
 	return errors.Join(append(errs, a.noteCopies(ctx, v, catalog.NoteCopies{}, intact))...)
 }
 
-// maxAtOnce limits the segments of a command.
+// maxAtOnce is the maximum number of segments in one catalog command.
 const maxAtOnce = 1000
 
-// confirm reads the files of restored segments back, and notes whether the vault has them.
+// confirm verifies the original files of restored segments, and records the result.
 func (a *Archiver) confirm(ctx context.Context, open *vault.Vault, v catalog.Vault, all []*catalog.Segment) error {
 	if len(all) == 0 {
 		return nil
@@ -140,7 +140,7 @@ func (a *Archiver) confirm(ctx context.Context, open *vault.Vault, v catalog.Vau
 	return a.noteOrigins(ctx, open, v, all)
 }
 
-// noteOrigins notes whether a vault has the files of restored segments.
+// noteOrigins records whether a vault has the original files of restored segments.
 func (a *Archiver) noteOrigins(ctx context.Context, open *vault.Vault, v catalog.Vault, all []*catalog.Segment) error {
 	var intact, lost []catalog.SegmentID
 	for _, seg := range all {
@@ -164,7 +164,7 @@ func refsOf(seg *catalog.Segment) []vault.Ref {
 	return refs
 }
 
-// noteCopies notes the copies of segments in a vault as note says, some in each command.
+// noteCopies records vault copies in the catalog, in batches. note is the template of each command.
 func (a *Archiver) noteCopies(ctx context.Context, v catalog.Vault, note catalog.NoteCopies, ids []catalog.SegmentID) error {
 	note.Vault = v.Name
 	note.Added = v.Added

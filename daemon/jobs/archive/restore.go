@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// wantedFrom returns the archived segments that somebody still wants to read and that a vault has.
+// wantedFrom returns the archived segments in a vault that have a pending restore request.
 func wantedFrom(view *catalog.State, name string, now time.Time) (all []inTable) {
 	wanted := view.Wanted()
 	if len(wanted) == 0 {
@@ -28,7 +28,7 @@ func wantedFrom(view *catalog.State, name string, now time.Time) (all []inTable)
 	return all
 }
 
-// restoreAll reads a vault without a lock, so that it can be write-protected, or that of a cluster that is lost.
+// restoreAll reads a vault without a lock, so that it also works for write-protected vaults and vaults of a lost cluster.
 func (a *Archiver) restoreAll(ctx context.Context, view *catalog.State, name string, all []inTable) error {
 	v, err := a.Places.Read(ctx, view, name)
 	if err != nil {
@@ -41,10 +41,10 @@ func (a *Archiver) restoreAll(ctx context.Context, view *catalog.State, name str
 	return errors.Join(errs...)
 }
 
-// restoredBytes is how much is restored in one commit, so that there is progress to see, and little to repeat.
+// restoredBytes limits the size of one restore commit, so that progress is visible and a retry is cheap.
 const restoredBytes = 1 << 30
 
-// restore brings segments of a table back, some in each commit.
+// restore restores segments of a table in several commits.
 func (a *Archiver) restore(ctx context.Context, v *vault.Vault, name string, in inTable) error {
 	var errs []error
 	for len(in.segments) > 0 && ctx.Err() == nil {
@@ -58,7 +58,7 @@ func (a *Archiver) restore(ctx context.Context, v *vault.Vault, name string, in 
 	return errors.Join(errs...)
 }
 
-// restoreSome brings segments back in one commit, except those that are damaged in this vault.
+// restoreSome restores segments in one commit. It skips segments that are damaged in this vault.
 func (a *Archiver) restoreSome(ctx context.Context, v *vault.Vault, name string, t *catalog.Snapshot, segments []*catalog.Segment) error {
 	wanted := a.Engine.Catalog.View().Wanted()
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge, Detail: "restored from vault " + name}
@@ -90,7 +90,7 @@ func (a *Archiver) restoreSome(ctx context.Context, v *vault.Vault, name string,
 		return errors.Join(damaged...)
 	}
 	_, err := f.Commit(ctx, cmd)
-	if fault.IsCode(err, fault.Conflict) { // the next step looks again
+	if fault.IsCode(err, fault.Conflict) { // the next step retries
 		err = nil
 	}
 	return errors.Join(append(damaged, err)...)

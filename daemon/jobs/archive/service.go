@@ -20,7 +20,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
 )
 
-// List is wire.ActionVaults.
+// List returns the registered vaults.
 func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, err error) {
 	view, err := a.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -45,7 +45,7 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 	return list, nil
 }
 
-// reachesSoon reports whether this node reaches a vault within some seconds.
+// reachesSoon reports whether this node reaches a vault within a few seconds.
 func (a *Archiver) reachesSoon(ctx context.Context, v catalog.Vault) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -61,7 +61,7 @@ func bytesOf(all []inTable) (bytes int64) {
 	return bytes
 }
 
-// Add is wire.ActionAddVault.
+// Add registers a vault in the catalog.
 func (a *Archiver) Add(ctx context.Context, req wire.AddVault) (added wire.AddedVault, err error) {
 	v := catalog.Vault{Name: req.Name, Place: req.Place, Durable: req.Durable, Key: req.Key}
 	if req.Encrypt && v.Key == "" {
@@ -87,18 +87,18 @@ func (a *Archiver) Add(ctx context.Context, req wire.AddVault) (added wire.Added
 	return added, err
 }
 
-// Remove is wire.ActionRemoveVault. The files stay where they are.
+// Remove unregisters a vault. Its files are not deleted.
 func (a *Archiver) Remove(ctx context.Context, req wire.VaultName) (struct{}, error) {
 	return struct{}{}, a.Engine.Must(ctx, catalog.Command{Change: &catalog.RemoveVault{Name: req.Vault}})
 }
 
-// DefaultFor is how long restored rows stay on the disks if nobody says it.
+// DefaultFor is the default time for which restored rows stay on disk.
 const DefaultFor = 7 * 24 * time.Hour
 
 // maxFor is the longest time for which rows can be restored.
 const maxFor = 10 * 365 * 24 * time.Hour
 
-// Restore brings archived rows back for a while. If req.Wait is set, it returns when they are there.
+// Restore requests a temporary restore of archived rows. If req.Wait is set, it waits until they are on disk.
 func (a *Archiver) Restore(ctx context.Context, req wire.RestoreRows, meter *progress.Meter) (done wire.RestoredRows, err error) {
 	if req.For <= 0 || req.For > maxFor {
 		return done, fault.Errorf(fault.InvalidArgument, "rows cannot be restored for %v", req.For).WithHint("tarn tier restore %s --for 7d", req.Table)
@@ -130,7 +130,7 @@ func (a *Archiver) Restore(ctx context.Context, req wire.RestoreRows, meter *pro
 	return done, err
 }
 
-// archivedIn returns the archived segments that may have rows for which a condition is true, and those that were restored before.
+// archivedIn returns the archived segments that may match a condition, and the matching segments that are already restored.
 func archivedIn(ctx context.Context, t *catalog.Snapshot, where *expr.Expr) (needed, restored []*catalog.Segment, err error) {
 	q := &expr.Query{Table: t.Name, Where: where}
 	p, err := scan.New(ctx, t, q, scan.Options{SkipArchived: true})
@@ -149,7 +149,7 @@ func archivedIn(ctx context.Context, t *catalog.Snapshot, where *expr.Expr) (nee
 	return nil, restored, err
 }
 
-// want asks for segments up to a time.
+// want requests that segments be restored and kept on disk until a given time.
 func (a *Archiver) want(ctx context.Context, ids []catalog.SegmentID, until time.Time) error {
 	for some := range slices.Chunk(ids, maxAtOnce) {
 		want := &catalog.WantSegments{Segments: some, Until: until}
@@ -160,7 +160,7 @@ func (a *Archiver) want(ctx context.Context, ids []catalog.SegmentID, until time
 	return nil
 }
 
-// nowArchived returns the entries that archived segments of any version have in the newest versions, without those that are restored.
+// nowArchived maps archived segments of any version to their entries in the newest version. It skips restored segments.
 func nowArchived(view *catalog.State, segments []*catalog.Segment) (now []*catalog.Segment) {
 	wanted := map[catalog.FileHash]bool{}
 	for _, seg := range segments {
@@ -176,8 +176,8 @@ func nowArchived(view *catalog.State, segments []*catalog.Segment) (now []*catal
 	return now
 }
 
-// Explain returns the error for a query that needs archived rows of t. A restore brings back those of the newest version. If t is an older
-// one with others, only a clone gets them.
+// Explain returns the error for a query that needs archived rows of t. Only segments of the newest version can be restored; if
+// t needs other segments, the hint suggests a clone.
 func Explain(view *catalog.State, t *catalog.Snapshot, needed *scan.ArchivedError) error {
 	newest, err := view.Table(t.Name)
 	if err != nil || newest.Version == t.Version {
@@ -195,19 +195,19 @@ func Explain(view *catalog.State, t *catalog.Snapshot, needed *scan.ArchivedErro
 		WithHint("tarn table clone %s %s --at %d; then query %[2]s with --archived=restore", t.Name, clone, t.Version)
 }
 
-// patience is how long a call waits for the first rows. Later, they have to come from a vault that nobody has connected. If this node knows
-// that no vault can give them, it waits only shortly.
+// patience is how long a restore waits without progress before it assumes that the vault is disconnected. The shorter limit
+// applies if this node knows that no vault is available.
 const (
 	patience = time.Minute
 	shortly  = 5 * time.Second
 )
 
-// mayCome reports whether rows may still come from one of some vaults.
+// mayCome reports whether any of the named vaults may still deliver rows.
 func (a *Archiver) mayCome(ctx context.Context, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return a.Obstacle(ctx, name) == "" })
 }
 
-// Obstacle returns why nothing can be written to a vault or read from it now, as far as this node knows, or "".
+// Obstacle returns why a vault is unavailable according to this node, or "".
 func (a *Archiver) Obstacle(ctx context.Context, name string) string {
 	view := a.Engine.Catalog.View()
 	v, err := view.VaultNamed(name)
@@ -223,7 +223,7 @@ func (a *Archiver) Obstacle(ctx context.Context, name string) string {
 	return ""
 }
 
-// RestoreSegments brings archived segments back for a while.
+// RestoreSegments restores archived segments for a limited time.
 func (a *Archiver) RestoreSegments(ctx context.Context, segments []*catalog.Segment, span time.Duration, wait bool, meter *progress.Meter) (done wire.RestoredRows, err error) {
 	done.Until = a.Engine.Catalog.Now().Add(span)
 	left := map[catalog.SegmentID]*catalog.Segment{}
@@ -278,8 +278,8 @@ func (a *Archiver) await(ctx context.Context, left map[catalog.SegmentID]*catalo
 					why += fmt.Sprintf("; vault %s: %s", name, p)
 				}
 			}
-			return fault.Errorf(fault.Unavailable, "no rows have come from vault %s for %v%s", strings.Join(names, " or "), waited, why).
-				WithHint("connect it to a node: the rows then come back by themselves; tarn vault list")
+			return fault.Errorf(fault.Unavailable, "no rows were restored from vault %s for %v%s", strings.Join(names, " or "), waited, why).
+				WithHint("connect it to a node, and the restore continues automatically; tarn vault list")
 		}
 	}
 	return nil

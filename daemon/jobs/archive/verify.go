@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Verify reads the archived rows in a vault, and copies damaged and missing files from another vault. The report has the files that
-// were so, with what became of them.
+// Verify reads the archived files in a vault, and replaces damaged and missing files from another vault. The report lists each
+// such file and whether it was repaired.
 func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultReport, err error) {
 	view, err := a.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -43,7 +43,7 @@ func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultRe
 		return report, err
 	}
 
-	var lost []catalog.SegmentID // that are still on the disks, and will be copied again
+	var lost []catalog.SegmentID // still on disk, and will be copied again
 	for ref, id := range onDisks {
 		if !v.HasArchived(ref) {
 			lost = append(lost, id)
@@ -68,7 +68,7 @@ func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultRe
 	return report, err
 }
 
-// restoredFrom returns the segments on the disks that were restored from files which a vault should still have.
+// restoredFrom returns the restored segments whose original files should be in a vault.
 func restoredFrom(view *catalog.State, name string) (all []*catalog.Segment) {
 	for _, t := range view.Tables() {
 		for _, seg := range t.Segments() {
@@ -80,7 +80,7 @@ func restoredFrom(view *catalog.State, name string) (all []*catalog.Segment) {
 	return all
 }
 
-// copiesOf returns the segments on the disks of which a vault has copies, by their files there.
+// copiesOf returns the segments on disk that have a copy in a vault, by vault file.
 func copiesOf(view *catalog.State, name string) map[vault.Ref]catalog.SegmentID {
 	all := map[vault.Ref]catalog.SegmentID{}
 	for _, t := range view.Tables() {
@@ -120,7 +120,7 @@ func archivedFiles(view *catalog.State, name string) map[vault.Ref]*archivedFile
 	return all
 }
 
-// copyAgain copies files to a vault from others that have them.
+// copyAgain repairs a vault by copying files from other vaults.
 func (a *Archiver) copyAgain(ctx context.Context, view *catalog.State, v *vault.Vault, name string, missing []vault.Ref, needed map[vault.Ref]*archivedFile) (problems []string, err error) {
 	if len(missing) == 0 {
 		return nil, nil
@@ -144,7 +144,7 @@ func (a *Archiver) copyAgain(ctx context.Context, view *catalog.State, v *vault.
 	return problems, volume.Close()
 }
 
-// copyArchived copies the files of archived segments to a vault from others, because the policy names this one now.
+// copyArchived copies archived files from other vaults to a vault that was added to the policy.
 func (a *Archiver) copyArchived(ctx context.Context, view *catalog.State, open *vault.Vault, v catalog.Vault, all []inTable) error {
 	needed := map[vault.Ref]*archivedFile{}
 	var missing []vault.Ref
@@ -172,7 +172,7 @@ func (a *Archiver) copyArchived(ctx context.Context, view *catalog.State, open *
 	return a.confirm(ctx, open, v, there)
 }
 
-// copyFrom copies a file from the first other vault with an intact copy, and returns its name, or "".
+// copyFrom copies a file from the first other vault with an intact copy, and returns that vault's name, or "".
 func (a *Archiver) copyFrom(ctx context.Context, view *catalog.State, to *vault.Volume, ref vault.Ref, file *archivedFile, not string) string {
 	for _, name := range file.vaults {
 		if name == not {

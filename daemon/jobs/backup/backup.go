@@ -1,11 +1,11 @@
-// Package backup writes the tables of a cluster to a vault, and brings them back:
+// Package backup backs up the tables of a cluster to a vault, and restores them:
 //
 //	done, err := backup.Create(ctx, engine, v, backup.Options{Cluster: id, Now: now})
 //	b, err := backup.Find(v, "2026-12-23")
 //	tables, err := backup.Restore(ctx, engine, v, b, []backup.Choice{{Table: "orders", As: "orders_before"}}, nil)
 //
-// A backup is one state of the catalog, so it has one version of all tables together. Its segments are copied byte by byte. Those that
-// the vault has from earlier backups are not copied again, because segments never change. See docs/decisions/0147-backups.md.
+// A backup is one catalog state, so it is consistent across all tables. Backups are incremental: segments are immutable, and a
+// segment that the vault already has is not copied again. See docs/decisions/0147-backups.md.
 package backup
 
 import (
@@ -26,9 +26,9 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Backup is the description of a backup. It is part of the format of vaults as JSON: names may be added but never changed.
+// Backup is the manifest of a backup. Its JSON is part of the vault format: fields may be added but never renamed.
 type Backup struct {
-	Name    string       `json:"name"` // its time
+	Name    string       `json:"name"` // the formatted Time
 	Cluster string       `json:"cluster"`
 	Time    time.Time    `json:"time"`
 	Index   uint64       `json:"index"` // of the catalog
@@ -36,7 +36,7 @@ type Backup struct {
 	Views   []*wire.View `json:"views,omitempty"`
 	Schemas []string     `json:"schemas,omitempty"`
 
-	Vaults []catalog.Vault `json:"vaults,omitempty"` // in which archived rows are, without keys
+	Vaults []catalog.Vault `json:"vaults,omitempty"` // that hold archived rows, without their keys
 	Holds  []wire.Hold     `json:"holds,omitempty"`
 }
 
@@ -55,7 +55,7 @@ const (
 	nameLayout = "2006-01-02T15-04-05.000Z"
 )
 
-// describe returns the backup of a state.
+// describe returns the backup manifest for a catalog state.
 func describe(view *catalog.State, cluster string, now time.Time) *Backup {
 	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Views(), Schemas: view.Schemas(), Holds: view.LegalHolds()}
 	for _, v := range view.Vaults() {
@@ -74,7 +74,7 @@ func describe(view *catalog.State, cluster string, now time.Time) *Backup {
 	return b
 }
 
-// sourceOf says where a segment is in a vault.
+// sourceOf returns the vault files of a segment.
 func (t Table) sourceOf(seg *catalog.Segment) transfer.Source {
 	if seg.IsArchived() {
 		return transfer.SourceOf(seg)
@@ -86,7 +86,7 @@ func (t Table) sourceOf(seg *catalog.Segment) transfer.Source {
 	return s
 }
 
-// files calls f for each file that a table needs: its segments, and the files with their deleted rows, each once. rows is 0 for the latter.
+// files calls f once for each segment file and deletion file of a table. rows is 0 for a deletion file.
 func (t Table) files(f func(file catalog.FileHash, of *catalog.Segment, rows int64) error) error {
 	seen := map[catalog.FileHash]bool{}
 	for _, seg := range t.Segments {
@@ -107,7 +107,7 @@ func (t Table) files(f func(file catalog.FileHash, of *catalog.Segment, rows int
 // baseOf returns the name of a file in a vault, without its folders.
 func baseOf(id catalog.SegmentID) string { return catalog.SegmentFile(id).String() }
 
-// sealed is a backup with a hash, as it is stored.
+// sealed is the stored form of a manifest, with its checksum.
 type sealed struct {
 	Hash   string          `json:"hash"` // xxh3-128 of the rest, hexadecimal
 	Backup json.RawMessage `json:"backup"`
@@ -134,14 +134,14 @@ func read(v *vault.Vault, name string) (*Backup, error) {
 	b := &Backup{}
 	err = json.Unmarshal(text, &s)
 	if err == nil && tiering.HashText(xxh3.Hash128(s.Backup)) != s.Hash {
-		err = fmt.Errorf("its hash does not match")
+		err = fmt.Errorf("checksum mismatch")
 	}
 	if err == nil {
 		err = json.Unmarshal(s.Backup, b)
 	}
 	if err != nil {
-		return nil, fault.Errorf(fault.Corrupt, "the description of backup %s is damaged: %w", name, err).
-			WithHint("restore another one, by its name: tarn backup list VAULT; to do without this one, remove %s from the vault", path.Join(folder, name+suffix))
+		return nil, fault.Errorf(fault.Corrupt, "the manifest of backup %s is damaged: %w", name, err).
+			WithHint("restore another backup by name: tarn backup list VAULT; to discard this backup, remove %s from the vault", path.Join(folder, name+suffix))
 	}
 	return b, nil
 }
@@ -158,7 +158,7 @@ func Names(v *vault.Vault) ([]string, error) {
 			return nil, fault.Errorf(fault.InvalidArgument, "the vault is encrypted").WithHint("tarn vault add NAME PLACE --key-file FILE; then use its name")
 		}
 		name, ok := strings.CutSuffix(name, suffix)
-		if _, err := time.Parse(nameLayout, name); ok && err == nil { // others are not of Tarn
+		if _, err := time.Parse(nameLayout, name); ok && err == nil { // ignores foreign files
 			names = append(names, name)
 		}
 	}

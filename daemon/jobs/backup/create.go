@@ -12,22 +12,22 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Options are those of Create.
+// Options configures Create.
 type Options struct {
 	Cluster string          // id of the cluster
 	Now     time.Time       // the name of the backup
 	Meter   *progress.Meter // may be nil
-	New     bool            // the vault may be a directory without backups
+	New     bool            // allows an empty directory as the vault
 }
 
-// Done is what a call has done.
+// Done is the result of Create.
 type Done struct {
 	Backup *Backup
 	Files  int // that were copied
 	Bytes  int64
 }
 
-// maxTries is how often a backup begins again with newer versions, because those that it copies have expired.
+// maxTries limits the attempts of a backup. A backup restarts with newer versions if a version expires while it is copied.
 const maxTries = 5
 
 // Create writes a backup of all tables while the cluster keeps working. After an error, the next backup reuses all complete volumes.
@@ -69,7 +69,7 @@ func copyTables(ctx context.Context, c *transfer.Copier, b *Backup, meter *progr
 		}
 		err = t.files(func(file catalog.FileHash, of *catalog.Segment, rows int64) error {
 			defer meter.Done(rows)
-			if of.IsArchived() { // its vaults have it
+			if of.IsArchived() { // already in its archive vaults
 				return nil
 			}
 			return c.Copy(ctx, file.File, transfer.FolderOf(in, of))

@@ -19,15 +19,15 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// A second site follows a cluster by its backups. Each step takes the newest one and copies what its tables do not have yet:
+// A second site follows a cluster by its backups. Each step copies the missing segments of the newest backup:
 //
 //	backup   2026-12-24T10-00   orders: segments 1 2 3     here: 1 2 3
 //	backup   2026-12-24T10-05   orders: segments 1 4       here: 1 4      2 and 3 were merged there
 //
-// So the site has all tables as they were at one moment, a little ago. Its own merges would make the segments differ, so there are none
-// before the promotion.
+// So the site has all tables as they were at one moment, a little ago. Its own merges would make the segments differ, so there
+// are none before the promotion.
 
-// follower takes one step.
+// follower holds the state of one Follow call.
 type follower struct {
 	engine *engine.Engine
 	vault  *vault.Vault
@@ -36,7 +36,7 @@ type follower struct {
 	done   *wire.Followed
 }
 
-// Follow takes the newest backup of another cluster in a vault. name is that of the vault.
+// Follow updates this cluster to the newest backup of another cluster. name is the vault name.
 func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, name string, meter *progress.Meter) (done wire.Followed, err error) {
 	b, err := Find(v, "")
 	if err != nil {
@@ -47,7 +47,7 @@ func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, name string, 
 		now = *last
 	}
 	if now.Cluster != "" && now.Cluster != b.Cluster || b.Time.Before(now.Time) {
-		return done, fault.Errorf(fault.Conflict, "the newest backup in vault %s is that of cluster %s at %s; the tables here are those of cluster %s at %s", name, b.Cluster, b.Name, now.Cluster, now.Backup).
+		return done, fault.Errorf(fault.Conflict, "the newest backup in vault %s is from cluster %s at %s, but the tables here are from cluster %s at %s", name, b.Cluster, b.Name, now.Cluster, now.Backup).
 			WithHint("name the vault with newer backups of the same cluster")
 	}
 	now.Cluster = b.Cluster
@@ -79,7 +79,7 @@ func (f *follower) run(ctx context.Context) error {
 	if err := restoreSchemas(ctx, f.engine, f.backup); err != nil {
 		return err
 	}
-	if err := f.dropViews(ctx); err != nil { // first, because a table may have the name of one now
+	if err := f.dropViews(ctx); err != nil { // first, because a new table may reuse a view's name
 		return err
 	}
 	for _, t := range f.backup.Tables {
@@ -93,7 +93,7 @@ func (f *follower) run(ctx context.Context) error {
 	return restoreViews(ctx, f.engine, f.backup)
 }
 
-// dropViews drops the views that the other cluster does not have any more, and those that have changed.
+// dropViews drops the views that were dropped or changed in the primary cluster.
 func (f *follower) dropViews(ctx context.Context) error {
 	for _, v := range f.engine.Catalog.View().Views() {
 		if slices.ContainsFunc(f.backup.Views, func(other *wire.View) bool { return other.Name == v.Name && other.Query == v.Query }) {
@@ -106,7 +106,7 @@ func (f *follower) dropViews(ctx context.Context) error {
 	return nil
 }
 
-// dropTables drops the tables that the other cluster does not have any more.
+// dropTables drops the tables that were dropped in the primary cluster.
 func (f *follower) dropTables(ctx context.Context) error {
 	for _, t := range f.engine.Catalog.View().Tables() {
 		if slices.ContainsFunc(f.backup.Tables, func(other Table) bool { return other.Name == t.Name }) {
@@ -129,7 +129,7 @@ func sourceOf(seg *catalog.Segment) catalog.Source {
 	return catalog.Source{File: seg.ID, Hash: seg.Hash, Deleted: seg.DeletedFile()}
 }
 
-// table gives a table the segments that it has in the backup.
+// table updates a table to its segments in the backup.
 func (f *follower) table(ctx context.Context, t Table) error {
 	view := f.engine.Catalog.View()
 	have := map[catalog.Source]*catalog.Segment{}
@@ -212,11 +212,12 @@ func (f *follower) fetch(ctx context.Context, from *transfer.Fetcher, t Table, s
 	return err
 }
 
-// Promote ends the following. If the last step was interrupted, and try cannot complete it, the tables go back to the backup before.
+// Promote turns a second site into a primary cluster. If the last step was interrupted and try cannot complete it, the tables
+// are rolled back to the previous backup.
 func Promote(ctx context.Context, e *engine.Engine, now time.Time, try func() error) (done wire.Promoted, err error) {
 	at := e.Catalog.View().Following()
 	if at == nil {
-		return done, fault.Errorf(fault.Conflict, "the cluster follows no other one").WithHint("tarn backup follow VAULT")
+		return done, fault.Errorf(fault.Conflict, "this cluster is not following another cluster").WithHint("tarn backup follow VAULT")
 	}
 	if !at.Promoting {
 		if err := retryConflicts(ctx, try); err != nil {
@@ -250,7 +251,7 @@ func retryConflicts(ctx context.Context, try func() error) error {
 	})
 }
 
-// goBack gives each table the rows again that it had in the last backup that was copied completely, or earlier if the backup has changed nothing.
+// goBack rolls each table back to its version in the last completely copied backup.
 func goBack(ctx context.Context, e *engine.Engine, at catalog.Follow) error {
 	at.Promoting = true
 	if err := setFollow(ctx, e, &at); err != nil {
@@ -263,7 +264,7 @@ func goBack(ctx context.Context, e *engine.Engine, at catalog.Follow) error {
 
 	var errs []error
 	dropped := e.Catalog.View().Dropped()
-	for _, t := range e.Catalog.View().Tables() { // first, because their names may be those of others
+	for _, t := range e.Catalog.View().Tables() { // first, to free their names
 		if versionIn(e.Catalog.View(), t.Name, at.Backup) == 0 {
 			errs = append(errs, drop(t))
 		}
@@ -273,7 +274,7 @@ func goBack(ctx context.Context, e *engine.Engine, at catalog.Follow) error {
 			continue
 		}
 		err := f.change(ctx, catalog.Command{Change: &catalog.UndropTable{Name: strconv.FormatInt(int64(d.Table.ID), 10)}})
-		if !fault.IsCode(err, fault.TableExists) { // otherwise one that was dropped before has the name
+		if !fault.IsCode(err, fault.TableExists) { // otherwise another dropped table has taken the name
 			errs = append(errs, err)
 		}
 	}

@@ -43,7 +43,7 @@ func (b *Backup) summary() wire.Backup {
 	return s
 }
 
-// archivedIn returns which rows of some tables are only in vaults of their storage policies.
+// archivedIn summarizes the archived rows of tables, which exist only in their archive vaults.
 func archivedIn(tables []Table) (a wire.ArchivedElsewhere) {
 	for _, t := range tables {
 		for _, seg := range t.Segments {
@@ -114,7 +114,7 @@ func Verify(ctx context.Context, v *vault.Vault, name string, meter *progress.Me
 	return report, err
 }
 
-// needers says which backups need a file, the newest first.
+// needers describes the backups that need a file. backups is sorted newest first.
 func needers(backups []string) string {
 	if len(backups) == 1 {
 		return "backup " + backups[0] + " needs it"
@@ -139,8 +139,9 @@ func (b *Backup) needs() map[vault.Ref]need {
 	return all
 }
 
-// Prune removes the backups from before a time, but never the newest one, and the volumes that neither another backup nor the archive of
-// a state needs. Volumes with archived rows stay in any case, unless archives is set: backups in other vaults may count on them.
+// Prune removes backups older than before, except the newest backup. It then removes the volumes that no backup and no archived
+// segment needs. Volumes with archived rows are removed only if archives is set, because backups in other vaults may refer to
+// them.
 func Prune(v *vault.Vault, view *catalog.State, before time.Time, archives bool) (pruned wire.PrunedBackups, err error) {
 	names, err := Names(v)
 	if err != nil {

@@ -16,12 +16,12 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Choice is a table to restore, and its new name; "": the same.
+// Choice selects a table to restore. As is its new name; "" keeps the name.
 type Choice struct{ Table, As string }
 
-// Restore creates tables with the rows that they have in a backup, each in one commit. No choices mean all tables, and all views and schemas.
-// If a table that was not restored from this backup exists already, it changes nothing. If a table cannot be restored, it goes on with the
-// others, and returns the reasons in the end. So a call that was interrupted can be repeated.
+// Restore creates tables from a backup, each in one commit. Without choices it restores all tables, views and schemas. It
+// changes nothing if a table exists that was not restored from this backup. If one table fails, it continues with the rest and
+// returns all errors. An interrupted call can be repeated.
 func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, choices []Choice, meter *progress.Meter) (restored []wire.RestoredTable, err error) {
 	everything := len(choices) == 0
 	if everything {
@@ -67,7 +67,8 @@ func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, c
 	return restored, fault.Errorf(e1.Code, "%s of %d not restored: %w", fault.Count(len(errs), "table"), len(tables), errors.Join(errs...)).WithHint("%s", transfer.TryAnother)
 }
 
-// choose returns the tables of a backup under their new names. again says that tables which were restored from this backup are left out.
+// choose returns the selected tables under their new names. If again is set, it skips tables that were already restored from
+// this backup.
 func choose(view *catalog.State, b *Backup, choices []Choice, again bool) (tables []Table, err error) {
 	for _, c := range choices {
 		i := slices.IndexFunc(b.Tables, func(t Table) bool { return t.Name == c.Table })
@@ -76,7 +77,7 @@ func choose(view *catalog.State, b *Backup, choices []Choice, again bool) (table
 		}
 		t := b.Tables[i]
 		t.Name = cmp.Or(c.As, c.Table)
-		if t.Name != c.Table { // who looks at old rows does not want them deleted for their age
+		if t.Name != c.Table { // a renamed copy is for inspection, so its rows must not expire
 			t.Options.StoragePolicy = ""
 		}
 		history, err := view.History(t.Name)
@@ -88,12 +89,12 @@ func choose(view *catalog.State, b *Backup, choices []Choice, again bool) (table
 			continue
 		}
 		return nil, fault.Errorf(fault.TableExists, "table %q exists already, and nothing was restored", t.Name).
-			WithHint("give the old rows another name: --table %s --as %[1]s_restored", c.Table)
+			WithHint("restore it under another name: --table %s --as %[1]s_restored", c.Table)
 	}
 	return tables, nil
 }
 
-// operation and detail are those of the commits that restore a table.
+// operation and detail label the commits that restore a table.
 const operation = "restore"
 
 func (b *Backup) detail() string { return "backup " + b.Name }
@@ -132,7 +133,7 @@ func restoreTable(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Back
 	return res.Version, err
 }
 
-// restoreVaults makes the vaults known that tables of a backup need. Their keys are not part of backups.
+// restoreVaults registers the vaults that hold archived rows of the tables. Backups do not contain vault keys.
 func restoreVaults(ctx context.Context, e *engine.Engine, b *Backup, tables []Table) error {
 	needed := archivedIn(tables).Vaults
 	for _, t := range tables {
@@ -161,8 +162,8 @@ func restoreVaults(ctx context.Context, e *engine.Engine, b *Backup, tables []Ta
 	return nil
 }
 
-// restoreHolds sets the legal holds that a cluster had on tables and partitions, and that were not set with the rows, or says
-// why not. Those on versions end, because the versions do.
+// restoreHolds sets the legal holds on tables and partitions that are still missing. Holds on versions are dropped, because old
+// versions are not restored.
 func restoreHolds(ctx context.Context, e *engine.Engine, holds []wire.Hold) error {
 	there := e.Catalog.View().LegalHolds()
 	for _, h := range holds {
@@ -193,7 +194,7 @@ func restoreSchemas(ctx context.Context, e *engine.Engine, b *Backup) error {
 	return nil
 }
 
-// restoreViews creates the views of a backup that do not exist. Those that need others come after them.
+// restoreViews creates the missing views of a backup, in dependency order.
 func restoreViews(ctx context.Context, e *engine.Engine, b *Backup) error {
 	left := slices.Clone(b.Views)
 	for len(left) > 0 {

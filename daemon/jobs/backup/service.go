@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Service answers the administrative calls about backups. It is safe for concurrent use.
+// Service implements the backup actions. It is safe for concurrent use.
 type Service struct {
 	Engine  *engine.Engine
 	Cluster string
@@ -26,7 +26,7 @@ func (s *Service) open(ctx context.Context, name string, shared bool) (v *vault.
 	return s.Places.Open(ctx, s.Engine.Catalog.View(), name, shared)
 }
 
-// Create is wire.ActionCreateBackup.
+// Create writes a backup to a vault.
 func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wire.CreatedBackup, err error) {
 	v, leave, err := s.open(ctx, req.Vault, false)
 	if err != nil {
@@ -42,7 +42,7 @@ func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wi
 	return wire.CreatedBackup{Backup: done.Backup.summary(), CopiedFiles: done.Files, CopiedBytes: done.Bytes}, nil
 }
 
-// List is wire.ActionBackups.
+// List returns the backups in a vault.
 func (s *Service) List(ctx context.Context, req wire.VaultName) (list wire.BackupList, err error) {
 	v, leave, err := s.open(ctx, req.Vault, true)
 	if err != nil {
@@ -53,7 +53,7 @@ func (s *Service) List(ctx context.Context, req wire.VaultName) (list wire.Backu
 	return list, err
 }
 
-// Verify is wire.ActionVerifyBackup.
+// Verify checks the files of backups.
 func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wire.VaultReport, err error) {
 	v, leave, err := s.Places.OpenToVerify(ctx, s.Engine.Catalog.View(), req.Vault)
 	if err != nil {
@@ -73,7 +73,7 @@ func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wir
 	return Verify(ctx, v, name, meter)
 }
 
-// Prune is wire.ActionPruneBackups.
+// Prune removes old backups and their unused volumes.
 func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire.PrunedBackups, err error) {
 	if req.Keep <= 0 {
 		return pruned, fault.Errorf(fault.InvalidArgument, "backups cannot be kept for %v", req.Keep).WithHint("tarn backup prune VAULT --keep 30d")
@@ -93,10 +93,10 @@ func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire
 	return Prune(v, view, s.Now().Add(-req.Keep), req.Archives)
 }
 
-// Restore is wire.ActionRestoreBackup.
+// Restore restores tables from a backup.
 func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wire.RestoredBackup, err error) {
 	if req.As != "" && req.Table == "" {
-		return done, fault.Errorf(fault.InvalidArgument, "only one table can get a new name").WithHint("--table orders --as %s", req.As)
+		return done, fault.Errorf(fault.InvalidArgument, "--as requires exactly one table").WithHint("--table orders --as %s", req.As)
 	}
 	v, leave, err := s.open(ctx, req.Vault, true)
 	if err != nil {
@@ -104,7 +104,7 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 	}
 	defer leave()
 	if s.Engine.Catalog.View().Following() != nil {
-		return done, fault.Errorf(fault.Conflict, "the cluster follows another one, so its tables come from there").WithHint("tarn backup promote")
+		return done, fault.Errorf(fault.Conflict, "cannot restore while this cluster is following another cluster").WithHint("tarn backup promote")
 	}
 	b, err := Find(v, req.Backup)
 	if err != nil {
@@ -122,7 +122,8 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 	return done, err
 }
 
-// Follow is wire.ActionFollow. It does not lock the vault, so that the other cluster can write its next backup meanwhile.
+// Follow updates a second site to the newest backup in a vault. It does not lock the vault, so that the primary cluster can
+// write its next backup concurrently.
 func (s *Service) Follow(ctx context.Context, req wire.VaultName) (done wire.Followed, err error) {
 	v, err := s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
 	if err != nil {
@@ -133,7 +134,7 @@ func (s *Service) Follow(ctx context.Context, req wire.VaultName) (done wire.Fol
 	return Follow(ctx, s.Engine, v, req.Vault, meter)
 }
 
-// Promote is wire.ActionPromote.
+// Promote turns a second site into a primary cluster.
 func (s *Service) Promote(ctx context.Context, _ struct{}) (wire.Promoted, error) {
 	return Promote(ctx, s.Engine, s.Now(), func() error {
 		_, err := s.Follow(ctx, wire.VaultName{Vault: s.Engine.Catalog.View().Following().Vault})

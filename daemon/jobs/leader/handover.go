@@ -48,8 +48,8 @@ func (le *Leader) handOverTo(ctx context.Context, successor, why string) bool {
 	return true
 }
 
-// reasonToYield returns why another node should lead, or "". The leader matters most,
-// because each commit is written to its log first.
+// reasonToYield returns why this node should give up the leadership, or "". The leader's health matters most, because each
+// commit is written to its log first.
 func (l *term) reasonToYield() string {
 	if len(l.ahead) > 2 && l.ahead[""].Abs() > clock.MaxSkew { // with two clocks it is unknown which one is right
 		return "the clock of this node is wrong"
@@ -80,8 +80,7 @@ func (l *term) yield(ctx context.Context, view *catalog.State) bool {
 	return l.handOverTo(ctx, successor, why)
 }
 
-// successor returns a voter that can lead, or "": its clock is right, its log is faster
-// than a slow one here, and its replica has caught up.
+// successor returns a voter with a correct clock, a fast enough log and an up-to-date replica, or "".
 func (l *term) successor(view *catalog.State) string {
 	for _, s := range l.Engine.Catalog.Servers() {
 		ahead, asked := l.ahead[s.Node]

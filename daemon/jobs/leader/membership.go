@@ -42,7 +42,7 @@ type term struct {
 	*Leader
 	detector *liveness.Detector
 	since    time.Time
-	hasRead  bool // the catalog has all that was committed before this term
+	hasRead  bool // all entries of earlier terms are applied
 
 	indexes      map[string]uint64 // applied log index of each node, from its last answer
 	answerStreak map[string]int    // successive rounds in which a node has answered
@@ -71,8 +71,8 @@ func (l *term) round(ctx context.Context) error {
 	return nil
 }
 
-// readCatalog waits until this node has applied all that was committed before its term. After a restart, its log
-// begins with a time when the cluster had fewer nodes: a leader who believes that takes away the votes of the others.
+// readCatalog waits until this node has applied all entries of earlier terms. While it replays its log after a restart, the
+// state has fewer nodes, and a leader acting on that state would demote the other voters.
 func (l *term) readCatalog(ctx context.Context) error {
 	if l.hasRead {
 		return nil
@@ -131,13 +131,13 @@ func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
 	return answered
 }
 
-// inUse is the versions that queries of a node read, and when it said so.
+// inUse is the versions that a node's queries read, and the time of that report.
 type inUse struct {
 	versions []catalog.TableVersion
 	at       time.Time
 }
 
-// silentFor is how long the queries of a node that does not answer keep their versions.
+// silentFor is how long the versions in use on an unreachable node stay pinned.
 const silentFor = time.Minute
 
 // keepInUse publishes the versions in use on all nodes.
@@ -177,7 +177,7 @@ func (l *term) evaluateNodes(ctx context.Context, view *catalog.State, answered 
 
 	verdict := l.detector.Round(round)
 	for _, cmd := range verdict.Commands {
-		l.Logger.Warn("the state of a node changes", "node", cmd.Node, "state", cmd.State, "reason", cmd.Reason)
+		l.Logger.Warn("node state changes", "node", cmd.Node, "state", cmd.State, "reason", cmd.Reason)
 		if err := l.Engine.Must(ctx, catalog.Command{Change: &cmd}); err != nil {
 			l.Logger.Warn("changing the state of a node", "node", cmd.Node, "error", err)
 		}
@@ -213,8 +213,7 @@ const (
 // learns of it and stops.
 const lockoutNotice = 5 * time.Second
 
-// mustLeave reports whether a node gets nothing from the catalog any more, whatever it answers,
-// because it may be in other hands.
+// mustLeave reports whether an evicted node must be cut off from the catalog even if it answers, because it may be compromised.
 func (l *term) mustLeave(n *catalog.Node) bool {
 	return n.LockedOut() && l.Engine.Catalog.Now().Sub(n.Since) > lockoutNotice
 }

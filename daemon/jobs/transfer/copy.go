@@ -15,10 +15,10 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// volumeBytes is the size from which on the next volume begins.
+// volumeBytes is the volume size at which a new volume starts.
 const volumeBytes = 4 << 30
 
-// Copier copies segments of a state to volumes of a vault. Files that the vault has are not copied again.
+// Copier copies segments of a catalog state to the volumes of a vault. It skips files that the vault already has.
 type Copier struct {
 	Engine *engine.Engine
 	Vault  *vault.Vault
@@ -33,7 +33,7 @@ type Copier struct {
 	copied map[vault.Ref]bool
 }
 
-// ExpiredError says that a version was let go before all of it was copied.
+// ExpiredError reports that a table version expired while it was being copied.
 type ExpiredError struct{ id catalog.SegmentID }
 
 // Error names the segment.
@@ -41,19 +41,19 @@ func (e *ExpiredError) Error() string {
 	return fmt.Sprintf("segment %s has expired before it was copied: raise retain-for of its table", e.id)
 }
 
-// SourceError says that a segment cannot be read from the disks. The copier can go on with others.
+// SourceError reports that a segment cannot be read from the cluster's disks. The Copier remains usable.
 type SourceError struct{ error }
 
 // Unwrap returns the reason.
 func (e *SourceError) Unwrap() error { return e.error }
 
-// RefOf names a file of the cluster in vaults.
+// RefOf returns the vault reference of a segment file or deletion file.
 func RefOf(id catalog.SegmentID, hash string) vault.Ref {
 	return vault.Ref{Base: catalog.SegmentFile(id).String(), Hash: hash}
 }
 
-// Copy copies a segment, or a file with deleted rows, unless the vault has it. folder is where it is in the volume. After other errors than
-// an ExpiredError and a SourceError, only Abort may be called.
+// Copy copies a segment or deletion file into a folder of the volume, unless the vault has it. After an error other than
+// ExpiredError or SourceError, only Abort may be called.
 func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) (err error) {
 	at, ok := c.View.Locate(id)
 	if !ok {
@@ -65,7 +65,7 @@ func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) 
 	if c.Archive {
 		has = c.Vault.HasArchived
 	}
-	if c.copied[ref] || has(ref) { // a clone has it, too, or an earlier backup
+	if c.copied[ref] || has(ref) { // shared with a clone or an earlier backup
 		return nil
 	}
 	if c.volume == nil {
@@ -106,10 +106,10 @@ func FolderOf(t *catalog.Snapshot, seg *catalog.Segment) string {
 	return path.Join(folders...)
 }
 
-// maxFolder is how long the name of a folder may be, in bytes, so that every file system takes it.
+// maxFolder is the maximum length of a folder name in bytes, which all common filesystems accept.
 const maxFolder = 200
 
-// add writes the first copy of a file that is intact.
+// add writes the first intact copy of a file.
 func (c *Copier) add(ctx context.Context, f vault.File, src *shards.Segment) error {
 	var errs []error
 	for n := range src.Copies() {
@@ -138,7 +138,7 @@ func (c *Copier) End() error {
 // Abort removes an unfinished volume. After End it does nothing.
 func (c *Copier) Abort() {
 	if c.volume != nil {
-		_ = c.volume.Abort() // the next one who has the vault alone removes the rest
+		_ = c.volume.Abort() // the next exclusive lock holder removes leftovers
 	}
 }
 

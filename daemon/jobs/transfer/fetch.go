@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Fetcher brings segments back from a vault to the disks of the cluster, for a commit of its table:
+// Fetcher restores segments from a vault to the cluster's disks, for one commit:
 //
 //	f := transfer.NewFetcher(ingester, v, t)
 //	next, err := f.Fetch(ctx, seg)      // for each segment
@@ -51,13 +51,13 @@ type Source struct {
 	Replaces catalog.SegmentID // the entry in the same table that the copy replaces; 0: none
 }
 
-// SourceOf returns an archived segment.
+// SourceOf returns the vault files of an archived segment.
 func SourceOf(seg *catalog.Segment) Source {
 	return Source{Segment: seg, File: catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}, Deleted: seg.Archived.Deleted}
 }
 
-// Fetch writes a segment to the disks of the cluster, under a new id. The caller may change the result before the next call. After
-// fault.Corrupt, which means that the vault has no intact copy, it may go on with others.
+// Fetch writes a segment to the cluster's disks under a new id. The caller may change the result before the next call.
+// fault.Corrupt means that the vault has no intact copy; the Fetcher remains usable.
 func (f *Fetcher) Fetch(ctx context.Context, s Source) (*catalog.Segment, error) {
 	src, err := f.open(s.File)
 	if err != nil {
@@ -144,7 +144,7 @@ func damagedFile(id catalog.SegmentID, err error) error {
 	return fault.Errorf(fault.Corrupt, "file %s in the vault is damaged: %w", catalog.SegmentFile(id), err).WithHint("%s", TryAnother)
 }
 
-// Commit adds the segments to a commit and makes it.
+// Commit adds the fetched segments to cmd and commits it.
 func (f *Fetcher) Commit(ctx context.Context, cmd catalog.CommitSegments) (catalog.Result, error) {
 	cmd.Segments = append(cmd.Segments, f.segments...)
 	cmd.Stripes = append(cmd.Stripes, f.stripes...)

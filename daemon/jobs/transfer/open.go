@@ -25,11 +25,11 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
 )
 
-// Places returns where a vault is. Tests have others than StoreOf.
+// Places returns the store of a vault. The default is StoreOf; tests substitute their own.
 type Places func(context.Context, catalog.Vault) (vault.Store, error)
 
-// Open opens a vault by its name in the catalog, or by its place. shared says that the caller does not change it. The caller calls leave
-// in the end, and ctx must not end before.
+// Open opens and locks a vault by name or location. A shared lock is for read-only use. The caller must call leave to unlock,
+// before ctx ends.
 func (p Places) Open(ctx context.Context, view *catalog.State, name string, shared bool) (v *vault.Vault, leave func(), err error) {
 	at, err := find(view, name)
 	if err != nil {
@@ -38,14 +38,14 @@ func (p Places) Open(ctx context.Context, view *catalog.State, name string, shar
 	return p.OpenPlace(ctx, at, shared)
 }
 
-// OpenToVerify is Open for a caller that changes what is damaged. The vault may be write-protected; then it changes nothing.
+// OpenToVerify is Open for a caller that repairs damaged files. It also accepts a write-protected vault, which stays unchanged.
 func (p Places) OpenToVerify(ctx context.Context, view *catalog.State, name string) (v *vault.Vault, leave func(), err error) {
 	at, err := find(view, name)
 	if err != nil {
 		return nil, nil, err
 	}
 	if !p.Reachable(ctx, at) {
-		_, err := p.Read(ctx, view, name) // which may say why
+		_, err := p.Read(ctx, view, name) // may return a more specific error
 		return nil, nil, cmp.Or(err, error(fault.Errorf(fault.Unavailable, "there is no vault at %s: it has no %s", at.Place, ownerName).WithHint("is the right disk mounted?")))
 	}
 	v, leave, err = p.Open(ctx, view, name, false)
@@ -77,7 +77,8 @@ func (p Places) Read(ctx context.Context, view *catalog.State, name string) (*va
 
 const idName = "id.txt"
 
-// Identify returns the id of a vault, which it gets when it is added. It is "" if the vault has none and is write-protected.
+// Identify returns the id of a vault, and assigns an id if there is none. It returns "" for a write-protected vault without an
+// id.
 func Identify(v *vault.Vault) (string, error) {
 	id, err := v.Read(idName)
 	if err == nil || !errors.Is(err, fs.ErrNotExist) {
@@ -91,7 +92,7 @@ func Identify(v *vault.Vault) (string, error) {
 	return fresh, err
 }
 
-// checkID rejects another vault in the place of the one that is wanted, such as another disk at the same mount point.
+// checkID verifies the identity of a vault, because another disk may be mounted at the same path.
 func checkID(v *vault.Vault, wanted catalog.Vault) error {
 	if wanted.ID == "" {
 		return nil
@@ -101,12 +102,12 @@ func checkID(v *vault.Vault, wanted catalog.Vault) error {
 		return err
 	}
 	if string(id) != wanted.ID {
-		return fault.Errorf(fault.Unavailable, "what is at %s is not vault %s", wanted.Place, wanted.Name).WithHint("is the right disk mounted? if the vault has moved: tarn vault add %s NEWPLACE", wanted.Name)
+		return fault.Errorf(fault.Unavailable, "the storage at %s is not vault %s", wanted.Place, wanted.Name).WithHint("is the right disk mounted? if the vault has moved: tarn vault add %s NEWPLACE", wanted.Name)
 	}
 	return nil
 }
 
-// checkKey rejects a key for a vault that is not encrypted, and a missing key for one that is.
+// checkKey rejects a key for an unencrypted vault, and a missing key for an encrypted vault.
 func (p Places) checkKey(ctx context.Context, at catalog.Vault) error {
 	plain := at
 	plain.Key = ""
@@ -120,12 +121,12 @@ func (p Places) checkKey(ctx context.Context, at catalog.Vault) error {
 	}
 	src, err := store.Open(other)
 	switch {
-	case err != nil: // as it should be, or the next call has the same error
+	case err != nil: // expected, or the next call reports the same error
 		return nil
 	case at.Key == "":
 		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is encrypted", at.Place).WithHint("tarn vault add NAME %s --key-file FILE; then use its name", at.Place)
 	default:
-		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is not encrypted", at.Place).WithHint("leave out the key; or use another directory, which may be beside it")
+		err = fault.Errorf(fault.InvalidArgument, "the vault at %s is not encrypted", at.Place).WithHint("omit the key, or use another directory")
 	}
 	src.Close()
 	return err
@@ -145,7 +146,7 @@ func explained(name string, err error) error {
 	return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).WithHint("mount it, or make the directory on the node")
 }
 
-// OpenPlace is Open for a vault that the catalog may not know.
+// OpenPlace is Open for a vault that may not be registered in the catalog.
 func (p Places) OpenPlace(ctx context.Context, at catalog.Vault, shared bool) (v *vault.Vault, leave func(), err error) {
 	name := cmp.Or(at.Name, at.Place)
 	store, err := p(ctx, at)
@@ -157,7 +158,7 @@ func (p Places) OpenPlace(ctx context.Context, at catalog.Vault, shared bool) (v
 	}
 	leave, err = store.Lock(shared)
 	if errors.Is(err, vault.ErrInUse) {
-		return nil, nil, fault.Errorf(fault.Conflict, "vault %s is in use by another backup, restore or prune", name).WithHint("try again when that has ended")
+		return nil, nil, fault.Errorf(fault.Conflict, "vault %s is in use by another backup, restore or prune", name).WithHint("retry when that operation has finished")
 	}
 	if err == nil {
 		v, err = vault.Open(store)
@@ -179,7 +180,7 @@ func StoreOf(ctx context.Context, v catalog.Vault) (store vault.Store, err error
 	case filepath.IsAbs(v.Place):
 		store = vault.Dir(v.Place)
 	default:
-		err = fault.Errorf(fault.InvalidArgument, "%q is not the place of a vault", v.Place).WithHint("name a directory of the node, such as /mnt/shelf, or a bucket: s3://BUCKET/FOLDER")
+		err = fault.Errorf(fault.InvalidArgument, "%q is not a valid vault location", v.Place).WithHint("name a directory of the node, such as /mnt/shelf, or a bucket: s3://BUCKET/FOLDER")
 	}
 	if err != nil || v.Key == "" {
 		return store, err
@@ -187,7 +188,7 @@ func StoreOf(ctx context.Context, v catalog.Vault) (store vault.Store, err error
 	return encrypted.New(store, v.Key)
 }
 
-// isPlace reports whether a text is the place of a vault, and not a name.
+// isPlace reports whether text is a vault location rather than a vault name.
 func isPlace(text string) bool { return filepath.IsAbs(text) || strings.HasPrefix(text, bucketPrefix) }
 
 const bucketPrefix = "s3://"
@@ -195,7 +196,8 @@ const bucketPrefix = "s3://"
 // IsBucket reports whether a vault is a bucket, which all nodes reach.
 func IsBucket(v catalog.Vault) bool { return strings.HasPrefix(v.Place, bucketPrefix) }
 
-// Reachable reports whether this node reaches a vault: a directory may be a disk that is connected to another node, or to none.
+// Reachable reports whether this node can access a vault. A directory may be on a disk that is connected to another node, or
+// disconnected.
 func (p Places) Reachable(ctx context.Context, v catalog.Vault) bool {
 	store, err := p(ctx, v)
 	if err != nil {
@@ -211,10 +213,10 @@ func (p Places) Reachable(ctx context.Context, v catalog.Vault) bool {
 // ownerName is the object with the id of the cluster whose backups are in a vault.
 const ownerName = "cluster.txt"
 
-// ErrForeign is in the error of Claim for the vault of another cluster.
+// ErrForeign is wrapped by the error of Claim if the vault belongs to another cluster.
 var ErrForeign = errors.New("the vault has backups of another cluster")
 
-// Claim makes sure that a vault has backups of this cluster only. Others may have segments with the same ids.
+// Claim ensures that a vault holds backups of this cluster only, because segment ids are not unique across clusters.
 func Claim(v *vault.Vault, cluster string, isNew bool) error {
 	owner, err := v.Read(ownerName)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -225,7 +227,7 @@ func Claim(v *vault.Vault, cluster string, isNew bool) error {
 		return v.Write(ownerName, []byte(cluster))
 	}
 	if err == nil && string(owner) != cluster {
-		return fault.Errorf(fault.Conflict, "%w, %s", ErrForeign, owner).WithHint("name another directory; it may be beside this one")
+		return fault.Errorf(fault.Conflict, "%w, %s", ErrForeign, owner).WithHint("use a separate directory for each cluster")
 	}
 	return err
 }

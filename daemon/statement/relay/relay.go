@@ -1,5 +1,5 @@
-// Package relay finds a tarn-sqld for the statements that a node's own engine does not support: that of
-// the node itself, or that of another node. So a cluster needs the program on one machine only.
+// Package relay sends SQL that the built-in engine does not support to a tarn-sqld, on this node or another node. So only one
+// node of a cluster needs tarn-sqld installed.
 package relay
 
 import (
@@ -18,25 +18,25 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Relay is safe for concurrent use.
+// Relay routes statements to a tarn-sqld. It is safe for concurrent use.
 type Relay struct {
 	Own       *sidecar.Sidecar // of this node
 	Delegates *auth.Delegates  // the callers for whom Own may read
 
-	// Others returns the nodes that may have a tarn-sqld, in a new slice. Ask sends one of them a request, which its
-	// Answer gets.
+	// Others returns a new slice of the nodes that may have a tarn-sqld. Ask sends a request to the Answer method of such a
+	// node.
 	Others func() []string
 	Ask    func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error]
 
-	last atomic.Value // string: the node that had one last
+	last atomic.Value // string: the node where a tarn-sqld was last found
 }
 
-// request is what nodes send each other.
+// request is the message between the relays of two nodes.
 type request struct {
 	Statement wire.Statement `json:"statement"`
-	Caller    auth.Principal `json:"caller"`           // whose rights and share of memory the statement has
-	Schema    bool           `json:"schema,omitempty"` // only the schema of the rows is wanted
-	Probe     bool           `json:"probe,omitempty"`  // only an error is wanted if there is no tarn-sqld
+	Caller    auth.Principal `json:"caller"`           // the statement uses this caller's rights and memory quota
+	Schema    bool           `json:"schema,omitempty"` // returns only the result schema
+	Probe     bool           `json:"probe,omitempty"`  // only checks that tarn-sqld is installed
 }
 
 // Find returns the node whose tarn-sqld can run a statement. "" is this node. ok is false if there is none.
@@ -94,7 +94,7 @@ func (r *Relay) Query(ctx context.Context, node string, statement wire.Statement
 	return nil
 }
 
-// Schema returns the schema of the rows of a statement, as GetSchema does.
+// Schema returns the result schema of a statement, as GetSchema does.
 func (r *Relay) Schema(ctx context.Context, node string, statement wire.Statement) ([]byte, error) {
 	caller, _ := auth.PrincipalOf(ctx)
 	if node == "" {
@@ -122,7 +122,7 @@ func (r *Relay) ask(ctx context.Context, node string, q request) iter.Seq2[[]byt
 func (r *Relay) Answer(ctx context.Context, text []byte, send func([]byte) error) error {
 	var q request
 	if err := json.Unmarshal(text, &q); err != nil {
-		return fault.Errorf(fault.InvalidArgument, "a statement of another node: %w", err)
+		return fault.Errorf(fault.InvalidArgument, "invalid relayed statement: %w", err)
 	}
 
 	switch {
@@ -154,7 +154,7 @@ func (r *Relay) query(ctx context.Context, caller auth.Principal, statement wire
 	return r.Own.Query(forOwn(ctx, id), statement, out)
 }
 
-// forOwn returns the context of a call to the tarn-sqld of this node for the call of ctx.
+// forOwn returns the outgoing context for a call to the local tarn-sqld, with the caller's headers.
 func forOwn(ctx context.Context, delegate string) context.Context {
 	out := metadata.AppendToOutgoingContext(ctx, wire.DelegateHeader, delegate)
 	for _, header := range []string{wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader} {

@@ -34,7 +34,7 @@ type process struct {
 	err    error // of the process, after ended
 }
 
-// start starts tarn-sqld with two connections: one for calls to it, and one for its calls.
+// start starts tarn-sqld with two connections: one for calls to it, and one for its calls to the node.
 func start(cfg Config) (*process, error) {
 	if err := os.RemoveAll(cfg.SpillDir); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func start(cfg Config) (*process, error) {
 
 	p := &process{cfg: cfg, serves: serves, ended: make(chan struct{})}
 	p.cmd = exec.Command(cfg.Path, "--memory-limit", fmt.Sprint(cfg.MemoryBytes), "--spill-dir", cfg.SpillDir, "--spill-limit", fmt.Sprint(cfg.SpillBytes))
-	p.cmd.Env = []string{ // tokens and addresses are none of its business
+	p.cmd.Env = []string{ // a minimal environment, without tokens or addresses
 		"PATH=" + os.Getenv("PATH"),
 		fmt.Sprintf("GOMAXPROCS=%d", runtime.GOMAXPROCS(0)), // it may use as many processors as the node
 	}
@@ -80,8 +80,7 @@ func start(cfg Config) (*process, error) {
 	return p, nil
 }
 
-// run starts the process and watches it. All of this is on one thread that ends with the process,
-// because Linux sends Pdeathsig when the thread ends that has started it.
+// run starts the process and waits for it on a locked thread, because Linux sends Pdeathsig when the parent thread exits.
 func (p *process) run() error {
 	started := make(chan error)
 	go func() {
@@ -97,7 +96,7 @@ func (p *process) run() error {
 	return <-started
 }
 
-// clean removes what the process leaves.
+// clean removes the temporary files of the process.
 func (p *process) clean() {
 	p.serves.Close()
 	if err := os.RemoveAll(p.cfg.SpillDir); err != nil {
@@ -114,8 +113,7 @@ func (p *process) level() slog.Level {
 	return slog.LevelWarn
 }
 
-// reason says why the process has ended: the first line that it wrote, because the stack traces of a
-// crash follow, or else its status.
+// reason returns why the process exited: its first line of output, which precedes any stack trace, or else its exit status.
 func (p *process) reason() string {
 	if text := p.output.first(); text != "" {
 		return text
@@ -160,10 +158,10 @@ func dial(conn net.Conn) (*grpc.ClientConn, error) {
 	)
 }
 
-// maxMessage is the largest message from tarn-sqld, as in package client. Only a single large row makes one.
+// maxMessage is the maximum message size from tarn-sqld, as in package client. Only a single large row can reach it.
 const maxMessage = 256 << 20
 
-// head keeps the beginning of what a process writes.
+// head keeps the beginning of a process's output.
 type head struct {
 	mu   sync.Mutex
 	text []byte

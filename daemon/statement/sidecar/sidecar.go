@@ -26,7 +26,7 @@ import (
 // Config describes the process.
 type Config struct {
 	Path        string // of tarn-sqld
-	SpillDir    string // for what does not fit in memory; removed before a start and after an end
+	SpillDir    string // for data that does not fit in memory; removed before each start and after each exit
 	SpillBytes  int64
 	MemoryBytes int64
 	Serve       func(net.Listener) // answers the calls of the process, until the listener is closed
@@ -41,7 +41,7 @@ type Sidecar struct {
 	closed  bool
 }
 
-// New starts nothing yet. It removes the temporary files that a killed node has left.
+// New returns a Sidecar without starting the process. It removes temporary files left by a killed node.
 func New(cfg Config) *Sidecar {
 	_ = os.RemoveAll(cfg.SpillDir) // start tries again, and returns the error
 	return &Sidecar{cfg: cfg}
@@ -57,7 +57,7 @@ func (s *Sidecar) Close() {
 	}
 }
 
-// Installed reports whether there is a program to start.
+// Installed reports whether the tarn-sqld executable exists.
 func (s *Sidecar) Installed() bool {
 	_, err := os.Stat(s.cfg.Path)
 	return err == nil
@@ -115,7 +115,7 @@ func (s *Sidecar) Query(ctx context.Context, statement wire.Statement, out func(
 	}
 }
 
-// Schema returns the schema of the rows of a statement, as GetSchema does.
+// Schema returns the result schema of a statement, as GetSchema does.
 func (s *Sidecar) Schema(ctx context.Context, statement wire.Statement) ([]byte, error) {
 	p, request, err := s.begin(statement)
 	if err != nil {
@@ -137,8 +137,8 @@ func (s *Sidecar) begin(statement wire.Statement) (*process, []byte, error) {
 	return p, request, err
 }
 
-// explain returns the error of a call. If the process has ended, it says so. The code is not
-// fault.Unavailable, because clients would repeat the statement at the next node.
+// explain replaces the error of a call if the process has exited. The code is not fault.Unavailable, because clients would
+// retry the statement on the next node.
 func (p *process) explain(err error) error {
 	if s, ok := status.FromError(err); !ok || s.Code() != codes.Unavailable || fault.FromError(err).Unwrap() == nil {
 		return err

@@ -8,9 +8,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Each scan opens every fresh segment that waits for its merge. With more than
-// slowBacklog of them, appends are grouped for longer, so that there are fewer and larger
-// segments. From maxBacklog on, a table rejects rows.
+// Each scan opens every unmerged segment, so a merge backlog causes backpressure. Above slowBacklog segments, the flush
+// interval grows, which gives fewer and larger segments. At maxBacklog, the table rejects rows.
 const (
 	slowBacklog     = 128
 	maxBacklog      = 2048
@@ -42,9 +41,8 @@ func (g *Ingester) canMerge(id catalog.TableID) bool {
 	return room
 }
 
-// checkBacklog rejects rows for a table with too many waiting segments. The error is
-// fault.DiskFull if merges wait for disk space, because a retry cannot succeed before
-// somebody frees some.
+// checkBacklog rejects rows for a table with too many unmerged segments. The error is fault.DiskFull if merges lack disk space,
+// because a retry cannot succeed until space is freed.
 func (g *Ingester) checkBacklog(id catalog.TableID, name string) error {
 	n := g.backlog(id)
 	if n < maxBacklog {

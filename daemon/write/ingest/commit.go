@@ -28,12 +28,12 @@ type newSegment struct {
 	stripe catalog.NewStripe
 }
 
-// prepareCommit returns a commit without its new segments. Its stripes are those of files with deleted rows. If the commit
-// depends on the version of the table, it also returns that version, otherwise 0.
+// prepareCommit builds a commit without its new segments; its stripes hold the deletion files. It also returns the table
+// version that the commit depends on, or 0.
 type prepareCommit func(context.Context) (cmd catalog.CommitSegments, at catalog.Version, err error)
 
-// commit adds segments of some clients to a table; see Commit. If another commit was faster, and the new one depends on the
-// version of the table, it prepares the commit again.
+// commit adds segments to a table on behalf of the given clients; see Commit. After a write conflict on the table version, it
+// prepares the commit again.
 func (g *Ingester) commit(ctx context.Context, prepare prepareCommit, segments []newSegment, by []audit.Caller) (catalog.Result, error) {
 	ctx = audit.WithCallers(ctx, by)
 	last := catalog.Version(0)
@@ -68,7 +68,7 @@ func (g *Ingester) commit(ctx context.Context, prepare prepareCommit, segments [
 	}
 }
 
-// maxKeyConflicts is how often a commit is prepared again because another one was faster.
+// maxKeyConflicts limits how often a commit is prepared again after a write conflict.
 const maxKeyConflicts = 100
 
 // conflictPause returns a random pause that grows with the number of conflicts, so that several nodes take turns.
@@ -76,9 +76,8 @@ func conflictPause(conflicts int) time.Duration {
 	return rand.N(time.Duration(min(conflicts, 50)) * 2 * time.Millisecond)
 }
 
-// complete adds copies that are missing because the placement group has changed, which
-// happens during long loads. After an error the catalog rejects the commit and says what
-// is missing.
+// complete writes the copies that are missing because the placement group changed during a long load. If that fails, the
+// catalog rejects the commit and names the missing copies.
 func (g *Ingester) complete(st catalog.NewStripe) catalog.NewStripe {
 	whole, err := g.Shards.Complete(g.ctx, g.Catalog.View(), st)
 	if err != nil {
@@ -87,11 +86,9 @@ func (g *Ingester) complete(st catalog.NewStripe) catalog.NewStripe {
 	return whole
 }
 
-// Commit commits cmd in this epoch; it sets Txn and Epoch. While the outcome is unknown
-// it proposes the same transaction again, until ctx ends. The files of the commit go to
-// the trash, on all disks, only if the catalog has rejected it or calls it a duplicate.
-// If a proposal had no answer they stay until the next start, when the catalog knows what
-// became of them. The error of a rejected commit is that of the result.
+// Commit commits cmd in this epoch; it sets Txn and Epoch. While the outcome is unknown, it proposes the same transaction again
+// until ctx ends. The commit's files are trashed only if the catalog rejects it or reports a duplicate. After an unanswered
+// proposal they stay until the next start, when the outcome is known.
 func (g *Ingester) Commit(ctx context.Context, cmd catalog.CommitSegments) (catalog.Result, error) {
 	cmd.Txn = g.newTxn()
 	cmd.Epoch = g.Epoch
@@ -106,15 +103,15 @@ func (g *Ingester) Commit(ctx context.Context, cmd catalog.CommitSegments) (cata
 	return r, err
 }
 
-// Offer is Commit for a caller that may change a rejected commit and offer it again. If it was rejected, the files stay
-// until the caller passes them to Discard.
+// Offer is Commit for a caller that may amend and retry a rejected commit. The files of a rejected commit stay until the caller
+// passes them to Discard.
 func (g *Ingester) Offer(ctx context.Context, cmd catalog.CommitSegments) (r catalog.Result, rejected bool, err error) {
 	cmd.Txn = g.newTxn()
 	cmd.Epoch = g.Epoch
 	return g.offer(ctx, cmd.Txn, catalog.Command{Change: &cmd}, g.Catalog.Propose)
 }
 
-// Discard moves the files of stripes to the trash, which no commit refers to or will refer to.
+// Discard trashes the files of stripes that will never be committed.
 func (g *Ingester) Discard(stripes []catalog.NewStripe) {
 	g.discardStripes(stripes, g.Catalog.View().Index())
 }
@@ -130,8 +127,8 @@ func (g *Ingester) proposeUntilAnswered(ctx context.Context, cmd catalog.CommitS
 	return r, err
 }
 
-// offer proposes a commit until there is an answer. Only a rejection of the first proposal is final, so that no version
-// will refer to the files: an earlier proposal without an answer may still be applied later. id names the commit in the log.
+// offer proposes a commit until there is an answer. Only a rejection of the first proposal is final, because an earlier
+// unanswered proposal may still be applied. id identifies the commit in log messages.
 func (g *Ingester) offer(ctx context.Context, id string, cmd catalog.Command, propose proposer) (r catalog.Result, rejected bool, err error) {
 	for first := true; ; first = false {
 		r, err := propose(ctx, cmd)
@@ -141,7 +138,7 @@ func (g *Ingester) offer(ctx context.Context, id string, cmd catalog.Command, pr
 		case first && !fault.FromError(err).Retryable() || failpoint.On(failpoint.DiscardUnknown): // it was never proposed
 			return r, true, err
 		}
-		g.Logger.Warn("commit without an answer; trying again", "txn", id, "error", err)
+		g.Logger.Warn("commit outcome unknown; retrying", "txn", id, "error", err)
 		if retry.Sleep(ctx, retryCommit) != nil {
 			return r, false, errOutcomeUnknown
 		}

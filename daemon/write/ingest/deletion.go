@@ -12,16 +12,16 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// deletedRows is the rows that a load deletes.
+// deletedRows is the set of rows that a load deletes.
 type deletedRows struct {
 	by      map[int]*roaring.Bitmap // by the position of their segment in a version of the table; nil: all its rows
 	current int                     // position of the last segment
-	bytes   int64                   // of all others
+	bytes   int64                   // memory of the other segments' bitmaps
 }
 
-// Delete deletes rows of the version with which the load has begun, by their ids (see deletion.RowID), in any
-// order. The load then commits only if no other commit has changed their segments: otherwise the error of
-// Commit is fault.Conflict. The error is fault.LimitExceeded if the ids need more memory than a load may have.
+// Delete deletes rows of the load's base version by row id (see deletion.RowID), in any order. Commit then fails with
+// fault.Conflict if another commit has changed their segments. The error is fault.LimitExceeded if the ids exceed the load's
+// memory.
 func (l *Load) Delete(ids []int64) error {
 	d := &l.deleted
 	for _, id := range ids {
@@ -36,14 +36,14 @@ func (l *Load) Delete(ids []int64) error {
 		}
 		if !d.by[segment].CheckedAdd(row) {
 			return fault.Errorf(fault.InvalidArgument, "a row of table %q would be changed twice, because it matches several rows of the source", l.table.Name).
-				WithHint("leave only one row for each: SELECT DISTINCT ON (id) …")
+				WithHint("deduplicate the source: SELECT DISTINCT ON (id) …")
 		}
 	}
 	return nil
 }
 
-// enter makes a segment the current one. The rows of the last one are compressed. The error is fault.LimitExceeded if
-// all others need more than limit bytes.
+// enter switches to another segment and compresses the previous bitmap. The error is fault.LimitExceeded if the other bitmaps
+// exceed limit bytes.
 func (d *deletedRows) enter(segment int, limit int64) error {
 	if d.by == nil {
 		d.by = map[int]*roaring.Bitmap{}
@@ -60,7 +60,7 @@ func (d *deletedRows) enter(segment int, limit int64) error {
 		d.by[segment] = roaring.New()
 	}
 	if d.bytes > limit {
-		return fault.Errorf(fault.LimitExceeded, "the numbers of the rows that change need more than %d MiB", limit>>20).
+		return fault.Errorf(fault.LimitExceeded, "the ids of the changed rows need more than %d MiB", limit>>20).
 			WithHint("change fewer rows at a time, or raise --memory-limit of the node")
 	}
 	return nil
@@ -78,8 +78,8 @@ func (d *deletedRows) rows(t *catalog.Snapshot) (n int64) {
 	return n
 }
 
-// deleteRows adds deleted rows of version t to a commit, and rows of its own segments that others of the commit replace.
-// If a segment keeps some rows, it writes a file with the others, whose stripe becomes part of the commit.
+// deleteRows adds deletions to a commit: rows of version t, and superseded rows of the commit's own segments. For partly
+// deleted segments it writes a deletion file, whose stripe becomes part of the commit.
 func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, deleted map[int]*roaring.Bitmap, replaced map[catalog.SegmentID]*roaring.Bitmap) error {
 	before := deletion.Files{Open: g.Open}
 	all := map[catalog.SegmentID]index.RowNumbers{}
@@ -130,13 +130,12 @@ func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, 
 	return nil
 }
 
-// DeleteNew deletes rows of the new segments of a commit to t. It writes a file with them, whose stripe becomes part of the
-// commit.
+// DeleteNew deletes rows of a commit's new segments. It writes a deletion file, whose stripe becomes part of the commit.
 func (g *Ingester) DeleteNew(ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, rows map[catalog.SegmentID]*roaring.Bitmap) error {
 	return g.deleteRows(ctx, cmd, t, nil, rows)
 }
 
-// writeDeleted writes a durable file with deleted rows of segments, to which no version refers yet.
+// writeDeleted writes a durable deletion file that is not yet committed.
 func (g *Ingester) writeDeleted(table catalog.TableID, rows map[catalog.SegmentID]index.RowNumbers) (st catalog.NewStripe, err error) {
 	id, err := g.NewSegmentID()
 	if err != nil {

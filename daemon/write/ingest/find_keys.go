@@ -8,9 +8,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
 
-// FindKeys looks for the rows of the table that have the primary keys of new rows. For each new row, ids has the id of
-// the old one (see deletion.RowID) or -1, and again reports whether an earlier new row has the same key. The table must
-// have a primary key.
+// FindKeys looks up the primary keys of new rows. For each new row, ids has the id of the existing row (see deletion.RowID) or
+// -1, and again reports whether an earlier new row has the same key. The table must have a primary key.
 func (l *Load) FindKeys(ctx context.Context, rows arrow.RecordBatch) (ids []int64, again []bool, err error) {
 	if err := check(rows); err != nil {
 		return nil, nil, err

@@ -27,8 +27,8 @@ import (
 // groupBytes is the size at which a group is written before its interval ends.
 const groupBytes = 8 << 20
 
-// group is the group commit of one table. One goroutine collects, writes and commits;
-// what arrives meanwhile is the next group.
+// group is the group commit of one table. One goroutine collects, writes and commits; requests that arrive meanwhile form the
+// next group.
 type group struct {
 	g     *Ingester
 	table catalog.TableID
@@ -49,17 +49,16 @@ func (g *Ingester) Append(ctx context.Context, table string, batch arrow.RecordB
 	return g.AppendRetry(ctx, table, batch, id, 0)
 }
 
-// AppendRetry is Append for a batch that the client sent first this long ago; 0 for a
-// first try. The error is fault.LimitExceeded if the catalog may have forgotten the
-// producer since, because nobody can tell then whether the batch is a duplicate.
+// AppendRetry is Append for a retried batch. waited is the time since the first attempt, or 0. The error is fault.LimitExceeded
+// if the catalog may have forgotten the producer since then, because a duplicate cannot be detected.
 func (g *Ingester) AppendRetry(ctx context.Context, table string, batch arrow.RecordBatch, id wire.BatchID, waited time.Duration) (wire.Receipt, error) {
 	r, _, err := g.change(ctx, wire.Put{Table: table}, batch, wire.Sent{BatchID: id, Waited: waited})
 	return r, err
 }
 
-// Change is AppendRetry with a mode: wire.ModeUpsert replaces the rows with the same primary keys, and wire.ModeDelete
-// deletes them. If ctx ends while the rows are being written, it returns only when nobody reads them any more, so that the
-// caller can count their memory.
+// Change is AppendRetry with a mode: wire.ModeUpsert replaces the rows with the same primary keys, and wire.ModeDelete deletes
+// them. Even if ctx ends, it returns only after the batch is no longer in use, so that the caller's memory accounting stays
+// correct.
 func (g *Ingester) Change(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (wire.Receipt, error) {
 	r, inUse, err := g.change(ctx, put, batch, sent)
 	if inUse != nil {
@@ -68,7 +67,7 @@ func (g *Ingester) Change(ctx context.Context, put wire.Put, batch arrow.RecordB
 	return r, err
 }
 
-// change is Change without waiting. inUse, if not nil, is closed when nobody reads the rows any more.
+// change is Change without that wait. inUse, if not nil, is closed when the batch is no longer in use.
 func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (_ wire.Receipt, inUse <-chan struct{}, err error) {
 	if replica.TransactionOf(ctx) != nil {
 		r, err := g.changeAlone(ctx, put, batch, sent)
@@ -140,8 +139,8 @@ func (g *Ingester) checkNotForgotten(ctx context.Context, t *catalog.Snapshot, i
 		WithHint("check whether its rows are in the table before you append them again")
 }
 
-// find returns a table from the local state, or, if it is not there, from the newest
-// state, because another node may just have created it.
+// find returns a table from the local catalog state. If it is missing, find reads the newest state, because another node may
+// just have created it.
 func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, error) {
 	if t, err := access.Resolve(ctx, g.Catalog.View(), table, expr.At{}, access.Write); err == nil {
 		return t, nil
@@ -190,7 +189,7 @@ func (gr *group) endIfIdle() bool {
 // groupIdleTimeout is the time without appends after which a group ends.
 const groupIdleTimeout = 10 * time.Minute
 
-// join queues a request, or returns that of an earlier try of the same batch.
+// join queues a request, or returns the pending request of an earlier attempt with the same batch.
 func (gr *group) join(ctx context.Context, r *request) (*request, error) {
 	r.callers.Store(1)
 	if r.id.Producer != "" {
@@ -298,8 +297,7 @@ func groupDelay(interval, sinceLast time.Duration) time.Duration {
 
 const minGroupDelay = 2 * time.Millisecond
 
-// DefaultFlushInterval is how long an append waits for others, unless its table says
-// otherwise.
+// DefaultFlushInterval is the default time for which an append waits to share a commit with other appends.
 const DefaultFlushInterval = 20 * time.Millisecond
 
 func (gr *group) interval() time.Duration {
@@ -319,7 +317,7 @@ func (gr *group) flush(all []*request) {
 	}
 }
 
-// flushFirst commits as many requests as one commit can name, and returns the others.
+// flushFirst commits as many requests as fit into one commit, and returns the remaining requests.
 func (gr *group) flushFirst(all []*request) (rest []*request) {
 	defer gr.g.lockKeys(gr.table)()
 	view, err := gr.g.Catalog.Read(gr.g.ctx)
@@ -373,8 +371,8 @@ type buffered struct {
 	batches []arrow.RecordBatch
 }
 
-// prepare answers the requests that are already committed or do not fit the table, and returns the others. The rest is
-// requests for a later commit, because this one has many partitions already.
+// prepare answers the requests that are duplicates or do not match the schema, and returns the valid requests. rest is deferred
+// to a later commit, because this commit has too many partitions.
 func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*request) (fit []fitting, rest []*request) {
 	partitions := map[string]bool{}
 	for i, r := range all {
@@ -415,7 +413,7 @@ type plannedCommit struct {
 	isKeyed  bool
 }
 
-// plan answers the requests whose primary keys exist already, and returns the commit of the others.
+// plan rejects the requests with duplicate primary keys, and returns the commit for the remaining requests.
 func (gr *group) plan(t *catalog.Snapshot, all []fitting) (*plannedCommit, error) {
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: "append"}
 	columns := keys.Of(t)
@@ -462,7 +460,7 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (*plannedCommit, error
 	return out, nil
 }
 
-// buffer adds rows to those of their partitions.
+// buffer appends rows to the buffers of their partitions.
 func buffer(t *catalog.Snapshot, to map[string]*buffered, parts []part) {
 	as := t.Schema.Arrow()
 	for _, p := range parts {
@@ -532,7 +530,7 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 	return out, nil
 }
 
-// write writes a segment for each partition, unless all clients have left.
+// write writes a segment for each partition, unless all clients have disconnected.
 func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*buffered) ([]newSegment, error) {
 	var writers errgroup.Group
 	writers.SetLimit(8)
@@ -574,8 +572,8 @@ func callersOf(all []*request) (by []audit.Caller) {
 	return by
 }
 
-// commit commits the segments and answers the requests. It returns those that have to be tried again, because another
-// node has changed the same rows.
+// commit commits the segments and answers the requests. It returns the requests to retry after a write conflict with another
+// node.
 func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*request) {
 	fresh := next.requests
 	by := callersOf(fresh)

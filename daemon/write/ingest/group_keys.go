@@ -21,10 +21,10 @@ import (
 //	delete    1, 3    deletes the row of the first request, which is never written
 type groupKeys struct {
 	g       *Ingester
-	table   *catalog.Snapshot // in which the keys were looked for
+	table   *catalog.Snapshot // version in which the keys were looked up
 	search  keys.Search
 	all     []fitting
-	first   []int32    // by request: how many rows are before its own
+	first   []int32    // by request: number of rows in earlier requests
 	numbers [][]uint32 // by request: the number of the key of each row
 }
 
@@ -35,7 +35,7 @@ type fitting struct {
 	keys  []arrow.Array // the key columns of all rows; nil if the table has no key
 }
 
-// outcome is what the requests of a group do with a version of the table, one after the other.
+// outcome is the result of applying a group's requests in order to one table version.
 type outcome struct {
 	owners   []int32 // by the number of a key, see below
 	receipts []wire.Receipt
@@ -43,7 +43,7 @@ type outcome struct {
 	deleted  map[int]*roaring.Bitmap // rows of the table, by the position of their segment
 }
 
-// Owners of a key. Above them, it is 1 + the number of a row of the group.
+// Special owners of a key. Higher values are 1 + the number of a row in the group.
 const (
 	ownerTable int32 = -1
 	ownerNone  int32 = 0
@@ -126,7 +126,7 @@ func (o *outcome) delete(numbers []uint32) (rows int64) {
 	return rows
 }
 
-// upsert gives keys to a request. first is how many rows are before its own.
+// upsert makes a request's rows the owners of their keys. first is the number of rows in earlier requests.
 func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, first int32) {
 	for row, n := range numbers {
 		before := o.owners[n]
@@ -140,7 +140,7 @@ func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, first int32) {
 	}
 }
 
-// append gives keys to a request, or none if one of them has an owner.
+// append makes a request's rows the owners of their keys. It fails as a whole if any key already has an owner.
 func (k *groupKeys) append(o *outcome, request int) error {
 	first := k.first[request]
 	numbers := k.numbers[request]
@@ -210,7 +210,7 @@ func (k *groupKeys) prepare(o *outcome, cmd catalog.CommitSegments) prepareCommi
 			}
 			for i := range now.errs {
 				if (now.errs[i] == nil) != (o.errs[i] == nil) {
-					return cmd, 0, fault.Errorf(fault.Conflict, "others have changed the same rows of table %q meanwhile", t.Name)
+					return cmd, 0, fault.Errorf(fault.Conflict, "write conflict in table %q", t.Name)
 				}
 			}
 			*o = *now
@@ -249,5 +249,5 @@ func mayTryAgain(all []*request, err error) bool {
 	return !slices.ContainsFunc(all, func(r *request) bool { return r.tries > maxKeyTries })
 }
 
-// maxKeyTries is how often the rows of an append are written because another node was faster.
+// maxKeyTries limits how often an append is written again after a write conflict with another node.
 const maxKeyTries = 20

@@ -8,9 +8,9 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// Hold keeps merges away from the segments of one version of a table, so that a long statement does not lose its race
-// against them. Newer segments are merged as always. It lasts until Release, or until a commit that has its ID in
-// CommitSegments.Hold. If the node dies, it ends within catalog.MaxHold.
+// Hold blocks merges of the segments in one table version, so that merges cannot starve a long statement. Newer segments are
+// still merged. A hold lasts until Release, or until a commit with its ID in CommitSegments.Hold. If the node dies, it expires
+// within catalog.MaxHold.
 type Hold struct {
 	ID string // "": the cluster uses a protocol without holds, and there is none
 
@@ -42,17 +42,17 @@ func (h *Hold) propose(ctx context.Context, d time.Duration) error {
 	return err
 }
 
-// renew proposes the hold again in time, until ctx ends.
+// renew renews the hold before it expires, until ctx ends.
 func (h *Hold) renew(ctx context.Context) {
 	defer close(h.ended)
 	for retry.Sleep(ctx, catalog.MaxHold/3) == nil {
 		if err := h.propose(ctx, catalog.MaxHold); err != nil && ctx.Err() == nil {
-			h.g.Logger.Warn("a statement may begin again, because merges are not held off any more", "table", h.request.Table, "error", err)
+			h.g.Logger.Warn("cannot renew a merge hold; the statement may be retried", "table", h.request.Table, "error", err)
 		}
 	}
 }
 
-// Release ends the hold. committed says that a commit has ended it.
+// Release ends the hold. committed means that a commit has already ended it.
 func (h *Hold) Release(committed bool) {
 	if h == nil {
 		return
@@ -60,6 +60,6 @@ func (h *Hold) Release(committed bool) {
 	h.cancel()
 	<-h.ended
 	if !committed {
-		_ = h.propose(h.g.ctx, 0) // otherwise it ends by itself
+		_ = h.propose(h.g.ctx, 0) // otherwise it expires
 	}
 }

@@ -53,8 +53,8 @@ type Config struct {
 	// if there are no merges.
 	Backlog func(catalog.TableID) int
 
-	// Moved returns where a merge has put rows of a segment that it has replaced, or nil if nobody knows. If it is
-	// nil, transactions have a conflict with such merges.
+	// Moved returns the new positions of a merged segment's rows, or nil if they are unknown. If Moved is nil, transactions
+	// conflict with such merges.
 	Moved func(ctx context.Context, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 }
 
@@ -68,7 +68,7 @@ type Ingester struct {
 	appends workMemory
 	slices  workMemory    // of loads
 	loads   atomic.Int64  // running
-	running chan struct{} // has one element for each of them
+	running chan struct{} // semaphore for running loads
 	cpus    processors    // of loads
 
 	ctx    context.Context // ends with Close
@@ -114,9 +114,8 @@ func (g *Ingester) NewSegmentID() (catalog.SegmentID, error) {
 
 var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
 
-// errOutcomeUnknown is the answer if the rows may have been committed. It is not
-// fault.Unavailable, because a client without an idempotency key would then send the rows
-// again.
+// errOutcomeUnknown is returned if the rows may have been committed. It is not fault.Unavailable, because a client without an
+// idempotency key would then send the rows again.
 var errOutcomeUnknown = fault.Errorf(fault.Canceled, "the node stopped before the outcome of the commit was known")
 
 // retryCommit is the pause before a commit of unknown outcome is proposed again.

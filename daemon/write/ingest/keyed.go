@@ -16,8 +16,7 @@ import (
 //  3. The commit names that version. If another node has added rows since, the catalog rejects it.
 //  4. Then the node looks at the segments of these rows, too, and commits again.
 
-// lockKeys waits until no other commit of this node adds rows to a table with a primary key. It does nothing for other
-// tables.
+// lockKeys serializes this node's commits to a table with a primary key. It does nothing for other tables.
 func (g *Ingester) lockKeys(id catalog.TableID) (unlock func()) {
 	t, err := g.Catalog.View().TableByID(id)
 	if err != nil || len(t.Options.PrimaryKey) == 0 {
@@ -44,7 +43,7 @@ func (g *Ingester) newestOf(ctx context.Context, t *catalog.Snapshot) (*catalog.
 	}
 	now, err := view.TableByID(t.ID)
 	if err == nil && now.Schema.ID != t.Schema.ID {
-		err = fault.Errorf(fault.Conflict, "the columns of table %q have changed meanwhile", t.Name).WithHint("try again")
+		err = fault.Errorf(fault.Conflict, "the schema of table %q was changed concurrently", t.Name).WithHint("try again")
 	}
 	return now, err
 }
@@ -62,10 +61,10 @@ func checkMode(t *catalog.Snapshot, mode string) error {
 	if mode != wire.ModeUpsert && mode != wire.ModeDelete || len(t.Options.PrimaryKey) > 0 {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "table %q has no primary key, by which the mode %q finds its rows", t.Name, mode).
+	return fault.Errorf(fault.InvalidArgument, "table %q has no primary key, which mode %q requires", t.Name, mode).
 		WithHint("tarn table alter %s set primary-key=COL,…", t.Name)
 }
 
-// keyBytes is how many bytes the search for its primary key adds to the size of an appended row. An append reserves twice its
-// size, so each key has twice as much memory.
+// keyBytes is the memory per appended row for the primary key lookup. An append reserves twice its size, so each key gets twice
+// this amount.
 const keyBytes = 24

@@ -26,28 +26,28 @@ type Load struct {
 	table    *catalog.Snapshot
 	as       *arrow.Schema // of the segments
 	key      string
-	sequence *schema.Field // of several rows with a key, the one with the highest value wins; nil: the last one
+	sequence *schema.Field // among rows with the same key, the highest value wins; nil: the last row wins
 	mode     string        // wire.ModeUpsert, ModeDelete or ModeReplace; "": the rows are added
 	by       []audit.Caller
 	rows     int64      // taken
 	mixed    *mixedRows // of a table with partitions
 
-	// Content is a hash of what is loaded, kept beside the key. Set it before Commit.
+	// Content is a hash of the input, stored with the idempotency key. Set it before Commit.
 	Content string
 
 	// Noncanonical is wire.LoadEnd.Noncanonical. Set it before Commit.
 	Noncanonical []string
 
-	// KeepsKeys says that the new rows have the primary keys of the deleted ones. Set it before Commit.
+	// KeepsKeys means that the new rows have the same primary keys as the deleted rows. Set it before Commit.
 	KeepsKeys bool
 
 	deleted   deletedRows
 	replaced  func(catalog.Version, func([]int64) error) error // see Replace, like the next one
 	checkRows func([]arrow.Array) error
-	keys      *loadKeys         // during the commit; nil: nobody looks for them
+	keys      *loadKeys         // during the commit; nil: no key lookup is needed
 	gone      int64             // rows that the commit deletes
 	hold      *Hold             // against merges; nil: none
-	batch     wire.BatchID      // stands for a statement of SQL; zero: none
+	batch     wire.BatchID      // identifies a SQL statement; zero: none
 	create    *wire.CreateTable // the commit creates the table; nil: it exists
 
 	writer partitionWriter
@@ -64,7 +64,7 @@ func (g *Ingester) NewLoad(ctx context.Context, table, key string) (*Load, *wire
 	return g.NewChange(ctx, wire.Put{Table: table, Key: key})
 }
 
-// NewChange is NewLoad for any stream that is one commit.
+// NewChange is NewLoad with a mode, such as upsert, delete or replace.
 func (g *Ingester) NewChange(ctx context.Context, put wire.Put) (*Load, *wire.Receipt, error) {
 	view, t, err := g.tableNamed(ctx, put.Table)
 	if err != nil {
@@ -128,8 +128,8 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string) 
 	return l, nil
 }
 
-// Write adds the rows of a batch. The caller may release the batch afterwards. message is the size in bytes of the message
-// that the batch is part of, or 0: its memory is free only after the last use of any of its bytes.
+// Write adds the rows of a batch. The caller may release the batch afterwards. message is the size in bytes of the enclosing
+// message, or 0; the whole message stays in memory while any part of it is in use.
 func (l *Load) Write(ctx context.Context, batch arrow.RecordBatch, message int64) error {
 	if err := l.writer.failed(); err != nil {
 		return err
@@ -208,8 +208,8 @@ func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) 
 	return append(cols, b.NewArray()), nil
 }
 
-// mixedBytes is how many bytes of rows of all partitions are gathered before the writer gets them.
-// Fewer would make many tiny batches for each partition.
+// mixedBytes is how many bytes of rows are buffered before they are split by partition. A smaller buffer would give many tiny
+// batches.
 const mixedBytes = 6 << 20
 
 // split passes the gathered rows to the writer, partition by partition.
@@ -252,7 +252,7 @@ func (l *Load) checkCommand(s *newSegment) error {
 	err := errors.Join(err1, err2)
 	l.command += len(segment) + len(stripe) + 2
 	if err == nil && l.command > catalog.MaxCommandBytes-commandOverhead {
-		err = fault.Errorf(fault.LimitExceeded, "the load has %d segments, more than one commit can name", len(l.written)).
+		err = fault.Errorf(fault.LimitExceeded, "the load has %d segments, too many for one commit", len(l.written)).
 			WithHint("load fewer partitions at a time, or partition more coarsely")
 	}
 	return err
@@ -261,7 +261,7 @@ func (l *Load) checkCommand(s *newSegment) error {
 // commandOverhead is space in a command for everything other than segments, in bytes.
 const commandOverhead = 64 << 10
 
-// HoldMerges keeps merges away from the version with which the load has begun, until it ends. See Ingester.HoldMerges.
+// HoldMerges blocks merges of the load's base version until the load ends. See Ingester.HoldMerges.
 func (l *Load) HoldMerges(ctx context.Context) (err error) {
 	if replica.TransactionOf(ctx) != nil { // the transaction does it
 		return nil

@@ -146,7 +146,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 		lost = l.allRows()
 	}
 	if l.mode == wire.ModeReplace {
-		cmd.KeysAt = t.Version // rows that somebody else has put there meanwhile are replaced, too
+		cmd.KeysAt = t.Version // concurrently added rows are replaced, too
 	}
 	if err := l.deleteWithin(t, deleted); err != nil {
 		return cmd, 0, err
@@ -155,7 +155,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 	return cmd, t.Version, l.g.deleteRows(ctx, &cmd, t, deleted.by, lost)
 }
 
-// allRows returns all rows of a load that deletes others. They are part of the commit only for their sequence values.
+// allRows returns all rows of a load in delete mode. They are committed only as tombstones with their sequence values.
 func (l *Load) allRows() map[catalog.SegmentID]*roaring.Bitmap {
 	if l.sequence == nil {
 		return nil
@@ -168,7 +168,7 @@ func (l *Load) allRows() map[catalog.SegmentID]*roaring.Bitmap {
 	return all
 }
 
-// deletedIn returns the rows of a version of the table that the load deletes whatever keys it has.
+// deletedIn returns the rows of a table version that the load deletes regardless of primary keys.
 func (l *Load) deletedIn(t *catalog.Snapshot) (*deletedRows, error) {
 	if l.mode == wire.ModeReplace {
 		return l.replacedIn(t)
@@ -183,16 +183,16 @@ func (l *Load) deletedIn(t *catalog.Snapshot) (*deletedRows, error) {
 		seg := l.table.Segments()[i]
 		at, live := positions[seg.ID]
 		if !live || t.Segments()[at].DeletedFile() != seg.DeletedFile() {
-			return nil, fault.Errorf(fault.Conflict, "rows of segment %s of table %q were changed meanwhile", seg.ID, t.Name)
+			return nil, fault.Errorf(fault.Conflict, "write conflict in segment %s of table %q", seg.ID, t.Name)
 		}
 		out.by[at] = rows
 	}
 	return out, nil
 }
 
-// Replace deletes the rows that find returns, instead of all rows of the partitions that the load has. find calls found
-// with ids of rows of a version (see deletion.RowID). check rejects new rows, given as the columns of the table. Replace is
-// for wire.ModeReplace, before the first row.
+// Replace makes a wire.ModeReplace load delete the rows that find selects, instead of whole partitions. find calls found with
+// row ids of a version (see deletion.RowID). check validates the new rows, given as table columns. Call Replace before the
+// first Write.
 func (l *Load) Replace(find func(at catalog.Version, found func(ids []int64) error) error, check func([]arrow.Array) error) {
 	l.replaced = find
 	l.checkRows = check

@@ -18,8 +18,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// loadKeys looks for the primary keys of a load. The segments of the load are durable, and it reads the keys from
-// there. If they need more memory than a load may have, it takes one part of the keys after the other.
+// loadKeys looks up the primary keys of a load, reading them from the load's durable segments. If the keys exceed the load's
+// memory, it processes them in several parts.
 type loadKeys struct {
 	l       *Load
 	columns *keys.Columns
@@ -30,11 +30,11 @@ type loadKeys struct {
 	without map[catalog.SegmentID]bool // segments of the table that have none of the keys
 	whole   *keyPart                   // all keys; nil: there are several parts
 
-	lost map[catalog.SegmentID]*roaring.Bitmap // rows of the load that later ones replace
-	late map[catalog.SegmentID]*roaring.Bitmap // rows of the load that are older than those of the table
+	lost map[catalog.SegmentID]*roaring.Bitmap // rows of the load that its later rows supersede
+	late map[catalog.SegmentID]*roaring.Bitmap // rows of the load that are older than the table's rows
 }
 
-// keyPart is a search for some of the keys.
+// keyPart is the lookup of one part of the keys.
 type keyPart struct {
 	search *keys.Search
 	newest *keys.Newest // nil: each key is there once
@@ -82,7 +82,7 @@ func (k *loadKeys) addFilter(ctx context.Context) error {
 	return nil
 }
 
-// open returns a function that opens a segment without a commit, on the first disk that has it.
+// open returns a function that opens an uncommitted segment on the first disk that has it.
 func (k *loadKeys) open(s newSegment) keys.Opener {
 	return func(ctx context.Context, _ *catalog.Segment) (*format.Reader, error) {
 		var errs []error
@@ -107,8 +107,8 @@ func (k *loadKeys) close() {
 	}
 }
 
-// find looks for the keys in a version of the table. It adds their rows to deleted if the mode says so. Otherwise the error
-// is fault.KeyExists, except for rows that are deleted already.
+// find looks up the keys in a table version. In upsert and delete mode it adds the matching rows to deleted. Otherwise a match
+// that is not already deleted is fault.KeyExists.
 func (k *loadKeys) find(ctx context.Context, t *catalog.Snapshot, deleted *deletedRows) error {
 	memory := k.l.g.loadMemory() / 2
 	parts := int(keys.NewestBytes(k.rows)/memory) + 1
@@ -141,7 +141,7 @@ func (k *loadKeys) find(ctx context.Context, t *catalog.Snapshot, deleted *delet
 	return nil
 }
 
-// take deletes the rows of a segment that have keys of the load, or says which one is there already.
+// take deletes the rows of a segment that match the load's keys, or reports the duplicate key.
 func (k *loadKeys) take(ctx context.Context, t *catalog.Snapshot, segment int, rows []keys.Match, deleted *deletedRows, memory int64) error {
 	if k.l.lastWins() && k.l.mode != wire.ModeReplace {
 		if err := deleted.enter(segment, memory); err != nil {
@@ -167,7 +167,7 @@ func (k *loadKeys) take(ctx context.Context, t *catalog.Snapshot, segment int, r
 	return nil
 }
 
-// part collects one part of the keys, and finds the rows that later ones replace.
+// part collects one part of the keys, and finds the superseded rows.
 func (k *loadKeys) part(ctx context.Context, part keys.Part) (*keyPart, error) {
 	if k.whole != nil {
 		return k.whole, nil
@@ -197,7 +197,7 @@ func (k *loadKeys) part(ctx context.Context, part keys.Part) (*keyPart, error) {
 	return out, nil
 }
 
-// keepLost records rows that later ones replace.
+// keepLost records superseded rows.
 func (k *loadKeys) keepLost(lost []*roaring.Bitmap) {
 	if k.lost == nil {
 		k.lost = map[catalog.SegmentID]*roaring.Bitmap{}
@@ -240,7 +240,7 @@ func staged(t *catalog.Snapshot, mode string) *catalog.Snapshot {
 	return &next
 }
 
-// CheckKey returns fault.KeyExists if a table has rows with the same values in the given columns, or without a value.
+// CheckKey returns fault.KeyExists if the given columns of a table contain duplicates or nulls.
 func (g *Ingester) CheckKey(ctx context.Context, t *catalog.Snapshot, names []string) error {
 	if err := g.enterLoad(ctx); err != nil {
 		return err

@@ -25,12 +25,12 @@ type workMemory struct {
 
 func newWorkMemory(limit int64) workMemory { return workMemory{limit, semaphore.NewWeighted(limit)} }
 
-// reserve waits until there is memory for rows of so many bytes, which are copied once. Rows
-// that are larger than the limit wait until they are alone.
+// reserve waits for the memory to hold and copy rows of the given size. A request above the limit waits until it is the only
+// user.
 func (m workMemory) reserve(ctx context.Context, bytes int64) (release func(), err error) {
 	bytes = min(2*bytes, m.limit)
 	if err := m.free.Acquire(ctx, bytes); err != nil {
-		return nil, fault.Errorf(fault.Unavailable, "the rows were canceled before there was memory for them: %w", err)
+		return nil, fault.Errorf(fault.Unavailable, "canceled while waiting for memory: %w", err)
 	}
 	return func() { m.free.Release(bytes) }, nil
 }
@@ -48,13 +48,13 @@ func (g *Ingester) reserveAppend(ctx context.Context, t *catalog.Snapshot, batch
 	return bytes, release, err
 }
 
-// loadMemory returns the part of each running load of the memory for all, in bytes.
+// loadMemory returns each running load's share of the memory, in bytes.
 func (g *Ingester) loadMemory() int64 { return max(g.Memory/max(g.loads.Load(), 1), minLoadMemory) }
 
 // minLoadMemory is the least memory of a load, in bytes. It limits the number of loads.
 const minLoadMemory = 1 << 20
 
-// maxLoadWait is how long a load waits for another one to end if there are too many.
+// maxLoadWait is how long a load waits for a slot when too many loads are running.
 const maxLoadWait = 30 * time.Second
 
 // enterLoad waits until there are few enough loads.
@@ -65,8 +65,8 @@ func (g *Ingester) enterLoad(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-time.After(maxLoadWait):
-		return fault.Errorf(fault.Unavailable, "this node has %s under way, the limit for its memory", fault.Count(cap(g.running), "load")).
-			WithHint("try again when some have ended, or raise --memory-limit of the node")
+		return fault.Errorf(fault.Unavailable, "this node is running %s, the limit for its memory", fault.Count(cap(g.running), "load")).
+			WithHint("retry when some loads have finished, or raise --memory-limit of the node")
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// conformOnly returns some columns of the table out of a batch that may have others. A batch without one of them, or with a
-// null, is fault.SchemaMismatch.
+// conformOnly extracts the named table columns from a batch and ignores its other columns. A missing column or a null is
+// fault.SchemaMismatch.
 func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) ([]arrow.Array, error) {
 	sent := &schema.Schema{}
 	for _, f := range batch.Schema().Fields() {
@@ -22,14 +22,14 @@ func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) (
 	for _, name := range names {
 		at := sent.Index(name)
 		if at < 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "the rows have no column %q, which says which rows of table %q are deleted", name, t.Name)
+			return nil, fault.Errorf(fault.SchemaMismatch, "the input has no column %q, which identifies the rows to delete from table %q", name, t.Name)
 		}
 		col, err := conformColumn(memAllocator, t.Name, t.Schema.Fields[t.Schema.Index(name)], batch.Column(at))
 		if err != nil {
 			return nil, err
 		}
 		if col.NullN() > 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "column %q says which rows of table %q are deleted, and some rows have no value", name, t.Name)
+			return nil, fault.Errorf(fault.SchemaMismatch, "column %q identifies the rows to delete from table %q, but contains nulls", name, t.Name)
 		}
 		cols = append(cols, col)
 	}

@@ -57,7 +57,7 @@ type partitionWriter struct {
 	taskBytes int64    // bytes of memory, by tasks
 
 	hasChoices bool
-	choices    format.Choices // of the first segment that ended, for those that begin later
+	choices    format.Choices // encodings of the first finished segment, reused by later segments
 
 	group *errgroup.Group
 	ctx   context.Context // of tasks: ends when one fails
@@ -154,8 +154,8 @@ func (f *partitionWriter) isFull(p *openPartition) bool {
 	return p.written.size >= maxSegmentBytes || p.written.rows+int64(p.rows)+smallTasks*block > index.MaxLookupRows
 }
 
-// memoryShare returns the writer's part of the memory for all loads, in bytes. With partitions, an
-// eighth of the load's part is for the rows that the writer does not have yet.
+// memoryShare returns the writer's memory limit in bytes. With partitions, an eighth of the load's share is reserved for rows
+// that are not yet split.
 func (f *partitionWriter) memoryShare() int64 {
 	share := f.g.loadMemory()
 	if len(f.table.PartitionBy) > 0 {
@@ -183,8 +183,8 @@ func (f *partitionWriter) limitMemory() error {
 	return nil
 }
 
-// nextLargest returns the partition that holds the most memory. With many partitions it sorts them
-// only now and then, so the result may be one that was among the largest eighth a little earlier.
+// nextLargest returns the partition that holds the most memory. With many partitions it sorts only occasionally, so the result
+// may be any partition that was recently in the largest eighth.
 func (f *partitionWriter) nextLargest() string {
 	for {
 		for len(f.largest) > 0 {
@@ -230,7 +230,7 @@ func (f *partitionWriter) end(key string) error {
 	return f.startTask(p, true)
 }
 
-// isBusy reports whether a task with this many bytes of rows has to wait for another one.
+// isBusy reports whether a task of this size has to wait for a running task.
 func (f *partitionWriter) isBusy(size int64) bool {
 	running := len(f.tasks)
 	return running >= smallTasks || running >= tasksPerLoad && f.taskBytes+size > smallTaskBytes
@@ -339,8 +339,8 @@ func (f *partitionWriter) awaitOldest() {
 	p.written = t.after
 }
 
-// learn keeps the choices of the first segment that has ended. With many partitions, each has few rows, and a search for
-// encodings in each of them would take as long as writing them.
+// learn keeps the encoding choices of the first finished segment. With many small partitions, choosing encodings for each would
+// take as long as writing them.
 func (f *partitionWriter) learn(s *openSegment) {
 	if !f.hasChoices {
 		f.choices = s.rows.Choices()

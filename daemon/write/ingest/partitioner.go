@@ -71,7 +71,7 @@ func (c partitionColumn) combine(a, b []uint32) []uint32 {
 	return out
 }
 
-// learn adds the partitions that these rows are the first of.
+// learn adds the partitions that first appear in these rows.
 func (p *partitioner) learn(codes []uint32, each [][]uint32) error {
 	var key []byte
 	for row, code := range codes {

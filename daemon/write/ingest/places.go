@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// places finds rows of an older version of a table in its newest one. Merges may have put them into other segments, and
-// others may have deleted them. It is for one goroutine.
+// places maps rows of an older table version to their positions in the newest version. Merges may have moved them, and other
+// commits may have deleted them. It is not safe for concurrent use.
 type places struct {
 	g     *Ingester
 	table *catalog.Snapshot // the newest version; nil: the table was dropped
@@ -29,8 +29,8 @@ func (g *Ingester) newPlaces(t *catalog.Snapshot) *places {
 	return p
 }
 
-// add finds rows of a segment that has the entry old in the older version. It returns false if others have deleted some
-// of them since, or if nobody knows where a merge has put them.
+// add locates rows of the segment entry old. It returns false if another commit has deleted any of them, or if their position
+// after a merge is unknown.
 func (p *places) add(old *catalog.Segment, rows *roaring.Bitmap) (free bool, err error) {
 	before, err := p.deleted(p.g.ctx, old)
 	if err != nil {
@@ -39,8 +39,7 @@ func (p *places) add(old *catalog.Segment, rows *roaring.Bitmap) (free bool, err
 	return p.follow(old.ID, roaring.AndNot(rows, before))
 }
 
-// follow finds rows of a segment, or of those by which merges have replaced it. None of the rows was deleted in the older
-// version.
+// follow locates rows in a segment, or in the merge outputs that replaced it. The rows must be live in the older version.
 func (p *places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, err error) {
 	if i, ok := p.at[id]; ok {
 		theirs, err := p.deleted(p.g.ctx, p.table.Segments()[i])
@@ -90,7 +89,7 @@ func (p *places) deleted(ctx context.Context, seg *catalog.Segment) (*roaring.Bi
 	return rows.Bitmap()
 }
 
-// deletedSince returns the rows of a segment that were deleted after its entry old, until now.
+// deletedSince returns the rows that were deleted between two entries of a segment.
 func (p *places) deletedSince(ctx context.Context, old, now *catalog.Segment) (*roaring.Bitmap, error) {
 	if now.DeletedFile() == old.DeletedFile() {
 		return roaring.New(), nil

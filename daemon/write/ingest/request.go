@@ -19,7 +19,7 @@ type request struct {
 	release func() // of the memory of the rows
 	by      []audit.Caller
 
-	tries   int          // commits that others have prevented
+	tries   int          // write conflicts so far
 	callers atomic.Int32 // that wait for the answer: the client, and its retries
 	begun   atomic.Bool  // whoever sets it answers the request
 
@@ -39,9 +39,9 @@ func (r *request) finish(receipt wire.Receipt, err error) {
 	close(r.done)
 }
 
-// errGone is the answer to an append whose client has left before the commit. It is
-// Unavailable, not Canceled, because a retry that has just joined may try again.
-var errGone = fault.Errorf(fault.Unavailable, "the client of this append has left before its commit")
+// errGone is the error for an append whose client disconnected before the commit. It is Unavailable, not Canceled, so that a
+// retry that has just joined tries again.
+var errGone = fault.Errorf(fault.Unavailable, "the client disconnected before the append was committed")
 
 // isWanted reports whether a client still waits for one of the requests.
 func isWanted(all []*request) bool {

@@ -8,9 +8,9 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Restore writes a segment of a backup for a table that a commit will restore; see catalog.CommitSegments.Restore. The segment has the
-// same rows, encodings and schema under a new id. Its stripe is durable, and no version refers to it yet. replaces is
-// the archived segment of the same table that it replaces, or 0.
+// Restore writes a segment from a vault to the disks under a new id, with the same rows, encodings and schema; see
+// catalog.CommitSegments.Restore. Its stripe is durable but uncommitted. replaces is the archived segment that it replaces, or
+// 0.
 func (g *Ingester) Restore(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, from *format.Reader, replaces catalog.SegmentID) (next catalog.Segment, st catalog.NewStripe, err error) {
 	id, err := g.NewSegmentID()
 	if err != nil {

@@ -41,8 +41,7 @@ func (g *Ingester) writeSegment(ctx context.Context, t *catalog.Snapshot, values
 	return s.commit()
 }
 
-// writeSegmentWithRetry is writeSegment. If disks fail meanwhile it tries again in
-// another placement group, as long as one accepts the segment.
+// writeSegmentWithRetry is writeSegment with retries in another placement group after disk failures.
 func (g *Ingester) writeSegmentWithRetry(ctx context.Context, t *catalog.Snapshot, values []schema.PartitionValue, batches []arrow.RecordBatch) (s *newSegment, err error) {
 	for range maxSegmentTries {
 		s, err = g.writeSegment(ctx, t, values, batches)
@@ -71,7 +70,7 @@ type openSegment struct {
 	summary *format.Summary // after finish
 }
 
-// openSegment begins a segment. like is what an earlier segment with similar rows has chosen.
+// openSegment begins a segment. like has the encoding choices of an earlier segment with similar rows.
 func (g *Ingester) openSegment(t *catalog.Snapshot, values []schema.PartitionValue, like format.Choices) (*openSegment, error) {
 	id, err := g.NewSegmentID()
 	if err != nil {
@@ -140,15 +139,15 @@ func infoOf(t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID) form
 	return format.Info{Segment: id.String(), Table: strconv.FormatInt(int64(t.ID), 10), Properties: segmentProperties(t, from)}
 }
 
-// CopySegment writes a segment of t again under another id. It is stored as before; see IsAsNew.
+// CopySegment copies a segment of t under a new id without encoding it again; see IsAsNew.
 func CopySegment(ctx context.Context, to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, r *format.Reader) (format.Summary, error) {
 	info := infoOf(t, from, id)
 	info.Properties[storageProperty] = r.Info().Properties[storageProperty]
 	return format.Copy(ctx, to, r, info)
 }
 
-// IsAsNew reports whether a new segment of t with the same rows would be stored in the same way: with these columns, encodings and
-// indexes, and in this order.
+// IsAsNew reports whether a segment already has the columns, encodings, indexes and sort order that a new segment of t would
+// get.
 func IsAsNew(t *catalog.Snapshot, seg *catalog.Segment, r *format.Reader) bool {
 	return seg.SchemaID == t.Schema.ID && !r.Has(catalog.ArrivalField) && r.Info().Properties[storageProperty] == storageOf(t)
 }
@@ -161,8 +160,8 @@ func storageOf(t *catalog.Snapshot) string {
 	return fmt.Sprintf("%s lookup=%v text=%v sort=%v", cmp.Or(t.Options.Profile, "default"), fieldIDs(t.Schema, lookedUp(t)), fieldIDs(t.Schema, t.Options.Text), t.SortBy)
 }
 
-// lookedUp returns the columns with an index for single values: those of the options, and columns of the primary key whose
-// values usually arrive in any order, such as UUIDs. For others, zone maps are enough.
+// lookedUp returns the columns that get a lookup index: those in the table options, and primary key columns with unordered
+// values such as UUIDs. Zone maps suffice for other key columns.
 func lookedUp(t *catalog.Snapshot) []string {
 	names := t.Options.Lookup
 	for _, name := range t.Options.PrimaryKey {
@@ -197,7 +196,7 @@ func (s *openSegment) write(ctx context.Context, batches []arrow.RecordBatch) (e
 	return nil
 }
 
-// writeBatch writes block after block, so that it ends soon after ctx.
+// writeBatch writes one block at a time, so that it notices cancellation soon.
 func (s *openSegment) writeBatch(ctx context.Context, batch arrow.RecordBatch) error {
 	for from := int64(0); from < batch.NumRows(); from += format.BlockRows {
 		if err := ctx.Err(); err != nil {
@@ -338,7 +337,7 @@ func concat(batches []arrow.RecordBatch) (arrow.RecordBatch, error) {
 	return array.NewRecordBatch(first.Schema(), cols, rows), nil
 }
 
-// diskFullError is for writes that fail until somebody frees disk space.
+// diskFullError is the error for writes that fail until disk space is freed.
 func diskFullError(why error) error {
 	return fault.Errorf(fault.DiskFull, "no rows were accepted: %w", why).
 		WithHint("tarn disk list shows which disks are full; add a disk or a node, or drop tables and partitions: reads and deletes still work")

@@ -58,8 +58,8 @@ func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.Re
 	return r, err
 }
 
-// dropLate finds the rows of the load that are older than what the table has or had. The rows of the table with their keys
-// stay, so it removes them from found.
+// dropLate finds the load's rows whose sequence value is lower than that of the table's row or tombstone. It removes their keys
+// from found, so that the table's rows stay.
 func (k *loadKeys) dropLate(ctx context.Context, t *catalog.Snapshot, part *keyPart, found map[int][]keys.Match) error {
 	highest, err := part.search.Highest(ctx, t, k.l.g.Catalog.ViewIn(ctx).KeptSegments(t.ID))
 	if err != nil {

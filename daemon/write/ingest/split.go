@@ -21,9 +21,8 @@ type part struct {
 	at  []int32       // rows of the partition in it; nil: all
 }
 
-// split splits n rows by partition, in the order in which the partitions first appear.
-// Within a partition rows keep their order. The caller takes the columns of each partition,
-// because those of all together may need much memory.
+// split splits n rows by partition, in order of first appearance. Rows keep their order within a partition. The caller copies
+// the columns of one partition at a time, to limit memory.
 func split(s *schema.Schema, by []schema.Transform, cols []arrow.Array, n int) ([]part, error) {
 	if len(by) == 0 || n == 0 {
 		return []part{{all: cols, rows: n}}, nil
@@ -46,11 +45,11 @@ func split(s *schema.Schema, by []schema.Transform, cols []arrow.Array, n int) (
 	return parts, nil
 }
 
-// maxPartitions is more than the segments that one commit can name.
+// maxPartitions is an upper bound on the segments in one commit.
 const maxPartitions = catalog.MaxCommandBytes / minSegmentCommand
 
-// minSegmentCommand and minZoneCommand are the least bytes that a segment and its zone map of one
-// column take in the command of a commit. Usually they are two or three times as many.
+// minSegmentCommand and minZoneCommand are the minimum encoded sizes of a segment and of one zone map in a commit command.
+// Typical sizes are two or three times larger.
 const (
 	minSegmentCommand = 256
 	minZoneCommand    = 24
@@ -65,7 +64,7 @@ func minCommandBytes(s *schema.Schema, segments int) int {
 // more has a commit of its own, so that no other append fails with it.
 const maxGroupCommand = catalog.MaxCommandBytes / 8
 
-var errManyPartitions = fault.Errorf(fault.LimitExceeded, "the rows have more partitions than one commit can name").
+var errManyPartitions = fault.Errorf(fault.LimitExceeded, "the rows have too many partitions for one commit").
 	WithHint("load fewer partitions at a time, or partition more coarsely")
 
 // arrayBytes is the memory of an array without its values. It counts if many partitions have

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// A statement of SQL is a load whose rows are one batch of a producer, the statement's id. So the catalog
-// recognizes a statement that a client sends again.
+// A SQL statement is a load that counts as one batch, with the statement id as its producer. So the catalog recognizes a
+// retried statement.
 
 // NewStatement begins the load of a statement. If the table has already committed the statement,
 // NewStatement returns the receipt of that commit and no Load.
@@ -34,8 +34,7 @@ func (g *Ingester) NewStatement(ctx context.Context, table string, sent wire.Sen
 	return l, nil, nil
 }
 
-// NewTable is NewStatement for a table that does not exist. The commit creates it, so that nobody sees the
-// table without its rows.
+// NewTable is NewStatement for CREATE TABLE … AS. One commit creates the table and adds its rows.
 func (g *Ingester) NewTable(ctx context.Context, create wire.CreateTable, sent wire.Sent) (*Load, *wire.Receipt, error) {
 	if g.ctx.Err() != nil {
 		return nil, nil, errStopping

@@ -13,9 +13,9 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// A transaction writes its segments and deletions like other commits, but only its own state of the catalog knows
-// them; see replica.Transaction. At its end one command makes them visible. That has for each table one commit, with
-// the difference between the table at the beginning and at the end of the transaction:
+// A transaction writes its segments and deletions like other commits, but only its own state of the catalog knows them; see
+// replica.Transaction. At its end one command makes them visible. That has for each table one commit, with the difference
+// between the table at the beginning and at the end of the transaction:
 //
 //	BEGIN                                    segment S, 10 rows
 //	DELETE FROM t WHERE id IN (1, 2)         S without {1, 2}
@@ -23,8 +23,8 @@ import (
 //	DELETE FROM t WHERE id = 3               S without {1, 2, 3}
 //	COMMIT                                   one commit: T is new, and {1, 2, 3} of S are deleted
 //
-// If others have deleted other rows of S meanwhile, the commit deletes both. If they have deleted the same row, it
-// fails with fault.Conflict.
+// Concurrent deletions of other rows of S are kept. If the same row was deleted concurrently, the commit fails with
+// fault.Conflict.
 
 // within returns the context of g with the transaction of ctx.
 func (g *Ingester) within(ctx context.Context) context.Context {
@@ -35,7 +35,7 @@ func (g *Ingester) within(ctx context.Context) context.Context {
 }
 
 // deleteWithin prepares the deletion of rows of version t in a transaction. It does nothing for other loads. The error is
-// fault.Conflict if somebody else has deleted one of the rows since the transaction has begun.
+// fault.Conflict if any of the rows was deleted concurrently.
 func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
 	tx := replica.TransactionOf(l.ctx)
 	if tx == nil || len(deleted.by) == 0 {
@@ -51,8 +51,7 @@ func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
 	return l.claim(tx, base, t, deleted)
 }
 
-// holdWithin keeps merges away from the segments of a table of which a transaction deletes rows, because its commit
-// would have to find the rows again.
+// holdWithin blocks merges of a table from which a transaction deletes rows, so that the commit need not locate the rows again.
 func (l *Load) holdWithin(tx *replica.Transaction, table catalog.TableID) error {
 	return tx.Hold(table, func() (func(), error) {
 		for {
@@ -75,7 +74,7 @@ func (l *Load) holdWithin(tx *replica.Transaction, table catalog.TableID) error 
 	})
 }
 
-// claim rejects the deletion of rows that others have deleted, in a commit or in an open transaction of this node.
+// claim reports a write conflict if the rows were deleted by a concurrent commit or by another open transaction on this node.
 func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted *deletedRows) error {
 	before := segmentsByID(base)
 	current, _ := l.g.Catalog.View().TableByID(t.ID) // nil if the table was dropped
@@ -95,7 +94,7 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 			return err
 		}
 		if !free || !tx.Claim(seg.ID, rows) {
-			return fault.Errorf(fault.Conflict, "somebody else has changed the same rows of table %q since the transaction has begun", t.Name).
+			return fault.Errorf(fault.Conflict, "write conflict in table %q: a concurrent transaction has changed the same rows", t.Name).
 				WithHint("ROLLBACK, and run the transaction again")
 		}
 	}
@@ -113,7 +112,7 @@ func segmentsByID(t *catalog.Snapshot) map[catalog.SegmentID]*catalog.Segment {
 	return all
 }
 
-// commitAttempts is how often a transaction is committed again because others have changed its tables meanwhile.
+// commitAttempts limits how often a transaction's commit is rebuilt after concurrent changes to its tables.
 const commitAttempts = 50
 
 // CommitTransaction makes all changes of a transaction visible at once. id identifies it in the whole cluster. After
@@ -157,7 +156,7 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 	}
 }
 
-// DiscardChanges moves the files of changes to the trash that will never be committed.
+// DiscardChanges trashes the files of changes that will never be committed.
 func (g *Ingester) DiscardChanges(changes []catalog.Command) {
 	g.Discard(slices.Collect(maps.Values(stripesOf(changes))))
 }
@@ -187,8 +186,8 @@ type transactionCommit struct {
 	now     *catalog.State                          // of the cluster
 }
 
-// discardUnused frees the files that the transaction does not need any more, such as those of rows that it has
-// written and deleted.
+// discardUnused frees the files that the commit does not refer to, such as segments that the transaction wrote and then
+// deleted.
 func (c *transactionCommit) discardUnused() {
 	maps.DeleteFunc(c.stripes, func(id catalog.SegmentID, _ catalog.NewStripe) bool { return c.used[id] })
 	c.g.Discard(slices.Collect(maps.Values(c.stripes)))
@@ -225,7 +224,7 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 	return catalog.Command{Change: &all}, nil
 }
 
-// withoutRows returns a change of the definition of tables or views, or false if the change has only rows.
+// withoutRows returns the DDL part of a change, or false if it only changes rows.
 func withoutRows(change catalog.Command) (catalog.Command, bool) {
 	rows, ok := change.Change.(*catalog.CommitSegments)
 	if !ok {
@@ -239,7 +238,7 @@ func withoutRows(change catalog.Command) (catalog.Command, bool) {
 	return catalog.Command{Change: &catalog.CreateTable{CreateTable: *rows.Create, Reserved: rows.Table}}, true
 }
 
-// noteNames notes which tables had the names of a change before the transaction.
+// noteNames records which tables the names in a change referred to before the transaction.
 func (c *transactionCommit) noteNames(names map[string]catalog.TableID, change catalog.Command) {
 	for _, name := range change.TableNames() {
 		names[name] = 0
@@ -249,8 +248,7 @@ func (c *transactionCommit) noteNames(names map[string]catalog.TableID, change c
 	}
 }
 
-// rowsOf returns the commits with the rows that the transaction has added to a table and deleted from it: one for each
-// schema of new segments, and mostly one in all.
+// rowsOf returns the commits with a transaction's added and deleted rows in a table: one for each schema of its new segments.
 func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegments, error) {
 	base, _ := c.t.Base().TableByID(t.ID) // nil if the transaction has created the table
 	before := segmentsByID(base)
@@ -305,8 +303,7 @@ func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.
 	return &catalog.CommitSegments{Txn: c.g.newTxn(), Epoch: c.g.Epoch, Table: t.ID, SchemaID: schema, Operation: "append", Detail: "in a transaction"}
 }
 
-// withLoadKeys adds the idempotency keys of loads of the transaction to the commits of a table, which has one key for each
-// commit.
+// withLoadKeys adds the idempotency keys of the transaction's loads to a table's commits. Each commit carries at most one key.
 func (c *transactionCommit) withLoadKeys(t *catalog.Snapshot, commits []*catalog.CommitSegments) []*catalog.CommitSegments {
 	next := 0
 	for _, change := range c.t.Changes() {
@@ -324,7 +321,7 @@ func (c *transactionCommit) withLoadKeys(t *catalog.Snapshot, commits []*catalog
 	return commits
 }
 
-// segmentOf returns a new segment as a commit has it.
+// segmentOf returns a new segment in the form that a commit command needs.
 func segmentOf(seg *catalog.Segment) catalog.Segment {
 	s := *seg
 	s.Added = 0

@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// transactionDeletions is what a transaction deletes from a table.
+// transactionDeletions collects the rows that a transaction deletes from a table.
 type transactionDeletions struct {
 	c      *transactionCommit
 	table  *catalog.Snapshot                     // at the end of the transaction
@@ -14,7 +14,7 @@ type transactionDeletions struct {
 	places *places                               // of all other rows
 }
 
-// add adds the deleted rows of a segment that had the entry old before the transaction, or nil, and now has seg.
+// add adds the deleted rows of a segment. old is its entry before the transaction, or nil; seg is its entry at the end.
 func (d *transactionDeletions) add(old, seg *catalog.Segment) error {
 	if seg.Deleted == nil || old != nil && old.DeletedFile() == seg.DeletedFile() {
 		return nil
@@ -50,7 +50,7 @@ func (d *transactionDeletions) addRemoved(removed map[catalog.SegmentID]*catalog
 func (d *transactionDeletions) addOlder(old *catalog.Segment, rows *roaring.Bitmap) error {
 	free, err := d.places.add(old, rows)
 	if err == nil && !free {
-		err = fault.Errorf(fault.Conflict, "somebody else has changed the same rows of table %q during the transaction: nothing was committed", d.table.Name).
+		err = fault.Errorf(fault.Conflict, "write conflict in table %q: a concurrent transaction has changed the same rows; nothing was committed", d.table.Name).
 			WithHint("run the transaction again")
 	}
 	return err

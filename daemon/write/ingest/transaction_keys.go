@@ -8,12 +8,11 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// A transaction has looked for its new primary keys in the version of the table with which it has begun. If others have
-// added rows since, its commit looks again, in the segments that are new. The commit names the version that it has seen,
-// and the catalog rejects it if there is a newer one with other rows.
+// A transaction checks its new primary keys against its snapshot. If rows were added concurrently, the commit also checks the
+// new segments. The commit names the version that it checked, and the catalog rejects it if rows were added after that.
 
-// keepKeys makes sure that the new rows of a table have keys that nobody else has added during the transaction. base is
-// the table at the beginning, or nil if the transaction has created it.
+// keepKeys verifies that no concurrent commit has added the transaction's new primary keys. base is the table at the start of
+// the transaction, or nil if the transaction created it.
 func (c *transactionCommit) keepKeys(base, t *catalog.Snapshot, commits []*catalog.CommitSegments, deleted *places) error {
 	at := catalog.Version(1)
 	if base != nil {
@@ -35,8 +34,7 @@ func (c *transactionCommit) keepKeys(base, t *catalog.Snapshot, commits []*catal
 	return nil
 }
 
-// findKeys returns fault.Conflict if rows that others have added have a key of the transaction, or may have a newer
-// sequence value.
+// findKeys returns fault.Conflict if concurrently added rows have a key of the transaction, or may have a newer sequence value.
 func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places) error {
 	if base == nil || deleted.table == nil || t.Schema.ID != base.Schema.ID || deleted.table.Schema.ID != base.Schema.ID || t.Options.SequenceBy != "" {
 		return c.keysConflict(t)
@@ -79,6 +77,6 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 }
 
 func (c *transactionCommit) keysConflict(t *catalog.Snapshot) error {
-	return fault.Errorf(fault.Conflict, "somebody else has added rows with the same primary keys to table %q during the transaction: nothing was committed", t.Name).
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: a concurrent transaction has added the same primary keys; nothing was committed", t.Name).
 		WithHint("run the transaction again")
 }

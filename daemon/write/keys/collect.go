@@ -11,8 +11,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Part is one of several parts of all keys, in case there is no memory for all of them at once. The zero value is
-// all keys.
+// Part selects one hash partition of the keys, for key sets that do not fit in memory. The zero value selects all keys.
 type Part struct{ Number, Of int }
 
 // has reports whether a key belongs to the part.
@@ -24,14 +23,13 @@ func (p Part) has(k Key) bool {
 	return int(part) == p.Number
 }
 
-// Source is a segment with its deleted rows, whose keys do not count.
+// Source is a segment and its deleted rows, whose keys are ignored.
 type Source struct {
 	*Segment
 	Deleted index.RowNumbers
 }
 
-// Collect adds the keys of all rows of the sources that belong to a part to the set. If two rows have the same key, or
-// one has none, the error is fault.KeyExists.
+// Collect adds the sources' keys that belong to a part to the set. A duplicate or null key is fault.KeyExists.
 func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source) error {
 	var keys []Key
 	for _, s := range from {
@@ -93,7 +91,7 @@ func (c *Columns) nullError(column int) error {
 		WithHint("DELETE FROM %s WHERE %s IS NULL", c.table, name)
 }
 
-// Exists returns the error for a new row whose key row has, a row of the segment.
+// Exists returns the duplicate key error for the key in a row of the segment.
 func (s *Segment) Exists(ctx context.Context, row uint32) error {
 	return s.explain(ctx, int(row/format.BlockRows), int(row%format.BlockRows), s.columns.ExistsError)
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// FewKeys is up to how many rows a Filter knows all values.
+// FewKeys is the maximum number of rows for which a Filter keeps the exact values.
 const FewKeys = 1000
 
-// Filter is what zone maps and indexes can compare with the keys of a search: the values of each key column if there are
-// few rows, and otherwise their range. Then the rows of a few keys are found without reading the whole table.
+// Filter summarizes the searched keys for pruning by zone maps and indexes: the exact values of each key column for up to
+// FewKeys rows, and otherwise their range.
 type Filter struct {
 	columns *Columns
 	rows    int
@@ -20,7 +20,7 @@ type Filter struct {
 	zones   []index.Zone      // by key column
 }
 
-// NewFilter returns a filter for no keys.
+// NewFilter returns an empty filter.
 func (c *Columns) NewFilter() *Filter {
 	f := &Filter{columns: c, zones: make([]index.Zone, len(c.fields))}
 	for range c.fields {
@@ -61,7 +61,7 @@ func (f *Filter) pred() *index.Pred {
 	for i, field := range f.columns.fields {
 		zone := f.zones[i]
 		switch {
-		case arrow.IsFloating(field.Type.ID()): // the comparisons of SQL treat NaN in another way
+		case arrow.IsFloating(field.Type.ID()): // SQL comparisons treat NaN differently
 		case f.isFew():
 			in := &index.Pred{Op: index.In, Field: field.ID}
 			for _, value := range slices.Sorted(maps.Keys(f.values[i])) {

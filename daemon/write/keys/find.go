@@ -19,14 +19,14 @@ import (
 // Opener opens segments. It is safe for concurrent use.
 type Opener func(context.Context, *catalog.Segment) (*format.Reader, error)
 
-// Match is a row of a segment with the key of a set that has this number.
+// Match is a segment row whose key is in the searched set, with the key's number.
 type Match struct {
 	Row, Key uint32
 	Sequence int64 // of Columns.Sequence
 }
 
-// Search looks for the rows of one table that have keys of a set. A segment never changes, so it is searched only
-// once, also if the table has got another version meanwhile.
+// Search finds the rows of a table whose keys are in a set. Segments are immutable, so each is searched only once, even across
+// table versions.
 type Search struct {
 	Open    Opener
 	Columns *Columns
@@ -84,7 +84,7 @@ func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, segments []*c
 	return highest, nil
 }
 
-// Matched reports whether a segment has a row with a key of the set, perhaps a deleted one.
+// Matched reports whether a segment has a live or deleted row with a key of the set.
 func (s *Search) Matched(id catalog.SegmentID) bool { return len(s.found[id]) > 0 }
 
 // withoutDeleted returns the matches whose rows are not deleted. They are in the order of their rows.
@@ -110,7 +110,7 @@ func withoutDeleted(all []Match, gone index.RowNumbers) ([]Match, error) {
 	return live, nil
 }
 
-// blocksAtOnce is how many blocks one goroutine searches before the next one of the segment can begin.
+// blocksAtOnce is the number of blocks in one unit of parallel work.
 const blocksAtOnce = 4
 
 // searchNew searches the segments that were not searched yet.
@@ -162,7 +162,7 @@ func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
 	return nil
 }
 
-// searched is a segment with what its zone maps and indexes say about the keys.
+// searched is an open segment with its pruning result for the keys.
 type searched struct {
 	*Segment
 	pred *index.Pred
@@ -245,7 +245,7 @@ func (s *Search) search(ctx context.Context, in *searched, from, end int) (rows 
 	return rows, nil
 }
 
-// some appends the matches among some rows of a block.
+// some appends the matches among the candidate rows of a block.
 func (s *Search) some(ctx context.Context, in *Segment, b int, candidates []int32, rows []Match) ([]Match, error) {
 	cols, err := in.readRows(ctx, b, candidates)
 	if err != nil {

@@ -6,7 +6,7 @@
 //	found, err := search.In(ctx, table)
 //
 // found then has the rows of the table whose id is 7 or 42, by segment. Zone maps and indexes rule out segments and blocks.
-// The key columns of all others are read.
+// Only the key columns of the remaining blocks are read.
 package keys
 
 import (
@@ -32,8 +32,7 @@ type Columns struct {
 	order  index.Order
 	ints   bool // the key is one integer or time
 
-	// Sequence is a column of integers or times: of several rows with a key, the one with the highest value is the
-	// newest. Nil: there is none.
+	// Sequence is an integer or time column that orders rows with the same key: the highest value is the newest. Nil: none.
 	Sequence *schema.Field
 }
 
@@ -45,7 +44,7 @@ func Of(t *catalog.Snapshot) *Columns {
 	return New(t, t.Options.PrimaryKey)
 }
 
-// New returns columns that the table has.
+// New returns the named columns as a key. They must exist in the table.
 func New(t *catalog.Snapshot, names []string) *Columns {
 	c := &Columns{table: t.Name}
 	only := &schema.Schema{}
@@ -106,16 +105,16 @@ func (c *Columns) Keys(dst []Key, cols []arrow.Array) []Key {
 	return dst
 }
 
-// ExistsError returns the error for a new row whose key the table has already. cols are the key columns with the row.
+// ExistsError returns the duplicate key error for a new row whose key is already in the table. cols are the key columns.
 func (c *Columns) ExistsError(cols []arrow.Array, row int) *fault.Error {
 	return fault.Errorf(fault.KeyExists, "table %q has a row with the primary key %s already, and nothing was changed", c.table, c.text(cols, row)).
 		WithHint("to replace it: tarn ingest %s FILE --mode upsert, or INSERT OR REPLACE INTO %s …", c.table, c.table)
 }
 
-// TwiceError returns the error for a key that several rows have.
+// TwiceError returns the error for a key that occurs more than once in the new rows.
 func (c *Columns) TwiceError(cols []arrow.Array, row int) *fault.Error {
 	return fault.Errorf(fault.KeyExists, "several rows for table %q have the primary key %s", c.table, c.text(cols, row)).
-		WithHint("leave only one of them: SELECT DISTINCT ON (%s) …", strings.Join(c.Names(), ", "))
+		WithHint("deduplicate the rows: SELECT DISTINCT ON (%s) …", strings.Join(c.Names(), ", "))
 }
 
 func (c *Columns) text(cols []arrow.Array, row int) string {

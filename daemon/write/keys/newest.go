@@ -8,10 +8,10 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Newest finds the last row of each key among new segments, whose rows are not in the order in which they arrived.
+// Newest finds the last-arrived row of each key in new segments, whose rows are not in arrival order.
 type Newest struct {
 	Set  *Set
-	Lost []*roaring.Bitmap // by source: the rows that later ones replace; nil: none
+	Lost []*roaring.Bitmap // by source: superseded rows; nil: none
 
 	places  []uint64 // of the last row of each key: its source and row
 	arrived []int64  // the number of its arrival
@@ -21,12 +21,12 @@ type Newest struct {
 // NewestBytes returns the memory for the last rows of n keys.
 func NewestBytes(n int64) int64 { return SetBytes(n) + 24*n }
 
-// NewNewest returns a Newest for at most n keys of so many sources.
+// NewNewest returns a Newest for at most n keys and the given number of sources.
 func (c *Columns) NewNewest(n, sources int) *Newest {
 	return &Newest{Set: c.NewSet(n), Lost: make([]*roaring.Bitmap, sources), places: make([]uint64, 0, n), arrived: make([]int64, 0, n)}
 }
 
-// Collect adds the rows of all sources whose keys belong to a part. The field arrival has the numbers of their arrival.
+// Collect adds the sources' rows whose keys belong to a part. arrival is the id of the field with the arrival order.
 func (w *Newest) Collect(ctx context.Context, part Part, from []Source, arrival int32) error {
 	var keys []Key
 	for n, s := range from {
@@ -82,8 +82,8 @@ func (w *Newest) add(k Key, place uint64, arrived, sequence int64) {
 	}
 }
 
-// Late returns by the number of a key whether its newest row has a lower sequence value than the table, and these rows by
-// source.
+// Late finds the keys whose newest row has a lower sequence value than the table's row. It returns a flag for each key number,
+// and the late rows by source.
 func (w *Newest) Late(highest []int64) (keys []bool, rows map[int]*roaring.Bitmap) {
 	keys = make([]bool, len(highest))
 	rows = map[int]*roaring.Bitmap{}

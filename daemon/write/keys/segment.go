@@ -162,7 +162,7 @@ func (s *Segment) addSequence(ctx context.Context, block int, rows []Match) erro
 	return err
 }
 
-// sequence returns the sequence values of a block. Null is the lowest one.
+// sequence returns the sequence values of a block. Null is the lowest value.
 func (s *Segment) sequence(ctx context.Context, block int) ([]int64, error) {
 	values := make([]int64, s.r.BlockRows(block))
 	for i := range values {

@@ -8,19 +8,19 @@ import (
 // Key identifies the primary key of a row: the integer itself, or a hash of 128 bits.
 type Key struct{ lo, hi uint64 }
 
-// seed makes hashes unpredictable, so that nobody can choose keys that collide.
+// seed makes hashes unpredictable, so that clients cannot craft colliding keys.
 var seed = rand.Uint64()
 
-// Set numbers different keys in the order in which they were added. Reading it is safe for concurrent use.
+// Set is a hash set that numbers distinct keys in insertion order. Concurrent reads are safe.
 type Set struct {
 	lo, hi []uint64 // by number; hi is nil for integers
 	slots  []uint32 // number+1 of a key, at its hash or soon after; 0: free
-	filter []uint64 // one bit for the hash of each key. Most other keys do not have theirs.
+	filter []uint64 // one bit per key hash, which rejects most absent keys quickly
 	shift  int      // of hashes to slots
 	wide   bool
 }
 
-// filterBits is how many times as many bits the filter has as there are slots.
+// filterBits is the number of filter bits per slot.
 const filterBits = 8
 
 // NewSet returns a set for at most n keys.

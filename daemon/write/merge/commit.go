@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// holdFor is how long a merge locks its inputs, to repeat in its outputs what others have deleted since it read them.
-	// That takes some milliseconds; the rest is for slow disks.
+	// holdFor is how long a merge locks its inputs while it applies concurrent deletions to its outputs. That takes
+	// milliseconds; the rest allows for slow disks.
 	holdFor = 2 * time.Second
 
 	// holdPause is the time between two attempts to hold the inputs.
 	holdPause = 100 * time.Millisecond
 
-	// maxCarries is how often a merge deletes rows from its outputs. Once is enough, unless a disk is very slow.
+	// maxCarries limits how often a merge applies concurrent deletions. Once is enough, unless a disk is very slow.
 	maxCarries = 5
 )
 
@@ -53,7 +53,7 @@ func (m *Merger) commit(ctx context.Context, out *output) (Result, error) {
 	}
 }
 
-// unlessOutdated returns the error of a commit, or nil if somebody else was faster.
+// unlessOutdated returns the error of a commit, or nil if a concurrent change has made the merge obsolete.
 func unlessOutdated(r catalog.Result, err error) error {
 	if err != nil || r.Err.Code == fault.Conflict || r.Err.Code == fault.TableNotFound {
 		return err
@@ -95,8 +95,8 @@ func (o *output) result(version catalog.Version) Result {
 	return done
 }
 
-// carryOver returns the commit of a merge again, which now deletes the rows from the outputs that others have deleted from
-// the inputs. Until this commit nobody else can change the inputs. again is false if the outputs are of no use.
+// carryOver locks the inputs and rebuilds the merge's commit, so that rows deleted from the inputs are also deleted from the
+// outputs. again is false if the outputs are obsolete.
 func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.CommitSegments, again bool, err error) {
 	if out.sources.tooMany || len(out.segments) == 0 {
 		return cmd, false, nil
@@ -107,7 +107,7 @@ func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.Commit
 	}
 	defer func() {
 		if !again {
-			_, _ = m.hold(ctx, out, 0) // otherwise it ends by itself
+			_, _ = m.hold(ctx, out, 0) // otherwise it expires
 		}
 	}()
 
@@ -127,8 +127,8 @@ func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.Commit
 	return cmd, err == nil, err
 }
 
-// holdInputs keeps others from changing the inputs. If a statement holds them against merges, it waits for it, at most as
-// long as the merge has worked.
+// holdInputs locks the inputs against changes. If a statement holds them, it waits at most as long as the merge has taken so
+// far.
 func (m *Merger) holdInputs(ctx context.Context, out *output) (held bool, err error) {
 	worked := time.Since(out.began)
 	for waited := time.Duration(0); ; waited += holdPause {
@@ -155,9 +155,9 @@ func (m *Merger) hold(ctx context.Context, out *output, d time.Duration) (catalo
 
 func (o *output) holdID() string { return "merge " + o.segments[0].ID.String() }
 
-// lostRows returns which rows of each input were deleted since they were read, as positions among those that were read. It
-// adds the inputs that the table still has to the commit. ok is false if the outputs are of no use: another merge has
-// replaced an input, or a rollback has brought back some of its rows.
+// lostRows returns the rows of each input that were deleted since the merge read it, as positions among the rows read. It adds
+// the remaining inputs to the commit. ok is false if the outputs are obsolete: another merge replaced an input, or a rollback
+// restored some of its rows.
 func (m *Merger) lostRows(ctx context.Context, view *catalog.State, out *output, cmd *catalog.CommitSegments) (lost []*roaring.Bitmap, ok bool, err error) {
 	files := deletion.Files{Open: m.Open}
 	for _, in := range out.inputs {

@@ -155,7 +155,7 @@ func (s *kWayMerge) pick() (ended bool) {
 	return false
 }
 
-// record tells sources from which inputs the picked rows came.
+// record stores the input of each picked row in sources.
 func (s *kWayMerge) record() {
 	inputs := make([]byte, len(s.picks))
 	for i, c := range s.picks {

@@ -48,15 +48,14 @@ type Config struct {
 	StorageClassOf func(*catalog.State, *catalog.Snapshot) shards.StorageClass // for merged segments of a table
 	Logger         *slog.Logger
 
-	// Tables returns the tables of a state; default: State.Tables. A table whose rows belong on several tiers is there
-	// once for each, with the segments that belong on it.
+	// Tables returns the tables of a state; default: State.Tables. A table that spans several storage tiers appears once for
+	// each tier, with that tier's segments.
 	Tables func(*catalog.State) []*catalog.Snapshot
 
-	// LessSafe, if not nil, reports whether stripes of an old scheme on a tier survive less than
-	// those of a new one would.
+	// LessSafe, if not nil, reports whether the old scheme tolerates fewer failures on a tier than the merged scheme.
 	LessSafe func(view *catalog.State, tier string, old, merged tiering.Scheme) bool
 
-	// Throttle, if not nil, is called before so many bytes are written to another tier or read back there.
+	// Throttle, if not nil, is called before bytes are written to, or verified on, another tier.
 	Throttle func(ctx context.Context, bytes int64) error
 
 	Target    int64       // stored bytes of a merged segment; default DefaultTarget
@@ -89,9 +88,8 @@ type Result struct {
 	Version         catalog.Version // the new version; 0: the commit was rejected
 }
 
-// Run does one merge and returns when the outputs are part of the table. The Result has
-// no version if somebody else changed an input first. An error that wraps *InputError
-// names the segment that could not be read.
+// Run performs one merge and commits it. The Result has no version if an input was changed concurrently. An error that wraps
+// *InputError names the unreadable segment.
 func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 	out := &output{m: m, table: job.Table, class: m.currentClass(m.View(), job), maxHeld: m.Memory / (2 * workers), began: time.Now()}
 	out.sources, err = newRowSources(m.Memory / (2 * workers))

@@ -18,8 +18,7 @@ import (
 )
 
 const (
-	// workers is how many merges run at a time, each on one core: one of small segments
-	// and one of large ones.
+	// workers is the number of concurrent merges, each on one core: one for small segments and one for large segments.
 	workers = 2
 	// pollInterval is how often the catalog is checked for small segments. Large ones are
 	// less urgent.
@@ -32,7 +31,7 @@ const (
 	// most maxPauses times for memory, so that it is slow but not stuck.
 	retryDelay = time.Second
 	maxPauses  = 10
-	// maxFreshWait is how long a fresh, misplaced segment waits for others.
+	// maxFreshWait is how long a fresh, misplaced segment waits for more segments to merge with.
 	maxFreshWait = time.Minute
 	// skipFor is how long the inputs of a failed merge are skipped.
 	skipFor = 10 * time.Minute
@@ -174,9 +173,8 @@ func (m *Merger) policy(view *catalog.State, t *catalog.Snapshot, own bool) Poli
 	return p
 }
 
-// lessSafe returns a function that reports whether stripes of another scheme should be written
-// again, because they survive less. That takes space, because old versions keep the old stripes
-// for a while; so it stops before a disk is too full for anything else.
+// lessSafe returns a function that reports whether stripes of a scheme should be rewritten because they tolerate fewer
+// failures. Old versions keep the old stripes for a while, so rewriting stops before the disks fill up.
 func (m *Merger) lessSafe(view *catalog.State, class shards.StorageClass) func(tiering.Scheme) bool {
 	known := map[tiering.Scheme]bool{}
 	return func(old tiering.Scheme) bool {
@@ -196,9 +194,8 @@ func (m *Merger) hasRoomToMove(view *catalog.State, tier string) bool {
 	})
 }
 
-// placement says whether a segment is stored as its table asks for. A wrong tier or
-// scheme matters only if the table has asked for another one explicitly, or if the stripe is
-// less safe than new ones; see docs/decisions/0125-stripes-that-survive-less.md.
+// placement reports whether a segment's tier and scheme match its table. A mismatch matters only if the table sets them
+// explicitly, or if the stripe is less safe than new stripes; see docs/decisions/0125-stripes-that-survive-less.md.
 func placement(view *catalog.State, id catalog.SegmentID, class shards.StorageClass, o wire.TableOptions, lessSafe func(tiering.Scheme) bool) Placement {
 	at, ok := view.Locate(id)
 	switch g := at.Group; {
@@ -320,7 +317,7 @@ func (m *Merger) runJob(job *Job) bool {
 	return true
 }
 
-// isDiskError reports whether the disks are the reason, and not the segments.
+// isDiskError reports whether an error is caused by the disks rather than by the segments.
 func isDiskError(err error) bool {
 	return errors.Is(err, tiering.ErrDiskFull) || errors.Is(err, tiering.ErrSuspect) || fault.IsCode(err, fault.Unavailable)
 }

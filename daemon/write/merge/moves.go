@@ -32,7 +32,7 @@ type move struct {
 	bytes   int64
 }
 
-// keep remembers a committed merge, and forgets the oldest ones if all together need more than limit bytes.
+// keep records a committed merge, and evicts the oldest records above limit bytes.
 func (k *moves) keep(out *output, limit int64) {
 	if out.sources.tooMany || len(out.segments) == 0 {
 		return
@@ -70,8 +70,8 @@ func (k *moves) forgetOldest() {
 	}
 }
 
-// Moved returns where a merge of this node has put rows of a segment: the rows of each new segment. It returns nil if
-// the node does not know the merge, or if some of the rows had been deleted before it.
+// Moved maps rows of a segment that this node has merged to rows of the new segments. It returns nil if the merge is unknown,
+// or if any of the rows was deleted before the merge.
 func (m *Merger) Moved(id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
 	m.moves.mu.Lock()
 	of := m.moves.of[id]
@@ -107,7 +107,7 @@ func (m *Merger) Moved(id catalog.SegmentID, rows index.RowNumbers) (map[catalog
 	return to, nil
 }
 
-// positionsOf returns the positions of rows among those that were not deleted. ok is false if some of them were.
+// positionsOf returns the positions of rows among the live rows. ok is false if any of them is deleted.
 func positionsOf(rows, deleted index.RowNumbers) (positions *roaring.Bitmap, ok bool, err error) {
 	more, err := rows.Bitmap()
 	if err != nil {

@@ -14,15 +14,15 @@ import (
 // merge. Example with a target of 256 MiB: 8 segments of 4 MiB become one of 32 MiB, and 8 of
 // these become a final one. See docs/decisions/0106-merge.md.
 const (
-	// DefaultTarget is how many stored bytes a merged segment should have.
+	// DefaultTarget is the target size of a merged segment, in stored bytes.
 	DefaultTarget = 256 << 20
 
 	fanIn     = 8  // segments of a tier that are merged into one
 	maxInputs = 64 // inputs of one merge; each is an open file with a block in memory
 	maxTotal  = 8  // size limit for the inputs of one merge, in targets
 
-	// FinalLevel is the level of a segment that is large enough and no longer merged
-	// with others. The levels below are the tiers; fresh segments have level 0.
+	// FinalLevel is the level of a segment that has reached its target size. The lower levels are the size tiers; fresh
+	// segments have level 0.
 	FinalLevel = 9
 
 	// large is the first tier with long merges. They have a worker of their own, so that
@@ -80,12 +80,11 @@ type Policy struct {
 	Width     int
 	Placement func(catalog.SegmentID) Placement
 
-	// WaitedLongEnough reports whether a fresh segment has waited for others for so long that
-	// none may come. Nil: not yet.
+	// WaitedLongEnough reports whether a fresh segment should stop waiting for more segments to merge with. Nil: never.
 	WaitedLongEnough func(catalog.SegmentID) bool
 }
 
-// Placement says whether a merged segment is stored as its table asks for.
+// Placement says whether a merged segment's tier and scheme match its table.
 type Placement uint8
 
 // Placements of a segment.
@@ -95,7 +94,7 @@ const (
 	Misplaced                  // on the wrong tier or in a stripe of another scheme; moves even if it is alone
 )
 
-// full returns the size from which on a segment is final, in bytes.
+// full returns the minimum size of a final segment, in bytes.
 func (p Policy) full() int64 { return p.Target * 3 / 4 }
 
 // tier returns the tier of a segment: segments of the same tier are merged with each
@@ -187,8 +186,7 @@ func (p Policy) moveMisplaced(t *catalog.Snapshot, all map[tierBucket][]*catalog
 	return nil
 }
 
-// hasManyDeleted reports whether a segment is written again without its deleted rows, because these are a fifth
-// of all.
+// hasManyDeleted reports whether a fifth of a segment's rows are deleted, so that it should be rewritten.
 func hasManyDeleted(s *catalog.Segment) bool {
 	return 5*(s.Rows-s.LiveRows()) >= s.Rows && s.Deleted != nil
 }
@@ -197,7 +195,7 @@ func (s tierBucket) before(o tierBucket) bool {
 	return cmp.Or(cmp.Compare(s.tier, o.tier), cmp.Compare(s.partition, o.partition)) < 0
 }
 
-// cut returns the oldest segments, as many as one merge may have.
+// cut returns the oldest segments, up to the limits of one merge.
 func (p Policy) cut(segments []*catalog.Segment) []*catalog.Segment {
 	n := 0
 	total := int64(0)
@@ -208,9 +206,8 @@ func (p Policy) cut(segments []*catalog.Segment) []*catalog.Segment {
 	return segments[:n]
 }
 
-// stripeJob returns a job that moves final segments into a stripe, each one unchanged. The
-// largest ones go together, because parity is as long as the longest segment of its
-// stripe.
+// stripeJob returns a job that moves final segments into a stripe unchanged. It groups the largest segments, because parity is
+// as long as the longest segment of its stripe.
 func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Segment) *Job {
 	var unstriped []*catalog.Segment
 	enough := p.Width

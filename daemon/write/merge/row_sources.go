@@ -31,7 +31,7 @@ func newRowSources(limit int64) (*rowSources, error) {
 	return &rowSources{limit: limit, coder: coder}, err
 }
 
-// add records from which input the next rows came. Without s it does nothing.
+// add records the inputs of the next rows. It does nothing if s is nil.
 func (s *rowSources) add(inputs []byte) {
 	if s == nil {
 		return

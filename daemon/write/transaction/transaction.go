@@ -27,18 +27,18 @@ const (
 	DefaultIdle = 15 * time.Minute
 )
 
-// Open has the open transactions of a node. It is safe for concurrent use. Set its fields before the first use.
+// Open holds the open transactions of a node. It is safe for concurrent use. Set its fields before the first use.
 type Open struct {
 	Catalog *replica.Catalog
 
-	// CommitChanges makes the changes of a transaction visible; Discard frees the files of changes that will not be.
+	// CommitChanges commits the changes of a transaction; Discard frees the files of changes that are rolled back.
 	CommitChanges func(ctx context.Context, t *replica.Transaction, id string) error
 	Discard       func([]catalog.Command)
 
-	// Keep keeps the versions of all tables of a state until release is called. Nil: nobody drops them.
+	// Keep, if not nil, pins the table versions of a state until release is called.
 	Keep func(*catalog.State) (release func())
 
-	// Idle is how long a transaction stays open without a statement.
+	// Idle is the idle timeout after which a transaction is rolled back.
 	Idle time.Duration
 
 	mu   sync.Mutex
@@ -56,7 +56,7 @@ type entry struct {
 	done       chan struct{} // closed when no statement runs
 }
 
-// forget releases what the transaction has kept.
+// forget releases the transaction's holds and pinned versions.
 func (e *entry) forget() {
 	e.End()
 	e.release()
@@ -105,7 +105,7 @@ func (o *Open) count(user string) (n int) {
 func (o *Open) find(user, id string) (*entry, error) {
 	e := o.byID[id]
 	if e == nil || e.user != user {
-		return nil, fault.Errorf(fault.Conflict, "this node has no such transaction: its node has ended, or it had no statement for %v. Nothing of it was committed", o.Idle).
+		return nil, fault.Errorf(fault.Conflict, "this node has no such transaction: its node has stopped, or it was idle for %v; nothing was committed", o.Idle).
 			WithHint("run the transaction again")
 	}
 	return e, nil
@@ -139,8 +139,8 @@ func (o *Open) leave(e *entry) {
 	}
 }
 
-// Commit makes all changes of a transaction visible at once. See ingest.CommitTransaction for its errors. If a client
-// has no answer, it can ask again, also on another node.
+// Commit commits a transaction atomically; see ingest.CommitTransaction for its errors. A client without an answer can repeat
+// the call, also on another node.
 func (o *Open) Commit(ctx context.Context, user, id string) error {
 	e, err := o.end(user, id)
 	if err != nil {
@@ -150,17 +150,17 @@ func (o *Open) Commit(ctx context.Context, user, id string) error {
 	return o.CommitChanges(ctx, e.Transaction, e.id)
 }
 
-// committedBefore returns nil if the catalog has a transaction that this node does not know.
+// committedBefore returns nil if the catalog has committed a transaction that is not open on this node.
 func (o *Open) committedBefore(ctx context.Context, id string) error {
 	now, err := o.Catalog.Read(ctx)
 	if err != nil || now.HasCommitted(id) {
 		return err
 	}
-	return fault.Errorf(fault.Conflict, "the transaction was not committed: its node has ended, or it had no statement for %v", o.Idle).
-		WithHint("look whether its changes are there before you run it again")
+	return fault.Errorf(fault.Conflict, "the transaction was not committed: its node has stopped, or it was idle for %v", o.Idle).
+		WithHint("check whether its changes are visible before you run it again")
 }
 
-// RollBack ends a transaction without a change.
+// RollBack ends a transaction and discards its changes.
 func (o *Open) RollBack(_ context.Context, user, id string) error {
 	e, err := o.end(user, id)
 	if err != nil {
@@ -187,7 +187,7 @@ func (o *Open) end(user, id string) (*entry, error) {
 	return e, nil
 }
 
-// Save gives the current moment of a transaction a name, for RollBackTo.
+// Save creates a named savepoint.
 func (o *Open) Save(user, id, name string) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -202,7 +202,7 @@ func (o *Open) Save(user, id, name string) error {
 	return nil
 }
 
-// RollBackTo undoes all changes since the newest savepoint with a name, which stays.
+// RollBackTo undoes all changes since the newest savepoint with this name, and keeps that savepoint.
 func (o *Open) RollBackTo(user, id, name string) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -215,7 +215,7 @@ func (o *Open) RollBackTo(user, id, name string) error {
 	return nil
 }
 
-// Release forgets a savepoint and those after it.
+// Release removes a savepoint and all later savepoints.
 func (o *Open) Release(user, id, name string) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
