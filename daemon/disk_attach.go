@@ -98,7 +98,7 @@ func (ds *disks) forgetReplaced(p peer.AttachDisk) error {
 	case err == nil && m.ID() == p.Instead: // the disk itself is there
 		return nil
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return fault.Errorf(fault.Conflict, "%w", err).WithHint("give it an empty directory; what is there stays as it is")
+		return fault.Errorf(fault.Conflict, "%w", err).WithHint("use an empty directory; the existing files were left unchanged")
 	}
 
 	if err := ds.reportGone(p.Instead); err != nil {

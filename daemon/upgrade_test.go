@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -30,6 +31,12 @@ func (c *testCluster) again(i int, protocols catalog.ProtocolRange) Config {
 	return cfg
 }
 
+// useNewerProtocol proposes a command that needs protocol 2.
+func (c *testCluster) useNewerProtocol(i int) error {
+	_, err := c.nodes[i].engine.Catalog.Change(c.t.Context(), catalog.Command{Change: &catalog.ExpireVersions{}, Needs: 2})
+	return err
+}
+
 // TestUpgradeOneByOne upgrades three nodes one after the other during appends. After the
 // last one the cluster uses the newer protocol and rejects older builds with the reason.
 func TestUpgradeOneByOne(t *testing.T) {
@@ -40,6 +47,9 @@ func TestUpgradeOneByOne(t *testing.T) {
 	for i := range 3 {
 		if got := c.nodes[i].engine.Catalog.View().Protocol(); got != 1 {
 			t.Errorf("protocol %d before node %d is upgraded; want 1", got, i)
+		}
+		if err := c.useNewerProtocol(i); !fault.IsCode(err, fault.Unsupported) {
+			t.Errorf("a command of protocol 2 before node %d is upgraded: %v; want that it is rejected", i, err)
 		}
 		c.restartAs(i, newerBuild)
 		c.leader()
@@ -56,6 +66,9 @@ func TestUpgradeOneByOne(t *testing.T) {
 		}
 		return true
 	})
+	if err := c.useNewerProtocol(0); err != nil {
+		t.Errorf("a command of protocol 2 after the upgrade: %v", err)
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	back := c.again(2, olderBuild)
@@ -68,6 +81,9 @@ func TestUpgradeOneByOne(t *testing.T) {
 	joiner.protocols = olderBuild
 	if n, err := Start(ctx, joiner); !fault.IsCode(err, fault.Unsupported) {
 		t.Errorf("an older build joins: %v, %v; want that it is too old", n, err)
+	}
+	if _, err := c.nodes[0].admit(ctx, auth.JoinRequest{}); !fault.IsCode(err, fault.Unsupported) {
+		t.Errorf("a build before 0.1.0, which reports no protocols, joins: %v; want that it is too old", err)
 	}
 	back.protocols = newerBuild
 	c.startWith(2, back)

@@ -609,17 +609,11 @@ func TestOldVersionsAreThinned(t *testing.T) {
 		cmd.Time = testStart.Add(time.Duration(i+1) * 10 * time.Second)
 		w.must(cmd)
 	}
-	w.must(speaking("storage", 1, 2))
 	full := w.s
 	last := w.s.Time()
 	expire := Command{Change: &ExpireVersions{}, Time: last}
-	w.must(expire)
-	if h, _ := w.s.History("t"); len(h) != 30*60*6+1 || w.s.Expirable(last) {
-		t.Fatalf("before all nodes know of it %d versions are kept; want all", len(h))
-	}
-	w.must(upgrade(2))
 	if !w.s.Expirable(last) {
-		t.Error("nothing is to expire afterwards")
+		t.Error("nothing is to expire")
 	}
 	w.must(expire)
 	h, err := w.s.History("t")
@@ -681,6 +675,7 @@ func TestDropTable(t *testing.T) {
 	w.must(commitOf(e, table, 2))
 	w.refuse(dropTable("u"), fault.TableNotFound)
 	w.must(dropTable("t"))
+	w.must(Command{Change: &PurgeDropped{}})
 	if got := garbage(w.s); len(got) != 2 {
 		t.Errorf("garbage: got %v; want both segments", got)
 	}

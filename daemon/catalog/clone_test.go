@@ -62,10 +62,12 @@ func TestFilesOfClonesStay(t *testing.T) {
 	id := table.Segments()[0].ID
 
 	w.must(dropTable("t"))
+	w.must(Command{Change: &PurgeDropped{}})
 	if _, in, ok := w.s.SegmentOf(id); !ok || in.Name != "c" || verdict(w.s, id) != Keep {
 		t.Errorf("after the first drop: segment in %+v, verdict %v; want that the clone has it", in, verdict(w.s, id))
 	}
 	w.must(dropTable("c"))
+	w.must(Command{Change: &PurgeDropped{}})
 	if got := verdict(w.s, id); got != Trash {
 		t.Errorf("after the last drop: verdict %v; want trash", got)
 	}
