@@ -157,5 +157,5 @@ func TestRotateAuthority(t *testing.T) {
 
 // allUp reports whether all nodes are up in the catalog of n.
 func allUp(n *Node) bool {
-	return !slices.ContainsFunc(n.engine.Catalog.View().Nodes(), func(other *catalog.Node) bool { return other.State != catalog.NodeUp })
+	return !slices.ContainsFunc(n.engine.Catalog.View().Topology.Nodes(), func(other *catalog.Node) bool { return other.State != catalog.NodeUp })
 }

@@ -18,7 +18,7 @@ import (
 
 // slotsOn counts the slots that are on a disk or are moving away from it.
 func slotsOn(view *catalog.State, disk string) (n int) {
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		for _, s := range g.Slots {
 			if s.Disk == disk || s.From == disk {
 				n++
@@ -312,5 +312,5 @@ func TestEvictCostsRows(t *testing.T) {
 }
 
 func disksOfNode(view *catalog.State, node string) []*catalog.Disk {
-	return slices.DeleteFunc(view.Disks(), func(d *catalog.Disk) bool { return d.Node != node })
+	return slices.DeleteFunc(view.Topology.Disks(), func(d *catalog.Disk) bool { return d.Node != node })
 }

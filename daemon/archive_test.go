@@ -391,7 +391,7 @@ func TestLostVault(t *testing.T) {
 // TestVaultsAreNotMistaken: a vault may move, but no other directory is taken for it, and it does not count twice.
 func TestVaultsAreNotMistaken(t *testing.T) {
 	r := newArchivingNode(t, &fakeClock{}, "hot for 1 year, then vault tape")
-	place := r.node.engine.Catalog.View().Vaults()[0].Place
+	place := r.node.engine.Catalog.View().Vaults.All()[0].Place
 	link := filepath.Join(t.TempDir(), "link")
 	if err := os.Symlink(place, link); err != nil {
 		t.Fatal(err)
@@ -440,7 +440,7 @@ func TestVaultForgets(t *testing.T) {
 		t.Fatal(err)
 	}
 	view := r.node.engine.Catalog.View()
-	r.damageVolume(view.Vaults()[0].Place)
+	r.damageVolume(view.Vaults.All()[0].Place)
 	f.passed.Add(int64(24 * time.Hour))
 	r.untilArchived(3)
 	if got := r.answerWith(wire.ArchivedRestore, "SELECT sum(id) FROM t"); got != "[6]" {
@@ -514,7 +514,7 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 
 	r.query("DROP TABLE t")
 	f.passed.Add(int64(30 * 24 * time.Hour))
-	r.until("the dropped table to be deleted", func(s *catalog.State) bool { return !s.HasDropped() })
+	r.until("the dropped table to be deleted", func(s *catalog.State) bool { return !s.TableStore.HasDropped() })
 	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"}); err != nil {
 		t.Fatal(err)
 	}

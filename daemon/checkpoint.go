@@ -53,8 +53,8 @@ func (n *Node) checkpoint(view *catalog.State) error {
 	kept := 0
 	errs := []error{errors.New("no disk of the node accepts it")}
 	leaves := func(m *tiering.Disk) bool {
-		d, known := view.Disk(m.ID())
-		return known && d.Leaves() || !known && len(view.Disks()) > 0 // it was removed
+		d, known := view.Topology.Disk(m.ID())
+		return known && d.Leaves() || !known && len(view.Topology.Disks()) > 0 // it was removed
 	}
 	staying, leaving := split(n.engine.Shards.LocalDisks(), leaves)
 	if len(staying) == 0 {

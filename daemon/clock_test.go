@@ -113,10 +113,10 @@ func TestTwoNodesAckTwoCopies(t *testing.T) {
 		view := c.nodes[0].engine.Catalog.View()
 		for _, table := range view.Tables() {
 			for _, s := range table.Segments() {
-				at, _ := view.Locate(s.ID)
+				at, _ := view.Topology.Locate(s.ID)
 				nodes := map[string]bool{}
 				for slot, place := range at.Group.Slots {
-					if d, ok := view.Disk(place.Disk); ok && !at.Missing.Has(slot) {
+					if d, ok := view.Topology.Disk(place.Disk); ok && !at.Missing.Has(slot) {
 						nodes[d.Node] = true
 					}
 				}

@@ -84,10 +84,10 @@ func (c *testCluster) form(n int) {
 // possible.
 func (c *testCluster) spread(n int) bool {
 	view := c.running().engine.Catalog.View()
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		nodes := map[string]bool{}
 		for _, s := range g.Slots {
-			if d, ok := view.Disk(s.Disk); ok {
+			if d, ok := view.Topology.Disk(s.Disk); ok {
 				nodes[d.Node] = true
 			}
 		}
@@ -483,8 +483,8 @@ func TestClusterStripes(t *testing.T) {
 // striped reports whether a stripe with parity has formed.
 func (c *testCluster) striped() bool {
 	view := c.running().engine.Catalog.View()
-	return slices.ContainsFunc(view.Groups(), func(g catalog.Group) bool {
-		stripes, _, _ := view.GroupLoad(g.ID)
+	return slices.ContainsFunc(view.Topology.Groups(), func(g catalog.Group) bool {
+		stripes, _, _ := view.Topology.GroupLoad(g.ID)
 		return !g.Scheme.Copies() && stripes > 0
 	})
 }

@@ -80,7 +80,7 @@ func (ds *disks) checkAttach(p peer.AttachDisk) error {
 	if err != nil {
 		return nil // AddDisk returns the error
 	}
-	return ds.n.engine.Catalog.View().CheckAttach(ds.n.id.Node, m.ID())
+	return ds.n.engine.Catalog.View().Topology.CheckAttach(ds.n.id.Node, m.ID())
 }
 
 // forgetReplaced removes the replaced disk from this node if the new one is mounted at the
@@ -113,7 +113,7 @@ func (ds *disks) forgetReplaced(p peer.AttachDisk) error {
 
 // reportGone marks a disk as down in the catalog, so that nobody relies on its shards.
 func (ds *disks) reportGone(disk string) error {
-	d, ok := ds.n.engine.Catalog.View().Disk(disk)
+	d, ok := ds.n.engine.Catalog.View().Topology.Disk(disk)
 	if !ok || d.State == catalog.DiskDown || d.State == catalog.DiskLost {
 		return nil
 	}
@@ -131,7 +131,7 @@ func (ds *disks) forgetRemoved(view *catalog.State, seen map[string]bool) {
 	ds.listMu.Lock()
 	defer ds.listMu.Unlock()
 	stay := slices.DeleteFunc(slices.Clone(ds.n.id.Disks), func(d nodedir.DiskEntry) bool {
-		_, known := view.Disk(d.ID)
+		_, known := view.Topology.Disk(d.ID)
 		seen[d.ID] = seen[d.ID] || known
 		return !known && seen[d.ID]
 	})
@@ -180,7 +180,7 @@ func (ds *disks) facts(m *tiering.Disk) (catalog.DiskFacts, error) {
 	if err != nil {
 		return facts, err
 	}
-	if d, known := ds.n.engine.Catalog.View().Disk(m.ID()); known {
+	if d, known := ds.n.engine.Catalog.View().Topology.Disk(m.ID()); known {
 		facts.Tier = d.Tier
 	}
 	return facts, nil

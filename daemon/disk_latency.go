@@ -39,10 +39,10 @@ func (ds *disks) evaluateLatencies(view *catalog.State, reports map[string]healt
 
 // latenciesBeside returns the fsync latencies of the other disks on the same tier.
 func latenciesBeside(view *catalog.State, m *tiering.Disk, reports map[string]health.Report) (all []time.Duration) {
-	own, ok := view.Disk(m.ID())
+	own, ok := view.Topology.Disk(m.ID())
 	for _, r := range reports {
 		for _, other := range r.Disks {
-			if d, known := view.Disk(other.ID); ok && known && d.ID != own.ID && d.Tier == own.Tier && other.Sync > 0 {
+			if d, known := view.Topology.Disk(other.ID); ok && known && d.ID != own.ID && d.Tier == own.Tier && other.Sync > 0 {
 				all = append(all, other.Sync)
 			}
 		}

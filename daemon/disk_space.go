@@ -75,7 +75,7 @@ const (
 // checkJob calls checkDisks periodically.
 func (ds *disks) checkJob() job.Job {
 	pause := func() time.Duration {
-		return checkInterval + checkIntervalPerNode*time.Duration(len(ds.n.engine.Catalog.View().Nodes()))
+		return checkInterval + checkIntervalPerNode*time.Duration(len(ds.n.engine.Catalog.View().Topology.Nodes()))
 	}
 	return job.Job{Name: "disk-check", Pause: pause, Run: func(ctx context.Context) error {
 		ds.checkDisks(ctx)
@@ -144,7 +144,7 @@ func (ds *disks) fillElsewhere(disk string) tiering.Fill {
 // works, and its shards are rebuilt from others when it is down. A disk that the cluster
 // has evicted by itself is used again when it works.
 func (ds *disks) reportState(ctx context.Context, m *tiering.Disk) {
-	d, ok := ds.n.engine.Catalog.View().Disk(m.ID())
+	d, ok := ds.n.engine.Catalog.View().Topology.Disk(m.ID())
 	if !ok || d.Node != ds.n.id.Node { // it was moved to another node
 		return
 	}

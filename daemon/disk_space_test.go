@@ -54,7 +54,7 @@ func TestFailedDisk(t *testing.T) {
 	for _, want := range []catalog.DiskState{catalog.DiskSuspect, catalog.DiskDown} {
 		m.SetSuspect(errors.New("fsync: input/output error"))
 		r.node.disks.checkDisks(t.Context())
-		d, _ := r.node.engine.Catalog.View().Disk(m.ID())
+		d, _ := r.node.engine.Catalog.View().Topology.Disk(m.ID())
 		if d.State != want || !strings.Contains(d.Reason, "input/output error") {
 			t.Errorf("the disk is %s (%s); want %s", d.State, d.Reason, want)
 		}
@@ -64,7 +64,7 @@ func TestFailedDisk(t *testing.T) {
 		t.Errorf("got %s; want %s", got, want)
 	}
 	r.node.disks.checkDisks(t.Context())
-	if d, _ := r.node.engine.Catalog.View().Disk(m.ID()); d.State != catalog.DiskDown {
+	if d, _ := r.node.engine.Catalog.View().Topology.Disk(m.ID()); d.State != catalog.DiskDown {
 		t.Errorf("the disk is %s; want down", d.State)
 	}
 }

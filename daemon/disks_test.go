@@ -187,7 +187,7 @@ func (r *testNode) disk(path string) wire.Disk {
 
 func complete(view *catalog.State) bool {
 	missing := 0
-	view.Incomplete(func(catalog.Location) bool { missing++; return false })
+	view.Topology.Incomplete(func(catalog.Location) bool { missing++; return false })
 	return missing == 0
 }
 
@@ -268,7 +268,7 @@ func TestDiskDrained(t *testing.T) {
 	}
 	r.append(100, 200)
 	r.until("nothing left on the disk", func(view *catalog.State) bool {
-		for _, g := range view.Groups() {
+		for _, g := range view.Topology.Groups() {
 			for _, s := range g.Slots {
 				if s.Disk == leaving.ID || s.From == leaving.ID {
 					return false
@@ -445,7 +445,7 @@ func TestMovedShardsAreTrashed(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.until("nothing left on the disk", func(view *catalog.State) bool {
-		for _, g := range view.Groups() {
+		for _, g := range view.Topology.Groups() {
 			for _, s := range g.Slots {
 				if s.Disk == leaving.ID || s.From == leaving.ID {
 					return false

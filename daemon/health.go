@@ -57,7 +57,7 @@ func (j *healthCache) of(view *catalog.State, silent []string) repair.Health {
 func (mo *monitor) health(ctx context.Context) wire.Health {
 	view := mo.n.engine.Catalog.View()
 	f := health.Facts{
-		Now: time.Now(), Ahead: view.Time().Sub(mo.n.clock.Wall()), Nodes: view.Nodes(), Disks: view.Disks(),
+		Now: time.Now(), Ahead: view.Time().Sub(mo.n.clock.Wall()), Nodes: view.Topology.Nodes(), Disks: view.Topology.Disks(),
 		Votes: mo.votes(), Held: mo.heldNodes(), Reports: mo.reports(ctx, view),
 		Recovered: view.Recovery().Time, Rotating: view.Trust().Rotation != auth.RotateNot,
 	}
@@ -74,7 +74,7 @@ func (mo *monitor) silentNodes(view *catalog.State) (all []string) {
 	}
 	heard := mo.gossipStates()
 	held := mo.heldNodes()
-	for _, other := range view.Nodes() {
+	for _, other := range view.Topology.Nodes() {
 		if other.ID == mo.n.id.Node || other.State != catalog.NodeUp {
 			continue
 		}

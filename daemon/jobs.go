@@ -61,12 +61,12 @@ func (n *Node) connectLeader() {
 func (n *Node) checkEpoch() bool {
 	own := n.ownEpoch()
 	view := n.engine.Catalog.View()
-	if own == 0 || view.EpochOf(n.id.Node) == own {
+	if own == 0 || view.Epochs.Of(n.id.Node) == own {
 		return true
 	}
 	reason := "another process has started with the same identity: was the directory copied?"
 	hint := "start it again: the shards on its disks will be used"
-	switch node, ok := view.Node(n.id.Node); {
+	switch node, ok := view.Topology.Node(n.id.Node); {
 	case !ok:
 		reason = "it was removed"
 		hint = rejoinHint

@@ -28,7 +28,7 @@ func TestDiskStaysDown(t *testing.T) {
 	r.wantEviction(10*time.Minute, "it is evicted in 5m0s")
 	r.until("the eviction of the disk", func(view *catalog.State) bool {
 		r.watchDownDisks(16 * time.Minute) // it is held as long as the only disk for a slot gives another one away
-		d, _ := view.Disk(gone)
+		d, _ := view.Topology.Disk(gone)
 		return d.State == catalog.DiskLost
 	})
 	r.until("all copies elsewhere", func(view *catalog.State) bool { return slotsOn(view, gone) == 0 && complete(view) })
@@ -39,7 +39,7 @@ func TestDiskStaysDown(t *testing.T) {
 	}
 	r.start()
 	r.until("the disk in use again", func(view *catalog.State) bool {
-		d, _ := view.Disk(gone)
+		d, _ := view.Topology.Disk(gone)
 		return d.State == catalog.DiskUp && slotsOn(view, gone) > 0
 	})
 	r.checkRows(100)
@@ -57,7 +57,7 @@ func TestDiskIsKept(t *testing.T) {
 	}
 	r.start()
 	r.wantEviction(time.Hour, "no other disk has space")
-	if d, _ := r.node.engine.Catalog.View().Disk(gone); d.State != catalog.DiskDown {
+	if d, _ := r.node.engine.Catalog.View().Topology.Disk(gone); d.State != catalog.DiskDown {
 		t.Errorf("the disk is %s; want down", d.State)
 	}
 }

@@ -148,9 +148,9 @@ func TestHoldMerges(t *testing.T) {
 	table := load.Table()
 
 	r.append(50, 400)
-	r.until("newer segments to be merged", func(view *catalog.State) bool { return view.MergedSince(table.ID, table.Version) })
+	r.until("newer segments to be merged", func(view *catalog.State) bool { return view.TableStore.MergedSince(table.ID, table.Version) })
 	for _, s := range table.Segments() {
-		if now, _ := r.node.engine.Catalog.View().Current(table.ID, s.ID); now == nil {
+		if now, _ := r.node.engine.Catalog.View().TableStore.Current(table.ID, s.ID); now == nil {
 			t.Errorf("segment %s was merged, although a statement reads it", s.ID)
 		}
 	}
@@ -193,7 +193,7 @@ func TestTransactionAfterMerges(t *testing.T) {
 			r.append(70+100*last, 170+100*last)
 			r.untilMerged(1)
 		}
-		if !r.node.engine.Catalog.View().MergedSince(base.ID, base.Version) {
+		if !r.node.engine.Catalog.View().TableStore.MergedSince(base.ID, base.Version) {
 			t.Fatal("nothing was merged")
 		}
 

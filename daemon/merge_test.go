@@ -45,7 +45,7 @@ func (r *testNode) untilMerged(width int) {
 
 func standing(view *catalog.State, width int) func(catalog.SegmentID) merge.Placement {
 	return func(id catalog.SegmentID) merge.Placement {
-		if at, ok := view.Locate(id); ok && width > 1 && at.Group.Scheme.Copies() {
+		if at, ok := view.Topology.Locate(id); ok && width > 1 && at.Group.Scheme.Copies() {
 			return merge.Unstriped
 		}
 		return merge.Final
@@ -61,7 +61,7 @@ func (r *testNode) stripesOf() (stripes []catalog.Location) {
 		r.t.Fatal(err)
 	}
 	for _, s := range t.Segments() {
-		if at, _ := view.Locate(s.ID); !at.Group.Scheme.Copies() && at.ID == s.ID {
+		if at, _ := view.Topology.Locate(s.ID); !at.Group.Scheme.Copies() && at.ID == s.ID {
 			stripes = append(stripes, at)
 		}
 	}
@@ -248,14 +248,14 @@ func (c *testCluster) mostShardsOnANode() (most int) {
 		c.t.Fatal(err)
 	}
 	for _, s := range t.Segments() {
-		at, _ := view.Locate(s.ID)
+		at, _ := view.Topology.Locate(s.ID)
 		if at.Group.Scheme.Copies() {
 			continue
 		}
 		on := map[string]int{}
 		for slot, place := range at.Group.Slots {
 			if _, used := at.Shard(at.Group.Scheme, slot); used {
-				d, _ := view.Disk(place.Disk)
+				d, _ := view.Topology.Disk(place.Disk)
 				on[d.Node]++
 			}
 		}
@@ -325,7 +325,7 @@ func (r *testNode) untilMoved(tier, scheme string) {
 		striped := 0
 		loose := 0
 		for _, s := range t.Segments() {
-			switch at, _ := view.Locate(s.ID); {
+			switch at, _ := view.Topology.Locate(s.ID); {
 			case s.Level < merge.FinalLevel:
 			case at.Group.Tier != tier:
 				return false
@@ -421,7 +421,7 @@ func TestMergeConflict(t *testing.T) {
 		}
 		for _, e := range entries {
 			f, err := catalog.ParseShardFile(e.Name)
-			if _, known := view.Locate(f.ID); err != nil || !known {
+			if _, known := view.Topology.Locate(f.ID); err != nil || !known {
 				t.Errorf("%s is on a disk and in no stripe", e.Name)
 			}
 		}

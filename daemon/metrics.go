@@ -141,14 +141,14 @@ func (m *healthMetrics) rows(to emit, h repair.Health) {
 // on them work.
 func (m *healthMetrics) shards(to emit, view *catalog.State) {
 	nodes := map[catalog.NodeState]int{catalog.NodeUp: 0, catalog.NodeDown: 0, catalog.NodeLost: 0}
-	for _, n := range view.Nodes() {
+	for _, n := range view.Topology.Nodes() {
 		nodes[n.State]++
 	}
 	for state, n := range nodes {
 		to.gauge(m.nodes, float64(n), string(state))
 	}
 	disks := map[catalog.DiskState]int{catalog.DiskUp: 0, catalog.DiskSuspect: 0, catalog.DiskDown: 0, catalog.DiskDraining: 0, catalog.DiskLost: 0}
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		disks[d.State]++
 	}
 	for state, n := range disks {
@@ -213,7 +213,7 @@ func (m *healthMetrics) disk(to emit, disk *tiering.Disk) {
 
 // sinceScrub returns how long a disk has been without a complete scrub. A new disk has not.
 func (m *healthMetrics) sinceScrub(disk string, ended time.Time) time.Duration {
-	if d, known := m.n.engine.Catalog.View().Disk(disk); known && ended.IsZero() {
+	if d, known := m.n.engine.Catalog.View().Topology.Disk(disk); known && ended.IsZero() {
 		ended = d.Since
 	}
 	if ended.IsZero() {

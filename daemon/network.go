@@ -203,10 +203,10 @@ func (w *network) issue(ctx context.Context, csr []byte) ([][]byte, error) {
 // fault.PermissionDenied tells a starting node that it cannot return; see watchLockout.
 func (w *network) check(p auth.Peer) error {
 	view := w.view()
-	if p.Role != auth.Node || len(view.Nodes()) == 0 {
+	if p.Role != auth.Node || len(view.Topology.Nodes()) == 0 {
 		return nil
 	}
-	switch n, known := view.Node(p.Name); {
+	switch n, known := view.Topology.Node(p.Name); {
 	case known && n.LockedOut():
 		return fault.Errorf(fault.PermissionDenied, "node %s was evicted, and the cluster refuses its certificate since %s", n.Name, credential.Stamp(n.Since)).
 			WithHint("%s", rejoinHint)
@@ -259,7 +259,7 @@ func (w *network) locate(node string) (addr string, err error) {
 			}
 		}
 	}
-	if n, ok := w.view().Node(node); ok && n.Address != "" {
+	if n, ok := w.view().Topology.Node(node); ok && n.Address != "" {
 		return n.Address, nil
 	}
 	if addr := w.known.Address(node); addr != "" {

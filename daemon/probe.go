@@ -109,7 +109,7 @@ func (mo *monitor) localProblems() (why []string) {
 	if !mo.n.serving.Load() {
 		why = append(why, "serving: "+api.ErrStarting.Message)
 	}
-	if epoch := mo.n.ownEpoch(); epoch == 0 || mo.n.engine.Catalog.View().EpochOf(mo.n.id.Node) != epoch {
+	if epoch := mo.n.ownEpoch(); epoch == 0 || mo.n.engine.Catalog.View().Epochs.Of(mo.n.id.Node) != epoch {
 		why = append(why, "epoch: the node has no open epoch and cannot accept rows")
 	}
 	return why

@@ -90,7 +90,7 @@ func (mo *monitor) reports(ctx context.Context, view *catalog.State) map[string]
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	all := map[string]health.Report{mo.n.id.Node: mo.report()}
-	for _, other := range view.Nodes() {
+	for _, other := range view.Topology.Nodes() {
 		if mo.n.network == nil || other.ID == mo.n.id.Node || other.State != catalog.NodeUp {
 			continue
 		}

@@ -89,7 +89,7 @@ func (n *Node) otherNodes() (up []string) {
 	if n.network == nil {
 		return nil
 	}
-	for _, node := range n.engine.Catalog.View().Nodes() {
+	for _, node := range n.engine.Catalog.View().Topology.Nodes() {
 		if node.State == catalog.NodeUp && node.ID != n.id.Node {
 			up = append(up, node.ID)
 		}

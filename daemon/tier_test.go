@@ -131,7 +131,7 @@ func (r *testNode) checkTierReport() {
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		d, _ := r.node.engine.Catalog.View().Disk(m.ID())
+		d, _ := r.node.engine.Catalog.View().Topology.Disk(m.ID())
 		for _, f := range files {
 			stored[d.Tier] += f.Size
 			want += float64(f.Size) / 1e12 * d.Cost
@@ -199,7 +199,7 @@ func (r *testNode) untilTier(tier string) {
 	r.until("rows on "+tier, func(view *catalog.State) bool {
 		t, err := view.Table("t")
 		return err == nil && !slices.ContainsFunc(t.Segments(), func(s *catalog.Segment) bool {
-			at, _ := view.Locate(s.ID)
+			at, _ := view.Topology.Locate(s.ID)
 			return at.Group.Tier != tier
 		})
 	})

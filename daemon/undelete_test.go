@@ -26,11 +26,11 @@ func TestUndelete(t *testing.T) {
 	r.stop()
 	r.start() // which compares the disk with the catalog
 	incomplete := func(view *catalog.State) (is bool) {
-		view.Incomplete(func(catalog.Location) bool { is = true; return false })
+		view.Topology.Incomplete(func(catalog.Location) bool { is = true; return false })
 		return is
 	}
 	r.until("the file to be missed, and set aside, for there is no other", func(view *catalog.State) (aside bool) {
-		view.Incomplete(func(at catalog.Location) bool { aside = len(at.Quarantined) > 0; return false })
+		view.Topology.Incomplete(func(at catalog.Location) bool { aside = len(at.Quarantined) > 0; return false })
 		return aside
 	})
 	trash, err := offline.Trashed(m.Dir())

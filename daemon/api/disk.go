@@ -46,7 +46,7 @@ func (s *disks) disks(ctx context.Context, _ wire.None) (wire.DiskList, error) {
 	var list wire.DiskList
 	at := map[string]*wire.Disk{}
 	reports := s.reports(ctx, view)
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		list.Disks = append(list.Disks, describeDisk(view, d, reports[d.Node]))
 	}
 
@@ -54,8 +54,8 @@ func (s *disks) disks(ctx context.Context, _ wire.None) (wire.DiskList, error) {
 		at[list.Disks[i].ID] = &list.Disks[i]
 	}
 
-	for _, g := range view.Groups() {
-		_, bytes, missing := view.GroupLoad(g.ID)
+	for _, g := range view.Topology.Groups() {
+		_, bytes, missing := view.Topology.GroupLoad(g.ID)
 		for i, slot := range g.Slots {
 			d := at[slot.Disk]
 			d.Slots++
@@ -73,7 +73,7 @@ func (s *disks) disks(ctx context.Context, _ wire.None) (wire.DiskList, error) {
 // describeDisk combines the catalog entry of a disk with the report of its node.
 func describeDisk(view *catalog.State, d *catalog.Disk, report health.Report) wire.Disk {
 	out := wire.Disk{ID: d.ID, Node: d.Node, Tier: d.Tier, State: string(d.State), Reason: d.Reason, Since: d.Since, Bytes: d.Bytes, Cost: d.Cost, ReplacedBy: d.ReplacedBy}
-	if n, ok := view.Node(d.Node); ok {
+	if n, ok := view.Topology.Node(d.Node); ok {
 		out.Node = n.Name
 	}
 	for _, r := range report.Disks {
@@ -141,7 +141,7 @@ func (s *disks) disk(ctx context.Context, id string) (*catalog.State, *catalog.D
 
 // findDisk finds a disk by its id or a prefix of it.
 func findDisk(view *catalog.State, id string) (*catalog.Disk, error) {
-	return findID("disk", view.Disks(), id, func(d *catalog.Disk) string { return d.ID })
+	return findID("disk", view.Topology.Disks(), id, func(d *catalog.Disk) string { return d.ID })
 }
 
 // addDisk makes a directory a disk of a running node.
@@ -157,7 +157,7 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 	if req.Tier != "" && facts.Tier != req.Tier {
 		return added, nodedir.OtherTier(facts.ID, req.Path, facts.Tier, req.Tier)
 	}
-	if d, ok := view.Disk(facts.ID); ok && d.Node == n.ID && d.State != catalog.DiskUp && d.State != catalog.DiskDown {
+	if d, ok := view.Topology.Disk(facts.ID); ok && d.Node == n.ID && d.State != catalog.DiskUp && d.State != catalog.DiskDown {
 		return added, fault.Errorf(fault.Conflict, "%s is disk %s, which is %s", req.Path, d.ID, d.State).WithHint("tarn disk use %s", d.ID)
 	}
 	_, err = propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.AddDisk{Node: n.ID, Disk: facts}})
@@ -170,7 +170,7 @@ func (s *disks) attachInto(ctx context.Context, view *catalog.State, id string, 
 	if id == s.self {
 		return s.attachDisk(p)
 	}
-	n, ok := view.Node(id)
+	n, ok := view.Topology.Node(id)
 	if !ok || n.State != catalog.NodeUp || s.peers == nil {
 		return catalog.DiskFacts{}, fault.Errorf(fault.Unavailable, "the node for %s is not up", p.Path).
 			WithHint("tarn node list; choose another node with --node")
@@ -191,7 +191,7 @@ func (s *disks) measureDisk(ctx context.Context, req wire.DiskName) (wire.DiskSp
 		}
 	}
 	e := fault.Errorf(fault.InvalidArgument, "disk %s is not on this node", d.ID)
-	if n, ok := view.Node(d.Node); ok {
+	if n, ok := view.Topology.Node(d.Node); ok {
 		e = e.WithHint("tarn disk bench %s --addr %s", req.ID, n.Address)
 	}
 	return wire.DiskSpeed{}, e

@@ -85,17 +85,17 @@ func (h *locations) named(node string) string {
 
 // of returns the available nodes that have a segment on a disk.
 func (h *locations) of(id catalog.SegmentID) []string {
-	at, ok := h.view.Locate(id)
+	at, ok := h.view.Topology.Locate(id)
 	if !ok {
 		return nil
 	}
 	var nodes []string
 	for _, c := range at.DataCopies() {
-		d, ok := h.view.Disk(c.Disk)
+		d, ok := h.view.Topology.Disk(c.Disk)
 		if !ok || d.State == catalog.DiskDown || slices.Contains(nodes, d.Node) {
 			continue
 		}
-		if n, ok := h.view.Node(d.Node); ok && n.State == catalog.NodeUp {
+		if n, ok := h.view.Topology.Node(d.Node); ok && n.State == catalog.NodeUp {
 			nodes = append(nodes, d.Node)
 		}
 	}

@@ -41,13 +41,13 @@ func (s *nodes) nodes(ctx context.Context, _ wire.None) (list wire.NodeList, err
 	}
 
 	disks := map[string]int{}
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		disks[d.Node]++
 	}
 
 	votes, gossip, held := s.states()
 	reports := s.reports(ctx, view)
-	for _, n := range view.Nodes() {
+	for _, n := range view.Topology.Nodes() {
 		list.Nodes = append(list.Nodes, wire.Node{
 			ID: n.ID, Name: n.Name, Address: n.Address, Zone: n.Zone, Version: n.Version, Protocols: n.Protocols.String(), State: string(n.State), Reason: cmp.Or(n.Reason, reports[n.ID].Clock), Since: n.Since,
 			Vote: votes[n.ID], Gossip: gossip[n.ID], Held: held[n.ID], Disks: disks[n.ID],
@@ -129,7 +129,7 @@ func (s *nodes) answers(ctx context.Context, node string) bool {
 
 // eachDisk proposes a command for each disk of a node.
 func (s *nodes) eachDisk(ctx context.Context, view *catalog.State, n *catalog.Node, cmd func(*catalog.Disk) catalog.Command) error {
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		if d.Node != n.ID {
 			continue
 		}
@@ -153,12 +153,12 @@ func readNode(ctx context.Context, c *replica.Catalog, name string) (*catalog.St
 
 // findNode finds a node by its name, its id, or a prefix of its id.
 func findNode(view *catalog.State, name string) (*catalog.Node, error) {
-	for _, n := range view.Nodes() {
+	for _, n := range view.Topology.Nodes() {
 		if n.Name == name {
 			return n, nil
 		}
 	}
-	return findID("node", view.Nodes(), name, func(n *catalog.Node) string { return n.ID })
+	return findID("node", view.Topology.Nodes(), name, func(n *catalog.Node) string { return n.ID })
 }
 
 // leastPrefix is the minimum length of a prefix, so that a typing error finds nothing.

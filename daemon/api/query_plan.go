@@ -57,7 +57,7 @@ func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options
 	if err != nil {
 		return nil, err
 	}
-	p, err := scan.New(ctx, view.WithRestored(snap), q, opts)
+	p, err := scan.New(ctx, view.TableStore.WithRestored(snap), q, opts)
 	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
 		return nil, archive.Explain(view, snap, needed)
 	}

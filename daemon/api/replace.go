@@ -110,7 +110,7 @@ func (s *nodes) replaceNode(ctx context.Context, req wire.ReplaceNode) (wire.Non
 	held := repair.HealthOf(view).Held
 	needs := map[string]int64{}
 	for _, cmd := range pairs {
-		if d, ok := view.Disk(cmd.Disk); ok && d.ReplacedBy == cmd.By.ID {
+		if d, ok := view.Topology.Disk(cmd.Disk); ok && d.ReplacedBy == cmd.By.ID {
 			continue // the replacement is in progress
 		}
 		needs[cmd.By.ID] += held[cmd.Disk].Bytes
@@ -154,7 +154,7 @@ func pairDisks(view *catalog.State, old, by *catalog.Node) (all []catalog.Replac
 }
 
 func disksBySize(view *catalog.State, node string) []*catalog.Disk {
-	all := slices.DeleteFunc(view.Disks(), func(d *catalog.Disk) bool { return d.Node != node })
+	all := slices.DeleteFunc(view.Topology.Disks(), func(d *catalog.Disk) bool { return d.Node != node })
 	slices.SortStableFunc(all, func(a, b *catalog.Disk) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	return all
 }

@@ -162,7 +162,7 @@ func outdatedClients(old []auth.Certificate) error {
 
 // checkAllUp returns an error if a node is not up, except lost ones.
 func (s *rotation) checkAllUp() error {
-	for _, node := range s.catalog.View().Nodes() {
+	for _, node := range s.catalog.View().Topology.Nodes() {
 		if node.State != catalog.NodeUp && node.State != catalog.NodeLost {
 			return fault.Errorf(fault.Unavailable, "node %s is %s and would not receive the new key", node.Name, node.State).
 				WithHint("start it, or evict it: tarn node evict %s", node.Name)
@@ -187,7 +187,7 @@ func (s *rotation) untilApplied(ctx context.Context, index uint64) error {
 func (s *rotation) untilNodes(ctx context.Context, wanted func(peer.Pong) bool, otherwise string) error {
 	ctx, cancel := context.WithTimeout(ctx, rekeyStep)
 	defer cancel()
-	for _, node := range s.catalog.View().Nodes() {
+	for _, node := range s.catalog.View().Topology.Nodes() {
 		for node.ID != s.self && node.State != catalog.NodeLost {
 			pong, err := s.peers.Ping(ctx, node.ID, 0, false)
 			if err == nil && wanted(pong) {

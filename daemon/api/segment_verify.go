@@ -63,7 +63,7 @@ func chooseSegments(t *catalog.Snapshot, ids []string) ([]*catalog.Segment, erro
 
 // verifySegment verifies every copy of a segment. Damaged copies are reported to repair.
 func (s *segments) verifySegment(ctx context.Context, seg *catalog.Segment) error {
-	at, ok := s.engine.Catalog.View().Locate(seg.ID)
+	at, ok := s.engine.Catalog.View().Topology.Locate(seg.ID)
 	if !ok {
 		return nil // its version has expired meanwhile
 	}

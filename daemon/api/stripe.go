@@ -44,7 +44,7 @@ func stripeOf(ctx context.Context, view *catalog.State, name string) (wire.Strip
 	if err != nil {
 		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("tarn stripe show --table TABLE")
 	}
-	at, ok := view.Locate(segment)
+	at, ok := view.Topology.Locate(segment)
 	if !ok {
 		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "%s is not in any version of a table: it never existed or has expired", segment).
 			WithHint("tarn stripe show --table TABLE")
@@ -69,7 +69,7 @@ func stripesOfTable(ctx context.Context, view *catalog.State, table, from string
 
 	var ids []catalog.SegmentID
 	for _, seg := range t.Segments() {
-		if at, ok := view.Locate(seg.ID); ok && at.ID > behind {
+		if at, ok := view.Topology.Locate(seg.ID); ok && at.ID > behind {
 			ids = append(ids, at.ID)
 		}
 	}
@@ -78,7 +78,7 @@ func stripesOfTable(ctx context.Context, view *catalog.State, table, from string
 	ids = slices.Compact(ids)
 	list.More = len(ids) > maxStripes
 	for _, id := range ids[:min(len(ids), maxStripes)] {
-		at, _ := view.Locate(id)
+		at, _ := view.Topology.Locate(id)
 		list.Stripes = append(list.Stripes, describeStripe(ctx, view, at))
 	}
 
@@ -131,7 +131,7 @@ func describeShard(ctx context.Context, view *catalog.State, at catalog.Location
 // stateOfShard returns the state of a shard, and the reason if it is quarantined.
 func stateOfShard(view *catalog.State, at catalog.Location, slot int) (state, reason string) {
 	disks := at.DisksOf(slot)
-	there := slices.ContainsFunc(disks, view.Readable)
+	there := slices.ContainsFunc(disks, view.Topology.Readable)
 	for _, p := range at.Quarantined {
 		if p.Slot == slot {
 			return wire.ShardQuarantined, p.Reason
@@ -152,11 +152,11 @@ func stateOfShard(view *catalog.State, at catalog.Location, slot int) (state, re
 
 // nodeOfDisk returns the name of the node that has a disk.
 func nodeOfDisk(view *catalog.State, disk string) string {
-	d, ok := view.Disk(disk)
+	d, ok := view.Topology.Disk(disk)
 	if !ok {
 		return ""
 	}
-	if n, ok := view.Node(d.Node); ok {
+	if n, ok := view.Topology.Node(d.Node); ok {
 		return n.Name
 	}
 	return d.Node

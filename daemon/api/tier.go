@@ -92,7 +92,7 @@ func placeOf(view *catalog.State, g *lifecycle.Group, seg *catalog.Segment) (tie
 		return tier, tier
 	}
 	tier = g.Tier
-	if place, ok := view.Locate(seg.ID); ok {
+	if place, ok := view.Topology.Locate(seg.ID); ok {
 		tier = place.Group.Tier
 	}
 	if g.Vaults != nil {

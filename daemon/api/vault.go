@@ -34,7 +34,7 @@ func (s *vaults) register(h handlers) {
 // verifyVault reads the backups in a vault back, and also its archived rows if no backup is named.
 func (s *vaults) verifyVault(ctx context.Context, req wire.VerifyBackup) (report wire.VaultReport, err error) {
 	report, err = s.backups.Verify(ctx, req)
-	_, unknown := s.catalog.View().VaultNamed(req.Vault)
+	_, unknown := s.catalog.View().Vaults.Named(req.Vault)
 	if err != nil || req.Backup != "" || unknown != nil {
 		return report, err
 	}

@@ -33,8 +33,8 @@ func (c *AlterTable) audit(_ *State, r Result) audit.Entry {
 
 func (c *AlterTable) apply(s *State) (Result, error) {
 	a := wire.AlterTable(*c)
-	if v, isView := s.views.Get(a.Name); isView && a == (wire.AlterTable{Name: a.Name, RenameTo: a.RenameTo}) {
-		return s.renameView(v, a.RenameTo)
+	if v, isView := s.Namespace.views.Get(a.Name); isView && a == (wire.AlterTable{Name: a.Name, RenameTo: a.RenameTo}) {
+		return s.Namespace.renameView(v, a.RenameTo)
 	}
 	old, err := s.tableNamed(a.Name)
 	if err != nil {
@@ -57,11 +57,11 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 		entry.Detail = "options"
 		err = t.alterOptions(a)
 		if err == nil {
-			err = s.checkPolicy(&t)
+			err = s.Vaults.checkPolicy(&t)
 		}
 		entry.SchemaID = t.lastSchema()
 	case a.RenameTo != "":
-		entry.Detail, err = s.renameTable(&t, a.RenameTo)
+		entry.Detail, err = s.Namespace.renameTable(&t, a.RenameTo)
 	default:
 		entry.Detail, err = t.alterSchema(a)
 		entry.SchemaID++

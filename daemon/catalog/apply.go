@@ -51,7 +51,7 @@ func (s *State) tick(cmd Command, index uint64) *State {
 	next := *s
 	next.index = index
 	next.advance(cmd.Time)
-	next.by = audit.Named(cmd.By, s.nodeName)
+	next.by = audit.Named(cmd.By, s.Topology.nodeName)
 	next.forgetProposals()
 	next.forgetParts()
 	return &next
@@ -75,9 +75,6 @@ func CheckText(what, text string, limit int) error {
 	return nil
 }
 
-// set replaces a table.
-func (s *State) set(t *table) { edit(&s.tables).Set(t.id, t) }
-
 // commitTo adds a version to t, a copy that is not published yet, and stores it in s. c.Version counts only if it is the
 // first one of t; the default is 1.
 func (s *State) commitTo(t *table, c Commit) Result {
@@ -92,7 +89,7 @@ func (s *State) commitTo(t *table, c Commit) Result {
 		c.TotalRows += last.TotalRows
 	}
 	t.commits = t.commits.Append(c)
-	s.set(t.publish())
+	s.TableStore.set(t.publish())
 	return Result{Table: t.newest, Version: c.Version}
 }
 

@@ -35,7 +35,7 @@ func TestEpochsOfOneNodeCloseEachOther(t *testing.T) {
 
 func TestEpochsRunOut(t *testing.T) {
 	w := newWorld(t)
-	w.s.lastEpoch = 1<<32 - 2
+	w.s.Epochs.last = 1<<32 - 2
 	w.must(openEpoch("n1"))
 	w.refuse(openEpoch("n1"), fault.LimitExceeded)
 }
@@ -297,7 +297,7 @@ func TestKeys(t *testing.T) {
 	if again := w.must(cmd); again.Duplicate || again.Version != first.Version {
 		t.Errorf("retry with a key: got %+v; want success, for its files are in use", again)
 	}
-	if v, ok := w.s.CommittedKey(table.ID, "2026-03-01.csv"); !ok || v != (Keyed{Version: first.Version}) {
+	if v, ok := w.s.TableStore.CommittedKey(table.ID, "2026-03-01.csv"); !ok || v != (Keyed{Version: first.Version}) {
 		t.Errorf("committed key: got %+v, %v; want version %d", v, ok, first.Version)
 	}
 	if got := verdict(w.s, NewSegmentID(e, 2)); got != Wait {
@@ -341,12 +341,12 @@ func TestKeysOutliveVersionsByAWindow(t *testing.T) {
 		c.Change.(*CommitSegments).Key = fmt.Sprint(i)
 		w.must(c)
 	}
-	if _, ok := w.s.CommittedKey(table.ID, "0"); !ok {
+	if _, ok := w.s.TableStore.CommittedKey(table.ID, "0"); !ok {
 		t.Error("a key was forgotten though its version is kept")
 	}
 	w.must(Command{Change: &ExpireVersions{}})
 	for key, want := range map[int]bool{0: false, 19: false, 20: true, n - 1: true} {
-		if _, ok := w.s.CommittedKey(table.ID, fmt.Sprint(key)); ok != want {
+		if _, ok := w.s.TableStore.CommittedKey(table.ID, fmt.Sprint(key)); ok != want {
 			t.Errorf("key %d of %d, one version kept: known %v; want %v", key, n, ok, want)
 		}
 	}
@@ -379,7 +379,7 @@ func TestProducers(t *testing.T) {
 		{wire.BatchID{Producer: "r", Seq: 1}, 0, false},
 		{wire.BatchID{}, 0, false},
 	} {
-		if v, ok := w.s.CommittedBatch(table.ID, c.id); v != c.version || ok != c.ok {
+		if v, ok := w.s.TableStore.CommittedBatch(table.ID, c.id); v != c.version || ok != c.ok {
 			t.Errorf("committed %v: got %d, %v; want %d, %v", c.id, v, ok, c.version, c.ok)
 		}
 	}
@@ -400,11 +400,11 @@ func TestProducersAreForgottenByAge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !s.MayHaveForgotten(table.ID, time.Time{}) || s.MayHaveForgotten(table.ID, s.Time().Add(time.Second)) {
+	if !s.TableStore.MayHaveForgotten(table.ID, time.Time{}) || s.TableStore.MayHaveForgotten(table.ID, s.Time().Add(time.Second)) {
 		t.Errorf("one was forgotten, and the last commit was at %v", s.Time())
 	}
 	for producer, want := range map[string]bool{"0": true, "1": false, "2": true} {
-		if _, ok := w.s.CommittedBatch(table.ID, wire.BatchID{Producer: producer, Seq: 1}); ok != want {
+		if _, ok := w.s.TableStore.CommittedBatch(table.ID, wire.BatchID{Producer: producer, Seq: 1}); ok != want {
 			t.Errorf("producer %s: known %v; want %v", producer, ok, want)
 		}
 	}

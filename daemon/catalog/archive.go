@@ -53,7 +53,7 @@ func (*NoteCopies) kind() kind { return kind{"note_copies", onFollower} }
 func (*NoteCopies) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *NoteCopies) apply(s *State) (Result, error) {
-	v, err := s.VaultNamed(c.Vault)
+	v, err := s.Vaults.Named(c.Vault)
 	if err != nil {
 		return Result{}, err
 	}
@@ -64,13 +64,13 @@ func (c *NoteCopies) apply(s *State) (Result, error) {
 		c.noteOrigins(s)
 		return Result{}, nil
 	}
-	copies := edit(&s.copies)
+	copies := edit(&s.Vaults.copies)
 	for _, id := range c.Segments {
 		names, _ := copies.Get(id)
-		_, onDisks := s.shards.Get(id)
+		_, onDisks := s.Topology.shards.Get(id)
 		others := without(names, c.Vault)
 		switch {
-		case !onDisks || !s.IsReferenced(id):
+		case !onDisks || !s.TableStore.IsReferenced(id):
 		case c.Damaged:
 			copies.Set(id, others)
 		default:
@@ -92,9 +92,9 @@ func (*WantSegments) kind() kind { return kind{"want_segments", onFollower} }
 func (*WantSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *WantSegments) apply(s *State) (Result, error) {
-	wanted := edit(&s.wanted)
+	wanted := edit(&s.Vaults.wanted)
 	for _, id := range c.Segments {
-		seg, _, ok := s.SegmentOf(id)
+		seg, _, ok := s.TableStore.SegmentOf(id)
 		switch {
 		case c.Until.IsZero():
 			wanted.Delete(id)
@@ -102,7 +102,7 @@ func (c *WantSegments) apply(s *State) (Result, error) {
 		case seg.IsArchived():
 			wanted.Set(id, c.Until)
 		case seg.Archived.Until.Before(c.Until):
-			s.editArchived(seg, func(a *Archived) {
+			s.TableStore.editArchived(seg, func(a *Archived) {
 				a.Until = c.Until
 				a.Intact = nil
 			})
@@ -137,8 +137,8 @@ func (s *Segment) vaultFiles() []FileHash {
 
 // WithRestored returns a version of a table with restored segments in place of archived ones, as far as there are any: those that were
 // restored after the version have the same rows.
-func (s *State) WithRestored(t *Snapshot) *Snapshot {
-	now, ok := s.tables.Get(t.ID)
+func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
+	now, ok := ts.tables.Get(t.ID)
 	if !ok {
 		return t
 	}
@@ -172,11 +172,11 @@ func (s *State) WithRestored(t *Snapshot) *Snapshot {
 // copied before they can leave the disks again. It also records a vault that has got the files of archived segments.
 func (c *NoteCopies) noteOrigins(s *State) {
 	for _, id := range c.Segments {
-		seg, _, ok := s.SegmentOf(id)
+		seg, _, ok := s.TableStore.SegmentOf(id)
 		if !ok || seg.Archived == nil || seg.Removed != 0 {
 			continue
 		}
-		s.editArchived(seg, func(a *Archived) {
+		s.TableStore.editArchived(seg, func(a *Archived) {
 			if seg.IsArchived() {
 				a.Vaults = append(without(a.Vaults, c.Vault), c.Vault)
 				return
@@ -192,13 +192,13 @@ func (c *NoteCopies) noteOrigins(s *State) {
 }
 
 // editArchived changes what a segment says about its vaults, in all tables that have it.
-func (s *State) editArchived(seg *Segment, change func(*Archived)) {
-	for _, id := range s.tablesOf(seg.ID) {
-		old, ok := s.tables.Get(id)
+func (ts *TableStore) editArchived(seg *Segment, change func(*Archived)) {
+	for _, id := range ts.tablesOf(seg.ID) {
+		old, ok := ts.tables.Get(id)
 		if !ok {
 			continue
 		}
-		entry := s.liveEntry(old, seg.ID)
+		entry := ts.liveEntry(old, seg.ID)
 		if entry == nil {
 			continue
 		}
@@ -208,7 +208,7 @@ func (s *State) editArchived(seg *Segment, change func(*Archived)) {
 		next.Archived = &archived
 		t := *old
 		t.replaceEntry(entry, &next)
-		s.set(t.publish())
+		ts.set(t.publish())
 	}
 }
 
@@ -227,7 +227,7 @@ func (c *CommitSegments) checkArchived(s *State) error {
 		if c.Restore == nil && (len(c.Remove) == 0 || c.Operation != OperationMerge) {
 			return fault.Errorf(fault.InvalidArgument, "segment %s is archived, but replaces nothing", seg.ID)
 		}
-		if err := s.checkSafe(seg.Archived.Vaults); err != nil {
+		if err := s.Vaults.checkSafe(seg.Archived.Vaults); err != nil {
 			return err
 		}
 	}
@@ -240,7 +240,7 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[Segm
 		return nil
 	}
 	for id := range changes {
-		if seg := s.liveEntry(t, id); seg != nil && seg.IsArchived() {
+		if seg := s.TableStore.liveEntry(t, id); seg != nil && seg.IsArchived() {
 			return fault.Errorf(fault.Archived, "rows of table %q cannot be changed, because they are archived in vault %s", t.name, strings.Join(seg.Archived.Vaults, " and ")).
 				WithHint("bring them back: tarn tier restore %s --for 7d", t.name)
 		}
@@ -248,10 +248,10 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[Segm
 	return nil
 }
 
-// checkVaultsKnown rejects a version with archived rows whose vaults were removed since.
-func (s *State) checkVaultsKnown(t *Snapshot) error {
+// checkKnown rejects a version with archived rows whose vaults were removed since.
+func (vs *Vaults) checkKnown(t *Snapshot) error {
 	for _, seg := range t.Segments() {
-		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, func(name string) bool { _, err := s.VaultNamed(name); return err == nil }) {
+		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, func(name string) bool { _, err := vs.Named(name); return err == nil }) {
 			return fault.Errorf(fault.Archived, "version %d of table %q has rows in vault %s, which was removed", t.Version, t.Name, strings.Join(seg.Archived.Vaults, " and ")).
 				WithHint("tarn vault add %s PLACE", seg.Archived.Vaults[0])
 		}
@@ -262,7 +262,7 @@ func (s *State) checkVaultsKnown(t *Snapshot) error {
 // EachInVaults calls f for the files that vaults have to keep: those of archived segments in any version, and copies of segments that
 // are still on the disks. Files of backups are not among them.
 func (s *State) EachInVaults(f func(FileHash)) {
-	s.eachTable(func(t *table) bool {
+	s.TableStore.eachTable(func(t *table) bool {
 		for seg := range t.all.All() {
 			for _, file := range seg.vaultFiles() {
 				f(file)
@@ -270,8 +270,8 @@ func (s *State) EachInVaults(f func(FileHash)) {
 		}
 		return true
 	})
-	s.copies.Scan(func(id SegmentID, _ []string) bool {
-		if at, ok := s.Locate(id); ok {
+	s.Vaults.copies.Scan(func(id SegmentID, _ []string) bool {
+		if at, ok := s.Topology.Locate(id); ok {
 			f(FileHash{id, at.Data[at.DataIndex()].Hash})
 		}
 		return true

@@ -44,7 +44,7 @@ func (c *SetClock) apply(s *State) (Result, error) {
 	}
 
 	var wrong []*table
-	s.tables.Scan(func(_ TableID, t *table) bool {
+	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
 		if t.lastCommit().Time.After(to) {
 			wrong = append(wrong, t)
 		}
@@ -52,15 +52,15 @@ func (c *SetClock) apply(s *State) (Result, error) {
 	})
 
 	for _, t := range wrong {
-		s.set(t.withClock(to))
+		s.TableStore.set(t.withClock(to))
 	}
 
-	for _, d := range s.dropped.Values() {
+	for _, d := range s.TableStore.dropped.Values() {
 		at := d.at
 		if at.After(to) {
 			at = to
 		}
-		edit(&s.dropped).Set(d.id, &droppedTable{d.withClock(to), at, d.by})
+		edit(&s.TableStore.dropped).Set(d.id, &droppedTable{d.withClock(to), at, d.by})
 	}
 
 	return Result{}, nil

@@ -37,14 +37,14 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err := checkTableName(c.As); err != nil {
 		return Result{}, err
 	}
-	if err := s.checkFree(c.As); err != nil {
+	if err := s.Namespace.checkFree(c.As); err != nil {
 		return Result{}, err
 	}
 	before, err := s.Snapshot(c.Name, expr.At{Version: int64(c.At)})
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.checkVaultsKnown(before); err != nil {
+	if err := s.Vaults.checkKnown(before); err != nil {
 		return Result{}, err
 	}
 	from, err := s.tableNamed(c.Name)
@@ -52,9 +52,9 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	s.lastTable++
+	s.TableStore.lastID++
 	t := from.branch(before)
-	t.id = s.lastTable
+	t.id = s.TableStore.lastID
 	t.name = c.As
 	if by := PolicyOf(t.options); by != nil && c.KeepOld {
 		by.Delete = 0
@@ -62,20 +62,20 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	}
 
 	all := make([]*Segment, len(before.Segments()))
-	edit(&s.segments)
-	edit(&s.shared)
+	edit(&s.TableStore.segments)
+	edit(&s.TableStore.shared)
 	for i, seg := range before.Segments() {
 		entry := *seg
 		entry.Removed = 0
 		all[i] = &entry
-		s.refer(seg.ID, t.id, seg.Added)
+		s.TableStore.refer(seg.ID, t.id, seg.Added)
 		if file := seg.DeletedFile(); file != 0 {
-			s.refer(file, t.id, seg.Deleted.Version)
+			s.TableStore.refer(file, t.id, seg.Deleted.Version)
 		}
 	}
 	t.setSegments(all)
 
-	edit(&s.names).Set(t.name, t.id)
+	edit(&s.Namespace.tables).Set(t.name, t.id)
 	return s.commitTo(t, Commit{
 		Version: before.Version + 1, Operation: "clone", Detail: fmt.Sprintf("of %s at version %d", c.Name, before.Version),
 		SchemaID: before.Schema.ID, Segments: len(all), TotalRows: before.Commit.TotalRows,

@@ -63,7 +63,7 @@ func TestFilesOfClonesStay(t *testing.T) {
 
 	w.must(dropTable("t"))
 	w.must(Command{Change: &PurgeDropped{}})
-	if _, in, ok := w.s.SegmentOf(id); !ok || in.Name != "c" || verdict(w.s, id) != Keep {
+	if _, in, ok := w.s.TableStore.SegmentOf(id); !ok || in.Name != "c" || verdict(w.s, id) != Keep {
 		t.Errorf("after the first drop: segment in %+v, verdict %v; want that the clone has it", in, verdict(w.s, id))
 	}
 	w.must(dropTable("c"))

@@ -112,5 +112,5 @@ type Result struct {
 // Duplicate is a batch that was committed before.
 type Duplicate struct {
 	wire.BatchID
-	Version Version // see State.CommittedBatch
+	Version Version // see TableStore.CommittedBatch
 }

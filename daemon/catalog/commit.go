@@ -121,10 +121,10 @@ func (c *CommitSegments) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if k, ok := s.CommittedKey(c.Table, c.Key); ok {
+	if k, ok := s.TableStore.CommittedKey(c.Table, c.Key); ok {
 		return Result{Table: t.newest, Version: k.Version, Duplicate: true, Content: k.Content}, nil
 	}
-	if dups := s.duplicates(c.Table, c.Producers); len(dups) > 0 {
+	if dups := s.TableStore.duplicates(c.Table, c.Producers); len(dups) > 0 {
 		return Result{Duplicates: dups}, fault.Errorf(fault.Conflict, "%s of this commit had already been committed", fault.Count(len(dups), "batch"))
 	}
 
@@ -210,9 +210,9 @@ func (c *CommitSegments) check() error {
 // committed finds the result of an earlier attempt, by its transaction id or by its segments, which
 // are remembered longer than the epoch. Perhaps only a clone of the table still has them.
 func (c *CommitSegments) committed(s *State) (Result, bool) {
-	if e, ok := s.open.Get(c.Epoch); ok {
+	if e, ok := s.Epochs.open.Get(c.Epoch); ok {
 		if x, ok := e.txns.Get(c.Txn); ok {
-			return s.outcome(x), true
+			return s.TableStore.outcome(x), true
 		}
 	}
 
@@ -223,19 +223,19 @@ func (c *CommitSegments) committed(s *State) (Result, bool) {
 
 	var version Version
 	for _, id := range files {
-		ref, ok := s.segments.Get(id)
-		if !ok || !s.cameFrom(id, c.Table) || version != 0 && ref.added != version {
+		ref, ok := s.TableStore.segments.Get(id)
+		if !ok || !s.TableStore.cameFrom(id, c.Table) || version != 0 && ref.added != version {
 			return Result{}, false
 		}
 		version = ref.added
 	}
 
-	return s.outcome(txn{index: s.index, table: c.Table, version: version}), true
+	return s.TableStore.outcome(txn{index: s.index, table: c.Table, version: version}), true
 }
 
-func (s *State) outcome(x txn) Result {
+func (ts *TableStore) outcome(x txn) Result {
 	r := Result{Index: x.index, Version: x.version}
-	if t, ok := s.tables.Get(x.table); ok {
+	if t, ok := ts.tables.Get(x.table); ok {
 		r.Table = t.newest
 	}
 	return r
@@ -243,11 +243,11 @@ func (s *State) outcome(x txn) Result {
 
 // admit returns the table if the commit is valid in this state.
 func (c *CommitSegments) admit(s *State) (*table, error) {
-	t, ok := s.tables.Get(c.Table)
+	t, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
 		return nil, fault.Errorf(fault.TableNotFound, "table number %d does not exist or was dropped", c.Table)
 	}
-	if _, open := s.open.Get(c.Epoch); !open && !failpoint.On(failpoint.CommitAnyEpoch) {
+	if _, open := s.Epochs.open.Get(c.Epoch); !open && !failpoint.On(failpoint.CommitAnyEpoch) {
 		return nil, fault.Errorf(fault.Conflict, "epoch %d is closed: the node has restarted since then", c.Epoch)
 	}
 	if t.schemas[c.SchemaID] == nil {
@@ -267,10 +267,10 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 	}
 
 	for _, id := range c.files() {
-		if _, known := s.segments.Get(id); known {
+		if _, known := s.TableStore.segments.Get(id); known {
 			return nil, fault.Errorf(fault.Conflict, "segment %s was committed by another commit", id)
 		}
-		if _, gone := s.shards.Get(id); gone {
+		if _, gone := s.Topology.shards.Get(id); gone {
 			return nil, fault.Errorf(fault.Conflict, "segment %s was committed and has expired", id)
 		}
 	}
@@ -284,13 +284,13 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 	if err := t.checkKeysAt(c); err != nil {
 		return nil, err
 	}
-	return t, s.admitStripes(c.Stripes)
+	return t, s.Topology.admitStripes(c.Stripes)
 }
 
-func (s *State) duplicates(table TableID, batches []wire.BatchID) []Duplicate {
+func (ts *TableStore) duplicates(table TableID, batches []wire.BatchID) []Duplicate {
 	var dups []Duplicate
 	for _, b := range batches {
-		if v, ok := s.CommittedBatch(table, b); ok {
+		if v, ok := ts.CommittedBatch(table, b); ok {
 			dups = append(dups, Duplicate{b, v})
 		}
 	}
@@ -304,7 +304,7 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.checkFreeOfHolds(&t, c.Hold, slices.Sorted(maps.Keys(changes)), c.Operation == OperationMerge); err != nil {
+	if err := s.TableStore.checkFreeOfHolds(s.time, &t, c.Hold, slices.Sorted(maps.Keys(changes)), c.Operation == OperationMerge); err != nil {
 		return Result{}, err
 	}
 	if err := c.checkHeldRows(s, &t, changes); err != nil {
@@ -313,23 +313,23 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	if err := c.checkKeepsArchived(s, &t, changes); err != nil {
 		return Result{}, err
 	}
-	removed, err := s.changeSegments(&t, changes, version)
+	removed, err := s.TableStore.changeSegments(&t, changes, version)
 	if err != nil {
 		return Result{}, err
 	}
-	s.addStripes(c.Stripes)
+	s.Topology.addStripes(c.Stripes)
 	if c.Delete != nil {
-		edit(&s.segments).Set(c.Delete.File.Segment, segmentRef{t.id, version})
+		edit(&s.TableStore.segments).Set(c.Delete.File.Segment, segmentRef{t.id, version})
 	}
 	if c.Hold != "" {
 		t.holds = t.holdsBeside(c.Hold, s.time)
 	}
 	for _, id := range c.Remove {
-		if !s.isLiveIn(id, t.id) {
-			edit(&s.wanted).Delete(id)
+		if !s.TableStore.isLiveIn(id, t.id) {
+			edit(&s.Vaults.wanted).Delete(id)
 		}
 	}
-	added := s.add(&t, c.newSegments(version), version)
+	added := s.TableStore.add(&t, c.newSegments(version), version)
 	entry := Commit{
 		Operation: cmp.Or(c.Operation, "append"), Detail: c.Detail, Key: c.Key,
 		Segments: len(added), SchemaID: t.newest.Schema.ID, TotalRows: -removed,
@@ -346,14 +346,14 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	t.remember(c, version, s.time)
 	r := s.commitTo(&t, entry)
 
-	e, open := s.open.Get(c.Epoch)
+	e, open := s.Epochs.open.Get(c.Epoch)
 	if failpoint.On(failpoint.CommitAnyEpoch) && !open {
 		return r, nil
 	}
 	txns := e.txns.Edit()
 	txns.Put(c.Txn, txn{s.index, t.id, version})
 	txns.Trim(txnWindow, func(txn) bool { return false })
-	edit(&s.open).Set(c.Epoch, &epoch{e.node, txns})
+	edit(&s.Epochs.open).Set(c.Epoch, &epoch{e.node, txns})
 	return r, nil
 }
 
@@ -372,12 +372,12 @@ func (c *CommitSegments) newSegments(version Version) []Segment {
 }
 
 // add appends segments to t, ordered by id.
-func (s *State) add(t *table, segments []Segment, version Version) []*Segment {
+func (ts *TableStore) add(t *table, segments []Segment, version Version) []*Segment {
 	if len(segments) == 0 {
 		return nil
 	}
 	added := make([]*Segment, len(segments))
-	refs := edit(&s.segments)
+	refs := edit(&ts.segments)
 	for i, seg := range segments {
 		seg.Added = version
 		seg.Removed = 0

@@ -42,13 +42,13 @@ func (c *CreateTable) apply(s *State) (Result, error) {
 	}
 
 	if c.Reserved != 0 {
-		if err := s.checkReserved(c.Reserved); err != nil {
+		if err := s.TableStore.checkReserved(c.Reserved); err != nil {
 			return Result{}, err
 		}
 		return s.createAs(c.CreateTable, c.Reserved)
 	}
-	s.lastTable++
-	return s.createAs(c.CreateTable, s.lastTable)
+	s.TableStore.lastID++
+	return s.createAs(c.CreateTable, s.TableStore.lastID)
 }
 
 func (c *CreateTable) tableNames() []string { return []string{c.Name} }
@@ -63,20 +63,20 @@ func (*ReserveTable) kind() kind { return kind{"reserve_table", onFollower} }
 func (*ReserveTable) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (*ReserveTable) apply(s *State) (Result, error) {
-	s.lastTable++
-	return Result{Reserved: s.lastTable}, nil
+	s.TableStore.lastID++
+	return Result{Reserved: s.TableStore.lastID}, nil
 }
 
 // Reserve returns a state in which the ids of tables up to id were given out.
 func (s *State) Reserve(id TableID) *State {
 	next := *s
-	next.lastTable = max(s.lastTable, id)
+	next.TableStore.lastID = max(s.TableStore.lastID, id)
 	return &next
 }
 
 // createAs creates a table with an unused id.
 func (s *State) createAs(c wire.CreateTable, id TableID) (Result, error) {
-	if err := s.checkFree(c.Name); err != nil {
+	if err := s.Namespace.checkFree(c.Name); err != nil {
 		return Result{}, err
 	}
 	t, err := newTable(c)
@@ -84,12 +84,12 @@ func (s *State) createAs(c wire.CreateTable, id TableID) (Result, error) {
 		return Result{}, err
 	}
 
-	if err := s.checkPolicy(t); err != nil {
+	if err := s.Vaults.checkPolicy(t); err != nil {
 		return Result{}, err
 	}
 
 	t.id = id
-	edit(&s.names).Set(t.name, t.id)
+	edit(&s.Namespace.tables).Set(t.name, t.id)
 	return s.commitTo(t, Commit{Operation: "create", SchemaID: 1}), nil
 }
 
@@ -102,7 +102,7 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 
 	if old, err := s.tableNamed(c.Create.Name); err == nil {
 		r := Result{Table: old.newest, Version: old.newest.Version}
-		r.Duplicates = s.duplicates(old.id, c.Producers)
+		r.Duplicates = s.TableStore.duplicates(old.id, c.Producers)
 		r.Duplicate = c.Create.IfNotExists
 		if r.Duplicate {
 			return r, nil
@@ -115,15 +115,15 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 		}
 	}
 
-	if err := s.checkReserved(c.Table); err != nil {
+	if err := s.TableStore.checkReserved(c.Table); err != nil {
 		return Result{}, err
 	}
 	return s.createAs(*c.Create, c.Table)
 }
 
 // checkReserved rejects the id of a new table that was not reserved, or is in use.
-func (s *State) checkReserved(id TableID) error {
-	if id <= 0 || id > s.lastTable || s.tableEvenDropped(id) != nil {
+func (ts *TableStore) checkReserved(id TableID) error {
+	if id <= 0 || id > ts.lastID || ts.tableEvenDropped(id) != nil {
 		return fault.Errorf(fault.InvalidArgument, "table number %d is not reserved", id)
 	}
 	return nil
@@ -170,17 +170,17 @@ func (c *CommitSegments) restoreFor(s *State) error {
 			return err
 		}
 	}
-	if err := s.checkReserved(c.Table); err != nil {
+	if err := s.TableStore.checkReserved(c.Table); err != nil {
 		return err
 	}
-	if err := s.checkFree(c.Restore.Name); err != nil {
+	if err := s.Namespace.checkFree(c.Restore.Name); err != nil {
 		return err
 	}
 	t, created, err := c.Restore.restored(c.Table)
 	if err != nil {
 		return err
 	}
-	edit(&s.names).Set(t.name, t.id)
+	edit(&s.Namespace.tables).Set(t.name, t.id)
 	s.commitTo(t, created)
 	return nil
 }

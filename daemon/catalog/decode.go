@@ -102,8 +102,8 @@ func (d *decoder) take(r record) error {
 	case r.Meta != nil:
 		d.s.index = r.Meta.Index
 		d.s.time = r.Meta.Time
-		d.s.lastEpoch = r.Meta.LastEpoch
-		d.s.lastTable = r.Meta.LastTable
+		d.s.Epochs.last = r.Meta.LastEpoch
+		d.s.TableStore.lastID = r.Meta.LastTable
 		d.s.protocol = r.Meta.Protocol
 		d.s.follow = r.Meta.Follow
 		return d.takeRecovery(r.Meta.Recovery)
@@ -166,11 +166,11 @@ func (d *decoder) takeProposal(r proposalRecord) error {
 }
 
 func (d *decoder) takeEpoch(r epochRecord) error {
-	if _, there := d.s.open.Get(r.ID); there || r.ID == 0 || r.ID > d.s.lastEpoch || r.Node == "" {
+	if _, there := d.s.Epochs.open.Get(r.ID); there || r.ID == 0 || r.ID > d.s.Epochs.last || r.Node == "" {
 		return fmt.Errorf("epoch %d of node %q is invalid or a duplicate", r.ID, r.Node)
 	}
 	d.epoch = &epoch{r.Node, immutable.NewWindow[txn]()}
-	d.s.open.Set(r.ID, d.epoch)
+	d.s.Epochs.open.Set(r.ID, d.epoch)
 	return nil
 }
 
@@ -186,9 +186,9 @@ func (d *decoder) takeTable(r tableRecord) error {
 		return err
 	}
 
-	_, nameThere := d.s.names.Get(r.Name)
+	_, nameThere := d.s.Namespace.tables.Get(r.Name)
 	nameThere = nameThere && r.Dropped == nil
-	if d.s.tableEvenDropped(r.ID) != nil || nameThere || r.ID <= 0 || r.ID > d.s.lastTable {
+	if d.s.TableStore.tableEvenDropped(r.ID) != nil || nameThere || r.ID <= 0 || r.ID > d.s.TableStore.lastID {
 		return fmt.Errorf("table %d, %q, is invalid or a duplicate", r.ID, r.Name)
 	}
 
@@ -251,13 +251,13 @@ func (d *decoder) takeSegment(s *Segment) error {
 		again = last.ID == s.ID && last.Removed != 0 && last.Removed <= s.Since()
 	}
 
-	ref, known := d.s.segments.Get(s.ID)
-	if here := slices.Contains(d.s.tablesOf(s.ID), d.table.id); here && !again || known && ref.added != s.Added {
+	ref, known := d.s.TableStore.segments.Get(s.ID)
+	if here := slices.Contains(d.s.TableStore.tablesOf(s.ID), d.table.id); here && !again || known && ref.added != s.Added {
 		return fmt.Errorf("segment %s is a duplicate", s.ID)
 	}
-	d.s.refer(s.ID, d.table.id, s.Added)
+	d.s.TableStore.refer(s.ID, d.table.id, s.Added)
 	if file := s.DeletedFile(); file != 0 {
-		d.s.refer(file, d.table.id, s.Deleted.Version)
+		d.s.TableStore.refer(file, d.table.id, s.Deleted.Version)
 	}
 	if s.IsArchived() {
 		d.archived[s.ID] = true
@@ -287,12 +287,12 @@ func (d *decoder) finishTable() error {
 	}
 
 	if d.dropped != nil {
-		d.s.dropped.Set(t.id, &droppedTable{t, d.dropped.At, d.dropped.By})
+		d.s.TableStore.dropped.Set(t.id, &droppedTable{t, d.dropped.At, d.dropped.By})
 		return nil
 	}
 
-	d.s.tables.Set(t.id, t)
-	d.s.names.Set(t.name, t.id)
+	d.s.TableStore.tables.Set(t.id, t)
+	d.s.Namespace.tables.Set(t.name, t.id)
 	return nil
 }
 
@@ -323,7 +323,7 @@ func (d *decoder) takeEnd(r endRecord) error {
 
 func (d *decoder) takeVault(r record) error {
 	if v := r.Vault; v != nil {
-		if _, twice := d.s.vaults.Set(v.Name, *v); twice || v.Name == "" {
+		if _, twice := d.s.Vaults.byName.Set(v.Name, *v); twice || v.Name == "" {
 			return fmt.Errorf("vault %q is invalid or a duplicate", v.Name)
 		}
 		return nil
@@ -334,9 +334,9 @@ func (d *decoder) takeVault(r record) error {
 		return nil
 	}
 	if c := r.Copies; c.Until.IsZero() {
-		d.s.copies.Set(c.Segment, c.Vaults)
+		d.s.Vaults.copies.Set(c.Segment, c.Vaults)
 	} else {
-		d.s.wanted.Set(c.Segment, c.Until)
+		d.s.Vaults.wanted.Set(c.Segment, c.Until)
 	}
 	return nil
 }
@@ -350,15 +350,15 @@ func (d *decoder) takeNames(r record) error {
 	case r.Statement != nil:
 		return takeEntry(d.s.statements, r.Statement.ID, r.Statement.Table)
 	case r.Schema != nil:
-		if _, twice := d.s.schemas.Set(r.Schema.Name, struct{}{}); twice {
+		if _, twice := d.s.Namespace.schemas.Set(r.Schema.Name, struct{}{}); twice {
 			return fmt.Errorf("schema %q is a duplicate", r.Schema.Name)
 		}
 		return checkSchemaName(r.Schema.Name)
 	}
-	if err := d.s.checkFree(r.View.Name); err != nil {
+	if err := d.s.Namespace.checkFree(r.View.Name); err != nil {
 		return err
 	}
-	d.s.views.Set(r.View.Name, r.View)
+	d.s.Namespace.views.Set(r.View.Name, r.View)
 	return checkView(r.View)
 }
 
@@ -367,7 +367,7 @@ func (d *decoder) takeRecovery(r *Recovery) error {
 		return nil
 	}
 	for _, x := range r.InDoubt {
-		if x.First > x.Last || x.Last > d.s.lastEpoch {
+		if x.First > x.Last || x.Last > d.s.Epochs.last {
 			return fmt.Errorf("epochs %d to %d are invalid", x.First, x.Last)
 		}
 	}

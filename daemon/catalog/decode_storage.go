@@ -25,17 +25,17 @@ func (d *decoder) takeStorage(r record) error {
 }
 
 func (d *decoder) takeNode(n *Node) error {
-	if _, twice := d.s.nodes.Set(n.ID, n); twice || n.ID == "" || n.State != NodeUp && n.State != NodeDown && n.State != NodeLost {
+	if _, twice := d.s.Topology.nodes.Set(n.ID, n); twice || n.ID == "" || n.State != NodeUp && n.State != NodeDown && n.State != NodeLost {
 		return fmt.Errorf("node %q, %q, is invalid or a duplicate", n.ID, n.State)
 	}
 	return nil
 }
 
 func (d *decoder) takeDisk(k *Disk) error {
-	if _, ok := d.s.nodes.Get(k.Node); !ok {
+	if _, ok := d.s.Topology.nodes.Get(k.Node); !ok {
 		return fmt.Errorf("disk %q belongs to node %q, which does not exist", k.ID, k.Node)
 	}
-	if _, twice := d.s.disks.Set(k.ID, k); twice || k.ID == "" || !k.State.known() {
+	if _, twice := d.s.Topology.disks.Set(k.ID, k); twice || k.ID == "" || !k.State.known() {
 		return fmt.Errorf("disk %q, %q, is invalid or a duplicate", k.ID, k.State)
 	}
 	return nil
@@ -51,8 +51,8 @@ func (d *decoder) takeGroup(g Group) error {
 
 	seen := map[string]bool{"": true}
 	for _, slot := range g.Slots {
-		_, there := d.s.disks.Get(slot.Disk)
-		_, thereFrom := d.s.disks.Get(slot.From)
+		_, there := d.s.Topology.disks.Get(slot.Disk)
+		_, thereFrom := d.s.Topology.disks.Get(slot.From)
 		if !there || seen[slot.Disk] || slot.From != "" && (!thereFrom || seen[slot.From]) {
 			return fmt.Errorf("group %d: slot %+v is invalid", g.ID, slot)
 		}
@@ -61,7 +61,7 @@ func (d *decoder) takeGroup(g Group) error {
 	}
 
 	entry := &group{Group: g, stripes: immutable.NewMap[SegmentID, struct{}](), missing: make([]int, len(g.Slots))}
-	if _, twice := d.s.groups.Set(g.ID, entry); twice {
+	if _, twice := d.s.Topology.groups.Set(g.ID, entry); twice {
 		return fmt.Errorf("group %d is a duplicate", g.ID)
 	}
 
@@ -80,7 +80,7 @@ func (d *decoder) takeStripe(r stripeRecord) error {
 	}
 
 	for _, m := range r.Data {
-		if _, referred := d.s.segments.Get(m.Segment); referred {
+		if _, referred := d.s.TableStore.segments.Get(m.Segment); referred {
 			st.live++
 		}
 	}
@@ -103,19 +103,19 @@ func (d *decoder) takeStripe(r stripeRecord) error {
 	}
 
 	if r.Missing != 0 {
-		d.s.incomplete.Set(r.ID, struct{}{})
+		d.s.Topology.incomplete.Set(r.ID, struct{}{})
 	}
 
 	g.stripes.Set(r.ID, struct{}{})
 	g.bytes += st.slotBytes()
 	g.data += st.dataBytes()
-	d.s.stripes.Set(r.ID, st)
+	d.s.Topology.stripes.Set(r.ID, st)
 	return nil
 }
 
 // groupOf returns the group of a stripe, and records the stripe's data shards.
 func (d *decoder) groupOf(st Stripe) (*group, error) {
-	g, ok := d.s.groups.Get(st.Group)
+	g, ok := d.s.Topology.groups.Get(st.Group)
 	if !ok || len(st.Data) == 0 || st.Data[0].Segment != st.ID || len(st.Data) > g.Scheme.Data {
 		return nil, fmt.Errorf("stripe %s of group %d is invalid", st.ID, st.Group)
 	}
@@ -123,7 +123,7 @@ func (d *decoder) groupOf(st Stripe) (*group, error) {
 		return nil, fmt.Errorf("stripe %s has %d parity shards; want %d", st.ID, len(st.Parity), parity)
 	}
 	for _, m := range st.Data {
-		if _, twice := d.s.shards.Set(m.Segment, st.ID); twice {
+		if _, twice := d.s.Topology.shards.Set(m.Segment, st.ID); twice {
 			return nil, fmt.Errorf("segment %s is in two stripes", m.Segment)
 		}
 	}
@@ -136,22 +136,22 @@ func (d *decoder) takeGarbage(r garbageRecord) error {
 		return err
 	}
 	for _, m := range r.Data {
-		if _, referred := d.s.segments.Get(m.Segment); referred {
+		if _, referred := d.s.TableStore.segments.Get(m.Segment); referred {
 			return fmt.Errorf("segment %s is garbage but is referenced", m.Segment)
 		}
 	}
 	if r.Slots == 0 || r.Slots&^r.Stripe.used(g.Scheme) != 0 {
 		return fmt.Errorf("garbage stripe %s lists slots that it does not use", r.ID)
 	}
-	d.s.garbage.Set(r.ID, &garbageStripe{r.Stripe, r.Slots, r.Replaced})
+	d.s.Topology.garbage.Set(r.ID, &garbageStripe{r.Stripe, r.Slots, r.Replaced})
 	return nil
 }
 
 // checkShards checks that every segment is in a stripe.
 func (d *decoder) checkShards() error {
 	var err error
-	d.s.segments.Scan(func(id SegmentID, _ segmentRef) bool {
-		if _, ok := d.s.shards.Get(id); !ok && !d.archived[id] {
+	d.s.TableStore.segments.Scan(func(id SegmentID, _ segmentRef) bool {
+		if _, ok := d.s.Topology.shards.Get(id); !ok && !d.archived[id] {
 			err = fmt.Errorf("segment %s is in no stripe", id)
 		}
 		return err == nil

@@ -31,14 +31,14 @@ func (t *table) definition() TableDefinition {
 }
 
 // Definition returns the definition of a table, which must exist in s.
-func (s *State) Definition(id TableID) TableDefinition {
-	t, _ := s.tables.Get(id)
+func (ts *TableStore) Definition(id TableID) TableDefinition {
+	t, _ := ts.tables.Get(id)
 	return t.definition()
 }
 
 // HasDefinition reports whether a table exists with this definition.
-func (s *State) HasDefinition(id TableID, d TableDefinition) bool {
-	t, ok := s.tables.Get(id)
+func (ts *TableStore) HasDefinition(id TableID, d TableDefinition) bool {
+	t, ok := ts.tables.Get(id)
 	return ok && t.has(d)
 }
 
@@ -114,10 +114,10 @@ func (s *State) DefinitionBytes() (total int64) {
 		}
 	}
 
-	s.tables.Scan(func(_ TableID, t *table) bool { add(t); return true })
-	s.dropped.Scan(func(_ TableID, d *droppedTable) bool { add(d.table); return true })
-	s.views.Scan(func(_ string, v *wire.View) bool { total += ViewBytes(v.Query); return true })
-	return total + int64(s.schemas.Len())*columnBytes
+	s.TableStore.tables.Scan(func(_ TableID, t *table) bool { add(t); return true })
+	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool { add(d.table); return true })
+	s.Namespace.views.Scan(func(_ string, v *wire.View) bool { total += ViewBytes(v.Query); return true })
+	return total + int64(s.Namespace.schemas.Len())*columnBytes
 }
 
 // ViewBytes estimates the memory of a view with this query.

@@ -88,10 +88,10 @@ func (c *CommitSegments) deletedFromNew() map[SegmentID]int64 {
 }
 
 // changeSegments applies changes to live segments of t, a copy of the table, and returns how many rows it has lost.
-func (s *State) changeSegments(t *table, changes map[SegmentID]segmentChange, version Version) (rows int64, err error) {
+func (ts *TableStore) changeSegments(t *table, changes map[SegmentID]segmentChange, version Version) (rows int64, err error) {
 	var old, next []*Segment
 	for _, id := range slices.Sorted(maps.Keys(changes)) {
-		seg := s.liveEntry(t, id)
+		seg := ts.liveEntry(t, id)
 		if seg == nil {
 			continue
 		}
@@ -112,18 +112,6 @@ func (s *State) changeSegments(t *table, changes map[SegmentID]segmentChange, ve
 	}
 	t.replace(old, next, version)
 	return rows, nil
-}
-
-// liveEntry returns the entry of a segment in the newest version of a table, or nil.
-func (s *State) liveEntry(t *table, id SegmentID) *Segment {
-	ref, _ := s.segments.Get(id)
-	for seg := range t.live.From(&Segment{ID: id, Added: ref.added}) {
-		if seg.ID == id {
-			return seg
-		}
-		break
-	}
-	return nil
 }
 
 // replace ends live entries with a version, and adds others.

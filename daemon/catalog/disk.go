@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
@@ -30,20 +31,20 @@ type AddDisk struct {
 func (*AddDisk) kind() kind { return kind{"add_disk", onFollower} }
 
 func (c *AddDisk) audit(before *State, _ Result) audit.Entry {
-	return audit.Entry{Change: "disk add", Object: c.Disk.ID, Detail: "node " + before.nodeName(c.Node)}
+	return audit.Entry{Change: "disk add", Object: c.Disk.ID, Detail: "node " + before.Topology.nodeName(c.Node)}
 }
 
 func (c *AddDisk) apply(s *State) (Result, error) {
-	if err := s.checkNodeUp(c.Node); err != nil {
+	if err := s.Topology.checkNodeUp(c.Node); err != nil {
 		return Result{}, err
 	}
 	if err := CheckText("disk id", c.Disk.ID, MaxIDBytes); err != nil {
 		return Result{}, err
 	}
-	if err := s.CheckAttach(c.Node, c.Disk.ID); err != nil {
+	if err := s.Topology.CheckAttach(c.Node, c.Disk.ID); err != nil {
 		return Result{}, err
 	}
-	s.attachDisk(c.Node, c.Disk)
+	s.Topology.attachDisk(s.time, c.Node, c.Disk)
 	return Result{}, nil
 }
 
@@ -59,14 +60,14 @@ func (c *RemoveDisk) audit(*State, Result) audit.Entry {
 }
 
 func (c *RemoveDisk) apply(s *State) (Result, error) {
-	if _, ok := s.disks.Get(c.Disk); !ok {
+	if _, ok := s.Topology.disks.Get(c.Disk); !ok {
 		return Result{}, noSuchDisk(c.Disk)
 	}
-	if groups := s.groupsOn(c.Disk); len(groups) > 0 {
+	if groups := s.Topology.groupsOn(c.Disk); len(groups) > 0 {
 		return Result{}, fault.Errorf(fault.Conflict, "disk %s still has slots in %s", c.Disk, fault.Count(len(groups), "placement group")).
 			WithHint("tarn disk drain %s", c.Disk)
 	}
-	edit(&s.disks).Delete(c.Disk)
+	edit(&s.Topology.disks).Delete(c.Disk)
 	return Result{}, nil
 }
 
@@ -87,7 +88,7 @@ func (c *SetDiskState) audit(before *State, _ Result) audit.Entry {
 }
 
 func (c *SetDiskState) apply(s *State) (Result, error) {
-	d, ok := s.disks.Get(c.Disk)
+	d, ok := s.Topology.disks.Get(c.Disk)
 	if !ok {
 		return Result{}, noSuchDisk(c.Disk)
 	}
@@ -105,12 +106,12 @@ func (c *SetDiskState) apply(s *State) (Result, error) {
 		next.Drains = true
 	}
 
-	s.setDisk(&next, c.State, c.Reason)
+	s.Topology.setDisk(s.time, &next, c.State, c.Reason)
 	switch {
 	case c.State == DiskLost && d.State != DiskLost:
-		s.markDiskMissing(d.ID)
+		s.Topology.markDiskMissing(d.ID)
 	case c.State != DiskLost && d.State == DiskLost:
-		s.readmitIncomplete() // the disk may have shards that could not be rebuilt
+		s.Topology.readmitIncomplete() // the disk may have shards that could not be rebuilt
 	}
 
 	return Result{}, nil
@@ -133,7 +134,7 @@ func (c *DescribeDisk) audit(*State, Result) audit.Entry {
 }
 
 func (c *DescribeDisk) apply(s *State) (Result, error) {
-	d, ok := s.disks.Get(c.Disk)
+	d, ok := s.Topology.disks.Get(c.Disk)
 	if !ok {
 		return Result{}, noSuchDisk(c.Disk)
 	}
@@ -148,7 +149,7 @@ func (c *DescribeDisk) apply(s *State) (Result, error) {
 	if c.Cost != nil {
 		next.Cost = *c.Cost
 	}
-	edit(&s.disks).Set(d.ID, &next)
+	edit(&s.Topology.disks).Set(d.ID, &next)
 	return Result{}, nil
 }
 
@@ -165,19 +166,19 @@ func (c DescribeDisk) String() string {
 }
 
 // CheckAttach returns fault.Conflict if another node that is up has the disk.
-func (s *State) CheckAttach(node, disk string) error {
-	if d, ok := s.disks.Get(disk); ok && d.Node != node && s.nodeIs(d.Node, NodeUp) && d.State != DiskDown {
-		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s, which is up: this disk is a copy", disk, s.nodeName(d.Node)).
+func (top *Topology) CheckAttach(node, disk string) error {
+	if d, ok := top.disks.Get(disk); ok && d.Node != node && top.nodeIs(d.Node, NodeUp) && d.State != DiskDown {
+		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s, which is up: this disk is a copy", disk, top.nodeName(d.Node)).
 			WithHint("remove one of the two disks, or stop that node if the disk has moved")
 	}
 	return nil
 }
 
 // attachDisk records a disk of a node.
-func (s *State) attachDisk(node string, facts DiskFacts) {
-	d, known := s.disks.Get(facts.ID)
+func (top *Topology) attachDisk(now time.Time, node string, facts DiskFacts) {
+	d, known := top.disks.Get(facts.ID)
 	if !known {
-		d = &Disk{ID: facts.ID, State: DiskUp, Since: s.time}
+		d = &Disk{ID: facts.ID, State: DiskUp, Since: now}
 	}
 
 	next := *d
@@ -189,7 +190,7 @@ func (s *State) attachDisk(node string, facts DiskFacts) {
 	if d.State == DiskDown || d.State == DiskSuspect || d.LostWithNode {
 		next.State = DiskUp
 		next.Reason = ""
-		next.Since = s.time
+		next.Since = now
 		next.LostWithNode = false
 	}
 
@@ -202,25 +203,25 @@ func (s *State) attachDisk(node string, facts DiskFacts) {
 		next.Reason = OperatorSaid
 	}
 
-	edit(&s.disks).Set(next.ID, &next)
+	edit(&top.disks).Set(next.ID, &next)
 	if d.State == DiskLost { // its slots have moved to other disks
-		s.readmitIncomplete()
+		top.readmitIncomplete()
 		return
 	}
 
-	for _, g := range s.groupsOn(next.ID) { // the disk may have shards that could not be rebuilt
-		s.readmit(g)
+	for _, g := range top.groupsOn(next.ID) { // the disk may have shards that could not be rebuilt
+		top.readmit(g)
 	}
 }
 
-func (s *State) setDisk(d *Disk, state DiskState, reason string) {
+func (top *Topology) setDisk(now time.Time, d *Disk, state DiskState, reason string) {
 	next := *d
 	if next.State != state {
-		next.Since = s.time
+		next.Since = now
 	}
 	next.State = state
 	next.Reason = reason
-	edit(&s.disks).Set(next.ID, &next)
+	edit(&top.disks).Set(next.ID, &next)
 }
 
 func noSuchDisk(id string) error {
@@ -228,29 +229,29 @@ func noSuchDisk(id string) error {
 }
 
 // Disks returns all disks, ordered by id. Do not change them, because they are shared.
-func (s *State) Disks() []*Disk { return s.disks.Values() }
+func (top *Topology) Disks() []*Disk { return top.disks.Values() }
 
 // Disk returns a disk. Do not change it, because it is shared.
-func (s *State) Disk(id string) (*Disk, bool) { return s.disks.Get(id) }
+func (top *Topology) Disk(id string) (*Disk, bool) { return top.disks.Get(id) }
 
 // Readable reports whether a disk can be read, according to the catalog: neither the disk nor its
 // node is down or lost.
-func (s *State) Readable(disk string) bool {
-	d, ok := s.disks.Get(disk)
+func (top *Topology) Readable(disk string) bool {
+	d, ok := top.disks.Get(disk)
 	if !ok || d.State == DiskDown || d.State == DiskLost {
 		return false
 	}
-	n, ok := s.nodes.Get(d.Node)
+	n, ok := top.nodes.Get(d.Node)
 	return ok && n.State == NodeUp
 }
 
-func (s *State) disksOf(node string) []*Disk {
-	return slices.DeleteFunc(s.Disks(), func(d *Disk) bool { return d.Node != node })
+func (top *Topology) disksOf(node string) []*Disk {
+	return slices.DeleteFunc(top.Disks(), func(d *Disk) bool { return d.Node != node })
 }
 
 // diskHolds reports whether the shards on a disk count as existing.
-func (s *State) diskHolds(id string) bool {
-	d, ok := s.disks.Get(id)
+func (top *Topology) diskHolds(id string) bool {
+	d, ok := top.disks.Get(id)
 	return ok && (d.State != DiskLost || failpoint.On(failpoint.CountLostDisk))
 }
 

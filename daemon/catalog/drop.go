@@ -42,16 +42,16 @@ func (c *DropTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	edit(&s.names).Delete(t.name)
-	edit(&s.tables).Delete(t.id)
+	edit(&s.Namespace.tables).Delete(t.name)
+	edit(&s.TableStore.tables).Delete(t.id)
 	if c.IfVersion != 0 {
 		s.discardAll(t)
 		return Result{Version: t.newest.Version}, nil
 	}
 
-	edit(&s.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by)})
-	if s.dropped.Len() > maxDropped {
-		s.purge(s.droppedByAge()[0])
+	edit(&s.TableStore.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by)})
+	if s.TableStore.dropped.Len() > maxDropped {
+		s.purge(s.TableStore.droppedByAge()[0])
 	}
 
 	return Result{Version: t.newest.Version}, nil
@@ -82,13 +82,13 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	if err := checkTableName(t.name); err != nil {
 		return Result{}, err
 	}
-	if kind := s.kindOf(t.name); kind != "" {
+	if kind := s.Namespace.kindOf(t.name); kind != "" {
 		return Result{}, fault.Errorf(fault.TableExists, "%s %q exists, so the dropped one needs another name", kind, t.name).
-			WithHint("tarn table undrop %s --as %s", c.Name, s.unusedName(t.name))
+			WithHint("tarn table undrop %s --as %s", c.Name, s.Namespace.unusedName(t.name))
 	}
 
-	edit(&s.dropped).Delete(t.id)
-	edit(&s.names).Set(t.name, t.id)
+	edit(&s.TableStore.dropped).Delete(t.id)
+	edit(&s.Namespace.tables).Set(t.name, t.id)
 	return s.commitTo(&t, Commit{Operation: "undrop", SchemaID: t.lastCommit().SchemaID}), nil
 }
 
@@ -103,15 +103,15 @@ func (*PurgeDropped) audit(*State, Result) audit.Entry { return audit.Entry{} }
 // space of all disks.
 func (*PurgeDropped) apply(s *State) (Result, error) {
 	wanted := int64(1)
-	for _, d := range s.Disks() {
+	for _, d := range s.Topology.Disks() {
 		wanted += d.Bytes / 20
 	}
 
-	for _, d := range s.droppedByAge() {
+	for _, d := range s.TableStore.droppedByAge() {
 		if wanted <= 0 {
 			break
 		}
-		wanted -= s.bytesOnlyOf(d.table)
+		wanted -= s.TableStore.bytesOnlyOf(d.table)
 		s.purge(d)
 	}
 
@@ -142,29 +142,29 @@ type Dropped struct {
 }
 
 // Dropped returns the tables that can be brought back, the last dropped first.
-func (s *State) Dropped() []Dropped {
+func (ts *TableStore) Dropped() []Dropped {
 	var all []Dropped
-	for _, d := range s.droppedByAge() {
-		all = append(all, Dropped{d.newest, d.at, d.by, s.bytesOnlyOf(d.table), d.at.Add(KeepDropped)})
+	for _, d := range ts.droppedByAge() {
+		all = append(all, Dropped{d.newest, d.at, d.by, ts.bytesOnlyOf(d.table), d.at.Add(KeepDropped)})
 	}
 	slices.Reverse(all)
 	return all
 }
 
 // HasDropped reports whether there are tables that can be brought back.
-func (s *State) HasDropped() bool { return s.dropped.Len() > 0 }
+func (ts *TableStore) HasDropped() bool { return ts.dropped.Len() > 0 }
 
 // droppedByAge returns the dropped tables, the first dropped first.
-func (s *State) droppedByAge() []*droppedTable {
-	all := s.dropped.Values()
+func (ts *TableStore) droppedByAge() []*droppedTable {
+	all := ts.dropped.Values()
 	slices.SortStableFunc(all, func(a, b *droppedTable) int { return a.at.Compare(b.at) })
 	return all
 }
 
 // lastDropped returns the table that was dropped last with that name, or nil.
-func (s *State) lastDropped(name string) *droppedTable {
+func (ts *TableStore) lastDropped(name string) *droppedTable {
 	var last *droppedTable
-	s.dropped.Scan(func(_ TableID, d *droppedTable) bool {
+	ts.dropped.Scan(func(_ TableID, d *droppedTable) bool {
 		if d.name == name && (last == nil || !d.at.Before(last.at)) {
 			last = d
 		}
@@ -183,43 +183,22 @@ func (d *droppedTable) missing() error {
 		WithHint("tarn table undrop %s", d.name)
 }
 
-// tableEvenDropped returns a table, also if it was dropped and can be brought back, or nil.
-func (s *State) tableEvenDropped(id TableID) *table {
-	if t, ok := s.tables.Get(id); ok {
-		return t
-	}
-	if d, ok := s.dropped.Get(id); ok {
-		return d.table
-	}
-	return nil
-}
-
 // discardAll removes the references to all segments of a table.
 func (s *State) discardAll(t *table) {
 	s.discard(t.id, unreferenced(slices.Collect(t.all.All()), func(func(*Segment) bool) {}), false)
 }
 
-// unusedName returns a name such as "orders_2".
-func (s *State) unusedName(name string) string {
-	for n := 2; ; n++ {
-		next := name + "_" + strconv.Itoa(n)
-		if s.kindOf(next) == "" {
-			return next
-		}
-	}
-}
-
 // droppedNamed finds a dropped table by its name or id.
 func (s *State) droppedNamed(name string) (*droppedTable, error) {
-	if d := s.lastDropped(name); d != nil {
+	if d := s.TableStore.lastDropped(name); d != nil {
 		return d, nil
 	}
 	if id, err := strconv.ParseInt(name, 10, 64); err == nil {
-		if d, ok := s.dropped.Get(TableID(id)); ok {
+		if d, ok := s.TableStore.dropped.Get(TableID(id)); ok {
 			return d, nil
 		}
 	}
-	if _, there := s.names.Get(name); there {
+	if _, there := s.Namespace.tables.Get(name); there {
 		return nil, fault.Errorf(fault.TableExists, "table %q exists: it was not dropped", name).WithHint("tarn table list")
 	}
 	return nil, fault.Errorf(fault.TableNotFound, "there is no dropped table %q; dropped tables are kept for %d days, or until a full disk needs the space", name, KeepDropped/(24*time.Hour)).
@@ -227,8 +206,8 @@ func (s *State) droppedNamed(name string) (*droppedTable, error) {
 }
 
 // outdated returns the dropped table that is past KeepDropped the longest, or nil.
-func (s *State) outdated(now time.Time) *droppedTable {
-	all := s.droppedByAge()
+func (ts *TableStore) outdated(now time.Time) *droppedTable {
+	all := ts.droppedByAge()
 	if len(all) == 0 || now.Sub(all[0].at) < KeepDropped {
 		return nil
 	}
@@ -237,14 +216,14 @@ func (s *State) outdated(now time.Time) *droppedTable {
 
 // purge deletes a dropped table: its segments become garbage.
 func (s *State) purge(d *droppedTable) {
-	edit(&s.dropped).Delete(d.id)
+	edit(&s.TableStore.dropped).Delete(d.id)
 	s.discardAll(d.table)
 }
 
 // bytesOnlyOf returns how much space a table takes: the size of its segments that no other table has.
-func (s *State) bytesOnlyOf(t *table) (total int64) {
+func (ts *TableStore) bytesOnlyOf(t *table) (total int64) {
 	for seg := range t.lastEntries() {
-		if _, shared := s.shared.Get(seg.ID); !shared {
+		if _, shared := ts.shared.Get(seg.ID); !shared {
 			total += seg.Bytes
 		}
 	}

@@ -61,7 +61,7 @@ func TestUndropByID(t *testing.T) {
 	w.must(dropTable("t"))
 	second := w.must(createTable("t")).Table
 	w.must(dropTable("t"))
-	if got := w.s.Dropped(); len(got) != 2 || got[0].Table.ID != second.ID {
+	if got := w.s.TableStore.Dropped(); len(got) != 2 || got[0].Table.ID != second.ID {
 		t.Errorf("dropped tables: got %+v; want the last dropped first", got)
 	}
 	if got := w.must(undrop(fmt.Sprint(first.ID), "")).Table; got.ID != first.ID {
@@ -84,7 +84,7 @@ func TestDroppedTablesExpire(t *testing.T) {
 		t.Error("the table does not expire")
 	}
 	w.must(Command{Change: &ExpireVersions{}, Time: dropped.Add(KeepDropped)})
-	if got := garbage(w.s); len(got) != 1 || len(w.s.Dropped()) != 0 {
+	if got := garbage(w.s); len(got) != 1 || len(w.s.TableStore.Dropped()) != 0 {
 		t.Errorf("a week later: garbage %v; want the segment", got)
 	}
 	w.refuse(undrop("t", ""), fault.TableNotFound)
@@ -102,7 +102,7 @@ func TestFullDiskTakesDroppedTables(t *testing.T) {
 		w.must(dropTable(name))
 	}
 	w.must(Command{Change: &PurgeDropped{}})
-	if got := w.s.Dropped(); len(got) != 1 || got[0].Table.Name != "c" {
+	if got := w.s.TableStore.Dropped(); len(got) != 1 || got[0].Table.Name != "c" {
 		t.Errorf("left are %d tables; want only the last one", len(got))
 	}
 }
@@ -111,7 +111,7 @@ func TestFullDiskTakesDroppedTables(t *testing.T) {
 func TestFailedLoadLeavesNoTable(t *testing.T) {
 	w, _, table := withTable(t)
 	w.must(Command{Change: &DropTable{Name: "t", ID: table.ID, IfVersion: table.Version}})
-	if got := w.s.Dropped(); len(got) != 0 {
+	if got := w.s.TableStore.Dropped(); len(got) != 0 {
 		t.Errorf("got %d dropped tables; want none", len(got))
 	}
 }
@@ -122,7 +122,7 @@ func TestDroppedTablesAreBounded(t *testing.T) {
 		w.must(dropTable("t"))
 		w.must(createTable("t"))
 	}
-	if got := len(w.s.Dropped()); got != maxDropped {
+	if got := len(w.s.TableStore.Dropped()); got != maxDropped {
 		t.Errorf("got %d dropped tables; want %d", got, maxDropped)
 	}
 }
@@ -173,7 +173,7 @@ func TestClockOfDroppedTables(t *testing.T) {
 	w.must(drop)
 
 	w.must(Command{Change: &SetClock{To: right}, Time: right})
-	if got := w.s.Dropped()[0].Time; got.After(right) {
+	if got := w.s.TableStore.Dropped()[0].Time; got.After(right) {
 		t.Errorf("the drop is from %v; want no later than %v", got, right)
 	}
 	back := undrop("t", "")

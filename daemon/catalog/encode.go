@@ -228,14 +228,14 @@ func (e *encoder) end() {
 }
 
 func (e *encoder) state(s *State) {
-	meta := metaRecord{s.index, s.time, s.lastEpoch, s.lastTable, nil, s.protocol, s.follow}
+	meta := metaRecord{s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow}
 	if s.recovery.Number > 0 {
 		meta.Recovery = &s.recovery
 	}
 
 	e.put(record{Meta: &meta})
 	s.Proposals.Each(func(id string, index uint64) { e.put(record{Proposal: &proposalRecord{id, index}}) })
-	s.open.Scan(func(id Epoch, o *epoch) bool {
+	s.Epochs.open.Scan(func(id Epoch, o *epoch) bool {
 		e.put(record{Epoch: &epochRecord{id, o.node}})
 		o.txns.Each(func(name string, x txn) {
 			e.put(record{Txn: &txnRecord{name, x.index, x.table, x.version}})
@@ -249,23 +249,23 @@ func (e *encoder) state(s *State) {
 	}
 
 	e.storage(s)
-	s.tables.Scan(func(_ TableID, t *table) bool {
+	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
 		e.table(t, nil)
 		return e.err == nil
 	})
 
-	s.dropped.Scan(func(_ TableID, d *droppedTable) bool {
+	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool {
 		e.table(d.table, &dropRecord{d.at, d.by})
 		return e.err == nil
 	})
 
 	e.names(s)
-	s.stripes.Scan(func(_ SegmentID, st *stripe) bool {
+	s.Topology.stripes.Scan(func(_ SegmentID, st *stripe) bool {
 		e.put(record{Stripe: &stripeRecord{st.Stripe, st.missing, st.gone, st.quarantined}})
 		return e.err == nil
 	})
 
-	s.garbage.Scan(func(_ SegmentID, d *garbageStripe) bool {
+	s.Topology.garbage.Scan(func(_ SegmentID, d *garbageStripe) bool {
 		e.put(record{Garbage: &garbageRecord{d.Stripe, d.slots, d.replaced}})
 		return e.err == nil
 	})
@@ -273,23 +273,23 @@ func (e *encoder) state(s *State) {
 }
 
 func (e *encoder) names(s *State) {
-	for _, name := range s.schemas.Keys() {
+	for _, name := range s.Namespace.schemas.Keys() {
 		e.put(record{Schema: &schemaRecord{name}})
 	}
-	for _, v := range s.Views() {
+	for _, v := range s.Namespace.Views() {
 		e.put(record{View: v})
 	}
 	s.statements.Each(func(id string, table TableID) { e.put(record{Statement: &statementRecord{id, table}}) })
 }
 
 func (e *encoder) storage(s *State) {
-	for _, n := range s.Nodes() {
+	for _, n := range s.Topology.Nodes() {
 		e.put(record{Node: n})
 	}
-	for _, d := range s.Disks() {
+	for _, d := range s.Topology.Disks() {
 		e.put(record{Disk: d})
 	}
-	for _, g := range s.Groups() {
+	for _, g := range s.Topology.Groups() {
 		e.put(record{Group: &g})
 	}
 }
@@ -316,14 +316,14 @@ func hashText(h *xxh3.Hasher) string {
 }
 
 func (e *encoder) vaults(s *State) {
-	for _, v := range s.vaults.Values() {
+	for _, v := range s.Vaults.byName.Values() {
 		e.put(record{Vault: &v})
 	}
-	s.copies.Scan(func(id SegmentID, names []string) bool {
+	s.Vaults.copies.Scan(func(id SegmentID, names []string) bool {
 		e.put(record{Copies: &copiesRecord{Segment: id, Vaults: names}})
 		return e.err == nil
 	})
-	s.wanted.Scan(func(id SegmentID, until time.Time) bool {
+	s.Vaults.wanted.Scan(func(id SegmentID, until time.Time) bool {
 		e.put(record{Copies: &copiesRecord{Segment: id, Until: until}})
 		return e.err == nil
 	})

@@ -232,7 +232,7 @@ func checkDecoded(t testing.TB) func(*State, error) error {
 			return err
 		}
 		for _, table := range s.Tables() {
-			tbl, _ := s.tables.Get(table.ID)
+			tbl, _ := s.TableStore.tables.Get(table.ID)
 			for _, c := range tbl.commits.View() {
 				if tbl.at(c).Schema == nil {
 					t.Fatalf("table %q version %d has no schema", table.Name, c.Version)

@@ -21,29 +21,23 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 	if err := CheckText("node id", c.Node, MaxIDBytes); err != nil {
 		return Result{}, err
 	}
-	if s.nodeIs(c.Node, NodeLost) { // its disks count as lost, so it must register first
-		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered", s.nodeName(c.Node)).WithHint("restart the node")
+	if s.Topology.nodeIs(c.Node, NodeLost) { // its disks count as lost, so it must register first
+		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered", s.Topology.nodeName(c.Node)).WithHint("restart the node")
 	}
-	if s.lastEpoch+1 == 0 {
+	if s.Epochs.last+1 == 0 {
 		return Result{}, fault.Errorf(fault.LimitExceeded, "all epochs have been used up")
 	}
 
-	open := edit(&s.open)
-	var last []Epoch
-	open.Scan(func(e Epoch, o *epoch) bool {
-		if o.node == c.Node {
-			last = append(last, e)
-		}
-		return true
-	})
+	s.Epochs.close(c.Node)
+	s.Epochs.last++
+	edit(&s.Epochs.open).Set(s.Epochs.last, &epoch{c.Node, immutable.NewWindow[txn]()})
+	return Result{Epoch: s.Epochs.last}, nil
+}
 
-	for _, e := range last {
-		open.Delete(e)
-	}
-
-	s.lastEpoch++
-	open.Set(s.lastEpoch, &epoch{c.Node, immutable.NewWindow[txn]()})
-	return Result{Epoch: s.lastEpoch}, nil
+// Epochs has the open epoch of each node. All other epochs up to the last are closed.
+type Epochs struct {
+	last Epoch
+	open immutable.Map[Epoch, *epoch]
 }
 
 // epoch is an open epoch.
@@ -59,10 +53,10 @@ type txn struct {
 	version Version
 }
 
-// EpochOf returns the open epoch of a node, or 0.
-func (s *State) EpochOf(node string) Epoch {
+// Of returns the open epoch of a node, or 0.
+func (es *Epochs) Of(node string) Epoch {
 	var open Epoch
-	s.open.Scan(func(e Epoch, o *epoch) bool {
+	es.open.Scan(func(e Epoch, o *epoch) bool {
 		if o.node == node {
 			open = e
 		}
@@ -71,16 +65,16 @@ func (s *State) EpochOf(node string) Epoch {
 	return open
 }
 
-// closeEpochs closes the epoch of a node, so that nothing of it can be committed.
-func (s *State) closeEpochs(node string) {
-	for e := s.EpochOf(node); e != 0; e = s.EpochOf(node) {
-		edit(&s.open).Delete(e)
+// close closes the epoch of a node, so that nothing of it can be committed.
+func (es *Epochs) close(node string) {
+	for e := es.Of(node); e != 0; e = es.Of(node) {
+		edit(&es.open).Delete(e)
 	}
 }
 
-// LastEpoch returns the newest epoch, or 0 if none was opened.
-func (s *State) LastEpoch() Epoch { return s.lastEpoch }
+// Last returns the newest epoch, or 0 if none was opened.
+func (es *Epochs) Last() Epoch { return es.last }
 
-// MissesEpoch reports whether an epoch began after this state, so that this state is an outdated
+// Misses reports whether an epoch began after this state, so that this state is an outdated
 // copy. Epochs far above belong to an abandoned recovery and do not count.
-func (s *State) MissesEpoch(e Epoch) bool { return e > s.lastEpoch && e-s.lastEpoch < reservedEpochs/2 }
+func (es *Epochs) Misses(e Epoch) bool { return e > es.last && e-es.last < reservedEpochs/2 }

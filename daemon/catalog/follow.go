@@ -47,7 +47,7 @@ func (c *SetFollow) apply(s *State) (Result, error) {
 		s.promote()
 		return Result{}, nil
 	}
-	if s.follow == nil && s.tables.Len() > 0 {
+	if s.follow == nil && s.TableStore.tables.Len() > 0 {
 		return Result{}, fault.Errorf(fault.Conflict, "the cluster has tables of its own, so it cannot follow another one").
 			WithHint("use an empty cluster; or take single tables: tarn backup restore VAULT --table NAME")
 	}
@@ -90,7 +90,7 @@ func (s *State) promote() {
 // restoreHolds sets legal holds as another cluster had them, as far as their tables have the rows. Those of versions end, because the versions do.
 func (s *State) restoreHolds(holds []wire.Hold) {
 	for _, h := range holds {
-		if in, _ := s.legalHoldNamed(h.Name); h.Version == 0 && in == nil {
+		if in, _ := s.TableStore.legalHoldNamed(s.time, h.Name); h.Version == 0 && in == nil {
 			again := SetHold(h.Again())
 			_, _ = again.apply(s) // after an error it has changed nothing
 		}
@@ -142,8 +142,8 @@ func (t *table) checkCopiedOnce(c *CommitSegments) error {
 }
 
 // Continues reports whether a definition is that of a table or of a later version of it, and not of another table with its name.
-func (s *State) Continues(id TableID, d TableDefinition) bool {
-	t, ok := s.tables.Get(id)
+func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
+	t, ok := ts.tables.Get(id)
 	if !ok || len(d.Schemas) == 0 {
 		return false
 	}

@@ -21,7 +21,7 @@ func (*ForgetShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 // interrupted sweep is repeated.
 func (c *ForgetShards) apply(s *State) (Result, error) {
 	for _, m := range c.Shards {
-		s.forget(m.Stripe, m.Slots)
+		s.Topology.forget(m.Stripe, m.Slots)
 	}
 	return Result{}, nil
 }
@@ -34,23 +34,21 @@ type GarbageShards struct {
 
 // release removes the last reference to a segment. If no segment of its stripe has references, the
 // stripe becomes garbage. replaced says whether newer segments have its rows.
-func (s *State) release(id SegmentID, replaced bool) {
-	edit(&s.copies).Delete(id)
-	edit(&s.wanted).Delete(id)
-	at, onDisks := s.shards.Get(id)
+func (top *Topology) release(id SegmentID, replaced bool) {
+	at, onDisks := top.shards.Get(id)
 	if !onDisks { // it is archived
 		return
 	}
-	old, _ := s.stripes.Get(at)
+	old, _ := top.stripes.Get(at)
 	if old.live > 1 {
 		next := *old
 		next.live--
-		edit(&s.stripes).Set(at, &next)
+		edit(&top.stripes).Set(at, &next)
 		return
 	}
 
-	g := s.editGroup(old.Group)
-	s.change(g, old, func(st *stripe) {
+	g := top.editGroup(old.Group)
+	top.change(g, old, func(st *stripe) {
 		st.missing = 0
 		st.gone = 0
 	})
@@ -58,61 +56,61 @@ func (s *State) release(id SegmentID, replaced bool) {
 	g.stripes.Delete(at)
 	g.bytes -= old.slotBytes()
 	g.data -= old.dataBytes()
-	edit(&s.stripes).Delete(at)
+	edit(&top.stripes).Delete(at)
 	for i := range g.Slots {
-		s.finishMove(g, i)
+		top.finishMove(g, i)
 	}
 
-	edit(&s.garbage).Set(at, &garbageStripe{old.Stripe, old.used(g.Scheme), replaced})
-	s.forget(at, s.lostSlots(g))
+	edit(&top.garbage).Set(at, &garbageStripe{old.Stripe, old.used(g.Scheme), replaced})
+	top.forget(at, top.lostSlots(g))
 }
 
 // lostSlots returns the slots of a group on lost disks, where no file needs to be deleted.
-func (s *State) lostSlots(g *group) Slots {
+func (top *Topology) lostSlots(g *group) Slots {
 	var lost Slots
 	for i, slot := range g.Slots {
-		if !s.diskHolds(slot.Disk) {
+		if !top.diskHolds(slot.Disk) {
 			lost |= slotBit(i)
 		}
 	}
 	return lost
 }
 
-func (s *State) forget(id SegmentID, slots Slots) {
-	d, ok := s.garbage.Get(id)
+func (top *Topology) forget(id SegmentID, slots Slots) {
+	d, ok := top.garbage.Get(id)
 	if !ok {
 		return
 	}
 	left := *d
 	left.slots &^= slots
 	if left.slots != 0 {
-		edit(&s.garbage).Set(id, &left)
+		edit(&top.garbage).Set(id, &left)
 		return
 	}
-	edit(&s.garbage).Delete(id)
+	edit(&top.garbage).Delete(id)
 	for _, m := range left.Data {
-		edit(&s.shards).Delete(m.Segment)
+		edit(&top.shards).Delete(m.Segment)
 	}
 }
 
 // dropGarbageOn removes the garbage on a lost disk from the list.
-func (s *State) dropGarbageOn(disk string) {
-	for _, d := range s.garbage.Values() {
-		g, ok := s.groups.Get(d.Group)
+func (top *Topology) dropGarbageOn(disk string) {
+	for _, d := range top.garbage.Values() {
+		g, ok := top.groups.Get(d.Group)
 		if !ok {
 			continue
 		}
 		for i, slot := range g.Slots {
 			if slot.Disk == disk {
-				s.forget(d.ID, slotBit(i))
+				top.forget(d.ID, slotBit(i))
 			}
 		}
 	}
 }
 
 // HasGarbage reports whether files of deleted stripes may still be on the disks of a group.
-func (s *State) HasGarbage(id GroupID) bool {
-	return slices.ContainsFunc(s.garbage.Values(), func(d *garbageStripe) bool { return d.Group == id })
+func (top *Topology) HasGarbage(id GroupID) bool {
+	return slices.ContainsFunc(top.garbage.Values(), func(d *garbageStripe) bool { return d.Group == id })
 }
 
 // GarbageStripe is a stripe that no version refers to, with the slots whose files may still exist.
@@ -125,10 +123,10 @@ type GarbageStripe struct {
 
 // Garbage returns the stripes that no version refers to and whose files may still exist, ordered by
 // id.
-func (s *State) Garbage() []GarbageStripe {
-	all := make([]GarbageStripe, 0, s.garbage.Len())
-	for _, d := range s.garbage.Values() {
-		g, _ := s.groups.Get(d.Group)
+func (top *Topology) Garbage() []GarbageStripe {
+	all := make([]GarbageStripe, 0, top.garbage.Len())
+	for _, d := range top.garbage.Values() {
+		g, _ := top.groups.Get(d.Group)
 		all = append(all, GarbageStripe{&d.Stripe, g.Group, d.slots, d.replaced})
 	}
 	return all

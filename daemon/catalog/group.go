@@ -29,17 +29,17 @@ func (*SetGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 // apply creates a placement group, or changes its disks. A shard on the old disk of a slot is
 // missing on the new disk until it is placed there.
 func (c *SetGroup) apply(s *State) (Result, error) {
-	old, there := s.groups.Get(c.ID)
+	old, there := s.Topology.groups.Get(c.ID)
 	if err := c.check(s, old); err != nil {
 		return Result{}, err
 	}
 
 	var g *group
 	if there {
-		g = s.editGroup(c.ID)
+		g = s.Topology.editGroup(c.ID)
 	} else {
 		g = &group{Group: Group{ID: c.ID, Tier: c.Tier}, stripes: immutable.NewMap[SegmentID, struct{}]()}
-		edit(&s.groups).Set(g.ID, g)
+		edit(&s.Topology.groups).Set(g.ID, g)
 	}
 
 	g.Tier = c.Tier
@@ -50,15 +50,15 @@ func (c *SetGroup) apply(s *State) (Result, error) {
 		case i == len(g.Slots):
 			g.Slots = append(g.Slots, Slot{Disk: disk})
 			g.missing = append(g.missing, 0)
-			s.markSlotMissing(g, i)
+			s.Topology.markSlotMissing(g, i)
 		case disk == g.Slots[i].From:
-			s.revertSlot(g, i)
+			s.Topology.revertSlot(g, i)
 		case disk != g.Slots[i].Disk:
-			s.moveSlot(g, i, disk)
+			s.Topology.moveSlot(g, i, disk)
 		}
 	}
 
-	s.readmit(g)
+	s.Topology.readmit(g)
 	return Result{}, nil
 }
 
@@ -74,14 +74,14 @@ func (*RemoveGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 // apply removes an empty group. A commit that has already chosen the group is rejected.
 func (c *RemoveGroup) apply(s *State) (Result, error) {
-	g, ok := s.groups.Get(c.ID)
+	g, ok := s.Topology.groups.Get(c.ID)
 	if !ok || g.Index != c.IfIndex {
 		return Result{}, fault.Errorf(fault.Conflict, "group %d has changed since index %d", c.ID, c.IfIndex)
 	}
-	if g.stripes.Len() > 0 || s.HasGarbage(c.ID) {
+	if g.stripes.Len() > 0 || s.Topology.HasGarbage(c.ID) {
 		return Result{}, fault.Errorf(fault.Conflict, "group %d has stripes", c.ID)
 	}
-	edit(&s.groups).Delete(c.ID)
+	edit(&s.Topology.groups).Delete(c.ID)
 	return Result{}, nil
 }
 
@@ -114,7 +114,7 @@ func (c *SetGroup) checkSlots(s *State, old *group) error {
 		if old != nil && i < len(old.Slots) && (id == old.Slots[i].Disk || id == old.Slots[i].From) {
 			continue
 		}
-		if d, ok := s.disks.Get(id); !ok || d.State != DiskUp || d.Tier != c.Tier {
+		if d, ok := s.Topology.disks.Get(id); !ok || d.State != DiskUp || d.Tier != c.Tier {
 			return fault.Errorf(fault.Conflict, "group %d: disk %s does not exist, is not up or is not in tier %s", c.ID, id, c.Tier)
 		}
 		if old != nil && i < len(old.Slots) && old.Slots[i].From != "" {
@@ -143,53 +143,53 @@ func checkScheme(sc tiering.Scheme) error {
 
 // moveSlot moves a slot to another disk. The old disk keeps its shards until all of them have
 // moved.
-func (s *State) moveSlot(g *group, i int, disk string) {
+func (top *Topology) moveSlot(g *group, i int, disk string) {
 	old := g.Slots[i].Disk
 	g.Slots[i] = Slot{Disk: disk}
-	if s.diskHolds(old) {
+	if top.diskHolds(old) {
 		g.Slots[i].From = old
 	}
-	s.eachStripe(g, i, func(st *stripe) {
+	top.eachStripe(g, i, func(st *stripe) {
 		if g.Slots[i].From != "" {
 			st.gone |= st.missing & slotBit(i)
 		}
 		st.missing |= slotBit(i)
 	})
-	s.finishMove(g, i)
+	top.finishMove(g, i)
 }
 
 // revertSlot cancels a move: the old disk gets the slot back.
-func (s *State) revertSlot(g *group, i int) {
+func (top *Topology) revertSlot(g *group, i int) {
 	g.Slots[i] = Slot{Disk: g.Slots[i].From}
-	s.eachStripe(g, i, func(st *stripe) {
+	top.eachStripe(g, i, func(st *stripe) {
 		st.missing = st.missing&^slotBit(i) | st.gone&slotBit(i)
 		st.gone &^= slotBit(i)
 	})
 }
 
 // markSlotMissing marks the slot's shard of every stripe as missing.
-func (s *State) markSlotMissing(g *group, i int) {
-	s.eachStripe(g, i, func(st *stripe) { st.missing |= slotBit(i) })
+func (top *Topology) markSlotMissing(g *group, i int) {
+	top.eachStripe(g, i, func(st *stripe) { st.missing |= slotBit(i) })
 }
 
 // endMove ends a move, because the old disk is no longer needed or is lost.
-func (s *State) endMove(g *group, i int) {
+func (top *Topology) endMove(g *group, i int) {
 	g.Slots[i].From = ""
-	s.eachStripe(g, i, func(st *stripe) { st.gone &^= slotBit(i) })
+	top.eachStripe(g, i, func(st *stripe) { st.gone &^= slotBit(i) })
 }
 
 // finishMove ends the move of a slot if no shard is missing any more.
-func (s *State) finishMove(g *group, i int) {
+func (top *Topology) finishMove(g *group, i int) {
 	if g.missing[i] == 0 && g.Slots[i].From != "" {
-		s.endMove(g, i)
+		top.endMove(g, i)
 	}
 }
 
 // eachStripe changes every stripe of the group that uses the slot.
-func (s *State) eachStripe(g *group, slot int, change func(*stripe)) {
+func (top *Topology) eachStripe(g *group, slot int, change func(*stripe)) {
 	g.stripes.Scan(func(id SegmentID, _ struct{}) bool {
-		if st, _ := s.stripes.Get(id); st.used(g.Scheme).Has(slot) {
-			s.change(g, st, change)
+		if st, _ := top.stripes.Get(id); st.used(g.Scheme).Has(slot) {
+			top.change(g, st, change)
 		}
 		return true
 	})
@@ -197,32 +197,32 @@ func (s *State) eachStripe(g *group, slot int, change func(*stripe)) {
 
 // markDiskMissing marks all shards of a lost disk as missing. A slot that was moving to it returns
 // to its old disk.
-func (s *State) markDiskMissing(id string) {
+func (top *Topology) markDiskMissing(id string) {
 	if failpoint.On(failpoint.KeepLostDisk) {
 		return
 	}
 
-	for _, old := range s.groupsOn(id) {
-		g := s.editGroup(old.ID)
+	for _, old := range top.groupsOn(id) {
+		g := top.editGroup(old.ID)
 		for i, slot := range g.Slots {
 			switch {
 			case slot.From == id:
-				s.endMove(g, i)
+				top.endMove(g, i)
 			case slot.Disk == id && slot.From != "":
-				s.revertSlot(g, i)
+				top.revertSlot(g, i)
 			case slot.Disk == id:
-				s.markSlotMissing(g, i)
+				top.markSlotMissing(g, i)
 			}
 		}
 	}
 
-	s.dropGarbageOn(id)
+	top.dropGarbageOn(id)
 }
 
 // groupsOn returns the groups with a slot on the disk, or moving away from it.
-func (s *State) groupsOn(disk string) []*group {
+func (top *Topology) groupsOn(disk string) []*group {
 	var on []*group
-	for _, g := range s.groups.Values() {
+	for _, g := range top.groups.Values() {
 		if slices.ContainsFunc(g.Slots, func(s Slot) bool { return s.Disk == disk || s.From == disk }) {
 			on = append(on, g)
 		}
@@ -231,17 +231,17 @@ func (s *State) groupsOn(disk string) []*group {
 }
 
 // Groups returns all placement groups, ordered by id. Do not change their slots, which are shared.
-func (s *State) Groups() []Group {
-	all := make([]Group, 0, s.groups.Len())
-	for _, g := range s.groups.Values() {
+func (top *Topology) Groups() []Group {
+	all := make([]Group, 0, top.groups.Len())
+	for _, g := range top.groups.Values() {
 		all = append(all, g.Group)
 	}
 	return all
 }
 
 // Group returns a placement group. Do not change its slots, which are shared.
-func (s *State) Group(id GroupID) (Group, bool) {
-	g, ok := s.groups.Get(id)
+func (top *Topology) Group(id GroupID) (Group, bool) {
+	g, ok := top.groups.Get(id)
 	if !ok {
 		return Group{}, false
 	}
@@ -250,8 +250,8 @@ func (s *State) Group(id GroupID) (Group, bool) {
 
 // GroupLoad returns the number of stripes of a group, the bytes that they take on the disk of each
 // slot, and for each slot how many shards are missing.
-func (s *State) GroupLoad(id GroupID) (stripes int, bytes int64, missing []int) {
-	g, ok := s.groups.Get(id)
+func (top *Topology) GroupLoad(id GroupID) (stripes int, bytes int64, missing []int) {
+	g, ok := top.groups.Get(id)
 	if !ok {
 		return 0, 0, nil
 	}
@@ -259,8 +259,8 @@ func (s *State) GroupLoad(id GroupID) (stripes int, bytes int64, missing []int) 
 }
 
 // GroupData returns the bytes of all segments in a group, without copies and parity.
-func (s *State) GroupData(id GroupID) int64 {
-	g, ok := s.groups.Get(id)
+func (top *Topology) GroupData(id GroupID) int64 {
+	g, ok := top.groups.Get(id)
 	if !ok {
 		return 0
 	}

@@ -27,8 +27,8 @@ func TestNoSlotWithoutADisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	g := s.Groups()[0]
+	g := s.Topology.Groups()[0]
 	if err := try(Command{Change: &SetGroup{ID: 1, IfIndex: g.Index, Tier: "hot", Scheme: copies, Disks: []string{"", "d2"}}}); err == nil {
-		t.Errorf("taken: the slots are %+v now", s.Groups()[0].Slots)
+		t.Errorf("taken: the slots are %+v now", s.Topology.Groups()[0].Slots)
 	}
 }

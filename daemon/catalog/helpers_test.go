@@ -67,7 +67,7 @@ func verdict(s *State, id SegmentID) Verdict { return s.Verdict("d1", SegmentFil
 // garbage returns the ids of the garbage.
 func garbage(s *State) []SegmentID {
 	ids := []SegmentID{}
-	for _, d := range s.Garbage() {
+	for _, d := range s.Topology.Garbage() {
 		ids = append(ids, d.ID)
 	}
 	return ids

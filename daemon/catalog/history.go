@@ -182,10 +182,10 @@ func (s *State) Entries(name, id string) (*Snapshot, []Commit, immutable.Sorted[
 }
 
 // EntriesOf returns the entries of one segment in a table, oldest first. It fails with fault.VersionNotFound if there are none.
-func (s *State) EntriesOf(table *Snapshot, segment string) (found []*Segment, _ error) {
+func (ts *TableStore) EntriesOf(table *Snapshot, segment string) (found []*Segment, _ error) {
 	id, _ := ParseSegmentID(segment) // no segment has id 0
-	ref, onDisk := s.segments.Get(id)
-	if t, ok := s.tables.Get(table.ID); ok {
+	ref, onDisk := ts.segments.Get(id)
+	if t, ok := ts.tables.Get(table.ID); ok {
 		for seg := range t.all.From(&Segment{ID: id, Added: ref.added}) {
 			if seg.ID == id {
 				found = append(found, seg)
@@ -214,7 +214,7 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 
 	whole := make([]*Segment, len(segments))
 	for i, id := range segments {
-		entries, err := s.EntriesOf(t.newest, id)
+		entries, err := s.TableStore.EntriesOf(t.newest, id)
 		if err != nil {
 			return nil, err
 		}
@@ -238,8 +238,8 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 
 // KeptSegments returns the segments of all kept versions of a table, each once. Versions that a rollback has taken back do not
 // count.
-func (s *State) KeptSegments(id TableID) []*Segment {
-	t, ok := s.tables.Get(id)
+func (ts *TableStore) KeptSegments(id TableID) []*Segment {
+	t, ok := ts.tables.Get(id)
 	if !ok {
 		return nil
 	}

@@ -131,7 +131,7 @@ func TestFullMinutesExpireLast(t *testing.T) {
 			t.Errorf("at %v: %v, %v; want version %d", at.Time, got, err, want.Version)
 		}
 	}
-	for _, g := range w.s.Garbage() {
+	for _, g := range w.s.Topology.Garbage() {
 		if !g.Replaced {
 			t.Fatalf("garbage %s is not marked as replaced", g.ID)
 		}

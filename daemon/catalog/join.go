@@ -66,7 +66,7 @@ func (c *AdmitNode) admit(s *State) (auth.State, error) {
 		return s.trust, err
 	}
 
-	_, there := s.nodes.Get(c.Node.Node)
+	_, there := s.Topology.nodes.Get(c.Node.Node)
 	again := len(next.Joins[c.Join].Used) == len(s.trust.Joins[c.Join].Used)
 	switch {
 	case !there && again:

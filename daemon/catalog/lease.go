@@ -39,7 +39,7 @@ func (c *HoldSegments) apply(s *State) (Result, error) {
 	if c.For < 0 || c.For > MaxHold {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "segments can be held for %v, not for %v", MaxHold, c.For)
 	}
-	old, ok := s.tables.Get(c.Table)
+	old, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
 		return Result{}, fault.Errorf(fault.TableNotFound, "table number %d does not exist or was dropped", c.Table)
 	}
@@ -53,7 +53,7 @@ func (c *HoldSegments) apply(s *State) (Result, error) {
 		}
 		t.holds = append(t.holds, hold{c.ID, s.time.Add(c.For), c.Version, c.Segments})
 	}
-	s.set(&t)
+	s.TableStore.set(&t)
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
@@ -100,17 +100,17 @@ func (c *HoldSegments) check(s *State, t *table) error {
 		}
 		return nil
 	}
-	return s.checkFreeOfHolds(t, c.ID, c.Segments, true)
+	return s.TableStore.checkFreeOfHolds(s.time, t, c.ID, c.Segments, true)
 }
 
 // checkFreeOfHolds rejects a commit, or a hold for it, that changes segments which others hold.
-func (s *State) checkFreeOfHolds(t *table, id string, changed []SegmentID, merges bool) error {
-	others := t.holdsBeside(id, s.time)
+func (ts *TableStore) checkFreeOfHolds(now time.Time, t *table, id string, changed []SegmentID, merges bool) error {
+	others := t.holdsBeside(id, now)
 	if len(others) == 0 {
 		return nil
 	}
 	for _, segment := range changed {
-		seg := s.liveEntry(t, segment)
+		seg := ts.liveEntry(t, segment)
 		if seg != nil && slices.ContainsFunc(others, func(h hold) bool { return h.against(seg, merges) }) {
 			return fault.Errorf(fault.Conflict, "segment %s of table %q is being changed", segment, t.name)
 		}
@@ -130,15 +130,15 @@ func (t *table) mergedSince(v Version) bool {
 }
 
 // MergedSince reports whether merges have replaced segments of a table after a version.
-func (s *State) MergedSince(table TableID, v Version) bool {
-	t, ok := s.tables.Get(table)
+func (ts *TableStore) MergedSince(table TableID, v Version) bool {
+	t, ok := ts.tables.Get(table)
 	return ok && t.mergedSince(v)
 }
 
 // HeldVersion returns the newest version of a table whose segments are held against merges, or 0. now is the clock of
 // the caller, because that of the cluster stands still between commands.
 func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
-	t, ok := s.tables.Get(table)
+	t, ok := s.TableStore.tables.Get(table)
 	if !ok {
 		return 0
 	}

@@ -62,7 +62,7 @@ func (c *SetHold) apply(s *State) (Result, error) {
 	if len(t.legal) > maxHolds {
 		return Result{}, fault.Errorf(fault.LimitExceeded, "table %q has %d holds, which is the limit", t.name, maxHolds).WithHint("tarn hold list")
 	}
-	s.set(&t)
+	s.TableStore.set(&t)
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
@@ -98,7 +98,7 @@ func (c *SetHold) newHold(s *State, t *table) (h legalHold, err error) {
 		h.Commit = &at.Commit
 	}
 
-	in, before := s.legalHoldNamed(c.Name)
+	in, before := s.TableStore.legalHoldNamed(s.time, c.Name)
 	if in != nil && in.id != t.id {
 		return h, fault.Errorf(fault.InvalidArgument, "hold %q is on table %q already", c.Name, in.name).WithHint("choose another name; tarn hold list shows the holds")
 	}
@@ -125,12 +125,12 @@ type ReleaseHold wire.ReleaseHold
 func (*ReleaseHold) kind() kind { return kind{"release_hold", onFollower} }
 
 func (c *ReleaseHold) audit(before *State, _ Result) audit.Entry {
-	in, _ := before.legalHoldNamed(c.Name)
+	in, _ := before.TableStore.legalHoldNamed(before.time, c.Name)
 	return audit.Entry{Change: "hold release", Object: c.Name, Detail: "table " + in.name}
 }
 
 func (c *ReleaseHold) apply(s *State) (Result, error) {
-	old, h := s.legalHoldNamed(c.Name)
+	old, h := s.TableStore.legalHoldNamed(s.time, c.Name)
 	if old == nil {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "there is no hold %q", c.Name).WithHint("tarn hold list")
 	}
@@ -141,7 +141,7 @@ func (c *ReleaseHold) apply(s *State) (Result, error) {
 
 	t := *old
 	t.putLegalHold(legalHold{released, h.Commit}, s.time)
-	s.set(&t)
+	s.TableStore.set(&t)
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
@@ -185,9 +185,9 @@ func (t *table) putLegalHold(h legalHold, now time.Time) {
 }
 
 // legalHoldNamed finds a hold that has not ended. The table is nil if there is none.
-func (s *State) legalHoldNamed(name string) (in *table, found legalHold) {
-	s.tables.Scan(func(_ TableID, t *table) bool {
-		i := slices.IndexFunc(t.legal, func(h legalHold) bool { return h.Name == name && h.Active(s.time) })
+func (ts *TableStore) legalHoldNamed(now time.Time, name string) (in *table, found legalHold) {
+	ts.tables.Scan(func(_ TableID, t *table) bool {
+		i := slices.IndexFunc(t.legal, func(h legalHold) bool { return h.Name == name && h.Active(now) })
 		if i >= 0 {
 			in = t
 			found = t.legal[i]
@@ -200,7 +200,7 @@ func (s *State) legalHoldNamed(name string) (in *table, found legalHold) {
 // LegalHolds returns the legal holds that have not ended, ordered by name.
 func (s *State) LegalHolds() []wire.Hold {
 	all := []wire.Hold{}
-	s.tables.Scan(func(_ TableID, t *table) bool {
+	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
 		for _, h := range t.legal {
 			if h.Active(s.time) {
 				all = append(all, wire.Hold{
@@ -227,7 +227,7 @@ func (t *table) checkHolds(now time.Time, change string, against func(legalHold)
 
 // CheckHeld returns the refusal to change rows of a table, if a legal hold keeps one of their segments, or nil.
 func (s *State) CheckHeld(table TableID, segments []*Segment) error {
-	t, ok := s.tables.Get(table)
+	t, ok := s.TableStore.tables.Get(table)
 	if !ok {
 		return nil
 	}
@@ -238,7 +238,7 @@ func (s *State) CheckHeld(table TableID, segments []*Segment) error {
 
 // IsHeld reports whether a legal hold keeps the rows that the newest version of a table has in a segment.
 func (s *State) IsHeld(table TableID, seg *Segment) bool {
-	t, ok := s.tables.Get(table)
+	t, ok := s.TableStore.tables.Get(table)
 	return ok && t.isHeld(seg, s.time)
 }
 
@@ -263,7 +263,7 @@ func (c *CommitSegments) checkHeldRows(s *State, t *table, changes map[SegmentID
 	}
 	var before, after []*Segment
 	for id, change := range changes {
-		seg := s.liveEntry(t, id)
+		seg := s.TableStore.liveEntry(t, id)
 		if seg == nil {
 			continue
 		}

@@ -207,7 +207,7 @@ func TestHeldVersion(t *testing.T) {
 	}
 	h.s = reencoded(t, h.s)
 	check("after a restart", true)
-	if _, _, ok := h.s.SegmentOf(want[0].ID); !ok {
+	if _, _, ok := h.s.TableStore.SegmentOf(want[0].ID); !ok {
 		t.Error("a segment of the held version has no table")
 	}
 
@@ -305,8 +305,9 @@ func TestRecoveryKeepsHolds(t *testing.T) {
 			Stripes: []FoundStripe{foundCopies(file, "d1")},
 			Deleted: []FoundDeletion{{file, h.table.ID, map[SegmentID]int64{NewSegmentID(h.e, 5): 4, NewSegmentID(h.e, 2): 1}}},
 		}
-		s, told, err := h.s.Recovered("storage", "x", h.s.Time(), h.e).Restore(
+		s, told, err := Restore(h.s.Recovered("storage", "x", h.s.Time(), h.e),
 			RegisterNode{Node: "storage", Name: "storage", Protocols: BuildProtocols(), Disks: []DiskFacts{{"d1", "hot", 1 << 40}}}, found)
+
 		if err != nil || len(told.Rejected) > 0 {
 			t.Fatalf("%v, %v", err, told.Rejected)
 		}

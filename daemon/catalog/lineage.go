@@ -48,22 +48,22 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 		next.time = at
 	}
 
-	first := s.lastEpoch + 1
-	s.open.Scan(func(e Epoch, _ *epoch) bool {
+	first := s.Epochs.last + 1
+	s.Epochs.open.Scan(func(e Epoch, _ *epoch) bool {
 		first = min(first, e)
 		return true
 	})
 
-	last := max(s.lastEpoch, seen)
-	next.lastEpoch = last + min(reservedEpochs, math.MaxUint32-last)
-	next.lastTable += reservedTables
-	next.open = immutable.NewMap[Epoch, *epoch]()
+	last := max(s.Epochs.last, seen)
+	next.Epochs.last = last + min(reservedEpochs, math.MaxUint32-last)
+	next.TableStore.lastID += reservedTables
+	next.Epochs.open = immutable.NewMap[Epoch, *epoch]()
 	next.recovery = Recovery{
 		Number: s.recovery.Number + 1, ID: id, Node: node, Time: next.time,
-		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.lastEpoch}),
+		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.Epochs.last}),
 	}
 
-	for _, n := range s.Nodes() {
+	for _, n := range s.Topology.Nodes() {
 		if n.ID == node || n.State != NodeUp {
 			continue
 		}
@@ -71,7 +71,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 		down.State = NodeDown
 		down.Reason = "the cluster was recovered without it"
 		down.Since = next.time
-		edit(&next.nodes).Set(down.ID, &down)
+		edit(&next.Topology.nodes).Set(down.ID, &down)
 	}
 
 	return &next
@@ -91,23 +91,23 @@ func (s *State) AfterRecovery(number uint64) *State {
 // Recovery returns the newest recovery. Its Number is 0 if there was none.
 func (s *State) Recovery() Recovery { return s.recovery }
 
-// recovering reports whether a recovery is so recent that some nodes may not have compared their
+// isRecent reports whether a recovery is so recent that some nodes may not have compared their
 // disks with the new catalog.
-func (s *State) recovering() bool {
+func (r Recovery) isRecent(now time.Time) bool {
 	const comparedWithin = 24 * time.Hour
-	return s.recovery.Number > 0 && s.time.Sub(s.recovery.Time) < comparedWithin
+	return r.Number > 0 && now.Sub(r.Time) < comparedWithin
 }
 
 // inDoubt reports whether files of an epoch may belong to a commit that a recovery lost.
-func (s *State) inDoubt(e Epoch) bool {
-	return slices.ContainsFunc(s.recovery.InDoubt, func(r EpochRange) bool { return r.First <= e && e <= r.Last })
+func (r Recovery) inDoubt(e Epoch) bool {
+	return slices.ContainsFunc(r.InDoubt, func(x EpochRange) bool { return x.First <= e && e <= x.Last })
 }
 
 // InDoubt reports whether a file that the catalog does not know may belong to a commit that a
 // recovery lost.
 func (s *State) InDoubt(f ShardFile) bool {
-	_, known := s.shards.Get(f.ID)
-	return !known && s.inDoubt(f.ID.Epoch())
+	_, known := s.Topology.shards.Get(f.ID)
+	return !known && s.recovery.inDoubt(f.ID.Epoch())
 }
 
 // Lineage returns the number and id of the newest recovery as a text, or "0". Compare lineages with

@@ -28,10 +28,10 @@ func TestRecoveredState(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if next.Index() != 5 || next.Lineage() != "1-x" || s.Lineage() != "0" || next.EpochOf("a") != 0 {
-		t.Errorf("index %d, lineage %s after %s, open epoch %d; want 5, 1-x after 0, none", next.Index(), next.Lineage(), s.Lineage(), next.EpochOf("a"))
+	if next.Index() != 5 || next.Lineage() != "1-x" || s.Lineage() != "0" || next.Epochs.Of("a") != 0 {
+		t.Errorf("index %d, lineage %s after %s, open epoch %d; want 5, 1-x after 0, none", next.Index(), next.Lineage(), s.Lineage(), next.Epochs.Of("a"))
 	}
-	if n, _ := next.Node("b"); n.State != NodeDown {
+	if n, _ := next.Topology.Node("b"); n.State != NodeDown {
 		t.Errorf("the other node is %s; want down", n.State)
 	}
 	for epoch, want := range map[Epoch]Verdict{1: Trash, 2: Wait, 3: Wait, 1 << 16: Wait} {

@@ -133,40 +133,40 @@ func (l *Location) Spare() int { return l.Group.Scheme.Parity - l.Lost().Len() }
 
 // Locate returns where a segment is. It also finds segments that have expired, as long as their
 // stripe has other live segments.
-func (s *State) Locate(id SegmentID) (Location, bool) {
-	at, ok := s.shards.Get(id)
+func (top *Topology) Locate(id SegmentID) (Location, bool) {
+	at, ok := top.shards.Get(id)
 	if !ok {
 		return Location{}, false
 	}
-	st, ok := s.stripes.Get(at)
+	st, ok := top.stripes.Get(at)
 	if !ok {
 		return Location{}, false
 	}
-	return s.location(st, max(0, st.slotOf(id))), true
+	return top.location(st, max(0, st.slotOf(id))), true
 }
 
-func (s *State) location(st *stripe, slot int) Location {
-	g, _ := s.groups.Get(st.Group)
+func (top *Topology) location(st *stripe, slot int) Location {
+	g, _ := top.groups.Get(st.Group)
 	return Location{Stripe: &st.Stripe, Group: g.Group, Slot: slot, Missing: st.missing, Gone: st.gone, Quarantined: st.quarantined}
 }
 
 // Incomplete calls f for every stripe with missing shards, ordered by id, until f returns false.
-func (s *State) Incomplete(f func(Location) bool) {
-	s.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
-		st, _ := s.stripes.Get(id)
-		return f(s.location(st, 0))
+func (top *Topology) Incomplete(f func(Location) bool) {
+	top.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
+		st, _ := top.stripes.Get(id)
+		return f(top.location(st, 0))
 	})
 }
 
 // Stripes calls f for every stripe of a group, ordered by id and starting at from, until f returns
 // false.
-func (s *State) Stripes(id GroupID, from SegmentID, f func(Location) bool) {
-	g, ok := s.groups.Get(id)
+func (top *Topology) Stripes(id GroupID, from SegmentID, f func(Location) bool) {
+	g, ok := top.groups.Get(id)
 	if !ok {
 		return
 	}
 	for id := range g.stripes.From(from) {
-		if st, _ := s.stripes.Get(id); !f(s.location(st, 0)) {
+		if st, _ := top.stripes.Get(id); !f(top.location(st, 0)) {
 			return
 		}
 	}
@@ -188,16 +188,16 @@ const (
 func (s *State) Verdict(disk string, f ShardFile) Verdict {
 	at := f.ID
 	if f.Parity < 0 {
-		at, _ = s.shards.Get(f.ID)
+		at, _ = s.Topology.shards.Get(f.ID)
 	}
-	if st, ok := s.stripes.Get(at); ok {
-		return s.belongs(disk, st, f)
+	if st, ok := s.Topology.stripes.Get(at); ok {
+		return s.Topology.belongs(disk, st, f, s.recovery.isRecent(s.time))
 	}
-	if _, gone := s.garbage.Get(at); gone {
+	if _, gone := s.Topology.garbage.Get(at); gone {
 		return Trash
 	}
-	_, open := s.open.Get(f.ID.Epoch())
-	if open || s.inDoubt(f.ID.Epoch()) || f.ID.Epoch() == 0 || f.ID.Epoch() > s.lastEpoch {
+	_, open := s.Epochs.open.Get(f.ID.Epoch())
+	if open || s.recovery.inDoubt(f.ID.Epoch()) || f.ID.Epoch() == 0 || f.ID.Epoch() > s.Epochs.last {
 		return Wait
 	}
 	return Trash
@@ -207,8 +207,8 @@ func (s *State) Verdict(disk string, f ShardFile) Verdict {
 // the file in its current epoch e, and it is not committed. When the node declares that it will
 // never commit the file, the file is trash.
 func (s *State) OwnedBy(node string, e Epoch, f ShardFile) bool {
-	epoch, open := s.open.Get(e)
-	_, committed := s.shards.Get(f.ID)
+	epoch, open := s.Epochs.open.Get(e)
+	_, committed := s.Topology.shards.Get(f.ID)
 	return open && epoch.node == node && f.ID.Epoch() == e && !committed
 }
 
@@ -216,8 +216,8 @@ func (s *State) OwnedBy(node string, e Epoch, f ShardFile) bool {
 // still be needed. For example, an evicted disk can return with shards that were not rebuilt yet,
 // or a recovery may have lost the move of a slot. So the shard stays until the stripe is complete
 // on readable disks, and until all nodes had time to report missing shards after a recovery.
-func (s *State) belongs(disk string, st *stripe, f ShardFile) Verdict {
-	g, _ := s.groups.Get(st.Group)
+func (top *Topology) belongs(disk string, st *stripe, f ShardFile, recovering bool) Verdict {
+	g, _ := top.groups.Get(st.Group)
 	for i, slot := range g.Slots {
 		if slot.Disk != disk && slot.From != disk {
 			continue
@@ -226,46 +226,8 @@ func (s *State) belongs(disk string, st *stripe, f ShardFile) Verdict {
 			return Keep
 		}
 	}
-	if at := s.location(st, 0); at.Missing != 0 || at.Unread(s.Readable) != 0 || s.recovering() {
+	if at := top.location(st, 0); at.Missing != 0 || at.Unread(top.Readable) != 0 || recovering {
 		return Wait
 	}
 	return Trash
-}
-
-// SegmentOf returns the newest entry of a segment that a version refers to, and the newest snapshot of its table. If
-// several tables have the segment, it is the first in whose newest version it is. Do not change them, because they are
-// shared.
-func (s *State) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bool) {
-	ref, _ := s.segments.Get(id)
-	for _, table := range s.tablesOf(id) {
-		t := s.tableEvenDropped(table)
-		next := t.lastEntry(id, ref.added)
-		if next == nil { // it is a file with deleted rows
-			return nil, nil, false
-		}
-		if !ok || seg.Removed != 0 && next.Removed == 0 {
-			seg = next
-			in = t.newest
-			ok = true
-		}
-	}
-	return seg, in, ok
-}
-
-// Current returns the entry of a segment in the newest version of a table, or nil. moved says whether others may have its
-// rows, because it was merged or rolled back; otherwise all of its rows were deleted.
-func (s *State) Current(table TableID, id SegmentID) (seg *Segment, moved bool) {
-	ref, known := s.segments.Get(id)
-	t, ok := s.tables.Get(table)
-	if !known || !ok {
-		return nil, true
-	}
-	last := t.lastEntry(id, ref.added)
-	if last == nil || last.Removed == 0 {
-		return last, last == nil
-	}
-
-	commits := t.commits.View()
-	i, kept := findVersion(commits, last.Removed)
-	return nil, !kept || slices.Contains([]string{OperationMerge, "rollback", "recover"}, commits[i].Operation)
 }

@@ -340,15 +340,15 @@ func (m *machine) Schema(t *rapid.T) {
 
 func (m *machine) checkNames(t *rapid.T) {
 	views := map[string]string{}
-	for _, v := range m.s.Views() {
+	for _, v := range m.s.Namespace.Views() {
 		views[v.Name] = v.Query
 	}
 	if !maps.Equal(views, m.views) {
 		t.Fatalf("views: got %v; want %v", views, m.views)
 	}
 	_, kept := m.kept["s"]
-	if want := kept || m.taken("s.a") || m.taken("s.b"); m.s.HasSchema("s") != want || len(m.s.Schemas()) > 0 != want {
-		t.Fatalf("schemas %v; want s: %v", m.s.Schemas(), want)
+	if want := kept || m.taken("s.a") || m.taken("s.b"); m.s.Namespace.HasSchema("s") != want || len(m.s.Namespace.Schemas()) > 0 != want {
+		t.Fatalf("schemas %v; want s: %v", m.s.Namespace.Schemas(), want)
 	}
 }
 
@@ -765,14 +765,14 @@ func (m *machine) checkTable(t *rapid.T, name string, table *modelTable) {
 		t.Fatalf("history of %q: got %v, %v; want versions %v", name, got, err, kept)
 	}
 	for key, want := range table.keys {
-		if k, ok := m.s.CommittedKey(table.id, key); !ok || k.Version != want {
+		if k, ok := m.s.TableStore.CommittedKey(table.id, key); !ok || k.Version != want {
 			t.Fatalf("key %q of %q: got %+v, %v; want version %d", key, name, k, ok, want)
 		}
 	}
 	for producer, want := range table.versOf {
 		seq := table.seqs[producer]
-		v, ok := m.s.CommittedBatch(table.id, wire.BatchID{Producer: producer, Seq: seq})
-		if _, next := m.s.CommittedBatch(table.id, wire.BatchID{Producer: producer, Seq: seq + 1}); !ok || v != want || next {
+		v, ok := m.s.TableStore.CommittedBatch(table.id, wire.BatchID{Producer: producer, Seq: seq})
+		if _, next := m.s.TableStore.CommittedBatch(table.id, wire.BatchID{Producer: producer, Seq: seq + 1}); !ok || v != want || next {
 			t.Fatalf("producer %q of %q: got %d, %v, next %v; want %d and no next", producer, name, v, ok, next, want)
 		}
 	}

@@ -39,10 +39,10 @@ func TestViews(t *testing.T) {
 		t.Errorf("a snapshot of a view: %v; want UNSUPPORTED", err)
 	}
 
-	before, _ := w.s.View("v")
+	before, _ := w.s.Namespace.View("v")
 	w.must(Command{Change: &CreateView{CreateView: wire.CreateView{Name: "v", Query: "SELECT 3", IfNotExists: true}}})
 	w.must(Command{Change: &CreateView{CreateView: wire.CreateView{Name: "v", Query: "SELECT 4", Replace: true}}})
-	after, _ := w.s.View("v")
+	after, _ := w.s.Namespace.View("v")
 	if before.Query != "SELECT 1" || after.Query != "SELECT 4" || after.ID != before.ID {
 		t.Errorf("got %+v, then %+v; want the new query under the old id", before, after)
 	}
@@ -63,7 +63,7 @@ func TestViewsAtTheSameTime(t *testing.T) {
 	w.must(createView("shop.b", "SELECT 1"))
 	w.must(createView("c", "SELECT 1"))
 	replace := func(name, query string) Command {
-		return Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: query, Replace: true}, ViewsBehind: w.s.ViewsBehind(query)}}
+		return Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: query, Replace: true}, ViewsBehind: w.s.Namespace.ViewsBehind(query)}}
 	}
 
 	first := replace("a", `SELECT * FROM "shop"."B"`)
@@ -73,13 +73,13 @@ func TestViewsAtTheSameTime(t *testing.T) {
 	w.refuse(second, fault.Conflict)
 	w.must(other)
 
-	behind := w.s.ViewsBehind("SELECT * FROM a")
+	behind := w.s.Namespace.ViewsBehind("SELECT * FROM a")
 	w.must(replace("c", "SELECT 3"))
-	if w.s.ViewsBehind("SELECT * FROM a") != behind {
+	if w.s.Namespace.ViewsBehind("SELECT * FROM a") != behind {
 		t.Error("a view that a query does not read has changed the hash")
 	}
 	w.must(replace("shop.b", "SELECT 2"))
-	if w.s.ViewsBehind("SELECT * FROM a") == behind {
+	if w.s.Namespace.ViewsBehind("SELECT * FROM a") == behind {
 		t.Error("a view behind another one has not changed the hash")
 	}
 }
@@ -96,7 +96,7 @@ func TestSchemas(t *testing.T) {
 	w.must(createTable("main.orders"))
 	w.must(createView("shop.v", "SELECT 1"))
 	w.must(create("empty"))
-	if got := w.s.Schemas(); !slices.Equal(got, []string{"empty", "shop", "shop-2"}) {
+	if got := w.s.Namespace.Schemas(); !slices.Equal(got, []string{"empty", "shop", "shop-2"}) {
 		t.Errorf("schemas %q", got)
 	}
 
@@ -114,8 +114,8 @@ func TestSchemas(t *testing.T) {
 	w.must(Command{Change: &DropSchema{Name: "nosuch", IfExists: true}})
 	w.must(drop("empty", false))
 	w.must(drop("shop", true))
-	if got := w.s.Schemas(); !slices.Equal(got, []string{"shop-2"}) || len(w.s.Views()) != 0 {
-		t.Errorf("afterwards: schemas %q, %d views", got, len(w.s.Views()))
+	if got := w.s.Namespace.Schemas(); !slices.Equal(got, []string{"shop-2"}) || len(w.s.Namespace.Views()) != 0 {
+		t.Errorf("afterwards: schemas %q, %d views", got, len(w.s.Namespace.Views()))
 	}
 	w.must(undrop("shop.orders", ""))
 }
@@ -148,7 +148,7 @@ func TestRename(t *testing.T) {
 	}
 
 	w.must(commitOf(e, table, 2)) // it began before
-	if k, _ := w.s.CommittedKey(table.ID, "k"); k.Version != 2 {
+	if k, _ := w.s.TableStore.CommittedKey(table.ID, "k"); k.Version != 2 {
 		t.Errorf("the key has version %d; want 2", k.Version)
 	}
 	w.must(createTable(table.Name))

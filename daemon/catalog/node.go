@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"time"
+
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
@@ -31,20 +33,20 @@ func (c *RegisterNode) apply(s *State) (Result, error) {
 	}
 
 	n := &Node{ID: c.Node, Name: c.Name, Address: c.Address, Gossip: c.Gossip, Zone: c.Zone, Version: c.Version, Protocols: c.Protocols, NoMerge: c.NoMerge, State: NodeUp, Since: s.time}
-	if old, ok := s.nodes.Get(c.Node); ok && old.State == NodeUp {
+	if old, ok := s.Topology.nodes.Get(c.Node); ok && old.State == NodeUp {
 		n.Since = old.Since
 	}
 
-	edit(&s.nodes).Set(n.ID, n)
+	edit(&s.Topology.nodes).Set(n.ID, n)
 	there := map[string]bool{}
 	for _, facts := range c.Disks {
 		there[facts.ID] = true
-		s.attachDisk(c.Node, facts)
+		s.Topology.attachDisk(s.time, c.Node, facts)
 	}
 
-	for _, d := range s.disksOf(c.Node) {
+	for _, d := range s.Topology.disksOf(c.Node) {
 		if !there[d.ID] && d.State != DiskLost {
-			s.setDisk(d, DiskDown, "it was missing when its node started")
+			s.Topology.setDisk(s.time, d, DiskDown, "it was missing when its node started")
 		}
 	}
 
@@ -61,7 +63,7 @@ func (c *RegisterNode) check(s *State) error {
 	if err := c.Protocols.Check(c.Name, s.Protocol()); err != nil {
 		return err
 	}
-	if other := s.nodeNamed(c.Name); other != nil && other.ID != c.Node && other.State != NodeLost {
+	if other := s.Topology.nodeNamed(c.Name); other != nil && other.ID != c.Node && other.State != NodeLost {
 		return fault.Errorf(fault.Conflict, "the name %q belongs to node %s, which is %s", c.Name, other.ID, other.State).
 			WithHint("give the new node another --name; if the other node will not return: tarn node evict %s", c.Name)
 	}
@@ -75,7 +77,7 @@ func (c *RegisterNode) check(s *State) error {
 			return fault.Errorf(fault.Conflict, "disk %s is attached twice: one is a copy of the other", facts.ID)
 		}
 		seen[facts.ID] = true
-		if err := s.CheckAttach(c.Node, facts.ID); err != nil {
+		if err := s.Topology.CheckAttach(c.Node, facts.ID); err != nil {
 			return err
 		}
 	}
@@ -98,15 +100,15 @@ func (c *SetNodeState) audit(before *State, _ Result) audit.Entry {
 	if c.State != NodeLost {
 		return audit.Entry{}
 	}
-	return audit.Entry{Change: "node evict", Object: before.nodeName(c.Node), Detail: c.Reason}
+	return audit.Entry{Change: "node evict", Object: before.Topology.nodeName(c.Node), Detail: c.Reason}
 }
 
 func (c *SetNodeState) apply(s *State) (Result, error) {
-	n, ok := s.nodes.Get(c.Node)
+	n, ok := s.Topology.nodes.Get(c.Node)
 	if !ok {
 		return Result{}, noSuchNode(c.Node)
 	}
-	if c.Epoch != 0 && c.Epoch != s.EpochOf(c.Node) {
+	if c.Epoch != 0 && c.Epoch != s.Epochs.Of(c.Node) {
 		return Result{}, fault.Errorf(fault.Conflict, "node %q has restarted since epoch %d", n.Name, c.Epoch)
 	}
 
@@ -121,9 +123,10 @@ func (c *SetNodeState) apply(s *State) (Result, error) {
 	next.State = c.State
 	next.Reason = c.Reason
 	next.Since = s.time
-	edit(&s.nodes).Set(n.ID, &next)
+	edit(&s.Topology.nodes).Set(n.ID, &next)
 	if c.State == NodeLost {
-		s.evictNode(n.ID)
+		s.Epochs.close(n.ID)
+		s.Topology.evictNode(s.time, n.ID)
 	}
 
 	return Result{}, nil
@@ -137,42 +140,41 @@ type RemoveNode struct {
 func (*RemoveNode) kind() kind { return kind{"remove_node", onFollower} }
 
 func (c *RemoveNode) audit(before *State, _ Result) audit.Entry {
-	return audit.Entry{Change: "node remove", Object: before.nodeName(c.Node)}
+	return audit.Entry{Change: "node remove", Object: before.Topology.nodeName(c.Node)}
 }
 
 func (c *RemoveNode) apply(s *State) (Result, error) {
-	n, ok := s.nodes.Get(c.Node)
+	n, ok := s.Topology.nodes.Get(c.Node)
 	if !ok {
 		return Result{}, noSuchNode(c.Node)
 	}
-	if disks := s.disksOf(c.Node); len(disks) > 0 {
+	if disks := s.Topology.disksOf(c.Node); len(disks) > 0 {
 		return Result{}, fault.Errorf(fault.Conflict, "node %q still has %s", n.Name, fault.Count(len(disks), "disk")).
 			WithHint("tarn node drain %s", n.Name)
 	}
-	s.closeEpochs(c.Node)
-	edit(&s.nodes).Delete(c.Node)
+	s.Epochs.close(c.Node)
+	edit(&s.Topology.nodes).Delete(c.Node)
 	return Result{}, nil
 }
 
 // checkNodeUp rejects a node that is not up and so cannot get a new disk.
-func (s *State) checkNodeUp(node string) error {
-	if s.nodeIs(node, NodeUp) {
+func (top *Topology) checkNodeUp(node string) error {
+	if top.nodeIs(node, NodeUp) {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "the new disk cannot be added to node %s, which is not up", s.nodeName(node)).WithHint("tarn node list")
+	return fault.Errorf(fault.Conflict, "the new disk cannot be added to node %s, which is not up", top.nodeName(node)).WithHint("tarn node list")
 }
 
-// evictNode closes the epoch of a node and marks its disks as lost.
-func (s *State) evictNode(id string) {
-	s.closeEpochs(id)
-	for _, d := range s.disksOf(id) {
+// evictNode marks the disks of a node as lost.
+func (top *Topology) evictNode(now time.Time, id string) {
+	for _, d := range top.disksOf(id) {
 		if d.State == DiskLost {
 			continue
 		}
 		lost := *d
 		lost.LostWithNode = true
-		s.setDisk(&lost, DiskLost, "its node was lost")
-		s.markDiskMissing(d.ID)
+		top.setDisk(now, &lost, DiskLost, "its node was lost")
+		top.markDiskMissing(d.ID)
 	}
 }
 
@@ -180,20 +182,20 @@ func noSuchNode(id string) error {
 	return fault.Errorf(fault.InvalidArgument, "node %q does not exist", id).WithHint("tarn node list")
 }
 
-func (s *State) nodeIs(id string, state NodeState) bool {
-	n, ok := s.nodes.Get(id)
+func (top *Topology) nodeIs(id string, state NodeState) bool {
+	n, ok := top.nodes.Get(id)
 	return ok && n.State == state
 }
 
-func (s *State) nodeName(id string) string {
-	if n, ok := s.nodes.Get(id); ok {
+func (top *Topology) nodeName(id string) string {
+	if n, ok := top.nodes.Get(id); ok {
 		return n.Name
 	}
 	return id
 }
 
-func (s *State) nodeNamed(name string) *Node {
-	for _, n := range s.Nodes() {
+func (top *Topology) nodeNamed(name string) *Node {
+	for _, n := range top.Nodes() {
 		if n.Name == name {
 			return n
 		}
@@ -202,10 +204,10 @@ func (s *State) nodeNamed(name string) *Node {
 }
 
 // Nodes returns all nodes, ordered by id. Do not change them, because they are shared.
-func (s *State) Nodes() []*Node { return s.nodes.Values() }
+func (top *Topology) Nodes() []*Node { return top.nodes.Values() }
 
 // Node returns a node. Do not change it, because it is shared.
-func (s *State) Node(id string) (*Node, bool) { return s.nodes.Get(id) }
+func (top *Topology) Node(id string) (*Node, bool) { return top.nodes.Get(id) }
 
 // CheckNodeNames returns fault.InvalidArgument if a node cannot have this name or zone. The zone
 // may be empty.

@@ -43,7 +43,7 @@ func TestRestoreReportsConflicts(t *testing.T) {
 	m := l.merged([]SegmentID{l.write([]int{3}, nil)}, 1)
 	m.Cut = b
 	l.write([]int{3}, m)
-	s, told, err := NewState().Recovered("n", "x", testStart, 9).Restore(threeDisks(), l.found())
+	s, told, err := Restore(NewState().Recovered("n", "x", testStart, 9), threeDisks(), l.found())
 	if err != nil || !slices.Equal(told.Conflicts, []ConflictNotice{{"t", 1, 2}}) {
 		t.Fatalf("%+v, %v; want the 2 rows of %s in doubt", told, err, a)
 	}

@@ -70,8 +70,8 @@ func (t *table) mayHaveNewKeys(v Version) bool {
 }
 
 // MayHaveNewKeys reports whether a table may have got rows after version v.
-func (s *State) MayHaveNewKeys(id TableID, v Version) bool {
-	t, ok := s.tables.Get(id)
+func (ts *TableStore) MayHaveNewKeys(id TableID, v Version) bool {
+	t, ok := ts.tables.Get(id)
 	return ok && t.mayHaveNewKeys(v)
 }
 

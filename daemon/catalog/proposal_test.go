@@ -24,8 +24,8 @@ func TestAProposalCountsOnce(t *testing.T) {
 	}
 	for index := uint64(2); index < 5; index++ {
 		s, r = s.Apply(proposed(openEpoch("n"), "a", 0), index)
-		if r.Err != ErrAgain || s.lastEpoch != 1 {
-			t.Errorf("at %d again: got %v, epoch %d; want %v", index, r.Err, s.lastEpoch, ErrAgain)
+		if r.Err != ErrAgain || s.Epochs.last != 1 {
+			t.Errorf("at %d again: got %v, epoch %d; want %v", index, r.Err, s.Epochs.last, ErrAgain)
 		}
 	}
 	_, r = s.Apply(proposed(openEpoch("n"), "b", 5), 5)
@@ -61,10 +61,10 @@ func TestProposalsAgainstAModel(t *testing.T) {
 			id := fmt.Sprint("p", n)
 			after := uint64(n) * ProposalWindow / 3
 			late := after >= index || index > after+ProposalWindow
-			before := s.lastEpoch
+			before := s.Epochs.last
 			decided := s.Decided(Proposal{id, after})
 			s, _ = s.Apply(proposed(openEpoch("n"), id, after), index)
-			took := s.lastEpoch == before+1
+			took := s.Epochs.last == before+1
 			if want := !late && !counted[id]; took != want {
 				t.Fatalf("%s at %d: took effect %v; want %v", id, index, took, want)
 			}
@@ -137,14 +137,14 @@ func TestParts(t *testing.T) {
 		}
 	}
 	for i := range a {
-		if s.HasSchema("a") || s.HasSchema("b") {
+		if s.Namespace.HasSchema("a") || s.Namespace.HasSchema("b") {
 			t.Error("a command has its effect before its last part")
 		}
 		apply(a[i])
 		apply(b[i])
 	}
-	if !s.HasSchema("a") || !s.HasSchema("b") || s.parts.Len() != 0 {
-		t.Errorf("schemas %v, and %d commands without a last part; want a and b", s.Schemas(), s.parts.Len())
+	if !s.Namespace.HasSchema("a") || !s.Namespace.HasSchema("b") || s.parts.Len() != 0 {
+		t.Errorf("schemas %v, and %d commands without a last part; want a and b", s.Namespace.Schemas(), s.parts.Len())
 	}
 
 	index++

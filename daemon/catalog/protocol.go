@@ -90,7 +90,7 @@ func (s *State) Protocol() Protocol { return max(s.protocol, 1) }
 // count, because they return with the same build; lost nodes do not count.
 func (s *State) NewestCommonProtocol() Protocol {
 	newest := Protocol(0)
-	for _, n := range s.Nodes() {
+	for _, n := range s.Topology.Nodes() {
 		if n.State != NodeLost && (newest == 0 || n.Protocols.Known().Newest < newest) {
 			newest = n.Protocols.Known().Newest
 		}

@@ -51,7 +51,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if err != nil || again.Protocol() != 2 {
 		t.Errorf("after a restart: %v, %v; want protocol 2", again, err)
 	}
-	if n, _ := again.Node("c"); n.Protocols != (ProtocolRange{1, 3}) {
+	if n, _ := again.Topology.Node("c"); n.Protocols != (ProtocolRange{1, 3}) {
 		t.Errorf("node c speaks %v; want 1-3", n.Protocols)
 	}
 }
@@ -107,7 +107,7 @@ func TestNoEpochForAnEvictedNode(t *testing.T) {
 	w.refuse(openEpoch("a"), fault.Conflict)
 	w.must(register)
 	w.must(openEpoch("a"))
-	if n, _ := w.s.Node("a"); n.State != NodeUp {
+	if n, _ := w.s.Topology.Node("a"); n.State != NodeUp {
 		t.Errorf("node a is %s; want up", n.State)
 	}
 }

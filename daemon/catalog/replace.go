@@ -24,7 +24,7 @@ func (c *ReplaceDisk) audit(*State, Result) audit.Entry {
 // apply records which disk gets the slots of another one. The old disk is read until it is
 // empty, if possible. The leading node moves the slots, a few at a time.
 func (c *ReplaceDisk) apply(s *State) (Result, error) {
-	old, ok := s.disks.Get(c.Disk)
+	old, ok := s.Topology.disks.Get(c.Disk)
 	if !ok {
 		return Result{}, noSuchDisk(c.Disk)
 	}
@@ -32,7 +32,7 @@ func (c *ReplaceDisk) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if c.Node != "" {
-		s.attachDisk(c.Node, c.By)
+		s.Topology.attachDisk(s.time, c.Node, c.By)
 	}
 
 	next := *old
@@ -42,7 +42,7 @@ func (c *ReplaceDisk) apply(s *State) (Result, error) {
 		state = DiskDraining
 	}
 
-	s.setDisk(&next, state, "it is replaced")
+	s.Topology.setDisk(s.time, &next, state, "it is replaced")
 	return Result{}, nil
 }
 
@@ -51,7 +51,7 @@ func (c *ReplaceDisk) check(s *State, old *Disk) error {
 		return err
 	}
 
-	by, known := s.disks.Get(c.By.ID)
+	by, known := s.Topology.disks.Get(c.By.ID)
 	switch {
 	case c.By.ID == c.Disk:
 		return fault.Errorf(fault.InvalidArgument, "disk %s cannot replace itself", c.Disk).
@@ -59,9 +59,9 @@ func (c *ReplaceDisk) check(s *State, old *Disk) error {
 	case c.Node == "" && !known:
 		return noSuchDisk(c.By.ID)
 	case c.Node != "" && known && by.Node != c.Node:
-		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s", c.By.ID, s.nodeName(by.Node))
-	case c.Node != "" && !s.nodeIs(c.Node, NodeUp):
-		return s.checkNodeUp(c.Node)
+		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s", c.By.ID, s.Topology.nodeName(by.Node))
+	case c.Node != "" && !s.Topology.nodeIs(c.Node, NodeUp):
+		return s.Topology.checkNodeUp(c.Node)
 	case !known:
 		return sameTier(c.By.ID, c.By.Tier, old)
 	case by.State != DiskUp:

@@ -37,7 +37,7 @@ type FoundStripe struct {
 	Disks  []string
 }
 
-// Restored is the report of State.Restore.
+// Restored is the report of Restore.
 type Restored struct {
 	Tables     []RestoredTable
 	Superseded int              // segments left out, because others have their rows
@@ -76,7 +76,7 @@ const reservedVersions = 1000
 // one new version of each table. Segments that the state does not know are taken if a lost commit
 // may have contained them. So rows may return that were never acknowledged, or were deleted later.
 // Invalid segments are listed in Restored; the error is about the node itself.
-func (s *State) Restore(node RegisterNode, found Found) (*State, Restored, error) {
+func Restore(s *State, node RegisterNode, found Found) (*State, Restored, error) {
 	next := *s
 	if _, err := node.apply(&next); err != nil {
 		return nil, Restored{}, err
@@ -137,20 +137,20 @@ func (a *restoration) selectSegments(found []FoundSegment) {
 	for _, f := range found {
 		switch {
 		case a.knows(f.ID):
-			for _, table := range a.s.tablesOf(f.ID) {
+			for _, table := range a.s.TableStore.tablesOf(f.ID) {
 				known[table] = append(known[table], f.in(table))
 			}
-			if !slices.Contains(a.s.tablesOf(f.ID), f.Table) {
+			if !slices.Contains(a.s.TableStore.tablesOf(f.ID), f.Table) {
 				known[f.Table] = append(known[f.Table], f)
 			}
-		case !a.s.inDoubt(f.ID.Epoch()):
+		case !a.s.recovery.inDoubt(f.ID.Epoch()):
 			a.report.Deleted++
 		default:
 			fresh[f.Table] = append(fresh[f.Table], f)
 			exists[f.ID] = true
 		}
 	}
-	a.s.eachLive(func(_ TableID, seg *Segment) { exists[seg.ID] = true })
+	a.s.TableStore.eachLive(func(_ TableID, seg *Segment) { exists[seg.ID] = true })
 
 	for _, id := range slices.Sorted(maps.Keys(fresh)) {
 		a.selectOf(id, fresh[id], known[id], exists)
@@ -176,7 +176,7 @@ func (a *restoration) selectOf(table TableID, fresh, known []FoundSegment, exist
 			}
 		}
 	}
-	if t := a.s.tableEvenDropped(table); t != nil {
+	if t := a.s.TableStore.tableEvenDropped(table); t != nil {
 		for seg := range t.live.All() {
 			live[seg.ID] = true
 			rows[seg.ID] = seg.Rows
@@ -201,30 +201,8 @@ func (a *restoration) selectOf(table TableID, fresh, known []FoundSegment, exist
 }
 
 func (a *restoration) knows(id SegmentID) bool {
-	_, known := a.s.shards.Get(id)
+	_, known := a.s.Topology.shards.Get(id)
 	return known
-}
-
-// eachLive calls f for the segments of the newest versions of all tables, also of dropped ones.
-func (s *State) eachLive(f func(TableID, *Segment)) {
-	s.eachTable(func(t *table) bool {
-		for seg := range t.live.All() {
-			f(t.id, seg)
-		}
-		return true
-	})
-}
-
-// eachTable calls f for all tables, also for dropped ones, until f returns false.
-func (s *State) eachTable(f func(*table) bool) {
-	more := true
-	s.tables.Scan(func(_ TableID, t *table) bool {
-		more = f(t)
-		return more
-	})
-	if more {
-		s.dropped.Scan(func(_ TableID, d *droppedTable) bool { return f(d.table) })
-	}
 }
 
 // table adds a version to a table, or creates it.
@@ -260,10 +238,10 @@ func newestOrigin(a, b FoundSegment) int {
 // returns nil if no description is valid. A dropped table comes back, because it may have been
 // undropped by a lost commit.
 func (a *restoration) base(id TableID, segments []FoundSegment) (*table, RestoredTable) {
-	if old := a.s.tableEvenDropped(id); old != nil {
+	if old := a.s.TableStore.tableEvenDropped(id); old != nil {
 		t := *old
 		t.schemas = maps.Clone(t.schemas)
-		if _, dropped := a.s.dropped.Get(id); dropped {
+		if _, dropped := a.s.TableStore.dropped.Get(id); dropped {
 			t.name = a.freeName(t.name, id)
 		}
 		return &t, RestoredTable{Name: t.name}
@@ -317,7 +295,7 @@ func checkOrder(f FoundSegment) error {
 // freeName returns the name of a table. If another table has the name, the id is appended, as in
 // "orders.table7".
 func (a *restoration) freeName(name string, id TableID) string {
-	if a.s.kindOf(name) == "" {
+	if a.s.Namespace.kindOf(name) == "" {
 		return name
 	}
 	tail := fmt.Sprintf(".table%d", id)
@@ -333,7 +311,7 @@ func (a *restoration) accept(t *table, f FoundSegment) error {
 	if len(f.Partition) != len(t.partition) {
 		return fmt.Errorf("it has %s; table %q has %d", fault.Count(len(f.Partition), "partition value"), t.name, len(t.partition))
 	}
-	if err := errors.Join(a.s.checkFound(st), t.checkFieldsOf(f.Schema)); err != nil {
+	if err := errors.Join(a.checkFound(st), t.checkFieldsOf(f.Schema)); err != nil {
 		return err
 	}
 	if t.schemas[f.SchemaID] == nil {
@@ -366,12 +344,12 @@ func (a *restoration) commit(t *table, taken []Segment, removed map[SegmentID]bo
 	for i := range taken {
 		taken[i].Deleted = a.deletionOf(t.id, &taken[i], version)
 	}
-	gone, err := a.s.changeSegments(t, changes, version)
+	gone, err := a.s.TableStore.changeSegments(t, changes, version)
 	if err != nil {
 		panic(fmt.Sprintf("BUG: catalog: a live segment is missing: %v", err))
 	}
 
-	added := a.s.add(t, taken, version)
+	added := a.s.TableStore.add(t, taken, version)
 	c := Commit{
 		Version: version, Time: a.s.time, Index: a.s.index, Operation: "recover", Segments: len(added),
 		SchemaID: slices.Max(slices.Collect(maps.Keys(t.schemas))), TotalRows: -gone,
@@ -393,10 +371,10 @@ func (a *restoration) commit(t *table, taken []Segment, removed map[SegmentID]bo
 		}
 	}
 
-	edit(&a.s.dropped).Delete(t.id)
-	edit(&a.s.names).Set(t.name, t.id)
-	a.s.set(t.publish())
-	a.s.lastTable = max(a.s.lastTable, t.id+reservedTables)
+	edit(&a.s.TableStore.dropped).Delete(t.id)
+	edit(&a.s.Namespace.tables).Set(t.name, t.id)
+	a.s.TableStore.set(t.publish())
+	a.s.TableStore.lastID = max(a.s.TableStore.lastID, t.id+reservedTables)
 	restored.Segments = len(added)
 	restored.Rows = c.Rows
 	restored.Removed = len(removed)

@@ -12,10 +12,10 @@ type FoundDeletion struct {
 func (a *restoration) selectDeletions(found []FoundDeletion) {
 	for _, d := range found {
 		st, ok := a.stripes[d.File]
-		if a.knows(d.File) || !a.s.inDoubt(d.File.Epoch()) || !ok {
+		if a.knows(d.File) || !a.s.recovery.inDoubt(d.File.Epoch()) || !ok {
 			continue
 		}
-		if err := a.s.checkFound(st); err != nil {
+		if err := a.checkFound(st); err != nil {
 			a.reject(d.File, err)
 			continue
 		}
@@ -27,7 +27,7 @@ func (a *restoration) selectDeletions(found []FoundDeletion) {
 		}
 	}
 
-	a.s.eachLive(func(table TableID, seg *Segment) {
+	a.s.TableStore.eachLive(func(table TableID, seg *Segment) {
 		if a.deleted[tableSegment{table, seg.ID}].Rows > seg.Rows-seg.LiveRows() {
 			a.tableOf(table).deleted = true
 		}
@@ -42,8 +42,8 @@ func (a *restoration) deletionOf(table TableID, seg *Segment, version Version) *
 		return nil
 	}
 	d.Version = version
-	if _, stored := a.s.segments.Get(d.File); !stored {
-		edit(&a.s.segments).Set(d.File, segmentRef{table, version})
+	if _, stored := a.s.TableStore.segments.Get(d.File); !stored {
+		edit(&a.s.TableStore.segments).Set(d.File, segmentRef{table, version})
 		a.live[a.stripes[d.File].ID]++
 	}
 	return &d

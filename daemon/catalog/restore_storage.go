@@ -10,7 +10,7 @@ import (
 )
 
 // checkFound validates a stripe, because file contents cannot be trusted.
-func (s *State) checkFound(f FoundStripe) error {
+func (a *restoration) checkFound(f FoundStripe) error {
 	if err := checkScheme(f.Scheme); err != nil {
 		return err
 	}
@@ -25,14 +25,14 @@ func (s *State) checkFound(f FoundStripe) error {
 
 	seen := map[string]bool{}
 	for _, disk := range f.Disks {
-		if _, known := s.disks.Get(disk); disk != "" && (!known || seen[disk]) {
+		if _, known := a.s.Topology.disks.Get(disk); disk != "" && (!known || seen[disk]) {
 			return fmt.Errorf("stripe %s is on disk %q, which does not exist or has two of its shards", f.ID, disk)
 		}
 		seen[disk] = true
 	}
 
 	for _, m := range f.Data {
-		if _, known := s.shards.Get(m.Segment); known {
+		if _, known := a.s.Topology.shards.Get(m.Segment); known {
 			return fmt.Errorf("stripe %s has segment %s, which is in another stripe", f.ID, m.Segment)
 		}
 	}
@@ -48,7 +48,7 @@ func (a *restoration) store(stripes []FoundStripe) {
 		return cmp.Or(cmp.Compare(b.found(), a.found()), cmp.Compare(a.ID, b.ID))
 	})
 	for _, f := range needed {
-		a.s.storeFound(f, a.live[f.ID])
+		a.storeFound(f, a.live[f.ID])
 	}
 }
 
@@ -57,13 +57,13 @@ func (f FoundStripe) found() int {
 	return len(f.Disks) - len(slices.DeleteFunc(slices.Clone(f.Disks), func(disk string) bool { return disk != "" }))
 }
 
-func (s *State) storeFound(f FoundStripe, live int) {
-	g := s.editGroup(s.groupFor(f))
+func (a *restoration) storeFound(f FoundStripe, live int) {
+	g := a.s.Topology.editGroup(a.groupFor(f))
 	st := &stripe{Stripe: f.Stripe, live: live}
 	st.Group = g.ID
 	g.stripes.Set(st.ID, struct{}{})
 	g.bytes += st.slotBytes()
-	s.change(g, st, func(st *stripe) {
+	a.s.Topology.change(g, st, func(st *stripe) {
 		for i, slot := range g.Slots {
 			if st.used(g.Scheme).Has(i) && !f.on(i, slot.Disk) {
 				st.missing |= slotBit(i)
@@ -71,7 +71,7 @@ func (s *State) storeFound(f FoundStripe, live int) {
 		}
 	})
 	for _, m := range f.Data {
-		edit(&s.shards).Set(m.Segment, st.ID)
+		edit(&a.s.Topology.shards).Set(m.Segment, st.ID)
 	}
 }
 
@@ -85,24 +85,24 @@ func (f FoundStripe) on(slot int, disk string) bool {
 }
 
 // groupFor returns a placement group with the disks of the stripe. It creates one if necessary.
-func (s *State) groupFor(f FoundStripe) GroupID {
+func (a *restoration) groupFor(f FoundStripe) GroupID {
 	last := GroupID(0)
-	for _, g := range s.groups.Values() {
+	for _, g := range a.s.Topology.groups.Values() {
 		if g.takes(f) {
 			return g.ID
 		}
 		last = g.ID
 	}
 
-	g := Group{ID: last + 1, Tier: s.tierOf(f), Scheme: f.Scheme, Index: s.index}
+	g := Group{ID: last + 1, Tier: a.tierOf(f), Scheme: f.Scheme, Index: a.s.index}
 	for i, disk := range f.Disks {
 		if disk == "" {
-			disk = s.lostDisk(i, g.Tier)
+			disk = a.lostDisk(i, g.Tier)
 		}
 		g.Slots = append(g.Slots, Slot{Disk: disk})
 	}
 
-	edit(&s.groups).Set(g.ID, &group{Group: g, stripes: immutable.NewMap[SegmentID, struct{}](), missing: make([]int, len(g.Slots))})
+	edit(&a.s.Topology.groups).Set(g.ID, &group{Group: g, stripes: immutable.NewMap[SegmentID, struct{}](), missing: make([]int, len(g.Slots))})
 	return g.ID
 }
 
@@ -120,9 +120,9 @@ func (g *group) takes(f FoundStripe) bool {
 	return true
 }
 
-func (s *State) tierOf(f FoundStripe) string {
+func (a *restoration) tierOf(f FoundStripe) string {
 	for _, disk := range f.Disks {
-		if d, ok := s.disks.Get(disk); ok {
+		if d, ok := a.s.Topology.disks.Get(disk); ok {
 			return d.Tier
 		}
 	}
@@ -133,14 +133,14 @@ func (s *State) tierOf(f FoundStripe) string {
 // moves their slots to other disks.
 const lostNode = "lost"
 
-func (s *State) lostDisk(slot int, tier string) string {
+func (a *restoration) lostDisk(slot int, tier string) string {
 	id := fmt.Sprintf("%s-%s-%d", lostNode, tier, slot)
 	const reason = "it was missing when the catalog was rebuilt from disks"
-	if _, ok := s.nodes.Get(lostNode); !ok {
-		edit(&s.nodes).Set(lostNode, &Node{ID: lostNode, Name: lostNode, State: NodeLost, Reason: reason, Since: s.time})
+	if _, ok := a.s.Topology.nodes.Get(lostNode); !ok {
+		edit(&a.s.Topology.nodes).Set(lostNode, &Node{ID: lostNode, Name: lostNode, State: NodeLost, Reason: reason, Since: a.s.time})
 	}
-	if _, ok := s.disks.Get(id); !ok {
-		edit(&s.disks).Set(id, &Disk{ID: id, Node: lostNode, Tier: tier, State: DiskLost, Reason: reason, Since: s.time})
+	if _, ok := a.s.Topology.disks.Get(id); !ok {
+		edit(&a.s.Topology.disks).Set(id, &Disk{ID: id, Node: lostNode, Tier: tier, State: DiskLost, Reason: reason, Since: a.s.time})
 	}
 	return id
 }

@@ -158,7 +158,7 @@ func TestRestoreTakesEachRowOnce(t *testing.T) {
 		if l.acked == 0 {
 			continue
 		}
-		s, told, err := NewState().Recovered("n", "x", testStart, NewSegmentID(9, 9).Epoch()).Restore(threeDisks(), l.found())
+		s, told, err := Restore(NewState().Recovered("n", "x", testStart, NewSegmentID(9, 9).Epoch()), threeDisks(), l.found())
 		if err != nil || len(told.Rejected) > 0 {
 			t.Fatalf("seed %d: %v, %v", seed, err, told.Rejected)
 		}
@@ -178,7 +178,7 @@ func TestRestoreTakesEachRowOnce(t *testing.T) {
 		if table.Commit.TotalRows != int64(l.acked) || told.Tables[0].Rows != int64(l.acked) {
 			t.Fatalf("seed %d: %d rows are counted, and %d told of; want %d", seed, table.Commit.TotalRows, told.Tables[0].Rows, l.acked)
 		}
-		again, told, err := reencoded(t, s).Recovered("n", "y", testStart, 0).Restore(threeDisks(), l.found())
+		again, told, err := Restore(reencoded(t, s).Recovered("n", "y", testStart, 0), threeDisks(), l.found())
 		if err != nil || len(told.Tables) > 0 || restoredTable1(t, again).Version != table.Version {
 			t.Fatalf("seed %d: done again it gives %+v, %v; want no change", seed, told, err)
 		}
@@ -188,7 +188,7 @@ func TestRestoreTakesEachRowOnce(t *testing.T) {
 // restored returns the rows of the catalog that is made of the files.
 func (l *lakeFiles) restored(t *testing.T) (got []int) {
 	t.Helper()
-	s, told, err := NewState().Recovered("n", "x", testStart, NewSegmentID(99, 9).Epoch()).Restore(threeDisks(), l.found())
+	s, told, err := Restore(NewState().Recovered("n", "x", testStart, NewSegmentID(99, 9).Epoch()), threeDisks(), l.found())
 	if err != nil || len(told.Rejected)+len(told.Conflicts) > 0 {
 		t.Fatalf("%v, %v, %v", err, told.Rejected, told.Conflicts)
 	}
@@ -276,7 +276,7 @@ func TestRestoreClones(t *testing.T) {
 		for range 20 {
 			[]func(){l.append, l.merge}[l.rng.IntN(2)]()
 		}
-		s, _, err := NewState().Recovered("n", "x", testStart, NewSegmentID(9, 9).Epoch()).Restore(threeDisks(), l.found())
+		s, _, err := Restore(NewState().Recovered("n", "x", testStart, NewSegmentID(9, 9).Epoch()), threeDisks(), l.found())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -290,7 +290,7 @@ func TestRestoreClones(t *testing.T) {
 			[]func(){l.append, l.merge, l.expire, c.append, c.merge, c.expire}[l.rng.IntN(6)]()
 		}
 
-		s, told, err := reencoded(t, s).Recovered("n", "y", testStart, NewSegmentID(99, 9).Epoch()).Restore(threeDisks(), l.found())
+		s, told, err := Restore(reencoded(t, s).Recovered("n", "y", testStart, NewSegmentID(99, 9).Epoch()), threeDisks(), l.found())
 		if err != nil || len(told.Rejected)+len(told.Conflicts) > 0 {
 			t.Fatalf("seed %d: %v, %v, %v", seed, err, told.Rejected, told.Conflicts)
 		}
@@ -351,8 +351,9 @@ func TestRestoreNewerThanCheckpoint(t *testing.T) {
 	add(NewSegmentID(e+1, 2), table.ID+2, Origin{Table: "t", Version: 1}, 1) // of another table that had the name
 	add(NewSegmentID(first, 10), gone.ID, Origin{Table: "old", Version: 3}, 10)
 
-	s, told, err := w.s.Recovered("storage", "x", testStart.Add(time.Hour), e+1).Restore(
+	s, told, err := Restore(w.s.Recovered("storage", "x", testStart.Add(time.Hour), e+1),
 		RegisterNode{Node: "storage", Name: "storage", Disks: []DiskFacts{{"d1", "hot", 1 << 40}}}, found)
+
 	if err != nil || len(told.Rejected) > 0 {
 		t.Fatalf("%v, %v", err, told.Rejected)
 	}
@@ -395,20 +396,20 @@ func TestRestoreStripes(t *testing.T) {
 		Segments: []FoundSegment{seg(a), seg(b), seg(c), seg(d)},
 		Stripes:  []FoundStripe{foundCopies(d, "d2"), striped, foundCopies(c, "d1", "d2", "d3")},
 	}
-	s, told, err := NewState().Recovered("n", "x", testStart, 1).Restore(threeDisks(), found)
+	s, told, err := Restore(NewState().Recovered("n", "x", testStart, 1), threeDisks(), found)
 	if err != nil || len(told.Rejected) > 0 {
 		t.Fatalf("%v, %v", err, told.Rejected)
 	}
 	s = reencoded(t, s)
-	at, ok := s.Locate(b)
+	at, ok := s.Topology.Locate(b)
 	if !ok || at.Lost() != 1<<1 || at.Spare() != 1 {
 		t.Errorf("the stripe is %+v; want member 1 missing", at)
 	}
-	if lost, _ := s.Disk(at.Group.Slots[1].Disk); lost == nil || lost.State != DiskLost {
+	if lost, _ := s.Topology.Disk(at.Group.Slots[1].Disk); lost == nil || lost.State != DiskLost {
 		t.Errorf("the slot that was not found is on %+v; want a lost disk", lost)
 	}
-	one, _ := s.Locate(d)
-	three, _ := s.Locate(c)
+	one, _ := s.Topology.Locate(d)
+	three, _ := s.Topology.Locate(c)
 	if one.Group.ID != three.Group.ID || one.Lost().Len() != 2 || three.Lost() != 0 {
 		t.Errorf("the segment with one copy is in group %d and misses %b; want it in group %d with two copies missing", one.Group.ID, one.Lost(), three.Group.ID)
 	}
@@ -437,7 +438,7 @@ func TestRestoreRefuses(t *testing.T) {
 	} {
 		seg, st := whole()
 		change(&seg, &st)
-		s, told, err := NewState().Recovered("n", "x", testStart, 1).Restore(threeDisks(), Found{Segments: []FoundSegment{seg}, Stripes: []FoundStripe{st}})
+		s, told, err := Restore(NewState().Recovered("n", "x", testStart, 1), threeDisks(), Found{Segments: []FoundSegment{seg}, Stripes: []FoundStripe{st}})
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -471,7 +472,7 @@ func FuzzParseOrigin(f *testing.F) {
 		}
 		id := NewSegmentID(1, 1)
 		seg := FoundSegment{Segment{ID: id, SchemaID: 1, Rows: 1, Bytes: 1, Hash: "h", Partition: o.Partition}, 1, &schema.Schema{ID: 1, Fields: fieldsWithIDs()}, o}
-		s, told, err := NewState().Recovered("n", "x", testStart, 1).Restore(threeDisks(), Found{Segments: []FoundSegment{seg}, Stripes: []FoundStripe{foundCopies(id, "d1")}})
+		s, told, err := Restore(NewState().Recovered("n", "x", testStart, 1), threeDisks(), Found{Segments: []FoundSegment{seg}, Stripes: []FoundStripe{foundCopies(id, "d1")}})
 		if err != nil {
 			t.Fatal(err)
 		}

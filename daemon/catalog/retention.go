@@ -22,12 +22,12 @@ func (*ExpireVersions) kind() kind { return kind{"expire_versions", onFollower |
 func (*ExpireVersions) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *ExpireVersions) apply(s *State) (Result, error) {
-	for d := s.outdated(s.time); d != nil; d = s.outdated(s.time) {
+	for d := s.TableStore.outdated(s.time); d != nil; d = s.TableStore.outdated(s.time) {
 		s.purge(d)
 	}
 
 	var shorter []*table
-	s.tables.Scan(func(_ TableID, t *table) bool {
+	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
 		kept := s.retained(t, s.time, c.InUse)
 		holds := t.lastingHolds(s.time, c.InUse)
 		if kept.Len() < t.commits.Len() || len(holds) < len(t.legal) {
@@ -43,7 +43,7 @@ func (c *ExpireVersions) apply(s *State) (Result, error) {
 		s.dropUnreferenced(t)
 		t.keys = t.keys.Edit()
 		t.trimKeys()
-		s.set(t.publish())
+		s.TableStore.set(t.publish())
 	}
 
 	return Result{}, nil
@@ -77,12 +77,12 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	if now.Before(s.time) {
 		now = s.time
 	}
-	found := s.outdated(now) != nil
+	found := s.TableStore.outdated(now) != nil
 	if found {
 		return true
 	}
 
-	s.tables.Scan(func(_ TableID, t *table) bool {
+	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
 		found = s.retained(t, now, inUse).Len() < t.commits.Len() || len(t.lastingHolds(now, inUse)) < len(t.legal)
 		return !found
 	})
@@ -102,7 +102,7 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) immutabl
 		}
 	}
 
-	kept := s.thinned(t, now, read)
+	kept := t.thinned(now, read)
 	if t.all.Len() == t.live.Len() { // old versions take no space
 		return kept
 	}
@@ -111,7 +111,7 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) immutabl
 
 // thinned returns the newest RetainVersions versions, and those younger than RetainFor, thinned.
 // Versions that are read stay.
-func (s *State) thinned(t *table, now time.Time, read map[Version]bool) immutable.List[Commit] {
+func (t *table) thinned(now time.Time, read map[Version]bool) immutable.List[Commit] {
 	o := t.newest.Options
 	all := t.commits.View()
 	beyond := max(0, len(all)-int(min(o.RetainVersions, 1<<31)))

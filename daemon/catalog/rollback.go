@@ -36,8 +36,8 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	before = s.WithRestored(before)
-	if err := cmp.Or(old.checkRollback(before), s.checkVaultsKnown(before)); err != nil {
+	before = s.TableStore.WithRestored(before)
+	if err := cmp.Or(old.checkRollback(before), s.Vaults.checkKnown(before)); err != nil {
 		return Result{}, err
 	}
 

@@ -21,9 +21,9 @@ func (c *CreateSchema) audit(*State, Result) audit.Entry {
 }
 
 func (c *CreateSchema) apply(s *State) (Result, error) {
-	_, created := s.schemas.Get(c.Name)
+	_, created := s.Namespace.schemas.Get(c.Name)
 	switch {
-	case !c.IfNotExists && s.HasSchema(c.Name):
+	case !c.IfNotExists && s.Namespace.HasSchema(c.Name):
 		return Result{}, fault.Errorf(fault.TableExists, "schema %q exists already", c.Name).WithHint("CREATE SCHEMA IF NOT EXISTS %s", expr.Col(c.Name))
 	case created || wire.IsDefaultSchema(c.Name):
 		return Result{Duplicate: true}, nil
@@ -31,7 +31,7 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	if err := checkSchemaName(c.Name); err != nil {
 		return Result{}, err
 	}
-	edit(&s.schemas).Set(c.Name, struct{}{})
+	edit(&s.Namespace.schemas).Set(c.Name, struct{}{})
 	return Result{}, nil
 }
 
@@ -47,15 +47,15 @@ func (c *DropSchema) audit(*State, Result) audit.Entry {
 }
 
 func (c *DropSchema) apply(s *State) (Result, error) {
-	inside := s.in(c.Name)
-	_, created := s.schemas.Get(c.Name)
+	inside := s.Namespace.in(c.Name)
+	_, created := s.Namespace.schemas.Get(c.Name)
 	switch {
 	case wire.IsDefaultSchema(c.Name) || wire.IsSystemSchema(c.Name):
 		return Result{}, fault.Errorf(fault.InvalidArgument, "schema %q cannot be dropped", c.Name)
 	case !created && len(inside) == 0 && c.IfExists:
 		return Result{Duplicate: true}, nil
 	case !created && len(inside) == 0:
-		near := fault.DidYouMean(c.Name, s.Schemas())
+		near := fault.DidYouMean(c.Name, s.Namespace.Schemas())
 		return Result{}, fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", c.Name, near).WithHint("tarn table list")
 	case len(inside) > 0 && !c.Cascade:
 		return Result{}, fault.Errorf(fault.Conflict, "schema %q is not empty: %q is in it", c.Name, inside[0]).
@@ -65,15 +65,15 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 	}
 
 	for _, name := range inside {
-		if s.kindOf(name) == "view" {
-			edit(&s.views).Delete(name)
+		if s.Namespace.kindOf(name) == "view" {
+			edit(&s.Namespace.views).Delete(name)
 			continue
 		}
 		if _, err := (&DropTable{Name: name}).apply(s); err != nil {
 			return Result{}, err
 		}
 	}
-	edit(&s.schemas).Delete(c.Name)
+	edit(&s.Namespace.schemas).Delete(c.Name)
 	return Result{}, nil
 }
 

@@ -30,13 +30,13 @@ func (*PlaceShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 // the slot has moved, or the stripe is gone.
 func (c *PlaceShards) apply(s *State) (Result, error) {
 	for _, m := range c.Shards {
-		st, g := s.shardAt(m)
-		if st == nil || !st.missing.Has(m.Slot) || g.Slots[m.Slot].Disk != m.Disk || !s.diskHolds(m.Disk) {
+		st, g := s.Topology.shardAt(m)
+		if st == nil || !st.missing.Has(m.Slot) || g.Slots[m.Slot].Disk != m.Disk || !s.Topology.diskHolds(m.Disk) {
 			continue
 		}
-		g = s.editGroup(g.ID)
-		s.change(g, st, func(st *stripe) { st.missing &^= slotBit(m.Slot) })
-		s.finishMove(g, m.Slot)
+		g = s.Topology.editGroup(g.ID)
+		s.Topology.change(g, st, func(st *stripe) { st.missing &^= slotBit(m.Slot) })
+		s.Topology.finishMove(g, m.Slot)
 	}
 	return Result{}, nil
 }
@@ -52,12 +52,12 @@ func (*MissShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *MissShards) apply(s *State) (Result, error) {
 	for _, m := range c.Shards {
-		st, g := s.shardAt(m)
+		st, g := s.Topology.shardAt(m)
 		if st == nil {
 			continue
 		}
-		g = s.editGroup(g.ID)
-		s.change(g, st, func(st *stripe) {
+		g = s.Topology.editGroup(g.ID)
+		s.Topology.change(g, st, func(st *stripe) {
 			switch m.Disk {
 			case g.Slots[m.Slot].Disk:
 				st.missing |= slotBit(m.Slot)
@@ -82,7 +82,7 @@ func (*QuarantineShard) kind() kind { return kind{"quarantine_shard", onFollower
 func (*QuarantineShard) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *QuarantineShard) apply(s *State) (Result, error) {
-	st, ok := s.stripes.Get(c.Stripe)
+	st, ok := s.Topology.stripes.Get(c.Stripe)
 	if !ok || c.Slot < 0 || c.Slot >= maxWidth || !st.missing.Has(c.Slot) {
 		return Result{}, fault.Errorf(fault.Conflict, "shard %d of stripe %s is not missing", c.Slot, c.Stripe)
 	}
@@ -93,7 +93,7 @@ func (c *QuarantineShard) apply(s *State) (Result, error) {
 	next := *st
 	next.quarantined = slices.DeleteFunc(slices.Clone(st.quarantined), func(p Quarantined) bool { return p.Slot == c.Slot })
 	next.quarantined = append(next.quarantined, Quarantined{Slot: c.Slot, Reason: reason, Since: s.time})
-	edit(&s.stripes).Set(next.ID, &next)
+	edit(&s.Topology.stripes).Set(next.ID, &next)
 	return Result{}, nil
 }
 
@@ -105,17 +105,17 @@ func (*ReadmitShards) kind() kind { return kind{"readmit_shards", onFollower} }
 func (*ReadmitShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (*ReadmitShards) apply(s *State) (Result, error) {
-	s.readmitIncomplete()
+	s.Topology.readmitIncomplete()
 	return Result{}, nil
 }
 
 // shardAt returns the stripe and the group of a shard, or nil if it does not exist.
-func (s *State) shardAt(m ShardAt) (*stripe, *group) {
-	st, ok := s.stripes.Get(m.Stripe)
+func (top *Topology) shardAt(m ShardAt) (*stripe, *group) {
+	st, ok := top.stripes.Get(m.Stripe)
 	if !ok || m.Slot < 0 || m.Slot >= maxWidth || m.Disk == "" {
 		return nil, nil
 	}
-	g, _ := s.groups.Get(st.Group)
+	g, _ := top.groups.Get(st.Group)
 	if !st.used(g.Scheme).Has(m.Slot) {
 		return nil, nil
 	}
@@ -123,24 +123,24 @@ func (s *State) shardAt(m ShardAt) (*stripe, *group) {
 }
 
 // readmit ends the quarantine of all shards of a group.
-func (s *State) readmit(g *group) {
+func (top *Topology) readmit(g *group) {
 	g.stripes.Scan(func(id SegmentID, _ struct{}) bool {
-		if st, _ := s.stripes.Get(id); len(st.quarantined) > 0 {
+		if st, _ := top.stripes.Get(id); len(st.quarantined) > 0 {
 			next := *st
 			next.quarantined = nil
-			edit(&s.stripes).Set(id, &next)
+			edit(&top.stripes).Set(id, &next)
 		}
 		return true
 	})
 }
 
 // readmitIncomplete ends the quarantine of all shards. Only missing shards can be in quarantine.
-func (s *State) readmitIncomplete() {
-	s.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
-		if st, _ := s.stripes.Get(id); len(st.quarantined) > 0 {
+func (top *Topology) readmitIncomplete() {
+	top.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
+		if st, _ := top.stripes.Get(id); len(st.quarantined) > 0 {
 			next := *st
 			next.quarantined = nil
-			edit(&s.stripes).Set(id, &next)
+			edit(&top.stripes).Set(id, &next)
 		}
 		return true
 	})

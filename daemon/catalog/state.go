@@ -6,92 +6,53 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// State is everything that the cluster has agreed on at one index of the Raft log. It is immutable:
-// Apply returns another State that shares all unchanged parts. So a State can be kept for any time,
-// and concurrent reads are safe.
+// State is everything that the cluster has agreed on at one index of the Raft log. It is immutable: Apply returns a new
+// State that shares all unchanged data. So a State can be kept for any time, and concurrent reads are safe.
+//
+// Each part owns its data and knows no other part. Rules that span parts are methods of State or of a Change.
 type State struct {
-	index uint64
-	time  time.Time      // of the newest command; only SetClock lets it run backwards
-	clock time.Time      // of the proposer of the command that is applied
-	by    []audit.Caller // of the newest command
-	audit audit.Log
+	Topology   Topology
+	TableStore TableStore
+	Namespace  Namespace
+	Vaults     Vaults
+	Epochs     Epochs
 
-	// Proposals has the newest proposals by id, with the index of their entry.
-	Proposals immutable.Window[uint64]
-
+	trust    auth.State // zero before InitTrust
+	audit    audit.Log
+	follow   *Follow  // nil: the cluster is not a second site
 	recovery Recovery // the newest
 	protocol Protocol // 0: the first
 
-	// statements has the newest statements of SQL that changed a view, a schema or the name of a table, with
-	// that table.
-	statements immutable.Window[TableID]
+	index uint64
+	time  time.Time      // of the newest command; only SetClock lets it run backwards
+	clock time.Time      // of the proposer of the current command
+	by    []audit.Caller // of the current command
 
-	lastEpoch Epoch
-	lastTable TableID
-	open      immutable.Map[Epoch, *epoch] // open epochs; all others up to lastEpoch are closed
-	tables    immutable.Map[TableID, *table]
-	names     immutable.Map[string, TableID]
-	views     immutable.Map[string, *wire.View]
-	schemas   immutable.Map[string, struct{}] // that exist without tables, too
-	dropped   immutable.Map[TableID, *droppedTable]
-	segments  immutable.Map[SegmentID, segmentRef] // of all versions of all tables, also of dropped ones
-	shared    immutable.Map[SegmentID, []TableID]  // the tables of those that several tables have, ordered by id
-
-	vaults immutable.Map[string, Vault]
-	copies immutable.Map[SegmentID, []string]  // the vaults that have a segment of a stripe
-	wanted immutable.Map[SegmentID, time.Time] // archived segments that are to be restored, up to a time
-	follow *Follow                             // nil: the tables are not those of another cluster
-	parts  immutable.Map[string, parts]        // of large commands, by id
-
-	trust auth.State // zero before InitTrust
-
-	nodes      immutable.Map[string, *Node]
-	disks      immutable.Map[string, *Disk]
-	groups     immutable.Map[GroupID, *group]
-	stripes    immutable.Map[SegmentID, *stripe]        // with at least one referenced segment
-	incomplete immutable.Map[SegmentID, struct{}]       // stripes with missing shards
-	garbage    immutable.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
-	shards     immutable.Map[SegmentID, SegmentID]      // the stripe of each segment, also in garbage
+	// Proposals has the newest proposals by id, with the index of their entry.
+	Proposals  immutable.Window[uint64]
+	statements immutable.Window[TableID]    // newest statements with the trait namespaceStatement, and the table that each renamed
+	parts      immutable.Map[string, parts] // of large commands, by id
 }
 
 // NewState returns the empty state before the first command.
 func NewState() *State {
 	return &State{
-		Proposals: immutable.NewWindow[uint64](),
-		audit:     audit.NewLog(),
-
+		Topology:   newTopology(),
+		TableStore: newTableStore(),
+		Namespace:  newNamespace(),
+		Vaults:     newVaults(),
+		Epochs:     Epochs{open: immutable.NewMap[Epoch, *epoch]()},
+		audit:      audit.NewLog(),
+		Proposals:  immutable.NewWindow[uint64](),
 		statements: immutable.NewWindow[TableID](),
-
-		open:     immutable.NewMap[Epoch, *epoch](),
-		tables:   immutable.NewMap[TableID, *table](),
-		names:    immutable.NewMap[string, TableID](),
-		views:    immutable.NewMap[string, *wire.View](),
-		schemas:  immutable.NewMap[string, struct{}](),
-		dropped:  immutable.NewMap[TableID, *droppedTable](),
-		segments: immutable.NewMap[SegmentID, segmentRef](),
-		shared:   immutable.NewMap[SegmentID, []TableID](),
-
-		vaults: immutable.NewMap[string, Vault](),
-		copies: immutable.NewMap[SegmentID, []string](),
-		wanted: immutable.NewMap[SegmentID, time.Time](),
-		parts:  immutable.NewMap[string, parts](),
-
-		nodes:      immutable.NewMap[string, *Node](),
-		disks:      immutable.NewMap[string, *Disk](),
-		groups:     immutable.NewMap[GroupID, *group](),
-		stripes:    immutable.NewMap[SegmentID, *stripe](),
-		incomplete: immutable.NewMap[SegmentID, struct{}](),
-		garbage:    immutable.NewMap[SegmentID, *garbageStripe](),
-		shards:     immutable.NewMap[SegmentID, SegmentID](),
+		parts:      immutable.NewMap[string, parts](),
 	}
 }
 
@@ -112,7 +73,7 @@ func (s *State) Table(name string) (*Snapshot, error) {
 
 // TableByID returns the newest snapshot of a table, or fault.TableNotFound.
 func (s *State) TableByID(id TableID) (*Snapshot, error) {
-	t, ok := s.tables.Get(id)
+	t, ok := s.TableStore.tables.Get(id)
 	if !ok {
 		return nil, fault.Errorf(fault.TableNotFound, "table number %d does not exist", id).WithHint("tarn table list")
 	}
@@ -122,17 +83,17 @@ func (s *State) TableByID(id TableID) (*Snapshot, error) {
 // tableNamed finds a table by its exact name. The result type is error, not *fault.Error, so that a
 // nil error compares as nil.
 func (s *State) tableNamed(name string) (*table, error) {
-	if id, ok := s.names.Get(name); ok {
-		t, _ := s.tables.Get(id)
+	if id, ok := s.Namespace.tables.Get(name); ok {
+		t, _ := s.TableStore.tables.Get(id)
 		return t, nil
 	}
-	if s.kindOf(name) == "view" {
+	if s.Namespace.kindOf(name) == "view" {
 		return nil, notATable(name)
 	}
-	if d := s.lastDropped(name); d != nil {
+	if d := s.TableStore.lastDropped(name); d != nil {
 		return nil, d.missing()
 	}
-	near := fault.DidYouMean(name, s.names.Keys())
+	near := fault.DidYouMean(name, s.Namespace.tables.Keys())
 	return nil, fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, near).WithHint("tarn table list")
 }
 
@@ -142,7 +103,7 @@ func (s *State) tableOf(name, id string) (*table, error) {
 		return s.tableNamed(name)
 	}
 	number, err := strconv.ParseInt(id, 10, 64)
-	t, ok := s.tables.Get(TableID(number))
+	t, ok := s.TableStore.tables.Get(TableID(number))
 	if err != nil || !ok {
 		return nil, fault.Errorf(fault.TableNotFound, "table %q was dropped while a statement was reading it", name)
 	}
@@ -151,9 +112,9 @@ func (s *State) tableOf(name, id string) (*table, error) {
 
 // Tables returns the newest snapshots of all tables, ordered by name.
 func (s *State) Tables() []*Snapshot {
-	all := make([]*Snapshot, 0, s.names.Len())
-	s.names.Scan(func(_ string, id TableID) bool {
-		t, _ := s.tables.Get(id)
+	all := make([]*Snapshot, 0, s.Namespace.tables.Len())
+	s.Namespace.tables.Scan(func(_ string, id TableID) bool {
+		t, _ := s.TableStore.tables.Get(id)
 		all = append(all, t.newest)
 		return true
 	})
@@ -213,43 +174,6 @@ func notKept(name string, at expr.At, commits []Commit) *fault.Error {
 			at.Version, name, commits[i-1].Version, commits[i].Version)
 	}
 	return fault.Errorf(fault.VersionNotFound, "table %q has no version %d; versions %d to %d are kept", name, at.Version, first.Version, last.Version)
-}
-
-// CommittedBatch reports whether a batch was committed to a table. The version is that of the
-// producer's newest batch, which is the version of this batch or a later one. The catalog remembers
-// the producerWindow most recent producers of each table.
-func (s *State) CommittedBatch(id TableID, batch wire.BatchID) (Version, bool) {
-	t, ok := s.tables.Get(id)
-	if !ok || batch.Producer == "" || failpoint.On(failpoint.ForgetBatches) {
-		return 0, false
-	}
-	p, ok := t.producers.Get(batch.Producer)
-	if !ok || batch.Seq > p.seq {
-		return 0, false
-	}
-	return p.version, true
-}
-
-// MayHaveForgotten reports whether a batch that CommittedBatch does not know may have been
-// committed anyway, because its producer may have been dropped since the batch was first sent.
-func (s *State) MayHaveForgotten(id TableID, sent time.Time) bool {
-	t, ok := s.tables.Get(id)
-	return ok && !t.forgot.IsZero() && !t.forgot.Before(sent)
-}
-
-// Keyed is the commit that had an idempotency key.
-type Keyed struct {
-	Version Version // may have expired
-	Content string  // hash of what was loaded, from the client; "" if none was sent
-}
-
-// CommittedKey returns the commit of a table that had an idempotency key.
-func (s *State) CommittedKey(id TableID, key string) (Keyed, bool) {
-	t, ok := s.tables.Get(id)
-	if !ok || key == "" || failpoint.On(failpoint.ForgetKeys) {
-		return Keyed{}, false
-	}
-	return t.keys.Get(key)
 }
 
 // edit replaces *m with a copy that may be changed until it is published.

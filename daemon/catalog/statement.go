@@ -21,11 +21,11 @@ func (s *State) repeatedStatement(cmd Command) (Result, bool) {
 	}
 
 	var tables []*table
-	if id, ok := s.names.Get(name); ok {
-		t, _ := s.tables.Get(id)
+	if id, ok := s.Namespace.tables.Get(name); ok {
+		t, _ := s.TableStore.tables.Get(id)
 		tables = append(tables, t)
 	}
-	if d := s.lastDropped(name); d != nil {
+	if d := s.TableStore.lastDropped(name); d != nil {
 		tables = append(tables, d.table)
 	}
 
@@ -45,7 +45,7 @@ func (s *State) repeatedNames(cmd Command, renamed TableID) Result {
 	if !ok || renamed == 0 { // no table was renamed
 		return r
 	}
-	t := s.tableEvenDropped(renamed)
+	t := s.TableStore.tableEvenDropped(renamed)
 	if t == nil {
 		r.Err = fault.Errorf(fault.TableNotFound, "table %q was renamed, and dropped since then", alter.Name)
 		return r
@@ -60,7 +60,7 @@ func (s *State) rememberStatement(cmd Command) {
 	if cmd.Statement != "" && cmd.has(namespaceStatement) {
 		var renamed TableID
 		if alter, ok := cmd.Change.(*AlterTable); ok {
-			renamed, _ = s.names.Get(alter.RenameTo)
+			renamed, _ = s.Namespace.tables.Get(alter.RenameTo)
 		}
 		s.statements = s.statements.Edit()
 		s.statements.Put(cmd.Statement, renamed)
@@ -74,15 +74,15 @@ func (s *State) rememberStatement(cmd Command) {
 	}
 
 	done := &CommitSegments{Producers: []wire.BatchID{{Producer: cmd.Statement, Seq: 1}}}
-	if id, ok := s.names.Get(name); ok {
-		old, _ := s.tables.Get(id)
+	if id, ok := s.Namespace.tables.Get(name); ok {
+		old, _ := s.TableStore.tables.Get(id)
 		t := *old
 		t.remember(done, t.newest.Version, s.time)
-		s.set(&t)
-	} else if d := s.lastDropped(name); d != nil {
+		s.TableStore.set(&t)
+	} else if d := s.TableStore.lastDropped(name); d != nil {
 		t := *d.table
 		t.remember(done, t.newest.Version, s.time)
-		edit(&s.dropped).Set(t.id, &droppedTable{&t, d.at, d.by})
+		edit(&s.TableStore.dropped).Set(t.id, &droppedTable{&t, d.at, d.by})
 	}
 }
 

@@ -84,7 +84,7 @@ func (t *table) policyIn(older *schema.Schema) string {
 }
 
 // checkPolicy rejects a storage policy whose vaults are not enough, or that archives rows in which new ones look for their key.
-func (s *State) checkPolicy(t *table) error {
+func (vs *Vaults) checkPolicy(t *table) error {
 	by := PolicyOf(t.options)
 	if by == nil || by.Vaults == nil {
 		return nil
@@ -93,5 +93,5 @@ func (s *State) checkPolicy(t *table) error {
 		return fault.Errorf(fault.Unsupported, "table %q has a primary key, so new rows have to be compared with all others, and none can leave the disks", t.name).
 			WithHint("end the policy with a tier: …, then archive")
 	}
-	return s.checkSafe(by.Vaults)
+	return vs.checkSafe(by.Vaults)
 }

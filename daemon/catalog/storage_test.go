@@ -66,7 +66,7 @@ func (r *clusterModel) anyDisk(t *rapid.T) string {
 }
 
 func (r *clusterModel) anyGroup(t *rapid.T) Group {
-	all := r.s.Groups()
+	all := r.s.Topology.Groups()
 	if len(all) == 0 {
 		t.Skip("no group")
 	}
@@ -76,13 +76,13 @@ func (r *clusterModel) anyGroup(t *rapid.T) Group {
 func (r *clusterModel) Restart(t *rapid.T) { r.start(r.anyNode(t)) }
 
 func (r *clusterModel) AddGroup(t *rapid.T) {
-	if len(r.s.Groups()) > 4 {
+	if len(r.s.Topology.Groups()) > 4 {
 		t.Skip("enough groups")
 	}
 	scheme := rapid.SampledFrom([]tiering.Scheme{{Data: 1}, {Data: 1, Parity: 1}, {Data: 1, Parity: 2}, {Data: 2, Parity: 2}, {Data: 3, Parity: 2}}).Draw(t, "scheme")
 	disks := rapid.Permutation(slices.Sorted(maps.Keys(r.node))).Draw(t, "disks")
 	last := GroupID(0)
-	for _, g := range r.s.Groups() {
+	for _, g := range r.s.Topology.Groups() {
 		last = max(last, g.ID)
 	}
 	r.apply(Command{Change: &SetGroup{ID: last + 1, Tier: "hot", Scheme: scheme, Disks: disks[:scheme.Width()]}})
@@ -91,8 +91,8 @@ func (r *clusterModel) AddGroup(t *rapid.T) {
 // RemoveGroup removes a group if nothing is in it.
 func (r *clusterModel) RemoveGroup(t *rapid.T) {
 	g := r.anyGroup(t)
-	stripes, _, _ := r.s.GroupLoad(g.ID)
-	inUse := stripes > 0 || slices.ContainsFunc(r.s.Garbage(), func(d GarbageStripe) bool { return d.Stripe.Group == g.ID })
+	stripes, _, _ := r.s.Topology.GroupLoad(g.ID)
+	inUse := stripes > 0 || slices.ContainsFunc(r.s.Topology.Garbage(), func(d GarbageStripe) bool { return d.Stripe.Group == g.ID })
 	if res := r.apply(Command{Change: &RemoveGroup{ID: g.ID, IfIndex: g.Index}}); (res.Err != nil) != inUse {
 		t.Fatalf("removing group %+v of %d stripes: %v", g, stripes, res.Err)
 	}
@@ -117,7 +117,7 @@ func (r *clusterModel) Move(t *rapid.T) {
 // Instead has a disk replaced by any other, or ends that.
 func (r *clusterModel) Instead(t *rapid.T) {
 	old := r.anyDisk(t)
-	if d, _ := r.s.Disk(old); d.State != DiskLost && rapid.Bool().Draw(t, "use again") {
+	if d, _ := r.s.Topology.Disk(old); d.State != DiskLost && rapid.Bool().Draw(t, "use again") {
 		r.apply(Command{Change: &SetDiskState{Disk: old, State: DiskUp}})
 		return
 	}
@@ -127,8 +127,8 @@ func (r *clusterModel) Instead(t *rapid.T) {
 // Add gives a node one more disk, or one that it has, or that another has.
 func (r *clusterModel) Add(t *rapid.T) {
 	id := r.anyDisk(t)
-	if len(r.s.Disks()) < 12 && rapid.Bool().Draw(t, "new") {
-		id = fmt.Sprintf("new%02d", len(r.s.Disks()))
+	if len(r.s.Topology.Disks()) < 12 && rapid.Bool().Draw(t, "new") {
+		id = fmt.Sprintf("new%02d", len(r.s.Topology.Disks()))
 	}
 	r.apply(Command{Change: &AddDisk{Node: r.anyNode(t), Disk: DiskFacts{ID: id, Tier: "hot", Bytes: 1 << 40}}})
 }
@@ -167,9 +167,9 @@ func (r *clusterModel) Commit(t *rapid.T) {
 	}
 	holding := 0
 	for _, slot := range g.Slots {
-		holding += btoi(r.s.diskHolds(slot.Disk))
+		holding += btoi(r.s.Topology.diskHolds(slot.Disk))
 	}
-	l, _ := r.s.Locate(st.ID)
+	l, _ := r.s.Topology.Locate(st.ID)
 	if there := st.used(g.Scheme).Len() - l.Lost().Len(); there < min(2, holding) || !g.Scheme.Copies() && l.Lost() != 0 {
 		t.Fatalf("a stripe was acknowledged on %v, of group %+v", placed, g)
 	}
@@ -212,7 +212,7 @@ func (r *clusterModel) Lose(t *rapid.T) {
 func (r *clusterModel) SetState(t *rapid.T) {
 	state := rapid.SampledFrom([]DiskState{DiskUp, DiskSuspect, DiskDraining, DiskDown}).Draw(t, "state")
 	disk := r.anyDisk(t)
-	if d, _ := r.s.Disk(disk); d.State != DiskLost {
+	if d, _ := r.s.Topology.Disk(disk); d.State != DiskLost {
 		r.apply(Command{Change: &SetDiskState{Disk: disk, State: state}})
 	}
 }
@@ -235,8 +235,8 @@ func (r *clusterModel) Rot(t *rapid.T) {
 }
 
 func (r *clusterModel) eachShard(f func(l Location, slot int)) {
-	for _, g := range r.s.Groups() {
-		r.s.Stripes(g.ID, 0, func(l Location) bool {
+	for _, g := range r.s.Topology.Groups() {
+		r.s.Topology.Stripes(g.ID, 0, func(l Location) bool {
 			for i := range g.Slots {
 				if _, ok := l.Shard(g.Scheme, i); ok {
 					f(l, i)
@@ -252,10 +252,10 @@ func (r *clusterModel) Repair(t *rapid.T) {
 	share := rapid.IntRange(1, 4).Draw(t, "share")
 	var placed PlaceShards
 	n := 0
-	r.s.Incomplete(func(l Location) bool {
+	r.s.Topology.Incomplete(func(l Location) bool {
 		for i, slot := range l.Group.Slots {
 			n++
-			if !l.Missing.Has(i) || n%share != 0 || !r.s.diskHolds(slot.Disk) {
+			if !l.Missing.Has(i) || n%share != 0 || !r.s.Topology.diskHolds(slot.Disk) {
 				continue
 			}
 			f := l.FileOf(l.Group.Scheme, i)
@@ -279,7 +279,7 @@ func (r *clusterModel) Sweep(*rapid.T) {
 		}
 	}
 	var c ForgetShards
-	for _, d := range r.s.Garbage() {
+	for _, d := range r.s.Topology.Garbage() {
 		c.Shards = append(c.Shards, GarbageShards{d.ID, d.Slots})
 	}
 	r.apply(Command{Change: &c})
@@ -319,14 +319,14 @@ func (r *clusterModel) Check(t *rapid.T) {
 	r.checkCounts(t, missing, incomplete)
 	snap, _ := r.s.Table("t")
 	for _, id := range idsOf(snap) {
-		if l, ok := r.s.Locate(id); !ok || l.Data[l.slotOf(id)].Segment != id {
+		if l, ok := r.s.Topology.Locate(id); !ok || l.Data[l.slotOf(id)].Segment != id {
 			t.Fatalf("segment %s is nowhere: %+v", id, l)
 		}
 	}
 }
 
 func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomplete map[SegmentID]bool) {
-	for _, g := range r.s.groups.Values() {
+	for _, g := range r.s.Topology.groups.Values() {
 		sum := 0
 		r.checkData(t, g)
 		for i, n := range g.missing {
@@ -340,7 +340,7 @@ func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomple
 		}
 	}
 	n := 0
-	r.s.Incomplete(func(l Location) bool {
+	r.s.Topology.Incomplete(func(l Location) bool {
 		n++
 		return incomplete[l.ID]
 	})
@@ -353,17 +353,17 @@ func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomple
 // version refers to is found.
 func (r *clusterModel) checkData(t *rapid.T, g *group) {
 	data := int64(0)
-	r.s.Stripes(g.ID, 0, func(l Location) bool {
+	r.s.Topology.Stripes(g.ID, 0, func(l Location) bool {
 		for _, m := range l.Data {
 			data += m.Bytes
-			seg, in, ok := r.s.SegmentOf(m.Segment)
-			if ok != r.s.IsReferenced(m.Segment) || ok && (seg.ID != m.Segment || seg.Bytes != m.Bytes || in.ID != r.table.ID) {
-				t.Fatalf("segment %s is found as %+v, %v; want it if it is referred to: %v", m.Segment, seg, ok, r.s.IsReferenced(m.Segment))
+			seg, in, ok := r.s.TableStore.SegmentOf(m.Segment)
+			if ok != r.s.TableStore.IsReferenced(m.Segment) || ok && (seg.ID != m.Segment || seg.Bytes != m.Bytes || in.ID != r.table.ID) {
+				t.Fatalf("segment %s is found as %+v, %v; want it if it is referred to: %v", m.Segment, seg, ok, r.s.TableStore.IsReferenced(m.Segment))
 			}
 		}
 		return true
 	})
-	if got := r.s.GroupData(g.ID); got != data {
+	if got := r.s.Topology.GroupData(g.ID); got != data {
 		t.Fatalf("group %d: got %d bytes of segments; want %d", g.ID, got, data)
 	}
 }

@@ -47,9 +47,9 @@ func (c *CommitSegments) checkStripes() error {
 }
 
 // admitStripes rejects stripes that do not match their group, or that are durable on too few disks.
-func (s *State) admitStripes(stripes []NewStripe) error {
+func (top *Topology) admitStripes(stripes []NewStripe) error {
 	for _, st := range stripes {
-		g, ok := s.groups.Get(st.Group)
+		g, ok := top.groups.Get(st.Group)
 		if !ok {
 			return fault.Errorf(fault.Conflict, "stripe %s: placement group %d does not exist", st.ID, st.Group)
 		}
@@ -61,7 +61,7 @@ func (s *State) admitStripes(stripes []NewStripe) error {
 		if !fits || len(st.Parity) != parity || len(st.Placed) > len(g.Slots) {
 			return fault.Errorf(fault.Conflict, "stripe %s does not match the scheme %s of group %d", st.ID, g.Scheme, st.Group)
 		}
-		if err := s.checkDurable(g, st); err != nil {
+		if err := top.checkDurable(g, st); err != nil {
 			return err
 		}
 	}
@@ -71,13 +71,13 @@ func (s *State) admitStripes(stripes []NewStripe) error {
 
 // checkDurable requires two copies on two nodes, or fewer if the group has fewer disks that are not
 // lost. Of a stripe with parity it requires every shard, because the merged inputs are dropped.
-func (s *State) checkDurable(g *group, st NewStripe) error {
-	durable, nodes := s.durable(g, st)
+func (top *Topology) checkDurable(g *group, st NewStripe) error {
+	durable, nodes := top.durable(g, st)
 	want := st.used(g.Scheme).Len()
 	wantNodes := 1
 	if g.Scheme.Copies() {
-		want = s.CopiesNeeded(g.ID)
-		_, on := s.holding(g)
+		want = top.CopiesNeeded(g.ID)
+		_, on := top.holding(g)
 		wantNodes = min(2, on)
 	}
 
@@ -94,31 +94,31 @@ func (s *State) checkDurable(g *group, st NewStripe) error {
 }
 
 // IsDurable reports whether a stripe is on enough disks of its group to be committed.
-func (s *State) IsDurable(st NewStripe) bool {
-	g, ok := s.groups.Get(st.Group)
-	return ok && s.checkDurable(g, st) == nil
+func (top *Topology) IsDurable(st NewStripe) bool {
+	g, ok := top.groups.Get(st.Group)
+	return ok && top.checkDurable(g, st) == nil
 }
 
 // CopiesNeeded returns on how many disks of a group of copies a segment must be durable before it
 // can be committed: 1 or 2.
-func (s *State) CopiesNeeded(id GroupID) int {
-	g, ok := s.groups.Get(id)
+func (top *Topology) CopiesNeeded(id GroupID) int {
+	g, ok := top.groups.Get(id)
 	if !ok {
 		return 1
 	}
-	disks, _ := s.holding(g)
+	disks, _ := top.holding(g)
 	return min(2, max(1, disks))
 }
 
 // durable returns the slots whose shard is on the right disk, and the number of their nodes.
-func (s *State) durable(g *group, st NewStripe) (slots Slots, nodes int) {
+func (top *Topology) durable(g *group, st NewStripe) (slots Slots, nodes int) {
 	on := map[string]bool{}
 	used := st.used(g.Scheme)
 	for i, disk := range st.Placed {
-		if disk == "" || !used.Has(i) || disk != g.Slots[i].Disk && disk != g.Slots[i].From || !s.diskHolds(disk) {
+		if disk == "" || !used.Has(i) || disk != g.Slots[i].Disk && disk != g.Slots[i].From || !top.diskHolds(disk) {
 			continue
 		}
-		d, _ := s.disks.Get(disk)
+		d, _ := top.disks.Get(disk)
 		slots |= slotBit(i)
 		on[d.Node] = true
 	}
@@ -126,10 +126,10 @@ func (s *State) durable(g *group, st NewStripe) (slots Slots, nodes int) {
 }
 
 // holding counts the disks of a group that are not lost, and their nodes.
-func (s *State) holding(g *group) (disks, nodes int) {
+func (top *Topology) holding(g *group) (disks, nodes int) {
 	on := map[string]bool{}
 	for _, slot := range g.Slots {
-		if d, ok := s.disks.Get(slot.Disk); ok && d.State != DiskLost {
+		if d, ok := top.disks.Get(slot.Disk); ok && d.State != DiskLost {
 			disks++
 			on[d.Node] = true
 		}
@@ -139,19 +139,19 @@ func (s *State) holding(g *group) (disks, nodes int) {
 
 // addStripes adds the stripes of a commit. Shards that are not on their slot's disk are missing
 // from the start.
-func (s *State) addStripes(stripes []NewStripe) {
+func (top *Topology) addStripes(stripes []NewStripe) {
 	for _, ns := range stripes {
-		g := s.editGroup(ns.Group)
+		g := top.editGroup(ns.Group)
 		st := &stripe{Stripe: ns.Stripe, live: len(ns.Data)}
 		g.stripes.Set(st.ID, struct{}{})
 		g.bytes += st.slotBytes()
 		g.data += st.dataBytes()
-		s.change(g, st, func(st *stripe) {
+		top.change(g, st, func(st *stripe) {
 			for i, slot := range g.Slots {
 				if !st.used(g.Scheme).Has(i) {
 					continue
 				}
-				if (!ns.placedOn(i, slot.Disk) || !s.diskHolds(slot.Disk)) && !failpoint.On(failpoint.IgnoreLate) {
+				if (!ns.placedOn(i, slot.Disk) || !top.diskHolds(slot.Disk)) && !failpoint.On(failpoint.IgnoreLate) {
 					st.missing |= slotBit(i)
 				}
 				if slot.From != "" && !ns.placedOn(i, slot.From) {
@@ -160,7 +160,7 @@ func (s *State) addStripes(stripes []NewStripe) {
 			}
 		})
 		for _, m := range ns.Data {
-			edit(&s.shards).Set(m.Segment, st.ID)
+			edit(&top.shards).Set(m.Segment, st.ID)
 		}
 	}
 }
@@ -171,11 +171,11 @@ func (ns NewStripe) placedOn(slot int, disk string) bool {
 
 // change replaces a stripe of g with a changed copy and updates the counts of missing shards. g
 // must be a copy that is not published.
-func (s *State) change(g *group, st *stripe, change func(*stripe)) {
+func (top *Topology) change(g *group, st *stripe, change func(*stripe)) {
 	next := *st
 	change(&next)
 	before := Slots(0)
-	if old, ok := s.stripes.Get(st.ID); ok {
+	if old, ok := top.stripes.Get(st.ID); ok {
 		before = old.missing
 	}
 
@@ -184,12 +184,12 @@ func (s *State) change(g *group, st *stripe, change func(*stripe)) {
 	}
 
 	next.quarantined = slices.DeleteFunc(slices.Clone(next.quarantined), func(p Quarantined) bool { return !next.missing.Has(p.Slot) })
-	edit(&s.stripes).Set(next.ID, &next)
+	edit(&top.stripes).Set(next.ID, &next)
 	switch {
 	case next.missing != 0 && before == 0:
-		edit(&s.incomplete).Set(next.ID, struct{}{})
+		edit(&top.incomplete).Set(next.ID, struct{}{})
 	case next.missing == 0 && before != 0:
-		edit(&s.incomplete).Delete(next.ID)
+		edit(&top.incomplete).Delete(next.ID)
 	}
 }
 
@@ -201,12 +201,12 @@ func btoi(b bool) int {
 }
 
 // editGroup replaces a group with a copy that may be changed until the state is published.
-func (s *State) editGroup(id GroupID) *group {
-	g, _ := s.groups.Get(id)
+func (top *Topology) editGroup(id GroupID) *group {
+	g, _ := top.groups.Get(id)
 	next := *g
 	next.stripes = g.stripes.Clone()
 	next.Slots = slices.Clone(g.Slots)
 	next.missing = slices.Clone(g.missing)
-	edit(&s.groups).Set(id, &next)
+	edit(&top.groups).Set(id, &next)
 	return &next
 }

@@ -27,7 +27,7 @@ func (*Transaction) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *Transaction) apply(s *State) (Result, error) {
 	for _, name := range slices.Sorted(maps.Keys(c.Names)) {
-		if now, _ := s.names.Get(name); now != c.Names[name] {
+		if now, _ := s.Namespace.tables.Get(name); now != c.Names[name] {
 			return Result{}, fault.Errorf(fault.Conflict, "table %q was created, renamed or dropped by somebody else during the transaction", name)
 		}
 	}

@@ -108,11 +108,11 @@ func (s *State) Trust() auth.State { return s.trust }
 func (s *State) ForDisks() *State {
 	next := *s
 	next.parts = immutable.NewMap[string, parts]() // a recovery cannot complete them
-	if s.vaults.Len() > 0 {
-		next.vaults = immutable.NewMap[string, Vault]()
-		for _, v := range s.vaults.Values() {
+	if s.Vaults.byName.Len() > 0 {
+		next.Vaults.byName = immutable.NewMap[string, Vault]()
+		for _, v := range s.Vaults.byName.Values() {
 			v.Key = ""
-			next.vaults.Set(v.Name, v)
+			next.Vaults.byName.Set(v.Name, v)
 		}
 	}
 	if s.trust.Cluster != "" {

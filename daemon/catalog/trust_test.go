@@ -81,10 +81,10 @@ func TestANodeIsLetInOnce(t *testing.T) {
 	w.must(admit("a", "ka"))
 	w.must(Command{Change: &RegisterNode{Node: "a", Name: "renamed", Disks: []DiskFacts{{"da", "hot", 1}}}})
 	w.must(admit("a", "ka")) // its answer got lost
-	if n, ok := w.s.Node("a"); !ok || n.Name != "renamed" {
+	if n, ok := w.s.Topology.Node("a"); !ok || n.Name != "renamed" {
 		t.Errorf("asked again: node is %+v; want what it was", n)
 	}
-	if d, ok := w.s.Disk("da"); !ok || d.State != DiskUp {
+	if d, ok := w.s.Topology.Disk("da"); !ok || d.State != DiskUp {
 		t.Errorf("asked again: its disk is %+v; want it up", d)
 	}
 	w.refuse(admit("a", "other key"), fault.Conflict)

@@ -6,10 +6,26 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&AddVault{}, &RemoveVault{}) }
+
+// Vaults has the backup and archive targets, and the progress of copies to them and restores from them.
+type Vaults struct {
+	byName immutable.Map[string, Vault]
+	copies immutable.Map[SegmentID, []string]  // vaults with a copy of a segment that is still on disks
+	wanted immutable.Map[SegmentID, time.Time] // archived segments to restore, and until when
+}
+
+func newVaults() Vaults {
+	return Vaults{
+		byName: immutable.NewMap[string, Vault](),
+		copies: immutable.NewMap[SegmentID, []string](),
+		wanted: immutable.NewMap[SegmentID, time.Time](),
+	}
+}
 
 // Vault is a place outside of the disks of the cluster. It is part of the disk format as JSON: names may be added but never changed.
 type Vault struct {
@@ -41,12 +57,12 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	if err := CheckText("place of the vault", v.Place, maxKeyBytes); err != nil {
 		return Result{}, err
 	}
-	old, exists := s.vaults.Get(v.Name)
+	old, exists := s.Vaults.byName.Get(v.Name)
 	isSame := exists && (v.ID != "" && old.ID == v.ID || v.ID == "" && old.Place == v.Place)
 	switch {
 	case !exists || isSame && old.Removed:
 	case old.Removed:
-		if table := s.refersTo(v.Name); table != "" {
+		if table := s.TableStore.refersTo(v.Name); table != "" {
 			return Result{}, fault.Errorf(fault.Conflict, "old versions of table %q, or the dropped table, have rows in another vault with the name %q, which was removed", table, v.Name).WithHint("choose another name")
 		}
 	case !isSame:
@@ -54,7 +70,7 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	case old.Place == v.Place && (!old.Encrypted || old.Key != "" || v.Key == ""):
 		return Result{}, fault.Errorf(fault.Conflict, "vault %q exists: it is at %s", old.Name, old.Place).WithHint("tarn vault list")
 	}
-	for _, other := range s.Vaults() {
+	for _, other := range s.Vaults.All() {
 		if other.Name != v.Name && v.ID != "" && other.ID == v.ID {
 			return Result{}, fault.Errorf(fault.Conflict, "vault %q is at %s already, which is the same place", other.Name, v.Place).WithHint("use its name; or another disk, directory or bucket")
 		}
@@ -66,7 +82,7 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	v.Added = s.time
 	v.Durable = v.Durable || old.Durable
 	v.Encrypted = v.Encrypted || v.Key != ""
-	edit(&s.vaults).Set(v.Name, v)
+	edit(&s.Vaults.byName).Set(v.Name, v)
 	return Result{}, nil
 }
 
@@ -82,17 +98,17 @@ func (c *RemoveVault) audit(*State, Result) audit.Entry {
 }
 
 func (c *RemoveVault) apply(s *State) (Result, error) {
-	v, err := s.VaultNamed(c.Name)
+	v, err := s.Vaults.Named(c.Name)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.checkUnneeded(c.Name); err != nil {
+	if err := c.check(s); err != nil {
 		return Result{}, err
 	}
-	s.forgetVault(c.Name)
+	s.TableStore.forgetVault(c.Name)
 	v.Removed = true
-	edit(&s.vaults).Set(v.Name, v)
-	copies := edit(&s.copies)
+	edit(&s.Vaults.byName).Set(v.Name, v)
+	copies := edit(&s.Vaults.copies)
 	for _, id := range copies.Keys() {
 		names, _ := copies.Get(id)
 		if slices.Contains(names, c.Name) {
@@ -102,14 +118,14 @@ func (c *RemoveVault) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// Vaults returns all vaults, ordered by name.
-func (s *State) Vaults() []Vault {
-	return slices.DeleteFunc(s.vaults.Values(), func(v Vault) bool { return v.Removed })
+// All returns all vaults, ordered by name.
+func (vs *Vaults) All() []Vault {
+	return slices.DeleteFunc(vs.byName.Values(), func(v Vault) bool { return v.Removed })
 }
 
-// VaultNamed returns a vault, or fault.InvalidArgument.
-func (s *State) VaultNamed(name string) (Vault, error) {
-	v, ok := s.vaults.Get(name)
+// Named returns a vault, or fault.InvalidArgument.
+func (vs *Vaults) Named(name string) (Vault, error) {
+	v, ok := vs.byName.Get(name)
 	if !ok || v.Removed {
 		return v, fault.Errorf(fault.InvalidArgument, "there is no vault %q", name).WithHint("tarn vault list")
 	}
@@ -117,35 +133,35 @@ func (s *State) VaultNamed(name string) (Vault, error) {
 }
 
 // CopiesOf returns the vaults that have a segment which is still on the disks. Do not change the slice, because it is shared.
-func (s *State) CopiesOf(id SegmentID) []string {
-	names, _ := s.copies.Get(id)
+func (vs *Vaults) CopiesOf(id SegmentID) []string {
+	names, _ := vs.copies.Get(id)
 	return names
 }
 
 // Wanted returns until when archived segments are to be restored, for those that still are in vaults only.
-func (s *State) Wanted() map[SegmentID]time.Time {
+func (vs *Vaults) Wanted() map[SegmentID]time.Time {
 	all := map[SegmentID]time.Time{}
-	s.wanted.Scan(func(id SegmentID, until time.Time) bool {
+	vs.wanted.Scan(func(id SegmentID, until time.Time) bool {
 		all[id] = until
 		return true
 	})
 	return all
 }
 
-// checkUnneeded rejects the removal of a vault that a storage policy names, or that has archived rows.
-func (s *State) checkUnneeded(name string) (err error) {
-	s.tables.Scan(func(_ TableID, t *table) bool {
-		if by := PolicyOf(t.newest.Options); by != nil && slices.Contains(by.Vaults, name) {
-			err = fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q", t.name, name).
+// check rejects the removal of a vault that a storage policy names, or that has archived rows.
+func (c *RemoveVault) check(s *State) (err error) {
+	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
+		if by := PolicyOf(t.newest.Options); by != nil && slices.Contains(by.Vaults, c.Name) {
+			err = fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q", t.name, c.Name).
 				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto", t.name)
 			return false
 		}
-		err = s.checkRowsIn(t, name)
+		err = s.Vaults.checkRowsIn(t, c.Name)
 		return err == nil
 	})
-	s.dropped.Scan(func(_ TableID, d *droppedTable) bool {
-		if err == nil && s.checkRowsIn(d.table, name) != nil {
-			err = fault.Errorf(fault.Conflict, "table %q was dropped and has rows in vault %q; it is kept until %s", d.name, name, d.at.Add(KeepDropped).Format(time.DateTime)).
+	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool {
+		if err == nil && s.Vaults.checkRowsIn(d.table, c.Name) != nil {
+			err = fault.Errorf(fault.Conflict, "table %q was dropped and has rows in vault %q; it is kept until %s", d.name, c.Name, d.at.Add(KeepDropped).Format(time.DateTime)).
 				WithHint("remove the vault after that")
 		}
 		return err == nil
@@ -154,8 +170,8 @@ func (s *State) checkUnneeded(name string) (err error) {
 }
 
 // refersTo returns a table of which any version names a vault, also a dropped one, or "".
-func (s *State) refersTo(vault string) (name string) {
-	s.eachTable(func(t *table) bool {
+func (ts *TableStore) refersTo(vault string) (name string) {
+	ts.eachTable(func(t *table) bool {
 		for seg := range t.all.All() {
 			if seg.Archived != nil && slices.Contains(seg.Archived.Vaults, vault) {
 				name = t.name
@@ -168,14 +184,14 @@ func (s *State) refersTo(vault string) (name string) {
 }
 
 // checkRowsIn rejects the removal of a vault with rows of a table, unless enough others have them.
-func (s *State) checkRowsIn(t *table, vault string) error {
+func (vs *Vaults) checkRowsIn(t *table, vault string) error {
 	for seg := range t.all.All() {
 		if !seg.IsArchived() || !slices.Contains(seg.Archived.Vaults, vault) {
 			continue
 		}
 		others := without(seg.Archived.Vaults, vault)
 		switch {
-		case len(others) > 0 && s.checkSafe(others) == nil:
+		case len(others) > 0 && vs.checkSafe(others) == nil:
 		case seg.Removed == 0:
 			return fault.Errorf(fault.Conflict, "table %q has rows in vault %q", t.name, vault).
 				WithHint("bring them back first: tarn tier restore %s --for 30d; or drop the table", t.name)
@@ -187,9 +203,9 @@ func (s *State) checkRowsIn(t *table, vault string) error {
 }
 
 // forgetVault makes segments forget a vault, because another one may get its name.
-func (s *State) forgetVault(vault string) {
+func (ts *TableStore) forgetVault(vault string) {
 	var in []*Segment
-	s.tables.Scan(func(_ TableID, t *table) bool {
+	ts.tables.Scan(func(_ TableID, t *table) bool {
 		for seg := range t.live.All() {
 			if seg.Archived != nil && slices.Contains(seg.Archived.Vaults, vault) {
 				in = append(in, seg)
@@ -198,7 +214,7 @@ func (s *State) forgetVault(vault string) {
 		return true
 	})
 	for _, seg := range in {
-		s.editArchived(seg, func(a *Archived) {
+		ts.editArchived(seg, func(a *Archived) {
 			a.Vaults = without(a.Vaults, vault)
 			a.Intact = without(a.Intact, vault)
 		})
@@ -211,11 +227,11 @@ func without(names []string, name string) []string {
 }
 
 // checkSafe rejects vaults that are not enough for rows that are nowhere else: two, or one that is declared durable.
-func (s *State) checkSafe(names []string) error {
+func (vs *Vaults) checkSafe(names []string) error {
 	durable := false
 	places := map[string]bool{}
 	for _, name := range names {
-		v, err := s.VaultNamed(name)
+		v, err := vs.Named(name)
 		if err != nil {
 			return err
 		}
@@ -227,4 +243,10 @@ func (s *State) checkSafe(names []string) error {
 			WithHint("name two vaults in different places: then vault %s and ANOTHER; or remove it and declare it durable: tarn vault add %[1]s PLACE --durable", names[0])
 	}
 	return nil
+}
+
+// forget removes the copies and the restore request of a segment that no table references.
+func (vs *Vaults) forget(id SegmentID) {
+	edit(&vs.copies).Delete(id)
+	edit(&vs.wanted).Delete(id)
 }

@@ -27,16 +27,16 @@ func (c *CreateView) audit(*State, Result) audit.Entry {
 }
 
 func (c *CreateView) apply(s *State) (Result, error) {
-	if c.ViewsBehind != "" && c.ViewsBehind != s.ViewsBehind(c.Query) {
+	if c.ViewsBehind != "" && c.ViewsBehind != s.Namespace.ViewsBehind(c.Query) {
 		return Result{}, fault.Errorf(fault.Conflict, "a view that %q depends on was changed concurrently", c.Name).WithHint("run the statement again")
 	}
 
-	old, exists := s.views.Get(c.Name)
+	old, exists := s.Namespace.views.Get(c.Name)
 	if exists && c.IfNotExists {
 		return Result{Duplicate: true}, nil
 	}
 	if !exists || !c.Replace {
-		if err := s.checkFree(c.Name); err != nil {
+		if err := s.Namespace.checkFree(c.Name); err != nil {
 			return Result{}, err
 		}
 	}
@@ -45,13 +45,13 @@ func (c *CreateView) apply(s *State) (Result, error) {
 	if exists {
 		v.ID = old.ID
 	} else {
-		s.lastTable++
-		v.ID = fmt.Sprint(s.lastTable)
+		s.TableStore.lastID++
+		v.ID = fmt.Sprint(s.TableStore.lastID)
 	}
 	if err := checkView(v); err != nil {
 		return Result{}, err
 	}
-	edit(&s.views).Set(v.Name, v)
+	edit(&s.Namespace.views).Set(v.Name, v)
 	return Result{}, nil
 }
 
@@ -68,15 +68,15 @@ func (c *DropView) audit(*State, Result) audit.Entry {
 
 func (c *DropView) apply(s *State) (Result, error) {
 	switch {
-	case s.kindOf(c.Name) == "table":
+	case s.Namespace.kindOf(c.Name) == "table":
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", c.Name).WithHint("DROP TABLE %s", c.Name)
-	case s.kindOf(c.Name) == "view":
-		edit(&s.views).Delete(c.Name)
+	case s.Namespace.kindOf(c.Name) == "view":
+		edit(&s.Namespace.views).Delete(c.Name)
 		return Result{}, nil
 	case c.IfExists:
 		return Result{Duplicate: true}, nil
 	}
-	near := fault.DidYouMean(c.Name, s.views.Keys())
+	near := fault.DidYouMean(c.Name, s.Namespace.views.Keys())
 	return Result{}, fault.Errorf(fault.TableNotFound, "view %q does not exist%s", c.Name, near).WithHint("tarn table list")
 }
 
@@ -96,16 +96,16 @@ func checkView(v *wire.View) error {
 }
 
 // renameView gives a view another name. The result has no table.
-func (s *State) renameView(old *wire.View, to string) (Result, error) {
+func (ns *Namespace) renameView(old *wire.View, to string) (Result, error) {
 	if err := checkTableName(to); err != nil {
 		return Result{}, err
 	}
-	if err := s.checkFree(to); err != nil {
+	if err := ns.checkFree(to); err != nil {
 		return Result{}, err
 	}
 	v := *old
 	v.Name = to
-	views := edit(&s.views)
+	views := edit(&ns.views)
 	views.Delete(old.Name)
 	views.Set(to, &v)
 	return Result{}, nil
@@ -117,9 +117,9 @@ func (s *State) renameView(old *wire.View, to string) (Result, error) {
 // that the query reads. That may be too many, and then a view is only checked again.
 
 // ViewsBehind returns a hash of the views that a query may read, also by way of others.
-func (s *State) ViewsBehind(query string) string {
+func (ns *Namespace) ViewsBehind(query string) string {
 	byWord := map[string][]*wire.View{}
-	s.views.Scan(func(name string, v *wire.View) bool {
+	ns.views.Scan(func(name string, v *wire.View) bool {
 		_, table := wire.SplitName(name)
 		if words := wordsOf(table); len(words) > 0 {
 			byWord[words[0]] = append(byWord[words[0]], v)

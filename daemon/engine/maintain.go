@@ -48,7 +48,7 @@ type groupsByDisk map[string]map[catalog.GroupID]bool
 
 func groupsByDiskOf(view *catalog.State) groupsByDisk {
 	now := groupsByDisk{}
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		for _, s := range g.Slots {
 			for _, disk := range []string{s.Disk, s.From} {
 				if now[disk] == nil {
@@ -114,7 +114,7 @@ func (e *Engine) Expire(ctx context.Context) {
 		}
 	}
 
-	if e.Catalog.Leads() && view.HasDropped() && e.nearlyFull(view) {
+	if e.Catalog.Leads() && view.TableStore.HasDropped() && e.nearlyFull(view) {
 		e.cfg.Logger.Info("dropped tables are deleted early, because a disk is nearly full")
 		if err := e.Must(ctx, catalog.Command{Change: &catalog.PurgeDropped{}}); err != nil {
 			e.cfg.Logger.Warn("purging dropped tables", "error", err)
@@ -160,7 +160,7 @@ func (e *Engine) doubtLeap() {
 
 // nearlyFull reports whether a disk of the cluster is so full that its trash is emptied early.
 func (e *Engine) nearlyFull(view *catalog.State) bool {
-	return slices.ContainsFunc(view.Disks(), func(d *catalog.Disk) bool {
+	return slices.ContainsFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
 		return d.State != catalog.DiskLost && e.Shards.Fill(d.ID) >= tiering.FillNoMerges
 	})
 }

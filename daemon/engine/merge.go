@@ -53,7 +53,7 @@ func (e *Engine) movedAnywhere(ctx context.Context, id catalog.SegmentID, rows i
 	if to != nil || err != nil || e.moved == nil {
 		return to, err
 	}
-	for _, n := range e.Catalog.View().Nodes() {
+	for _, n := range e.Catalog.View().Topology.Nodes() {
 		if n.ID == e.cfg.Replica.Node || n.State != catalog.NodeUp {
 			continue
 		}

@@ -60,7 +60,7 @@ func NewReaders(m *shards.Store, view func() *catalog.State, report shards.Repor
 func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format.Reader, error) {
 	view := rs.viewOf(ctx)
 	var copies []catalog.ShardAt
-	if at, ok := view.Locate(s.ID); ok {
+	if at, ok := view.Topology.Locate(s.ID); ok {
 		copies = at.DataCopies()
 	}
 	if r := rs.lookup(s.ID, copies); r != nil {
@@ -74,7 +74,7 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 	if shards.NoFilesLeft(err) {
 		return nil, fault.Errorf(fault.Unavailable, "segment %s: %w", s.ID, err).WithHint("raise the limit of open files (ulimit -n) of the node")
 	}
-	if tiering.IsNotExist(err) && !rs.view().IsReferenced(s.ID) {
+	if tiering.IsNotExist(err) && !rs.view().TableStore.IsReferenced(s.ID) {
 		return nil, fault.Errorf(fault.VersionNotFound, "segment %s is gone: its table was dropped, or its version expired, during the scan", s.ID).
 			WithHint("retry; for a long scan, read a version that is retained longer: --at 30m")
 	}
@@ -119,7 +119,7 @@ func (rs *Readers) openFile(view *catalog.State, s *catalog.Segment) (*format.Re
 
 // blocksOf returns the file of a segment, with a cache of its blocks if it is on a slow tier.
 func (rs *Readers) blocksOf(view *catalog.State, id catalog.SegmentID, f *shards.Segment) io.ReaderAt {
-	at, ok := view.Locate(id)
+	at, ok := view.Topology.Locate(id)
 	if !ok || at.Group.Tier == tiering.Tiers[0] || rs.blocks == nil {
 		return f
 	}

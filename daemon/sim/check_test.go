@@ -213,7 +213,7 @@ func (k *checker) opened(now *catalog.State) {
 		if !l.serves() || n.unanswered.Load() > 0 || n.there() != l {
 			continue
 		}
-		if e := now.EpochOf(n.id); e > l.ownEpoch() {
+		if e := now.Epochs.Of(n.id); e > l.ownEpoch() {
 			k.fail("I9", "node %s is in epoch %d, and %d was begun, which it has not asked for", n.id, l.ownEpoch(), e)
 		}
 	}
@@ -228,13 +228,13 @@ func (k *checker) placed(before, now *catalog.State) {
 			last = old.Version
 		}
 		for i := len(t.Segments()) - 1; i >= 0 && t.Segments()[i].Added > last; i-- {
-			if at, ok := now.Locate(t.Segments()[i].ID); ok {
+			if at, ok := now.Topology.Locate(t.Segments()[i].ID); ok {
 				k.durable(at)
 			}
 		}
 	}
-	before.Incomplete(func(old catalog.Location) bool {
-		if at, ok := now.Locate(old.ID); ok && old.Missing&^at.Missing != 0 {
+	before.Topology.Incomplete(func(old catalog.Location) bool {
+		if at, ok := now.Topology.Locate(old.ID); ok && old.Missing&^at.Missing != 0 {
 			k.durable(at)
 		}
 		return true
@@ -288,7 +288,7 @@ func (k *checker) epochs(before, now *catalog.State) {
 		}
 		for i := len(t.Segments()) - 1; i >= 0 && t.Segments()[i].Added > last; i-- {
 			s := t.Segments()[i]
-			if before.IsReferenced(s.ID) { // t is a clone
+			if before.TableStore.IsReferenced(s.ID) { // t is a clone
 				continue
 			}
 			if isClosed(before, s.ID.Epoch()) {
@@ -303,17 +303,17 @@ func (k *checker) epochs(before, now *catalog.State) {
 // copies checks that a new segment is on at least two disks, if its group had two all the
 // time.
 func (k *checker) copies(before, now *catalog.State, s *catalog.Segment) {
-	at, ok := now.Locate(s.ID)
-	if !ok || !at.Group.Scheme.Copies() || now.CopiesNeeded(at.Group.ID) < 2 || before.CopiesNeeded(at.Group.ID) < 2 {
+	at, ok := now.Topology.Locate(s.ID)
+	if !ok || !at.Group.Scheme.Copies() || now.Topology.CopiesNeeded(at.Group.ID) < 2 || before.Topology.CopiesNeeded(at.Group.ID) < 2 {
 		return
 	}
-	if !slices.ContainsFunc(before.Groups(), func(g catalog.Group) bool { return g.ID == at.Group.ID && slices.Equal(g.Slots, at.Group.Slots) }) {
+	if !slices.ContainsFunc(before.Topology.Groups(), func(g catalog.Group) bool { return g.ID == at.Group.ID && slices.Equal(g.Slots, at.Group.Slots) }) {
 		return // it has moved meanwhile
 	}
 	have := 0
 	for i, slot := range at.Group.Slots {
-		old, _ := before.Disk(slot.Disk)
-		d, ok := now.Disk(slot.Disk)
+		old, _ := before.Topology.Disk(slot.Disk)
+		d, ok := now.Topology.Disk(slot.Disk)
 		if !ok || old == nil || (d.State == catalog.DiskLost) != (old.State == catalog.DiskLost) {
 			return // it was lost meanwhile
 		}
@@ -341,7 +341,7 @@ func (k *checker) trashed(disk, name string) {
 	case catalog.Wait:
 		k.early[onDisk{disk, file}] = true
 	case catalog.Keep:
-		if at, ok := k.view.Locate(file.ID); ok && countsOn(at, disk, file) {
+		if at, ok := k.view.Topology.Locate(file.ID); ok && countsOn(at, disk, file) {
 			k.failLocked("I8", "%s went to the trash of disk %s, where state %d counts on it", name, disk, k.view.Index())
 		}
 	}
@@ -351,7 +351,7 @@ func (k *checker) trashed(disk, name string) {
 // according to a state that is new enough. There must be none, because no commit contains
 // such files (I8), and they are removed (I10).
 func (k *checker) kept(view *catalog.State, writer, disk string, file catalog.ShardFile) {
-	switch _, committed := view.Locate(file.ID); {
+	switch _, committed := view.Topology.Locate(file.ID); {
 	case committed:
 		k.fail("I8", "node %s has given up %s on disk %s, which state %d knows a commit of", writer, file, disk, view.Index())
 	case !view.InDoubt(file):
@@ -371,7 +371,7 @@ func countsOn(at catalog.Location, disk string, file catalog.ShardFile) bool {
 
 // permitted checks that no file of a new segment is in the trash already.
 func (k *checker) permitted(now *catalog.State, s *catalog.Segment) {
-	at, ok := now.Locate(s.ID)
+	at, ok := now.Topology.Locate(s.ID)
 	for slot := 0; ok && slot < len(at.Group.Slots); slot++ {
 		if _, used := at.Shard(at.Group.Scheme, slot); !used {
 			continue
@@ -459,7 +459,7 @@ func (k *checker) repaired(m catalog.ShardAt) bool {
 			continue
 		}
 		view := l.catalog().View()
-		at, ok := view.Locate(m.Stripe)
+		at, ok := view.Topology.Locate(m.Stripe)
 		if !ok || !slices.Contains(at.DisksOf(m.Slot), m.Disk) {
 			return true
 		}
@@ -605,8 +605,8 @@ func (k *checker) scrubbed() {
 }
 
 func eachShard(view *catalog.State, f func(at catalog.Location, slot int, disk string)) {
-	for _, g := range view.Groups() {
-		view.Stripes(g.ID, 0, func(at catalog.Location) bool {
+	for _, g := range view.Topology.Groups() {
+		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 			for slot := range g.Slots {
 				if _, used := at.Shard(g.Scheme, slot); !used {
 					continue
@@ -628,19 +628,19 @@ func (k *checker) notRepaired() {
 		return
 	}
 	view := l.catalog().View()
-	text := fmt.Sprintf("garbage: %d", len(view.Garbage()))
-	view.Incomplete(func(at catalog.Location) bool {
+	text := fmt.Sprintf("garbage: %d", len(view.Topology.Garbage()))
+	view.Topology.Incomplete(func(at catalog.Location) bool {
 		text += fmt.Sprintf("; stripe %s of group %d on %v misses %b, parked %v", at.ID, at.Group.ID, at.Group.Slots, at.Missing, at.Quarantined)
 		return len(text) < 1000
 	})
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		for i, s := range g.Slots {
 			if s.From != "" {
 				text += fmt.Sprintf("; slot %d of group %d moves from %s to %s", i, g.ID, s.From, s.Disk)
 			}
 		}
 	}
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		text += fmt.Sprintf("; disk %s is %s", d.ID, d.State)
 	}
 	plan, err := repair.PlanPlacement(view, 3, nil)
@@ -705,14 +705,14 @@ func (k *checker) whole(l *process, view *catalog.State, but func(catalog.ShardA
 
 // stillCounts reports whether the catalog needs a shard on a disk.
 func stillCounts(view *catalog.State, id catalog.SegmentID, slot int, disk string) bool {
-	at, ok := view.Locate(id)
+	at, ok := view.Topology.Locate(id)
 	return ok && slices.Contains(at.DisksOf(slot), disk)
 }
 
 // garbage reports whether a file belongs to a stripe whose last version has expired.
 // Versions may expire at any time.
 func garbage(view *catalog.State, file catalog.ShardFile) bool {
-	return slices.ContainsFunc(view.Garbage(), func(d catalog.GarbageStripe) bool {
+	return slices.ContainsFunc(view.Topology.Garbage(), func(d catalog.GarbageStripe) bool {
 		return d.ID == file.ID || slices.ContainsFunc(d.Data, func(m catalog.Shard) bool { return m.Segment == file.ID })
 	})
 }

@@ -234,12 +234,12 @@ func (c *cluster) awaitAll(most time.Duration) error {
 		if l == nil || len(c.serving()) < len(c.nodes) {
 			return false
 		}
-		for _, n := range l.catalog().View().Nodes() {
+		for _, n := range l.catalog().View().Topology.Nodes() {
 			if n.State != catalog.NodeUp {
 				return false
 			}
 		}
-		return len(l.catalog().View().Groups()) > 0
+		return len(l.catalog().View().Topology.Groups()) > 0
 	})
 	if !ok {
 		return fmt.Errorf("after %v %d of %d nodes serve, and not all are up or there are no groups", most, len(c.serving()), len(c.nodes))
@@ -335,14 +335,14 @@ func (c *cluster) quiesce() {
 // possible disk.
 func isQuiescent(view *catalog.State) bool {
 	moves, err := repair.PlanPlacement(view, 1, nil)
-	ok := len(view.Garbage()) == 0 && len(moves) == 0 && err == nil
-	view.Incomplete(func(at catalog.Location) bool {
+	ok := len(view.Topology.Garbage()) == 0 && len(moves) == 0 && err == nil
+	view.Topology.Incomplete(func(at catalog.Location) bool {
 		for slot := range at.Group.Slots {
 			ok = ok && (!at.Missing.Has(slot) || isUnplaceable(view, at.Group, slot))
 		}
 		return ok
 	})
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		for _, s := range g.Slots {
 			ok = ok && s.From == ""
 		}
@@ -353,10 +353,10 @@ func isQuiescent(view *catalog.State) bool {
 // isUnplaceable reports whether the disk of a slot accepts nothing more and every other disk of the tier
 // has a slot of the group already.
 func isUnplaceable(view *catalog.State, g catalog.Group, slot int) bool {
-	if d, ok := view.Disk(g.Slots[slot].Disk); ok && d.State == catalog.DiskUp {
+	if d, ok := view.Topology.Disk(g.Slots[slot].Disk); ok && d.State == catalog.DiskUp {
 		return false
 	}
-	return !slices.ContainsFunc(view.Disks(), func(d *catalog.Disk) bool {
+	return !slices.ContainsFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
 		return d.State == catalog.DiskUp && d.Tier == g.Tier && !slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == d.ID })
 	})
 }

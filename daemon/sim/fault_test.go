@@ -159,7 +159,7 @@ func (c *cluster) split(f disturbance) func() {
 func (c *cluster) drain(d *drive) func() {
 	set := func(state catalog.DiskState) {
 		for _, l := range c.serving() {
-			if now, ok := l.catalog().View().Disk(d.id); ok && now.State != catalog.DiskLost {
+			if now, ok := l.catalog().View().Topology.Disk(d.id); ok && now.State != catalog.DiskLost {
 				go l.must(c.ctx, catalog.Command{Change: &catalog.SetDiskState{Disk: d.id, State: state}})
 				return
 			}
@@ -208,11 +208,11 @@ func (c *cluster) lastDamage(plan []disturbance) {
 // spare reports whether all rows survive the loss of one disk.
 func (c *cluster) spare(view *catalog.State) bool {
 	whole := true // also where nothing can be rebuilt for want of a disk
-	view.Incomplete(func(catalog.Location) bool { whole = false; return false })
-	if !whole || !isQuiescent(view) || len(view.Groups()) == 0 {
+	view.Topology.Incomplete(func(catalog.Location) bool { whole = false; return false })
+	if !whole || !isQuiescent(view) || len(view.Topology.Groups()) == 0 {
 		return false
 	}
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		if g.Scheme.Parity < 1 {
 			return false
 		}

@@ -215,7 +215,7 @@ func unreachable(err error) error { return fmt.Errorf("%w: %w", shards.ErrUnreac
 
 // find delivers a request to the node that has the disk.
 func (r remote) find() (*process, shards.Disk, error) {
-	d, ok := r.from.catalog().View().Disk(r.disk)
+	d, ok := r.from.catalog().View().Topology.Disk(r.disk)
 	if !ok {
 		return nil, nil, unreachable(errCut)
 	}

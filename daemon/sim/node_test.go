@@ -404,14 +404,14 @@ func (l *process) lead() {
 func (l *process) detect(detector *liveness.Detector, now time.Duration) {
 	view := l.catalog().View()
 	round := liveness.Round{Now: now, Self: l.node.id}
-	for _, n := range view.Nodes() {
+	for _, n := range view.Topology.Nodes() {
 		heard := n.ID == l.node.id || l.c.net.call(l, l.c.node(n.ID), func(there *process) error {
 			if there.ownEpoch() == 0 {
 				return errCut
 			}
 			return nil
 		}) == nil
-		round.Nodes = append(round.Nodes, liveness.Sign{Node: n.ID, State: n.State, Epoch: view.EpochOf(n.ID), Gossip: heard, Ping: heard})
+		round.Nodes = append(round.Nodes, liveness.Sign{Node: n.ID, State: n.State, Epoch: view.Epochs.Of(n.ID), Gossip: heard, Ping: heard})
 	}
 	for _, cmd := range detector.Round(round).Commands {
 		_ = l.must(l.ctx, catalog.Command{Change: &cmd})

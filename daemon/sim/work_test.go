@@ -388,7 +388,7 @@ func (c *cluster) state() string {
 		}
 	}
 	if l := c.leader(); l != nil {
-		for _, n := range l.catalog().View().Nodes() {
+		for _, n := range l.catalog().View().Topology.Nodes() {
 			text += fmt.Sprintf("%s is %v; ", n.ID, n.State)
 		}
 	}

@@ -56,7 +56,7 @@ func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent,
 		if !fault.IsCode(err, fault.Conflict) || try == maxConflicts || replica.TransactionOf(ctx) != nil {
 			return r, err
 		}
-		lostToMerge = read != nil && n.Ingester.Catalog.View().MergedSince(read.ID, read.Version)
+		lostToMerge = read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version)
 		if retry.Sleep(ctx, time.Duration(min(try, 20))*5*time.Millisecond) != nil {
 			return nil, ctx.Err()
 		}

@@ -18,10 +18,10 @@ func (n *Node) checkSchema(ctx context.Context, name string) error {
 		return nil
 	}
 	view, err := n.Ingester.Catalog.Read(ctx)
-	if err != nil || view.HasSchema(name) {
+	if err != nil || view.Namespace.HasSchema(name) {
 		return err
 	}
-	return fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", name, fault.DidYouMean(name, view.Schemas())).
+	return fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", name, fault.DidYouMean(name, view.Namespace.Schemas())).
 		WithHint("CREATE SCHEMA %s", expr.Col(name))
 }
 
@@ -54,7 +54,7 @@ func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
 		if err != nil {
 			return false, err
 		}
-		behind := view.ViewsBehind(v.Query)
+		behind := view.Namespace.ViewsBehind(v.Query)
 		if err := n.CheckView(ctx, *v); err != nil {
 			return false, err
 		}

@@ -156,7 +156,7 @@ func (s Service) Deleted(ctx context.Context, req wire.GetDeleted) (out wire.Del
 	if err != nil {
 		return out, err
 	}
-	entries, err := view.EntriesOf(t, req.Segment)
+	entries, err := view.TableStore.EntriesOf(t, req.Segment)
 	if err != nil {
 		return out, err
 	}

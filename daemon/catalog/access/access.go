@@ -62,7 +62,7 @@ func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Sn
 
 // Segment returns a segment and its table, if a table that the caller may read has it.
 func Segment(ctx context.Context, view *catalog.State, id catalog.SegmentID) (*catalog.Segment, *catalog.Snapshot, bool) {
-	seg, t, ok := view.SegmentOf(id)
+	seg, t, ok := view.TableStore.SegmentOf(id)
 	if !ok || !Allowed(ctx, t.Name) {
 		return nil, nil, false
 	}
@@ -74,7 +74,7 @@ func View(ctx context.Context, view *catalog.State, name string) (*wire.View, bo
 	if !Allowed(ctx, name) {
 		return nil, false
 	}
-	return view.View(name)
+	return view.Namespace.View(name)
 }
 
 // Tables returns the newest versions of the tables that the caller may read, sorted by name.
@@ -84,10 +84,10 @@ func Tables(ctx context.Context, view *catalog.State) []*catalog.Snapshot {
 
 // Views returns the views that the caller may read, sorted by name.
 func Views(ctx context.Context, view *catalog.State) []*wire.View {
-	return slices.DeleteFunc(view.Views(), func(v *wire.View) bool { return !Allowed(ctx, v.Name) })
+	return slices.DeleteFunc(view.Namespace.Views(), func(v *wire.View) bool { return !Allowed(ctx, v.Name) })
 }
 
 // Dropped returns the restorable tables that the caller may read, most recently dropped first.
 func Dropped(ctx context.Context, view *catalog.State) []catalog.Dropped {
-	return slices.DeleteFunc(view.Dropped(), func(d catalog.Dropped) bool { return !Allowed(ctx, d.Table.Name) })
+	return slices.DeleteFunc(view.TableStore.Dropped(), func(d catalog.Dropped) bool { return !Allowed(ctx, d.Table.Name) })
 }

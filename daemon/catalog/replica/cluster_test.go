@@ -444,12 +444,12 @@ func (l *ledger) check(t *testing.T, s *catalog.State) {
 	open := map[string]catalog.Epoch{}
 	for i := range l.n {
 		name := fmt.Sprintf("ledger-%d", i+1)
-		if e := s.EpochOf(name); e != 0 {
+		if e := s.Epochs.Of(name); e != 0 {
 			open[name] = e
 		}
 	}
-	if int(s.LastEpoch()) != len(open) {
-		t.Errorf("%d effects of %d proposals: some have had two", s.LastEpoch(), len(open))
+	if int(s.Epochs.Last()) != len(open) {
+		t.Errorf("%d effects of %d proposals: some have had two", s.Epochs.Last(), len(open))
 	}
 	for name, e := range l.done {
 		if open[name] != e {

@@ -43,7 +43,7 @@ func openCatalog(t *testing.T, cfg Config) *Catalog {
 func addDisk(t testing.TB, c *Catalog) {
 	t.Helper()
 	for _, cmd := range oneDisk() {
-		if len(c.View().Groups()) > 0 {
+		if len(c.View().Topology.Groups()) > 0 {
 			return
 		}
 		if r, err := c.Propose(t.Context(), cmd); err != nil || r.Err != nil {

@@ -17,7 +17,7 @@ func notStale(t *testing.T, m *member, name string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if s, err := m.Read(ctx); err == nil && s.EpochOf(name) == 0 {
+	if s, err := m.Read(ctx); err == nil && s.Epochs.Of(name) == 0 {
 		t.Errorf("a stale read: node %s shows state %d without %s, which was acknowledged before", m.cfg.Node, s.Index(), name)
 	}
 }
@@ -73,7 +73,7 @@ func TestANewLeaderCatchesUp(t *testing.T) {
 			}
 			c.net.bothWays(true, []*member{old}, rest) // before the others hear of the commit, but for bad luck
 			synctest.Wait()                            // an entry that has arrived is in the log before that hangs
-			heard = slices.ContainsFunc(rest, func(m *member) bool { return m.View().EpochOf(name) != 0 })
+			heard = slices.ContainsFunc(rest, func(m *member) bool { return m.View().Epochs.Of(name) != 0 })
 		}
 		hang := make(chan struct{})
 		for _, m := range rest {

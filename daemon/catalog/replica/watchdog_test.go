@@ -64,8 +64,8 @@ func TestADeadDiskIsTheEnd(t *testing.T) {
 		t.Errorf("got %v; want that the disk hangs", err)
 	}
 	close(hang) // too late: nobody hears of it
-	if err := c.Close(); err == nil || c.View().LastEpoch() != 0 {
-		t.Errorf("after the end: %v, epoch %d; want the failure and nothing applied", err, c.View().LastEpoch())
+	if err := c.Close(); err == nil || c.View().Epochs.Last() != 0 {
+		t.Errorf("after the end: %v, epoch %d; want the failure and nothing applied", err, c.View().Epochs.Last())
 	}
 }
 

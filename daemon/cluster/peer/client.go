@@ -83,7 +83,7 @@ func NewClient(cfg ClientConfig) *Client {
 }
 
 func registered(view *catalog.State, node string) (address string, err error) {
-	n, ok := view.Node(node)
+	n, ok := view.Topology.Node(node)
 	if !ok || n.Address == "" {
 		return "", fault.Errorf(fault.Unavailable, "node %s has no address in the catalog", node)
 	}
@@ -209,7 +209,7 @@ func (c *Client) connect(node string) (*grpc.ClientConn, error) {
 // holds the lock.
 func (c *Client) closeRemoved() {
 	for node, conn := range c.conns {
-		if _, there := c.cfg.View().Node(node); !there {
+		if _, there := c.cfg.View().Topology.Node(node); !there {
 			conn.Close()
 			delete(c.conns, node)
 		}
@@ -255,7 +255,7 @@ func (c *Client) Disk(id string) shards.Disk {
 
 // nodeOf returns the node of a disk.
 func (c *Client) nodeOf(disk string) (string, error) {
-	d, ok := c.cfg.View().Disk(disk)
+	d, ok := c.cfg.View().Topology.Disk(disk)
 	if !ok {
 		return "", fault.Errorf(fault.Unavailable, "disk %s is not in the catalog", disk)
 	}

@@ -70,7 +70,7 @@ func (a *Archiver) Step(ctx context.Context) error {
 	a.step.Lock()
 	defer a.step.Unlock()
 	view := a.Engine.Catalog.View()
-	if len(view.Vaults()) == 0 || a.Engine.Ingester() == nil {
+	if len(view.Vaults.All()) == 0 || a.Engine.Ingester() == nil {
 		return nil
 	}
 	a.serveAll(ctx, view)
@@ -86,7 +86,7 @@ const maxWait = time.Minute
 func (a *Archiver) serveAll(ctx context.Context, view *catalog.State) {
 	missing := a.missing(ctx, view)
 	var group sync.WaitGroup
-	for _, v := range view.Vaults() {
+	for _, v := range view.Vaults.All() {
 		if !a.begin(v) {
 			continue
 		}
@@ -231,7 +231,7 @@ func hasAll(view *catalog.State, seg *catalog.Segment, names ...string) bool {
 		if id == 0 {
 			continue
 		}
-		if !containsAll(view.CopiesOf(id), names) {
+		if !containsAll(view.Vaults.CopiesOf(id), names) {
 			return false
 		}
 	}
@@ -239,7 +239,7 @@ func hasAll(view *catalog.State, seg *catalog.Segment, names ...string) bool {
 }
 
 func refOf(view *catalog.State, id catalog.SegmentID) (ref vault.Ref, ok bool) {
-	at, ok := view.Locate(id)
+	at, ok := view.Topology.Locate(id)
 	if !ok {
 		return ref, false
 	}

@@ -14,7 +14,7 @@ import (
 
 // wantedFrom returns the archived segments in a vault that have a pending restore request.
 func wantedFrom(view *catalog.State, name string, now time.Time) (all []inTable) {
-	wanted := view.Wanted()
+	wanted := view.Vaults.Wanted()
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -60,7 +60,7 @@ func (a *Archiver) restore(ctx context.Context, v *vault.Vault, name string, in 
 
 // restoreSome restores segments in one commit. It skips segments that are damaged in this vault.
 func (a *Archiver) restoreSome(ctx context.Context, v *vault.Vault, name string, t *catalog.Snapshot, segments []*catalog.Segment) error {
-	wanted := a.Engine.Catalog.View().Wanted()
+	wanted := a.Engine.Catalog.View().Vaults.Wanted()
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge, Detail: "restored from vault " + name}
 	f := transfer.NewFetcher(a.Engine.Ingester(), v, t)
 	var damaged []error

@@ -27,7 +27,7 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 		return list, err
 	}
 	missing := a.missing(ctx, view)
-	for _, v := range view.Vaults() {
+	for _, v := range view.Vaults.All() {
 		out := wire.Vault{Name: v.Name, Place: v.Place, Durable: v.Durable, Encrypted: v.Key != "", Connected: a.reachesSoon(ctx, v)}
 		for _, t := range view.Tables() {
 			for _, seg := range t.Segments() {
@@ -210,14 +210,14 @@ func (a *Archiver) mayCome(ctx context.Context, names []string) bool {
 // Obstacle returns why a vault is unavailable according to this node, or "".
 func (a *Archiver) Obstacle(ctx context.Context, name string) string {
 	view := a.Engine.Catalog.View()
-	v, err := view.VaultNamed(name)
+	v, err := view.Vaults.Named(name)
 	if err != nil {
 		return fault.FromError(err).Message
 	}
 	if p := a.problem(name); p != "" {
 		return p
 	}
-	if len(view.Nodes()) == 1 && !a.reachesSoon(ctx, v) { // another node may reach it
+	if len(view.Topology.Nodes()) == 1 && !a.reachesSoon(ctx, v) { // another node may reach it
 		return "it is not connected"
 	}
 	return ""
@@ -262,7 +262,7 @@ func (a *Archiver) await(ctx context.Context, left map[catalog.SegmentID]*catalo
 		if retry.Sleep(ctx, 100*time.Millisecond) != nil {
 			return ctx.Err()
 		}
-		wanted := a.Engine.Catalog.View().Wanted()
+		wanted := a.Engine.Catalog.View().Vaults.Wanted()
 		for id, seg := range left {
 			if _, still := wanted[id]; !still {
 				meter.Done(seg.LiveRows())

@@ -26,7 +26,7 @@ func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultRe
 	if len(needed)+len(onDisks) == 0 {
 		return report, nil
 	}
-	at, err := view.VaultNamed(name)
+	at, err := view.Vaults.Named(name)
 	if err != nil {
 		return report, err
 	}
@@ -85,7 +85,7 @@ func copiesOf(view *catalog.State, name string) map[vault.Ref]catalog.SegmentID 
 	all := map[vault.Ref]catalog.SegmentID{}
 	for _, t := range view.Tables() {
 		for _, seg := range t.Segments() {
-			if !slices.Contains(view.CopiesOf(seg.ID), name) {
+			if !slices.Contains(view.Vaults.CopiesOf(seg.ID), name) {
 				continue
 			}
 			if ref, ok := refOf(view, seg.ID); ok {

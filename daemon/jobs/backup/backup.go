@@ -57,15 +57,15 @@ const (
 
 // describe returns the backup manifest for a catalog state.
 func describe(view *catalog.State, cluster string, now time.Time) *Backup {
-	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Views(), Schemas: view.Schemas(), Holds: view.LegalHolds()}
-	for _, v := range view.Vaults() {
+	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Namespace.Views(), Schemas: view.Namespace.Schemas(), Holds: view.LegalHolds()}
+	for _, v := range view.Vaults.All() {
 		v.Key = ""
 		b.Vaults = append(b.Vaults, v)
 	}
 	for _, t := range view.Tables() {
-		out := Table{TableDefinition: view.Definition(t.ID), Version: t.Version, Rows: t.Commit.TotalRows, Segments: t.Segments(), Deleted: map[string]string{}}
+		out := Table{TableDefinition: view.TableStore.Definition(t.ID), Version: t.Version, Rows: t.Commit.TotalRows, Segments: t.Segments(), Deleted: map[string]string{}}
 		for _, seg := range out.Segments {
-			if at, ok := view.Locate(seg.DeletedFile()); ok {
+			if at, ok := view.Topology.Locate(seg.DeletedFile()); ok {
 				out.Deleted[baseOf(seg.Deleted.File)] = at.Data[at.DataIndex()].Hash
 			}
 		}

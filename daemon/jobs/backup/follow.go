@@ -95,7 +95,7 @@ func (f *follower) run(ctx context.Context) error {
 
 // dropViews drops the views that were dropped or changed in the primary cluster.
 func (f *follower) dropViews(ctx context.Context) error {
-	for _, v := range f.engine.Catalog.View().Views() {
+	for _, v := range f.engine.Catalog.View().Namespace.Views() {
 		if slices.ContainsFunc(f.backup.Views, func(other *wire.View) bool { return other.Name == v.Name && other.Query == v.Query }) {
 			continue
 		}
@@ -135,7 +135,7 @@ func (f *follower) table(ctx context.Context, t Table) error {
 	have := map[catalog.Source]*catalog.Segment{}
 	var gone []*catalog.Segment
 	id := catalog.TableID(0)
-	if local, err := view.Table(t.Name); err == nil && view.Continues(local.ID, t.TableDefinition) {
+	if local, err := view.Table(t.Name); err == nil && view.TableStore.Continues(local.ID, t.TableDefinition) {
 		id = local.ID
 		for _, seg := range local.Segments() {
 			if seg.Source == nil {
@@ -160,7 +160,7 @@ func (f *follower) table(ctx context.Context, t Table) error {
 		delete(have, sourceOf(seg))
 	}
 	gone = slices.AppendSeq(gone, maps.Values(have))
-	if len(missing)+len(gone) == 0 && view.HasDefinition(id, t.TableDefinition) {
+	if len(missing)+len(gone) == 0 && view.TableStore.HasDefinition(id, t.TableDefinition) {
 		return nil
 	}
 	f.done.Tables++
@@ -263,7 +263,7 @@ func goBack(ctx context.Context, e *engine.Engine, at catalog.Follow) error {
 	}
 
 	var errs []error
-	dropped := e.Catalog.View().Dropped()
+	dropped := e.Catalog.View().TableStore.Dropped()
 	for _, t := range e.Catalog.View().Tables() { // first, to free their names
 		if versionIn(e.Catalog.View(), t.Name, at.Backup) == 0 {
 			errs = append(errs, drop(t))

@@ -142,7 +142,7 @@ func restoreVaults(ctx context.Context, e *engine.Engine, b *Backup, tables []Ta
 		}
 	}
 	for _, v := range b.Vaults {
-		known, err := e.Catalog.View().VaultNamed(v.Name)
+		known, err := e.Catalog.View().Vaults.Named(v.Name)
 		if !slices.Contains(needed, v.Name) || err == nil && known.ID == v.ID {
 			continue
 		}
@@ -150,7 +150,7 @@ func restoreVaults(ctx context.Context, e *engine.Engine, b *Backup, tables []Ta
 			return fault.Errorf(fault.Conflict, "archived rows of the backup are in vault %s at %s, and the cluster has another vault with this name", v.Name, v.Place).
 				WithHint("restore the backup in an empty cluster")
 		}
-		for _, known := range e.Catalog.View().Vaults() {
+		for _, known := range e.Catalog.View().Vaults.All() {
 			if known.Place == v.Place {
 				v.Key = known.Key
 			}
@@ -183,7 +183,7 @@ func restoreHolds(ctx context.Context, e *engine.Engine, holds []wire.Hold) erro
 // restoreSchemas creates the schemas of a backup that do not exist.
 func restoreSchemas(ctx context.Context, e *engine.Engine, b *Backup) error {
 	for _, name := range b.Schemas {
-		if e.Catalog.View().HasSchema(name) {
+		if e.Catalog.View().Namespace.HasSchema(name) {
 			continue
 		}
 		_, err := e.Catalog.Change(ctx, catalog.Command{Copied: true, Change: &catalog.CreateSchema{Name: name, IfNotExists: true}})
@@ -201,7 +201,7 @@ func restoreViews(ctx context.Context, e *engine.Engine, b *Backup) error {
 		var later []*wire.View
 		var failed error
 		for _, v := range left {
-			if _, exists := e.Catalog.View().View(v.Name); exists {
+			if _, exists := e.Catalog.View().Namespace.View(v.Name); exists {
 				continue
 			}
 			_, err := e.Catalog.Change(ctx, catalog.Command{Copied: true, Change: &catalog.CreateView{CreateView: wire.CreateView{Name: v.Name, Columns: v.Columns, Query: v.Query}}})

@@ -59,10 +59,10 @@ func evict(disk string) catalog.Command {
 // diskSigns returns the state of the disks for the detector. Disks of an unreachable node
 // and disks that are being replaced do not count as down.
 func diskSigns(view *catalog.State) (all []liveness.DiskSign) {
-	for _, d := range view.Disks() {
-		n, ok := view.Node(d.Node)
+	for _, d := range view.Topology.Disks() {
+		n, ok := view.Topology.Node(d.Node)
 		all = append(all, liveness.DiskSign{
-			Disk: d.ID, Epoch: view.EpochOf(d.Node),
+			Disk: d.ID, Epoch: view.Epochs.Of(d.Node),
 			Down: d.State == catalog.DiskDown && d.ReplacedBy == "" && ok && n.State == catalog.NodeUp,
 		})
 	}

@@ -96,7 +96,7 @@ func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
 	clocks := map[string]clock.Offset{}
 	reading := map[string]inUse{}
 	maps.Copy(reading, l.inUse)
-	for _, node := range view.Nodes() {
+	for _, node := range view.Topology.Nodes() {
 		if node.ID == l.Node || node.Address == "" || l.mustLeave(node) {
 			continue
 		}
@@ -169,9 +169,9 @@ func (l *term) evaluateNodes(ctx context.Context, view *catalog.State, answered 
 	}
 
 	round := liveness.Round{Now: time.Since(l.since), Self: l.Node}
-	for _, node := range view.Nodes() {
+	for _, node := range view.Topology.Nodes() {
 		round.Nodes = append(round.Nodes, liveness.Sign{
-			Node: node.ID, State: node.State, Epoch: view.EpochOf(node.ID), Gossip: heard[node.ID], Ping: answered[node.ID],
+			Node: node.ID, State: node.State, Epoch: view.Epochs.Of(node.ID), Gossip: heard[node.ID], Ping: answered[node.ID],
 		})
 	}
 
@@ -222,7 +222,7 @@ func (l *term) mustLeave(n *catalog.Node) bool {
 // answers again: then it needs one to learn that it was evicted, or to open a new epoch.
 func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
 	servers := l.Engine.Catalog.Servers()
-	for _, n := range view.Nodes() {
+	for _, n := range view.Topology.Nodes() {
 		// A node without a replica may need one before it can answer.
 		waits := !slices.ContainsFunc(servers, func(s replica.Server) bool { return s.Node == n.ID })
 		lost := n.State == catalog.NodeLost

@@ -55,7 +55,7 @@ func RefOf(id catalog.SegmentID, hash string) vault.Ref {
 // Copy copies a segment or deletion file into a folder of the volume, unless the vault has it. After an error other than
 // ExpiredError or SourceError, only Abort may be called.
 func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) (err error) {
-	at, ok := c.View.Locate(id)
+	at, ok := c.View.Topology.Locate(id)
 	if !ok {
 		return &ExpiredError{id}
 	}
@@ -76,7 +76,7 @@ func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) 
 	}
 	src, err := c.Engine.Shards.Open(c.View, id, c.Engine.ReportDamage)
 	if err != nil {
-		if !c.Engine.Catalog.View().IsReferenced(id) {
+		if !c.Engine.Catalog.View().TableStore.IsReferenced(id) {
 			return &ExpiredError{id}
 		}
 		return &SourceError{err}

@@ -136,7 +136,7 @@ func find(view *catalog.State, name string) (catalog.Vault, error) {
 	if isPlace(name) {
 		return catalog.Vault{Place: name}, nil
 	}
-	return view.VaultNamed(name)
+	return view.Vaults.Named(name)
 }
 
 func explained(name string, err error) error {

@@ -24,8 +24,8 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	prices := pricesOf(view)
 	shares := map[[2]string]*wire.TierShare{}
 	total := int64(0)
-	for _, g := range view.Groups() {
-		view.Stripes(g.ID, 0, func(at catalog.Location) bool {
+	for _, g := range view.Topology.Groups() {
+		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 			of := [2]string{ownerOf(owners, at), g.Tier}
 			if shares[of] == nil {
 				shares[of] = &wire.TierShare{Table: of[0], Tier: of[1]}
@@ -43,7 +43,7 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	})
 	r.Hot = float64(total) / terabyte * hotPrice(view)
 	r.Prices = Prices(view)
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		if d.Cost == 0 && d.State != catalog.DiskLost {
 			r.Free = append(r.Free, d.ID)
 		}
@@ -84,7 +84,7 @@ func ownerOf(owners map[catalog.SegmentID]string, at catalog.Location) string {
 // pricesOf returns the price of each disk, per TB and month.
 func pricesOf(view *catalog.State) map[string]float64 {
 	prices := map[string]float64{}
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		prices[d.ID] = d.Cost
 	}
 	return prices
@@ -95,7 +95,7 @@ func hotPrice(view *catalog.State) float64 {
 	for _, tier := range tiering.Tiers {
 		sum := 0.0
 		disks := 0
-		for _, d := range view.Disks() {
+		for _, d := range view.Topology.Disks() {
 			if d.Tier == tier && d.State != catalog.DiskLost {
 				sum += d.Cost
 				disks++
@@ -112,7 +112,7 @@ func hotPrice(view *catalog.State) float64 {
 func Prices(view *catalog.State) map[string]float64 {
 	sums := map[string]float64{}
 	disks := map[string]float64{}
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		if d.Cost > 0 && d.State != catalog.DiskLost {
 			sums[d.Tier] += d.Cost
 			disks[d.Tier]++

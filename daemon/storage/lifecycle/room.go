@@ -29,7 +29,7 @@ type member struct {
 // makeRoom returns the groups that have to leave the tier of their policy, and where they go.
 func (p *Placer) makeRoom(view *catalog.State) map[readKey]string {
 	size := map[string]float64{} // capacity of each tier, in bytes
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		if d.State != catalog.DiskLost && !d.Leaves() {
 			size[d.Tier] += float64(d.Bytes)
 		}
@@ -108,7 +108,7 @@ func before(a, b bool) int {
 
 // storedOn returns the tier of a segment, and its bytes on disks with its part of the redundancy.
 func storedOn(view *catalog.State, seg *catalog.Segment) (tier string, bytes int64) {
-	at, ok := view.Locate(seg.ID)
+	at, ok := view.Topology.Locate(seg.ID)
 	if !ok {
 		return "", 0
 	}

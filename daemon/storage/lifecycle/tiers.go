@@ -255,12 +255,12 @@ func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
 	if view.Following() != nil {
 		return t.WithSegments(nil) // a merge would make them differ from those of the other cluster
 	}
-	if len(view.Vaults()) == 0 {
+	if len(view.Vaults.All()) == 0 {
 		return t
 	}
 	by := catalog.PolicyOf(t.Options)
 	return t.WithSegments(slices.DeleteFunc(slices.Clone(t.Segments()), func(seg *catalog.Segment) bool {
-		return seg.IsArchived() || by != nil && by.Vaults != nil && (seg.Archived != nil || len(view.CopiesOf(seg.ID)) > 0)
+		return seg.IsArchived() || by != nil && by.Vaults != nil && (seg.Archived != nil || len(view.Vaults.CopiesOf(seg.ID)) > 0)
 	}))
 }
 

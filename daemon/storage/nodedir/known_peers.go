@@ -98,7 +98,7 @@ func (f *KnownPeers) Update(view *catalog.State) error {
 		return nil
 	}
 	known := KnownPeersFile{Keys: keys, CAs: view.Trust().CAs, Rotation: view.Trust().Rotation, S3Root: view.Trust().S3Root}
-	for _, n := range view.Nodes() {
+	for _, n := range view.Topology.Nodes() {
 		if n.State != catalog.NodeLost && n.Address != "" {
 			known.Nodes = append(known.Nodes, knownPeer{n.ID, n.Address, n.Gossip})
 		}

@@ -79,7 +79,7 @@ func RecoverFromCheckpoint(dir, file string, confirm func(RecoveryPlan) (string,
 		return done, fault.Errorf(fault.Corrupt, "the checkpoint cannot be used: %w", err)
 	}
 
-	if t := s.Trust().Cluster; t != "" && t != id.Cluster || len(s.Nodes()) > 0 && !hasNode(s, id) {
+	if t := s.Trust().Cluster; t != "" && t != id.Cluster || len(s.Topology.Nodes()) > 0 && !hasNode(s, id) {
 		return done, fault.Errorf(fault.Conflict, "the checkpoint belongs to another cluster: it does not contain this node, %s of cluster %s", id.Node, id.Cluster)
 	}
 
@@ -115,6 +115,6 @@ func lastEpochOnDisks(dir string, id nodedir.Identity) catalog.Epoch {
 }
 
 func hasNode(s *catalog.State, id nodedir.Identity) bool {
-	_, ok := s.Node(id.Node)
+	_, ok := s.Topology.Node(id.Node)
 	return ok
 }

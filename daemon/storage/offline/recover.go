@@ -125,7 +125,7 @@ func availableDisks(dir string, id nodedir.Identity) (disks []*tiering.Disk) {
 }
 
 func otherNodes(s *catalog.State, node string) (names []string) {
-	for _, n := range s.Nodes() {
+	for _, n := range s.Topology.Nodes() {
 		if n.ID != node {
 			names = append(names, n.Name)
 		}

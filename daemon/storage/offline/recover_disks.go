@@ -244,7 +244,7 @@ func (r *diskRecovery) restore(ctx context.Context) error {
 		return err
 	}
 
-	s, restored, err := base.Restore(reg, found)
+	s, restored, err := catalog.Restore(base, reg, found)
 	if err != nil {
 		return err
 	}
@@ -286,7 +286,7 @@ func reread(s *catalog.State) (*catalog.State, error) {
 // and addresses, if they are known.
 func (r *diskRecovery) registration(s *catalog.State) (catalog.RegisterNode, error) {
 	reg := catalog.RegisterNode{Node: r.id.Node, Name: r.id.Node, Protocols: catalog.BuildProtocols()}
-	if n, ok := s.Node(r.id.Node); ok {
+	if n, ok := s.Topology.Node(r.id.Node); ok {
 		reg.Name = n.Name
 		reg.Address = n.Address
 		reg.Gossip = n.Gossip

@@ -69,8 +69,8 @@ type Reference struct {
 // References returns the files that a state expects on a disk, by name.
 func References(s *catalog.State, disk string) map[string]Reference {
 	want := map[string]Reference{}
-	for _, g := range s.Groups() {
-		s.Stripes(g.ID, 0, func(at catalog.Location) bool {
+	for _, g := range s.Topology.Groups() {
+		s.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 			for i, slot := range g.Slots {
 				m, used := at.Shard(g.Scheme, i)
 				if !used || slot.Disk != disk && slot.From != disk {

@@ -41,7 +41,7 @@ func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 			continue // readers of the disk report the error
 		}
 		for _, f := range files {
-			if file, err := catalog.ParseShardFile(f.Name); err == nil && s.MissesEpoch(file.ID.Epoch()) {
+			if file, err := catalog.ParseShardFile(f.Name); err == nil && s.Epochs.Misses(file.ID.Epoch()) {
 				return fmt.Errorf("disk %s has segments of epoch %d, which the catalog does not know", m.Dir(), file.ID.Epoch())
 			}
 		}

@@ -20,7 +20,7 @@ func HealthOf(view *catalog.State, silent ...string) Health {
 		classes: map[int]*Class{}, pending: map[pendingKey]*PendingShards{}, counted: map[loss]bool{},
 		incomplete: map[catalog.GroupID]*Class{},
 	}
-	view.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at catalog.Location) bool {
 		j.stripe(at)
 		j.addMissing(at)
 		return true
@@ -39,7 +39,7 @@ func HealthOf(view *catalog.State, silent ...string) Health {
 
 // CountUnrecoverable counts the stripes that have lost more shards than can be rebuilt.
 func CountUnrecoverable(view *catalog.State) (stripes int) {
-	view.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at catalog.Location) bool {
 		if at.Spare() < 0 {
 			stripes++
 		}
@@ -51,7 +51,7 @@ func CountUnrecoverable(view *catalog.State) (stripes int) {
 // CountUnreadable counts the stripes with enough shards, of which too many are on disks
 // that cannot be read now.
 func CountUnreadable(view *catalog.State) (stripes int) {
-	view.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at catalog.Location) bool {
 		if at.Spare() >= 0 && tooFewReadable(view, at) {
 			stripes++
 		}
@@ -98,8 +98,8 @@ type loss struct {
 // their node is in silent.
 func UnreadableDisks(view *catalog.State, silent ...string) map[string]bool {
 	away := map[string]bool{}
-	for _, d := range view.Disks() {
-		if !view.Readable(d.ID) || slices.Contains(silent, d.Node) {
+	for _, d := range view.Topology.Disks() {
+		if !view.Topology.Readable(d.ID) || slices.Contains(silent, d.Node) {
 			away[d.ID] = true
 		}
 	}
@@ -111,9 +111,9 @@ func UnreadableDisks(view *catalog.State, silent ...string) map[string]bool {
 func (j *assessment) groups() {
 	most := -1
 	whole := func(g catalog.Group) bool { return j.unreadableSlots(g) == 0 }
-	all := j.view.Groups()
+	all := j.view.Topology.Groups()
 	for _, g := range all {
-		stripes, _, _ := j.view.GroupLoad(g.ID)
+		stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
 		j.Stripes += stripes
 		if stripes > 0 && whole(g) {
 			most = max(most, g.Scheme.Parity)
@@ -123,7 +123,7 @@ func (j *assessment) groups() {
 	for _, g := range all {
 		j.addHeld(g)
 		j.addUnplaceable(g)
-		if stripes, _, _ := j.view.GroupLoad(g.ID); stripes == 0 {
+		if stripes, _, _ := j.view.Topology.GroupLoad(g.ID); stripes == 0 {
 			continue
 		}
 		if whole(g) {
@@ -143,8 +143,8 @@ func (j *assessment) groups() {
 
 // addWholeGroup adds the complete stripes of a group without reading them.
 func (j *assessment) addWholeGroup(g catalog.Group) {
-	stripes, _, _ := j.view.GroupLoad(g.ID)
-	bytes := j.view.GroupData(g.ID)
+	stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
+	bytes := j.view.Topology.GroupData(g.ID)
 	if counted := j.incomplete[g.ID]; counted != nil {
 		stripes -= counted.Stripes
 		bytes -= counted.Bytes
@@ -157,7 +157,7 @@ func (j *assessment) addWholeGroup(g catalog.Group) {
 }
 
 func (j *assessment) addEachStripe(g catalog.Group) {
-	j.view.Stripes(g.ID, 0, func(at catalog.Location) bool {
+	j.view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 		if at.Missing == 0 {
 			j.stripe(at)
 		}
@@ -183,7 +183,7 @@ func (j *assessment) stripe(at catalog.Location) {
 	bytes := int64(0)
 	for _, m := range at.Data {
 		bytes += m.Bytes
-		if seg, _, ok := j.view.SegmentOf(m.Segment); ok && seg.Removed == 0 {
+		if seg, _, ok := j.view.TableStore.SegmentOf(m.Segment); ok && seg.Removed == 0 {
 			rows += seg.LiveRows()
 		}
 	}
@@ -285,7 +285,7 @@ func (j *assessment) kind(i item) Kind {
 	if !j.isReadable(i.at, i.slot) {
 		return Rebuild
 	}
-	from, ok := j.view.Disk(i.at.Group.Slots[i.slot].From)
+	from, ok := j.view.Topology.Disk(i.at.Group.Slots[i.slot].From)
 	switch {
 	case ok && from.ReplacedBy == i.disk():
 		return Replace
@@ -297,7 +297,7 @@ func (j *assessment) kind(i item) Kind {
 
 // addHeld counts the slots of a group on their disks.
 func (j *assessment) addHeld(g catalog.Group) {
-	_, bytes, _ := j.view.GroupLoad(g.ID)
+	_, bytes, _ := j.view.Topology.GroupLoad(g.ID)
 	for _, slot := range g.Slots {
 		held := j.Held[slot.Disk]
 		held.Slots++
@@ -314,12 +314,12 @@ func (j *assessment) addHeld(g catalog.Group) {
 // addUnplaceable counts the slots of a group that must leave their disk and have no destination, because each slot needs its
 // own disk.
 func (j *assessment) addUnplaceable(g catalog.Group) {
-	stripes, _, _ := j.view.GroupLoad(g.ID)
+	stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
 	if stripes == 0 || j.staying[g.Tier] >= len(g.Slots) {
 		return
 	}
 	for _, slot := range g.Slots {
-		if d, ok := j.view.Disk(slot.Disk); ok && mustEmpty(d) {
+		if d, ok := j.view.Topology.Disk(slot.Disk); ok && mustEmpty(d) {
 			j.Unplaceable[d.ID]++
 		}
 	}
@@ -328,7 +328,7 @@ func (j *assessment) addUnplaceable(g catalog.Group) {
 // stayingDisks counts the disks that keep their data, by tier.
 func stayingDisks(view *catalog.State) map[string]int {
 	staying := map[string]int{}
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		if !mustEmpty(d) {
 			staying[d.Tier]++
 		}

@@ -17,27 +17,27 @@ func (p *planner) cancelMoves() {
 
 // isAway reports whether a disk accepts no shards until somebody repairs or restarts something.
 func (p *planner) isAway(disk string) bool {
-	d, ok := p.view.Disk(disk)
+	d, ok := p.view.Topology.Disk(disk)
 	if !ok || d.State == catalog.DiskDown || d.State == catalog.DiskSuspect {
 		return true
 	}
-	n, ok := p.view.Node(d.Node)
+	n, ok := p.view.Topology.Node(d.Node)
 	return !ok || n.State != catalog.NodeUp
 }
 
 func (p *planner) isReplacement(s catalog.Slot) bool {
-	from, ok := p.view.Disk(s.From)
+	from, ok := p.view.Topology.Disk(s.From)
 	return ok && from.ReplacedBy == s.Disk
 }
 
 // canReturn reports whether a slot's old disk is available, and whether all stripes survive the return. Stripes that were
 // written during the move may have their shard only on the new disk.
 func (p *planner) canReturn(g catalog.Group, slot int) bool {
-	if !p.view.Readable(g.Slots[slot].From) {
+	if !p.view.Topology.Readable(g.Slots[slot].From) {
 		return false
 	}
 	safe := true
-	p.view.Stripes(g.ID, 0, func(at catalog.Location) bool {
+	p.view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 		safe = !at.Gone.Has(slot) || at.Missing.Has(slot) || at.Spare() > 0
 		return safe
 	})

@@ -31,7 +31,7 @@ func (s *Scrub) Damaged() []Damage {
 func (s *Scrub) needed(all []Damage) []Damage {
 	view := s.cfg.View()
 	return slices.DeleteFunc(slices.Clone(all), func(d Damage) bool {
-		at, ok := view.Locate(d.Stripe)
+		at, ok := view.Topology.Locate(d.Stripe)
 		return !ok || d.Slot >= len(at.Group.Slots) || at.Group.Slots[d.Slot].Disk != s.cfg.Disk
 	})
 }
@@ -41,7 +41,7 @@ func (s *Scrub) CountDamage() (damaged, unrecoverable int) {
 	view := s.cfg.View()
 	for _, d := range s.Damaged() {
 		damaged++
-		at, ok := view.Locate(d.Stripe)
+		at, ok := view.Topology.Locate(d.Stripe)
 		if ok && (item{at, d.Slot}.quarantined() || d.Unrecoverable && !at.Missing.Has(d.Slot)) { // the others are being rebuilt
 			unrecoverable++
 		}

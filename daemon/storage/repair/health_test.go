@@ -22,7 +22,7 @@ func setDisk(disk string, state catalog.DiskState) catalog.Command {
 
 // move assigns other disks to the slots of a group.
 func move(r *shardstest.TestCluster, id catalog.GroupID, disks ...string) catalog.Command {
-	g := r.State().Groups()[id-1]
+	g := r.State().Topology.Groups()[id-1]
 	return catalog.Command{Change: &catalog.SetGroup{ID: id, IfIndex: g.Index, Tier: g.Tier, Scheme: g.Scheme, Disks: disks}}
 }
 
@@ -168,8 +168,8 @@ func TestHealthAgainstWalk(t *testing.T) {
 				for i := range n {
 					data = append(data, content(uint64(i), rapid.IntRange(1, 40).Draw(t, "size")))
 				}
-				if slices.ContainsFunc(r.State().Groups()[id-1].Slots, func(s catalog.Slot) bool {
-					d, _ := r.State().Disk(s.Disk)
+				if slices.ContainsFunc(r.State().Topology.Groups()[id-1].Slots, func(s catalog.Slot) bool {
+					d, _ := r.State().Topology.Disk(s.Disk)
 					return d.State == catalog.DiskLost
 				}) {
 					t.Skip("it would be refused")
@@ -184,7 +184,7 @@ func TestHealthAgainstWalk(t *testing.T) {
 			},
 			"move": func(t *rapid.T) {
 				id := catalog.GroupID(rapid.IntRange(1, 3).Draw(t, "group"))
-				disks := slotsOf(r.State().Groups()[id-1])
+				disks := slotsOf(r.State().Topology.Groups()[id-1])
 				disks[rapid.IntRange(0, len(disks)-1).Draw(t, "slot")] = disk.Draw(t, "to")
 				_ = r.Try(move(r, id, disks...))
 			},
@@ -194,7 +194,7 @@ func TestHealthAgainstWalk(t *testing.T) {
 
 // checkHealth computes the health from every stripe and compares it with HealthOf.
 func checkHealth(t *rapid.T, view *catalog.State) {
-	silent := rapid.SliceOfNDistinct(rapid.SampledFrom(view.Nodes()), 0, 2, func(n *catalog.Node) string { return n.ID }).Draw(t, "silent")
+	silent := rapid.SliceOfNDistinct(rapid.SampledFrom(view.Topology.Nodes()), 0, 2, func(n *catalog.Node) string { return n.ID }).Draw(t, "silent")
 	var ids []string
 	for _, n := range silent {
 		ids = append(ids, n.ID)
@@ -203,8 +203,8 @@ func checkHealth(t *rapid.T, view *catalog.State) {
 	want := map[int]Class{}
 	missing := 0
 	away := UnreadableDisks(view, ids...)
-	for _, g := range view.Groups() {
-		view.Stripes(g.ID, 0, func(at catalog.Location) bool {
+	for _, g := range view.Topology.Groups() {
+		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 			spare := g.Scheme.Parity
 			c := Class{Stripes: 1}
 			for i := range g.Slots {

@@ -90,7 +90,7 @@ func PlanPlacement(view *catalog.State, most int, fill func(disk string) tiering
 // CountUnplaceable returns how many slots a lost disk has, and how many of them would
 // still be there after the next PlanPlacement because no other disk can have them.
 func CountUnplaceable(view *catalog.State, disk string, fill func(disk string) tiering.Fill) (slots, kept int, err error) {
-	d, ok := view.Disk(disk)
+	d, ok := view.Topology.Disk(disk)
 	if !ok {
 		return 0, 0, nil
 	}
@@ -117,10 +117,10 @@ func CountUnplaceable(view *catalog.State, disk string, fill func(disk string) t
 // tiers returns the tiers that have disks or groups.
 func tiers(view *catalog.State) []string {
 	var all []string
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		all = append(all, d.Tier)
 	}
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		all = append(all, g.Tier)
 	}
 	slices.Sort(all)
@@ -149,7 +149,7 @@ func newPlanner(view *catalog.State, tier string, fill func(string) tiering.Fill
 	p.want = tiering.DefaultSchemes(tiering.ShapeOf(disks))
 	p.merged = mergedSchemes(view, tier, disks)
 	disks = append(disks, formerDisks(view, tier)...)
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		p.last = max(p.last, g.ID)
 		if g.Tier == tier {
 			p.groups = append(p.groups, g)
@@ -265,11 +265,11 @@ func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
 // slots.
 func disksOf(view *catalog.State, tier string) []tiering.Candidate {
 	var all []tiering.Candidate
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		if d.Tier != tier || d.State == catalog.DiskLost {
 			continue
 		}
-		n, _ := view.Node(d.Node)
+		n, _ := view.Topology.Node(d.Node)
 		state := tiering.DiskFull
 		switch {
 		case d.Leaves():
@@ -308,8 +308,8 @@ func (p *planner) addGroups(scheme tiering.Scheme, like func(tiering.Scheme) boo
 // new stripes.
 func (p *planner) removeEmptyGroups() {
 	p.groups = slices.DeleteFunc(p.groups, func(g catalog.Group) bool {
-		stripes, _, _ := p.view.GroupLoad(g.ID)
-		if g.Scheme.Copies() || slices.Contains(p.merged, g.Scheme) || stripes > 0 || p.view.HasGarbage(g.ID) {
+		stripes, _, _ := p.view.Topology.GroupLoad(g.ID)
+		if g.Scheme.Copies() || slices.Contains(p.merged, g.Scheme) || stripes > 0 || p.view.Topology.HasGarbage(g.ID) {
 			return false
 		}
 		p.removed = append(p.removed, catalog.RemoveGroup{ID: g.ID, IfIndex: g.Index})
@@ -409,7 +409,7 @@ func (p *planner) replaceLostDisks() {
 }
 
 func (p *planner) isLost(disk string) bool {
-	d, ok := p.view.Disk(disk)
+	d, ok := p.view.Topology.Disk(disk)
 	return !ok || d.State == catalog.DiskLost
 }
 
@@ -439,7 +439,7 @@ func (p *planner) currentGroups() (groups []tiering.Group, at map[uint64]catalog
 		if g.Slots == nil {
 			continue
 		}
-		_, bytes, _ := p.view.GroupLoad(g.ID)
+		_, bytes, _ := p.view.Topology.GroupLoad(g.ID)
 		groups = append(groups, tiering.Group{ID: uint64(g.ID), Scheme: g.Scheme, Slots: p.disksOf(g), Bytes: bytes, Moving: p.isMoving(g), From: sourcesOf(g)})
 		at[uint64(g.ID)] = g
 	}
@@ -483,6 +483,6 @@ func (p *planner) drainToFullerDisks(most int) {
 
 // mustEmpty reports whether the shards on a disk have to move to other disks.
 func (p *planner) mustEmpty(disk string) bool {
-	d, ok := p.view.Disk(disk)
+	d, ok := p.view.Topology.Disk(disk)
 	return !ok || d.State == catalog.DiskLost || d.State == catalog.DiskDraining || d.Drains || d.Tier != p.tier
 }

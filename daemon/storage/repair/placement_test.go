@@ -62,7 +62,7 @@ func (c *cluster) place() {
 // schemes counts the groups of a tier by their scheme.
 func (c *cluster) schemes(tier string) map[tiering.Scheme]int {
 	all := map[tiering.Scheme]int{}
-	for _, g := range c.view.Groups() {
+	for _, g := range c.view.Topology.Groups() {
 		if g.Tier == tier {
 			all[g.Scheme]++
 		}
@@ -137,7 +137,7 @@ func TestPlacementDrained(t *testing.T) {
 	c.place()
 	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n-2", State: catalog.DiskDraining}})
 	c.place()
-	for _, g := range c.view.Groups() {
+	for _, g := range c.view.Topology.Groups() {
 		for _, slot := range g.Slots {
 			if slot.Disk == "n-2" || slot.From == "n-2" {
 				t.Errorf("group %+v is still on the disk", g)
@@ -203,7 +203,7 @@ func TestPlacementFromAnywhere(t *testing.T) {
 			disks = append(disks, fmt.Sprintf("n%d-0", n), fmt.Sprintf("n%d-1", n))
 		}
 		c.place()
-		for _, g := range c.view.Groups() {
+		for _, g := range c.view.Topology.Groups() {
 			rng.Shuffle(len(disks), func(i, k int) { disks[i], disks[k] = disks[k], disks[i] })
 			if g.Scheme.Copies() && !slices.ContainsFunc(disks[:3], func(d string) bool {
 				return slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == d })
@@ -243,7 +243,7 @@ func TestPlacementHeedsFill(t *testing.T) {
 
 // on counts the slots of a disk.
 func (c *cluster) on(disk string) (n int) {
-	for _, g := range c.view.Groups() {
+	for _, g := range c.view.Topology.Groups() {
 		for _, s := range g.Slots {
 			if s.Disk == disk {
 				n++
@@ -268,13 +268,13 @@ func TestLostSlotsFirst(t *testing.T) {
 		}
 	}
 	moving := func() (n int) {
-		for _, g := range r.State().Groups() {
+		for _, g := range r.State().Topology.Groups() {
 			n += movingSlots(g)
 		}
 		return n
 	}
 	plan()
-	for _, g := range r.State().Groups() { // without a stripe a slot has moved at once
+	for _, g := range r.State().Topology.Groups() { // without a stripe a slot has moved at once
 		if g.Scheme.Copies() {
 			r.Stripe(g.ID, []byte("abc"))
 		}
@@ -318,7 +318,7 @@ func TestMoveToADeadNode(t *testing.T) {
 			for _, cmd := range cmds {
 				r.Apply(cmd)
 			}
-			now, _ := r.State().Group(g)
+			now, _ := r.State().Topology.Group(g)
 			return now
 		}
 		to := plan().Slots[0]
@@ -362,7 +362,7 @@ func TestMoveThatMustGoOn(t *testing.T) {
 	place(t, r) // without rebuilding anything
 	r.Apply(setNode("n4", catalog.NodeDown))
 	place(t, r)
-	if now := r.State().Groups()[0].Slots[0]; now != (catalog.Slot{Disk: "n4d1", From: "n1d1"}) {
+	if now := r.State().Topology.Groups()[0].Slots[0]; now != (catalog.Slot{Disk: "n4d1", From: "n1d1"}) {
 		t.Errorf("slot 0 is %+v; want it to wait for the replacement", now)
 	}
 }
@@ -389,7 +389,7 @@ func TestBlockedMoves(t *testing.T) {
 		}
 	}
 	moving := func(is func(s catalog.Slot) bool) (n int) {
-		for _, g := range r.State().Groups() {
+		for _, g := range r.State().Topology.Groups() {
 			for _, s := range g.Slots {
 				if s.From != "" && is(s) {
 					n++
@@ -401,7 +401,7 @@ func TestBlockedMoves(t *testing.T) {
 	toFull := func(s catalog.Slot) bool { return s.Disk == "n7d1" }
 	r.Apply(setDisk("n7d1", catalog.DiskDraining)) // so that it is empty
 	plan()
-	for _, g := range r.State().Groups() {
+	for _, g := range r.State().Topology.Groups() {
 		if g.Scheme.Copies() {
 			r.Stripe(g.ID, []byte("abc"))
 		}

@@ -116,7 +116,7 @@ func (i item) shard() catalog.ShardAt {
 // queue returns the shards that this node has to rebuild, the most urgent first.
 func (r *Rebuilder) queue(view *catalog.State) []item {
 	var all []item
-	view.Incomplete(func(at catalog.Location) bool {
+	view.Topology.Incomplete(func(at catalog.Location) bool {
 		for slot := range at.Group.Slots {
 			if i := (item{at, slot}); at.Missing.Has(slot) && !i.quarantined() && r.isWritable(view, i) {
 				all = append(all, i)
@@ -132,7 +132,7 @@ func (r *Rebuilder) queue(view *catalog.State) []item {
 // receives the shards that are moving to it, because a slot can move on only when they
 // have arrived.
 func (r *Rebuilder) isWritable(view *catalog.State, i item) bool {
-	d, ok := view.Disk(i.disk())
+	d, ok := view.Topology.Disk(i.disk())
 	if !ok || d.State != catalog.DiskDraining || i.at.Group.Slots[i.slot].From == "" {
 		return r.Shards.IsWritable(view, i.disk())
 	}
@@ -351,7 +351,7 @@ func (r *Rebuilder) IsIntact(ctx context.Context, at catalog.Location, slot int,
 // cannot be rebuilt, the file stays, because most of it may still be readable, and
 // RetryDamaged tries again later.
 func (r *Rebuilder) ReportDamaged(ctx context.Context, view *catalog.State, m catalog.ShardAt) bool {
-	at, ok := view.Locate(m.Stripe)
+	at, ok := view.Topology.Locate(m.Stripe)
 	delete(r.damaged, m)
 	if !ok {
 		return false

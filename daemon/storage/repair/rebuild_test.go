@@ -55,7 +55,7 @@ func slotOf(at catalog.Location, disk string) int {
 // whole fails unless a disk has its shard of a stripe and the catalog lists it.
 func whole(t *testing.T, r *shardstest.TestCluster, id catalog.SegmentID, disk string) {
 	t.Helper()
-	at, _ := r.State().Locate(id)
+	at, _ := r.State().Topology.Locate(id)
 	slot := slotOf(at, disk)
 	want, _ := at.Shard(at.Group.Scheme, slot)
 	got, err := r.Content(disk, at.FileOf(at.Group.Scheme, slot))
@@ -160,7 +160,7 @@ func TestUnreachableIsNotQuarantined(t *testing.T) {
 		if placed, err := bench(r, "n1").Pass(t.Context(), r.State()); placed != 0 || err != nil {
 			t.Errorf("%v are down: placed %d, %v; want none", down, placed, err)
 		}
-		if at, _ := r.State().Locate(at.ID); len(at.Quarantined) > 0 {
+		if at, _ := r.State().Topology.Locate(at.ID); len(at.Quarantined) > 0 {
 			t.Fatalf("%v are down: quarantined %v", down, at.Quarantined)
 		}
 	}
@@ -170,7 +170,7 @@ func TestUnreachableIsNotQuarantined(t *testing.T) {
 	if placed, err := bench(r, "n1").Pass(t.Context(), r.State()); placed != 0 || err != nil {
 		t.Errorf("placed %d, %v; want none", placed, err)
 	}
-	if at, _ := r.State().Locate(at.ID); len(at.Quarantined) != 1 || !strings.Contains(at.Quarantined[0].Reason, "too few") {
+	if at, _ := r.State().Topology.Locate(at.ID); len(at.Quarantined) != 1 || !strings.Contains(at.Quarantined[0].Reason, "too few") {
 		t.Errorf("quarantined %v; want slot 0, as too few are left", at.Quarantined)
 	}
 }
@@ -189,7 +189,7 @@ func TestUnfinishedWriteIsNotQuarantined(t *testing.T) {
 	pass := func(want int) {
 		t.Helper()
 		placed, err := bench(r, "n1").Pass(t.Context(), r.State())
-		if at, _ := r.State().Locate(at.ID); placed != want || err != nil || len(at.Quarantined) > 0 {
+		if at, _ := r.State().Topology.Locate(at.ID); placed != want || err != nil || len(at.Quarantined) > 0 {
 			t.Errorf("placed %d, %v, quarantined %v; want %d and none", placed, err, at.Quarantined, want)
 		}
 	}
@@ -249,7 +249,7 @@ func TestGarbledSource(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, at := range stripes {
-			now, _ := r.State().Locate(at.ID)
+			now, _ := r.State().Topology.Locate(at.ID)
 			if !now.Missing.Has(0) {
 				whole(t, r, at.ID, "n1d1")
 			}
@@ -268,7 +268,7 @@ func TestCrashInRebuild(t *testing.T) {
 		miss(r, at, "n1d1")
 		r.FS("n1d1").CutAt(cut)
 		_, err := bench(r, "n1").Pass(t.Context(), r.State())
-		now, _ := r.State().Locate(at.ID)
+		now, _ := r.State().Topology.Locate(at.ID)
 		done := !now.Missing.Has(0)
 		r.Reboot("n1", rand.New(rand.NewPCG(uint64(cut), 1)))
 		if done {
@@ -310,7 +310,7 @@ func TestThrottle(t *testing.T) {
 	if placed, err := b.Pass(ctx, r.State()); placed != 0 || !errors.Is(err, context.Canceled) {
 		t.Errorf("placed %d, %v; want none", placed, err)
 	}
-	if now, _ := r.State().Locate(at.ID); len(now.Quarantined) > 0 {
+	if now, _ := r.State().Topology.Locate(at.ID); len(now.Quarantined) > 0 {
 		t.Errorf("quarantined %v", now.Quarantined)
 	}
 }
@@ -321,13 +321,13 @@ func TestDrainedOnTheWay(t *testing.T) {
 	r := shardstest.New(t, 4, 1)
 	group := r.Group(copies3, three...)
 	at := r.Stripe(group, content(1, 1000))
-	r.Apply(catalog.Command{Change: &catalog.SetGroup{ID: group, IfIndex: r.State().Groups()[0].Index, Tier: "hot", Scheme: copies3, Disks: []string{"n4d1", "n2d1", "n3d1"}}})
+	r.Apply(catalog.Command{Change: &catalog.SetGroup{ID: group, IfIndex: r.State().Topology.Groups()[0].Index, Tier: "hot", Scheme: copies3, Disks: []string{"n4d1", "n2d1", "n3d1"}}})
 	r.Apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n4d1", State: catalog.DiskDraining}})
 	if placed, err := bench(r, "n4").Pass(t.Context(), r.State()); placed != 1 || err != nil {
 		t.Fatalf("placed %d, %v; want 1", placed, err)
 	}
 	whole(t, r, at.ID, "n4d1")
-	if slot := r.State().Groups()[0].Slots[0]; slot.From != "" {
+	if slot := r.State().Topology.Groups()[0].Slots[0]; slot.From != "" {
 		t.Errorf("still moving from %s", slot.From)
 	}
 	plan, err := PlanPlacement(r.State(), 16, nil)
@@ -433,7 +433,7 @@ func TestAllNodesRepair(t *testing.T) {
 				})
 			}
 			nodes.Wait()
-			now, _ := r.State().Locate(at.ID)
+			now, _ := r.State().Topology.Locate(at.ID)
 			if len(now.Quarantined) > 0 {
 				t.Fatalf("seed %d: quarantined %v", seed, now.Quarantined)
 			}

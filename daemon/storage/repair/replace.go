@@ -37,15 +37,15 @@ func (p *planner) moveToReplacements(most int) (left int) {
 // replacement returns the disk that replaces the disk of a slot, or "". disks are the
 // disks of the group by slot.
 func (p *planner) replacement(g catalog.Group, slot int, disks []string) string {
-	old, ok := p.view.Disk(disks[slot])
+	old, ok := p.view.Topology.Disk(disks[slot])
 	if !ok || old.ReplacedBy == "" || slices.Contains(disks, old.ReplacedBy) {
 		return ""
 	}
-	by, ok := p.view.Disk(old.ReplacedBy)
+	by, ok := p.view.Topology.Disk(old.ReplacedBy)
 	if !ok || !p.writable[by.ID] || by.ReplacedBy != "" || by.Tier != g.Tier {
 		return ""
 	}
-	n, _ := p.view.Node(by.Node)
+	n, _ := p.view.Topology.Node(by.Node)
 	if n.State != catalog.NodeUp || p.reducesSafety(by, old, disks) {
 		return ""
 	}
@@ -59,14 +59,14 @@ func (p *planner) reducesSafety(by, old *catalog.Disk, disks []string) bool {
 		return false
 	}
 
-	to, _ := p.view.Node(by.Node)
-	from, known := p.view.Node(old.Node)
+	to, _ := p.view.Topology.Node(by.Node)
+	from, known := p.view.Topology.Node(old.Node)
 	for _, other := range disks {
-		d, ok := p.view.Disk(other)
+		d, ok := p.view.Topology.Disk(other)
 		if !ok || other == old.ID || d.State == catalog.DiskLost {
 			continue
 		}
-		n, _ := p.view.Node(d.Node)
+		n, _ := p.view.Topology.Node(d.Node)
 		sameZone := to.Zone != "" && n.Zone == to.Zone && !(known && from.Zone == to.Zone)
 		if d.Node == by.Node || sameZone {
 			return true

@@ -64,7 +64,7 @@ func TestReplace(t *testing.T) {
 			if got := place(t, r, "n1", "n2", "n3", "n4"); name != "lost" && got < 5 {
 				t.Errorf("%d slots moved; want those of 5 groups", got)
 			}
-			for _, g := range r.State().Groups()[:5] {
+			for _, g := range r.State().Topology.Groups()[:5] {
 				got := slotsOf(g)
 				want := []string{"n4d1", "n2d1", "n3d1"}
 				if !slices.Equal(got, want) || movingSlots(g) > 0 {
@@ -87,11 +87,11 @@ func TestUnsuitableReplacement(t *testing.T) {
 	r.Stripe(r.Group(copies3, three...), content(1, 100))
 	r.Apply(replaceBy("n1d1", "n2d1")) // which has a slot already
 	place(t, r, "n1", "n2", "n3", "n4")
-	if got := slotsOf(r.State().Groups()[0]); got[0] != "n4d1" {
+	if got := slotsOf(r.State().Topology.Groups()[0]); got[0] != "n4d1" {
 		t.Errorf("the group is on %v; want the other disk in the place of n1d1", got)
 	}
 	r.Apply(setDisk("n1d1", catalog.DiskUp))
-	if d, _ := r.State().Disk("n1d1"); d.ReplacedBy != "" || d.State != catalog.DiskUp {
+	if d, _ := r.State().Topology.Disk("n1d1"); d.ReplacedBy != "" || d.State != catalog.DiskUp {
 		t.Errorf("got %+v; want a disk that is up and stays", d)
 	}
 	for _, c := range []catalog.ReplaceDisk{
@@ -121,7 +121,7 @@ func TestReplacedDiskComesBack(t *testing.T) {
 	r.Apply(setDisk("n1d1", catalog.DiskDown))
 	r.Apply(replaceBy("n1d1", "n4d1"))
 	r.Apply(catalog.Command{Change: &catalog.RegisterNode{Node: "n1", Name: "n1", Address: "n1:1", Disks: []catalog.DiskFacts{{ID: "n1d1", Tier: "hot", Bytes: 1 << 40}}}})
-	if d, _ := r.State().Disk("n1d1"); d.State != catalog.DiskDraining || d.ReplacedBy != "n4d1" {
+	if d, _ := r.State().Topology.Disk("n1d1"); d.State != catalog.DiskDraining || d.ReplacedBy != "n4d1" {
 		t.Errorf("got %+v; want it to drain", d)
 	}
 }
@@ -139,7 +139,7 @@ func TestDrainSurvivesFailure(t *testing.T) {
 	}
 	is := func(when string, want catalog.DiskState, leaves bool) {
 		t.Helper()
-		if d, _ := r.State().Disk("n1d1"); d.State != want || d.Leaves() != leaves {
+		if d, _ := r.State().Topology.Disk("n1d1"); d.State != want || d.Leaves() != leaves {
 			t.Errorf("%s: it is %s and leaves: %v; want %s, %v", when, d.State, d.Leaves(), want, leaves)
 		}
 	}

@@ -17,18 +17,18 @@ import (
 // formerDisks returns the disks of other tiers that still have slots of a tier, as candidates that its groups are leaving.
 func formerDisks(view *catalog.State, tier string) (all []tiering.Candidate) {
 	seen := map[string]bool{}
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		if g.Tier != tier {
 			continue
 		}
 		for _, s := range g.Slots {
 			for _, id := range []string{s.Disk, s.From} {
-				d, ok := view.Disk(id)
+				d, ok := view.Topology.Disk(id)
 				if !ok || seen[id] || d.Tier == tier || d.State == catalog.DiskLost {
 					continue
 				}
 				seen[id] = true
-				n, _ := view.Node(d.Node)
+				n, _ := view.Topology.Node(d.Node)
 				all = append(all, tiering.Candidate{ID: d.ID, Node: d.Node, Zone: n.Zone, Tier: tier, Weight: max(d.Bytes, 1), State: tiering.DiskLeaving})
 			}
 		}
@@ -47,7 +47,7 @@ func retierGroups(view *catalog.State) (all []catalog.Command) {
 			}
 		}
 	}
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		hasDisks := staying[g.Tier] > 0
 		if hasDisks && !(g.Scheme.Copies() && staying[g.Tier] < g.Scheme.Width() && drains(view, g)) {
 			continue
@@ -63,7 +63,7 @@ func retierGroups(view *catalog.State) (all []catalog.Command) {
 // drains reports whether an operator wants the shards of a group moved off a disk.
 func drains(view *catalog.State, g catalog.Group) bool {
 	return slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool {
-		d, ok := view.Disk(s.Disk)
+		d, ok := view.Topology.Disk(s.Disk)
 		return ok && d.Leaves()
 	})
 }
@@ -73,7 +73,7 @@ func drains(view *catalog.State, g catalog.Group) bool {
 func successorOf(view *catalog.State, g catalog.Group, staying map[string]int) string {
 	now := map[string]int{}
 	for _, s := range g.Slots {
-		if d, ok := view.Disk(s.Disk); ok && !d.Leaves() {
+		if d, ok := view.Topology.Disk(s.Disk); ok && !d.Leaves() {
 			now[d.Tier]++
 		}
 	}

@@ -11,10 +11,10 @@ import (
 // tiersOf returns the tiers of all groups, and whether each of their slots is on a disk of its tier that does not leave.
 func (c *cluster) tiersOf() (tiers []string, fit bool) {
 	fit = true
-	for _, g := range c.view.Groups() {
+	for _, g := range c.view.Topology.Groups() {
 		tiers = append(tiers, g.Tier)
 		for _, s := range g.Slots {
-			d, ok := c.view.Disk(s.Disk)
+			d, ok := c.view.Topology.Disk(s.Disk)
 			fit = fit && ok && d.Tier == g.Tier && !d.Leaves()
 		}
 	}
@@ -71,7 +71,7 @@ func TestDrainToFasterTier(t *testing.T) {
 	}
 	c.apply(catalog.Command{Change: &catalog.SetDiskState{Disk: "n1-0", State: catalog.DiskDraining, Reason: catalog.OperatorSaid}})
 	c.place()
-	for _, g := range c.view.Groups() {
+	for _, g := range c.view.Topology.Groups() {
 		if slices.Contains(slotsOf(g), "n1-0") {
 			t.Errorf("group %d of %s on %s still has the disk that drains", g.ID, g.Scheme, g.Tier)
 		}

@@ -220,7 +220,7 @@ func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
 	defer s.mu.Unlock()
 	view := s.cfg.View()
 	pass := &s.state.Pass
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		i := slotOn(g, s.cfg.Disk)
 		if i < 0 || g.ID < pass.Group {
 			continue
@@ -229,7 +229,7 @@ func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
 		if g.ID == pass.Group {
 			from = pass.Stripe
 		}
-		view.Stripes(g.ID, from, func(l catalog.Location) bool {
+		view.Topology.Stripes(g.ID, from, func(l catalog.Location) bool {
 			ok = slices.Contains(l.DisksOf(i), s.cfg.Disk) && holds(l, i)
 			at = l
 			slot = i
@@ -259,9 +259,9 @@ func slotOn(g catalog.Group, disk string) int {
 
 // bytesOn returns the size of the shards that should be on a disk.
 func bytesOn(view *catalog.State, disk string) (bytes int64) {
-	for _, g := range view.Groups() {
+	for _, g := range view.Topology.Groups() {
 		if slotOn(g, disk) >= 0 {
-			_, in, _ := view.GroupLoad(g.ID)
+			_, in, _ := view.Topology.GroupLoad(g.ID)
 			bytes += in
 		}
 	}
@@ -334,7 +334,7 @@ func (s *Scrub) reportDamage(ctx context.Context, i item, err error) error {
 
 // belongs reports whether the catalog still expects a shard on the disk.
 func (s *Scrub) belongs(i item) bool {
-	now, ok := s.cfg.View().Locate(i.at.ID)
+	now, ok := s.cfg.View().Topology.Locate(i.at.ID)
 	return ok && now.Group.ID == i.at.Group.ID && i.slot < len(now.Group.Slots) && slices.Contains(now.DisksOf(i.slot), s.cfg.Disk)
 }
 

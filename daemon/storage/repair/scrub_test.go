@@ -51,7 +51,7 @@ func TestScrubFindsAll(t *testing.T) {
 		copies := r.Stripe(r.Group(copies3, three...), content(5, 1<<20))
 		want := []catalog.ShardAt{{Stripe: parity.ID, Slot: 1, Disk: "n2d1"}, {Stripe: copies.ID, Slot: 1, Disk: "n2d1"}, {Stripe: copies.ID, Slot: 2, Disk: "n3d1"}, {Stripe: parity.ID, Slot: 5, Disk: "n6d1"}}
 		for i, at := range want {
-			l, _ := r.State().Locate(at.Stripe)
+			l, _ := r.State().Topology.Locate(at.Stripe)
 			file := l.FileOf(l.Group.Scheme, at.Slot)
 			if i == 2 {
 				r.Remove(at.Disk, file)

@@ -13,7 +13,7 @@ import (
 // canRebuild reports whether a shard can be rebuilt from other shards that can be read
 // now.
 func canRebuild(view *catalog.State, at catalog.Location, slot int) bool {
-	unread := at.Unread(view.Readable)
+	unread := at.Unread(view.Topology.Readable)
 	others := unread.Len()
 	if unread.Has(slot) {
 		others--
@@ -24,7 +24,7 @@ func canRebuild(view *catalog.State, at catalog.Location, slot int) bool {
 // tooFewReadable reports whether too few shards of a stripe can be read now to rebuild
 // another one.
 func tooFewReadable(view *catalog.State, at catalog.Location) bool {
-	return at.Unread(view.Readable).Len() > at.Group.Scheme.Parity
+	return at.Unread(view.Topology.Readable).Len() > at.Group.Scheme.Parity
 }
 
 // search yields a copy from each disk that has a shard although the catalog does not
@@ -33,8 +33,8 @@ func tooFewReadable(view *catalog.State, at catalog.Location) bool {
 // the shard; its copy fails with ErrUnreachable.
 func (r *Rebuilder) search(ctx context.Context, view *catalog.State, i item) iter.Seq[method] {
 	return func(yield func(method) bool) {
-		for _, d := range view.Disks() {
-			if n, ok := view.Node(d.Node); !ok || n.State != catalog.NodeUp || d.State == catalog.DiskDown || d.ID == i.disk() {
+		for _, d := range view.Topology.Disks() {
+			if n, ok := view.Topology.Node(d.Node); !ok || n.State != catalog.NodeUp || d.State == catalog.DiskDown || d.ID == i.disk() {
 				continue
 			}
 			f, err := r.Shards.OpenOn(ctx, d.ID, i.file(), i.want().Bytes)

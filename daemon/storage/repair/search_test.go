@@ -50,7 +50,7 @@ func TestEvictedDisksReturn(t *testing.T) {
 			if placed, err := rebuilt.Pass(t.Context(), r.State()); placed != 0 || err != nil {
 				t.Fatalf("placed %d, %v; want none: there is nothing to rebuild it from", placed, err)
 			}
-			if at, _ := r.State().Locate(at.ID); len(at.Quarantined) == 0 {
+			if at, _ := r.State().Topology.Locate(at.ID); len(at.Quarantined) == 0 {
 				t.Fatal("want it set aside")
 			}
 			comeBack(r, "n1")
@@ -60,7 +60,7 @@ func TestEvictedDisksReturn(t *testing.T) {
 			if placed, err := rebuilt.Pass(t.Context(), r.State()); placed != 1 || err != nil {
 				t.Fatalf("placed %d, %v; want 1, from the disk that is back", placed, err)
 			}
-			now, _ := r.State().Locate(at.ID)
+			now, _ := r.State().Topology.Locate(at.ID)
 			if now.Missing.Has(0) {
 				t.Fatal("the catalog misses what was placed")
 			}
@@ -144,7 +144,7 @@ func TestDamageWhileANodeIsAway(t *testing.T) {
 		at := r.Stripe(r.Group(four2, "n1d1", "n1d2", "n2d1", "n2d2", "n3d1", "n3d2"), contents()...)
 		r.Flip("n1d1", catalog.SegmentFile(at.Data[0].Segment), 77)
 		damaged := catalog.ShardAt{Stripe: at.ID, Slot: 0, Disk: "n1d1"}
-		missing := func() bool { now, _ := r.State().Locate(at.ID); return now.Missing.Has(0) }
+		missing := func() bool { now, _ := r.State().Topology.Locate(at.ID); return now.Missing.Has(0) }
 
 		r.Apply(setNode("n3", catalog.NodeDown))
 		reported := scrubbed && reconciler(r, "n1").Damaged(t.Context(), damaged, tiering.ErrCorrupt)

@@ -50,7 +50,7 @@ func (s *Sweeper) Sweep(ctx context.Context, view *catalog.State) {
 			s.trashIfGarbage(m, w.file)
 		}
 	}
-	for some := range slices.Chunk(view.Garbage(), maxPerCommand) {
+	for some := range slices.Chunk(view.Topology.Garbage(), maxPerCommand) {
 		gone := s.trash(some, view.Index())
 		if len(gone) == 0 {
 			continue
@@ -189,8 +189,8 @@ func (s *Sweeper) inventory(m *tiering.Disk) (map[catalog.ShardFile]bool, error)
 // are not there. It returns their number.
 func (s *Sweeper) reportMissing(ctx context.Context, view *catalog.State, there map[string]map[catalog.ShardFile]bool) int {
 	var missed []catalog.ShardAt
-	for _, g := range view.Groups() {
-		view.Stripes(g.ID, 0, func(at catalog.Location) bool {
+	for _, g := range view.Topology.Groups() {
+		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 			for i := range g.Slots {
 				if _, used := at.Shard(g.Scheme, i); !used {
 					continue
@@ -225,7 +225,7 @@ func (s *Sweeper) Damaged(ctx context.Context, at catalog.ShardAt, why error) (r
 		return false
 	}
 
-	l, ok := view.Locate(at.Stripe)
+	l, ok := view.Topology.Locate(at.Stripe)
 	if !ok {
 		return true // it is not needed any more
 	}

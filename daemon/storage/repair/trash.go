@@ -80,7 +80,7 @@ func (s *Sweeper) undelete(m *tiering.Disk, f catalog.ShardFile, index uint64) {
 // inStripe reports whether the stripe of a file is committed, so that the file waits for
 // a move and not for a commit.
 func inStripe(view *catalog.State, f catalog.ShardFile) bool {
-	_, known := view.Locate(f.ID)
+	_, known := view.Topology.Locate(f.ID)
 	return known
 }
 

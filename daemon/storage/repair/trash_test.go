@@ -128,8 +128,8 @@ func TestGarbageInBatches(t *testing.T) {
 		return r.Try(cmd)
 	}
 	s.Sweep(t.Context(), r.State())
-	if want := []int{maxPerCommand, maxPerCommand, 1}; !slices.Equal(parts, want) || len(r.State().Garbage()) > 0 {
-		t.Errorf("commands for %v stripes, %d are left; want %v and none", parts, len(r.State().Garbage()), want)
+	if want := []int{maxPerCommand, maxPerCommand, 1}; !slices.Equal(parts, want) || len(r.State().Topology.Garbage()) > 0 {
+		t.Errorf("commands for %v stripes, %d are left; want %v and none", parts, len(r.State().Topology.Garbage()), want)
 	}
 }
 

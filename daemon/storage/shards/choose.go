@@ -37,18 +37,18 @@ func quorumOf(view *catalog.State, g catalog.Group) quorum {
 	}
 	nodes := map[string]bool{}
 	for _, slot := range g.Slots {
-		if d, ok := view.Disk(slot.Disk); ok && d.State != catalog.DiskLost {
+		if d, ok := view.Topology.Disk(slot.Disk); ok && d.State != catalog.DiskLost {
 			nodes[d.Node] = true
 		}
 	}
-	return quorum{view.CopiesNeeded(g.ID), min(2, len(nodes))}
+	return quorum{view.Topology.CopiesNeeded(g.ID), min(2, len(nodes))}
 }
 
 // nodesOf counts the nodes that are up and have a writable disk of a tier.
 func nodesOf(view *catalog.State, tier string) int {
 	nodes := map[string]bool{}
-	for _, d := range view.Disks() {
-		if n, ok := view.Node(d.Node); ok && n.State == catalog.NodeUp && d.State == catalog.DiskUp && d.Tier == tier {
+	for _, d := range view.Topology.Disks() {
+		if n, ok := view.Topology.Node(d.Node); ok && n.State == catalog.NodeUp && d.State == catalog.DiskUp && d.Tier == tier {
 			nodes[d.Node] = true
 		}
 	}
@@ -94,7 +94,7 @@ func (s *Store) groupFor(view *catalog.State, tier string, id catalog.SegmentID,
 // For a merged segment all disks must have space, because missing copies would have to be
 // rebuilt.
 func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []catalog.Group {
-	return slices.DeleteFunc(view.Groups(), func(g catalog.Group) bool {
+	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool {
 		full := func(slot catalog.Slot) bool { return s.Fill(slot.Disk) >= kind }
 		return g.Tier != tier || !g.Scheme.Copies() || kind == merged && slices.ContainsFunc(g.Slots, full)
 	})
@@ -107,7 +107,7 @@ func (s *Store) scoreGroup(view *catalog.State, g catalog.Group, kind tiering.Fi
 		if avoid[slot.Disk] || s.avoids(slot.Disk) || s.isSlow(slot.Disk) || !s.open(view, slot.Disk, kind) {
 			continue
 		}
-		d, _ := view.Disk(slot.Disk)
+		d, _ := view.Topology.Disk(slot.Disk)
 		nodes[d.Node] = true
 		p.open++
 		if _, here := s.LocalDisk(slot.Disk); here {
@@ -120,7 +120,7 @@ func (s *Store) scoreGroup(view *catalog.State, g catalog.Group, kind tiering.Fi
 
 // open reports whether a disk is known to accept a new shard.
 func (s *Store) open(view *catalog.State, disk string, kind tiering.Fill) bool {
-	d, ok := view.Disk(disk)
+	d, ok := view.Topology.Disk(disk)
 	return ok && d.State == catalog.DiskUp && s.Fill(disk) < kind && (s.IsWritable(view, disk) || s.reaches(view, disk))
 }
 
@@ -163,8 +163,8 @@ func (s *Store) AcceptsMerged(view *catalog.State, tier string) bool {
 // silent disk is a sign of a silent node, so all disks of its node are avoided.
 func (s *Store) avoid(view *catalog.State, disk string, err error, silent bool) {
 	s.failures.note(disk, err)
-	if d, ok := view.Disk(disk); ok && silent {
-		for _, other := range view.Disks() {
+	if d, ok := view.Topology.Disk(disk); ok && silent {
+		for _, other := range view.Topology.Disks() {
 			if _, here := s.LocalDisk(other.ID); !here && other.Node == d.Node && other.ID != disk {
 				s.failures.note(other.ID, err)
 			}

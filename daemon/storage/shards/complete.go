@@ -17,8 +17,8 @@ import (
 // disks that left the group go to the trash. Complete returns the stripe with its current
 // disks, and st itself after an error or if a commit accepts it as it is.
 func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.NewStripe) (catalog.NewStripe, error) {
-	g, ok := view.Group(st.Group)
-	if !ok || !g.Scheme.Copies() || view.IsDurable(st) {
+	g, ok := view.Topology.Group(st.Group)
+	if !ok || !g.Scheme.Copies() || view.Topology.IsDurable(st) {
 		return st, nil
 	}
 	from, err := s.openPlaced(ctx, st)
@@ -41,7 +41,7 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 		}
 		kept++
 	}
-	w.need.copies = max(view.CopiesNeeded(g.ID)-kept, 0)
+	w.need.copies = max(view.Topology.CopiesNeeded(g.ID)-kept, 0)
 	more, err := w.copyOf(from, st.Data[0])
 	if err != nil {
 		return st, err

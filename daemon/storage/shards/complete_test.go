@@ -21,7 +21,7 @@ func movedMeanwhile(t *testing.T, disks ...string) (r *shardstest.TestCluster, s
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Apply(catalog.Command{Change: &catalog.SetGroup{ID: id, IfIndex: r.State().Groups()[0].Index, Tier: "hot", Scheme: copies(2), Disks: disks}})
+	r.Apply(catalog.Command{Change: &catalog.SetGroup{ID: id, IfIndex: r.State().Topology.Groups()[0].Index, Tier: "hot", Scheme: copies(2), Disks: disks}})
 	return r, st, b
 }
 

@@ -56,7 +56,7 @@ type Report func(at catalog.ShardAt, err error)
 // read, the error lists the reason for each disk. It satisfies tiering.IsNotExist if a
 // disk does not have the file, and wraps ErrUnreachable if a disk could not be accessed.
 func (s *Store) Open(view *catalog.State, id catalog.SegmentID, report Report) (*Segment, error) {
-	at, ok := view.Locate(id)
+	at, ok := view.Topology.Locate(id)
 	if !ok {
 		return nil, fmt.Errorf("segment %s is in no stripe: %w", id, fs.ErrNotExist)
 	}
@@ -87,7 +87,7 @@ func (s *Store) copyOn(view *catalog.State, m catalog.ShardAt, seg *Segment) *se
 	c := &segmentCopy{name: "disk " + m.Disk, at: m, rank: rankDown, open: func() (File, error) {
 		return s.OpenOn(context.Background(), m.Disk, seg.file, seg.size)
 	}}
-	d, known := view.Disk(m.Disk)
+	d, known := view.Topology.Disk(m.Disk)
 	disk, here := s.LocalDisk(m.Disk)
 	switch {
 	case !here && !s.reaches(view, m.Disk):
@@ -244,7 +244,7 @@ func (s *Store) OpenOn(ctx context.Context, disk string, file catalog.ShardFile,
 // Path returns the path of a segment on a disk of this node, for messages; "" if this
 // node has no copy.
 func (s *Store) Path(view *catalog.State, id catalog.SegmentID) string {
-	at, ok := view.Locate(id)
+	at, ok := view.Topology.Locate(id)
 	if !ok {
 		return ""
 	}

@@ -140,18 +140,18 @@ func (s *Store) Disk(disk string) (Disk, error) {
 
 // IsWritable reports whether a disk is in this node and accepts new shards.
 func (s *Store) IsWritable(view *catalog.State, disk string) bool {
-	d, ok := view.Disk(disk)
+	d, ok := view.Topology.Disk(disk)
 	m, here := s.LocalDisk(disk)
 	return ok && here && d.State == catalog.DiskUp && m.Suspect() == nil && m.Fill() < tiering.FillNoWrites
 }
 
 // reaches reports whether a disk is in another node, which is up.
 func (s *Store) reaches(view *catalog.State, disk string) bool {
-	d, ok := view.Disk(disk)
+	d, ok := view.Topology.Disk(disk)
 	if _, here := s.LocalDisk(disk); here || !ok || d.State == catalog.DiskDown {
 		return false
 	}
-	n, ok := view.Node(d.Node)
+	n, ok := view.Topology.Node(d.Node)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return ok && n.State == catalog.NodeUp && s.remote != nil

@@ -58,7 +58,7 @@ func (s *Store) BeginStripe(view *catalog.State, home StorageClass, id catalog.S
 // stripeGroups returns the groups of a storage class in which all disks accept merged
 // segments.
 func (s *Store) stripeGroups(view *catalog.State, home StorageClass) []catalog.Group {
-	return slices.DeleteFunc(view.Groups(), func(g catalog.Group) bool { return !s.acceptsStripes(view, g, home) })
+	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool { return !s.acceptsStripes(view, g, home) })
 }
 
 func (s *Store) acceptsStripes(view *catalog.State, g catalog.Group, home StorageClass) bool {
@@ -69,7 +69,7 @@ func (s *Store) acceptsStripes(view *catalog.State, g catalog.Group, home Storag
 
 // CanStripe reports whether BeginStripe would find a group for a scheme with parity.
 func (s *Store) CanStripe(view *catalog.State, home StorageClass) bool {
-	return !home.Scheme.Copies() && slices.ContainsFunc(view.Groups(), func(g catalog.Group) bool { return s.acceptsStripes(view, g, home) })
+	return !home.Scheme.Copies() && slices.ContainsFunc(view.Topology.Groups(), func(g catalog.Group) bool { return s.acceptsStripes(view, g, home) })
 }
 
 // Create begins the next data shard, after the Commit of the last one. It panics if the

@@ -30,7 +30,7 @@ func IngestTiers(view *catalog.State) []string {
 
 // tiersWithCopies returns the tiers that have groups of copies, the fastest first.
 func tiersWithCopies(view *catalog.State) (tiers []string) {
-	groups := view.Groups()
+	groups := view.Topology.Groups()
 	for _, tier := range tiering.Tiers {
 		if slices.ContainsFunc(groups, func(g catalog.Group) bool { return g.Tier == tier && g.Scheme.Copies() }) {
 			tiers = append(tiers, tier)
@@ -61,7 +61,7 @@ func SafeTier(view *catalog.State, tier string) bool {
 func safeties(view *catalog.State) map[string]quorum {
 	nodes := map[[2]string]bool{}
 	safe := map[string]quorum{}
-	for _, d := range view.Disks() {
+	for _, d := range view.Topology.Disks() {
 		if d.State == catalog.DiskLost || d.Leaves() {
 			continue
 		}

@@ -144,7 +144,7 @@ func (w *Writer) begin(view *catalog.State, slot int) (*replicaWriter, error) {
 	id := w.group.Slots[slot].Disk
 	file := catalog.SegmentFile(w.id)
 	c := &replicaWriter{}
-	if d, ok := view.Disk(id); ok {
+	if d, ok := view.Topology.Disk(id); ok {
 		c.node = d.Node
 		if d.State == catalog.DiskLost { // failing later would cost the copy on another disk
 			return nil, ErrUnreachable

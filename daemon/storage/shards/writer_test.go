@@ -113,7 +113,7 @@ func TestOneCopyFails(t *testing.T) {
 			t.Errorf("%s fails: placed on %q; want %q", step, got, want)
 		}
 		r.Apply(r.CommitOf(st))
-		if at, _ := r.State().Locate(id); at.Missing != 4 {
+		if at, _ := r.State().Topology.Locate(id); at.Missing != 4 {
 			t.Errorf("%s fails: slots %b are missing; want the third", step, at.Missing)
 		}
 		r.Fault(nil)
@@ -274,7 +274,7 @@ func TestLateCopyIsLeftForRepair(t *testing.T) {
 		if got := r.State().Verdict("n3d1", catalog.SegmentFile(id)); got != catalog.Keep {
 			t.Errorf("verdict on the late copy %v; want to keep it", got)
 		}
-		if at, _ := r.State().Locate(id); !at.Missing.Has(2) {
+		if at, _ := r.State().Topology.Locate(id); !at.Missing.Has(2) {
 			t.Error("the late copy is counted on")
 		}
 	})

@@ -114,7 +114,7 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 // content.
 func (g *Ingester) checkCommitted(t *testing.T, id catalog.SegmentID) {
 	t.Helper()
-	at, ok := g.Catalog.View().Locate(id)
+	at, ok := g.Catalog.View().Topology.Locate(id)
 	if !ok {
 		t.Fatal("the catalog does not know the segment")
 	}

@@ -132,7 +132,7 @@ func (g *Ingester) checkNotForgotten(ctx context.Context, t *catalog.Snapshot, i
 	if err != nil {
 		return err
 	}
-	if _, ok := view.CommittedBatch(t.ID, id); ok || !view.MayHaveForgotten(t.ID, g.Catalog.Now().Add(-waited-clockSlack)) {
+	if _, ok := view.TableStore.CommittedBatch(t.ID, id); ok || !view.TableStore.MayHaveForgotten(t.ID, g.Catalog.Now().Add(-waited-clockSlack)) {
 		return nil
 	}
 	return fault.Errorf(fault.LimitExceeded, "batch %d of producer %q was first sent %v ago; table %q has had too many producers since then to know whether it is committed", id.Seq, id.Producer, waited.Round(time.Second), t.Name).
@@ -376,7 +376,7 @@ type buffered struct {
 func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*request) (fit []fitting, rest []*request) {
 	partitions := map[string]bool{}
 	for i, r := range all {
-		if v, ok := view.CommittedBatch(t.ID, r.id); ok {
+		if v, ok := view.TableStore.CommittedBatch(t.ID, r.id); ok {
 			gr.answer(r, wire.Receipt{Version: int64(v), Duplicate: true}, nil)
 			continue
 		}

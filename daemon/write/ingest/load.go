@@ -70,7 +70,7 @@ func (g *Ingester) NewChange(ctx context.Context, put wire.Put) (*Load, *wire.Re
 	if err != nil {
 		return nil, nil, err
 	}
-	if k, ok := view.CommittedKey(t.ID, put.Key); ok {
+	if k, ok := view.TableStore.CommittedKey(t.ID, put.Key); ok {
 		return nil, &wire.Receipt{Version: int64(k.Version), Duplicate: true, Content: k.Content}, nil
 	}
 	l, err := g.beginChange(ctx, t, put)

@@ -76,7 +76,7 @@ func (g *Ingester) NewTable(ctx context.Context, create wire.CreateTable, sent w
 
 // committed returns the receipt of a statement that was committed before, or nil.
 func (g *Ingester) committed(ctx context.Context, view *catalog.State, t *catalog.Snapshot, sent wire.Sent) (*wire.Receipt, error) {
-	if v, ok := view.CommittedBatch(t.ID, sent.BatchID); ok {
+	if v, ok := view.TableStore.CommittedBatch(t.ID, sent.BatchID); ok {
 		r, err := receiptOf(view, t.ID, v)
 		return &r, err
 	}

@@ -22,7 +22,7 @@ func (c *transactionCommit) keepKeys(base, t *catalog.Snapshot, commits []*catal
 		if len(rows.Segments) == 0 {
 			continue
 		}
-		if at != catalog.KeysKept && c.now.MayHaveNewKeys(t.ID, at) {
+		if at != catalog.KeysKept && c.now.TableStore.MayHaveNewKeys(t.ID, at) {
 			if err := c.findKeys(base, t, deleted); err != nil {
 				return err
 			}

@@ -161,7 +161,7 @@ func (o *output) holdID() string { return "merge " + o.segments[0].ID.String() }
 func (m *Merger) lostRows(ctx context.Context, view *catalog.State, out *output, cmd *catalog.CommitSegments) (lost []*roaring.Bitmap, ok bool, err error) {
 	files := deletion.Files{Open: m.Open}
 	for _, in := range out.inputs {
-		now, moved := view.Current(out.table.ID, in.ID)
+		now, moved := view.TableStore.Current(out.table.ID, in.ID)
 		if moved {
 			return nil, false, nil
 		}

@@ -188,7 +188,7 @@ func (m *Merger) movesTo(tier string, p Part) bool {
 	view := m.View()
 	return !slices.ContainsFunc(p.Inputs, func(s *catalog.Segment) bool { return s.Level == 0 }) &&
 		slices.ContainsFunc(p.Inputs, func(s *catalog.Segment) bool {
-			at, ok := view.Locate(s.ID)
+			at, ok := view.Topology.Locate(s.ID)
 			return ok && at.Group.Tier != tier
 		})
 }

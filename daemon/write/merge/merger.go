@@ -189,7 +189,7 @@ func (m *Merger) lessSafe(view *catalog.State, class shards.StorageClass) func(t
 
 // hasRoomToMove reports whether no disk of a tier fills up.
 func (m *Merger) hasRoomToMove(view *catalog.State, tier string) bool {
-	return !slices.ContainsFunc(view.Disks(), func(d *catalog.Disk) bool {
+	return !slices.ContainsFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
 		return d.Tier == tier && d.State != catalog.DiskLost && m.Shards.Fill(d.ID) >= tiering.FillNoGroups
 	})
 }
@@ -197,7 +197,7 @@ func (m *Merger) hasRoomToMove(view *catalog.State, tier string) bool {
 // placement reports whether a segment's tier and scheme match its table. A mismatch matters only if the table sets them
 // explicitly, or if the stripe is less safe than new stripes; see docs/decisions/0125-stripes-that-survive-less.md.
 func placement(view *catalog.State, id catalog.SegmentID, class shards.StorageClass, o wire.TableOptions, lessSafe func(tiering.Scheme) bool) Placement {
-	at, ok := view.Locate(id)
+	at, ok := view.Topology.Locate(id)
 	switch g := at.Group; {
 	case !ok:
 		return Final
@@ -214,7 +214,7 @@ func placement(view *catalog.State, id catalog.SegmentID, class shards.StorageCl
 // upNodes returns the ids of the nodes that merge.
 func upNodes(view *catalog.State) []string {
 	var up []string
-	for _, n := range view.Nodes() {
+	for _, n := range view.Topology.Nodes() {
 		if n.State == catalog.NodeUp && !n.NoMerge {
 			up = append(up, n.ID)
 		}

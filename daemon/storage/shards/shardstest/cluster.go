@@ -84,7 +84,7 @@ func (r *TestCluster) format(disk string) *crashfs.FS {
 // mount creates the store of a node, as a start of the node does.
 func (r *TestCluster) mount(node string) {
 	var disks []*tiering.Disk
-	for _, d := range r.State().Disks() {
+	for _, d := range r.State().Topology.Disks() {
 		if d.Node != node {
 			continue
 		}
@@ -146,7 +146,7 @@ func (r *TestCluster) Apply(cmd catalog.Command) {
 // Group creates a placement group of these disks and returns its id.
 func (r *TestCluster) Group(scheme tiering.Scheme, disks ...string) catalog.GroupID {
 	r.t.Helper()
-	id := catalog.GroupID(len(r.State().Groups()) + 1)
+	id := catalog.GroupID(len(r.State().Topology.Groups()) + 1)
 	r.Apply(catalog.Command{Change: &catalog.SetGroup{ID: id, Tier: "hot", Scheme: scheme, Disks: disks}})
 	return id
 }
@@ -185,13 +185,13 @@ func (r *TestCluster) Reboot(node string, rng *rand.Rand) {
 func (r *TestCluster) Wipe(disk string) {
 	r.t.Helper()
 	r.disks[disk] = r.format(disk)
-	d, _ := r.State().Disk(disk)
+	d, _ := r.State().Topology.Disk(disk)
 	r.mount(d.Node)
 }
 
 // owner returns the store of the node that has a disk.
 func (r *TestCluster) owner(disk string) *shards.Store {
-	d, ok := r.State().Disk(disk)
+	d, ok := r.State().Topology.Disk(disk)
 	if !ok {
 		panic("no disk " + disk)
 	}
@@ -260,7 +260,7 @@ func (r *TestCluster) CommitOf(stripes ...catalog.NewStripe) catalog.Command {
 // commits it.
 func (r *TestCluster) Stripe(group catalog.GroupID, contents ...[]byte) catalog.Location {
 	r.t.Helper()
-	g := r.State().Groups()[group-1]
+	g := r.State().Topology.Groups()[group-1]
 	st := catalog.NewStripe{Stripe: catalog.Stripe{Group: group}}
 	for range contents {
 		st.Data = append(st.Data, catalog.Shard{Segment: r.NewID(r.nodes[0])})
@@ -289,7 +289,7 @@ func (r *TestCluster) Stripe(group catalog.GroupID, contents ...[]byte) catalog.
 		}
 	}
 	r.Apply(r.CommitOf(st))
-	at, _ := r.State().Locate(st.ID)
+	at, _ := r.State().Topology.Locate(st.ID)
 	return at
 }
 

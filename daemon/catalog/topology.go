@@ -8,8 +8,29 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// The storage model: nodes have disks, disks fill the slots of placement groups, stripes belong to
-// groups, and the shards of stripes are segments or parity. See docs/decisions/0100-cluster.md.
+// Topology is the physical layout of the cluster: nodes have disks, disks fill the slots of placement groups, stripes
+// belong to groups, and the shards of stripes are segments or parity. See docs/decisions/0100-cluster.md.
+type Topology struct {
+	nodes      immutable.Map[string, *Node]
+	disks      immutable.Map[string, *Disk]
+	groups     immutable.Map[GroupID, *group]
+	stripes    immutable.Map[SegmentID, *stripe]        // with at least one referenced segment
+	incomplete immutable.Map[SegmentID, struct{}]       // stripes with missing shards
+	garbage    immutable.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
+	shards     immutable.Map[SegmentID, SegmentID]      // the stripe of each segment, also in garbage
+}
+
+func newTopology() Topology {
+	return Topology{
+		nodes:      immutable.NewMap[string, *Node](),
+		disks:      immutable.NewMap[string, *Disk](),
+		groups:     immutable.NewMap[GroupID, *group](),
+		stripes:    immutable.NewMap[SegmentID, *stripe](),
+		incomplete: immutable.NewMap[SegmentID, struct{}](),
+		garbage:    immutable.NewMap[SegmentID, *garbageStripe](),
+		shards:     immutable.NewMap[SegmentID, SegmentID](),
+	}
+}
 
 // Node is one machine of the cluster. Its identity is its UUID and epoch, never its name or
 // address.

@@ -3,15 +3,30 @@ package catalog
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Tables and views share their names. The part before the first dot is the schema: "shop.orders" is the table
-// orders of the schema shop. So a schema exists because something is in it, or because it was created. See
-// docs/decisions/0134-views-and-schemas.md.
+// Namespace has the names of tables, views and schemas. Tables and views share one set of names. The part before the
+// first dot is the schema: "shop.orders" is the table orders in the schema shop. A schema exists if it was created or
+// contains a table or view. See docs/decisions/0134-views-and-schemas.md.
+type Namespace struct {
+	tables  immutable.Map[string, TableID]
+	views   immutable.Map[string, *wire.View]
+	schemas immutable.Map[string, struct{}] // created explicitly
+}
+
+func newNamespace() Namespace {
+	return Namespace{
+		tables:  immutable.NewMap[string, TableID](),
+		views:   immutable.NewMap[string, *wire.View](),
+		schemas: immutable.NewMap[string, struct{}](),
+	}
+}
 
 const (
 	maxViewBytes    = 256 << 10 // of the query of a view
@@ -20,15 +35,15 @@ const (
 )
 
 // Views returns all views, ordered by name. Do not change them, because they are shared.
-func (s *State) Views() []*wire.View { return s.views.Values() }
+func (ns *Namespace) Views() []*wire.View { return ns.views.Values() }
 
 // View returns a view.
-func (s *State) View(name string) (*wire.View, bool) { return s.views.Get(name) }
+func (ns *Namespace) View(name string) (*wire.View, bool) { return ns.views.Get(name) }
 
 // Schemas returns the names of all schemas but the default one, sorted.
-func (s *State) Schemas() []string {
-	all := s.schemas.Keys()
-	for _, name := range slices.Concat(s.names.Keys(), s.views.Keys()) {
+func (ns *Namespace) Schemas() []string {
+	all := ns.schemas.Keys()
+	for _, name := range slices.Concat(ns.tables.Keys(), ns.views.Keys()) {
 		if in, _ := wire.SplitName(name); in != "" {
 			all = append(all, in)
 		}
@@ -38,13 +53,13 @@ func (s *State) Schemas() []string {
 }
 
 // HasSchema reports whether a schema exists.
-func (s *State) HasSchema(name string) bool {
-	_, created := s.schemas.Get(name)
-	return created || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) || len(s.in(name)) > 0
+func (ns *Namespace) HasSchema(name string) bool {
+	_, created := ns.schemas.Get(name)
+	return created || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) || len(ns.in(name)) > 0
 }
 
 // in returns the names of the tables and views in a schema.
-func (s *State) in(schemaName string) []string {
+func (ns *Namespace) in(schemaName string) []string {
 	var found []string
 	prefix := schemaName + "."
 	add := func(name string) bool {
@@ -56,12 +71,12 @@ func (s *State) in(schemaName string) []string {
 		}
 		return true
 	}
-	for name := range s.names.From(prefix) {
+	for name := range ns.tables.From(prefix) {
 		if !add(name) {
 			break
 		}
 	}
-	for name := range s.views.From(prefix) {
+	for name := range ns.views.From(prefix) {
 		if !add(name) {
 			break
 		}
@@ -70,19 +85,19 @@ func (s *State) in(schemaName string) []string {
 }
 
 // kindOf returns whether a name belongs to a "table" or a "view", or "" if it is free.
-func (s *State) kindOf(name string) string {
-	if _, ok := s.names.Get(name); ok {
+func (ns *Namespace) kindOf(name string) string {
+	if _, ok := ns.tables.Get(name); ok {
 		return "table"
 	}
-	if _, ok := s.views.Get(name); ok {
+	if _, ok := ns.views.Get(name); ok {
 		return "view"
 	}
 	return ""
 }
 
 // checkFree rejects a name that a table or a view has.
-func (s *State) checkFree(name string) error {
-	switch s.kindOf(name) {
+func (ns *Namespace) checkFree(name string) error {
+	switch ns.kindOf(name) {
 	case "table":
 		return ExistsError(name)
 	case "view":
@@ -97,17 +112,27 @@ func notATable(name string) error {
 }
 
 // renameTable gives t, a copy of a table, another name. It returns a description of the change.
-func (s *State) renameTable(t *table, to string) (string, error) {
+func (ns *Namespace) renameTable(t *table, to string) (string, error) {
 	if err := checkTableName(to); err != nil {
 		return "", err
 	}
-	if err := s.checkFree(to); err != nil {
+	if err := ns.checkFree(to); err != nil {
 		return "", err
 	}
-	names := edit(&s.names)
+	names := edit(&ns.tables)
 	names.Delete(t.name)
 	names.Set(to, t.id)
 	detail := fmt.Sprintf("rename table %s to %s", t.name, to)
 	t.name = to
 	return detail, nil
+}
+
+// unusedName returns a name such as "orders_2".
+func (ns *Namespace) unusedName(name string) string {
+	for n := 2; ; n++ {
+		next := name + "_" + strconv.Itoa(n)
+		if ns.kindOf(next) == "" {
+			return next
+		}
+	}
 }

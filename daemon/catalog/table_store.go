@@ -1,0 +1,151 @@
+package catalog
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/internal/failpoint"
+)
+
+// TableStore has the tables by id, with their versions and segments. To find a table by name, use State.Table.
+type TableStore struct {
+	lastID   TableID // also counts views
+	tables   immutable.Map[TableID, *table]
+	dropped  immutable.Map[TableID, *droppedTable]
+	segments immutable.Map[SegmentID, segmentRef] // of all versions of all tables, also of dropped tables
+	shared   immutable.Map[SegmentID, []TableID]  // for segments in several tables: these tables, ordered by id
+}
+
+func newTableStore() TableStore {
+	return TableStore{
+		tables:   immutable.NewMap[TableID, *table](),
+		dropped:  immutable.NewMap[TableID, *droppedTable](),
+		segments: immutable.NewMap[SegmentID, segmentRef](),
+		shared:   immutable.NewMap[SegmentID, []TableID](),
+	}
+}
+
+// set replaces a table.
+func (ts *TableStore) set(t *table) { edit(&ts.tables).Set(t.id, t) }
+
+// tableEvenDropped returns a table, also if it was dropped and can be brought back, or nil.
+func (ts *TableStore) tableEvenDropped(id TableID) *table {
+	if t, ok := ts.tables.Get(id); ok {
+		return t
+	}
+	if d, ok := ts.dropped.Get(id); ok {
+		return d.table
+	}
+	return nil
+}
+
+// eachTable calls f for all tables, also for dropped ones, until f returns false.
+func (ts *TableStore) eachTable(f func(*table) bool) {
+	more := true
+	ts.tables.Scan(func(_ TableID, t *table) bool {
+		more = f(t)
+		return more
+	})
+	if more {
+		ts.dropped.Scan(func(_ TableID, d *droppedTable) bool { return f(d.table) })
+	}
+}
+
+// eachLive calls f for the segments of the newest versions of all tables, also of dropped ones.
+func (ts *TableStore) eachLive(f func(TableID, *Segment)) {
+	ts.eachTable(func(t *table) bool {
+		for seg := range t.live.All() {
+			f(t.id, seg)
+		}
+		return true
+	})
+}
+
+// liveEntry returns the entry of a segment in the newest version of a table, or nil.
+func (ts *TableStore) liveEntry(t *table, id SegmentID) *Segment {
+	ref, _ := ts.segments.Get(id)
+	for seg := range t.live.From(&Segment{ID: id, Added: ref.added}) {
+		if seg.ID == id {
+			return seg
+		}
+		break
+	}
+	return nil
+}
+
+// SegmentOf returns the newest entry of a segment that a version refers to, and the newest snapshot of its table. If
+// several tables have the segment, it is the first in whose newest version it is. Do not change them, because they are
+// shared.
+func (ts *TableStore) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bool) {
+	ref, _ := ts.segments.Get(id)
+	for _, table := range ts.tablesOf(id) {
+		t := ts.tableEvenDropped(table)
+		next := t.lastEntry(id, ref.added)
+		if next == nil { // it is a file with deleted rows
+			return nil, nil, false
+		}
+		if !ok || seg.Removed != 0 && next.Removed == 0 {
+			seg = next
+			in = t.newest
+			ok = true
+		}
+	}
+	return seg, in, ok
+}
+
+// Current returns the entry of a segment in the newest version of a table, or nil. moved says whether others may have its
+// rows, because it was merged or rolled back; otherwise all of its rows were deleted.
+func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved bool) {
+	ref, known := ts.segments.Get(id)
+	t, ok := ts.tables.Get(table)
+	if !known || !ok {
+		return nil, true
+	}
+	last := t.lastEntry(id, ref.added)
+	if last == nil || last.Removed == 0 {
+		return last, last == nil
+	}
+
+	commits := t.commits.View()
+	i, kept := findVersion(commits, last.Removed)
+	return nil, !kept || slices.Contains([]string{OperationMerge, "rollback", "recover"}, commits[i].Operation)
+}
+
+// CommittedBatch reports whether a batch was committed to a table. The version is that of the
+// producer's newest batch, which is the version of this batch or a later one. The catalog remembers
+// the producerWindow most recent producers of each table.
+func (ts *TableStore) CommittedBatch(id TableID, batch wire.BatchID) (Version, bool) {
+	t, ok := ts.tables.Get(id)
+	if !ok || batch.Producer == "" || failpoint.On(failpoint.ForgetBatches) {
+		return 0, false
+	}
+	p, ok := t.producers.Get(batch.Producer)
+	if !ok || batch.Seq > p.seq {
+		return 0, false
+	}
+	return p.version, true
+}
+
+// MayHaveForgotten reports whether a batch that CommittedBatch does not know may have been
+// committed anyway, because its producer may have been dropped since the batch was first sent.
+func (ts *TableStore) MayHaveForgotten(id TableID, sent time.Time) bool {
+	t, ok := ts.tables.Get(id)
+	return ok && !t.forgot.IsZero() && !t.forgot.Before(sent)
+}
+
+// Keyed is the commit that had an idempotency key.
+type Keyed struct {
+	Version Version // may have expired
+	Content string  // hash of what was loaded, from the client; "" if none was sent
+}
+
+// CommittedKey returns the commit of a table that had an idempotency key.
+func (ts *TableStore) CommittedKey(id TableID, key string) (Keyed, bool) {
+	t, ok := ts.tables.Get(id)
+	if !ok || key == "" || failpoint.On(failpoint.ForgetKeys) {
+		return Keyed{}, false
+	}
+	return t.keys.Get(key)
+}
