@@ -16,7 +16,7 @@ func page(works []*result.Work, why map[string]string) string {
 	p.line("")
 	p.line("This page and its plots are made from `bench/results/*.json` by `bench/report`; `make bench` measures again and writes both. All engines")
 	p.line("run side by side: the same rows, the same number of threads, one after the other in turn within each round, and only after their answers")
-	p.line("were found equal. In each round an engine is asked once before its time counts, since the caches are full of its neighbour's data then. A time is the")
+	p.line("were found equal. In each round, an engine runs one untimed query first, because the caches hold the previous engine's data. A time is the")
 	p.line("median of these warm runs; cold is a fresh process with its files out of the page cache.")
 	p.line("**A ratio says how many times better Tarn is: above 1 it is ahead.**")
 	p.line("")
@@ -34,7 +34,7 @@ func page(works []*result.Work, why map[string]string) string {
 	others(p, works)
 	growthSection(p, works)
 	commits(p)
-	p.line("## What is measured")
+	p.line("## Workloads")
 	p.line("")
 	for _, w := range works {
 		p.line("- `%s`: %s, %s rows of %s, %d threads.%s%s", w.Name, lower(w.Title), thousands(w.Rows), w.Data, w.Threads, sqlText(w), notes(w))
@@ -51,11 +51,11 @@ func commits(p *text) {
 	p.line("## Comparing two commits")
 	p.line("")
 	p.line("`make bench BASE=COMMIT` shows whether a change makes Tarn slower. For example, `make bench BASE=main WORK=top,lookup ROWS=1000000` compares")
-	p.line("the working tree with `main` in the works whose names begin with `top` or `lookup`.")
+	p.line("the working tree with `main` in the workloads whose names begin with `top` or `lookup`.")
 	p.line("")
 	p.line("- It builds the `tarn` of that commit, and runs both binaries in turn on the same rows. Each binary writes its own lakes.")
 	p.line("- The ratio is the median of now/before: 1.20 means 20%% slower. The range beside it holds the true median with 99%% certainty.")
-	p.line("- Works that seem more than 10%% slower are measured again, with more rounds. The command fails if they still are, and if noise alone cannot explain it.")
+	p.line("- Workloads that seem more than 10%% slower are measured again, with more rounds. The command fails if they still are, and if noise alone cannot explain it.")
 	p.line("- `open-wide`, `kernels` and `growth` are left out. Results and this page stay as they are.")
 	p.line("")
 }
@@ -140,7 +140,7 @@ func misses(p *text, works []*result.Work, why map[string]string) {
 	p.line("%d of %d targets are met.", all-count, all)
 	p.line("")
 	if count > 0 {
-		p.line("## Missed, and why")
+		p.line("## Missed targets")
 		p.line("")
 		p.line("%s", missed.String())
 	}
@@ -271,7 +271,7 @@ func growthSection(p *text, works []*result.Work) {
 		if len(w.Growth) == 0 {
 			continue
 		}
-		p.line("## How cost grows")
+		p.line("## Scaling with table size")
 		p.line("")
 		p.line("The same five scans at 1, 4 and 16 times the rows; memory is the most that the engine's whole process has held during a scan.")
 		p.line("")
