@@ -7,7 +7,7 @@ import "bytes"
 // evaluate becomes an Opaque leaf. Null operands give null results, as in SQL.
 type Pred struct {
 	Op    PredOp
-	Field int32    // of a leaf
+	Field int32    // the column that a leaf compares
 	Keys  [][]byte // Eq…Ge and HasToken have one, Within has two, In has any number; never null
 	Args  []*Pred  // And, Or: any number; Not: one
 }

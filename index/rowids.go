@@ -141,7 +141,7 @@ func (k container) addArray(m *Mask) (n int) {
 
 // addRuns adds the runs to m and returns their row count, or -1 if runs overlap, touch or exceed the block.
 func (k container) addRuns(m *Mask) (n int) {
-	end := -1 // of the last run
+	end := -1 // end of the previous run
 	for i := 0; i < len(k.data); i += 4 {
 		lo := int(le.Uint16(k.data[i:]))
 		hi := lo + int(le.Uint16(k.data[i+2:])) + 1

@@ -16,7 +16,7 @@ const (
 
 // masks allocates masks that are all released together at the end of a block.
 type masks struct {
-	rows int // of the block
+	rows int // row count of the block
 	all  []*Mask
 	used int
 }

@@ -72,7 +72,7 @@ const (
 	// Rows are not listed for a value that needs more bytes than this in one block,
 	// because scanning the block is as fast.
 	listedBlockBytes = bitmapBytes
-	listedFixed      = 16 // bytes of a bitmap before its containers, about
+	listedFixed      = 16 // approximate size of a bitmap's header
 	listedContainer  = 8  // bytes of a container before its rows
 	// After this many rows, a column whose values rarely repeat is abandoned.
 	tryRows = 1 << 13
@@ -347,7 +347,7 @@ func listedBytes(rows *roaring.Bitmap) int64 { return int64(rows.GetSerializedSi
 // byCount returns the codes that are listed, the most common first.
 func (v *ValuesBuilder) byCount() []uint32 {
 	const codeBits = 17
-	const maxRows = 1 << 32 // of MaxValues and null; of a segment
+	const maxRows = 1 << 32 // bounds both the codes and the rows of a segment
 	var order []uint64
 	for c := range v.occurrences {
 		if t := &v.occurrences[c]; !t.common {
@@ -439,7 +439,7 @@ func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
 type valuesWriter struct {
 	b      *ValuesBuilder
 	order  []uint32 // codes
-	keys   [][]byte // of order
+	keys   [][]byte // keys of the codes in order
 	listed int      // bytes of rows
 
 	places []uint64

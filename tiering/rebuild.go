@@ -44,7 +44,7 @@ func (d *Decoder) Rebuild(ctx context.Context, lost []Output) ([]Receipt, error)
 type rebuild struct {
 	d     *Decoder
 	lost  []Output
-	slots []int // of lost
+	slots []int // slots of the lost shards
 	out   []*sink
 }
 

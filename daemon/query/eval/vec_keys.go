@@ -4,7 +4,7 @@ package eval
 // value is an empty table. All input vectors must have the same type.
 type VecKeys struct {
 	ints  IntKeys
-	texts TextKeys // of texts, and of the sort keys of other types
+	texts TextKeys // numbers strings, and the sort keys of other types
 	null  int32    // the number of null, plus one; 0: none yet
 	n     int      // values, with null
 }

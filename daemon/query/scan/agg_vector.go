@@ -54,7 +54,7 @@ type vectorAggPlan struct {
 type vectorAggInput struct {
 	reg                       int   // as in intOp
 	countOnly                 bool  // count(x): only nulls matter, so there is no register
-	slots                     []int // of its columns: if one is null, the expression is null
+	slots                     []int // input columns; if one is null, the expression is null
 	wantSum, wantMin, wantMax bool  // the results that the aggregates need
 }
 

@@ -162,10 +162,9 @@ func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Opti
 	return p, nil
 }
 
-// Serve scans the segments of the request on this node, with o and within the limits of opts.
-// It calls send for each frame of the result, of at most MaxFrame bytes; send may keep the
-// frames. An error of the scan is sent in the last frame. The returned error is that of send.
-// The catalog of this node must have applied Index.
+// Serve scans the requested segments locally, using o and the limits of opts. It calls send for each result frame, of at most
+// MaxFrame bytes; send may retain the frames. A scan error is sent in the last frame, so Serve returns only errors of send. The
+// local catalog must have applied Index.
 func (s *Fragment) Serve(ctx context.Context, view *catalog.State, o Opener, opts Options, send func(frame []byte) error) error {
 	return s.serve(ctx, o, send, func() (*Plan, error) { return s.plan(ctx, view, opts) })
 }

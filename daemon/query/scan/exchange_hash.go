@@ -14,7 +14,7 @@ import (
 // under nulls. So two runs of one fragment have the same hash.
 type rowHash struct {
 	columns []columnHash
-	blocks  xxh3.Hasher // of blocks in their stored form
+	blocks  xxh3.Hasher // hashes blocks in their stored form
 	rows    int64
 }
 

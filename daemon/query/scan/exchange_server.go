@@ -13,7 +13,7 @@ import (
 
 // chunk is a part of a fragment's result.
 type chunk struct {
-	kind   frameKind         // of its frame: rows, a block, states or members
+	kind   frameKind         // rows, a block, states or members
 	nth    int               // index of the segment with the rows, or with the first row of the groups
 	agg    int               // for members: index of the aggregate
 	batch  arrow.RecordBatch // nil: a block

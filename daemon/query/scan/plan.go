@@ -105,12 +105,12 @@ type Plan struct {
 
 	grouped   bool
 	keys      []eval.Node // GROUP BY, over the inputs
-	keyPacker *keyPacker  // of keys; nil without keys
+	keyPacker *keyPacker  // nil without GROUP BY keys
 	aggs      []*aggSpec
 	vectorAgg *vectorAggPlan // see agg_vector.go; nil: not possible
 	having    eval.Node      // over keys and aggregates
 	items     []eval.Node    // output columns, over the inputs, or over keys and aggregates
-	labels    []string       // of keys and aggregates, for Explain
+	labels    []string       // names of keys and aggregates, for Explain
 	order     []orderKey
 	orderBy   []string // ORDER BY keys as text, for Explain
 	topKey    *topKey  // see newTopKey

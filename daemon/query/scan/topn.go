@@ -24,7 +24,7 @@ import (
 
 // rowPlace is a row of a block, and the position of the block in the table.
 type rowPlace struct {
-	position int // of the task in the table
+	position int // position of the task in table order
 	row      int32
 	t        task
 

@@ -45,7 +45,7 @@ type source struct {
 // run is a range of the object that is being read sequentially.
 type run struct {
 	start  int64
-	end    int64    // of the last chunk
+	end    int64    // end offset of the last chunk
 	chunks []*chunk // without gaps
 }
 

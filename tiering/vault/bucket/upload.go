@@ -29,13 +29,13 @@ type upload struct {
 	store *Store
 	name  string
 	mark  string
-	id    string // of the multipart upload, or empty while the first part is filled
+	id    string // multipart upload id; empty while the first part is filled
 	ended bool
 
 	part  []byte      // being filled
 	free  chan []byte // buffers
 	sent  []*minio.CompletePart
-	group *errgroup.Group // of the parts in flight
+	group *errgroup.Group // uploads the parts in flight
 	ctx   context.Context // canceled when a part fails
 	stop  context.CancelFunc
 }

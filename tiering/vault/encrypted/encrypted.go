@@ -109,7 +109,7 @@ type source struct {
 	plain io.ReaderAt
 	io.Closer
 	name string
-	size int64 // of the plain text
+	size int64 // plaintext size
 }
 
 // Size implements vault.Source.
