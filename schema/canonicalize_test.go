@@ -374,7 +374,7 @@ func TestCanonicalizeRefuses(t *testing.T) {
 		want string
 	}{
 		"index outside":              {dictionary(fromJSON(t, str, `["a"]`), 1, 1), "out of range for 1 values"},
-		"index below zero":           {dictionary(fromJSON(t, str, `["a"]`), 1, -1), "outside"},
+		"index below zero":           {dictionary(fromJSON(t, str, `["a"]`), 1, -1), "out of range"},
 		"index into nothing":         {dictionary(fromJSON(t, str, `[]`), 1, 0), "out of range for 0 values"},
 		"2 GiB from 1 MiB":           {dictionary(big, 2048, 0), "2 GiB"},
 		"2 GiB in a struct":          {dictionary(structOf(big), 2048, 0), "2 GiB"},

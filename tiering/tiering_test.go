@@ -321,7 +321,7 @@ func TestFormatRefuses(t *testing.T) {
 	if err := disk.Remove("/m/disk.json"); err != nil {
 		t.Fatal(err)
 	}
-	if err := Format(disk, "/m", cluster, "m2"); err == nil || !strings.Contains(err.Error(), "lost its disk.json") {
+	if err := Format(disk, "/m", cluster, "m2"); err == nil || !strings.Contains(err.Error(), "has no disk.json") {
 		t.Errorf("format over shards: got %v; want a refusal", err)
 	}
 	if err := disk.Mkdir("/home", 0o755); err != nil {
