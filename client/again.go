@@ -11,12 +11,10 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// again calls f, and calls it again at another node if this one stops or cannot answer,
-// once for each address, as long as f says that it may be repeated. f must use the
-// context that it gets.
+// again calls f, and retries it on another node if the current node stops or is unavailable: once for each address, as long as
+// f reports that it is repeatable. f must use the context that it gets.
 //
-// A node that went away while it worked may have been ended by the call itself. So the
-// call is marked as suspect and repeated only once.
+// If a node dies during the call, the call may have crashed it. So the call is marked as suspect and retried only once.
 func (c *Client) again(ctx context.Context, s *suspicion, f func(ctx context.Context) (repeatable bool, err error)) error {
 	for left := len(c.dialer.addrs); ; left-- {
 		at := c.dialer.address()
@@ -26,8 +24,8 @@ func (c *Client) again(ctx context.Context, s *suspicion, f func(ctx context.Con
 			return err
 		}
 		if reached && lost(err) && !s.first() {
-			return fault.Errorf(fault.Unavailable, "the node at %s went away while it worked on this call, as another one did before; no further node gets it, because it may be the reason: %w", at, err).
-				WithHint("narrow the query, and look for the reason in the logs of the nodes")
+			return fault.Errorf(fault.Unavailable, "the node at %s is the second node that died during this call; the call is not retried, because it may be the cause: %w", at, err).
+				WithHint("narrow the query, and look for the cause in the node logs")
 		}
 		if left == 0 {
 			return err
@@ -41,9 +39,8 @@ func (c *Client) again(ctx context.Context, s *suspicion, f func(ctx context.Con
 	}
 }
 
-// ended makes sure that the error of a call whose ctx has ended is the error of ctx for
-// errors.Is. The stream or the node may have reported another kind. Other answers of the
-// node stay unchanged.
+// ended makes errors.Is find the error of ctx if ctx has ended, even if the stream or the node reported the cancellation with
+// another code. Other errors are returned unchanged.
 func ended(ctx context.Context, err error) error {
 	why := ctx.Err()
 	if err == nil || why == nil || errors.Is(err, why) {
@@ -56,13 +53,13 @@ func ended(ctx context.Context, err error) error {
 	return err
 }
 
-// suspicion is whether a node went away while it worked on a call.
+// suspicion records whether a node has died during a call.
 type suspicion struct{ atomic.Bool }
 
-// first records that a node went away, and reports whether it was the first one.
+// first records that a node has died, and reports whether it is the first.
 func (s *suspicion) first() bool { return !s.Swap(true) }
 
-// mark returns a context whose calls are marked as suspect, if they are.
+// mark adds wire.SuspectHeader to ctx if a node has died during the call.
 func (s *suspicion) mark(ctx context.Context) context.Context {
 	if s.Load() {
 		return metadata.AppendToOutgoingContext(ctx, wire.SuspectHeader, "1")
@@ -92,7 +89,7 @@ func unable(err error) bool {
 	return err != nil && e.Code == fault.Unavailable && e.Unwrap() == nil
 }
 
-// passes reports whether another node can take a call that this one was unable to serve.
+// passes reports whether a call can fail over to another node after the current node was unavailable.
 func (c *Client) passes(ctx context.Context, err error) bool {
 	return unable(err) && ctx.Err() == nil && len(c.dialer.addrs) > 1
 }

@@ -27,7 +27,7 @@ func (c *Client) Append(ctx context.Context, table string, batch arrow.RecordBat
 	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeAppend}, batch)
 }
 
-// Upsert is Append for a table with a primary key: the rows replace those with the same key. If several clients write a
+// Upsert is Append for a table with a primary key: new rows replace existing rows with the same key. If several clients write a
 // key, the last commit wins.
 func (c *Client) Upsert(ctx context.Context, table string, batch arrow.RecordBatch) (wire.Receipt, error) {
 	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeUpsert, Each: true}, batch)
@@ -39,7 +39,7 @@ func (c *Client) Delete(ctx context.Context, table string, batch arrow.RecordBat
 	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeDelete, Each: true}, batch)
 }
 
-// change sends a batch that is a commit, and repeats that until there is an answer.
+// change sends a batch as one commit, and retries until a node responds.
 func (c *Client) change(ctx context.Context, put wire.Put, batch arrow.RecordBatch) (wire.Receipt, error) {
 	l, err := c.takeStream(put, transactionIn(ctx))
 	if err != nil {
@@ -73,9 +73,8 @@ func (c *Client) change(ctx context.Context, put wire.Put, batch arrow.RecordBat
 
 var appendRetries = retry.Policy{Delay: 20 * time.Millisecond, MaxDelay: time.Second, Jitter: true}
 
-// producerStream is one producer: its id, the number of its last batch, and its stream. It
-// sends one batch at a time. So numbers reach the node in order, and a number that the node
-// knows always means a committed batch.
+// producerStream is one producer: its id, the sequence number of its last batch, and its stream. It sends one batch at a time,
+// so numbers reach the node in order, and a number that the node knows always means a committed batch.
 type producerStream struct {
 	c        *Client
 	put      wire.Put

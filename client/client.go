@@ -1,17 +1,16 @@
-// Package client is the Go library of Tarn: tables, appends and scans over
-// Arrow Flight.
+// Package client is the Go library of Tarn: tables, appends and scans over Arrow Flight.
 //
 //	c, err := client.Dial(ctx, "127.0.0.1:7460")         // or "n1:7460,n2:7460", client.WithCertificate(pem)
 //	receipt, err := c.Append(ctx, "orders", batch)       // durable and visible on return
 //	result, err := c.SQL(ctx, "SELECT * FROM orders")    // parsed by the node
 //	for batch, err := range result.Batches() { … }
 //
-// Every error is or wraps a *fault.Error with a code, a message and often a hint. If the
-// context of a call has ended, errors.Is also finds context.Canceled or
-// context.DeadlineExceeded. A Client is safe for concurrent use.
+// Every error is or wraps a *fault.Error with a code, a message and often a hint. If the context of a call has ended, errors.Is
+// also finds context.Canceled or context.DeadlineExceeded. A Client is safe for concurrent use. [Call] and [Do] run
+// administrative actions.
 //
-// If a node stops, or cannot answer because it is cut off from its cluster, the client
-// continues with another one of its addresses:
+// If a node stops, or cannot answer because it is cut off from its cluster, the client continues with another one of its
+// addresses:
 //
 //   - Reads are repeated there, unless rows were already returned. If the node stopped during
 //     the read, it is repeated only once, because it may be the reason.
@@ -32,8 +31,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Client is connected to one node at a time. It starts with the first address that answers,
-// and changes to another one if that node fails.
+// Client is connected to one node at a time. It starts with the first address that responds, and fails over to another address
+// if that node fails.
 type Client struct {
 	addr   string
 	dialer *dialer
@@ -77,7 +76,7 @@ func (c *Client) Tables(ctx context.Context) ([]wire.TableInfo, error) {
 	return list.Tables, err
 }
 
-// List describes the tables, views and schemas, as of one moment.
+// List returns a consistent snapshot of the tables, views and schemas.
 func (c *Client) List(ctx context.Context) (wire.TableList, error) {
 	return Call(ctx, c, wire.ActionListTables, wire.None{})
 }
@@ -92,42 +91,40 @@ func (c *Client) AlterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 	return Call(ctx, c, wire.ActionAlterTable, req)
 }
 
-// DroppedTables returns the tables that UndropTable can bring back, the last
-// dropped first.
+// DroppedTables returns the tables that UndropTable can restore, most recently dropped first.
 func (c *Client) DroppedTables(ctx context.Context) ([]wire.DroppedTable, error) {
 	list, err := c.List(ctx)
 	return list.Dropped, err
 }
 
-// UndropTable brings back a dropped table with all its versions.
+// UndropTable restores a dropped table with all its versions.
 func (c *Client) UndropTable(ctx context.Context, req wire.UndropTable) (wire.TableInfo, error) {
 	return Call(ctx, c, wire.ActionUndropTable, req)
 }
 
-// RollbackTable makes a new version of a table, with the rows of an earlier one. Its columns and options stay as they are.
+// RollbackTable commits a new version of a table with the rows of an earlier version. Columns and options do not change.
 func (c *Client) RollbackTable(ctx context.Context, name string, to expr.At) (wire.TableInfo, error) {
 	return Call(ctx, c, wire.ActionRollback, wire.RollbackTable{Name: name, To: to})
 }
 
-// CloneTable creates a table that begins with the rows, columns and options of another one at a version. No row is copied,
-// and later changes of one table do not concern the other. The zero At is the newest version.
+// CloneTable creates a zero-copy clone of a table version, with its rows, columns and options. Later changes to either table do
+// not affect the other. The zero At is the newest version.
 func (c *Client) CloneTable(ctx context.Context, name, as string, at expr.At) (wire.TableInfo, error) {
 	return Call(ctx, c, wire.ActionClone, wire.CloneTable{Name: name, As: as, At: at})
 }
 
-// DropTable removes a table and all of its versions. UndropTable brings it back
-// for a week, unless a full disk needs the space.
+// DropTable drops a table with all its versions. UndropTable can restore it for a week, unless a full disk needs the space.
 func (c *Client) DropTable(ctx context.Context, name string) error {
 	return c.DropTableIf(ctx, wire.DropTable{Name: name})
 }
 
-// DropTableIf is DropTable for one version. If the table has a newer version than
-// req.IfVersion, the call fails with fault.Conflict.
+// DropTableIf is a conditional DropTable. If the table has a newer version than req.IfVersion, the call fails with
+// fault.Conflict.
 func (c *Client) DropTableIf(ctx context.Context, req wire.DropTable) error {
 	return Do(ctx, c, wire.ActionDropTable, req)
 }
 
-// History returns the versions that retention keeps, oldest first.
+// History returns the retained versions of a table, oldest first.
 func (c *Client) History(ctx context.Context, name string) ([]wire.Commit, error) {
 	h, err := Call(ctx, c, wire.ActionHistory, wire.GetTable{Name: name})
 	return h.Commits, err
@@ -138,7 +135,7 @@ func (c *Client) Segments(ctx context.Context, name string, at expr.At) (wire.Se
 	return Call(ctx, c, wire.ActionSegments, wire.GetTable{Name: name, At: at})
 }
 
-// Layout describes the rows that a version of a table has in a segment.
+// Layout returns the row counts and sizes of a segment's blocks in a table version.
 func (c *Client) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
 	return Call(ctx, c, wire.ActionLayout, req)
 }
@@ -164,7 +161,7 @@ func (c *Client) Progress(ctx context.Context, id string) (wire.Progress, error)
 	return Call(ctx, c, wire.ActionProgress, wire.GetProgress{ID: id})
 }
 
-// Tiers returns on which tiers the rows of a table are, and where its storage policy wants them.
+// Tiers returns the current tiers of a table's rows, and the target tiers of its storage policy.
 func (c *Client) Tiers(ctx context.Context, table string) (wire.TierList, error) {
 	return Call(ctx, c, wire.ActionTiers, wire.GetTable{Name: table})
 }

@@ -50,18 +50,17 @@ func (c *Client) checkIssued(cert *tls.Certificate) error {
 		return err
 	}
 	if known := c.dialer.secrets.roots; known != nil && known.Cluster() != roots.Cluster() { // the authority may be newer
-		return fault.Errorf(fault.Unauthenticated, "the certificate is of cluster %s; this is cluster %s", roots.Cluster(), known.Cluster())
+		return fault.Errorf(fault.Unauthenticated, "the certificate belongs to cluster %s; this is cluster %s", roots.Cluster(), known.Cluster())
 	}
 	_, err = roots.Verify(time.Now(), []*x509.Certificate{cert.Leaf}, x509.ExtKeyUsageClientAuth)
 	return err
 }
 
-// Authorities returns the certificates of the authorities of the cluster, in
-// PEM: what WithToken is given.
+// Authorities returns the cluster's CA certificates in PEM, as WithToken needs them.
 func (c *Client) Authorities(ctx context.Context) ([]byte, error) {
 	roots := c.dialer.secrets.roots
 	if roots == nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "without TLS the client knows no authority").WithHint("give --cert FILE; a node that is alone without TLS has none: tarn cluster init")
+		return nil, fault.Errorf(fault.InvalidArgument, "a connection without TLS has no certificate authority").WithHint("give --cert FILE; to give a standalone node certificates: tarn cluster init")
 	}
 	now, err := Call(ctx, c, wire.ActionAuthorities, wire.None{})
 	if err != nil {

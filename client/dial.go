@@ -53,12 +53,11 @@ func WithAllocator(mem memory.Allocator) Option {
 	}
 }
 
-// WithDialTimeout limits how long Dial waits for a node, and how long a call waits for
-// another node if its own fails. The default is 5 seconds.
+// WithDialTimeout limits how long Dial waits for a node, and how long a call waits for a failover. The default is 5 seconds.
 func WithDialTimeout(d time.Duration) Option { return func(s *settings) { s.wait = d } }
 
-// WithConnection makes Dial use a connection that exists already, such as one that a child process of
-// a node has inherited. The address is only a name then. When the connection breaks, all calls fail.
+// WithConnection makes Dial use an existing connection, such as one inherited from a parent node. The address is then only a
+// label. If the connection breaks, all calls fail.
 func WithConnection(conn net.Conn) Option { return func(s *settings) { s.conn = conn } }
 
 // Dial connects to a node:
@@ -227,8 +226,8 @@ func (d *dialer) reach(ctx context.Context, addr string) (net.Conn, error) {
 	return d.given, nil
 }
 
-// heardConn calls heard at the first sign of life of its peer, which is also the end of the
-// connection. The kernel accepts connections for a process that is frozen.
+// heardConn calls heard when the peer first sends data or closes the connection. A successful dial proves nothing, because the
+// kernel accepts connections for a frozen process.
 type heardConn struct {
 	net.Conn
 	heard func()
@@ -252,8 +251,8 @@ func (d *dialer) address() string {
 	return ""
 }
 
-// skip changes from one address to the next, if that address is still the current one. So
-// calls that fail together change it only once. Other running calls continue at the old one.
+// skip moves on to the next address if from is still the current address, so that calls that fail together move only once.
+// Other running calls continue on the old connection.
 func (d *dialer) skip(from string) {
 	d.moving.Lock()
 	defer d.moving.Unlock()
@@ -292,8 +291,8 @@ func (d *dialer) connect(call context.Context, conn *grpc.ClientConn) error {
 	}
 }
 
-// NextNode sends further calls to the next address given to Dial, and reports whether there is one. Running calls continue at the old one.
-// It is for a caller that has found out that the node hangs.
+// NextNode sends further calls to the next address given to Dial, and reports whether there is another address. Running calls
+// continue on the old connection. Use it when the current node hangs.
 func (c *Client) NextNode() bool {
 	c.dialer.skip(c.dialer.address())
 	return len(c.dialer.addrs) > 1

@@ -26,7 +26,7 @@ type Diff struct {
 	removed, added side
 }
 
-// side is the rows of one version that the other one does not have in the same segment.
+// side has the rows of one version that are not in the same segment in the other version.
 type side struct {
 	mark string
 	rows *Result
@@ -70,13 +70,13 @@ func (c *Client) side(ctx context.Context, mark string, q expr.Query) (s side, e
 	return s, err
 }
 
-// Schema returns the columns of Batches: wire.ChangeMark, and those of the later version.
+// Schema returns the columns of Batches: wire.ChangeMark, followed by the columns of the later version.
 func (d *Diff) Schema() *arrow.Schema {
 	fields := []arrow.Field{{Name: wire.ChangeMark, Type: arrow.BinaryTypes.String}}
 	return arrow.NewSchema(append(fields, d.added.rows.Schema().Fields()...), nil)
 }
 
-// Batches yields the removed rows, and then the added ones. A batch is valid until the next iteration.
+// Batches yields the removed rows, and then the added rows. A batch is valid until the next iteration.
 func (d *Diff) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		moved, err := d.moved()
@@ -126,8 +126,7 @@ func (d *Diff) Count() (removed, added int64, err error) {
 	return removed, added, nil
 }
 
-// moved returns the number of equal rows of the added side, by their hash. It is nil if one side has no rows, because then
-// no row has moved.
+// moved counts the rows of the added side by hash. It returns nil if either side is empty, because then no row has moved.
 func (d *Diff) moved() (map[xxh3.Uint128]int32, error) {
 	if d.removed.size == 0 || d.added.size == 0 {
 		return nil, nil
@@ -149,8 +148,8 @@ func (d *Diff) moved() (map[xxh3.Uint128]int32, error) {
 	return moved, nil
 }
 
-// each yields the rows of a side that differ, with its mark in front; nil: all rows do. It reports false if yield did, or
-// after an error.
+// each yields the differing rows of a side, with the side's mark as the first column; a nil filter selects all rows. It returns
+// false if yield did, or after an error.
 func (s side) each(as *arrow.Schema, differs func(xxh3.Uint128) bool, yield func(arrow.RecordBatch, error) bool) bool {
 	for batch, err := range s.rows.Batches() {
 		columns := []arrow.Array(nil)
@@ -212,7 +211,7 @@ func hashRows(batch arrow.RecordBatch) []xxh3.Uint128 {
 	return hashes
 }
 
-// appendValue appends a value so that equal values, and only these, have the same bytes.
+// appendValue appends an encoding of a value. Two values have the same encoding only if they are equal.
 func appendValue(to []byte, c arrow.Array, i int) []byte {
 	if c.IsNull(i) {
 		return append(to, 0)

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// For returns a context whose calls have the rights of a user, as far as they only read. It needs the role gateway.
+// For returns a context whose calls run on behalf of a user, limited to reading. It needs the gateway role.
 func For(ctx context.Context, user wire.User) context.Context {
 	if user.ID == "" {
 		return ctx
@@ -15,12 +15,12 @@ func For(ctx context.Context, user wire.User) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, wire.ForHeader, user.ID)
 }
 
-// Hello describes the cluster. It needs the role gateway.
+// Hello reports whether the cluster requires authentication. It needs the gateway role.
 func (c *Client) Hello(ctx context.Context) (wire.Hello, error) {
 	return Call(ctx, c, wire.ActionHello, wire.None{})
 }
 
-// Identify returns the user who has shown a token or a key. It needs the role gateway.
+// Identify authenticates a user by token or S3 key. It needs the gateway role.
 func (c *Client) Identify(ctx context.Context, claim wire.Claim) (wire.User, error) {
 	return Call(ctx, c, wire.ActionIdentify, claim)
 }
@@ -35,12 +35,13 @@ func (c *Client) KeepVersions(ctx context.Context, versions []wire.TableVersion)
 	return Do(ctx, c, wire.ActionKeep, wire.KeepVersions{Versions: versions})
 }
 
-// Ledger returns which segments each kept version of a table has.
+// Ledger returns the segments of each retained version of a table.
 func (c *Client) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, error) {
 	return Call(ctx, c, wire.ActionLedger, req)
 }
 
-// Stored describes segments with all their rows. It fails with fault.VersionNotFound if no kept version has one of them.
+// Stored describes segments, including their deleted rows. It fails with fault.VersionNotFound if a segment is in no retained
+// version.
 func (c *Client) Stored(ctx context.Context, req wire.GetStored) ([]wire.Stored, error) {
 	list, err := Call(ctx, c, wire.ActionStored, req)
 	return list.Segments, err

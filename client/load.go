@@ -38,8 +38,8 @@ type Once struct {
 	// last batch, or when the key turns out to be used. nil: no hash is stored.
 	Hash func() (string, error)
 
-	// Noncanonical returns columns whose integers the source had in another form, such as
-	// 17850.0; see source.Source. It is called after the last batch, and nil means none.
+	// Noncanonical returns the integer columns that the source wrote in a non-canonical form, such as 17850.0; see
+	// source.Source. It is called after the last batch; nil means none.
 	Noncanonical func() []string
 }
 
@@ -54,7 +54,7 @@ func (c *Client) LoadOnce(ctx context.Context, table string, once Once, batches 
 	return c.LoadChanges(ctx, table, Changes{Once: once}, batches)
 }
 
-// Changes says what a load does with the rows that the table has already.
+// Changes sets how a load treats the existing rows of the table.
 type Changes struct {
 	Once
 
@@ -62,12 +62,12 @@ type Changes struct {
 	// an error.
 	Mode string
 
-	// Where is a condition of SQL for wire.ModeReplace, and SequenceBy a column for the other modes; see wire.Put.
+	// Where is a SQL condition for wire.ModeReplace, and SequenceBy a column for the other modes; see wire.Put.
 	Where      string
 	SequenceBy string
 }
 
-// LoadChanges is LoadOnce for rows that replace or delete others. All of it is one commit.
+// LoadChanges is LoadOnce for rows that replace or delete existing rows, in one commit.
 func (c *Client) LoadChanges(ctx context.Context, table string, how Changes, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error) {
 	once := how.Once
 	call, cancel := context.WithCancel(ctx) // canceling before CloseSend commits nothing
@@ -94,8 +94,8 @@ func (c *Client) Loaded(ctx context.Context, table string, once Once) (before wi
 	return before, true, once.compare(before)
 }
 
-// IsUndone reports whether rollbacks have taken a table back to a time before a version, given its history. The newest version lacks the
-// rows of such a load, and its key keeps them from being added again.
+// IsUndone reports whether a table's history has a rollback to before the given version. The newest version then lacks the rows
+// of that load, and its idempotency key prevents loading them again.
 func IsUndone(history []wire.Commit, version int64) bool {
 	at := int64(math.MaxInt64) // the newest version descends from this one
 	for _, c := range slices.Backward(history) {
@@ -133,7 +133,7 @@ func (c *Client) load(ctx context.Context, table string, how Changes, batches it
 			return wire.Receipt{}, err
 		}
 	}
-	if l.stream == nil && how.Where != "" { // no rows replace those of the condition
+	if l.stream == nil && how.Where != "" { // without input rows, the rows that match the condition are still deleted
 		if err := l.write(ctx, emptyBatch(arrow.NewSchema(nil, nil))); err != nil {
 			return wire.Receipt{}, err
 		}
@@ -152,8 +152,8 @@ func (c *Client) load(ctx context.Context, table string, how Changes, batches it
 	return l.finish()
 }
 
-// ErrUnknownOutcome is wrapped by the error of a Load or a statement of SQL whose connection
-// broke during the commit. Either all rows were added, or none.
+// ErrUnknownOutcome is wrapped by the error of a Load or a SQL statement whose connection broke during the commit. Either all
+// rows were added, or none.
 var ErrUnknownOutcome = errors.New("it is unknown whether the rows were added")
 
 type load struct {
@@ -161,7 +161,7 @@ type load struct {
 	put    wire.Put
 	stream flight.FlightService_DoPutClient
 	writer *wire.BatchWriter
-	sender *sender // uses writer until it has ended; nil: it has
+	sender *sender // owns writer until it ends; nil: it has ended
 	schema *arrow.Schema
 	rows   int64
 	once   Once

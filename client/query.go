@@ -48,12 +48,12 @@ func (c *Client) Query(ctx context.Context, q *expr.Query) (*Result, error) {
 	return c.start(ctx, &Result{c: c, ctx: ctx, query: *q})
 }
 
-// SQL runs a statement of SQL, like Query. The node parses the text. Values take the place of its
-// parameters, ? or $1, $2 and so on; see wire.Bind.
+// SQL runs a SQL statement, like Query. The node parses the text. values replace the parameters ? or $1, $2 and so on; see
+// wire.Bind.
 //
-// A statement that changes tables is committed when SQL returns. The result has the rows of RETURNING, or one column,
-// count: the number of rows that were written. If the node goes away meanwhile, the statement is sent to another one,
-// and has its effect only once. If no node answers, the error is ErrUnknownOutcome.
+// A statement that changes tables is committed when SQL returns. The result has the rows of RETURNING, or one column, count:
+// the number of rows written. If the node dies during the statement, it is retried on another node, and takes effect only once.
+// If no node responds, the error is ErrUnknownOutcome.
 func (c *Client) SQL(ctx context.Context, text string, values ...any) (*Result, error) {
 	if len(values) > 0 {
 		var err error
@@ -78,7 +78,7 @@ func (r *Result) outcome(err error) error {
 	switch {
 	case e.Code == fault.Canceled, r.ctx.Err() != nil && (e.Code == fault.DeadlineExceeded || e.Code == fault.Unavailable):
 	case r.suspect.Load() && (e.Code == fault.Unavailable || e.Code == fault.Unsupported || e.Code == fault.Unauthenticated || e.Code == fault.PermissionDenied):
-		// The second node has not looked whether the first one had committed the statement.
+		// The second node has not checked whether the first node committed the statement.
 	default:
 		return err
 	}
@@ -133,7 +133,7 @@ func (r *Result) Batches() iter.Seq2[arrow.RecordBatch, error] {
 			err := r.read(ctx, out, format.PageAbilities|format.Masks)
 			return out.rows == 0, err
 		})
-		if errors.Is(err, format.ErrTooLarge) { // the node has to cut the rows, then
+		if errors.Is(err, format.ErrTooLarge) { // the node must split the block into batches
 			out.skip = out.rows
 			out.rows = 0
 			err = r.read(r.suspect.mark(r.ctx), out, 0)
@@ -212,12 +212,12 @@ func (r *Result) run(ctx context.Context, accept format.Features) (_ *rows, err 
 	return &rows{reader, stream, ctx, cancel}, nil
 }
 
-// DryRun returns a context for UPDATE, DELETE, MERGE and TRUNCATE that only count the rows that they would change.
+// DryRun returns a context in which UPDATE, DELETE, MERGE and TRUNCATE only count the rows that they would change.
 func DryRun(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, wire.DryRunHeader, "1")
 }
 
-// identify returns a context whose call names the statement.
+// identify adds the statement id to the headers of a call.
 func (r *Result) identify(ctx context.Context) context.Context {
 	ctx = metadata.AppendToOutgoingContext(ctx, wire.StatementHeader, r.statement)
 	if r.sent.Swap(true) {

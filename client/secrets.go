@@ -33,7 +33,7 @@ func WithCertificate(pem []byte) Option {
 		case err != nil:
 			s.secrets.err = errors.Join(s.secrets.err, err)
 		case roots == nil:
-			s.secrets.err = errors.Join(s.secrets.err, fault.Errorf(fault.InvalidArgument, "the certificate of the cluster's authority is missing in the file of the client's certificate").
+			s.secrets.err = errors.Join(s.secrets.err, fault.Errorf(fault.InvalidArgument, "the client certificate file lacks the certificate of the cluster's authority").
 				WithHint("append it to the file, or give --ca FILE"))
 		}
 		s.secrets.certificate, s.secrets.roots = cert, roots

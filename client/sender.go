@@ -9,9 +9,8 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// sender sends the batches of a load while the caller makes the next one. Otherwise the caller and the
-// node would wait for each other, because a node accepts little before it has memory for it. Not safe
-// for concurrent use.
+// sender sends a batch of a load while the caller builds the next batch. Otherwise caller and node would wait for each other,
+// because the node's flow-control window is small. It is not safe for concurrent use.
 type sender struct {
 	writer *wire.BatchWriter
 	stream flight.FlightService_DoPutClient
@@ -20,8 +19,8 @@ type sender struct {
 	err    error         // valid after that
 }
 
-// errAnswered means that the node ended the stream before the last row. It knows the key, has
-// rejected the rows, or has stopped.
+// errAnswered means that the node ended the stream before the last row: the key is a duplicate, the rows were rejected, or the
+// node stopped.
 var errAnswered = errors.New("the node has answered")
 
 func startSender(stream flight.FlightService_DoPutClient, writer *wire.BatchWriter) *sender {
@@ -47,7 +46,7 @@ func (s *sender) run() {
 	}
 }
 
-// send returns when the batch before this one is sent, or with its error.
+// send waits until the previous batch is sent, and returns its error.
 func (s *sender) send(batch arrow.RecordBatch) error {
 	batch.Retain()
 	select {
@@ -59,7 +58,7 @@ func (s *sender) send(batch arrow.RecordBatch) error {
 	}
 }
 
-// end returns when all batches are sent, or with the error of one. Only one call has an effect.
+// end waits until all batches are sent, and returns the first error. Further calls have no effect.
 func (s *sender) end() error {
 	close(s.queue)
 	<-s.ended

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Transaction is several calls that take effect together, or not at all:
+// Transaction groups calls so that they commit atomically:
 //
 //	tx, err := c.Begin(ctx)
 //	defer tx.Rollback(ctx)                                       // has no effect after Commit
@@ -15,9 +15,9 @@ import (
 //	receipt, err := c.Append(tx.In(ctx), "orders", batch)
 //	err = tx.Commit(ctx)
 //
-// Its calls see the tables as they were at Begin, and the changes of the transaction. Nobody else sees these before
-// Commit. A transaction belongs to the node that has begun it, and ends with that node, or after 15 minutes without a
-// call. Use it from one goroutine at a time.
+// Its calls see the tables as they were at Begin, and the changes of the transaction. Nobody else sees these before Commit. A
+// transaction belongs to the node that has begun it, and ends with that node, or after 15 minutes without a call. Use it from
+// one goroutine at a time.
 type Transaction struct {
 	c     *Client
 	id    string
@@ -33,7 +33,7 @@ func (c *Client) Begin(ctx context.Context) (*Transaction, error) {
 // ID identifies the transaction, for Client.Transaction.
 func (t *Transaction) ID() string { return t.id }
 
-// Transaction returns a transaction that another Client of the same user has begun, on the same node.
+// Transaction returns a handle for a transaction that another Client of the same user has begun on the same node.
 func (c *Client) Transaction(id string) *Transaction { return &Transaction{c: c, id: id} }
 
 // In returns a context for calls that belong to the transaction.
@@ -60,8 +60,8 @@ func outside(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, md)
 }
 
-// Commit makes all changes visible at once, and ends the transaction. fault.Conflict means that somebody else has
-// changed the same rows since Begin: nothing was committed, and the transaction can run again.
+// Commit makes all changes visible atomically, and ends the transaction. fault.Conflict is a write conflict: another writer has
+// changed the same rows since Begin. Nothing was committed then, and the transaction can be retried.
 func (t *Transaction) Commit(ctx context.Context) error {
 	t.ended = true
 	commit := wire.ActionTransaction
@@ -78,17 +78,17 @@ func (t *Transaction) Rollback(ctx context.Context) error {
 	return t.step(ctx, wire.StepRollBack, "")
 }
 
-// Save gives the current moment a name, for RollbackTo.
+// Save creates a savepoint, for RollbackTo.
 func (t *Transaction) Save(ctx context.Context, name string) error {
 	return t.step(ctx, wire.StepSave, name)
 }
 
-// RollbackTo undoes all changes since Save with this name.
+// RollbackTo undoes all changes since a savepoint.
 func (t *Transaction) RollbackTo(ctx context.Context, name string) error {
 	return t.step(ctx, wire.StepRollBack, name)
 }
 
-// Release forgets a name of Save, and those after it.
+// Release removes a savepoint and all later savepoints.
 func (t *Transaction) Release(ctx context.Context, name string) error {
 	return t.step(ctx, wire.StepRelease, name)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// errSilent is noted for a connection over which nothing has come yet.
+// errSilent is recorded for a connection that has not received any data yet.
 var errSilent = errors.New("it accepts connections, but does not answer")
 
 // tries has the result of the last connection attempt for each address.
@@ -65,21 +65,21 @@ func (t *tries) why(addr string, secure bool, ended error) *fault.Error {
 	case errors.Is(ended, context.Canceled):
 		return fault.Errorf(fault.Canceled, "%w", ended)
 	case !tried || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled):
-		return fault.Errorf(fault.Unavailable, "it does not answer in time").WithHint("is the address right, and the machine up?")
+		return fault.Errorf(fault.Unavailable, "the connection timed out").WithHint("is the address right, and the machine up?")
 	case errors.Is(err, errSilent):
-		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("is the node frozen or out of memory? see its process and its log, then start it again")
+		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("is the node frozen or out of memory? check its process and its log, then restart it")
 	case errors.As(err, &known):
 		return known
 	case errors.As(err, &notTLS) || secure && errors.Is(err, io.EOF):
-		return fault.Errorf(fault.Unavailable, "it does not speak TLS (%w)", err).WithHint("a node that is not of a cluster is called without --cert and --token, on its own machine")
+		return fault.Errorf(fault.Unavailable, "the server does not speak TLS (%w)", err).WithHint("connect to a standalone node from its own machine, without --cert and --token")
 	case errors.As(err, &network) && network.Op == "dial" && secure: // a node of a cluster
-		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("start its nodes again, each with the directory that it had: tarn server --dir DIR; initialize and delete nothing")
+		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("restart the cluster's nodes with their existing directories: tarn server --dir DIR; do not initialize or delete anything")
 	case errors.As(err, &network) && network.Op == "dial":
 		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("start a node with: tarn server --dir DIR --listen %s   (or name another with --addr)", addr)
 	case err != nil:
 		return fault.Errorf(fault.Unavailable, "%w", err)
 	case secure:
-		return fault.Errorf(fault.Unavailable, "what answers is not a node")
+		return fault.Errorf(fault.Unavailable, "the server is not a Tarn node")
 	}
-	return fault.Errorf(fault.Unavailable, "what answers is not a node, or one of a cluster").WithHint("a node of a cluster is called with --cert FILE, or with --token and --ca")
+	return fault.Errorf(fault.Unavailable, "the server is not a Tarn node, or it requires TLS").WithHint("connect to a cluster with --cert FILE, or with --token and --ca")
 }

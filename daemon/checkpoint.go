@@ -51,7 +51,7 @@ func (n *Node) saveCheckpoint() {
 func (n *Node) checkpoint(view *catalog.State) error {
 	view = view.ForDisks()
 	kept := 0
-	errs := []error{errors.New("no disk of the node accepts it")}
+	errs := []error{errors.New("no disk of the node accepts the checkpoint")}
 	leaves := func(m *tiering.Disk) bool {
 		d, known := view.Topology.Disk(m.ID())
 		return known && d.Leaves() || !known && len(view.Topology.Disks()) > 0 // it was removed
@@ -78,7 +78,7 @@ func (n *Node) checkpoint(view *catalog.State) error {
 
 	for _, m := range leaving {
 		if err := m.DropCheckpoints(); err != nil {
-			n.cfg.Logger.Warn("a checkpoint of the catalog stays on a disk that is being removed", "disk", m.ID(), "path", m.Dir(), "error", err)
+			n.cfg.Logger.Warn("cannot delete the catalog checkpoint from a disk that is being removed", "disk", m.ID(), "path", m.Dir(), "error", err)
 		}
 	}
 
@@ -117,12 +117,12 @@ func (n *Node) rejectOldCatalog(disks []*tiering.Disk) error {
 	return n.oldCatalogError(recovery.AheadOf(r.State, disks))
 }
 
-// oldCatalogError returns the error of a node whose catalog is too old, because of
-// something newer; nil if that is nil.
+// oldCatalogError returns the error for a stale catalog. something describes the newer data that was found; if it is nil, the
+// result is nil.
 func (n *Node) oldCatalogError(something error) error {
 	if something == nil {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "the catalog of this node is an older copy, and rows that were acknowledged since are not in it: %w", something).
-		WithHint("nothing was changed; tarn recover --from-disks --dir %s finds them", n.cfg.Dir)
+	return fault.Errorf(fault.Conflict, "the catalog of this node is an older copy that lacks acknowledged rows: %w", something).
+		WithHint("nothing was changed; tarn recover --from-disks --dir %s recovers these rows", n.cfg.Dir)
 }

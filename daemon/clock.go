@@ -27,7 +27,7 @@ func (n *Node) clockJob() job.Job {
 	}}
 }
 
-// clockReport returns what is wrong with the clock, or "".
+// clockReport describes the problem of the node's clock, or returns "".
 func (n *Node) clockReport() string {
 	if err := n.clock.Wrong(); err != nil {
 		return err.Error()
@@ -38,6 +38,6 @@ func (n *Node) clockReport() string {
 // watchClock adds the metric of the clock.
 func (m *metrics) watchClock(n *Node) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "tarn_clock_ahead_seconds", Help: "By how much the clock of the node is ahead of the other nodes', or of itself before it jumped.",
+		Name: "tarn_clock_ahead_seconds", Help: "Offset of this node's clock from the other nodes, or size of its last jump; positive: ahead.",
 	}, func() float64 { return n.clock.Ahead().Seconds() }))
 }

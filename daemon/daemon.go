@@ -1,5 +1,5 @@
-// Package daemon is a node. It opens the directory of the node, starts the storage
-// engine, joins the cluster, and serves Arrow Flight and HTTP until it is closed.
+// Package daemon starts, wires and stops a node. It opens the directory of the node, starts the storage engine, joins the
+// cluster, and serves Arrow Flight and HTTP until it is closed.
 //
 // The files are named after their part of the node:
 //
@@ -8,9 +8,8 @@
 //	jobs.go      schedules the background jobs
 //	network.go   TLS, gossip and calls to other nodes
 //
-// Example: "tarn server --dir DIR" calls Start with Config.Dir, prints Node.Addr, and
-// returns after Node.Wait. Rows, segments and commits are the task of package engine and
-// the packages below it.
+// Example: "tarn server --dir DIR" calls Start with Config.Dir, prints Node.Addr, and returns after Node.Wait. Rows, segments
+// and commits are the task of package engine and the packages below it.
 package daemon
 
 import (
@@ -71,12 +70,12 @@ type Config struct {
 	NoMerge         bool                  // merges nothing; for tests and comparisons
 	MergeTarget     int64                 // stored bytes of a merged segment; default merge.DefaultTarget
 	StallAfter      time.Duration         // time limit of a disk operation, after which the disk is stalled; default 10 seconds
-	Watermarks      tiering.Watermarks    // fill levels from which disks accept less, in percent; zero: none
+	Watermarks      tiering.Watermarks    // disk usage thresholds that restrict writes, in percent; zero: none
 	LogReserve      int64                 // free bytes that a voter needs on the disk of the catalog to accept rows; 0: no check
-	SQLD            string                // path of tarn-sqld, which need not exist; empty: SQL is only what the engine knows
+	SQLD            string                // path of tarn-sqld, which need not exist; empty: only the engine's SQL subset
 	SQLDMemory      int64                 // memory limit of tarn-sqld in bytes; default DefaultSQLDMemory
 	SQLDSpill       int64                 // limit for its temporary files in Dir, in bytes; default DefaultSQLDSpill
-	ReadCache       int64                 // bytes in Dir for rows on slow tiers that are read again; 0: none
+	ReadCache       int64                 // size of the cache in Dir for slow tiers, in bytes; 0: none
 	Clock           clock.Config          // default: clock of the machine
 	Version         string                // of this build, for status
 	Logger          *slog.Logger          // default: slog.Default()
@@ -101,10 +100,9 @@ func LimitMemory(limit int64) {
 // DefaultMemoryLimit is the default of Config.MemoryLimit, in bytes.
 const DefaultMemoryLimit = 512 << 20
 
-// ReadMemory divides the memory for reading: queries get up to a third of the limit; the
-// cache of segments gets a fifteenth, and what queries do not use. Appends and loads have a
-// quarter and the writing of segments an eighth, which are rarely all in use at the same
-// time.
+// ReadMemory divides the memory for reads. Queries get up to a third of the limit. The segment cache gets a fifteenth, plus
+// unused query memory. Appends and loads have a quarter and segment writers an eighth; these budgets are rarely all in use at
+// once.
 func ReadMemory(limit int64, workers int) (*scan.Pool, *format.Cache) {
 	queries := scan.NewPool(limit/3, workers)
 	parts := format.NewCache(limit/3 + limit/15)
@@ -200,7 +198,7 @@ type Node struct {
 	backups   *backup.Service
 	archiver  *archive.Archiver
 	sidecar   *sidecar.Sidecar // nil: there is none
-	delegates auth.Delegates   // for whom it works
+	delegates auth.Delegates   // callers on whose behalf the sidecar reads
 
 	grpc     *grpc.Server
 	listener net.Listener
@@ -231,7 +229,7 @@ func (n *Node) linkParts() {
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg = cfg.withDefaults()
 	if err := kern.TierError(); err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("leave TARN_KERN out to take the best tier of this CPU")
+		return nil, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("unset TARN_KERN to use the best instruction set of this CPU")
 	}
 
 	if err := catalog.CheckNodeNames(cfg.Name, cfg.Zone); err != nil {
@@ -276,7 +274,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		})
 	}
 
-	n.cfg.Logger.Info("the node starts", "name", n.cfg.Name, "version", n.cfg.Version, "dir", n.cfg.Dir, "address", n.listener.Addr())
+	n.cfg.Logger.Info("the node is starting", "name", n.cfg.Name, "version", n.cfg.Version, "dir", n.cfg.Dir, "address", n.listener.Addr())
 	err = n.openStorage(background)
 	if err != nil {
 		return nil, err
@@ -315,7 +313,7 @@ func (n *Node) identify(ctx context.Context) error {
 
 	if cluster != "" && cluster != n.id.Cluster {
 		return fault.Errorf(fault.Conflict, "the node in %s belongs to cluster %s; the join token is for %s", n.cfg.Dir, n.id.Cluster, cluster).
-			WithHint("a node stays in its cluster: join with an empty directory")
+			WithHint("a node cannot change its cluster: join with an empty directory")
 	}
 
 	n.listener, err = net.Listen("tcp", n.cfg.Listen)
@@ -339,10 +337,10 @@ func (n *Node) checkExposed() error {
 	}
 	if n.id.Fresh {
 		return fault.Errorf(fault.InvalidArgument, "a new node in %s would listen on %s without TLS", n.cfg.Dir, n.listener.Addr()).
-			WithHint("a node of a cluster starts with the directory that it had; a new one joins with --join HOST:PORT --token TOKEN; only for a new cluster: tarn cluster init --dir %s", n.cfg.Dir)
+			WithHint("restart a cluster node with its previous directory; join a new node with --join HOST:PORT --token TOKEN; only for a new cluster: tarn cluster init --dir %s", n.cfg.Dir)
 	}
 	return fault.Errorf(fault.InvalidArgument, "a node without TLS listens on loopback only, not on %s", n.listener.Addr()).
-		WithHint("tarn cluster init --dir %s gives it certificates; then start it again", n.cfg.Dir)
+		WithHint("tarn cluster init --dir %s creates its certificates; then restart the node", n.cfg.Dir)
 }
 
 // openStorage mounts the disks and opens the engine. In a cluster the node then answers
@@ -397,8 +395,7 @@ func (n *Node) openStorage(background context.Context) error {
 
 func (n *Node) ownEpoch() catalog.Epoch { return n.engine.Epoch() }
 
-// startNetwork starts to answer the other nodes, and the tasks that keep the node
-// connected.
+// startNetwork starts to serve the other nodes, and starts the tasks that keep the node connected.
 func (n *Node) startNetwork(background context.Context) {
 	w := n.network
 	w.catalog.Store(n.engine.Catalog)
@@ -450,7 +447,7 @@ func (n *Node) serve(l net.Listener) {
 	})
 }
 
-// httpConnections limits the HTTP connections, because each one uses a file descriptor.
+// httpConnections limits the HTTP connections, because each uses a file descriptor.
 const httpConnections = 128
 
 // serveHTTP serves health and metrics, if Config.HTTP is set.
@@ -529,8 +526,8 @@ func (n *Node) abandon() {
 	})
 }
 
-// drain accepts no more calls and waits for the running ones, at most for stopGrace. Then
-// it ends the rest, such as idle streams of appenders and long scans.
+// drain stops accepting calls, and waits up to stopGrace for running calls. Then it cancels the rest, such as idle append
+// streams and long scans.
 func (n *Node) drain() {
 	if n.grpc == nil {
 		return // nothing is served yet

@@ -19,9 +19,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// attachDisk makes a directory a disk of this running node, as --disk does at a start. A
-// directory that is a disk of this node already is no error. The caller adds the disk to
-// the catalog.
+// attachDisk attaches a directory as a disk to this running node, as --disk does at startup. Attaching an existing disk again
+// is not an error. The caller adds the disk to the catalog.
 func (ds *disks) attachDisk(p peer.AttachDisk) (facts catalog.DiskFacts, err error) {
 	if !filepath.IsAbs(p.Path) {
 		return facts, fault.Errorf(fault.InvalidArgument, "the path %q of a disk is not absolute", p.Path)
@@ -64,9 +63,8 @@ func (ds *disks) attachDisk(p peer.AttachDisk) (facts catalog.DiskFacts, err err
 	return ds.facts(m)
 }
 
-// checkAttach rejects a directory before anything is changed: one that does not exist,
-// because of a typing error or a disk that is not mounted; one that is too small; and the
-// disk of another node.
+// checkAttach rejects a directory, before anything is changed, if it does not exist (a typo, or an unmounted disk), is too
+// small, or is a disk of another node.
 func (ds *disks) checkAttach(p peer.AttachDisk) error {
 	space, err := tiering.OSFS{}.Space(p.Path)
 	if err != nil {
@@ -83,8 +81,8 @@ func (ds *disks) checkAttach(p peer.AttachDisk) error {
 	return ds.n.engine.Catalog.View().Topology.CheckAttach(ds.n.id.Node, m.ID())
 }
 
-// forgetReplaced removes the replaced disk from this node if the new one is mounted at the
-// same path. The node may have noticed nothing yet: it still uses the path.
+// forgetReplaced removes the replaced disk from this node if the new disk is mounted at the same path. The node may not have
+// noticed the swap yet.
 func (ds *disks) forgetReplaced(p peer.AttachDisk) error {
 	i := slices.IndexFunc(ds.n.id.Disks, func(d nodedir.DiskEntry) bool {
 		return nodedir.Absolute(ds.n.cfg.Dir, d.Path) == p.Path && d.ID == p.Instead
@@ -169,8 +167,8 @@ func (ds *disks) diskAttached(path string) (facts catalog.DiskFacts, err error) 
 		}
 	}
 	i := slices.IndexFunc(ds.n.id.Disks, func(d nodedir.DiskEntry) bool { return nodedir.Absolute(ds.n.cfg.Dir, d.Path) == path })
-	return facts, fault.Errorf(fault.Conflict, "%s is the place of disk %s, which is not there now", path, ds.n.id.Disks[i].ID).
-		WithHint("to put the new disk in its place: tarn disk replace %s %s", ds.n.id.Disks[i].ID, path)
+	return facts, fault.Errorf(fault.Conflict, "%s is the path of disk %s, which is missing", path, ds.n.id.Disks[i].ID).
+		WithHint("to replace it with the new disk: tarn disk replace %s %s", ds.n.id.Disks[i].ID, path)
 }
 
 // facts returns id, tier and size of a disk of this node. A disk that the cluster knows already

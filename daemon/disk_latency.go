@@ -50,8 +50,8 @@ func latenciesBeside(view *catalog.State, m *tiering.Disk, reports map[string]he
 	return all
 }
 
-// logsFaster reports whether another node can lead if the log of this one is slow.
-// Without this check, two slow nodes would hand the leadership to each other for ever.
+// logsFaster reports whether another node's Raft log is fast enough to take over from this node's slow log. Without this check,
+// two slow nodes would pass the leadership back and forth.
 func (ds *disks) logsFaster(node string) bool {
 	latencies := ds.logLatencies.Load()
 	if ds.slowLog.Load() == nil || latencies == nil {
@@ -69,7 +69,7 @@ func (ds *disks) measureSync(m *tiering.Disk) {
 	if err != nil {
 		ds.syncTimes.Store(m.ID(), time.Duration(0))
 		if !again {
-			ds.n.cfg.Logger.Warn("the duration of an fsync could not be measured", "disk", m.ID(), "path", m.Dir(), "error", err)
+			ds.n.cfg.Logger.Warn("cannot measure the fsync latency", "disk", m.ID(), "path", m.Dir(), "error", err)
 		}
 		return
 	}

@@ -33,8 +33,8 @@ func ParseWatermarks(text string) (w tiering.Watermarks, logReserve int64, err e
 			v, err = strconv.ParseFloat(strings.TrimSpace(parts[i]), 64)
 		}
 		if err != nil || !(v > 0 && v <= 100) || i > 0 && v < w[i-1] {
-			return tiering.Watermarks{}, 0, fault.Errorf(fault.InvalidArgument, "%q are no watermarks", text).
-				WithHint("write four percentages that do not fall, such as 85,90,93,95, or none")
+			return tiering.Watermarks{}, 0, fault.Errorf(fault.InvalidArgument, "invalid watermarks %q", text).
+				WithHint("give four ascending percentages, such as 85,90,93,95, or none")
 		}
 		w[i] = v
 	}
@@ -83,8 +83,7 @@ func (ds *disks) checkJob() job.Job {
 	}}
 }
 
-// checkDisks updates fill level, latency and state of this node's disks, and queries the
-// other nodes about theirs.
+// checkDisks updates the fill level, latency and state of the local disks, and polls the other nodes for their disks.
 func (ds *disks) checkDisks(ctx context.Context) {
 	for _, m := range ds.n.engine.Shards.LocalDisks() {
 		if _, err := m.Space(); err != nil { // also updates the fill level

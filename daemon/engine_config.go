@@ -43,14 +43,14 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 	return cfg
 }
 
-// openBlocks opens the cache for segments on slow tiers, or returns nil. It is only called when one of them is read.
+// openBlocks opens the cache for segments on slow tiers, or returns nil. It is called at the first read of such a segment.
 func (n *Node) openBlocks() *blockcache.Cache {
 	if n.cfg.ReadCache == 0 {
 		return nil
 	}
 	c, err := blockcache.Open(filepath.Join(n.cfg.Dir, "blocks"), n.cfg.ReadCache)
 	if err != nil {
-		n.cfg.Logger.Warn("rows on slow disks are read without a cache", "error", err)
+		n.cfg.Logger.Warn("cannot open the read cache; slow tiers are read without it", "error", err)
 		return nil
 	}
 	context.AfterFunc(n.background, func() { c.Close() })

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// deleteOldRows deletes the rows of all tables that their policies do not keep any longer.
+// deleteOldRows deletes the rows that have outlived their table's storage policy.
 func (n *Node) deleteOldRows(ctx context.Context) {
 	for _, t := range n.engine.Catalog.View().Tables() {
 		by := catalog.PolicyOf(t.Options)
@@ -18,12 +18,12 @@ func (n *Node) deleteOldRows(ctx context.Context) {
 		}
 		tooOld := isBefore(t, by.By, n.clock.Now().Add(-by.Delete)) // archive.Archiver deletes archived rows
 		if err := n.api.DeleteUnheld(ctx, t.Name, tooOld); err != nil && ctx.Err() == nil {
-			n.cfg.Logger.Warn("rows that are too old stay for now", "table", t.Name, "error", err)
+			n.cfg.Logger.Warn("cannot delete expired rows; will retry", "table", t.Name, "error", err)
 		}
 	}
 }
 
-// isBefore returns the condition for rows whose time is before another one.
+// isBefore returns the condition column < end.
 func isBefore(t *catalog.Snapshot, column string, end time.Time) *expr.Expr {
 	value := expr.Lit(expr.Timestamp, end.UTC().Format("2006-01-02 15:04:05"))
 	switch typ := t.Schema.Fields[t.Schema.Index(column)].Type.(type) {

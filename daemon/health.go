@@ -21,8 +21,7 @@ type monitor struct {
 	healthCache healthCache // redundancy of all rows
 }
 
-// healthCache keeps the last result of repair.HealthOf. With many shards missing,
-// computing it takes long, and metrics, people and scripts all request it.
+// healthCache caches the result of repair.HealthOf, which is slow when many shards are missing, and is requested often.
 type healthCache struct {
 	mu         sync.Mutex
 	view       *catalog.State
@@ -31,13 +30,11 @@ type healthCache struct {
 	expires    time.Time // until then the result is used if the same disks are unreadable
 }
 
-// healthCacheShare is the least ratio of the age of a result to the time that it took to
-// compute.
+// healthCacheShare is the lifetime of a cached result, as a multiple of its computation time.
 const healthCacheShare = 20
 
-// of returns the health of a catalog state; the disks of silent nodes count as
-// unreadable. The result may be from a slightly older state, but never from one in which
-// more disks were readable.
+// of returns the health of a catalog state; the disks of silent nodes count as unreadable. The result may be slightly stale,
+// but never from a state with more readable disks.
 func (j *healthCache) of(view *catalog.State, silent []string) repair.Health {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -117,8 +114,8 @@ func (mo *monitor) gossipStates() map[string]string {
 	return all
 }
 
-// heldNodes returns the nodes that the leader does not declare down or lost although they
-// seem to be, and why. It is empty on other nodes.
+// heldNodes returns the nodes that seem down or lost but that the leader does not mark so, with the reason. It is empty on
+// followers.
 func (mo *monitor) heldNodes() map[string]string {
 	all := map[string]string{}
 	if held := mo.n.leader.Held(); held != nil {

@@ -54,10 +54,9 @@ func (mo *monitor) httpHandler() http.Handler {
 	return servedHosts(mo.n.cfg, mux)
 }
 
-// servedHosts rejects requests for a host name that is not one of this node. Otherwise any
-// web page could read the port with the browser of its visitor: its own name may resolve to
-// 127.0.0.1 (DNS rebinding). A page cannot have an IP address as its name, so all of them are
-// accepted.
+// servedHosts rejects requests whose Host header does not name this node. Otherwise any web page could read the port through
+// its visitor's browser, by resolving its own name to 127.0.0.1 (DNS rebinding). IP addresses cannot be rebound, so they are
+// all accepted.
 func servedHosts(cfg Config, h http.Handler) http.Handler {
 	served := map[string]bool{"": true, "localhost": true, hostName(cfg.Name): true} // health checks with HTTP/1.0 have no host
 	machine, _ := os.Hostname()
@@ -76,7 +75,7 @@ func servedHosts(cfg Config, h http.Handler) http.Handler {
 	})
 }
 
-// hostName returns the host of HOST or HOST:PORT, as it is compared.
+// hostName returns the normalized host of HOST or HOST:PORT.
 func hostName(address string) string {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -106,7 +105,7 @@ func (m *metrics) watchMerges(n *Node) {
 		"final":  func(level int) bool { return level >= merge.FinalLevel },
 	} {
 		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "tarn_segments", Help: "Segments of the newest versions: fresh, merged and still to grow, and final.",
+			Name: "tarn_segments", Help: "Segments of the newest versions, by kind: fresh (not merged yet), merged (will be merged again) or final.",
 			ConstLabels: prometheus.Labels{"kind": kind},
 		}, func() float64 { return float64(segmentsOf(n.engine.Catalog.View(), is)) }))
 	}
@@ -114,7 +113,7 @@ func (m *metrics) watchMerges(n *Node) {
 	counter := func(name, help string, of func(merge.Totals) int64) {
 		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(of(n.engine.Merges())) }))
 	}
-	counter("tarn_merges_total", "Merges that made a version.", func(t merge.Totals) int64 { return t.Merges })
+	counter("tarn_merges_total", "Merges that were committed.", func(t merge.Totals) int64 { return t.Merges })
 	counter("tarn_merges_failed_total", "Merges that failed.", func(t merge.Totals) int64 { return t.Failed })
 	counter("tarn_merge_read_bytes_total", "Bytes of segments that merges have replaced.", func(t merge.Totals) int64 { return t.Read })
 	counter("tarn_merge_written_bytes_total", "Bytes of segments that merges have written.", func(t merge.Totals) int64 { return t.Written })

@@ -55,9 +55,8 @@ func (n *Node) connectLeader() {
 	}
 }
 
-// checkEpoch stops the node if the cluster has closed its epoch, and returns false. That
-// happens if the node was evicted, or if a copy of it has started. Nothing of a closed
-// epoch can be committed.
+// checkEpoch stops the node if the cluster has closed its epoch, and returns false. That happens if the node was evicted, or if
+// a copy of it has started. A closed epoch cannot commit anything.
 func (n *Node) checkEpoch() bool {
 	own := n.ownEpoch()
 	view := n.engine.Catalog.View()

@@ -26,15 +26,14 @@ type Join struct {
 	Token   string // join token, from "tarn cluster token"
 }
 
-// clusterOf returns the cluster to join, or "" for none. A node that exists already in
-// dir needs no complete parameters.
+// clusterOf returns the UUID of the cluster to join, or "" for none. An existing node in dir needs neither address nor token.
 func (j Join) clusterOf(dir string) (string, error) {
 	switch {
 	case j == (Join{}), (j.Address == "" || j.Token == "") && isNodeDir(dir):
 		return "", nil
 	case j.Address == "" || j.Token == "":
-		return "", fault.Errorf(fault.InvalidArgument, "to join a cluster takes both the address of a node and a token").
-			WithHint("tarn server --join HOST:PORT --token TOKEN; tarn cluster token makes one")
+		return "", fault.Errorf(fault.InvalidArgument, "joining a cluster requires both a node address and a join token").
+			WithHint("tarn server --join HOST:PORT --token TOKEN; tarn cluster token creates a token")
 	}
 	t, err := auth.ParseJoinToken(j.Token)
 	return t.Cluster, err
@@ -81,7 +80,7 @@ func (n *Node) join(ctx context.Context, address string) error {
 	return n.keepJoined(joined)
 }
 
-// keepJoined saves the answer of the cluster durably.
+// keepJoined durably saves the cluster's response to a join request.
 func (n *Node) keepJoined(j auth.Joined) error {
 	f, err := nodedir.LoadKnownPeers(n.cfg.Dir)
 	if err != nil {
@@ -179,9 +178,8 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 	return a.Answer, nil
 }
 
-// refuseForeign handles a node that cannot be in the same cluster as this one. If the
-// cluster was recovered without this node, or uses a protocol that this build does not
-// support, this node stops.
+// refuseForeign handles a peer with an incompatible lineage or protocol. If the cluster was recovered without this node, or
+// uses a protocol that this build does not support, this node stops.
 func (n *Node) refuseForeign(other replica.Hello, why error) {
 	own := n.engine.Catalog.Hello()
 	switch {

@@ -39,7 +39,7 @@ func newHealthMetrics(n *Node) *healthMetrics {
 		stripeRows:         d("tarn_stripe_rows", "Rows of the newest versions by the number of shards that their stripe can lose now.", "spare"),
 		stripeBytes:        d("tarn_stripe_bytes", "Bytes of segments of all versions by the number of shards that their stripe can lose now.", "spare"),
 		missing:            d("tarn_shards_missing", "Shards that are not on their disk, by reason and by the number of shards that their stripe can lose now.", "kind", "spare"),
-		missingBytes:       d("tarn_shards_missing_bytes", "Bytes of shards that are not on their disk: what is left to repair.", "kind", "spare"),
+		missingBytes:       d("tarn_shards_missing_bytes", "Bytes of missing shards that are waiting for repair.", "kind", "spare"),
 		quarantined:        d("tarn_shards_quarantined", "Shards that could not be rebuilt."),
 		repaired:           d("tarn_repaired_bytes_total", "Bytes of shards that were rebuilt, copied or moved to disks of this node."),
 		nodes:              d("tarn_nodes", "Nodes of the cluster, by state.", "state"),
@@ -61,8 +61,8 @@ func newHealthMetrics(n *Node) *healthMetrics {
 		scrubBad:           d("tarn_scrub_bad_shards", "Damaged or missing shards found by the running scrub, or else by the last one.", "disk"),
 		scrubUnrecoverable: d("tarn_scrub_unrecoverable_shards", "Damaged or missing shards that cannot be rebuilt now.", "disk"),
 		scrubEnded:         d("tarn_scrub_ended_timestamp_seconds", "When the last scrub of a disk ended; 0: never.", "disk"),
-		scrubAge:           d("tarn_scrub_age_seconds", "Time since the last scrub of a disk ended; without one, since the disk is in use.", "disk"),
-		refused:            d("tarn_refused_total", "Connections and calls refused because of a missing or wrong certificate or token, or a role without the right."),
+		scrubAge:           d("tarn_scrub_age_seconds", "Time since the last scrub of a disk ended; for a new disk, since it was added.", "disk"),
+		refused:            d("tarn_refused_total", "Connections and calls refused because of a missing or wrong certificate or token, or an insufficient role."),
 	}
 }
 
@@ -137,8 +137,7 @@ func (m *healthMetrics) rows(to emit, h repair.Health) {
 	to.gauge(m.quarantined, float64(h.Quarantined))
 }
 
-// shards counts nodes and disks by state. States without any are included, so that alerts
-// on them work.
+// shards counts nodes and disks by state. It includes zero counts, so that alerts on them work.
 func (m *healthMetrics) shards(to emit, view *catalog.State) {
 	nodes := map[catalog.NodeState]int{catalog.NodeUp: 0, catalog.NodeDown: 0, catalog.NodeLost: 0}
 	for _, n := range view.Topology.Nodes() {
@@ -211,7 +210,7 @@ func (m *healthMetrics) disk(to emit, disk *tiering.Disk) {
 	to.gauge(m.scrubAge, m.sinceScrub(id, s.Last).Seconds(), id)
 }
 
-// sinceScrub returns how long a disk has been without a complete scrub. A new disk has not.
+// sinceScrub returns the time since a disk's last complete scrub, or since the disk was added.
 func (m *healthMetrics) sinceScrub(disk string, ended time.Time) time.Duration {
 	if d, known := m.n.engine.Catalog.View().Topology.Disk(disk); known && ended.IsZero() {
 		ended = d.Since

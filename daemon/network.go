@@ -35,7 +35,7 @@ type network struct {
 	cfg     Config
 	cluster string // UUID
 	node    string // UUID
-	address string // host:port by which others reach the port
+	address string // host:port that other nodes dial
 	known   *nodedir.KnownPeers
 	ready   func() bool                     // reports whether the start is complete
 	catalog atomic.Pointer[replica.Catalog] // nil until it is open
@@ -95,9 +95,8 @@ func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, epoch func() catal
 // listener returns the listener for gRPC.
 func (w *network) listener() net.Listener { return w.splitter.Listener(auth.ProtocolGRPC) }
 
-// leave announces the stop in gossip and accepts no more connections. Existing ones
-// continue. The last known addresses of the other nodes are saved, because they may just
-// have changed.
+// leave announces the stop in gossip and accepts no more connections. Open connections continue. It saves the last known
+// addresses of the other nodes, because they may just have changed.
 func (w *network) leave() error {
 	w.saveKnownPeers()
 	if err := w.gossip.Leave(); err != nil {
@@ -122,8 +121,7 @@ func (w *network) announceEpoch(epoch catalog.Epoch) {
 	}
 }
 
-// hello returns the lineage and protocols that this node presents to others. The error is
-// for a node whose catalog is not open yet.
+// hello returns the lineage and protocols that this node presents to its peers. It fails until the catalog is open.
 func (w *network) hello() (replica.Hello, error) {
 	c := w.catalog.Load()
 	if c == nil {
@@ -149,9 +147,8 @@ func (w *network) view() *catalog.State {
 
 var emptyState = catalog.NewState()
 
-// roots returns the trusted certificate authorities: those in the catalog, or, before it
-// is known, those in the certificate file of the node. While the node starts, its catalog
-// may be older than a new authority, so those of the known peers count as well.
+// roots returns the trusted certificate authorities from the catalog or, until the catalog has any, from the node's certificate
+// file. During the start it adds the authorities saved with the known peers, because the catalog may predate a rotation.
 func (w *network) roots() *auth.Roots {
 	t := w.view().Trust()
 	if saved, known := w.known.Trust(w.cluster); known && !w.ready() {
@@ -178,10 +175,9 @@ func (w *network) gossipKeys() [][]byte {
 	return w.known.Keys()
 }
 
-// issue signs the next certificate of this node, which every node can do. If the current
-// one is not valid, it uses the saved authorities instead of the catalog: no other node
-// would accept a connection, and after a long outage of the whole cluster there is no
-// leader.
+// issue signs this node's next certificate; every node has the CA key. If the current certificate is not valid, issue uses the
+// saved authorities instead of the catalog: no peer would accept a connection, and after a long outage of the whole cluster
+// there is no leader.
 func (w *network) issue(ctx context.Context, csr []byte) ([][]byte, error) {
 	now := time.Now()
 	leaf := w.renewer.Certificate().Leaf
@@ -223,8 +219,8 @@ func (w *network) check(p auth.Peer) error {
 
 const rejoinHint = "to use the machine again, start it in an empty directory with a new join token: tarn cluster token; its old disks can be added with --disk"
 
-// watchLockout cancels the start of this node if another one says that it was evicted. Otherwise
-// the start would wait for the cluster forever.
+// watchLockout cancels the start if a peer reports that this node was evicted. Otherwise the start would wait for the cluster
+// forever.
 func (w *network) watchLockout(ctx context.Context, cancel context.CancelCauseFunc) {
 	for !w.ready() {
 		for _, node := range w.known.NodesExcept(w.node) {
@@ -292,7 +288,7 @@ func (w *network) saveKnownPeers() bool {
 	return err == nil
 }
 
-// updateKeys saves the authorities and renews the certificate if the cluster has new ones.
+// updateKeys saves the authorities, and renews the certificate if the cluster has a new authority.
 func (w *network) updateKeys() {
 	index := w.view().Index()
 	saved := w.saveKnownPeers()
@@ -307,7 +303,7 @@ func (w *network) updateKeys() {
 
 const maintainInterval = 2 * time.Second
 
-// rejoinGossip joins gossip again if this node sees no other one.
+// rejoinGossip joins gossip again if this node sees no live peer.
 func (w *network) rejoinGossip(ctx context.Context) {
 	heard := 0
 	for _, m := range w.gossip.Members() {
@@ -342,7 +338,7 @@ func (w *network) readCertificate() (*tls.Certificate, error) {
 
 	cert, roots, err := credential.ParsePEM(b)
 	if err == nil && roots == nil {
-		err = errors.New("it has no certificate authority")
+		err = errors.New("the file has no CA certificate")
 	}
 
 	if err != nil {
@@ -353,9 +349,8 @@ func (w *network) readCertificate() (*tls.Certificate, error) {
 	return cert, nil
 }
 
-// advertised returns the address of the port for other nodes: Config.Advertise, or the
-// address of the listener, or an address of the machine if the node listens on all of
-// them.
+// advertised returns the address that other nodes dial: Config.Advertise, or the listener's address, or an address of the
+// machine if the node listens on all interfaces.
 func advertised(cfg Config, l net.Listener) string {
 	if cfg.Advertise != "" {
 		return cfg.Advertise
@@ -367,7 +362,7 @@ func advertised(cfg Config, l net.Listener) string {
 	return (&net.TCPAddr{IP: machineIP(), Port: addr.Port}).String()
 }
 
-// machineIP returns an address of this machine, not loopback if there is another one.
+// machineIP returns an address of this machine, preferably not loopback.
 func machineIP() net.IP {
 	addrs, _ := net.InterfaceAddrs() // after an error: loopback
 	for _, a := range addrs {
@@ -378,8 +373,7 @@ func machineIP() net.IP {
 	return net.IPv4(127, 0, 0, 1)
 }
 
-// gossipAdvertised returns the address of gossip for other nodes, or "" if it is the one
-// that gossip binds.
+// gossipAdvertised returns the gossip address for other nodes, or "" if it equals the bind address.
 func gossipAdvertised(cfg Config, address string) string {
 	bind, port, err := net.SplitHostPort(cfg.Gossip)
 	host, _, _ := net.SplitHostPort(address)

@@ -81,7 +81,7 @@ const (
 	nextWaitLog  = time.Minute
 )
 
-// logWaits logs what the start of the node waits for, until the returned function is called.
+// logWaits periodically logs why the node is still starting, until stop is called.
 func (mo *monitor) logWaits(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	mo.n.wg.Go(func() {

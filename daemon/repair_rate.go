@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// RepairRates is the default speed of moving shards to disks of a node, in bytes per
-// second, by the fastest tier of the node. Config.RepairRate replaces it.
+// RepairRates has the default rate limit for moving shards to a node, in bytes per second, by the node's fastest tier.
+// Config.RepairRate overrides it.
 var RepairRates = map[string]int64{"hot": 256 << 20, "warm": 128 << 20, "cold": 64 << 20, "archive": 32 << 20}
 
 // repairThrottle limits the speed of repair, so that ingest and queries have enough

@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 )
 
-// report returns the report of this node.
+// report returns this node's health report.
 func (mo *monitor) report() health.Report {
 	r := health.Report{Node: mo.n.id.Node, Rate: mo.n.engine.Rebuilt.Rate(), Rebuilt: mo.n.engine.Rebuilt.Total(), Backlog: mo.n.engine.BacklogOfAll(), Log: mo.n.engine.Catalog.LogLatency(), Clock: mo.n.clockReport(), Unready: strings.Join(mo.localProblems(), "; ")}
 	if mo.n.network != nil {
@@ -76,7 +76,7 @@ func scrubInfo(s *repair.Scrub) wire.Scrub {
 	}
 }
 
-// encodeReport returns the report of this node for another one.
+// encodeReport returns this node's health report in JSON, for a peer.
 func (mo *monitor) encodeReport(context.Context) ([]byte, error) { return json.Marshal(mo.report()) }
 
 // reportTime is the time limit for the reports of other nodes.
@@ -97,7 +97,7 @@ func (mo *monitor) reports(ctx context.Context, view *catalog.State) map[string]
 		asked.Go(func() {
 			r, err := mo.reportOf(ctx, other.ID)
 			if err != nil {
-				mo.n.cfg.Logger.Debug("a node does not send its report", "node", other.ID, "error", err)
+				mo.n.cfg.Logger.Debug("cannot get the health report of a node", "node", other.ID, "error", err)
 				return
 			}
 			mu.Lock()

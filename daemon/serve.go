@@ -47,7 +47,7 @@ func (n *Node) newGRPC() *grpc.Server {
 	return s
 }
 
-// serveSidecar answers the calls of tarn-sqld, which may do what the caller of its statement may do.
+// serveSidecar serves the calls of tarn-sqld, which run with the rights of the statement's caller.
 func (n *Node) serveSidecar(l net.Listener) {
 	n.serveLocal(l, func(g *auth.Guard) { g.Delegates = &n.delegates })
 }
@@ -76,7 +76,7 @@ func (n *Node) serveLocal(l net.Listener, identify func(*auth.Guard)) {
 	s.Stop()
 }
 
-// newRelay returns what finds a tarn-sqld for statements.
+// newRelay returns the relay that routes statements to a local or remote tarn-sqld.
 func (n *Node) newRelay() *relay.Relay {
 	return &relay.Relay{Own: n.sidecar, Delegates: &n.delegates, Others: n.otherNodes,
 		Ask: func(ctx context.Context, node string, request []byte) iter.Seq2[[]byte, error] {
@@ -84,7 +84,7 @@ func (n *Node) newRelay() *relay.Relay {
 		}}
 }
 
-// otherNodes returns the nodes that are up, without this one.
+// otherNodes returns the other nodes that are up.
 func (n *Node) otherNodes() (up []string) {
 	if n.network == nil {
 		return nil

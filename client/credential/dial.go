@@ -24,7 +24,7 @@ func Dialing(protocol string, now func() time.Time, verify func(chain []*x509.Ce
 	}
 }
 
-// VerifyServer checks that chain belongs to a node of the cluster: to node, a UUID, unless that is empty. The
+// VerifyServer checks that chain belongs to a node of the cluster and, unless node is empty, to the node with that UUID. The
 // error is fault.Unauthenticated.
 func (r *Roots) VerifyServer(now time.Time, chain []*x509.Certificate, node string) error {
 	p, err := r.Verify(now, chain, x509.ExtKeyUsageServerAuth)
@@ -32,10 +32,10 @@ func (r *Roots) VerifyServer(now time.Time, chain []*x509.Certificate, node stri
 		return err
 	}
 	if p.Role != Node {
-		return fault.Errorf(fault.Unauthenticated, "the server is %s; only nodes serve", p.Identity)
+		return fault.Errorf(fault.Unauthenticated, "the server is %s, not a node", p.Identity)
 	}
 	if node != "" && p.Name != node {
-		return fault.Errorf(fault.Unauthenticated, "the server is node %s; node %s was to be called", p.Name, node)
+		return fault.Errorf(fault.Unauthenticated, "the server is node %s, but node %s was expected", p.Name, node)
 	}
 	return nil
 }

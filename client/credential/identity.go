@@ -52,16 +52,16 @@ func (id Identity) DNSNames() []string {
 	return []string{NodeName, id.Name + "." + id.Cluster + "." + Domain}
 }
 
-// CheckClientName returns an error if a client, or its token, cannot have that name.
+// CheckClientName rejects an invalid name for a client or token.
 func CheckClientName(name string) error {
 	if IsName(name) {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "%s cannot be the name of a client", Quote(name)).WithHint("%s", NameRule)
+	return fault.Errorf(fault.InvalidArgument, "%s is not a valid client name", Quote(name)).WithHint("%s", NameRule)
 }
 
-// IsName reports whether clients and nodes may have that name, which is typed into commands, and is part of
-// URIs, tables and logs. NameRule describes the rule.
+// IsName reports whether text is a valid client or node name; see NameRule. Names are restricted, because they appear in
+// commands, URIs, tables and logs.
 func IsName(text string) bool {
 	if len(text) < 1 || len(text) > 64 || !isAlphanumeric(rune(text[0])) {
 		return false
@@ -97,13 +97,13 @@ func (id Identity) Check() error {
 // IdentityOf returns the identity in a certificate that is not verified yet. There must be exactly one.
 func IdentityOf(cert *x509.Certificate) (Identity, error) {
 	if len(cert.URIs) != 1 {
-		return Identity{}, fault.Errorf(fault.Unauthenticated, "the certificate is not one of a Tarn cluster")
+		return Identity{}, fault.Errorf(fault.Unauthenticated, "the certificate does not belong to a Tarn cluster")
 	}
 	u := cert.URIs[0]
 	role, name, _ := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
 	id := Identity{Cluster: u.Host, Role: Role(role), Name: name}
 	if err := id.Check(); err != nil || id.URI().String() != u.String() {
-		return Identity{}, fault.Errorf(fault.Unauthenticated, "the certificate is not one of a Tarn node or client")
+		return Identity{}, fault.Errorf(fault.Unauthenticated, "the certificate does not belong to a Tarn node or client")
 	}
 	return id, nil
 }
@@ -114,10 +114,10 @@ func IsUUID(text string) bool {
 	return err == nil && u.String() == text
 }
 
-// maxQuoted is the number of bytes of foreign text that a message or a log may repeat.
+// maxQuoted is how many bytes of untrusted text a message or log may repeat.
 const maxQuoted = 80
 
-// Quote returns foreign text in quotes for a message, and cuts it if it is long.
+// Quote returns untrusted text in quotes for a message, truncated if it is long.
 func Quote(text string) string { return strconv.QuoteToASCII(Clip(text)) }
 
 // Clip is Quote without the quotes.

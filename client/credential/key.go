@@ -11,13 +11,12 @@ import (
 // NewKey returns a new private key. It should never leave this machine.
 func NewKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
-// NewCSR returns a request for a certificate for key. It does not name the owner, because the authority
-// decides that.
+// NewCSR returns a certificate signing request for key. It does not name the owner, because the authority decides that.
 func NewCSR(key *ecdsa.PrivateKey) ([]byte, error) {
 	return x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 }
 
-// NewRequest makes a key and asks for a certificate for it.
+// NewRequest returns a new key and its certificate signing request.
 func NewRequest() (key *ecdsa.PrivateKey, csr []byte, err error) {
 	key, err = NewKey()
 	if err == nil {

@@ -14,7 +14,7 @@ const (
 	keyBlock  = "PRIVATE KEY" // PKCS #8
 	certBlock = "CERTIFICATE"
 
-	// maxPEM is the largest size of a file with a key and certificates, maxChain the largest number of these.
+	// maxPEM is the maximum size of a PEM file, and maxChain the maximum number of certificates in it.
 	maxPEM   = 64 << 10
 	maxChain = 8
 )
@@ -54,7 +54,7 @@ func MarshalPEM(cert *tls.Certificate) ([]byte, error) {
 // the authorities in the chain; nil if there are none.
 func ParsePEM(data []byte) (cert *tls.Certificate, roots *Roots, err error) {
 	if len(data) > maxPEM {
-		return nil, nil, fault.Errorf(fault.InvalidArgument, "the file of a certificate has %d bytes; at most %d are read", len(data), maxPEM)
+		return nil, nil, fault.Errorf(fault.InvalidArgument, "the certificate file has %d bytes; the limit is %d", len(data), maxPEM)
 	}
 	var key *ecdsa.PrivateKey
 	var chain [][]byte
@@ -102,7 +102,7 @@ func rootsIn(chain [][]byte) (*Roots, error) {
 // ParseCAs reads the certificates of a cluster's authorities from PEM.
 func ParseCAs(data []byte) (*Roots, error) {
 	if len(data) > maxPEM {
-		return nil, fault.Errorf(fault.InvalidArgument, "the file of the authorities has %d bytes; at most %d are read", len(data), maxPEM)
+		return nil, fault.Errorf(fault.InvalidArgument, "the CA file has %d bytes; the limit is %d", len(data), maxPEM)
 	}
 	var ders [][]byte
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {

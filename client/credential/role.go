@@ -5,24 +5,25 @@ package credential
 
 import "github.com/tarnlake/tarn/fault"
 
-// Role is what the owner of a certificate or a token may do. Each role may do what the roles before it may.
-// The zero Role may do nothing.
+// Role is the set of permissions of a certificate or token. Each role includes the permissions of the lower roles. The zero
+// Role has none.
 type Role string
 
 // Roles, in ascending order. Their text is in certificates and in the catalog, so it never changes.
 const (
 	Reader Role = "reader" // reads tables
-	Writer Role = "writer" // makes, fills, alters and drops tables, too
+	Writer Role = "writer" // also creates, writes, alters and drops tables
 	Admin  Role = "admin"  // runs the cluster: nodes, disks, certificates and tokens
 	Node   Role = "node"   // is part of the cluster; only certificates have it
 )
 
-// Gateway is outside this order. It reads nothing in its own name, only for the users who come to it. Admins and nodes may do that, too.
+// Gateway is outside this order. A gateway reads only on behalf of its users, never in its own name. Admins and nodes may also
+// act as gateways.
 const Gateway Role = "gateway"
 
 var ranks = map[Role]int{Reader: 1, Writer: 2, Admin: 3, Node: 4}
 
-// May reports whether r may do all that the role least may. An unknown role may do nothing.
+// May reports whether r has all permissions of the role least. An unknown role has none.
 func (r Role) May(least Role) bool {
 	if least == Gateway {
 		return r == Gateway || r.May(Admin)
@@ -36,5 +37,5 @@ func ParseClientRole(text string) (Role, error) {
 	if r := Role(text); r == Reader || r == Writer || r == Admin || r == Gateway {
 		return r, nil
 	}
-	return "", fault.Errorf(fault.InvalidArgument, "%s is not a role of a client", Quote(text)).WithHint("reader, writer, admin or gateway")
+	return "", fault.Errorf(fault.InvalidArgument, "%s is not a client role", Quote(text)).WithHint("reader, writer, admin or gateway")
 }

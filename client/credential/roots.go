@@ -11,18 +11,18 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Roots are the authorities of one cluster, which verify the certificates of the other side. They do not
-// change, and are safe for concurrent use.
+// Roots has the certificate authorities (CAs) of one cluster, which verify the certificates of peers. It is immutable and safe
+// for concurrent use.
 type Roots struct {
 	cluster string
 	certs   []*x509.Certificate
 	pool    *x509.CertPool
 }
 
-// NewRoots returns the authorities with these certificates, in DER. All must be of one cluster.
+// NewRoots returns the authorities with these DER certificates. All must belong to one cluster.
 func NewRoots(certs ...[]byte) (*Roots, error) {
 	if len(certs) == 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "no certificate of an authority")
+		return nil, fault.Errorf(fault.InvalidArgument, "no CA certificate was found")
 	}
 	r := &Roots{pool: x509.NewCertPool()}
 	for _, der := range certs {
@@ -40,10 +40,10 @@ func NewRoots(certs ...[]byte) (*Roots, error) {
 func (r *Roots) add(cert *x509.Certificate) error {
 	cluster, ok := AuthorityOf(cert)
 	if !ok {
-		return fault.Errorf(fault.InvalidArgument, "the certificate of %s is not that of a cluster's authority", Quote(cert.Subject.CommonName))
+		return fault.Errorf(fault.InvalidArgument, "the certificate of %s is not a cluster's CA certificate", Quote(cert.Subject.CommonName))
 	}
 	if r.cluster != "" && r.cluster != cluster {
-		return fault.Errorf(fault.Conflict, "authorities of two clusters, %s and %s", r.cluster, cluster)
+		return fault.Errorf(fault.Conflict, "the CA certificates belong to two clusters, %s and %s", r.cluster, cluster)
 	}
 	r.cluster = cluster
 	r.certs = append(r.certs, cert)
@@ -81,14 +81,14 @@ func (r *Roots) Certificates() [][]byte {
 type Peer struct {
 	Identity
 	Serial  string    // of the certificate, in hex
-	Expires time.Time // the certificate, and with it the connection
+	Expires time.Time // end of the certificate's validity, and of the connection
 }
 
 // Verify returns the owner of the first certificate of a chain. It must be valid now, for that use, and
 // signed by an authority of the cluster. Otherwise the error is fault.Unauthenticated, with the reason.
 func (r *Roots) Verify(now time.Time, chain []*x509.Certificate, use x509.ExtKeyUsage) (Peer, error) {
 	if len(chain) == 0 {
-		return Peer{}, fault.Errorf(fault.Unauthenticated, "the peer shows no certificate")
+		return Peer{}, fault.Errorf(fault.Unauthenticated, "the peer presented no certificate")
 	}
 	leaf := chain[0]
 	id, err := IdentityOf(leaf)
@@ -119,26 +119,26 @@ func explain(id Identity, leaf *x509.Certificate, now time.Time, err error) erro
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return outsideLife(id, leaf, now)
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return fault.Errorf(fault.Unauthenticated, "the certificate of %s is not for this side of a connection", id)
+		return fault.Errorf(fault.Unauthenticated, "the certificate of %s has the wrong key usage for this side of the connection", id)
 	}
 	return fault.Errorf(fault.Unauthenticated, "the certificate of %s is not valid: %w", id, err)
 }
 
 func outsideLife(id Identity, leaf *x509.Certificate, now time.Time) error {
 	if now.Before(leaf.NotBefore) {
-		return fault.Errorf(fault.Unauthenticated, "the certificate of %s is not valid before %s; here it is %s", id, Stamp(leaf.NotBefore), Stamp(now)).
+		return fault.Errorf(fault.Unauthenticated, "the certificate of %s is not valid before %s; the local time is %s", id, Stamp(leaf.NotBefore), Stamp(now)).
 			WithHint("set the clocks of both machines (NTP)")
 	}
 	if now.After(leaf.NotAfter) {
-		return fault.Errorf(fault.Unauthenticated, "the certificate of %s expired at %s; here it is %s", id, Stamp(leaf.NotAfter), Stamp(now)).
+		return fault.Errorf(fault.Unauthenticated, "the certificate of %s expired at %s; the local time is %s", id, Stamp(leaf.NotAfter), Stamp(now)).
 			WithHint("%s", renewal(id))
 	}
 	return fault.Errorf(fault.Unauthenticated, "the authority of cluster %s is not valid at %s", id.Cluster, Stamp(now)).
 		WithHint("set the clocks of both machines (NTP)")
 }
 
-// renewal describes how to get another certificate. The certificate of a node itself works for that, so the
-// last admin is not locked out.
+// renewal returns a hint on how to get a new certificate. A node's own certificate works for that, so the last admin is not
+// locked out.
 func renewal(id Identity) string {
 	if id.Role == Node {
 		return "a node renews its own certificate: is it running, and is its clock right?"
@@ -146,5 +146,5 @@ func renewal(id Identity) string {
 	return fmt.Sprintf("on the machine of any node, as its user: tarn cluster cert issue %s --role %s --out NEW.pem --cert DIR/node.pem", id.Name, id.Role)
 }
 
-// Stamp returns a time as in messages.
+// Stamp formats a time for messages.
 func Stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }

@@ -17,13 +17,13 @@ var (
 	ActionPromote       = declare[None, Promoted]("tarn.backup.promote", credential.Admin, once, "stop replicating and accept writes")
 )
 
-// VaultName names a vault: the path of a directory on the node that is asked, or s3://BUCKET/PREFIX.
+// VaultName names a vault: a directory on the node that receives the call, or s3://BUCKET/PREFIX.
 type VaultName struct {
 	Vault string `json:"vault"`
 }
 
-// CreateBackup writes a backup. New says that the vault may be a directory without backups. Otherwise that is an error, because an empty
-// directory may be the place of a disk that is not mounted.
+// CreateBackup writes a backup. New allows a vault that has no backups yet. Without New that is an error, because an empty
+// directory may be the mount point of a missing disk.
 type CreateBackup struct {
 	Vault string `json:"vault"`
 	New   bool   `json:"new,omitempty"`
@@ -42,7 +42,7 @@ type Backup struct {
 	Archived ArchivedElsewhere `json:"archived,omitzero"`
 }
 
-// ArchivedElsewhere are rows of a backup that are only in vaults of a storage policy.
+// ArchivedElsewhere counts the rows of a backup that are stored only in the archive vaults of a storage policy.
 type ArchivedElsewhere struct {
 	Rows   int64    `json:"rows"`
 	Vaults []string `json:"vaults"`
@@ -83,7 +83,7 @@ type RestoredBackup struct {
 	Archived ArchivedElsewhere `json:"archived,omitzero"`
 }
 
-// VerifyBackup asks for the files of a backup to be read back; Backup "" means those of all backups.
+// VerifyBackup requests that the files of a backup are read and verified; Backup "" means all backups.
 type VerifyBackup struct {
 	Vault  string `json:"vault"`
 	Backup string `json:"backup,omitempty"`
@@ -98,7 +98,7 @@ type VaultReport struct {
 
 // PruneBackups removes backups that are older than Keep.
 type PruneBackups struct {
-	Archives bool          `json:"archives,omitempty"` // also archived rows that neither a table nor a backup in this vault needs
+	Archives bool          `json:"archives,omitempty"` // also prune archived rows that no table and no backup in this vault needs
 	Vault    string        `json:"vault"`
 	Keep     time.Duration `json:"keep"`
 }
@@ -106,10 +106,10 @@ type PruneBackups struct {
 // PrunedBackups is the answer of ActionPruneBackups.
 type PrunedBackups struct {
 	Backups []string `json:"backups"` // their names
-	Volumes int      `json:"volumes"` // that were removed or written again
+	Volumes int      `json:"volumes"` // removed or rewritten
 }
 
-// Followed is the answer of ActionFollow: what a step has copied from the newest backup of another cluster.
+// Followed is the response of ActionFollow: the changes copied from the newest backup of another cluster.
 type Followed struct {
 	Backup string    `json:"backup"`
 	Time   time.Time `json:"time"`   // of the backup
@@ -120,7 +120,7 @@ type Followed struct {
 // Promoted is the answer of ActionPromote.
 type Promoted struct {
 	Backup  string        `json:"backup"`
-	Time    time.Time     `json:"time"`              // commits of the other cluster after it are missing
-	Missing time.Duration `json:"missing"`           // from then to now
-	Problem string        `json:"problem,omitempty"` // why there is nothing newer
+	Time    time.Time     `json:"time"`              // later commits of the other cluster are missing
+	Missing time.Duration `json:"missing"`           // time since Time
+	Problem string        `json:"problem,omitempty"` // why no newer backup was copied
 }

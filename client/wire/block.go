@@ -1,6 +1,6 @@
-// Package wire defines the messages between clients and nodes. Control messages are JSON in
-// the opaque bytes of Arrow Flight. Rows are sent as Arrow record batches, or as stored pages
-// if the client can decode them.
+// Package wire defines the messages between clients and nodes, and declares the actions of the API (see Action). Control
+// messages are JSON in the opaque bytes of Arrow Flight. Rows are sent as Arrow record batches, or as stored pages if the
+// client can decode them.
 package wire
 
 import (
@@ -38,15 +38,14 @@ func ParsePagesAccepted(values []string) uint64 {
 	return n
 }
 
-// Block is a range of rows of a result in the form in which they are stored. See
-// format.DecodePages.
+// Block is a range of result rows in their stored encoding. See format.DecodePages.
 type Block struct {
 	Rows  int         // in the pages
 	Pages [][]byte    // one for each column
 	Mask  schema.Mask // the rows that belong to the result; nil: all
 
-	// Dictionaries are for the pages of this block and of the next ones: one for each column,
-	// empty for columns without one. nil: those of the block before stay valid.
+	// Dictionaries has a dictionary for each column, or an empty slice if the column has none. They apply to this block and the
+	// following blocks. nil: the previous dictionaries stay valid.
 	Dictionaries [][]byte
 }
 

@@ -19,7 +19,7 @@ type Budget struct {
 	all   *atomic.Int64 // free bytes of the limit that several budgets share
 }
 
-// ErrBudget is in the errors with which a Budget panics.
+// ErrBudget is wrapped by the errors with which a Budget panics.
 var ErrBudget = errors.New("too little memory")
 
 // MaxBatchMemory is enough for the batches of ordinary files.
@@ -40,7 +40,7 @@ func NewSharedBudget(limit int64, all *atomic.Int64) *Budget {
 	return b
 }
 
-// Renew begins a new batch. It counts the memory of the last one as free.
+// Renew begins a new batch, and counts the memory of the previous batch as free.
 func (b *Budget) Renew() { b.all.Add(b.limit - b.left.Swap(b.limit)) }
 
 func (b *Budget) take(n int) {
@@ -48,7 +48,7 @@ func (b *Budget) take(n int) {
 		panic(fmt.Errorf("%w: a batch needs more than %d MiB", ErrBudget, b.limit>>20))
 	}
 	if b.all.Add(-int64(n)) < 0 {
-		panic(fmt.Errorf("%w for the batches under way: send smaller ones, or fewer at once", ErrBudget))
+		panic(fmt.Errorf("%w for the batches in progress: send smaller batches, or fewer at once", ErrBudget))
 	}
 }
 

@@ -5,20 +5,19 @@ import (
 	"strings"
 )
 
-// changes are the words that begin a statement of SQL which changes tables, or which belongs to a
-// transaction.
+// changes has the first keywords of SQL statements that change tables or control a transaction.
 var changes = map[string]bool{
 	"ALTER": true, "CREATE": true, "DELETE": true, "DROP": true, "INSERT": true, "MERGE": true, "TRUNCATE": true, "UPDATE": true,
 	"ABORT": true, "BEGIN": true, "COMMIT": true, "END": true, "ROLLBACK": true, "START": true,
 }
 
-// IsChange reports whether a statement of SQL may do more than read, by its first word, or the first one after WITH.
+// IsChange reports whether a SQL statement may write, judging by its first keyword, or the first keyword after WITH.
 func IsChange(text string) bool { return changes[Verb(text)] }
 
-// returning finds a word that always needs quotes as a name.
+// returning matches the keyword RETURNING. It is reserved, so it cannot be an unquoted name.
 var returning = regexp.MustCompile(`(?i)\breturning\b`)
 
-// ReturnsRows reports whether a statement that IsChange has RETURNING. Otherwise its result is only a number of rows.
+// ReturnsRows reports whether a writing statement (see IsChange) has a RETURNING clause. Otherwise its result is a row count.
 func ReturnsRows(text string) bool {
 	if !returning.MatchString(text) || !IsChange(text) {
 		return false
@@ -31,7 +30,7 @@ func ReturnsRows(text string) bool {
 	return false
 }
 
-// RowsAre returns what a statement that IsChange has done with the rows that it counts, such as "deleted".
+// RowsAre returns the participle for the row count of a writing statement, such as "deleted".
 func RowsAre(text string) string {
 	switch Verb(text) {
 	case "DELETE", "TRUNCATE":
@@ -42,8 +41,8 @@ func RowsAre(text string) string {
 	return "written"
 }
 
-// Verb returns the word that says what a statement does, in capitals: DELETE for WITH x AS (…) DELETE FROM …. It may
-// return "" for statements that change nothing.
+// Verb returns the main keyword of a statement in upper case: DELETE for WITH x AS (…) DELETE FROM …. It may return "" for
+// read-only statements.
 func Verb(text string) string {
 	first := firstWord(text)
 	if first != "WITH" {
@@ -66,7 +65,7 @@ func Verb(text string) string {
 	return first
 }
 
-// firstWord returns the first word of a statement in capitals, or "" if none of changes is as long.
+// firstWord returns the first word of a statement in upper case, or "" if it is longer than every keyword in changes.
 func firstWord(text string) string {
 	text = withoutComments(text)
 	end := strings.IndexFunc(text, func(r rune) bool { return (r|0x20 < 'a' || r|0x20 > 'z') && r != '_' })
@@ -79,7 +78,7 @@ func firstWord(text string) string {
 	return strings.ToUpper(text)
 }
 
-// withoutComments returns text without the comments and the white space that it begins with.
+// withoutComments removes leading comments and white space.
 func withoutComments(text string) string {
 	for {
 		text = strings.TrimLeft(text, " \t\r\n\f\v;")
@@ -99,11 +98,11 @@ func withoutComments(text string) string {
 // statementMark begins the text of a statement with an id, for clients that send no StatementHeader.
 const statementMark = "/* tarn-statement: "
 
-// MarkStatement returns a statement with an id in a comment before it. It has its effect once, however
-// often it is sent.
+// MarkStatement prefixes a statement with a comment that has its id. The statement then takes effect only once, however often
+// it is sent.
 func MarkStatement(id, text string) string { return statementMark + id + " */ " + text }
 
-// MarkedStatement returns the id of MarkStatement, or "".
+// MarkedStatement returns the id that MarkStatement has added, or "".
 func MarkedStatement(text string) string {
 	rest, marked := strings.CutPrefix(text, statementMark)
 	id, _, closed := strings.Cut(rest, " */")
@@ -113,27 +112,27 @@ func MarkedStatement(text string) string {
 	return id
 }
 
-// RowID is the name of a column with the id of each row, which statements that change rows read from one version of
-// a table. SELECT * does not have it.
+// RowID is the name of a hidden column that identifies each row within a table version. UPDATE, DELETE and MERGE read it;
+// SELECT * omits it.
 const RowID = "tarn.rowid"
 
-// ChangeMark is the name of the column that says whether a row of a difference was removed, "-", or added, "+".
+// ChangeMark is the name of the column that marks each row of a diff as removed ("-") or added ("+").
 const ChangeMark = "tarn.change"
 
-// Arrival is the name of a column that the segments of some loads have, until they are merged: the numbers of their rows
-// in the order in which they arrived. It is not a column of the table.
+// Arrival is the name of a hidden column with the arrival order of rows. The segments of some loads have it until they are
+// merged.
 const Arrival = "tarn.arrival"
 
-// KeptMark begins the name of a column with the values of the column after it, as text where DuckDB cannot hold
-// them exactly. Only the table whose rows a statement changes has such columns.
+// KeptMark is the name prefix of a hidden column that copies the next column, as text if DuckDB cannot represent its values
+// exactly. Only the target table of a writing statement has such columns.
 const KeptMark = "tarn.kept."
 
-// ChangedMark is a comment after the version of the table whose rows a statement changes. In DuckDB, only this
+// ChangedMark is a SQL comment that marks the target table of a writing statement, after its version. In DuckDB, only this
 // table has the columns RowID and KeptMark.
 const ChangedMark = "/* changed */"
 
-// StoredMark and CreatedMark are comments after a query whose rows go into a table. It exists already, or gets its columns
-// from the rows. tarn-sqld then never cuts off digits of values.
+// StoredMark and CreatedMark are SQL comments after a query whose rows go into an existing table or a new table, respectively.
+// tarn-sqld then never truncates digits.
 const (
 	StoredMark  = "/* stored */"
 	CreatedMark = "/* created */"

@@ -15,8 +15,7 @@ var (
 	ActionAuthorities = declare[None, Authorities]("tarn.cluster.authorities", credential.Reader, retry, "get the CA certificates")
 )
 
-// SetClock asks for the time of the catalog. With Set, that is first set to the
-// clocks of the nodes.
+// SetClock requests the catalog time. With Set, the catalog time is first set to the nodes' clocks.
 type SetClock struct {
 	Set bool `json:"set,omitempty"`
 }
@@ -27,20 +26,19 @@ type Clock struct {
 	Nodes   time.Time `json:"nodes"`
 }
 
-// RotateAuthority replaces the authority of the cluster: first without Finish,
-// which creates the new one, and with it when clients have new certificates.
+// RotateAuthority replaces the cluster's certificate authority (CA) in two calls. The first creates the new CA. The second,
+// with Finish, removes the old CA once clients have new certificates.
 type RotateAuthority struct {
 	Finish bool `json:"finish,omitempty"`
 	Force  bool `json:"force,omitempty"` // finish although clients have old certificates
 }
 
-// Rotation says which clients still need a new certificate, by name.
+// Rotation lists the names of the clients that still need a new certificate.
 type Rotation struct {
 	Outdated []string `json:"outdated,omitempty"`
 }
 
-// Authorities are the certificates of the authorities that clients must trust,
-// in DER, the newest first.
+// Authorities has the CA certificates that clients must trust, in DER, newest first.
 type Authorities struct {
 	Certificates [][]byte `json:"certificates"`
 }
@@ -51,12 +49,11 @@ type AuditLog struct {
 	Changes []Change `json:"changes"`
 }
 
-// Change is one change, or several appends of a client to a table within an
-// hour.
+// Change is an audit log entry: one change, or all appends of a client to a table within an hour.
 type Change struct {
-	Time   time.Time `json:"time"`             // of the change, or of the first one
-	Last   time.Time `json:"last"`             // of the last one
-	Times  int64     `json:"times"`            // how many there are
+	Time   time.Time `json:"time"`             // of the first change
+	Last   time.Time `json:"last"`             // of the last change
+	Times  int64     `json:"times"`            // number of changes
 	By     string    `json:"by,omitempty"`     // name of the client; empty: the cluster itself, or a node without certificates
 	Via    string    `json:"via,omitempty"`    // "token ID" or "certificate SERIAL"
 	Change string    `json:"change"`           // as on the command line: "table drop"

@@ -7,7 +7,7 @@ type Decoding struct {
 	// Recycle decodes into format.Recycled. The caller must not refer to a value, such as a string, after it has released its batch.
 	Recycle bool
 
-	// Unexpanded lets a batch have the types of format.DecodeUnexpanded, instead of those of the result.
+	// Unexpanded allows batches with the column types of format.DecodeUnexpanded instead of the result's types.
 	Unexpanded bool
 }
 

@@ -33,7 +33,7 @@ type Disk struct {
 	Bytes   int64     `json:"bytes"`           // size of its filesystem
 	Free    int64     `json:"free,omitempty"`  // also 0 if its node did not answer
 	Used    int64     `json:"used"`            // bytes of shards on this disk
-	Cost    float64   `json:"cost,omitempty"`  // of a TB and month; 0: not known
+	Cost    float64   `json:"cost,omitempty"`  // per TB and month; 0: unknown
 	Slots   int       `json:"slots"`           // slots of placement groups, including those that are moving away
 	Missing int       `json:"missing"`         // shards that this disk should have, but does not have yet
 	Scrub   *Scrub    `json:"scrub,omitempty"` // nil: its node did not answer
@@ -43,15 +43,15 @@ type Disk struct {
 	Speed *DiskSpeed `json:"speed,omitempty"` // nil: it was never measured, or its node did not answer
 }
 
-// DiskSpeed is what a disk does for one file at a time.
+// DiskSpeed is the result of a disk benchmark with a single file.
 type DiskSpeed struct {
 	Write int64     `json:"write"` // bytes per second
-	Read  int64     `json:"read"`  // bytes per second, in the order of the file
+	Read  int64     `json:"read"`  // bytes per second, sequential
 	Reads int64     `json:"reads"` // reads of 4 KiB per second, 16 at a time
 	At    time.Time `json:"at"`
 }
 
-// Scrub is the progress of the scrub of a disk, and the result of the last one.
+// Scrub is the progress of a disk's current scrub, and the result of its last scrub.
 type Scrub struct {
 	Running          bool      `json:"running"`
 	Started          time.Time `json:"started,omitzero"`  // start of the current scrub
@@ -67,7 +67,7 @@ type Scrub struct {
 	LastUnrecoverable int64     `json:"last_unrecoverable"`
 
 	Damaged       int64 `json:"damaged"`       // shards that are damaged or missing now
-	Unrecoverable int64 `json:"unrecoverable"` // of them those that cannot be rebuilt now
+	Unrecoverable int64 `json:"unrecoverable"` // damaged shards that cannot be rebuilt now
 }
 
 // DiskName identifies a disk by its id, which may be abbreviated.
@@ -75,14 +75,14 @@ type DiskName struct {
 	ID string `json:"id"`
 }
 
-// SetDisk uses, drains, evicts or removes a disk.
+// SetDisk reactivates, drains, evicts or removes a disk, or changes its tier or cost.
 type SetDisk struct {
 	ID     string `json:"id"`              // may be abbreviated
 	Change string `json:"change"`          // one of the changes below
 	Force  bool   `json:"force,omitempty"` // proceed even if rows are lost
 
 	Tier string   `json:"tier,omitempty"` // for DiskDescribe: hot, warm, cold or archive; "": as before
-	Cost *float64 `json:"cost,omitempty"` // for DiskDescribe: of a TB (10^12 bytes) and month, in any currency; nil: as before
+	Cost *float64 `json:"cost,omitempty"` // for DiskDescribe: per TB (10^12 bytes) and month, in any currency; nil: unchanged
 }
 
 // Values of SetDisk.Change.
@@ -106,9 +106,9 @@ type AddedDisk struct {
 	ID string `json:"id"`
 }
 
-// ReplaceDisk moves or rebuilds the shards of a disk on another one.
+// ReplaceDisk moves the shards of a disk to another disk, or rebuilds them there if the old disk has failed.
 type ReplaceDisk struct {
 	ID   string `json:"id"`             // of the old disk; may be abbreviated
 	By   string `json:"by"`             // id of the new disk, or an absolute path to add as a disk
-	Node string `json:"node,omitempty"` // node of the path; empty: that of the old disk
+	Node string `json:"node,omitempty"` // node of the path; empty: the old disk's node
 }

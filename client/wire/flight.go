@@ -27,60 +27,56 @@ type Ticket struct {
 // VersionHeader is the header in which DoGet returns the table version of its rows.
 const VersionHeader = "tarn-version"
 
-// SuspectHeader is the header of a read whose node went away while it worked on it. The
-// read may be the reason, so a node runs such calls one at a time, in a small part of its
-// memory, and without other nodes.
+// SuspectHeader marks a retried read whose previous node died during the call. The read may have caused the crash, so a node
+// runs such calls one at a time, with little memory, and without other nodes.
 const SuspectHeader = "tarn-suspect"
 
-// StatementHeader is the header with the id that a client gives to a statement of SQL. If the client
-// gets no answer, it sends the statement again with the same id, and a change of tables that was
-// committed before has no second effect.
+// StatementHeader has the id that a client assigns to a SQL statement. A client that gets no response sends the statement again
+// with the same id, and a change that was already committed has no second effect.
 const StatementHeader = "tarn-statement"
 
 // WaitedHeader is the header of a repeated statement: the time since it was first sent, as in 1500ms.
 // See Waited.
 const WaitedHeader = "tarn-waited"
 
-// Waited returns the value of WaitedHeader. Duration.String would do for most durations, but writes
-// microseconds with a letter that headers cannot have.
+// Waited returns the value of WaitedHeader. Duration.String is unsuitable, because headers cannot contain its "µs".
 func Waited(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) + "ms" }
 
-// DryRunHeader is the header of a statement that changes rows and is only to count them.
+// DryRunHeader makes a writing statement only count the rows that it would change.
 const DryRunHeader = "tarn-dry-run"
 
 // TransactionHeader is the header of calls that belong to a transaction, with its id; see ActionBegin.
 const TransactionHeader = "tarn-transaction"
 
-// ArchivedHeader is the header of a query that says what becomes of archived rows: ArchivedFail, ArchivedSkip or ArchivedRestore.
+// ArchivedHeader sets how a query treats archived rows: ArchivedFail, ArchivedSkip or ArchivedRestore.
 const ArchivedHeader = "tarn-archived"
 
 // The values of ArchivedHeader.
 const (
-	ArchivedFail    = "fail"    // a query that needs them is an error; the default
-	ArchivedSkip    = "skip"    // they are left out
-	ArchivedRestore = "restore" // they are restored first, for a week
+	ArchivedFail    = "fail"    // a query that needs archived rows fails; the default
+	ArchivedSkip    = "skip"    // archived rows are left out
+	ArchivedRestore = "restore" // archived rows are restored first, for a week
 )
 
-// UserHeader is the header in which a node names the user for whom another node scans.
+// UserHeader names the user on whose behalf one node asks another to scan.
 const UserHeader = "tarn-user-bin"
 
-// ForHeader is the header in which a gateway names the access token for whose owner it reads. The node then applies the role of that token.
+// ForHeader names the access token on whose behalf a gateway reads. The node then applies the role of that token.
 const ForHeader = "tarn-for"
 
-// DelegateHeader is the header in which tarn-sqld names the call for which it reads. The node then
-// treats it as the caller of that call.
+// DelegateHeader names the client call on whose behalf tarn-sqld reads. The node then applies the rights of that client.
 const DelegateHeader = "tarn-delegate"
 
-// ProgressHeader is the header in which a client gives an id to a DoGet, by which ActionProgress finds it while it
-// runs. tarn-sqld sends the header with the scans for a statement.
+// ProgressHeader has an id that a client assigns to a DoGet, so that ActionProgress can find it. tarn-sqld passes the header on
+// with the scans of a statement.
 const ProgressHeader = "tarn-progress"
 
 // Statement is the ticket, and the command, of a call from a node to tarn-sqld.
 type Statement struct {
 	SQL     string       `json:"sql"`
-	Refusal *fault.Error `json:"refusal"`        // of the node's own engine; it is the better error if neither understands SQL
-	View    *View        `json:"view,omitempty"` // one that is being created; the statement sees it already
-	Rows    []byte       `json:"rows,omitempty"` // a stream of Arrow: the rows of the table sql.ReturnedRows; nil: there is none
+	Refusal *fault.Error `json:"refusal"`        // error of the node's engine; it is reported if DuckDB rejects the statement too
+	View    *View        `json:"view,omitempty"` // a view that is being created, and that the statement can already read
+	Rows    []byte       `json:"rows,omitempty"` // an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
 }
 
 // How a DoPut stream is committed.
@@ -95,14 +91,14 @@ const (
 	// nothing.
 	ModeLoad = "load"
 
-	// ModeUpsert is ModeLoad for a table with a primary key: rows replace those with the same key. Of several rows
-	// with one key, the last one wins.
+	// ModeUpsert is ModeLoad for a table with a primary key: new rows replace existing rows with the same key. If a key occurs
+	// several times, the last row wins.
 	ModeUpsert = "upsert"
 
 	// ModeDelete deletes the rows of a table that have the primary keys in the batches. Other columns do not matter.
 	ModeDelete = "delete"
 
-	// ModeReplace is ModeLoad, and deletes all older rows of the partitions that the new ones are in.
+	// ModeReplace is ModeLoad that also deletes all existing rows in the partitions that the new rows belong to.
 	ModeReplace = "replace"
 )
 
@@ -112,14 +108,14 @@ type Put struct {
 	Mode  string `json:"mode,omitempty"`
 	Key   string `json:"key,omitempty"` // idempotency key of a load: a second load with it adds nothing
 
-	// Each makes a commit of each batch, as in ModeAppend. It is for ModeUpsert and ModeDelete.
+	// Each commits each batch separately, as in ModeAppend. It is for ModeUpsert and ModeDelete.
 	Each bool `json:"each,omitempty"`
 
 	// SequenceBy is TableOptions.SequenceBy for this stream alone.
 	SequenceBy string `json:"sequence_by,omitempty"`
 
-	// Where is a condition of SQL for ModeReplace: it deletes all older rows that match, instead of whole partitions.
-	// All new rows must match.
+	// Where is a SQL condition for ModeReplace: it deletes the existing rows that match, instead of whole partitions. All new
+	// rows must match.
 	Where string `json:"where,omitempty"`
 }
 
@@ -149,7 +145,7 @@ type LoadEnd struct {
 type Receipt struct {
 	Version   int64 `json:"version"`
 	Rows      int64 `json:"rows"`
-	Replaced  int64 `json:"replaced,omitempty"` // of Rows: how many had a row with the same primary key before them
+	Replaced  int64 `json:"replaced,omitempty"` // how many of Rows replaced a row with the same primary key
 	Deleted   int64 `json:"deleted,omitempty"`  // rows that were deleted and not replaced
 	Segments  int   `json:"segments"`
 	Bytes     int64 `json:"bytes"`

@@ -17,7 +17,7 @@ var (
 
 // GetAccessKey requests the S3 key of an access token.
 type GetAccessKey struct {
-	Token string `json:"token,omitempty"` // its name or id; "": that of the caller
+	Token string `json:"token,omitempty"` // its name or id; "": the caller's token
 }
 
 // AccessKey is a key for S3.
@@ -26,12 +26,13 @@ type AccessKey struct {
 	Secret string `json:"secret"`
 }
 
-// Hello tells a gateway how the cluster knows its users.
+// Hello tells a gateway whether the cluster authenticates users.
 type Hello struct {
 	Open bool `json:"open,omitempty"` // the node has no tokens, so everyone on its machine may read
 }
 
-// Claim is what a user has shown to a gateway: a bearer token, a key with its secret, or a key with the scope of a signature.
+// Claim has the credentials that a user has presented to a gateway: a bearer token, a key with its secret, or a key with the
+// scope of a signature.
 type Claim struct {
 	Bearer string `json:"bearer,omitempty"` // an access token, or the Token of a Session without a table
 
@@ -41,50 +42,51 @@ type Claim struct {
 	Scope   Scope  `json:"scope,omitzero"`
 }
 
-// Scope is what a signing key of AWS Signature Version 4 is valid for.
+// Scope is the credential scope of AWS Signature Version 4.
 type Scope struct {
 	Date    string `json:"date"` // as in 20261225
 	Region  string `json:"region"`
 	Service string `json:"service"`
 }
 
-// User is the answer to a Claim. A refusal is not an error of the call, so that a gateway can tell it from a refusal of itself.
+// User is the response to a Claim. A rejected claim is not an error of the call, so that a gateway can distinguish it from the
+// rejection of its own credentials.
 type User struct {
 	ID    string `json:"id,omitempty"` // of the access token
 	Name  string `json:"name,omitempty"`
 	Table string `json:"table,omitempty"` // the id of the only table that may be read; "": all
 
-	// SigningKey verifies signatures in the Scope. The claim is true only if the signature is right.
+	// SigningKey verifies signatures in the Scope. The user is authenticated only if the signature matches.
 	SigningKey []byte `json:"signing_key,omitempty"`
 
-	Refusal string `json:"refusal,omitempty"` // why the claim is false; "": it is not
-	Expired bool   `json:"expired,omitempty"` // it was true once
+	Refusal string `json:"refusal,omitempty"` // why the claim was rejected; "": it was accepted
+	Expired bool   `json:"expired,omitempty"` // the credentials have expired
 }
 
-// NewSession requests credentials for an hour, which end with the access token of a user: a key for a table, or else a bearer token. That
-// can be renewed, so it needs proof that the user has come.
+// NewSession requests temporary credentials, valid for an hour or until the user's access token ends: an S3 key for one table,
+// or else a bearer token. A bearer token can be renewed, so it requires the user's credentials in Login.
 type NewSession struct {
 	User  string `json:"user,omitempty"`  // User.ID
 	Table string `json:"table,omitempty"` // id
-	Login Claim  `json:"login,omitzero"`  // instead of both; it has no Scope
+	Login Claim  `json:"login,omitzero"`  // instead of User and Table; it has no Scope
 }
 
-// Session is a bearer token, or for a table a key with its session token.
+// Session has temporary credentials: a bearer token, or an S3 key with its session token.
 type Session struct {
 	Token   string    `json:"token"`
 	Key     AccessKey `json:"key,omitzero"`
 	Expires time.Time `json:"expires"`
 }
 
-// KeepVersions asks retention to keep versions for another minute, because engines read them.
+// KeepVersions keeps table versions from expiring for another minute, while external engines read them.
 type KeepVersions struct {
 	Versions []TableVersion `json:"versions"`
 }
 
-// MaxKeepVersions is the most versions in a KeepVersions.
+// MaxKeepVersions is the maximum number of versions in a KeepVersions.
 const MaxKeepVersions = 64
 
-// TableVersion is a version of the table with an id.
+// TableVersion identifies a version by table id and version number.
 type TableVersion struct {
 	Table   string `json:"table"`
 	Version int64  `json:"version"`

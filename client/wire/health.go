@@ -16,7 +16,7 @@ type Health struct {
 	Summary           string             `json:"summary"`            // text: how many disks and nodes may fail without loss of rows
 	NextLoss          string             `json:"next_loss"`          // text: rows that are lost if one more disk fails
 	Writing           string             `json:"writing"`            // text: how many nodes may fail without stopping writes
-	Next              string             `json:"next"`               // what to do first; empty: nothing
+	Next              string             `json:"next"`               // recommended next step; empty: none
 	Survives          Survives           `json:"survives"`           // the same as numbers
 	Risk              []Risk             `json:"risk"`               // by the number of shards that stripes can lose, lowest first
 	Work              []Work             `json:"work"`               // background work
@@ -34,15 +34,14 @@ const (
 	LevelDanger  = "danger"  // rows cannot be read, or one more failure may lose rows
 )
 
-// Survives says how many disks, or nodes, or zones may fail without loss of rows, whichever
-// they are.
+// Survives is the fault tolerance: how many arbitrary disks, nodes or zones may fail without loss of rows.
 type Survives struct {
 	Disks int `json:"disks"`
 	Nodes int `json:"nodes"`
 	Zones int `json:"zones"`
 }
 
-// Risk counts the stripes that can lose the same number of shards.
+// Risk counts the stripes that have the same number of spare shards.
 type Risk struct {
 	Spare   int   `json:"spare"` // number of shards that they can lose; negative: they cannot be read now
 	Stripes int   `json:"stripes"`

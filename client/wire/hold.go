@@ -13,15 +13,14 @@ var (
 	ActionReleaseHold = declare[ReleaseHold, None]("tarn.hold.release", credential.Admin, once, "release a legal hold")
 )
 
-// SetHold sets a legal hold, or extends the one with its name. It is also a command of the catalog, so names may be added but never
-// changed.
+// SetHold sets a legal hold, or extends the hold with the same name. The catalog log stores this message.
 type SetHold struct {
 	Name      string `json:"name"`
 	Table     string `json:"table"`
-	Partition string `json:"partition,omitempty"` // such as country=DE, from the first value on; "": the whole table
-	Version   int64  `json:"version,omitempty"`   // that stays readable; 0: the hold is on the rows of the newest version
+	Partition string `json:"partition,omitempty"` // a prefix of the partition values, such as country=DE; "": the whole table
+	Version   int64  `json:"version,omitempty"`   // version that stays readable; 0: the hold is on the rows of the newest version
 
-	// For or Until is the end of the hold. Without one, it stays until it is released.
+	// For or Until sets the end of the hold. Without either, the hold lasts until it is released.
 	For   time.Duration `json:"for,omitempty"`
 	Until time.Time     `json:"until,omitzero"`
 
@@ -47,7 +46,7 @@ type Hold struct {
 	By        string    `json:"by,omitempty"`
 }
 
-// Again returns the call that sets the hold on a copy of its rows.
+// Again returns the request that sets the same hold on a copy of the table.
 func (h Hold) Again() SetHold {
 	return SetHold{Name: h.Name, Table: h.Table, Partition: h.Partition, Until: h.Until, Locked: h.Locked, Reason: h.Reason}
 }

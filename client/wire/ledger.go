@@ -24,14 +24,15 @@ type GetLedger struct {
 	Known string `json:"known,omitempty"` // the Tag of a ledger that the caller has
 }
 
-// Ledger says which segments each kept version of a table has. If its Tag is the known one, it has nothing but the first three fields.
+// Ledger lists the segments of each retained version of a table. If Tag equals GetLedger.Known, only the first three fields are
+// set.
 type Ledger struct {
 	Table string `json:"table"` // id
 	Name  string `json:"name"`
 	Tag   string `json:"tag"` // changes with the ledger
 
-	// Cluster is its UUID, and Lineage the id of the last recovery of its catalog. Numbers of tables, schemas and versions are unique only
-	// within both, because a recovery uses those of lost commits again.
+	// Cluster is the cluster's UUID, and Lineage the id of its last catalog recovery. Table, schema and version numbers are
+	// unique only within both, because a recovery reuses the numbers of lost commits.
 	Cluster string `json:"cluster,omitempty"`
 	Lineage string `json:"lineage,omitempty"`
 
@@ -61,7 +62,7 @@ type Entry struct {
 	Deleted int64
 }
 
-// Entries are varints in JSON, because a table may have millions.
+// Entries is encoded compactly as varints within JSON, because a table may have millions of entries.
 type Entries []Entry
 
 func (e *Entry) numbers() [6]*int64 {
@@ -87,7 +88,7 @@ func (all *Entries) UnmarshalJSON(text []byte) error {
 	next := func() uint64 {
 		v, n := binary.Uvarint(b)
 		if n <= 0 {
-			err = errors.New("an entry of the ledger is cut short")
+			err = errors.New("a ledger entry is truncated")
 			return 0
 		}
 		b = b[n:]
@@ -105,14 +106,15 @@ func (all *Entries) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// GetStored requests segments with all their rows, and with the columns of a schema. See expr.Query.Stored.
+// GetStored requests descriptions of segments, including deleted rows, with the columns of one schema version. See
+// expr.Query.Stored.
 type GetStored struct {
 	Table    string   `json:"table"` // id
 	Schema   int      `json:"schema"`
 	Segments []string `json:"segments"`
 }
 
-// MaxStoredZones limits the segments of a GetStored, multiplied by the columns.
+// MaxStoredZones limits the number of segments times columns in a GetStored.
 const MaxStoredZones = 50_000
 
 // StoredList has the segments in the order of the request.
@@ -120,7 +122,7 @@ type StoredList struct {
 	Segments []Stored `json:"segments"`
 }
 
-// Stored is a segment with all its rows.
+// Stored describes a segment, including its deleted rows.
 type Stored struct {
 	Segment
 	Zones []Zone `json:"zones"` // of each column

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// View is a query with a name. Who reads the view reads the newest version of the tables in the query.
+// View is a named query. It always reads the newest versions of its tables.
 type View struct {
 	ID      string    `json:"id"`
 	Name    string    `json:"name"`
-	Columns []string  `json:"columns,omitempty"` // their names; nil: those of the query
+	Columns []string  `json:"columns,omitempty"` // column names; nil: the query's own names
 	Query   string    `json:"query"`
 	Created time.Time `json:"created"`
 	By      string    `json:"by,omitempty"` // clients that created it
 }
 
-// CreateView requests a new view. Views and tables share their names.
+// CreateView requests a new view. Views and tables share one namespace.
 type CreateView struct {
 	Name        string   `json:"name"`
 	Columns     []string `json:"columns,omitempty"`
@@ -30,7 +30,7 @@ type DropView struct {
 	IfExists bool   `json:"if_exists,omitempty"`
 }
 
-// CreateSchema requests a schema without tables. A schema with tables exists in any case.
+// CreateSchema requests an empty schema. A schema that has tables exists implicitly.
 type CreateSchema struct {
 	Name        string `json:"name"`
 	IfNotExists bool   `json:"if_not_exists,omitempty"`
@@ -43,14 +43,12 @@ type DropSchema struct {
 	IfExists bool   `json:"if_exists,omitempty"`
 }
 
-// IsDefaultSchema reports whether a schema has the tables that are in no other one: DuckDB calls it main, and
-// PostgreSQL public.
+// IsDefaultSchema reports whether name is the default schema: DuckDB calls it main, and PostgreSQL public.
 func IsDefaultSchema(name string) bool {
 	return strings.EqualFold(name, "main") || strings.EqualFold(name, "public")
 }
 
-// IsSystemSchema reports whether SQL engines have a schema or database of that name, so that it has no tables
-// of Tarn.
+// IsSystemSchema reports whether SQL engines reserve a schema or database name, so that it cannot contain Tarn tables.
 func IsSystemSchema(name string) bool {
 	name = strings.ToLower(name)
 	switch name {
@@ -60,8 +58,8 @@ func IsSystemSchema(name string) bool {
 	return strings.HasPrefix(name, "pg_")
 }
 
-// SplitName returns the schema and the rest of the name of a table: shop.orders is the table orders of the
-// schema shop. The schema is "" for the default one, which has all names without a dot.
+// SplitName splits a qualified table name: shop.orders is the table orders in the schema shop. A name without a dot is in the
+// default schema, which is returned as "".
 func SplitName(name string) (schema, table string) {
 	schema, table, _ = strings.Cut(name, ".")
 	if table == "" || IsDefaultSchema(schema) || IsSystemSchema(schema) {

@@ -43,7 +43,7 @@ type NodeName struct {
 	Force bool   `json:"force,omitempty"` // proceed even if rows are lost
 }
 
-// ReplaceNode moves or rebuilds the shards of a node on another one.
+// ReplaceNode moves the shards of a node to another node, or rebuilds them there if the old node has failed.
 type ReplaceNode struct {
 	Node string `json:"node"` // name or id of the old node
 	By   string `json:"by"`   // name or id of the new node

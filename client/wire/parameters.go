@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// sqlParts finds what can hide a parameter, and parameters: texts, names, comments, words, ? and $1.
+// sqlParts matches the parameters ? and $1, and the tokens that can hide them: strings, quoted names, comments and words.
 var sqlParts = regexp.MustCompile(`(?s)[eE]'(?:[^'\\]|''|\\.)*'|'(?:[^']|'')*'|"(?:[^"]|"")*"|--[^\n]*|/\*.*?\*/|\$\$.*?\$\$|[\pL_][\pL_0-9$]*|\?|\$[0-9]+`)
 
 // parts returns the parts of a statement that sqlParts finds, without comments, and brackets and commas.
@@ -35,7 +35,7 @@ func parts(text string) iter.Seq[string] {
 
 var partsAndBrackets = regexp.MustCompile(sqlParts.String() + `|[(),]`)
 
-// Bind puts values in the place of the parameters of a statement. These are either ? or $1, $2 and so on:
+// Bind replaces the parameters of a statement with values. Parameters are either ? or $1, $2 and so on:
 //
 //	Bind("SELECT * FROM t WHERE a = ? AND b < ?", "it's", 5)   // … a = 'it''s' AND b < 5
 //

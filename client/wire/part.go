@@ -18,14 +18,14 @@ type GetLayout struct {
 	Stored  int     `json:"stored,omitempty"` // see expr.Query.Stored
 }
 
-// Layout describes the rows that a version of a table has in a segment, block by block. The size of a file with these rows follows from it,
-// if the file is not compressed. It depends on nothing but the segment, its deleted rows and the columns of the table.
+// Layout describes the live rows of a segment in a table version, block by block. It determines the size of an uncompressed
+// file with these rows. It depends only on the segment, its deleted rows and the table's columns.
 type Layout struct {
 	Rows    []int             `json:"rows"`              // in each block
 	Columns []ColumnLayout    `json:"columns,omitempty"` // in the order of the schema
 	Text    []schema.TextSize `json:"text,omitempty"`    // of all values of each block
 
-	// Measured is set if the node had to read rows, so the answer is worth keeping.
+	// Measured is set if the node had to read rows, so the response is worth caching.
 	Measured bool `json:"measured,omitempty"`
 }
 
@@ -47,7 +47,7 @@ type LeafSize struct {
 	Values  int `json:"v,omitempty"` // entries that are not null
 	Bytes   int `json:"b,omitempty"` // of all values, if they are text
 
-	// The values of the dictionary, and their bytes; 0: the file has none.
+	// The number of dictionary values, and their bytes; 0: the file has no dictionary.
 	Distinct      int `json:"d,omitempty"`
 	DistinctBytes int `json:"db,omitempty"`
 }

@@ -12,7 +12,7 @@ var (
 	ActionCancel   = declare[CancelQuery, Canceled]("tarn.query.cancel", credential.Reader, once, "cancel a running query of the caller")
 )
 
-// Explanation is the plan of a query, with the amounts that it would read.
+// Explanation is the plan of a query, with the amount of data that it would read.
 type Explanation struct {
 	Query           string   `json:"query"`
 	Version         int64    `json:"version"`
@@ -45,7 +45,7 @@ type GetProgress struct {
 	ID string `json:"id"`
 }
 
-// Progress is how much of a running DoGet is done. Without a total, nothing is known.
+// Progress is the progress of a running DoGet. A zero Total means unknown.
 type Progress struct {
 	Rows  int64 `json:"rows"`  // read or skipped
 	Total int64 `json:"total"` // of the scans that have begun

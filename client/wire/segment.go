@@ -28,7 +28,7 @@ type Segment struct {
 	Path      string                  `json:"path"`               // on the node that has it
 	Archived  []string                `json:"archived,omitempty"` // the vaults that have its rows, which are on no disk
 
-	// The sizes of its files in other formats follow from these, with the columns of the version. nil: only its Layout tells.
+	// These fields and the table's columns determine the segment's size in other file formats. nil: request its Layout instead.
 	Blocks int                `json:"blocks,omitempty"`
 	Bounds *schema.FileBounds `json:"bounds,omitempty"` // of text columns and nested columns
 	Text   *schema.TextSize   `json:"text,omitempty"`   // of all values

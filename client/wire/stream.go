@@ -27,8 +27,7 @@ const (
 	// ReadAhead is the flow-control window of a result. It holds more than one message, so that
 	// the node can prepare the next one while the client reads.
 	ReadAhead = 4 << 20
-	// PutAhead is the flow-control window for all puts of a connection to a
-	// node, which does not count it as its memory.
+	// PutAhead is the flow-control window for all puts on a connection. It is outside the node's memory budget.
 	PutAhead = 1 << 20
 	// SocketBytes is the size of the buffer for one system call.
 	SocketBytes = 128 << 10

@@ -31,13 +31,12 @@ type CreateTable struct {
 	PartitionBy []string       `json:"partition_by,omitempty"` // text, see schema.ParseTransform
 	SortBy      []string       `json:"sort_by,omitempty"`      // column, or "column desc"
 	IfNotExists bool           `json:"if_not_exists,omitempty"`
-	Replace     bool           `json:"replace,omitempty"` // drops a table with this name, which can be brought back
+	Replace     bool           `json:"replace,omitempty"` // first drops a table with this name; UndropTable can restore it
 	Options     TableOptions   `json:"options,omitzero"`
 }
 
-// Auto is the default of two table options. As the scheme, it means that the scheme depends on
-// the size of the cluster. As the tier, it means that merged segments stay on the tier of
-// fresh ones.
+// Auto is the default of two table options. As Scheme, it chooses the scheme by cluster size. As Tier, it keeps merged segments
+// on the tier of fresh segments.
 const Auto = "auto"
 
 // TableOptions are the options of a table. Zero values mean the defaults.
@@ -58,8 +57,8 @@ type TableOptions struct {
 	// default is Auto.
 	Tier string `json:"tier,omitempty"`
 
-	// StoragePolicy says on which tier rows are, by their age, and when they are deleted; see package tiering/policy. The
-	// value Auto removes it. A table has either a policy or a Tier.
+	// StoragePolicy moves rows between tiers by age, and deletes old rows; see package tiering/policy. The value Auto removes
+	// it. A table has either a policy or a Tier.
 	StoragePolicy string `json:"storage_policy,omitempty"`
 
 	// Lookup lists columns with an index for single values, and Text lists columns with an
@@ -72,12 +71,12 @@ type TableOptions struct {
 	// means no change, and an empty list removes the key.
 	PrimaryKey []string `json:"primary_key,omitzero"`
 
-	// SequenceBy is a column of integers or times. Of several rows with one primary key, the one with the highest value
-	// wins, whenever it arrives. The value Auto removes the option.
+	// SequenceBy names an integer or time column. Among rows with the same primary key, the row with the highest value wins,
+	// regardless of arrival order. The value Auto removes the option.
 	SequenceBy string `json:"sequence_by,omitempty"`
 
-	// Noncanonical lists columns with integers that a file had in another form, such as
-	// 17850.0. Loads add to it. See Widen.Exact.
+	// Noncanonical lists the integer columns that a loaded file wrote in a non-canonical form, such as 17850.0. Loads add to
+	// it. See Widen.Exact.
 	Noncanonical []string `json:"noncanonical,omitempty"`
 }
 
@@ -95,33 +94,33 @@ type DropTable struct {
 	IfVersion int64  `json:"if_version,omitempty"`
 }
 
-// UndropTable brings back a dropped table, by its name or id.
+// UndropTable restores a dropped table, by its name or id.
 type UndropTable struct {
 	Name string `json:"name"`
-	As   string `json:"as,omitempty"` // its new name; default: the old one
+	As   string `json:"as,omitempty"` // new name; default: the old name
 }
 
-// RollbackTable gives a table the rows of an earlier version again.
+// RollbackTable rolls back a table to an earlier version.
 type RollbackTable struct {
 	Name string  `json:"name"`
 	To   expr.At `json:"to"`
 }
 
-// CloneTable creates a table with the rows, columns and options of another one. No row is copied.
+// CloneTable creates a zero-copy clone of a table, with its rows, columns and options.
 type CloneTable struct {
 	Name string  `json:"name"`
 	As   string  `json:"as"`          // name of the new table
 	At   expr.At `json:"at,omitzero"` // default: the newest version
 }
 
-// Diff asks for two versions of a table, to compare them with queries that have expr.Query.Except.
+// Diff resolves two versions of a table, which the client then compares with expr.Query.Except.
 type Diff struct {
 	Name string  `json:"name"`
 	From expr.At `json:"from"`
 	To   expr.At `json:"to,omitzero"` // default: the newest version
 }
 
-// DiffVersions has the versions that a Diff means.
+// DiffVersions has the resolved version numbers of a Diff.
 type DiffVersions struct {
 	Table string `json:"table"` // id
 	From  int64  `json:"from"`
@@ -181,12 +180,12 @@ func (s SchemaInfo) Schema() *schema.Schema { return &schema.Schema{ID: s.ID, Fi
 // TableList describes the newest version of every table, sorted by name.
 type TableList struct {
 	Tables  []TableInfo    `json:"tables"`
-	Views   []TableInfo    `json:"views,omitempty"`   // without their columns, which follow from those of the tables
-	Schemas []string       `json:"schemas,omitempty"` // all but the default one
-	Dropped []DroppedTable `json:"dropped,omitempty"` // that can be brought back, the last dropped first
+	Views   []TableInfo    `json:"views,omitempty"`   // without their columns, which depend on the tables
+	Schemas []string       `json:"schemas,omitempty"` // except the default schema
+	Dropped []DroppedTable `json:"dropped,omitempty"` // restorable tables, most recently dropped first
 }
 
-// DroppedTable is a table that can be brought back.
+// DroppedTable is a dropped table that can still be restored.
 type DroppedTable struct {
 	Name  string    `json:"name"`
 	ID    string    `json:"id"`
@@ -210,10 +209,10 @@ type Commit struct {
 	TotalRows int64     `json:"total_rows"` // in the table at this version
 	SchemaID  int       `json:"schema_id"`
 	Key       string    `json:"key,omitempty"` // idempotency key
-	By        string    `json:"by,omitempty"`  // clients that asked for it, as in "ana, etl"
+	By        string    `json:"by,omitempty"`  // clients that made the commit, as in "ana, etl"
 }
 
-// RolledBackTo returns the version whose rows a rollback has brought back; ok is false for other commits.
+// RolledBackTo returns the target version of a rollback; ok is false for other commits.
 func (c Commit) RolledBackTo() (version int64, ok bool) {
 	if c.Operation != "rollback" {
 		return 0, false
@@ -222,7 +221,7 @@ func (c Commit) RolledBackTo() (version int64, ok bool) {
 	return version, err == nil
 }
 
-// History lists the versions that retention keeps, oldest first.
+// History lists the retained versions of a table, oldest first.
 type History struct {
 	Commits []Commit `json:"commits"`
 }
@@ -248,7 +247,7 @@ type Rename struct {
 	To   string `json:"to"`
 }
 
-// Widen changes the type of a column to one that holds all its values; see schema.Widens.
+// Widen changes a column to a wider type that holds all its values; see schema.Widens.
 type Widen struct {
 	Column string `json:"column"`
 	Type   string `json:"type"`

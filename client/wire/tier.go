@@ -12,7 +12,7 @@ var (
 	ActionTierReport = declare[None, TierReport]("tarn.tier.report", credential.Reader, retry, "show the storage cost of each table")
 )
 
-// TierPlace is the segments of a partition that are on one tier and belong on one tier.
+// TierPlace summarizes the segments of a partition that have the same current tier and target tier.
 type TierPlace struct {
 	Table     string    `json:"table"`
 	Partition string    `json:"partition,omitempty"` // such as country=SE; "" for a table without partitions
@@ -21,11 +21,11 @@ type TierPlace struct {
 	Rows      int64     `json:"rows"`
 	Bytes     int64     `json:"bytes"` // of one copy, without parity
 	Tier      string    `json:"tier"`
-	Target    string    `json:"target"`            // the tier where it belongs; Tier if it stays
-	Reason    string    `json:"reason"`            // why it belongs there
-	Until     time.Time `json:"until,omitzero"`    // when its age changes that; zero: never
+	Target    string    `json:"target"`            // target tier; equals Tier if the segments stay
+	Reason    string    `json:"reason"`            // why the policy chooses the target
+	Until     time.Time `json:"until,omitzero"`    // when the target changes with age; zero: never
 	Expired   bool      `json:"expired,omitempty"` // all of its rows are to be deleted
-	Saves     float64   `json:"saves,omitempty"`   // in a month, once it is on Target
+	Saves     float64   `json:"saves,omitempty"`   // monthly saving after the move to Target
 }
 
 // TierList is the answer to ActionTiers.
@@ -47,9 +47,9 @@ type TierShare struct {
 // TierReport is the answer to ActionTierReport.
 type TierReport struct {
 	Shares []TierShare `json:"shares"`
-	Hot    float64     `json:"hot"` // what all of it would cost on the fastest tier
+	Hot    float64     `json:"hot"` // monthly cost if all data were on the fastest tier
 
-	// Prices are those of a TB and month by tier: the means of its disks that have a price.
+	// Prices has the mean price per TB and month of each tier's disks. Disks without a price do not count.
 	Prices map[string]float64 `json:"prices,omitempty"`
 
 	Free []string `json:"free,omitempty"` // ids of disks without a price

@@ -56,7 +56,7 @@ type Secret struct {
 // Revoke revokes a token or certificate by its id, serial number or name.
 type Revoke struct {
 	Name  string `json:"name"`
-	Force bool   `json:"force,omitempty"` // even if it is that of the last admin
+	Force bool   `json:"force,omitempty"` // even if it belongs to the last admin
 }
 
 // TokenList lists the access tokens, sorted by name.

@@ -13,7 +13,7 @@ type Transaction struct {
 	ID string `json:"id"`
 }
 
-// TransactionStep ends a transaction or deals with its savepoints.
+// TransactionStep commits or rolls back a transaction, or manages its savepoints.
 type TransactionStep struct {
 	ID        string `json:"id"`
 	Do        string `json:"do"`                  // one of the steps below

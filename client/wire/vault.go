@@ -15,18 +15,18 @@ var (
 	ActionRestoreRows = declare[RestoreRows, RestoredRows]("tarn.tier.restore", credential.Writer, retry, "restore archived rows temporarily")
 )
 
-// Vault is a vault of the cluster, as one of its nodes sees it.
+// Vault describes a registered vault, as seen from one node.
 type Vault struct {
 	Name      string `json:"name"`
 	Place     string `json:"place"` // a directory, or s3://BUCKET/PREFIX
 	Durable   bool   `json:"durable,omitempty"`
 	Encrypted bool   `json:"encrypted,omitempty"`
-	Problem   string `json:"problem,omitempty"`   // why its rows have to wait
-	Connected bool   `json:"connected"`           // the node that was asked reaches it
+	Problem   string `json:"problem,omitempty"`   // why rows cannot be copied to it now
+	Connected bool   `json:"connected"`           // reachable from the responding node
 	Rows      int64  `json:"rows"`                // archived rows
 	Bytes     int64  `json:"bytes"`               // of archived rows
 	Waiting   int64  `json:"waiting,omitempty"`   // bytes that are to be copied to it
-	Restoring int64  `json:"restoring,omitempty"` // bytes that somebody waits for
+	Restoring int64  `json:"restoring,omitempty"` // bytes of pending restores
 }
 
 // VaultList is the answer of ActionVaults.
@@ -34,27 +34,27 @@ type VaultList struct {
 	Vaults []Vault `json:"vaults"`
 }
 
-// AddVault makes a vault known to the cluster.
+// AddVault registers a vault with the cluster.
 type AddVault struct {
 	Name    string `json:"name"`
 	Place   string `json:"place"`
-	Durable bool   `json:"durable,omitempty"` // rows may be in this vault alone
+	Durable bool   `json:"durable,omitempty"` // the vault may hold the only copy of rows
 	Encrypt bool   `json:"encrypt,omitempty"`
-	Key     string `json:"key,omitempty"` // of a vault that was encrypted before; "" with Encrypt: a new one
+	Key     string `json:"key,omitempty"` // of an existing encrypted vault; "" with Encrypt: a new key
 }
 
 // AddedVault is the answer of ActionAddVault.
 type AddedVault struct {
 	Key     string `json:"key,omitempty"`     // without it, nobody can read the vault
-	Foreign bool   `json:"foreign,omitempty"` // it belongs to another cluster, so this one only reads it
+	Foreign bool   `json:"foreign,omitempty"` // the vault belongs to another cluster, and is read-only here
 }
 
-// RestoreRows brings archived rows back to the disks of the cluster for a time.
+// RestoreRows temporarily restores archived rows to the cluster's disks.
 type RestoreRows struct {
 	Table string        `json:"table"`
 	Where *expr.Expr    `json:"where,omitempty"` // nil: all rows
 	For   time.Duration `json:"for"`
-	Wait  bool          `json:"wait,omitempty"` // answer when the rows are there; otherwise at once
+	Wait  bool          `json:"wait,omitempty"` // respond only when the rows are restored
 }
 
 // RestoredRows is the answer of ActionRestoreRows.

@@ -90,7 +90,7 @@ func describeDisk(view *catalog.State, d *catalog.Disk, report health.Report) wi
 	return out
 }
 
-// setDisk executes a decision of an operator about a disk.
+// setDisk changes the state, tier or cost of a disk, or removes the disk.
 func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error) {
 	view, d, err := s.disk(ctx, req.ID)
 	if err != nil {
@@ -118,7 +118,7 @@ func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error
 		}
 		cmd = catalog.Command{Change: &catalog.RemoveDisk{Disk: d.ID}}
 	default:
-		return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown change %q of a disk", req.Change)
+		return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown disk operation %q", req.Change)
 	}
 
 	if _, err := propose(ctx, s.engine.Catalog, cmd); err != nil {
@@ -144,7 +144,7 @@ func findDisk(view *catalog.State, id string) (*catalog.Disk, error) {
 	return findID("disk", view.Topology.Disks(), id, func(d *catalog.Disk) string { return d.ID })
 }
 
-// addDisk makes a directory a disk of a running node.
+// addDisk adds a directory as a disk to a running node.
 func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.AddedDisk, err error) {
 	view, n, err := readNode(ctx, s.engine.Catalog, cmp.Or(req.Node, s.self))
 	if err != nil {
@@ -165,7 +165,7 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 	return wire.AddedDisk{ID: facts.ID}, err
 }
 
-// attachInto attaches a directory to a node: this one or another.
+// attachInto attaches a directory to the local node or to a remote node.
 func (s *disks) attachInto(ctx context.Context, view *catalog.State, id string, p peer.AttachDisk) (catalog.DiskFacts, error) {
 	if id == s.self {
 		return s.attachDisk(p)

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// exchange returns the nodes on which a scan of this node can run. A suspect runs on this node
-// alone, so that it cannot end others.
+// exchange returns the nodes over which a scan can be distributed. A suspect call (see wire.SuspectHeader) runs only locally,
+// so that it cannot crash other nodes.
 func (s *queries) exchange(ctx context.Context) scan.Exchange {
 	if s.peers == nil || isSuspect(ctx) || !mayAskOthers(ctx) {
 		return scan.Exchange{}
@@ -37,8 +37,8 @@ type locations struct {
 	meter *progress.Meter // of the query; nil: none
 }
 
-// minRemoteBytes is the size from which a segment may be scanned on another node although
-// this node has it, too. A smaller one is scanned before a remote answer arrives.
+// minRemoteBytes is the minimum size of a segment that is scanned remotely although this node has a copy. A smaller segment is
+// scanned locally in less than a round trip.
 const minRemoteBytes = 4 << 20
 
 // Place returns the node that should scan a segment; "" is this node. The choice is a
@@ -51,8 +51,7 @@ func (h *locations) Place(seg *catalog.Segment) string {
 	return h.named(chosen(nodes, seg.ID))
 }
 
-// Instead returns another node for the first of the segments, after others have failed;
-// "" is this node.
+// Instead returns a replacement node for the first segment after the nodes in failed have failed; "" is this node.
 func (h *locations) Instead(segments []*catalog.Segment, failed []string, _ error) string {
 	left := slices.DeleteFunc(h.of(segments[0].ID), func(node string) bool { return slices.Contains(failed, node) })
 	if len(left) == 0 || slices.Contains(left, h.self) {

@@ -22,7 +22,7 @@ type fallback struct {
 	sendTimeout time.Duration
 }
 
-// query has tarn-sqld run a statement that the engine has refused.
+// query runs a statement that the engine has rejected in tarn-sqld.
 func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, text string, refusal error, stream flight.FlightService_DoGetServer) error {
 	statement, node, err := s.beyondEngine(ctx, text, refusal)
 	if err != nil {
@@ -40,8 +40,8 @@ func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, text 
 	})
 }
 
-// compute has tarn-sqld run a statement with a value that the engine could not compute, such as a sum beyond 64 bits.
-// If tarn-sqld cannot do that either, the error of the engine is the one that the documentation explains.
+// compute retries a statement in tarn-sqld after the engine failed on a value, such as a sum beyond 64 bits. If tarn-sqld fails
+// too, compute returns the engine's error, which is documented.
 func (s *fallback) compute(ctx context.Context, end context.CancelCauseFunc, text string, failure error, stream flight.FlightService_DoGetServer) error {
 	if err := s.query(ctx, end, text, failure, stream); err != nil {
 		return failure
@@ -49,9 +49,9 @@ func (s *fallback) compute(ctx context.Context, end context.CancelCauseFunc, tex
 	return nil
 }
 
-// computeRows has tarn-sqld run a query over rows that are in no table.
+// computeRows runs a query in tarn-sqld over an Arrow stream of rows instead of a table.
 func (s *fallback) computeRows(text string, rows []byte, stream flight.FlightService_DoGetServer) error {
-	refusal := fault.Errorf(fault.Unsupported, "expressions in RETURNING and DO UPDATE SET").WithHint("name only columns there")
+	refusal := fault.Errorf(fault.Unsupported, "expressions in RETURNING and DO UPDATE SET").WithHint("use only plain column names in these clauses")
 	statement, node, err := s.beyondEngine(stream.Context(), text, refusal)
 	if err != nil {
 		return err
@@ -71,8 +71,8 @@ func (s *fallback) viewSchema(ctx context.Context, v *wire.View) ([]byte, error)
 	return s.relay.Schema(ctx, node, statement)
 }
 
-// beyondEngine returns the statement for tarn-sqld, and the node that has one, if the engine does not
-// support it. For all other errors, such as a lack of memory, it returns the refusal.
+// beyondEngine prepares a statement that the engine does not support, and finds a node with tarn-sqld. Other errors, such as a
+// lack of memory, are returned unchanged.
 func (s *fallback) beyondEngine(ctx context.Context, text string, refusal error) (_ wire.Statement, node string, _ error) {
 	e := fault.FromError(refusal)
 	known := e.Code == fault.InvalidArgument || e.Code == fault.Unsupported || e.Code == fault.TableNotFound || e.Code == fault.ColumnNotFound
@@ -81,8 +81,8 @@ func (s *fallback) beyondEngine(ctx context.Context, text string, refusal error)
 	}
 	if node, ok := s.relay.Find(ctx); ok {
 		if node != "" && !mayAskOthers(ctx) {
-			return wire.Statement{}, "", fault.Errorf(fault.Unsupported, "this statement needs tarn-sqld on the node of its transaction, because others do not know the changes of that").
-				WithHint("connect to node %s, which has one, or COMMIT first", node)
+			return wire.Statement{}, "", fault.Errorf(fault.Unsupported, "this statement needs tarn-sqld on the node of its transaction, because other nodes cannot see uncommitted changes").
+				WithHint("connect to node %s, which has tarn-sqld, or COMMIT first", node)
 		}
 		return wire.Statement{SQL: text, Refusal: e}, node, nil
 	}
@@ -92,7 +92,7 @@ func (s *fallback) beyondEngine(ctx context.Context, text string, refusal error)
 	return wire.Statement{}, "", refusal
 }
 
-// answerStatement runs a statement for a node that has no tarn-sqld. meter gets the rows that it reads.
+// answerStatement runs a statement for a node that has no tarn-sqld. meter counts the rows read.
 func (s *fallback) answerStatement(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error {
 	if s.relay == nil {
 		return fault.Errorf(fault.Unsupported, "this node has no tarn-sqld")

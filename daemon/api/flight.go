@@ -86,7 +86,7 @@ func (s *service) relayInfo(ctx context.Context, d *flight.FlightDescriptor, ref
 	}, nil
 }
 
-// DoGet executes the query of a ticket, or a statement of SQL.
+// DoGet runs the query or SQL statement in a ticket.
 func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
 	_, end := s.queries.meters.Begin(stream.Context())
 	defer end()
@@ -124,9 +124,8 @@ func (s *service) ListFlights(_ *flight.Criteria, stream flight.FlightService_Li
 	return nil
 }
 
-// Handshake accepts clients that insist on one. It checks nothing, because clients are
-// authenticated by certificate or token in each call, and a node without TLS listens only
-// on loopback.
+// Handshake supports clients that require a handshake. It checks nothing, because each call is authenticated by certificate or
+// token, and a node without TLS listens only on loopback.
 func (s *service) Handshake(stream flight.FlightService_HandshakeServer) error {
 	req, err := stream.Recv()
 	if err != nil {

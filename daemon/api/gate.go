@@ -46,7 +46,7 @@ func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	if err := s.checkStarted(info.FullMethod); err != nil {
 		return err
 	}
-	if info.FullMethod == doPut { // it locks work only while it works, because its streams may be idle
+	if info.FullMethod == doPut { // it locks work for each batch or load, because its stream may be idle
 		return handle(srv, stream)
 	}
 	leave, err := s.waitForTurn(stream.Context())
@@ -60,10 +60,10 @@ func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 }
 
 // ErrStarting is the error of calls that arrive before the node has started.
-var ErrStarting = fault.Errorf(fault.Unavailable, "the node is starting: it catches up with its cluster").WithHint("try again, or use another node")
+var ErrStarting = fault.Errorf(fault.Unavailable, "the node is starting: it is catching up with its cluster").WithHint("try again, or use another node")
 
-// checkStarted rejects clients until the start is complete. Other nodes are answered,
-// because their start may need this one.
+// checkStarted rejects clients until the node has started. Other nodes are served, because their own start may depend on this
+// node.
 func (s *gate) checkStarted(method string) error {
 	if s.ready() || strings.HasPrefix(method, "/"+peer.ServiceName+"/") {
 		return nil
@@ -71,8 +71,7 @@ func (s *gate) checkStarted(method string) error {
 	return ErrStarting
 }
 
-// waitForTurn waits until no other suspect runs, if the call is one. The caller must call
-// leave.
+// waitForTurn makes a suspect call wait until no other suspect call runs. The caller must call leave.
 func (s *gate) waitForTurn(ctx context.Context) (leave func(), err error) {
 	if !isSuspect(ctx) {
 		return func() {}, nil

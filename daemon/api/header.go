@@ -19,8 +19,8 @@ func headerOf(ctx context.Context, name string) string {
 	return values[0]
 }
 
-// userOf returns the user with whom a call shares memory and workers: the owner of its
-// token or certificate. A node calls for the user that it names.
+// userOf returns the user whose memory and worker quota a call uses: the owner of its token or certificate. A calling node
+// names the user in a header.
 func userOf(ctx context.Context) string {
 	caller, _ := auth.PrincipalOf(ctx)
 	if caller.Role != auth.Node {
@@ -29,13 +29,13 @@ func userOf(ctx context.Context) string {
 	return headerOf(ctx, wire.UserHeader)
 }
 
-// isSuspect reports whether a node ended while it worked on the same call. See wire.SuspectHeader.
+// isSuspect reports whether a node has died during an earlier attempt of this call. See wire.SuspectHeader.
 func isSuspect(ctx context.Context) bool { return headerOf(ctx, wire.SuspectHeader) != "" }
 
-// archivedOf says what becomes of archived rows in a query.
+// archivedOf returns the client's mode for archived rows; see wire.ArchivedHeader.
 func archivedOf(ctx context.Context) string { return headerOf(ctx, wire.ArchivedHeader) }
 
-// withArchived returns a context in which something else becomes of them than the client has said, also in tarn-sqld.
+// withArchived overrides the client's mode for archived rows, also in tarn-sqld.
 func withArchived(ctx context.Context, what string) context.Context {
 	headers, _ := metadata.FromIncomingContext(ctx)
 	headers = metadata.Join(headers)
@@ -49,13 +49,13 @@ func acceptedPages(ctx context.Context) format.Features {
 	return format.Features(wire.ParsePagesAccepted(md.Get(wire.PagesHeader)))
 }
 
-// mayAskOthers reports whether other nodes can take part in a call: only this one knows the changes of a transaction.
+// mayAskOthers reports whether other nodes can take part in a call. They cannot see the uncommitted changes of a transaction.
 func mayAskOthers(ctx context.Context) bool {
 	t := replica.TransactionOf(ctx)
 	return t == nil || len(t.Changes()) == 0
 }
 
-// checkWriter rejects a caller who may not write, or not any more.
+// checkWriter rejects a caller who lacks the writer role or was revoked during the call.
 func checkWriter(ctx context.Context) error {
 	return auth.CheckRole(ctx, auth.Writer, "a statement that changes tables")
 }

@@ -23,7 +23,7 @@ func (s *holds) register(h handlers) {
 	handle(h, wire.ActionReleaseHold, s.releaseHold)
 }
 
-// setHold sets or extends a legal hold. The disks get a checkpoint with it at once, so that a recovery has it, too.
+// setHold sets or extends a legal hold. It writes a checkpoint at once, so that the hold survives a recovery from disks.
 func (s *holds) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error) {
 	if _, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.SetHold)(&req)}); err != nil {
 		return wire.Hold{}, err
@@ -37,7 +37,7 @@ func (s *holds) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error
 	all := view.LegalHolds()
 	i := slices.IndexFunc(all, func(h wire.Hold) bool { return h.Name == req.Name })
 	if i < 0 {
-		return wire.Hold{}, fault.Errorf(fault.Conflict, "hold %q was released at once", req.Name)
+		return wire.Hold{}, fault.Errorf(fault.Conflict, "hold %q was released immediately after it was set", req.Name)
 	}
 	return all[i], nil
 }

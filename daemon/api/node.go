@@ -161,10 +161,10 @@ func findNode(view *catalog.State, name string) (*catalog.Node, error) {
 	return findID("node", view.Topology.Nodes(), name, func(n *catalog.Node) string { return n.ID })
 }
 
-// leastPrefix is the minimum length of a prefix, so that a typing error finds nothing.
+// leastPrefix is the minimum length of an id prefix, so that a typo matches nothing.
 const leastPrefix = 4
 
-// findID finds the object with an id, or the only one whose id has this prefix.
+// findID finds an object by its id or by a unique prefix of its id.
 func findID[T any](what string, all []T, id string, idOf func(T) string) (found T, err error) {
 	n := 0
 	for _, one := range all {
@@ -184,5 +184,5 @@ func findID[T any](what string, all []T, id string, idOf func(T) string) (found 
 		return found, fault.Errorf(fault.InvalidArgument, "there is no %s %q", what, id).WithHint("tarn %s list", what)
 	}
 
-	return found, fault.Errorf(fault.InvalidArgument, "%d %ss begin with %q", n, what, id).WithHint("use a longer prefix: tarn %s list", what)
+	return found, fault.Errorf(fault.InvalidArgument, "ambiguous id: %d %ss begin with %q", n, what, id).WithHint("use a longer prefix: tarn %s list", what)
 }

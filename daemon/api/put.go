@@ -57,7 +57,7 @@ func putOf(d *flight.FlightDescriptor) (*wire.Put, error) {
 	hint := "name the table as path, or send {\"put\":{\"table\":…}} as command"
 	switch {
 	case d == nil:
-		return nil, fault.Errorf(fault.InvalidArgument, "the stream does not say which table it is for").WithHint("%s", hint)
+		return nil, fault.Errorf(fault.InvalidArgument, "the stream names no target table").WithHint("%s", hint)
 	case d.Type == flight.DescriptorPATH && len(d.Path) == 1:
 		return &wire.Put{Table: d.Path[0], Mode: wire.ModeLoad}, nil
 	}
@@ -68,12 +68,12 @@ func putOf(d *flight.FlightDescriptor) (*wire.Put, error) {
 
 	var desc wire.Descriptor
 	if err := json.Unmarshal(d.Cmd, &desc); err != nil || desc.Put == nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "the stream does not say which table it is for").WithHint("%s", hint)
+		return nil, fault.Errorf(fault.InvalidArgument, "the stream names no target table").WithHint("%s", hint)
 	}
 	return desc.Put, checkPut(*desc.Put)
 }
 
-// putModes are the modes of a stream, and whether each of its batches can be a commit.
+// putModes reports for each stream mode whether it can commit each batch separately.
 var putModes = map[string]bool{
 	"": false, wire.ModeLoad: false, wire.ModeReplace: false, wire.ModeAppend: true, wire.ModeUpsert: true, wire.ModeDelete: true,
 }
@@ -84,11 +84,11 @@ func checkPut(put wire.Put) error {
 	case !known:
 		return fault.Errorf(fault.InvalidArgument, "unknown mode %q; known: load, append, upsert, delete, replace", put.Mode)
 	case put.Each && !hasEach:
-		return fault.Errorf(fault.InvalidArgument, "mode %q is one commit for all batches", put.Mode)
+		return fault.Errorf(fault.InvalidArgument, "mode %q cannot commit each batch separately", put.Mode)
 	case put.SequenceBy != "" && put.Mode != wire.ModeUpsert && put.Mode != wire.ModeDelete:
-		return fault.Errorf(fault.InvalidArgument, "mode %q has no sequence; only %q and %q have", put.Mode, wire.ModeUpsert, wire.ModeDelete)
+		return fault.Errorf(fault.InvalidArgument, "mode %q does not support a sequence column; only %q and %q do", put.Mode, wire.ModeUpsert, wire.ModeDelete)
 	case put.Where != "" && put.Mode != wire.ModeReplace:
-		return fault.Errorf(fault.InvalidArgument, "mode %q has no condition; only %q has", put.Mode, wire.ModeReplace)
+		return fault.Errorf(fault.InvalidArgument, "mode %q does not support a WHERE condition; only %q does", put.Mode, wire.ModeReplace)
 	}
 	return nil
 }
@@ -154,7 +154,7 @@ func (s *writes) load(stream *verifiedStream, rows *receive.Rows, put *wire.Put)
 		if meta := rows.Metadata(); len(meta) > 0 && batch.NumRows() == 0 {
 			end = &wire.LoadEnd{}
 			if err := json.Unmarshal(meta, end); err != nil {
-				return fault.Errorf(fault.InvalidArgument, "the end of the load is not valid: %w", err)
+				return fault.Errorf(fault.InvalidArgument, "the end-of-load metadata is not valid: %w", err)
 			}
 			continue
 		}

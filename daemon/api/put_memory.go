@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// putMemory is the memory for the rows of all incoming streams of a node: for messages, and as
-// much again for what Arrow's reader makes of them.
+// putMemory is the memory budget of all incoming streams of a node: limit bytes for messages, and limit bytes for decoded
+// batches.
 type putMemory struct {
 	limit    int64
 	messages *receive.Memory
@@ -27,8 +27,7 @@ func (m *putMemory) stream(from flight.FlightService_DoPutServer) *verifiedStrea
 	return &verifiedStream{FlightService_DoPutServer: from, node: m, memory: wire.NewSharedBudget(m.limit, &m.decoded), kept: map[int64]int64{}}
 }
 
-// verifiedStream rejects invalid messages before Arrow's reader sees them, because that
-// trusts every length in them.
+// verifiedStream rejects invalid messages before Arrow's reader sees them, because the reader trusts every length field.
 type verifiedStream struct {
 	flight.FlightService_DoPutServer
 	node   *putMemory
@@ -57,7 +56,7 @@ func (s *verifiedStream) Recv() (*flight.FlightData, error) {
 	}
 
 	if m.BodyBytes < 0 || m.BodyBytes > int64(len(d.GetDataBody())) {
-		return nil, fault.Errorf(fault.BadInput, "a message announces a body of %d bytes and has %d", m.BodyBytes, len(d.GetDataBody()))
+		return nil, fault.Errorf(fault.BadInput, "a message declares a body of %d bytes but has %d", m.BodyBytes, len(d.GetDataBody()))
 	}
 
 	if m.IsDictionary {
@@ -67,8 +66,8 @@ func (s *verifiedStream) Recv() (*flight.FlightData, error) {
 	return d, err
 }
 
-// A schema consists of a few tables for each field, nested ones included. Arrow's reader keeps
-// up to tableBytes for each of them.
+// A schema message has a few FlatBuffers tables for each field, including nested fields. Arrow's reader keeps up to tableBytes
+// for each table.
 const (
 	tableBytes      = 512
 	maxSchemaTables = 50 * maxColumns
@@ -98,7 +97,7 @@ func (s *verifiedStream) keep(m wire.Message, size int64) error {
 	}
 	if !s.node.messages.Keep(size) {
 		return fault.Errorf(fault.LimitExceeded, "the node has no memory for a dictionary of %d bytes while other streams are running", size).
-			WithHint("send plain columns, or fewer streams at once")
+			WithHint("send columns without dictionary encoding, or fewer streams at once")
 	}
 	s.kept[m.DictionaryID] += size
 	return nil

@@ -49,7 +49,8 @@ func (s *queries) register(h handlers) {
 	}
 }
 
-// query sends the rows of a query within a statement. refusal is why the engine cannot run it; nil: it may.
+// query sends the rows of a query within a statement. refusal is the reason why the engine cannot run the query; nil: try the
+// engine.
 func (s *queries) query(text string, refusal error, stream flight.FlightService_DoGetServer) error {
 	if refusal == nil {
 		return s.read(&flight.Ticket{Ticket: []byte(text)}, stream)
@@ -66,7 +67,7 @@ func (s *queries) read(t *flight.Ticket, stream flight.FlightService_DoGetServer
 	again := false
 	parse := func() (*expr.Query, error) {
 		q, err := ticketQuery(t)
-		again = err == nil && q.At != (expr.At{}) // who names a version may read more of it
+		again = err == nil && q.At != (expr.At{}) // a pinned version may be read again
 		return q, err
 	}
 	p, q, err := s.planRequest(ctx, len(t.GetTicket()), parse, end)
@@ -96,7 +97,7 @@ func (s *queries) read(t *flight.Ticket, stream flight.FlightService_DoGetServer
 	return err
 }
 
-// rows runs a query for this node itself, with the memory and the share of the caller.
+// rows runs an internal query within the caller's quota.
 func (s *queries) rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		ctx, end := context.WithCancelCause(ctx)

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// plan plans a query. The returned query names the version that it reads. evict ends the call
-// if others need the memory of the query; nil if it is not run.
+// plan plans a query. The returned query is pinned to the version that it reads. evict cancels the call if other queries need
+// its memory; nil if the plan will not be run.
 func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*scan.Plan, *expr.Query, error) {
 	if err := scan.Check(q); err != nil {
 		return nil, nil, err
@@ -39,7 +39,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	return p, &fixed, err
 }
 
-// restored plans a query that needs archived rows again, after they were restored if the client wants that.
+// restored plans a query again that needs archived rows. It first restores these rows if the client has requested that.
 func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options, needed *scan.ArchivedError) (*scan.Plan, error) {
 	if archivedOf(ctx) == wire.ArchivedRestore {
 		if err := checkWriter(ctx); err != nil {
@@ -64,9 +64,8 @@ func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options
 	return p, err
 }
 
-// scanOptions returns the limits of a query: it may use all memory for queries, as long
-// as others do not need it. evict ends its call; see quota.Config. A suspect has a small
-// part of the memory for itself.
+// scanOptions returns the limits of a query. It may use all query memory until other queries need some; then evict cancels it
+// (see quota.Config). A suspect call gets a small separate pool.
 func (s *queries) scanOptions(ctx context.Context, evict func(error)) scan.Options {
 	opts := scan.Options{MemoryBytes: s.scanMemory.Limit(), Pool: s.scanMemory, User: userOf(ctx), Evict: evict, Meter: s.meters.Of(ctx)}
 	if isSuspect(ctx) {
@@ -76,11 +75,11 @@ func (s *queries) scanOptions(ctx context.Context, evict func(error)) scan.Optio
 	return opts
 }
 
-// shortRequest is the size of a request that is planned at once.
+// shortRequest is the maximum size of a request that is planned without waiting.
 const shortRequest = 4 << 10
 
-// awaitPlanning lets long requests wait for each other, because hundreds of them at once would
-// leave no time for anything else. The caller calls done when the query is planned.
+// awaitPlanning limits how many long requests are planned concurrently, because hundreds would starve all other work. Call done
+// when the query is planned.
 func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err error) {
 	if size <= shortRequest {
 		return func() {}, nil
@@ -93,7 +92,7 @@ func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err
 	}
 }
 
-// planRequest parses and plans a request of so many bytes.
+// planRequest parses and plans a request. size is its length in bytes.
 func (s *queries) planRequest(ctx context.Context, size int, parse func() (*expr.Query, error), evict func(error)) (*scan.Plan, *expr.Query, error) {
 	done, err := s.awaitPlanning(ctx, size)
 	if err != nil {

@@ -29,16 +29,16 @@ func (s *queries) progress(_ context.Context, req wire.GetProgress) (wire.Progre
 	return wire.Progress{Rows: done, Total: total}, nil
 }
 
-// running are the DoGet calls that clients can cancel by id. The zero value has none.
+// running tracks the DoGet calls that clients can cancel by id. The zero value is ready for use.
 type running struct {
 	mu    sync.Mutex
 	calls map[callID]*context.CancelCauseFunc
 }
 
-// callID has the user, so that nobody can cancel the calls of others.
+// callID includes the user, so that users can cancel only their own calls.
 type callID struct{ user, statement string }
 
-// enter returns a context that cancel ends, if the call of ctx has an id. The caller must call leave.
+// enter registers a call that has a statement id, and returns its cancelable context. The caller must call leave.
 func (r *running) enter(ctx context.Context) (_ context.Context, leave func()) {
 	id := callID{userOf(ctx), headerOf(ctx, wire.StatementHeader)}
 	if id.statement == "" {
@@ -63,7 +63,7 @@ func (r *running) enter(ctx context.Context) (_ context.Context, leave func()) {
 	}
 }
 
-// cancel reports whether there was such a call.
+// cancel cancels a call, and reports whether it was running.
 func (r *running) cancel(id callID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -63,18 +63,16 @@ func (s *disks) attachFor(ctx context.Context, view *catalog.State, old *catalog
 	return at, facts, err
 }
 
-// CheckReplacementSize rejects a replacement that is too small for the shards on the old
-// disk, in bytes.
+// CheckReplacementSize rejects a replacement disk that is too small for the shards of the old disk. held and has are in bytes.
 func CheckReplacementSize(old string, held, has int64) error {
 	if has == 0 || held == 0 || held < has/20*18 {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "disk %s holds %s, and its replacement has %s", old, health.Bytes(held), health.Bytes(has)).
-		WithHint("take a larger one, or spread it over others: tarn disk drain %s", old)
+	return fault.Errorf(fault.Conflict, "disk %s holds %s, but its replacement has only %s", old, health.Bytes(held), health.Bytes(has)).
+		WithHint("use a larger disk, or move the shards to several disks: tarn disk drain %s", old)
 }
 
-// freeBytes returns the size of a disk without the shards that it has already; 0 if the
-// size is unknown.
+// freeBytes returns the size of a disk minus its existing shards; 0 if the size is unknown.
 func freeBytes(held map[string]repair.Held, by catalog.DiskFacts) int64 {
 	if by.Bytes <= 0 {
 		return 0
@@ -129,8 +127,8 @@ func (s *nodes) replaceNode(ctx context.Context, req wire.ReplaceNode) (wire.Non
 	return wire.None{}, nil
 }
 
-// pairDisks chooses a replacement for each disk of a node from the disks of another: of
-// the same tier, by size. One disk may replace several.
+// pairDisks assigns each disk of the old node a replacement on the new node, matched by tier and size. One disk may replace
+// several.
 func pairDisks(view *catalog.State, old, by *catalog.Node) (all []catalog.ReplaceDisk, err error) {
 	fresh := map[string][]*catalog.Disk{}
 	next := map[string]int{}

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// maxRequest limits a request in JSON, a query or an action, in bytes.
+// maxRequest is the maximum size of a JSON query or action, in bytes.
 const maxRequest = 16 << 20
 
 // maxElements limits the commas in a request in JSON. An element such as null or "" has a few bytes
@@ -41,7 +41,7 @@ func queryOf(d *flight.FlightDescriptor) (*expr.Query, error) {
 	}
 	if d.Type == flight.DescriptorPATH {
 		if len(d.Path) != 1 {
-			return nil, fault.Errorf(fault.InvalidArgument, "a path of %d elements: want one, the table", len(d.Path))
+			return nil, fault.Errorf(fault.InvalidArgument, "the descriptor path has %d elements; want only the table name", len(d.Path))
 		}
 		return &expr.Query{Table: d.Path[0]}, nil
 	}
@@ -74,7 +74,7 @@ func parseCommand(cmd []byte) (*expr.Query, error) {
 	return nil, fault.Errorf(fault.InvalidArgument, "the command holds neither a query nor SQL")
 }
 
-// parseAt parses SQL. A snapshot other than zero replaces the one in the text.
+// parseAt parses SQL. A non-zero at overrides AS OF in the text.
 func parseAt(text string, at expr.At) (*expr.Query, error) {
 	q, err := sql.Parse(text)
 	if err == nil && at != (expr.At{}) {
@@ -108,7 +108,7 @@ func ticketQuery(t *flight.Ticket) (*expr.Query, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal([]byte(text), &ticket); err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "the ticket is not valid: %w", err).WithHint("get one with GetFlightInfo")
+		return nil, fault.Errorf(fault.InvalidArgument, "the ticket is not valid: %w", err).WithHint("get a ticket with GetFlightInfo")
 	}
 	return &ticket.Query, nil
 }

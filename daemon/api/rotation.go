@@ -68,9 +68,9 @@ func (s *rotation) rekey(ctx context.Context, _ wire.None) (wire.None, error) {
 	return wire.None{}, nil
 }
 
-// rotateAuthority replaces the authority of the cluster and the keys of all nodes. The first call
-// creates the new authority, from which clients get certificates. The last call, with Finish, does
-// the rest. After an interruption the next call goes on, because the catalog has the step.
+// rotateAuthority replaces the certificate authority (CA) and the keys of all nodes. The first call creates the new CA, which
+// then issues client certificates. A call with Finish completes the rotation. An interrupted rotation resumes, because the
+// catalog records the current step.
 func (s *rotation) rotateAuthority(ctx context.Context, req wire.RotateAuthority) (out wire.Rotation, err error) {
 	t, err := trustState(ctx, s.catalog)
 	if err != nil {
@@ -79,7 +79,7 @@ func (s *rotation) rotateAuthority(ctx context.Context, req wire.RotateAuthority
 
 	switch {
 	case req.Finish && t.Rotation == auth.RotateNot:
-		return out, fault.Errorf(fault.Conflict, "the cluster has no new authority yet, or the old one was already removed").
+		return out, fault.Errorf(fault.Conflict, "no rotation of the certificate authority is in progress").
 			WithHint("tarn cluster rotate-authority")
 	case req.Finish:
 		return out, s.finishRotation(ctx, t, req.Force)
@@ -156,11 +156,11 @@ func outdatedClients(old []auth.Certificate) error {
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	return fault.Errorf(fault.Conflict, "these clients would be refused, because their certificates are of the old authority: %s", strings.Join(names, ", ")).
+	return fault.Errorf(fault.Conflict, "these clients would be refused, because their certificates were issued by the old authority: %s", strings.Join(names, ", ")).
 		WithHint("tarn cluster cert issue %s --role ROLE --out FILE; to refuse them: tarn cluster rotate-authority --finish --force", names[0])
 }
 
-// checkAllUp returns an error if a node is not up, except lost ones.
+// checkAllUp returns an error if any node is neither up nor lost.
 func (s *rotation) checkAllUp() error {
 	for _, node := range s.catalog.View().Topology.Nodes() {
 		if node.State != catalog.NodeUp && node.State != catalog.NodeLost {
@@ -173,17 +173,17 @@ func (s *rotation) checkAllUp() error {
 
 // untilKeys waits until all nodes have the keys of the catalog at an index; see peer.Pong.
 func (s *rotation) untilKeys(ctx context.Context, index uint64) error {
-	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Keys >= index }, "has not taken over the new authority; the old one is still trusted")
+	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Keys >= index }, "has not adopted the new certificate authority; the old authority is still trusted")
 }
 
 // untilApplied waits until all nodes, except lost ones, have applied the catalog up to a
 // log index.
 func (s *rotation) untilApplied(ctx context.Context, index uint64) error {
-	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Index >= index }, "has not received the new key; the old one is still valid")
+	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Index >= index }, "has not received the new key; the old key is still valid")
 }
 
-// untilNodes waits until all nodes, except lost ones, answer as wanted. otherwise says what the
-// first one that does not has missed.
+// untilNodes waits until the ping response of every node, except lost nodes, satisfies wanted. otherwise is the error text for
+// a node that times out.
 func (s *rotation) untilNodes(ctx context.Context, wanted func(peer.Pong) bool, otherwise string) error {
 	ctx, cancel := context.WithTimeout(ctx, rekeyStep)
 	defer cancel()

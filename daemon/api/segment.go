@@ -62,8 +62,8 @@ func (s *segments) segments(ctx context.Context, req wire.GetTable) (wire.Segmen
 	return list, nil
 }
 
-// committed returns the commit time of a version. For a version that has expired, it is
-// that of the next one that is kept; before the first one it is zero.
+// committed returns the commit time of a version. For an expired version it returns the time of the next retained version, or
+// zero if the version precedes the whole history.
 func committed(history []catalog.Commit, v catalog.Version) (at time.Time) {
 	if v < history[0].Version {
 		return at
@@ -101,7 +101,7 @@ func (s *segments) keepVersions(ctx context.Context, req wire.KeepVersions) (wir
 	}
 	for _, v := range req.Versions {
 		at := expr.At{Table: v.Table, Version: v.Version}
-		if t, err := access.Resolve(ctx, s.engine.Catalog.View(), "", at, access.Pin); err == nil { // else it is too late
+		if t, err := access.Resolve(ctx, s.engine.Catalog.View(), "", at, access.Pin); err == nil { // otherwise the version has already expired
 			s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true)
 		}
 	}

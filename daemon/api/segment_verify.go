@@ -70,7 +70,7 @@ func (s *segments) verifySegment(ctx context.Context, seg *catalog.Segment) erro
 
 	copies := at.DataCopies()
 	if len(copies) == 0 {
-		return errors.New("it is lost: no disk has it")
+		return errors.New("the segment is lost: no disk has a copy")
 	}
 
 	var errs []error

@@ -20,7 +20,7 @@ import (
 // maxSend limits a sent message, because many clients accept at most 4 MiB.
 const maxSend = 3 << 20
 
-// suspectSendTimeout is SendTimeout for suspects, because others wait for their turn.
+// suspectSendTimeout is the send timeout of suspect calls. It is short, because they run one at a time.
 const suspectSendTimeout = 10 * time.Second
 
 // sendTimeout returns the time limit for each send of a call.
@@ -41,10 +41,9 @@ type sender struct {
 	timer   *time.Timer
 }
 
-// sendRows calls run, which sends rows on the stream of a call, and returns its error. end
-// is the function that cancels ctx. If the node ends the call with it, because a send takes longer than
-// timeout or because others need the memory, then sendRows returns early. The caller must end
-// the gRPC call at once, which unblocks the send and run.
+// sendRows calls run, which sends rows on the stream of a call, and returns its error. end cancels ctx. If the node calls end,
+// because a send exceeds timeout or other queries need the memory, sendRows returns early. The caller must then end the gRPC
+// call at once, which unblocks the send and run.
 func sendRows(ctx context.Context, end context.CancelCauseFunc, timeout time.Duration, run func(*sender) error) error {
 	s := &sender{timeout: timeout}
 	s.timer = time.AfterFunc(timeout, func() {
@@ -108,7 +107,7 @@ func sendBatch(w *wire.BatchWriter, batch arrow.RecordBatch) error {
 	return nil
 }
 
-// versioned sends the version of a table with the first message about its rows. Before, another engine may answer.
+// versioned sends the table version as a header with the first message. Until then, the query can still fall back to tarn-sqld.
 type versioned struct {
 	stream  flight.FlightService_DoGetServer
 	version int64

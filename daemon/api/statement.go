@@ -36,7 +36,7 @@ type statements struct {
 	checkLogSpace func() error
 }
 
-// change runs a statement of SQL that changes tables, and sends how many rows it has written.
+// change runs a SQL statement that changes tables, and sends its row count or its RETURNING rows.
 func (s *statements) change(text string, stream flight.FlightService_DoGetServer) error {
 	ctx, sent, err := statementOf(stream.Context(), text)
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *statements) change(text string, stream flight.FlightService_DoGetServer
 	kept := int64(0)
 	defer func() { s.memory.messages.Unkeep(kept) }()
 	wanted := ctx
-	if c.Modified() != "" { // without some rows it would be another change, and while it holds off merges, no rows can come back
+	if c.Modified() != "" { // skipping archived rows would change the result, and they cannot be restored while the statement blocks merges
 		ctx = withArchived(ctx, wire.ArchivedFail)
 	}
 	node := s.runner(ctx)
@@ -73,7 +73,7 @@ func (s *statements) change(text string, stream flight.FlightService_DoGetServer
 			receipt, err = node.Run(ctx, c, sent)
 			continue
 		}
-		receipt, err = node.Run(wanted, c, sent) // tarn-sqld asks for the rows, and they are there by now
+		receipt, err = node.Run(wanted, c, sent) // tarn-sqld requests the rows, which are restored by now
 	}
 	if err != nil {
 		return s.orHeld(ctx, c.Modified(), err)
@@ -86,7 +86,7 @@ func (s *statements) change(text string, stream flight.FlightService_DoGetServer
 	if err != nil {
 		return err
 	}
-	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, "0")); err != nil { // a version would be for reading the result again
+	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, "0")); err != nil { // no version, because the result cannot be read again
 		return err
 	}
 	ctx, end := context.WithCancelCause(ctx)
@@ -119,7 +119,7 @@ func (s *statements) runner(ctx context.Context) *statement.Node {
 	}
 }
 
-// orHeld returns the refusal of a legal hold for a change that fails because rows of its table are archived. To bring them back would not
+// orHeld replaces an error about archived rows with a legal hold error if these rows are held, because restoring them would not
 // help.
 func (s *statements) orHeld(ctx context.Context, table string, err error) error {
 	needed, is := errors.AsType[*scan.ArchivedError](err)
@@ -131,21 +131,21 @@ func (s *statements) orHeld(ctx context.Context, table string, err error) error 
 	if unknown != nil || t.ID != needed.Table {
 		return err
 	}
-	return cmp.Or(view.CheckHeld(t.ID, needed.Segments), error(fault.FromError(err).WithHint("bring them back: tarn tier restore %s --for 7d; or: --archived=restore", table)))
+	return cmp.Or(view.CheckHeld(t.ID, needed.Segments), error(fault.FromError(err).WithHint("restore the archived rows: tarn tier restore %s --for 7d; or: --archived=restore", table)))
 }
 
-// statementOf returns the id of a statement, which the client has sent in the text or in a header. The
-// returned context has the header in any case.
+// statementOf returns the statement id that the client has sent in the text or in a header. The returned context always has the
+// id as a header.
 func statementOf(ctx context.Context, text string) (context.Context, wire.Sent, error) {
 	id := cmp.Or(wire.MarkedStatement(text), headerOf(ctx, wire.StatementHeader))
 	if id == "" { // the client will not send the statement again
 		return ctx, wire.Sent{}, nil
 	}
-	if err := catalog.CheckText("id of the statement", id, catalog.MaxIDBytes); err != nil {
+	if err := catalog.CheckText("statement id", id, catalog.MaxIDBytes); err != nil {
 		return ctx, wire.Sent{}, err
 	}
 
-	waited, _ := time.ParseDuration(headerOf(ctx, wire.WaitedHeader)) // there is none with the first try
+	waited, _ := time.ParseDuration(headerOf(ctx, wire.WaitedHeader)) // absent in the first attempt
 	md, _ := metadata.FromIncomingContext(ctx)
 	md = md.Copy()
 	md.Set(wire.StatementHeader, id)
@@ -190,7 +190,7 @@ func (s *statements) queryUnheld(text string, _ error, out flight.FlightService_
 			q.Segments = append(q.Segments, seg.ID.String())
 		}
 	}
-	if len(q.Segments) == 0 { // which would mean all of them
+	if len(q.Segments) == 0 { // an empty list would mean all segments
 		q.Limit = new(int64)
 	}
 	ticket, err := json.Marshal(wire.Ticket{Query: *q})

@@ -23,7 +23,7 @@ func (s *stripes) register(h handlers) {
 	handle(h, wire.ActionRetry, s.retryQuarantined)
 }
 
-// maxStripes limits the stripes in one answer.
+// maxStripes is the maximum number of stripes in a response.
 const maxStripes = 500
 
 // stripes returns stripes and the disks of their shards, by id or by table.
@@ -31,7 +31,7 @@ func (s *stripes) stripes(ctx context.Context, req wire.GetStripes) (wire.Stripe
 	view := s.newestState(ctx)
 	switch {
 	case (req.ID == "") == (req.Table == ""):
-		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "give either the id of a stripe or a table")
+		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "specify either a stripe id or a table")
 	case req.ID != "":
 		return stripeOf(ctx, view, req.ID)
 	}
@@ -169,8 +169,8 @@ func (s *stripes) retryQuarantined(ctx context.Context, _ wire.None) (wire.None,
 	return wire.None{}, err
 }
 
-// newestState returns the newest state of the catalog, or that of this node if there is
-// no majority, because that is when operators look.
+// newestState returns the newest catalog state. Without a quorum it returns the local state, because operators inspect stripes
+// during outages.
 func (s *stripes) newestState(ctx context.Context) *catalog.State {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()

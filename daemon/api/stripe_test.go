@@ -25,7 +25,7 @@ func TestStripeStates(t *testing.T) {
 			at.Group.Slots[0] = catalog.Slot{Disk: "d2", From: "d1"}
 		},
 		"away": func(at *catalog.Location) { at.Group.Slots[0].Disk = "d2" },
-		"parked why": func(at *catalog.Location) {
+		"quarantined why": func(at *catalog.Location) {
 			at.Missing = 1
 			at.Quarantined = []catalog.Quarantined{{Slot: 0, Reason: "why"}}
 		},

@@ -93,15 +93,14 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	if r.Table == nil { // a view has another name now
+	if r.Table == nil { // a view was renamed
 		return wire.TableInfo{Name: req.RenameTo}, nil
 	}
 
 	return tableInfo(r.Table), nil
 }
 
-// proposeAlter changes a table. Before it gets another primary key, its rows are checked, and again if others add rows
-// meanwhile.
+// proposeAlter changes a table. It checks a new primary key for uniqueness first, and retries if rows are added concurrently.
 func (s *tables) proposeAlter(ctx context.Context, req wire.AlterTable) (catalog.Result, error) {
 	const tries = 10
 	for try := 1; ; try++ {
@@ -117,7 +116,7 @@ func (s *tables) proposeAlter(ctx context.Context, req wire.AlterTable) (catalog
 	}
 }
 
-// checkNewKey checks that a new primary key is unique, and sets KeysAt. It reports whether there is a new one.
+// checkNewKey checks that a new primary key is unique, and sets KeysAt. It reports whether the request sets a new key.
 func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) (bool, error) {
 	req.KeysAt = 0
 	if req.Options == nil || len(req.Options.PrimaryKey) == 0 {
@@ -134,7 +133,7 @@ func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) (bool, e
 	}
 	req.KeysAt = int64(t.Version)
 	if slices.ContainsFunc(t.Segments(), func(seg *catalog.Segment) bool { return seg.IsArchived() }) {
-		return false, fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("bring them back: tarn tier restore %s --for 7d", t.Name)
+		return false, fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
 	}
 	return true, s.engine.Ingester().CheckKey(ctx, t, req.Options.PrimaryKey)
 }
@@ -158,7 +157,7 @@ func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, 
 	return wire.None{}, err
 }
 
-// undropTable brings back a dropped table.
+// undropTable restores a dropped table.
 func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.TableInfo, error) {
 	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
 		return wire.TableInfo{}, err
@@ -171,7 +170,7 @@ func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.Ta
 	return tableInfo(r.Table), nil
 }
 
-// rollbackTable gives a table the rows of an earlier version again.
+// rollbackTable rolls back a table to an earlier version.
 func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wire.TableInfo, error) {
 	before, err := resolve(ctx, s.engine.Catalog, req.Name, req.To, access.Write)
 	if err != nil {
@@ -185,7 +184,7 @@ func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wir
 	return tableInfo(r.Table), nil
 }
 
-// cloneTable creates a table with the rows of another one.
+// cloneTable creates a zero-copy clone of a table.
 func (s *tables) cloneTable(ctx context.Context, req wire.CloneTable) (wire.TableInfo, error) {
 	if err := access.Authorize(ctx, req.As, access.Alter); err != nil {
 		return wire.TableInfo{}, err

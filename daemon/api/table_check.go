@@ -15,11 +15,11 @@ import (
 // Limits of a table, because the catalog processes its whole definition in each change.
 const (
 	maxColumns = 10_000
-	maxKeys    = 64    // of partitioning, and of sorting
+	maxKeys    = 64    // partition expressions, sort keys or primary key columns
 	maxIndexed = 1_000 // columns
 	maxDoc     = 4_000 // bytes of a column's description
 
-	// maxHistory limits the columns of all former schemas of a table together. They are kept.
+	// maxHistory limits the total number of columns in all schema versions of a table, because the catalog keeps them all.
 	maxHistory = 2_000_000
 )
 
@@ -31,10 +31,10 @@ func checkTable(req wire.CreateTable) error {
 	}{
 		{"columns", len(req.Fields), maxColumns}, {"partition expressions", len(req.PartitionBy), maxKeys}, {"sort keys", len(req.SortBy), maxKeys},
 		{"lookup keys", len(req.Options.Lookup), maxIndexed}, {"text columns", len(req.Options.Text), maxIndexed},
-		{"columns of the primary key", len(req.Options.PrimaryKey), maxKeys},
+		{"primary key columns", len(req.Options.PrimaryKey), maxKeys},
 	} {
 		if c.n > c.most {
-			return fault.Errorf(fault.LimitExceeded, "a table of %d %s; the limit is %d", c.n, c.what, c.most)
+			return fault.Errorf(fault.LimitExceeded, "the table has %d %s; the limit is %d", c.n, c.what, c.most)
 		}
 	}
 
@@ -64,8 +64,8 @@ func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
 // changesColumns reports whether a change makes a new schema.
 func changesColumns(req wire.AlterTable) bool { return req.Options == nil && req.RenameTo == "" }
 
-// checkRoom rejects a new schema or view of so many bytes if the definitions of all tables and views would
-// take more than a quarter of the memory. Every node holds them all the time, also after a restart.
+// checkRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the memory
+// limit. Every node keeps all definitions in memory.
 func (s *tables) checkRoom(bytes int64) error {
 	most := s.memoryLimit / 4
 	if s.engine.Catalog.View().DefinitionBytes()+bytes <= most {
@@ -93,7 +93,7 @@ func (s *tables) checkStorageClass(ctx context.Context, table string, o wire.Tab
 	view := s.engine.Catalog.View()
 	if t, err := access.Resolve(ctx, view, table, expr.At{}, access.Alter); err == nil {
 		if by := catalog.PolicyOf(o); by != nil && len(by.Keep) > 0 && len(t.PartitionBy) == 0 {
-			return fault.Errorf(fault.InvalidArgument, "reads are counted by partition, and table %q has none", t.Name).WithHint("leave out: keep %s while read …", by.Keep[0].Tier)
+			return fault.Errorf(fault.InvalidArgument, "reads are counted by partition, but table %q is not partitioned", t.Name).WithHint("leave out: keep %s while read …", by.Keep[0].Tier)
 		}
 		o = catalog.MergeOptions(t.Options, o)
 		if t.Options.Scheme == o.Scheme && t.Options.Tier == o.Tier {
@@ -103,7 +103,7 @@ func (s *tables) checkStorageClass(ctx context.Context, table string, o wire.Tab
 	return repair.CheckStorageClass(view, o)
 }
 
-// checkCreate rejects a new table for reasons that the catalog does not know.
+// checkCreate runs the checks of a new table that the catalog cannot do.
 func (s *tables) checkCreate(ctx context.Context, req wire.CreateTable) error {
 	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
 		return err

@@ -33,7 +33,7 @@ func (s *tiers) register(h handlers) {
 	handle(h, wire.ActionTierReport, s.tierReport)
 }
 
-// tiers lists on which tiers the segments of a table are, and where its policy wants them.
+// tiers lists the current and target tiers of a table's segments.
 func (s *tiers) tiers(ctx context.Context, req wire.GetTable) (list wire.TierList, err error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
@@ -79,13 +79,13 @@ func (s *tiers) obstacles(ctx context.Context, vaults []string) (text string) {
 	return text
 }
 
-// costOf returns what merged rows cost on a tier in a month, with their parity.
+// costOf returns the monthly cost of merged rows on a tier, including parity.
 func costOf(view *catalog.State, bytes int64, tier string, prices map[string]float64) float64 {
 	class := repair.StorageClassOf(view, wire.TableOptions{Tier: tier})
 	return float64(bytes) * class.Scheme.Overhead() / 1e12 * prices[tier]
 }
 
-// placeOf returns where a segment is, and where its group belongs: a tier, or vaults.
+// placeOf returns the current location of a segment and the target of its group: a tier, or vaults.
 func placeOf(view *catalog.State, g *lifecycle.Group, seg *catalog.Segment) (tier, target string) {
 	if seg.IsArchived() {
 		tier = vaultText(seg.Archived.Vaults)
@@ -101,8 +101,8 @@ func placeOf(view *catalog.State, g *lifecycle.Group, seg *catalog.Segment) (tie
 	return tier, cmp.Or(g.Tier, tier)
 }
 
-// placesOf describes a group: one place for each tier on which it has segments. It stays there if there is a problem with the
-// tier where it belongs.
+// placesOf returns one entry for each tier on which a group has segments. If the target tier has a problem, the segments stay
+// on their tier.
 func placesOf(view *catalog.State, t *catalog.Snapshot, g *lifecycle.Group, by *policy.Policy, now time.Time, problem error) (all []wire.TierPlace) {
 	at := map[string]int{}
 	for _, seg := range g.Segments {
@@ -136,7 +136,7 @@ func placesOf(view *catalog.State, t *catalog.Snapshot, g *lifecycle.Group, by *
 
 func vaultText(names []string) string { return "vault " + strings.Join(names, " and ") }
 
-// tierReport returns what the storage of each table costs.
+// tierReport returns the storage cost of each table.
 func (s *tiers) tierReport(ctx context.Context, _ wire.None) (wire.TierReport, error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {

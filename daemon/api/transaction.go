@@ -37,11 +37,11 @@ func (s *transactions) beginTransaction(ctx context.Context, _ wire.None) (t wir
 	return t, err
 }
 
-// stepTransaction ends a transaction or deals with its savepoints.
+// stepTransaction commits or rolls back a transaction, or manages its savepoints.
 func (s *transactions) stepTransaction(ctx context.Context, req wire.TransactionStep) (wire.None, error) {
 	user := userOf(ctx)
 	if replica.TransactionOf(ctx) != nil {
-		return wire.None{}, fault.Errorf(fault.InvalidArgument, "a call about a transaction does not belong to it").WithHint("leave out the header %s", wire.TransactionHeader)
+		return wire.None{}, fault.Errorf(fault.InvalidArgument, "a commit, rollback or savepoint call must not carry the transaction header").WithHint("leave out the header %s", wire.TransactionHeader)
 	}
 	switch {
 	case req.Do == wire.StepCommit:
@@ -55,7 +55,7 @@ func (s *transactions) stepTransaction(ctx context.Context, req wire.Transaction
 	case req.Do == wire.StepRelease:
 		return wire.None{}, s.open.Release(user, req.ID, req.Savepoint)
 	}
-	return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown step %q of a transaction; known: %s, %s, %s, %s", req.Do, wire.StepCommit, wire.StepRollBack, wire.StepSave, wire.StepRelease)
+	return wire.None{}, fault.Errorf(fault.InvalidArgument, "unknown transaction step %q; known: %s, %s, %s, %s", req.Do, wire.StepCommit, wire.StepRollBack, wire.StepSave, wire.StepRelease)
 }
 
 // commitChanges commits a transaction if its caller may still write.

@@ -31,7 +31,7 @@ func (s *vaults) register(h handlers) {
 	handle(h, wire.ActionRestoreRows, s.restoreRows)
 }
 
-// verifyVault reads the backups in a vault back, and also its archived rows if no backup is named.
+// verifyVault verifies the backups in a vault, and also its archived rows if no backup is named.
 func (s *vaults) verifyVault(ctx context.Context, req wire.VerifyBackup) (report wire.VaultReport, err error) {
 	report, err = s.backups.Verify(ctx, req)
 	_, unknown := s.catalog.View().Vaults.Named(req.Vault)
@@ -45,7 +45,7 @@ func (s *vaults) verifyVault(ctx context.Context, req wire.VerifyBackup) (report
 	return report, err
 }
 
-// restoreRows brings archived rows back.
+// restoreRows restores archived rows.
 func (s *vaults) restoreRows(ctx context.Context, req wire.RestoreRows) (wire.RestoredRows, error) {
 	meter, end := s.meters.Begin(ctx)
 	defer end()

@@ -30,7 +30,7 @@ func (s Source) Columns(ctx context.Context, t *catalog.Snapshot, entry *catalog
 	return out, err
 }
 
-// column returns what the segment stores about a column, and notes what must be measured.
+// column returns the stored sizes and statistics of a column, and records the blocks that must be measured.
 func (s *segment) column(ctx context.Context, f schema.Field) (c wire.ColumnLayout, err error) {
 	if !s.r.Has(f.ID) {
 		return s.nullColumn(f), nil
@@ -74,7 +74,7 @@ func (s *segment) column(ctx context.Context, f schema.Field) (c wire.ColumnLayo
 	return c, nil
 }
 
-// nullColumn returns the layout of a column that the table got later.
+// nullColumn returns the layout of a column that was added after the segment was written.
 func (s *segment) nullColumn(f schema.Field) (c wire.ColumnLayout) {
 	c.Nulls = s.rows
 	if schema.HasLeaves(f.Type) {
@@ -95,7 +95,7 @@ func addLeaves(sum []wire.LeafSize, leaves []format.LeafSize) {
 	}
 }
 
-// measureColumn returns the measure for a block of c. If the segment has a dictionary there, so will a file.
+// measureColumn returns the measure for a block of c. The file uses a dictionary wherever the segment does.
 func measureColumn(f schema.Field, c wire.ColumnLayout, block int, dictionary bool) measure {
 	var leaves []wire.LeafSize
 	if c.Leaves != nil {

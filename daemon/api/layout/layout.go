@@ -1,7 +1,7 @@
-// Package layout describes segments for files in other formats: how large each block is without compression.
+// Package layout computes the uncompressed size of each block of a segment in other file formats, such as Parquet and CSV.
 //
-// Segments store that when they are written (format.Sizes), and the catalog has the sums. The rest is measured by reading the rows: blocks
-// with deleted rows, columns that got another type, and segments without stored sizes.
+// Segments store these sizes when they are written (format.Sizes), and the catalog has their sums. Sizes are measured by
+// reading rows only for blocks with deleted rows, columns whose type has changed, and segments without stored sizes.
 package layout
 
 import (
@@ -29,7 +29,7 @@ type segment struct {
 	table  *catalog.Snapshot
 	entry  *catalog.Segment
 	r      *format.Reader
-	rows   []int // that are not deleted, by block
+	rows   []int // live rows, by block
 
 	unknown [][]measure // by block
 }

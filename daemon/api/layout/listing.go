@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Describe returns what the catalog says about a segment of t, without its time and its path.
+// Describe returns the catalog entry of a segment of t, without commit time and path.
 func Describe(t *catalog.Snapshot, seg *catalog.Segment) wire.Segment {
 	out := wire.Segment{
 		ID: seg.ID.String(), Partition: seg.Partition, Rows: seg.LiveRows(), Bytes: seg.Bytes, Level: seg.Level, SchemaID: seg.SchemaID,
@@ -23,8 +23,8 @@ func Describe(t *catalog.Snapshot, seg *catalog.Segment) wire.Segment {
 	return out
 }
 
-// Bounds returns the most bytes that the text columns and nested columns of a segment of t take in files. It reads nothing but the catalog,
-// and returns nil if that does not tell.
+// Bounds returns upper bounds for the file size of the text and nested columns of a segment of t. It reads only the catalog,
+// and returns nil if the catalog lacks the sizes.
 func Bounds(t *catalog.Snapshot, seg *catalog.Segment) *schema.FileBounds {
 	written := t.Schemas[seg.SchemaID]
 	if written == nil {
@@ -50,10 +50,11 @@ func Bounds(t *catalog.Snapshot, seg *catalog.Segment) *schema.FileBounds {
 	return &sum
 }
 
-// longestText returns more bytes than a value of a type with a fixed width has as text, also after it was converted to wider types.
+// longestText returns an upper bound for the text length of a fixed-width value, even after its type is widened.
 func longestText(t arrow.DataType) int { return 48 + schema.BitWidth(t)/2 }
 
-// Text returns the length of all values of a segment of t. It reads nothing but the catalog, and returns nil if that does not tell.
+// Text returns the total text length of the values in a segment of t. It reads only the catalog, and returns nil if the catalog
+// lacks the sizes.
 func Text(t *catalog.Snapshot, seg *catalog.Segment) *schema.TextSize {
 	written := t.Schemas[seg.SchemaID]
 	if written == nil || seg.Sizes == (schema.FileSizes{}) || !seg.IsWhole() {

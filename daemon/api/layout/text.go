@@ -26,9 +26,9 @@ func (s Source) Text(ctx context.Context, t *catalog.Snapshot, entry *catalog.Se
 	return out, err
 }
 
-// addText adds the length of a column to that of each block, or notes that it must be measured.
+// addText adds a column's text length to each block, or records that the length must be measured.
 func (s *segment) addText(ctx context.Context, f schema.Field, blocks []schema.TextSize) error {
-	if !s.r.Has(f.ID) { // the table got the column later
+	if !s.r.Has(f.ID) { // the column was added later
 		for b, rows := range s.rows {
 			blocks[b] = blocks[b].Plus(schema.NullsSize(int64(rows)))
 		}

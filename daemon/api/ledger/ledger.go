@@ -1,5 +1,5 @@
-// Package ledger answers the questions of gateways about tables: which segments each kept version has, what these hold, and which of their
-// rows are deleted. Iceberg's metadata follows from the answers.
+// Package ledger gives gateways the facts from which they build Iceberg metadata: the segments of each retained table version,
+// their zone maps, and their deleted rows.
 package ledger
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Service answers from the newest state of the catalog. It is safe for concurrent use.
+// Service has the handlers of the ledger actions, which read the newest catalog state. It is safe for concurrent use.
 type Service struct {
 	Cluster string // UUID
 	Read    func(context.Context) (*catalog.State, error)
@@ -44,7 +44,7 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 		return wire.Ledger{}, err
 	}
 
-	// Without a commit, versions and entries only become fewer.
+	// Between commits, versions and entries can only expire, so their counts identify the ledger.
 	tag := fmt.Sprint(t.ID, t.Version, len(commits), entries.Len(), " ", s.Cluster, view.Recovery().ID)
 	out := wire.Ledger{Table: fmt.Sprint(t.ID), Name: t.Name, Tag: tag}
 	if req.Known == tag {
@@ -81,8 +81,8 @@ func spans(commits []catalog.Commit) (all []wire.Span) {
 	return all
 }
 
-// shown chooses the commits of a ledger. Steady appends make 48,000 versions in the time for which all are kept, and engines read the
-// whole list for each query.
+// shown thins out the commits of a ledger. Steady appends keep 48,000 versions retained, and engines read the whole list for
+// each query.
 func shown(commits []catalog.Commit) (some []wire.Commit) {
 	const newest, most = 500, 1000
 	for i := len(commits) - 1; i >= 0 && len(some) < most; i-- {
@@ -95,7 +95,7 @@ func shown(commits []catalog.Commit) (some []wire.Commit) {
 	return some
 }
 
-// Stored describes segments with all their rows.
+// Stored describes segments, including their deleted rows.
 func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.StoredList, _ error) {
 	view, err := s.Read(ctx)
 	if err != nil {

@@ -2,12 +2,12 @@ package receive
 
 import "runtime"
 
-// used stands for a message that nobody uses any more: the garbage collector frees both in one cycle. It has a pointer, because the runtime
-// may keep small objects without pointers.
+// used is a sentinel for a finished message: the garbage collector frees both in one cycle. It contains a pointer, because the
+// runtime may delay freeing small objects without pointers.
 type used struct{ *Memory }
 
-// retire releases the memory of a message when the garbage collector has freed it. Until then the node has
-// less memory: a client that sends 60 MB messages one after the other would fill it between two collections.
+// retire returns a message's bytes to the budget only after the garbage collector has freed them. Otherwise a client that sends
+// a series of 60 MB messages would fill the memory between two collections.
 func (m *Memory) retire(bytes int64) {
 	m.used.Add(1)
 	runtime.AddCleanup(&used{m}, m.free, bytes)
@@ -19,7 +19,7 @@ func (m *Memory) free(bytes int64) {
 	m.messages.Release(bytes)
 }
 
-// collect starts the garbage collector if a message waits for the memory of used ones.
+// collect starts the garbage collector if a message is waiting for the memory of finished messages.
 func (m *Memory) collect() {
 	if !m.isShort() || !m.collecting.CompareAndSwap(false, true) {
 		return

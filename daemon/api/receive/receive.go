@@ -1,14 +1,13 @@
-// Package receive reads the messages of clients into memory that was counted first. gRPC limits
-// only the size of one message: a hundred clients that send 64 MiB each would make a node hold
-// 6 GiB.
+// Package receive reads the messages of clients within a memory budget. gRPC limits only the size of one message: a hundred
+// clients that send 64 MiB each would make a node hold 6 GiB.
 //
 //	memory := receive.New(128<<20, 64<<20)
 //	server := grpc.NewServer(grpc.ChainStreamInterceptor(memory.Interceptor(desc.ServiceName), …))
 //	server.RegisterService(memory.Service(desc), impl)
 //
-// A message waits at its client until the node has memory for it. The memory is released when the
-// handler has asked for the next message, or returned, and the garbage collector has run. Short messages never wait, so that
-// queries are answered while many clients send rows.
+// A message waits at its client until the node has memory for it. The memory is released when the handler has asked for the
+// next message, or returned, and the garbage collector has run. Short messages never wait, so that queries are answered while
+// many clients send rows.
 package receive
 
 import (
@@ -27,11 +26,11 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// CallBytes is what each call may hold without being counted: gRPC receives that much before
-// the handler reads it. Longer messages are counted.
+// CallBytes is the memory that each call may use outside the budget, because gRPC receives that much before the handler reads
+// it. Longer messages count against the budget.
 const CallBytes = 64 << 10
 
-// Memory is the memory for the messages of all clients. It is safe for concurrent use.
+// Memory is the memory budget for the messages of all clients. It is safe for concurrent use.
 type Memory struct {
 	maxMessage int64
 	messages   *semaphore.Weighted
@@ -40,7 +39,7 @@ type Memory struct {
 	collecting atomic.Bool
 	kept       atomic.Int64 // bytes that are free for Keep
 	calls      chan struct{}
-	patience   func(size int64) time.Duration // with a message, while others wait
+	patience   func(size int64) time.Duration // time limit for a message to arrive while other messages wait
 }
 
 // New returns a Memory of limit bytes, at least 2*maxMessage, for messages of at most maxMessage
@@ -101,7 +100,7 @@ func (m *Memory) enter() (leave func(), err error) {
 	case m.calls <- struct{}{}:
 		return func() { <-m.calls }, nil
 	default:
-		return nil, fault.Errorf(fault.Unavailable, "this node has %s under way, the limit for its memory", fault.Count(cap(m.calls), "call")).
+		return nil, fault.Errorf(fault.Unavailable, "this node has %s in progress, the maximum for its memory limit", fault.Count(cap(m.calls), "call")).
 			WithHint("try again, close idle connections, or raise --memory-limit of the node")
 	}
 }
@@ -123,8 +122,8 @@ func (s *counted) RecvMsg(v any) (err error) {
 	return err
 }
 
-// Keep counts bytes that a handler keeps for longer than one message. It reports false if
-// there is no memory for them now. Otherwise, call Unkeep with them in the end.
+// Keep reserves bytes that a handler holds for longer than one message. It reports false if the budget is exhausted. Otherwise
+// the handler must call Unkeep later.
 func (m *Memory) Keep(bytes int64) bool {
 	if m.kept.Add(-bytes) < 0 {
 		m.Unkeep(bytes)
@@ -133,11 +132,10 @@ func (m *Memory) Keep(bytes int64) bool {
 	return true
 }
 
-// Unkeep releases bytes of Keep.
+// Unkeep releases bytes that Keep has reserved.
 func (m *Memory) Unkeep(bytes int64) { m.kept.Add(bytes) }
 
-// transport is the stream below a call. gRPC does not export its type, but the methods with
-// which it reads a message itself.
+// transport is the gRPC transport stream of a call. gRPC does not export the type, only its read methods.
 type transport interface {
 	ReadMessageHeader(header []byte) error
 	Read(n int) (mem.BufferSlice, error)
@@ -216,8 +214,7 @@ func (m *Memory) acquire(ctx context.Context, bytes int64) error {
 	return m.messages.Acquire(ctx, bytes)
 }
 
-// patience returns how long a message may take to arrive. After that it loses its memory if
-// others wait for it.
+// patience returns how long a message may take to arrive. After that it loses its memory if other messages are waiting.
 func patience(size int64) time.Duration {
 	const minRate = 1 << 20 // bytes per second
 	return 10*time.Second + time.Duration(size)*time.Second/minRate
@@ -256,7 +253,7 @@ type message struct {
 	err  error
 }
 
-var errSlow = fault.Errorf(fault.DeadlineExceeded, "a message arrives so slowly that other clients wait for its memory").WithHint("send smaller batches")
+var errSlow = fault.Errorf(fault.DeadlineExceeded, "a message is arriving too slowly, and blocks memory that other clients need").WithHint("send smaller batches")
 
 // abandon releases the memory of a message when its read ends, which is soon after the call.
 func (m *Memory) abandon(done <-chan message, size int64) {

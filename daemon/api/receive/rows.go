@@ -6,15 +6,14 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Rows reads the record batches of a Flight stream. Like flight.Reader it has one batch at a time, but it drops that before
-// it waits for the next one. Otherwise each client that keeps its stream open would hold its last message, which nobody
-// counts any more.
+// Rows reads the record batches of a Flight stream. Unlike flight.Reader, it releases the current batch before it waits for the
+// next batch. Otherwise each idle stream would hold its last message outside the memory budget.
 type Rows struct {
 	*ipc.Reader
 	messages *messages
 }
 
-// NewRows reads the schema of a stream. The batches have their memory from mem.
+// NewRows reads the schema of a stream. Batches are allocated from mem.
 func NewRows(in flight.DataStreamReader, mem memory.Allocator) (*Rows, error) {
 	first, err := in.Recv()
 	if err != nil {
@@ -28,7 +27,7 @@ func NewRows(in flight.DataStreamReader, mem memory.Allocator) (*Rows, error) {
 	return &Rows{r, m}, err
 }
 
-// Descriptor returns what the first message says about the stream, or nil.
+// Descriptor returns the Flight descriptor of the first message, or nil.
 func (r *Rows) Descriptor() *flight.FlightDescriptor { return r.messages.descriptor }
 
 // Metadata returns the metadata of the current batch.

@@ -21,8 +21,7 @@ const (
 	cacheMemory   WriteCache = "memory"        // a file system in memory
 )
 
-// tooFast is less than any disk needs to flush a cache. A faster fsync has not flushed
-// it.
+// tooFast is shorter than any real cache flush. A faster fsync has not flushed the cache.
 const tooFast = 100 * time.Microsecond
 
 // EvaluatePower returns a log message about the behaviour of a disk in a power failure.
@@ -39,8 +38,7 @@ func EvaluatePower(cache WriteCache, took time.Duration) (slog.Level, string) {
 	return slog.LevelInfo, "fsync latency of a disk of this node"
 }
 
-// CacheOf returns the cache type of the disk with a directory. sys is the mount point of
-// sysfs.
+// CacheOf returns the cache type of the disk that holds dir. sys is the mount point of sysfs.
 func CacheOf(sys, dir string) WriteCache {
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) == nil && (fs.Type == unix.TMPFS_MAGIC || fs.Type == unix.RAMFS_MAGIC) {
@@ -53,7 +51,7 @@ func CacheOf(sys, dir string) WriteCache {
 	return cacheOfDevice(sys, unix.Major(st.Dev), unix.Minor(st.Dev))
 }
 
-// cacheOfDevice reads the cache type of a block device. A partition has that of its disk.
+// cacheOfDevice reads the cache type of a block device. A partition has the cache type of its disk.
 func cacheOfDevice(sys string, major, minor uint32) WriteCache {
 	at, err := filepath.EvalSymlinks(filepath.Join(sys, "dev/block", fmt.Sprintf("%d:%d", major, minor)))
 	if err != nil {

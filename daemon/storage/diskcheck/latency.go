@@ -18,15 +18,13 @@ const (
 	slowFor   = time.Minute
 )
 
-// Latencies remembers since when disks of this node have been slow. The zero value is
-// empty. It is safe for concurrent use.
+// Latencies records since when each local disk has been slow. The zero value is ready for use. It is safe for concurrent use.
 type Latencies struct {
 	mu   sync.Mutex
 	slow map[string]time.Time
 }
 
-// Evaluate returns why a disk is slow, or nil. took is the duration of an fsync on the
-// disk, others that on comparable disks.
+// Evaluate returns why a disk is slow, or nil. took is the disk's fsync latency; others has the latencies of comparable disks.
 func (p *Latencies) Evaluate(now time.Time, disk string, took time.Duration, others []time.Duration) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,7 +45,7 @@ func (p *Latencies) Evaluate(now time.Time, disk string, took time.Duration, oth
 		return nil
 	}
 
-	return fmt.Errorf("it is slow: an fsync takes %v, and %v on others like it", took.Round(time.Millisecond), median(others).Round(100*time.Microsecond))
+	return fmt.Errorf("it is slow: an fsync takes %v, but %v on comparable disks", took.Round(time.Millisecond), median(others).Round(100*time.Microsecond))
 }
 
 func median(all []time.Duration) time.Duration {
