@@ -381,16 +381,16 @@ func TestRefusals(t *testing.T) {
 		{"mistyped token", addr, client.WithToken(revoked[:30], cas), fault.Unauthenticated, "cut short"},
 		{"other cluster", addr, client.WithCertificate(pemOf(t, other.certificate("etl", auth.Writer, time.Now()))), fault.Unauthenticated, "of cluster " + a.state.Cluster},
 		{"other authority", addr, client.WithToken(revoked, other.roots().PEM()), fault.Unauthenticated, "of cluster " + a.state.Cluster},
-		{"not a node", noNode, client.WithCertificate(good), fault.Unauthenticated, "not for this side"},
+		{"not a node", noNode, client.WithCertificate(good), fault.Unauthenticated, "wrong key usage"},
 		{"TLS to a plain node", plain, client.WithCertificate(good), fault.Unavailable, "does not speak TLS"},
-		{"nobody there", "127.0.0.1:1", client.WithCertificate(good), fault.Unavailable, "initialize and delete nothing"},
+		{"nobody there", "127.0.0.1:1", client.WithCertificate(good), fault.Unavailable, "do not initialize or delete anything"},
 		{"nobody there, plain", "127.0.0.1:1", nil, fault.Unavailable, "refused"},
 		{"no credentials", addr, nil, fault.Unavailable, "--cert FILE"},
 		{"plain to another machine", "192.0.2.1:7460", nil, fault.InvalidArgument, "without TLS only addresses on loopback"},
 		{"one is another machine", plain + ",[2001:db8::1]:7460", nil, fault.InvalidArgument, "[2001:db8::1]:7460 is another machine"},
 		{"no authority", addr, client.WithCertificate(leaf), fault.InvalidArgument, "authority"},
 		{"no certificate", addr, client.WithCertificate(cas), fault.InvalidArgument, "private key"},
-		{"no CA", addr, client.WithToken("tarn_token_x", nil), fault.InvalidArgument, "no certificate of an authority"},
+		{"no CA", addr, client.WithToken("tarn_token_x", nil), fault.InvalidArgument, "no CA certificate"},
 		{"two words", addr, client.WithToken("Bearer x", cas), fault.InvalidArgument, "not an access token"},
 		{"no port", "localhost", nil, fault.InvalidArgument, "HOST:PORT"},
 		{"no address", plain + ",", nil, fault.InvalidArgument, "HOST:PORT"},
@@ -514,7 +514,7 @@ func TestSuspectReads(t *testing.T) {
 				t.Errorf("%s: %d and %d suspect calls; want only the second node to get one", method, nodes[0].suspect, nodes[1].suspect)
 			case dying == 1 && err != nil:
 				t.Errorf("%s: %v; want an answer of the second node", method, err)
-			case dying == 2 && (!fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "may be the reason") || len(nodes[2].callers) > 0):
+			case dying == 2 && (!fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "may be the cause") || len(nodes[2].callers) > 0):
 				t.Errorf("%s: %v, calls of the third node: %q; want an error with the reason, and none", method, err, nodes[2].callers)
 			}
 		}

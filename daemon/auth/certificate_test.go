@@ -36,11 +36,11 @@ func TestVerifySaysWhatIsWrong(t *testing.T) {
 		"node serves":      {s, Node, node, noon, server, ""},
 		"node calls":       {s, Node, node, noon, client, ""},
 		"client calls":     {s, Writer, "etl", noon, client, ""},
-		"client serves":    {s, Admin, "etl", noon, server, "not for this side"},
+		"client serves":    {s, Admin, "etl", noon, server, "wrong key usage"},
 		"other cluster":    {other, Node, node, noon, server, "of cluster " + other.Cluster + "; this is cluster " + s.Cluster},
 		"impostor":         {impostor, Node, node, noon, server, "not signed by an authority that this side trusts"},
 		"expired":          {s, Node, node, noon.Add(NodeLife + time.Second), server, "expired at 2026-05-30"},
-		"not yet":          {s, Node, node, noon.Add(-2 * time.Hour), server, "not valid before 2026-03-01 11:00:00 UTC; here it is 2026-03-01 10:00:00 UTC"},
+		"not yet":          {s, Node, node, noon.Add(-2 * time.Hour), server, "not valid before 2026-03-01 11:00:00 UTC; the local time is 2026-03-01 10:00:00 UTC"},
 		"last second":      {s, Node, node, noon.Add(NodeLife), server, ""},
 		"an hour too slow": {s, Node, node, noon.Add(-time.Hour), server, ""},
 	} {
@@ -61,15 +61,15 @@ func TestVerifyWithoutCertificateOrIdentity(t *testing.T) {
 	s := newState(t)
 	r := rootsOf(t, s)
 	_, err := r.Verify(noon, nil, x509.ExtKeyUsageClientAuth)
-	wantError(t, err, fault.Unauthenticated, "shows no certificate")
+	wantError(t, err, fault.Unauthenticated, "presented no certificate")
 	authority, _, err := s.CAs[0].parse()
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, err = r.Verify(noon, []*x509.Certificate{authority}, x509.ExtKeyUsageClientAuth)
-	wantError(t, err, fault.Unauthenticated, "not one of a Tarn node or client")
+	wantError(t, err, fault.Unauthenticated, "does not belong to a Tarn node or client")
 	_, err = r.Verify(noon, []*x509.Certificate{{}}, x509.ExtKeyUsageClientAuth)
-	wantError(t, err, fault.Unauthenticated, "not one of a Tarn cluster")
+	wantError(t, err, fault.Unauthenticated, "does not belong to a Tarn cluster")
 }
 
 func TestRequestsThatAreNotSigned(t *testing.T) {
@@ -214,7 +214,7 @@ func TestNoClientIsIssuedANodesRole(t *testing.T) {
 	_, _, err = newState(t).SignClient(noon, csr, "etl", Reader, MaxClientLife+1)
 	wantError(t, err, fault.InvalidArgument, "cannot be valid")
 	_, _, err = newState(t).SignClient(noon, csr, "../etl", Reader, 0)
-	wantError(t, err, fault.InvalidArgument, "cannot be the name")
+	wantError(t, err, fault.InvalidArgument, "not a valid client name")
 }
 
 // TestAnAdminIsNoNode: even if the authority had signed that it may.
@@ -236,7 +236,7 @@ func TestAnAdminIsNoNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantError(t, rootsOf(t, s).VerifyServer(noon, []*x509.Certificate{leaf}, ""), fault.Unauthenticated, "only nodes serve")
+	wantError(t, rootsOf(t, s).VerifyServer(noon, []*x509.Certificate{leaf}, ""), fault.Unauthenticated, "not a node")
 	wantError(t, sideOf(t, s, nil).onlyNodes([]*x509.Certificate{leaf}), fault.Unauthenticated, "only nodes may")
 }
 
@@ -287,7 +287,7 @@ func TestRootsAreOfOneCluster(t *testing.T) {
 	_, err := NewRoots(a.CAs[0].Certificate, b.CAs[0].Certificate)
 	wantError(t, err, fault.Conflict, "two clusters")
 	_, err = NewRoots(issue(t, a, noon, Node, uuid.NewString(), NodeLife).Certificate[0])
-	wantError(t, err, fault.InvalidArgument, "not that of a cluster's authority")
+	wantError(t, err, fault.InvalidArgument, "not a cluster's CA certificate")
 	a.CAs = b.CAs
 	_, err = a.Roots()
 	wantError(t, err, fault.Corrupt, "has the certificate authority of cluster")

@@ -206,10 +206,10 @@ func TestAnswersThatAreNotBelieved(t *testing.T) {
 			a.Chain, _ = impostor.SignNode(noon, csr, j.facts.Node)
 			a.CAs = [][]byte{impostor.CAs[0].Certificate}
 		}, "the join token belongs to"},
-		"no roots":      {func(a *JoinAnswer) { a.CAs = nil }, "no certificate of an authority"},
+		"no roots":      {func(a *JoinAnswer) { a.CAs = nil }, "no CA certificate"},
 		"no gossip key": {func(a *JoinAnswer) { a.GossipKeys = nil }, "no valid gossip key"},
 		"short key":     {func(a *JoinAnswer) { a.GossipKeys = [][]byte{{1}} }, "no valid gossip key"},
-		"as a client":   {func(a *JoinAnswer) { a.Chain = clientChain(t, s, j) }, "not for this side"},
+		"as a client":   {func(a *JoinAnswer) { a.Chain = clientChain(t, s, j) }, "wrong key usage"},
 		"as another": {func(a *JoinAnswer) {
 			csr, _ := NewCSR(j.key)
 			a.Chain, _ = s.SignNode(noon, csr, uuid.NewString())
@@ -256,7 +256,7 @@ func TestJoinerBelievesOnlyItsAuthority(t *testing.T) {
 		"other cluster": {newNode(t, other), "the join token belongs to cluster " + s.Cluster},
 		"bare":          {bare, "has no certificate of the authority"},
 		"mixed":         {mixed, "this is cluster " + s.Cluster},
-		"a client":      {issue(t, s, noon, Admin, "etl", time.Hour), "not for this side"},
+		"a client":      {issue(t, s, noon, Admin, "etl", time.Hour), "wrong key usage"},
 		"expired":       {issue(t, s, noon.Add(-NodeLife-time.Hour), Node, uuid.NewString(), NodeLife), "expired"},
 	} {
 		here, there := net.Pipe()

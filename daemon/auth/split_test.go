@@ -184,7 +184,7 @@ func TestClientsBelieveOnlyNodesOfTheirCluster(t *testing.T) {
 	wantError(t, err, fault.Unauthenticated, "of cluster "+s.Cluster+"; this is cluster "+other.Cluster)
 	somebody := uuid.NewString()
 	_, err = p.said(sideOf(t, s, nil).Client(ProtocolGRPC, somebody))
-	wantError(t, err, fault.Unauthenticated, "the server is node "+id.Name+"; node "+somebody+" was to be called")
+	wantError(t, err, fault.Unauthenticated, "the server is node "+id.Name+", but node "+somebody+" was expected")
 	late := sideOf(t, s, nil)
 	late.Now = func() time.Time { return noon.Add(2 * NodeLife) }
 	_, err = p.said(late.Client(ProtocolGRPC, ""))
@@ -199,7 +199,7 @@ func TestAClientIsNoServer(t *testing.T) {
 	s := newState(t)
 	p := newPort(t, sideOf(t, s, issue(t, s, noon, Admin, "mallory", time.Hour)), SplitConfig{})
 	_, err := p.said(sideOf(t, s, nil).Client(ProtocolGRPC, ""))
-	wantError(t, err, fault.Unauthenticated, "mallory", "not for this side")
+	wantError(t, err, fault.Unauthenticated, "mallory", "wrong key usage")
 }
 
 func TestOnlyNodesSpeakRaft(t *testing.T) {

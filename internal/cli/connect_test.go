@@ -259,7 +259,7 @@ func TestWrongCredentials(t *testing.T) {
 		{"--cert " + file("none.pem"), "", 2, "--cert: open @none.pem"},
 		{"--cert " + file("ca.pem"), "", 2, "both a private key"},
 		{"--token=@" + file("none") + " --ca " + file("ca.pem"), "", 2, "--token: open @none"},
-		{"--token " + token + " --ca " + file("token.txt"), "", 2, "no certificate of an authority"},
+		{"--token " + token + " --ca " + file("token.txt"), "", 2, "no CA certificate"},
 		{"--token " + token[:20] + " --ca " + file("ca.pem"), "", 13, "cut short"},
 		{"--addr 192.0.2.1:7460", "", 2, "without TLS only addresses on loopback"},
 		{"--addr 127.0.0.1:1,nowhere", "", 2, "HOST:PORT"},
