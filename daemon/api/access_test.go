@@ -39,13 +39,15 @@ func TestHandlersUseAccess(t *testing.T) {
 	}
 }
 
-// lookupMethods returns the methods of catalog.State that find tables, views or their commits, with their number of arguments.
+// lookupMethods returns the methods of catalog.State and its parts that find tables, views or their commits, with their number of arguments.
 func lookupMethods() map[string]int {
 	tableResult := regexp.MustCompile(`\) .*(catalog\.(Snapshot|Commit|Dropped)|wire\.View)\b`)
 	found := map[string]int{}
-	for m := range reflect.TypeFor[*catalog.State]().Methods() {
-		if tableResult.MatchString(m.Type.String()) {
-			found[m.Name] = m.Type.NumIn() - 1
+	for _, part := range []any{&catalog.State{}, &catalog.TableStore{}, &catalog.Namespace{}} {
+		for m := range reflect.TypeOf(part).Methods() {
+			if tableResult.MatchString(m.Type.String()) {
+				found[m.Name] = m.Type.NumIn() - 1
+			}
 		}
 	}
 	return found

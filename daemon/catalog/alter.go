@@ -157,7 +157,7 @@ func (t *table) addColumn(next *schema.Schema, f schema.Field) (string, error) {
 		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q must be nullable, because existing rows have no value for it", t.name, f.Name)
 	}
 	if t.lastField+1 == ArrivalField {
-		return "", fault.Errorf(fault.LimitExceeded, "table %q: all field ids have been used up", t.name)
+		return "", fault.Errorf(fault.LimitExceeded, "table %q: no field ids are left", t.name)
 	}
 	t.lastField++
 	f.ID = t.lastField
@@ -175,7 +175,7 @@ func (t *table) dropColumn(next *schema.Schema, column string) (string, error) {
 		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be dropped: %s", t.name, f.Name, use)
 	}
 	if len(next.Fields) == 1 {
-		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be dropped: it is the last one", t.name, f.Name).
+		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be dropped: it is the only column", t.name, f.Name).
 			WithHint("tarn table drop %s", t.name)
 	}
 	next.Fields = slices.Delete(next.Fields, i, i+1)
@@ -199,10 +199,10 @@ func (t *table) useOf(s *schema.Schema, id int32) string {
 		return "it is in the primary key"
 	}
 	if t.options.SequenceBy == s.Fields[s.ByID(id)].Name {
-		return "it says which row of a primary key is the newest"
+		return "it is the sequence column"
 	}
 	if p := PolicyOf(t.options); p != nil && p.By == s.Fields[s.ByID(id)].Name {
-		return "the storage policy needs it"
+		return "the storage policy uses it"
 	}
 	return ""
 }
@@ -214,7 +214,7 @@ func (t *table) renameColumn(next *schema.Schema, r wire.Rename) (string, error)
 	}
 	from := next.Fields[i].Name
 	if from == r.To {
-		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q has that name already", t.name, r.To)
+		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q already has that name", t.name, r.To)
 	}
 	next.Fields[i].Name = r.To
 	t.options = renameIndexed(t.options, from, r.To)

@@ -63,8 +63,8 @@ const (
 	maxKeyBytes = 1024 // idempotency key, detail
 )
 
-// CheckText rejects an empty text, and one with more than limit bytes. what names the text in the
-// error, which is fault.InvalidArgument.
+// CheckText returns fault.InvalidArgument if a text is empty or longer than limit bytes. The parameter what labels the text in
+// the error.
 func CheckText(what, text string, limit int) error {
 	if text == "" {
 		return fault.Errorf(fault.InvalidArgument, "the %s is empty", what)
@@ -75,8 +75,8 @@ func CheckText(what, text string, limit int) error {
 	return nil
 }
 
-// commitTo adds a version to t, a copy that is not published yet, and stores it in s. c.Version counts only if it is the
-// first one of t; the default is 1.
+// commitTo adds a version to t, an unpublished copy, and stores t in s. c.Version is used only for the table's first commit;
+// the default is 1.
 func (s *State) commitTo(t *table, c Commit) Result {
 	c.Version = cmp.Or(c.Version, 1)
 	c.Time = s.time

@@ -11,24 +11,25 @@ import (
 
 func init() { register(&NoteCopies{}, &WantSegments{}) }
 
-// Old rows can leave the disks of the cluster for vaults, which are disks on a shelf, tapes or buckets. The table keeps an
-// entry for each of their segments, so that it still counts and prunes them. For example, version 9 archives the segment S:
+// Old rows can be archived from the cluster's disks to vaults: offline disks, tapes or buckets. The table keeps an entry for
+// each of their segments, so that it still counts and prunes them. For example, version 9 archives the segment S:
 //
 //	S   added 3  removed 9
 //	S2  added 9               archived: file S in the vaults tape and bucket
 //
-// S2 has no stripe. Before that, NoteCopies has recorded that both vaults have S, because they may never be connected at the same
-// time. A restore replaces S2 by a segment with a stripe; it remembers the file in the vaults, so that it can go back without a copy.
+// S2 has no stripe. Before that, NoteCopies has recorded that both vaults have S, because they may never be connected at the
+// same time. A restore replaces S2 by a segment with a stripe; it remembers the file in the vaults, so that it can go back
+// without a copy.
 
-// Archived says where the rows of a segment are that has no stripe, or had none before it was restored.
+// Archived locates a segment's data in vaults. It is set on archived segments, and on segments restored from an archive.
 type Archived struct {
 	File    SegmentID `json:"file"` // its name in the vaults
 	Hash    string    `json:"hash"`
 	Bytes   int64     `json:"bytes"`
 	Vaults  []string  `json:"vaults"`
-	Until   time.Time `json:"until,omitzero"`    // the rows are on the disks again, up to then; zero: they are not
-	Intact  []string  `json:"intact,omitempty"`  // vaults in which the files of a restored segment were read back since
-	Deleted *FileHash `json:"deleted,omitempty"` // the file with its deleted rows in the vaults; nil: there are none
+	Until   time.Time `json:"until,omitzero"`    // expiry of the restored copy on disk; zero: not restored
+	Intact  []string  `json:"intact,omitempty"`  // vaults whose copy was verified since the restore
+	Deleted *FileHash `json:"deleted,omitempty"` // the deletion file in the vaults; nil: no deleted rows
 
 	DeletedRows int64 `json:"deleted_rows,omitempty"`
 }
@@ -39,10 +40,10 @@ type FileHash struct {
 	Hash string    `json:"hash"`
 }
 
-// NoteCopies records that a vault has copies of segments that were read back, or that they are damaged or missing.
+// NoteCopies records that a vault has verified copies of segments, or that its copies are damaged or missing.
 type NoteCopies struct {
 	Vault    string      `json:"vault"`
-	Added    time.Time   `json:"added"` // Vault.Added, because another vault may have got the name
+	Added    time.Time   `json:"added"` // Vault.Added, because the name may have been reused
 	Segments []SegmentID `json:"segments"`
 	Damaged  bool        `json:"damaged,omitempty"`
 	Restored bool        `json:"restored,omitempty"` // the copies are the files from which the segments were restored
@@ -58,7 +59,7 @@ func (c *NoteCopies) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if !v.Added.Equal(c.Added) {
-		return Result{}, fault.Errorf(fault.Conflict, "vault %q was added again meanwhile", c.Vault)
+		return Result{}, fault.Errorf(fault.Conflict, "vault %q was removed or added again concurrently", c.Vault)
 	}
 	if c.Restored {
 		c.noteOrigins(s)
@@ -80,11 +81,11 @@ func (c *NoteCopies) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// WantSegments asks for archived segments to be restored up to a time. The node that reaches one of their vaults does it. Those that were
-// restored before stay at least as long.
+// WantSegments requests that archived segments be restored and kept on disk until a given time. A node with access to one of
+// their vaults restores them. Segments that are already restored stay at least that long.
 type WantSegments struct {
 	Segments []SegmentID `json:"segments"`
-	Until    time.Time   `json:"until"` // zero: they are not wanted any more
+	Until    time.Time   `json:"until"` // zero cancels the request
 }
 
 func (*WantSegments) kind() kind { return kind{"want_segments", onFollower} }
@@ -123,7 +124,7 @@ func (s *Segment) IsCopied() bool {
 // IsArchived reports whether the rows of a segment are in vaults only.
 func (s *Segment) IsArchived() bool { return s.Archived != nil && s.Archived.Until.IsZero() }
 
-// vaultFiles returns the files of a segment in its vaults: itself, and its deleted rows.
+// vaultFiles returns a segment's files in its vaults: the segment file and its deletion file.
 func (s *Segment) vaultFiles() []FileHash {
 	if s.Archived == nil {
 		return nil
@@ -135,8 +136,8 @@ func (s *Segment) vaultFiles() []FileHash {
 	return files
 }
 
-// WithRestored returns a version of a table with restored segments in place of archived ones, as far as there are any: those that were
-// restored after the version have the same rows.
+// WithRestored returns a snapshot in which archived segments are replaced by their restored copies, where these exist. A copy
+// that was restored after the snapshot's version has the same rows.
 func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 	now, ok := ts.tables.Get(t.ID)
 	if !ok {
@@ -168,8 +169,8 @@ func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 	return t.WithSegments(segments)
 }
 
-// noteOrigins records whether a vault still has the files from which segments were restored. Without them, the segments have to be
-// copied before they can leave the disks again. It also records a vault that has got the files of archived segments.
+// noteOrigins records whether a vault still has the files from which segments were restored. If not, the segments must be
+// copied again before they are archived again. It also records a vault that received the files of archived segments.
 func (c *NoteCopies) noteOrigins(s *State) {
 	for _, id := range c.Segments {
 		seg, _, ok := s.TableStore.SegmentOf(id)
@@ -191,7 +192,7 @@ func (c *NoteCopies) noteOrigins(s *State) {
 	}
 }
 
-// editArchived changes what a segment says about its vaults, in all tables that have it.
+// editArchived changes Segment.Archived in all tables that have the segment.
 func (ts *TableStore) editArchived(seg *Segment, change func(*Archived)) {
 	for _, id := range ts.tablesOf(seg.ID) {
 		old, ok := ts.tables.Get(id)
@@ -234,7 +235,8 @@ func (c *CommitSegments) checkArchived(s *State) error {
 	return nil
 }
 
-// checkKeepsArchived rejects a change of archived rows, except by a merge, by the storage policy, or by the cluster that this one follows.
+// checkKeepsArchived rejects a change of archived rows, except by a merge, the storage policy or replication from the primary
+// cluster.
 func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[SegmentID]segmentChange) error {
 	if c.Operation == OperationMerge || c.Expired || c.Restore != nil {
 		return nil
@@ -242,7 +244,7 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[Segm
 	for id := range changes {
 		if seg := s.TableStore.liveEntry(t, id); seg != nil && seg.IsArchived() {
 			return fault.Errorf(fault.Archived, "rows of table %q cannot be changed, because they are archived in vault %s", t.name, strings.Join(seg.Archived.Vaults, " and ")).
-				WithHint("bring them back: tarn tier restore %s --for 7d", t.name)
+				WithHint("restore them first: tarn tier restore %s --for 7d", t.name)
 		}
 	}
 	return nil
@@ -259,8 +261,8 @@ func (vs *Vaults) checkKnown(t *Snapshot) error {
 	return nil
 }
 
-// EachInVaults calls f for the files that vaults have to keep: those of archived segments in any version, and copies of segments that
-// are still on the disks. Files of backups are not among them.
+// EachInVaults calls f for the files that vaults must keep: archived segments of any version, and copies of segments that are
+// still on disk. Backup files are not included.
 func (s *State) EachInVaults(f func(FileHash)) {
 	s.TableStore.eachTable(func(t *table) bool {
 		for seg := range t.all.All() {

@@ -12,15 +12,14 @@ import (
 
 func init() { register(&SetClock{}) }
 
-// The time of the cluster is that of its newest command, and never runs backwards by itself. So a
-// single command of a node whose clock is a year ahead stops it for a year: all versions get the
-// same time, and none expires. SetClock ends that.
+// Cluster time is the time of the newest command, and never runs backwards by itself. So a single command from a node whose
+// clock is a year ahead freezes cluster time for a year: all versions get the same time, and none expires. SetClock repairs
+// that.
 //
-// Meanwhile each version also has the clock of its proposer, from which SetClock restores its time.
-// Versions are ordered by their numbers in any case.
+// While time is frozen, each version also records its proposer's clock, from which SetClock corrects the version's time.
+// Versions are always ordered by number.
 
-// ClockLag is how far a clock may be behind the time of the cluster. If it is further behind, one of
-// them is wrong.
+// ClockLag is how far a node's clock may lag behind cluster time before one of the two counts as wrong.
 const ClockLag = time.Minute
 
 // SetClock sets the time of the cluster, which may be earlier than before.
@@ -35,7 +34,7 @@ func (*SetClock) audit(*State, Result) audit.Entry { return audit.Entry{} }
 func (c *SetClock) apply(s *State) (Result, error) {
 	to := c.To.UTC().Round(0)
 	if !encodable(to) {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "the cluster cannot have the time %v", to)
+		return Result{}, fault.Errorf(fault.InvalidArgument, "cluster time %v is out of range", to)
 	}
 
 	s.time = to
@@ -75,7 +74,7 @@ func (s *State) advance(at time.Time) {
 	}
 }
 
-// encodable reports whether JSON can have a time.
+// encodable reports whether a time can be encoded as JSON.
 func encodable(t time.Time) bool { return 0 < t.Year() && t.Year() <= 9999 }
 
 // proposedAt returns the clock of the current command's proposer, if it is far behind the time of
@@ -87,7 +86,7 @@ func (s *State) proposedAt() time.Time {
 	return s.clock
 }
 
-// withClock returns a copy of t of which nothing is from after now.
+// withClock returns a copy of t without timestamps after now.
 func (t *table) withClock(now time.Time) *table {
 	right := *t
 	right.commits = immutable.ListOf(correctTimes(t.commits.View(), now))
@@ -97,8 +96,8 @@ func (t *table) withClock(now time.Time) *table {
 	return right.publish()
 }
 
-// correctTimes returns versions of which none is from after now. A version with a wrong time gets
-// that of its proposer, if it is known, but never a later one than the next version.
+// correctTimes returns the versions without timestamps after now. A version from the future gets its proposer's clock, if
+// known, but never a time after the next version's.
 func correctTimes(versions []Commit, now time.Time) []Commit {
 	first := sort.Search(len(versions), func(i int) bool { return versions[i].Time.After(now) })
 	earliest := time.Time{}

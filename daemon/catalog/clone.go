@@ -14,14 +14,15 @@ import (
 
 func init() { register(&CloneTable{}) }
 
-// CloneTable creates a table that begins with the rows, columns and options that another one has at a version. Both
-// have the same segments, until one of them changes.
+// CloneTable creates a table with the rows, columns and options of a source table at a version. Both tables share their
+// segments until either changes.
 type CloneTable struct {
 	Name string  `json:"name"`
 	As   string  `json:"as"` // name of the new table
 	At   Version `json:"at"`
 
-	// KeepOld leaves out when the storage policy deletes rows: those of an older version would be gone after minutes.
+	// KeepOld removes the delete rule from the clone's storage policy, which would otherwise delete the rows of an old version
+	// within minutes.
 	KeepOld bool `json:"keep_old,omitempty"`
 }
 
@@ -31,8 +32,8 @@ func (*CloneTable) audit(_ *State, r Result) audit.Entry {
 	return audit.Entry{Change: "table clone", Object: r.Table.Name, Detail: r.Table.Commit.Detail}
 }
 
-// apply copies the entries of a version. The clone goes on with the numbers of versions, so that its entries are
-// those of the source: they stay in the same order, and each names the same commit.
+// apply copies the segment entries of a version. The clone continues the source's version numbers, so that the entries keep
+// their order and their commits.
 func (c *CloneTable) apply(s *State) (Result, error) {
 	if err := checkTableName(c.As); err != nil {
 		return Result{}, err
@@ -82,8 +83,8 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	}), nil
 }
 
-// branch returns a table without versions, with the columns and options that t has at a version. It knows the loads up
-// to then, because it has their rows, but no producers: these count the batches of each table.
+// branch returns a table without versions, with the columns and options of t at a version. It inherits the idempotency keys up
+// to that version, because it has their rows, but no producers, because batches are numbered per table.
 func (t *table) branch(at *Snapshot) *table {
 	next := *t
 	next.schemas = maps.Clone(t.schemas)
@@ -129,7 +130,7 @@ func (t *table) optionsFor(older *schema.Schema) wire.TableOptions {
 	o.Text = named("text", o.Text)
 	o.Noncanonical = named("", o.Noncanonical)
 	o.StoragePolicy = t.policyIn(older)
-	if older.ID < t.keyedSince { // its rows may have a key twice
+	if older.ID < t.keyedSince { // its rows may have duplicate keys
 		o.PrimaryKey = nil
 		o.SequenceBy = ""
 		return o

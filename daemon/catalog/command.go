@@ -12,27 +12,23 @@ import (
 // Command is one entry of the Raft log: a Change with its envelope. The JSON names are part of the disk format. Do not
 // modify a command after proposing it.
 type Command struct {
-	// Time is the proposer's clock, set by Propose of the replica. Only SetClock lets the cluster's
-	// time run backwards.
+	// Time is the proposer's clock. Catalog.Propose of package replica sets Time, Proposal and By.
 	Time time.Time `json:"time,omitzero"`
 
-	// Proposal makes sure that the command has its effect only once. Propose of the replica sets
-	// it.
+	// Proposal makes the command take effect at most once.
 	Proposal Proposal `json:"proposal,omitzero"`
 
 	// Needs is the oldest protocol that knows this command; zero: the first. The command is
 	// rejected while the cluster uses an older protocol.
 	Needs Protocol `json:"needs,omitempty"`
 
-	// By are the clients that asked for the change, several if their appends share a commit. Propose
-	// of the replica sets it from the context of a call.
+	// By lists the clients that requested the change; several if their appends share a commit.
 	By []audit.Caller `json:"by,omitempty"`
 
-	// Statement is the id of the SQL statement that changes a table, a view or a schema. A client without
-	// an answer sends it again, and then it has no second effect.
+	// Statement is the id of the DDL statement behind the command, so that a client's retry has no second effect.
 	Statement string `json:"statement,omitempty"`
 
-	// Copied says that another cluster has made the change, which this one follows; see Follow.
+	// Copied marks a change that is replicated from the primary cluster; see Follow.
 	Copied bool `json:"copied,omitempty"`
 
 	Change Change `json:"change"`
@@ -99,13 +95,13 @@ func register(changes ...Change) {
 // Result is the outcome of a command.
 type Result struct {
 	Index      uint64       // of the log entry with the effect
-	Err        *fault.Error // why the command was rejected; nil: it was not
+	Err        *fault.Error // why the command was rejected; nil: success
 	Epoch      Epoch        // OpenEpoch
 	Table      *Snapshot    // newest snapshot of the command's table; nil if the table does not exist
 	Reserved   TableID      // ReserveTable
 	Version    Version      // CommitSegments, CreateTable, AlterTable: the version of the change
 	Duplicate  bool         // the idempotency key, or the table to create, existed before
-	Content    string       // CommitSegments, Duplicate: what the key was committed with, see Keyed
+	Content    string       // CommitSegments, Duplicate: content hash of the earlier commit, see Keyed
 	Duplicates []Duplicate  // batches for which CommitSegments was rejected
 }
 

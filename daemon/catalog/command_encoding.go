@@ -25,7 +25,7 @@ const (
 	commandHeadSize = 9
 )
 
-// Encode returns the bytes of the command for the Raft log. The error is fault.LimitExceeded for one that needs Parts.
+// Encode returns the command's Raft log entry. If the command is too large, the error is fault.LimitExceeded; use Parts then.
 func (c Command) Encode() ([]byte, error) { return c.encode(MaxCommandBytes) }
 
 func (c Command) encode(limit int) ([]byte, error) {

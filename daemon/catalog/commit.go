@@ -27,7 +27,7 @@ type CommitSegments struct {
 	Txn      string    `json:"txn"`   // the same for all retries of the commit; unique within the epoch
 	Epoch    Epoch     `json:"epoch"` // that gave out the segment ids; must be open
 	Table    TableID   `json:"table"`
-	SchemaID int       `json:"schema"` // schema of the segments, one that the table has or had
+	SchemaID int       `json:"schema"` // schema of the segments; current or earlier
 	Segments []Segment `json:"segments,omitempty"`
 
 	// Stripes contain each segment exactly once and list the disks on which it is durable. A commit
@@ -37,15 +37,15 @@ type CommitSegments struct {
 	// Remove lists live segments that this version replaces.
 	Remove []SegmentID `json:"remove,omitempty"`
 
-	// Seen has for each segment of Remove the file with its deleted rows, or 0, as the segment was read.
-	// If it has another one by now, the commit is rejected. Nil stands for zeros.
+	// Seen has, for each segment in Remove, the deletion file that the writer read, or 0. If the segment has another deletion
+	// file by now, the commit is rejected. Nil means all zeros.
 	Seen []SegmentID `json:"seen,omitempty"`
 
 	// Delete deletes rows of live segments, and of new segments.
 	Delete *DeleteRows `json:"delete,omitempty"`
 
-	// KeysAt is the version of the table in which the keys of the new rows, or the rows that they replace, were looked for. If a later
-	// version has added rows, the commit is rejected.
+	// KeysAt is the table version against which the keys of the new rows were checked. If a later version added rows, the
+	// commit is rejected.
 	KeysAt Version `json:"keys_at,omitempty"`
 
 	// Hold is the id of a hold that ends with the commit.
@@ -59,17 +59,17 @@ type CommitSegments struct {
 	// Create creates the table in the same step. Table is then a reserved id.
 	Create *wire.CreateTable `json:"create,omitempty"`
 
-	// Restore creates a table of a backup in the same step. Table is then a reserved id, and the segments may have any schema of the
-	// table.
+	// Restore creates a table from a backup in the same step. Table is then a reserved id, and the segments may have any schema
+	// of the table.
 	Restore *TableDefinition `json:"restore,omitempty"`
-	Holds   []wire.Hold      `json:"holds,omitempty"` // legal holds of the restored table, which are set in the same moment
+	Holds   []wire.Hold      `json:"holds,omitempty"` // legal holds of the restored table, set atomically with the commit
 
 	Key       string `json:"key,omitempty"`       // idempotency key of the table
-	Content   string `json:"content,omitempty"`   // hash of what was loaded under Key
+	Content   string `json:"content,omitempty"`   // hash of the data loaded under Key
 	Operation string `json:"operation,omitempty"` // for the history; default "append"
 	Detail    string `json:"detail,omitempty"`
 
-	// Expired says that the storage policy deletes archived rows, which no statement can do.
+	// Expired marks a commit by the storage policy, which may delete archived rows. Statements may not.
 	Expired bool `json:"expired,omitempty"`
 
 	// Noncanonical lists the ids of columns for wire.TableOptions.Noncanonical.
@@ -95,8 +95,8 @@ func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
 	return audit.Entry{}
 }
 
-// apply makes one version of a table. It looks for an earlier commit before all checks
-// that can reject, because the caller deletes its files after a rejection.
+// apply adds one version to a table. It recognizes a retry before any check that can reject, because the caller deletes its
+// files after a rejection.
 func (c *CommitSegments) apply(s *State) (Result, error) {
 	if err := c.check(); err != nil {
 		return Result{}, err
@@ -149,7 +149,7 @@ type NewStripe struct {
 	Placed []string `json:"placed"`
 }
 
-// changesRows has the operations of commits by clients. Others are merges.
+// changesRows has the commit operations that clients request, unlike merges.
 var changesRows = map[string]bool{"append": true, "delete": true, "update": true}
 
 // OperationMerge is CommitSegments.Operation of merges: the table has the same rows before and after.
@@ -157,18 +157,18 @@ const OperationMerge = "merge"
 
 // How many commits the catalog remembers to recognize retries.
 const (
-	txnWindow      = 65536 // newest commits of an epoch; older ones are recognized by their segments
+	txnWindow      = 65536 // newest commits of an epoch; older commits are recognized by their segments
 	producerWindow = 10000 // most recent producers of a table
-	keyWindow      = 10000 // newest idempotency keys of a table; those of kept versions always stay
+	keyWindow      = 10000 // newest idempotency keys of a table; keys of retained versions always stay
 )
 
-// check rejects what is invalid in every state.
+// check validates the commit without looking at the state.
 func (c *CommitSegments) check() error {
 	if err := CheckText("transaction id", c.Txn, MaxIDBytes); err != nil {
 		return err
 	}
 	if len(c.Content) > MaxIDBytes || c.Content != "" && c.Key == "" {
-		return fault.Errorf(fault.InvalidArgument, "the hash of the content has more than %d bytes, or there is no key for it", MaxIDBytes)
+		return fault.Errorf(fault.InvalidArgument, "the content hash has more than %d bytes, or the commit has no idempotency key", MaxIDBytes)
 	}
 	if len(c.Key) > maxKeyBytes || len(c.Detail) > maxKeyBytes || len(c.Operation) > MaxIDBytes {
 		return fault.Errorf(fault.InvalidArgument, "the key or detail of a commit has more than %d bytes, or the operation more than %d", maxKeyBytes, MaxIDBytes).
@@ -245,7 +245,7 @@ func (ts *TableStore) outcome(x txn) Result {
 func (c *CommitSegments) admit(s *State) (*table, error) {
 	t, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
-		return nil, fault.Errorf(fault.TableNotFound, "table number %d does not exist or was dropped", c.Table)
+		return nil, fault.Errorf(fault.TableNotFound, "table id %d does not exist or was dropped", c.Table)
 	}
 	if _, open := s.Epochs.open.Get(c.Epoch); !open && !failpoint.On(failpoint.CommitAnyEpoch) {
 		return nil, fault.Errorf(fault.Conflict, "epoch %d is closed: the node has restarted since then", c.Epoch)
@@ -262,7 +262,7 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 			return nil, fault.Errorf(fault.SchemaMismatch, "segment %s has %s; table %q has %d", seg.ID, fault.Count(len(seg.Partition), "partition value"), t.name, len(t.partition))
 		}
 		if err := t.checkOlder(&seg, t.newest.Schema.ID); err != nil {
-			return nil, fault.Errorf(fault.SchemaMismatch, "table %q has changed meanwhile: %w", t.name, err).WithHint("try again: rows are then checked against the new type")
+			return nil, fault.Errorf(fault.SchemaMismatch, "table %q was altered concurrently: %w", t.name, err).WithHint("try again: rows are then checked against the new type")
 		}
 	}
 
@@ -357,7 +357,7 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	return r, nil
 }
 
-// newSegments returns the segments of a commit, some of them with rows that it deletes at once.
+// newSegments returns the commit's segments, with the rows that the same commit deletes from them.
 func (c *CommitSegments) newSegments(version Version) []Segment {
 	deleted := c.deletedFromNew()
 	all := slices.Clone(c.Segments)

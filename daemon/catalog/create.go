@@ -67,7 +67,7 @@ func (*ReserveTable) apply(s *State) (Result, error) {
 	return Result{Reserved: s.TableStore.lastID}, nil
 }
 
-// Reserve returns a state in which the ids of tables up to id were given out.
+// Reserve returns a state in which all table ids up to id count as allocated.
 func (s *State) Reserve(id TableID) *State {
 	next := *s
 	next.TableStore.lastID = max(s.TableStore.lastID, id)
@@ -93,8 +93,8 @@ func (s *State) createAs(c wire.CreateTable, id TableID) (Result, error) {
 	return s.commitTo(t, Commit{Operation: "create", SchemaID: 1}), nil
 }
 
-// createFor creates the table of a commit. If the table exists, it is a duplicate or an error. If this
-// commit was repeated, the result has its batches as Duplicates.
+// createFor creates the commit's table. An existing table gives a duplicate result or an error. For a retried commit, the
+// result lists its batches in Duplicates.
 func (c *CommitSegments) createFor(s *State) (Result, error) {
 	if err := checkTableName(c.Create.Name); err != nil {
 		return Result{}, err
@@ -124,14 +124,14 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 // checkReserved rejects the id of a new table that was not reserved, or is in use.
 func (ts *TableStore) checkReserved(id TableID) error {
 	if id <= 0 || id > ts.lastID || ts.tableEvenDropped(id) != nil {
-		return fault.Errorf(fault.InvalidArgument, "table number %d is not reserved", id)
+		return fault.Errorf(fault.InvalidArgument, "table id %d is not reserved", id)
 	}
 	return nil
 }
 
 // ExistsError returns the error for a new table whose name is taken.
 func ExistsError(name string) error {
-	return fault.Errorf(fault.TableExists, "table %q exists already", name).WithHint("tarn table describe %s", name)
+	return fault.Errorf(fault.TableExists, "table %q already exists", name).WithHint("tarn table describe %s", name)
 }
 
 // FutureTable returns the first version of a table that does not exist yet, so that segments can be
@@ -149,7 +149,7 @@ func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 	return t.publish().newest, nil
 }
 
-// restoreFor creates the table of a commit that restores it.
+// restoreFor creates or redefines the table that the commit restores from a backup.
 func (c *CommitSegments) restoreFor(s *State) error {
 	if s.follow != nil {
 		if err := s.follow.checkStep(c); err != nil {

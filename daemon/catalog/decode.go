@@ -341,7 +341,7 @@ func (d *decoder) takeVault(r record) error {
 	return nil
 }
 
-// takeNames reads a record of a view, of a schema, or of a statement that changed one.
+// takeNames reads a view, schema or statement record.
 func (d *decoder) takeNames(r record) error {
 	if err := d.finishTable(); err != nil {
 		return err

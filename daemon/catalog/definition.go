@@ -12,12 +12,12 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// TableDefinition is everything that a table has but its rows and their history. It is part of the disk format as JSON.
+// TableDefinition is a table's metadata, without rows and history. Its JSON is part of the disk format.
 type TableDefinition struct {
 	Name        string             `json:"name"`
 	Options     wire.TableOptions  `json:"options,omitzero"`
 	LastField   int32              `json:"last_field"`
-	Schemas     []wire.SchemaInfo  `json:"schemas"` // by id, ascending: the current one, and those of older segments
+	Schemas     []wire.SchemaInfo  `json:"schemas"` // ascending by id: the schemas of older segments, and the current schema
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
 	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
 }
@@ -30,7 +30,7 @@ func (t *table) definition() TableDefinition {
 	return d
 }
 
-// Definition returns the definition of a table, which must exist in s.
+// Definition returns the definition of a table, which must exist.
 func (ts *TableStore) Definition(id TableID) TableDefinition {
 	t, _ := ts.tables.Get(id)
 	return t.definition()
@@ -98,14 +98,14 @@ func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
 	return t.publish().newest, nil
 }
 
-// Estimates of the memory of a table without columns, and of a column without its texts.
+// Estimated memory of a table without columns, and of a column without its name and comment.
 const (
 	tableBytes  = 2 << 10
 	columnBytes = 64
 )
 
-// DefinitionBytes estimates the memory that the definitions of all tables and views take, also of dropped
-// tables that are kept. Former schemas count in full, because a restart reads each of them separately.
+// DefinitionBytes estimates the memory used by the definitions of all tables and views, including dropped tables. Earlier
+// schemas count in full, because a restart decodes each separately.
 func (s *State) DefinitionBytes() (total int64) {
 	add := func(t *table) {
 		total += tableBytes

@@ -9,14 +9,14 @@ import (
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// Rows are deleted without a change of their segment. For example, if version 7 deletes rows of the
-// segment S that version 3 has added, the table then has two entries for S:
+// Rows are deleted without a change of their segment. For example, if version 7 deletes rows of the segment S that version 3
+// has added, the table then has two entries for S:
 //
 //	S  added 3          removed 7
 //	S  added 3  from 7             without the rows in file F
 //
-// F is a file like that of a segment, in a stripe of copies, and has the bitmaps of all segments that
-// version 7 changes. It stays as long as an entry refers to it. See package deletion.
+// The deletion file F is stored like a segment, in a stripe of copies, and has the bitmaps of all segments that version 7
+// changes. It stays as long as an entry refers to it. See package deletion.
 
 // DeleteRows deletes rows of live segments, and of new segments of the same commit.
 type DeleteRows struct {
@@ -24,20 +24,20 @@ type DeleteRows struct {
 	From []DeletedFrom `json:"from"`
 }
 
-// DeletedFrom says how many rows of a segment are deleted, including those that were deleted before.
+// DeletedFrom is the total number of deleted rows in a segment, including earlier deletions.
 type DeletedFrom struct {
 	Segment SegmentID `json:"segment"`
 	Rows    int64     `json:"rows"`
 	Seen    SegmentID `json:"seen,omitempty"` // see CommitSegments.Seen
 }
 
-// segmentChange is what a commit does with a live segment.
+// segmentChange is a commit's effect on a live segment.
 type segmentChange struct {
-	seen    SegmentID // the file with its deleted rows, as the author of the commit knows it
+	seen    SegmentID // the deletion file that the writer read
 	deleted *Deleted  // nil: the whole segment is removed
 }
 
-// changes returns what a commit does with segments that were live before.
+// changes returns the commit's effect on segments that were live before it.
 func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, error) {
 	all := map[SegmentID]segmentChange{}
 	for i, id := range c.Remove {
@@ -68,8 +68,8 @@ func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, 
 	return all, nil
 }
 
-// deletedFromNew returns how many rows the commit deletes from each of its own segments, if it deletes any. A merge does
-// so whose inputs have lost rows meanwhile, and a load with a row that a later one replaces.
+// deletedFromNew returns how many rows the commit deletes from each of its own new segments. That happens in a merge whose
+// inputs lost rows concurrently, and in a load in which a later row replaces an earlier row.
 func (c *CommitSegments) deletedFromNew() map[SegmentID]int64 {
 	if c.Delete == nil {
 		return nil
@@ -87,7 +87,7 @@ func (c *CommitSegments) deletedFromNew() map[SegmentID]int64 {
 	return rows
 }
 
-// changeSegments applies changes to live segments of t, a copy of the table, and returns how many rows it has lost.
+// changeSegments applies changes to live segments of t, a copy of the table, and returns the number of removed rows.
 func (ts *TableStore) changeSegments(t *table, changes map[SegmentID]segmentChange, version Version) (rows int64, err error) {
 	var old, next []*Segment
 	for _, id := range slices.Sorted(maps.Keys(changes)) {
@@ -108,13 +108,13 @@ func (ts *TableStore) changeSegments(t *table, changes map[SegmentID]segmentChan
 	}
 
 	if missing := len(changes) - len(old); missing > 0 && !failpoint.On(failpoint.MergeAgain) {
-		return 0, fault.Errorf(fault.Conflict, "%s of table %q cannot be changed, because the table does not have them any more", fault.Count(missing, "segment"), t.name)
+		return 0, fault.Errorf(fault.Conflict, "write conflict: a concurrent commit removed %s of table %q", fault.Count(missing, "segment"), t.name)
 	}
 	t.replace(old, next, version)
 	return rows, nil
 }
 
-// replace ends live entries with a version, and adds others.
+// replace ends the live entries old at a version, and adds the entries next.
 func (t *table) replace(old, next []*Segment, version Version) {
 	ended := make([]*Segment, len(old))
 	for i, seg := range old {
@@ -129,7 +129,7 @@ func (t *table) replace(old, next []*Segment, version Version) {
 // changed returns the next entry of a live segment, or nil if it is removed.
 func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
 	if change.seen != seg.DeletedFile() {
-		return nil, fault.Errorf(fault.Conflict, "rows of segment %s of table %q were deleted meanwhile", seg.ID, t.name)
+		return nil, fault.Errorf(fault.Conflict, "write conflict: rows in segment %s of table %q were deleted concurrently", seg.ID, t.name)
 	}
 	if change.deleted == nil {
 		return nil, nil
@@ -144,7 +144,7 @@ func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
 	return &next, nil
 }
 
-// files returns the ids of the segments of a commit, and of its file with deleted rows.
+// files returns the ids of the commit's segments and of its deletion file.
 func (c *CommitSegments) files() []SegmentID {
 	ids := make([]SegmentID, 0, len(c.Segments)+1)
 	for _, seg := range c.Segments {
@@ -156,10 +156,10 @@ func (c *CommitSegments) files() []SegmentID {
 	return ids
 }
 
-// checkDelete rejects a deletion that is invalid in every state.
+// checkDelete validates the commit's deletions without looking at the state.
 func (c *CommitSegments) checkDelete() error {
 	if c.Seen != nil && len(c.Seen) != len(c.Remove) {
-		return fault.Errorf(fault.InvalidArgument, "the commit removes %d segments and has seen the deleted rows of %d", len(c.Remove), len(c.Seen))
+		return fault.Errorf(fault.InvalidArgument, "the commit removes %d segments but lists %d deletion files", len(c.Remove), len(c.Seen))
 	}
 	if c.Delete == nil {
 		return nil

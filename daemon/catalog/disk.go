@@ -15,7 +15,7 @@ import (
 
 func init() { register(&AddDisk{}, &RemoveDisk{}, &SetDiskState{}, &DescribeDisk{}) }
 
-// DiskFacts is what a node reports of one of its disks.
+// DiskFacts is a node's report about one of its disks.
 type DiskFacts struct {
 	ID    string `json:"id"` // UUID in the disk's header
 	Tier  string `json:"tier"`
@@ -93,7 +93,7 @@ func (c *SetDiskState) apply(s *State) (Result, error) {
 		return Result{}, noSuchDisk(c.Disk)
 	}
 	if !c.State.known() {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "a disk cannot be %q", c.State)
+		return Result{}, fault.Errorf(fault.InvalidArgument, "invalid disk state %q", c.State)
 	}
 
 	next := *d
@@ -117,14 +117,14 @@ func (c *SetDiskState) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// diskChanges are the commands that set the state of a disk.
+// diskChanges has the audit log name for a change to each state.
 var diskChanges = map[DiskState]string{DiskUp: "disk use", DiskDraining: "disk drain", DiskLost: "disk evict"}
 
 // DescribeDisk changes the tier of a disk, its price, or both.
 type DescribeDisk struct {
 	Disk string   `json:"disk"`
-	Tier string   `json:"tier,omitempty"` // "": as before; the shards of other tiers then move to other disks
-	Cost *float64 `json:"cost,omitempty"` // of a TB (10^12 bytes) and month; nil: as before
+	Tier string   `json:"tier,omitempty"` // "": unchanged; shards of other tiers then move to other disks
+	Cost *float64 `json:"cost,omitempty"` // per TB (10^12 bytes) and month; nil: unchanged
 }
 
 func (*DescribeDisk) kind() kind { return kind{"describe_disk", onFollower} }
@@ -138,11 +138,11 @@ func (c *DescribeDisk) apply(s *State) (Result, error) {
 	if !ok {
 		return Result{}, noSuchDisk(c.Disk)
 	}
-	if c.Cost != nil && !(*c.Cost >= 0 && *c.Cost <= 1e9) { // also not a number
-		return Result{}, fault.Errorf(fault.InvalidArgument, "a disk cannot cost %v for a TB and month", *c.Cost)
+	if c.Cost != nil && !(*c.Cost >= 0 && *c.Cost <= 1e9) { // also rejects NaN
+		return Result{}, fault.Errorf(fault.InvalidArgument, "invalid disk cost %v per TB and month", *c.Cost)
 	}
 	if c.Tier != "" && !slices.Contains(tiering.Tiers, c.Tier) {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "there is no tier %q; want %s", c.Tier, strings.Join(tiering.Tiers, ", "))
+		return Result{}, fault.Errorf(fault.InvalidArgument, "unknown tier %q; want %s", c.Tier, strings.Join(tiering.Tiers, ", "))
 	}
 	next := *d
 	next.Tier = cmp.Or(c.Tier, d.Tier)
@@ -153,7 +153,7 @@ func (c *DescribeDisk) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// String returns what changes, such as "tier=cold cost=4".
+// String returns the changed settings, such as "tier=cold cost=4".
 func (c DescribeDisk) String() string {
 	var changes []string
 	if c.Tier != "" {

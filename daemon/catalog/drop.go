@@ -14,9 +14,9 @@ import (
 
 func init() { register(&DropTable{}, &UndropTable{}, &PurgeDropped{}) }
 
-// DropTable drops a table with all its versions. It can be brought back for KeepDropped. If ID and
-// IfVersion are set, the table is dropped only if they are its id and newest version, and at once
-// for good: a load does this that has failed and had created the table.
+// DropTable drops a table with all its versions. It can be undropped for KeepDropped. If ID and IfVersion are set, the table is
+// dropped only if they match its id and newest version, and is purged immediately. A failed load uses that to remove the table
+// that it created.
 type DropTable struct {
 	Name      string  `json:"name"`
 	ID        TableID `json:"id,omitempty"`
@@ -59,10 +59,10 @@ func (c *DropTable) apply(s *State) (Result, error) {
 
 func (c *DropTable) tableNames() []string { return []string{c.Name} }
 
-// UndropTable brings back the table that was dropped last with this name, or the one with this id.
+// UndropTable restores a dropped table. Name is the id of the table, or its name, which selects the most recently dropped.
 type UndropTable struct {
 	Name string `json:"name"`
-	As   string `json:"as,omitempty"` // its new name; default: the old one
+	As   string `json:"as,omitempty"` // new name; default: the old name
 }
 
 func (*UndropTable) kind() kind { return kind{"undrop_table", 0} }
@@ -83,7 +83,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if kind := s.Namespace.kindOf(t.name); kind != "" {
-		return Result{}, fault.Errorf(fault.TableExists, "%s %q exists, so the dropped one needs another name", kind, t.name).
+		return Result{}, fault.Errorf(fault.TableExists, "%s %q exists, so the dropped table needs another name", kind, t.name).
 			WithHint("tarn table undrop %s --as %s", c.Name, s.Namespace.unusedName(t.name))
 	}
 
@@ -92,15 +92,14 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	return s.commitTo(&t, Commit{Operation: "undrop", SchemaID: t.lastCommit().SchemaID}), nil
 }
 
-// PurgeDropped deletes dropped tables before their time, because a disk is nearly full.
+// PurgeDropped deletes dropped tables before KeepDropped has passed, because a disk is nearly full.
 type PurgeDropped struct{}
 
 func (*PurgeDropped) kind() kind { return kind{"purge_dropped", onFollower | onFullDisk} }
 
 func (*PurgeDropped) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
-// apply deletes dropped tables, the first dropped first, until they have a twentieth of the
-// space of all disks.
+// apply purges dropped tables, oldest first, until 5% of the total disk space is freed.
 func (*PurgeDropped) apply(s *State) (Result, error) {
 	wanted := int64(1)
 	for _, d := range s.Topology.Disks() {
@@ -118,14 +117,13 @@ func (*PurgeDropped) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// KeepDropped is how long a dropped table can be brought back, unless a full disk needs its space.
+// KeepDropped is how long a dropped table can be undropped, unless a full disk needs its space.
 const KeepDropped = 7 * 24 * time.Hour
 
 // maxDropped limits the dropped tables that are kept. The oldest go first.
 const maxDropped = 1000
 
-// droppedTable is a table that can be brought back. Its segments are still referenced, so they are
-// repaired and scrubbed like those of other tables.
+// droppedTable is a table that can be undropped. Its segments are still referenced, so they are still repaired and scrubbed.
 type droppedTable struct {
 	*table
 	at time.Time
@@ -137,11 +135,11 @@ type Dropped struct {
 	Table *Snapshot // its newest version
 	Time  time.Time
 	By    string
-	Bytes int64     // of all kept versions, without segments that other tables have, too
+	Bytes int64     // of all retained versions, without segments shared with other tables
 	Until time.Time // when it is deleted, unless a full disk needs its space earlier
 }
 
-// Dropped returns the tables that can be brought back, the last dropped first.
+// Dropped returns the tables that can be undropped, most recently dropped first.
 func (ts *TableStore) Dropped() []Dropped {
 	var all []Dropped
 	for _, d := range ts.droppedByAge() {
@@ -151,10 +149,10 @@ func (ts *TableStore) Dropped() []Dropped {
 	return all
 }
 
-// HasDropped reports whether there are tables that can be brought back.
+// HasDropped reports whether any table can be undropped.
 func (ts *TableStore) HasDropped() bool { return ts.dropped.Len() > 0 }
 
-// droppedByAge returns the dropped tables, the first dropped first.
+// droppedByAge returns the dropped tables in the order in which they were dropped.
 func (ts *TableStore) droppedByAge() []*droppedTable {
 	all := ts.dropped.Values()
 	slices.SortStableFunc(all, func(a, b *droppedTable) int { return a.at.Compare(b.at) })
@@ -205,7 +203,7 @@ func (s *State) droppedNamed(name string) (*droppedTable, error) {
 		WithHint("tarn table list --dropped")
 }
 
-// outdated returns the dropped table that is past KeepDropped the longest, or nil.
+// outdated returns the oldest dropped table if it is past KeepDropped, or nil.
 func (ts *TableStore) outdated(now time.Time) *droppedTable {
 	all := ts.droppedByAge()
 	if len(all) == 0 || now.Sub(all[0].at) < KeepDropped {

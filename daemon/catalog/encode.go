@@ -41,8 +41,7 @@ const stateMagic = "TARNCAT\x02"
 // by MaxCommandBytes. But a table record has all schemas that the table ever had.
 const maxRecordBytes = 512 << 20
 
-// record is one line. Exactly one of the pointers is set. It is part of the disk format: names may
-// be added but never changed.
+// record is one line of a snapshot. Exactly one pointer is set. The JSON names are part of the disk format.
 type record struct {
 	Meta     *metaRecord     `json:"meta,omitempty"`
 	Proposal *proposalRecord `json:"proposal,omitempty"`
@@ -85,7 +84,7 @@ type metaRecord struct {
 	Follow    *Follow   `json:"follow,omitempty"`
 }
 
-// partRecord is a part of a large command. Those of a command are in order.
+// partRecord is a part of a large command. The parts of one command are in order.
 type partRecord struct {
 	Of    string    `json:"of"`
 	Since time.Time `json:"since"`
@@ -160,7 +159,7 @@ type garbageRecord struct {
 	Replaced bool  `json:"replaced,omitempty"`
 }
 
-// copiesRecord is a segment with copies in vaults, or an archived one that is to be restored.
+// copiesRecord is a segment with copies in vaults, or an archived segment that is to be restored.
 type copiesRecord struct {
 	Segment SegmentID `json:"segment"`
 	Vaults  []string  `json:"vaults,omitempty"`

@@ -8,7 +8,7 @@ import (
 
 func init() { register(&OpenEpoch{}) }
 
-// OpenEpoch starts a new epoch of a node and closes its previous one.
+// OpenEpoch starts a new epoch of a node and closes the node's previous epoch.
 type OpenEpoch struct {
 	Node string `json:"node"`
 }
@@ -25,7 +25,7 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.Conflict, "node %s was evicted after it registered", s.Topology.nodeName(c.Node)).WithHint("restart the node")
 	}
 	if s.Epochs.last+1 == 0 {
-		return Result{}, fault.Errorf(fault.LimitExceeded, "all epochs have been used up")
+		return Result{}, fault.Errorf(fault.LimitExceeded, "no epoch numbers are left")
 	}
 
 	s.Epochs.close(c.Node)
@@ -65,7 +65,7 @@ func (es *Epochs) Of(node string) Epoch {
 	return open
 }
 
-// close closes the epoch of a node, so that nothing of it can be committed.
+// close closes the epoch of a node, so that its files can no longer be committed.
 func (es *Epochs) close(node string) {
 	for e := es.Of(node); e != 0; e = es.Of(node) {
 		edit(&es.open).Delete(e)
@@ -75,6 +75,6 @@ func (es *Epochs) close(node string) {
 // Last returns the newest epoch, or 0 if none was opened.
 func (es *Epochs) Last() Epoch { return es.last }
 
-// Misses reports whether an epoch began after this state, so that this state is an outdated
-// copy. Epochs far above belong to an abandoned recovery and do not count.
+// Misses reports whether epoch e began after this state, which is then an outdated copy. Much higher epochs belong to an
+// abandoned recovery and do not count.
 func (es *Epochs) Misses(e Epoch) bool { return e > es.last && e-es.last < reservedEpochs/2 }

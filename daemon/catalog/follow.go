@@ -13,22 +13,22 @@ import (
 
 func init() { register(&SetFollow{}) }
 
-// Follow says that the tables are copies of those of another cluster, as its backups have them. Clients cannot change them until the
-// cluster is promoted. It is part of the disk format as JSON: names may be added but never changed.
+// Follow is the replication state of a second site, whose tables are copied from the backups of a primary cluster. The tables
+// are read-only until the site is promoted. Its JSON is part of the disk format.
 type Follow struct {
-	Vault  string    `json:"vault"`          // with the backups: a name or a place
-	Backup string    `json:"backup"`         // that all tables have; "": none yet
+	Vault  string    `json:"vault"`          // name or location of the vault with the backups
+	Backup string    `json:"backup"`         // last backup applied to all tables; "": none yet
 	Time   time.Time `json:"time"`           // of that backup
-	Next   string    `json:"next,omitempty"` // the backup that some tables have already; "": none
+	Next   string    `json:"next,omitempty"` // backup being applied; "": none
 	Since  time.Time `json:"since,omitzero"` // when the tables began to differ from Backup; set by SetFollow
 
-	Promoting bool `json:"promoting,omitempty"` // the tables go back to Backup, and no backup is copied any more
+	Promoting bool `json:"promoting,omitempty"` // tables are being rolled back to Backup, and no further backup is applied
 
-	Cluster string      `json:"cluster,omitempty"` // the id of the other one
-	Holds   []wire.Hold `json:"holds,omitempty"`   // its legal holds, which begin here with the promotion
+	Cluster string      `json:"cluster,omitempty"` // id of the primary cluster
+	Holds   []wire.Hold `json:"holds,omitempty"`   // legal holds of the primary, which take effect here at promotion
 }
 
-// SetFollow begins to follow, says how far the copies are, or ends it.
+// SetFollow starts following a primary cluster, records the progress, or promotes this cluster.
 type SetFollow struct {
 	To *Follow `json:"to,omitempty"` // nil: the cluster is promoted
 }
@@ -48,14 +48,14 @@ func (c *SetFollow) apply(s *State) (Result, error) {
 		return Result{}, nil
 	}
 	if s.follow == nil && s.TableStore.tables.Len() > 0 {
-		return Result{}, fault.Errorf(fault.Conflict, "the cluster has tables of its own, so it cannot follow another one").
-			WithHint("use an empty cluster; or take single tables: tarn backup restore VAULT --table NAME")
+		return Result{}, fault.Errorf(fault.Conflict, "the cluster is not empty, so it cannot follow another cluster").
+			WithHint("use an empty cluster; or restore single tables: tarn backup restore VAULT --table NAME")
 	}
 	if s.follow != nil && s.follow.Promoting && !c.To.Promoting {
-		return Result{}, fault.Errorf(fault.Conflict, "the cluster is being promoted, so it copies no further backup").WithHint("tarn backup promote")
+		return Result{}, fault.Errorf(fault.Conflict, "the cluster is being promoted, so it applies no further backup").WithHint("tarn backup promote")
 	}
 	if s.follow != nil && s.follow.Next != "" && c.To.Next == "" && c.To.Backup != s.follow.Next {
-		return Result{}, fault.Errorf(fault.Conflict, "another call copies the tables from backup %s", s.follow.Next)
+		return Result{}, fault.Errorf(fault.Conflict, "another run is applying backup %s", s.follow.Next)
 	}
 	next := *c.To
 	switch {
@@ -70,14 +70,14 @@ func (c *SetFollow) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// Following returns which cluster this one follows, or nil. Do not change it, because it is shared.
+// Following returns the replication state of a second site, or nil. Do not change it, because it is shared.
 func (s *State) Following() *Follow { return s.follow }
 
-// Detail is that of the commits which give tables what they have in a backup.
+// Detail returns the Commit.Detail of the commits that apply the backup Next.
 func (f Follow) Detail() string { return "backup " + f.Next }
 
-// promote ends the following, and sets the legal holds of the other cluster in the same moment. Who asked for it sees afterwards which ones
-// cannot be set.
+// promote stops following and atomically sets the primary's legal holds. The caller checks afterwards which holds could not be
+// set.
 func (s *State) promote() {
 	if s.follow == nil {
 		return
@@ -87,7 +87,8 @@ func (s *State) promote() {
 	s.restoreHolds(holds)
 }
 
-// restoreHolds sets legal holds as another cluster had them, as far as their tables have the rows. Those of versions end, because the versions do.
+// restoreHolds sets the legal holds of another cluster, where the held rows exist. Holds on versions are skipped, because
+// versions are not restored.
 func (s *State) restoreHolds(holds []wire.Hold) {
 	for _, h := range holds {
 		if in, _ := s.TableStore.legalHoldNamed(s.time, h.Name); h.Version == 0 && in == nil {
@@ -97,31 +98,31 @@ func (s *State) restoreHolds(holds []wire.Hold) {
 	}
 }
 
-// checkFollowing rejects changes of tables that are copies, unless they come from the other cluster.
+// checkFollowing rejects writes on a second site, unless they are replicated from the primary.
 func (s *State) checkFollowing(cmd Command) error {
 	if s.follow == nil || cmd.Copied || cmd.has(onFollower) {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "the tables are copies of another cluster, which this one follows by the backups in vault %s", s.follow.Vault).
-		WithHint("change them there; or end that: tarn backup promote")
+	return fault.Errorf(fault.Conflict, "the cluster is a read-only second site: it follows the backups in vault %s", s.follow.Vault).
+		WithHint("write to the primary cluster, or promote this cluster: tarn backup promote")
 }
 
-// Source is the segment of another cluster of which one is a copy.
+// Source identifies the upstream segment from which a segment was copied.
 type Source struct {
 	File    SegmentID `json:"file"`
 	Hash    string    `json:"hash"`
-	Deleted SegmentID `json:"deleted,omitempty"` // the file with its deleted rows; 0: none
+	Deleted SegmentID `json:"deleted,omitempty"` // its deletion file; 0: none
 }
 
-// checkStep rejects a commit of a step that is over, because another call copies a newer backup.
+// checkStep rejects a commit from an outdated replication run.
 func (f Follow) checkStep(c *CommitSegments) error {
 	if f.Promoting || c.Detail != f.Detail() {
-		return fault.Errorf(fault.Conflict, "another call copies the tables from a newer backup, or promotes the cluster")
+		return fault.Errorf(fault.Conflict, "another run is applying a newer backup or promoting the cluster")
 	}
 	return nil
 }
 
-// checkCopiedOnce rejects segments that another step has copied meanwhile.
+// checkCopiedOnce rejects segments that a concurrent run has already copied.
 func (t *table) checkCopiedOnce(c *CommitSegments) error {
 	removed := map[SegmentID]bool{}
 	for _, id := range c.Remove {
@@ -135,13 +136,14 @@ func (t *table) checkCopiedOnce(c *CommitSegments) error {
 	}
 	for _, seg := range c.Segments {
 		if seg.Source != nil && have[*seg.Source] {
-			return fault.Errorf(fault.Conflict, "table %q was copied by another call meanwhile", t.name)
+			return fault.Errorf(fault.Conflict, "table %q was copied concurrently by another run", t.name)
 		}
 	}
 	return nil
 }
 
-// Continues reports whether a definition is that of a table or of a later version of it, and not of another table with its name.
+// Continues reports whether d describes the table with this id, now or at a later version, and not a different table with the
+// same name.
 func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 	t, ok := ts.tables.Get(id)
 	if !ok || len(d.Schemas) == 0 {
@@ -156,7 +158,7 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 	return newest >= t.newest.Schema.ID && reflect.DeepEqual(t.partition, d.PartitionBy)
 }
 
-// has reports whether a table has a definition, and perhaps schemas that the other cluster does not need any more.
+// has reports whether t matches a definition, ignoring old schemas that the primary no longer needs.
 func (t *table) has(d TableDefinition) bool {
 	now := t.definition()
 	now.Schemas = slices.DeleteFunc(now.Schemas, func(s wire.SchemaInfo) bool {
@@ -165,7 +167,7 @@ func (t *table) has(d TableDefinition) bool {
 	return reflect.DeepEqual(now, d)
 }
 
-// redefine gives a copied table the definition that the other cluster has now.
+// redefine gives a replicated table the primary's current definition.
 func (s *State) redefine(old *table, d TableDefinition) error {
 	if old.has(d) {
 		return nil

@@ -96,7 +96,7 @@ func (c *SetGroup) check(s *State, old *group) error {
 	case (old == nil) != (c.IfIndex == 0), old != nil && old.Index != c.IfIndex:
 		return fault.Errorf(fault.Conflict, "group %d has changed since index %d", c.ID, c.IfIndex)
 	case old != nil && !grows(old.Scheme, c.Scheme):
-		return fault.Errorf(fault.InvalidArgument, "group %d, %s, cannot become %s", c.ID, old.Scheme, c.Scheme)
+		return fault.Errorf(fault.InvalidArgument, "group %d cannot change its scheme from %s to %s", c.ID, old.Scheme, c.Scheme)
 	}
 	return c.checkSlots(s, old)
 }

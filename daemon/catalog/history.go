@@ -22,8 +22,7 @@ const (
 	// minHistoryBytes is the space that the old versions of the smallest table may take.
 	minHistoryBytes = 1 << 20
 
-	// readersKeep is how long versions stay in any case. Until then the leader has learned which
-	// ones are being read.
+	// readersKeep is the minimum lifetime of a version. Within this time the leader learns which versions are being read.
 	readersKeep = 10 * time.Second
 
 	// fileBlock is the unit in which a filesystem gives space to files.
@@ -38,7 +37,7 @@ func spaceFor(newest int64) int64 { return max(minHistoryBytes, newest+newest/8)
 // DiskSpace returns the space that a file of this size takes on a disk.
 func DiskSpace(bytes int64) int64 { return (bytes + fileBlock - 1) / fileBlock * fileBlock }
 
-// history is the versions of a table, with the space that the old ones take.
+// history is the versions of a table, with the space that old versions take.
 type history struct {
 	table    *table
 	versions []Commit
@@ -82,7 +81,7 @@ func (h *history) affordable(now time.Time) immutable.List[Commit] {
 		kept[i] = i >= secure || h.read[c.Version]
 	}
 
-	// A time after a version that is read must not find that version if it is much older.
+	// A query by timestamp must not resolve to a much older version that stays only because it is being read.
 	oldestRead := slices.Index(kept, true)
 	for _, i := range full {
 		kept[i] = kept[i] || i > oldestRead
@@ -114,11 +113,10 @@ func with(kept []bool, more []int) []bool {
 	return kept
 }
 
-// secure returns the position from which on all versions stay, whatever space they take: those that
-// a query may have begun to read, and those that the options of the table ask for. A short RetainFor
-// is no such wish, because it is there to save space.
+// secure returns the position from which all versions stay regardless of space: versions that a query may have begun to read,
+// and versions that the table options require. A short RetainFor requires nothing, because its purpose is to save space.
 func (h *history) secure(now time.Time) int {
-	o := h.table.options // zero where nobody has set anything
+	o := h.table.options // zero where unset
 	keepFor := readersKeep
 	if o.RetainFor > DefaultRetainFor {
 		keepFor = o.RetainFor
@@ -143,8 +141,8 @@ func (h *history) outdated(now time.Time) (first int) {
 	return first
 }
 
-// byBoundary returns the positions from first to end-1, from the youngest version to the oldest:
-// those that were the newest at a full minute or hour, which get space first, and the others.
+// byBoundary splits the positions from first to end-1, newest first, into the versions that were current at a full minute or
+// hour, which get space first, and the rest.
 func (h *history) byBoundary(first, end int, now time.Time) (full, between []int) {
 	for i := end - 1; i >= first; i-- {
 		c := h.versions[i]
@@ -171,8 +169,8 @@ func (h *history) space(kept []bool) (total int64) {
 	return total
 }
 
-// Entries returns the newest snapshot of a table, its kept versions, and the entries that these have, in order. The table is found by its
-// id, or by its name if the id is "". Do not change the results, because they are shared.
+// Entries returns a table's newest snapshot, its retained versions and their segment entries, in order. The table is found by
+// id, or by name if the id is "". Do not change the results, because they are shared.
 func (s *State) Entries(name, id string) (*Snapshot, []Commit, immutable.Sorted[*Segment], error) {
 	t, err := s.tableOf(name, id)
 	if err != nil {
@@ -195,21 +193,21 @@ func (ts *TableStore) EntriesOf(table *Snapshot, segment string) (found []*Segme
 		}
 	}
 	if found == nil {
-		return nil, fault.Errorf(fault.VersionNotFound, "no kept version of table %q has segment %.40q", table.Name, segment).
+		return nil, fault.Errorf(fault.VersionNotFound, "no retained version of table %q has segment %.40q", table.Name, segment).
 			WithHint("read a newer version; to keep versions longer: tarn table alter %s set retain-for=TIME", table.Name)
 	}
 	return found, nil
 }
 
-// Stored returns a table with the columns of a schema and with all rows of some segments, also deleted ones. Its version is the newest
-// that has the last of them. The table is found as in Entries. See expr.Query.Stored.
+// Stored returns a snapshot with the given schema and all stored rows of the given segments, including deleted rows. Its
+// version is the newest that contains the last segment. The table is found as in Entries. See expr.Query.Stored.
 func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snapshot, error) {
 	t, err := s.tableOf(name, id)
 	if err != nil {
 		return nil, err
 	}
 	if t.schemas[schemaID] == nil || len(segments) == 0 {
-		return nil, fault.Errorf(fault.InvalidArgument, "stored rows of table %q need segments and one of its schemas", t.name)
+		return nil, fault.Errorf(fault.InvalidArgument, "reading stored rows of table %q requires segments and a valid schema id", t.name)
 	}
 
 	whole := make([]*Segment, len(segments))
@@ -220,7 +218,7 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 		}
 		seg := *entries[len(entries)-1]
 		if seg.SchemaID > schemaID {
-			return nil, fault.Errorf(fault.InvalidArgument, "segment %s of table %q is younger than schema %d", id, t.name, schemaID)
+			return nil, fault.Errorf(fault.InvalidArgument, "segment %s of table %q is newer than schema %d", id, t.name, schemaID)
 		}
 		seg.Deleted = nil
 		whole[i] = &seg
@@ -236,8 +234,7 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 	return stored, nil
 }
 
-// KeptSegments returns the segments of all kept versions of a table, each once. Versions that a rollback has taken back do not
-// count.
+// KeptSegments returns the distinct segments of all retained versions of a table, except versions that were rolled back.
 func (ts *TableStore) KeptSegments(id TableID) []*Segment {
 	t, ok := ts.tables.Get(id)
 	if !ok {

@@ -35,7 +35,7 @@ func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 	}
 
 	if len(o.PrimaryKey) == 0 {
-		return o, fault.Errorf(fault.InvalidArgument, "the rows cannot be ordered by %q, because the table has no primary key", o.SequenceBy)
+		return o, fault.Errorf(fault.InvalidArgument, "column %q cannot be the sequence column, because the table has no primary key", o.SequenceBy)
 	}
 	sequence, err := indexedColumns(s, "sequence", []string{o.SequenceBy})
 	if err == nil {
@@ -74,7 +74,7 @@ func checkIndexed(option string, f schema.Field) error {
 	case option == "lookup" && !index.Bounded(f.Type):
 		return fault.Errorf(fault.InvalidArgument, "column %q cannot be a lookup key: values of type %s have no order", f.Name, typ)
 	case option == "sequence" && !index.IsOrdinal(f.Type):
-		return fault.Errorf(fault.InvalidArgument, "the rows cannot be ordered by column %q: it is a %s, not an integer or a time", f.Name, typ)
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot be the sequence column: it is a %s, not an integer or a time", f.Name, typ)
 	case option == "primary key" && !index.Bounded(f.Type):
 		return fault.Errorf(fault.InvalidArgument, "column %q cannot be in the primary key: values of type %s have no order", f.Name, typ)
 	case option == "lookup" && f.Type.ID() == arrow.BOOL:

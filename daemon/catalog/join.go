@@ -36,8 +36,8 @@ func (c *RevokeJoin) apply(s *State) (Result, error) {
 	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithoutJoin(c.ID) })
 }
 
-// AdmitNode adds a node to the cluster: the use of its join token and its entry, both or neither.
-// Its certificate was signed before (auth.State.Admit) and is handed out afterwards.
+// AdmitNode atomically uses a join token and registers the new node. The node's certificate was signed before
+// (auth.State.Admit) and is returned to the node afterwards.
 type AdmitNode struct {
 	Join string       `json:"join"` // id of the token
 	Use  auth.Use     `json:"use"`
@@ -80,5 +80,5 @@ func (c *AdmitNode) admit(s *State) (auth.State, error) {
 	}
 
 	return s.trust, fault.Errorf(fault.Conflict, "node %s already exists", c.Node.Node).
-		WithHint("start it with its old directory, or join with an empty one as a new node")
+		WithHint("start it with its old directory, or join with an empty directory as a new node")
 }

@@ -10,19 +10,19 @@ import (
 
 func init() { register(&HoldSegments{}) }
 
-// A statement that takes minutes would lose its race against merges, which replace the segments that it has read. And
-// the last step of a merge would lose its race against steady changes of its inputs. So both can hold segments for a
-// while, before their commit:
+// A long statement would lose its race against merges, which replace the segments that it has read. And the last step of a
+// merge would lose its race against steady changes of its inputs. So both can take a short lease, called a hold, before their
+// commit:
 //
-//	a statement    the segments of the version that it reads, against merges; newer ones are merged as always
-//	a merge        its inputs, against all other commits
+//	a statement    on the segments of the version that it reads, against merges; newer segments are merged as usual
+//	a merge        on its inputs, against all other commits
 //
-// The commit ends the hold. Without a commit it ends by itself, because its holder may be gone.
+// The commit releases the hold. Otherwise it expires, because its holder may have crashed. Legal holds are unrelated.
 
-// HoldSegments holds segments of a table.
+// HoldSegments takes, renews or releases a short lease on segments of a table.
 type HoldSegments struct {
 	Table    TableID       `json:"table"`
-	ID       string        `json:"id"`                 // for CommitSegments.Hold; the same one again replaces the hold
+	ID       string        `json:"id"`                 // for CommitSegments.Hold; repeating an id replaces the hold
 	For      time.Duration `json:"for,omitempty"`      // at most MaxHold, from now on; 0 ends the hold
 	Version  Version       `json:"version,omitempty"`  // of a statement; 0: it is a merge
 	Segments []SegmentID   `json:"segments,omitempty"` // the inputs of a merge
@@ -41,7 +41,7 @@ func (c *HoldSegments) apply(s *State) (Result, error) {
 	}
 	old, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
-		return Result{}, fault.Errorf(fault.TableNotFound, "table number %d does not exist or was dropped", c.Table)
+		return Result{}, fault.Errorf(fault.TableNotFound, "table id %d does not exist or was dropped", c.Table)
 	}
 
 	t := *old
@@ -63,7 +63,7 @@ const (
 	maxHolds = 1000 // of a table
 )
 
-// hold is a hold of a table. It is part of the disk format as JSON: names may be added but never changed.
+// hold is a lease on segments. Its JSON is part of the disk format.
 type hold struct {
 	ID       string      `json:"id"`
 	Until    time.Time   `json:"until"`
@@ -79,7 +79,7 @@ func (h hold) against(seg *Segment, merges bool) bool {
 	return merges && seg.Since() <= h.Version
 }
 
-// holdsBeside returns the holds of t that have not ended, except one.
+// holdsBeside returns the unexpired holds of t, except the hold with this id.
 func (t *table) holdsBeside(id string, now time.Time) (others []hold) {
 	for _, h := range t.holds {
 		if h.ID != id && h.Until.After(now) {
@@ -96,14 +96,14 @@ func (c *HoldSegments) check(s *State, t *table) error {
 	}
 	if c.Version > 0 {
 		if t.mergedSince(c.Version) {
-			return fault.Errorf(fault.Conflict, "segments of version %d of table %q were merged meanwhile", c.Version, t.name)
+			return fault.Errorf(fault.Conflict, "segments of version %d of table %q were merged concurrently", c.Version, t.name)
 		}
 		return nil
 	}
 	return s.TableStore.checkFreeOfHolds(s.time, t, c.ID, c.Segments, true)
 }
 
-// checkFreeOfHolds rejects a commit, or a hold for it, that changes segments which others hold.
+// checkFreeOfHolds rejects a commit or hold that affects segments under another hold.
 func (ts *TableStore) checkFreeOfHolds(now time.Time, t *table, id string, changed []SegmentID, merges bool) error {
 	others := t.holdsBeside(id, now)
 	if len(others) == 0 {
@@ -112,7 +112,7 @@ func (ts *TableStore) checkFreeOfHolds(now time.Time, t *table, id string, chang
 	for _, segment := range changed {
 		seg := ts.liveEntry(t, segment)
 		if seg != nil && slices.ContainsFunc(others, func(h hold) bool { return h.against(seg, merges) }) {
-			return fault.Errorf(fault.Conflict, "segment %s of table %q is being changed", segment, t.name)
+			return fault.Errorf(fault.Conflict, "segment %s of table %q is locked by a concurrent statement or merge", segment, t.name)
 		}
 	}
 	return nil
@@ -135,8 +135,8 @@ func (ts *TableStore) MergedSince(table TableID, v Version) bool {
 	return ok && t.mergedSince(v)
 }
 
-// HeldVersion returns the newest version of a table whose segments are held against merges, or 0. now is the clock of
-// the caller, because that of the cluster stands still between commands.
+// HeldVersion returns the newest version of a table whose segments are held against merges, or 0. now is the caller's clock,
+// because cluster time advances only with commands.
 func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
 	t, ok := s.TableStore.tables.Get(table)
 	if !ok {

@@ -66,13 +66,13 @@ func (c *SetHold) apply(s *State) (Result, error) {
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
-// check rejects what is invalid in every state.
+// check validates the request without looking at the state.
 func (c *SetHold) check() error {
 	switch {
 	case len(c.Reason) > maxKeyBytes:
 		return fault.Errorf(fault.InvalidArgument, "the reason of hold %q has %d bytes; the limit is %d", c.Name, len(c.Reason), maxKeyBytes)
 	case c.For != 0 && !c.Until.IsZero():
-		return fault.Errorf(fault.InvalidArgument, "hold %q has two ends", c.Name).WithHint("use --for or --until")
+		return fault.Errorf(fault.InvalidArgument, "hold %q has both a duration and an end date", c.Name).WithHint("use --for or --until")
 	case c.Partition != "" && c.Version != 0:
 		return fault.Errorf(fault.InvalidArgument, "hold %q is on a partition and on a version", c.Name).WithHint("set two holds")
 	}
@@ -100,7 +100,7 @@ func (c *SetHold) newHold(s *State, t *table) (h legalHold, err error) {
 
 	in, before := s.TableStore.legalHoldNamed(s.time, c.Name)
 	if in != nil && in.id != t.id {
-		return h, fault.Errorf(fault.InvalidArgument, "hold %q is on table %q already", c.Name, in.name).WithHint("choose another name; tarn hold list shows the holds")
+		return h, fault.Errorf(fault.InvalidArgument, "hold %q already exists on table %q", c.Name, in.name).WithHint("choose another name; tarn hold list shows the holds")
 	}
 	if in != nil {
 		h.Hold, err = before.Extend(h.Hold)
@@ -132,7 +132,7 @@ func (c *ReleaseHold) audit(before *State, _ Result) audit.Entry {
 func (c *ReleaseHold) apply(s *State) (Result, error) {
 	old, h := s.TableStore.legalHoldNamed(s.time, c.Name)
 	if old == nil {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "there is no hold %q", c.Name).WithHint("tarn hold list")
+		return Result{}, fault.Errorf(fault.InvalidArgument, "hold %q does not exist", c.Name).WithHint("tarn hold list")
 	}
 	released, err := h.Release(s.time)
 	if err != nil {
@@ -145,8 +145,8 @@ func (c *ReleaseHold) apply(s *State) (Result, error) {
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
-// partitionNamed returns the values of a partition by its text, as in "country=DE/day=2026-12-24". The last ones may be
-// left out.
+// partitionNamed returns the values of a partition from its text, as in "country=DE/day=2026-12-24". Trailing values may be
+// omitted.
 func (t *table) partitionNamed(text string) (found []schema.PartitionValue, err error) {
 	texts := map[string]string{} // by key
 	for seg := range t.live.All() {
@@ -173,7 +173,7 @@ func (t *table) partitionNamed(text string) (found []schema.PartitionValue, err 
 	return nil, fault.Errorf(fault.InvalidArgument, "table %q has no partition %q%s", t.name, text, near).WithHint("tarn segment list %s lists the partitions", t.name)
 }
 
-// putLegalHold stores a hold in t, a copy of its table, in place of the one with its name.
+// putLegalHold stores a hold in t, a copy of its table, replacing the active hold with the same name.
 func (t *table) putLegalHold(h legalHold, now time.Time) {
 	t.legal = slices.Clone(t.legal)
 	i := slices.IndexFunc(t.legal, func(old legalHold) bool { return old.Name == h.Name && old.Active(now) })
@@ -225,7 +225,7 @@ func (t *table) checkHolds(now time.Time, change string, against func(legalHold)
 	return nil
 }
 
-// CheckHeld returns the refusal to change rows of a table, if a legal hold keeps one of their segments, or nil.
+// CheckHeld returns an error if a legal hold covers any of the given segments of a table.
 func (s *State) CheckHeld(table TableID, segments []*Segment) error {
 	t, ok := s.TableStore.tables.Get(table)
 	if !ok {
@@ -256,7 +256,7 @@ func (h legalHold) rows(of []*Segment) (n int64) {
 	return n
 }
 
-// checkHeldRows rejects a commit that removes held rows. A merge may replace their segments, if the new ones have as many.
+// checkHeldRows rejects a commit that removes held rows. A merge may replace their segments if the row count stays the same.
 func (c *CommitSegments) checkHeldRows(s *State, t *table, changes map[SegmentID]segmentChange) error {
 	if len(t.legal) == 0 {
 		return nil
@@ -286,8 +286,8 @@ func (t *table) removal() string { return fmt.Sprintf("rows of table %q cannot b
 
 // checkHeldRollback rejects a rollback that removes held rows. ended and again are the entries that it ends and adds.
 //
-// Since a hold was set, its rows have only become more. So a version since then has the same ones if it has as many, even
-// if they were merged meanwhile. An older version may have others.
+// Since a hold was set, held rows were only added. So a version from that period with the same row count has the same rows,
+// even after merges. An older version may have different rows.
 func (t *table) checkHeldRollback(now time.Time, to Version, ended, again []*Segment) error {
 	return t.checkHolds(now, t.removal(), func(h legalHold) bool {
 		lost := h.rows(ended)
@@ -318,7 +318,7 @@ func (t *table) isHeldEntry(seg *Segment) bool {
 	})
 }
 
-// lastingHolds returns the legal holds that have not ended, and those whose version a query still reads.
+// lastingHolds returns the active legal holds, and ended holds whose version a query still reads.
 func (t *table) lastingHolds(now time.Time, inUse []TableVersion) (lasting []legalHold) {
 	for _, h := range t.legal {
 		if h.Active(now) || slices.Contains(inUse, TableVersion{t.id, Version(h.Version)}) {

@@ -19,11 +19,10 @@ type Recovery struct {
 	ID      string       `json:"id"`     // distinguishes recoveries with the same number on different nodes
 	Node    string       `json:"node"`   // whose files were used
 	Time    time.Time    `json:"time"`
-	InDoubt []EpochRange `json:"in_doubt"` // epochs with possibly lost commits, of this recovery and earlier ones
+	InDoubt []EpochRange `json:"in_doubt"` // epochs with possibly lost commits, from this and earlier recoveries
 }
 
-// EpochRange is a range of epochs, with both ends. Their files may belong to commits that a
-// recovery lost.
+// EpochRange is an inclusive range of epochs, whose files may belong to commits that a recovery lost.
 type EpochRange struct {
 	First Epoch `json:"first"`
 	Last  Epoch `json:"last"`
@@ -35,10 +34,9 @@ const (
 	reservedTables = 1000
 )
 
-// Recovered returns the state with which a recovered catalog starts. Only the given node is up. All
-// epochs are closed, but their files without a commit are kept: see Verdict. seen is the newest
-// epoch of a file on any disk, or 0. This is no command, because a recovery does not go through a
-// log.
+// Recovered returns the state with which a recovered catalog starts. Only the given node is up. All epochs are closed, but
+// their files without a commit are kept: see Verdict. seen is the newest epoch of a file on any disk, or 0. This is not a
+// command, because a recovery does not go through a log.
 func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next := *s
 	next.index++

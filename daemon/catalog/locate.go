@@ -77,8 +77,7 @@ func (l *Location) Lost() Slots {
 	return lost
 }
 
-// DisksOf returns the disks with the shard of a slot, the preferred one first. It is empty if the
-// shard is lost.
+// DisksOf returns the disks with the shard of a slot, in order of preference. It is empty if the shard is lost.
 func (l *Location) DisksOf(slot int) []string {
 	var disks []string
 	s := l.Group.Slots[slot]
@@ -110,7 +109,7 @@ func (l *Location) DataIndex() int {
 	return l.Slot
 }
 
-// DataCopies returns all places of the requested segment.
+// DataCopies returns the locations of all copies of the requested segment.
 func (l *Location) DataCopies() []ShardAt {
 	slots := []int{l.Slot}
 	if l.Group.Scheme.Copies() {
@@ -172,7 +171,7 @@ func (top *Topology) Stripes(id GroupID, from SegmentID, f func(Location) bool) 
 	}
 }
 
-// Verdict says what a node may do with a file on a disk.
+// Verdict tells a node whether to keep or delete a file on a disk.
 type Verdict int
 
 // The verdicts of State.Verdict.
@@ -182,9 +181,8 @@ const (
 	Wait                 // the shard may be needed later, or the catalog cannot know
 )
 
-// Verdict returns what may be done with a file on a disk. Only the catalog decides that, never the
-// age of a file or a clock. s must be newer than the sight of the file, because a file is written
-// after the command that chose its disk.
+// Verdict returns whether a file on a disk is kept or deleted. Only the catalog decides that, never a file's age or a clock.
+// Read s after listing the file, because a file is written after the command that chose its disk.
 func (s *State) Verdict(disk string, f ShardFile) Verdict {
 	at := f.ID
 	if f.Parity < 0 {

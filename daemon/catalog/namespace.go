@@ -40,7 +40,7 @@ func (ns *Namespace) Views() []*wire.View { return ns.views.Values() }
 // View returns a view.
 func (ns *Namespace) View(name string) (*wire.View, bool) { return ns.views.Get(name) }
 
-// Schemas returns the names of all schemas but the default one, sorted.
+// Schemas returns the sorted names of all schemas except the default schema.
 func (ns *Namespace) Schemas() []string {
 	all := ns.schemas.Keys()
 	for _, name := range slices.Concat(ns.tables.Keys(), ns.views.Keys()) {
@@ -101,14 +101,14 @@ func (ns *Namespace) checkFree(name string) error {
 	case "table":
 		return ExistsError(name)
 	case "view":
-		return fault.Errorf(fault.TableExists, "view %q exists already", name).WithHint("tarn table describe %s", name)
+		return fault.Errorf(fault.TableExists, "view %q already exists", name).WithHint("tarn table describe %s", name)
 	}
 	return nil
 }
 
-// notATable returns the error for a view where only a table can be.
+// notATable returns the error for a view where a table is required.
 func notATable(name string) error {
-	return fault.Errorf(fault.Unsupported, "%q is a view, not a table", name).WithHint("tarn table describe %s shows the query behind it", name)
+	return fault.Errorf(fault.Unsupported, "%q is a view, not a table", name).WithHint("tarn table describe %s shows its query", name)
 }
 
 // renameTable gives t, a copy of a table, another name. It returns a description of the change.

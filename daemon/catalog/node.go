@@ -114,9 +114,9 @@ func (c *SetNodeState) apply(s *State) (Result, error) {
 
 	switch {
 	case c.State != NodeUp && c.State != NodeDown && c.State != NodeLost:
-		return Result{}, fault.Errorf(fault.InvalidArgument, "a node cannot be %q", c.State)
+		return Result{}, fault.Errorf(fault.InvalidArgument, "invalid node state %q", c.State)
 	case n.State == NodeLost && c.State != NodeLost:
-		return Result{}, fault.Errorf(fault.Conflict, "node %q was evicted; start it to bring it back", n.Name)
+		return Result{}, fault.Errorf(fault.Conflict, "node %q was evicted; start it to rejoin the cluster", n.Name)
 	}
 
 	next := *n

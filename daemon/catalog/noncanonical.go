@@ -16,7 +16,7 @@ func (t *table) checkNoncanonical(c *CommitSegments) error {
 		i := read.ByID(id)
 		at := now.ByID(id)
 		if i >= 0 && at >= 0 && !arrow.TypeEqual(read.Fields[i].Type, now.Fields[at].Type) {
-			return fault.Errorf(fault.SchemaMismatch, "table %q has changed meanwhile: column %q has another type", t.name, now.Fields[at].Name).
+			return fault.Errorf(fault.SchemaMismatch, "table %q was altered concurrently: column %q has another type", t.name, now.Fields[at].Name).
 				WithHint("try again: rows are then read as the new type")
 		}
 	}

@@ -35,7 +35,7 @@ func checkOptions(o wire.TableOptions) error {
 	case o.Tier != "" && o.Tier != wire.Auto && !slices.Contains(tiering.Tiers, o.Tier):
 		err = fmt.Errorf("tier is %q; want %s or %s", o.Tier, strings.Join(tiering.Tiers, ", "), wire.Auto)
 	case o.Tier != "" && o.Tier != wire.Auto && o.StoragePolicy != "" && o.StoragePolicy != wire.Auto:
-		err = fmt.Errorf("a table has either a tier (%s) or a storage policy (%s); set the other one to %s", o.Tier, o.StoragePolicy, wire.Auto)
+		err = fmt.Errorf("a table has either a tier (%s) or a storage policy (%s); set one of them to %s", o.Tier, o.StoragePolicy, wire.Auto)
 	case o.RetainFor < 0:
 		err = fmt.Errorf("retain_for is %v; want 0 or more", o.RetainFor)
 	case o.Scheme != "" && o.Scheme != wire.Auto:

@@ -10,9 +10,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Origin is what a segment file records of its table, so that a lost catalog can be rebuilt from
-// segment files. It is written before the commit, so it does not tell whether the segment was
-// committed. It is part of the disk format as JSON: names may be added but never changed.
+// Origin is the table metadata in a segment file, from which a lost catalog can be rebuilt. It is written before the commit, so
+// it does not tell whether the segment was committed. Its JSON is part of the disk format.
 type Origin struct {
 	Table       string                  `json:"table"`   // name
 	Version     Version                 `json:"version"` // of the table when the write began
@@ -23,7 +22,7 @@ type Origin struct {
 	Merged      *Merged                 `json:"merged,omitempty"` // nil: not the output of a merge
 }
 
-// replaces returns the segments that a merge has replaced by the segment and others.
+// replaces returns the inputs of the merge that wrote the segment.
 func (o Origin) replaces() []SegmentID {
 	if o.Merged == nil {
 		return nil
@@ -149,6 +148,6 @@ func (m *Merged) check() error {
 	return errors.Join(m.Older.Check(maxSetBytes), m.Parts.Check(maxSetBytes))
 }
 
-// maxSetBytes limits a set to about 16,000 single ids, or any number of consecutive ones. The
-// highest ids are kept; these are the newest of each node.
+// maxSetBytes limits a set to about 16,000 single ids, or any number of consecutive ids. The highest ids are kept, which are
+// the newest of each node.
 const maxSetBytes = 32 << 10

@@ -39,11 +39,11 @@ func (c *CommandPart) apply(s *State) (Result, error) {
 		return Result{}, nil
 	}
 
-	// From here on a rejection is in the result, so that the parts are dropped all the same.
+	// From here on an error goes into the result, so that the parts are dropped even if the command is rejected.
 	all.Delete(c.Of)
 	whole, err := decodeCommand(slices.Concat(p.bytes...), maxWholeBytes)
 	if err != nil {
-		return Result{Err: fault.Errorf(fault.Conflict, "a large command took too long: %w", err).WithHint("try again")}, nil
+		return Result{Err: fault.Errorf(fault.Conflict, "the parts of a large command have expired or are invalid: %w", err).WithHint("try again")}, nil
 	}
 	next, r := s.execute(whole)
 	*s = *next
@@ -53,11 +53,11 @@ func (c *CommandPart) apply(s *State) (Result, error) {
 const (
 	partBytes     = 4 << 20
 	maxWholeBytes = 256 << 20
-	keepParts     = time.Hour // of a proposer that is gone
+	keepParts     = time.Hour // then the proposer is assumed to have crashed
 )
 
-// Parts returns the commands that have the effect of c together. Propose them in order, each after the result of the one before. The result
-// of the last one is that of c.
+// Parts splits a large command into CommandPart commands. Propose them in order, each after the previous result. The last
+// result is the result of c.
 func (c Command) Parts(of string) (all []Command, err error) {
 	whole, err := c.encode(maxWholeBytes)
 	if err != nil {
@@ -72,13 +72,13 @@ func (c Command) Parts(of string) (all []Command, err error) {
 	return all, nil
 }
 
-// parts are those of a command whose last one has not arrived.
+// parts are the received parts of an incomplete command.
 type parts struct {
 	since time.Time
 	bytes [][]byte
 }
 
-// forgetParts drops those of proposers that are gone.
+// forgetParts drops incomplete commands that are older than keepParts.
 func (s *State) forgetParts() {
 	for _, id := range s.parts.Keys() {
 		if p, _ := s.parts.Get(id); s.time.Sub(p.since) > keepParts {

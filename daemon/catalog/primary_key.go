@@ -20,12 +20,11 @@ import (
 //
 // So every version has each key at most once.
 
-// ArrivalField is the id of a column that the segments of some loads have, until they are merged: the numbers of their
-// rows in the order in which they arrived. It says which of several rows with one key is the last, because a load sorts and
-// divides its rows.
+// ArrivalField is the id of a hidden column with each row's position in the input. Segments of some loads have it until they
+// are merged. It identifies the last of several rows with the same key, because a load sorts and splits its rows.
 const ArrivalField = math.MaxInt32
 
-// WithoutArrival returns the columns of a segment that are those of its table.
+// WithoutArrival returns a segment's schema without the ArrivalField.
 func WithoutArrival(s *schema.Schema) *schema.Schema {
 	at := s.ByID(ArrivalField)
 	if at < 0 {
@@ -34,7 +33,7 @@ func WithoutArrival(s *schema.Schema) *schema.Schema {
 	return &schema.Schema{ID: s.ID, Fields: slices.Delete(slices.Clone(s.Fields), at, at+1)}
 }
 
-// KeysKept is CommitSegments.KeysAt if the new rows have the keys of the deleted ones.
+// KeysKept is the value of CommitSegments.KeysAt if the new rows have the same keys as the deleted rows.
 const KeysKept Version = -1
 
 // requireValues makes columns of s NOT NULL.
@@ -44,8 +43,7 @@ func requireValues(s *schema.Schema, columns []string) {
 	}
 }
 
-// checkKeysAt rejects new rows of a table with a primary key if nobody has looked for their keys in all rows, and new rows
-// that replace others if they do not replace all.
+// checkKeysAt rejects new rows whose keys were not checked against all current rows of the table.
 func (t *table) checkKeysAt(c *CommitSegments) error {
 	if len(t.options.PrimaryKey) == 0 && c.KeysAt == 0 || len(c.Segments) == 0 || c.Operation == OperationMerge || c.KeysAt == KeysKept {
 		return nil
@@ -53,10 +51,10 @@ func (t *table) checkKeysAt(c *CommitSegments) error {
 	if c.KeysAt > 0 && !t.mayHaveNewKeys(c.KeysAt) {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "others have added rows to table %q meanwhile, perhaps with the same primary keys", t.name).WithHint("try again")
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: concurrently added rows may have the same primary keys", t.name).WithHint("try again")
 }
 
-// mayHaveNewKeys reports whether a version after v may have added rows. If it has expired, nobody knows.
+// mayHaveNewKeys reports whether a version after v may have added rows. If a version has expired, it may have.
 func (t *table) mayHaveNewKeys(v Version) bool {
 	commits := t.commits.View()
 	next := t.newest.Version
@@ -69,7 +67,7 @@ func (t *table) mayHaveNewKeys(v Version) bool {
 	return false
 }
 
-// MayHaveNewKeys reports whether a table may have got rows after version v.
+// MayHaveNewKeys reports whether rows may have been added to a table after version v.
 func (ts *TableStore) MayHaveNewKeys(id TableID, v Version) bool {
 	t, ok := ts.tables.Get(id)
 	return ok && t.mayHaveNewKeys(v)
@@ -84,7 +82,7 @@ func (t *table) alterKey(at Version) error {
 		return nil
 	}
 	if t.newest.Commit.TotalRows > 0 && t.mayHaveNewKeys(at) {
-		return fault.Errorf(fault.Conflict, "others have added rows to table %q meanwhile, perhaps with the same primary keys", t.name).WithHint("try again")
+		return fault.Errorf(fault.Conflict, "write conflict in table %q: concurrently added rows may have the same primary keys", t.name).WithHint("try again")
 	}
 
 	current := t.newest.Schema
@@ -99,12 +97,12 @@ func (t *table) alterKey(at Version) error {
 // lastSchema returns the id of the newest schema.
 func (t *table) lastSchema() int { return slices.Max(slices.Collect(maps.Keys(t.schemas))) }
 
-// checkRollback rejects a version that may have a key twice.
+// checkRollback rejects a version that may have duplicate keys.
 func (t *table) checkRollback(to *Snapshot) error {
 	if len(t.options.PrimaryKey) == 0 || to.Schema.ID >= t.keyedSince {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "table %q had another primary key or none in version %d, so that keys may be there twice", t.name, to.Version).
+	return fault.Errorf(fault.InvalidArgument, "table %q had a different or no primary key in version %d, so that version may have duplicate keys", t.name, to.Version).
 		WithHint("first remove the key: tarn table alter %s set primary-key=", t.name)
 }
 

@@ -5,19 +5,19 @@ import (
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// Proposal identifies one attempt to change the catalog. Its entry has one effect even if it is in
-// the log several times, because a node without an answer sends the same entry to the next leader.
+// Proposal identifies one attempt to change the catalog. Its entry takes effect once even if it is in the log several times,
+// because a node without an answer sends the same entry to the next leader.
 //
-// Two limits keep the memory for that small. An entry only counts if its index is at most
-// ProposalWindow above After, and the state remembers the proposals of the last ProposalWindow
-// indexes. So two valid entries of one proposal are never further apart than the state remembers.
+// Two limits keep the memory for that small. An entry only counts if its index is at most ProposalWindow above After, and the
+// state remembers the proposals of the last ProposalWindow indexes. So two valid entries of one proposal are never further
+// apart than the state remembers.
 type Proposal struct {
 	ID    string `json:"id"`    // unique forever
-	After uint64 `json:"after"` // index of an entry that was committed before this one was created
+	After uint64 `json:"after"` // index of an entry that was committed before the proposal was created
 }
 
-// ProposalWindow is how many entries the log may grow by between the creation of an entry and its
-// application. Later entries are rejected with ErrLate, and the proposer creates a new one.
+// ProposalWindow is how many entries the log may grow by before a proposal is applied. A later proposal is rejected with
+// ErrLate, and the proposer retries with a new id.
 const ProposalWindow = 1 << 14
 
 // Results of entries without effect. Compare them by identity. Only Result.Err of State.Apply has

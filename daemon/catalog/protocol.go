@@ -9,9 +9,9 @@ import (
 
 func init() { register(&UpgradeProtocol{}) }
 
-// Protocol is the version of everything that nodes of different builds exchange: messages,
-// commands, catalog snapshots and files on disks. A build supports a range of protocols. The
-// cluster uses one that all its nodes support, and only ever changes to a newer one.
+// Protocol is the version of everything that nodes of different builds exchange: messages, commands, catalog snapshots and
+// files on disks. A build supports a range of protocols. The cluster uses a protocol that all its nodes support, and never
+// downgrades.
 type Protocol uint32
 
 // The protocols that this build supports. Each build also supports the protocol before its newest,
@@ -64,10 +64,10 @@ func (s ProtocolRange) Check(node string, cluster Protocol) error {
 	switch {
 	case s.Newest < cluster:
 		return fault.Errorf(fault.Unsupported, "node %s supports protocols up to %d; the cluster uses %d", node, s.Newest, cluster).
-			WithHint("use a newer tarn for it, because a cluster cannot return to an older protocol")
+			WithHint("upgrade tarn on that node, because a cluster cannot downgrade its protocol")
 	case s.Oldest > cluster:
 		return fault.Errorf(fault.Unsupported, "node %s supports protocols from %d; the cluster uses %d", node, s.Oldest, cluster).
-			WithHint("first upgrade all nodes to a build in between: tarn node list")
+			WithHint("first upgrade all nodes to an intermediate version: tarn node list")
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func (s ProtocolRange) Check(node string, cluster Protocol) error {
 func (s ProtocolRange) Understands(state *State) error {
 	if newest := s.Known().Newest; state.Protocol() > newest {
 		return fault.Errorf(fault.Unsupported, "the catalog belongs to a cluster that uses protocol %d; this build supports up to %d", state.Protocol(), newest).
-			WithHint("use a newer tarn, because a cluster cannot return to an older protocol")
+			WithHint("upgrade tarn, because a cluster cannot downgrade its protocol")
 	}
 	return nil
 }
@@ -103,11 +103,11 @@ func (s *State) CheckNeeds(c Command) error {
 	if c.Needs <= s.Protocol() {
 		return nil
 	}
-	return fault.Errorf(fault.Unsupported, "this needs protocol %d; the cluster uses %d until all nodes are upgraded", c.Needs, s.Protocol()).
+	return fault.Errorf(fault.Unsupported, "this operation needs protocol %d; the cluster uses %d until all nodes are upgraded", c.Needs, s.Protocol()).
 		WithHint("tarn node list")
 }
 
-// UpgradeProtocol changes the protocol of the cluster to a newer one.
+// UpgradeProtocol raises the cluster's protocol version.
 type UpgradeProtocol struct {
 	To Protocol `json:"to"`
 }

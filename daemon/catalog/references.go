@@ -2,20 +2,20 @@ package catalog
 
 import "slices"
 
-// A segment belongs to several tables after a clone, and so does a file with deleted rows. Its files stay as long as
-// one of them has an entry for it, also a dropped table that can be brought back. For example, orders was cloned to
-// trial, and trial has merged the segment S away:
+// After a clone, segments and deletion files belong to several tables. A file stays while any table has an entry for it,
+// including a table that can be undropped. For example, orders was cloned to trial, and a merge in trial replaced the segment
+// S:
 //
 //	orders  S  added 3
-//	trial   S  added 3  removed 9      S goes when both tables have let go of it
+//	trial   S  added 3  removed 9      S is deleted when neither table references it
 
-// segmentRef is the commit that has added a segment, or a file with deleted rows.
+// segmentRef identifies the commit that added a segment or a deletion file.
 type segmentRef struct {
-	table TableID // the first table that has it; TableStore.shared has the others
+	table TableID // the first referencing table; TableStore.shared lists all
 	added Version // the same in all tables, because a clone keeps the numbers of versions
 }
 
-// refer adds a table to those that have a file. Segments and shared must be copies that are not published.
+// refer records that a table references a file. The maps segments and shared must be unpublished copies.
 func (ts *TableStore) refer(id SegmentID, table TableID, added Version) {
 	all := ts.tablesOf(id)
 	at, known := slices.BinarySearch(all, table)
@@ -47,15 +47,15 @@ func (ts *TableStore) isLiveIn(id SegmentID, beside TableID) bool {
 	})
 }
 
-// cameFrom reports whether a table that has a file is the given one or a clone of it.
+// cameFrom reports whether a file is referenced by the given table or by a clone of it.
 func (ts *TableStore) cameFrom(id SegmentID, table TableID) bool {
 	return slices.ContainsFunc(ts.tablesOf(id), func(has TableID) bool {
 		return has == table || slices.Contains(ts.tableEvenDropped(has).sources, table)
 	})
 }
 
-// discard removes the references of a table to files. Those that no other table has become garbage. replaced says
-// whether their rows are in newer segments.
+// discard removes a table's references to files. Files without other references become garbage. replaced says whether their
+// rows are in newer segments.
 func (s *State) discard(table TableID, ids []SegmentID, replaced bool) {
 	refs := edit(&s.TableStore.segments)
 	shared := edit(&s.TableStore.shared)

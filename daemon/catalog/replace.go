@@ -7,8 +7,8 @@ import (
 
 func init() { register(&ReplaceDisk{}) }
 
-// ReplaceDisk moves the slots of a disk directly to another one. The old disk may be up, down or
-// lost. The new disk must be up; if Node is set, it is added to that node by this command.
+// ReplaceDisk moves all slots of a disk directly to a new disk. The old disk may be up, down or lost. The new disk must be up;
+// if Node is set, the command also adds it to that node.
 type ReplaceDisk struct {
 	Disk string    `json:"disk"`
 	By   DiskFacts `json:"by"`
@@ -21,8 +21,8 @@ func (c *ReplaceDisk) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "disk replace", Object: c.Disk, Detail: "by " + c.By.ID}
 }
 
-// apply records which disk gets the slots of another one. The old disk is read until it is
-// empty, if possible. The leading node moves the slots, a few at a time.
+// apply only records the replacement; the leader then moves the slots, a few at a time. If possible, the old disk is read until
+// it is empty.
 func (c *ReplaceDisk) apply(s *State) (Result, error) {
 	old, ok := s.Topology.disks.Get(c.Disk)
 	if !ok {

@@ -40,10 +40,10 @@ type FoundStripe struct {
 // Restored is the report of Restore.
 type Restored struct {
 	Tables     []RestoredTable
-	Superseded int              // segments left out, because others have their rows
+	Superseded int              // segments skipped because other segments have their rows
 	Deleted    int              // segments left out, because the catalog knows that they were deleted
 	Rejected   []RefusedNotice  // segments left out, because they are invalid
-	Conflicts  []ConflictNotice // restored segments whose rows may be there twice
+	Conflicts  []ConflictNotice // restored segments whose rows may be duplicated
 }
 
 // RestoredTable is a table with restored segments.
@@ -61,8 +61,8 @@ type RefusedNotice struct {
 	Reason  string
 }
 
-// ConflictNotice counts the rows of a table that may be there twice. It happens if a merge has more
-// inputs than its file can list.
+// ConflictNotice counts the rows of a table that may be duplicated. That happens if a merge has more inputs than its file can
+// list.
 type ConflictNotice struct {
 	Table    string
 	Segments int
@@ -163,15 +163,15 @@ func (f FoundSegment) in(table TableID) FoundSegment {
 	return f
 }
 
-// selectOf chooses the segments to restore in one table. known are those that the catalog has, and exists has all
-// segments of all tables that can be restored.
+// selectOf chooses the segments to restore in one table. known are the segments in the catalog, and exists has the restorable
+// segments of all tables.
 func (a *restoration) selectOf(table TableID, fresh, known []FoundSegment, exists map[SegmentID]bool) {
 	live := map[SegmentID]bool{}
 	rows := map[SegmentID]int64{}
 	for _, f := range fresh {
 		rows[f.ID] = f.Rows
 		for _, id := range f.Origin.replaces() {
-			if _, own := rows[id]; !own && exists[id] { // perhaps of the table from which this one was cloned
+			if _, own := rows[id]; !own && exists[id] { // perhaps a segment of the clone's source
 				rows[id] = 0
 			}
 		}
@@ -258,7 +258,7 @@ func (a *restoration) base(id TableID, segments []FoundSegment) (*table, Restore
 
 func (a *restoration) newTable(id TableID, f FoundSegment) (*table, error) {
 	if id <= 0 || id > maxVersion {
-		return nil, fmt.Errorf("table number %d is invalid", id)
+		return nil, fmt.Errorf("table id %d is invalid", id)
 	}
 	t := &table{
 		id: id, name: a.freeName(f.Origin.Table, id), schemas: map[int]*schema.Schema{f.SchemaID: f.Schema},
@@ -274,7 +274,7 @@ func (a *restoration) newTable(id TableID, f FoundSegment) (*table, error) {
 	return t, errors.Join(t.checkFieldsOf(f.Schema), checkOrder(f))
 }
 
-// checkOrder rejects partition expressions and sort keys that createTable would reject.
+// checkOrder rejects partition expressions and sort keys that CreateTable would reject.
 func checkOrder(f FoundSegment) error {
 	var texts []string
 	for _, p := range f.Origin.PartitionBy {
@@ -381,8 +381,7 @@ func (a *restoration) commit(t *table, taken []Segment, removed map[SegmentID]bo
 	a.report.Tables = append(a.report.Tables, restored)
 }
 
-// version returns the number of the new version: the next one, or for a new table one that was
-// never used before.
+// version returns the next version number, or for a new table a number that was never used.
 func (a *restoration) version(t *table) Version {
 	if t.commits.Len() > 0 {
 		return t.lastCommit().Version + 1

@@ -1,14 +1,14 @@
 package catalog
 
-// FoundDeletion is a file with deleted rows that a recovery has found.
+// FoundDeletion is a deletion file that a recovery has found.
 type FoundDeletion struct {
 	File  SegmentID
 	Table TableID             // whose rows are deleted; clones still have them
 	Rows  map[SegmentID]int64 // how many, by segment
 }
 
-// selectDeletions chooses the newest deletion of each segment: it has the most rows. Nobody knows whether
-// it was committed, as for segments.
+// selectDeletions chooses the newest deletion file of each segment, which has the most rows. As with segments, it is unknown
+// whether the file was committed.
 func (a *restoration) selectDeletions(found []FoundDeletion) {
 	for _, d := range found {
 		st, ok := a.stripes[d.File]
@@ -34,8 +34,7 @@ func (a *restoration) selectDeletions(found []FoundDeletion) {
 	})
 }
 
-// deletionOf returns the deletion that a restored version of a table has for a segment, or nil if it is not newer than
-// that of its entry.
+// deletionOf returns the found deletion for a segment, or nil if it is not newer than the deletion in the segment's entry.
 func (a *restoration) deletionOf(table TableID, seg *Segment, version Version) *Deleted {
 	d := a.deleted[tableSegment{table, seg.ID}]
 	if d.Rows <= seg.Rows-seg.LiveRows() || d.Rows > seg.Rows {

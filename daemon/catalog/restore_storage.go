@@ -145,5 +145,5 @@ func (a *restoration) lostDisk(slot int, tier string) string {
 	return id
 }
 
-// CopiesOf returns the scheme of a segment with copies on so many disks.
+// CopiesOf returns the replication scheme with one copy on each of the given number of disks.
 func CopiesOf(disks int) tiering.Scheme { return tiering.Scheme{Data: 1, Parity: max(0, disks-1)} }

@@ -89,10 +89,10 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	return found
 }
 
-// retained returns the versions of a table that are kept: those that retention keeps by their age,
-// as far as there is space for them, and those in use.
+// retained returns the versions of a table to keep: versions within the retention period, as far as space allows, and versions
+// in use.
 func (s *State) retained(t *table, now time.Time, inUse []TableVersion) immutable.List[Commit] {
-	if s.follow != nil && s.follow.Next != "" { // a promotion may have to go back
+	if s.follow != nil && s.follow.Next != "" { // a promotion may have to roll back
 		return t.commits
 	}
 	read := map[Version]bool{}

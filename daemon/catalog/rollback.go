@@ -11,8 +11,7 @@ import (
 
 func init() { register(&RollbackTable{}) }
 
-// RollbackTable gives a table the rows of an earlier version again, as a new version. Its columns and options
-// stay as they are.
+// RollbackTable rolls a table's rows back to an earlier version, by adding a new version. Columns and options are unchanged.
 type RollbackTable struct {
 	Name string  `json:"name"`
 	To   Version `json:"to"`

@@ -24,7 +24,7 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	_, created := s.Namespace.schemas.Get(c.Name)
 	switch {
 	case !c.IfNotExists && s.Namespace.HasSchema(c.Name):
-		return Result{}, fault.Errorf(fault.TableExists, "schema %q exists already", c.Name).WithHint("CREATE SCHEMA IF NOT EXISTS %s", expr.Col(c.Name))
+		return Result{}, fault.Errorf(fault.TableExists, "schema %q already exists", c.Name).WithHint("CREATE SCHEMA IF NOT EXISTS %s", expr.Col(c.Name))
 	case created || wire.IsDefaultSchema(c.Name):
 		return Result{Duplicate: true}, nil
 	}
@@ -58,9 +58,9 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 		near := fault.DidYouMean(c.Name, s.Namespace.Schemas())
 		return Result{}, fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", c.Name, near).WithHint("tarn table list")
 	case len(inside) > 0 && !c.Cascade:
-		return Result{}, fault.Errorf(fault.Conflict, "schema %q is not empty: %q is in it", c.Name, inside[0]).
+		return Result{}, fault.Errorf(fault.Conflict, "schema %q is not empty: it contains %q", c.Name, inside[0]).
 			WithHint("DROP SCHEMA %s CASCADE drops its tables and views, too", expr.Col(c.Name))
-	case len(inside) > maxDropped: // the others could not be brought back
+	case len(inside) > maxDropped: // further tables could not be undropped
 		return Result{}, fault.Errorf(fault.LimitExceeded, "schema %q has %d tables and views; at most %d can be dropped at once", c.Name, len(inside), maxDropped)
 	}
 
@@ -79,7 +79,7 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 
 func checkSchemaName(name string) error {
 	if err := checkTableName(name); err != nil || strings.Contains(name, ".") || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) {
-		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: want letters, digits, '_' or '-', and no name that SQL engines use themselves", name)
+		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: want letters, digits, '_' or '-', and not a reserved schema name", name)
 	}
 	return nil
 }

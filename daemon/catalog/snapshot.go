@@ -26,11 +26,11 @@ type Snapshot struct {
 
 	segments   func() []*Segment  // nil: none
 	partitions func() int         // nil: they are counted each time
-	declared   *wire.TableOptions // of the table, if Options are those of On
+	declared   *wire.TableOptions // the table's own options, if On has overridden Options
 }
 
-// Segments returns what the version consists of, ordered by Added, then ID. The first call needs time for each of them.
-// Do not change the slice, because it is shared.
+// Segments returns the version's segments, ordered by Added, then ID. The first call takes linear time. Do not change the
+// slice, because it is shared.
 func (t *Snapshot) Segments() []*Segment {
 	if t.segments == nil {
 		return nil
@@ -38,7 +38,7 @@ func (t *Snapshot) Segments() []*Segment {
 	return t.segments()
 }
 
-// Partitions returns the number of partitions that have segments. The first call needs time for each segment.
+// Partitions returns the number of non-empty partitions. The first call takes time linear in the number of segments.
 func (t *Snapshot) Partitions() int {
 	if t.partitions == nil {
 		return countPartitions(t.Segments())
@@ -54,7 +54,7 @@ func countPartitions(segments []*Segment) int {
 	return len(seen)
 }
 
-// Named returns the segments with these ids, in the order of the table. It fails with fault.InvalidArgument if the snapshot lacks one.
+// Named returns the segments with these ids, in table order. A missing segment is fault.InvalidArgument.
 func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
 	missing := map[SegmentID]bool{}
 	for _, text := range ids {
@@ -79,8 +79,8 @@ func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
 	return found, nil
 }
 
-// On returns the table as if all of its rows belonged on a tier. profile is the compression of new segments; "": that of
-// the table.
+// On returns a copy of the snapshot whose options place new segments on the given tier. profile overrides the compression
+// profile, unless it is "".
 func (t *Snapshot) On(tier, profile string) *Snapshot {
 	next := *t
 	if t.declared == nil {
@@ -115,8 +115,8 @@ func (t *Snapshot) PartitionText(values []schema.PartitionValue) string {
 	return strings.Join(parts, "/")
 }
 
-// Except returns a version without the rows that another version of the table has in the same place. It has the columns of
-// the later one.
+// Except returns the snapshot without the rows that another version has in the same segments. The result has the newer of the
+// two schemas.
 func (t *Snapshot) Except(other *Snapshot) *Snapshot {
 	there := map[SegmentID]*Segment{}
 	for _, seg := range other.Segments() {

@@ -75,7 +75,7 @@ func (s *State) Table(name string) (*Snapshot, error) {
 func (s *State) TableByID(id TableID) (*Snapshot, error) {
 	t, ok := s.TableStore.tables.Get(id)
 	if !ok {
-		return nil, fault.Errorf(fault.TableNotFound, "table number %d does not exist", id).WithHint("tarn table list")
+		return nil, fault.Errorf(fault.TableNotFound, "table id %d does not exist", id).WithHint("tarn table list")
 	}
 	return t.newest, nil
 }

@@ -5,9 +5,9 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// A client that gets no answer to a statement of SQL sends it again, perhaps to another node. So a table
-// remembers the ids of the statements that changed it, as those of producers with one batch. A dropped
-// table still has them. The state itself remembers those that changed names.
+// A client that gets no answer to a DDL statement retries it, perhaps on another node. So each table, even a dropped table,
+// remembers the ids of the statements that changed it, stored as producers with one batch. The state remembers the statements
+// that changed the namespace, and transactions.
 
 // repeatedStatement returns the result of a command whose statement was applied before.
 func (s *State) repeatedStatement(cmd Command) (Result, bool) {
@@ -37,8 +37,7 @@ func (s *State) repeatedStatement(cmd Command) (Result, bool) {
 	return Result{}, false
 }
 
-// repeatedNames returns the result of a command that has already changed names. renamed is the table that got
-// another one.
+// repeatedNames returns the result of a retried namespace change. renamed is the table that it renamed, or 0.
 func (s *State) repeatedNames(cmd Command, renamed TableID) Result {
 	r := Result{Index: s.index, Duplicate: true}
 	alter, ok := cmd.Change.(*AlterTable)

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// PolicyOf returns the storage policy of a table with these options, or nil. By is always set. A text that no build should have
-// stored counts as none, so that it cannot end a node.
+// PolicyOf returns the storage policy of a table with these options, or nil. By is always set. An invalid stored policy counts
+// as no policy, so that it cannot crash a node.
 func PolicyOf(o wire.TableOptions) *policy.Policy {
 	if o.StoragePolicy == "" || o.StoragePolicy == wire.Auto {
 		return nil
@@ -23,8 +23,8 @@ func PolicyOf(o wire.TableOptions) *policy.Policy {
 	return p
 }
 
-// resolvePolicy returns a storage policy in its usual form, with the column that has the time of a row. A table with one
-// such column needs no name for it.
+// resolvePolicy returns a storage policy in canonical form, including the time column that determines a row's age. The column
+// may be omitted if the table has only one date or timestamp column.
 func resolvePolicy(s *schema.Schema, text string) (string, error) {
 	if text == "" || text == wire.Auto {
 		return text, nil
@@ -44,10 +44,10 @@ func resolvePolicy(s *schema.Schema, text string) (string, error) {
 	case p.By == "" && len(times) == 1:
 		p.By = times[0]
 	case p.By == "" && len(times) == 0:
-		return "", fault.Errorf(fault.InvalidArgument, "the rows have no age, because the table has no column with a date or timestamp").
+		return "", fault.Errorf(fault.InvalidArgument, "a storage policy needs a date or timestamp column, and the table has none").
 			WithHint("choose a tier for all rows: tarn table alter TABLE set tier=cold")
 	case p.By == "":
-		return "", fault.Errorf(fault.InvalidArgument, "several columns could say how old a row is: %s", strings.Join(times, ", ")).WithHint("add \"; by %s\" to the policy", times[0])
+		return "", fault.Errorf(fault.InvalidArgument, "the time column of the storage policy is ambiguous: %s", strings.Join(times, ", ")).WithHint("add \"; by %s\" to the policy", times[0])
 	}
 
 	i := s.Index(p.By)
@@ -55,7 +55,7 @@ func resolvePolicy(s *schema.Schema, text string) (string, error) {
 		return "", noColumn(s, "storage policy", p.By)
 	}
 	if f := s.Fields[i]; !isDateOrTimestamp(f.Type) {
-		return "", fault.Errorf(fault.InvalidArgument, "column %q cannot say how old a row is: it is a %s, not a date or timestamp", f.Name, schema.TypeText(f.Type))
+		return "", fault.Errorf(fault.InvalidArgument, "column %q cannot be the time column of a storage policy: it is a %s, not a date or timestamp", f.Name, schema.TypeText(f.Type))
 	}
 	p.By = s.Fields[i].Name
 	if _, err := policy.Parse(p.String()); err != nil { // it may be longer than text
@@ -68,7 +68,7 @@ func isDateOrTimestamp(t arrow.DataType) bool {
 	return t.ID() == arrow.DATE32 || t.ID() == arrow.TIMESTAMP
 }
 
-// policyIn returns the storage policy for an older version with these columns: none if the version has no such time.
+// policyIn returns the storage policy for an older schema, or "" if that schema lacks the policy's time column.
 func (t *table) policyIn(older *schema.Schema) string {
 	p := PolicyOf(t.options)
 	if p == nil {
@@ -83,14 +83,14 @@ func (t *table) policyIn(older *schema.Schema) string {
 	return p.String()
 }
 
-// checkPolicy rejects a storage policy whose vaults are not enough, or that archives rows in which new ones look for their key.
+// checkPolicy rejects a storage policy that archives to too few vaults, or that archives a table with a primary key.
 func (vs *Vaults) checkPolicy(t *table) error {
 	by := PolicyOf(t.options)
 	if by == nil || by.Vaults == nil {
 		return nil
 	}
 	if len(t.options.PrimaryKey) > 0 {
-		return fault.Errorf(fault.Unsupported, "table %q has a primary key, so new rows have to be compared with all others, and none can leave the disks", t.name).
+		return fault.Errorf(fault.Unsupported, "table %q has a primary key, so its rows cannot be archived: uniqueness checks need all rows on disk", t.name).
 			WithHint("end the policy with a tier: …, then archive")
 	}
 	return vs.checkSafe(by.Vaults)

@@ -99,8 +99,7 @@ func (top *Topology) IsDurable(st NewStripe) bool {
 	return ok && top.checkDurable(g, st) == nil
 }
 
-// CopiesNeeded returns on how many disks of a group of copies a segment must be durable before it
-// can be committed: 1 or 2.
+// CopiesNeeded returns how many durable copies, 1 or 2, a segment in a replicated group needs before its commit.
 func (top *Topology) CopiesNeeded(id GroupID) int {
 	g, ok := top.groups.Get(id)
 	if !ok {

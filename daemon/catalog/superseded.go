@@ -46,8 +46,8 @@ type merges struct {
 	gone map[SegmentID]bool        // superseded segments
 }
 
-// superseded returns the segments whose rows are also in others. known are the segments that the
-// catalog knows to be committed. rows has the row counts of the segments that can be restored.
+// superseded returns the segments whose rows are also in other segments. known are the segments that the catalog knows to be
+// committed. rows has the row counts of the restorable segments.
 func superseded(found, known []FoundSegment, rows map[SegmentID]int64) map[SegmentID]bool {
 	m := &merges{
 		rows: rows, ids: slices.Sorted(maps.Keys(rows)),

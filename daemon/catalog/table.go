@@ -24,13 +24,13 @@ type table struct {
 	sort      []schema.SortKey
 	holds     []hold
 	legal     []legalHold
-	sources   []TableID // from which the table was cloned: its source, the source of that, …
+	sources   []TableID // clone ancestry: the source table, its source, and so on
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 
 	commits   immutable.List[Commit]     // kept versions, oldest first
 	all       immutable.Sorted[*Segment] // referenced by a kept version, in the order of compareSegments
-	live      immutable.Sorted[*Segment] // those of all without Removed
+	live      immutable.Sorted[*Segment] // the entries of all without Removed
 	producers immutable.Window[producer]
 	keys      immutable.Window[Keyed]
 	forgot    time.Time // time of the newest commit of a dropped producer; zero: none was dropped

@@ -30,7 +30,7 @@ func newTableStore() TableStore {
 // set replaces a table.
 func (ts *TableStore) set(t *table) { edit(&ts.tables).Set(t.id, t) }
 
-// tableEvenDropped returns a table, also if it was dropped and can be brought back, or nil.
+// tableEvenDropped returns a table, even if it is dropped but not yet purged, or nil.
 func (ts *TableStore) tableEvenDropped(id TableID) *table {
 	if t, ok := ts.tables.Get(id); ok {
 		return t
@@ -41,7 +41,7 @@ func (ts *TableStore) tableEvenDropped(id TableID) *table {
 	return nil
 }
 
-// eachTable calls f for all tables, also for dropped ones, until f returns false.
+// eachTable calls f for all tables, including dropped tables, until f returns false.
 func (ts *TableStore) eachTable(f func(*table) bool) {
 	more := true
 	ts.tables.Scan(func(_ TableID, t *table) bool {
@@ -53,7 +53,7 @@ func (ts *TableStore) eachTable(f func(*table) bool) {
 	}
 }
 
-// eachLive calls f for the segments of the newest versions of all tables, also of dropped ones.
+// eachLive calls f for the live segments of all tables, including dropped tables.
 func (ts *TableStore) eachLive(f func(TableID, *Segment)) {
 	ts.eachTable(func(t *table) bool {
 		for seg := range t.live.All() {
@@ -75,15 +75,14 @@ func (ts *TableStore) liveEntry(t *table, id SegmentID) *Segment {
 	return nil
 }
 
-// SegmentOf returns the newest entry of a segment that a version refers to, and the newest snapshot of its table. If
-// several tables have the segment, it is the first in whose newest version it is. Do not change them, because they are
-// shared.
+// SegmentOf returns the newest entry of a referenced segment, and the newest snapshot of its table. Of several tables it
+// prefers the first in which the segment is live. Do not change the results, because they are shared.
 func (ts *TableStore) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bool) {
 	ref, _ := ts.segments.Get(id)
 	for _, table := range ts.tablesOf(id) {
 		t := ts.tableEvenDropped(table)
 		next := t.lastEntry(id, ref.added)
-		if next == nil { // it is a file with deleted rows
+		if next == nil { // it is a deletion file
 			return nil, nil, false
 		}
 		if !ok || seg.Removed != 0 && next.Removed == 0 {
@@ -95,8 +94,8 @@ func (ts *TableStore) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bo
 	return seg, in, ok
 }
 
-// Current returns the entry of a segment in the newest version of a table, or nil. moved says whether others may have its
-// rows, because it was merged or rolled back; otherwise all of its rows were deleted.
+// Current returns the entry of a segment in the newest version of a table, or nil. moved says whether other segments may have
+// its rows after a merge or rollback; otherwise all its rows were deleted.
 func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved bool) {
 	ref, known := ts.segments.Get(id)
 	t, ok := ts.tables.Get(table)
@@ -113,9 +112,8 @@ func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved 
 	return nil, !kept || slices.Contains([]string{OperationMerge, "rollback", "recover"}, commits[i].Operation)
 }
 
-// CommittedBatch reports whether a batch was committed to a table. The version is that of the
-// producer's newest batch, which is the version of this batch or a later one. The catalog remembers
-// the producerWindow most recent producers of each table.
+// CommittedBatch reports whether a batch was committed to a table. It returns the version of the producer's newest batch, which
+// may be later than this batch. The catalog remembers the producerWindow most recent producers of each table.
 func (ts *TableStore) CommittedBatch(id TableID, batch wire.BatchID) (Version, bool) {
 	t, ok := ts.tables.Get(id)
 	if !ok || batch.Producer == "" || failpoint.On(failpoint.ForgetBatches) {
@@ -138,7 +136,7 @@ func (ts *TableStore) MayHaveForgotten(id TableID, sent time.Time) bool {
 // Keyed is the commit that had an idempotency key.
 type Keyed struct {
 	Version Version // may have expired
-	Content string  // hash of what was loaded, from the client; "" if none was sent
+	Content string  // the client's hash of the loaded data; "" if none was sent
 }
 
 // CommittedKey returns the commit of a table that had an idempotency key.

@@ -80,8 +80,7 @@ type Disk struct {
 	// node returns.
 	LostWithNode bool `json:"lost_with_node,omitempty"`
 
-	// ReplacedBy is the disk that gets the slots of this one; empty: none. This disk takes no new
-	// shards.
+	// ReplacedBy is the disk that takes over this disk's slots; empty: none. A replaced disk takes no new shards.
 	ReplacedBy string `json:"replaced_by,omitempty"`
 
 	// Drains is set on a disk that an operator drains. It stays set if the disk fails meanwhile.
@@ -94,8 +93,8 @@ func (d *Disk) Leaves() bool { return d.State == DiskDraining || d.Drains || d.R
 
 // Reasons for an eviction: automatic, or by an operator.
 const (
-	StayedDown   = "it stayed down"
-	OperatorSaid = "an operator said so"
+	StayedDown   = "down for too long"
+	OperatorSaid = "requested by an operator"
 )
 
 // Returns reports whether a lost disk is used again when its node finds it intact: it was evicted
@@ -131,18 +130,17 @@ type Group struct {
 	Index  uint64         `json:"index"` // of the last command that changed its disks
 }
 
-// Slot is one place of a group.
+// Slot is one position in a placement group.
 type Slot struct {
 	Disk string `json:"disk"`           // for the shards of the slot
 	From string `json:"from,omitempty"` // the old disk while the slot moves, which keeps its shards until all have moved
 }
 
-// Stripe is a set of shards that protect each other: data shards, each a whole segment, and parity.
-// Its id is the id of its first segment.
+// Stripe is the unit of redundancy: data shards, each a whole segment, and parity. Its id is the id of its first segment.
 //
-// With one data shard (k = 1) every slot has the same file, a copy of the segment. Otherwise data
-// shard i is in slot i, and parity shard i in slot k+i. For example, a 4+2 stripe with three
-// segments uses the slots 0, 1, 2, 4 and 5, and leaves slot 3 empty.
+// With one data shard (k = 1) every slot has the same file, a copy of the segment. Otherwise data shard i is in slot i, and
+// parity shard i in slot k+i. For example, a 4+2 stripe with three segments uses the slots 0, 1, 2, 4 and 5, and leaves slot 3
+// empty.
 type Stripe struct {
 	ID     SegmentID `json:"id"`
 	Group  GroupID   `json:"group"`

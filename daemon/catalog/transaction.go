@@ -10,12 +10,12 @@ import (
 
 func init() { register(&Transaction{}) }
 
-// Transaction makes several changes at once: all of them, or none.
+// Transaction applies several changes atomically.
 //
-// While a transaction is open, only its node knows it: see replica.Transaction.
+// An open transaction exists only on its node: see replica.Transaction.
 type Transaction struct {
-	// Names has for each table that the changes name its id, as their author has seen it, or 0 if the name
-	// was free. If that is no longer so, the transaction is rejected with fault.Conflict.
+	// Names maps each table name in the changes to the table id that the transaction saw, or to 0 if the name was free. If a
+	// mapping has changed, the transaction is rejected with fault.Conflict.
 	Names map[string]TableID `json:"names,omitempty"`
 
 	Changes []Command `json:"changes"` // without Proposal, Time and By
@@ -28,7 +28,7 @@ func (*Transaction) audit(*State, Result) audit.Entry { return audit.Entry{} }
 func (c *Transaction) apply(s *State) (Result, error) {
 	for _, name := range slices.Sorted(maps.Keys(c.Names)) {
 		if now, _ := s.Namespace.tables.Get(name); now != c.Names[name] {
-			return Result{}, fault.Errorf(fault.Conflict, "table %q was created, renamed or dropped by somebody else during the transaction", name)
+			return Result{}, fault.Errorf(fault.Conflict, "table %q was created, renamed or dropped by another session during the transaction", name)
 		}
 	}
 

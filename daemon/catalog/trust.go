@@ -32,7 +32,7 @@ func (c *InitTrust) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// RotateAuthority does one step of the replacement of the authority; see auth.State.WithRotation.
+// RotateAuthority performs one step of a certificate authority rotation; see auth.State.WithRotation.
 type RotateAuthority struct {
 	To   auth.Rotation `json:"to,omitempty"`
 	Next *auth.CA      `json:"next,omitempty"`
@@ -52,8 +52,7 @@ var rotationSteps = map[auth.Rotation]string{
 	auth.RotateClients: "a new authority for clients", auth.RotateNodes: "new certificates for nodes", auth.RotateNot: "the old authority is refused",
 }
 
-// SetGossipKeys changes the gossip keys, if the current ones are still Old. The first key encrypts,
-// all keys decrypt.
+// SetGossipKeys replaces the gossip keys if they still equal Old. The first key encrypts, all keys decrypt.
 type SetGossipKeys struct {
 	Old  [][]byte `json:"old"`
 	Keys [][]byte `json:"keys"`
@@ -103,8 +102,8 @@ func (s *State) changeTrust(change func(auth.State) (auth.State, error)) (Result
 // InitTrust. It contains secrets. Do not change it, because it is shared.
 func (s *State) Trust() auth.State { return s.trust }
 
-// ForDisks returns the state as checkpoints on disks have it: without the keys of the cluster,
-// because disks are lost, sold and sent in for repair. KeysFrom brings them back.
+// ForDisks returns the state for checkpoints on data disks. It has no secret keys, because disks are lost, sold and sent in for
+// repair. KeysFrom restores the keys.
 func (s *State) ForDisks() *State {
 	next := *s
 	next.parts = immutable.NewMap[string, parts]() // a recovery cannot complete them

@@ -1,20 +1,21 @@
-// Package catalog is the metadata that all nodes of a cluster agree on: tables, versions, segments,
-// stripes, nodes, disks and access rights.
+// Package catalog is the metadata that all nodes of a cluster agree on: tables, versions, segments, stripes, nodes, disks and
+// access rights.
 //
-// [State] is an immutable value, and [State.Apply] returns the next one for a [Command]. Apply is a
-// pure function without clock, randomness or I/O, so every node computes the same state. For
-// example, a CommitSegments with two segments gives a State in which the table has one more version
-// and the two segments are live; a second Apply of the same transaction returns the first result
-// and changes nothing.
+// [State] is an immutable value, and [State.Apply] returns the next state for a [Command]. Apply is a pure function without
+// clock, randomness or I/O, so every node computes the same state. For example, a [CommitSegments] with two segments adds a
+// table version in which both are live; a retry of the same transaction returns the first result and changes nothing.
 //
-// The words:
+// Each kind of command is a type that implements [Change]. The state's parts are [Topology], [TableStore], [Namespace],
+// [Vaults] and [Epochs]. [Restore] rebuilds a lost catalog from segment files.
+//
+// Terms:
 //
 //   - A table has versions, numbered from 1. A version is a set of segments, and a [Snapshot] is a
 //     table at one version.
 //   - A [Stripe] protects segments with copies or parity. Its files are shards; each lies in one
 //     slot of a placement [Group], on the disk of that slot.
-//   - An [Epoch] is one run of one node. It gives out segment ids, and nothing of a closed epoch
-//     can be committed.
+//   - An [Epoch] is one run of one node. It allocates segment ids, and files of a closed epoch
+//     cannot be committed.
 //
 // The package does not store or replicate anything: see the package replica.
 package catalog
@@ -62,9 +63,8 @@ func ParseSegmentID(s string) (SegmentID, error) {
 	return SegmentID(h<<32 | l), nil
 }
 
-// Epoch is one run of one node, from start to stop, numbered by the catalog. A node that starts
-// opens a new epoch, which closes its previous one. From then on no file of the closed epoch can be
-// committed, and its uncommitted files are garbage.
+// Epoch is one run of one node, from start to stop, numbered by the catalog. A node that starts opens a new epoch, which closes
+// its previous epoch. From then on no file of the closed epoch can be committed, and its uncommitted files are garbage.
 type Epoch uint32
 
 // Segment is an entry of a table for one segment, for the versions from Since() to Removed-1. It is
@@ -82,20 +82,20 @@ type Segment struct {
 	Added     Version                 `json:"added"`
 	From      Version                 `json:"from,omitempty"`    // 0: Added
 	Removed   Version                 `json:"removed,omitempty"` // 0: live
-	Deleted   *Deleted                `json:"deleted,omitempty"` // nil: all rows are there
+	Deleted   *Deleted                `json:"deleted,omitempty"` // nil: no deleted rows
 	Archived  *Archived               `json:"archived,omitempty"`
-	Source    *Source                 `json:"source,omitempty"` // of a copy from another cluster
+	Source    *Source                 `json:"source,omitempty"` // set on a second site: the upstream segment
 
-	// Sizes describes the segment in other formats, as it was written.
+	// Sizes has the data needed to compute the segment's size in other file formats.
 	Sizes schema.FileSizes `json:"sizes,omitzero"`
 
-	// Except is the entry of another version, whose rows are left out. Only Snapshot.Except sets it.
+	// Except is the segment's entry in another version, whose rows are excluded. Only Snapshot.Except sets it.
 	Except *Segment `json:"-"`
 }
 
-// Deleted describes the rows of a segment that an entry leaves out.
+// Deleted describes the deleted rows of a segment.
 type Deleted struct {
-	Version Version   `json:"version"` // that has deleted the last of them
+	Version Version   `json:"version"` // of the most recent deletion
 	File    SegmentID `json:"file"`    // has the bitmap of the rows, see package deletion; 0: see Archived.Deleted
 	Rows    int64     `json:"rows"`
 }
@@ -108,7 +108,7 @@ func (s *Segment) LiveRows() int64 {
 	return s.Rows - s.Deleted.Rows
 }
 
-// DeletedFile returns the file with the bitmap of the deleted rows, or 0 if there are none.
+// DeletedFile returns the deletion file, which has the bitmap of deleted rows, or 0 if no row is deleted.
 func (s *Segment) DeletedFile() SegmentID {
 	if s.Deleted == nil {
 		return 0
@@ -127,12 +127,12 @@ func compareSegments(a, b *Segment) int {
 	return cmp.Or(cmp.Compare(a.Added, b.Added), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Since(), b.Since()))
 }
 
-// sortedSegments returns entries in order, for which changes are cheap.
+// sortedSegments returns the entries as an immutable sorted set.
 func sortedSegments(all []*Segment) immutable.Sorted[*Segment] {
 	return immutable.NewSorted(func(a, b *Segment) bool { return compareSegments(a, b) < 0 }, all)
 }
 
-// Commit is the entry of one version of a table.
+// Commit describes one version of a table.
 type Commit struct {
 	Version   Version   `json:"version"`
 	Time      time.Time `json:"time"`  // for display and retention; never before the previous commit's

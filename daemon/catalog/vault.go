@@ -27,16 +27,16 @@ func newVaults() Vaults {
 	}
 }
 
-// Vault is a place outside of the disks of the cluster. It is part of the disk format as JSON: names may be added but never changed.
+// Vault is a backup or archive target outside the cluster's disks. Its JSON is part of the disk format.
 type Vault struct {
 	Name    string `json:"name"`
 	Place   string `json:"place"`             // a directory, or s3://BUCKET/PREFIX
-	Durable bool   `json:"durable,omitempty"` // rows may be in this vault alone
-	Key     string `json:"key,omitempty"`     // of the encryption; "": none, or a recovery has lost it
+	Durable bool   `json:"durable,omitempty"` // a single copy in this vault is enough
+	Key     string `json:"key,omitempty"`     // encryption key; "": none, or lost in a recovery
 
 	Encrypted bool      `json:"encrypted,omitempty"`
 	Added     time.Time `json:"added"`
-	ID        string    `json:"id,omitempty"`      // that the vault itself has, so that no other one is taken for it; "": unknown
+	ID        string    `json:"id,omitempty"`      // stored in the vault itself, to detect a different vault at the same location; "": unknown
 	Removed   bool      `json:"removed,omitempty"` // only old versions and dropped tables may name it
 }
 
@@ -54,7 +54,7 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	if err := checkTableName(v.Name); err != nil {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q cannot be the name of a vault: %w", v.Name, err)
 	}
-	if err := CheckText("place of the vault", v.Place, maxKeyBytes); err != nil {
+	if err := CheckText("vault location", v.Place, maxKeyBytes); err != nil {
 		return Result{}, err
 	}
 	old, exists := s.Vaults.byName.Get(v.Name)
@@ -63,16 +63,16 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	case !exists || isSame && old.Removed:
 	case old.Removed:
 		if table := s.TableStore.refersTo(v.Name); table != "" {
-			return Result{}, fault.Errorf(fault.Conflict, "old versions of table %q, or the dropped table, have rows in another vault with the name %q, which was removed", table, v.Name).WithHint("choose another name")
+			return Result{}, fault.Errorf(fault.Conflict, "old or dropped versions of table %q have rows in a removed vault that was also named %q", table, v.Name).WithHint("choose another name")
 		}
 	case !isSame:
-		return Result{}, fault.Errorf(fault.Conflict, "there is another vault %q: it is at %s", old.Name, old.Place).WithHint("choose another name; tarn vault list")
+		return Result{}, fault.Errorf(fault.Conflict, "a different vault named %q exists at %s", old.Name, old.Place).WithHint("choose another name; tarn vault list")
 	case old.Place == v.Place && (!old.Encrypted || old.Key != "" || v.Key == ""):
-		return Result{}, fault.Errorf(fault.Conflict, "vault %q exists: it is at %s", old.Name, old.Place).WithHint("tarn vault list")
+		return Result{}, fault.Errorf(fault.Conflict, "vault %q already exists at %s", old.Name, old.Place).WithHint("tarn vault list")
 	}
 	for _, other := range s.Vaults.All() {
 		if other.Name != v.Name && v.ID != "" && other.ID == v.ID {
-			return Result{}, fault.Errorf(fault.Conflict, "vault %q is at %s already, which is the same place", other.Name, v.Place).WithHint("use its name; or another disk, directory or bucket")
+			return Result{}, fault.Errorf(fault.Conflict, "vault %q already uses the location %s", other.Name, v.Place).WithHint("use its name; or another disk, directory or bucket")
 		}
 	}
 	if exists && v.Key == "" && isSame { // it has moved
@@ -127,7 +127,7 @@ func (vs *Vaults) All() []Vault {
 func (vs *Vaults) Named(name string) (Vault, error) {
 	v, ok := vs.byName.Get(name)
 	if !ok || v.Removed {
-		return v, fault.Errorf(fault.InvalidArgument, "there is no vault %q", name).WithHint("tarn vault list")
+		return v, fault.Errorf(fault.InvalidArgument, "vault %q does not exist", name).WithHint("tarn vault list")
 	}
 	return v, nil
 }
@@ -138,7 +138,7 @@ func (vs *Vaults) CopiesOf(id SegmentID) []string {
 	return names
 }
 
-// Wanted returns until when archived segments are to be restored, for those that still are in vaults only.
+// Wanted returns the archived segments that await a restore, and until when they should stay on disk.
 func (vs *Vaults) Wanted() map[SegmentID]time.Time {
 	all := map[SegmentID]time.Time{}
 	vs.wanted.Scan(func(id SegmentID, until time.Time) bool {
@@ -169,7 +169,7 @@ func (c *RemoveVault) check(s *State) (err error) {
 	return err
 }
 
-// refersTo returns a table of which any version names a vault, also a dropped one, or "".
+// refersTo returns a table, dropped or not, with a version that references a vault, or "".
 func (ts *TableStore) refersTo(vault string) (name string) {
 	ts.eachTable(func(t *table) bool {
 		for seg := range t.all.All() {
@@ -183,7 +183,7 @@ func (ts *TableStore) refersTo(vault string) (name string) {
 	return name
 }
 
-// checkRowsIn rejects the removal of a vault with rows of a table, unless enough others have them.
+// checkRowsIn rejects the removal of a vault with rows of a table, unless enough other vaults have them.
 func (vs *Vaults) checkRowsIn(t *table, vault string) error {
 	for seg := range t.all.All() {
 		if !seg.IsArchived() || !slices.Contains(seg.Archived.Vaults, vault) {
@@ -194,7 +194,7 @@ func (vs *Vaults) checkRowsIn(t *table, vault string) error {
 		case len(others) > 0 && vs.checkSafe(others) == nil:
 		case seg.Removed == 0:
 			return fault.Errorf(fault.Conflict, "table %q has rows in vault %q", t.name, vault).
-				WithHint("bring them back first: tarn tier restore %s --for 30d; or drop the table", t.name)
+				WithHint("restore them first: tarn tier restore %s --for 30d; or drop the table", t.name)
 		case t.isHeldEntry(seg):
 			return fault.Errorf(fault.Held, "a legal hold keeps a version of table %q with rows in vault %q", t.name, vault).WithHint("tarn hold list")
 		}
@@ -202,7 +202,7 @@ func (vs *Vaults) checkRowsIn(t *table, vault string) error {
 	return nil
 }
 
-// forgetVault makes segments forget a vault, because another one may get its name.
+// forgetVault removes a vault from all live segments, because its name may be reused.
 func (ts *TableStore) forgetVault(vault string) {
 	var in []*Segment
 	ts.tables.Scan(func(_ TableID, t *table) bool {
@@ -226,7 +226,7 @@ func without(names []string, name string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == name })
 }
 
-// checkSafe rejects vaults that are not enough for rows that are nowhere else: two, or one that is declared durable.
+// checkSafe requires that archived rows be in two locations, or in one vault that is declared durable.
 func (vs *Vaults) checkSafe(names []string) error {
 	durable := false
 	places := map[string]bool{}
@@ -239,7 +239,7 @@ func (vs *Vaults) checkSafe(names []string) error {
 		places[v.Place] = true
 	}
 	if len(places) < 2 && !durable {
-		return fault.Errorf(fault.InvalidArgument, "rows would be in one place alone, in vault %s, which is not declared durable", strings.Join(names, " and ")).
+		return fault.Errorf(fault.InvalidArgument, "the only copy of the rows would be in vault %s, which is not declared durable", strings.Join(names, " and ")).
 			WithHint("name two vaults in different places: then vault %s and ANOTHER; or remove it and declare it durable: tarn vault add %[1]s PLACE --durable", names[0])
 	}
 	return nil

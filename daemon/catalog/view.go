@@ -111,12 +111,12 @@ func (ns *Namespace) renameView(old *wire.View, to string) (Result, error) {
 	return Result{}, nil
 }
 
-// Two clients can check a view at the same moment, such as a that reads b, and b that reads a. Each check passes, but
-// together they would be a cycle. So a command says which definitions its check has seen, and the catalog rejects it
-// if one of them has changed since then. The catalog knows no SQL: it takes each view whose name is in a query for one
-// that the query reads. That may be too many, and then a view is only checked again.
+// Two clients can validate views concurrently, such as a view a that reads b, and b that reads a. Each validation passes, but
+// together the views form a cycle. So the command carries a hash of the definitions that were validated, and is rejected if
+// they have changed. The catalog cannot parse SQL, so every view whose name occurs in a query counts as a dependency. A false
+// match only causes another validation.
 
-// ViewsBehind returns a hash of the views that a query may read, also by way of others.
+// ViewsBehind returns a hash of the views that a query may read, directly or indirectly.
 func (ns *Namespace) ViewsBehind(query string) string {
 	byWord := map[string][]*wire.View{}
 	ns.views.Scan(func(name string, v *wire.View) bool {

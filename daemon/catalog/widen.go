@@ -29,8 +29,8 @@ func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
 	}
 	f := &next.Fields[i]
 	if w.Exact && slices.Contains(t.options.Noncanonical, f.Name) && schema.BecomesText(f.Type, to, func(arrow.DataType) bool { return true }) {
-		return "", fault.Errorf(fault.SchemaMismatch, "table %q: column %q does not become text by itself, because a file had integers such as 17850.0 in it, which would be 17850", t.name, f.Name).
-			WithHint("to make it text all the same: tarn table alter %s widen %s '%s'", t.name, f.Name, schema.TypeText(to))
+		return "", fault.Errorf(fault.SchemaMismatch, "table %q: column %q is not converted to text automatically, because a loaded file had integers such as 17850.0, which would become 17850", t.name, f.Name).
+			WithHint("to convert it anyway: tarn table alter %s widen %s '%s'", t.name, f.Name, schema.TypeText(to))
 	}
 	if err := t.checkWiden(next, *f, to); err != nil {
 		return "", err
@@ -43,7 +43,7 @@ func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
 // partitions or the order of its rows.
 func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) error {
 	reject := func(code fault.Code, reason string) *fault.Error {
-		return fault.Errorf(code, "table %q: column %q cannot go from %s to %s: %s", t.name, f.Name, schema.TypeText(f.Type), schema.TypeText(to), reason)
+		return fault.Errorf(code, "table %q: column %q cannot be converted from %s to %s: %s", t.name, f.Name, schema.TypeText(f.Type), schema.TypeText(to), reason)
 	}
 	if schema.Widens(f.Type, to) {
 		return nil
@@ -53,9 +53,9 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 	sorted := slices.ContainsFunc(t.sort, func(k schema.SortKey) bool { return k.FieldID == f.ID })
 	switch {
 	case arrow.TypeEqual(f.Type, to):
-		return reject(fault.InvalidArgument, "it has this type already")
+		return reject(fault.InvalidArgument, "it already has this type")
 	case schema.Converts(f.Type, to) == schema.NoValues:
-		return reject(fault.InvalidArgument, "not all values would stay the same").
+		return reject(fault.InvalidArgument, "some values would change").
 			WithHint("numbers can get more digits, times a finer unit, structs more fields, and every scalar can become a string")
 	case partitioned:
 		return reject(fault.InvalidArgument, t.useOf(s, f.ID)).WithHint("integers can get more bits, and decimals more digits at the same scale")
@@ -92,7 +92,7 @@ func (t *table) proveFit(f schema.Field, to arrow.DataType) error {
 	return nil
 }
 
-// zoneOf returns the zone map of a column in a segment. An unknown one has no bounds.
+// zoneOf returns the zone map of a column in a segment. An unknown zone map has no bounds.
 func zoneOf(seg *Segment, field int32) index.Zone {
 	if z, ok := seg.Zones.Of(field); ok {
 		return z
@@ -115,8 +115,8 @@ func roomyType(from, to arrow.DataType) arrow.DataType {
 	return arrow.BinaryTypes.String
 }
 
-// TypesSince returns the types that a column has had since a schema, without repetition. The last
-// one is the current type. It is empty if the column is not part of the table any more.
+// TypesSince returns the successive types of a column since a schema, ending with the current type. It is empty if the column
+// was dropped.
 func (t *Snapshot) TypesSince(schemaID int, field int32) []arrow.DataType {
 	return typesBetween(t.Schemas, schemaID, t.Schema.ID, field)
 }
@@ -159,8 +159,7 @@ func (t *table) checkOlder(seg *Segment, newest int) error {
 	return nil
 }
 
-// doubtful returns types up to the last one that does not hold all values of the type before, or
-// nil if each does.
+// doubtful returns types up to the last conversion that may not hold all values, or nil if all conversions are safe.
 func doubtful(types []arrow.DataType) []arrow.DataType {
 	for i := len(types) - 1; i > 0; i-- {
 		if schema.Converts(types[i-1], types[i]) != schema.AllValues {

@@ -1,12 +1,10 @@
-// Package audit is the part of the catalog that records who has changed what. For example, after
-// three appends and a drop:
+// Package audit is the catalog's audit log. For example, after three appends and a drop:
 //
 //	12:00:09  etl  token 4x7qz3      table append  orders  3 times
 //	12:00:31  ana  certificate 5f1c  table drop    orders
 //
-// The log is bounded: appends of one client to one table within an hour are one entry, and the
-// oldest entries go first. Changes of tables have their own limit, so that a client that may only
-// write cannot push out what administrators did.
+// The log is bounded: appends of one client to one table within an hour share one entry, and the oldest entries are evicted
+// first. Table changes have their own limit, so that a writer cannot push administrative entries out of the log.
 package audit
 
 import (
@@ -34,8 +32,8 @@ func WithCallers(ctx context.Context, all []Caller) context.Context {
 	return context.WithValue(ctx, callersKey{}, all)
 }
 
-// CallersOf returns the caller of the call with this context, or those of WithCallers. There is none
-// if the caller has no identity.
+// CallersOf returns the callers set by WithCallers, or else the authenticated caller of the context. It is empty for an
+// anonymous call.
 func CallersOf(ctx context.Context) []Caller {
 	if all, ok := ctx.Value(callersKey{}).([]Caller); ok {
 		return all
@@ -65,7 +63,7 @@ func Named(all []Caller, nodeName func(id string) string) []Caller {
 	return named
 }
 
-// Names returns the names of callers, each once, as in "ana, etl". More than four are counted.
+// Names returns the distinct names of callers, as in "ana, etl". After four names, the rest are only counted.
 func Names(all []Caller) string {
 	names := make([]string, 0, len(all))
 	for _, c := range all {
@@ -86,9 +84,9 @@ const maxNames = 4
 // Entry is one change, or several appends of a client to a table within an hour.
 type Entry struct {
 	Number uint64    `json:"number"`         // greater is newer
-	Time   time.Time `json:"time"`           // of the change, or of the first one
-	Last   time.Time `json:"last,omitzero"`  // of the last one, if there are several
-	Times  int64     `json:"times,omitzero"` // how many there are; 0: one that stays alone
+	Time   time.Time `json:"time"`           // of the first change
+	Last   time.Time `json:"last,omitzero"`  // of the last change, if there are several
+	Times  int64     `json:"times,omitzero"` // number of combined changes; 0: the entry is never combined
 	By     Caller    `json:"by,omitzero"`
 	Change string    `json:"change"`           // as on the command line: "table drop"
 	Object string    `json:"object,omitempty"` // its name: "orders"
@@ -117,8 +115,8 @@ type Log struct {
 	cluster entries
 }
 
-// entries are entries with one limit, by number. repeated has the newest entry of each key that
-// others may join.
+// entries share one size limit and are keyed by number. repeated has, for each key, the newest entry that further changes may
+// join.
 type entries struct {
 	byNumber immutable.Map[uint64, Entry]
 	repeated immutable.Map[string, uint64]
@@ -152,7 +150,7 @@ func (l *Log) entriesOf(e Entry) *entries {
 	return &l.cluster
 }
 
-// join adds a repeated change to the entry of the earlier ones, if that is not too old.
+// join counts a repeated change in the existing entry, unless that entry is too old.
 func (of entries) join(e Entry) bool {
 	if !e.repeats() {
 		return false

@@ -1,5 +1,5 @@
-// Package idset has compressed sets of ids. Most ids of segments are consecutive, because a node counts them up, so a few
-// bytes say which thousands of segments a merge has replaced.
+// Package idset has run-length encoded sets of ids. Most segment ids are consecutive, so a few bytes can list the thousands of
+// segments that a merge has replaced.
 package idset
 
 import (

@@ -2,8 +2,8 @@ package immutable
 
 import "sync/atomic"
 
-// List is a slice that shares its array with the lists from which it was made. The first append to a list writes behind
-// the items that these see. A second append to the same list copies the items.
+// List is a slice that shares its array with the lists from which it was derived. The first append to a list uses the array's
+// spare capacity. A second append to the same list copies the items.
 type List[T any] struct {
 	items []T
 	free  *atomic.Int64 // unused elements of the array after items

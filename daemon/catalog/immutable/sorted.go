@@ -41,7 +41,7 @@ func NewSorted[T any](less func(a, b T) bool, items []T) Sorted[T] {
 	return s
 }
 
-// With returns the set with more items. An item that is equal to an old one takes its place.
+// With returns the set with more items. A new item replaces an equal item.
 func (s Sorted[T]) With(items ...T) Sorted[T] {
 	if len(items) == 0 {
 		return s
@@ -64,7 +64,7 @@ func (s Sorted[T]) With(items ...T) Sorted[T] {
 	return next
 }
 
-// Without returns the set without items that are equal to the given ones.
+// Without returns the set without the given items.
 func (s Sorted[T]) Without(items ...T) Sorted[T] {
 	if len(items) == 0 {
 		return s

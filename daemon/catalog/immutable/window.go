@@ -1,5 +1,5 @@
-// Package immutable has collections whose copies share their memory. A change makes another collection, so that readers
-// of the old one need no lock. Only one goroutine at a time may change collections with a common history.
+// Package immutable has copy-on-write collections. A change creates a new collection that shares memory with the original, so
+// readers need no lock. Only one goroutine at a time may change collections with a common history.
 package immutable
 
 // Window is a map that knows the age of its entries, so that the oldest can be dropped. Change only

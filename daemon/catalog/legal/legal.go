@@ -3,8 +3,8 @@
 //	case-4711   table orders                      until somebody releases it
 //	tax-2026    table orders, partition year=2026  until 2034-01-01, locked
 //
-// Nobody can delete a held row, also no administrator. The package says which rows a hold covers, when it ends, and how
-// it may change. The catalog applies the rules to each command (see catalog.SetHold).
+// Not even an administrator can delete a held row. The package says which rows a hold covers, when it ends, and how it may
+// change. The catalog applies the rules to each command (see catalog.SetHold).
 package legal
 
 import (
@@ -16,10 +16,10 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// maxYears limits the end of a hold, because nobody can correct the date of a locked one.
+// maxYears limits the duration of a hold, because the date of a locked hold cannot be corrected.
 const maxYears = 100
 
-// Hold is a legal hold on a table. It is part of the disk format as JSON: names may be added but never changed.
+// Hold is a legal hold on a table. Its JSON is part of the disk format.
 type Hold struct {
 	Name string `json:"name"`
 
@@ -49,19 +49,19 @@ func (h Hold) Covers(partition []schema.PartitionValue) bool {
 func (h Hold) Check(now time.Time) error {
 	switch {
 	case h.Locked && h.Until.IsZero():
-		return fault.Errorf(fault.InvalidArgument, "hold %q is locked and has no end, so nobody could ever release it", h.Name).WithHint("add --for 7y or --until 2033-01-01")
+		return fault.Errorf(fault.InvalidArgument, "hold %q is locked and has no end date, so it could never be released", h.Name).WithHint("add --for 7y or --until 2033-01-01")
 	case !h.Active(now):
-		return fault.Errorf(fault.InvalidArgument, "hold %q would end on %s, which is over", h.Name, date(h.Until))
+		return fault.Errorf(fault.InvalidArgument, "hold %q would end on %s, which is in the past", h.Name, date(h.Until))
 	case h.Until.After(now.AddDate(maxYears, 0, 0)):
-		return fault.Errorf(fault.InvalidArgument, "hold %q would end on %s; at most %d years are possible", h.Name, date(h.Until), maxYears).WithHint("leave out the end")
+		return fault.Errorf(fault.InvalidArgument, "hold %q would end on %s; the limit is %d years", h.Name, date(h.Until), maxYears).WithHint("leave out the end")
 	}
 	return nil
 }
 
-// Extend returns the hold with the end of a later one of the same name. It may end later, but not earlier.
+// Extend returns the hold with the end date of by, a new hold with the same name. The end date cannot move earlier.
 func (h Hold) Extend(by Hold) (Hold, error) {
 	if !slices.Equal(h.Partition, by.Partition) || h.Version != by.Version {
-		return h, fault.Errorf(fault.InvalidArgument, "hold %q is on other rows of the table", h.Name).WithHint("choose another name; tarn hold list shows the holds")
+		return h, fault.Errorf(fault.InvalidArgument, "hold %q already exists for other rows of the table", h.Name).WithHint("choose another name; tarn hold list shows the holds")
 	}
 	if h.endsAfter(by) {
 		return h, fault.Errorf(fault.InvalidArgument, "hold %q keeps rows %s, and can only be extended", h.Name, h.end())
@@ -86,7 +86,7 @@ func (h Hold) endsAfter(other Hold) bool {
 // Release returns the hold with its end now. A locked hold cannot be released.
 func (h Hold) Release(now time.Time) (Hold, error) {
 	if h.Locked {
-		return h, fault.Errorf(fault.Held, "hold %q is locked %s, and nobody can release it before", h.Name, h.end()).WithHint("tarn hold list")
+		return h, fault.Errorf(fault.Held, "hold %q is locked %s, and cannot be released earlier", h.Name, h.end()).WithHint("tarn hold list")
 	}
 	h.Until = now
 	return h, nil

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A failed append to the log ends the node, because nobody knows then what the disk kept. A full
-// disk must not cause that, so proposals check the free space first. The ballast is a file that
-// only reserves space. When the disk is full it is removed, so that deletes can still be committed.
+// A failed append to the log stops the node, because the state of the disk is then unknown. A full disk must not cause that, so
+// proposals check the free space first. The ballast is a file that only reserves space. When the disk is full it is removed, so
+// that deletes can still be committed.
 const (
 	ballastBytes = 16 << 20
 	lowSpace     = 8 << 20 // with less free bytes, only deletes are proposed

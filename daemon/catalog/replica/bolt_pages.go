@@ -104,8 +104,8 @@ func newestMeta(f io.ReaderAt, pageSize int64) ([]byte, error) {
 	return metas[0][:], nil
 }
 
-// root checks that the two buckets of Raft's store exist. bbolt would silently create an empty one
-// in place of a missing one.
+// root checks that the two buckets of Raft's store exist, because bbolt would silently replace a missing bucket with an empty
+// bucket.
 func (w *boltPages) root(id uint64) error {
 	buckets := map[string]bool{}
 	err := w.tree(id, nil, nil, 0, func(key, _ []byte, bucket bool) error {
@@ -263,12 +263,12 @@ func (w *boltPages) leaf(b, low, high []byte, each func(key, value []byte, bucke
 // it is small. Buckets are not nested.
 func (w *boltPages) bucket(b []byte) error {
 	if len(b) < boltBucketHead {
-		return errors.New("a bucket ends early")
+		return errors.New("a bucket is truncated")
 	}
 
 	plain := func(_, _ []byte, bucket bool) error {
 		if bucket {
-			return errors.New("there is a bucket in a bucket")
+			return errors.New("a bucket is nested")
 		}
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 // until it has caught up.
 
 // keyCatchUp is set in a store until it has caught up. It is part of the disk format.
-var keyCatchUp = []byte("tarn.filling")
+var keyCatchUp = []byte("tarn.catching_up")
 
 // catchUp records whether this replica is still catching up.
 type catchUp struct {

@@ -20,7 +20,7 @@ func (c *Catalog) Change(ctx context.Context, cmd catalog.Command) (catalog.Resu
 // Exit returns a Config.Fatal that logs the reason and ends the process with status 1.
 func Exit(log *slog.Logger) func(error) {
 	return func(err error) {
-		log.Error("FATAL: the node stops so that nothing is lost", "error", err)
+		log.Error("FATAL: the node stops to prevent data loss", "error", err)
 		os.Exit(1)
 	}
 }

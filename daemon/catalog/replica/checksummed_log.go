@@ -33,7 +33,7 @@ func (s checksummedLog) StoreLogs(logs []*raft.Log) error {
 	return s.backend.StoreLogs(logs)
 }
 
-// addChecksums adds checksums to new entries, and verifies those of a leader's entries.
+// addChecksums adds checksums to new entries, and verifies the checksums of replicated entries.
 func addChecksums(logs []*raft.Log) error {
 	for _, l := range logs {
 		if len(l.Extensions) == 0 {
@@ -48,9 +48,8 @@ func addChecksums(logs []*raft.Log) error {
 	return nil
 }
 
-// checkKind rejects entries that would end the node at every start, because they would be in its
-// log: commands that do not decode, unreadable configurations, and entry types from before Raft had
-// configurations.
+// checkKind rejects entries that would crash the node at every start, because they would be in its log: commands that do not
+// decode, unreadable configurations, and entry types from before Raft had configurations.
 func checkKind(l *raft.Log) (err error) {
 	switch l.Type {
 	case raft.LogNoop, raft.LogBarrier:
@@ -84,7 +83,7 @@ func (s checksummedLog) GetLog(index uint64, l *raft.Log) error {
 	}
 	if l.Index != index || !checksumMatches(l) {
 		return fault.Errorf(fault.Corrupt, "entry %d of the catalog's log is damaged", index).
-			WithHint("never cut the log: %s", rejoinHint)
+			WithHint("never truncate the log: %s", rejoinHint)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Hello is what two nodes exchange before any message about the catalog.
+// Hello is the handshake that two nodes exchange before any message about the catalog.
 type Hello struct {
 	Lineage   string
 	Protocols catalog.ProtocolRange
@@ -50,15 +50,15 @@ func ParseHello(text string) (h Hello, err error) {
 func (h Hello) CheckPeer(other Hello) error {
 	if !catalog.SameLineage(h.Lineage, other.Lineage) {
 		return fault.Errorf(fault.Conflict, "the other node has the catalog of recovery %.100q; this node has that of %q", other.Lineage, h.Lineage).
-			WithHint("tarn recover --rejoin --dir DIR, on the node with the older one")
+			WithHint("tarn recover --rejoin --dir DIR, on the node with the older catalog")
 	}
 	if own := h.Protocols.Known().Newest; max(other.Protocol, other.Protocols.Known().Oldest) > own {
 		return fault.Errorf(fault.Unsupported, "the other node supports protocols %s in a cluster that uses %d; this node supports up to %d", other.Protocols, other.Protocol, own).
-			WithHint("use a newer tarn for this node")
+			WithHint("upgrade tarn on this node")
 	}
 	if h.Protocol > other.Protocols.Known().Newest {
 		return fault.Errorf(fault.Unsupported, "the other node supports protocols up to %d; the cluster uses %d", other.Protocols.Known().Newest, h.Protocol).
-			WithHint("use a newer tarn for it, because a cluster cannot return to an older protocol")
+			WithHint("upgrade tarn on that node, because a cluster cannot downgrade its protocol")
 	}
 	return nil
 }

@@ -104,17 +104,17 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return make([]any, len(logs)) // not used: see waiters
 }
 
-// largeEntry is a large command that this node proposes. Its proposer decodes it, because everybody who reads would wait if the state machine
-// did that. There is one at a time, because they need much memory.
+// largeEntry is a large command that this node proposes. The proposing goroutine decodes it, because decoding in the state
+// machine would block all reads. Only one is in flight at a time, to limit memory.
 type largeEntry struct {
-	turn chan struct{} // has an element while there is one
+	turn chan struct{} // semaphore with one slot
 
 	mu    sync.Mutex
 	entry []byte
 	cmd   catalog.Command
 }
 
-// largeBytes is the size from which on an entry is large. It takes about 10 ms to decode.
+// largeBytes is the minimum size of a large entry. It takes about 10 ms to decode.
 const largeBytes = 256 << 10
 
 // prepare decodes an entry of this node before it is applied. The caller calls done when that has happened.
@@ -158,7 +158,7 @@ func (e *largeEntry) decode(entry []byte) (catalog.Command, error) {
 	return catalog.DecodeCommand(entry)
 }
 
-// dryRun returns the newest state and what cmd would make of it, without applying it.
+// dryRun returns the newest state, and the state and result after cmd, without publishing them.
 func (f *fsm) dryRun(cmd catalog.Command) (now, then *catalog.State, r catalog.Result) {
 	f.applying.Lock()
 	defer f.applying.Unlock()
@@ -178,7 +178,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return &snapshot{f.now.Load().state, f.failStop}, nil
 }
 
-// Restore replaces the state with that of a snapshot.
+// Restore replaces the state with a snapshot.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	s, err := f.read(r)

@@ -23,7 +23,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// Contents is what the replica of a stopped node holds.
+// Contents describes the replica of a stopped node.
 type Contents struct {
 	Node, Cluster string // UUIDs that the store records
 
@@ -36,9 +36,8 @@ type Contents struct {
 	Entries  uint64   // in the log
 	Servers  []Server // of the newest configuration; none if the node was never added
 
-	// State is the newest snapshot with the log applied: every command that was acknowledged to
-	// this replica. It may include commands that were never acknowledged, because the replica does
-	// not know how far a majority has got. Nil if Problems leave a gap.
+	// State is the newest snapshot with the log applied: every command that was acknowledged to this replica. It may include
+	// commands that were never acknowledged, because the replica does not know the commit index. Nil if Problems leave a gap.
 	State *catalog.State
 
 	// Problems describe what is damaged.
@@ -145,7 +144,7 @@ func (x *inspection) conclude() {
 	}
 }
 
-// snapshots checks all snapshots and loads the newest intact one.
+// snapshots checks all snapshots and loads the newest intact snapshot.
 func (x *inspection) snapshots() error {
 	at := filepath.Join(storeDir(x.dir), "snapshots")
 	entries, err := os.ReadDir(at)

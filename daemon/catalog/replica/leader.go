@@ -82,8 +82,8 @@ func (c *Catalog) Leader() string {
 	return string(id)
 }
 
-// Leads reports whether this node leads, as far as it knows; another leader may have been elected
-// meanwhile. Use it for work that may be done twice.
+// Leads reports whether this node believes that it is the leader; another leader may already have been elected. Use it only for
+// work that is safe to do twice.
 func (c *Catalog) Leads() bool { return c.raft.State() == raft.Leader && c.ended() == nil }
 
 // LeaderChanged returns a channel that is closed at the next change of Leader or Leads. To miss no
@@ -103,7 +103,7 @@ func (c *Catalog) logLeaders() {
 			c.cfg.Logger.Info("the catalog has a new leader", "node", leader, "term", c.raft.CurrentTerm())
 			logged = leader
 		case leader == "" && logged != "" && c.lead.timeLeft(leaderlessTimeout+time.Second) <= time.Second:
-			c.cfg.Logger.Warn("the catalog has no leader: nothing is written until a majority of the voters is connected", "last", logged)
+			c.cfg.Logger.Warn("the catalog has no leader: writes are blocked until a majority of the voters is connected", "last", logged)
 			logged = ""
 		}
 		if !waitFor(c.open, now, pause) {

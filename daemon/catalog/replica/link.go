@@ -42,10 +42,10 @@ func (l *link) SetHeartbeatHandler(handle func(raft.RPC)) {
 func (l *link) LocalAddr() raft.ServerAddress { return raft.ServerAddress(l.node) }
 
 // errStalled stops the heartbeats of a leader whose disk hangs.
-var errStalled = errors.New("the catalog's disk hangs: this node gives up leadership")
+var errStalled = errors.New("the catalog's disk hangs: this node steps down as leader")
 
-// AppendEntries sends entries or a heartbeat. If the log's disk hangs it sends nothing, so that the
-// others elect another leader.
+// AppendEntries sends entries or a heartbeat. If the log's disk hangs it sends nothing, so that the other voters elect another
+// leader.
 func (l *link) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if l.stalled() {
 		return errStalled

@@ -31,12 +31,11 @@ func (c *Catalog) Servers() []Server {
 	return all
 }
 
-// AddNode gives a node a replica without a vote. If the node has a replica, its vote stays as it
-// is. Start the node with Config.Join.
+// AddNode adds a node as a non-voting replica. An existing replica keeps its voting status. Start the node with Config.Join.
 //
-// All changes of servers work alike. Only the leader accepts them; other nodes return *NotLeader
-// and change nothing. The call returns when the change is committed, and repeating it is harmless.
-// After fault.Unavailable the change may or may not have been made.
+// All membership changes work alike. Only the leader accepts them; other nodes return *NotLeader and change nothing. The call
+// returns when the change is committed, and repeating it is harmless. After fault.Unavailable the change may or may not have
+// been made.
 func (c *Catalog) AddNode(ctx context.Context, node string) error {
 	if err := catalog.CheckText("node id", node, catalog.MaxIDBytes); err != nil {
 		return err
@@ -46,8 +45,7 @@ func (c *Catalog) AddNode(ctx context.Context, node string) error {
 	})
 }
 
-// Promote gives a server a vote. The server should have caught up (see Voters), because otherwise
-// commits may wait for it.
+// Promote makes a server a voter. The server should have caught up (see Voters), because otherwise commits may wait for it.
 func (c *Catalog) Promote(ctx context.Context, node string) error {
 	if err := c.checkServer(node); err != nil {
 		return err
@@ -57,8 +55,7 @@ func (c *Catalog) Promote(ctx context.Context, node string) error {
 	})
 }
 
-// Demote takes the vote of a server, which continues as a follower. The last vote cannot be taken.
-// A leader that demotes itself stops leading.
+// Demote makes a voter a non-voting replica. The last voter cannot be demoted. A leader that demotes itself steps down.
 func (c *Catalog) Demote(ctx context.Context, node string) error {
 	if err := c.checkServer(node); err != nil {
 		return err

@@ -28,9 +28,9 @@ type NotLeader struct {
 // Error returns a message with both nodes.
 func (e *NotLeader) Error() string {
 	if e.Leader == "" {
-		return fmt.Sprintf("node %s does not lead the catalog and knows no leader", e.Node)
+		return fmt.Sprintf("node %s is not the catalog leader and knows no leader", e.Node)
 	}
-	return fmt.Sprintf("node %s does not lead the catalog; node %s does", e.Node, e.Leader)
+	return fmt.Sprintf("node %s is not the catalog leader; node %s is", e.Node, e.Leader)
 }
 
 // Unwrap returns e as fault.Unavailable.

@@ -1,6 +1,6 @@
 package replica
 
-// Progress is how far a replica of the catalog has got.
+// Progress is a replica's position in the Raft log.
 type Progress struct {
 	Term      uint64 // newest term that this node knows
 	Last      uint64 // index of the newest entry in its log
@@ -8,7 +8,7 @@ type Progress struct {
 	Applied   uint64 // index of the newest entry in its View
 }
 
-// Progress returns how far this replica has got, as it knows itself.
+// Progress returns this replica's position in the Raft log.
 func (c *Catalog) Progress() Progress {
 	return Progress{Term: c.raft.CurrentTerm(), Last: c.raft.LastIndex(), Committed: c.raft.CommitIndex(), Applied: c.raft.AppliedIndex()}
 }

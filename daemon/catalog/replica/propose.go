@@ -15,8 +15,8 @@ import (
 // elects a leader much sooner.
 const callTimeout = 30 * time.Second
 
-// Propose sends a command through Raft, whichever node leads, and returns when it is durable and
-// applied on this node. A rejection by the state is in Result.Err.
+// Propose sends a command through Raft, whichever node leads, and returns when it is durable and applied on this node. A
+// rejection by the state is in Result.Err.
 //
 // An error means that there is no result:
 //
@@ -26,8 +26,8 @@ const callTimeout = 30 * time.Second
 //   - fault.Unavailable: the outcome is unknown. The command may have been applied, or may still
 //     be, but at most once.
 //
-// After fault.Unavailable, propose a CommitSegments again unchanged, with the same Txn, until there
-// is a result. In a transaction the command changes only that.
+// After fault.Unavailable, propose a CommitSegments again unchanged, with the same Txn, until there is a result. In a
+// transaction the command changes only the transaction's state.
 func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	if t := TransactionOf(ctx); t != nil {
 		return t.propose(ctx, cmd)

@@ -11,11 +11,10 @@ import (
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// Read returns a state with all commands that any node acknowledged before the call (a linearizable
-// read). It gets the read index from the leader, which first confirms its leadership with the
-// voters, and waits until this node has applied that index. Concurrent calls share one request.
-// Without a leader, or if this node does not catch up, the error is fault.Unavailable. In a transaction it returns
-// the state of that.
+// Read returns a state with all commands that any node acknowledged before the call (a linearizable read). It gets the read
+// index from the leader, which first confirms its leadership with the voters, and waits until this node has applied that index.
+// Concurrent calls share one request. Without a leader, or if this node does not catch up, the error is fault.Unavailable. In a
+// transaction it returns the transaction's state.
 func (c *Catalog) Read(ctx context.Context) (*catalog.State, error) {
 	if t := TransactionOf(ctx); t != nil {
 		return t.State(), nil
@@ -48,8 +47,9 @@ func (c *Catalog) Read(ctx context.Context) (*catalog.State, error) {
 	return s, nil
 }
 
-// readAlone returns the newest state if this node is the only server of the catalog, or nil. Only this node acknowledges commands then, and
-// only after it has applied them. So nobody has to be asked, and a short query does not wait while a large command is applied.
+// readAlone returns the newest state if this node is the only server of the catalog, or nil. Only this node acknowledges
+// commands then, and only after it has applied them. So no other node is contacted, and a short query does not wait while a
+// large command is applied.
 func (c *Catalog) readAlone() *catalog.State {
 	if !c.Leads() || !c.soleVoter() {
 		return nil
@@ -59,7 +59,7 @@ func (c *Catalog) readAlone() *catalog.State {
 		return nil
 	}
 	now := c.fsm.now.Load()
-	// A server that was removed may have acknowledged what came before that, and so may an earlier leader.
+	// A removed server or an earlier leader may have acknowledged entries that are not applied here yet.
 	if now.applied.index < servers.Index() || now.applied.term < c.raft.CurrentTerm() {
 		return nil
 	}

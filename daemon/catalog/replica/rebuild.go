@@ -67,7 +67,7 @@ func putSnapshot(cfg Config, d *storage, s *catalog.State, term uint64) error {
 	return sink.Close()
 }
 
-// install gives the new store its name, and renames the old one. After a crash both still exist.
+// install renames the old store and moves the new store into place. After a crash both still exist.
 func install(dir, tmp, id string) (before string, err error) {
 	at := storeDir(dir)
 	if _, err := os.Stat(at); errors.Is(err, fs.ErrNotExist) {

@@ -39,8 +39,8 @@ type Config struct {
 	Dir       string // the catalog's own directory; made where needed
 	Node      string // UUID of the node
 	Cluster   string // UUID of the cluster
-	Bootstrap bool   // make a new cluster of this one voter if Dir holds nothing yet
-	Join      bool   // if Dir holds nothing yet, make an empty replica, which the leader fills after AddNode
+	Bootstrap bool   // create a new single-voter cluster if Dir is empty
+	Join      bool   // if Dir is empty, create an empty replica, which catches up after AddNode
 
 	Logger *slog.Logger     // default: slog.Default()
 	Now    func() time.Time // the clock of proposals; default: time.Now
@@ -54,9 +54,8 @@ type Config struct {
 	Volume        *Volume               // log, votes and snapshots; default: files in Dir
 	SnapshotEvery uint64                // log entries between snapshots; default 4096
 
-	// Fatal is called once, when the Raft volume fails or hangs, or when the log cannot be applied.
-	// The process must end, because nobody knows what the disk kept. If Fatal returns, the catalog
-	// answers no further calls. Default: panic.
+	// Fatal is called once, when the Raft volume fails or hangs, or when the log cannot be applied. The process must end,
+	// because the state of the disk is unknown. If Fatal returns, the catalog answers no further calls. Default: panic.
 	Fatal func(error)
 
 	wrap func(backend) backend           // tests inject a failing store
@@ -139,7 +138,7 @@ func Open(cfg Config) (*Catalog, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the catalog in %s needs the ids of its node and of its cluster", cfg.Dir)
 	}
 	if cfg.Join && (cfg.Bootstrap || cfg.solo) {
-		return nil, fault.Errorf(fault.InvalidArgument, "the catalog in %s cannot join a cluster without a network, nor one that it makes itself", cfg.Dir)
+		return nil, fault.Errorf(fault.InvalidArgument, "the catalog in %s cannot join a cluster without a network, or while it bootstraps a new cluster", cfg.Dir)
 	}
 	if err := prepareDir(cfg); err != nil {
 		return nil, err

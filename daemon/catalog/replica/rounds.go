@@ -5,9 +5,8 @@ import (
 	"sync"
 )
 
-// rounds lets concurrent calls share one request. A call never joins a request that has started,
-// because that may not see the caller's last write. For example, A starts a request; B and C arrive
-// and share the next one.
+// rounds lets concurrent calls share one request. A call never joins a request that has started, because that may not see the
+// caller's last write. For example, A starts a request; B and C arrive and share the next request.
 type rounds struct {
 	ask func() (uint64, error)
 

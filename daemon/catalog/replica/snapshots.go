@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// receivedSnapshots validates the snapshots of other nodes before they are kept. An unusable one
-// would be the newest, and two of them would replace all good ones.
+// receivedSnapshots validates snapshots from other nodes before they are kept. Only the two newest snapshots are retained, so
+// two invalid snapshots would displace all valid ones.
 type receivedSnapshots struct {
 	raft.SnapshotStore
 	check func(io.Reader) error // reads to the end, or returns an error

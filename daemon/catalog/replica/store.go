@@ -128,8 +128,8 @@ type storage struct {
 	close     func() error
 }
 
-// Volume replaces the files in Config.Dir as the place of log, votes and snapshots. Everything that
-// a call has returned from must outlive the node. A new volume is empty.
+// Volume replaces the files in Config.Dir as the storage for log, votes and snapshots. Every completed write must survive a
+// crash of the node. A new volume is empty.
 type Volume struct {
 	Log interface {
 		raft.LogStore
@@ -212,8 +212,8 @@ func (d *storage) checkIdentity(cfg Config) error {
 	return nil
 }
 
-// failStop stops the node after the first failure of the Raft volume. Nobody knows then what the
-// disk kept, so no write may be retried and no request answered, not even a vote.
+// failStop stops the node after the first failure of the Raft volume. The state of the disk is then unknown, so no write may be
+// retried and no request answered, not even a vote.
 type failStop struct {
 	call  func(error)
 	once  sync.Once

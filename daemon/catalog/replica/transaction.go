@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Transaction is a state of the catalog with changes that nobody else sees. For example:
+// Transaction is a private catalog state with uncommitted changes. For example:
 //
 //	t, err := c.Begin(ctx)
 //	inside := t.In(ctx)
@@ -29,7 +29,7 @@ type Transaction struct {
 	held    map[catalog.TableID]func() // by Hold
 }
 
-// Savepoint is a moment of a transaction.
+// Savepoint is a point in a transaction to which it can roll back.
 type Savepoint struct {
 	state   *catalog.State
 	changes int
@@ -71,7 +71,7 @@ func (t *Transaction) Changes() []catalog.Command {
 	return slices.Clip(t.changes)
 }
 
-// Hold calls begin for the first change of rows of a table, and the function that it returns at the end of the transaction.
+// Hold calls begin the first time that the transaction changes rows of a table. End calls the returned release function.
 func (t *Transaction) Hold(table catalog.TableID, begin func() (release func(), err error)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,7 +89,7 @@ func (t *Transaction) Hold(table catalog.TableID, begin func() (release func(), 
 	return nil
 }
 
-// End releases what Hold and Claim have taken. Call it once, after the last use.
+// End releases the transaction's holds and claims. Call it once, after the last use.
 func (t *Transaction) End() {
 	t.catalog.claims.release(t)
 	for _, release := range t.held {
@@ -97,15 +97,15 @@ func (t *Transaction) End() {
 	}
 }
 
-// claims are the rows that open transactions of this node have deleted. So the second of two transactions that change a
-// row learns it at once, and not only at its commit.
+// claims are the rows that open transactions of this node have deleted. They reveal a write conflict immediately, instead of at
+// commit.
 type claims struct {
 	mu sync.Mutex
 	by map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap
 }
 
-// Claim notes that the transaction deletes rows of a segment. It returns false if another open transaction of this node
-// has deleted one of them. It keeps rows, which must not change any more.
+// Claim records that the transaction deletes rows of a segment. It returns false if another open transaction of this node has
+// deleted any of them. The bitmap is retained and must not be modified.
 func (t *Transaction) Claim(id catalog.SegmentID, rows *roaring.Bitmap) bool {
 	all := &t.catalog.claims
 	all.mu.Lock()
@@ -140,14 +140,14 @@ func (c *claims) release(t *Transaction) {
 	}
 }
 
-// Save returns the current moment for RollBack.
+// Save returns a savepoint for RollBack.
 func (t *Transaction) Save() Savepoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return Savepoint{t.state, len(t.changes)}
 }
 
-// RollBack undoes all changes since a moment, and returns them.
+// RollBack undoes all changes since a savepoint, and returns them.
 func (t *Transaction) RollBack(to Savepoint) (undone []catalog.Command) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -157,7 +157,7 @@ func (t *Transaction) RollBack(to Savepoint) (undone []catalog.Command) {
 	return undone
 }
 
-// propose applies a command to the state of the transaction, as Catalog.Propose does to that of the cluster.
+// propose applies a command to the transaction's private state.
 func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	if _, ok := cmd.Change.(*catalog.ReserveTable); ok {
 		return t.reserve(ctx, cmd)
@@ -184,7 +184,7 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 	return r, nil
 }
 
-// apply applies a command to a state that shares parts with that of the cluster; see State.Apply.
+// apply takes the state machine's lock, because the private state shares memory with the cluster's state; see State.Apply.
 func (t *Transaction) apply(cmd catalog.Command) (*catalog.State, catalog.Result) {
 	t.catalog.fsm.applying.Lock()
 	defer t.catalog.fsm.applying.Unlock()

@@ -9,7 +9,7 @@ import (
 
 // Settings of Raft's streams.
 const (
-	streamsKept   = 4                // idle connections to each node // idle connections to each node
+	streamsKept   = 4                // idle connections to each node
 	streamTimeout = 10 * time.Second // for a message, and for each 256 KiB of a snapshot
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Candidate is what Voters needs to know of a node.
+// Candidate describes a node for Voters.
 type Candidate struct {
 	Node     string
 	Zone     string // failure domain; empty: the node is its own
@@ -32,10 +32,10 @@ const (
 	RemoveServer  ChangeKind = "remove"
 )
 
-// Voters plans the changes of servers for the given nodes. Make them one at a time, each when the
-// one before is committed, and call Voters again after each. Voters is a pure function.
+// Voters plans the changes of servers for the given nodes. Make them one at a time, each when the one before is committed, and
+// call Voters again after each. Voters is a pure function.
 //
-//   - Every node has a replica. One of 1 or 2 nodes votes, three of 3 or 4, and five of 5 or more.
+//   - Every node has a replica. With 1 or 2 nodes there is one voter, with 3 or 4 three, otherwise five.
 //   - The number of voters is odd, because an even number tolerates no more failures than one less.
 //   - Voters are spread over zones.
 //   - A node gets a vote when it is up and has caught up, and keeps it until another node can have
@@ -124,8 +124,7 @@ func (p *plan) current() []Candidate {
 	return p.pick(func(_ Candidate, _, voter bool) bool { return voter })
 }
 
-// bestCandidate returns the server that should get the next vote: one in the zone with the fewest
-// voters of besides.
+// bestCandidate returns the next server to promote: a server in the zone with the fewest voters among besides.
 func (p *plan) bestCandidate(besides []Candidate) (best Candidate, ok bool) {
 	fit := p.pick(func(c Candidate, server, voter bool) bool { return server && !voter && !c.Gone && c.Up && c.CaughtUp })
 	if len(fit) == 0 {

@@ -6,10 +6,9 @@ import (
 	"time"
 )
 
-// Limits for a write of the log. A disk that hangs blocks all of Raft on its node, so the node
-// cannot even transfer leadership. After slowDisk the node stops its heartbeats (see link), and the
-// others elect another leader. After deadDisk the process ends without touching the disk again.
-// Time in which the process was frozen does not count.
+// Limits for a write of the log. A disk that hangs blocks all of Raft on its node, so the node cannot even transfer leadership.
+// After slowDisk the node stops its heartbeats (see link), and the other voters elect another leader. After deadDisk the
+// process ends without touching the disk again. Time in which the process was frozen does not count.
 const (
 	slowDisk = 3 * time.Second
 	deadDisk = 10 * time.Second

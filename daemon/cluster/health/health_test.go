@@ -91,7 +91,7 @@ next start node n3 again; if it will not come back: tarn node evict n3
 `},
 	{"rebuilding", func(f *Facts) {
 		f.Disks[2].State = catalog.DiskLost
-		f.Disks[2].Reason = "an operator said so"
+		f.Disks[2].Reason = "requested by an operator"
 		f.Shards.Missing = 3
 		f.Shards.Lost = 3
 		f.Shards.Pending = []repair.PendingShards{{Disk: "D1", Kind: repair.Rebuild, Spare: 1, Shards: 2, Bytes: 100 << 20}, {Disk: "D2", Kind: repair.Rebuild, Spare: 1, Shards: 1, Bytes: 30 << 20}}
@@ -103,13 +103,13 @@ if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
 rebuild: 3, 0 waiting, 130.0 MiB at 20.0 MiB/s, 10 s
-disk_lost warning: disk D3 of node n3 was evicted (an operator said so): its shards are rebuilt on other disks
+disk_lost warning: disk D3 of node n3 was evicted (requested by an operator): its shards are rebuilt on other disks
   when it is empty: tarn disk remove D3
 next when it is empty: tarn disk remove D3
 `},
 	{"nowhere to go", func(f *Facts) {
 		f.Disks[2].State = catalog.DiskLost
-		f.Disks[2].Reason = "an operator said so"
+		f.Disks[2].Reason = "requested by an operator"
 		f.Shards.Unplaceable = map[string]int{"D3": 2}
 	}, `
 warning: any 2 disks or 2 nodes may be lost
@@ -210,7 +210,7 @@ writing stops if one more voter fails
 votes 2/3 n1
 votes_short warning: 2 of 3 voters are up: if one more fails, nothing can be written
   wait until the vote of the evicted node has gone to another one: tarn status
-node_lost warning: node n3 was evicted (an operator said so): its shards wait for a new node, because the others cannot take them
+node_lost warning: node n3 was evicted (requested by an operator): its shards wait for a new node, because the others cannot take them
   let a new node join: tarn cluster token; then: tarn node replace N3 NEW
 disk_no_place warning: disk D3 of node n3 cannot be emptied (it is lost): there is no other disk for 8 slots in placement groups, because their stripes need all disks
   add a disk or a node: tarn disk add PATH; the disk itself may go into another node
@@ -225,7 +225,7 @@ writing stops if one more voter fails
 votes 2/3 n1
 votes_short warning: 2 of 3 voters are up: if one more fails, nothing can be written
   wait until the vote of the evicted node has gone to another one: tarn status
-node_lost warning: node n3 was evicted (an operator said so): its shards are rebuilt on other nodes
+node_lost warning: node n3 was evicted (requested by an operator): its shards are rebuilt on other nodes
   wait until its shards are rebuilt; then: tarn node remove N3
 next wait until its shards are rebuilt; then: tarn node remove N3
 `},
@@ -239,7 +239,7 @@ writing stops if one more voter fails
 votes 2/3 n1
 votes_short warning: 2 of 3 voters are up: if one more fails, nothing can be written
   wait until the vote of the evicted node has gone to another one: tarn status
-node_lost warning: node n3 was evicted (an operator said so), and its shards are on other nodes now
+node_lost warning: node n3 was evicted (requested by an operator), and its shards are on other nodes now
   tarn node remove N3
 next tarn node remove N3
 `},
