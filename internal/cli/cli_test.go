@@ -136,6 +136,7 @@ func dedent(s string) string {
 }
 
 func TestUsageErrors(t *testing.T) {
+	t.Parallel()
 	c := atRest(t)
 	c.run("tabel").fails(2, `has no command "tabel"`, "did you mean tarn table?")
 	c.run("table", "lst").fails(2, `has no command "lst"`, "did you mean tarn table list?")
@@ -184,6 +185,7 @@ func TestColour(t *testing.T) {
 }
 
 func TestHelpAndVersion(t *testing.T) {
+	t.Parallel()
 	c := atRest(t)
 	c.run().matches("^Usage:", "^  ingest ")
 	c.run("table").matches("^  create ")
@@ -194,6 +196,7 @@ func TestHelpAndVersion(t *testing.T) {
 
 // TestChangesForPeople: a statement that writes no rows has no table to show.
 func TestChangesForPeople(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	for _, s := range []struct{ statement, table, csv string }{
 		{"CREATE TABLE t (id BIGINT)", "", "count"},
@@ -208,6 +211,7 @@ func TestChangesForPeople(t *testing.T) {
 }
 
 func TestRenameTable(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.run("table", "create", "a", "--schema", "id int64").ok("table a exists, version 1, 1 column")
 	c.run("table", "rename", "a", "shop.b").ok("table a is now shop.b, version 2")
@@ -216,6 +220,7 @@ func TestRenameTable(t *testing.T) {
 }
 
 func TestTables(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.run("table", "list").ok("table,rows,bytes,segments,partitions,version,committed,partition_by,sort_by,kind")
 	c.run("table", "create", "orders", "--schema", `id int64 not null, country string, "unit price" decimal(10,2), at timestamp[us]`,
@@ -261,6 +266,7 @@ func TestTables(t *testing.T) {
 }
 
 func TestDropAsks(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.run("table", "create", "t", "--schema", "a int64")
 	c.run("table", "drop", "t").fails(2, "--yes")
@@ -276,6 +282,7 @@ const day1 = "id,country,price,at\n1,IT,1.50,2024-01-01\n2,DE,2.25,2024-01-01\n"
 const day2 = "id,country,price,at\n3,IT,100,2024-01-02\n4,,0.05,2024-01-02\n"
 
 func TestIngestAndScan(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("in/1.csv", day1)
 	c.write("in/2.csv", day2)
@@ -307,6 +314,7 @@ func TestIngestAndScan(t *testing.T) {
 }
 
 func TestSegments(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", day1)
 	c.run("ingest", "orders", "@1.csv", "--create", "--partition-by", "country")
@@ -324,6 +332,7 @@ func TestSegments(t *testing.T) {
 
 // TestSegmentFiles checks and shows files, sound ones, damaged ones and others.
 func TestSegmentFiles(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", day1)
 	c.run("ingest", "orders", "@1.csv", "--create")
@@ -360,6 +369,7 @@ func TestSegmentFiles(t *testing.T) {
 
 // TestIndexes declares indexes, loads rows, and finds them.
 func TestIndexes(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	var csv strings.Builder
 	csv.WriteString("id,country,note\n")
@@ -382,6 +392,7 @@ func TestIndexes(t *testing.T) {
 // TestTypesFitAllFiles infers types from all files, because later ones may need wider
 // types than the first.
 func TestTypesFitAllFiles(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("in/1.csv", "a,b,c,d\n1,1,,2024-01-01\n")
 	c.write("in/2.csv", "a,b,c,d,e\n2.5,x,7,2024-01-01 10:00:00,true\n")
@@ -402,6 +413,7 @@ func TestTypesFitAllFiles(t *testing.T) {
 }
 
 func TestDialect(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "7#'a#b'\n8#-\n")
 	c.run("ingest", "t", "@1.csv", "--create", "--delimiter", "#", "--quote", "'", "--header=false", "--null", "-").matches("^t: 2 rows")
@@ -411,6 +423,7 @@ func TestDialect(t *testing.T) {
 
 // TestDialectOfEachFile loads files into one table that are all written otherwise.
 func TestDialectOfEachFile(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("in/1.csv", "Report of May\n\nid,name,n\n1,x,2\n2,y,3")
 	c.write("in/2.csv", "id;name;n\n3;'a;b';4;\n4;'c';5;\n")
@@ -428,6 +441,7 @@ func TestDialectOfEachFile(t *testing.T) {
 
 // TestEscapesOfParts: only quotes need an escape, so most parts of an export do not show theirs.
 func TestEscapesOfParts(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("in/1.csv", "id,path\n1,\"C:\\\\new\"\n")
 	c.write("in/2.csv", "id,path\n2,\"the \\\"new\\\" C:\\\\\"\n")
@@ -443,6 +457,7 @@ func TestEscapesOfParts(t *testing.T) {
 
 // TestFirstRowOfTexts wants a remark if a first row of texts is taken for names.
 func TestFirstRowOfTexts(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "bob,rome\namy,oslo\n")
 	c.run("ingest", "t", "@1.csv", "--create").matches("^the first row was used as the header: bob, rome; use --header=false", "^t: 1 row")
@@ -455,6 +470,7 @@ func TestFirstRowOfTexts(t *testing.T) {
 
 // TestKeyAfterAlter skips a loaded file even if it no longer fits the table.
 func TestKeyAfterAlter(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "a,b\n1,2\n")
 	c.run("ingest", "t", "@1.csv", "--create", "--key", "k").matches("^t: 1 row")
@@ -464,6 +480,7 @@ func TestKeyAfterAlter(t *testing.T) {
 }
 
 func TestRejects(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "a,b\n1,x\n2,y\n")
 	c.write("2.csv", "a,b\n3,z\nfour,w\n5,v\n")
@@ -490,6 +507,7 @@ func TestRejects(t *testing.T) {
 // TestFailedCreate drops the table of a failed command, so that the corrected command
 // can create it.
 func TestFailedCreate(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "a,b\n1,x\n2,y,z\n")
 	c.run("ingest", "t", "@1.csv", "--create").fails(7, "line 3", "nothing was committed")
@@ -511,6 +529,7 @@ func TestFailedCreate(t *testing.T) {
 
 // TestPipe loads from a pipe, which can be read only once.
 func TestPipe(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	pipe := filepath.Join(c.dir, "pipe.csv")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
@@ -526,6 +545,7 @@ func TestPipe(t *testing.T) {
 // TestInvalidNames replaces column names that a table cannot have, in the same way when
 // the table is created and when it is filled.
 func TestInvalidNames(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "a,A,a,"+strings.Repeat("n", 3000)+",\n1,2,3,4,5\n")
 	c.run("ingest", "t", "@1.csv", "--create", "--header").matches("^t: 1 row")
@@ -536,6 +556,7 @@ func TestInvalidNames(t *testing.T) {
 
 // TestCommonMistakes wants clear errors for the most common mistakes.
 func TestCommonMistakes(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.run("table", "create", "t", "--schema", `"q""q" string, "a, b" int64, "c\d" date`, "--partition-by", `"q""q"`).matches("3 columns")
 	c.run("table", "describe", "t").matches(`"q""q",string`, `"a, b",int64`, `c\\d,date`)
@@ -557,6 +578,7 @@ func TestCommonMistakes(t *testing.T) {
 
 // TestHiveDirectories reads missing columns from the names of directories.
 func TestHiveDirectories(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("d/p=1/day=2024-05-06/x.csv", "a\n1\n2\n")
 	c.write("d/p=2/day=__HIVE_DEFAULT_PARTITION__/x.ndjson", "{\"a\":3}\n")
@@ -579,6 +601,7 @@ func TestHiveDirectories(t *testing.T) {
 }
 
 func TestInterrupted(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.run("table", "create", "t", "--schema", "a int64")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -588,6 +611,7 @@ func TestInterrupted(t *testing.T) {
 
 // TestBrokenPipe ends without a message when the reader of the output ends.
 func TestBrokenPipe(t *testing.T) {
+	t.Parallel()
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestTokens(t *testing.T) {
+	t.Parallel()
 	c, _ := newGuarded(t)
 	c.env["TARN_CERT"] = filepath.Join(c.dir, "admin.pem")
 	r := c.run("token", "create", "nightly", "--role", "writer", "--for", "90d")
@@ -27,6 +28,7 @@ func TestTokens(t *testing.T) {
 }
 
 func TestIssue(t *testing.T) {
+	t.Parallel()
 	c, _ := newGuarded(t)
 	c.env["TARN_CERT"] = filepath.Join(c.dir, "admin.pem")
 	c.run("cluster", "cert", "issue", "load", "--role", "writer", "--out", "@load.pem").ok("")
@@ -53,6 +55,7 @@ func TestIssue(t *testing.T) {
 }
 
 func TestJoinToken(t *testing.T) {
+	t.Parallel()
 	c, g := newGuarded(t)
 	c.env["TARN_CERT"] = filepath.Join(c.dir, "admin.pem")
 	c.run("cluster", "token", "--uses", "3", "--for", "1h").matches("^tarn_join_[a-z2-7]+$")
@@ -75,6 +78,7 @@ func TestJoinToken(t *testing.T) {
 }
 
 func TestNodes(t *testing.T) {
+	t.Parallel()
 	c, g := newGuarded(t)
 	c.env["TARN_CERT"] = filepath.Join(c.dir, "admin.pem")
 	c.run("node", "list").matches("^n1,up,,leader,", "^n2,down,.*,silent,,$")

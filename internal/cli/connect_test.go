@@ -206,6 +206,7 @@ func pem1(pem string) string {
 }
 
 func TestCredentials(t *testing.T) {
+	t.Parallel()
 	c, _ := newGuarded(t)
 	token := c.env["token"]
 	file := func(name string) string { return c.dir + "/" + name }
@@ -242,6 +243,7 @@ func (c *cli) with(env, flags string) result {
 }
 
 func TestWrongCredentials(t *testing.T) {
+	t.Parallel()
 	c, _ := newGuarded(t)
 	token := c.env["token"]
 	file := func(name string) string { return c.dir + "/" + name }
@@ -252,7 +254,7 @@ func TestWrongCredentials(t *testing.T) {
 	}{
 		{"", "", 12, "--cert FILE"},
 		{"", "TARN_CA=" + file("ca.pem"), 12, "--cert FILE"},
-		{"--ca " + file("ca.pem"), "", 2, "not who calls"},
+		{"--ca " + file("ca.pem"), "", 2, "does not authenticate the client"},
 		{"--token " + token, "", 2, "--ca FILE, or TARN_CA"},
 		{"--token " + token + " --cert " + file("etl.pem"), "", 2, "both a certificate and a token"},
 		{"", "TARN_TOKEN=" + token + " TARN_CERT=" + file("etl.pem"), 2, "both a certificate and a token"},
@@ -274,6 +276,7 @@ func TestWrongCredentials(t *testing.T) {
 
 // TestHelpShowsNoToken wants no secrets of the environment in the help.
 func TestHelpShowsNoToken(t *testing.T) {
+	t.Parallel()
 	c := atRest(t)
 	c.env["TARN_TOKEN"] = "tarn_token_secret"
 	r := c.run("status", "--help")

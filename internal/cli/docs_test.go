@@ -95,6 +95,7 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 
 // TestExitCodes keeps the table of docs/reference/cli.md equal to that of package fault.
 func TestExitCodes(t *testing.T) {
+	t.Parallel()
 	doc, err := os.ReadFile(cliDoc)
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import "testing"
 
 // TestNestedFilesFitOneTable: the columns of a new table hold the values of all files.
 func TestNestedFilesFitOneTable(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("a.json", `{"p":{"a":1},"l":[1],"e":[]}`)
 	c.write("b.json", `{"p":{"a":1,"b":2},"l":[1.5],"e":[7]}`)
@@ -15,6 +16,7 @@ func TestNestedFilesFitOneTable(t *testing.T) {
 
 // TestEvolve changes a table so that the next file fits, and keeps the values that it has.
 func TestEvolve(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "p,zip\n1,12345\n")
 	c.write("2.csv", "p,zip,note\n1.5,12A,x\n")
@@ -36,6 +38,7 @@ func TestEvolve(t *testing.T) {
 
 // TestEvolveKeepsTexts: integers become text only if their texts are those of the files.
 func TestEvolveKeepsTexts(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("ints.csv", "a,b,c\n1,2,3\n")
 	c.write("floats.csv", "a,b,c\n1.0,-0,3\n")
@@ -57,6 +60,7 @@ func TestEvolveKeepsTexts(t *testing.T) {
 
 // TestAtomic commits all files or none.
 func TestAtomic(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.run("table", "create", "t", "--schema", "a int64").matches("t")
 	c.write("good.csv", "a\n1\n2\n")
@@ -70,6 +74,7 @@ func TestAtomic(t *testing.T) {
 
 // TestNoTimestampHoldsBoth: nanoseconds do not reach the year 9999.
 func TestNoTimestampHoldsBoth(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("one.csv", "id,valid_to\n1,2013-01-01 00:00:00.0000001\n2,9999-12-31 23:59:59.9999999\n")
 	c.run("ingest", "one", "@one.csv", "--create").matches("2 rows")
@@ -82,6 +87,7 @@ func TestNoTimestampHoldsBoth(t *testing.T) {
 
 // TestParquetOfIntegersAndFloats: the column gets a type that holds the values of all files.
 func TestParquetOfIntegersAndFloats(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("ints.csv", "a,b\n7,9007199254740993\n")
 	c.write("floats.csv", "a,b\n2.5e0,5e-1\n")
@@ -96,6 +102,7 @@ func TestParquetOfIntegersAndFloats(t *testing.T) {
 
 // TestEvolveKeepsSpelling: what cannot be had again is not changed.
 func TestEvolveKeepsSpelling(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("a.csv", "app,ver\nx,1.10\ny,1.9\n")
 	c.write("b.csv", "app,ver\nz,1.10.2\n")
@@ -106,20 +113,22 @@ func TestEvolveKeepsSpelling(t *testing.T) {
 
 // TestEvolveAsksForHeader: a row of texts may be names or data.
 func TestEvolveAsksForHeader(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("a.csv", "a,b\nx,y\n")
 	c.write("b.csv", "s,c\nt,d\n")
 	c.run("ingest", "t", "@a.csv", "--create").matches("1 row")
-	c.run("ingest", "t", "@b.csv", "--evolve").fails(6, "the first row may be names or data: s, c", "--header=false")
+	c.run("ingest", "t", "@b.csv", "--evolve").fails(6, "the first row is a header or data: s, c", "--header=false")
 	c.run("ingest", "t", "@b.csv", "--evolve", "--header=false").matches("2 rows")
 
 	c.write("c.csv", "a,b,c\nx,y,1\nx,y\n")
-	c.run("ingest", "t", "@c.csv", "--evolve").fails(7, "line 3: has 2 fields", "the table keeps what --evolve changed: new column c int64")
+	c.run("ingest", "t", "@c.csv", "--evolve").fails(7, "line 3: has 2 fields", "schema changes committed by --evolve: new column c int64")
 	c.run("query", "SELECT b FROM t ORDER BY b").ok("b\nc\nd\ny")
 }
 
 // TestShortHeaderOfTable: which of the columns has no name is not guessed.
 func TestShortHeaderOfTable(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("a.csv", "id,price,qty\n1,10,2\n")
 	c.write("b.csv", "qty,price\n2,3,40\n")
@@ -130,6 +139,7 @@ func TestShortHeaderOfTable(t *testing.T) {
 
 // TestAtomicMostlyRejected counts the rejected rows of each file by itself.
 func TestAtomicMostlyRejected(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("a.csv", "id\n1\n2\n3\n4\n")
 	c.write("b.csv", "id\nx\ny\n5\n")
@@ -140,6 +150,7 @@ func TestAtomicMostlyRejected(t *testing.T) {
 
 // TestNestedNullsFitAnyType: a field without a value says nothing about its type, as a column without one.
 func TestNestedNullsFitAnyType(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("a.json", `{"id":1,"p":{"a":1.5,"o":{"x":1}},"l":[{"a":2}]}`)
 	c.write("b.json", `{"id":2,"p":{"a":null,"o":{},"b":7},"l":[{"a":null,"e":[]}]}`)
@@ -154,6 +165,7 @@ func TestNestedNullsFitAnyType(t *testing.T) {
 
 // TestHintsOfEvolveWork runs the commands that error messages suggest.
 func TestHintsOfEvolveWork(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("a.json", `{"p":{"a":1.5},"x y":1.5}`)
 	c.write("nested.json", `{"p":{"a":"x"}}`)

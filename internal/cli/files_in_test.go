@@ -10,6 +10,7 @@ import (
 
 // TestValuesStay loads a file whose values an earlier file's types cannot hold.
 func TestValuesStay(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	for name, f := range map[string]struct{ first, later, text string }{
 		"zero":  {"zip\n12345\n", "zip\n01234\n", `line 2, column "zip": "01234" is not of type int64`},
@@ -26,6 +27,7 @@ func TestValuesStay(t *testing.T) {
 
 // TestCorrectedFile refuses new content under a key and path that were loaded.
 func TestCorrectedFile(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	load := []string{"ingest", "t", "@1.csv", "--create", "--key", "d"}
 	c.write("1.csv", "id,v\n1,2\n")
@@ -62,6 +64,7 @@ func TestCorrectedFile(t *testing.T) {
 
 // TestMostlyRejected fails a load of which little would be left.
 func TestMostlyRejected(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "a,b\n1,x\np,y\nq,z\n")
 	c.run("ingest", "t", "@1.csv", "--create", "--types", "a=int64", "--max-rejects", "9", "--reject-file", "@bad.csv").
@@ -73,6 +76,7 @@ func TestMostlyRejected(t *testing.T) {
 
 // TestEmptyAmongFiles creates a table from the files that have rows.
 func TestEmptyAmongFiles(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("in/0.csv", "")
 	c.write("in/1.csv", "a,b\n1,x\n")
@@ -87,6 +91,7 @@ func TestEmptyAmongFiles(t *testing.T) {
 
 // TestPackedFiles reads what others compress, and names the command for the rest.
 func TestPackedFiles(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("firehose", `{"a":1}{"a":2}`+"\n"+`{"a":3}`)
 	c.run("ingest", "t", "@firehose", "--create").matches("^t: 3 rows")
@@ -99,12 +104,13 @@ func TestPackedFiles(t *testing.T) {
 
 // TestLoadAfterRollback: a file whose rows were rolled back is not taken for loaded, and an empty file replaces a range.
 func TestLoadAfterRollback(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "a,b\n1,x\n2,y\n")
 	c.write("none.csv", "a,b\n")
 	c.run("ingest", "t", "@1.csv", "--create", "--key", "k").matches("^t: 2 rows")
 	c.run("table", "rollback", "t", "--to", "1").ok("table t is at version 3, with 0 rows")
-	c.run("ingest", "t", "@1.csv", "--key", "k").fails(7, "in version 2, but the table was rolled back", "--key k-2")
+	c.run("ingest", "t", "@1.csv", "--key", "k").fails(7, "in version 2, but that version was rolled back", "--key k-2")
 	c.run("table", "rollback", "t", "--to", "2").ok("table t is at version 4, with 2 rows")
 	c.run("ingest", "t", "@1.csv", "--key", "k").matches("loaded before")
 	c.run("ingest", "t", "@none.csv", "--mode", "replace", "--replace-where", "a = 1").matches("^t: 1 row deleted")
@@ -125,6 +131,7 @@ func TestPathsOfKeys(t *testing.T) {
 
 // TestPartsWithoutHeader asks about first rows that may be names if no two files have the same.
 func TestPartsWithoutHeader(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "x1,Rome\nx2,Paris\n")
 	c.write("2.csv", "x3,Oslo\nx4,Bern\n")
@@ -134,6 +141,7 @@ func TestPartsWithoutHeader(t *testing.T) {
 
 // TestTitleAboveTexts says how to skip a line that may be a title.
 func TestTitleAboveTexts(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "Cities of May\nid,name\na,Rome\nb,Paris\n")
 	c.run("ingest", "t", "@1.csv", "--create").fails(7, "line 1: has 1 field where most rows have 2", "--skip 1")
@@ -142,6 +150,7 @@ func TestTitleAboveTexts(t *testing.T) {
 
 // TestNamesThatDifferInCase puts each value into its column, whatever the order and number of the columns.
 func TestNamesThatDifferInCase(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "V,v\n1,2\n")
 	c.write("2.csv", "v\n6\n")
@@ -152,6 +161,7 @@ func TestNamesThatDifferInCase(t *testing.T) {
 
 // TestHeaderOfFirstPart takes the other parts of a file by position.
 func TestHeaderOfFirstPart(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("1.csv", "id,name\n1,x\n")
 	c.write("2.csv", "2,y\n")

@@ -12,6 +12,7 @@ import (
 // TestGenerate loads generated files of every format. The printed query must have the
 // printed result.
 func TestGenerate(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	for _, format := range lakeFormats {
 		r := c.run("generate", "@"+format, "--rows", "3000", "--seed", "7", "--format", format)
@@ -27,6 +28,7 @@ func TestGenerate(t *testing.T) {
 
 // TestGenerateAgain wants existing files unchanged.
 func TestGenerateAgain(t *testing.T) {
+	t.Parallel()
 	c := atRest(t)
 	c.run("generate", "@lake", "--rows", "400", "--format", "csv").matches("orders: 60 rows")
 	c.run("generate", "@lake", "--rows", "800", "--format", "csv").fails(fault.ExitCode(fault.Errorf(fault.InvalidArgument, "")), "@lake/products", "file exists")
@@ -40,11 +42,13 @@ func TestGenerateAgain(t *testing.T) {
 }
 
 func TestGenerateManyFiles(t *testing.T) {
+	t.Parallel()
 	c := atRest(t)
 	c.run("generate", "@lake", "--rows", "200000", "--file-rows", "20000", "--format", "arrow").matches(`orders: 30000 rows in 2 files, `, `order_lines: 110000 rows in 5 files, `)
 }
 
 func TestGenerateRefuses(t *testing.T) {
+	t.Parallel()
 	c := atRest(t)
 	usage := fault.ExitCode(fault.Errorf(fault.InvalidArgument, ""))
 	c.run("generate", "@lake", "--rows", "0").fails(usage, "must be 1 or more")

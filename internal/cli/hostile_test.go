@@ -40,6 +40,7 @@ func (u *untilSaid) Write(p []byte) (int, error) {
 // TestNamedPipes: a command that reads from a pipe without a writer says so, and ends at the
 // first Ctrl-C.
 func TestNamedPipes(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.run("table", "create", "t", "--schema", "a int64").ok("table t exists, version 1, 1 column")
 	pipe := filepath.Join(c.dir, "x.csv")
@@ -78,6 +79,7 @@ func TestNamedPipes(t *testing.T) {
 
 // TestTerminalStaysSafe: names of files, columns and tables, and values, come from others.
 func TestTerminalStaysSafe(t *testing.T) {
+	t.Parallel()
 	const evil = "\x1b]0;pwned\x07"
 	c := newCLI(t)
 	c.env["TARN_OUTPUT"] = "table"
@@ -111,6 +113,7 @@ func TestTerminalStaysSafe(t *testing.T) {
 
 // TestNullColumnOfArrowFile: pandas writes a column whose values are all None with the type null.
 func TestNullColumnOfArrowFile(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	s := arrow.NewSchema([]arrow.Field{{Name: "a", Type: arrow.PrimitiveTypes.Int64}, {Name: "n", Type: arrow.Null, Nullable: true}}, nil)
 	a := array.NewInt64Builder(memory.DefaultAllocator)
@@ -128,6 +131,7 @@ func TestNullColumnOfArrowFile(t *testing.T) {
 
 // TestEmptyListsOfArrowFile: pandas writes a column whose lists are all empty as list<null>.
 func TestEmptyListsOfArrowFile(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	lists := array.NewListBuilder(memory.DefaultAllocator, arrow.Null)
 	lists.Append(true)

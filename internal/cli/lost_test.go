@@ -66,6 +66,7 @@ func (c *cli) forget(answer error) {
 
 // TestLostReceipt does not claim that nothing was committed if the answer is lost.
 func TestLostReceipt(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.run("table", "create", "t", "--schema", "a int64")
 	c.write("1.csv", "a\n1\n")

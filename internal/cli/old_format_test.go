@@ -12,6 +12,7 @@ import (
 // TestOldFormat: each command rejects a node directory, a disk or a checkpoint of a build before
 // 0.1.0, and changes nothing in it.
 func TestOldFormat(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	running := c.env["TARN_ADDR"]
 	c.during("new", func() {})

@@ -30,6 +30,7 @@ func (c *cli) during(name string, f func()) {
 
 // TestRecover runs the commands of an operator who has lost the catalog.
 func TestRecover(t *testing.T) {
+	t.Parallel()
 	c := atRest(t)
 	c.write("rows.csv", "a\n1\n2\n")
 	c.during("lake", func() {
@@ -37,10 +38,10 @@ func TestRecover(t *testing.T) {
 		c.run("ingest", "t", "@rows.csv").matches("2")
 		c.run("recover", "--from-disks", "--dir", "@lake").fails(8, "runs", "stop it first")
 	})
-	c.run("fsck", "--dir", "@lake").matches("1 table with 1 segment and 2 rows", "nothing is wrong")
-	c.run("checkpoint", "export", "--dir", "@lake", "@copy").matches("the catalog as of entry [0-9]+ is in @copy")
+	c.run("fsck", "--dir", "@lake").matches("1 table with 1 segment and 2 rows", "no problems found")
+	c.run("checkpoint", "export", "--dir", "@lake", "@copy").matches("exported the catalog as of log entry [0-9]+ to @copy")
 	c.run("recover", "--dir", "@lake", "--disk", "@lake/disks/0").fails(2, "--from-disks")
-	c.run("recover", "--dir", "@lake", "--rejoin", "--from-disks").fails(2, "exclude each other")
+	c.run("recover", "--dir", "@lake", "--rejoin", "--from-disks").fails(2, "cannot be combined")
 	c.run("recover", "--from-disks", "--dir", "@lake").fails(8, "needs no recovery")
 
 	for _, name := range []string{"lake/raft", "lake/disks/0/catalog"} {

@@ -16,6 +16,7 @@ import (
 
 // TestServer starts a node, connects to it, and stops it as a signal does.
 func TestServer(t *testing.T) {
+	t.Parallel()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	r, w := io.Pipe()
@@ -56,6 +57,7 @@ func configOf(t *testing.T, env map[string]string, args ...string) (cfg nodeConf
 }
 
 func TestConfigPrecedence(t *testing.T) {
+	t.Parallel()
 	c := atRest(t)
 	c.write("tarn.toml", "dir = \"/file\"\nlisten = \"file:1\"\nhttp = \"file:2\"\nmemory_limit = \"1GiB\"\n")
 	file := c.dir + "/tarn.toml"
@@ -77,11 +79,12 @@ func TestConfigPrecedence(t *testing.T) {
 }
 
 func TestConfigErrors(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ toml, want string }{
 		{"dir = \"x\"\nlisen = \"y\"\n", `tarn.toml:2: unknown key "lisen"; did you mean "listen"?`},
 		{"dir = \"x\"\n[raft]\nvoters = 3\n", `tarn.toml:2: unknown key "raft"`},
 		{"dir = \n", "tarn.toml:1:"},
-		{"dir = 7\n", "the value of dir must be text in double quotes"},
+		{"dir = 7\n", "the value of dir must be a quoted string"},
 		{"dir = \"x\"\nmemory_limit = 5\n", "memory_limit: 5 is too little memory for a node"},
 		{"dir = \"x\"\nmemory_limit = [5]\n", `memory_limit: "[5]" is not a size`},
 		{"dir = \"x\"\nlisten = \"nonsense\"\n", `--listen "nonsense" is not an address of the form HOST:PORT`},
@@ -103,6 +106,7 @@ func TestConfigErrors(t *testing.T) {
 
 // TestServerDir rejects directories that a node cannot use, and does not change them.
 func TestServerDir(t *testing.T) {
+	t.Parallel()
 	c := atRest(t)
 	c.write("file", "x")
 	c.write("theirs/data.csv", "a\n1\n")
@@ -124,6 +128,7 @@ func TestServerDir(t *testing.T) {
 
 // TestDiskFull wants DISK_FULL, not INTERNAL, if there is no space for the output.
 func TestDiskFull(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.run("table", "create", "t", "--schema", "a int64")
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)

@@ -6,6 +6,7 @@ import (
 )
 
 func TestSQLScripts(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("report.sql", `-- two tables
 CREATE TABLE a (id BIGINT, name VARCHAR);
@@ -39,6 +40,7 @@ func bytesOf(c *cli, table string) string {
 
 // A script stops at the first error, whose place is in the file.
 func TestSQLScriptErrors(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.write("bad.sql", "CREATE TABLE a (id BIGINT);\n\nSELECT id\nFROM a WHERE id = = 1;\nDROP TABLE a;")
 	c.run("sql", "@bad.sql").fails(1, "bad.sql:3: syntax error", "line 4: FROM a WHERE id = = 1", "^")
@@ -46,18 +48,19 @@ func TestSQLScriptErrors(t *testing.T) {
 	c.run("sql", "-c", "SELECT 1 FROM a;\nSELECT * FROM b").fails(1, `--command:2: table "b" does not exist`)
 
 	c.in = "\n\\nope"
-	c.run("sql").fails(1, `standard input:2: \nope is no command`, `\? lists the commands`)
+	c.run("sql").fails(1, `standard input:2: unknown command \nope`, `\? lists the commands`)
 	c.run("sql", "@missing.sql").fails(7, "missing.sql")
-	c.run("sql", "@bad.sql", "-c", "SELECT 1").fails(2, "both a file and --command")
+	c.run("sql", "@bad.sql", "-c", "SELECT 1").fails(2, "FILE and --command cannot be combined")
 	c.run("sql", "--output", "cvs", "-c", "SELECT 1").fails(2, `did you mean "csv"?`)
 }
 
 func TestCharts(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	c.run("sql", "-c", "CREATE TABLE a (country VARCHAR, n BIGINT); INSERT INTO a VALUES ('DE', 4), ('FR', 2)")
 	c.run("query", "--chart", "SELECT country, sum(n) FROM a GROUP BY country ORDER BY 2 DESC").matches("^sum.n.$", "^DE │█{70,} 4$", "^FR │█{30,40}.? 2$")
 	c.run("sql", "-c", "SELECT * FROM a ORDER BY n;\n\\chart").matches("^FR,2$", "^DE │█{70,} 4$")
-	c.run("sql", "-c", `\chart SELECT n FROM a`).fails(1, "a chart needs a column with numbers, and one with times or categories")
-	c.run("sql", "-c", `\chart`).fails(1, "there is no result yet")
+	c.run("sql", "-c", `\chart SELECT n FROM a`).fails(1, "a chart needs a numeric column, and a time or category column")
+	c.run("sql", "-c", `\chart`).fails(1, "there is no result to draw yet")
 	c.run("query", "--chart", "--explain", "SELECT * FROM a").fails(2, "chart", "explain")
 }

@@ -31,20 +31,20 @@ func TestStatusText(t *testing.T) {
 			Votes: wire.Votes{Voters: 3, Up: 2, Leader: "n1"},
 		},
 	}
-	want := `health   warning
-rows     any 1 disk or 1 node may be lost
-writing  stops if one more voter fails
-wrong    3 rows are lost if one more of their disks fails
-         node n3 is down, since 2026-11-21 11:59:00 (1m0s)
-next     start it again
-doing    rebuild: 310 shards, 2.0 GiB left, 3 waiting for their disk or node, 180.0 MiB/s, about 12s
-         scrub: 2 disks, 1.0 TiB left
-         merge: 12 fresh segments
-tables   3
-node     5d0f at 127.0.0.1:7460, ready, up 1h30m0s
-version  1.2; the cluster uses protocol 3
-cluster  0c4e
-votes    2 of 3 up, n1 leads
+	want := `health    warning
+rows      any 1 disk or 1 node may be lost
+writes    stops if one more voter fails
+problems  3 rows are lost if one more of their disks fails
+          node n3 is down, since 2026-11-21 11:59:00 (1m0s)
+next      start it again
+activity  rebuild: 310 shards, 2.0 GiB left, 3 waiting for their disk or node, 180.0 MiB/s, about 12s
+          scrub: 2 disks, 1.0 TiB left
+          merge: 12 fresh segments
+tables    3
+node      5d0f at 127.0.0.1:7460, ready, up 1h30m0s
+version   1.2; the cluster uses protocol 3
+cluster   0c4e
+voters    2 of 3 up, n1 leads
 `
 	var out bytes.Buffer
 	term := &terminal{stdout: &out}

@@ -9,6 +9,7 @@ import (
 // TestUUID widens a column of type fixed[16] to UUIDs, and takes
 // them to another table by way of a Parquet file.
 func TestUUID(t *testing.T) {
+	t.Parallel()
 	c := newCLI(t)
 	const id = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
 	c.write("old.csv", "n,u\n1,a0eebc999c0b4ef8bb6d6bb9bd380a11\n2,00000000000000000000000000000001\n")

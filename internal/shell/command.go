@@ -10,24 +10,24 @@ import (
 	"github.com/tarnlake/tarn/internal/shell/chart"
 )
 
-// command is a command of the shell, which is no SQL.
+// command is a shell meta-command, such as \d.
 type command struct {
-	names []string // the first is the one that help shows
+	names []string // help shows the first name
 	arg   string
 	help  string
 	run   func(s *Shell, ctx context.Context, arg string) error
 }
 
-// commands returns all commands in the order of the help. Their names are those of psql, and of DuckDB's shell.
+// commands returns all meta-commands in help order. The names follow psql and DuckDB's shell.
 func commands() []command {
 	return []command{
 		{[]string{`\?`, `\h`, `\help`, ".help", "help"}, "", "show this help", (*Shell).help},
 		{[]string{`\q`, `\quit`, ".quit", ".exit", "quit", "exit"}, "", "leave, like Ctrl-D", (*Shell).quit},
-		{[]string{`\d`, ".schema", ".describe"}, "[TABLE]", "list the tables and views, or describe one", (*Shell).describe},
+		{[]string{`\d`, ".schema", ".describe"}, "[TABLE]", "list the tables and views, or describe TABLE", (*Shell).describe},
 		{[]string{`\dt`, ".tables"}, "", "list the tables", (*Shell).listTables},
 		{[]string{`\dv`}, "", "list the views", (*Shell).listViews},
 		{[]string{`\dn`, `\l`, ".databases"}, "", "list the schemas", (*Shell).listSchemas},
-		{[]string{`\chart`, ".chart"}, "[QUERY]", "draw the last result, or that of a query", (*Shell).chart},
+		{[]string{`\chart`, ".chart"}, "[QUERY]", "draw a chart of the last result, or of QUERY", (*Shell).chart},
 		{[]string{`\timing`, ".timer"}, "[on|off]", "show how long each statement takes", (*Shell).setTiming},
 		{[]string{`\mode`, ".mode"}, "FORMAT", "print results as table, csv, ndjson or json", (*Shell).setMode},
 		{[]string{`\i`, ".read"}, "FILE", "run the statements in a file", (*Shell).include},
@@ -48,12 +48,12 @@ func splitCommand(text string) (name, arg string) {
 	return "", ""
 }
 
-// command runs a command.
+// command runs the meta-command with the given name.
 func (s *Shell) command(ctx context.Context, name, arg string) error {
 	var known []string
 	for _, c := range commands() {
 		for _, n := range c.names {
-			if n == name || n+"+" == name { // psql's \d+ shows more, and \d all of it
+			if n == name || n+"+" == name { // psql's \d+ is the same as \d here
 				return c.run(s, ctx, arg)
 			}
 			known = append(known, n)
@@ -64,7 +64,7 @@ func (s *Shell) command(ctx context.Context, name, arg string) error {
 	if near := fault.Closest(name, known); len(near) > len(`\dt`) { // short names all resemble each other
 		meant = fmt.Sprintf("; did you mean %s?", near)
 	}
-	return fault.Errorf(fault.InvalidArgument, "%s is no command%s", name, meant).WithHint(`\? lists the commands`)
+	return fault.Errorf(fault.InvalidArgument, "unknown command %s%s", name, meant).WithHint(`\? lists the commands`)
 }
 
 func (s *Shell) quit(context.Context, string) error { return errQuit }
@@ -119,7 +119,7 @@ func (s *Shell) include(ctx context.Context, path string) error {
 	return s.RunScript(ctx, path, file)
 }
 
-// chart draws the last result, or that of a query.
+// chart draws the result of query or, if query is empty, the last result.
 func (s *Shell) chart(ctx context.Context, query string) error {
 	ctx, p := startProgress(ctx, s.Client, s.Notes)
 	defer p.stop()
@@ -137,7 +137,7 @@ func (s *Shell) chart(ctx context.Context, query string) error {
 		batches = rows.Batches()
 	}
 	if schema == nil {
-		return fault.Errorf(fault.InvalidArgument, "there is no result yet").WithHint(`\chart SELECT country, count(*) FROM orders GROUP BY country`)
+		return fault.Errorf(fault.InvalidArgument, "there is no result to draw yet").WithHint(`\chart SELECT country, count(*) FROM orders GROUP BY country`)
 	}
 
 	printer := s.printer(nil)

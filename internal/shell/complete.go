@@ -9,15 +9,15 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// candidate is a word that may stand at the cursor.
+// candidate is a possible completion.
 type candidate struct {
 	text  string
 	kind  string // its group: columns, tables, schemas, functions, keywords, commands
-	about string // what a command does
+	about string // description of a meta-command
 }
 
-// complete returns the beginning of a word before the cursor, and the words that it may become. For example,
-// "SELECT cou| FROM orders" gives "cou" and country, count(, and COUNT as a keyword.
+// complete returns the partial word before the cursor and its completions. For example, "SELECT cou| FROM orders" gives "cou" and
+// country, count( and the keyword COUNT.
 func (n names) complete(text string, cursor int) (start string, found []candidate) {
 	before := text[:cursor]
 	if name, arg := splitCommand(before); name != "" && (name[0] == '\\' || name[0] == '.') {
@@ -41,8 +41,8 @@ func (n names) complete(text string, cursor int) (start string, found []candidat
 	return start, matching(start, n.candidates(tokens[:last], tables, start))
 }
 
-// tokensAt returns the tokens of the last statement in before. The last one is the word at the cursor, with a
-// letter more. It returns nil in a number, a text in quotes or a comment.
+// tokensAt tokenizes the last statement in before. The last token is the word at the cursor plus one placeholder letter. It returns
+// nil inside a number, a string literal or a comment.
 func tokensAt(before string) []syntax.Token {
 	const letter = "x"
 	all := syntax.Split(before + letter)
@@ -102,7 +102,7 @@ func (n names) candidates(tokens []syntax.Token, tables []named, start string) [
 	return append(all, keywords(clauseWords, start)...)
 }
 
-// within returns the columns of a table or alias, and the tables of a schema.
+// within returns the completions after "name.": the columns of a table or alias, or the tables of a schema.
 func (n names) within(name string, tables []named) (all []candidate) {
 	for _, t := range tables {
 		if strings.EqualFold(t.alias, name) {
@@ -136,10 +136,10 @@ func (n names) tableNames() (all []candidate) {
 	return all
 }
 
-// tableWords are the words before the name of a table.
+// tableWords are the keywords that precede a table name.
 var tableWords = []string{"FROM", "JOIN", "INTO", "TABLE", "VIEW", "UPDATE", "DESCRIBE", "SUMMARIZE"}
 
-// wantsTable reports whether the name of a table follows the tokens: after FROM, or after a comma in its list.
+// wantsTable reports whether a table name is expected after the tokens, as after FROM or a comma in the FROM list.
 func wantsTable(tokens []syntax.Token) bool {
 	last := tokens[len(tokens)-1]
 	if isOneOf(last, tableWords) || last.Is("EXISTS") && len(tokens) > 1 && tokens[len(tokens)-2].Is("IF") {
@@ -170,7 +170,7 @@ func isOneOf(t syntax.Token, words []string) bool {
 	return t.Kind == syntax.Word && slices.Contains(words, strings.ToUpper(t.Text))
 }
 
-// named is a table under its name in a statement.
+// named is a table with its name or alias in a statement.
 type named struct {
 	table
 	alias string
@@ -206,7 +206,7 @@ func (n names) tablesOf(tokens []syntax.Token) (all []named) {
 	return all
 }
 
-// matching returns the candidates that begin with start, in any case.
+// matching returns the candidates that begin with start, ignoring case.
 func matching(start string, all []candidate) (found []candidate) {
 	seen := map[string]bool{}
 	for _, c := range all {

@@ -14,20 +14,20 @@ import (
 type editor struct {
 	*readline.Shell
 	words *lookup
-	clear func() // the input
+	clear func() // clears the input line
 }
 
 // newEditor returns an editor with the keys of the user's ~/.inputrc.
 func (s *Shell) newEditor() *editor {
 	e := &editor{Shell: readline.NewShell(inputrc.WithApp("tarn")), words: newLookup(s.Client)}
-	line := e.Line() // while a menu is open, Line returns another one
+	line := e.Line() // while a menu is open, Line returns a temporary buffer
 	cursor := e.Cursor()
 	e.clear = func() {
 		line.Set()
 		cursor.Set(0)
 	}
 	for name, value := range map[string]any{
-		"cursor-position-probe":        false, // the answer of the terminal can swallow keys that are typed ahead
+		"cursor-position-probe":        false, // the terminal's reply can swallow typeahead
 		"menu-complete-display-prefix": true,  // the first Tab completes the common prefix, and lists the candidates
 		"completion-ignore-case":       true,
 		"enable-bracketed-paste":       true, // several statements are pasted as one input
@@ -51,15 +51,14 @@ func (s *Shell) newEditor() *editor {
 	return e
 }
 
-// read returns the next statement or command. Tables may have changed since the last one.
+// read returns the next statement or command. It drops cached table names, which may be stale.
 func (e *editor) read() (string, error) {
 	e.words.forget()
 	e.clear() // the library does so only after the first prompt, which has room for the input
 	return e.Readline()
 }
 
-// bindInterrupt makes Ctrl-C clear the input, also if a menu is open. The library's own command for it loses the next
-// key if that is typed at once.
+// bindInterrupt makes Ctrl-C clear the input, even with a menu open. The library's own binding loses a key that follows immediately.
 func (e *editor) bindInterrupt() {
 	const name = "clear-input"
 	e.Keymap.Register(map[string]func(){name: func() {
@@ -84,7 +83,7 @@ func room(input string, width, height int) string {
 	return strings.Repeat("\v", rows) + fmt.Sprintf("\x1b[%dA", rows)
 }
 
-// complete returns the completions in the form of the editor, which replaces all text since the last space.
+// complete returns completions for the line editor, which replaces all text since the last space.
 func complete(l *lookup, line []rune, cursor int) readline.Completions {
 	statement := string(line)
 	before := string(line[:cursor])
@@ -105,10 +104,10 @@ func complete(l *lookup, line []rune, cursor int) readline.Completions {
 // maxRemembered is the length of the longest statement in the history, in bytes.
 const maxRemembered = 8 << 10
 
-// history is a file with a statement per line, which only its owner can read.
+// history is the history file, with one statement per line. Only its owner can read it.
 type history struct{ readline.History }
 
-// openHistory returns nil if there is no such file and it cannot be created.
+// openHistory opens or creates the history file. It returns nil if that fails.
 func openHistory(path string) readline.History {
 	if path == "" {
 		return nil

@@ -16,6 +16,6 @@ func ExampleShell_RunScript() {
 	fmt.Println(err)
 	// Output:
 	// Timing is on.
-	// report.sql:2: \graph is no command
+	// report.sql:2: unknown command \graph
 	//   try: \? lists the commands
 }

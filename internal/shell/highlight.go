@@ -15,7 +15,7 @@ const (
 	noColor      = "\x1b[0m"
 )
 
-// highlight colors keywords, texts and comments. Without the colors, the result is the input.
+// highlight adds colors to keywords, string literals and comments, and changes nothing else.
 func highlight(input string) string {
 	var b strings.Builder
 	from := 0

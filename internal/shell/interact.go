@@ -15,18 +15,18 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Interact reads statements and commands from the terminal and runs them until \q or Ctrl-D. Errors go to Report.
-// Ctrl-C cancels what runs. Interact takes over the signal for Ctrl-C of the process, and SIGTERM ends the process.
+// Interact runs statements and commands from the terminal until \q or Ctrl-D. Errors go to Report. It takes over the process's
+// SIGINT handler, so that Ctrl-C cancels the running statement. SIGTERM ends the process.
 func (s *Shell) Interact(ctx context.Context) error {
 	s.interactive = true
-	ctx = context.WithoutCancel(ctx) // which Ctrl-C may end
+	ctx = context.WithoutCancel(ctx) // Ctrl-C must not end the shell
 	defer s.endSession(ctx)
 	signal.Reset(os.Interrupt, syscall.SIGTERM)
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
 	defer signal.Stop(interrupts)
 
-	fmt.Fprintf(s.Printer.Out, "The lake at %s. A statement ends with a semicolon.\n\\? shows the commands, \\q leaves.\n", s.Client.Addr())
+	fmt.Fprintf(s.Printer.Out, "Connected to %s. End each statement with a semicolon.\n\\? lists the commands, \\q quits.\n", s.Client.Addr())
 	read := s.readPlain(os.Stdin)
 	if !s.Plain {
 		read = s.newEditor().read
@@ -64,11 +64,10 @@ func (s *Shell) readPlain(terminal io.Reader) func() (string, error) {
 	}
 }
 
-// shellHints has the commands of the shell that do the same as those of the command line.
+// shellHints replaces tarn commands in hints with the equivalent meta-commands.
 var shellHints = strings.NewReplacer("tarn table list", `\d`, "tarn table describe ", `\d `)
 
-// inShell returns an error as people in the shell need it: with hints for the shell, and without the line that a
-// script would name.
+// inShell adapts an error for interactive use: hints name meta-commands, and the line number is removed.
 func inShell(err error) error {
 	var placed *lineError
 	if errors.As(err, &placed) {
@@ -82,7 +81,7 @@ func inShell(err error) error {
 // cancelable runs f, and cancels its context at an interrupt.
 func cancelable(ctx context.Context, interrupts <-chan os.Signal, f func(context.Context) error) error {
 	select {
-	case <-interrupts: // came too late for the statement before
+	case <-interrupts: // discard an interrupt meant for the previous statement
 	default:
 	}
 

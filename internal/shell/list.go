@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// describe shows a table or view, or lists them all.
+// describe prints a table's or view's definition or, without a name, lists all tables and views.
 func (s *Shell) describe(ctx context.Context, name string) error {
 	if name == "" {
 		return s.listWhere(ctx, func(wire.TableInfo) bool { return true })
@@ -30,7 +30,7 @@ func (s *Shell) describe(ctx context.Context, name string) error {
 	return out.Close()
 }
 
-// plainName returns the name that a table has in the catalog: without the quotes of SQL.
+// plainName removes SQL quotes from a table name.
 func plainName(name string) string { return strings.ReplaceAll(name, `"`, "") }
 
 func (s *Shell) listTables(ctx context.Context, _ string) error {
@@ -41,7 +41,7 @@ func (s *Shell) listViews(ctx context.Context, _ string) error {
 	return s.listWhere(ctx, func(t wire.TableInfo) bool { return t.View != nil })
 }
 
-// listWhere lists the tables and views that are wanted.
+// listWhere lists the tables and views for which wanted returns true.
 func (s *Shell) listWhere(ctx context.Context, wanted func(wire.TableInfo) bool) error {
 	list, err := s.Client.List(ctx)
 	if err != nil {
@@ -94,7 +94,7 @@ func inSchema(all []wire.TableInfo, schema string) (in []wire.TableInfo) {
 	return in
 }
 
-// defaultSchema is how DuckDB calls the schema of the tables that are in no other one.
+// defaultSchema is DuckDB's schema name for unqualified tables.
 const defaultSchema = "main"
 
 func schemaOf(table string) (schema, name string) {
@@ -102,7 +102,7 @@ func schemaOf(table string) (schema, name string) {
 	return cmp.Or(schema, defaultSchema), name
 }
 
-// lister collects the rows of a list: texts first, then numbers.
+// lister builds a listing whose string columns precede its integer columns.
 type lister struct{ rows *array.RecordBuilder }
 
 func newLister(texts, numbers []string) lister {

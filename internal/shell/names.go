@@ -16,9 +16,9 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// names are the words for completion that a node knows. Without an answer in time there are fewer.
+// names holds the table, column and function names for completion. It is incomplete if the node answers too slowly.
 type names struct {
-	tables    []table // with the views
+	tables    []table // including views
 	schemas   []string
 	functions []string
 }
@@ -30,8 +30,8 @@ type table struct {
 	columns []string
 }
 
-// columnsOf returns the names of columns without those that have control characters: the editor would send them to
-// the terminal, and they may come from the files of others.
+// columnsOf returns the column names, except those with control characters: names may come from untrusted files, and the editor does
+// not escape them.
 func columnsOf(fields []schema.Field) (all []string) {
 	for _, f := range fields {
 		if sink.Printable(f.Name) == f.Name {
@@ -41,14 +41,13 @@ func columnsOf(fields []schema.Field) (all []string) {
 	return all
 }
 
-// answerTime is how long the Tab key waits for the node.
+// answerTime limits how long completion waits for the node.
 const answerTime = time.Second
 
-// lookup asks the node for names. The tables are asked for again at each prompt, the functions only once. It is
-// for one goroutine.
+// lookup fetches names from the node: tables once per prompt, functions once per session. It is not safe for concurrent use.
 type lookup struct {
 	client    *client.Client
-	known     *names // since the last prompt
+	known     *names // cached until the next prompt
 	functions func() []string
 }
 
@@ -68,7 +67,7 @@ func newLookup(c *client.Client) *lookup {
 	}}
 }
 
-// forget makes the next call of names ask for the tables again.
+// forget drops the cached table names.
 func (l *lookup) forget() { l.known = nil }
 
 // names returns the names that the shell has read from the node, with the columns of the views in the statement.
@@ -107,7 +106,7 @@ func (l *lookup) load(ctx context.Context) *names {
 	return n
 }
 
-// engineFunctions are the functions that each node has.
+// engineFunctions returns the functions of the built-in engine.
 func engineFunctions() []string {
 	aggregates := []string{string(expr.Count), string(expr.Sum), string(expr.Min), string(expr.Max), string(expr.Avg), "cast", "extract"}
 	return slices.Sorted(slices.Values(append(aggregates, slices.Collect(maps.Keys(expr.Functions))...)))

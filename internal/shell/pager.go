@@ -9,21 +9,20 @@ import (
 	"github.com/tarnlake/tarn/internal/files/sink"
 )
 
-// output is what a statement or a command prints. On a terminal, text that is longer than the screen goes through
-// a pager.
+// output writes a statement's or command's output. On a terminal, output longer than the screen goes through a pager.
 type output struct {
 	w     io.Writer
-	begin func() // before the first text
+	begin func() // called before the first write
 
 	pager  string
 	height int          // rows of the screen; 0: no pager
-	lines  int          // so far
-	held   bytes.Buffer // the text, until it fills the screen
+	lines  int          // lines written
+	held   bytes.Buffer // buffered until it fills the screen
 	cmd    *exec.Cmd
-	in     io.WriteCloser // of cmd
+	in     io.WriteCloser // the pager's standard input
 }
 
-// output returns a writer for the result of a statement, whose progress ends with the first text. It must be closed.
+// output returns a writer for a statement's result. The first write stops the progress line. The caller must close the writer.
 func (s *Shell) output(p *progress) *output {
 	out := &output{w: s.Printer.Out, begin: p.stop, pager: s.Pager}
 	if s.interactive && s.Pager != "" {
@@ -87,10 +86,10 @@ func (o *output) page() error {
 	return err
 }
 
-// writerOf hides the other methods of o.
+// writerOf exposes only o's Write method.
 func writerOf(o *output) io.Writer { return struct{ io.Writer }{o} }
 
-// Close writes the text that is still in memory, or waits until the user leaves the pager.
+// Close flushes buffered output, or waits until the user quits the pager.
 func (o *output) Close() error {
 	if o.in == nil {
 		o.begin()

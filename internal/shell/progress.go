@@ -20,18 +20,18 @@ const (
 	wrap      = "\x1b[?7h"
 )
 
-// progress is a line on the terminal about a query that takes long. It disappears before the result.
+// progress is the status line of a long-running query. It is erased before the result is printed.
 type progress struct {
 	w       io.Writer
-	ask     func() wire.Progress // how much is done
+	ask     func() wire.Progress // fetches the current progress
 	started time.Time
-	took    time.Duration // until the first text of the result
+	took    time.Duration // time to first output
 	quit    chan struct{}
 	once    sync.Once
 	wg      sync.WaitGroup
 }
 
-// noProgress is for commands that are quick.
+// noProgress returns a progress that shows nothing, for fast commands.
 func noProgress() *progress { return &progress{quit: make(chan struct{})} }
 
 // ShowProgress shows the progress of a query on a terminal, until stop is called. The query must use the returned

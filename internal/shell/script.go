@@ -22,7 +22,7 @@ func (e *ScriptError) Error() string { return e.err.Error() }
 // Unwrap returns a *fault.Error.
 func (e *ScriptError) Unwrap() error { return e.err }
 
-// lineError is an error of the statement that begins on a line.
+// lineError is a statement's error, with the statement's first line number.
 type lineError struct {
 	line int
 	err  error
@@ -31,7 +31,7 @@ type lineError struct {
 func (e *lineError) Error() string { return e.err.Error() }
 func (e *lineError) Unwrap() error { return e.err }
 
-// at adds a line to err, unless it is nil or has one.
+// at adds a line number to err, unless err is nil or already has one.
 func at(line int, err error) error {
 	var placed *lineError
 	var script *ScriptError
@@ -41,8 +41,8 @@ func at(line int, err error) error {
 	return &lineError{line, err}
 }
 
-// RunScript runs the statements and commands that it reads from r, each as soon as it is complete. It stops at
-// the first error, which is a *ScriptError. name is the file in its message.
+// RunScript runs each statement and command from r as soon as it is complete. It stops at the first error, and returns a
+// *ScriptError that uses name as the file name.
 func (s *Shell) RunScript(ctx context.Context, name string, r io.Reader) error {
 	defer s.endSession(ctx)
 	in := &script{in: bufio.NewReader(r)}
@@ -61,20 +61,20 @@ func (s *Shell) RunScript(ctx context.Context, name string, r io.Reader) error {
 	}
 }
 
-// endSession rolls back a transaction that nobody has committed, and says so.
+// endSession rolls back an uncommitted transaction and prints a notice.
 func (s *Shell) endSession(ctx context.Context) {
 	if !s.session.Open() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	_ = s.session.Close(ctx) // the node does it by itself after a while
+	_ = s.session.Close(ctx) // otherwise the transaction times out on the node
 	if s.Notes != nil {
 		fmt.Fprintln(s.Notes, "the transaction was rolled back, because there was no COMMIT")
 	}
 }
 
-// inFile returns the error of a script, or nil if \q has ended it.
+// inFile wraps err as a ScriptError. It returns nil if \q ended the script.
 func inFile(name string, err error) error {
 	var placed *lineError
 	if !errors.As(err, &placed) {
@@ -95,11 +95,11 @@ type script struct {
 	line int // number of lines read
 }
 
-// maxScript limits a statement, in bytes. A node accepts 1 MiB; longer text has a quote that is never closed.
+// maxScript limits a statement, in bytes. Nodes accept only 1 MiB, so longer text indicates an unclosed quote.
 const maxScript = 16 << 20
 
-// next returns whole lines with statements or a command, and the number of the first line. With an error, such as
-// io.EOF, the text is the rest.
+// next returns the next lines that form complete statements or a command, and the first line's number. With an error such as io.EOF,
+// text is the remaining input.
 func (s *script) next() (text string, first int, err error) {
 	var b strings.Builder
 	first = s.line + 1
@@ -111,13 +111,13 @@ func (s *script) next() (text string, first int, err error) {
 			return b.String(), first, err
 		}
 
-		// Without a semicolon, the line ends at most a comment.
+		// A line without a semicolon can complete the text only by closing a comment.
 		ends := strings.ContainsAny(line, ";/") || b.Len() == len(line)
 		if ends && isWhole(b.String()) {
 			return b.String(), first, nil
 		}
 		if b.Len() > maxScript {
-			return "", first, fault.Errorf(fault.BadInput, "line %d: the statement has no end", first).WithHint("look for a quote or a comment that is never closed")
+			return "", first, fault.Errorf(fault.BadInput, "line %d: unterminated statement", first).WithHint("look for an unclosed quote or comment")
 		}
 	}
 }

@@ -1,10 +1,10 @@
-// Package shell runs SQL that people type or keep in files, and commands such as \d:
+// Package shell is the interactive SQL shell and script runner. It also has meta-commands such as \d:
 //
 //	s := shell.New(shell.Options{Client: c, Printer: printer, …})
 //	err := s.RunScript(ctx, "report.sql", file) // stops at the first error
 //	err := s.Interact(ctx)                      // reads from the terminal until \q
 //
-// It sends statements to a node as they are, so it knows no SQL but where a statement ends.
+// Statements are sent to the node unchanged; the shell only finds their boundaries.
 package shell
 
 import (
@@ -21,12 +21,12 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Options are the surroundings of a shell. Client and Printer are required.
+// Options configures a shell. Client and Printer are required.
 type Options struct {
 	Client  *client.Client
 	Printer sink.Printer // for results
 
-	// Notes gets the progress of long queries, with control characters of a terminal. Nil: nobody reads them.
+	// Notes is the terminal for notices and for the progress of long queries. Nil disables both.
 	Notes io.Writer
 
 	// Describe writes the columns and options of a table or view.
@@ -35,13 +35,13 @@ type Options struct {
 	// Report writes an error, after which an interactive shell continues.
 	Report func(error)
 
-	Size    func() (width, height int) // of the terminal, which may change; for Interact
-	Plain   bool                       // the terminal knows no control characters; Interact then has no editor
-	History string                     // file with the statements of earlier sessions; "": none
+	Size    func() (width, height int) // current terminal size, for Interact
+	Plain   bool                       // dumb terminal: Interact disables line editing
+	History string                     // path of the history file; optional
 	Pager   string                     // command for output that is longer than the terminal; "": none
 }
 
-// Shell keeps what a session has set. It is not safe for concurrent use.
+// Shell runs statements and holds the session's settings. It is not safe for concurrent use.
 type Shell struct {
 	Options
 	interactive bool
@@ -81,9 +81,9 @@ func (s *Shell) run(ctx context.Context, text string, line int) error {
 	return nil
 }
 
-// onLine puts empty comments before a statement, because errors of the node number its lines.
+// onLine pads a statement with empty comment lines, so that line numbers in the node's errors match the script.
 func onLine(line int, statement string) string {
-	const most = 512 << 10 // half of what a statement may have, in bytes
+	const most = 512 << 10 // bytes; half the statement size limit
 	before := strings.Repeat("--\n", line-1)
 	if len(before)+len(statement) > most {
 		return statement

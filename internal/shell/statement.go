@@ -16,16 +16,16 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// maxRows is how many rows a table shows, and how many rows a result keeps for \chart.
+// maxRows limits the rows that the table format shows, and the rows that are kept for \chart.
 const maxRows = 10_000
 
-// allRows makes a table show each row that it gets.
+// allRows disables the row limit of the table format.
 const allRows = -1
 
 // execute runs a statement and prints its result.
 func (s *Shell) execute(ctx context.Context, text string) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // of the rows that nobody reads
+	defer cancel() // stops the query if rows are left unread
 
 	ctx, p := startProgress(ctx, s.Client, s.Notes)
 	defer p.stop()
@@ -43,12 +43,12 @@ func (s *Shell) execute(ctx context.Context, text string) error {
 	}
 	err = errors.Join(err, out.Close())
 	if errors.Is(err, syscall.EPIPE) && s.interactive {
-		err = nil // the pager was left before the end
+		err = nil // the user quit the pager early
 	}
 
 	if err == nil && s.timing {
 		took := p.elapsed()
-		if out.in != nil { // somebody has read the rest in a pager
+		if out.in != nil { // the output went through a pager
 			took = p.took
 		}
 		fmt.Fprintf(s.Printer.Out, "Time: %s\n", took.Round(time.Millisecond/10))
@@ -70,8 +70,7 @@ func (s *Shell) printRows(out io.Writer, rows *client.Result) error {
 	return err
 }
 
-// printWritten prints the number of rows that a statement has changed, which is the only column of its result. A file
-// with the results of queries gets nothing.
+// printWritten prints a statement's affected row count, unless the output is a data file.
 func (s *Shell) printWritten(out io.Writer, rows *client.Result, text string) error {
 	written := int64(0)
 	for batch, err := range rows.Batches() {
@@ -94,12 +93,12 @@ func (s *Shell) printWritten(out io.Writer, rows *client.Result, text string) er
 	return err
 }
 
-// result is the beginning of the last result.
+// result holds the first rows of the last result.
 type result struct {
 	schema  *arrow.Schema
 	batches []arrow.RecordBatch
 	rows    int64
-	more    bool // than maxRows
+	more    bool // the result had more than maxRows rows
 }
 
 func (r *result) release() {
@@ -117,7 +116,7 @@ func (r *result) all(yield func(arrow.RecordBatch, error) bool) {
 	}
 }
 
-// keep passes batches on, and keeps the first maxRows rows. If only is set, it ends after them.
+// keep passes batches through and retains the first maxRows rows. If only is set, the sequence ends after those rows.
 func (r *result) keep(batches iter.Seq2[arrow.RecordBatch, error], only bool) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range batches {
@@ -134,7 +133,7 @@ func (r *result) keep(batches iter.Seq2[arrow.RecordBatch, error], only bool) it
 	}
 }
 
-// add keeps the rows of a batch for which there is room, and returns them.
+// add retains and returns the rows of a batch that fit within maxRows.
 func (r *result) add(batch arrow.RecordBatch) arrow.RecordBatch {
 	room := maxRows - r.rows
 	r.more = r.more || batch.NumRows() > room

@@ -2,16 +2,16 @@ package shell
 
 import "strings"
 
-// statementWords begin a statement.
+// statementWords are the keywords that start a statement.
 var statementWords = strings.Fields(`ALTER BEGIN COMMIT CREATE DESCRIBE DROP EXPLAIN FROM INSERT PIVOT ROLLBACK SELECT SHOW SUMMARIZE VALUES WITH`)
 
-// clauseWords are the other keywords. None of them is an alias of a table.
+// clauseWords are the remaining keywords. They are never treated as table aliases.
 var clauseWords = strings.Fields(`ADD ALL ALTER AND ANTI ANY AS ASC ASOF BETWEEN BY CASE COLUMN CROSS DESC DISTINCT DROP ELSE END EXCEPT
 	EXCLUDE EXISTS FALSE FILTER FIRST FROM FULL GROUP HAVING IF ILIKE IN INNER INTERSECT INTERVAL INTO IS JOIN LAST LATERAL LEFT LIKE
 	LIMIT NATURAL NOT NULL NULLS OF OFFSET ON OR ORDER OUTER OVER PARTITION QUALIFY RENAME REPLACE RIGHT ROWS SCHEMA SELECT SEMI SET
 	TABLE THEN TIMESTAMP TO TRUE TYPE UNION UNNEST USING VALUES VERSION VIEW WHEN WHERE WINDOW WITH`)
 
-// keywords returns words in the case in which start is written.
+// keywords returns words as candidates, in the same letter case as start.
 func keywords(words []string, start string) (all []candidate) {
 	for _, w := range words {
 		if start != "" && start == strings.ToLower(start) {

@@ -33,7 +33,7 @@ func (n *node) openShell(t *testing.T, home string, width int, env ...string) *t
 	command = append(append(command, env...), bin, "sql")
 	term.tmux(append([]string{"new-session", "-d", "-x", fmt.Sprint(width), "-y", "24"}, command...)...)
 	t.Cleanup(func() { exec.Command("tmux", "-S", term.socket, "kill-server").Run() })
-	term.waitFor(`\q leaves`, "tarn>")
+	term.waitFor(`\q quits`, "tarn>")
 	return term
 }
 

@@ -8,10 +8,10 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 )
 
-// maxBars is how many categories a chart shows. A table is better for more.
+// maxBars limits the categories in a bar chart.
 const maxBars = 50
 
-// eighths are the parts of a character cell that a bar fills, from the left.
+// eighths are the block characters that fill 0/8 to 7/8 of a cell from the left.
 var eighths = []rune{' ', '▏', '▎', '▍', '▌', '▋', '▊', '▉'}
 
 // bars draws a horizontal bar for each category and series:
@@ -90,7 +90,7 @@ func (f barFrame) label(s string) string {
 	return text.Pad(s, f.labels, ' ') + " "
 }
 
-// bar draws a value, and the value as a number behind it.
+// bar draws a value's bar, followed by the number.
 func (f barFrame) bar(v float64, series int, o Options) string {
 	switch {
 	case math.IsNaN(v):
@@ -108,7 +108,7 @@ func (f barFrame) bar(v float64, series int, o Options) string {
 	return strings.Repeat(" ", f.left) + "│" + paint(bar, series, o) + " " + Short(v)
 }
 
-// barText returns a bar that is so many cells long. It is never empty, because the value is not 0.
+// barText returns a bar of the given length in cells. A non-zero value always gets a visible bar.
 func barText(cells float64, fill rune) string {
 	if fill != '█' {
 		return strings.Repeat(string(fill), max(int(math.Round(cells)), 1))

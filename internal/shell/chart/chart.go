@@ -2,8 +2,8 @@
 //
 //	text, err := chart.Draw(result.Schema(), result.Batches(), chart.Options{Width: 80, Color: true})
 //
-// The first column with times is the horizontal axis: a single series becomes columns, and several become lines.
-// Without times, the first column with texts gives categories, which become bars. Every column with numbers is a
+// The first time column is the horizontal axis: a single series becomes columns, and several become lines.
+// Without times, the first string column gives categories, which become bars. Every column with numbers is a
 // series. If there are more texts, each of their values is a series of its own:
 //
 //	country  channel  count(*)
@@ -21,7 +21,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 )
 
-// Options are the size and the look of a chart. The zero value is valid.
+// Options sets a chart's size and style. The zero value is valid.
 type Options struct {
 	Width int  // columns of the terminal; 0: 80
 	Color bool // series differ by color, and otherwise by their characters
@@ -33,8 +33,8 @@ const (
 	maxSeries    = 8  // colors and characters that differ enough
 )
 
-// Draw returns a chart of several lines. It reads all batches and keeps only numbers and labels. A result without
-// numbers, or without something to put them beside, is an error.
+// Draw reads all batches and returns the chart as multi-line text. It fails unless the result has a numeric column and a column for
+// the axis.
 func Draw(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error], o Options) (string, error) {
 	if o.Width == 0 {
 		o.Width = defaultWidth
@@ -79,13 +79,13 @@ func (d *data) draw(s []series, o Options) string {
 
 // comparable groups series that can share a scale. Otherwise a count beside a sum of money would be invisible.
 func comparable(all []series) (groups [][]series) {
-	const most = 20 // times as large
+	const most = 20 // largest ratio between series on one scale
 	largest := map[int]float64{}
 	for _, s := range all {
 		largest[s.measure] = math.Max(largest[s.measure], s.largest())
 	}
 
-	group := map[int]int{} // of a measure
+	group := map[int]int{} // group index by measure
 	for _, s := range all {
 		at, known := group[s.measure]
 		for g := 0; !known && g < len(groups); g++ {
@@ -106,7 +106,7 @@ func comparable(all []series) (groups [][]series) {
 // colors are the ANSI codes of the series.
 var colors = [maxSeries]int{36, 33, 35, 32, 34, 31, 96, 93}
 
-// fills and marks tell series apart without colors.
+// fills and marks distinguish series when color is off.
 var (
 	fills = [maxSeries]rune{'█', '░', '▓', '▒', '#', '=', '+', '-'}
 	marks = [maxSeries]rune{'*', 'o', '+', 'x', '#', '@', '%', '&'}

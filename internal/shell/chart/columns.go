@@ -8,12 +8,12 @@ import (
 // slots are equal intervals of time with at most one value each, such as the months of a year.
 type slots struct {
 	first, last time.Time
-	length      time.Duration // the shortest, if they are months
+	length      time.Duration // slot length; for months, that of the shortest month
 	index       func(time.Time) int
 	values      []float64 // NaN: none
 }
 
-// maxSlots is how many columns a chart can have.
+// maxSlots limits the columns in a column chart.
 const maxSlots = 1000
 
 // slots returns the slots of a series without negative values, or nil if columns do not suit the series.
@@ -52,8 +52,8 @@ func (d *data) slots(all []series) *slots {
 	return s
 }
 
-// calendar returns a number for each time, in months or days if all points are at their beginning, and otherwise in
-// microseconds. Months have different lengths, and so have days when clocks change.
+// calendar returns a function that numbers times in months or days, if all points are aligned to that unit, or else in microseconds.
+// Months and days vary in length, so they cannot be durations.
 func (d *data) calendar(points []point) (number func(time.Time) int64, unit time.Duration) {
 	const day = 24 * time.Hour
 	days := true
@@ -86,7 +86,7 @@ func divisor(a, b int64) int64 {
 	return a
 }
 
-// heights are the parts of a character cell that a column fills, from below.
+// heights are the block characters that fill 0/8 to 8/8 of a cell from the bottom.
 var heights = []rune{0, '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'}
 
 // columns draws a column for each slot, or returns "" if there is no room for them.

@@ -23,12 +23,12 @@ type data struct {
 	series []series
 }
 
-// series is one line, or the bars of one color.
+// series is a named sequence of values, drawn as one line or as bars of one color.
 type series struct {
 	name    string
 	measure int // column of the numbers
 	isTime  bool
-	points  []point // by time, or as they came
+	points  []point // in time order, or else in input order
 }
 
 // point is a value at a category, or at a time in microseconds since 1970.
@@ -51,7 +51,7 @@ type roles struct {
 	axis     int
 	isTime   bool
 	measures []int
-	split    []int // texts whose values are series of their own
+	split    []int // string columns whose values each form a series
 }
 
 // assign chooses the role of each column.
@@ -81,7 +81,7 @@ func assign(s *arrow.Schema) (roles, error) {
 		r.measures = r.measures[1:]
 	}
 	if r.axis < 0 || len(r.measures) == 0 {
-		return r, fault.Errorf(fault.InvalidArgument, "a chart needs a column with numbers, and one with times or categories").
+		return r, fault.Errorf(fault.InvalidArgument, "a chart needs a numeric column, and a time or category column").
 			WithHint("SELECT country, count(*) FROM orders GROUP BY country")
 	}
 	return r, nil
@@ -202,7 +202,7 @@ func label(a arrow.Array, row int) string {
 	return sink.Printable(a.ValueStr(row))
 }
 
-// number returns NaN for null, and for infinite values, which have no place on a scale.
+// number returns a value as a float64. Nulls and infinities become NaN, because they cannot be plotted.
 func number(a arrow.Array, row int) float64 {
 	if a.IsNull(row) {
 		return math.NaN()

@@ -10,7 +10,7 @@ var dots = [2][4]rune{{0x01, 0x02, 0x04, 0x40}, {0x08, 0x10, 0x20, 0x80}}
 
 const braille = 0x2800 // the character without dots
 
-// lines draws a line for each series. Several series without colors have characters of their own in place of dots.
+// lines draws a line chart. Without color, multiple series use distinct characters instead of Braille dots.
 func (d *data) lines(all []series, o Options) string {
 	low := math.Inf(1)
 	high := math.Inf(-1)

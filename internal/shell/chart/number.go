@@ -21,7 +21,7 @@ func newScale(low, high float64, steps int) scale {
 	return scale{math.Floor(low/step) * step, math.Ceil(high/step) * step, step}
 }
 
-// roundStep returns the next number from v on that is 1, 2, 2.5 or 5 times a power of ten.
+// roundStep rounds v up to 1, 2, 2.5 or 5 times a power of ten.
 func roundStep(v float64) float64 {
 	power := math.Pow(10, math.Floor(math.Log10(v)))
 	for _, n := range []float64{1, 2, 2.5, 5} {
@@ -48,13 +48,13 @@ func (s scale) label(i int) string {
 	return digits(v/unit) + sign
 }
 
-// Short returns a number with four digits that count: 987743.12 becomes 987.7k.
+// Short formats a number with four significant digits and a unit suffix: 987743.12 becomes 987.7k.
 func Short(v float64) string {
 	unit, sign := unitOf(math.Abs(v))
 	return digits(v/unit) + sign
 }
 
-// unitOf returns the unit in which numbers of this size are short.
+// unitOf returns the divisor and the suffix, such as k or M, for numbers of this size.
 func unitOf(size float64) (unit float64, sign string) {
 	switch {
 	case size < 10_000 || size >= 1e16:
@@ -69,7 +69,7 @@ func unitOf(size float64) (unit float64, sign string) {
 	return 1e12, "T"
 }
 
-// digits returns v with four digits that count, or all digits before the point.
+// digits formats v with four significant digits, but never truncates the integer part.
 func digits(v float64) string {
 	if v == 0 {
 		return "0"

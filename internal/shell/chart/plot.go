@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	plotRows  = 15 // about
+	plotRows  = 15 // approximate
 	plotSteps = 5  // of the vertical axis, about
 )
 
@@ -54,7 +54,7 @@ func (p *plot) margin() (most int) {
 	return most
 }
 
-// draw returns the plot with its axes. The ticks are the columns and labels of the horizontal one.
+// draw renders the plot with its axes. ticks belong to the horizontal axis.
 func (p *plot) draw(ticks []tick, o Options) string {
 	var b strings.Builder
 	margin := p.margin()
@@ -77,8 +77,7 @@ func (p *plot) draw(ticks []tick, o Options) string {
 	return b.String()
 }
 
-// rowText returns a row of cells without the empty ones at its end. Neighbours of one series share the codes of
-// their color.
+// rowText renders a row without trailing empty cells. Adjacent cells of a series share one color code.
 func rowText(row []cell, o Options) string {
 	var b strings.Builder
 	for from := 0; from < len(row); {

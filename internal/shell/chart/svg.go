@@ -22,18 +22,18 @@ const (
 	svgRight  = 20
 )
 
-// svgColors are the colors of the series, which also differ for people who see few colors (Okabe and Ito, 2008).
+// svgColors is a colorblind-safe palette for the series (Okabe and Ito, 2008).
 var svgColors = [maxSeries]string{"#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#f0e442", "#000000"}
 
-// SVG returns a picture with a line for each column of numbers. The first column with times is the horizontal axis. It reads
-// all batches. A result without times or numbers is an error.
+// SVG reads all batches and returns an SVG line chart, with one line per numeric column and the first time column as the horizontal
+// axis. It fails if either kind of column is missing.
 func SVG(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error]) (string, error) {
 	d, err := read(s, batches)
 	if err != nil {
 		return "", err
 	}
 	if !d.isTime {
-		return "", fault.Errorf(fault.InvalidArgument, "a picture needs a column with times")
+		return "", fault.Errorf(fault.InvalidArgument, "an SVG chart needs a date or timestamp column")
 	}
 
 	all := d.series[:min(len(d.series), maxSeries)]
@@ -64,7 +64,7 @@ func (p *picture) y(value float64) float64 {
 	return svgHeight - svgBottom - p.place(value)*(svgHeight-svgTop-svgBottom)
 }
 
-// axes draws the ticks of both axes, with lines at those of the vertical one.
+// axes draws the ticks of both axes, and horizontal grid lines.
 func (p *picture) axes(d *data) {
 	for i := range p.steps() + 1 {
 		y := p.y(p.low + float64(i)*p.step)

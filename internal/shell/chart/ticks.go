@@ -18,7 +18,7 @@ type interval struct {
 	span         time.Duration
 }
 
-// length returns the shortest time that an interval may take.
+// length returns the interval's minimum duration.
 func (i interval) length() time.Duration {
 	const day = 24 * time.Hour
 	return time.Duration(i.months)*28*day + time.Duration(i.days)*day + i.span
@@ -26,7 +26,7 @@ func (i interval) length() time.Duration {
 
 func (i interval) after(t time.Time) time.Time { return t.AddDate(0, i.months, i.days).Add(i.span) }
 
-// intervals returns the times between ticks that people count in, the shortest first.
+// intervals returns the conventional tick intervals, shortest first.
 func intervals() (all []interval) {
 	for _, s := range []time.Duration{1, 5, 15, 30, 60, 300, 900, 1800, 3600, 3 * 3600, 6 * 3600, 12 * 3600} {
 		all = append(all, interval{span: s * time.Second})
@@ -45,8 +45,7 @@ func intervals() (all []interval) {
 
 const labelColumns = 8 // for the label of a tick and a space
 
-// ticks returns ticks between two times for a plot with so many columns. They are at least a slot apart, if slot is
-// not 0. column returns the place of a time.
+// ticks returns the ticks between two times for a plot of the given width, at least slot apart. column maps a time to its position.
 func ticks(from, to time.Time, columns int, slot time.Duration, column func(time.Time) int) []tick {
 	most := time.Duration(max(columns/labelColumns, 1))
 	var step interval
@@ -71,7 +70,7 @@ func ticks(from, to time.Time, columns int, slot time.Duration, column func(time
 	return all
 }
 
-// firstTick returns the first time from on at which an interval of the calendar begins.
+// firstTick returns the first calendar boundary of step at or after from.
 func firstTick(from time.Time, step interval) time.Time {
 	year, month, day := from.Date()
 	t := time.Date(year, month, day, 0, 0, 0, 0, from.Location())
@@ -90,8 +89,7 @@ func firstTick(from time.Time, step interval) time.Time {
 	return t
 }
 
-// tickLabel returns what changes from tick to tick: a new year says so in place of January, and a new day in place
-// of midnight.
+// tickLabel formats a tick. It shows the year instead of January, and the day instead of midnight.
 func tickLabel(t time.Time, step interval) string {
 	switch {
 	case step.months >= 12 || step.months > 0 && t.Month() == time.January:
@@ -120,7 +118,7 @@ func ends(all []series) (first, last int64) {
 	return first, last
 }
 
-// caption names the horizontal axis, and its ends, because the ticks do not say all of a time.
+// caption returns the name and range of the horizontal axis, because tick labels are abbreviated.
 func (d *data) caption() string {
 	first, last := ends(d.series)
 	from := d.timeOf(first)

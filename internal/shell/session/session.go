@@ -1,4 +1,4 @@
-// Package session runs the statements that begin and end transactions, as the connections of other databases do:
+// Package session handles transaction control statements, like a connection to a conventional database:
 //
 //	s := session.New(c)
 //	done, err := s.Transact(ctx, text)    // true after BEGIN, COMMIT, ROLLBACK, SAVEPOINT, RELEASE
@@ -25,7 +25,7 @@ type Session struct {
 // New returns a session without a transaction.
 func New(c *client.Client) *Session { return &Session{c: c} }
 
-// In returns the context for a statement of the session.
+// In returns a context that runs statements in the open transaction, if there is one.
 func (s *Session) In(ctx context.Context) context.Context {
 	if s.tx == nil {
 		return ctx
@@ -44,8 +44,7 @@ func (s *Session) Close(ctx context.Context) error {
 	return s.end(func(tx *client.Transaction) error { return tx.Rollback(ctx) })
 }
 
-// Transact runs text if it is a statement about transactions. Otherwise done is false. It fails for statements that change
-// tables after BEGIN READ ONLY.
+// Transact runs text if it is a transaction control statement. Otherwise done is false. It rejects writes in a read-only transaction.
 func (s *Session) Transact(ctx context.Context, text string) (done bool, err error) {
 	all := syntax.Split(text)
 	if len(all) != 1 {
@@ -76,7 +75,7 @@ func (s *Session) Transact(ctx context.Context, text string) (done bool, err err
 
 func (s *Session) begin(ctx context.Context, readOnly bool) error {
 	if s.tx != nil {
-		return fault.Errorf(fault.InvalidArgument, "a transaction is open already").WithHint("COMMIT or ROLLBACK; SAVEPOINT marks a point inside")
+		return fault.Errorf(fault.InvalidArgument, "a transaction is open already").WithHint("COMMIT or ROLLBACK; use SAVEPOINT to nest")
 	}
 	tx, err := s.c.Begin(ctx)
 	if err == nil {
