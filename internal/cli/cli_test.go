@@ -155,7 +155,7 @@ func TestUsageErrors(t *testing.T) {
 	c.run("query", "SELECT a FROM").fails(2, "syntax error")
 	c.run("query", "SELECT a FROM t", "--at", "noon").fails(2, `"noon" is not a version, time or duration`)
 	c.run("query", "SELECT a FROM t AS OF VERSION 3", "--at", "4").fails(2, "given twice")
-	c.run("query", "SELECT median(a) FROM t", "--at", "4").fails(3, "behind the table")
+	c.run("query", "SELECT median(a) FROM t", "--at", "4").fails(3, "after the table name")
 	c.run("table", "create", "t").fails(2, "needs columns")
 	c.run("table", "create", "t", "--schema", "a").fails(2, `column "a" has no type`)
 	c.run("table", "create", "t", "--schema", "a nimber").fails(2, `column "a"`, "unknown type")
@@ -260,7 +260,7 @@ func TestTables(t *testing.T) {
 	c.run("table", "create", "people", "--schema", "id int64, name string", "--lookup", "id,nam").fails(4, `did you mean "name"?`)
 
 	c.run("table", "alter", "orders", "ad", "x int64").fails(2, `did you mean "add"?`)
-	c.run("table", "alter", "orders", "set", "retain=1").fails(2, "no option")
+	c.run("table", "alter", "orders", "set", "retain=1").fails(2, "unknown table option")
 	c.run("table", "alter", "orders", "set", "retain-for=soon").fails(2, "not a duration")
 	c.run("table", "describe", "order").fails(4, `did you mean "orders"?`)
 }
@@ -272,7 +272,7 @@ func TestDropAsks(t *testing.T) {
 	c.run("table", "drop", "t").fails(2, "--yes")
 	c.tty = true
 	c.in = "no\n"
-	c.run("table", "drop", "t").fails(2, "is unchanged")
+	c.run("table", "drop", "t").fails(2, "was not dropped")
 	c.in = "t\n"
 	c.run("table", "drop", "t").ok("table t is dropped")
 	c.run("table", "drop", "t", "--yes").fails(4, "t")

@@ -49,7 +49,7 @@ func statusPairs(s wire.Status, addr string, now time.Time) []pair {
 	if s.Health.Survives.Disks == 0 && len(s.Health.Risk) > 0 {
 		pairs = append(pairs, pair{"", s.Health.NextLoss})
 	}
-	pairs = append(pairs, pair{"writes", s.Health.Writing})
+	pairs = append(pairs, pair{"writing", s.Health.Writing})
 	pairs = append(pairs, problemPairs(s.Health, now)...)
 	pairs = append(pairs, section("activity", s.Health.Work, workText)...)
 	return append(pairs,

@@ -33,7 +33,7 @@ func TestStatusText(t *testing.T) {
 	}
 	want := `health    warning
 rows      any 1 disk or 1 node may be lost
-writes    stops if one more voter fails
+writing   stops if one more voter fails
 problems  3 rows are lost if one more of their disks fails
           node n3 is down, since 2026-11-21 11:59:00 (1m0s)
 next      start it again
