@@ -314,7 +314,7 @@ func TextOf(v *Vec) func(i int) string {
 		return func(i int) string { return floatText(v.Floats[i], v.Typ) }
 	case PhysicalDec:
 		scale := v.Typ.(*arrow.Decimal128Type).Scale
-		return func(i int) string { return v.Decimals()[i].ToString(scale) }
+		return func(i int) string { return schema.DecimalText(v.Decimals()[i], scale) }
 	case PhysicalBool:
 		return func(i int) string { return strconv.FormatBool(v.Bools.Has(i)) }
 	case PhysicalStr:

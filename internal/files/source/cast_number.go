@@ -52,7 +52,7 @@ func wholeDecimals(from *arrow.Decimal128Type, to arrow.DataType) caster {
 				add = newTextAppender(b, nil)
 			}
 			v, err := d.Value(i).Rescale(from.Scale, 0)
-			if err != nil || add(view(v.ToString(0))) != nil {
+			if err != nil || add(view(schema.DecimalText(v, 0))) != nil {
 				return misfit(view(textAt(a, i)), to)
 			}
 			return nil
@@ -63,7 +63,7 @@ func wholeDecimals(from *arrow.Decimal128Type, to arrow.DataType) caster {
 // textAt returns a value as in a CSV file; a decimal has all its digits.
 func textAt(a arrow.Array, i int) string {
 	if d, ok := a.(*array.Decimal128); ok {
-		return d.Value(i).ToString(d.DataType().(*arrow.Decimal128Type).Scale)
+		return schema.DecimalText(d.Value(i), d.DataType().(*arrow.Decimal128Type).Scale)
 	}
 	return a.ValueStr(i)
 }
