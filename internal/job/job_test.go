@@ -36,6 +36,9 @@ func TestSchedule(t *testing.T) {
 			start := time.Now()
 			now := func() int { return int(time.Since(start) / s) }
 			var got []string
+			if c.job.Wake != nil {
+				c.job.Wake = NewSignal() // a channel from outside the bubble would stop its clock
+			}
 			c.job.Release = func() { got = append(got, fmt.Sprint("release@", now())) }
 			c.job.Run = func(context.Context) error {
 				got = append(got, fmt.Sprint(now()))
