@@ -65,7 +65,7 @@ func (t *tries) why(addr string, secure bool, ended error) *fault.Error {
 	case errors.Is(ended, context.Canceled):
 		return fault.Errorf(fault.Canceled, "%w", ended)
 	case !tried || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled):
-		return fault.Errorf(fault.Unavailable, "the connection timed out").WithHint("is the address right, and the machine up?")
+		return fault.Errorf(fault.Unavailable, "the server does not answer in time").WithHint("is the address right, and the machine up?")
 	case errors.Is(err, errSilent):
 		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("is the node frozen or out of memory? check its process and its log, then restart it")
 	case errors.As(err, &known):

@@ -45,7 +45,7 @@ func TestIssue(t *testing.T) {
 	c.run("cluster", "cert", "revoke", "root").fails(8, "the last admin", "--force")
 
 	// What is not issued leaves no file.
-	c.run("cluster", "cert", "issue", "../x", "--out", "@x.pem").fails(2, "cannot be the name of a client")
+	c.run("cluster", "cert", "issue", "../x", "--out", "@x.pem").fails(2, "is not a valid client name")
 	c.run("cluster", "cert", "issue", "x", "--role", "node", "--out", "@x.pem").fails(2, "--role", "reader, writer, admin or gateway")
 	c.run("cluster", "cert", "issue", "x", "--cert", "@etl.pem", "--out", "@x.pem").fails(15, "etl has the role writer")
 	if _, err := os.Stat(filepath.Join(c.dir, "x.pem")); !os.IsNotExist(err) {
