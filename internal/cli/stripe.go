@@ -73,7 +73,7 @@ func printStripes(out *output, stripes []wire.Stripe, err error) error {
 		numbers("spare", s, func(r shard) int64 { return int64(r.of.Spare) }),
 		numbers("slot", s, func(r shard) int64 { return int64(r.Slot) }),
 		texts("kind", s, func(r shard) string { return r.Kind }),
-		texts("state", s, func(r shard) string { return shardState(out, r.State) }),
+		texts("state", s, func(r shard) string { return r.State }),
 		texts("node", s, func(r shard) string { return r.Node }),
 		texts("disk", s, func(r shard) string { return r.Disk }),
 		texts("from", s, func(r shard) string { return r.From }),
@@ -85,14 +85,6 @@ func printStripes(out *output, stripes []wire.Stripe, err error) error {
 		flags("replaced", s, func(r shard) bool { return r.Replaced }),
 		texts("reason", s, func(r shard) string { return r.Reason }),
 	)
-}
-
-// shardState returns the state as people read it. Programs compare the old word.
-func shardState(out *output, state string) string {
-	if state == wire.ShardQuarantined && out.format == "table" {
-		return "quarantined"
-	}
-	return state
 }
 
 func stripeRetry(conn *connection) *cobra.Command {
