@@ -35,14 +35,10 @@ func TestEveryChangeIsRegistered(t *testing.T) {
 	}
 }
 
-func TestEmptyChangesSurviveTheLogAndApply(t *testing.T) {
+func TestEmptyChangesDecodeAndApply(t *testing.T) {
 	s := story(t)
 	for name, typ := range changeTypes {
-		entry, err := Command{Change: reflect.New(typ).Interface().(Change)}.Encode()
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		cmd, err := DecodeCommand(entry)
+		cmd, err := DecodeCommand(SealCommand([]byte(`{"kind":"` + name + `","change":{}}`)))
 		if err != nil || reflect.TypeOf(cmd.Change).Elem() != typ {
 			t.Fatalf("%s: got %T, %v", name, cmd.Change, err)
 		}

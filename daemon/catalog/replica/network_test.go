@@ -247,8 +247,7 @@ func TestEntriesOfPeersAreJudged(t *testing.T) {
 		c.must(err)
 		torn := slices.Clone(whole)
 		torn[len(torn)-2] ^= 1
-		empty, err := proposed(catalog.Command{}, "p-2", last).Encode()
-		c.must(err)
+		empty := catalog.SealCommand([]byte(`{"kind":"open_epoch","proposal":{"id":"p-2","after":1},"change":null}`))
 		nameless, err := openEpoch("n").Encode()
 		c.must(err)
 		for _, bad := range [][]byte{nil, {1}, torn, empty, nameless, make([]byte, catalog.MaxCommandBytes+1)} {

@@ -155,8 +155,8 @@ func TestRejectionIsAnAnswer(t *testing.T) {
 	if err != nil || r.Err == nil || r.Err.Code != fault.TableNotFound || r.Index == 0 {
 		t.Errorf("got %+v, %v; want TABLE_NOT_FOUND in the result", r, err)
 	}
-	if _, err := c.Propose(t.Context(), tooLarge()); !fault.IsCode(err, fault.LimitExceeded) {
-		t.Errorf("a command that is too large: got %v; want LIMIT_EXCEEDED", err)
+	if _, err := c.proposeWhole(t.Context(), tooLarge()); !fault.IsCode(err, fault.LimitExceeded) {
+		t.Errorf("a command that is too large for one entry: got %v; want LIMIT_EXCEEDED", err)
 	}
 }
 
