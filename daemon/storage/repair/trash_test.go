@@ -95,6 +95,7 @@ func TestWaitingFileOfDroppedStripe(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Apply(catalog.Command{Change: &catalog.DropTable{Name: "t"}})
+	r.Apply(catalog.Command{Change: &catalog.PurgeDropped{}})
 	for _, other := range []string{"n3", "n4"} {
 		reconciler(r, other).Sweep(t.Context(), r.State())
 	}
@@ -121,6 +122,7 @@ func TestGarbageInBatches(t *testing.T) {
 	}
 	r.Apply(r.CommitOf(stripes...))
 	r.Apply(catalog.Command{Change: &catalog.DropTable{Name: "t"}})
+	r.Apply(catalog.Command{Change: &catalog.PurgeDropped{}})
 	s := reconciler(r, "n1")
 	var parts []int
 	s.Propose = func(_ context.Context, cmd catalog.Command) error {
@@ -143,6 +145,7 @@ func TestTrashIsOneLogLine(t *testing.T) {
 			r.Stripe(group, content(i, 10))
 		}
 		r.Apply(catalog.Command{Change: &catalog.DropTable{Name: "t"}})
+		r.Apply(catalog.Command{Change: &catalog.PurgeDropped{}})
 
 		var log bytes.Buffer
 		s := reconciler(r, "n1")
