@@ -141,3 +141,15 @@ func ParseUUID(text []byte) (id [16]byte, ok bool) {
 	_, err := hex.Decode(id[:], digits[:])
 	return id, err == nil && n == len(digits)
 }
+
+// HoldsUUID reports whether t is the UUID type or contains it.
+func HoldsUUID(t arrow.DataType) bool {
+	if nested, ok := t.(arrow.NestedType); ok {
+		for _, f := range nested.Fields() {
+			if HoldsUUID(f.Type) {
+				return true
+			}
+		}
+	}
+	return IsUUID(t)
+}

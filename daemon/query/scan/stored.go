@@ -165,7 +165,7 @@ func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.
 		if err != nil {
 			return false, readError(b.task, err)
 		}
-		if c.Needs&^accept != 0 || !arrow.TypeEqual(c.Type, p.items[i].Typ()) {
+		if c.Needs&^accept != 0 || !arrow.TypeEqual(c.Type, p.items[i].Typ()) || schema.HoldsUUID(c.Type) { // the client cannot decode pages of UUIDs
 			return false, nil
 		}
 		b.usesDictionaries = b.usesDictionaries || c.Shares
