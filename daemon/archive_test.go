@@ -51,7 +51,7 @@ func TestArchive(t *testing.T) {
 		}
 	}
 	for policy, want := range map[string]string{
-		"hot for 30 days, then vault tape":           "alone",
+		"hot for 30 days, then vault tape":           "only copy",
 		"hot for 30 days, then vault tape and cloud": "cloud",
 	} {
 		_, err := r.c.AlterTable(t.Context(), wire.AlterTable{Name: "t", Options: &wire.TableOptions{StoragePolicy: policy}})
