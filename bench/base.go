@@ -38,7 +38,7 @@ func buildInWorktree(ctx context.Context, commit, bin string) error {
 	if _, err := git(ctx, "worktree", "add", "--detach", tree, commit); err != nil {
 		return err
 	}
-	// Also after an interrupt, so without ctx.
+	// Without ctx, so that cleanup also runs after an interrupt.
 	defer git(context.Background(), "worktree", "remove", "--force", tree)
 
 	cmd := exec.CommandContext(ctx, "make", "build")

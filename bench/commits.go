@@ -28,11 +28,11 @@ const (
 	enoughRounds  = 100
 )
 
-// pass measures workloads in a number of sessions, and selects some of them by their summary.
+// pass is one measuring pass: a session count, and a rule that flags slow workloads.
 type pass struct {
 	sessions int
 	picks    func(compare.Summary) bool
-	mark     string // printed beside those
+	mark     string // printed beside flagged workloads
 }
 
 var (
@@ -105,7 +105,7 @@ func comparable(only string) (ws []work, err error) {
 		}
 	}
 	if len(ws) == 0 {
-		err = fmt.Errorf("no work that compares commits begins with %q", only)
+		err = fmt.Errorf("no workload that compares commits begins with %q", only)
 	}
 	return ws, err
 }
@@ -129,7 +129,7 @@ func (c *comparison) all(ctx context.Context, ws []work, p pass) (picked []work)
 			c.now.say("%s: left out: %v", w.name, skip.reason)
 			continue
 		}
-		if err != nil { // the others are still worth knowing
+		if err != nil { // continue with the other workloads
 			c.now.say("%s: FAILED: %v", w.name, err)
 			c.broken = append(c.broken, w.name)
 			continue
@@ -145,7 +145,7 @@ func (c *comparison) all(ctx context.Context, ws []work, p pass) (picked []work)
 	return picked
 }
 
-// measure returns the pairs of each session, and their unit.
+// measure returns each session's before/now timing pairs, and their unit.
 func (c *comparison) measure(ctx context.Context, w work, sessions int) (all []*compare.Pairs, unit string, err error) {
 	for i := range sessions {
 		before, now, err := c.start(ctx, w, i%2 == 1)
@@ -162,8 +162,7 @@ func (c *comparison) measure(ctx context.Context, w work, sessions int) (all []*
 	return all, unit, nil
 }
 
-// start starts the processes of a session, those of the current binary first
-// in every other session.
+// start starts both binaries for a session. nowFirst starts the current binary first.
 func (c *comparison) start(ctx context.Context, w work, nowFirst bool) (before, now *trial, err error) {
 	if nowFirst {
 		now, before, err = startBoth(ctx, w, c.now, c.before)
@@ -185,7 +184,7 @@ func startBoth(ctx context.Context, w work, first, second *side) (a, b *trial, e
 	return a, b, nil
 }
 
-// session returns the pairs of all rounds that the same processes run.
+// session runs all rounds on one pair of processes, and returns their timings.
 func session(before, now *trial) (*compare.Pairs, error) {
 	if now.rounds == 0 {
 		if err := round(before, now, 0, &compare.Pairs{}); err != nil { // to warm up

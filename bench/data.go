@@ -25,9 +25,9 @@ type dataSet struct {
 	name  string
 	files func(b *bench, rows int64) ([]string, error) // CSV or Parquet, to be read in order
 	times int                                          // how often the files are repeated at the default number of rows; less often with fewer
-	types []column                                     // of columns whose type the files do not tell; all of them if csv is to be read as it is
-	rows  int64                                        // of the files, once; 0 if that is the bench's to choose
-	keys  []string                                     // columns that are declared as lookup keys; only Tarn has such
+	types []column                                     // column types that cannot be inferred from the files
+	rows  int64                                        // rows in the files, without repetition; 0: set by -rows
+	keys  []string                                     // lookup index columns; only Tarn has these indexes
 
 	partitionBy string // such as month(at); only loads are measured with it
 	profile     string // compression; "": the default
@@ -39,7 +39,7 @@ var dataSets = map[string]dataSet{
 	"lines":   {name: "lines", files: wholesaleCSV, times: 1, types: columnsOf(generate.Wholesale(seed, 0).Schema), keys: []string{"order_key", "part_key"}},
 	"flights": {name: "flights", files: fetchFlights, times: 1, rows: 3_000_000},
 	"cremona": {name: "cremona", files: fetchCremona, times: 1, rows: 3_064_705,
-		// sha is whole numbers for the first 300,000 rows, and then it is not.
+		// sha looks like an integer column for the first 300,000 rows.
 		types: []column{{"om", "float64"}, {"reg", "float64"}, {"sha", "float64"}}},
 	"numbers": numbers,
 	"retail": {name: "retail", files: retailFiles, times: 20, rows: 541_909, types: []column{
@@ -48,7 +48,7 @@ var dataSets = map[string]dataSet{
 	}},
 }
 
-// seed of the generated table.
+// seed is the random seed for the generated table.
 const seed = 42
 
 func columnsOf(s *arrow.Schema) []column {
@@ -119,7 +119,7 @@ func fetchCremona(b *bench, _ int64) ([]string, error) {
 		rm -rf unpacked *.deb`)
 }
 
-// retailFiles finds the sales of a shop, one file a day, beside the repository.
+// retailFiles locates the retail data set, one file per day, beside the repository.
 func retailFiles(*bench, int64) ([]string, error) {
 	dir := os.Getenv("TARN_TEST_DATA")
 	if dir == "" {
@@ -132,7 +132,7 @@ func retailFiles(*bench, int64) ([]string, error) {
 	return files, err
 }
 
-// once runs a script in dir unless file is there already.
+// once runs a script in dir unless its output file already exists.
 func once(file, dir, script string) error {
 	if _, err := os.Stat(file); err == nil {
 		return nil
@@ -230,7 +230,7 @@ func (d dataSet) fillDuck(files []string, db, parquet string, threads int) error
 	return nil
 }
 
-// duckSource is a FROM clause over the files with the types that Tarn is given.
+// duckSource returns a DuckDB FROM clause that reads the files with the same column types as Tarn.
 func (d dataSet) duckSource(files []string) string {
 	names := "['" + strings.Join(files, "', '") + "']"
 	if strings.HasSuffix(files[0], ".parquet") {

@@ -85,7 +85,7 @@ func (b *bench) customersNode(ctx context.Context) (n *engine.Node, stop func(),
 	}, nil
 }
 
-// timed runs statements one after the other.
+// timed runs statements in sequence, and returns their total time.
 func timed(ctx context.Context, n *engine.Node, statements ...string) (time.Duration, error) {
 	start := time.Now()
 	for _, s := range statements {
@@ -96,7 +96,7 @@ func timed(ctx context.Context, n *engine.Node, statements ...string) (time.Dura
 	return time.Since(start), nil
 }
 
-// beside runs the loadings alternately. The first should take at most 1/least of the time of the second.
+// beside runs two variants alternately. The first should take at most 1/least of the second's time.
 func (b *bench) beside(all []*loading, least float64) (*result.Work, error) {
 	if err := inTurn(all); err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Events fall evenly into the 80 months between these two instants.
+// eventMonths is the number of months over which the generated events are evenly spread.
 const eventMonths = 80
 
 var (
@@ -23,8 +23,7 @@ var (
 	devices   = []string{"desktop", "phone", "tablet", "television"}
 )
 
-// events is a table with a partition for each month. Its file has the rows in
-// order of time, or the same rows in any order.
+// events returns a data set that is partitioned by month. Its rows are sorted by time, or shuffled.
 func events(sorted bool) dataSet {
 	return dataSet{
 		name: "events", times: 1, partitionBy: "month(at)",
@@ -66,7 +65,7 @@ func writeEvents(f *os.File, rows int64, sorted bool) error {
 	return w.Flush() // which returns the first error of all writes
 }
 
-// appendEvent appends the line of the i-th of all events, from 0 on.
+// appendEvent appends the CSV line for event i, counted from 0.
 func appendEvent(line []byte, i, rows int64) []byte {
 	var source rand.PCG
 	source.Seed(seed, uint64(i))

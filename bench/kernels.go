@@ -49,7 +49,7 @@ func kernels(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	for i, f := range floors {
 		runs := speeds[f.bench]
 		if len(runs) == 0 {
-			return nil, &unavailable{fmt.Errorf("no figure for %s: has the processor AVX-512?", f.bench)}
+			return nil, &unavailable{fmt.Errorf("no result for kernel benchmark %s: does the CPU support AVX-512?", f.bench)}
 		}
 		median := result.Median(runs)
 		if i == 0 {

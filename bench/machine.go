@@ -29,7 +29,7 @@ func describe(threads int) result.Machine {
 	return m
 }
 
-// fromFile returns what follows the colon of the first line with that key.
+// fromFile returns the value of the first "key: value" line in a file.
 func fromFile(file, key string) string {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -43,12 +43,11 @@ func fromFile(file, key string) string {
 	return ""
 }
 
-// probeWords is larger than any cache: 256 MiB.
+// probeWords sizes the memory bandwidth probe at 256 MiB, more than any CPU cache.
 const probeWords = 32 << 20
 
-// readBandwidth sums a large slice, a part in each thread, and returns the
-// best of five in GB/s: no scan that reads its data from memory can be faster
-// than its bytes divided by this.
+// readBandwidth measures memory read bandwidth in GB/s, as the best of five parallel sums over a large slice. It bounds the
+// speed of any scan from memory.
 func readBandwidth(threads int) float64 {
 	words := make([]uint64, probeWords)
 	for i := range words {

@@ -25,7 +25,7 @@ import (
 	"github.com/tarnlake/tarn/internal/generate"
 )
 
-// bench is one run.
+// bench holds the settings and state of one benchmark run.
 type bench struct {
 	rows       int64 // of the generated table
 	growthBase int64
@@ -101,7 +101,7 @@ func (b *bench) all(ctx context.Context, only string) error {
 			b.say("%s: left out: %v", w.name, skip.reason)
 			continue
 		}
-		if err != nil { // the others are still worth knowing
+		if err != nil { // continue with the other workloads
 			b.say("%s: FAILED: %v", w.name, err)
 			broken = append(broken, w.name)
 			continue
@@ -111,7 +111,7 @@ func (b *bench) all(ctx context.Context, only string) error {
 		}
 	}
 	if ran == 0 {
-		return fmt.Errorf("no work begins with %q (see -list)", only)
+		return fmt.Errorf("no workload name begins with %q (see -list)", only)
 	}
 	if len(b.failed) > 0 {
 		fmt.Printf("\ntargets missed: %s\n", strings.Join(b.failed, ", "))
@@ -135,7 +135,7 @@ func chosen(name, only string) bool {
 	return false
 }
 
-// keep completes a result, shows it and writes it.
+// keep completes a workload's result, prints it and saves it.
 func (b *bench) keep(r *result.Work, w work, order int) error {
 	r.Name, r.Title, r.Order, r.Threads, r.Run = w.name, w.title, order, cmp.Or(r.Threads, b.threads), b.run
 	b.show(r)

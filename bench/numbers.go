@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/internal/files/sink"
 )
 
-// numbers are rows of three small integers, as sensors and logs have them: run ascends, place repeats every
-// 15,626 rows, and value is random. 240 million of them are more than any cache has.
+// numbers is a data set with three small integer columns, like sensor data: run ascends, place repeats every 15,626 rows, and
+// value is random. Its 240 million rows exceed any CPU cache.
 var numbers = dataSet{name: "numbers", files: numbersParquet, times: 20, rows: numberRows}
 
 var numbersSchema = arrow.NewSchema([]arrow.Field{

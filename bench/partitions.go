@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The figures of a partitioned load that are not of an engine on Parquet.
+// Result labels for the baselines of a partitioned load.
 const (
 	unpartitioned = "tarn, without partitions"
 	mergeTree     = "clickhouse" // its own storage
@@ -21,7 +21,7 @@ const (
 // mostForPartitions is the maximum slowdown of a load into many partitions, relative to an unpartitioned table.
 const mostForPartitions = 1.5
 
-// loading is one way to load the events.
+// loading is one timed variant of a workload, such as a load by one engine.
 type loading struct {
 	figure result.Figure
 	once   func() (time.Duration, error)
@@ -66,7 +66,7 @@ func (d dataSet) withoutPartitions() dataSet {
 	return d
 }
 
-// inTurn runs all loadings once in each round.
+// inTurn runs each variant once per round, interleaved.
 func inTurn(all []*loading) error {
 	for range loadRuns {
 		for _, l := range all {
@@ -85,8 +85,7 @@ func inTurn(all []*loading) error {
 	return nil
 }
 
-// endedCPU returns the CPU time of all processes that this one has started and
-// that have ended.
+// endedCPU returns the total CPU time of all exited child processes.
 func endedCPU() time.Duration {
 	var used unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_CHILDREN, &used); err != nil {
@@ -95,8 +94,7 @@ func endedCPU() time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// partitionedResult compares the first loading with the others, of which the
-// next one is that without partitions.
+// partitionedResult compares the first variant with the rest. The second variant is the unpartitioned load.
 func (b *bench) partitionedResult(all []*loading) *result.Work {
 	ours := all[0]
 	plain := all[1]
@@ -120,7 +118,7 @@ func (b *bench) loadingTarn(ctx context.Context, set dataSet, file, dir string) 
 	return &loading{figure: result.Figure{Engine: name}, once: once}
 }
 
-// loadingDuck writes a directory of Parquet files for each month.
+// loadingDuck returns the variant in which DuckDB writes Parquet files partitioned by month.
 func (b *bench) loadingDuck(set dataSet, files []string, dir string) *loading {
 	to := filepath.Join(dir, "parquet")
 	statement := fmt.Sprintf("COPY (SELECT *, date_trunc('month', \"at\")::DATE AS month %s) TO '%s' (FORMAT parquet, COMPRESSION zstd, PARTITION_BY (month))", set.duckSource(files), to)

@@ -101,7 +101,7 @@ func (p *prepared) fill(ctx context.Context, b *bench) error {
 	return os.WriteFile(stamp, nil, 0o644)
 }
 
-// fillTarn writes a new lake with the binary of the bench.
+// fillTarn loads the data set into a new lake, using the binary under test.
 func (p *prepared) fillTarn(ctx context.Context, b *bench) error {
 	rows, err := p.set.load(ctx, b, p.files, p.place.Lake)
 	if err == nil && rows != p.rows {

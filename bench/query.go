@@ -29,17 +29,17 @@ func asUnavailable(err error, into **unavailable) bool { return errors.As(err, i
 type question struct {
 	data      string
 	sql       string
-	keyColumn string // instead of sql: look random keys of this column up, others in each round
+	keyColumn string // instead of sql: look up random keys in this column, different in each round
 	ordered   bool   // the order of the rows is part of the answer
-	topN      bool   // rows that tie with the last one may be others; tie is the column
+	topN      bool   // rows that tie with the last row may differ; tie is the sort column
 	tie       int
-	threads   int                           // 0: as the bench is told
+	threads   int                           // 0: the -threads flag
 	cpu       bool                          // CPU time of Tarn and DuckDB, instead of the time that a user waits
-	promise   []promise                     // in times of a peer
+	promise   []promise                     // target speedups over other engines
 	figure    func(*result.Work, *prepared) // adds what else follows from the times
 }
 
-// promise is a target for the ratio to a peer.
+// promise is a target speedup over another engine.
 type promise struct {
 	peer       engine.Kind
 	least, aim float64
@@ -93,10 +93,10 @@ const (
 	longRound  = 20 * time.Second
 )
 
-// lookups is how many keys a round should ask for.
+// lookups returns the number of keys to look up per round.
 func (b *bench) lookups() int { return max(b.keys/b.runs, 1) }
 
-// peersOf returns the engines that answer SQL, ours first.
+// peersOf returns the SQL engines to measure, Tarn first.
 func (b *bench) peersOf() []engine.Kind {
 	kinds := []engine.Kind{engine.Tarn, engine.TarnFlight, engine.DuckDB, engine.DuckParquet}
 	if b.modules != "" {
@@ -105,7 +105,7 @@ func (b *bench) peersOf() []engine.Kind {
 	return kinds
 }
 
-// measurement is the times of one question.
+// measurement holds all engines' timings for one SQL workload.
 type measurement struct {
 	bench    *bench
 	question question
@@ -119,8 +119,7 @@ type measurement struct {
 	lookups     int   // keys that a round asks for
 }
 
-// warm asks all engines in turn, round after round. The first round warms
-// them and does not count.
+// warm measures warm runs, interleaving the engines. The first round is a warm-up.
 func (m *measurement) warm(ctx context.Context, name string) error {
 	m.times = map[engine.Kind][]float64{}
 	m.lookups = min(fewLookups, m.bench.lookups())
@@ -194,7 +193,7 @@ func (m *measurement) round(running []*engine.Engine, round int) error {
 	return nil
 }
 
-// ask returns what the engine used for the queries: elapsed time, or CPU time.
+// ask runs queries on an engine, and returns their elapsed time or CPU time.
 func (m *measurement) ask(e *engine.Engine, sql []string) (reply engine.Reply, used time.Duration, err error) {
 	if !m.question.cpu {
 		reply, err = e.Do(engine.Request{SQL: sql})
@@ -230,8 +229,7 @@ func (q question) same(sql []string, first, other []engine.Answer) error {
 // coldQueries limits the queries of a round that run cold, each after dropping the page cache.
 const coldQueries = 5
 
-// coldRuns asks engines that have just been started, with their files out of
-// the page cache.
+// coldRuns measures freshly started engines whose files are not in the page cache.
 func (m *measurement) coldRuns(ctx context.Context) error {
 	m.cold, m.wasCold = map[engine.Kind][]float64{}, m.bench.cold > 0
 	if m.question.cpu {
@@ -327,8 +325,7 @@ func (m *measurement) limit(w *result.Work) []string {
 	return []string{fmt.Sprintf("reads %.3f MB, which memory hands over in %.3f ms: %.0f%% of the limit", float64(m.read)/1e6, least, 100*least/w.Ours.Median)}
 }
 
-// flightTarget: through Flight a scan may take 1.3 times as long as in
-// process, and a millisecond.
+// flightTarget returns the target for a scan through Flight: 1.3 times the in-process time, plus 1 ms.
 func flightTarget(w *result.Work) []result.Target {
 	f, ok := w.Peer(string(engine.TarnFlight))
 	if !ok || f.Median == 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// show prints a result as it comes.
+// show prints a workload's result.
 func (b *bench) show(r *result.Work) {
 	fmt.Printf("\n%-24s %s, %d rows, %d threads\n", r.Name, r.Data, r.Rows, r.Threads)
 	if len(r.Growth) == 0 {

@@ -133,7 +133,7 @@ func declaredIn(f *os.File) (n int64, err error) {
 	return n, err
 }
 
-// loadRuns is small, because loads are slow and vary little.
+// loadRuns is the number of timed loads. It is small, because loads are slow and vary little.
 const loadRuns = 3
 
 // Whether a load declares the lookup keys of the table, and so indexes them:
@@ -201,7 +201,7 @@ func (b *bench) loadCSV(ctx context.Context, set dataSet) (*result.Work, error) 
 	return r, nil
 }
 
-// ingest runs the command line, with the node already up, and removes the lake.
+// ingest times tarn ingest against a running node, and then removes the lake.
 func (d dataSet) ingest(ctx context.Context, b *bench, file, lake string) (time.Duration, error) {
 	defer os.RemoveAll(lake)
 	n, err := engine.StartNode(ctx, b.bin, lake, b.threads)
@@ -233,8 +233,7 @@ func (d dataSet) copyToParquet(files []string, parquet string, threads int) (tim
 	return durableCopy(fmt.Sprintf("COPY (%s) TO '%s' (FORMAT parquet, COMPRESSION zstd)", d.duckSource(files), parquet), parquet, threads)
 }
 
-// durableCopy times a COPY of DuckDB until the files that it writes, at or
-// below a path, are on the disk.
+// durableCopy times a DuckDB COPY, including the fsync of the files that it writes at or below path.
 func durableCopy(statement, path string, threads int) (time.Duration, error) {
 	db, err := engine.OpenDuckDB("", threads)
 	if err != nil {

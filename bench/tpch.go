@@ -51,14 +51,14 @@ func tpch(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	return m.result(rows), nil
 }
 
-// cpuMeasurement is the CPU time of queries in two engines, ours first.
+// cpuMeasurement holds per-query CPU times for Tarn and DuckDB.
 type cpuMeasurement struct {
 	engines []*engine.Engine
 	queries []string
 	used    map[engine.Kind][][]float64 // ms by query and round
 }
 
-// round asks each query in turn, one engine after the other. The first round does not count.
+// round runs each query on each engine in turn. The first round is a warm-up.
 func (m *cpuMeasurement) round(round int) error {
 	for i, query := range m.queries {
 		var answers []engine.Answer
@@ -92,7 +92,7 @@ func askCPU(e *engine.Engine, query string) (ms float64, a engine.Answer, err er
 	return millis(after - before), answers[0], err
 }
 
-// result compares the medians of each query. The figures of the engines are the sums of these.
+// result compares the per-query medians. An engine's total is the sum of its medians.
 func (m *cpuMeasurement) result(rows int64) *result.Work {
 	w := &result.Work{Data: "tpch", Rows: rows, Unit: "ms of CPU time"}
 	ours := result.Figure{Engine: string(engine.TarnFlight)}
@@ -119,7 +119,7 @@ func (m *cpuMeasurement) result(rows int64) *result.Work {
 	return w
 }
 
-// tpchQueries returns the queries, which the extension of DuckDB has.
+// tpchQueries returns the TPC-H queries from DuckDB's tpch extension.
 func tpchQueries(p engine.Place) ([]string, error) {
 	text, err := os.ReadFile(queriesFile(p))
 	if err != nil {
@@ -177,7 +177,7 @@ func generateTPCH(ctx context.Context, p engine.Place, scale float64) error {
 		return &unavailable{err}
 	}
 	statements := []string{fmt.Sprintf("CALL dbgen(sf = %g)", scale), "CHECKPOINT",
-		// One on each line.
+		// One query per line.
 		fmt.Sprintf(`COPY (SELECT regexp_replace(query, '\s+', ' ', 'g') FROM tpch_queries() ORDER BY query_nr)
 			TO '%s' (FORMAT csv, HEADER false, QUOTE '', ESCAPE '', DELIMITER '|')`, queriesFile(p))}
 	for _, table := range tpchTables {

@@ -55,7 +55,7 @@ func (s *side) table(ctx context.Context, name string) (*prepared, error) {
 // trialLookups is how many keys a round looks up.
 const trialLookups = 40
 
-// trial asks a node through Flight, as users do.
+// trial measures a SQL workload through Flight, as users would run it.
 func (q question) trial(ctx context.Context, s *side) (*trial, error) {
 	p, err := s.table(ctx, q.data)
 	if err != nil {
@@ -88,8 +88,7 @@ func (q question) trial(ctx context.Context, s *side) (*trial, error) {
 	return &trial{unit: "ms", once: once, same: same, close: e.Stop}, nil
 }
 
-// findKeys takes the keys of the rows with a rare word, which are all over the
-// table. Both sides find the same ones.
+// findKeys picks lookup keys from the rows with a rare word, which are spread over the table. Both binaries get the same keys.
 func (p *prepared) findKeys(e *engine.Engine, column string) error {
 	if p.keys[column] != nil {
 		return nil
@@ -165,7 +164,7 @@ func (s *side) ingestTrial(ctx context.Context, set dataSet, file string) *trial
 
 func nothing() error { return nil }
 
-// trialAppends is how many appends a round waits for, one after the other.
+// trialAppends is the number of sequential appends per round.
 const trialAppends = 10
 
 func appendTrial(ctx context.Context, s *side) (*trial, error) {

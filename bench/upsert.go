@@ -23,7 +23,7 @@ const (
 	readCustomer = `SELECT CAST(sum(balance) + count(*) AS BIGINT) FROM customers`
 )
 
-// replacing is ClickHouse's table whose older rows a query with FINAL leaves out.
+// replacing labels the ClickHouse baseline for upserts, where FINAL hides replaced rows.
 const replacing = "clickhouse, ReplacingMergeTree with FINAL"
 
 // upsert times an upsert of 100,000 rows, plus the next query of the whole table.
@@ -94,7 +94,7 @@ func (b *bench) writeCustomers(dir string) (files []string, err error) {
 	return files, nil
 }
 
-// changing is a table that all engines change in the same way.
+// changing is a table to which all engines apply the same upserts.
 type changing struct {
 	*bench
 	dir     string
@@ -102,7 +102,7 @@ type changing struct {
 	answers map[int]string // of the query after each round
 }
 
-// inRounds returns a loading that applies the next file to the table in each round. Its answer must match the other engines'.
+// inRounds returns a timed variant that upserts the next file in each round. Its answer must match the other engines'.
 func (c *changing) inRounds(name string, change func(file string) (took time.Duration, answer string, err error)) *loading {
 	round := 0
 	return &loading{figure: result.Figure{Engine: name}, once: func() (time.Duration, error) {

@@ -146,7 +146,7 @@ func openTen(path string, open func(*countingFile) error) (time.Duration, int64,
 	return time.Since(start), c.read.Load(), err
 }
 
-// wideColumn is where the i-th of the ten columns is: spread over all of them.
+// wideColumn returns the index of the i-th of the ten columns read, which are spread across the table.
 func wideColumn(i int) int { return i*997 + 13 }
 
 func openTenSegment(f *countingFile, s *schema.Schema) error {

@@ -56,7 +56,7 @@ func ended(ctx context.Context, err error) error {
 // suspicion records whether a node has died during a call.
 type suspicion struct{ atomic.Bool }
 
-// first records that a node has died, and reports whether it is the first.
+// first records that a node has died during the call, and reports whether it is the first node to die.
 func (s *suspicion) first() bool { return !s.Swap(true) }
 
 // mark adds wire.SuspectHeader to ctx if a node has died during the call.

@@ -40,11 +40,11 @@ type Client struct {
 	conn   *grpc.ClientConn
 	mem    memory.Allocator
 
-	blockMem memory.Allocator // for decoded blocks
+	blockMem memory.Allocator // allocates decoded blocks
 	maxBlock int64            // limit for the bytes of a decoded block
 
 	mu      sync.Mutex
-	streams map[wire.Put][]*producerStream // idle
+	streams map[wire.Put][]*producerStream // idle append streams
 	done    bool
 }
 

@@ -144,8 +144,7 @@ func newDialer(ctx context.Context, addrs []string, s secrets) (*dialer, error) 
 	return d, nil
 }
 
-// onlyHere rejects an address on another machine. It accepts unknown host names, because the
-// connection to them fails with a better error.
+// onlyHere rejects a non-loopback address. It accepts unknown host names, because connecting to them fails with a better error.
 func onlyHere(ctx context.Context, addr string) error {
 	host, _, _ := net.SplitHostPort(addr) // parseAddrs has checked it
 	if host == "" {
@@ -163,7 +162,7 @@ func onlyHere(ctx context.Context, addr string) error {
 
 func isHere(ip netip.Addr) bool { return ip.IsLoopback() || ip.IsUnspecified() }
 
-// target is the name that the resolver of options resolves to the addresses.
+// target returns the gRPC target name, which the dialer's resolver maps to the node addresses.
 func (d *dialer) target() string { return scheme + ":///lake" }
 
 const scheme = "tarn"
@@ -195,7 +194,7 @@ func (d *dialer) options() []grpc.DialOption {
 
 const connectTime = 5 * time.Second // limit for one address, including the TLS handshake
 
-// soon is the delay before all addresses are tried again.
+// soon is the reconnect backoff after all addresses have failed.
 var soon = backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second}
 
 // dial connects to one address, with a TLS handshake if TLS is used.
@@ -215,7 +214,7 @@ func (d *dialer) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-// reach returns a connection without TLS.
+// reach opens a plain connection, before any TLS handshake.
 func (d *dialer) reach(ctx context.Context, addr string) (net.Conn, error) {
 	if d.given == nil {
 		return new(net.Dialer).DialContext(ctx, "tcp", addr)

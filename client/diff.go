@@ -26,7 +26,7 @@ type Diff struct {
 	removed, added side
 }
 
-// side has the rows of one version that are not in the same segment in the other version.
+// side is one half of a diff: the rows that the other version does not have in the same segment.
 type side struct {
 	mark string
 	rows *Result
@@ -197,7 +197,7 @@ func chosen(batch arrow.RecordBatch, differs func(xxh3.Uint128) bool) ([]arrow.A
 	return columns, nil
 }
 
-// hashRows returns a hash of the values of each row.
+// hashRows returns one hash per row.
 func hashRows(batch arrow.RecordBatch) []xxh3.Uint128 {
 	hashes := make([]xxh3.Uint128, batch.NumRows())
 	var row []byte

@@ -47,7 +47,7 @@ func (c *Client) Stored(ctx context.Context, req wire.GetStored) ([]wire.Stored,
 	return list.Segments, err
 }
 
-// Deleted returns the deleted rows of an entry of a ledger, as a roaring bitmap in its portable format.
+// Deleted returns a ledger entry's deleted rows as a roaring bitmap in the portable format.
 func (c *Client) Deleted(ctx context.Context, req wire.GetDeleted) ([]byte, error) {
 	rows, err := Call(ctx, c, wire.ActionDeleted, req)
 	return rows.Bitmap, err

@@ -30,7 +30,7 @@ func (c *Client) Load(ctx context.Context, table, key string, batches iter.Seq2[
 	return c.LoadOnce(ctx, table, Once{Key: key}, batches)
 }
 
-// Once identifies a load, so that its rows are added only once.
+// Once makes a load idempotent, so that its rows are added only once.
 type Once struct {
 	Key string // idempotency key; empty: a second load adds the rows again
 
@@ -106,7 +106,7 @@ func IsUndone(history []wire.Commit, version int64) bool {
 	return at < version
 }
 
-// compare compares the hash of the content with that of the earlier load. The hash is optional.
+// compare fails if the content hash differs from the earlier load's hash. Both hashes are optional.
 func (o Once) compare(before wire.Receipt) error {
 	if o.Hash == nil || before.Content == "" {
 		return nil
@@ -230,7 +230,7 @@ func (l *load) finish() (wire.Receipt, error) {
 	return readReceipt(res)
 }
 
-// end returns the metadata of the last message.
+// end returns the metadata for a load's final message; see wire.LoadEnd.
 func (l *load) end() ([]byte, error) {
 	last := wire.LoadEnd{Rows: l.rows}
 	if l.once.Noncanonical != nil {
@@ -286,6 +286,5 @@ func emptyBatch(s *arrow.Schema) arrow.RecordBatch {
 	return b.NewRecordBatch()
 }
 
-// maxPutBytes is the approximate size of the messages of a load. Larger ones are not faster,
-// and need more memory on both sides.
+// maxPutBytes is the approximate message size for loads. Larger messages are no faster, and need more memory on both sides.
 const maxPutBytes = 2 << 20

@@ -25,7 +25,7 @@ const (
 	guessedBytes     = 16 << 20  // of a block, before the first one is decoded
 )
 
-// Limits for the batches that a block is cut into. Nodes use the same for other clients.
+// Size limits for the batches that a decoded block is split into. Nodes use the same limits for other clients.
 const (
 	batchRows  = 16 << 10
 	batchBytes = 3 << 20
@@ -67,8 +67,8 @@ func (d decoded) release() {
 	}
 }
 
-// decodeBlocks delivers next, which was read from rows, and all rows after it. It always
-// cancels the call of rows, and returns when all its goroutines have ended.
+// decodeBlocks decodes and delivers next and the remaining result stream. It always cancels the call, and returns when all its
+// goroutines have ended.
 func (c *Client) decodeBlocks(rows *rows, next wire.Rows, out *delivery) error {
 	ctx := rows.ctx
 	p := &prefetcher{mem: c.blockMem, limit: c.maxBlock, rows: rows.RowReader, queue: make(chan *pending, runtime.GOMAXPROCS(0)), memory: semaphore.NewWeighted(maxPrefetchBytes)}
@@ -177,7 +177,7 @@ func (p *prefetcher) openDictionaries(stored [][]byte) error {
 	return blockError(err)
 }
 
-// blockError gives the error of a damaged block its code.
+// blockError adds fault.Corrupt to a block decoding error.
 func blockError(err error) error {
 	if errors.Is(err, format.ErrCorrupt) {
 		return fault.Errorf(fault.Corrupt, "the node sent a damaged block: %w", err).WithHint("tarn segment verify")

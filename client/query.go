@@ -31,9 +31,9 @@ type Result struct {
 	version int64
 	suspect suspicion
 
-	statement string      // id of text; see wire.StatementHeader
+	statement string      // statement id; see wire.StatementHeader
 	began     time.Time   // when text was first sent
-	sent      atomic.Bool // at least once
+	sent      atomic.Bool // the statement was sent at least once
 
 	first  atomic.Pointer[rows] // for the first range over Batches, which sets it to nil
 	forget runtime.Cleanup      // cancels first if nobody ranges
@@ -268,7 +268,7 @@ func (r *Result) parse() (expr.Query, error) {
 	return ticket.Query, nil
 }
 
-// version returns the table version of the rows.
+// version returns the table version that the result was read from.
 func (r *rows) version() (int64, error) {
 	header, err := r.stream.Header()
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// secrets are the credentials of a client, and the authorities that it trusts.
+// secrets holds a client's credentials and trusted certificate authorities.
 type secrets struct {
 	certificate *tls.Certificate
 	token       string

@@ -19,9 +19,9 @@ type sender struct {
 	err    error         // valid after that
 }
 
-// errAnswered means that the node ended the stream before the last row: the key is a duplicate, the rows were rejected, or the
-// node stopped.
-var errAnswered = errors.New("the node has answered")
+// errAnswered means that the node ended the stream before the last row: the idempotency key is a duplicate, the rows were
+// rejected, or the node stopped.
+var errAnswered = errors.New("the node ended the load before the last row")
 
 func startSender(stream flight.FlightService_DoPutClient, writer *wire.BatchWriter) *sender {
 	s := &sender{writer: writer, stream: stream, queue: make(chan arrow.RecordBatch), ended: make(chan struct{})}
@@ -46,7 +46,7 @@ func (s *sender) run() {
 	}
 }
 
-// send waits until the previous batch is sent, and returns its error.
+// send queues a batch once the previous batch is sent, and returns the previous send's error.
 func (s *sender) send(batch arrow.RecordBatch) error {
 	batch.Retain()
 	select {

@@ -7,8 +7,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Stripe returns the shards of a stripe and their disks. id is the id of the stripe or of one
-// of its segments, or the name of a file.
+// Stripe returns a stripe's shards and their disks. id is a stripe id, a segment id or a file name.
 func (c *Client) Stripe(ctx context.Context, id string) (wire.Stripe, error) {
 	list, err := Call(ctx, c, wire.ActionStripes, wire.GetStripes{ID: id})
 	if err == nil && len(list.Stripes) != 1 {
@@ -20,7 +19,7 @@ func (c *Client) Stripe(ctx context.Context, id string) (wire.Stripe, error) {
 	return list.Stripes[0], nil
 }
 
-// TableStripes returns all stripes with segments of the newest version of a table.
+// TableStripes returns the stripes that hold a table's current segments.
 func (c *Client) TableStripes(ctx context.Context, table string) (all []wire.Stripe, err error) {
 	req := wire.GetStripes{Table: table}
 	for {

@@ -13,7 +13,7 @@ import (
 )
 
 // errSilent is recorded for a connection that has not received any data yet.
-var errSilent = errors.New("it accepts connections, but does not answer")
+var errSilent = errors.New("the server accepts connections, but does not answer")
 
 // tries has the result of the last connection attempt for each address.
 type tries struct {
@@ -55,7 +55,7 @@ func (t *tries) explain(addrs []string, secure bool, ended error) error {
 	return fault.Errorf(first.Code, "none of %d nodes answers: %s", len(addrs), strings.Join(whys, "; ")).WithHint("%s", first.Hint)
 }
 
-// why returns the error of one address.
+// why returns the connection error for one address.
 func (t *tries) why(addr string, secure bool, ended error) *fault.Error {
 	err, tried := t.at(addr)
 	var known *fault.Error

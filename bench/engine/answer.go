@@ -20,7 +20,7 @@ const null = "NULL"
 // compared in that column alone: a top-N may pick any of them.
 func Same(a, b Answer, ordered bool, tie int) error {
 	if len(a) != len(b) {
-		return fmt.Errorf("%d rows and %d rows", len(a), len(b))
+		return fmt.Errorf("the row counts differ: %d and %d", len(a), len(b))
 	}
 	if tie >= 0 {
 		a, b = untied(a, tie), untied(b, tie)
@@ -30,7 +30,7 @@ func Same(a, b Answer, ordered bool, tie int) error {
 	}
 	for i := range a {
 		if !sameRow(a[i], b[i]) {
-			return fmt.Errorf("row %d: %v and %v", i, a[i], b[i])
+			return fmt.Errorf("row %d differs: %v and %v", i, a[i], b[i])
 		}
 	}
 	return nil
@@ -81,7 +81,7 @@ func decimalText(s string) string {
 
 func floatText(f float64) string { return "~" + strconv.FormatFloat(f, 'g', -1, 64) }
 
-// timeText drops a time of day of zero: some engines widen dates.
+// timeText formats a timestamp, omitting a midnight time because some engines return dates as timestamps.
 func timeText(t time.Time) string {
 	return strings.TrimSuffix(t.UTC().Format("2006-01-02 15:04:05.999999"), " 00:00:00")
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// batches is a result in Arrow.
+// batches is a query result as Arrow record batches.
 type batches struct {
 	kept  []arrow.RecordBatch // while there are few
 	rows  int64

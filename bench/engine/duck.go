@@ -108,7 +108,7 @@ func (d *Duck) close() error {
 	return d.db.Close()
 }
 
-// values is a result in Go values.
+// values is a query result as rows of Go values.
 type values [][]any
 
 func (d *Duck) ask(ctx context.Context, text string) (result, error) {

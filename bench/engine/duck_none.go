@@ -11,7 +11,7 @@ import (
 // minutes faster.
 var errNoDuck = errors.New("no DuckDB in this build: build with CGO_ENABLED=1")
 
-func openDuck(Kind, Place) (asker, error) { return nil, errNoDuck }
+func openDuck(Kind, Place) (executor, error) { return nil, errNoDuck }
 
 // Duck is a stub for builds without DuckDB.
 type Duck struct{}

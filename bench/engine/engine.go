@@ -43,8 +43,8 @@ type Place struct {
 	Duck     string `json:"duck"`    // database file
 	Parquet  string `json:"parquet"` // zstd Parquet file
 	Threads  int    `json:"threads"`
-	Memory   int64  `json:"memory,omitempty"`   // that Tarn and DuckDB should stay under; 0: what they do by themselves
-	Uncached bool   `json:"uncached,omitempty"` // Tarn keeps nothing of the files that it reads
+	Memory   int64  `json:"memory,omitempty"`   // memory limit for Tarn and DuckDB; 0: their defaults
+	Uncached bool   `json:"uncached,omitempty"` // disables Tarn's page cache
 	TarnBin  string `json:"tarn_bin"`
 	Modules  string `json:"modules"`        // directory whose node_modules has chdb; empty: none
 	Home     string `json:"home,omitempty"` // directory for ClickHouse's own tables; empty: a temporary one
@@ -63,7 +63,7 @@ type Reply struct {
 	Answers []Answer `json:"answers,omitempty"` // one for each query
 	Rows    int64    `json:"rows,omitempty"`    // with Count
 	Bytes   int64    `json:"bytes,omitempty"`   // with Count: of the values, as Arrow has them
-	Read    int64    `json:"read,omitempty"`    // of files; what an engine in Go knows of itself
+	Read    int64    `json:"read,omitempty"`    // bytes read from files; only Tarn reports them
 	Version string   `json:"version,omitempty"` // in the first line, which an engine sends unasked
 	Error   string   `json:"error,omitempty"`
 }
@@ -111,7 +111,7 @@ func Start(ctx context.Context, k Kind, p Place) (*Engine, error) {
 	return e, nil
 }
 
-// command is the process of an engine: this program again, or node.
+// command returns the command that starts an engine: this program, or Node.js for ClickHouse.
 func command(ctx context.Context, k Kind, p Place) (*exec.Cmd, error) {
 	place, err := json.Marshal(p)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 
 var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 
-// Node is a running node of the real binary, and a client of it.
+// Node is a running tarn server process with a connected client.
 type Node struct {
 	Addr   string
 	Client *client.Client

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// An asker answers queries within this process.
-type asker interface {
+// An executor runs SQL queries on one engine, inside the engine's process.
+type executor interface {
 	version() string
-	read() int64                                         // bytes of files since it was opened, 0 if not known
-	ask(ctx context.Context, sql string) (result, error) // what is timed
+	read() int64                                         // file bytes read since opening; 0 if unknown
+	ask(ctx context.Context, sql string) (result, error) // runs a query; only this call is timed
 	close() error
 }
 
@@ -56,7 +56,7 @@ func Serve(ctx context.Context, k Kind, place string) error {
 	}
 }
 
-func open(ctx context.Context, k Kind, p Place) (asker, error) {
+func open(ctx context.Context, k Kind, p Place) (executor, error) {
 	switch k {
 	case Tarn:
 		return openTarn(p)
@@ -68,7 +68,7 @@ func open(ctx context.Context, k Kind, p Place) (asker, error) {
 	return nil, fmt.Errorf("unknown engine %q", k)
 }
 
-func handle(ctx context.Context, a asker, line []byte) (out Reply) {
+func handle(ctx context.Context, a executor, line []byte) (out Reply) {
 	var r Request
 	if err := json.Unmarshal(line, &r); err != nil {
 		return Reply{Error: err.Error()}
@@ -109,7 +109,7 @@ func (out Reply) with(results []result, count bool) Reply {
 	return out
 }
 
-// profile starts a CPU profile into a file, or ends the one under way.
+// profile starts a CPU profile into a file, or stops the running profile.
 func profile(file string) error {
 	pprof.StopCPUProfile()
 	if file == "-" {

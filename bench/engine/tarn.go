@@ -119,7 +119,7 @@ func (t *tarn) OpenSegment(_ context.Context, s *catalog.Segment) (*format.Reade
 	return r, err
 }
 
-// counted counts the bytes read.
+// counted is a file that counts the bytes read from it.
 type counted struct {
 	*tiering.File
 	sum *atomic.Int64

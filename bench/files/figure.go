@@ -9,13 +9,13 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// figure is one row of the table.
+// figure is one row of the result table.
 type figure struct {
 	name, ours, base, ratio, target string
 	missed                          bool
 }
 
-// timings are the seconds of several runs.
+// timings holds run times in seconds.
 type timings []float64
 
 // add runs a function and keeps its time.
@@ -30,7 +30,7 @@ func (t timings) median() float64 { return result.Median(t) }
 
 func millis(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) }
 
-// addRatio adds the ratio of two times, which may be at most the target. A target of 0 is none.
+// addRatio reports the ratio of two times, with an upper limit as its target; 0 means no target.
 func (b *bench) addRatio(name string, ours, base, target float64) {
 	f := figure{name: name, ours: millis(ours), base: millis(base), ratio: fmt.Sprintf("%.2f", ours/base)}
 	if target > 0 {

@@ -35,13 +35,13 @@ func withFileServer(ctx context.Context, root string, use func(url string) error
 	return withServer(exec.CommandContext(ctx, self, "-file-server", root), use)
 }
 
-// serveFiles is the process of withFileServer.
+// serveFiles is the main function of the file server process; see withFileServer.
 func serveFiles(root string) {
 	fmt.Println("serving at", httptest.NewServer(http.FileServer(http.Dir(root))).URL)
 	select {}
 }
 
-// withServer calls use with the URL at the end of the first line that a new process prints.
+// withServer starts a server process, and calls use with the URL that ends its first output line.
 func withServer(cmd *exec.Cmd, use func(url string) error) error {
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -87,7 +87,7 @@ func withProcess(cmd *exec.Cmd, use func() error) error {
 	return err
 }
 
-// get writes the answer to a request to w. span is a range; "": all.
+// get writes an HTTP response body to w. span is a byte range; "": the whole body.
 func get(w io.Writer, url, span string, buffer []byte) error {
 	r, err := http.NewRequest(http.MethodGet, url, nil)
 	if err != nil {
@@ -139,7 +139,7 @@ func copyNamed(gateway, path, root string) (files []file, _ error) {
 	return files, nil
 }
 
-// withCopy calls use with a gateway, and with a directory that has a copy of the answers to some paths.
+// withCopy calls use with a gateway's URL and a directory with copies of the objects that the paths list.
 func (b *bench) withCopy(ctx context.Context, paths []string, use func(gateway, root string, files []file) error) error {
 	root, err := os.MkdirTemp(b.dir, "copy")
 	if err != nil {
@@ -193,7 +193,7 @@ func (b *bench) compareServers(gateway, plain string, files []file) error {
 	return nil
 }
 
-// download reads all files with one client for each core, in ranges of a size; 0: whole.
+// download reads all files with one client per core, in ranges of size bytes; 0: whole files.
 func download(server string, files []file, size int64) error {
 	clients := runtime.NumCPU()
 	done := make(chan error)

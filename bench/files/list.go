@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// list measures ls -lR on a new mount and once more. The kernel has the local tree in its caches both times.
+// list times ls -lR twice on a new mount. The local baseline tree is in the kernel's caches both times.
 func (b *bench) list(ctx context.Context) error {
 	tree := b.path("tree")
 	defer os.RemoveAll(tree)
@@ -37,7 +37,7 @@ func (b *bench) list(ctx context.Context) error {
 	return nil
 }
 
-// copyNames makes a tree of empty files with the names of another one.
+// copyNames copies a directory tree, with empty files.
 func copyNames(from, to string) error {
 	files, err := filesBelow(from)
 	if err != nil {

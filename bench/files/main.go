@@ -89,7 +89,7 @@ func selectWorks(names string) (selected []work, err error) {
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(works, func(w work) bool { return w.name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("unknown work %q; known: %s", name, workNames())
+			return nil, fmt.Errorf("unknown workload %q; known: %s", name, workNames())
 		}
 		selected = append(selected, works[i])
 	}
@@ -119,7 +119,7 @@ func (b *bench) run(ctx context.Context, names string) error {
 	}
 	defer b.duck.Close()
 
-	// With its own cache of files, DuckDB would not read the mount again.
+	// Disable DuckDB's file cache, which would avoid reading the mount again.
 	if err := b.duck.Exec("SET enable_external_file_cache = false"); err != nil {
 		return err
 	}

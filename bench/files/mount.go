@@ -58,7 +58,7 @@ func awaitMount(dir string) error {
 	return errors.New("the mount did not come up")
 }
 
-// table returns the directory of a table in the tree of a format.
+// table returns a table's directory in the mount, for one file format.
 func (m mount) table(format, name string) string {
 	if format == "parquet" {
 		return filepath.Join(m.dir, name)

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// query is a query of DuckDB. LINES and PARTS stand for the files of those tables.
+// query is a DuckDB query. LINES and PARTS are placeholders for those tables' files.
 type query struct {
 	name, text string
 	firstTouch float64 // target
@@ -30,7 +30,7 @@ var queries = []query{
 // allColumns reads every byte of the table.
 var allColumns = query{name: "all columns", text: "SELECT bit_xor(hash(COLUMNS(*))) FROM LINES"}
 
-// on returns the text for the tables below a directory.
+// on returns the query's SQL for the tables below a directory.
 func (q query) on(root string) string {
 	files := func(t table) string { return fmt.Sprintf("read_parquet('%s/%s/**/*.parquet')", root, t.name) }
 	return strings.NewReplacer("LINES", files(lines), "PARTS", files(parts)).Replace(q.text)
@@ -66,12 +66,12 @@ func (t *trial) ask(ctx context.Context, root string, times *timings) error {
 	return nil
 }
 
-// askBoth runs the query once on each side, so that a busy machine slows both.
+// askBoth runs the query on the mount and on the local files, so that machine noise affects both.
 func (t *trial) askBoth(ctx context.Context, m mount) error {
 	return errors.Join(t.ask(ctx, m.dir, &t.ours), t.ask(ctx, t.path("local"), &t.local))
 }
 
-// repeat calls once for each run.
+// repeat calls a function once per benchmark run.
 func (b *bench) repeat(once func() error) error {
 	for range b.runs {
 		if err := once(); err != nil {

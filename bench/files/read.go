@@ -108,10 +108,10 @@ func readFirstBatch(f *os.File) error {
 	return err
 }
 
-// streamTargets are in MB for each CPU second of the mount.
+// streamTargets are the throughput targets by format, in MB per CPU second of the mount.
 var streamTargets = map[string]float64{"csv": 250, "arrow": 1000}
 
-// stream reads the first files of the lines from start to end, each time on a new mount.
+// stream measures sequential reads of the first order line files, each time on a new mount.
 func (b *bench) stream(ctx context.Context) error {
 	for _, format := range formats {
 		var ours, both, wall []float64

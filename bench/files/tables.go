@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/internal/generate"
 )
 
-// table is a table of the lake. DuckDB writes its local files, and Tarn loads those.
+// table is a benchmark table. DuckDB writes it as local files, which Tarn then loads.
 type table struct {
 	name        string
 	partitionBy string
@@ -78,7 +78,7 @@ func (b *bench) load(ctx context.Context, t table, dir string) error {
 	return nil
 }
 
-// tarn returns a command for the node.
+// tarn returns a tarn command that connects to the benchmark's node.
 func (b *bench) tarn(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, b.bin, args...)
 	cmd.Env = append(os.Environ(), "TARN_ADDR="+b.node.Addr)
@@ -89,7 +89,7 @@ func (b *bench) copyTo(file, query string) error {
 	return b.duck.Exec(fmt.Sprintf("COPY (%s) TO '%s' (FORMAT parquet, COMPRESSION zstd)", query, file))
 }
 
-// writeLines cuts the order lines of the other benchmarks into regions of equal size, each with one file.
+// writeLines writes the generated order lines, split into equally large regions with one file each.
 func (b *bench) writeLines(dir string) error {
 	all := b.path("lines.parquet")
 	defer os.Remove(all)
@@ -135,10 +135,11 @@ func (b *bench) writeParts(dir string) error {
 		FROM range(1, %d) AS keys(i)`, b.rows/30+2))
 }
 
-// partitions is 5,000, or fewer with few rows.
+// partitions returns the partition count for the listing benchmark: 5,000, or fewer for small row counts.
 func (b *bench) partitions() int64 { return min(5000, b.rows/1000) }
 
-// writeMany writes a single file. The listing compares with a copy of the mount's tree, which has the same names.
+// writeMany writes the table with many partitions as a single file. The listing baseline is a copy of the mount's directory
+// tree.
 func (b *bench) writeMany(dir string) error {
 	return b.copyTo(dir+"/rows.parquet", fmt.Sprintf("SELECT i // 4 AS shop, i AS id FROM range(%d) AS ids(i)", 4*b.partitions()))
 }

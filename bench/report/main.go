@@ -48,7 +48,7 @@ func run(in, out, why string) error {
 	return os.WriteFile(filepath.Join(out, "benchmarks.md"), []byte(page(works, reasons)), 0o644)
 }
 
-// readReasons reads a JSON object: "WORK" or "WORK against PEER" to a sentence.
+// readReasons reads the explanations for missed targets: a JSON object keyed by "WORK" or "WORK against PEER".
 func readReasons(file string) (map[string]string, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {

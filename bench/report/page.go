@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// page is docs/internals/benchmarks.md.
+// page renders docs/internals/benchmarks.md.
 func page(works []*result.Work, why map[string]string) string {
 	p := &text{}
 	p.line("# Benchmarks")
@@ -46,7 +46,7 @@ func page(works []*result.Work, why map[string]string) string {
 	return p.String()
 }
 
-// commits explains the comparison that has no results here.
+// commits writes the report section on comparing two commits.
 func commits(p *text) {
 	p.line("## Comparing two commits")
 	p.line("")
@@ -169,7 +169,7 @@ func cold(p *text, works []*result.Work, why map[string]string) {
 	p.line("%s", missed.String())
 }
 
-// reason looks for "WORK against PEER", then for WORK, in bench/why.json.
+// reason returns the explanation for a missed target from bench/why.json, by "WORK against PEER" or else by WORK.
 func reason(why map[string]string, work, against string) string {
 	for _, key := range []string{work + " against " + against, work} {
 		if r := why[key]; r != "" {
@@ -181,7 +181,7 @@ func reason(why map[string]string, work, against string) string {
 
 func isQuery(w *result.Work) bool { return w.Unit == "ms" && len(w.Peers) > 1 }
 
-// engines are the columns of the table of times.
+// engines lists the columns of the query time table.
 var engines = []struct{ kind, name string }{
 	{"tarn-flight", "Tarn, Flight"}, {"duckdb", "DuckDB"}, {"duckdb-parquet", "DuckDB, Parquet"}, {"clickhouse-parquet", "ClickHouse, Parquet"},
 }

@@ -7,8 +7,7 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// ratioPlot shows each query as a row: how many times as fast as each peer,
-// and where the targets are.
+// ratioPlot plots Tarn's speedup over each other engine, and the targets, one row per query.
 func ratioPlot(works []*result.Work) string {
 	queries := slices.Collect(filter(works, isQuery))
 	if len(queries) == 0 {
@@ -83,7 +82,7 @@ func (d *drawing) mark(x, y float64, engine string, strokes int) {
 	}
 }
 
-// bytesPlot shows what each data set takes on the disk.
+// bytesPlot plots each data set's size on disk.
 func bytesPlot(works []*result.Work) string {
 	stored := slices.Collect(filter(works, isBytes))
 	if len(stored) == 0 {

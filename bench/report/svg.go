@@ -14,8 +14,7 @@ type drawing struct {
 	width, height float64
 }
 
-// colours of the engines: far apart for the colour-blind too (after Okabe and
-// Ito), and of a lightness that stands out from white and from black.
+// colours maps engines to colour-blind-safe colours (Okabe and Ito) that are visible on white and on black.
 var colours = map[string]string{
 	"tarn": "#d55e00", "tarn-flight": "#cc79a7", "duckdb": "#0090d8", "duckdb-parquet": "#009e73", "clickhouse-parquet": "#b8900b",
 }
@@ -64,7 +63,7 @@ func (d *drawing) legend(x, y float64, kinds ...string) {
 // axis maps values to pixels on a logarithmic scale.
 type axis struct{ low, high, from, to float64 }
 
-// logAxis spans the values with room on both sides, on whole powers of base.
+// logAxis returns a logarithmic axis that covers the values, rounded outward to powers of base.
 func logAxis(values []float64, base, from, to float64) axis {
 	low, high := math.Inf(1), math.Inf(-1)
 	for _, v := range values {

@@ -27,7 +27,7 @@ type Work struct {
 	Targets []Target `json:"targets,omitempty"`
 	Growth  []Curve  `json:"growth,omitempty"`
 	Queries []Query  `json:"queries,omitempty"`
-	Mean    float64  `json:"mean,omitempty"` // geometric, of the costs of Queries
+	Mean    float64  `json:"mean,omitempty"` // geometric mean of the Queries' costs
 	Notes   []string `json:"notes,omitempty"`
 	Order   int      `json:"order"` // among all works
 	Run     Run      `json:"run"`
@@ -128,7 +128,7 @@ func ratio(peer, ours float64) float64 {
 	return peer / ours
 }
 
-// Peer returns the figure of an engine.
+// Peer returns another engine's measurement, by engine name.
 func (w *Work) Peer(engine string) (Figure, bool) {
 	for _, p := range w.Peers {
 		if p.Engine == engine {

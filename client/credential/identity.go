@@ -39,7 +39,7 @@ const scheme = "tarn"
 // ClusterURI returns the URI in the certificates of a cluster's authorities.
 func ClusterURI(cluster string) *url.URL { return &url.URL{Scheme: scheme, Host: cluster} }
 
-// URI returns the URI in the certificate.
+// URI returns the URI that encodes the identity in a certificate.
 func (id Identity) URI() *url.URL {
 	return &url.URL{Scheme: scheme, Host: id.Cluster, Path: "/" + string(id.Role) + "/" + id.Name}
 }
@@ -74,7 +74,7 @@ func isAlphanumeric(r rune) bool {
 	return '0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
 }
 
-// NameRule is the rule of IsName.
+// NameRule describes valid client and node names, for error hints.
 const NameRule = "1 to 64 letters, digits and . _ @ -, beginning with a letter or digit"
 
 // Check returns an error if the identity is not valid.
@@ -94,7 +94,7 @@ func (id Identity) Check() error {
 	return nil
 }
 
-// IdentityOf returns the identity in a certificate that is not verified yet. There must be exactly one.
+// IdentityOf extracts the identity from a certificate without verifying it. The certificate must contain exactly one identity.
 func IdentityOf(cert *x509.Certificate) (Identity, error) {
 	if len(cert.URIs) != 1 {
 		return Identity{}, fault.Errorf(fault.Unauthenticated, "the certificate does not belong to a Tarn cluster")
@@ -120,7 +120,7 @@ const maxQuoted = 80
 // Quote returns untrusted text in quotes for a message, truncated if it is long.
 func Quote(text string) string { return strconv.QuoteToASCII(Clip(text)) }
 
-// Clip is Quote without the quotes.
+// Clip truncates untrusted text for a message, without adding quotes.
 func Clip(text string) string {
 	if len(text) <= maxQuoted {
 		return text

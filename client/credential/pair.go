@@ -19,18 +19,17 @@ const (
 	maxChain = 8
 )
 
-// NewCertificate returns a key with its chain. The chain is in DER, and begins with the certificate of the
-// key.
+// NewCertificate combines a private key and a DER chain, leaf first, into a TLS certificate.
 func NewCertificate(key *ecdsa.PrivateKey, chain [][]byte) (*tls.Certificate, error) {
 	if len(chain) == 0 || len(chain) > maxChain {
-		return nil, fault.Errorf(fault.InvalidArgument, "a chain of %d certificates; want 1 to %d", len(chain), maxChain)
+		return nil, fault.Errorf(fault.InvalidArgument, "invalid certificate chain of %d certificates; want 1 to %d", len(chain), maxChain)
 	}
 	leaf, err := x509.ParseCertificate(chain[0])
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the certificate does not parse: %w", err)
 	}
 	if !key.PublicKey.Equal(leaf.PublicKey) {
-		return nil, fault.Errorf(fault.InvalidArgument, "the certificate is for another key")
+		return nil, fault.Errorf(fault.InvalidArgument, "the certificate was issued for another key, not for this private key")
 	}
 	return &tls.Certificate{Certificate: chain, PrivateKey: key, Leaf: leaf}, nil
 }

@@ -51,7 +51,7 @@ func (r *Roots) add(cert *x509.Certificate) error {
 	return nil
 }
 
-// AuthorityOf returns the cluster of which a certificate claims to be an authority.
+// AuthorityOf returns the cluster that a CA certificate claims to belong to.
 func AuthorityOf(cert *x509.Certificate) (cluster string, ok bool) {
 	if !cert.IsCA || len(cert.URIs) != 1 {
 		return "", false
@@ -63,7 +63,7 @@ func AuthorityOf(cert *x509.Certificate) (cluster string, ok bool) {
 // Cluster returns the UUID of the cluster.
 func (r *Roots) Cluster() string { return r.cluster }
 
-// Has reports whether an authority has that key.
+// Has reports whether a CA certificate has this key fingerprint.
 func (r *Roots) Has(print [sha256.Size]byte) bool {
 	return slices.ContainsFunc(r.certs, func(c *x509.Certificate) bool { return Fingerprint(c) == print })
 }
@@ -105,7 +105,7 @@ func (r *Roots) Verify(now time.Time, chain []*x509.Certificate, use x509.ExtKey
 	return Peer{Identity: id, Serial: SerialOf(leaf), Expires: leaf.NotAfter}, nil
 }
 
-// SerialOf returns the serial number of a certificate in hex, as in lists.
+// SerialOf returns a certificate's serial number in hex, as certificate lists show it.
 func SerialOf(cert *x509.Certificate) string { return cert.SerialNumber.Text(16) }
 
 // explain returns the reason why the certificate of id is rejected.

@@ -48,12 +48,12 @@ type ArchivedElsewhere struct {
 	Vaults []string `json:"vaults"`
 }
 
-// BackupList is the answer of ActionBackups, the newest backup first.
+// BackupList is the response to ActionBackups, newest first.
 type BackupList struct {
 	Backups []Backup `json:"backups"`
 }
 
-// CreatedBackup is the answer of ActionCreateBackup.
+// CreatedBackup is the response to ActionCreateBackup.
 type CreatedBackup struct {
 	Backup
 	CopiedFiles int   `json:"copied_files"` // that the vault did not have
@@ -76,7 +76,7 @@ type RestoredTable struct {
 	Segments int    `json:"segments"`
 }
 
-// RestoredBackup is the answer of ActionRestoreBackup.
+// RestoredBackup is the response to ActionRestoreBackup.
 type RestoredBackup struct {
 	Backup   string            `json:"backup"`
 	Tables   []RestoredTable   `json:"tables"`
@@ -89,7 +89,7 @@ type VerifyBackup struct {
 	Backup string `json:"backup,omitempty"`
 }
 
-// VaultReport is the answer of ActionVerifyBackup.
+// VaultReport is the response to ActionVerifyBackup.
 type VaultReport struct {
 	Files    int      `json:"files"`
 	Bytes    int64    `json:"bytes"`
@@ -103,7 +103,7 @@ type PruneBackups struct {
 	Keep     time.Duration `json:"keep"`
 }
 
-// PrunedBackups is the answer of ActionPruneBackups.
+// PrunedBackups is the response to ActionPruneBackups.
 type PrunedBackups struct {
 	Backups []string `json:"backups"` // their names
 	Volumes int      `json:"volumes"` // removed or rewritten
@@ -117,7 +117,7 @@ type Followed struct {
 	Bytes  int64     `json:"bytes"`
 }
 
-// Promoted is the answer of ActionPromote.
+// Promoted is the response to ActionPromote.
 type Promoted struct {
 	Backup  string        `json:"backup"`
 	Time    time.Time     `json:"time"`              // later commits of the other cluster are missing

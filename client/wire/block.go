@@ -137,7 +137,7 @@ func blockOf(m *flight.FlightData) (_ *Block, err error) {
 		}
 		b.Mask = mask[0]
 		if err := b.Mask.Check(b.Rows); err != nil {
-			return nil, fault.Errorf(fault.Internal, "a block from the node: %w", err)
+			return nil, fault.Errorf(fault.Internal, "invalid block from the node: %w", err)
 		}
 	}
 	b.Dictionaries, body, err = takeAligned(body, h.Block.Dictionaries)
@@ -150,7 +150,7 @@ func blockOf(m *flight.FlightData) (_ *Block, err error) {
 	return b, nil
 }
 
-// takeAligned splits off the parts that writeAligned has written.
+// takeAligned splits a message body into aligned parts with the given sizes.
 func takeAligned(body []byte, sizes []int) (parts [][]byte, rest []byte, err error) {
 	for _, n := range sizes {
 		if n < 0 || n > len(body) {
@@ -193,7 +193,7 @@ func NewRowReader(stream flight.DataStreamReader, alloc memory.Allocator) (*RowR
 // Schema returns the schema of the rows.
 func (r *RowReader) Schema() *arrow.Schema { return r.rows.Schema() }
 
-// Next returns the next rows, or io.EOF after the last ones.
+// Next returns the next batch or block, or io.EOF at the end.
 func (r *RowReader) Next() (Rows, error) {
 	m, err := r.in.stream.Recv()
 	if err != nil {

@@ -85,7 +85,7 @@ var (
 		{kind: unionRef, union: []*table{nil, schemaTable, dictionaryBatchTable, batchTable}}, flatLong, flatKeyValue}}
 )
 
-// Message is a part of the metadata of an Arrow IPC message.
+// Message summarizes an Arrow IPC message's metadata.
 type Message struct {
 	BodyBytes    int64
 	Tables       int   // of the metadata: a few for each field of a schema

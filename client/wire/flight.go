@@ -18,8 +18,8 @@ type Descriptor struct {
 	Put   *Put        `json:"put,omitempty"`   // DoPut
 }
 
-// Ticket is the ticket of a DoGet: a query. If it has no fixed version, DoGet uses the newest
-// one, or the version at its time.
+// Ticket is a DoGet ticket, which holds a query. Without a fixed version, DoGet reads the newest version, or the version at the
+// query's AS OF time.
 type Ticket struct {
 	Query expr.Query `json:"query"`
 }
@@ -71,7 +71,7 @@ const DelegateHeader = "tarn-delegate"
 // with the scans of a statement.
 const ProgressHeader = "tarn-progress"
 
-// Statement is the ticket, and the command, of a call from a node to tarn-sqld.
+// Statement is a node's SQL request to tarn-sqld, sent as a Flight ticket or command.
 type Statement struct {
 	SQL     string       `json:"sql"`
 	Refusal *fault.Error `json:"refusal"`        // error of the node's engine; it is reported if DuckDB rejects the statement too
@@ -79,7 +79,7 @@ type Statement struct {
 	Rows    []byte       `json:"rows,omitempty"` // an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
 }
 
-// How a DoPut stream is committed.
+// Write modes, which set how a DoPut stream is committed.
 const (
 	// ModeAppend is the mode of Client.Append. Each record batch has a BatchID as its
 	// application metadata. It takes part in a group commit, and gets its own Receipt when it

@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/client/credential"
 )
 
-// ActionStatus is the action of tarn status.
+// ActionStatus returns node and cluster health, for tarn status.
 var ActionStatus = declare[None, Status]("tarn.status", credential.Reader, retry, "show the health of the node and its cluster")
 
 // Health is the health of a cluster, as known to the node that answers. Programs can rely on
@@ -41,7 +41,7 @@ type Survives struct {
 	Zones int `json:"zones"`
 }
 
-// Risk counts the stripes that have the same number of spare shards.
+// Risk counts the stripes that can lose the same number of shards.
 type Risk struct {
 	Spare   int   `json:"spare"` // number of shards that they can lose; negative: they cannot be read now
 	Stripes int   `json:"stripes"`

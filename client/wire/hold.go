@@ -51,7 +51,7 @@ func (h Hold) Again() SetHold {
 	return SetHold{Name: h.Name, Table: h.Table, Partition: h.Partition, Until: h.Until, Locked: h.Locked, Reason: h.Reason}
 }
 
-// HoldList is the answer of ActionHolds, ordered by name.
+// HoldList is the response to ActionHolds, sorted by name.
 type HoldList struct {
 	Holds []Hold `json:"holds"`
 }

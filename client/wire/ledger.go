@@ -17,7 +17,7 @@ var (
 	ActionDeleted = declare[GetDeleted, DeletedRows]("tarn.segment.deleted", credential.Reader, retry, "get the deletion bitmap of a segment")
 )
 
-// GetLedger requests the ledger of a table.
+// GetLedger requests the segments in each retained version of a table; see Ledger.
 type GetLedger struct {
 	Name  string `json:"name,omitempty"`
 	Table string `json:"table,omitempty"` // id; it replaces the name
@@ -43,22 +43,22 @@ type Ledger struct {
 	Entries     Entries            `json:"entries,omitempty"`
 }
 
-// Span is the versions from First to Last, which all have one schema.
+// Span is a range of table versions, First to Last, that share a schema.
 type Span struct {
 	First  int64 `json:"first"`
 	Last   int64 `json:"last"`
 	Schema int   `json:"schema"`
 }
 
-// Entry is a segment in the versions from Since to Until-1. A segment gets another entry if rows of it are deleted, or if a rollback
-// brings it back.
+// Entry records that a segment belongs to table versions Since to Until-1. A segment gets a new entry when rows are deleted
+// from it, or when a rollback restores it.
 type Entry struct {
 	Segment uint64
-	Schema  int64 // with which it was written
-	Added   int64 // the version that has written it
+	Schema  int64 // schema version that the segment was written with
+	Added   int64 // table version that wrote the segment
 	Since   int64
 	Until   int64 // 0: the newest version has it
-	Rows    int64 // including the deleted ones
+	Rows    int64 // including deleted rows
 	Deleted int64
 }
 

@@ -16,7 +16,7 @@ import (
 // sqlParts matches the parameters ? and $1, and the tokens that can hide them: strings, quoted names, comments and words.
 var sqlParts = regexp.MustCompile(`(?s)[eE]'(?:[^'\\]|''|\\.)*'|'(?:[^']|'')*'|"(?:[^"]|"")*"|--[^\n]*|/\*.*?\*/|\$\$.*?\$\$|[\pL_][\pL_0-9$]*|\?|\$[0-9]+`)
 
-// parts returns the parts of a statement that sqlParts finds, without comments, and brackets and commas.
+// parts yields the tokens that sqlParts matches in a statement, except comments, plus brackets and commas.
 func parts(text string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for text != "" {

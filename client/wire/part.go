@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// ActionLayout is for clients that present a segment as a file.
+// ActionLayout returns a segment's block sizes, for clients that present the segment as a file.
 var ActionLayout = declare[GetLayout, Layout]("tarn.segment.layout", credential.Reader, retry, "describe the blocks of a segment")
 
 // GetLayout requests the layout of a segment in a version of a table.
@@ -29,11 +29,11 @@ type Layout struct {
 	Measured bool `json:"measured,omitempty"`
 }
 
-// ColumnLayout describes a column in each block.
+// ColumnLayout has a column's sizes and statistics for each block.
 type ColumnLayout struct {
 	Nulls []int `json:"nulls,omitempty"` // nil: there are none
 
-	// Leaves has the sizes of all leaves of text and of nested columns, one after the other.
+	// Leaves has the sizes of all leaf columns (see schema.Leaves) for text and nested types, in order.
 	Leaves [][]LeafSize `json:"leaves,omitempty"`
 
 	// Min and Max are the smallest and the largest value as keys (see index.AppendKey); empty where they are unknown.
@@ -41,7 +41,7 @@ type ColumnLayout struct {
 	Max [][]byte `json:"max,omitempty"`
 }
 
-// LeafSize describes the values of a leaf (see schema.Leaves) in a block.
+// LeafSize is the size of one leaf column (see schema.Leaves) in a block.
 type LeafSize struct {
 	Entries int `json:"n"`
 	Values  int `json:"v,omitempty"` // entries that are not null

@@ -21,7 +21,7 @@ type Segment struct {
 	Bytes     int64                   `json:"bytes"`
 	Level     int                     `json:"level"`
 	SchemaID  int                     `json:"schema_id"`
-	Added     int64                   `json:"added"` // version
+	Added     int64                   `json:"added"` // table version that added the segment
 	Committed time.Time               `json:"committed"`
 	Hash      string                  `json:"hash"`
 	Deleted   string                  `json:"deleted,omitempty"`  // id of the file with its deleted rows; "": none. Rows does not count them.
@@ -46,7 +46,7 @@ type VerifySegments struct {
 	IDs   []string `json:"ids,omitempty"` // empty: all segments of the table
 }
 
-// SegmentReport is the result of a verification.
+// SegmentReport is the result of verifying segment checksums.
 type SegmentReport struct {
 	Checked  int              `json:"checked"`
 	Bytes    int64            `json:"bytes"`

@@ -22,7 +22,7 @@ const (
 	fieldBody       = 1000
 )
 
-// Settings of a connection.
+// gRPC connection settings.
 const (
 	// ReadAhead is the flow-control window of a result. It holds more than one message, so that
 	// the node can prepare the next one while the client reads.
@@ -66,7 +66,7 @@ func (w *BatchWriter) Write(batch arrow.RecordBatch, metadata []byte) error {
 // Close sends the schema if no batch was sent. It does not end the stream.
 func (w *BatchWriter) Close() error { return w.rows.Close() }
 
-// payloads sends the messages that the Arrow library encodes.
+// payloads sends Arrow IPC payloads as Flight messages.
 type payloads struct {
 	stream     interface{ SendMsg(any) error }
 	keep       bool

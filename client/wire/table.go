@@ -168,7 +168,7 @@ func (info TableInfo) SortText() string {
 	return strings.Join(parts, ", ")
 }
 
-// SchemaInfo is a schema in a message.
+// SchemaInfo is a table schema in its JSON form.
 type SchemaInfo struct {
 	ID     int            `json:"id"`
 	Fields []schema.Field `json:"fields"`
@@ -252,6 +252,6 @@ type Widen struct {
 	Column string `json:"column"`
 	Type   string `json:"type"`
 
-	// Exact rejects a text type for a column in TableOptions.Noncanonical.
+	// Exact rejects a change to a text type if the original text would be lost; see TableOptions.Noncanonical.
 	Exact bool `json:"exact,omitempty"`
 }

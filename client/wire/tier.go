@@ -35,7 +35,7 @@ type TierList struct {
 	Rate   int64       `json:"rate,omitempty"` // of moves to a node, in bytes per second
 }
 
-// TierShare is the storage of a table on a tier.
+// TierShare is a table's storage use and cost on one tier.
 type TierShare struct {
 	Table      string  `json:"table"` // "": rows of older versions and of dropped tables
 	Tier       string  `json:"tier"`

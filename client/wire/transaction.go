@@ -20,7 +20,7 @@ type TransactionStep struct {
 	Savepoint string `json:"savepoint,omitempty"` // name; with StepRollBack "": the whole transaction
 }
 
-// The steps of a transaction.
+// Values of TransactionStep.Do.
 const (
 	StepCommit   = "commit"
 	StepRollBack = "rollback"

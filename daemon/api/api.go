@@ -71,7 +71,7 @@ type Server struct {
 	maxReceive   int64 // bytes of a received message, which must fit in memory as a whole
 }
 
-// New connects the parts of the API.
+// New returns a Server with all handlers registered.
 func New(c Config) *Server {
 	e := c.Engine
 	counters := newMetrics(c.Metrics)
@@ -107,7 +107,7 @@ func New(c Config) *Server {
 // part is a group of handlers.
 type part interface{ register(handlers) }
 
-// adminParts returns the parts that no other part calls.
+// adminParts returns the handler groups that no other group depends on.
 func adminParts(c Config) []part {
 	e := c.Engine
 	node := wire.Status{Version: c.Version, Node: c.Node, Cluster: c.Cluster, Started: c.Started}
@@ -144,7 +144,7 @@ func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 	return server
 }
 
-// RegisterPeer adds the service for other nodes to a server of NewGRPC. It sets Scan and Statement of cfg.
+// RegisterPeer adds the node-to-node service to a server from NewGRPC. It sets cfg.Scan and cfg.Statement.
 func (s *Server) RegisterPeer(server *grpc.Server, cfg peer.ServerConfig) {
 	cfg.Scan = s.service.queries.scanFragment
 	cfg.Statement = s.service.queries.fallback.answerStatement

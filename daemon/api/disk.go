@@ -129,7 +129,7 @@ func (s *disks) setDisk(ctx context.Context, req wire.SetDisk) (wire.None, error
 	return wire.None{}, nil
 }
 
-// disk returns the newest state and a disk in it; see findDisk.
+// disk looks up a disk in the newest catalog state, and returns both; see findDisk.
 func (s *disks) disk(ctx context.Context, id string) (*catalog.State, *catalog.Disk, error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
@@ -139,7 +139,7 @@ func (s *disks) disk(ctx context.Context, id string) (*catalog.State, *catalog.D
 	return view, d, err
 }
 
-// findDisk finds a disk by its id or a prefix of it.
+// findDisk finds a disk by its id or id prefix.
 func findDisk(view *catalog.State, id string) (*catalog.Disk, error) {
 	return findID("disk", view.Topology.Disks(), id, func(d *catalog.Disk) string { return d.ID })
 }

@@ -34,7 +34,7 @@ type locations struct {
 	user  string // who runs the query
 	view  *catalog.State
 	peers *peer.Client
-	meter *progress.Meter // of the query; nil: none
+	meter *progress.Meter // the query's progress meter; nil: none
 }
 
 // minRemoteBytes is the minimum size of a segment that is scanned remotely although this node has a copy. A smaller segment is

@@ -51,7 +51,7 @@ func (s *fallback) compute(ctx context.Context, end context.CancelCauseFunc, tex
 
 // computeRows runs a query in tarn-sqld over an Arrow stream of rows instead of a table.
 func (s *fallback) computeRows(text string, rows []byte, stream flight.FlightService_DoGetServer) error {
-	refusal := fault.Errorf(fault.Unsupported, "expressions in RETURNING and DO UPDATE SET").WithHint("use only plain column names in these clauses")
+	refusal := fault.Errorf(fault.Unsupported, "expressions in RETURNING and DO UPDATE SET need tarn-sqld").WithHint("use only plain column names in these clauses")
 	statement, node, err := s.beyondEngine(stream.Context(), text, refusal)
 	if err != nil {
 		return err

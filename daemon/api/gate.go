@@ -71,7 +71,7 @@ func (s *gate) checkStarted(method string) error {
 	return ErrStarting
 }
 
-// waitForTurn makes a suspect call wait until no other suspect call runs. The caller must call leave.
+// waitForTurn serializes the calls that may have crashed a node; see wire.SuspectHeader. The caller must call leave.
 func (s *gate) waitForTurn(ctx context.Context) (leave func(), err error) {
 	if !isSuspect(ctx) {
 		return func() {}, nil

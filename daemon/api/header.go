@@ -60,7 +60,7 @@ func checkWriter(ctx context.Context) error {
 	return auth.CheckRole(ctx, auth.Writer, "a statement that changes tables")
 }
 
-// contextStream is a stream with another context.
+// contextStream is a gRPC stream with a replaced context.
 type contextStream struct {
 	grpc.ServerStream
 	ctx context.Context

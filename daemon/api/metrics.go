@@ -5,7 +5,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// metrics has the counters of the API.
+// metrics holds the API's Prometheus counters.
 type metrics struct {
 	rowsIn  prometheus.Counter
 	appends prometheus.Counter

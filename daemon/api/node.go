@@ -141,7 +141,7 @@ func (s *nodes) eachDisk(ctx context.Context, view *catalog.State, n *catalog.No
 	return nil
 }
 
-// readNode returns the newest state and a node in it; see findNode.
+// readNode looks up a node in the newest catalog state, and returns both; see findNode.
 func readNode(ctx context.Context, c *replica.Catalog, name string) (*catalog.State, *catalog.Node, error) {
 	view, err := c.Read(ctx)
 	if err != nil {

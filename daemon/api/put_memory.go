@@ -37,7 +37,7 @@ type verifiedStream struct {
 	kept   map[int64]int64 // bytes of each dictionary, which Arrow's reader keeps
 }
 
-// Recv returns the next valid message. The previous one must not be used any more.
+// Recv returns the next valid message, which invalidates the previous message.
 func (s *verifiedStream) Recv() (*flight.FlightData, error) {
 	s.memory.Renew()
 	d, err := s.FlightService_DoPutServer.Recv()

@@ -49,7 +49,7 @@ func (s *queries) register(h handlers) {
 	}
 }
 
-// query sends the rows of a query within a statement. refusal is the reason why the engine cannot run the query; nil: try the
+// query runs a statement's query and sends its rows. refusal is why the built-in engine cannot run the query; nil: try the
 // engine.
 func (s *queries) query(text string, refusal error, stream flight.FlightService_DoGetServer) error {
 	if refusal == nil {

@@ -39,7 +39,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	return p, &fixed, err
 }
 
-// restored plans a query again that needs archived rows. It first restores these rows if the client has requested that.
+// restored replans a query that needs archived rows, after restoring the rows if the client has requested that.
 func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options, needed *scan.ArchivedError) (*scan.Plan, error) {
 	if archivedOf(ctx) == wire.ArchivedRestore {
 		if err := checkWriter(ctx); err != nil {

@@ -12,12 +12,12 @@ import (
 // Meters has the progress meters of running calls, by the id in wire.ProgressHeader. The zero value is ready for use.
 type Meters struct{ byID progress.Meters }
 
-// Of returns the meter of a call, or nil if its client did not request progress.
+// Of returns a call's progress meter, or nil if the client did not request progress.
 func (m *Meters) Of(ctx context.Context) *progress.Meter {
 	return m.byID.Of(headerOf(ctx, wire.ProgressHeader))
 }
 
-// Begin registers the meter of a call, until end is called.
+// Begin registers a call's progress meter until end is called.
 func (m *Meters) Begin(ctx context.Context) (_ *progress.Meter, end func()) {
 	end = m.byID.Begin(headerOf(ctx, wire.ProgressHeader))
 	return m.Of(ctx), end

@@ -15,8 +15,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// replaceDisk moves the slots of a disk to another disk, or to a directory that becomes a
-// disk.
+// replaceDisk moves a disk's placement group slots to another disk, or to a directory that becomes a disk.
 func (s *disks) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (wire.None, error) {
 	view, old, err := s.disk(ctx, req.ID)
 	if err != nil {
@@ -84,7 +83,7 @@ func bytesOn(view *catalog.State, d *catalog.Disk) int64 {
 	return repair.HealthOf(view).Held[d.ID].Bytes
 }
 
-// replaceNode moves the slots of all disks of a node to the disks of another node.
+// replaceNode moves a node's placement group slots to another node's disks.
 func (s *nodes) replaceNode(ctx context.Context, req wire.ReplaceNode) (wire.None, error) {
 	view, old, err := readNode(ctx, s.engine.Catalog, req.Node)
 	if err != nil {
@@ -186,7 +185,7 @@ func checkEmpty(ctx context.Context, collect reports, view *catalog.State, what,
 	return refused.WithHint("%s", undo)
 }
 
-// checkDiskEmpty is checkEmpty for one disk.
+// checkDiskEmpty returns an error if shards still belong on a disk; see checkEmpty.
 func (s *disks) checkDiskEmpty(ctx context.Context, view *catalog.State, d *catalog.Disk) error {
 	return checkEmpty(ctx, s.reports, view, "disk "+d.ID, fmt.Sprintf("tarn disk drain %s, or tarn disk replace %s PATH", d.ID, d.ID), d)
 }

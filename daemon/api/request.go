@@ -15,8 +15,8 @@ import (
 // maxRequest is the maximum size of a JSON query or action, in bytes.
 const maxRequest = 16 << 20
 
-// maxElements limits the commas in a request in JSON. An element such as null or "" has a few bytes
-// there, and up to 64 after parsing.
+// maxElements limits the elements in a JSON request, counted by commas. An element such as null or "" takes a few bytes as
+// text, but up to 64 after parsing.
 const maxElements = 1 << 20
 
 // checkSize rejects a request that would need much more memory than its size after

@@ -97,7 +97,7 @@ func (s *rotation) rotateAuthority(ctx context.Context, req wire.RotateAuthority
 	return out, nil
 }
 
-// beginRotation creates the new authority.
+// beginRotation creates the new certificate authority.
 func (s *rotation) beginRotation(ctx context.Context, t auth.State) (auth.State, error) {
 	next, err := t.NewAuthority(time.Now())
 	if err != nil {
@@ -109,7 +109,7 @@ func (s *rotation) beginRotation(ctx context.Context, t auth.State) (auth.State,
 	return trustState(ctx, s.catalog)
 }
 
-// rotate commits one step, and returns its index in the catalog.
+// rotate commits one CA rotation step, and returns its catalog log index.
 func (s *rotation) rotate(ctx context.Context, to auth.Rotation, next *auth.CA) (uint64, error) {
 	cmd := catalog.Command{Change: &catalog.RotateAuthority{To: to, Next: next}}
 	r, err := propose(ctx, s.catalog, cmd)
@@ -165,13 +165,13 @@ func (s *rotation) checkAllUp() error {
 	for _, node := range s.catalog.View().Topology.Nodes() {
 		if node.State != catalog.NodeUp && node.State != catalog.NodeLost {
 			return fault.Errorf(fault.Unavailable, "node %s is %s and would not receive the new key", node.Name, node.State).
-				WithHint("start it, or evict it: tarn node evict %s", node.Name)
+				WithHint("start the node, or evict it: tarn node evict %s", node.Name)
 		}
 	}
 	return nil
 }
 
-// untilKeys waits until all nodes have the keys of the catalog at an index; see peer.Pong.
+// untilKeys waits until all nodes have adopted the TLS keys as of a catalog log index; see peer.Pong.
 func (s *rotation) untilKeys(ctx context.Context, index uint64) error {
 	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Keys >= index }, "has not adopted the new certificate authority; the old authority is still trusted")
 }

@@ -20,7 +20,7 @@ import (
 // maxSend limits a sent message, because many clients accept at most 4 MiB.
 const maxSend = 3 << 20
 
-// suspectSendTimeout is the send timeout of suspect calls. It is short, because they run one at a time.
+// suspectSendTimeout is the send timeout for calls that may have crashed a node. It is short, because they run one at a time.
 const suspectSendTimeout = 10 * time.Second
 
 // sendTimeout returns the time limit for each send of a call.
@@ -31,7 +31,7 @@ func sendTimeout(ctx context.Context, configured time.Duration) time.Duration {
 	return configured
 }
 
-// noTimeout is for sends to another node, which has a timeout for its client.
+// noTimeout disables the send timeout between nodes, because the receiving node times out its own client.
 const noTimeout = math.MaxInt64
 
 // sender limits the duration of each send on a stream. A client that starts a scan and

@@ -104,7 +104,7 @@ func (s *statements) change(text string, stream flight.FlightService_DoGetServer
 	})
 }
 
-// runner returns a runner for one statement of a call.
+// runner returns the executor for a call's SQL statement.
 func (s *statements) runner(ctx context.Context) *statement.Node {
 	return &statement.Node{
 		Ingester: s.engine.Ingester(), Query: s.queries.query, Compute: s.queries.fallback.computeRows,
@@ -173,7 +173,7 @@ func (s *statements) changeInfo(ctx context.Context, d *flight.FlightDescriptor,
 	}, nil
 }
 
-// queryUnheld runs a query over the segments of a table that no legal hold keeps.
+// queryUnheld runs a query over the segments that are not under a legal hold.
 func (s *statements) queryUnheld(text string, _ error, out flight.FlightService_DoGetServer) error {
 	q, err := sql.Parse(text)
 	if err != nil {

@@ -39,7 +39,7 @@ func (s *stripes) stripes(ctx context.Context, req wire.GetStripes) (wire.Stripe
 }
 
 func stripeOf(ctx context.Context, view *catalog.State, name string) (wire.StripeList, error) {
-	id, _, _ := strings.Cut(name, ".") // of a file
+	id, _, _ := strings.Cut(name, ".") // accepts a file name, too
 	segment, err := catalog.ParseSegmentID(id)
 	if err != nil {
 		return wire.StripeList{}, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("tarn stripe show --table TABLE")
@@ -128,7 +128,7 @@ func describeShard(ctx context.Context, view *catalog.State, at catalog.Location
 	return m
 }
 
-// stateOfShard returns the state of a shard, and the reason if it is quarantined.
+// stateOfShard returns a shard's state, and the reason if the shard is quarantined.
 func stateOfShard(view *catalog.State, at catalog.Location, slot int) (state, reason string) {
 	disks := at.DisksOf(slot)
 	there := slices.ContainsFunc(disks, view.Topology.Readable)

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Limits of a table, because the catalog processes its whole definition in each change.
+// Limits for a table definition, because the catalog processes the whole definition in each change.
 const (
 	maxColumns = 10_000
 	maxKeys    = 64    // partition expressions, sort keys or primary key columns
@@ -23,7 +23,7 @@ const (
 	maxHistory = 2_000_000
 )
 
-// checkTable rejects a table that exceeds these limits.
+// checkTable rejects a table definition that exceeds a size limit.
 func checkTable(req wire.CreateTable) error {
 	for _, c := range []struct {
 		what    string
@@ -47,8 +47,7 @@ func checkTable(req wire.CreateTable) error {
 	return nil
 }
 
-// checkChange rejects a change of columns if the table has too many, or has changed too
-// often.
+// checkChange rejects a schema change if the table has too many columns or schema versions.
 func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
 	columns := len(t.Schema.Fields)
 	if req.Add != nil && columns >= maxColumns {
@@ -61,7 +60,7 @@ func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
 	return nil
 }
 
-// changesColumns reports whether a change makes a new schema.
+// changesColumns reports whether an ALTER TABLE creates a new schema version.
 func changesColumns(req wire.AlterTable) bool { return req.Options == nil && req.RenameTo == "" }
 
 // checkRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the memory
@@ -103,7 +102,7 @@ func (s *tables) checkStorageClass(ctx context.Context, table string, o wire.Tab
 	return repair.CheckStorageClass(view, o)
 }
 
-// checkCreate runs the checks of a new table that the catalog cannot do.
+// checkCreate validates the parts of a new table definition that the catalog cannot check.
 func (s *tables) checkCreate(ctx context.Context, req wire.CreateTable) error {
 	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
 		return err

@@ -29,7 +29,7 @@ func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInf
 	return tableInfo(t), nil
 }
 
-// describeView returns a view with the columns that it has now.
+// describeView describes a view with its current result columns.
 func (s *tables) describeView(ctx context.Context, v *wire.View) (wire.TableInfo, error) {
 	info := viewInfo(v)
 	found, err := s.fallback.viewSchema(ctx, v)
@@ -113,7 +113,7 @@ func (s *tables) history(ctx context.Context, req wire.GetTable) (wire.History, 
 	return h, nil
 }
 
-// diffVersions returns the versions that a client wants to compare.
+// diffVersions resolves the two table versions for a diff.
 func (s *tables) diffVersions(ctx context.Context, req wire.Diff) (wire.DiffVersions, error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {

@@ -85,7 +85,7 @@ func costOf(view *catalog.State, bytes int64, tier string, prices map[string]flo
 	return float64(bytes) * class.Scheme.Overhead() / 1e12 * prices[tier]
 }
 
-// placeOf returns the current location of a segment and the target of its group: a tier, or vaults.
+// placeOf returns a segment's current and target location, each a tier or a list of vaults.
 func placeOf(view *catalog.State, g *lifecycle.Group, seg *catalog.Segment) (tier, target string) {
 	if seg.IsArchived() {
 		tier = vaultText(seg.Archived.Vaults)

@@ -71,7 +71,7 @@ func (s *transactions) commitChanges(ctx context.Context, t *replica.Transaction
 	return ingester.CommitTransaction(ctx, t, id)
 }
 
-// withTransaction returns the context of a call with its transaction, if it names one. Call leave at its end.
+// withTransaction attaches the transaction that a call names, if any, to its context. Call leave when the call ends.
 func (s *transactions) withTransaction(ctx context.Context) (_ context.Context, leave func(), err error) {
 	id := headerOf(ctx, wire.TransactionHeader)
 	if id == "" {

@@ -233,7 +233,7 @@ func checkActions(m *sql.Merge, actions arrow.Array) error {
 	return nil
 }
 
-// each runs a query, calls f for each batch of its rows, and returns how many there are.
+// each runs a query, calls f for each result batch, and returns the row count.
 func (n *Node) each(ctx context.Context, query string, f func(arrow.RecordBatch) error) (count int64, err error) {
 	rows, err := n.run(ctx, query, nil)
 	if err != nil {
@@ -301,7 +301,7 @@ func withoutDeleted(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
 	return takeRows(batch, kept)
 }
 
-// takeRows returns some rows of a batch.
+// takeRows returns the given rows of a batch.
 func takeRows(batch arrow.RecordBatch, rows []int32) (arrow.RecordBatch, error) {
 	columns := make([]arrow.Array, batch.NumCols())
 	for i, c := range batch.Columns() {
@@ -338,7 +338,7 @@ func (to *target) changed(batch arrow.RecordBatch, from int) (arrow.RecordBatch,
 	return array.NewRecordBatch(rows.Schema(), columns, rows.NumRows()), nil
 }
 
-// withKept combines new values with the old values that MERGE keeps. A non-null value in kept wins.
+// withKept merges new values with the old values that MERGE leaves unchanged. A non-null value in kept wins.
 func withKept(values, kept arrow.Array) (arrow.Array, error) {
 	old, err := source.Convert(kept, values.DataType())
 	if err != nil {

@@ -59,10 +59,10 @@ type stream struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	messages chan *flight.FlightData
-	err      error // of the query, when messages is closed
+	err      error // the query's error, valid once messages is closed
 }
 
-// fill runs the query.
+// fill runs the query that feeds the stream.
 func (s *stream) fill(run func() error) {
 	defer close(s.messages)
 	defer func() {

@@ -174,7 +174,7 @@ func countRows(batches []arrow.RecordBatch) (rows int64) {
 // computedBytes is the batch size sent to tarn-sqld.
 const computedBytes = 1 << 20
 
-// add adds rows of the table to the answer.
+// add evaluates RETURNING for table rows, and buffers the result.
 func (a *answer) add(ctx context.Context, rows arrow.RecordBatch) error {
 	switch {
 	case a == nil || rows.NumRows() == 0:
@@ -250,7 +250,7 @@ func encode(rows arrow.RecordBatch) ([]byte, error) {
 	return content.Bytes(), err
 }
 
-// answerInsert adds new rows of a table to the answer. Columns that they do not have are null.
+// answerInsert evaluates RETURNING for inserted rows. Omitted columns are null.
 func (n *Node) answerInsert(ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch) error {
 	if n.answer == nil {
 		return nil
@@ -266,8 +266,7 @@ func (n *Node) answerInsert(ctx context.Context, t *catalog.Snapshot, rows arrow
 	return n.answer.add(ctx, array.NewRecordBatch(noRows(t.Schema.Fields).Schema(), values, rows.NumRows()))
 }
 
-// answerMerge adds rows of MERGE to the answer. Their first column is the action, and the values of the table begin
-// with the third.
+// answerMerge evaluates RETURNING for MERGE rows. Their first column is the action, and the table's columns start at the third.
 func (n *Node) answerMerge(ctx context.Context, to *target, batch arrow.RecordBatch) error {
 	if n.answer == nil {
 		return nil
@@ -287,7 +286,7 @@ func (n *Node) answerMerge(ctx context.Context, to *target, batch arrow.RecordBa
 	return n.answer.add(ctx, array.NewRecordBatch(arrow.NewSchema(fields, nil), values, rows.NumRows()))
 }
 
-// Schema returns the schema of Result, without running the statement.
+// Schema returns a statement's result schema without running the statement.
 func (n *Node) Schema(ctx context.Context, c *sql.Change) (*arrow.Schema, error) {
 	if c.Returning == nil {
 		return countSchema, nil

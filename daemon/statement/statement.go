@@ -26,7 +26,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// Node holds the node functions that one statement needs.
+// Node executes one statement, through callbacks into the node.
 type Node struct {
 	Ingester *ingest.Ingester
 	Create   func(context.Context, wire.CreateTable) (wire.TableInfo, error)
@@ -283,5 +283,5 @@ func countOf(r *wire.Receipt) arrow.RecordBatch {
 	return array.NewRecordBatch(countSchema, []arrow.Array{rows}, int64(rows.Len()))
 }
 
-// countSchema is the schema of countOf.
+// countSchema is the result schema for an affected row count.
 var countSchema = arrow.NewSchema([]arrow.Field{{Name: "count", Type: arrow.PrimitiveTypes.Int64}}, nil)

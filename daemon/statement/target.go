@@ -69,7 +69,7 @@ func namesOf(s *arrow.Schema) []string {
 	return names
 }
 
-// schema returns the schema of the rows for the table.
+// schema returns the target columns as an Arrow schema.
 func (to *target) schema() *arrow.Schema {
 	fields := make([]arrow.Field, len(to.fields))
 	for i, f := range to.fields {
@@ -78,8 +78,7 @@ func (to *target) schema() *arrow.Schema {
 	return arrow.NewSchema(fields, nil)
 }
 
-// convert returns the rows of a query with the types of the table. A value that does not fit exactly is an
-// error.
+// convert converts query rows to the target columns' types. A value that does not fit exactly is an error.
 func (to *target) convert(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
 	columns := make([]arrow.Array, len(to.fields))
 	for i, f := range to.fields {
@@ -109,7 +108,7 @@ func inUTC(a arrow.Array, to arrow.DataType) arrow.Array {
 	return array.MakeFromData(array.NewData(as, d.Len(), d.Buffers(), nil, d.NullN(), d.Offset()))
 }
 
-// literals returns the rows of VALUES with the types of the table.
+// literals converts a VALUES list to the target columns' types.
 func (to *target) literals(rows [][]*expr.Value) (arrow.RecordBatch, error) {
 	for _, row := range rows {
 		if len(row) != len(to.fields) {

@@ -95,7 +95,8 @@ func addLeaves(sum []wire.LeafSize, leaves []format.LeafSize) {
 	}
 }
 
-// measureColumn returns the measure for a block of c. The file uses a dictionary wherever the segment does.
+// measureColumn returns a measure that computes one block's column sizes from its rows. The file uses a dictionary wherever the
+// segment does.
 func measureColumn(f schema.Field, c wire.ColumnLayout, block int, dictionary bool) measure {
 	var leaves []wire.LeafSize
 	if c.Leaves != nil {

@@ -17,13 +17,13 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Source reads segments. Rows runs a query; a batch is valid until the next one.
+// Source reads segments. Rows runs a query; a batch is valid until the next batch.
 type Source struct {
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error)
 	Rows func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 }
 
-// segment is an open segment in a version of its table.
+// segment is an open segment, as seen in one table version.
 type segment struct {
 	source Source
 	table  *catalog.Snapshot
@@ -34,7 +34,7 @@ type segment struct {
 	unknown [][]measure // by block
 }
 
-// measure adds the sizes of the rows of a column to a layout.
+// measure computes a column's sizes from its rows, and adds them to a layout.
 type measure struct {
 	column string
 	add    func(arrow.Array)
@@ -69,7 +69,7 @@ func (s Source) open(ctx context.Context, t *catalog.Snapshot, entry *catalog.Se
 // isWhole reports whether no row of a block is deleted.
 func (s *segment) isWhole(block int) bool { return s.rows[block] == s.r.BlockRows(block) }
 
-// keptType reports whether a column has the type with which it was written.
+// keptType reports whether a column's type is unchanged since the segment was written.
 func (s *segment) keptType(f schema.Field) bool {
 	return arrow.TypeEqual(typeIn(s.r.Schema(), f.ID), f.Type)
 }
@@ -82,7 +82,7 @@ func (s *segment) stored(ctx context.Context, f schema.Field) ([]format.Sizes, e
 	return s.r.Sizes(ctx, f.ID)
 }
 
-// measure reads the columns in unknown, and reports whether there were any.
+// measure reads the columns whose sizes are not stored, and reports whether there were any.
 func (s *segment) measure(ctx context.Context) (measured bool, err error) {
 	for block, columns := range s.unknown {
 		if len(columns) == 0 || s.rows[block] == 0 {

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Describe returns the catalog entry of a segment of t, without commit time and path.
+// Describe converts a segment's catalog entry to its API form, without commit time and path.
 func Describe(t *catalog.Snapshot, seg *catalog.Segment) wire.Segment {
 	out := wire.Segment{
 		ID: seg.ID.String(), Partition: seg.Partition, Rows: seg.LiveRows(), Bytes: seg.Bytes, Level: seg.Level, SchemaID: seg.SchemaID,

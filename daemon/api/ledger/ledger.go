@@ -29,7 +29,7 @@ type Service struct {
 	Open    func(context.Context, *catalog.Segment) (*format.Reader, error)
 }
 
-// Ledger returns the ledger of a table.
+// Ledger lists the segments in each retained version of a table.
 func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, error) {
 	view, err := s.Read(ctx)
 	if err != nil {
@@ -81,8 +81,8 @@ func spans(commits []catalog.Commit) (all []wire.Span) {
 	return all
 }
 
-// shown thins out the commits of a ledger. Steady appends keep 48,000 versions retained, and engines read the whole list for
-// each query.
+// shown samples a table's commits for its ledger. Steady appends keep 48,000 versions retained, and engines read the whole list
+// for each query.
 func shown(commits []catalog.Commit) (some []wire.Commit) {
 	const newest, most = 500, 1000
 	for i := len(commits) - 1; i >= 0 && len(some) < most; i-- {
@@ -128,7 +128,7 @@ func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.Stor
 
 var errTooMany = fault.Errorf(fault.LimitExceeded, "the request is for more than %d zone maps", wire.MaxStoredZones).WithHint("split the request")
 
-// zoneOf returns the zone map of a column, for the type that it has in t.
+// zoneOf returns a column's zone map, converted to the column's type in t.
 func zoneOf(t *catalog.Snapshot, seg *catalog.Segment, f schema.Field) wire.Zone {
 	written := t.Schemas[seg.SchemaID]
 	i := written.ByID(f.ID)

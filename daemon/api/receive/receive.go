@@ -52,7 +52,7 @@ func New(limit, maxMessage int64) *Memory {
 	return m
 }
 
-// Service returns a service whose unary calls read their messages from m.
+// Service wraps a gRPC service so that its unary calls read their messages within the budget.
 func (m *Memory) Service(desc grpc.ServiceDesc) *grpc.ServiceDesc {
 	methods := make([]grpc.MethodDesc, len(desc.Methods))
 	for i, method := range desc.Methods {
@@ -94,7 +94,7 @@ func (m *Memory) Interceptor(service string) grpc.StreamServerInterceptor {
 	}
 }
 
-// enter counts a call.
+// enter admits a call, or fails if too many calls are in progress.
 func (m *Memory) enter() (leave func(), err error) {
 	select {
 	case m.calls <- struct{}{}:
@@ -107,14 +107,14 @@ func (m *Memory) enter() (leave func(), err error) {
 
 func nothing() {}
 
-// counted is a stream that reads from a Memory.
+// counted is a gRPC stream whose received messages count against the memory budget.
 type counted struct {
 	grpc.ServerStream
 	memory  *Memory
-	release func() // of the last message
+	release func() // releases the last message's memory
 }
 
-// RecvMsg receives the next message. The previous one must not be used any more.
+// RecvMsg receives the next message, which invalidates the previous message.
 func (s *counted) RecvMsg(v any) (err error) {
 	s.release()
 	s.release = nothing
@@ -141,8 +141,8 @@ type transport interface {
 	Read(n int) (mem.BufferSlice, error)
 }
 
-// receive reads one message into v. It waits until there is memory for it, which release
-// returns. A stream without a transport, as in tests, is read with other.
+// receive waits for memory and reads one message into v. release frees that memory. A stream without a transport, as in tests,
+// is read with the function other.
 func (m *Memory) receive(ctx context.Context, v any, other func(any) error) (release func(), err error) {
 	release = nothing
 	from, ok := grpc.ServerTransportStreamFromContext(ctx).(transport)
@@ -171,7 +171,7 @@ func (m *Memory) receive(ctx context.Context, v any, other func(any) error) (rel
 	return func() { m.retire(size) }, err
 }
 
-// length reads the header of the next message. The error is io.EOF after the last one.
+// length reads the next message's size from its header. The error is io.EOF at the end of the stream.
 func (m *Memory) length(from transport) (int64, error) {
 	var header [5]byte // a flag for compression, and the length
 	if err := from.ReadMessageHeader(header[:]); err != nil {
@@ -196,7 +196,7 @@ func decode(data mem.BufferSlice, v any, err error) error {
 	return wire.Codec().Unmarshal(data, v)
 }
 
-// incomplete returns the error of a message whose header was read already.
+// incomplete returns the error for a message whose body did not arrive after its header.
 func incomplete(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -220,8 +220,8 @@ func patience(size int64) time.Duration {
 	return 10*time.Second + time.Duration(size)*time.Second/minRate
 }
 
-// read reads a message for which twice its size was acquired. After an error it releases
-// that, as soon as gRPC has ended the read.
+// read reads a message body, for which twice its size is reserved. After an error it releases the reservation as soon as gRPC's
+// read ends.
 func (m *Memory) read(from transport, size int64) (mem.BufferSlice, error) {
 	done := make(chan message, 1)
 	go func() {
@@ -255,7 +255,7 @@ type message struct {
 
 var errSlow = fault.Errorf(fault.DeadlineExceeded, "a message is arriving too slowly, and blocks memory that other clients need").WithHint("send smaller batches")
 
-// abandon releases the memory of a message when its read ends, which is soon after the call.
+// abandon releases a canceled message's memory once gRPC's pending read ends.
 func (m *Memory) abandon(done <-chan message, size int64) {
 	r := <-done
 	r.data.Free()

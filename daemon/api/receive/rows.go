@@ -36,7 +36,7 @@ func (r *Rows) Metadata() []byte { return r.messages.metadata }
 // messages implements ipc.MessageReader.
 type messages struct {
 	in         flight.DataStreamReader
-	first      *flight.FlightData // until it is read
+	first      *flight.FlightData // the first message, until it is read
 	descriptor *flight.FlightDescriptor
 	metadata   []byte
 }

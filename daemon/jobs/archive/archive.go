@@ -48,7 +48,7 @@ type Archiver struct {
 	problems map[string]string      // last error by vault name
 }
 
-// interval is the time between two steps.
+// interval is the time between archiver runs.
 const interval = 20 * time.Second
 
 // New returns an archiver.
@@ -61,7 +61,7 @@ func (a *Archiver) Job() job.Job {
 	return job.Job{Name: "archive", Delay: interval, Every: interval, Wake: a.wake, Run: a.Step}
 }
 
-// Wake starts the next step now.
+// Wake starts the next archiver run now.
 func (a *Archiver) Wake() { a.wake.Send() }
 
 // Step copies and restores segments, and on the leader commits archived segments. It returns the error of that commit;
@@ -185,7 +185,7 @@ func (a *Archiver) complete(ctx context.Context, view *catalog.State, v catalog.
 	return a.copy(ctx, view, open, v, missing.segments)
 }
 
-// inTable lists segments of one table.
+// inTable is a table with some of its segments.
 type inTable struct {
 	table    *catalog.Snapshot
 	segments []*catalog.Segment

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// commit replaces segments whose vault copies are complete by entries without files.
+// commit archives the segments whose vault copies are complete: their catalog entries no longer refer to disk files.
 func (a *Archiver) commit(ctx context.Context) error {
 	view := a.Engine.Catalog.View()
 	changes := map[catalog.TableID][]change{}
@@ -50,7 +50,7 @@ func archived(view *catalog.State, seg *catalog.Segment, names []string) change 
 	return withoutFiles(seg, from)
 }
 
-// again returns the archived entry for a restored segment, which refers to its original files.
+// again re-archives a restored segment: it returns an entry that refers to the original vault files.
 func again(seg *catalog.Segment, names []string) change {
 	from := *seg.Archived
 	from.Until = time.Time{}

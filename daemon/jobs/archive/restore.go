@@ -28,7 +28,8 @@ func wantedFrom(view *catalog.State, name string, now time.Time) (all []inTable)
 	return all
 }
 
-// restoreAll reads a vault without a lock, so that it also works for write-protected vaults and vaults of a lost cluster.
+// restoreAll restores the requested segments from a vault. It takes no lock, so it also works for write-protected vaults and a
+// lost cluster's vaults.
 func (a *Archiver) restoreAll(ctx context.Context, view *catalog.State, name string, all []inTable) error {
 	v, err := a.Places.Read(ctx, view, name)
 	if err != nil {

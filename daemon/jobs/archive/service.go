@@ -95,13 +95,13 @@ func (a *Archiver) Remove(ctx context.Context, req wire.VaultName) (struct{}, er
 // DefaultFor is the default time for which restored rows stay on disk.
 const DefaultFor = 7 * 24 * time.Hour
 
-// maxFor is the longest time for which rows can be restored.
+// maxFor is the longest time that restored rows can stay on disk.
 const maxFor = 10 * 365 * 24 * time.Hour
 
 // Restore requests a temporary restore of archived rows. If req.Wait is set, it waits until they are on disk.
 func (a *Archiver) Restore(ctx context.Context, req wire.RestoreRows, meter *progress.Meter) (done wire.RestoredRows, err error) {
 	if req.For <= 0 || req.For > maxFor {
-		return done, fault.Errorf(fault.InvalidArgument, "rows cannot be restored for %v", req.For).WithHint("tarn tier restore %s --for 7d", req.Table)
+		return done, fault.Errorf(fault.InvalidArgument, "invalid restore period %v", req.For).WithHint("tarn tier restore %s --for 7d", req.Table)
 	}
 	view, err := a.Engine.Catalog.Read(ctx)
 	if err != nil {
@@ -202,7 +202,7 @@ const (
 	shortly  = 5 * time.Second
 )
 
-// mayCome reports whether any of the named vaults may still deliver rows.
+// mayCome reports whether any of the named vaults is available for a restore.
 func (a *Archiver) mayCome(ctx context.Context, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return a.Obstacle(ctx, name) == "" })
 }
@@ -252,7 +252,7 @@ func (a *Archiver) RestoreSegments(ctx context.Context, segments []*catalog.Segm
 	return done, err
 }
 
-// await waits until segments are on the disks again, and removes them from left.
+// await waits until segments are restored to disk, and removes them from left.
 func (a *Archiver) await(ctx context.Context, left map[catalog.SegmentID]*catalog.Segment, names []string, meter *progress.Meter) error {
 	for _, seg := range left {
 		meter.Expect(seg.LiveRows())
@@ -279,7 +279,7 @@ func (a *Archiver) await(ctx context.Context, left map[catalog.SegmentID]*catalo
 				}
 			}
 			return fault.Errorf(fault.Unavailable, "no rows were restored from vault %s for %v%s", strings.Join(names, " or "), waited, why).
-				WithHint("connect it to a node, and the restore continues automatically; tarn vault list")
+				WithHint("connect the vault to a node, and the restore continues automatically; tarn vault list")
 		}
 	}
 	return nil

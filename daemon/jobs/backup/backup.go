@@ -31,7 +31,7 @@ type Backup struct {
 	Name    string       `json:"name"` // the formatted Time
 	Cluster string       `json:"cluster"`
 	Time    time.Time    `json:"time"`
-	Index   uint64       `json:"index"` // of the catalog
+	Index   uint64       `json:"index"` // catalog log index
 	Tables  []Table      `json:"tables"`
 	Views   []*wire.View `json:"views,omitempty"`
 	Schemas []string     `json:"schemas,omitempty"`
@@ -40,7 +40,7 @@ type Backup struct {
 	Holds  []wire.Hold     `json:"holds,omitempty"`
 }
 
-// Table is a table of a backup, with its segments.
+// Table is a backed-up table with its segments.
 type Table struct {
 	catalog.TableDefinition
 	Version  catalog.Version    `json:"version"`
@@ -104,7 +104,7 @@ func (t Table) files(f func(file catalog.FileHash, of *catalog.Segment, rows int
 	return nil
 }
 
-// baseOf returns the name of a file in a vault, without its folders.
+// baseOf returns a segment's file name in a vault, without folders.
 func baseOf(id catalog.SegmentID) string { return catalog.SegmentFile(id).String() }
 
 // sealed is the stored form of a manifest, with its checksum.

@@ -15,7 +15,7 @@ import (
 // Options configures Create.
 type Options struct {
 	Cluster string          // id of the cluster
-	Now     time.Time       // the name of the backup
+	Now     time.Time       // determines the backup's name
 	Meter   *progress.Meter // may be nil
 	New     bool            // allows an empty directory as the vault
 }
@@ -23,7 +23,7 @@ type Options struct {
 // Done is the result of Create.
 type Done struct {
 	Backup *Backup
-	Files  int // that were copied
+	Files  int // files copied
 	Bytes  int64
 }
 

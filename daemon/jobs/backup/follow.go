@@ -167,7 +167,7 @@ func (f *follower) table(ctx context.Context, t Table) error {
 	return f.commit(ctx, id, t, missing, gone)
 }
 
-// commit adds segments to a table and removes others.
+// commit adds the missing segments to a table, and removes the segments in gone.
 func (f *follower) commit(ctx context.Context, id catalog.TableID, t Table, missing, gone []*catalog.Segment) error {
 	to, err := t.RestoredTable(id)
 	if err != nil {

@@ -94,7 +94,7 @@ func choose(view *catalog.State, b *Backup, choices []Choice, again bool) (table
 	return tables, nil
 }
 
-// operation and detail label the commits that restore a table.
+// operation and detail label restore commits in the table history.
 const operation = "restore"
 
 func (b *Backup) detail() string { return "backup " + b.Name }

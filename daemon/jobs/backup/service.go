@@ -76,7 +76,7 @@ func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wir
 // Prune removes old backups and their unused volumes.
 func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire.PrunedBackups, err error) {
 	if req.Keep <= 0 {
-		return pruned, fault.Errorf(fault.InvalidArgument, "backups cannot be kept for %v", req.Keep).WithHint("tarn backup prune VAULT --keep 30d")
+		return pruned, fault.Errorf(fault.InvalidArgument, "invalid backup retention period %v", req.Keep).WithHint("tarn backup prune VAULT --keep 30d")
 	}
 	v, leave, err := s.open(ctx, req.Vault, false)
 	if err != nil {

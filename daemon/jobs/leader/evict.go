@@ -111,5 +111,5 @@ func (le *Leader) CheckRowLoss(cmd catalog.Command, hint string) (after *catalog
 		return after, nil
 	}
 	return after, fault.Errorf(fault.Conflict, "%d stripes would lose more shards than can be rebuilt: their rows would be lost for good", then-now).
-		WithHint("bring it back online, or wait for the repair to finish (tarn status); to lose these rows: %s --force", hint)
+		WithHint("bring the disk or node back online, or wait for the repair to finish (tarn status); to lose these rows: %s --force", hint)
 }

@@ -9,10 +9,9 @@ import (
 )
 
 const (
-	// handOverTime is how long a stopping leader tries to hand over.
+	// handOverTime is how long a stopping leader tries to transfer its leadership.
 	handOverTime = 2 * time.Second
-	// handOverPause is the time between two attempts of an unfit leader, because
-	// proposals wait during an attempt.
+	// handOverPause is the delay between an unhealthy leader's transfer attempts, because proposals wait during an attempt.
 	handOverPause = 30 * time.Second
 )
 
@@ -27,7 +26,7 @@ func (le *Leader) HandOver() {
 	le.handOverTo(ctx, "", "this node stops")
 }
 
-// othersVote returns the number of voters without this node.
+// othersVote counts the Raft voters other than this node.
 func (le *Leader) othersVote() (others int) {
 	for _, s := range le.Engine.Catalog.Servers() {
 		if s.Voter && s.Node != le.Node {

@@ -37,7 +37,7 @@ func (le *Leader) MembershipJob() job.Job {
 	}
 }
 
-// term is the state of one term as leader.
+// term holds the membership job's state for one Raft term as leader.
 type term struct {
 	*Leader
 	detector *liveness.Detector
@@ -209,8 +209,7 @@ const (
 	maxLag     = 64 // log entries that a node may lag behind the leader and still count as caught up
 )
 
-// lockoutNotice is how long a node that an operator has evicted keeps its replica, so that it
-// learns of it and stops.
+// lockoutNotice is how long an evicted node keeps its catalog replica, so that it learns of its eviction and stops.
 const lockoutNotice = 5 * time.Second
 
 // mustLeave reports whether an evicted node must be cut off from the catalog even if it answers, because it may be compromised.
@@ -218,8 +217,8 @@ func (l *term) mustLeave(n *catalog.Node) bool {
 	return n.LockedOut() && l.Engine.Catalog.Now().Sub(n.Since) > lockoutNotice
 }
 
-// candidates returns the nodes for replica.Voters. A lost node has no replica, unless it
-// answers again: then it needs one to learn that it was evicted, or to open a new epoch.
+// candidates returns the nodes for replica.Voters. A lost node has no replica unless it answers again: it then needs a replica
+// to learn of its eviction, or to open a new epoch.
 func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
 	servers := l.Engine.Catalog.Servers()
 	for _, n := range view.Topology.Nodes() {

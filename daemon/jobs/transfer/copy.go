@@ -26,7 +26,7 @@ type Copier struct {
 
 	Archive bool // the rows will be in vaults only
 
-	Files int // that were copied
+	Files int // files copied
 	Bytes int64
 
 	volume *vault.Volume // nil: none has begun
@@ -150,7 +150,7 @@ type copyOf struct {
 
 func (c copyOf) ReadAt(p []byte, off int64) (int, error) { return c.ReadCopy(c.n, p, off) }
 
-// untilDone reads until ctx ends.
+// untilDone is a reader that fails once ctx is canceled.
 type untilDone struct {
 	ctx context.Context
 	r   io.Reader

@@ -87,7 +87,7 @@ func (f *Fetcher) Fetch(ctx context.Context, s Source) (*catalog.Segment, error)
 	return &f.segments[len(f.segments)-1], nil
 }
 
-// Keep adds an entry for a segment that stays in its vaults.
+// Keep adds a segment to the commit as archived, without copying it from its vaults.
 func (f *Fetcher) Keep(seg *catalog.Segment) error {
 	id, err := f.ingest.NewSegmentID()
 	next := *seg

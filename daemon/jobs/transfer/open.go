@@ -25,7 +25,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
 )
 
-// Places returns the store of a vault. The default is StoreOf; tests substitute their own.
+// Places maps a vault to its storage backend. The default is StoreOf; tests substitute their own.
 type Places func(context.Context, catalog.Vault) (vault.Store, error)
 
 // Open opens and locks a vault by name or location. A shared lock is for read-only use. The caller must call leave to unlock,
@@ -143,7 +143,7 @@ func explained(name string, err error) error {
 	if _, is := errors.AsType[*fault.Error](err); err == nil || is {
 		return err
 	}
-	return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).WithHint("mount it, or make the directory on the node")
+	return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).WithHint("mount the vault, or create the directory on the node")
 }
 
 // OpenPlace is Open for a vault that may not be registered in the catalog.
@@ -210,7 +210,7 @@ func (p Places) Reachable(ctx context.Context, v catalog.Vault) bool {
 	return src.Close() == nil
 }
 
-// ownerName is the object with the id of the cluster whose backups are in a vault.
+// ownerName is the vault object that stores the owning cluster's id.
 const ownerName = "cluster.txt"
 
 // ErrForeign is wrapped by the error of Claim if the vault belongs to another cluster.

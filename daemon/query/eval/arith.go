@@ -60,7 +60,7 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	return out, err
 }
 
-// run computes out with f. An overflow in a live row is an error.
+// run applies the operator f to x and y, row by row. An overflow in a live row is an error.
 func run[T any](a *ArithNode, v *Vec, live Bits, x, y, out []T, xs, ys int, f func(x, y T) (T, bool)) error {
 	for i := range out {
 		r, ok := f(x[i&xs], y[i&ys])
@@ -72,7 +72,7 @@ func run[T any](a *ArithNode, v *Vec, live Bits, x, y, out []T, xs, ys int, f fu
 	return nil
 }
 
-// inDays returns f with results limited to the 32 bits of a date.
+// inDays wraps f to report an overflow if a result does not fit a 32-bit date.
 func inDays(f func(x, y int64) (int64, bool)) func(x, y int64) (int64, bool) {
 	return func(x, y int64) (int64, bool) {
 		r, ok := f(x, y)
@@ -275,7 +275,7 @@ var decimalOps = map[expr.Op]decimalOp{
 	},
 }
 
-// aligned returns op with both operands converted to one scale first.
+// aligned wraps op to convert both operands to the same scale first.
 func aligned(op decimalOp, xscale, yscale, scale int32) decimalOp {
 	if xscale == scale && yscale == scale {
 		return op

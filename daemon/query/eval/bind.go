@@ -104,7 +104,7 @@ func badLiteral(err error) error {
 	return fault.Errorf(fault.InvalidArgument, "%w", err)
 }
 
-// fold computes n now if all operands are constants.
+// fold evaluates n at bind time if all operands are constants (constant folding).
 func fold(n Node, operands ...Node) (Node, error) {
 	for _, o := range operands {
 		if _, ok := o.(*ConstNode); !ok {
@@ -167,8 +167,8 @@ func (b *Binder) operands(op expr.Op, xe, ye *expr.Expr) (x, y Node, err error) 
 	return x, y, err
 }
 
-// literalTypeBeside returns the type of a literal in arithmetic with a value of type t. It is
-// t if t can hold the literal, else the natural type of the literal.
+// literalTypeBeside returns a literal's type when the other operand has type t: t if the literal fits, otherwise the literal's
+// natural type.
 func literalTypeBeside(op expr.Op, lit *expr.Value, t arrow.DataType) (arrow.DataType, error) {
 	switch {
 	case isNull(lit) && (Family(t) == "number" || t.ID() == arrow.DATE32 && op == expr.Sub):

@@ -5,7 +5,7 @@ import mathbits "math/bits"
 // Bits is a set of row numbers with one bit for each row. Bits after the last row are zero.
 type Bits []uint64
 
-// Words returns the length of a Bits for n rows.
+// Words returns the number of 64-bit words in a bitmap for n rows.
 func Words(n int) int { return (n + 63) / 64 }
 
 // NewBits returns an empty set for n rows.

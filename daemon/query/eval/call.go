@@ -54,7 +54,7 @@ func (b *Binder) call(e *expr.Expr) (Node, error) {
 	return fold(n, x)
 }
 
-// functionType returns the type of a function if its argument is the literal NULL.
+// functionType returns a function's result type for a NULL argument.
 func functionType(name string) arrow.DataType {
 	switch name {
 	case "date":
@@ -171,7 +171,7 @@ func (p *datePartNode) of(t time.Time) int64 {
 	return int64(t.Hour())
 }
 
-// daysOf returns the days of x since 1970, or nil if the part cannot be computed from the day.
+// daysOf returns x as days since 1970, or nil if days do not determine the date part.
 func (p *datePartNode) daysOf(x *Vec) []int64 {
 	switch {
 	case p.name == "hour":
@@ -186,8 +186,7 @@ func (p *datePartNode) daysOf(x *Vec) []int64 {
 	return Convert(x.Ints, func(v int64) int64 { return floorDiv(v, day) })
 }
 
-// ofDays returns the part of each day. Many rows often have few distinct days; then each day
-// is computed once.
+// ofDays extracts the date part from each day. If there are few distinct days, each is computed once.
 func (p *datePartNode) ofDays(days []int64) []int64 {
 	ofDay := func(day int64) int64 { return p.of(time.Unix(day*secondsPerDay, 0).UTC()) }
 	lo, hi := RangeOfInts(days)

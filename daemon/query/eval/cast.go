@@ -82,7 +82,7 @@ func castError(x *Vec, i int, t arrow.DataType) error {
 	return fault.Errorf(fault.InvalidArgument, "%.80q of type %s cannot be cast to %s", TextOf(x)(i), schema.TypeText(x.Typ), schema.TypeText(t))
 }
 
-// Alloc allocates n values of the type of v, all zero.
+// Alloc allocates n zero values in v.
 func (v *Vec) Alloc(n int) {
 	switch PhysicalOf(v.Typ) {
 	case PhysicalInt:
@@ -218,7 +218,7 @@ func putDecimal(out *Vec, i int, v decimal128.Num, scale int32) bool {
 	return fitsInt64(v) && putInt(out, i, int64(v.LowBits()))
 }
 
-// putInt stores an integer, and reports whether the type is wide enough.
+// putInt stores an integer, and reports whether it fits out's type.
 func putInt(out *Vec, i int, v int64) bool {
 	out.Ints[i] = v
 	switch out.Typ.ID() {

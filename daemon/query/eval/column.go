@@ -70,7 +70,7 @@ func (g *ColumnBuilder) AppendText(s string) {
 	g.Bytes += 16
 }
 
-// Vec returns the values so far. They are valid until the next append.
+// Vec returns the collected values, which are valid until the next append.
 func (g *ColumnBuilder) Vec() *Vec {
 	out := g.V
 	out.Valid = g.valid

@@ -113,8 +113,7 @@ func compare(op expr.Op, x, y *Vec) *Vec {
 	return out
 }
 
-// SameUnit reports whether the integers of two types have the same unit: both milliseconds, for example, or both plain
-// integers.
+// SameUnit reports whether two types store integers in the same unit, for example both in milliseconds, or both without a unit.
 func SameUnit(x, y arrow.DataType) bool {
 	xf, xs := timeScale(x)
 	yf, ys := timeScale(y)

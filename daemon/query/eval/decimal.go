@@ -92,7 +92,7 @@ func roundedDiv(n, d decimal128.Num) decimal128.Num {
 	return q.Add(decimal128.FromI64(int64(n.Sign())))
 }
 
-// cmpDec compares decimals of two scales.
+// cmpDec compares decimals whose scales may differ.
 func cmpDec(a decimal128.Num, as int32, b decimal128.Num, bs int32) int {
 	if as == bs {
 		return a.Cmp(b)

@@ -116,7 +116,7 @@ func (c *Column) allocFloats(n int) []float64 {
 	return arrow.Float64Traits.CastFromBytes(c.Mem.Allocate(8 * n))
 }
 
-// intScratch holds memory for blocks of integers of which only some rows are needed.
+// intScratch pools buffers for decoding integer blocks when only some rows are needed.
 var intScratch = sync.Pool{New: func() any { return new([]int64) }}
 
 // vecOfColumn decodes the given rows of a stored column, or all rows if rows is nil.
@@ -164,7 +164,7 @@ func readText(c *Column, rows []int32) []string {
 	return stringsOf(text.Read(rows))
 }
 
-// valuesOf returns the strings of codes.
+// valuesOf looks up dictionary codes in s.
 func valuesOf(s codec.Strings, codes []int64) []string {
 	out := make([]string, len(codes))
 	for i, code := range codes {
@@ -190,7 +190,7 @@ func DictionaryOf(c *Column) (values *Vec, codes *codec.Ints) {
 	return c.values, c.codes
 }
 
-// CodesOf returns the codes of DictionaryOf without decoding the values. It sets c.Distinct.
+// CodesOf returns a column's dictionary codes without decoding the dictionary. It sets c.Distinct.
 func CodesOf(c *Column) *codec.Ints {
 	if c.codes != nil || c.Enc == nil || c.Enc.Floats() != nil {
 		return c.codes
@@ -222,7 +222,7 @@ func CodesOf(c *Column) *codec.Ints {
 	return c.codes
 }
 
-// dictionary decodes the values of the codes.
+// dictionary decodes the column's dictionary.
 func (c *Column) dictionary() *Vec {
 	if c.Shared != nil {
 		return SharedValues(c.Typ, c.Shared, c.Numbers)
@@ -286,7 +286,7 @@ func arrayOfVec(v *Vec) arrow.Array {
 	return nil
 }
 
-// narrowed returns integers with width bytes each.
+// narrowed packs integers into a buffer, using width bytes per value.
 func narrowed(ints []int64, width int) *memory.Buffer {
 	b := memory.NewResizableBuffer(Mem)
 	b.Resize(width * len(ints))

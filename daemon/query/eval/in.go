@@ -24,7 +24,7 @@ func newInNode(x Node) *inNode {
 	return &inNode{x: x, ints: map[int64]struct{}{}, uints: map[uint64]struct{}{}, decs: map[decimal128.Num]struct{}{}, strs: map[string]struct{}{}}
 }
 
-// add adds a value to the list. It has the type of x.
+// add adds a value to the IN list. The value must have the operand's type.
 func (in *inNode) add(v *Vec) {
 	in.keys = append(in.keys, keyOf(v, 0))
 	switch PhysicalOf(v.Typ) {

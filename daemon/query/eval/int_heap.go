@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// RowValue is a value and the number of its row.
+// RowValue is a value with its row number.
 type RowValue struct {
 	V   int64
 	Row int32
@@ -46,7 +46,7 @@ func (h *IntHeap) Offer(v RowValue, n int) {
 	}
 }
 
-// Rows returns the rows of the values in ascending order.
+// Rows returns the heap's row numbers in ascending order.
 func (h *IntHeap) Rows() []int32 {
 	out := Convert(h.Values, func(r RowValue) int32 { return r.Row })
 	slices.Sort(out)

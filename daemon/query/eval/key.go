@@ -14,7 +14,7 @@ import (
 
 // A key is an order-preserving byte encoding of a value, in the format of index.AppendKey.
 
-// appendKey appends the key of v at index i, which is not null.
+// appendKey appends the index key for row i of v, which must not be null.
 func appendKey(dst []byte, v *Vec, i int) []byte {
 	switch PhysicalOf(v.Typ) {
 	case PhysicalInt:
@@ -37,8 +37,7 @@ func appendKey(dst []byte, v *Vec, i int) []byte {
 
 func keyOf(v *Vec, i int) []byte { return appendKey([]byte{}, v, i) }
 
-// VecOfKeys returns the values of keys of type t. It reports false if a key has the wrong
-// length.
+// VecOfKeys decodes index keys as type t. It returns false if a key has the wrong length.
 func VecOfKeys(t arrow.DataType, keys [][]byte) (*Vec, bool) {
 	v := &Vec{Typ: t, N: len(keys)}
 	v.Alloc(len(keys))
@@ -88,7 +87,7 @@ func PrefixOfKey(t arrow.DataType, key []byte) (prefix int64, ok bool) {
 // float, the key as an unsigned and the rank as a signed integer.
 func floatRankOfKey(k uint64) uint64 { return k ^ 1<<63 }
 
-// KeyWidth returns the length of keys of type t in bytes, or -1 if it varies.
+// KeyWidth returns the index key width for type t in bytes, or -1 if it varies.
 func KeyWidth(t arrow.DataType) int {
 	switch PhysicalOf(t) {
 	case PhysicalDec:
@@ -136,7 +135,7 @@ func AppendSortKey(dst []byte, v *Vec, i int, desc, nullsFirst bool) []byte {
 	return dst
 }
 
-// appendTerminated appends s with each byte 00 as 00 ff, and then 00 00.
+// appendTerminated appends s, escaping byte 00 as 00 ff, and then the terminator 00 00.
 func appendTerminated(dst []byte, s string) []byte {
 	for {
 		i := strings.IndexByte(s, 0)
@@ -149,7 +148,7 @@ func appendTerminated(dst []byte, s string) []byte {
 	return append(append(dst, s...), 0, 0)
 }
 
-// PrefixOfDec returns the unscaled value, limited to the range of int64.
+// PrefixOfDec returns a decimal's sort prefix: its unscaled value, clamped to int64.
 func PrefixOfDec(d decimal128.Num) int64 {
 	switch {
 	case fitsInt64(d):

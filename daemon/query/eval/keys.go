@@ -65,7 +65,7 @@ func hashInt(v int64) uint64 {
 	return (h ^ h>>32) * 0xd6e8feb86659fd93
 }
 
-// Number returns the number of v, and whether v is new.
+// Number returns v's sequence number in the table, and whether v was just added.
 func (t *IntKeys) Number(v int64) (n int32, fresh bool) {
 	if at := uint64(v) - uint64(t.base); at < uint64(len(t.direct)) {
 		if k := t.direct[at]; k != 0 {
@@ -89,7 +89,7 @@ func (t *IntKeys) Reserve(values []int64) {
 	}
 }
 
-// NumberAll sets out to the number of each value, adding new values.
+// NumberAll sets out to each value's sequence number, adding new values.
 func (t *IntKeys) NumberAll(out []int32, values []int64) {
 	t.Reserve(values)
 	for i, v := range values {
@@ -101,8 +101,7 @@ func (t *IntKeys) NumberAll(out []int32, values []int64) {
 	}
 }
 
-// makeDirect switches to the array if the keys and v are close enough together. It reports
-// whether they are.
+// makeDirect switches to a directly indexed array if the keys and v are dense enough, and reports whether it did.
 func (t *IntKeys) makeDirect(v int64) bool {
 	lo, hi := RangeOfInts(t.Keys)
 	lo = min(lo, v)
@@ -129,7 +128,7 @@ func (t *IntKeys) makeDirect(v int64) bool {
 	return true
 }
 
-// search is Number for a value outside the range of the array.
+// search is Number for a value that the directly indexed array does not cover.
 func (t *IntKeys) search(v int64) (n int32, fresh bool) {
 	if n := len(t.Keys); n >= minDirectKeys && (t.direct != nil || 2*(n+1) >= len(t.table)) {
 		if t.makeDirect(v) {
@@ -161,7 +160,7 @@ func (t *IntKeys) search(v int64) (n int32, fresh bool) {
 	}
 }
 
-// Bytes returns the memory use of the table.
+// Bytes returns the hash table's memory use.
 func (t *IntKeys) Bytes() int64 {
 	return 4*int64(len(t.table)+len(t.direct)) + 8*int64(cap(t.Keys))
 }
@@ -178,7 +177,7 @@ type TextKeys struct {
 
 const keyChunkBytes = 64 << 10
 
-// Number returns the number of v, and whether v is new.
+// Number returns v's sequence number in the table, and whether v was just added.
 func (t *TextKeys) Number(v string) (n int32, fresh bool) {
 	if t.grow(len(t.Keys) + 1) {
 		for i, h := range t.hashes {
@@ -201,7 +200,7 @@ func (t *TextKeys) Number(v string) (n int32, fresh bool) {
 	}
 }
 
-// store copies v into the memory of the table.
+// store copies v into the hash table's memory.
 func (t *TextKeys) store(v string) string {
 	if len(v) > cap(t.chunk)-len(t.chunk) {
 		size := min(keyChunkBytes, max(256, int(t.held))) // small tables stay small
@@ -217,7 +216,7 @@ func (t *TextKeys) store(v string) string {
 	return ViewString(t.chunk[start:len(t.chunk):len(t.chunk)])
 }
 
-// Bytes returns the memory use of the table.
+// Bytes returns the hash table's memory use.
 func (t *TextKeys) Bytes() int64 {
 	return 4*int64(len(t.table)) + 16*int64(cap(t.Keys)) + 4*int64(cap(t.hashes)) + t.held
 }

@@ -113,7 +113,7 @@ func (p Pattern) match(s string) bool {
 	return true
 }
 
-// take removes the prefix of text that s matches.
+// take matches s at the start of text, and returns the remaining text.
 func (s PatternPart) take(text string) (rest string, ok bool) {
 	if s.Wild == 0 {
 		return strings.CutPrefix(text, s.Text)
@@ -159,7 +159,7 @@ func (l *LikeNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	return boolVec(x.N, Fill(x.N, func(i int) bool { return l.matches(x.Strs[i]) }), x.Valid), nil
 }
 
-// pred is the range of strings that start with the prefix of the pattern.
+// pred returns an index predicate for the strings that start with the pattern's literal prefix.
 func (l *LikeNode) pred() *index.Pred {
 	col, ok := l.X.(*ColNode)
 	prefix := l.Pattern.prefix()

@@ -184,7 +184,7 @@ func (p *domainValue) setFloor(q *big.Int, exact bool) {
 	}
 }
 
-// setOutside sets the relation of a value that is outside of the domain.
+// setOutside records whether a literal that is out of range is below or above all values of the type.
 func (p *domainValue) setOutside(q *big.Int, inside bool) {
 	switch {
 	case inside:
@@ -235,7 +235,7 @@ func numberType(lit *expr.Value) (arrow.DataType, error) {
 	return DecimalType(precision, scale), nil
 }
 
-// errLongNumber returns the error for a number that only a float could hold, rounded.
+// errLongNumber returns the error for a number literal with too many digits for a decimal.
 func errLongNumber(text string) error {
 	return fault.Errorf(fault.InvalidArgument, "%.60s exceeds the maximum decimal precision of %d digits", text, MaxDigits).
 		WithHint("write it with an exponent, such as 1.5e40, to mean a float64")

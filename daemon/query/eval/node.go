@@ -107,8 +107,7 @@ func (b *Batch) Chunks(size int) iter.Seq[*Batch] {
 	}
 }
 
-// ArrayOf returns the values of n over b as an Arrow array. The array of a plain column is not
-// copied.
+// ArrayOf evaluates n on b and returns an Arrow array. A plain column's array is not copied.
 func ArrayOf(n Node, b *Batch) (arrow.Array, error) {
 	if c, ok := n.(*ColNode); ok {
 		return b.Array(c.Slot), nil
@@ -120,7 +119,7 @@ func ArrayOf(n Node, b *Batch) (arrow.Array, error) {
 	return v.Array(), nil
 }
 
-// ColNode is a column of the batch.
+// ColNode is a column reference.
 type ColNode struct {
 	T     arrow.DataType
 	Slot  int

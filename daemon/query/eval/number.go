@@ -13,13 +13,13 @@ type Number struct {
 	plain  bool // written without an exponent
 }
 
-// Limits of a literal, because long ones would take much time and memory.
+// Size limits for number literals, which bound parsing time and memory.
 const (
 	maxNumberText = 1000
 	maxExponent   = 10_000
 )
 
-// ParseNumber parses a number such as -1.50 or 2e10. It reports whether text is one.
+// ParseNumber parses a number such as -1.50 or 2e10. It reports whether text is a number.
 func ParseNumber(text string) (Number, bool) {
 	n := Number{Digits: new(big.Int), plain: true}
 	if len(text) > maxNumberText {

@@ -42,7 +42,7 @@ func parseTimeOfDay(text string) (instant, error) {
 	return instant{}, fmt.Errorf("%q is not a time of day such as 15:04:05.999", text)
 }
 
-// parseDuration parses a duration in the form of Go, such as 1h30m or 250ms.
+// parseDuration parses a duration in Go syntax, such as 1h30m or 250ms.
 func parseDuration(text string) (instant, error) {
 	d, err := time.ParseDuration(strings.TrimSpace(text))
 	if err != nil {
@@ -63,7 +63,7 @@ func parseInstant(t arrow.DataType, text string) (instant, error) {
 	return parseTimestamp(text)
 }
 
-// number returns an exact number of seconds.
+// number returns the instant as an exact number of seconds.
 func (at instant) number() Number {
 	n, _ := ParseNumber(fmt.Sprintf("%d", at.sec))
 	n.Digits.Mul(n.Digits, bigBillion).Add(n.Digits, bigInt(at.nsec))
@@ -71,7 +71,7 @@ func (at instant) number() Number {
 	return n
 }
 
-// instantIn returns the point in time of the integer v in type t.
+// instantIn converts v, a value of the temporal type t, to an instant.
 func instantIn(t arrow.DataType, v int64) instant {
 	if t.ID() == arrow.DATE32 {
 		return instant{sec: v * secondsPerDay}
@@ -82,7 +82,7 @@ func instantIn(t arrow.DataType, v int64) instant {
 	return instant{sec, (v - sec*per) * (1e9 / per)}
 }
 
-// perSecond returns how many units a second has.
+// perSecond returns the number of time units per second.
 func perSecond(u arrow.TimeUnit) int64 {
 	return [...]int64{arrow.Second: 1, arrow.Millisecond: 1e3, arrow.Microsecond: 1e6, arrow.Nanosecond: 1e9}[u]
 }

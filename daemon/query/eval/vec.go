@@ -91,7 +91,7 @@ func (v *Vec) Narrow() []int64 {
 	return v.Small
 }
 
-// rowBits returns Valid or Bools of v with a bit for each row, also for a constant.
+// rowBits expands b, which is v.Valid or v.Bools, to one bit per row if v is a constant.
 func (v *Vec) rowBits(b Bits) Bits {
 	if b == nil || !v.One {
 		return b
@@ -129,7 +129,7 @@ func Nulls(t arrow.DataType, n int) *Vec {
 	return v
 }
 
-// boolVec returns a boolean of n rows. A nil valid means no nulls.
+// boolVec returns a boolean vector with n rows. A nil valid means no nulls.
 func boolVec(n int, truth, valid Bits) *Vec {
 	return &Vec{Typ: arrow.FixedWidthTypes.Boolean, N: n, Bools: Intersect(valid, truth), Valid: valid}
 }
@@ -324,7 +324,7 @@ func (v *Vec) Array() arrow.Array {
 	return b.NewArray()
 }
 
-// narrow appends the integers of v as T.
+// narrow appends v's integers, converted to the narrower type T.
 func narrow[T ~int8 | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32](v *Vec, appendValue func(T), appendBit func(bool)) {
 	for i, x := range v.Ints {
 		if v.Null(i) {
@@ -345,7 +345,7 @@ func appendAll[T any](v *Vec, values []T, appendValue func(T), appendNull func()
 	}
 }
 
-// Expand returns v with a value for each row, also if it is a constant.
+// Expand converts a constant to a vector with one value per row. Other vectors are unchanged.
 func (v *Vec) Expand() *Vec {
 	if !v.One {
 		return v

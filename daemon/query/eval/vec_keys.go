@@ -9,8 +9,8 @@ type VecKeys struct {
 	n     int      // values, with null
 }
 
-// Number sets out to the number of each row of v, which must not be a constant. It calls fresh
-// for the first row of each new value, after it has set the number.
+// Number sets out to the sequence number of each row's value; v must not be a constant. It calls fresh for the first row with
+// each new value, after setting that row's number.
 func (t *VecKeys) Number(out []int32, v *Vec, fresh func(row int)) {
 	switch PhysicalOf(v.Typ) {
 	case PhysicalInt:
@@ -61,7 +61,7 @@ func numberValues[K comparable](t *VecKeys, out []int32, number func(K) (int32, 
 	}
 }
 
-// sortKeys returns a text for each of n rows. Equal values have equal texts.
+// sortKeys encodes each of n rows as a string. Equal values have equal strings.
 func sortKeys(v *Vec, n int) []string {
 	var arena []byte
 	ends := make([]int, n)
@@ -88,5 +88,5 @@ func (t *VecKeys) Text(number int32) string {
 	return t.texts.Keys[number]
 }
 
-// Bytes returns the memory use of the table.
+// Bytes returns the hash table's memory use.
 func (t *VecKeys) Bytes() int64 { return t.ints.Bytes() + t.texts.Bytes() }

@@ -31,7 +31,7 @@ func (w Wide) Plus(v Wide) Wide {
 	return Wide{lo, mid, w.Hi + v.Hi + int64(c)}
 }
 
-// Text returns the 24 bytes of w, little-endian, as nodes exchange them.
+// Text encodes w as 24 little-endian bytes, for transfer between nodes.
 func (w Wide) Text() string {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 24), w.Lo)
 	b = binary.LittleEndian.AppendUint64(b, w.Mid)

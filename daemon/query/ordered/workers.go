@@ -54,7 +54,7 @@ type Workers[T any, R Sized] struct {
 	group   sync.WaitGroup
 }
 
-// pulled is the next item of the sequence of tasks.
+// pulled is an item from the task iterator.
 type pulled[T any] struct {
 	task T
 	err  error
@@ -152,7 +152,7 @@ func (p *Workers[T, R]) mayStillBegin() bool {
 	return p.mayBegin()
 }
 
-// idle reports whether there is neither a running task nor a result that was not processed.
+// idle reports whether no task is running and no result is waiting for the consumer.
 func (p *Workers[T, R]) idle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,8 +163,7 @@ func (p *Workers[T, R]) idle() bool {
 // a result, another worker is started.
 const wakeTime = 50 * time.Microsecond
 
-// release frees a result that the consumer has processed. long means that this took more than
-// wakeTime.
+// release frees a result that the consumer has processed. long means that processing took more than wakeTime.
 func (p *Workers[T, R]) release(ctx context.Context, j *job[T, R], bytes int64, long bool) {
 	p.Budget.Hold(-bytes)
 	p.mu.Lock()
@@ -276,7 +275,7 @@ func (p *Workers[T, R]) jobOf(t pulled[T]) *job[T, R] {
 	return j
 }
 
-// take returns the next item of the sequence.
+// take returns the task iterator's next item.
 func (p *Workers[T, R]) take() (t pulled[T]) {
 	if p.peeked != nil {
 		t = *p.peeked

@@ -55,13 +55,13 @@ const (
 	maxTaskBytes = 64 << 20
 )
 
-// Reserves in addition to the limit, as divisors of it. Ordinary queries cannot use them.
+// Extra memory beyond the limit, as limit/N. Ordinary queries cannot use these reserves.
 const (
 	smallPart   = 16 // for small queries
 	suspectPart = 8  // for suspects
 )
 
-// suspectTaskBytes is TaskBytes for suspects.
+// suspectTaskBytes is TaskBytes for queries that may have crashed a node.
 const suspectTaskBytes = 8 << 20
 
 // NewPool returns a pool with a memory limit in bytes, and the number of tasks that may run at

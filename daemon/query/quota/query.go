@@ -85,7 +85,7 @@ func (q *Query) Canceled() func() bool {
 	}
 }
 
-// Hold accounts for memory that is already allocated, or releases it if bytes is negative. It cannot fail, but no task starts
+// Hold accounts for memory that is already allocated, or releases it if bytes is negative. Hold cannot fail, but no task starts
 // while the pool is full.
 func (q *Query) Hold(bytes int64) {
 	q.pool.lend(bytes)
@@ -220,8 +220,7 @@ func (q *Query) waitForMemory(ctx context.Context, idle func() bool) error {
 	}
 }
 
-// memoryFreed returns nil if there is memory for a task. Otherwise it returns a channel that is
-// closed when some is released.
+// memoryFreed returns nil if there is memory for a task. Otherwise it returns a channel that is closed when memory is released.
 func (q *Query) memoryFreed(evict bool) <-chan struct{} {
 	p := q.pool
 	p.mu.Lock()

@@ -55,7 +55,7 @@ func (q *queue) open(user string, small bool) *flow {
 	return f
 }
 
-// close ends a query of f.
+// close unregisters a query from its flow.
 func (q *queue) close(f *flow) {
 	f.queries--
 	if f.queries == 0 {

@@ -39,8 +39,8 @@ type (
 	}
 )
 
-// reusable is an aggregate that shares no memory with a block and can be used again for the
-// next one. All aggregates of vectorized aggregation are reusable.
+// reusable is an aggregate state that shares no memory with its block, so the next block can reuse it. Vectorized aggregation
+// uses only such states.
 type reusable interface {
 	aggregate
 	empty() // removes all groups, but keeps the memory
@@ -125,7 +125,7 @@ func aggregateType(e *expr.Expr, t arrow.DataType) arrow.DataType {
 	return arrow.PrimitiveTypes.Int64
 }
 
-// new returns an empty state.
+// new returns an empty aggregate state.
 func (s *aggSpec) new() aggregate {
 	switch s.op {
 	case expr.Count:
@@ -158,8 +158,7 @@ func groupAt(groups []int32, i int) int32 {
 	return groups[i]
 }
 
-// each calls f for the rows of v that are not null, with their group and the index of their
-// value.
+// each calls f for each non-null row of v, with the row's group and value index.
 func each(groups []int32, n int, v *eval.Vec, f func(group int32, i int)) {
 	step := v.Step()
 	for i := range n {

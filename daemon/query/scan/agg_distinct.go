@@ -109,7 +109,7 @@ func (d *distinct[T]) add(groups []int32, n int, v *eval.Vec) {
 	each(groups, n, v, func(g int32, i int) { d.account(g, func(set keySet[T]) { set.put(values[i]) }) })
 }
 
-// account applies change to the set of a group, and updates the memory count.
+// account applies change to a group's value set, and updates the memory accounting.
 func (d *distinct[T]) account(g int32, change func(keySet[T])) {
 	set := d.sets[g]
 	before := set.Bytes()

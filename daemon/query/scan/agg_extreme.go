@@ -148,8 +148,7 @@ func (e *extreme[T]) improves(g int32, v T) bool {
 	return !e.has[g] || e.order(v, e.best[g])*e.sign > 0
 }
 
-// merge copies the values that it keeps, because strings of from may share memory with a
-// block.
+// merge merges another state, copying strings because they may share memory with a block.
 func (e *extreme[T]) merge(into []int32, from aggregate) {
 	o := from.(*extreme[T])
 	for i, v := range o.best {

@@ -185,7 +185,7 @@ func tenTo(digits int32) (int64, bool) {
 	return int64(eval.Pow10[digits].LowBits()), true
 }
 
-// index returns the number of a register from its reference.
+// index converts an operand reference (see intOp) to a register number.
 func (r *registers) index(reg int) int {
 	if reg < 0 {
 		return ^reg
@@ -260,7 +260,7 @@ func absolute(v int64) uint64 {
 	return uint64(v)
 }
 
-// sumsFit reports whether a sum of the given number of values always fits 64 bits.
+// sumsFit reports whether summing this many values from the range always fits 64 bits.
 func (s valueSpan) sumsFit(rows int) bool {
 	hi, lo := mathbits.Mul64(s.magnitude(), uint64(rows))
 	return hi == 0 && lo < 1<<63

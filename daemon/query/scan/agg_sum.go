@@ -136,7 +136,7 @@ func wholeInts(v *eval.Vec) []int64 {
 	return v.Small
 }
 
-// addInts adds a value for each row.
+// addInts adds each row's integer to its group's sum.
 func (s *exactSum) addInts(groups []int32, values []int64) {
 	if groups == nil {
 		s.plusWide(0, eval.SumOfInts(values))

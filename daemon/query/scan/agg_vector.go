@@ -137,7 +137,7 @@ func (t *vectorAggPlan) add(a *aggSpec) bool {
 	return true
 }
 
-// vectorAgg is the state for one block. It is reused for other blocks.
+// vectorAgg is the vectorized aggregation state for one block. It is reused across blocks.
 type vectorAgg struct {
 	keys      []vectorAggKey
 	codeCount int         // number of possible codes; 1 without keys
@@ -166,7 +166,7 @@ type vectorAgg struct {
 	scratchMask    kern.Mask // see eachCode
 }
 
-// vectorAggState is the result for one input, by code.
+// vectorAggState holds the aggregates of one input expression, indexed by group code.
 type vectorAggState struct {
 	hasNulls   bool    // in this block
 	counts     []int64 // rows that are not null; only if hasNulls
@@ -174,7 +174,7 @@ type vectorAggState struct {
 	mins, maxs []int64
 }
 
-// maxCodes is the largest number of combined codes.
+// maxCodes limits the GROUP BY key combinations in vectorized aggregation.
 const maxCodes = 1 << 16
 
 // Limits on the memory that a worker retains between blocks.
@@ -248,8 +248,8 @@ func (t *vectorAgg) begin(plan *vectorAggPlan, b *eval.Batch) (ok bool) {
 	return true
 }
 
-// pickJointInput selects an input whose sum can be computed together with the count of rows.
-// This saves a pass if there are too many codes for masks.
+// pickJointInput selects an input whose sum can be computed in the same pass as the row count. This helps if there are too many
+// group codes for masks.
 func (t *vectorAgg) pickJointInput(plan *vectorAggPlan) {
 	t.jointInput = -1
 	for i := range plan.inputs {
@@ -261,7 +261,7 @@ func (t *vectorAgg) pickJointInput(plan *vectorAggPlan) {
 	}
 }
 
-// splitJoint splits jointCountSums into rowCounts and sums.
+// splitJoint unpacks the combined counts and sums into rowCounts and sums.
 func (t *vectorAgg) splitJoint() {
 	if t.jointInput < 0 {
 		return
@@ -325,7 +325,7 @@ func (t *vectorAgg) reset() {
 	t.splitMask = nil
 }
 
-// addVector adds the rows of m, the mask of vector k.
+// addVector aggregates the rows that mask m selects in vector k.
 func (t *vectorAgg) addVector(plan *vectorAggPlan, b *eval.Batch, m *kern.Mask, k int) {
 	if plan.onlySums && *m == eval.FullMask && t.addSums(plan, b, k) {
 		return
@@ -387,7 +387,7 @@ func (t *vectorAgg) addSums(plan *vectorAggPlan, b *eval.Batch, k int) bool {
 	return true
 }
 
-// makeCodeMasks splits m into a mask for each code, if there are few codes.
+// makeCodeMasks splits m into one mask per group code, if there are few codes.
 func (t *vectorAgg) makeCodeMasks(m *kern.Mask) {
 	t.splitMask = m
 	switch {
@@ -402,7 +402,7 @@ func (t *vectorAgg) makeCodeMasks(m *kern.Mask) {
 	}
 }
 
-// eachCode calls f for each code that has rows in m, which is splitMask or a subset of it.
+// eachCode calls f for each group code with rows in m, which must be a subset of splitMask.
 func (t *vectorAgg) eachCode(m *kern.Mask, f func(code int, rows *kern.Mask)) {
 	for c := range t.codeCount {
 		rows := &t.codeMasks[c]
@@ -445,7 +445,7 @@ func (t *vectorAgg) bound(into *vectorAggState, v *[kern.Vector]int64, m *kern.M
 	})
 }
 
-// finish returns the codes that have rows as groups.
+// finish returns the block's partial aggregation: one group per code that has rows.
 func (t *vectorAgg) finish(p *Plan, masks []kern.Mask) *partial {
 	part := p.blockPartial()
 	codes := t.listPresentCodes()

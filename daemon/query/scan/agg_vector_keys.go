@@ -67,7 +67,7 @@ func (k *vectorAggKey) read(dst *[kern.Vector]uint16, n int) {
 	}
 }
 
-// readCodes sets rowCodes for vector k.
+// readCodes computes each row's group code in vector k.
 func (t *vectorAgg) readCodes(k int) {
 	t.keys[0].read(&t.rowCodes, k)
 	for i := range t.keys[1:] {
@@ -77,7 +77,7 @@ func (t *vectorAgg) readCodes(k int) {
 	}
 }
 
-// listPresentCodes sets presentCodes.
+// listPresentCodes lists the group codes that have rows, in presentCodes.
 func (t *vectorAgg) listPresentCodes() []int32 {
 	t.presentCodes = t.presentCodes[:0]
 	for c, n := range t.rowCounts[:t.codeCount] {
@@ -88,8 +88,7 @@ func (t *vectorAgg) listPresentCodes() []int32 {
 	return t.presentCodes
 }
 
-// inFirstSeenOrder returns the present codes in the order of their first row. It reads the
-// codes again, until it has seen all of them.
+// inFirstSeenOrder sorts the block's group codes by first appearance. It rereads the rows until it has seen every code.
 func (t *vectorAgg) inFirstSeenOrder(present []int32, masks []kern.Mask) []int32 {
 	t.notYetSeen = resized(t.notYetSeen, eval.Words(t.codeCount))
 	clear(t.notYetSeen)
@@ -111,7 +110,7 @@ func (t *vectorAgg) inFirstSeenOrder(present []int32, masks []kern.Mask) []int32
 	return t.firstSeenOrder
 }
 
-// noteFirstSeen appends the codes of a vector that were not seen yet.
+// noteFirstSeen records the group codes that first appear in the current vector.
 func (t *vectorAgg) noteFirstSeen(m *kern.Mask) {
 	found := *m
 	kern.InAnd(&found, t.rowCodes[:], 16, 0, t.notYetSeen)
@@ -173,7 +172,7 @@ func (t *vectorAgg) splitCodes(codes []int32) [][]int32 {
 	return t.codesByKey[:last]
 }
 
-// valuesOf sets v to the values of codes.
+// valuesOf decodes group codes into key values in v.
 func (k *vectorAggKey) valuesOf(v *eval.Vec, codes []int32) {
 	ints := v.Ints[:0]
 	*v = eval.Vec{Typ: k.column.Typ, N: len(codes)}

@@ -73,7 +73,7 @@ func valueDirectory(ctx context.Context, p *Plan, r *format.Reader, col *eval.Co
 	return r.Values(ctx, col.Field)
 }
 
-// countedColumn returns the only column of a query that a value directory may answer.
+// countedColumn returns the query's only column, if a value directory may answer the query.
 func countedColumn(p *Plan) (*eval.ColNode, bool) {
 	if !p.grouped || p.opts.NoPrune || len(p.keys) > 1 {
 		return nil, false
@@ -173,7 +173,7 @@ func passingValues(p *Plan, col *eval.ColNode, groups *eval.Vec, counts []int64)
 	return groups.Take(rows), eval.Gather(counts, rows), true
 }
 
-// partialOfCounts returns the groups of a segment that has counts[i] rows with value i.
+// partialOfCounts returns the partial aggregation for a segment that has counts[i] rows with value i.
 func partialOfCounts(p *Plan, groups *eval.Vec, counts []int64) *partial {
 	part := p.newPartial()
 	if len(p.keys) > 0 {
@@ -205,8 +205,8 @@ func groupPerValue(p *Plan, n int) []int32 {
 	return firstRows(n)
 }
 
-// groupsOfValues returns the values of a directory and their numbers of rows, in the order of
-// their first row in the segment. Null is one of the values.
+// groupsOfValues returns a value directory's values and row counts, in order of first appearance in the segment. Null counts as
+// a value.
 func groupsOfValues(t arrow.DataType, values *index.Values) (*eval.Vec, []int64, error) {
 	n := values.Len()
 	if values.Nulls() > 0 {

@@ -40,7 +40,7 @@ func (p *blockResult) nthOf(row int32) int32 {
 	return p.nths[row]
 }
 
-// partial is a set of groups with the state of each aggregate.
+// partial is a partial aggregation: a set of groups with their aggregate states.
 type partial struct {
 	groups *groups
 	aggs   []aggregate
@@ -49,7 +49,7 @@ type partial struct {
 	pool   *sync.Pool  // for reuse after release; nil: not reused
 }
 
-// asResult returns the block result with the groups of p. It is valid until p is released.
+// asResult wraps p as a block result, which is valid until p is released.
 func (p *partial) asResult() *blockResult {
 	p.result = blockResult{part: p, bytes: p.Bytes()}
 	return &p.result
@@ -162,7 +162,7 @@ func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *k
 	return out, err
 }
 
-// arrayBytes returns the length of the buffers of a.
+// arrayBytes returns the total buffer size of an array.
 func arrayBytes(a arrow.Array) int64 {
 	n := int64(0)
 	var walk func(arrow.ArrayData)

@@ -329,7 +329,7 @@ func (z *blockZones) of(field int32) (index.Zone, bool) {
 	return z.older.zone(field, zone), err == nil
 }
 
-// read reads the columns that are needed up to a step and were not read yet.
+// read reads the missing columns that the query needs up to the given step.
 func (p *Plan) read(ctx context.Context, t task, s *selection, upTo step) error {
 	return p.readSlots(ctx, t, s, func(slot int) bool { return p.inputs[slot].step <= upTo })
 }

@@ -105,8 +105,7 @@ func (c *compiler) where(e *expr.Expr) error {
 	return nil
 }
 
-// selectList resolves the output columns. An empty list means every column, or every key of
-// the groups.
+// selectList resolves the output columns. An empty list means all columns, or all GROUP BY keys.
 func (c *compiler) selectList(q *expr.Query) error {
 	list := q.Select
 	if len(list) == 0 && len(q.GroupBy) > 0 {

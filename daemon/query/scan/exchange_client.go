@@ -89,7 +89,7 @@ type suspectTurn struct {
 	leave func() // nil until the turn is acquired
 }
 
-// wait blocks until the query has the turn.
+// wait blocks until the query has exclusive use of the pool for suspects.
 func (t *suspectTurn) wait(ctx context.Context) (err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -105,7 +105,7 @@ func (t *suspectTurn) end() {
 	}
 }
 
-// asSuspect returns a copy of p that runs within the limits of the pool for suspects.
+// asSuspect returns a copy of p that runs in the small pool for queries that may have crashed a node.
 func asSuspect(p *Plan) *Plan {
 	s := *p
 	s.opts.Pool = p.opts.Pool.Suspects()
@@ -136,7 +136,7 @@ func canRetryElsewhere(err error) bool {
 	return true
 }
 
-// attempt gets the rest of the fragment from the current node.
+// attempt fetches the fragment's remaining result from the current node.
 func (c *remoteFragment) attempt(ctx context.Context) error {
 	base := c.done.nth
 	again := &replay{want: &c.done.rows, left: c.done.rows.rows}
@@ -261,7 +261,7 @@ func (d *delivered) add(it *chunk, bySegment bool) {
 	d.rows.add(it, it.rows())
 }
 
-// discardGroups removes the groups of a node that has failed.
+// discardGroups drops the groups buffered from a failed node.
 func (c *remoteFragment) discardGroups() {
 	for _, it := range c.kept {
 		c.budget.Take(-it.weight, forGroups)
@@ -295,10 +295,10 @@ func (c *remoteFragment) hold(bytes int64) {
 	c.mu.Unlock()
 }
 
-// release frees the memory of chunks that were not taken.
+// release frees the memory of unconsumed chunks.
 func (c *remoteFragment) release() { c.hold(-c.held) }
 
-// peek returns the next chunk, or nil after the last one.
+// peek returns the next chunk without consuming it, or nil at the end.
 func (c *remoteFragment) peek(ctx context.Context) (*chunk, error) {
 	if c.next != nil {
 		return c.next, nil
@@ -339,7 +339,7 @@ type replay struct {
 	left int64
 }
 
-// cut removes the rows that were delivered before from a chunk.
+// cut removes already delivered rows from a chunk.
 func (r *replay) cut(it *chunk) error {
 	if r.left == 0 {
 		return nil
@@ -366,7 +366,7 @@ func (r *replay) cut(it *chunk) error {
 	return nil
 }
 
-// errDiffers ends the scan. Different rows mean a bug, and a third node could not show which
+// errDiffers ends a scan whose failover node returned different rows. That is a bug, and a third node could not show which
 // result is right.
 var errDiffers = errors.New("the rows differ")
 

@@ -25,10 +25,10 @@ type Fragment struct {
 	request []byte // the bytes of the request
 }
 
-// Yield is the kind of result of a fragment.
+// Yield is a scan fragment's result kind.
 type Yield string
 
-// The kinds of results. They are part of the protocol between nodes: never change one.
+// Result kinds. Their values are part of the protocol between nodes and must not change.
 const (
 	YieldRows   Yield = "rows"   // result rows in table order, at most LIMIT + OFFSET
 	YieldSorted Yield = "sorted" // result rows with their sort keys, sorted
@@ -156,7 +156,7 @@ func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Opti
 	}
 
 	if yieldOf(p) != s.Yield {
-		return nil, badFragment("it requests %q, but the query returns %q", s.Yield, yieldOf(p))
+		return nil, badFragment("result kind %q was requested, but the query returns %q", s.Yield, yieldOf(p))
 	}
 
 	return p, nil

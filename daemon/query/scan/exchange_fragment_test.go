@@ -79,7 +79,7 @@ func TestFragmentServe(t *testing.T) {
 		"a foreign segment":   {func(s *Fragment) { s.Query.Segments[1] = foreign }, fault.InvalidArgument, "is not part of table t"},
 		"a segment twice":     {func(s *Fragment) { s.Query.Segments[1] = s.Query.Segments[0] }, fault.InvalidArgument, "not in table order"},
 		"segments turned":     {func(s *Fragment) { slices.Reverse(s.Query.Segments) }, fault.InvalidArgument, "not in table order"},
-		"another kind":        {func(s *Fragment) { s.Yield = YieldGroups }, fault.InvalidArgument, `it requests "groups"`},
+		"another kind":        {func(s *Fragment) { s.Yield = YieldGroups }, fault.InvalidArgument, `result kind "groups" was requested`},
 		"no such column":      {func(s *Fragment) { s.Query.Select[0].Expr.Name = "x" }, fault.ColumnNotFound, `"x"`},
 		"a name of a segment": {func(s *Fragment) { s.Query.Segments[0] = "../x" }, fault.InvalidArgument, "is not part of table t"},
 	}

@@ -35,7 +35,7 @@ import (
 // All numbers are little-endian.
 type frameKind byte
 
-// Kinds of frames. They are part of the protocol between nodes: never change one.
+// Frame kinds. Their values are part of the protocol between nodes and must not change.
 const (
 	frameBegin   frameKind = 1 // XXH3-64 of the request, version of the table: 8 bytes each
 	frameRows    frameKind = 2 // an Arrow IPC stream of one batch, like 4 and 5
@@ -174,8 +174,8 @@ func blockFrame(b *Part) [][]byte {
 type frameReader struct {
 	p       *Plan // with the segments of the fragment
 	request []byte
-	pages   bool // stored blocks may have a row mask
-	masks   bool // and some of their rows
+	pages   bool // the request accepts stored blocks
+	masks   bool // stored blocks may have a row mask
 
 	shapes map[frameKind]*arrow.Schema // by kind, except for members
 	next   uint32
@@ -240,7 +240,7 @@ func (r *frameReader) read(frame []byte) (it chunk, any bool, err error) {
 	return it, true, r.content(&it, body)
 }
 
-// content reads the rows of a chunk.
+// content decodes a frame body into a chunk.
 func (r *frameReader) content(it *chunk, body []byte) (err error) {
 	if it.nth < r.nth {
 		return badFrame("segment %d after segment %d", it.nth, r.nth)
@@ -258,10 +258,10 @@ func (r *frameReader) content(it *chunk, body []byte) (err error) {
 
 func (r *frameReader) begin(body []byte) error {
 	if len(body) != 16 || binary.LittleEndian.Uint64(body) != xxh3.Hash(r.request) {
-		return badFrame("it belongs to another request")
+		return badFrame("the response belongs to another request")
 	}
 	if v := binary.LittleEndian.Uint64(body[8:]); v != uint64(r.p.snap.Version) {
-		return badFrame("it has version %d instead of %d", v, r.p.snap.Version)
+		return badFrame("table version %d instead of %d", v, r.p.snap.Version)
 	}
 	return nil
 }
@@ -274,7 +274,7 @@ func (r *frameReader) end(body []byte) error {
 	return nil
 }
 
-// failureOf returns the error of a fragment.
+// failureOf decodes an error frame.
 func failureOf(nth int, body []byte) error {
 	e := &fault.Error{}
 	if len(body) > maxFailure || json.Unmarshal(body, e) != nil || e.Code == "" {
@@ -371,7 +371,7 @@ func (r *frameReader) inOrder(batch arrow.RecordBatch) error {
 			return badFrame("a row refers to segment %d of %d", at.nth, len(r.p.segments))
 		}
 		if at.before(r.last) {
-			return badFrame("its rows are not in order")
+			return badFrame("the rows are not in order")
 		}
 		r.last = at
 	}

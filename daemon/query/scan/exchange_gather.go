@@ -221,7 +221,7 @@ func sortedRowsOf(batch arrow.RecordBatch) sortedRows {
 // place returns the order of a row within its fragment.
 func (r sortedRows) place(i int) sortPlace { return sortPlace{r.keys.Value(i), r.nths.Value(i)} }
 
-// mergeInput is a fragment and its next row.
+// mergeInput is a cursor over one fragment's sorted rows.
 type mergeInput struct {
 	from   *remoteFragment
 	rows   sortedRows
@@ -230,7 +230,7 @@ type mergeInput struct {
 	result int32     // index of rows in merge.rows
 }
 
-// mergeHeap is a heap of inputs by their next rows.
+// mergeHeap orders the merge inputs by their next row.
 type mergeHeap []*mergeInput
 
 func (h mergeHeap) Len() int           { return len(h) }
@@ -351,7 +351,7 @@ func (m *merge) add(h *mergeInput) {
 	m.rows.results = append(m.rows.results, &blockResult{n: h.rows.n, arrays: h.rows.arrays})
 }
 
-// flush writes the rows that were taken.
+// flush writes the merged rows.
 func (m *merge) flush() error {
 	n := len(m.refs)
 	if n == 0 {

@@ -16,10 +16,10 @@ import (
 // there are states (country, sum, number of values), and members (country, day) with one row for each distinct day. They are
 // sent by the segment of a group's first row, so that the receiver can order the groups of all fragments like the table.
 
-// stateRows is the maximum number of groups, or members, in a chunk.
+// stateRows is the maximum number of groups, or count(DISTINCT) values, in a chunk.
 const stateRows = 8 << 10
 
-// keyFields returns the columns of the keys.
+// keyFields returns the Arrow fields for the GROUP BY keys.
 func keyFields(p *Plan) []arrow.Field {
 	fields := make([]arrow.Field, len(p.keys))
 	for i, n := range p.keys {
@@ -28,7 +28,7 @@ func keyFields(p *Plan) []arrow.Field {
 	return fields
 }
 
-// stateSchema returns the schema of states.
+// stateSchema returns the schema in which nodes exchange aggregate states.
 func stateSchema(p *Plan) *arrow.Schema {
 	fields := keyFields(p)
 	for i, spec := range p.aggs {
@@ -41,7 +41,7 @@ func stateSchema(p *Plan) *arrow.Schema {
 	return arrow.NewSchema(fields, nil)
 }
 
-// memberSchema returns the schema of members.
+// memberSchema returns the schema in which nodes exchange count(DISTINCT) values.
 func memberSchema(p *Plan, agg int) *arrow.Schema {
 	return arrow.NewSchema(append(keyFields(p), arrow.Field{Name: "member", Type: p.aggs[agg].arg.Typ()}), nil)
 }
@@ -151,7 +151,7 @@ func (s *groupSender) members(nth, agg int, a setState, from, to int) (err error
 	return err
 }
 
-// partialOfChunk returns the groups of a chunk.
+// partialOfChunk converts a received chunk to a partial aggregation.
 func partialOfChunk(p *Plan, it *chunk) *partial {
 	part := p.newPartial()
 	n := int(it.batch.NumRows())

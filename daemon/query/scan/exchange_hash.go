@@ -115,7 +115,7 @@ func (h *columnHash) grow(n int) {
 	}
 }
 
-// texts hashes texts. data starts at the first offset.
+// texts hashes the strings [from, to). data starts at the first offset.
 func (h *columnHash) texts(offsets []int32, data []byte, from, to int) {
 	widths := make([]byte, 0, 4*(to-from))
 	for i := from; i < to; i++ {

@@ -128,7 +128,7 @@ func rowSchema(p *Plan) *arrow.Schema {
 	return p.schema
 }
 
-// shownSlots returns the columns that the output needs.
+// shownSlots returns the batch slots that the select list reads.
 func shownSlots(p *Plan) (slots []int) {
 	for slot := range p.inputs {
 		if p.shown(slot) {
@@ -138,7 +138,7 @@ func shownSlots(p *Plan) (slots []int) {
 	return slots
 }
 
-// sendSorted sends all rows in the order of their keys.
+// sendSorted sends a fragment's rows in ORDER BY order.
 func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
 	s, err := p.collectSorted(p.blockResults(ctx, o, 0, b), b)
 	if err != nil {

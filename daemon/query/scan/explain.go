@@ -119,7 +119,7 @@ func (p *Plan) count(ctx context.Context, o Opener, e *wire.Explanation) (done u
 	return done, ctx.Err()
 }
 
-// steps returns the plan as text, one line for each step, starting with the last one.
+// steps returns the EXPLAIN text, one line per step, last step first.
 func (p *Plan) steps(e wire.Explanation, done unread, exchange string) []string {
 	var out []string
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }

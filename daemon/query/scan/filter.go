@@ -134,7 +134,7 @@ func (r *passRate) add(tried, passed int, took time.Duration) {
 	r.nanos.Add(int64(took))
 }
 
-// share returns the fraction of rows that pass, 1/3 if the condition was never tried.
+// share returns the condition's selectivity, or 1/3 if it was never evaluated.
 func (r *passRate) share() float64 {
 	return (float64(r.passed.Load()) + 1) / (float64(r.tried.Load()) + 3)
 }
@@ -170,13 +170,13 @@ func conjunctOrder(p *Plan, dst []priced) []priced {
 	return dst
 }
 
-// priced is a condition, given by its index, and its price.
+// priced is a filter condition's index with its cost per eliminated row.
 type priced struct {
 	nth   int
 	price float64
 }
 
-// price returns the time to remove one row, in nanoseconds.
+// price returns the condition's cost per eliminated row, in nanoseconds.
 func (c *conjunct) price() float64 { return c.stats.cost(c.guess()) / (1 - c.stats.share()) }
 
 // guess estimates the nanoseconds per row before any measurement.

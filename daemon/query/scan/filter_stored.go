@@ -138,8 +138,8 @@ func amongOf(n eval.Node) *eval.AmongNode {
 // textFind clears the bits of rows whose text does not match.
 type textFind func(t kern.Text, found []kern.Mask)
 
-// findOf returns a fast search for conditions on a text column: equality, prefix, suffix or
-// substring. It returns nil for others.
+// findOf returns a fast search for conditions on a text column: equality, prefix, suffix or substring. It returns nil for other
+// conditions.
 func findOf(n eval.Node) textFind {
 	var wanted []byte
 	switch n := n.(type) {
@@ -188,7 +188,7 @@ func findPattern(p eval.Pattern) textFind {
 	return nil
 }
 
-// findPlain searches a column without a dictionary.
+// findPlain runs the text search on a column that has no dictionary.
 func (c *conjunct) findPlain(col *format.Column, masks []kern.Mask) bool {
 	text, ok := col.Text().Search()
 	if !ok {
@@ -219,8 +219,8 @@ func (c *conjunct) passing(b *eval.Batch, col *eval.Column) (eval.Bits, bool) {
 	return eval.Fill(len(col.Numbers), func(i int) bool { return known.passes.Has(int(col.Numbers[i])) }), true
 }
 
-// tryAll returns the values that pass. It returns false if evaluation fails. The caller must then evaluate the rows, because an
-// earlier condition may exclude the failing value.
+// tryAll returns the values that pass the condition. It returns false if evaluation fails. The caller must then evaluate the
+// rows, because an earlier condition may exclude the failing value.
 func (c *conjunct) tryAll(b *eval.Batch, values *eval.Vec) (eval.Bits, bool) {
 	one := &eval.Batch{N: values.N, Cols: make([]eval.Column, len(b.Cols))}
 	one.Cols[c.slots[0]].Vec = values

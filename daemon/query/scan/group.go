@@ -85,7 +85,7 @@ func (g *groups) numberColumns(keys []*eval.Vec, n int) []int32 {
 	return g.numberWide(keys, n)
 }
 
-// numberWide is like number, for keys that cannot be packed.
+// numberWide assigns rows to groups whose keys cannot be packed into one integer.
 func (g *groups) numberWide(keys []*eval.Vec, n int) []int32 {
 	if g.wide == nil {
 		g.makeWide(keys)
@@ -181,7 +181,7 @@ func (g *groups) keyVecs() []*eval.Vec {
 	return g.columns
 }
 
-// keysAt returns the keys of some groups.
+// keysAt returns the GROUP BY keys of the given groups.
 func (g *groups) keysAt(rows []int32) []*eval.Vec {
 	if g.layout != nil {
 		return g.shared.values(eval.Gather(g.packed.Keys, rows), g.layout)
@@ -265,7 +265,7 @@ func numberPairs(pairs *eval.IntKeys, a, b []int32) {
 	}
 }
 
-// add adds a group with the keys of a row. Texts share the memory of the hash tables.
+// add adds a group with a row's keys. Strings share the hash tables' memory.
 func (g *wideGroups) add(keys []*eval.Vec, row int) {
 	for i, k := range keys {
 		if eval.PhysicalOf(k.Typ) == eval.PhysicalStr && !k.Null(row) {

@@ -25,7 +25,7 @@ type keptPartials struct {
 	pointless bool // most rows form a separate group
 }
 
-// keptPartial is a partial with its size in bytes, which the budget has counted.
+// keptPartial is a partial aggregation with its size, which is already charged to the query.
 type keptPartial struct {
 	part *partial
 	size int64
@@ -44,7 +44,7 @@ func newKeptPartials(p *Plan, b *quota.Query) *keptPartials {
 	return k
 }
 
-// take returns a partial for the rows of a block.
+// take returns a partial aggregation to which a block's rows can be added.
 func (k *keptPartials) take() keptPartial {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -89,7 +89,7 @@ func (k *keptPartials) evaluate(kept keptPartial) {
 	k.pointless = true
 }
 
-// rest yields the partials that remain after the last block. It returns false if yield does.
+// rest yields the partial aggregations left after the last block. It returns false if yield does.
 func (k *keptPartials) rest(yield func(*blockResult, error) bool) bool {
 	for _, kept := range k.free {
 		result := kept.part.asResult()

@@ -27,7 +27,7 @@ type rowKey struct {
 	numbers []int32            // by code: its number in the query; nil: codes are numbers
 }
 
-// rowKeysOf returns the keys of the rows of s.
+// rowKeysOf evaluates the GROUP BY keys for the selected rows.
 func rowKeysOf(p *Plan, s *selection) ([]rowKey, error) {
 	keys := make([]rowKey, len(p.keys))
 	for i, n := range p.keys {
@@ -45,7 +45,7 @@ func rowKeysOf(p *Plan, s *selection) ([]rowKey, error) {
 	return keys, nil
 }
 
-// codedKey returns a column of texts that is stored as a dictionary.
+// codedKey returns a dictionary-encoded string column as a GROUP BY key.
 func codedKey(n eval.Node, s *selection) (k rowKey, ok bool) {
 	col, ok := n.(*eval.ColNode)
 	if !ok || s.Cols[col.Slot].Enc == nil || eval.PhysicalOf(n.Typ()) != eval.PhysicalStr {
@@ -76,7 +76,7 @@ func codedKey(n eval.Node, s *selection) (k rowKey, ok bool) {
 	return k, true
 }
 
-// keyOfVec returns a column, which is not a constant, as a key.
+// keyOfVec converts a non-constant vector to a GROUP BY key.
 func keyOfVec(v *eval.Vec) rowKey {
 	if eval.PhysicalOf(v.Typ) != eval.PhysicalInt {
 		return codesOfVec(v)
@@ -89,7 +89,7 @@ func keyOfVec(v *eval.Vec) rowKey {
 	return k
 }
 
-// codesOfVec numbers the distinct values of a column.
+// codesOfVec dictionary-encodes a vector.
 func codesOfVec(v *eval.Vec) rowKey {
 	var distinct eval.VecKeys
 	first := []int32{}
@@ -121,7 +121,7 @@ func rangeOfValid(ints []int64, valid eval.Bits) (lo, hi int64) {
 	return lo, hi
 }
 
-// addDigits appends the digit of each row to its packed key.
+// addDigits adds this GROUP BY key to each row's packed key; see keyPacker.
 func (k *rowKey) addDigits(packed []int64, d packedDigit) {
 	size := int64(d.size)
 	switch {
@@ -248,7 +248,7 @@ func (n *keyNumbers) addText(texts []string, place int) int32 {
 	return number[0]
 }
 
-// add sets out to the numbers of the values of v, and copies new values.
+// add sets out to the query-wide numbers of v's values, copying new values.
 func (n *keyNumbers) add(out []int32, v *eval.Vec) {
 	if v.Small != nil {
 		v = &eval.Vec{Typ: v.Typ, N: v.N, Valid: v.Valid, Decs: v.Decimals()}

@@ -32,13 +32,13 @@ type keyPacker struct {
 	next []packedDigit // memory for fit
 }
 
-// packedLayout describes how digits combine into packed keys. It is immutable.
+// packedLayout describes how GROUP BY keys are packed into one mixed-radix integer. It is immutable.
 type packedLayout struct {
 	digits []packedDigit
 	nth    int // sequence number among the query's layouts
 }
 
-// packedDigit is the digit of a key, from 0 to size-1.
+// packedDigit is one GROUP BY key's digit in a mixed-radix packed key, from 0 to size-1.
 type packedDigit struct {
 	size   uint64
 	ranged bool  // the digit is an offset in an integer range, not a value number
@@ -65,7 +65,7 @@ func newKeyPacker(p *Plan) *keyPacker {
 	return packer
 }
 
-// fits reports whether there was room for all combinations so far.
+// fits reports whether all key combinations so far fit into a packed key.
 func (p *keyPacker) fits() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -96,7 +96,7 @@ func (p *keyPacker) pack(dst []int64, keys []rowKey, n int) ([]int64, *packedLay
 	return packed, layout
 }
 
-// matches reports whether all keys have the form that their digits need.
+// matches reports whether each key has the encoding that the layout expects.
 func (l *packedLayout) matches(keys []rowKey) bool {
 	for i, d := range l.digits {
 		if d.ranged != (keys[i].ints != nil) {
@@ -106,8 +106,7 @@ func (l *packedLayout) matches(keys []rowKey) bool {
 	return true
 }
 
-// fit numbers the values of keys, and returns a layout with room for them. It returns nil if
-// there is none.
+// fit numbers the keys' values, and returns a layout that can pack them, or nil.
 func (p *keyPacker) fit(keys []rowKey) *packedLayout {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -154,8 +153,8 @@ func digitsFit(digits []packedDigit) bool {
 	return true
 }
 
-// widestRange returns the index of the largest digit that is a range, or -1. Its values can be
-// numbered instead, which takes longer but needs less room.
+// widestRange returns the index of the largest range-encoded digit, or -1. Dictionary-encoding that key instead is slower, but
+// needs fewer bits.
 func widestRange(digits []packedDigit) int {
 	widest := -1
 	for i, d := range digits {
@@ -199,7 +198,7 @@ func (d *packedDigit) coverRange(k *rowKey) {
 	d.size += 2
 }
 
-// coverNumbers grows the digit to hold count value numbers.
+// coverNumbers grows a key's digit (see keyPacker) to hold count distinct values.
 func (d *packedDigit) coverNumbers(count int) {
 	switch {
 	case uint64(count) <= d.size:
@@ -215,7 +214,7 @@ func (p *keyPacker) repack(packed []int64, from *packedLayout) ([]int64, *packed
 	return p.pack(nil, from.unpack(packed), len(packed))
 }
 
-// unpack returns the keys that were packed.
+// unpack splits packed keys into the individual GROUP BY keys.
 func (l *packedLayout) unpack(packed []int64) []rowKey {
 	keys := make([]rowKey, len(l.digits))
 	rest := slices.Clone(packed)
@@ -236,7 +235,7 @@ func (l *packedLayout) unpack(packed []int64) []rowKey {
 	return keys
 }
 
-// keyOf returns the key with the given digits, whose memory it uses.
+// keyOf decodes one GROUP BY key from its digits in the packed keys, reusing their memory.
 func (d *packedDigit) keyOf(digits []int64) rowKey {
 	if !d.ranged {
 		return rowKey{codes: eval.Convert(digits, func(n int64) int32 { return int32(n) })}
@@ -278,7 +277,7 @@ func (p *keyPacker) noKeys() []*eval.Vec {
 	return out
 }
 
-// Bytes returns the approximate memory use of the numbered values.
+// Bytes returns the approximate memory use of the key dictionaries.
 func (p *keyPacker) Bytes() (n int64) {
 	if p == nil {
 		return 0

@@ -36,7 +36,7 @@ func (p *Plan) mergeGroups(results iter.Seq2[*blockResult, error], b *quota.Quer
 	return total, nil
 }
 
-// forGroups names the memory of groups in errors.
+// forGroups is the clause that out-of-memory errors name for grouping.
 const forGroups = "GROUP BY and DISTINCT"
 
 // valuesBytes estimates the memory of all aggregate results as columns.

@@ -208,7 +208,7 @@ func (p *Plan) shown(slot int) bool {
 	return slices.ContainsFunc(p.items, func(n eval.Node) bool { return slices.Contains(eval.SlotsOf(n), slot) })
 }
 
-// markShown sets bare and kept of each input.
+// markShown records how the select list uses each input column.
 func (p *Plan) markShown() {
 	worked := map[int]bool{}
 	for _, n := range p.items {
@@ -224,7 +224,7 @@ func (p *Plan) markShown() {
 	}
 }
 
-// listFields sets the columns that each step needs.
+// listFields lists the columns that each query step reads.
 func (p *Plan) listFields() {
 	for _, in := range p.inputs {
 		for s := in.step; s <= forOutput && in.field.ID != 0; s++ {

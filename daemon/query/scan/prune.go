@@ -112,7 +112,7 @@ func (p *Plan) archivedError(needed []*catalog.Segment) *fault.Error {
 		WithHint("restore them: tarn tier restore %s%s --for 7d; or skip them: --archived=skip", p.snap.Name, where)
 }
 
-// firstOf lists the first texts, as in "a, b and 7 more".
+// firstOf formats a truncated list, as in "a, b and 7 more".
 func firstOf(texts []string, most int) string {
 	if len(texts) <= most {
 		return strings.Join(texts, ", ")
@@ -120,7 +120,7 @@ func firstOf(texts []string, most int) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(texts[:most], ", "), len(texts)-most)
 }
 
-// requestedSegments returns the segments that the query names, or all of the snapshot.
+// requestedSegments returns the segments that the query names, or else all segments.
 func (p *Plan) requestedSegments() ([]*catalog.Segment, error) {
 	if len(p.q.Segments) == 0 {
 		return p.snap.Segments(), nil
@@ -184,7 +184,7 @@ func (p *Plan) inBuckets(pred *index.Pred, seg *catalog.Segment) *index.Pred {
 	return &c
 }
 
-// inBucket is inBuckets for a single comparison.
+// inBucket prunes a single comparison by the segment's hash bucket; see inBuckets.
 func (p *Plan) inBucket(leaf *index.Pred, seg *catalog.Segment) *index.Pred {
 	for i, t := range p.snap.PartitionBy {
 		if t.Kind != schema.Bucket || t.FieldID != leaf.Field {
@@ -199,7 +199,7 @@ func (p *Plan) inBucket(leaf *index.Pred, seg *catalog.Segment) *index.Pred {
 	return leaf
 }
 
-// bucketOf returns the bucket of the value with the given key.
+// bucketOf returns the hash bucket for an index key.
 func (p *Plan) bucketOf(t schema.Transform, key []byte) (schema.PartitionValue, bool) {
 	i := p.snap.Schema.ByID(t.FieldID)
 	if i < 0 {
@@ -225,10 +225,11 @@ func (p *Plan) bucketOf(t schema.Transform, key []byte) (schema.PartitionValue, 
 //
 // A merge rewrites the segment with the new type.
 
-// olderTypes maps the field id of such a column to its type history, from the segment's type to the current type.
+// olderTypes maps the field id of a column whose type has changed to its type history, from the segment's type to the current
+// type.
 type olderTypes map[int32][]arrow.DataType
 
-// findOlderTypes sets p.older for the schemas of some segments.
+// findOlderTypes records in p.older the columns whose types have changed since the segments were written.
 func (p *Plan) findOlderTypes(segments []*catalog.Segment) {
 	for _, seg := range segments {
 		if _, known := p.older[seg.SchemaID]; known {

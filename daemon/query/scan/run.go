@@ -13,10 +13,9 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Run yields the result in batches. A batch is valid until the next one; call Retain to keep
-// it longer. An error is the last item: CANCELED or DEADLINE_EXCEEDED if ctx ends,
-// LIMIT_EXCEEDED for too much memory, INVALID_ARGUMENT for a value that cannot be computed, or
-// an error of the Opener or a reader. When the loop ends, all work has stopped.
+// Run yields the result in batches. A batch is valid until the next batch; call Retain to keep it longer. An error is the last
+// item: CANCELED or DEADLINE_EXCEEDED if ctx ends, LIMIT_EXCEEDED for too much memory, INVALID_ARGUMENT for a value that cannot
+// be computed, or an error of the Opener or a reader. When the loop ends, all work has stopped.
 func (p *Plan) Run(ctx context.Context, o Opener) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for part, err := range p.RunStored(ctx, o, 0) {
@@ -58,7 +57,7 @@ func openQuery(ctx context.Context, p *Plan) *quota.Query {
 	return p.opts.Pool.Open(ctx, quota.Config{User: p.opts.User, Limit: p.opts.MemoryBytes, Small: isSmall(p), Evict: p.opts.Evict})
 }
 
-// smallRows is how many rows a small query may read.
+// smallRows is the row limit up to which a query gets the priority of small queries.
 const smallRows = 4 * format.BlockRows
 
 // isSmall reports whether catalog metadata shows that a query reads few rows. Examples are count(*), which the catalog answers,

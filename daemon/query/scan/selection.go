@@ -40,7 +40,7 @@ func (s *selection) atMost(limit int64) bool {
 	return left > 0 && limit > 0
 }
 
-// materialize applies the masks: afterwards the batch only has the rows that are left.
+// materialize applies the masks, so that the batch holds only the selected rows.
 func (s *selection) materialize() {
 	if masks := s.masks; masks != nil {
 		s.masks = nil
@@ -74,7 +74,7 @@ func firstRows(n int) []int32 {
 	return out
 }
 
-// keep removes all rows of the batch except the given ones.
+// keep reduces the batch to the given rows.
 func (s *selection) keep(picks []int32) { s.Batch = s.Take(picks) }
 
 // scratch is a worker's temporary memory for one block. It is reused for the next block, so results must not refer to it:
@@ -147,7 +147,7 @@ func (m *scratch) masksOf(b eval.Bits, n int) []kern.Mask {
 	return masks
 }
 
-// doneOf returns a slice of n values, all false.
+// doneOf returns n cleared flags from scratch memory.
 func (m *scratch) doneOf(n int) []bool {
 	m.done = cleared(m.done, n)
 	return m.done
@@ -166,7 +166,7 @@ func resized[T any](s []T, n int) []T {
 // rowIDField stands for the row id among the columns that a query reads. No column has the id 0.
 var rowIDField = schema.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64}
 
-// numberSegments notes the positions of all segments if the query reads row ids.
+// numberSegments records each segment's position if the query reads row ids.
 func numberSegments(p *Plan) {
 	for _, in := range p.inputs {
 		if in.field.ID != 0 {

@@ -17,7 +17,7 @@ import (
 // each row needs about 25 KB for its values and sort keys, so the 65,536 rows of a block would need 1.6 GB. The worker then
 // processes the block in slices of fewer rows. This bounds its memory use and its cancellation latency for any query.
 
-// sliceRows returns the maximum number of rows of a slice.
+// sliceRows returns how many rows of a block a worker may process at once.
 func sliceRows(p *Plan) int {
 	bytes, steps := workOf(p)
 	rows := min(p.opts.Pool.TaskBytes()/max(bytes, 1), maxSteps/max(steps, 1))

@@ -108,13 +108,13 @@ func (s *sorter) add(p *blockResult) error {
 	return nil
 }
 
-// ref is a row of one of the sorter's results.
+// ref identifies a row in the sorter's buffered results.
 type ref struct{ result, row int32 }
 
-// refBytes is the memory of a ref.
+// refBytes is the size of a row reference.
 const refBytes = 8
 
-// order returns the rows of the window in their order.
+// order returns the first LIMIT + OFFSET rows, sorted.
 func (s *sorter) order() ([]ref, error) {
 	if err := s.budget.Take(refBytes*s.rows, "ORDER BY"); err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (s *sorter) order() ([]ref, error) {
 
 func (s *sorter) key(r ref) []byte { return s.results[r.result].keys[r.row] }
 
-// compact replaces all results with one sorted result that holds only the window.
+// compact merges the buffered results into one sorted result with at most LIMIT + OFFSET rows.
 func (s *sorter) compact() error {
 	refs, err := s.order()
 	if err != nil {
@@ -223,7 +223,7 @@ func (s *sorter) gather(refs []ref) ([]arrow.Array, error) {
 	return all.take(places).arrays, nil
 }
 
-// take returns the given rows, without keys.
+// take returns the given rows without their sort keys.
 func (p *blockResult) take(rows []int32) *blockResult {
 	out := &blockResult{n: len(rows), arrays: make([]arrow.Array, len(p.arrays))}
 	for i, a := range p.arrays {
@@ -232,7 +232,7 @@ func (p *blockResult) take(rows []int32) *blockResult {
 	return out
 }
 
-// joined returns the rows of all results as one, without keys.
+// joined concatenates block results, without their sort keys.
 func joined(results []*blockResult) (*blockResult, error) {
 	if len(results) == 1 {
 		return results[0], nil

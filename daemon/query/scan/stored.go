@@ -181,8 +181,7 @@ func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.
 // dictionaries remembers the segment whose dictionaries were sent last.
 type dictionaries struct{ of *format.Reader }
 
-// part returns a block to send, with the dictionaries of its segment if it is the first that
-// needs them.
+// part returns a block to send, including its segment's dictionaries unless they were already sent.
 func (d *dictionaries) part(ctx context.Context, b *storedBlock) (Part, error) {
 	part := Part{Rows: b.rows, Pages: b.pages, Mask: b.mask}
 	if b.usesDictionaries && d.of != b.r {

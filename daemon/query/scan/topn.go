@@ -111,7 +111,7 @@ func runTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, w *writer) e
 	return w.write(arrays, len(wanted))
 }
 
-// findTopRows returns the rows of the window, in their order.
+// findTopRows returns the first LIMIT + OFFSET rows, sorted.
 func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topRow, error) {
 	best := &topRows{window: int(p.window()), budget: b}
 	bound := newTopBound(best.window)
@@ -224,8 +224,8 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 	return eval.Gather(keys, best), nil
 }
 
-// cut removes the rows after the bound, and those outside the window of their own block. It
-// reports whether any row is left.
+// cut removes the rows that sort after the top-N bound or after the block's first LIMIT + OFFSET rows. It reports whether any
+// row is left.
 func (k *topKey) cut(s *selection, bound *topBound) (some bool, err error) {
 	if k.col != nil && s.Rows == nil && s.Cols[k.col.Slot].Vec == nil {
 		if s.masks == nil {
@@ -272,7 +272,7 @@ func (r *topRows) add(rows []topRow) error {
 	return err
 }
 
-// cut sorts the rows and removes those after the window.
+// cut sorts the rows and keeps the first LIMIT + OFFSET.
 func (r *topRows) cut() {
 	slices.SortFunc(r.rows, compareTopRows)
 	if len(r.rows) > r.window {
@@ -281,8 +281,8 @@ func (r *topRows) cut() {
 	}
 }
 
-// readTopRows reads the columns that the output of rows needs, block by block. It returns the
-// columns of output, in the order of rows.
+// readTopRows reads the remaining columns of the top-N rows, block by block. It returns the output columns in the order of
+// rows.
 func readTopRows(ctx context.Context, p *Plan, rows []topRow, b *quota.Query, output func(*eval.Batch) ([]arrow.Array, error)) ([]arrow.Array, error) {
 	blocks, places := byBlock(rows)
 	read := func(ctx context.Context, places []rowPlace) (*blockResult, error) {
@@ -344,7 +344,7 @@ func withoutErrors[T any](items []T) iter.Seq2[T, error] {
 	}
 }
 
-// readPlaces reads the output of some rows of a block.
+// readPlaces computes the output columns for the given rows of one block.
 func readPlaces(ctx context.Context, p *Plan, places []rowPlace, output func(*eval.Batch) ([]arrow.Array, error)) (*blockResult, error) {
 	t := places[0].t
 	s := newSelection(p, t)

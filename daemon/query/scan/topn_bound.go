@@ -28,7 +28,7 @@ func newTopBound(window int) *topBound {
 	return t
 }
 
-// add adds the values of rows that may be in the result. Each row must be added once.
+// add offers the sort key prefixes of candidate rows. Each row must be added only once.
 func (t *topBound) add(rows []eval.RowValue) {
 	if t.window == 0 {
 		return
@@ -43,8 +43,8 @@ func (t *topBound) add(rows []eval.RowValue) {
 	}
 }
 
-// lowerTo lowers the bound if enough blocks are known to have a row with their best value.
-// Blocks are sorted by best value.
+// lowerTo tightens the top-N bound if enough blocks certainly contain their zone map's best sort key. Blocks must be sorted by
+// that key.
 func (t *topBound) lowerTo(blocks []rankedTask) {
 	enough := 0
 	for _, b := range blocks {
@@ -62,7 +62,7 @@ func (t *topBound) lowerTo(blocks []rankedTask) {
 // excludes reports whether no row of a block can be in the result.
 func (t *topBound) excludes(b rankedTask) bool { return b.best > t.bound.Load() }
 
-// lower sets the bound to v if that is less.
+// lower sets the top-N bound to v if v is smaller.
 func (t *topBound) lower(v int64) {
 	for {
 		old := t.bound.Load()
@@ -81,7 +81,7 @@ type topKey struct {
 	alone            bool // it is the only key
 }
 
-// minPrefix is the smallest possible prefix.
+// minPrefix is the smallest possible sort key prefix.
 const minPrefix = math.MinInt64
 
 // newTopKey returns the key by which rows can be excluded early, or nil. The other keys must be plain columns, because an
@@ -103,7 +103,7 @@ func newTopKey(p *Plan) *topKey {
 // maxTop is the largest LIMIT + OFFSET for which the top-N algorithm is used.
 const maxTop = 10_000
 
-// ordered maps a prefix so that smaller values sort first. It is its own inverse.
+// ordered maps a sort key prefix so that smaller values sort first. It is its own inverse.
 func (k *topKey) ordered(v int64) int64 {
 	if k.desc {
 		return ^v
@@ -111,8 +111,8 @@ func (k *topKey) ordered(v int64) int64 {
 	return v
 }
 
-// prefixesIn returns the prefixes of all rows, which are valid until the next call. exact
-// means that equal prefixes are equal rows for ORDER BY.
+// prefixesIn returns each row's sort key prefix, valid until the next call. exact means that rows with equal prefixes tie in
+// ORDER BY.
 func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err error) {
 	if text := k.plainText(s); text != nil {
 		s.scratch.prefixes = resized(s.scratch.prefixes, s.N)
@@ -144,7 +144,7 @@ func (k *topKey) plainText(s *selection) *codec.Text {
 	return c.Enc.Text()
 }
 
-// prefixes returns the prefixes of v, as in prefixesIn.
+// prefixes returns the sort key prefixes of v; see prefixesIn.
 func (k *topKey) prefixes(m *scratch, v *eval.Vec) (prefixes []int64, exact bool) {
 	if ints := wholeInts(v); ints != nil {
 		return ints, k.alone
@@ -172,7 +172,7 @@ func (k *topKey) prefixes(m *scratch, v *eval.Vec) (prefixes []int64, exact bool
 	return prefixes, false
 }
 
-// prefixesOf computes the prefixes of all values. Prefixes of nulls are arbitrary.
+// prefixesOf computes each value's sort key prefix. The prefix of a null is arbitrary.
 func prefixesOf(prefixes []int64, v *eval.Vec) {
 	switch eval.PhysicalOf(v.Typ) {
 	case eval.PhysicalInt:
@@ -202,7 +202,7 @@ func setPrefixes[T any](prefixes []int64, values []T, prefix func(T) int64) {
 	}
 }
 
-// dropPast clears the bits of rows after the bound, in a stored column without nulls.
+// dropPast deselects the rows that sort after the top-N bound, in a stored column without nulls.
 func (k *topKey) dropPast(t *topBound, c *eval.Column, masks []kern.Mask) {
 	bound := t.bound.Load()
 	if bound == math.MaxInt64 || c.Enc == nil {

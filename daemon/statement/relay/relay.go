@@ -20,7 +20,7 @@ import (
 
 // Relay routes statements to a tarn-sqld. It is safe for concurrent use.
 type Relay struct {
-	Own       *sidecar.Sidecar // of this node
+	Own       *sidecar.Sidecar // this node's tarn-sqld
 	Delegates *auth.Delegates  // the callers for whom Own may read
 
 	// Others returns a new slice of the nodes that may have a tarn-sqld. Ask sends a request to the Answer method of such a
@@ -85,7 +85,7 @@ func (r *Relay) Query(ctx context.Context, node string, statement wire.Statement
 		}
 		m := &flight.FlightData{}
 		if err := proto.Unmarshal(frame, m); err != nil {
-			return fault.Errorf(fault.Internal, "rows from the tarn-sqld of node %s: %w", node, err)
+			return fault.Errorf(fault.Internal, "invalid rows from tarn-sqld on node %s: %w", node, err)
 		}
 		if err := out(m); err != nil {
 			return err
@@ -118,7 +118,7 @@ func (r *Relay) ask(ctx context.Context, node string, q request) iter.Seq2[[]byt
 	return r.Ask(ctx, node, text)
 }
 
-// Answer runs the request of another node.
+// Answer serves a request that another node has relayed to this node's tarn-sqld.
 func (r *Relay) Answer(ctx context.Context, text []byte, send func([]byte) error) error {
 	var q request
 	if err := json.Unmarshal(text, &q); err != nil {

@@ -29,9 +29,9 @@ type process struct {
 	serves net.Conn       // for the calls of the process
 	served sync.WaitGroup // these calls
 	output head
-	asked  atomic.Bool // to stop
+	asked  atomic.Bool // stop was requested
 	ended  chan struct{}
-	err    error // of the process, after ended
+	err    error // exit error, valid after ended
 }
 
 // start starts tarn-sqld with two connections: one for calls to it, and one for its calls to the node.
@@ -130,7 +130,7 @@ func (p *process) hasEnded() bool {
 	}
 }
 
-// stop ends the process, which has nothing to save, and waits for its calls.
+// stop kills tarn-sqld, which has no state to save, and waits for its calls to end.
 func (p *process) stop() {
 	p.asked.Store(true)
 	_ = p.cmd.Process.Kill() // it may have ended

@@ -23,9 +23,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Config describes the process.
+// Config configures the tarn-sqld process.
 type Config struct {
-	Path        string // of tarn-sqld
+	Path        string // tarn-sqld executable
 	SpillDir    string // for data that does not fit in memory; removed before each start and after each exit
 	SpillBytes  int64
 	MemoryBytes int64
@@ -33,7 +33,7 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
-// Sidecar starts the process when it is needed. It is safe for concurrent use.
+// Sidecar starts tarn-sqld on demand. It is safe for concurrent use.
 type Sidecar struct {
 	cfg     Config
 	mu      sync.Mutex
@@ -47,7 +47,7 @@ func New(cfg Config) *Sidecar {
 	return &Sidecar{cfg: cfg}
 }
 
-// Close ends the process.
+// Close stops tarn-sqld.
 func (s *Sidecar) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +63,7 @@ func (s *Sidecar) Installed() bool {
 	return err == nil
 }
 
-// running returns the process, and starts it if necessary.
+// running returns the tarn-sqld process, starting it if necessary.
 func (s *Sidecar) running() (*process, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

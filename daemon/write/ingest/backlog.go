@@ -23,8 +23,7 @@ func (g *Ingester) backlog(t catalog.TableID) int {
 	return g.Backlog(t)
 }
 
-// backlogInterval returns the flush interval of a table for this number of waiting
-// segments.
+// backlogInterval returns a table's flush interval, given its number of unmerged segments.
 func backlogInterval(interval time.Duration, waiting int) time.Duration {
 	over := max(0, min(waiting, maxBacklog)-slowBacklog)
 	return max(interval, maxBacklogDelay*time.Duration(over)/(maxBacklog-slowBacklog))

@@ -17,7 +17,7 @@ import (
 
 var memAllocator = memory.DefaultAllocator
 
-// newTxn returns the id of a commit, which all its proposals share.
+// newTxn returns a new commit id, which stays the same across retries.
 func (g *Ingester) newTxn() string {
 	return fmt.Sprintf("%d-%d", g.Epoch, g.lastTxn.Add(1))
 }

@@ -52,7 +52,7 @@ func conform(mem memory.Allocator, table string, s *schema.Schema, batch arrow.R
 	return cols, nil
 }
 
-// sourceColumns returns for each field of s the index of its column in the batch, or -1.
+// sourceColumns maps each field in s to its column index in the batch, or -1.
 func sourceColumns(table string, s *schema.Schema, batch *arrow.Schema) ([]int, error) {
 	from := make([]int, len(s.Fields))
 	for i := range from {
@@ -101,7 +101,7 @@ func conformColumn(mem memory.Allocator, table string, f schema.Field, col arrow
 func validate(a arrow.Array) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("its buffers are inconsistent: %v", p)
+			err = fmt.Errorf("the Arrow buffers are inconsistent: %v", p)
 		}
 	}()
 	if texts, ok := a.(*array.String); ok && validTexts(texts) {

@@ -24,7 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// groupBytes is the size at which a group is written before its interval ends.
+// groupBytes is the size at which a group commit starts before the flush interval ends.
 const groupBytes = 8 << 20
 
 // group is the group commit of one table. One goroutine collects, writes and commits; requests that arrive meanwhile form the
@@ -67,7 +67,7 @@ func (g *Ingester) Change(ctx context.Context, put wire.Put, batch arrow.RecordB
 	return r, err
 }
 
-// change is Change without that wait. inUse, if not nil, is closed when the batch is no longer in use.
+// change is Change, but may return while the batch is in use. inUse, if not nil, is closed when that use ends.
 func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (_ wire.Receipt, inUse <-chan struct{}, err error) {
 	if replica.TransactionOf(ctx) != nil {
 		r, err := g.changeAlone(ctx, put, batch, sent)
@@ -152,7 +152,7 @@ func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, e
 	return access.Resolve(ctx, view, table, expr.At{}, access.Write)
 }
 
-// group returns the group of a table. The group does not end before joined is called.
+// group returns a table's group committer, which keeps running until joined is called.
 func (g *Ingester) group(t *catalog.Snapshot) (*group, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -175,7 +175,7 @@ func (gr *group) joined() {
 	gr.joining--
 }
 
-// endIfIdle removes the group if no append needs it, and reports whether it did.
+// endIfIdle removes an idle group committer, and reports whether it did.
 func (gr *group) endIfIdle() bool {
 	gr.g.mu.Lock()
 	defer gr.g.mu.Unlock()
@@ -186,7 +186,7 @@ func (gr *group) endIfIdle() bool {
 	return true
 }
 
-// groupIdleTimeout is the time without appends after which a group ends.
+// groupIdleTimeout is the idle time after which a table's group committer stops.
 const groupIdleTimeout = 10 * time.Minute
 
 // join queues a request, or returns the pending request of an earlier attempt with the same batch.
@@ -218,7 +218,7 @@ func (gr *group) join(ctx context.Context, r *request) (*request, error) {
 	}
 }
 
-// refuse answers a request unless its rows are being written.
+// refuse fails a request unless its rows are already being written.
 func (gr *group) refuse(r *request, err error) {
 	if r.begin() {
 		r.batch = nil // the request may still be in the queue
@@ -365,7 +365,7 @@ func (gr *group) answerAll(all []*request, receipt wire.Receipt, err error) {
 	}
 }
 
-// buffered is the rows of one partition.
+// buffered holds one partition's rows for a group commit.
 type buffered struct {
 	values  []schema.PartitionValue
 	batches []arrow.RecordBatch
@@ -404,7 +404,7 @@ func requestsOf(all []fitting) []*request {
 	return requests
 }
 
-// plannedCommit is a commit of a group whose segments are not written yet.
+// plannedCommit is a group commit whose segments are not written yet.
 type plannedCommit struct {
 	requests []*request
 	parts    map[string]*buffered
@@ -560,7 +560,7 @@ func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*
 	return segments, nil
 }
 
-// callersOf returns the clients of the requests, each once.
+// callersOf returns the requests' distinct clients.
 func callersOf(all []*request) (by []audit.Caller) {
 	for _, r := range all {
 		for _, c := range r.by {

@@ -28,7 +28,7 @@ type groupKeys struct {
 	numbers [][]uint32 // by request: the number of the key of each row
 }
 
-// fitting is a request whose rows fit the table.
+// fitting is an append whose rows were converted to the table's schema.
 type fitting struct {
 	*request
 	parts []part        // of the rows to add
@@ -43,7 +43,7 @@ type outcome struct {
 	deleted  map[int]*roaring.Bitmap // rows of the table, by the position of their segment
 }
 
-// Special owners of a key. Higher values are 1 + the number of a row in the group.
+// Special values in outcome.owners. Higher values are 1 + the number of the row that holds the key.
 const (
 	ownerTable int32 = -1
 	ownerNone  int32 = 0
@@ -76,7 +76,7 @@ func newGroupKeys(g *Ingester, t *catalog.Snapshot, columns *keys.Columns, all [
 	return k
 }
 
-// resolve looks for the keys in a version of the table.
+// resolve looks up the group's primary keys in a table version, and applies the requests.
 func (k *groupKeys) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, error) {
 	found, err := k.search.In(ctx, t)
 	if err != nil {
@@ -126,7 +126,7 @@ func (o *outcome) delete(numbers []uint32) (rows int64) {
 	return rows
 }
 
-// upsert makes a request's rows the owners of their keys. first is the number of rows in earlier requests.
+// upsert assigns each primary key in a request to its new row. first is the number of rows in earlier requests.
 func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, first int32) {
 	for row, n := range numbers {
 		before := o.owners[n]
@@ -140,7 +140,7 @@ func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, first int32) {
 	}
 }
 
-// append makes a request's rows the owners of their keys. It fails as a whole if any key already has an owner.
+// append assigns each primary key in a request to its new row. The whole request fails if any key already exists.
 func (k *groupKeys) append(o *outcome, request int) error {
 	first := k.first[request]
 	numbers := k.numbers[request]
@@ -161,7 +161,7 @@ func (k *groupKeys) append(o *outcome, request int) error {
 	return nil
 }
 
-// lasting returns the parts of a request with the rows that no later request replaces.
+// lasting returns a request's rows by partition, except rows that a later request replaces.
 func (k *groupKeys) lasting(o *outcome, request int) ([]part, error) {
 	var parts []part
 	for _, p := range k.all[request].parts {
@@ -195,7 +195,7 @@ func (k *groupKeys) lasting(o *outcome, request int) ([]part, error) {
 	return parts, nil
 }
 
-// prepare returns a function that prepares the commit of a group. o is the outcome for the first version.
+// prepare returns a function that builds a group commit. o is the outcome for the first table version tried.
 func (k *groupKeys) prepare(o *outcome, cmd catalog.CommitSegments) prepareCommit {
 	first := true
 	return func(ctx context.Context) (catalog.CommitSegments, catalog.Version, error) {
@@ -223,7 +223,7 @@ func (k *groupKeys) prepare(o *outcome, cmd catalog.CommitSegments) prepareCommi
 	}
 }
 
-// operation returns the name of a commit in the history of the table.
+// operation returns the commit's operation name for the table history.
 func (k *groupKeys) operation(o *outcome) string {
 	modes := map[string]bool{}
 	for i, r := range k.all {

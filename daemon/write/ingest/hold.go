@@ -20,7 +20,8 @@ type Hold struct {
 	ended   chan struct{} // closed when nothing renews it any more
 }
 
-// HoldMerges begins a hold. The error is fault.Conflict if merges have replaced segments of the version already.
+// HoldMerges blocks merges of a table version's segments. The error is fault.Conflict if a merge has already replaced any of
+// them.
 func (g *Ingester) HoldMerges(ctx context.Context, table catalog.TableID, version catalog.Version) (*Hold, error) {
 	h := &Hold{g: g, ended: make(chan struct{})}
 	h.request = catalog.HoldSegments{Table: table, ID: "statement " + g.newTxn(), For: catalog.MaxHold, Version: version}
@@ -42,7 +43,7 @@ func (h *Hold) propose(ctx context.Context, d time.Duration) error {
 	return err
 }
 
-// renew renews the hold before it expires, until ctx ends.
+// renew extends the merge hold before it expires, until ctx ends.
 func (h *Hold) renew(ctx context.Context) {
 	defer close(h.ended)
 	for retry.Sleep(ctx, catalog.MaxHold/3) == nil {
@@ -52,7 +53,7 @@ func (h *Hold) renew(ctx context.Context) {
 	}
 }
 
-// Release ends the hold. committed means that a commit has already ended it.
+// Release unblocks merges. committed means that a commit has already ended the hold.
 func (h *Hold) Release(committed bool) {
 	if h == nil {
 		return

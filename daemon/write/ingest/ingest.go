@@ -45,7 +45,7 @@ type Config struct {
 	Cluster string
 	Logger  *slog.Logger
 
-	Open func(context.Context, *catalog.Segment) (*format.Reader, error) // a segment, for its deleted rows
+	Open func(context.Context, *catalog.Segment) (*format.Reader, error) // opens a segment to read its deleted rows
 
 	Memory int64 // limit in bytes for the rows and unfinished segments of all loads, default 128 MiB; half as much is for rows that are being converted
 
@@ -66,10 +66,10 @@ type Ingester struct {
 	lastID  atomic.Uint32
 	lastTxn atomic.Uint64
 	appends workMemory
-	slices  workMemory    // of loads
+	slices  workMemory    // for the slices that loads convert
 	loads   atomic.Int64  // running
 	running chan struct{} // semaphore for running loads
-	cpus    processors    // of loads
+	cpus    processors    // limits the CPU use of loads
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -98,12 +98,12 @@ func New(cfg Config) *Ingester {
 // the current commits have ended.
 func (g *Ingester) Close() {
 	g.mu.Lock()
-	g.cancel() // from here on no group begins
+	g.cancel() // no group commit starts after this
 	g.mu.Unlock()
 	g.wg.Wait()
 }
 
-// NewSegmentID returns an unused segment id of this epoch.
+// NewSegmentID returns an unused segment id in the node's current epoch.
 func (g *Ingester) NewSegmentID() (catalog.SegmentID, error) {
 	n := g.lastID.Add(1)
 	if n == 0 {

@@ -48,7 +48,7 @@ func (g *Ingester) newestOf(ctx context.Context, t *catalog.Snapshot) (*catalog.
 	return now, err
 }
 
-// modeOf returns the mode of a stream, or "" if its rows must be new.
+// modeOf returns the write mode, such as upsert, or "" for a plain insert.
 func modeOf(put wire.Put) string {
 	if put.Mode == wire.ModeLoad || put.Mode == wire.ModeAppend {
 		return ""
@@ -56,7 +56,7 @@ func modeOf(put wire.Put) string {
 	return put.Mode
 }
 
-// checkMode rejects a mode that needs a primary key for a table without one.
+// checkMode rejects a mode that needs a primary key if the table has none.
 func checkMode(t *catalog.Snapshot, mode string) error {
 	if mode != wire.ModeUpsert && mode != wire.ModeDelete || len(t.Options.PrimaryKey) > 0 {
 		return nil

@@ -22,15 +22,15 @@ import (
 // for concurrent use. End it with Commit or Abort.
 type Load struct {
 	g        *Ingester
-	ctx      context.Context // of the commit: that of g, with the transaction of the load
+	ctx      context.Context // for the commit: g's context with the load's transaction
 	table    *catalog.Snapshot
-	as       *arrow.Schema // of the segments
+	as       *arrow.Schema // schema of the new segments
 	key      string
 	sequence *schema.Field // among rows with the same key, the highest value wins; nil: the last row wins
 	mode     string        // wire.ModeUpsert, ModeDelete or ModeReplace; "": the rows are added
 	by       []audit.Caller
-	rows     int64      // taken
-	mixed    *mixedRows // of a table with partitions
+	rows     int64      // accepted so far
+	mixed    *mixedRows // rows not yet split by partition
 
 	// Content is a hash of the input, stored with the idempotency key. Set it before Commit.
 	Content string
@@ -42,7 +42,7 @@ type Load struct {
 	KeepsKeys bool
 
 	deleted   deletedRows
-	replaced  func(catalog.Version, func([]int64) error) error // see Replace, like the next one
+	replaced  func(catalog.Version, func([]int64) error) error // see Replace, also for the next field
 	checkRows func([]arrow.Array) error
 	keys      *loadKeys         // during the commit; nil: no key lookup is needed
 	gone      int64             // rows that the commit deletes
@@ -77,7 +77,7 @@ func (g *Ingester) NewChange(ctx context.Context, put wire.Put) (*Load, *wire.Re
 	return l, nil, err
 }
 
-// beginChange returns a load into t with the mode of a stream.
+// beginChange begins a load into t in the mode that put requests.
 func (g *Ingester) beginChange(ctx context.Context, t *catalog.Snapshot, put wire.Put) (*Load, error) {
 	if err := checkMode(t, modeOf(put)); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (g *Ingester) beginChange(ctx context.Context, t *catalog.Snapshot, put wir
 	return l, nil
 }
 
-// tableNamed returns a table for a new load, and the state of the catalog that has it.
+// tableNamed looks up a load's table, and also returns the catalog state that contains it.
 func (g *Ingester) tableNamed(ctx context.Context, name string) (*catalog.State, *catalog.Snapshot, error) {
 	if g.ctx.Err() != nil {
 		return nil, nil, errStopping
@@ -184,7 +184,7 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 	return l.split(ctx)
 }
 
-// conform returns the columns of the segments for a batch.
+// conform converts a batch to the segments' schema.
 func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) {
 	if l.mode == wire.ModeDelete {
 		cols, err = l.onlyKeys(batch)
@@ -212,7 +212,7 @@ func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) 
 // batches.
 const mixedBytes = 6 << 20
 
-// split passes the gathered rows to the writer, partition by partition.
+// split splits the buffered rows by partition and passes them to the writer.
 func (l *Load) split(ctx context.Context) error {
 	all := l.mixed
 	l.mixed = newMixedRows(l.writer.table)
@@ -276,7 +276,7 @@ func (l *Load) Table() *catalog.Snapshot { return l.table }
 // Rows returns how many rows the load has accepted.
 func (l *Load) Rows() int64 { return l.rows }
 
-// operation returns the name of the commit in the history of the table.
+// operation returns the commit's operation name for the table history.
 func (l *Load) operation() string {
 	switch {
 	case l.mode != "":

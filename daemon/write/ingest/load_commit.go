@@ -91,7 +91,7 @@ func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
 	return out, nil
 }
 
-// needsKeys reports whether the primary keys of the rows have to be looked for.
+// needsKeys reports whether the load needs a primary key lookup.
 func (l *Load) needsKeys() bool {
 	return len(l.table.Options.PrimaryKey) > 0 && !l.KeepsKeys && l.rows > 0
 }
@@ -101,7 +101,7 @@ func (l *Load) lastWins() bool {
 	return l.mode == wire.ModeUpsert || l.mode == wire.ModeDelete || l.mode == wire.ModeReplace && len(l.table.Options.PrimaryKey) > 0
 }
 
-// prepare is a prepareCommit.
+// prepare builds the load's commit command; see prepareCommit.
 func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at catalog.Version, err error) {
 	cmd = catalog.CommitSegments{
 		Table: l.table.ID, SchemaID: l.table.Schema.ID, Create: l.create,

@@ -34,7 +34,7 @@ type loadKeys struct {
 	late map[catalog.SegmentID]*roaring.Bitmap // rows of the load that are older than the table's rows
 }
 
-// keyPart is the lookup of one part of the keys.
+// keyPart holds the subset of a load's primary keys that is looked up in one pass.
 type keyPart struct {
 	search *keys.Search
 	newest *keys.Newest // nil: each key is there once
@@ -61,7 +61,7 @@ func (l *Load) newLoadKeys(ctx context.Context) (*loadKeys, error) {
 	return k, nil
 }
 
-// addFilter makes the filter for the keys.
+// addFilter builds the filter over the load's primary keys.
 func (k *loadKeys) addFilter(ctx context.Context) error {
 	for i, s := range k.l.written {
 		if k.rows > keys.FewKeys {
@@ -167,7 +167,7 @@ func (k *loadKeys) take(ctx context.Context, t *catalog.Snapshot, segment int, r
 	return nil
 }
 
-// part collects one part of the keys, and finds the superseded rows.
+// part collects one subset of the load's primary keys, and finds the superseded rows.
 func (k *loadKeys) part(ctx context.Context, part keys.Part) (*keyPart, error) {
 	if k.whole != nil {
 		return k.whole, nil
@@ -197,7 +197,7 @@ func (k *loadKeys) part(ctx context.Context, part keys.Part) (*keyPart, error) {
 	return out, nil
 }
 
-// keepLost records superseded rows.
+// keepLost records the load's rows that later rows with the same key supersede.
 func (k *loadKeys) keepLost(lost []*roaring.Bitmap) {
 	if k.lost == nil {
 		k.lost = map[catalog.SegmentID]*roaring.Bitmap{}
@@ -227,7 +227,7 @@ func (k *loadKeys) notAdded() map[catalog.SegmentID]*roaring.Bitmap {
 	return all
 }
 
-// staged returns the table for which the segments of a load are written.
+// staged returns the table definition with which a load's segments are written.
 func staged(t *catalog.Snapshot, mode string) *catalog.Snapshot {
 	fields := slices.Clone(t.Schema.Fields)
 	if mode == wire.ModeDelete { // its rows only have a key

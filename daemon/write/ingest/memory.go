@@ -35,7 +35,7 @@ func (m workMemory) reserve(ctx context.Context, bytes int64) (release func(), e
 	return func() { m.free.Release(bytes) }, nil
 }
 
-// reserveAppend checks a batch and reserves the memory for it.
+// reserveAppend validates a batch and reserves memory for it.
 func (g *Ingester) reserveAppend(ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch) (bytes int64, release func(), err error) {
 	if err := check(batch); err != nil {
 		return 0, nil, err
@@ -51,13 +51,13 @@ func (g *Ingester) reserveAppend(ctx context.Context, t *catalog.Snapshot, batch
 // loadMemory returns each running load's share of the memory, in bytes.
 func (g *Ingester) loadMemory() int64 { return max(g.Memory/max(g.loads.Load(), 1), minLoadMemory) }
 
-// minLoadMemory is the least memory of a load, in bytes. It limits the number of loads.
+// minLoadMemory is the minimum memory per load, in bytes. It limits the number of concurrent loads.
 const minLoadMemory = 1 << 20
 
 // maxLoadWait is how long a load waits for a slot when too many loads are running.
 const maxLoadWait = 30 * time.Second
 
-// enterLoad waits until there are few enough loads.
+// enterLoad waits until the number of running loads is below the limit.
 func (g *Ingester) enterLoad(ctx context.Context) error {
 	select {
 	case g.running <- struct{}{}:

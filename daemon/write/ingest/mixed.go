@@ -12,14 +12,14 @@ type mixedRows struct {
 	partitioner
 	batches [][]arrow.Array // by column of the table
 	to      [][]uint32      // by batch: the index in parts of each row
-	bytes   int64           // that the divided rows will take
+	bytes   int64           // memory needed after the split
 }
 
 func newMixedRows(t *catalog.Snapshot) *mixedRows {
 	return &mixedRows{partitioner: *newPartitioner(t.Schema, t.PartitionBy), batches: make([][]arrow.Array, len(t.Schema.Fields))}
 }
 
-// add keeps the columns of the table until the rows are divided.
+// add buffers a batch, given as table columns, until divide is called.
 func (m *mixedRows) add(cols []arrow.Array) error {
 	before := len(m.parts)
 	codes, err := m.codes(cols)

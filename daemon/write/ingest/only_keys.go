@@ -36,7 +36,7 @@ func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) (
 	return cols, nil
 }
 
-// onlyKeys returns the columns of the table for the rows of wire.ModeDelete. All but the primary key and the sequence are
+// onlyKeys converts a batch of deletes to the table's columns. All columns except the primary key and the sequence column are
 // null.
 func (l *Load) onlyKeys(batch arrow.RecordBatch) ([]arrow.Array, error) {
 	names := slices.Clone(l.table.Options.PrimaryKey)

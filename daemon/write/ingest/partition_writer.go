@@ -28,8 +28,7 @@ const (
 	tasksPerLoad   = 2
 	smallTasks     = 16
 	smallTaskBytes = 16 << 20
-	// segmentsOpen is how many segments of a load stay open for more rows. Each one is an
-	// open file.
+	// segmentsOpen limits a load's open segments, each of which holds a file descriptor.
 	segmentsOpen = 128
 )
 
@@ -50,11 +49,11 @@ type partitionWriter struct {
 
 	parts     map[string]*openPartition
 	open      int      // parts with a segment
-	maxOpen   int      // of open
+	maxOpen   int      // limit for open
 	largest   []string // keys of parts, the next one last; see nextLargest
-	held      int64    // bytes of memory, by parts
+	held      int64    // memory of parts, in bytes
 	tasks     []*task  // running
-	taskBytes int64    // bytes of memory, by tasks
+	taskBytes int64    // memory of tasks, in bytes
 
 	hasChoices bool
 	choices    format.Choices // encodings of the first finished segment, reused by later segments
@@ -135,7 +134,7 @@ func (f *partitionWriter) add(key string, values []schema.PartitionValue, batch 
 	return f.limitMemory()
 }
 
-// writeFull writes the gathered rows of a partition if they are enough.
+// writeFull writes a partition's buffered rows once they reach the write threshold.
 func (f *partitionWriter) writeFull(key string, p *openPartition) error {
 	sorted := len(f.table.SortBy) > 0
 	switch {
@@ -217,7 +216,7 @@ func (f *partitionWriter) compareHeld(a, b string) int {
 // held returns the memory of a partition in bytes, without running tasks.
 func (p *openPartition) held() int64 { return p.bytes + p.written.held }
 
-// end starts the last task of a partition's segment.
+// end starts the task that closes a partition's segment.
 func (f *partitionWriter) end(key string) error {
 	p := f.parts[key]
 	for p.tasks > 0 { // its memory is known then

@@ -31,7 +31,7 @@ func newPartitioner(s *schema.Schema, by []schema.Transform) *partitioner {
 	return p
 }
 
-// codes returns the index in parts of each row. cols are the columns of the table.
+// codes returns each row's partition as an index into parts. cols are the table's columns.
 func (p *partitioner) codes(cols []arrow.Array) ([]uint32, error) {
 	var all []uint32
 	each := make([][]uint32, len(p.columns))
@@ -49,7 +49,7 @@ func (p *partitioner) codes(cols []arrow.Array) ([]uint32, error) {
 	return all, p.learn(all, each)
 }
 
-// combine numbers the pairs of two codes by first appearance. It may return b.
+// combine numbers the distinct pairs (a[i], b[i]) in order of first appearance. It may return b.
 func (c partitionColumn) combine(a, b []uint32) []uint32 {
 	if a == nil {
 		return b

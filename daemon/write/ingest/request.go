@@ -15,12 +15,12 @@ type request struct {
 	mode    string // wire.ModeUpsert or wire.ModeDelete; "": the rows must be new
 	batch   arrow.RecordBatch
 	id      wire.BatchID
-	bytes   int64  // in the table
-	release func() // of the memory of the rows
+	bytes   int64  // size after conversion to the table's schema
+	release func() // releases the rows' memory
 	by      []audit.Caller
 
 	tries   int          // write conflicts so far
-	callers atomic.Int32 // that wait for the answer: the client, and its retries
+	callers atomic.Int32 // waiting calls: the first attempt and its retries
 	begun   atomic.Bool  // whoever sets it answers the request
 
 	done    chan struct{} // closed when receipt and err are set
@@ -28,7 +28,7 @@ type request struct {
 	err     error
 }
 
-// begin reports whether the caller may write the rows. If not, the request has its answer.
+// begin claims the request for writing. It returns false if the request was already claimed.
 func (r *request) begin() bool { return r.begun.CompareAndSwap(false, true) }
 
 func (r *request) finish(receipt wire.Receipt, err error) {

@@ -53,7 +53,7 @@ func (g *Ingester) writeSegmentWithRetry(ctx context.Context, t *catalog.Snapsho
 	return s, err
 }
 
-// maxSegmentTries is how often writeSegmentWithRetry tries.
+// maxSegmentTries limits the attempts to write a segment.
 const maxSegmentTries = 3
 
 // openSegment is a segment of one partition that is being written. It is not safe for
@@ -113,7 +113,7 @@ func (g *Ingester) create(id catalog.SegmentID) (*shards.Writer, error) {
 	}
 }
 
-// secondNodeTimeout limits that wait.
+// secondNodeTimeout limits the wait for a placement group to include a newly joined second node.
 const secondNodeTimeout = 10 * time.Second
 
 // NewSegmentWriter returns a writer for a segment of t, with the encodings and indexes
@@ -152,7 +152,7 @@ func IsAsNew(t *catalog.Snapshot, seg *catalog.Segment, r *format.Reader) bool {
 	return seg.SchemaID == t.Schema.ID && !r.Has(catalog.ArrivalField) && r.Info().Properties[storageProperty] == storageOf(t)
 }
 
-// storageProperty is the property of a segment that says how it is stored; see storageOf.
+// storageProperty names the segment property that records the storage options; see storageOf.
 const storageProperty = "storage"
 
 // storageOf describes profile, indexes and sort key of new segments, for example "compact lookup=3,5 text= sort=2".
@@ -251,7 +251,7 @@ func (s *openSegment) recover(err *error) {
 	}
 }
 
-// fieldIDs returns the ids of columns, without those that the schema no longer has.
+// fieldIDs returns the named columns' ids, skipping columns that the schema no longer has.
 func fieldIDs(s *schema.Schema, names []string) []int32 {
 	var ids []int32
 	for _, name := range names {
@@ -343,7 +343,7 @@ func diskFullError(why error) error {
 		WithHint("tarn disk list shows which disks are full; add a disk or a node, or drop tables and partitions: reads and deletes still work")
 }
 
-// storeError adds a code and a hint to errors of disks.
+// storeError adds a code and a hint to disk errors.
 func storeError(err error) error {
 	switch {
 	case errors.Is(err, tiering.ErrDiskFull):

@@ -22,7 +22,7 @@ import (
 // The deletion itself is a row with id 7 and seq 5. Its commit deletes it as well, so no version shows it. But its segment
 // stays as long as a version that has it, and a search for the highest value of a key reads deleted rows, too.
 
-// sequenceOf returns the column that orders the changes of a stream, or nil.
+// sequenceOf returns the sequence column, which orders changes to the same key, or nil.
 func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
 	name := cmp.Or(put.SequenceBy, t.Options.SequenceBy)
 	if name == "" || put.Mode != wire.ModeUpsert && put.Mode != wire.ModeDelete {

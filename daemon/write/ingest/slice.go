@@ -19,8 +19,7 @@ const (
 	sliceBytes   = 8 << 20  // the part of a batch that Load converts at a time
 )
 
-// plainBytes returns the size of a batch in a table of that schema, or a number above
-// limit.
+// plainBytes returns a batch's size after conversion to schema s. It may stop counting above limit.
 func plainBytes(s *schema.Schema, batch arrow.RecordBatch, limit int64) (total int64) {
 	for _, f := range s.Fields {
 		total += schema.NullBytes(f.Type, batch.NumRows())
@@ -34,8 +33,8 @@ func plainBytes(s *schema.Schema, batch arrow.RecordBatch, limit int64) (total i
 	return total
 }
 
-// appendBytes returns the size of a valid batch in a table, with the memory for its primary keys. It is an error if
-// that is too large for one append.
+// appendBytes returns a valid batch's size after conversion to the table's schema, plus the memory for its primary keys. It
+// fails if the size exceeds the append limit.
 func appendBytes(t *catalog.Snapshot, batch arrow.RecordBatch) (int64, error) {
 	bytes := plainBytes(t.Schema, batch, maxAppend)
 	if len(t.Options.PrimaryKey) > 0 {
@@ -48,7 +47,7 @@ func appendBytes(t *catalog.Snapshot, batch arrow.RecordBatch) (int64, error) {
 	return bytes, nil
 }
 
-// sliceBatch cuts a batch into slices of about sliceBytes in the table.
+// sliceBatch splits a batch into slices of about sliceBytes after conversion.
 func sliceBatch(s *schema.Schema, batch arrow.RecordBatch) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) { cut(s, batch, yield) }
 }

@@ -55,20 +55,19 @@ const (
 	minZoneCommand    = 24
 )
 
-// minCommandBytes returns the least size of a commit with that many segments.
+// minCommandBytes returns the minimum size of a commit command with the given segment count.
 func minCommandBytes(s *schema.Schema, segments int) int {
 	return segments * (minSegmentCommand + minZoneCommand*len(s.Fields))
 }
 
-// maxGroupCommand is the limit of minCommandBytes for several appends in one commit. An append with
-// more has a commit of its own, so that no other append fails with it.
+// maxGroupCommand limits minCommandBytes for a commit that several appends share. A larger append is committed alone, so that
+// no other append fails with it.
 const maxGroupCommand = catalog.MaxCommandBytes / 8
 
 var errManyPartitions = fault.Errorf(fault.LimitExceeded, "the rows have too many partitions for one commit").
 	WithHint("load fewer partitions at a time, or partition more coarsely")
 
-// arrayBytes is the memory of an array without its values. It counts if many partitions have
-// few rows each.
+// arrayBytes is the fixed memory overhead per Arrow array. It matters if many partitions have few rows each.
 const arrayBytes = 256
 
 // take copies the rows of the partition to cols.
@@ -88,7 +87,7 @@ func (p *part) take() error {
 	return nil
 }
 
-// rowsByCode lists the rows of each code, in order.
+// rowsByCode groups row numbers by partition code, in order.
 func rowsByCode(codes []uint32) [][]int32 {
 	counts := make([]int, slices.Max(codes)+1)
 	for _, code := range codes {

@@ -26,7 +26,7 @@ import (
 // Concurrent deletions of other rows of S are kept. If the same row was deleted concurrently, the commit fails with
 // fault.Conflict.
 
-// within returns the context of g with the transaction of ctx.
+// within returns the Ingester's context, carrying the transaction from ctx.
 func (g *Ingester) within(ctx context.Context) context.Context {
 	if t := replica.TransactionOf(ctx); t != nil {
 		return t.In(g.ctx)
@@ -101,7 +101,7 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 	return nil
 }
 
-// segmentsByID returns the segments of a version of a table. t may be nil.
+// segmentsByID indexes a table version's segments by id. t may be nil.
 func segmentsByID(t *catalog.Snapshot) map[catalog.SegmentID]*catalog.Segment {
 	all := map[catalog.SegmentID]*catalog.Segment{}
 	if t != nil {
@@ -161,7 +161,7 @@ func (g *Ingester) DiscardChanges(changes []catalog.Command) {
 	g.Discard(slices.Collect(maps.Values(stripesOf(changes))))
 }
 
-// stripesOf returns the stripes that changes have written, by the id of their file.
+// stripesOf returns the stripes that a transaction's changes have written, by file id.
 func stripesOf(changes []catalog.Command) map[catalog.SegmentID]catalog.NewStripe {
 	all := map[catalog.SegmentID]catalog.NewStripe{}
 	for _, change := range changes {
@@ -180,10 +180,10 @@ func stripesOf(changes []catalog.Command) map[catalog.SegmentID]catalog.NewStrip
 type transactionCommit struct {
 	g       *Ingester
 	t       *replica.Transaction
-	stripes map[catalog.SegmentID]catalog.NewStripe // of the transaction
-	used    map[catalog.SegmentID]bool              // those that are committed
-	made    []catalog.NewStripe                     // for this attempt
-	now     *catalog.State                          // of the cluster
+	stripes map[catalog.SegmentID]catalog.NewStripe // written by the transaction
+	used    map[catalog.SegmentID]bool              // stripes that the commit refers to
+	made    []catalog.NewStripe                     // written for this attempt
+	now     *catalog.State                          // the cluster's current catalog state
 }
 
 // discardUnused frees the files that the commit does not refer to, such as segments that the transaction wrote and then
@@ -193,7 +193,7 @@ func (c *transactionCommit) discardUnused() {
 	c.g.Discard(slices.Collect(maps.Values(c.stripes)))
 }
 
-// command returns the command that commits changes.
+// command builds the catalog command that commits a transaction's changes.
 func (c *transactionCommit) command(ctx context.Context, changes []catalog.Command) (catalog.Command, error) {
 	var err error
 	c.now, err = c.g.Catalog.Read(ctx)
@@ -321,7 +321,7 @@ func (c *transactionCommit) withLoadKeys(t *catalog.Snapshot, commits []*catalog
 	return commits
 }
 
-// segmentOf returns a new segment in the form that a commit command needs.
+// segmentOf converts a new segment's catalog entry for use in a commit command.
 func segmentOf(seg *catalog.Segment) catalog.Segment {
 	s := *seg
 	s.Added = 0

@@ -56,7 +56,7 @@ func (d *transactionDeletions) addOlder(old *catalog.Segment, rows *roaring.Bitm
 	return err
 }
 
-// commit adds the deletions to a commit, and writes their file.
+// commit adds the deletions to a commit, and writes the deletion file.
 func (d *transactionDeletions) commit(to *catalog.CommitSegments) error {
 	if len(d.places.found) > 0 {
 		to.Operation = "delete"

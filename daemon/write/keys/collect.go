@@ -14,7 +14,7 @@ import (
 // Part selects one hash partition of the keys, for key sets that do not fit in memory. The zero value selects all keys.
 type Part struct{ Number, Of int }
 
-// has reports whether a key belongs to the part.
+// has reports whether a key belongs to this hash partition.
 func (p Part) has(k Key) bool {
 	if p.Of <= 1 {
 		return true
@@ -58,7 +58,7 @@ func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source
 	return nil
 }
 
-// live returns the rows of a block that are not deleted. All of them must have a key.
+// live returns a block's non-deleted rows, which must all have a non-null key.
 func (s Source) live(ctx context.Context, block int) (rows index.Mask, err error) {
 	rows.First(s.r.BlockRows(block))
 	if _, err := s.Deleted.Remove(block, &rows); err != nil {
@@ -96,7 +96,7 @@ func (s *Segment) Exists(ctx context.Context, row uint32) error {
 	return s.explain(ctx, int(row/format.BlockRows), int(row%format.BlockRows), s.columns.ExistsError)
 }
 
-// Sources opens all segments of a version of a table.
+// Sources opens all segments in a table version.
 func (c *Columns) Sources(ctx context.Context, open Opener, t *catalog.Snapshot) ([]Source, error) {
 	files := deletion.Files{Open: open}
 	var all []Source

@@ -44,7 +44,7 @@ func (f *Filter) Add(cols []arrow.Array) {
 	}
 }
 
-// AddZones adds many keys, of which only the zone maps of each key column are known.
+// AddZones widens the filter by zone maps, one per key column, instead of exact keys.
 func (f *Filter) AddZones(zones []index.Zone) {
 	f.rows += FewKeys + 1
 	for i, z := range zones {
@@ -52,10 +52,10 @@ func (f *Filter) AddZones(zones []index.Zone) {
 	}
 }
 
-// isFew reports whether all values are known.
+// isFew reports whether the filter still holds exact values rather than ranges.
 func (f *Filter) isFew() bool { return f.rows <= FewKeys }
 
-// pred returns a predicate that all rows with the keys pass.
+// pred returns an index predicate that matches at least the rows with the searched keys.
 func (f *Filter) pred() *index.Pred {
 	all := &index.Pred{Op: index.And}
 	for i, field := range f.columns.fields {

@@ -22,7 +22,7 @@ type Opener func(context.Context, *catalog.Segment) (*format.Reader, error)
 // Match is a segment row whose key is in the searched set, with the key's number.
 type Match struct {
 	Row, Key uint32
-	Sequence int64 // of Columns.Sequence
+	Sequence int64 // value in the sequence column
 }
 
 // Search finds the rows of a table whose keys are in a set. Segments are immutable, so each is searched only once, even across
@@ -33,13 +33,13 @@ type Search struct {
 	Set     *Set
 	Filter  *Filter // for all keys of the set; nil: not known
 
-	// Skip has segments that are known to have no key of the set.
+	// Skip lists segments that are known to contain none of the searched keys.
 	Skip map[catalog.SegmentID]bool
 
 	found map[catalog.SegmentID][]Match // of all searched segments, also rows that are deleted
 }
 
-// In returns the live rows with keys of the set in a version of the table, by the position of their segment.
+// In returns a table version's live rows that have a searched key, by segment position.
 func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, error) {
 	if err := s.searchNew(ctx, t); err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 	return live, nil
 }
 
-// Highest returns the highest sequence value of each key in some segments of the table, also of deleted rows.
+// Highest returns each key's highest sequence value in the given segments, including deleted rows.
 func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, segments []*catalog.Segment) ([]int64, error) {
 	if err := s.searchNew(ctx, t.WithSegments(segments)); err != nil {
 		return nil, err
@@ -84,10 +84,10 @@ func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, segments []*c
 	return highest, nil
 }
 
-// Matched reports whether a segment has a live or deleted row with a key of the set.
+// Matched reports whether a segment has a live or deleted row with a searched key.
 func (s *Search) Matched(id catalog.SegmentID) bool { return len(s.found[id]) > 0 }
 
-// withoutDeleted returns the matches whose rows are not deleted. They are in the order of their rows.
+// withoutDeleted filters out matches whose rows are deleted. Matches are in row order.
 func withoutDeleted(all []Match, gone index.RowNumbers) ([]Match, error) {
 	if gone == nil {
 		return all, nil
@@ -191,7 +191,7 @@ func (s *Search) open(ctx context.Context, t *catalog.Snapshot, seg *catalog.Seg
 	return out, err
 }
 
-// match returns which rows of a block may have a key.
+// match uses zone maps and indexes to find the rows in a block that may have a searched key.
 func (in *searched) match(block int, mask *index.Mask) (index.Match, error) {
 	switch {
 	case in.pred == nil:
@@ -214,7 +214,7 @@ func (in *searched) match(block int, mask *index.Mask) (index.Match, error) {
 	return index.Unknown, failed
 }
 
-// search returns the rows with keys of the set in some blocks of a segment.
+// search returns the rows with a searched key in blocks [from, end).
 func (s *Search) search(ctx context.Context, in *searched, from, end int) (rows []Match, err error) {
 	var mask index.Mask
 	for b := from; b < end; b++ {
@@ -245,7 +245,7 @@ func (s *Search) search(ctx context.Context, in *searched, from, end int) (rows 
 	return rows, nil
 }
 
-// some appends the matches among the candidate rows of a block.
+// some checks a block's candidate rows, and appends those with a searched key.
 func (s *Search) some(ctx context.Context, in *Segment, b int, candidates []int32, rows []Match) ([]Match, error) {
 	cols, err := in.readRows(ctx, b, candidates)
 	if err != nil {
@@ -259,7 +259,7 @@ func (s *Search) some(ctx context.Context, in *Segment, b int, candidates []int3
 	return rows, nil
 }
 
-// block appends the matches in a block.
+// block scans a whole block, and appends the rows with a searched key.
 func (s *Search) block(ctx context.Context, in *Segment, b int, rows []Match) ([]Match, error) {
 	first := uint32(b) * format.BlockRows
 	column, err := in.integers(ctx, b)
@@ -282,7 +282,7 @@ func (s *Search) block(ctx context.Context, in *Segment, b int, rows []Match) ([
 	return rows, nil
 }
 
-// ints appends the matches in a column of integers.
+// ints scans an integer key column, and appends the rows with a searched key.
 func (s *Search) ints(c *format.Column, first uint32, rows []Match) []Match {
 	var values [kern.Vector]int64
 	filter := s.Set.filter // most keys end here, without a call

@@ -28,7 +28,7 @@ import (
 type Columns struct {
 	table  string
 	fields []schema.Field
-	places []int // in the schema of the table
+	places []int // positions in the table's schema
 	order  index.Order
 	ints   bool // the key is one integer or time
 
@@ -62,7 +62,7 @@ func New(t *catalog.Snapshot, names []string) *Columns {
 	return c
 }
 
-// Names returns the names of the columns.
+// Names returns the key column names.
 func (c *Columns) Names() []string {
 	var names []string
 	for _, f := range c.fields {
@@ -71,7 +71,7 @@ func (c *Columns) Names() []string {
 	return names
 }
 
-// From returns the key columns among the columns of the table.
+// From picks the key columns from a table's columns.
 func (c *Columns) From(cols []arrow.Array) []arrow.Array {
 	out := make([]arrow.Array, len(c.places))
 	for i, at := range c.places {
@@ -80,7 +80,7 @@ func (c *Columns) From(cols []arrow.Array) []arrow.Array {
 	return out
 }
 
-// Keys appends the keys of all rows of the key columns to dst.
+// Keys appends each row's Key to dst. cols are the key columns.
 func (c *Columns) Keys(dst []Key, cols []arrow.Array) []Key {
 	rows := cols[0].Len()
 	dst = slices.Grow(dst, rows)

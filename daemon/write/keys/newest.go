@@ -13,12 +13,12 @@ type Newest struct {
 	Set  *Set
 	Lost []*roaring.Bitmap // by source: superseded rows; nil: none
 
-	places  []uint64 // of the last row of each key: its source and row
-	arrived []int64  // the number of its arrival
-	order   []int64  // its sequence value
+	places  []uint64 // source and row number of each key's last row
+	arrived []int64  // that row's arrival number
+	order   []int64  // that row's sequence value
 }
 
-// NewestBytes returns the memory for the last rows of n keys.
+// NewestBytes returns the memory that a Newest needs for n keys.
 func NewestBytes(n int64) int64 { return SetBytes(n) + 24*n }
 
 // NewNewest returns a Newest for at most n keys and the given number of sources.
@@ -109,7 +109,7 @@ func (w *Newest) lose(place uint64) {
 	w.Lost[source].Add(uint32(place))
 }
 
-// numbers returns a column of integers of a block.
+// numbers reads an integer column from a block.
 func (s *Segment) numbers(ctx context.Context, block int, field int32) ([]int64, error) {
 	columns, err := s.r.ReadColumns(ctx, block, []int32{field})
 	if err == nil {

@@ -17,12 +17,12 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Segment reads the keys of a segment. It is safe for concurrent use.
+// Segment reads a segment's primary keys. It is safe for concurrent use.
 type Segment struct {
 	columns *Columns
 	r       *format.Reader
 	ids     []int32
-	types   [][]arrow.DataType // that each key column has had since the segment was written
+	types   [][]arrow.DataType // each key column's type history since the segment was written
 	since   []arrow.DataType   // the same for the sequence column
 }
 
@@ -60,7 +60,7 @@ func (c *Columns) typesIn(t *catalog.Snapshot, seg *catalog.Segment) [][]arrow.D
 // Blocks returns the number of blocks.
 func (s *Segment) Blocks() int { return s.r.Blocks() }
 
-// Keys appends the keys of a block to dst.
+// Keys appends a block's primary keys to dst.
 func (s *Segment) Keys(ctx context.Context, block int, dst []Key) ([]Key, error) {
 	column, err := s.integers(ctx, block)
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *Segment) Keys(ctx context.Context, block int, dst []Key) ([]Key, error)
 	return dst, nil
 }
 
-// integers returns the key column of a block if the key is one integer that can be used as it is stored, or nil.
+// integers returns a block's key column if the key is a single integer that needs no conversion, or nil.
 func (s *Segment) integers(ctx context.Context, block int) (*format.Column, error) {
 	if !s.columns.ints || len(s.types[0]) > 1 {
 		return nil, nil
@@ -97,7 +97,7 @@ func (s *Segment) integers(ctx context.Context, block int) (*format.Column, erro
 	return columns[0], columns[0].Open()
 }
 
-// Read returns the key columns of a block, in the types of the table.
+// Read returns a block's key columns, converted to their current types.
 func (s *Segment) Read(ctx context.Context, block int) ([]arrow.Array, error) {
 	columns, err := s.r.ReadColumns(ctx, block, s.ids)
 	if err != nil {
@@ -116,8 +116,8 @@ func (s *Segment) Read(ctx context.Context, block int) ([]arrow.Array, error) {
 	return cols, nil
 }
 
-// readRows returns the key columns of some rows of a block. Text is decoded for these rows alone. The columns must have the
-// types of the table.
+// readRows returns the key columns for the given rows in a block, decoding only their strings. The columns must already have
+// their current types.
 func (s *Segment) readRows(ctx context.Context, block int, rows []int32) ([]arrow.Array, error) {
 	columns, err := s.r.ReadColumns(ctx, block, s.ids)
 	if err != nil {
@@ -151,7 +151,7 @@ func (s *Segment) explain(ctx context.Context, block, row int, as func(cols []ar
 	return as(cols, row)
 }
 
-// addSequence sets the sequence values of rows of a block.
+// addSequence fills in the sequence values for a block's matches.
 func (s *Segment) addSequence(ctx context.Context, block int, rows []Match) error {
 	values, err := s.sequence(ctx, block)
 	for i, m := range rows {
@@ -162,7 +162,7 @@ func (s *Segment) addSequence(ctx context.Context, block int, rows []Match) erro
 	return err
 }
 
-// sequence returns the sequence values of a block. Null is the lowest value.
+// sequence returns a block's sequence column values. Null is the lowest value.
 func (s *Segment) sequence(ctx context.Context, block int) ([]int64, error) {
 	values := make([]int64, s.r.BlockRows(block))
 	for i := range values {
@@ -192,7 +192,7 @@ func (s *Segment) sequence(ctx context.Context, block int) ([]int64, error) {
 	return values, nil
 }
 
-// intOf returns a value of a type for which index.IsOrdinal is true.
+// intOf returns an integer or time value as int64; see index.IsOrdinal.
 func intOf(col arrow.Array, row int) int64 {
 	var room [8]byte
 	return int64(binary.BigEndian.Uint64(index.AppendKey(room[:0], col, row)) ^ 1<<63)

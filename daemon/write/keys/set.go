@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 )
 
-// Key identifies the primary key of a row: the integer itself, or a hash of 128 bits.
+// Key identifies a row's primary key: the integer itself, or a 128-bit hash.
 type Key struct{ lo, hi uint64 }
 
 // seed makes hashes unpredictable, so that clients cannot craft colliding keys.
@@ -16,7 +16,7 @@ type Set struct {
 	lo, hi []uint64 // by number; hi is nil for integers
 	slots  []uint32 // number+1 of a key, at its hash or soon after; 0: free
 	filter []uint64 // one bit per key hash, which rejects most absent keys quickly
-	shift  int      // of hashes to slots
+	shift  int      // right shift that maps a hash to a slot
 	wide   bool
 }
 
@@ -39,7 +39,7 @@ func SetBytes(n int64) int64 { return n*(16+3*(4+filterBits/8)) + 1<<10 }
 // Len returns the number of keys.
 func (s *Set) Len() int { return len(s.lo) }
 
-// Add adds a key, and reports whether it is new. It returns its number.
+// Add adds a key. It returns the key's insertion number, and whether the key is new.
 func (s *Set) Add(k Key) (number int, added bool) {
 	h := hashOf(k)
 	for at := h >> s.shift; ; at = (at + 1) & uint64(len(s.slots)-1) {
@@ -59,7 +59,7 @@ func (s *Set) Add(k Key) (number int, added bool) {
 	}
 }
 
-// Find returns the number of a key, or -1.
+// Find returns a key's insertion number, or -1.
 func (s *Set) Find(k Key) int {
 	h := hashOf(k)
 	if !mayHave(s.filter, h) {

@@ -18,7 +18,7 @@ const (
 	// milliseconds; the rest allows for slow disks.
 	holdFor = 2 * time.Second
 
-	// holdPause is the time between two attempts to hold the inputs.
+	// holdPause is the delay between attempts to lock a merge's inputs.
 	holdPause = 100 * time.Millisecond
 
 	// maxCarries limits how often a merge applies concurrent deletions. Once is enough, unless a disk is very slow.
@@ -187,16 +187,16 @@ func (m *Merger) lostRows(ctx context.Context, view *catalog.State, out *output,
 	return lost, len(cmd.Remove) > 0, nil
 }
 
-// deleteFromOutputs deletes rows at these positions of the inputs from the outputs.
+// deleteFromOutputs applies deletions to a merge's outputs. lost has the row positions in each input.
 func (m *Merger) deleteFromOutputs(ctx context.Context, out *output, lost []*roaring.Bitmap, cmd *catalog.CommitSegments) error {
 	rows, err := placesOf(out.sources, out.segments, lost)
 	if err != nil {
-		return fault.Errorf(fault.Internal, "rows that were deleted during a merge of table %q are not found: %w", out.table.Name, err)
+		return fault.Errorf(fault.Internal, "cannot locate the rows that were deleted during a merge of table %q: %w", out.table.Name, err)
 	}
 	return m.Ingest.DeleteNew(ctx, cmd, out.table, rows)
 }
 
-// placesOf returns the rows of each output that were at these positions of the inputs.
+// placesOf maps row positions in a merge's inputs to rows in each output.
 func placesOf(sources *rowSources, outputs []catalog.Segment, positions []*roaring.Bitmap) (map[catalog.SegmentID]*roaring.Bitmap, error) {
 	rows := map[catalog.SegmentID]*roaring.Bitmap{}
 	at := 0           // segment of the next row

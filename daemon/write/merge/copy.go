@@ -40,7 +40,7 @@ func (m *Merger) copyPart(ctx context.Context, job *Job, out *output, p Part) (c
 	})
 }
 
-// copy writes the file of the part's only input as a segment.
+// copy copies a single input segment to the output without re-encoding it.
 func (o *output) copy(ctx context.Context, in *input, throttle func(bytes int64) error) error {
 	f, file, err := o.newFile()
 	if err != nil {

@@ -21,7 +21,7 @@ type input struct {
 	number  int // among the inputs of all parts, for rowSources
 	reader  *format.Reader
 	table   *schema.Schema
-	next    int // block
+	next    int // next block to read
 	deleted index.RowNumbers
 
 	// types that a column has had since the segment was written, by field id; nil if it has
@@ -29,7 +29,7 @@ type input struct {
 	older map[int32][]arrow.DataType
 }
 
-// InputError is the error of an input segment that could not be read.
+// InputError reports that a merge input could not be read.
 type InputError struct {
 	Segment catalog.SegmentID
 	Err     error
@@ -83,7 +83,7 @@ func (in *input) live(cols []arrow.Array) ([]arrow.Array, error) {
 	return cols, nil
 }
 
-// typesOf returns the types through which the values of a column are converted.
+// typesOf returns a column's type history, through which its values are converted.
 func (in *input) typesOf(f schema.Field) []arrow.DataType {
 	if types := in.older[f.ID]; types != nil {
 		return types

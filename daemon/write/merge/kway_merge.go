@@ -44,7 +44,7 @@ func batchOf(as *arrow.Schema, cols []arrow.Array) arrow.RecordBatch {
 // cursor is a position in a sorted input: a block, and its next row.
 type cursor struct {
 	in     *input
-	number int // of the input; equal rows are in this order
+	number int // input index, which breaks ties between equal keys
 	cols   []arrow.Array
 	keys   index.RowKeys
 	from   int // first row that is not in a batch yet
@@ -93,8 +93,7 @@ type kWayMerge struct {
 	sources *rowSources // gets the input of each row
 }
 
-// newKWayMerge starts a merge of the first inputs, as many as have blocks that fit into
-// budget bytes, but at least two. It returns their number.
+// newKWayMerge starts a merge of as many leading inputs as fit into budget bytes, but at least two. It returns the input count.
 func newKWayMerge(ctx context.Context, as *arrow.Schema, o index.Order, inputs []*input, budget int64) (*kWayMerge, int, error) {
 	s := &kWayMerge{as: as, order: o}
 	held := int64(0)
@@ -197,7 +196,7 @@ func (s *kWayMerge) take() (arrow.RecordBatch, error) {
 	return s.gather(runs, positions)
 }
 
-// run returns the chosen rows of the current block.
+// run returns the current block's rows that were picked for the next batch.
 func (c *cursor) run() []arrow.Array {
 	cols := make([]arrow.Array, len(c.cols))
 	for i, col := range c.cols {
@@ -231,7 +230,7 @@ func (s *kWayMerge) gather(runs []*cursor, positions []int32) (arrow.RecordBatch
 	return batchOf(s.as, cols), nil
 }
 
-// refill reads the next block of the first input, or removes the input at its end.
+// refill reads the next block for the input at the top of the heap, or removes an exhausted input.
 func (s *kWayMerge) refill(ctx context.Context) error {
 	switch err := s.heap[0].load(ctx, s.order); {
 	case errors.Is(err, io.EOF):

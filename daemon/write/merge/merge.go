@@ -42,7 +42,7 @@ import (
 type Config struct {
 	Node           string // id of this node; each node merges its own partitions
 	View           func() *catalog.State
-	Ingest         *ingest.Ingester // ids and commits
+	Ingest         *ingest.Ingester // assigns segment ids and commits
 	Shards         *shards.Store
 	Open           func(context.Context, *catalog.Segment) (*format.Reader, error)
 	StorageClassOf func(*catalog.State, *catalog.Snapshot) shards.StorageClass // for merged segments of a table
@@ -125,7 +125,7 @@ func (m *Merger) currentClass(view *catalog.State, job *Job) shards.StorageClass
 	return class
 }
 
-// write writes all parts.
+// write writes a merge's output segments, partition by partition.
 func (m *Merger) write(ctx context.Context, job *Job, out *output) error {
 	for _, p := range job.Parts {
 		_, files := split(p, m.Target)
@@ -183,7 +183,8 @@ func (m *Merger) writePart(ctx context.Context, job *Job, out *output, part Part
 	})
 }
 
-// movesTo reports whether a part is on another tier. Fresh rows do not count, because ingest waits for their merges.
+// movesTo reports whether a merge moves a partition's inputs to another storage tier. Fresh rows do not count, because ingest
+// waits for their merges.
 func (m *Merger) movesTo(tier string, p Part) bool {
 	view := m.View()
 	return !slices.ContainsFunc(p.Inputs, func(s *catalog.Segment) bool { return s.Level == 0 }) &&
@@ -193,8 +194,8 @@ func (m *Merger) movesTo(tier string, p Part) bool {
 		})
 }
 
-// rows opens the inputs of a part and adds them to those of out. It returns the part with as many inputs as fit into
-// memory, their origins and their rows.
+// rows opens one partition's input segments and registers them in out. It returns the part, cut to the inputs that fit into
+// memory, with their origins and rows.
 func (m *Merger) rows(ctx context.Context, out *output, p Part) (Part, []catalog.Input, iter.Seq2[arrow.RecordBatch, error], error) {
 	t := out.table
 	as := t.Schema.Arrow()
@@ -236,7 +237,7 @@ func (m *Merger) open(ctx context.Context, t *catalog.Snapshot, s *catalog.Segme
 		return nil, catalog.Origin{}, err
 	}
 	if r.Rows() != s.Rows {
-		return nil, catalog.Origin{}, fault.Errorf(fault.Corrupt, "it has %d rows; the catalog says %d", r.Rows(), s.Rows)
+		return nil, catalog.Origin{}, fault.Errorf(fault.Corrupt, "the file has %d rows; the catalog says %d", r.Rows(), s.Rows)
 	}
 	o, err := catalog.ParseOrigin(r.Info().Properties[catalog.OriginProperty])
 	if err != nil {

@@ -20,8 +20,7 @@ import (
 const (
 	// workers is the number of concurrent merges, each on one core: one for small segments and one for large segments.
 	workers = 2
-	// pollInterval is how often the catalog is checked for small segments. Large ones are
-	// less urgent.
+	// pollInterval is how often the catalog is checked for small segments. Large segments are less urgent.
 	pollInterval      = 250 * time.Millisecond
 	pollIntervalLarge = 2 * time.Second
 	// forcedPoll is the number of polls after which an unchanged state is processed again,
@@ -107,7 +106,7 @@ func (m *Merger) watch() {
 	})
 }
 
-// work does the merges of the tiers from from to to-1, one at a time.
+// work runs the merges for size tiers [from, to), one at a time.
 func (m *Merger) work(every time.Duration, from, to int) {
 	m.eachView(every, func(*catalog.State) {
 		for busy := true; busy && m.ctx.Err() == nil; {
@@ -187,7 +186,7 @@ func (m *Merger) lessSafe(view *catalog.State, class shards.StorageClass) func(t
 	}
 }
 
-// hasRoomToMove reports whether no disk of a tier fills up.
+// hasRoomToMove reports whether all disks in a storage tier have enough free space.
 func (m *Merger) hasRoomToMove(view *catalog.State, tier string) bool {
 	return !slices.ContainsFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
 		return d.Tier == tier && d.State != catalog.DiskLost && m.Shards.Fill(d.ID) >= tiering.FillNoGroups
@@ -259,10 +258,10 @@ func (m *Merger) waitedLongEnough(id catalog.SegmentID) bool {
 	return time.Since(since) >= maxFreshWait
 }
 
-// maxWaiting limits how many such segments are remembered.
+// maxWaiting limits the fresh, misplaced segments whose waiting time is tracked.
 const maxWaiting = 10_000
 
-// skippedNow returns the segments that are skipped for now.
+// skippedNow returns the segments that are excluded from merges after a recent failure.
 func (m *Merger) skippedNow() map[catalog.SegmentID]bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

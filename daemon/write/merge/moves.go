@@ -24,7 +24,7 @@ type moves struct {
 	bytes int64
 }
 
-// move is a committed merge.
+// move records where a committed merge put its input rows.
 type move struct {
 	inputs  []inputRows
 	outputs []catalog.Segment

@@ -54,7 +54,7 @@ type inputRows struct {
 	deleted index.RowNumbers
 }
 
-// took adds inputs of a part.
+// took records a partition's input segments and their deleted rows.
 func (o *output) took(inputs []*input) {
 	for _, in := range inputs {
 		o.inputs = append(o.inputs, inputRows{in.segment, in.deleted})
@@ -69,7 +69,7 @@ type outputSegment struct {
 	copy *shards.Writer // nil if it is a data shard of output.stripe
 }
 
-// split returns the number of segments for a part, and the number of rows in each.
+// split returns the rows per output segment and the segment count for one partition.
 func split(p Part, target int64) (perFile, files int64) {
 	rows := p.rows()
 	if rows == 0 {
@@ -82,7 +82,7 @@ func split(p Part, target int64) (perFile, files int64) {
 
 func ceil(a, b int64) int64 { return (a + b - 1) / b }
 
-// begin begins the next part.
+// begin starts the output for the next partition.
 func (o *output) begin(p Part, from []catalog.Input, target int64) {
 	o.part = p
 	o.from = from
@@ -93,7 +93,7 @@ func (o *output) begin(p Part, from []catalog.Input, target int64) {
 	o.laterSegments -= files
 }
 
-// write adds rows of the part.
+// write appends rows to the current partition's output.
 func (o *output) write(ctx context.Context, batch arrow.RecordBatch) error {
 	for batch.NumRows() > 0 {
 		if o.file == nil {
@@ -118,7 +118,7 @@ func (o *output) write(ctx context.Context, batch arrow.RecordBatch) error {
 	return nil
 }
 
-// open begins a segment.
+// open starts a new output segment.
 func (o *output) open() error {
 	f, to, err := o.newFile()
 	if err != nil {
@@ -146,7 +146,7 @@ func (o *output) newFile() (*outputSegment, io.Writer, error) {
 	return f, to, err
 }
 
-// createFile begins the file of a segment, in the current stripe, a new one, or as copies.
+// createFile creates a segment's file: in the current stripe, in a new stripe, or as copies.
 func (o *output) createFile(f *outputSegment) (io.Writer, error) {
 	if o.stripe == nil {
 		if err := o.beginStripe(f.id); err != nil {
@@ -222,7 +222,7 @@ func (o *output) seal(ctx context.Context) error {
 	return nil
 }
 
-// finishPart ends the last segment of a part and sets the level of all its segments.
+// finishPart closes a partition's last output segment, and sets the level of all its outputs.
 func (o *output) finishPart(ctx context.Context, from int, level func(segments int, bytes int64) int) error {
 	if o.file != nil {
 		if err := o.end(ctx); err != nil {

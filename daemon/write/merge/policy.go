@@ -25,17 +25,16 @@ const (
 	// segments have level 0.
 	FinalLevel = 9
 
-	// large is the first tier with long merges. They have a worker of their own, so that
-	// fresh segments do not wait for them.
+	// large is the first size tier whose merges are slow. These merges have a separate worker, so that fresh segments do not
+	// wait for them.
 	large = 4
 )
 
-// Job is one merge. The rows of each part become segments of their own, which then form
-// stripes.
+// Job is one merge. Each Part (partition) gets separate output segments, which then form stripes.
 type Job struct {
 	Table *catalog.Snapshot
 	Parts []Part
-	Tier  int // of the inputs; FinalLevel: they are only moved into stripes
+	Tier  int // the inputs' size tier; FinalLevel: the inputs are only moved into stripes
 }
 
 // Part is the input segments of one partition.
@@ -111,7 +110,7 @@ func (p Policy) tier(s *catalog.Segment) int {
 	return max(t, s.Level)
 }
 
-// levelOf returns the level of the segments that a merge of a tier has written.
+// levelOf returns the level for the output segments of a merge in a size tier.
 func (p Policy) levelOf(tier, segments int, bytes int64) int {
 	if tier == FinalLevel || segments > 1 || bytes >= p.full() {
 		return FinalLevel
@@ -125,8 +124,7 @@ type tierBucket struct {
 	tier      int
 }
 
-// tierBuckets groups the segments of the tiers from from to to-1, in the order of their
-// commits.
+// tierBuckets groups the segments in size tiers [from, to) by partition and tier, in commit order.
 func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]*catalog.Segment {
 	all := map[tierBucket][]*catalog.Segment{}
 	for _, s := range t.Segments() {
@@ -142,8 +140,7 @@ func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]
 	return all
 }
 
-// Next returns the next merge for the tiers from from to to-1, or nil. The bucket with
-// the most segments is first.
+// Next returns the next merge for size tiers [from, to), or nil. The bucket with the most segments goes first.
 func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 	var best tierBucket
 	most := fanIn - 1

@@ -15,10 +15,10 @@ import (
 // Example: the inputs 0 and 1 have the rows a c d and b e. The outputs together are a b c d e, which is 0 1 0 0 1. If
 // the second row of input 0 is deleted meanwhile, that is the second 0: row 2 of the outputs.
 type rowSources struct {
-	limit   int64    // of packed, in bytes
-	inputs  []byte   // of the last rows
-	packed  [][]byte // of the rows before, sourceRows each
-	bytes   int64    // of packed
+	limit   int64    // size limit for packed, in bytes
+	inputs  []byte   // input number of each recent row
+	packed  [][]byte // earlier input numbers, compressed in chunks of sourceRows
+	bytes   int64    // size of packed
 	tooMany bool     // the limit was reached, and nothing is remembered
 	coder   *zstd.Encoder
 }
@@ -31,7 +31,7 @@ func newRowSources(limit int64) (*rowSources, error) {
 	return &rowSources{limit: limit, coder: coder}, err
 }
 
-// add records the inputs of the next rows. It does nothing if s is nil.
+// add records which input each new output row came from. It does nothing if s is nil.
 func (s *rowSources) add(inputs []byte) {
 	if s == nil {
 		return
@@ -57,7 +57,7 @@ func (s *rowSources) pack() {
 	}
 }
 
-// find returns the rows of the outputs, counted over all of them, that were at these positions of the inputs.
+// find maps row positions in the inputs to row numbers in the concatenated outputs.
 func (s *rowSources) find(positions []*roaring.Bitmap) iter.Seq2[int64, error] {
 	return func(yield func(int64, error) bool) {
 		next := make([]positionIterator, len(positions))
@@ -74,7 +74,7 @@ func (s *rowSources) find(positions []*roaring.Bitmap) iter.Seq2[int64, error] {
 			}
 			for _, input := range inputs {
 				if int(input) >= len(next) {
-					yield(0, fmt.Errorf("row %d came from input %d of %d", row, input, len(next)))
+					yield(0, fmt.Errorf("merge output row %d refers to input %d, but there are only %d inputs", row, input, len(next)))
 					return
 				}
 				in := &next[input]
@@ -91,7 +91,7 @@ func (s *rowSources) find(positions []*roaring.Bitmap) iter.Seq2[int64, error] {
 	}
 }
 
-// positionIterator is the progress in one input.
+// positionIterator tracks the search for row positions in one merge input.
 type positionIterator struct {
 	rows   roaring.IntPeekable
 	at     int64 // position of the next row
@@ -105,7 +105,7 @@ func (p *positionIterator) advance() {
 	}
 }
 
-// chunks returns the inputs of all rows, in order.
+// chunks yields each output row's input number, in chunks and in row order.
 func (s *rowSources) chunks() iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(sourceRows))

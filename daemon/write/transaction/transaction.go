@@ -23,7 +23,7 @@ const (
 	// maxOpen limits the open transactions of a user.
 	maxOpen = 1000
 
-	// DefaultIdle is the default of Open.Idle.
+	// DefaultIdle is the default idle timeout for transactions.
 	DefaultIdle = 15 * time.Minute
 )
 
@@ -51,8 +51,8 @@ type entry struct {
 	id, user   string
 	savepoints []savepoint
 	release    func()
-	timer      *time.Timer   // rolls it back
-	running    int           // statements
+	timer      *time.Timer   // rolls back the idle transaction
+	running    int           // number of running statements
 	done       chan struct{} // closed when no statement runs
 }
 
@@ -67,7 +67,7 @@ type savepoint struct {
 	at   replica.Savepoint
 }
 
-// Begin opens a transaction of a user and returns its id.
+// Begin opens a transaction for a user and returns its id.
 func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	t, err := o.Catalog.Begin(ctx)
 	if err != nil {
@@ -101,7 +101,7 @@ func (o *Open) count(user string) (n int) {
 	return n
 }
 
-// find returns a transaction of a user. The caller holds o.mu.
+// find returns a user's open transaction. The caller holds o.mu.
 func (o *Open) find(user, id string) (*entry, error) {
 	e := o.byID[id]
 	if e == nil || e.user != user {
@@ -111,7 +111,7 @@ func (o *Open) find(user, id string) (*entry, error) {
 	return e, nil
 }
 
-// Enter returns the context for a statement of a transaction. Call leave when the statement has ended.
+// Enter returns the context for a statement in a transaction. Call leave when the statement has ended.
 func (o *Open) Enter(ctx context.Context, user, id string) (_ context.Context, leave func(), err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
