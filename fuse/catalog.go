@@ -82,7 +82,7 @@ func (c *catalog) fresh() *listing {
 	return nil
 }
 
-// latest returns the newest listing without a request; an empty one before the first.
+// latest returns the cached table listing without a request. It is empty until the first refresh.
 func (c *catalog) latest() *listing {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,7 +149,7 @@ func (c *catalog) loaded(dir string, info wire.TableInfo) *table {
 	return nil
 }
 
-// load requests the snapshot that the listing names.
+// load fetches and caches the snapshot of the table version in info.
 func (c *catalog) load(dir string, info wire.TableInfo) (*table, error) {
 	at := expr.At{Version: info.Version}
 	list, err := c.lake.Segments(c.life, info.Name, at)
@@ -248,7 +248,7 @@ func (c *catalog) tableOrOutage(ctx context.Context, dir string) (*table, error)
 	return t, nil
 }
 
-// outageAt returns the placeholder directory at path if a recent outage has shown it.
+// outageAt returns the placeholder directory at path, if it was listed during a recent cluster outage.
 func (c *catalog) outageAt(path string) *folder {
 	c.mu.Lock()
 	defer c.mu.Unlock()

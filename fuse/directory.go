@@ -106,8 +106,7 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 	return entries, err
 }
 
-// dirHandle is an open directory. If its listing is not complete, it ends with
-// an error.
+// dirHandle is an open directory. Reading an incomplete listing ends with an error.
 type dirHandle struct {
 	d      *dirNode
 	folder *folder // nil at the root of a tree
@@ -169,7 +168,7 @@ func (h *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) 
 	return &e, 0
 }
 
-// Seekdir continues after the entry whose Off it gets, or at the beginning.
+// Seekdir resumes the listing after the entry with offset off, or rewinds it if off is 0.
 func (h *dirHandle) Seekdir(_ context.Context, off uint64) syscall.Errno {
 	if off > uint64(len(h.all())) {
 		return syscall.EINVAL
@@ -187,7 +186,7 @@ func (h *dirHandle) Releasedir(context.Context, uint32) {
 	}
 }
 
-// finish ends the visit of the directory. It may be called twice.
+// finish releases the directory's pinned snapshot. It may be called twice.
 func (h *dirHandle) finish() {
 	if h.leave != nil {
 		h.leave()

@@ -44,7 +44,7 @@ func (f partFile) size() (size int64, known bool) {
 	return 0, false
 }
 
-// open returns the contents. From then on the size is known.
+// open opens the part's contents and caches the file size.
 func (f partFile) open(ctx context.Context) (*part.File, error) {
 	p := f.part
 	if p.cause != nil {
@@ -73,8 +73,8 @@ func (f partFile) at(ctx context.Context) expr.At {
 	return expr.At{Version: f.part.version.Load(), Table: f.part.tableID}
 }
 
-// measureLater queues the files of unknown size in a directory for background measurement, because a program that lists files
-// usually stats them next. If the queue is full, stat measures them.
+// measureLater queues a directory's files of unknown size, so that their sizes are computed in the background: a program that
+// lists files usually stats them next. If the queue is full, stat computes the size.
 func (d *dirNode) measureLater(in *folder) {
 	var unsized []partFile
 	for _, name := range in.order {
@@ -96,7 +96,7 @@ func (d *dirNode) measureLater(in *folder) {
 	}
 }
 
-// measure measures files one after the other, until the mount ends.
+// measure computes the sizes of queued files, until the mount ends.
 func (m *lakeFS) measure() {
 	for {
 		select {
@@ -112,7 +112,7 @@ func (m *lakeFS) measure() {
 	}
 }
 
-// partNode is the node of a partFile.
+// partNode is the inode of a table's data file.
 type partNode struct {
 	node
 	partFile
@@ -179,7 +179,7 @@ func writes(flags uint32) bool {
 	return flags&syscall.O_ACCMODE != syscall.O_RDONLY || flags&syscall.O_TRUNC != 0
 }
 
-// handle is an open part.
+// handle is an open data file.
 type handle struct {
 	n    *partNode
 	file *part.File

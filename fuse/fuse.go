@@ -118,7 +118,7 @@ func defaultCacheDir() (string, error) {
 	return filepath.Join(dir, "tarn", "mount"), nil
 }
 
-// openCache returns the cache of a mount. It removes layouts that nobody has used for a month.
+// openCache opens the mount's cache, and removes segment layouts that have been unused for a month.
 func openCache(o Options) (*part.Cache, error) {
 	layouts := filepath.Join(o.CacheDir, "layouts")
 	if err := os.MkdirAll(layouts, 0o700); err != nil {

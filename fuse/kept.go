@@ -16,8 +16,8 @@ type keptListing struct {
 	handles int // that use it
 }
 
-// use reports whether a new handle with these names may use the kernel's listing; then the caller calls done when the handle is closed.
-// forget makes the kernel drop its listing, and reports success.
+// use reports whether a new handle with these names may use the kernel's cached listing; if so, the caller calls done when the
+// handle is closed. forget invalidates the kernel's listing, and reports success.
 func (k *keptListing) use(names []string, now time.Time, forget func() bool) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -144,10 +144,10 @@ func (v *view) newDir(f part.Format, path string) *dirNode {
 	return &dirNode{node: node{m: v.lakeFS}, view: v, format: f, path: path}
 }
 
-// isTop reports whether the directory is that of a view, which has the hidden trees.
+// isTop reports whether the directory is a view's root, which contains .csv, .ndjson and .arrow.
 func (d *dirNode) isTop() bool { return d.path == "" && d.format == part.Parquet }
 
-// Lookup finds one name.
+// Lookup returns the inode of a directory entry.
 func (d *dirNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	if child := d.lookupHidden(ctx, name, out); child != nil {
 		return child, 0
@@ -163,7 +163,7 @@ func (d *dirNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (
 	return d.partChild(ctx, e.part, out), 0
 }
 
-// lookupHidden returns the entry at the top of a view that is not a table, or nil.
+// lookupHidden returns the inode of a special entry in a view's root, such as .csv or .status, or nil.
 func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.EntryOut) *fs.Inode {
 	format, isTree := hiddenTrees[name]
 	switch {
@@ -196,8 +196,7 @@ func (d *dirNode) find(ctx context.Context, name string) (entry, error) {
 	return e, err
 }
 
-// find returns the entry at a path of the newest snapshot, or of an older one that
-// a program may still use.
+// find returns the entry at a path in the newest snapshot, or in an older snapshot that a program may still use.
 func (v *view) find(ctx context.Context, path string) (entry, error) {
 	e, err := v.catalog.find(ctx, path)
 	if err == nil {

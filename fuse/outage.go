@@ -44,8 +44,7 @@ func unavailablePart(info wire.TableInfo, keys int, cause error) *tablePart {
 	return p
 }
 
-// withOnly returns the directories of f, with p as the only part of each
-// partition.
+// withOnly copies f's directory tree, with p as the only file in each partition.
 func (f *folder) withOnly(p *tablePart) *folder {
 	same := newFolder()
 	same.mtime = f.mtime

@@ -26,7 +26,7 @@ import (
 // It lists nothing, because find and rsync would otherwise read every version.
 const pastName = ".at"
 
-// pastNode is the directory pastName.
+// pastNode is the inode of the time travel directory, .at.
 type pastNode struct{ node }
 
 var (
@@ -74,7 +74,8 @@ func parsePoint(name string, now time.Time) (at expr.At, ok bool) {
 	return expr.At{Time: t}, err == nil && !t.IsZero() && !t.After(now)
 }
 
-// pastViews bounds the memory of the views below pastName, because the kernel may know any number of them. It is safe for concurrent use.
+// pastViews bounds the memory of the time travel views below .at, because the kernel may hold any number of them. It is safe
+// for concurrent use.
 type pastViews struct {
 	mu     sync.Mutex
 	loaded []*view // views that may hold snapshots, most recently used last

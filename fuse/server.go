@@ -18,7 +18,7 @@ import (
 	"github.com/tarnlake/tarn/internal/files/part"
 )
 
-// Server is one mount. It is safe for concurrent use.
+// Server serves one FUSE mount. It is safe for concurrent use.
 type Server struct {
 	dir    string
 	source string

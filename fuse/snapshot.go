@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/internal/files/part"
 )
 
-// tablePart is one segment with one schema.
+// tablePart is a segment read with a given schema; it appears as one data file per format.
 type tablePart struct {
 	table   string // name of the table
 	tableID string
@@ -28,8 +28,7 @@ type tablePart struct {
 	files    func(part.Format) (*part.Files, error)
 	measured sync.Map // file sizes that cannot be computed from the catalog, by format
 
-	// version is the newest known version of the table that holds the part:
-	// older ones go first when retention drops versions.
+	// version is the newest known table version that contains the part, because retention drops older versions first.
 	version atomic.Int64
 }
 
@@ -98,7 +97,7 @@ func newPart(info wire.TableInfo, seg wire.Segment, namer part.Namer, files func
 	return p
 }
 
-// filesOf returns the files with these columns, by format. A format is prepared when it is first used.
+// filesOf returns a function that gives the file renderer for these columns in a format. Each renderer is created on first use.
 func filesOf(columns wire.SchemaInfo) func(part.Format) (*part.Files, error) {
 	all := map[part.Format]func() (*part.Files, error){}
 	for _, f := range part.Formats() {
@@ -166,7 +165,7 @@ type entry struct {
 
 func (e entry) ok() bool { return e.folder != nil || e.part != nil }
 
-// find follows path below f.
+// find returns the entry at a path relative to f.
 func (f *folder) find(path []string) entry {
 	for i, name := range path {
 		if next := f.folders[name]; next != nil {

@@ -24,7 +24,7 @@ const (
 	statusBytes = 12 << 10
 )
 
-// status is the contents of statusName.
+// status is the content of the mount's .status file.
 type status struct {
 	Cluster     string    `json:"cluster"` // "ok", or why the tables cannot be listed
 	Tables      int       `json:"tables"`
@@ -40,7 +40,7 @@ type status struct {
 	Ingest *dropbox.Stats `json:"ingest,omitempty"`
 }
 
-// failure is an operation that failed.
+// failure describes a failed filesystem operation, for the .status file.
 type failure struct {
 	At        time.Time `json:"at"`
 	Operation string    `json:"operation"`
@@ -48,7 +48,7 @@ type failure struct {
 	Error     string    `json:"error"`
 }
 
-// counters describe the work of the mount. They are safe for concurrent use.
+// counters are the mount's statistics. They are safe for concurrent use.
 type counters struct {
 	bytes    atomic.Int64
 	failures atomic.Int64
@@ -83,7 +83,7 @@ func (m *lakeFS) status(ctx context.Context) status {
 	return s
 }
 
-// statusNode is the file statusName.
+// statusNode is the inode of the .status file.
 type statusNode struct{ node }
 
 var (
@@ -113,7 +113,7 @@ func (n *statusNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uin
 	return statusHandle(file), fuse.FOPEN_DIRECT_IO, 0
 }
 
-// statusHandle is the open file statusName.
+// statusHandle is an open .status file.
 type statusHandle []byte
 
 // Read returns bytes of the status.

@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// share runs do once for all concurrent callers with the same key, and returns
-// its result to each. A caller that is killed returns with EINTR; the operation
-// continues for the others.
+// share runs do once for all concurrent callers with the same key, and returns its result to each. A caller that is killed
+// returns with EINTR; the operation continues for the remaining callers.
 func share[T any](ctx context.Context, group *singleflight.Group, key string, do func() (T, error)) (T, error) {
 	answer := group.DoChan(key, func() (any, error) { return do() })
 	return patiently(ctx, func(ctx context.Context) (none T, _ error) {

@@ -27,14 +27,14 @@ type walks struct {
 	of map[place]*walk
 }
 
-// place is one tree of a table, as a process sees it.
+// place identifies a walk by process, table and file format.
 type place struct {
 	process int // 0: of another pid namespace
 	format  part.Format
 	table   string // directory of the table
 }
 
-// walk is a snapshot that a process sees in all directories of a table.
+// walk is one process's traversal of a table's directories, pinned to one snapshot.
 type walk struct {
 	root   *folder
 	begun  time.Time
@@ -56,8 +56,8 @@ const (
 	walkLife = time.Minute
 )
 
-// join returns the directory at path below the table's, if the process lists it
-// as a part of its walk. The caller calls leave when the directory is closed.
+// join returns the table's subdirectory at path from the pinned snapshot, if the listing continues the process's current walk.
+// The caller calls leave when the directory is closed.
 func (w *walks) join(at place, thread int, path []string) (f *folder, leave func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,8 +73,8 @@ func (w *walks) join(at place, thread int, path []string) (f *folder, leave func
 	return f, w.enter(k, f, thread)
 }
 
-// begin returns the table's directory at the start of a walk over root, or of
-// the walk that another thread of the process has begun meanwhile.
+// begin starts a directory walk pinned to the snapshot root, and returns the table's directory. If another thread of the
+// process has just started a walk, begin joins that walk.
 func (w *walks) begin(at place, thread int, root *folder) (f *folder, leave func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -116,7 +116,7 @@ func (w *walks) clear() {
 	clear(w.of)
 }
 
-// enter notes that a directory is opened. The caller holds w.mu.
+// enter records that a walk has opened a directory. The caller holds w.mu.
 func (w *walks) enter(k *walk, f *folder, thread int) (leave func()) {
 	if f == k.root {
 		k.rounds++
@@ -170,7 +170,7 @@ func (k *walk) idle(now time.Time) time.Duration {
 	return now.Sub(k.active)
 }
 
-// finished reports whether each directory was listed as often as the table's.
+// finished reports whether the walk has listed every subdirectory as often as the table's directory.
 func (k *walk) finished() bool {
 	all := true
 	k.root.eachFolder(func(f *folder) { all = all && (f == k.root || k.seen[f] >= k.rounds) })
@@ -186,8 +186,7 @@ type knownThread struct {
 	at              time.Time
 }
 
-// callerOf returns the thread that makes a system call, and its process, or
-// severalThreads of process 0 if they are not known.
+// callerOf returns the calling process and thread of a FUSE request, or 0 and severalThreads if they are unknown.
 func (t *threads) callerOf(ctx context.Context) (process, thread int) {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok || caller.Pid == 0 {

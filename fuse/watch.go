@@ -42,7 +42,7 @@ type watchedLake struct {
 	down   time.Time // start of the current outage; zero: the last call reached a node
 }
 
-// errNextNode ends the calls of a node that hangs, so that they are sent to another one.
+// errNextNode cancels the calls to a hung node, so that they are retried on another node.
 var errNextNode = fault.Errorf(fault.Unavailable, "the node does not answer")
 
 func watch(life context.Context, lake Lake) *watchedLake {
@@ -136,7 +136,7 @@ func (w *watchedLake) check() {
 	w.restart(errNextNode, nil)
 }
 
-// restart cancels the running calls with one error, and sets the outage error for later calls.
+// restart cancels the running calls with the error running, and makes later calls fail with outage, unless it is nil.
 func (w *watchedLake) restart(running, outage error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -25,7 +25,7 @@ const defaultNamespace = "public"
 
 type object = map[string]any
 
-// call is a request to the catalog.
+// call is a request to the Iceberg REST catalog.
 type call struct {
 	reader
 	*http.Request
@@ -115,7 +115,7 @@ func (c *call) route(path string) route {
 	return route{name: fmt.Sprintf("%s /v1/%.200s", c.Method, path)}
 }
 
-// config advertises the operations. Clients call no others.
+// config answers the catalog's configuration request with the supported endpoints, the only ones that clients call.
 func (c call) config() (object, error) {
 	var endpoints []string
 	for _, r := range routes {
@@ -245,14 +245,15 @@ func (c call) loadCredentials() (object, error) {
 	return object{"storage-credentials": c.storageCredentials(t, keys)}, err
 }
 
-// storageCredentials adds the endpoint to keys. The config of a table must not have it, because ClickHouse then doubles the path.
+// storageCredentials adds the S3 endpoint to keys. A table's config must not contain the endpoint, because ClickHouse then
+// doubles the path.
 func (c call) storageCredentials(t *iceberg.Table, keys map[string]string) []object {
 	all := c.whereS3()
 	maps.Copy(all, keys)
 	return []object{{"prefix": t.Location() + "/", "config": all}}
 }
 
-// catalogError is an error for a client of the catalog.
+// catalogError is an error response of the Iceberg REST catalog.
 type catalogError struct {
 	Code    int    `json:"code"`
 	Type    string `json:"type"`

@@ -98,7 +98,7 @@ func (p positions) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Reco
 	}
 }
 
-// from returns the positions from a block on.
+// from returns an iterator over the deleted row numbers, starting at the given block.
 func (p positions) from(ctx context.Context, block int) (roaring.IntPeekable, error) {
 	numbers, err := p.load(ctx)
 	if err != nil {
@@ -106,7 +106,7 @@ func (p positions) from(ctx context.Context, block int) (roaring.IntPeekable, er
 	}
 	bitmap, err := numbers.Bitmap()
 	if err != nil || int64(bitmap.GetCardinality()) != p.count {
-		return nil, fault.Errorf(fault.Corrupt, "the number of deleted rows of %s differs from the catalog's %d", p.url, p.count)
+		return nil, fault.Errorf(fault.Corrupt, "the deleted row count for %s does not match the catalog, which records %d", p.url, p.count)
 	}
 	first, err := bitmap.Select(uint32(block * format.BlockRows))
 	rows := bitmap.Iterator()
@@ -114,7 +114,7 @@ func (p positions) from(ctx context.Context, block int) (roaring.IntPeekable, er
 	return rows, err
 }
 
-// batch returns the next n rows.
+// batch returns the next n position deletes as a record batch.
 func (p positions) batch(columns *arrow.Schema, rows roaring.IntPeekable, n int) arrow.RecordBatch {
 	b := array.NewRecordBuilder(memory.DefaultAllocator, columns)
 	defer b.Release()

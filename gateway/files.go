@@ -56,7 +56,7 @@ func (r reader) details(ctx context.Context, t *iceberg.Table, f iceberg.File, s
 	return d, err
 }
 
-// fileKey identifies the bytes of a file.
+// fileKey returns a cache key that identifies a file's content.
 func fileKey(t *iceberg.Table, f iceberg.File) string {
 	return fmt.Sprintf("%x", xxh3.HashString128(t.FileName(f)).Bytes())
 }
@@ -91,7 +91,7 @@ func (r reader) fileObject(ctx context.Context, t *iceberg.Table, f iceberg.File
 	return file.object(ctx, binaryType)
 }
 
-// dataFormat is the format of the data files of a schema.
+// dataFormat describes how Iceberg data files are rendered for one schema.
 type dataFormat struct {
 	*part.Files
 	columns int

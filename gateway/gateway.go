@@ -231,7 +231,7 @@ func (g *Gateway) readerFor(user wire.User) reader { return reader{g, user} }
 // patience is how long a request retries an unavailable cluster, for example during a leader election.
 const patience = 20 * time.Second
 
-// patiently repeats a read while the cluster is unavailable, because most engines give up the whole query after a few errors.
+// patiently repeats a read while the cluster is unavailable, because most engines abort the whole query after a few errors.
 func patiently[T any](ctx context.Context, read func() (T, error)) (result T, err error) {
 	err = retry.Policy{Timeout: patience, Delay: patience / 100}.Do(ctx, func() (bool, error) {
 		result, err = read()

@@ -25,7 +25,7 @@ type leases struct {
 	until map[wire.TableVersion]time.Time
 }
 
-// begin starts or extends the lease of a version.
+// begin starts or extends a lease that protects a table version from retention.
 func (l *leases) begin(table string, version int64, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -38,8 +38,7 @@ func (l *leases) begin(table string, version int64, now time.Time) {
 	}
 }
 
-// extend renews the leases of the versions that contain e, an entry that the newest version lacks: some engine is still reading
-// one of them.
+// extend renews the leases on all versions that contain e, a replaced segment that some engine is still reading.
 func (l *leases) extend(table string, e wire.Entry, now time.Time) {
 	if e.Until == 0 {
 		return

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/iceberg"
 )
 
-// ledgerBytes estimates the memory of a ledger.
+// ledgerBytes estimates the memory size of a table's ledger (its versions and their segments).
 func ledgerBytes(t *iceberg.Table) int64 {
 	bytes := 64*len(t.Entries) + 200*len(t.Commits) + 24*len(t.Kept)
 	for _, s := range t.Schemas {
@@ -21,7 +21,7 @@ func (r reader) seenKey(which wire.GetLedger) string {
 	return fmt.Sprintf("%s/%s/%s", r.user.ID, which.Table, which.Name)
 }
 
-// newest returns a table including its latest commit.
+// newest fetches a table's Iceberg representation, including its latest commit.
 func (r reader) newest(ctx context.Context, which wire.GetLedger) (*iceberg.Table, error) {
 	start := r.cfg.now()
 	id, found := r.seen.find(r.seenKey(which), forever)

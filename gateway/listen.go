@@ -91,7 +91,7 @@ func (g *Gateway) endpoint(r *http.Request) string {
 	return strings.TrimRight(cmp.Or(g.cfg.URL, scheme+"://"+r.Host), "/")
 }
 
-// tlsConfig returns nil for plain HTTP.
+// tlsConfig returns the gateway's TLS configuration, or nil for plain HTTP.
 func (g *Gateway) tlsConfig() (*tls.Config, error) {
 	switch {
 	case g.cfg.CertFile == "" && g.cfg.KeyFile == "":

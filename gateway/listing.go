@@ -41,8 +41,8 @@ func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 	return nil
 }
 
-// listTable offers the files of a table, if it exists. It fails if the table is dropped after some of them were offered, because a short
-// listing would look complete.
+// listTable adds a table's files to a listing page, if the table exists. It fails if the table is dropped midway, because a
+// short listing would look complete.
 func (r reader) listTable(ctx context.Context, dir string, page *s3.Page) error {
 	const dropped = "table %q was dropped during the listing"
 	v, continues, err := r.versionToList(ctx, dir, page)
@@ -60,7 +60,7 @@ func (r reader) listTable(ctx context.Context, dir string, page *s3.Page) error 
 	return nil
 }
 
-// tableDirs returns the directories of the tables that a prefix may match, in order, each with its slash.
+// tableDirs returns the table directories that a key prefix may match, sorted and with a trailing slash.
 func (r reader) tableDirs(ctx context.Context, at place, prefix string) (dirs []string, _ error) {
 	if at.table != "" {
 		return []string{strings.TrimSuffix(prefix, at.rest)}, nil
@@ -103,7 +103,7 @@ func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_
 	return v, continues, err
 }
 
-// listVersion offers the parts of a version, which are in dir.
+// listVersion adds a table version's files, below dir, to a listing page.
 func (r reader) listVersion(ctx context.Context, dir string, v *version, page *s3.Page) error {
 	format := placeOf(dir).format
 	keyOf := func(p placedPart) string { return dir + p.path + string(format) }

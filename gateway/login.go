@@ -113,7 +113,7 @@ func (g *Gateway) newSession(ctx context.Context, req wire.NewSession) (wire.Ses
 	return ask(ctx, wire.User{}, g.lake.NewSession, req)
 }
 
-// vend returns the properties with a temporary key for the files of a table.
+// vend issues temporary S3 credentials for a table's files, as Iceberg client properties (credential vending).
 func (c call) vend(t *iceberg.Table) (map[string]string, error) {
 	session, err := c.newSession(c.Context(), wire.NewSession{User: c.user.ID, Table: t.Table})
 	return map[string]string{

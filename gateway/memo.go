@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// Ages of values in a memo.
+// Maximum ages for cached values.
 const (
 	forever = time.Duration(math.MaxInt64)
 

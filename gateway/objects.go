@@ -13,7 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// body is a small file that is rendered whole.
+// body is the content of a small metadata file, which is rendered whole.
 type body struct {
 	bytes []byte
 	etag  string
@@ -34,7 +34,7 @@ func (b body) object() s3.Object {
 	}
 }
 
-// memoKey identifies a file of a table.
+// memoKey returns the cache key for a table's file.
 func memoKey(t *iceberg.Table, name string) string {
 	return t.Cluster + t.Lineage + iceberg.Prefix(t.Table) + name
 }
@@ -127,7 +127,7 @@ func (r reader) renderManifest(ctx context.Context, t *iceberg.Table, name strin
 	return bytes, err
 }
 
-// manifest asks for the details of the files of a manifest, and returns its bytes.
+// manifest fetches the sizes and statistics of a manifest's files, and returns the encoded manifest.
 func (r reader) manifest(ctx context.Context, t *iceberg.Table, m iceberg.Manifest) ([]byte, iceberg.Summary, error) {
 	segments, err := r.stored(ctx, t, m.Files)
 	if err != nil {
@@ -144,7 +144,7 @@ func (r reader) manifest(ctx context.Context, t *iceberg.Table, m iceberg.Manife
 	return t.Manifest(m, details)
 }
 
-// listIceberg lists what engines without a catalog look for: the newest metadata.
+// listIceberg lists a table's newest metadata files, for engines that use no catalog.
 func (r reader) listIceberg(ctx context.Context, table string, page *s3.Page) error {
 	t, err := r.newest(ctx, wire.GetLedger{Table: table})
 	if fault.IsCode(err, fault.TableNotFound) {

@@ -19,7 +19,7 @@ import (
 	"github.com/tarnlake/tarn/internal/files/part"
 )
 
-// version is a version of a table, with the paths of its parts. It is immutable.
+// version is a table version with its data file paths. It is immutable.
 type version struct {
 	info  wire.TableInfo
 	parts []placedPart // ordered by path
@@ -34,7 +34,7 @@ type placedPart struct {
 
 func versionBytes(v *version) int64 { return int64(600*len(v.parts) + 1000*len(v.info.Schema.Fields)) }
 
-// version returns a version of a table.
+// version returns a table version with its data file paths.
 func (r reader) version(ctx context.Context, t *iceberg.Table, number int64) (*version, error) {
 	if _, err := t.SchemaAt(number); err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ var contentTypes = map[part.Format]string{
 	part.Parquet: "application/vnd.apache.parquet", part.CSV: "text/csv; charset=utf-8", part.NDJSON: "application/x-ndjson", part.Arrow: "application/vnd.apache.arrow.file",
 }
 
-// partObject returns the file of a part of v.
+// partObject returns a data file in table version v as an S3 object.
 func (r reader) partObject(ctx context.Context, v *version, p placedPart, format part.Format) (s3.Object, error) {
 	files, err := v.files[format]()
 	if err != nil {
@@ -131,7 +131,7 @@ func (r reader) openPart(ctx context.Context, key string) (s3.Object, error) {
 	at := placeOf(key)
 	stem, isFile := strings.CutSuffix(at.rest, string(at.format))
 	if at.table == "" || !isFile {
-		return s3.Object{}, noSuchKey("it is not the name of a table file")
+		return s3.Object{}, noSuchKey("the key does not name a table's data file")
 	}
 
 	for _, load := range []func(context.Context, wire.GetLedger) (*iceberg.Table, error){r.recent, r.newest} {
@@ -187,7 +187,8 @@ func candidates(t *iceberg.Table, at place) (found []candidate) {
 	return found
 }
 
-// emptyVersions returns the versions that may have the file of a table without rows: the newest one, and the one before the first rows.
+// emptyVersions returns the versions that may contain an empty table's placeholder file: the newest version, and the version
+// before the first rows.
 func emptyVersions(t *iceberg.Table) []candidate {
 	first := t.Newest() + 1
 	for _, e := range t.Entries {

@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/s3"
 )
 
-// identify authenticates a claim and returns its user, or an *s3.Error. The result is cached for only a second, so that a
+// identify authenticates credentials and returns their user, or an *s3.Error. The result is cached for only a second, so that a
 // revocation also stops reads from the gateway's caches.
 func (g *Gateway) identify(ctx context.Context, claim wire.Claim) (wire.User, error) {
 	key := sha256.Sum256(fmt.Appendf(nil, "%q", claim))

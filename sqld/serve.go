@@ -121,7 +121,7 @@ func (f *serveFlags) serve() error {
 	return f.supervise(cfg)
 }
 
-// work serves clients in the worker.
+// work serves clients in the worker process.
 func (f *serveFlags) work(cfg postgres.Config) error {
 	sacrifice()
 	debug.SetMemoryLimit(f.memoryBytes / 2) // DuckDB has the rest
@@ -176,7 +176,7 @@ func (f *serveFlags) startFlight(cfg postgres.Config) (stop func(), err error) {
 // catalogBytes is the memory for statements about the system catalogs.
 const catalogBytes = 256 << 20
 
-// config checks the flags.
+// config validates the flags, and returns the server configuration.
 func (f *serveFlags) config() (postgres.Config, error) {
 	cfg := postgres.Config{MaxSessions: f.sessions, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)), Version: version, Tokens: f.ca != ""}
 	if err := f.checkAccess(); err != nil {

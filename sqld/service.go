@@ -21,7 +21,7 @@ type service struct {
 	engine *lake.Engine
 }
 
-// maxSend limits a message, as in a node.
+// maxSend limits the size of a Flight message, in bytes, as on a node.
 const maxSend = 3 << 20
 
 // DoGet runs a statement.
@@ -88,7 +88,7 @@ func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*f
 
 func parse(request []byte) (s wire.Statement, err error) {
 	if err := json.Unmarshal(request, &s); err != nil {
-		return s, fault.Errorf(fault.Internal, "the node sent no statement: %w", err)
+		return s, fault.Errorf(fault.Internal, "cannot decode the statement from the node: %w", err)
 	}
 	s.SQL = strings.ToValidUTF8(s.SQL, "\uFFFD")
 	return s, nil

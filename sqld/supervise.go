@@ -91,7 +91,7 @@ func runWorker(ctx context.Context, sockets []*os.File) error {
 	return cmd.Run()
 }
 
-// inheritedListener returns socket i of those that the parent has opened.
+// inheritedListener returns listening socket i, inherited from the parent process.
 func inheritedListener(i int) (net.Listener, error) {
 	file := os.NewFile(uintptr(firstSocket+i), "socket")
 	defer file.Close()

@@ -36,7 +36,7 @@ const Name = ".ingest"
 // Lake is the access to a cluster that the drop box needs; *client.Client
 // implements it. It must be safe for concurrent use.
 type Lake interface {
-	// Status returns the id of the cluster, among other things.
+	// Status returns the cluster status, which includes the cluster id.
 	Status(ctx context.Context) (wire.Status, error)
 
 	// Table describes the table called name at the snapshot at.
@@ -75,8 +75,7 @@ type Options struct {
 const (
 	defaultDelay = time.Second
 
-	// loaders is the number of concurrent loads. Each one streams its file, so
-	// this also limits the memory.
+	// loaders is the number of concurrent loads. Each load streams its file, so this also bounds memory use.
 	loaders = 4
 
 	// maxFiles limits the files in the spool, apart from receipts, because each

@@ -43,7 +43,7 @@ func (f *file) busy() bool {
 	return f.loading || f.first != nil || f.mark == complete && (f.queued != nil || f.failures > 0)
 }
 
-// setMark changes the state. It is durable after the next fsync of the file.
+// setMark sets the file's state (incomplete, complete or rejected), which is durable after the next fsync.
 func (f *file) setMark(m mark) error {
 	if !f.removed {
 		if err := os.Chmod(f.path(), fs.FileMode(m)); err != nil {
@@ -66,7 +66,7 @@ func (f *file) beginChange() error {
 	return errors.Join(f.setMark(incomplete), syncPath(f.path()))
 }
 
-// spoil records why the file may lack some of its contents.
+// spoil marks the file as possibly truncated, and records the reason.
 func (f *file) spoil(why string) error {
 	err := f.beginChange()
 	f.damage = why
@@ -92,7 +92,7 @@ func (f *file) forget() {
 	delete(f.folder.files, f.name)
 }
 
-// isDue reports whether a loader has to load or to reject the file.
+// isDue reports whether the file is ready to be loaded or rejected.
 func (f *file) isDue() bool {
 	if f.removed || f.mark == rejected || len(f.writers) > 0 || isTemporary(f.name) {
 		return false
@@ -103,7 +103,7 @@ func (f *file) isDue() bool {
 	return err != nil || info.Size() > 0 || f.mark == incomplete
 }
 
-// schedule puts the file into the queue after a delay, if it is due.
+// schedule queues the file for loading after a delay, if it is ready.
 func (f *file) schedule(delay time.Duration) {
 	f.unschedule()
 	b := f.folder.box

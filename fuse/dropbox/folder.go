@@ -19,7 +19,7 @@ type folder struct {
 	files  map[string]*file // without receipts
 }
 
-// folderOf returns the folder with this name, which it creates in memory.
+// folderOf returns the named folder, and creates it in memory if necessary.
 func (b *Box) folderOf(name, table string) *folder {
 	if b.folders[name] == nil {
 		b.folders[name] = &folder{box: b, name: name, table: table, files: map[string]*file{}}

@@ -92,7 +92,7 @@ func (h *handle) truncate(ctx context.Context, size int64) error {
 	})
 }
 
-// change runs an operation that changes the contents.
+// change runs a write or truncation, after marking the file as incomplete.
 func (h *handle) change(ctx context.Context, operation func() error) error {
 	err := h.box.locked(func() error {
 		if id := threadOf(ctx); id != h.thread {
@@ -148,8 +148,7 @@ func (h *handle) Flush(ctx context.Context) syscall.Errno {
 	return errnoOf(h.seal())
 }
 
-// seal makes the file durable and complete, if all its writers have closed it.
-// The contents are durable before the mark.
+// seal syncs the file and then marks it as complete, if all its writers have closed it.
 func (h *handle) seal() error {
 	f := h.file
 	var changes int
@@ -185,7 +184,7 @@ func (f *file) isSealable() bool {
 	return f.changed && f.mark == incomplete && f.damage == "" && !f.removed
 }
 
-// Release closes the handle. After the last writer the delay begins.
+// Release closes the handle. After the last writer, the file is scheduled for loading.
 func (h *handle) Release(context.Context) syscall.Errno {
 	defer h.data.Close()
 	f := h.file

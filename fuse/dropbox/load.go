@@ -20,8 +20,8 @@ import (
 	"github.com/tarnlake/tarn/internal/files/source"
 )
 
-// job is the work of one loader on one file. It reads the file without the
-// mutex, because nothing else changes a file that is loading.
+// job is one attempt to load a spooled file. It reads the file without the mutex, because nothing else changes a file that is
+// loading.
 type job struct {
 	box     *Box
 	file    *file
@@ -51,11 +51,11 @@ const (
 	// shownRejects is the number of bad rows after which a load stops.
 	shownRejects = 20
 
-	// notClosed is the damage of a file that never became complete.
+	// notClosed is the rejection reason for a file that was never completely written.
 	notClosed = "its writer or the mount was stopped before it was closed"
 )
 
-// run makes one attempt.
+// run makes one attempt to load the file into its table.
 func (j *job) run(ctx context.Context) (result, error) {
 	if err := j.checkComplete(); err != nil {
 		return result{}, err
@@ -181,8 +181,8 @@ func (j *job) record(first *attempt) error {
 	return nil
 }
 
-// earlier describes the commit that has the key of the file. It fails if that
-// commit was rolled back, because then the table lacks the rows.
+// earlier describes the earlier commit with the file's idempotency key. It fails if that commit was rolled back, because then
+// the table lacks the rows.
 func (j *job) earlier(ctx context.Context, version int64) (result, error) {
 	commits, err := j.box.lake.History(ctx, j.file.folder.table)
 	if err != nil {
@@ -202,7 +202,7 @@ func (j *job) earlier(ctx context.Context, version int64) (result, error) {
 	return r, nil
 }
 
-// mountPath returns the path of a name in the directory of the file, as users see it.
+// mountPath returns the user-visible path of a name in the file's drop box directory.
 func (j *job) mountPath(name string) string {
 	return filepath.Join(j.box.opts.MountDir, Name, j.file.folder.name, name)
 }

@@ -30,7 +30,7 @@ func (b *Box) work(ctx context.Context) {
 	}
 }
 
-// next waits for a file, which then belongs to the caller. It returns nil after Close.
+// next waits for a queued file and hands it to the calling loader. It returns nil after Close.
 func (b *Box) next() *file {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -48,7 +48,7 @@ func (b *Box) next() *file {
 	return f
 }
 
-// endLoad ends the ownership of a loader. The caller holds the mutex.
+// endLoad marks the file as no longer loading. The caller holds the mutex.
 func (f *file) endLoad() {
 	f.loading = false
 	f.folder.box.stats.Loading--
@@ -81,8 +81,8 @@ func (j *job) finish(ctx context.Context) error {
 	return err
 }
 
-// permanent lists the errors that a retry would get again. All others are retried, including credential errors, which the next
-// mount may fix.
+// permanent lists the error codes that are not retried. All other errors are retried, including credential errors, which the
+// next mount may fix.
 var permanent = []fault.Code{
 	fault.InvalidArgument, fault.Unsupported, fault.TableNotFound, fault.ColumnNotFound, fault.SchemaMismatch,
 	fault.KeyExists, fault.BadInput, fault.Held, fault.LimitExceeded,

@@ -12,8 +12,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// node has what all nodes of the drop box have in common. The kernel caches
-// nothing about them, because loaders remove files at any time.
+// node is the base of all drop box inodes. The kernel caches nothing about them, because loaders remove files at any time.
 type node struct {
 	fs.Inode
 	box *Box
@@ -25,8 +24,7 @@ var (
 	_ fs.NodeSetxattrer = (*node)(nil)
 )
 
-// admit rejects all users but the one who mounts, and root, because files are
-// loaded with the credentials of the mount.
+// admit allows access only for the mount's owner and root, because files are loaded with the mount's credentials.
 func (b *Box) admit(ctx context.Context) syscall.Errno {
 	if caller, ok := fuse.FromContext(ctx); !ok || caller.Uid != b.owner && caller.Uid != 0 {
 		return syscall.EACCES
@@ -45,7 +43,7 @@ func (b *Box) locked(f func() error) error {
 	return f()
 }
 
-// serve runs f with the mutex, if the caller is admitted.
+// serve checks the calling user's access, then runs f with the mutex held.
 func (b *Box) serve(ctx context.Context, f func() error) syscall.Errno {
 	if no := b.admit(ctx); no != 0 {
 		return no
@@ -100,7 +98,7 @@ func (*node) Setxattr(context.Context, string, []byte, uint32) syscall.Errno {
 	return syscall.EOPNOTSUPP
 }
 
-// directory rejects everything but plain files.
+// directory is the base of drop box directories, in which only regular files can be created.
 type directory struct{ node }
 
 // Mkdir returns EPERM.
@@ -129,5 +127,5 @@ func (*directory) Link(context.Context, fs.InodeEmbedder, string, *fuse.EntryOut
 // Fsync succeeds, because new names are durable already.
 func (*directory) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno { return 0 }
 
-// Opendir checks the user.
+// Opendir checks that the calling user may access the drop box.
 func (d *directory) Opendir(ctx context.Context) syscall.Errno { return d.box.admit(ctx) }

@@ -11,7 +11,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// fileNode is a file or a receipt.
+// fileNode is the inode of a spooled file or a load receipt.
 type fileNode struct {
 	node
 	file    *file  // nil for a receipt
@@ -36,8 +36,7 @@ func (n *fileNode) path() (string, error) {
 	return n.file.path(), nil
 }
 
-// stat describes the contents, also those of a removed file that is open. The
-// caller holds the mutex.
+// stat returns the file's attributes, even if it was removed while open. The caller holds the mutex.
 func (n *fileNode) stat(open fs.FileHandle) (os.FileInfo, error) {
 	if h, ok := open.(*handle); ok && (n.file == nil || n.file.removed) {
 		return h.data.Stat()

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// folderNode is .ingest/TABLE.
+// folderNode is the inode of the directory .ingest/TABLE.
 type folderNode struct {
 	directory
 	folder *folder

@@ -50,9 +50,8 @@ func inspect(id uint32) thread {
 	return t
 }
 
-// failure says how an exiting process has failed, or returns "". It does not
-// read /proc/ID/stat of other processes, because that waits for an execve,
-// which may be waiting for the FLUSH.
+// failure describes the signal or exit status of a failed process, or returns "". It reads /proc/ID/stat only for exiting
+// processes, because that read waits for an execve, which may be waiting for the FLUSH.
 func (t thread) failure() string {
 	if !t.exiting {
 		return ""

@@ -16,7 +16,7 @@ import (
 // doneAge is how long NAME.done is kept. Rejected files are kept until the user removes them.
 const doneAge = 7 * 24 * time.Hour
 
-// receipt builds lines of the form "key: value".
+// receipt builds the text of a .done or .rejected file, as "key: value" lines.
 type receipt struct{ strings.Builder }
 
 func (r *receipt) add(key string, value any) {

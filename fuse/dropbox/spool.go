@@ -94,7 +94,7 @@ func (s *spool) acquire(ctx context.Context) (err error) {
 	}
 }
 
-// prepare empties tmp, and checks that the filesystem stores marks.
+// prepare empties tmp, and checks that the filesystem preserves file modes, which store the file states.
 func (s *spool) prepare(mountDir string) error {
 	_, err := s.lock.WriteAt([]byte(mountDir+"\n"), 0)
 	if err := errors.Join(err, os.Chmod(s.dir, 0o700), os.RemoveAll(s.tmpDir()), os.Mkdir(s.tmpDir(), 0o700)); err != nil {
@@ -114,7 +114,7 @@ func (s *spool) prepare(mountDir string) error {
 
 func (s *spool) close() { s.lock.Close() }
 
-// stage writes a durable file in tmp, which the caller renames.
+// stage writes and syncs a temporary file, which the caller renames.
 func (s *spool) stage(data []byte) (path string, err error) {
 	f, err := os.CreateTemp(s.tmpDir(), "")
 	if err != nil {
@@ -167,7 +167,7 @@ func syncPath(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// removeIfExists is os.Remove, for which a missing file is no error.
+// removeIfExists is like os.Remove, but ignores a missing file.
 func removeIfExists(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err

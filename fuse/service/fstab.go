@@ -105,7 +105,7 @@ func optionNames(flags *pflag.FlagSet) []string {
 	return names
 }
 
-// FlagArgs returns the flags that were set as arguments, apart from those in omit.
+// FlagArgs converts the flags that were set back to command-line arguments, except the flags in omit.
 func FlagArgs(flags *pflag.FlagSet, omit ...string) []string {
 	var args []string
 	flags.VisitAll(func(f *pflag.Flag) {

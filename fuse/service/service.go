@@ -19,7 +19,7 @@ const (
 	reportFD      = 3
 )
 
-// report is the message of a child to Start.
+// report is the startup result that a background mount process sends to its parent.
 type report struct {
 	Error *fault.Error `json:"error,omitempty"` // nil: the mount is ready
 }
@@ -61,8 +61,7 @@ func (s *Supervisor) Ready() error {
 	return nil
 }
 
-// Failed passes the error of a mount that is not ready yet to Start. systemd
-// needs only the exit status.
+// Failed reports a startup error to the parent process waiting in Start. systemd needs only the exit status.
 func (s *Supervisor) Failed(err error) {
 	if s.pipe != nil && err != nil {
 		_ = s.report(report{Error: fault.FromError(err)}) // the log has the error, too

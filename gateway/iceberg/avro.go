@@ -24,7 +24,7 @@ func (a *avro) text(v string) {
 	*a = append(*a, v...)
 }
 
-// present writes the union branch of an optional value, and returns is.
+// present writes the union tag of an optional Avro value (null or present), and returns the argument.
 func (a *avro) present(is bool) bool {
 	branch := int64(0)
 	if is {
@@ -48,7 +48,7 @@ type items struct {
 	n int64
 }
 
-// add begins an element of one of Iceberg's maps by field id.
+// add begins a new entry in an Iceberg map keyed by field id.
 func (m *items) add(field int32) *avro {
 	m.n++
 	m.long(int64(field))
@@ -79,7 +79,7 @@ func (a *avro) value(t arrow.DataType, key []byte) {
 	}
 }
 
-// container returns a file of records, without compression.
+// container returns an uncompressed Avro object container file with the records.
 func container(schema object, header map[string]string, records items) []byte {
 	header["avro.schema"] = jsonText(schema)
 	header["avro.codec"] = "null"
@@ -109,7 +109,7 @@ func jsonText(v any) string {
 	return string(text)
 }
 
-// The rest of this file builds schemas of Avro, with Iceberg's field ids.
+// The rest of this file builds Avro schemas with Iceberg field ids.
 
 func record(name string, fields ...object) object {
 	return object{"type": "record", "name": name, "fields": append([]object{}, fields...)}
@@ -131,7 +131,7 @@ func byField(keyID int, typ string) object {
 	return object{"type": "array", "logicalType": "map", "items": pair}
 }
 
-// avroType returns the type of partition values of a FileType. id makes its name unique.
+// avroType returns the Avro type for partition values of type t, a FileType. id makes the type name unique.
 func avroType(t arrow.DataType, id int) any {
 	switch t := t.(type) {
 	case *arrow.Date32Type:

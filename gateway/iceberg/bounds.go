@@ -16,7 +16,8 @@ import (
 
 var be, le = binary.BigEndian, binary.LittleEndian
 
-// FileKey converts the key of a value of a stored type to the key in its FileType. It returns nil if there is no such key.
+// FileKey converts a zone map key from a column's stored type to its Iceberg type (see FileType). It returns nil if the key
+// cannot be converted.
 func FileKey(stored arrow.DataType, key []byte) []byte {
 	if len(key) == 0 {
 		return key

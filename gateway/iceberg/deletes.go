@@ -29,8 +29,8 @@ const (
 	vectorOffset = int64(len(puffinMagic))
 )
 
-// Puffin returns the file of a DeletionVector, and the size of the vector in it. bitmap has the deleted rows, as a roaring bitmap of 32 bits
-// in its portable format. Source: the Puffin Spec, "deletion-vector-v1".
+// Puffin encodes a deletion vector as a Puffin file, and also returns the vector's size. bitmap has the deleted rows, as a
+// 32-bit roaring bitmap in the portable format. Source: the Puffin Spec, "deletion-vector-v1".
 func (t *Table) Puffin(f File, bitmap []byte) (file []byte, vectorSize int64) {
 	vector := le.AppendUint64([]byte(vectorMagic), 1) // one bitmap,
 	vector = le.AppendUint32(vector, 0)               // for the rows below 2^32

@@ -15,20 +15,20 @@ import (
 // boundedColumns is the number of columns for which manifests have counts and bounds. Iceberg's own default is 100.
 const boundedColumns = 256
 
-// Details is the information about a file that a manifest needs and the ledger lacks.
+// Details holds a file's size and column statistics, which its manifest entry needs.
 type Details struct {
 	Segment wire.Stored // with the schema of the file
 	Size    int64       // of the file
 	Vector  int64       // size of the deletion vector in it
 }
 
-// Summary is the information about a manifest that a manifest list needs in addition to its files.
+// Summary holds a manifest's size and partition bounds, which its manifest list entry needs.
 type Summary struct {
 	length     int
 	partitions []valueRange // of each partition field
 }
 
-// valueRange holds the bounds of a partition field as keys; nil: there are only nulls.
+// valueRange holds a partition field's bounds as zone map keys, which are nil if all values are null.
 type valueRange struct {
 	null      bool
 	low, high []byte
@@ -76,7 +76,7 @@ func (t *Table) Manifest(m Manifest, details []Details) ([]byte, Summary, error)
 	return file, sum, nil
 }
 
-// content returns Iceberg's number for data files, or for files that delete by position.
+// content returns Iceberg's content type code: 0 for data, 1 for position deletes.
 func (k Kind) content() int64 { return int64(min(k, 1)) }
 
 func (f File) records() int64 {

@@ -102,7 +102,7 @@ func (t *Table) snapshots(commits []wire.Commit) (snapshots, log []object) {
 	return snapshots, log
 }
 
-// totals are the numbers in the summary of a snapshot.
+// totals are the file and row counts in an Iceberg snapshot summary.
 type totals struct{ files, rows, deleteFiles, deleted, addedFiles, addedRows int64 }
 
 func (n *totals) add(other totals, sign int64) {

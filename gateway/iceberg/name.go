@@ -27,7 +27,7 @@ const Root = ".iceberg/"
 // detects that.
 const revision = 1
 
-// Prefix returns the prefix of the files of the table with an id.
+// Prefix returns the S3 key prefix for a table's Iceberg files, given the table id.
 func Prefix(table string) string { return Root + table + "/" }
 
 // Location returns the URL of the table, without a final slash.
@@ -38,12 +38,12 @@ func (t *Table) seal(s *Schema) string {
 	return fmt.Sprintf("%016x", xxh3.HashString(text))[:12]
 }
 
-// ListName returns the name of the manifest list of a version with a schema.
+// ListName returns the file name of a table version's manifest list, given that version's schema.
 func (t *Table) ListName(version int64, s *Schema) string {
 	return fmt.Sprintf("metadata/snap-%d-%s.avro", version, t.seal(s))
 }
 
-// FindList returns the version of a manifest list. It returns false unless that version is retained.
+// FindList returns the table version for a manifest list's file name. It returns false unless that version is retained.
 func (t *Table) FindList(name string) (version int64, ok bool) {
 	_, _ = fmt.Sscanf(name, "metadata/snap-%d-", &version) // no table has version 0
 	s, err := t.SchemaAt(version)
@@ -82,7 +82,7 @@ func (t *Table) deletesName(f File) string {
 	return fmt.Sprintf("data/deletes-%s-%d-%d-%s", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, t.seal(f.Schema))
 }
 
-// DataURL returns the URL of a data file, or for a delete file that of the data file to which it applies.
+// DataURL returns a data file's URL. For a delete file, it returns the URL of the data file that the deletes apply to.
 func (t *Table) DataURL(f File) string {
 	f.Kind = Data
 	return t.Location() + "/" + t.FileName(f)

@@ -25,7 +25,7 @@ type partitionField struct {
 	position  int    // of its value in the partition of a segment
 }
 
-// periods are the transforms of times, from coarse to fine.
+// periods are the time partition transforms, from coarse to fine.
 var periods = []schema.TransformKind{schema.Year, schema.Month, schema.Day, schema.Hour}
 
 // newSpec returns the Iceberg partition spec. It omits expressions for which engines would compute different values and so skip
@@ -44,7 +44,7 @@ func newSpec(s *schema.Schema, by []schema.Transform) (spec []partitionField) {
 	return spec
 }
 
-// transformName returns "" if Iceberg has no such transform.
+// transformName returns Iceberg's name for a partition transform, or "" if Iceberg has no equivalent.
 func transformName(s *schema.Schema, t schema.Transform) string {
 	if t.Kind == schema.Bucket {
 		return ""
@@ -76,7 +76,7 @@ func (t *Table) specJSON(s *Schema) []object {
 	return fields
 }
 
-// partitionNames returns names that are unique. Only an identity may have the name of a column.
+// partitionNames returns unique partition field names. Only an identity transform may share a column's name.
 func (t *Table) partitionNames(s *Schema) (names []string) {
 	for _, p := range t.spec {
 		name := p.Name(s.Stored)
@@ -90,7 +90,7 @@ func (t *Table) partitionNames(s *Schema) (names []string) {
 
 func (p partitionField) source(s *Schema) column { return s.columns[s.Stored.ByID(p.FieldID)] }
 
-// resultType returns the FileType of the values.
+// resultType returns the data file type (see FileType) of the partition values.
 func (p partitionField) resultType(s *Schema) arrow.DataType {
 	switch p.Kind {
 	case schema.Year, schema.Month, schema.Hour:
@@ -101,7 +101,7 @@ func (p partitionField) resultType(s *Schema) arrow.DataType {
 	return p.source(s).typ
 }
 
-// key returns a value as a key of the resultType; nil: null.
+// key converts a partition value to a zone map key of the field's result type, or nil for null.
 func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) {
 	if v.Null {
 		return nil, nil

@@ -56,7 +56,7 @@ func numberSchemas(all []wire.SchemaInfo) (numbered []*Schema) {
 	return numbered
 }
 
-// next returns the schema that follows s.
+// next converts the table's next stored schema to an Iceberg schema, reusing the field ids in s where possible.
 func (s *Schema) next(stored *schema.Schema) *Schema {
 	next := &Schema{ID: stored.ID, Stored: stored, File: &schema.Schema{ID: stored.ID}, Format: s.Format, lastID: s.lastID}
 	next.hash = sync.OnceValue(func() uint64 { return xxh3.HashString(jsonText(next.json())) })

@@ -39,7 +39,8 @@ func (f File) sequence() int64 {
 	return f.Entry.Since
 }
 
-// hash identifies a file within its group. The hash of a manifest is the sum of these, so that FindManifest can follow it through the versions.
+// hash identifies a file within its manifest group. A manifest's hash is the sum of its file hashes, so that FindManifest can
+// update it from version to version.
 func (f File) hash() uint64 {
 	return xxh3.Hash(le.AppendUint64(le.AppendUint64(make([]byte, 0, 16), f.Entry.Segment), uint64(f.sequence())))
 }
@@ -113,7 +114,7 @@ func divide(all []Manifest, m Manifest) []Manifest {
 	return divide(divide(all, Manifest{m.group, m.Files[:cut]}), Manifest{m.group, m.Files[cut:]})
 }
 
-// member is a file that belongs to a group in the versions from since to until-1.
+// member is a file that belongs to a manifest group in the table versions [since, until).
 type member struct {
 	File
 	since, until int64
@@ -151,7 +152,7 @@ func (t *Table) FindManifest(name string) (m Manifest, ok bool) {
 	return m, false
 }
 
-// members returns the files of entries that belong to a group in some version.
+// members returns the ledger entries' files that belong to a manifest group in some table version.
 func (t *Table) members(g group, entries []wire.Entry) (members []member) {
 	spans := map[int64][]wire.Span{} // by written schema
 	for _, e := range entries {
@@ -178,7 +179,8 @@ func (t *Table) members(g group, entries []wire.Entry) (members []member) {
 	return members
 }
 
-// spansWith returns the version ranges in which segments written with schema written have data files with schema file.
+// spansWith returns the version ranges in which a segment written with the schema id written has a data file with the schema id
+// file.
 func (t *Table) spansWith(written, file int) (spans []wire.Span) {
 	same := false
 	for i, span := range t.Kept {

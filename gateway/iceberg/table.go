@@ -74,7 +74,7 @@ func (t *Table) EntriesOf(first, last uint64) []wire.Entry {
 	return t.Entries[from:max(from, end)]
 }
 
-// ParseSegmentID reads the id of a segment at the start of a text.
+// ParseSegmentID parses the segment id at the start of text.
 func ParseSegmentID(text string) (segment uint64, ok bool) {
 	var epoch, n uint32
 	_, err := fmt.Sscanf(text, "%8x-%8x", &epoch, &n)

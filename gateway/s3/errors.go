@@ -15,7 +15,7 @@ type Code struct {
 	Status int
 }
 
-// The codes that Tarn uses.
+// The S3 error codes that Tarn returns.
 var (
 	AccessDenied           = Code{"AccessDenied", http.StatusForbidden}
 	ExpiredToken           = Code{"ExpiredToken", http.StatusBadRequest}

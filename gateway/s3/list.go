@@ -73,7 +73,7 @@ func (p *Page) Enter(dir string) bool {
 	return true
 }
 
-// entryOf returns a key that has the prefix, or its common prefix.
+// entryOf returns the listing entry for a key: the key itself, or the common prefix that it is rolled up into.
 func (p *Page) entryOf(key string) (name string, common bool) {
 	i := strings.Index(key[len(p.Prefix):], p.Delimiter)
 	if p.Delimiter == "" || i < 0 {
@@ -153,7 +153,7 @@ func serveList(w http.ResponseWriter, r *http.Request, name string, b Bucket) er
 	return writeXML(w, out)
 }
 
-// marker returns the last key with the pin appended, which sorts directly after that key.
+// marker returns the pagination marker: the last key with Pin appended, which sorts directly after that key.
 func (p *Page) marker() string {
 	if p.Pin == "" {
 		return p.Last
@@ -163,7 +163,7 @@ func (p *Page) marker() string {
 
 var pinned = regexp.MustCompile(`(?s)^(.*)!([0-9@]{1,40})$`)
 
-// resume makes p the page after a marker.
+// resume sets the page's start key and Pin from a pagination marker.
 func (p *Page) resume(marker string) {
 	p.After = marker
 	if parts := pinned.FindStringSubmatch(marker); parts != nil {

@@ -62,7 +62,7 @@ func serveObject(w http.ResponseWriter, r *http.Request, b Bucket, key string) e
 	return o.send(w, r, first, from, end)
 }
 
-// send writes the bytes from an offset to end, beginning with next.
+// send writes the object's bytes [off, end) to the response; next holds the first bytes, which are already read.
 func (o *Object) send(w http.ResponseWriter, r *http.Request, next []byte, off, end int64) (err error) {
 	control := http.NewResponseController(w)
 	for len(next) > 0 {

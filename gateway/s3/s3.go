@@ -22,7 +22,7 @@ const Region = "tarn"
 
 // Bucket lists and opens objects. Its errors are *Error or *fault.Error.
 type Bucket interface {
-	// List fills a page.
+	// List fills a listing page with the bucket's keys.
 	List(context.Context, *Page) error
 
 	// Open returns the object with a key.

@@ -90,7 +90,7 @@ func parsePresigned(r *http.Request, now time.Time) (*Signature, error) {
 	return s, nil
 }
 
-// complete adds the fields of a credential, and returns the time of the signature.
+// complete parses a signature's credential (key id and scope), validates the signature's fields, and returns the signing time.
 func (s *Signature) complete(credential string, malformed Code) (time.Time, error) {
 	const longest = 256
 	signed, err := time.Parse(timeLayout, s.time)
@@ -132,7 +132,7 @@ func (s *Signature) Verify(r *http.Request, key []byte) error {
 	return Errorf(SignatureDoesNotMatch, "the signature does not match the request: check the secret of key %s, and that no proxy changes the Host header", s.KeyID)
 }
 
-// canonicalRest returns the canonical request from its query on.
+// canonicalRest returns the Signature Version 4 canonical request, without the method and path.
 func (s *Signature) canonicalRest(r *http.Request) string {
 	var pairs [][]string
 	for name, values := range r.URL.Query() {

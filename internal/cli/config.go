@@ -53,10 +53,10 @@ type serverFile struct {
 	S3AccessLog string   `toml:"s3_access_log"`
 }
 
-// serverKeys are the keys of serverFile.
+// serverKeys lists the valid keys in a node's configuration file.
 var serverKeys = []string{"dir", "name", "disk", "listen", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "gossip", "advertise", "zone", "join", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
-// value returns the value of a key.
+// value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
 	return map[string]string{
 		"dir": f.Dir, "name": f.Name, "listen": f.Listen, "http": f.HTTP, "http_hosts": f.HTTPHosts, "profiles": f.Profiles,
@@ -315,7 +315,7 @@ func repairRate(text string) (int64, error) {
 	}
 	n, err := parseBytes(text)
 	if err == nil && n <= 0 {
-		err = fault.Errorf(fault.InvalidArgument, "%s is not a rate", text).WithHint("use auto, or 100MiB for 100 MiB per second")
+		err = fault.Errorf(fault.InvalidArgument, "%s is not a valid repair rate", text).WithHint("use auto, or 100MiB for 100 MiB per second")
 	}
 	return n, err
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// splitLists splits all values of a repeated flag.
+// splitLists splits each comma-separated value of a repeated flag, and returns all items.
 func splitLists(texts []string) []string {
 	var parts []string
 	for _, t := range texts {

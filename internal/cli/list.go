@@ -67,7 +67,7 @@ func times[R any](name string, rows []R, value func(R) time.Time) column {
 	return column{name: name, values: b.NewArray()}
 }
 
-// listOf returns columns as a batch with its schema.
+// listOf combines columns into an Arrow batch, and also returns its schema.
 func listOf(columns ...column) (*arrow.Schema, arrow.RecordBatch) {
 	fields := make([]arrow.Field, len(columns))
 	values := make([]arrow.Array, len(columns))

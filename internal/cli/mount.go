@@ -75,7 +75,7 @@ as soon as the mount is ready.`,
 	return conn.addFlags(c)
 }
 
-// serveMount serves a mount until it ends.
+// serveMount mounts the tables at dir, and serves them until they are unmounted.
 func serveMount(ctx context.Context, conn *connection, term *terminal, dir string, opts fuse.Options, ingest bool) error {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(opts.MemoryBytes + programBytes))
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and the limit bounds it

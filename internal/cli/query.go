@@ -207,7 +207,7 @@ func printPlan(out *output, result *client.Result) error {
 		}
 		texts, ok := batch.Column(int(batch.NumCols()) - 1).(*array.String)
 		if !ok {
-			return fault.Errorf(fault.Internal, "the node sent a plan of type %s", batch.Schema())
+			return fault.Errorf(fault.Internal, "the query plan from the node is not text; its schema is %s", batch.Schema())
 		}
 		for i := range texts.Len() {
 			fmt.Fprintln(out.stdout, texts.Value(i))

@@ -58,7 +58,7 @@ func scanCommand(conn *connection, out *output) *cobra.Command {
 	return conn.addFlags(out.formatFlag(archivedFlag(c)))
 }
 
-// scanArgs accepts one table. Without quotes, a condition becomes several arguments.
+// scanArgs accepts exactly one table name. Extra arguments usually come from an unquoted condition.
 func scanArgs(c *cobra.Command, given []string) error {
 	if len(given) > 1 && slices.ContainsFunc(clauseFlags, c.Flags().Changed) {
 		return fault.Errorf(fault.InvalidArgument, "the value of each flag must be one argument in quotes").

@@ -86,7 +86,7 @@ func nodeText(s wire.Status, addr string, now time.Time) string {
 	return fmt.Sprintf("%s at %s, %s, up %s", s.Node, addr, ready, now.Sub(s.Started).Round(time.Second))
 }
 
-// section returns one pair for each item of a list. Only the first has the name.
+// section formats a list as status lines, with the section name on the first line only.
 func section[T any](name string, list []T, text func(T) string) (pairs []pair) {
 	for i, one := range list {
 		pairs = append(pairs, pair{label(name, i), text(one)})
@@ -111,7 +111,7 @@ func votesText(v wire.Votes) string {
 	return fmt.Sprintf("%d of %d up, %s leads", v.Up, v.Voters, v.Leader)
 }
 
-// workText describes the progress of one kind of work.
+// workText describes the progress of one kind of background work, such as repairs.
 func workText(w wire.Work) string {
 	text := fmt.Sprintf("%s: %s", w.Kind, fault.Count(w.Count, workUnits[w.Kind]))
 	if w.Bytes > 0 {

@@ -71,7 +71,7 @@ Options that apply to new rows:
 
 var alterations = []string{"add", "drop", "rename", "widen", "set"}
 
-// alterUsage has the arguments of each alteration.
+// alterUsage maps each "tarn table alter" verb to its argument syntax.
 var alterUsage = map[string]string{
 	"add": `"COLUMN TYPE"`, "drop": "COLUMN", "rename": "COLUMN TO", "widen": "COLUMN TYPE", "set": "OPTION=VALUE…",
 }

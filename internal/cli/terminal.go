@@ -138,7 +138,7 @@ func (t *terminal) openInput(ctx context.Context, path string) (*os.File, error)
 	return pipe.Open(ctx, path, func() { t.reportWait(path) })
 }
 
-// openOutput is openInput for a file to write.
+// openOutput opens a file for writing. It prints a notice while it waits for a named pipe's reader.
 func (t *terminal) openOutput(ctx context.Context, path string, flag int, mode fs.FileMode) (*os.File, error) {
 	return pipe.OpenFile(ctx, path, flag, mode, func() { t.reportWait(path) })
 }

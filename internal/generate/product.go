@@ -46,7 +46,7 @@ func (s *shop) priced(id int64) (random, *category, int64) {
 	return r, c, price/10*10 + 9 // no price ends in another digit
 }
 
-// product returns the product with a number from 1.
+// product returns the product with the given id, counted from 1.
 func (s *shop) product(id int64) product {
 	r, c, price := s.priced(id)
 	p := product{

@@ -70,7 +70,7 @@ func scatter(rank, n int64) int64 {
 // pick returns one of the values.
 func pick[T any](r *random, values []T) T { return values[r.below(int64(len(values)))] }
 
-// pickOften is pick with the first values coming up more often.
+// pickOften returns a random value, skewed towards the first values.
 func pickOften[T any](r *random, values []T) T { return values[r.skewed(int64(len(values)), 1)] }
 
 // mulDiv returns a*b/n, rounded down, and the remainder, for a < n or b < n

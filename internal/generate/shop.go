@@ -87,8 +87,8 @@ var (
 	discounts = []int64{0, 5, 10, 20, 30}
 )
 
-// order returns the i-th order, from 0, with a number of lines. A return does
-// not look up what was bought: that order can be any number of rows ago.
+// order generates order i, counted from 0, with size lines. A return does not look up the original order, which may be any
+// number of rows earlier.
 func (s *shop) order(i, size int64) order {
 	r := randomOf(s.seed, kindOrder, i)
 	o := order{id: i + 1, receivedAt: s.calendar.at(i, s.orders)}

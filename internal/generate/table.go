@@ -163,7 +163,7 @@ func (r *row) cents(v int64) {
 	r.column().(*array.Decimal128Builder).Append(decimal128.FromI64(v))
 }
 
-// id appends a number from 1, or null for 0.
+// id appends a positive id, or null for 0.
 func (r *row) id(v int64) {
 	b := r.column().(*array.Int64Builder)
 	if v == 0 {

@@ -61,7 +61,7 @@ func newWholesaler(seed uint64, rows int64) wholesaler {
 	return wholesaler{seed: seed, rows: rows, parts: rows/30 + 1, suppliers: rows/600 + 1}
 }
 
-// walk appends the lines of order after order (see walk).
+// walk appends the order lines to b, order by order, until more returns false.
 func (w wholesaler) walk(b *array.RecordBuilder, more func() bool) {
 	to := newWholesaleRow(b)
 	left := w.rows

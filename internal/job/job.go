@@ -21,7 +21,7 @@ import (
 // Owner says which nodes run a job.
 type Owner int
 
-// Owners of jobs.
+// The choices for which nodes run a job.
 const (
 	EveryNode Owner = iota
 	Leader          // of the catalog. Leadership is checked before each run, and may end during the run

@@ -89,7 +89,7 @@ func (s *Shell) setTiming(_ context.Context, arg string) error {
 	case "on", "off":
 		s.timing = arg == "on"
 	default:
-		return fault.Errorf(fault.InvalidArgument, "%q is neither on nor off", arg)
+		return fault.Errorf(fault.InvalidArgument, "timing must be on or off, not %q", arg)
 	}
 
 	state := "off"

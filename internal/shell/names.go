@@ -70,7 +70,7 @@ func newLookup(c *client.Client) *lookup {
 // forget drops the cached table names.
 func (l *lookup) forget() { l.known = nil }
 
-// names returns the names that the shell has read from the node, with the columns of the views in the statement.
+// names returns the names for completion, including the columns of views that the statement mentions.
 func (l *lookup) names(statement string) names {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTime)
 	defer cancel()

@@ -128,7 +128,7 @@ func (p *parser) extract() node {
 // extracts are the date parts that EXTRACT supports.
 var extracts = wordSet(`YEAR MONTH DAY HOUR`)
 
-// castCall reads x AS type ).
+// castCall parses the arguments of CAST(x AS type), after the opening parenthesis.
 func (p *parser) castCall() node {
 	n := p.expr()
 	p.expect("AS")

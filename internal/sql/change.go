@@ -127,7 +127,7 @@ func (p *parser) change() *Change {
 	return &Change{Transaction: p.transaction()}
 }
 
-// changeRows reads a statement that may end with RETURNING. with is the text before it.
+// changeRows parses a DML statement with an optional RETURNING clause. with is its leading WITH clause.
 func (p *parser) changeRows(with string) *Change {
 	c := &Change{}
 	table := ""
@@ -199,7 +199,7 @@ func (p *parser) transaction() string {
 	return word
 }
 
-// names reads names in brackets.
+// names parses a parenthesized list of names.
 func (p *parser) names() []string {
 	p.expect("(")
 	list := []string{p.name()}
@@ -210,7 +210,7 @@ func (p *parser) names() []string {
 	return list
 }
 
-// insert reads what follows INSERT INTO. with is the text before the statement.
+// insert parses the rest of an INSERT INTO statement. with is its leading WITH clause.
 func (p *parser) insert(with string) *Insert {
 	in, name := p.qualifiedName()
 	i := &Insert{Table: wire.JoinName(in, name), Alias: name}

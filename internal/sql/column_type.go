@@ -79,7 +79,7 @@ func (p *parser) nestedType(tokens []token, depth int) arrow.DataType {
 	return nil
 }
 
-// structType reads a INTEGER, b VARCHAR.
+// structType parses a STRUCT's field list, such as a INTEGER, b VARCHAR.
 func (p *parser) structType(tokens []token, depth int) arrow.DataType {
 	var fields []arrow.Field
 	for _, part := range typeParts(tokens) {
@@ -96,7 +96,7 @@ func (p *parser) structType(tokens []token, depth int) arrow.DataType {
 	return arrow.StructOf(fields...)
 }
 
-// mapType reads VARCHAR, INTEGER.
+// mapType parses a MAP's key and value types, such as VARCHAR, INTEGER.
 func (p *parser) mapType(tokens []token, depth int) arrow.DataType {
 	parts := typeParts(tokens)
 	if len(parts) != 2 || len(parts[0]) == 0 || len(parts[1]) == 0 {

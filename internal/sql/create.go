@@ -75,7 +75,7 @@ func (p *parser) columns() (fields []schema.Field, key []string) {
 	return fields, key
 }
 
-// oneKey fails if there is a key already.
+// oneKey fails if a primary key is already defined.
 func (p *parser) oneKey(key []string) {
 	if key != nil {
 		p.fail(fault.Errorf(fault.InvalidArgument, "a table can have only one primary key").WithHint("for a composite key: PRIMARY KEY (%s, …)", strings.Join(key, ", ")))
@@ -105,7 +105,7 @@ func (p *parser) refuseConstraint() {
 	p.refuseWord("remove it: defaults are not supported, and the only constraints are NOT NULL and PRIMARY KEY")
 }
 
-// options reads (name = value, …) of a table.
+// options parses a table's option list: (name = value, …).
 func (p *parser) options(t *wire.CreateTable) {
 	lists := map[string]*[]string{"partition_by": &t.PartitionBy, "sort_by": &t.SortBy, "lookup": &t.Options.Lookup, "text": &t.Options.Text, "primary_key": &t.Options.PrimaryKey}
 	texts := map[string]*string{"profile": &t.Options.Profile, "scheme": &t.Options.Scheme, "tier": &t.Options.Tier, "storage_policy": &t.Options.StoragePolicy, "sequence_by": &t.Options.SequenceBy}

@@ -69,7 +69,7 @@ func (p *parser) syntaxError() {
 	p.fail(p.hinted(at, errorAt(p.text, t.start, t.end, "syntax error at %q", p.text[t.start:t.end])))
 }
 
-// misplaced returns a hint for the token at, if the tokens before it show what was meant.
+// misplaced returns a hint for a syntax error at token index at, if the preceding tokens show what was meant.
 func (p *parser) misplaced(at int) string {
 	if at == len(p.in) {
 		return ""

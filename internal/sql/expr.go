@@ -31,7 +31,7 @@ type node struct {
 // maxTree is the largest depth of an expression, with or without brackets.
 const maxTree = 1000
 
-// build returns a node of op over args.
+// build returns an expression node that applies op to args.
 func (p *parser) build(op expr.Op, args ...node) node {
 	return p.wrap(&expr.Expr{Op: op}, args...)
 }

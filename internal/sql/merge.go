@@ -183,7 +183,7 @@ func (m *Merge) Query(at int64, columns []schema.Field) string {
 	return m.With + "SELECT * FROM (" + text + ") WHERE action > 0"
 }
 
-// condition returns the condition of a case, for a join in which id is null without a row of the table.
+// condition returns the SQL condition for a WHEN clause. id is the row id column, which is null if no table row matches.
 func (m *Merge) condition(c MergeCase, id string) string {
 	source := column(m.As, inSource)
 	text := id + " IS NOT NULL AND " + source
@@ -199,7 +199,7 @@ func (m *Merge) condition(c MergeCase, id string) string {
 	return text
 }
 
-// value returns the value of a column after a case.
+// value returns the SQL expression for a column's new value under a WHEN clause.
 func (m *Merge) value(c MergeCase, f schema.Field) string {
 	for _, a := range c.Set {
 		if strings.EqualFold(a.Column, f.Name) {
@@ -258,8 +258,8 @@ func (p *parser) merge() *Merge {
 	return m
 }
 
-// source reads a table, a function or a subquery, and its alias, perhaps with names of columns. The version of a table is
-// before or after its alias.
+// source parses a MERGE source: a table, function or subquery, with its alias and optional column names. A table version may
+// precede or follow the alias.
 func (p *parser) source() (text, alias string) {
 	start := p.at(0).start
 	if !p.sees("(") {

@@ -99,7 +99,7 @@ func Inexact(columns []schema.Field) (some []schema.Field) {
 	return some
 }
 
-// column returns a column of a table with this alias.
+// column returns a column reference qualified with a table alias.
 func column(alias, name string) string {
 	return quote(alias) + "." + quote(name)
 }
@@ -152,7 +152,7 @@ func (p *parser) assignedRow() []Assignment {
 	return p.rowFor(columns)
 }
 
-// rowFor reads the values of columns in brackets.
+// rowFor parses a parenthesized value list, and assigns the values to columns.
 func (p *parser) rowFor(columns []string) (all []Assignment) {
 	p.expect("(")
 	for i, column := range columns {
@@ -183,7 +183,7 @@ func (p *parser) truncate() *Modify {
 	return m
 }
 
-// modified reads the table and its alias.
+// modified parses a DML statement's target table and its alias.
 func (p *parser) modified() *Modify {
 	in, name := p.qualifiedName()
 	m := &Modify{Table: wire.JoinName(in, name)}

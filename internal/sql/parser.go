@@ -56,7 +56,7 @@ func (p *parser) sees(texts ...string) bool {
 	return true
 }
 
-// seesWord reports whether a word of set comes next.
+// seesWord reports whether the next token is a keyword in set.
 func (p *parser) seesWord(set map[string]bool) bool {
 	t := p.at(0)
 	return t.kind == word && set[upper(t.text)]
@@ -78,7 +78,7 @@ func (p *parser) accept(texts ...string) bool {
 	return true
 }
 
-// expect is accept where anything else is a syntax error.
+// expect consumes the given keyword or operator, or records a syntax error.
 func (p *parser) expect(text string) {
 	if !p.accept(text) {
 		p.syntaxError()

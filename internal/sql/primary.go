@@ -35,7 +35,7 @@ func (p *parser) primary() node {
 	return p.nothing()
 }
 
-// clocks are functions that are called without brackets.
+// clocks are the SQL functions that are called without parentheses, such as CURRENT_DATE.
 var clocks = wordSet("CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP UTC_DATE UTC_TIME UTC_TIMESTAMP")
 
 // literal reads a literal; nil: none comes next.

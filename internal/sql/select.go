@@ -30,7 +30,7 @@ func (p *parser) query() *expr.Query {
 	return q
 }
 
-// statement reads the word that every query begins with.
+// statement consumes the leading SELECT, and rejects other statements.
 func (p *parser) statement() {
 	if p.accept("SELECT") {
 		return
@@ -136,7 +136,7 @@ func wordSet(words string) map[string]bool {
 	return set
 }
 
-// from reads the table and the snapshot.
+// from parses the FROM clause: the table and an optional AS OF version.
 func (p *parser) from(q *expr.Query) {
 	if !p.accept("FROM") {
 		if p.ended() || p.sees(";") || p.seesWord(clauseWords) {
@@ -171,7 +171,7 @@ func (p *parser) from(q *expr.Query) {
 	p.qualifiers = []qualifier{{table: q.Table}, {table: alias}}
 }
 
-// clauseWords begin what follows the table.
+// clauseWords are the keywords that may start a clause after FROM.
 var clauseWords = wordSet("WHERE GROUP HAVING ORDER LIMIT OFFSET FETCH")
 
 var joins = wordSet("JOIN INNER CROSS LEFT RIGHT NATURAL STRAIGHT_JOIN")
@@ -408,7 +408,7 @@ func (p *parser) limit(q *expr.Query) {
 	}
 }
 
-// fetch reads FIRST n ROWS ONLY, without n one row.
+// fetch parses the rest of FETCH FIRST n ROWS ONLY; n defaults to 1.
 func (p *parser) fetch() *int64 {
 	if !p.accept("FIRST") {
 		p.expect("NEXT")

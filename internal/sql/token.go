@@ -31,7 +31,7 @@ func (t token) is(text string) bool {
 	return t.kind == punct && t.text == text || t.kind == word && strings.EqualFold(t.text, text)
 }
 
-// isName reports whether t may stand where a name stands.
+// isName reports whether t can be an identifier.
 func (t token) isName() bool { return t.kind == word || t.kind == quoted }
 
 // operators that are longer than a byte, longest first.
@@ -51,7 +51,7 @@ type scanner struct {
 	tokens []token
 }
 
-// scan returns the tokens of a text. With an error, they are those before it.
+// scan tokenizes text. On error, it returns the tokens before the error.
 func scan(text string) ([]token, error) {
 	if len(text) > MaxBytes {
 		return nil, fault.Errorf(fault.LimitExceeded, "the query is %d bytes long; the limit is %d", len(text), MaxBytes)

@@ -6,8 +6,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// typeLength returns how many tokens the type at the head of in has: a word,
-// then brackets if it is a word that takes them.
+// typeLength returns the token count of the type at the start of in: a name, and its bracketed arguments if it takes any.
 func typeLength(in []token) int {
 	if len(in) == 0 || in[0].kind != word {
 		return 0

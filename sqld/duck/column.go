@@ -49,7 +49,7 @@ type form struct {
 
 var asText = form{name: "VARCHAR", result: arrow.BinaryTypes.String, cast: true}
 
-// formOf returns the form of the values of a type, which it frees.
+// formOf returns how values of a DuckDB type are sent to clients. It frees t.
 func formOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	f, err := anyFormOf(options, t)
 	if err != nil {
@@ -63,7 +63,7 @@ func formOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	return f, nil
 }
 
-// anyFormOf is formOf for all types, including those that results cannot have.
+// anyFormOf is like formOf, but also accepts types that a result cannot contain.
 func anyFormOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	switch id := duckdb.GetTypeId(t); id {
 	case duckdb.TypeList:
@@ -147,7 +147,7 @@ func structForm(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error)
 	return f, nil
 }
 
-// plainForm returns the form of values that Arrow represents unchanged.
+// plainForm describes a DuckDB type that is sent as Arrow without a cast.
 func plainForm(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	name := plainNames[duckdb.GetTypeId(t)]
 	if duckdb.GetTypeId(t) == duckdb.TypeDecimal {

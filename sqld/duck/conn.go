@@ -220,7 +220,7 @@ func (s *Statement) Run(ctx context.Context) (*Rows, error) {
 	return r, nil
 }
 
-// Polling intervals of work. A statement may finish that much later.
+// Polling intervals for a pending statement, which may delay its result by that much.
 const (
 	firstPause = 20 * time.Microsecond
 	lastPause  = 500 * time.Microsecond

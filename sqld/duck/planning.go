@@ -36,7 +36,7 @@ func (p *planning) without(optimizers string) (done func() (inTime bool)) {
 	})
 }
 
-// afterPatience calls release after patience, or when the caller calls done.
+// afterPatience returns a function that releases the planning lock. The lock is also released after the timeout patience.
 func afterPatience(release func()) (done func() (inTime bool)) {
 	timer := time.AfterFunc(patience, release)
 	return func() bool {

@@ -62,7 +62,7 @@ func (r *Rows) Next() (arrow.RecordBatch, error) {
 	return rows, takeError(problem)
 }
 
-// end returns why there are no more rows.
+// end returns the error that ended the result, or io.EOF.
 func (r *Rows) end() error {
 	if text := duckdb.ResultError(&r.result); text != "" {
 		return orEnded(r.ctx, parseError(text))

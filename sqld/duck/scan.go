@@ -83,7 +83,7 @@ func (r *reader) Close() error {
 	return nil
 }
 
-// take finds the next rows of the batch, at most one vector. It reports false after the last ones.
+// take returns the next row range in the current batch, at most one DuckDB vector long. more is false after the last rows.
 func (r *reader) take() (from, to int64, more bool, err error) {
 	for r.batch == nil || r.next == r.batch.NumRows() {
 		if r.batch != nil {

@@ -29,7 +29,7 @@ type source struct {
 	columns []column
 }
 
-// column is a column as Arrow and as DuckDB describe it.
+// column holds a column's Arrow and DuckDB types.
 type column struct {
 	schema    *arrow.Schema // of this column alone, because each column owns its memory in DuckDB
 	converted duckdb.ArrowConvertedSchema
@@ -60,7 +60,7 @@ func (t *tables) get(number int64) (*source, error) {
 	defer t.mu.Unlock()
 	s := t.byNumber[number]
 	if s == nil {
-		return nil, fmt.Errorf("there is no table with the number %d", number)
+		return nil, fmt.Errorf("no table with the number %d is registered in DuckDB", number)
 	}
 	return s, nil
 }

@@ -20,7 +20,7 @@ type clients struct {
 	clock int64 // counts the calls
 }
 
-// shared is the client of a token.
+// shared is a node client that all calls with the same token share.
 type shared struct {
 	*client.Client
 	calls int   // calls in progress
@@ -31,7 +31,7 @@ func newClients(dial func(context.Context, string) (*client.Client, error)) *cli
 	return &clients{dial: dial, of: map[string]*shared{}}
 }
 
-// get returns the client of a token, until release is called.
+// get returns the node client for a token. The caller must call release.
 func (c *clients) get(ctx context.Context, token string) (_ *client.Client, release func(), err error) {
 	if found := c.known(token); found != nil {
 		return found.Client, func() { c.release(found) }, nil
@@ -48,7 +48,7 @@ func (c *clients) get(ctx context.Context, token string) (_ *client.Client, rele
 	return found.Client, func() { c.release(found) }, nil
 }
 
-// known returns the client of a token for one more call, or nil.
+// known returns the cached client for a token and counts the new call, or returns nil.
 func (c *clients) known(token string) *shared {
 	c.mu.Lock()
 	defer c.mu.Unlock()

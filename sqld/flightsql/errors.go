@@ -42,7 +42,8 @@ func plainStream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, ha
 	return plain(err)
 }
 
-// errNothing is for ADBC drivers, which send nothing for an empty DataFrame: neither the schema nor the table name.
+// errNothing is the error for an empty ingest stream: for an empty DataFrame, ADBC drivers send neither the schema nor the
+// table name.
 var errNothing = fault.Errorf(fault.InvalidArgument, "the client sent neither rows nor a table name").
 	WithHint("load an empty DataFrame as a batch: cursor.adbc_ingest(name, pyarrow.RecordBatch.from_pandas(frame), …)")
 

@@ -65,7 +65,7 @@ func target(ctx context.Context, node *client.Client, name string, want *flights
 	return &wire.DropTable{Name: info.Name, ID: info.ID, IfVersion: info.Version}, nil
 }
 
-// batchesOf yields the batches of a client.
+// batchesOf yields the record batches that a client uploads.
 func batchesOf(rows flight.MessageReader) func(func(arrow.RecordBatch, error) bool) {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for rows.Next() {

@@ -33,7 +33,7 @@ func parseHandle(b []byte) (h handle, err error) {
 	return h, nil
 }
 
-// statement returns the text with its values.
+// statement returns the SQL text, with the bound parameter values substituted.
 func (h handle) statement() string { return cmp.Or(h.Bound, h.Text) }
 
 // CreatePreparedStatement returns a handle with the text of the statement. The columns of a statement with

@@ -96,7 +96,7 @@ func (s *service) schemaOf(ctx context.Context, text string) (*arrow.Schema, err
 	return node.Schema(ctx, text)
 }
 
-// info describes a result of one stream.
+// info returns the FlightInfo for a result with a single endpoint.
 func (s *service) info(found *arrow.Schema, d *flight.FlightDescriptor, ticket []byte) *flight.FlightInfo {
 	return &flight.FlightInfo{
 		Schema: flight.SerializeSchema(found, s.Alloc), FlightDescriptor: d,
@@ -126,7 +126,7 @@ func (s *service) run(ctx context.Context, text string) (*arrow.Schema, <-chan f
 	return result.Schema(), chunks, nil
 }
 
-// sendBatches ends early if the client has gone.
+// sendBatches streams a result to a channel, and stops if the client disconnects.
 func sendBatches(ctx context.Context, result *client.Result, to chan<- flight.StreamChunk) {
 	for batch, err := range result.Batches() {
 		chunk := flight.StreamChunk{Err: err}
@@ -145,7 +145,7 @@ func sendBatches(ctx context.Context, result *client.Result, to chan<- flight.St
 	}
 }
 
-// unknownCount is the number of rows of a statement that does not write.
+// unknownCount is the affected row count reported for a statement that does not write.
 const unknownCount = -1
 
 // update runs a statement, and returns the number of rows that it has written.

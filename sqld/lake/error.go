@@ -132,7 +132,7 @@ func textArgument(message string) error {
 		WithHint("%s", `convert the text: CAST(replace(x, ',', '') AS DECIMAL(18, 2)) for 1,234.50, strptime(x, '%d.%m.%Y') for 31.12.2024`)
 }
 
-// missingFunction finds the name in DuckDB's error about a function that does not exist.
+// missingFunction extracts the name from DuckDB's unknown-function error.
 var missingFunction = regexp.MustCompile(`^\w+ Function with name (\w+) does not exist`)
 
 // functions maps functions of other databases to their DuckDB equivalents.
@@ -177,7 +177,7 @@ func isSyntax(err error) bool {
 
 var noTable = regexp.MustCompile(`^Table with name "?(.+?)"? does not exist(?: because schema "(.+?)" does not exist)?`)
 
-// missingTable returns the name of the table that does not exist, if that is the error of DuckDB.
+// missingTable extracts the table name from DuckDB's unknown-table error.
 func missingTable(err error) (name string, ok bool) {
 	var e *duck.Error
 	if !errors.As(err, &e) || e.Kind != "Catalog" {

@@ -24,8 +24,7 @@ var informationViews = []struct{ name, query string }{
 		FROM information_schema.schemata s, lake_names n WHERE n.kind = 'SCHEMA' AND s.schema_name = 'main' AND s.catalog_name = 'temp'`},
 }
 
-// addInformation adds the information schema of a lake, if a statement names it. It returns the names of its
-// views, for flatten.
+// addInformation defines the information_schema views, if the statement mentions them. It returns their names, for flatten.
 func addInformation(conn *duck.Conn, text string, all []wire.TableInfo, schemas []string) (added []wire.TableInfo, err error) {
 	if !strings.Contains(strings.ToLower(text), informationSchema) {
 		return nil, nil

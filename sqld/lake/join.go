@@ -125,7 +125,8 @@ func references(list []planExpr, below []output) []output {
 	return columns
 }
 
-// onlyValues marks columns as not filterable, keeping the source of their values. nulls is whether the operator may add nulls.
+// onlyValues marks columns as unusable for join key pushdown, but keeps their source columns. nulls says whether the operator
+// may add nulls.
 func onlyValues(columns []output, nulls bool) []output {
 	if columns == nil {
 		return nil
@@ -174,8 +175,8 @@ func beside(left, right []output) []output {
 	return slices.Concat(left, right)
 }
 
-// sides returns the columns of both sides of a join. In a LOGICAL_DELIM_JOIN, one side gets the distinct keys of
-// the other one.
+// sides returns the output columns of a join's two inputs. In a LOGICAL_DELIM_JOIN, one input receives the other's distinct
+// keys.
 func (f *matcher) sides(n *planNode) (left, right []output) {
 	if n.Type != "LOGICAL_DELIM_JOIN" {
 		return f.outputs(&n.Children[0]), f.outputs(&n.Children[1])

@@ -65,7 +65,7 @@ func (e *Engine) hasLargeJoin(ctx context.Context, plan string, tables map[int64
 	return false
 }
 
-// pair notes the columns of a join of two tables.
+// pair records the column pairs on which two tables are joined.
 func (f *matcher) pair(conditions []joinCondition, left, right []output) {
 	var pairs [][2]place
 	for _, c := range conditions {

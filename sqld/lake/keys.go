@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// Limits for the keys of one column.
+// Limits for the join keys collected from one column.
 const (
 	maxKeys     = 4 << 20 // values collected during a scan
 	maxKeyBytes = 4 << 20 // of the set that is sent to the nodes
@@ -43,7 +43,7 @@ func match(found []matched, tables map[int64]*table) {
 	}
 }
 
-// isKey reports whether a column has signed integers.
+// isKey reports whether a column can be used for join key pushdown, which requires signed integers.
 func (t *table) isKey(column int) bool {
 	fields := t.info.Schema.Fields
 	return column >= 0 && column < len(fields) && arrow.IsSignedInteger(fields[column].Type.ID())
@@ -60,7 +60,7 @@ func (t *table) keysOf(column int) *keys {
 	return k
 }
 
-// partnerColumns returns the names of the columns with partners, each once.
+// partnerColumns returns the distinct names of the columns that join keys can filter.
 func (t *table) partnerColumns() []string {
 	var names []string
 	for _, p := range t.partners {
@@ -118,7 +118,7 @@ func (t *table) collect(columns []int, batches iter.Seq2[arrow.RecordBatch, erro
 	}
 }
 
-// keyList are the values of a column so far.
+// keyList accumulates one column's join keys during a scan.
 type keyList struct {
 	keys   *keys
 	at     int // column in the batches

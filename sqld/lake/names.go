@@ -81,7 +81,7 @@ func newFlattener(text string, all []wire.TableInfo) *flattener {
 	return f
 }
 
-// edit replaces a part of the text.
+// edit is a replacement for a byte range in the SQL text.
 type edit struct {
 	from, to int
 	by       string
@@ -129,7 +129,7 @@ func eachNode(node any, f func(map[string]any)) {
 	}
 }
 
-// name finds a name at the beginning of a text.
+// name is the pattern for a quoted or unquoted SQL identifier.
 const name = `(?:"(?:[^"]|"")*"|[\pL_][\pL\pN_$]*)`
 
 var (
@@ -138,7 +138,7 @@ var (
 	qualifier = regexp.MustCompile(`^` + name + `\s*\.\s*`)
 )
 
-// table replaces shop.orders by "shop.orders", with the alias by which columns name it.
+// table rewrites shop.orders as "shop.orders", and adds the alias that column references use.
 func (f *flattener) table(place int, node map[string]any) {
 	in, _ := node["schema_name"].(string)
 	table, _ := node["table_name"].(string)

@@ -32,7 +32,7 @@ const (
 	exact               // like checked, but timestamps are passed without a zone and keep all digits
 )
 
-// nanosecondsOf returns the strictest mode that a statement may need.
+// nanosecondsOf returns the strictest nanosecond handling that a statement may need.
 func nanosecondsOf(text string) nanoseconds {
 	if strings.Contains(text, wire.ChangedMark) || strings.HasSuffix(text, wire.StoredMark) || strings.HasSuffix(text, wire.CreatedMark) {
 		return exact
@@ -46,7 +46,7 @@ func isCut(t arrow.DataType) bool {
 	return ok && time.Unit == arrow.Nanosecond && time.TimeZone != ""
 }
 
-// anyCut reports whether a table has a column that isCut.
+// anyCut reports whether any table has a column whose nanoseconds DuckDB truncates.
 func anyCut(tables map[int64]*table) bool {
 	for _, t := range tables {
 		if slices.ContainsFunc(t.info.Schema.Schema().Fields, func(f schema.Field) bool { return isCut(f.Type) }) {
@@ -64,7 +64,7 @@ func (n nanoseconds) typeOf(t arrow.DataType) arrow.DataType {
 	return t
 }
 
-// watch returns the rows of a table as DuckDB reads them.
+// watch converts a table's timestamps for DuckDB, and fails if nanoseconds that must be kept would be lost.
 func (n nanoseconds) watch(table string, rows iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range rows {
@@ -100,7 +100,7 @@ func (n nanoseconds) convert(table string, batch arrow.RecordBatch) (arrow.Recor
 	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, batch.NumRows()), nil
 }
 
-// losesDigits reports whether a value of a type that isCut has more digits than microseconds.
+// losesDigits reports whether truncation to microseconds would change a timestamp in the array.
 func losesDigits(a arrow.Array) bool {
 	times, ok := a.(*array.Timestamp)
 	if !ok || !isCut(a.DataType()) {
@@ -114,7 +114,7 @@ func losesDigits(a arrow.Array) bool {
 	return false
 }
 
-// needed returns the mode that a statement actually needs, after its tables were registered in exact mode.
+// needed returns the nanosecond handling that a statement actually needs, after its tables were registered in exact mode.
 func (a *Answer) needed(text string) nanoseconds {
 	if !needsZone(a.conn.BoundPlan(a.text)) && !strings.HasSuffix(text, wire.CreatedMark) { // a new column would have no zone
 		return exact
@@ -156,7 +156,7 @@ func needsZone(plan string) bool {
 	return found
 }
 
-// isZoned reports whether e, an operand of another expression, is a cast or function for which needsZone is true.
+// isZoned reports whether e, an operand of outer, is a cast or function that depends on the time zone or loses nanoseconds.
 func isZoned(e, outer map[string]any) bool {
 	if !takesNanoseconds(e) {
 		return false

@@ -59,7 +59,7 @@ type foundTable struct {
 
 type copiedTable struct{ name, of string }
 
-// read finds the places. It returns false if there is no tree.
+// read finds the table references in a syntax tree, and renames repeated references. It returns false if there is no tree.
 func (s *separator) read(tree string) bool {
 	statements := parseTree(tree)
 	eachNode(statements, s.hide)
@@ -116,7 +116,7 @@ func (s *separator) rename(at int, t foundTable, name string) {
 	s.copies = append(s.copies, copiedTable{name, t.name})
 }
 
-// copiedName finds a copy of a table, with the alias under which the statement knows it.
+// copiedName matches a table copy and its alias, such as "orders (2)" AS orders.
 var copiedName = regexp.MustCompile(`"([^"]+) \(\d+\)" AS (` + name + `)`)
 
 // withoutCopies removes the names of table copies from a column name, which DuckDB derives from the expression's text: (SELECT

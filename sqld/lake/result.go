@@ -24,11 +24,11 @@ func schemaOf(columns []duck.Column) *arrow.Schema {
 	return arrow.NewSchema(fields, nil)
 }
 
-// withCasts rewrites a statement so that DuckDB sends those values as text that Arrow would change:
+// withCasts rewrites a statement to cast to text the columns that DuckDB's Arrow export would alter:
 //
 //	SELECT c0, CAST(c1 AS VARCHAR) FROM (SELECT …) AS t(c0, c1)
 //
-// It returns "" if there are none.
+// It returns "" if no column needs a cast.
 func withCasts(text string, columns []duck.Column) string {
 	var names, items []string
 	changed := false

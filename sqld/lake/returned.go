@@ -20,7 +20,7 @@ func addReturned(conn *duck.Conn, stream []byte, nanos nanoseconds) error {
 	schema.RegisterTypes()
 	in, err := ipc.NewReader(bytes.NewReader(stream))
 	if err != nil {
-		return fmt.Errorf("rows of a statement: %w", err)
+		return fmt.Errorf("decoding the affected rows for RETURNING: %w", err)
 	}
 	defer in.Release()
 
@@ -47,7 +47,7 @@ func addReturned(conn *duck.Conn, stream []byte, nanos nanoseconds) error {
 		rows += batch.NumRows()
 	}
 	if in.Err() != nil {
-		return fmt.Errorf("rows of a statement: %w", in.Err())
+		return fmt.Errorf("decoding the affected rows for RETURNING: %w", in.Err())
 	}
 
 	_, err = conn.AddTable(sql.ReturnedRows, duck.Table{

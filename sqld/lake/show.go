@@ -40,7 +40,7 @@ func asQuery(text string, list wire.TableList) (string, error) {
 	return queryOf(names), nil
 }
 
-// queryOf returns a query for names in their order.
+// queryOf returns a query that yields the given names as rows, in order.
 func queryOf(names []string) string {
 	if len(names) == 0 {
 		return "SELECT '' AS name WHERE false"

@@ -20,7 +20,7 @@ import (
 
 func columnName(i int) string { return fmt.Sprintf("c%d", i) }
 
-// aboutTables finds statements that may name all tables, such as SHOW TABLES.
+// aboutTables matches catalog statements that may refer to all tables, such as SHOW TABLES.
 var aboutTables = regexp.MustCompile(`(?i)\b(show|describe|information_schema|duckdb_\w+|pg_\w+|sqlite_\w+)\b`)
 
 // mentioned returns the tables whose names occur anywhere in a statement. False positives are harmless, because a table is
@@ -49,7 +49,7 @@ func mentioned(text string, all []wire.TableInfo, lists bool) []wire.TableInfo {
 	return found
 }
 
-// isMentioned reports whether the schema and the name of a table are in a text, perhaps as "shop"."orders".
+// isMentioned reports whether a table's schema and name both occur in the SQL text, perhaps as "shop"."orders".
 func isMentioned(text, name string) bool {
 	in, table := wire.SplitName(name)
 	return strings.Contains(text, in) && strings.Contains(text, table)
@@ -73,7 +73,7 @@ type table struct {
 	keys     []*keys      // join keys to collect for other tables
 }
 
-// duckTable returns t for DuckDB. Its scans use ctx.
+// duckTable wraps t as a DuckDB table whose scans use ctx.
 func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck.Table {
 	columns := t.info.Schema.Schema().Arrow().Fields()
 	items := make([]expr.Item, len(columns))
@@ -120,7 +120,7 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 	return duck.Table{Schema: arrow.NewSchema(columns, nil), Rows: t.estimate, Scan: scan}
 }
 
-// keptAsText returns batches with text in the columns of wire.KeptMark.
+// keptAsText converts to text the columns that an update leaves unchanged (see wire.KeptMark).
 func keptAsText(batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range batches {
@@ -166,7 +166,8 @@ func (t *table) needAll() {
 // assumedShare is DuckDB's default filter selectivity in percent, used when it has no column statistics.
 const assumedShare = 20
 
-// estimate returns the row count to report, inflated so that it is correct after DuckDB applies assumedShare.
+// estimate returns the row count to report to DuckDB, inflated so that it is correct after DuckDB applies its default filter
+// selectivity.
 func (t *table) estimate() int64 {
 	if t.passing == nil {
 		return t.rows
@@ -289,7 +290,7 @@ func knownType(t arrow.DataType) arrow.DataType {
 	return t
 }
 
-// onlyCount returns batches without columns.
+// onlyCount returns batches that have a row count but no columns.
 func onlyCount(rows int64) iter.Seq2[arrow.RecordBatch, error] {
 	const most = 1 << 20
 	return func(yield func(arrow.RecordBatch, error) bool) {
@@ -301,7 +302,7 @@ func onlyCount(rows int64) iter.Seq2[arrow.RecordBatch, error] {
 	}
 }
 
-// watch notes the error of a scan.
+// watch passes a scan's batches through, and records its error.
 func (s *scanErrors) watch(rows iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range rows {

@@ -58,7 +58,7 @@ func checkCase(conn *duck.Conn, text string, all []wire.TableInfo) error {
 	return nil
 }
 
-// separates reports whether flatten can tell the tables with a name, in lower case, from each other.
+// separates reports whether the statement can be rewritten to distinguish the tables whose names equal name, ignoring case.
 func separates(conn *duck.Conn, text string, all []wire.TableInfo, name string) bool {
 	f := newFlattener(text, all)
 	f.text = text[len(leadingWords.FindString(text)):]

@@ -68,7 +68,8 @@ func (e *Engine) oldVersions(ctx context.Context, text string, all []wire.TableI
 	return replaceAll(text, edits), found, nil
 }
 
-// oldVersionsInViews replaces the queries of views by those that oldVersions returns, and returns the versions.
+// oldVersionsInViews rewrites the time travel clauses in view definitions as table names, and returns the versions that they
+// select.
 func (e *Engine) oldVersionsInViews(ctx context.Context, a *Answer, found, all []wire.TableInfo) (versions []wire.TableInfo) {
 	a.views.lost = map[string]error{}
 	for i, info := range found {
@@ -90,7 +91,7 @@ func (e *Engine) oldVersionsInViews(ctx context.Context, a *Answer, found, all [
 
 var versionWords = regexp.MustCompile(`(?i)\b(?:version|timestamp)\b`)
 
-// oldVersion finds a version of the table that a statement names.
+// oldVersion looks up the table version that a time travel clause selects.
 func (e *Engine) oldVersion(ctx context.Context, name string, at expr.At, all []wire.TableInfo) (info wire.TableInfo, err error) {
 	known := ""
 	for _, t := range all {
@@ -111,13 +112,13 @@ func (e *Engine) oldVersion(ctx context.Context, name string, at expr.At, all []
 	return info, err
 }
 
-// versionFinder finds the versions in a text.
+// versionFinder finds the time travel clauses in SQL text.
 type versionFinder struct {
 	text   string
 	tokens [][]int // where they begin and end, without comments
 }
 
-// tokenForm finds texts, names in quotes, comments, words, numbers, and all else character by character.
+// tokenForm matches one SQL token: a string, quoted identifier, comment, word, number, or any other single character.
 var tokenForm = regexp.MustCompile(textParts.String() + `|[0-9]+|=>|\S`)
 
 func (s *versionFinder) tokenize() {
@@ -145,7 +146,7 @@ func (s *versionFinder) is(i int, words ...string) bool {
 	return true
 }
 
-// clause reads the version at token i, and returns its number of tokens, or 0 if there is none.
+// clause parses the time travel clause at token i, and returns its token count, or 0 if there is none.
 func (s *versionFinder) clause(i int) (at expr.At, length int, err error) {
 	switch {
 	case s.is(i, "as", "of", "version") || s.is(i, "as", "of", "timestamp"):
@@ -161,7 +162,7 @@ func (s *versionFinder) clause(i int) (at expr.At, length int, err error) {
 	return at, 0, nil
 }
 
-// value reads a version or a time. kind is the token that says which of them.
+// value parses a version number or timestamp. kind is the index of the VERSION or TIMESTAMP keyword.
 func (s *versionFinder) value(kind, value int) (at expr.At, err error) {
 	text := s.word(value)
 	if s.is(kind, "version") {
@@ -176,7 +177,7 @@ func (s *versionFinder) value(kind, value int) (at expr.At, err error) {
 	return at, nil
 }
 
-// table returns the tokens of the name of the table whose name or alias ends with token last.
+// table returns the token range of a table name, given the last token of that name or its alias.
 func (s *versionFinder) table(last int) (first, end int) {
 	first = s.start(last)
 	if beforeTable[strings.ToLower(s.word(first-1))] {
@@ -189,7 +190,7 @@ func (s *versionFinder) table(last int) (first, end int) {
 	return s.start(last), last
 }
 
-// start returns the first token of shop.orders, which ends with token last.
+// start returns the first token of a qualified name such as shop.orders, given its last token.
 func (s *versionFinder) start(last int) int {
 	if s.is(last-1, ".") {
 		return last - 2
@@ -197,7 +198,7 @@ func (s *versionFinder) start(last int) int {
 	return last
 }
 
-// beforeTable are the words before the name of a table.
+// beforeTable are the tokens that may precede a table name.
 var beforeTable = map[string]bool{"from": true, "join": true, ",": true, "(": true, "describe": true, "desc": true, "show": true, "summarize": true}
 
 func (s *versionFinder) name(first, last int) string {

@@ -47,7 +47,7 @@ type views struct {
 
 func (v *views) add(info wire.TableInfo) { v.all = append(v.all, info) }
 
-// showTables finds the statement that needs only the names of views.
+// showTables matches SHOW TABLES, which needs only the view names.
 var showTables = regexp.MustCompile(`(?i)^\s*show\s+tables\b`)
 
 // define registers the views with DuckDB in dependency order. The error of a broken view is reported only if the statement uses

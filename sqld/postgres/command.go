@@ -86,7 +86,7 @@ func (s *session) catalog() *catalog.Catalog {
 	return catalog.New(s.server.catalogDB(), s.node, catalog.Session{User: s.settings.user, Database: s.settings.database, Settings: s.shown()})
 }
 
-// end ends the transaction.
+// end plans COMMIT, or ROLLBACK if undo is set.
 func (s *session) end(undo bool) job {
 	return job{always: true, do: func(ctx context.Context) (string, error) {
 		tag := "COMMIT"
@@ -153,7 +153,7 @@ func (s *session) discard(st syntax.Statement) job {
 	})
 }
 
-// change has a node run a statement that writes. Its result is the number of rows, or those of RETURNING.
+// change plans a write statement, which a node runs. Its result is the affected row count, or the RETURNING rows.
 func (s *session) change(st syntax.Statement) job {
 	text := catalog.ForNode(st, s.settings.database).String()
 	if wire.ReturnsRows(text) {
@@ -178,7 +178,7 @@ func (s *session) change(st syntax.Statement) job {
 	}}
 }
 
-// changeReturning is change for a statement with RETURNING.
+// changeReturning plans a write statement with a RETURNING clause.
 func (s *session) changeReturning(text string) job {
 	verb := wire.Verb(text)
 	if verb == "INSERT" {

@@ -163,7 +163,7 @@ func (f *copyFormat) appendNames(dst []byte, s *arrow.Schema) []byte {
 	return append(dst, '\n')
 }
 
-// copyRow is a message with one row of the file.
+// copyRow is a CopyData message with one row of COPY output.
 type copyRow struct {
 	format *copyFormat
 	head   []byte // file header, before the first row

@@ -23,7 +23,7 @@ type copyIn struct {
 	format  *copyFormat
 }
 
-// planCopyIn plans a COPY whose word FROM is at token from.
+// planCopyIn plans COPY … FROM STDIN. from is the token index of FROM.
 func (s *session) planCopyIn(st syntax.Statement, from int) (job, error) {
 	if !st.Is(from, "from", "stdin") || from < 2 {
 		return job{}, errorf(featureNotSupported, "only COPY … FROM STDIN is supported").WithHint(`\copy in psql sends a file; or load it with "tarn ingest"`)
@@ -95,10 +95,10 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 	return fmt.Sprintf("COPY %d", receipt.Rows), nil
 }
 
-// errLoaded: the load has ended, most likely with an error.
+// errLoaded stops the transfer of COPY data after the node's load has ended, most likely with an error.
 var errLoaded = errors.New("the load has ended")
 
-// fields returns the columns that get values.
+// fields returns the target columns of the COPY.
 func (c *copyIn) fields(ctx context.Context) ([]schema.Field, error) {
 	info, err := c.session.node.Table(ctx, c.table, expr.At{})
 	if err != nil {

@@ -97,7 +97,7 @@ func (r *copyRows) batch() (arrow.RecordBatch, error) {
 	return r.convert(texts, first)
 }
 
-// convert gives the texts of a batch the types of the table. first is the number of its first row.
+// convert casts a batch's text values to the table's column types. first is the batch's first row number.
 func (r *copyRows) convert(texts []*array.BinaryBuilder, first int64) (arrow.RecordBatch, error) {
 	columns := make([]arrow.Array, len(texts))
 	fields := make([]arrow.Field, len(texts))
@@ -210,7 +210,7 @@ func (r *copyRows) next() error {
 	}
 }
 
-// more reads more bytes.
+// more reads more COPY data into the buffer.
 func (r *copyRows) more() error {
 	if len(r.rest) > maxCopyRow {
 		return fault.Errorf(fault.LimitExceeded, "row %d has more than %d bytes", r.row+1, maxCopyRow).WithHint("load the file with \"tarn ingest\"")
@@ -270,7 +270,7 @@ func (r *copyRows) splitText() (int, error) {
 	}
 }
 
-// fieldEnd returns the place of the first delimiter that has no backslash before it.
+// fieldEnd returns the offset of the first unescaped delimiter.
 func fieldEnd(line []byte, delimiter byte) int {
 	for i := 0; i < len(line); i++ {
 		switch line[i] {

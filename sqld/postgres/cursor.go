@@ -125,7 +125,7 @@ func distance(st syntax.Statement) (int64, error) {
 		case t.Kind == syntax.Number:
 			n, err := strconv.ParseInt(t.Text, 10, 64)
 			if err != nil {
-				return 0, errorf(syntaxError, "%s is not a number of rows", t.Text)
+				return 0, errorf(syntaxError, "invalid row count %s for FETCH or MOVE", t.Text)
 			}
 			most = n
 		case t.Is("next") || t.Is("forward") || t.Is("from") || t.Is("in"):
@@ -136,7 +136,7 @@ func distance(st syntax.Statement) (int64, error) {
 	return most, nil
 }
 
-// fetched are the next rows of a cursor.
+// fetched is the row source for one FETCH from a cursor.
 type fetched struct {
 	cursor *portal
 	left   int64
@@ -163,7 +163,7 @@ func (f *fetched) Next() (arrow.RecordBatch, error) {
 // Close implements source. The cursor stays open.
 func (f *fetched) Close() { f.leave() }
 
-// moved skips rows.
+// moved discards the fetched rows for MOVE, and returns the command tag.
 func moved(rows source, err error) (string, error) {
 	if err != nil {
 		return "", err

@@ -91,7 +91,7 @@ func coded(err error) *codedError {
 	return &codedError{code: codes[f.Code], message: f.Message, hint: f.Hint}
 }
 
-// because returns the reason for which ctx was canceled, if it was. Otherwise it returns err.
+// because returns the cancellation cause if ctx was canceled, and otherwise err.
 func because(ctx context.Context, err error) error {
 	var e *codedError
 	if err != nil && errors.As(context.Cause(ctx), &e) {

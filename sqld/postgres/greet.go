@@ -42,7 +42,7 @@ func (s *Server) greet(ctx context.Context, accepted net.Conn) *session {
 	}
 }
 
-// maxPassword limits the bytes that a client without a session can send.
+// maxPassword limits the message size before authentication, in bytes.
 const maxPassword = 8 << 10
 
 // secure answers an SSLRequest: it starts TLS if there is a certificate, and otherwise lets the client decide whether to
@@ -106,7 +106,8 @@ func (n *session) open(ctx context.Context, parameters map[string]string) error 
 	return refused(err, fault.Unauthenticated)
 }
 
-// refused converts an error with the code wrongToken into an invalid-password error.
+// refused reports a rejected token as PostgreSQL's "password authentication failed". wrongToken is the fault code that means a
+// rejected token.
 func refused(err error, wrongToken fault.Code) error {
 	if !fault.IsCode(err, wrongToken) {
 		return err
@@ -144,7 +145,7 @@ func (n *session) password() (string, error) {
 	return given.Password, nil
 }
 
-// welcome tells the client that its session is open.
+// welcome sends the startup messages that follow a successful authentication.
 func (n *session) welcome() {
 	n.conn.send(&pgproto3.AuthenticationOk{})
 	for _, name := range reported {
@@ -155,7 +156,7 @@ func (n *session) welcome() {
 	n.in.SetMaxBodyLen(maxMessage)
 }
 
-// secretOf returns the secret in a request to cancel a statement.
+// secretOf returns the secret key in a CancelRequest.
 func secretOf(m *pgproto3.CancelRequest) uint32 {
 	if len(m.SecretKey) != 4 {
 		return 0

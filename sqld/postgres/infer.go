@@ -32,8 +32,8 @@ func (s *session) infer(ctx context.Context, p *prepared) {
 	}
 }
 
-// elementwise returns a statement with x = $1 for x = ANY($1), because DuckDB knows the type of the elements, but
-// not that of the array. It also returns the numbers of these parameters.
+// elementwise rewrites x = ANY($1) as x = $1, because DuckDB can infer the element type but not the array type. It also returns
+// the rewritten parameters' numbers.
 func elementwise(st syntax.Statement) (syntax.Statement, map[int]bool) {
 	single := st
 	single.Tokens = slices.Clone(st.Tokens)
@@ -50,7 +50,7 @@ func elementwise(st syntax.Statement) (syntax.Statement, map[int]bool) {
 	return single, arrays
 }
 
-// insertTypes returns the types of the columns for which parameters are the values, by the number of the parameter:
+// insertTypes returns the target column type for each parameter of an INSERT, by parameter number:
 //
 //	INSERT INTO orders (id, placed) VALUES ($1, $2), ($3, now())
 //

@@ -30,7 +30,7 @@ func (s *session) planLocal(st syntax.Statement) job {
 	}
 }
 
-// localRows are rows of the DuckDB of this process.
+// localRows is the result of a statement run in this process's DuckDB.
 type localRows struct {
 	source
 	ctx   context.Context

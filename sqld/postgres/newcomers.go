@@ -21,7 +21,7 @@ type newcomers struct {
 	all []*newcomer // the oldest first
 }
 
-// newcomer is a client without a session.
+// newcomer is a connection that has not authenticated yet.
 type newcomer struct {
 	from netip.Prefix
 	drop func() // ends its connection
@@ -52,7 +52,7 @@ func (n *newcomers) last() int {
 	return slices.IndexFunc(n.all, func(c *newcomer) bool { return count[c.from] == most })
 }
 
-// remove does nothing if the connection was already evicted.
+// remove unregisters a connection, unless it was already evicted.
 func (n *newcomers) remove(c *newcomer) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -61,7 +61,7 @@ func (n *newcomers) remove(c *newcomer) {
 	}
 }
 
-// network returns the addresses that one machine may have: a single one, or 2^64 with IPv6.
+// network returns the address range that counts as one client machine: a single IPv4 address, or an IPv6 /64.
 func network(from net.Addr) netip.Prefix {
 	port, err := netip.ParseAddrPort(from.String())
 	if err != nil {

@@ -251,7 +251,7 @@ func (p *portal) eachOf(batch arrow.RecordBatch, send func(*cells) error) error 
 	return nil
 }
 
-// unchanged checks that the rows have the types that the client has seen when it prepared the statement.
+// unchanged checks that the result types have not changed since the client prepared the statement.
 func (p *portal) unchanged() error {
 	if p.expected == nil {
 		return nil

@@ -250,7 +250,7 @@ func (s *session) sendTypes(ctx context.Context, p *prepared) error {
 	return nil
 }
 
-// describeSample returns the columns of a statement whose parameters have samples as values.
+// describeSample returns a statement's result columns, with placeholder values bound to its parameters.
 func (s *session) describeSample(ctx context.Context, p *prepared, sample syntax.Statement) (message, error) {
 	if len(sample.Tokens) == 0 {
 		return &pgproto3.NoData{}, nil

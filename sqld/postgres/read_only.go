@@ -13,7 +13,7 @@ const (
 	alsoWrites = "READ WRITE"
 )
 
-// accessMode returns the mode for the value of a setting, or "" if it is neither on nor off.
+// accessMode converts a read-only setting's value to READ ONLY or READ WRITE, or to "" if it is neither on nor off.
 func accessMode(value string) string {
 	value = strings.ToLower(value)
 	switch {
@@ -25,7 +25,7 @@ func accessMode(value string) string {
 	return ""
 }
 
-// begin begins a transaction. Without a mode, it has that of the session.
+// begin starts a transaction. An empty mode selects the session's default access mode.
 func (s *session) begin(mode string) error {
 	if s.tx.status == idle {
 		readOnly := s.readOnly()

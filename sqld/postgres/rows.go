@@ -58,7 +58,7 @@ func (r *nodeRows) Next() (arrow.RecordBatch, error) {
 // Close implements source.
 func (r *nodeRows) Close() { r.stop() }
 
-// oneText is a source of one row with one text.
+// oneText is a result with a single row and a single text column.
 type oneText struct {
 	schema *arrow.Schema
 	text   string
@@ -123,20 +123,20 @@ func (r *reader) release() {
 	r.next = 0
 }
 
-// Close ends the statement of the source.
+// Close ends the statement that produces the rows.
 func (r *reader) Close() {
 	r.release()
 	r.source.Close()
 }
 
-// cells writes the rows of a batch.
+// cells encodes a batch's rows for the PostgreSQL protocol.
 type cells struct {
 	columns []arrow.Array
 	values  []schema.AppendText
 	row     int
 }
 
-// newCells prepares the rows of a batch. The caller must release the cells.
+// newCells returns a row encoder for a batch. The caller must release it.
 func newCells(rows arrow.RecordBatch, formats []int16) (*cells, error) {
 	c := &cells{}
 	for i, column := range rows.Columns() {

@@ -237,7 +237,7 @@ func (s *session) interrupt() {
 	}
 }
 
-// exact detects whether an invalid statement is a syntax error, which fault codes do not distinguish.
+// exact gives a syntax error its own SQLSTATE, because fault codes do not distinguish it from other invalid statements.
 func (s *session) exact(p *portal, err error) error {
 	if !fault.IsCode(err, fault.InvalidArgument) || s.server.catalogDB().Parses(p.statement.String()) {
 		return err

@@ -26,7 +26,7 @@ const (
 	maxSettingBytes = 1024 // of a name and its value
 )
 
-// reported are the settings that each client gets when its session begins.
+// reported are the settings sent to each client at startup, as ParameterStatus messages.
 var reported = []string{
 	"application_name", "client_encoding", "DateStyle", "default_transaction_read_only", "in_hot_standby", "integer_datetimes", "IntervalStyle",
 	"is_superuser", "server_encoding", "server_version", "session_authorization", "standard_conforming_strings", "TimeZone",
@@ -107,7 +107,7 @@ func allowed(name, v string) bool {
 }
 
 func unsupportedValue(name, v string) error {
-	return errorf(featureNotSupported, "%s cannot be %q", name, v).WithHint("SET %s = %s", name, fixed[name][0])
+	return errorf(featureNotSupported, "setting %s cannot be %q", name, v).WithHint("SET %s = %s", name, fixed[name][0])
 }
 
 // change changes a setting. Times are always sent in UTC with their offset, so the time zone stays: a client
@@ -116,7 +116,7 @@ func (s *settings) change(name, v string) error {
 	name = strings.ToLower(name)
 	switch {
 	case slices.Contains(constants, name):
-		return errorf("55P02", "%s cannot be changed", name)
+		return errorf("55P02", "setting %s cannot be changed", name)
 	case !allowed(name, v):
 		return unsupportedValue(name, v)
 	case len(name)+len(v) > maxSettingBytes || len(s.values) >= maxSettings && !s.known(name):

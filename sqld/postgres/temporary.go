@@ -45,7 +45,7 @@ func createdTemporary(st syntax.Statement) (syntax.Statement, bool) {
 	return syntax.Split("CREATE " + st.From(i+1).String())[0], true
 }
 
-// createTemporary plans a statement of createdTemporary.
+// createTemporary plans CREATE TEMP TABLE or VIEW, given the statement without the TEMP keyword.
 func (s *session) createTemporary(st syntax.Statement) (job, error) {
 	name := 2
 	if st.Is(name, "if", "not", "exists") {

@@ -56,7 +56,8 @@ func (f *schemaUnion) checkNames(path string, table *schema.Schema) error {
 		WithHint("specify --header or --header=false")
 }
 
-// changes returns the alterations that a table needs for f: missing columns first and, once none is missing, wider types for the misfits.
+// changes returns the alterations that a table needs to hold the files: missing columns first and, once none is missing, wider
+// types for columns whose values do not fit.
 func (f *schemaUnion) changes(table *schema.Schema, found misfits) (list []wire.AlterTable) {
 	for _, field := range f.fields {
 		if table.Index(field.Name) < 0 && !f.unnamed() {

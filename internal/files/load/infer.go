@@ -135,7 +135,7 @@ func (f *schemaUnion) replaceMisfits(ctx context.Context, roots []string, opts s
 	return nil
 }
 
-// tryEach finds misfits by sampling a file once per column, with the remaining columns as strings.
+// tryEach finds the columns whose values do not fit, by sampling a file once per column with the remaining columns as strings.
 func (f *schemaUnion) tryEach(ctx context.Context, path string, roots []string, opts source.Options, columns []int) (misfits, error) {
 	all := misfits{}
 	for _, alone := range columns {
@@ -173,8 +173,8 @@ type misfits map[string]bool
 
 func (m misfits) has(column string) bool { return m[column] || m[""] }
 
-// readMisfits samples a file and returns the columns that do not fit want. An unreadable file counts as a misfit of any column. The
-// only error is the context's.
+// readMisfits samples a file and returns the columns that do not fit the schema want. For an unreadable file, every column may
+// be at fault. The only error is the context's.
 func readMisfits(ctx context.Context, path string, roots []string, opts source.Options, want *schema.Schema) (misfits, error) {
 	found := misfits{}
 	opts.Parts = source.PathParts(roots, path)

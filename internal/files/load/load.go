@@ -156,7 +156,7 @@ func (l *Loader) reading(path string, src *source.Source) {
 	}
 }
 
-// finished adds a completely read file to the result.
+// finished adds a fully read file's counters to the load result.
 func (l *Loader) finished(src *source.Source) {
 	_, read, _ := src.Progress()
 	l.result.Bytes += read

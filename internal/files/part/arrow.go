@@ -23,7 +23,7 @@ type arrowFiles struct {
 
 const arrowMagic = "ARROW1"
 
-// endOfStream follows the last record batch.
+// endOfStream is the Arrow IPC end-of-stream marker, which follows the last record batch.
 var endOfStream = messagePrefix(nil, 0)
 
 func newArrowFiles(columns *arrow.Schema) (*arrowFiles, error) {

@@ -25,7 +25,7 @@ type arrowBody struct {
 	buffers [][2]int64 // offset and length
 }
 
-// run is the values from ≤ i < to of an array. If the array is nil, they are null.
+// run is the range [from, to) of an Arrow array. A nil array stands for that many nulls.
 type run struct {
 	a        arrow.Array
 	from, to int
@@ -38,7 +38,7 @@ func wholeRuns(arrays []arrow.Array) (runs []run) {
 	return runs
 }
 
-// splitNulls splits runs so that each is either all null or free of nulls.
+// splitNulls splits array ranges so that each range is either all null or free of nulls.
 func splitNulls(runs []run) (out []run, length, nulls int) {
 	for _, r := range runs {
 		length += r.to - r.from
@@ -99,7 +99,7 @@ func (w *arrowBody) buffer(write func()) {
 	w.b = pad(w.b)
 }
 
-// bits writes a bitmap. set sets the bits of a run that is not null.
+// bits writes a bitmap buffer, calling set for each non-null array range.
 func (w *arrowBody) bits(runs []run, length int, set func(bits []byte, at int, r run)) {
 	start := len(w.b)
 	w.b = append(w.b, make([]byte, (length+7)/8)...)
@@ -171,7 +171,7 @@ func (w *arrowBody) texts(runs []run) {
 	}
 }
 
-// fieldRuns returns the runs of one struct field, which is null wherever the struct is null.
+// fieldRuns returns the array ranges for one struct field, which is null wherever the struct is null.
 func fieldRuns(structs []run, field int) []run {
 	out := make([]run, len(structs))
 	for i, r := range structs {
@@ -183,7 +183,7 @@ func fieldRuns(structs []run, field int) []run {
 	return out
 }
 
-// elementRuns returns the elements of lists or maps.
+// elementRuns returns the child array ranges that hold the elements of lists or maps.
 func elementRuns(lists []run) (out []run) {
 	for _, r := range lists {
 		if r.a != nil {

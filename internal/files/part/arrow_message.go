@@ -34,7 +34,7 @@ func append32(b []byte, values ...int) []byte {
 	return b
 }
 
-// appendPairs writes a vector of structs with two numbers, after four bytes that align them.
+// appendPairs appends a FlatBuffers vector of int64 pairs, after four bytes of alignment padding.
 func appendPairs(b []byte, pairs [][2]int64) []byte {
 	b = append32(b, 0, len(pairs))
 	for _, p := range pairs {
@@ -43,7 +43,7 @@ func appendPairs(b []byte, pairs [][2]int64) []byte {
 	return b
 }
 
-// message returns the header of the record batch, with its prefix.
+// message returns the Arrow IPC message header for the record batch, with its length prefix.
 func (w *arrowBody) message(rows, bodyBytes int) []byte {
 	const nodesAt = 84
 	buffersAt := nodesAt + 16*len(w.nodes) + 8

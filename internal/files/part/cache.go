@@ -46,13 +46,13 @@ func NewServerCache(memory int64) *Cache {
 // Close cancels all rendering. From then on, reads that need the cluster fail.
 func (c *Cache) Close() { c.stop() }
 
-// Bytes returns the memory of all plans and pieces.
+// Bytes returns the memory used by cached file plans and rendered data.
 func (c *Cache) Bytes() int64 { return c.plans.bytes() + c.pieces.bytes() }
 
-// scanBytes returns the maximum size of the pieces that one scan renders.
+// scanBytes returns the maximum number of file bytes that one scan renders.
 func (c *Cache) scanBytes() int64 { return min(16<<20, c.pieces.limit/int64(2*cap(c.workers))) }
 
-var errClosed = fault.Errorf(fault.Unavailable, "the files are closed")
+var errClosed = fault.Errorf(fault.Unavailable, "the file cache is closed")
 
 // get returns a pool entry, which the caller must release. For a new entry it calls make in a new goroutine to fill it.
 // Canceling ctx does not stop make, because other readers may be waiting for the same entry.

@@ -37,7 +37,7 @@ func (p *plan) add(block, column int, size int64) {
 	p.end += size
 }
 
-// File is a part in one format. It is safe for concurrent use, and needs no Close.
+// File is a segment presented as a file in one format. It is safe for concurrent use, and needs no Close.
 type File struct {
 	*file
 	lake Lake
@@ -108,7 +108,7 @@ func (f *File) ReadAt(ctx context.Context, b []byte, off int64) (n int, err erro
 	return n, nil
 }
 
-// BytesAt is Borrow for callers that keep the bytes. They stay valid, but no longer count against the cache's memory limit.
+// BytesAt is like Borrow, but the caller may keep the bytes, which then no longer count against the cache's memory limit.
 func (f *File) BytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
 	l, err := f.Borrow(ctx, off, most)
 	if l.piece != nil {
@@ -156,7 +156,7 @@ func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 	return Loan{Bytes: f.footer[off-f.footerAt():][:n]}, nil
 }
 
-// borrowPiece returns n bytes of piece i.
+// borrowPiece returns a zero-copy view of n bytes in the file's piece i, rendering the piece if necessary.
 func (f *File) borrowPiece(ctx context.Context, i int, from, n int64) (Loan, error) {
 	e, err := f.cache.get(ctx, f.cache.pieces, f.key(i), f.pieces[i].size, func(ctx context.Context, e *entry) { f.make(ctx, i, e) })
 	if err != nil {

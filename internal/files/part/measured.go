@@ -12,8 +12,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// layout returns the layout of a part. Layouts that a node had to compute are cached on disk. If a cache file is damaged or
-// cannot be written, the node computes the layout again.
+// layout returns a segment's layout (its value sizes per block). Layouts that a node had to compute are cached on disk. If a
+// cache file is damaged or cannot be written, the node computes the layout again.
 func (c *Cache) layout(ctx context.Context, lake Lake, p Part, text bool) (wire.Layout, error) {
 	path := filepath.Join(c.layouts, p.Key+".columns")
 	if text {

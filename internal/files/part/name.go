@@ -21,7 +21,7 @@ const Revision = 1
 // columns and Revision. A Namer is immutable.
 type Namer struct{ table string }
 
-// NewNamer returns the Namer for a version of a table.
+// NewNamer returns the Namer for a table version's files.
 func NewNamer(info wire.TableInfo) (Namer, error) {
 	columns, err := json.Marshal(info.Schema)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// parquetFiles is Parquet. A row group is a block, and a piece holds the chunks of one column in it. Pieces are ordered by
-// column, so that kernel read-ahead fetches the data that a query needs next.
+// parquetFiles renders segments as Parquet. A row group is a block, and a piece holds one column's chunks in that block. Pieces
+// are ordered by column, so that kernel read-ahead fetches the data that a query needs next.
 type parquetFiles struct {
 	stored *arrow.Schema // columns of the table
 	file   *arrow.Schema // the same columns with Parquet's types
@@ -41,7 +41,7 @@ func newParquetFiles(columns *arrow.Schema, ids []int32) (*parquetFiles, error) 
 	return p, nil
 }
 
-// largestGroup returns the size of a footer with one row group that has the largest numbers and bounds.
+// largestGroup returns the worst-case size of a Parquet footer with one row group.
 func (p *parquetFiles) largestGroup() int64 {
 	const most, longestBound = math.MaxInt32, 64
 	g := rowGroup{rows: most}
@@ -62,7 +62,7 @@ func (p *parquetFiles) largestGroup() int64 {
 // would also render pieces of both neighboring columns.
 const columnGap = 256 << 10
 
-// gapOf returns the column gap for a file with this row count.
+// gapOf returns the padding between columns for a file with this row count.
 func gapOf(rows int64) int64 {
 	if rows < format.BlockRows/2 {
 		return 0
@@ -128,7 +128,7 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 	return out, nil
 }
 
-// join makes the columns of a file with one block a single piece, which needs only one scan.
+// join merges all columns of a single-block file into one piece, so that one scan renders the file.
 func (p *parquetFiles) join(out *plan, chunks [][]chunk) {
 	first := out.pieces[0]
 	out.pieces = []piece{{at: first.at, size: out.end - first.at, block: first.block, column: allColumns}}
@@ -140,7 +140,7 @@ func (p *parquetFiles) join(out *plan, chunks [][]chunk) {
 	}
 }
 
-// chunksOf returns the chunks of a column in a block.
+// chunksOf returns a column's Parquet column chunks for one block.
 func (p *parquetFiles) chunksOf(column int, layout wire.Layout, block int) (chunks []chunk) {
 	c := &layout.Columns[column]
 	leaves := p.schema.leaves[column]
@@ -153,7 +153,7 @@ func (p *parquetFiles) chunksOf(column int, layout wire.Layout, block int) (chun
 	return chunks
 }
 
-// place returns the footer entry of a chunk.
+// place returns a column chunk's footer entry.
 func (p *parquetFiles) place(c chunk, at int64, column int, layout wire.Layout, block int) placed {
 	out := placed{chunk: c, at: at}
 	t := p.stored.Field(column).Type
@@ -164,7 +164,7 @@ func (p *parquetFiles) place(c chunk, at int64, column int, layout wire.Layout, 
 	return out
 }
 
-// encode appends the chunks of a column, given its rows in a block.
+// encode appends a column's Parquet column chunks, given its rows in one block.
 func (p *parquetFiles) encode(dst []byte, f arrow.Field, chunks []chunk, rows []arrow.Array) (_ []byte, err error) {
 	leaves := make([][]schema.Leaf, len(chunks))
 	for _, a := range rows {

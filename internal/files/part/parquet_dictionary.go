@@ -18,8 +18,8 @@ type dictionary struct {
 	shift uint     // turns a hash into a slot index
 }
 
-// slot has the key and the code of a text. The key of a text below 8 bytes is the text itself with its length, so it needs no comparison.
-// Other keys are hashes. No key is 0, which marks a free slot.
+// slot is a hash table entry: a string's key and dictionary code. The key for a string below 8 bytes is the string itself with
+// its length, so it needs no comparison. Other keys are hashes. Key 0 marks a free slot.
 type slot struct {
 	key  uint64
 	code uint32
@@ -60,7 +60,8 @@ func (d *dictionary) recode(codes []uint32, l schema.Leaf) bool {
 	return true
 }
 
-// encode sets the codes of the values of a leaf. The common case, a short text in the slot of its hash, needs no call.
+// encode sets the dictionary code for each value in a leaf column. The common case, a short string found at the first probe,
+// needs no call.
 func (d *dictionary) encode(codes []uint32, l schema.Leaf) (ok bool) {
 	offsets, all := textsOf(l)
 	slots := d.slots
@@ -83,7 +84,7 @@ func (d *dictionary) encode(codes []uint32, l schema.Leaf) (ok bool) {
 	return true
 }
 
-// shortKey returns the key of the first n bytes of a word.
+// shortKey returns the hash table key for a short string, held in the first n bytes of word.
 func shortKey(word uint64, n int) uint64 {
 	end := uint64(1) << (8 * uint(n) & 63)
 	return word&(end-1) | end

@@ -8,14 +8,14 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// placed is a chunk at its offset in the file, with the bounds of its values in Parquet's plain encoding; nil: unknown.
+// placed is a column chunk with its file offset, and its min and max values in Parquet's plain encoding (nil if unknown).
 type placed struct {
 	chunk
 	at       int64
 	min, max []byte
 }
 
-// rowGroup is a block of the segment.
+// rowGroup is a Parquet row group, which holds one block of the segment.
 type rowGroup struct {
 	rows   int
 	chunks []placed

@@ -122,7 +122,7 @@ func uvarintBytes(v uint64) int { return max(1, (bits.Len64(v)+6)/7) }
 // codeBits returns the width of codes below n. Some readers do not accept a width of 0.
 func codeBits(n int) int { return max(1, bits.Len(uint(n-1))) }
 
-// append writes the chunk, given its leaf in consecutive parts of a block.
+// append encodes the column chunk. parts holds the leaf column's values for one block, in consecutive slices.
 func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 	var have wire.LeafSize
 	for _, l := range parts {
@@ -130,7 +130,7 @@ func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 		have.Values += l.Count()
 	}
 	if have.Entries != c.Entries || have.Values != c.Values {
-		return nil, fmt.Errorf("%d values of %d entries; the layout has %d of %d", have.Values, have.Entries, c.Values, c.Entries)
+		return nil, fmt.Errorf("column chunk has %d values in %d entries; the segment layout predicts %d in %d", have.Values, have.Entries, c.Values, c.Entries)
 	}
 	if c.Distinct == 0 {
 		return appendValues(c.appendLevels(b, parts), c.leaf, parts), nil
@@ -151,7 +151,7 @@ func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 	return appendPacked(append(c.appendLevels(b, parts), byte(width)), codes, width), nil
 }
 
-// appendLevels writes the header of the data page, and each kind of levels with its length.
+// appendLevels writes the data page header and the length-prefixed repetition and definition levels.
 func (c *chunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
 	b = append(b, pageHeader(false, c.dataBytes(), c.Entries, c.encoding())...)
 	if most := c.leaf.maxRep; most > 0 {

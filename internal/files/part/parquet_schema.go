@@ -82,7 +82,7 @@ type schemaBuilder struct {
 	leaves []leaf
 }
 
-// column adds a field below the group that at describes.
+// column adds a field to the Parquet schema, below the parent group at.
 func (b *schemaBuilder) column(f arrow.Field, at leaf) error {
 	repetition := int32(required)
 	if f.Nullable {
@@ -129,7 +129,7 @@ func (b *schemaBuilder) column(f arrow.Field, at leaf) error {
 	return nil
 }
 
-// group adds an element and returns the place of its children.
+// group adds a group element to the Parquet schema, and returns the path and levels that its children inherit.
 func (b *schemaBuilder) group(e element, at leaf) leaf {
 	b.out.elements = append(b.out.elements, e)
 	at.path = append(at.path[:len(at.path):len(at.path)], e.name)
@@ -142,7 +142,7 @@ func (b *schemaBuilder) group(e element, at leaf) leaf {
 	return at
 }
 
-// setType sets the types of a leaf.
+// setType sets a leaf element's physical and logical Parquet types.
 func (e *element) setType(t arrow.DataType) error {
 	switch t := t.(type) {
 	case *arrow.BooleanType:
@@ -235,7 +235,7 @@ func (e *element) decimal(t *arrow.Decimal128Type) {
 	}
 }
 
-// DecimalWidth returns the number of bytes that hold all integers of so many digits.
+// DecimalWidth returns the byte width needed for a decimal with the given precision.
 func DecimalWidth(digits int32) int {
 	bits := float64(digits)*3.321928094887363 + 1 // log2(10)
 	return int(math.Ceil(bits / 8))

@@ -72,7 +72,7 @@ func extend(b []byte, n int) (all, added []byte) {
 	return all, all[len(b):]
 }
 
-// appendMemory writes values whose memory is their plain encoding.
+// appendMemory copies fixed-width values, whose Arrow representation equals Parquet's plain encoding.
 func appendMemory(b []byte, l schema.Leaf, width int) []byte {
 	data := l.Values.Data()
 	all := data.Buffers()[1].Bytes()[data.Offset()*width:][:data.Len()*width]
@@ -137,7 +137,7 @@ func appendDecimals(b []byte, l *leaf, values []decimal128.Num) []byte {
 	return b
 }
 
-// rowOf returns the position of value i of a leaf in its array, given its Rows.
+// rowOf returns the array index of a leaf column's value i. rows is the leaf's Rows field.
 func rowOf(rows []int32, i int) int {
 	if rows == nil {
 		return i
@@ -145,7 +145,7 @@ func rowOf(rows []int32, i int) int {
 	return int(rows[i])
 }
 
-// textsOf returns the buffers of the strings or binaries of a leaf that has values.
+// textsOf returns the offset and data buffers of a non-empty string or binary leaf column.
 func textsOf(l schema.Leaf) (offsets []int32, all []byte) {
 	if data := l.Values.Data().Buffers()[2]; data != nil {
 		all = data.Bytes()

@@ -45,7 +45,7 @@ func (f Format) isText() bool { return f == CSV || f == NDJSON }
 
 // Lake is the access to a cluster that parts need; *client.Client implements it. It must be safe for concurrent use.
 type Lake interface {
-	// Layout describes the rows of a segment.
+	// Layout returns a segment's row counts and value sizes per block.
 	Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error)
 
 	// Scan runs q. A batch is valid until the next iteration, unless it is retained. It may have the types that wire.Decoding in ctx allows.
@@ -71,7 +71,7 @@ func Empty() wire.Segment {
 
 const emptyID = "empty"
 
-// Files describes the files of a table in one format. It is immutable.
+// Files renders a table's segments as files in one format. It is immutable.
 type Files struct {
 	format  Format
 	columns *arrow.Schema
@@ -108,7 +108,7 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	return f, nil
 }
 
-// NewNumberedFiles is NewFiles for Parquet with field ids at all levels. ids lists the ids of all columns and their nested
+// NewNumberedFiles returns Parquet Files with field ids at all levels. ids lists the ids of all columns and their nested
 // fields, elements, keys and values, in preorder.
 func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
 	columns := s.Arrow()

@@ -11,7 +11,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// TableDir returns the name of the directory of a table.
+// TableDir returns a table's directory name.
 func TableDir(table string) string {
 	name := escapeVisible(table)
 	if len(name) > maxName {
@@ -84,7 +84,7 @@ func cut(name string) string {
 // It is immutable.
 type Partitions []partitionKey
 
-// NewPartitions returns the Partitions of a version of a table.
+// NewPartitions returns the partition directory naming for a table version.
 func NewPartitions(info wire.TableInfo) Partitions {
 	return partitionKeys(info.Schema.Schema(), info.PartitionBy)
 }
@@ -145,7 +145,7 @@ func partitionKeys(s *schema.Schema, by []schema.Transform) []partitionKey {
 	return keys
 }
 
-// unused appends underscores to name until it is neither a column nor taken.
+// unused appends underscores to name until it matches neither a column name nor a name in taken.
 func unused(name string, s *schema.Schema, taken map[string]bool) string {
 	for s.Index(name) >= 0 || taken[strings.ToLower(name)] {
 		name += "_"

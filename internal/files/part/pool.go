@@ -45,7 +45,7 @@ type pieceKey struct {
 	piece  int
 }
 
-// entry is a piece. value and err are set before ready is closed.
+// entry is a cached piece of a file. value and err are set before ready is closed.
 type entry struct {
 	key   pieceKey
 	bytes int64
@@ -116,7 +116,7 @@ func (p *pool) findOrAdd(key pieceKey, bytes int64) (e *entry, isNew bool) {
 	return p.use(e), true
 }
 
-// use adds a user to an entry, unless that is nil.
+// use increments a cache entry's reference count, unless e is nil.
 func (p *pool) use(e *entry) *entry {
 	if e != nil {
 		e.users++
@@ -125,7 +125,8 @@ func (p *pool) use(e *entry) *entry {
 	return e
 }
 
-// takeNew returns a new entry for the caller to fill, or nil if the piece exists or if readers wait for memory.
+// takeNew returns a new cache entry for the caller to fill, or nil if the key is already cached or readers are waiting for
+// memory.
 func (p *pool) takeNew(key pieceKey, bytes int64) *entry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -194,7 +195,7 @@ func (p *pool) fill(e *entry, value any, err error) {
 	p.release(e, 0)
 }
 
-// release drops one user of an entry. copied is the number of bytes that the user has read.
+// release decrements a cache entry's reference count. copied is the number of bytes that the caller has read.
 func (p *pool) release(e *entry, copied int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Limits for the pieces of one scan.
+// Limits on how much of a file one scan renders.
 const (
 	fewBytes   = 2 << 20 // minimum read-ahead, because a request costs as much as rendering half of it
 	mostPieces = 32
@@ -51,7 +51,8 @@ func guarded(p Part, work func() error) (err error) {
 	return work()
 }
 
-// takeAhead returns the entries to fill, beginning with e. The read-ahead grows while a column is read sequentially.
+// takeAhead reserves the cache entries for one scan to fill, beginning with e. The read-ahead grows while a column is read
+// sequentially.
 func (f *File) takeAhead(first int, e *entry) []*entry {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -85,7 +86,7 @@ func (f *File) takeAhead(first int, e *entry) []*entry {
 	return entries
 }
 
-// restOfColumn returns the bytes of a piece and of the following ones of its column.
+// restOfColumn returns the byte count from piece first to the end of its column.
 func (f *file) restOfColumn(first int) (bytes int64) {
 	for _, p := range f.pieces[first:] {
 		if p.column != f.pieces[first].column {
@@ -114,7 +115,7 @@ func (f *File) render(ctx context.Context, first, end int, yield func([]byte)) e
 		}
 		for from := int64(0); from < batch.NumRows(); {
 			if missing == 0 {
-				return f.damaged("more rows than its layout")
+				return f.damaged("the scan returned more rows than the segment layout predicts")
 			}
 			n := min(batch.NumRows()-from, missing)
 			rows = append(rows, batch.NewSlice(from, from+n))
@@ -133,7 +134,7 @@ func (f *File) render(ctx context.Context, first, end int, yield func([]byte)) e
 	}
 
 	if missing > 0 {
-		return f.damaged("fewer rows than its layout")
+		return f.damaged("the scan returned fewer rows than the segment layout predicts")
 	}
 	return f.finish(next, rows, yield)
 }
@@ -160,12 +161,12 @@ func (f *File) checkColumns(batch arrow.RecordBatch, column int) error {
 		same = arrow.TypeEqual(format.Expanded(batch.Column(i).DataType()), f.files.columns.Field(max(i, column)).Type)
 	}
 	if !same {
-		return fault.Errorf(fault.Internal, "a scan of table %q returned the columns %s", f.part.Table, batch.Schema())
+		return fault.Errorf(fault.Internal, "a scan of table %q returned unexpected columns: %s", f.part.Table, batch.Schema())
 	}
 	return nil
 }
 
-// finish encodes a piece.
+// finish encodes the scanned rows as piece i of the file, and checks its size against the layout.
 func (f *File) finish(i int, rows []arrow.RecordBatch, yield func([]byte)) error {
 	const slack = 64 // encoders write whole words
 	size := f.pieces[i].size

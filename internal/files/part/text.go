@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// textFiles is CSV or NDJSON, as package sink writes them. A piece has the lines of a block: its values, whose length the segment stores,
-// and the same separators and keys in each line.
+// textFiles renders segments as CSV or NDJSON, in the form that package sink writes. A piece holds one block's lines: the
+// values, whose text length the segment stores, plus the same separators and keys in each line.
 type textFiles struct {
 	head       []byte
 	separators int64 // bytes of a line besides its values

@@ -9,14 +9,15 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// run holds the cells of the rows from ≤ i < to of a batch, width cells per row.
+// run holds the rendered text cells for a batch's rows [from, to), with width cells per row.
 type run struct {
 	cells    [][]byte
 	width    int
 	from, to int
 }
 
-// lineColumn renders the cells of one column. Each cell starts with prefix, unless the kind is copied.
+// lineColumn renders one column's values as CSV or JSON cells. Each cell starts with prefix, unless it points directly into the
+// array.
 type lineColumn struct {
 	prefix  []byte // separator and key
 	null    []byte // the cell for null
@@ -42,7 +43,7 @@ const (
 	coded                      // rendered once per dictionary value
 )
 
-// choose picks the cell kind for an array.
+// choose selects how a column's values are rendered: formatted, cached, copied, or once per dictionary value.
 func (l *Lines) choose(c *lineColumn, a arrow.Array) {
 	c.values = a
 	if a.NullN() > 0 {
@@ -128,7 +129,7 @@ func (c *lineColumn) forget() {
 	*c = lineColumn{prefix: c.prefix, null: c.null, memo: c.memo, scratch: c.scratch}
 }
 
-// setCells sets the cells of the column in a run. They are valid until the next call.
+// setCells renders the column's values for the rows in r. The cells are valid until the next call.
 func (c *lineColumn) setCells(r run) {
 	r.cells = r.cells[c.place:]
 	if c.kind == remembered && !c.memo.fetch(c.values, r.from, r.to) {
@@ -157,7 +158,7 @@ func (c *lineColumn) setCells(r run) {
 	}
 }
 
-// writeCells sets the cells that are not null.
+// writeCells formats the column's non-null values for the rows in r.
 func (c *lineColumn) writeCells(r run) {
 	b := c.scratch[:0]
 	for i := range r.to - r.from {

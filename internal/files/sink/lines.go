@@ -10,8 +10,8 @@ import (
 
 // Lines writes rows as lines of CSV or JSON. It is not safe for concurrent use.
 //
-// It takes rows in runs. Each column sets its cells in a run, and then all cells are joined. These loops are short, and their branches are
-// predictable.
+// It processes a few rows at a time (a run): each column renders its cells, and then all cells are joined. These loops are
+// short, and their branches are predictable.
 type Lines struct {
 	columns []lineColumn
 	end     []byte // line terminator
@@ -20,7 +20,7 @@ type Lines struct {
 	cells   [][]byte // of a run, row by row
 }
 
-// Size limits that keep a run in the CPU caches.
+// Size limits that keep the rows being rendered in the CPU caches.
 const (
 	runRows  = 64
 	runCells = 640
@@ -93,7 +93,7 @@ func (l *Lines) Append(dst []byte, batch arrow.RecordBatch) []byte {
 	return dst
 }
 
-// prepare readies the columns for a batch. It returns the cells of a line, with those that are the same in all lines.
+// prepare sets up the columns for a batch. It returns a line template, in which the cells common to all lines are filled in.
 func (l *Lines) prepare(batch arrow.RecordBatch) (line [][]byte) {
 	for i, a := range batch.Columns() {
 		c := &l.columns[i]
@@ -112,7 +112,7 @@ const shortBytes = 32
 
 func padded(text string) []byte { return append(make([]byte, 0, len(text)+shortBytes), text...) }
 
-// join appends cells.
+// join appends the concatenated cells to dst.
 func join(dst []byte, cells [][]byte) []byte {
 	for len(cells) > 0 {
 		dst = slices.Grow(dst, shortBytes)

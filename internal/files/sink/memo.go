@@ -30,7 +30,8 @@ type memoSlot struct {
 	start, end uint32
 }
 
-// fetch reads the keys of the next rows. It returns false if the values do not fit a key, or if most of them are new.
+// fetch loads the cache keys for an array's rows [from, to). It returns false if the values do not fit a key, or if most
+// lookups miss.
 func (m *memo) fetch(a arrow.Array, from, to int) bool {
 	if m.misses > 2*len(m.slots)+m.rows/2 || !m.readKeys(a, from, to) {
 		return false
@@ -43,7 +44,7 @@ func (m *memo) fetch(a arrow.Array, from, to int) bool {
 	return true
 }
 
-// setCells sets the cells of the fetched rows that are not null. They are valid until the next fetch.
+// setCells renders the fetched non-null rows through the cache. The cells are valid until the next fetch.
 func (m *memo) setCells(r run, c *lineColumn) {
 	for i := m.setKnown(r, 0); i < r.to-r.from; i = m.setKnown(r, i+1) {
 		if c.nulls != nil && c.nulls.IsNull(r.from+i) {
@@ -57,7 +58,8 @@ func (m *memo) setCells(r run, c *lineColumn) {
 	}
 }
 
-// setKnown sets cells from position i on, and returns the position of the first one whose key is new. It has no calls; see joinShort.
+// setKnown fills cells from the cache, starting at position i, and returns the position of the first miss. It has no calls; see
+// joinShort.
 //
 //go:noinline
 func (m *memo) setKnown(r run, i int) int {

@@ -183,7 +183,7 @@ func rebuild(a arrow.Array, t arrow.DataType, value func(array.Builder, int) err
 	return b.NewArray(), nil
 }
 
-// withChildren returns a as type t, with changed children.
+// withChildren rebuilds a nested array as type t, converting each child array with change.
 func withChildren(a arrow.Array, t arrow.DataType, change func(arrow.Array, int) (arrow.Array, error)) (arrow.Array, error) {
 	d := a.Data()
 	children := make([]arrow.ArrayData, len(d.Children()))

@@ -15,7 +15,7 @@ import (
 // user's arguments.
 type foreign struct{ prefix, what, command string }
 
-// tarMark is at tarMarkAt in the first file of a tar archive.
+// A tar archive is recognized by the magic string tarMark at offset tarMarkAt.
 const (
 	tarMark   = "ustar"
 	tarMarkAt = 257
@@ -54,7 +54,7 @@ func isZip(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("PK\x03\x04")) || bytes.HasPrefix(head, []byte("PK\x05\x06"))
 }
 
-// openZip continues with the only file of an archive, and returns its name.
+// openZip switches the input to a zip archive's only file, and returns that file's name.
 func (in *input) openZip() (string, error) {
 	at, size, err := in.randomAccess()
 	if err != nil {

@@ -103,7 +103,7 @@ func (m *ipcMessages) body(n int64) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-// end checks the end of the stream. In a file, the second mark must follow; otherwise it was cut off.
+// end checks the end of the stream. An Arrow file must end with the magic string ARROW1; otherwise it is truncated.
 func (m *ipcMessages) end() error {
 	if !m.isFile {
 		return io.EOF

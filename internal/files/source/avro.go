@@ -130,7 +130,7 @@ func (r *avroReader) row(v any) (int, error) {
 	}
 	record, ok := v.(map[string]any)
 	if !ok {
-		return 0, fmt.Errorf("row %d: %T instead of a record", r.done, v)
+		return 0, fmt.Errorf("row %d: expected an Avro record, got %T", r.done, v)
 	}
 	total := 0
 	for i, name := range r.names {
@@ -203,7 +203,7 @@ func avroValue(b array.Builder) avroAppender {
 		width := b.Type().(*arrow.FixedSizeBinaryType).ByteWidth
 		return avroBytes(func(v []byte) error {
 			if len(v) != width {
-				return fmt.Errorf("%d bytes instead of %d", len(v), width)
+				return fmt.Errorf("Avro fixed value has %d bytes; expected %d", len(v), width)
 			}
 			b.Append(v)
 			return nil
@@ -232,7 +232,7 @@ func plain[T any](add func(T)) avroAppender {
 	return func(v any) error {
 		t, ok := v.(T)
 		if !ok {
-			return fmt.Errorf("%T instead of %T", v, t)
+			return fmt.Errorf("Avro value has type %T; expected %T", v, t)
 		}
 		add(t)
 		return nil
@@ -248,7 +248,7 @@ func avroBytes(add func([]byte) error) avroAppender {
 		case []byte:
 			return add(v)
 		}
-		return fmt.Errorf("%T instead of bytes", v)
+		return fmt.Errorf("expected Avro bytes, got %T", v)
 	}
 }
 
@@ -271,7 +271,7 @@ func avroDecimal(b *array.Decimal128Builder) func([]byte) error {
 		}
 		n := decimal128.New(int64(hi), lo)
 		if len(v) > 16 || !n.FitsInPrecision(precision) {
-			return fmt.Errorf("a decimal of more than %d digits", precision)
+			return fmt.Errorf("Avro decimal value has more than %d digits", precision)
 		}
 		b.Append(n)
 		return nil
@@ -283,7 +283,7 @@ func avroList(b *array.ListBuilder) avroAppender {
 	return func(v any) error {
 		values, ok := v.([]any)
 		if !ok {
-			return fmt.Errorf("%T instead of an array", v)
+			return fmt.Errorf("expected an Avro array, got %T", v)
 		}
 		b.Append(true)
 		for _, e := range values {
@@ -301,7 +301,7 @@ func avroMap(b *array.MapBuilder) avroAppender {
 	return func(v any) error {
 		values, ok := v.(map[string]any)
 		if !ok {
-			return fmt.Errorf("%T instead of a map", v)
+			return fmt.Errorf("expected an Avro map, got %T", v)
 		}
 		b.Append(true)
 		for _, k := range slices.Sorted(maps.Keys(values)) { // sorted, for a deterministic order
@@ -322,7 +322,7 @@ func avroStruct(b *array.StructBuilder) avroAppender {
 	return func(v any) error {
 		record, ok := v.(map[string]any)
 		if !ok {
-			return fmt.Errorf("%T instead of a record", v)
+			return fmt.Errorf("expected an Avro record, got %T", v)
 		}
 		b.Append(true)
 		for i, add := range fields {

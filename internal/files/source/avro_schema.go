@@ -22,7 +22,7 @@ func rawLogicalTypes() (opts []avro.SchemaOpt) {
 	return opts
 }
 
-// avroLogical are the logical types over int and long.
+// avroLogical maps Avro's logical types based on int and long to Arrow types.
 var avroLogical = map[string]arrow.DataType{
 	"int date":                    arrow.FixedWidthTypes.Date32,
 	"int time-millis":             arrow.FixedWidthTypes.Time32ms,

@@ -31,7 +31,7 @@ func Convert(a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	return cast(a)
 }
 
-// newCaster returns nil if the two types have no values in common.
+// newCaster returns a converter between two types, or nil if they have no values in common.
 func newCaster(from, to arrow.DataType) caster {
 	switch {
 	case arrow.TypeEqual(from, to):
@@ -169,7 +169,7 @@ func midnights(from *arrow.TimestampType) caster {
 	}
 }
 
-// unitOf returns the unit and the kind of a temporal type. Values of the same kind can be converted.
+// unitOf returns a temporal type's unit and kind. Only types of the same kind can be converted to each other.
 func unitOf(t arrow.DataType) (arrow.TimeUnit, string, bool) {
 	switch t := t.(type) {
 	case *arrow.TimestampType:
@@ -187,7 +187,7 @@ func unitOf(t arrow.DataType) (arrow.TimeUnit, string, bool) {
 	return 0, "", false
 }
 
-// inUnit converts v from units of from nanoseconds to units of to nanoseconds.
+// inUnit converts v between two time units, each given in nanoseconds, and reports whether the result is exact.
 func inUnit(v, from, to int64) (int64, bool) {
 	if from < to {
 		return v / (to / from), v%(to/from) == 0
@@ -231,7 +231,7 @@ func nested(t arrow.DataType) bool {
 	return t.ID() == arrow.LIST || t.ID() == arrow.STRUCT || t.ID() == arrow.MAP
 }
 
-// nestedCaster converts the children. The fields of structs are matched by name, and missing fields are null.
+// nestedCaster returns a converter between nested types. Struct fields are matched by name, and missing fields are null.
 func nestedCaster(from, to arrow.DataType) caster {
 	var children []conformed
 	if from.ID() == arrow.STRUCT {

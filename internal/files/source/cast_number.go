@@ -68,7 +68,7 @@ func textAt(a arrow.Array, i int) string {
 	return a.ValueStr(i)
 }
 
-// floatCaster converts by way of float64, because one of the types is a float.
+// floatCaster returns a converter that goes through float64, for casts from or to a float type.
 func floatCaster(to arrow.DataType) caster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		var add func(float64) bool

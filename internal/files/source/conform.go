@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// conformer converts batches with the types of a file to the schema of the source.
+// conformer converts batches from a file's column types to the source's output schema.
 type conformer struct {
 	name    string
 	mem     *wire.Budget
@@ -24,7 +24,7 @@ type conformed struct {
 	cast  caster
 }
 
-// conformTo sets the schema of the source, and plans how to convert the columns of the file.
+// conformTo sets the source's output schema, and plans the conversion of the file's columns.
 func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error) {
 	from, err := s.tidy(file, opts.Want)
 	if err != nil {
@@ -87,8 +87,8 @@ func losesText(from, to arrow.DataType) bool {
 	return false
 }
 
-// childType returns the type of a child; fields of structs are matched by name. It returns nil if a struct
-// does not have the field, and from if that type is not nested, such as text with JSON.
+// childType returns a nested type's child type; struct fields are matched by name. It returns nil for a missing struct field,
+// and from itself if from is not nested, such as a JSON string.
 func childType(from arrow.DataType, i int, name string) arrow.DataType {
 	switch t := from.(type) {
 	case *arrow.StructType:
@@ -129,8 +129,7 @@ func nullsOf(t arrow.DataType) caster {
 	return func(a arrow.Array) (arrow.Array, error) { return array.MakeArrayOfNull(mem, t, a.Len()), nil }
 }
 
-// fileSchema returns the schema for a table that is made from the file. from has the columns of the file with
-// canonical types.
+// fileSchema returns the schema for a table created from the file. from holds the file's columns with canonical types.
 func (s *Source) fileSchema(file, from *arrow.Schema, opts Options) (*schema.Schema, error) {
 	out, err := schema.FromArrow(from)
 	if err != nil {
@@ -155,8 +154,8 @@ func (s *Source) fileSchema(file, from *arrow.Schema, opts Options) (*schema.Sch
 	return out, out.Validate()
 }
 
-// sampledType returns the type of a column in a table. It keeps arrow.Null within lists, because pandas
-// writes a list<null> if all lists are empty.
+// sampledType returns the table column type for a file column. It keeps arrow.Null within lists, because pandas writes a
+// list<null> if all lists are empty.
 func sampledType(file, stored arrow.DataType) arrow.DataType {
 	if file.ID() == arrow.NULL {
 		return file

@@ -13,10 +13,10 @@ import (
 // plainColumn). The splitter reads all other rows one by one, because it knows all uses of quotes and reports
 // errors.
 
-// span is the range of a field in a stretch, without its quotes.
+// span is a field's byte range within a run of plain CSV rows, without its quotes.
 type span struct{ from, to uint32 }
 
-// stretch is a sequence of plain rows.
+// stretch is a run of plain CSV rows (one line each, with simple quoting), split into fields for the fast path.
 type stretch struct {
 	data   []byte // starts at the first row; bytes past the last row are readable
 	spans  []span // of all fields, row by row
@@ -25,7 +25,7 @@ type stretch struct {
 	fields int    // of a row
 }
 
-// Limits of one stretch, because its fields should stay in the cache until they are parsed.
+// Size limits for a run of plain CSV rows, so that its fields stay in the CPU cache until they are parsed.
 const (
 	stretchBytes = 64 << 10
 	stretchRows  = 4096
@@ -33,7 +33,7 @@ const (
 
 func (s *stretch) rows() int { return len(s.ends) }
 
-// start returns the position of a row.
+// start returns a row's byte offset in the data.
 func (s *stretch) start(row int) int {
 	if row == 0 {
 		return 0
@@ -44,7 +44,7 @@ func (s *stretch) start(row int) int {
 // raw returns a row without its line end.
 func (s *stretch) raw(row int) []byte { return trimEOL(s.data[s.start(row):s.ends[row]]) }
 
-// cell returns a field in the form of the splitter.
+// cell returns a plain row's field in the form that the general CSV splitter produces.
 func (s *stretch) cell(row, column int, quote byte) field {
 	at := s.spans[row*s.fields+column]
 	return field{Text: s.data[at.from:at.to], Quoted: at.from > 0 && s.data[at.from-1] == quote}
@@ -63,7 +63,7 @@ func (s *stretch) cut(data []byte, delim, quote byte, rows, limit int) {
 	s.texts = len(s.ends) > 0 && utf8.Valid(data[:s.ends[len(s.ends)-1]])
 }
 
-// plainCutter finds the fields of a stretch.
+// plainCutter finds the field boundaries in plain CSV rows, for the fast path.
 type plainCutter struct {
 	*stretch
 	delim, quote byte
@@ -78,8 +78,8 @@ const (
 	highBits = 0x8080808080808080
 )
 
-// equals compares the bytes of w with the byte that pattern repeats, and sets the highest bit of equal ones.
-// Bytes after the first equal one may be set by mistake.
+// equals sets the high bit of each byte in w that equals the byte repeated in pattern. Bytes after the first match may be false
+// positives.
 func equals(w, pattern uint64) uint64 {
 	w ^= pattern
 	return (w - lowBits) &^ w & highBits
@@ -170,8 +170,8 @@ func (c *plainCutter) quoted(at int) bool {
 	return false
 }
 
-// nextPlain adds the next plain rows to the batch, except those that begin limit bytes from here or later. It
-// returns their size in bytes; 0 if the next row is not plain.
+// nextPlain adds the next plain CSV rows that begin within limit bytes to the batch. It returns the bytes consumed, or 0 if the
+// next row needs the general splitter.
 func (r *csvReader) nextPlain(limit int) (int, error) {
 	s := &r.plain
 	data := r.split.w.rest()

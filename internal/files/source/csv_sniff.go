@@ -132,7 +132,7 @@ func (in *input) firstBytes() (sample []byte, whole bool, err error) {
 	return sample, errors.Is(err, io.EOF), nil
 }
 
-// sample is firstBytes with line feeds as line ends.
+// sample returns the start of a text file, with its line ends converted to line feeds.
 func (in *input) sample() (sample []byte, whole bool, err error) {
 	sample, whole, err = in.firstBytes()
 	if err == nil && bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0 {

@@ -20,7 +20,7 @@ func sureDigits(bitSize int) int {
 	return 15
 }
 
-// smallestNormal returns the smallest float that keeps these digits.
+// smallestNormal returns the smallest normal float of this bit size. Smaller floats have less precision.
 func smallestNormal(bitSize int) float64 {
 	if bitSize == 32 {
 		return 0x1p-126

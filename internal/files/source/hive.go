@@ -57,7 +57,7 @@ func Roots(patterns []string) []string {
 	return roots
 }
 
-// plainPrefix returns the directories of a glob before the first one with a pattern.
+// plainPrefix returns a glob's leading directories, up to the first wildcard.
 func plainPrefix(glob string) string {
 	if i := strings.IndexAny(glob, `*?[\`); i >= 0 {
 		glob = glob[:i] + "x" // not a separator at the end
@@ -98,7 +98,7 @@ func PathParts(roots []string, file string) []Part {
 	return parts
 }
 
-// partOf returns the column in the name of a directory. ok is false if there is none.
+// partOf parses a Hive-style directory name, such as country=IT, as a partition column. It returns false for other names.
 func partOf(dir string) (Part, bool) {
 	name, value, ok := strings.Cut(dir, "=")
 	return Part{Name: unescape(name), Text: unescape(value), Null: value == hiveNull}, ok && name != ""
@@ -112,7 +112,7 @@ func unescape(s string) string {
 	return s
 }
 
-// openParts opens a file, and adds the columns of its path that the file does not have.
+// openParts opens a file, and adds the Hive partition columns from its path that the file lacks.
 func openParts(ctx context.Context, path string, opts Options) (*Source, error) {
 	parts := slices.DeleteFunc(slices.Clone(opts.Parts), func(p Part) bool {
 		return p.Maybe && (opts.Want == nil || opts.Want.Index(p.Name) < 0)
@@ -224,8 +224,7 @@ func withoutParts(path string, want *schema.Schema, parts []Part) (*schema.Schem
 	return out, nil
 }
 
-// addParts adds the columns of parts to s: at their positions in the schema of Options, or after its own
-// columns.
+// addParts adds Hive partition columns to the source: at their positions in Options.Want, or else after the file's own columns.
 func (s *Source) addParts(parts []Part, opts Options) error {
 	if len(parts) == 0 {
 		return nil
@@ -259,8 +258,8 @@ func (s *Source) addParts(parts []Part, opts Options) error {
 	return nil
 }
 
-// decide returns the type for the column of a part, and the reason. It is int64 or date only if the value has
-// the canonical form of that type, so that no value changes.
+// decide returns a Hive partition column's type, and the reason. The type is int64 or date only if the value is in that type's
+// canonical form, so that no value changes.
 func (p Part) decide(types map[string]string) (arrow.DataType, string, error) {
 	for name, text := range types {
 		if strings.EqualFold(name, p.Name) {
@@ -315,7 +314,7 @@ func (c *constant) of(n int) (arrow.Array, error) {
 	return array.NewSlice(c.array, 0, int64(n)), nil
 }
 
-// partReader inserts constant columns between those of another reader.
+// partReader adds constant partition columns to another reader's batches.
 type partReader struct {
 	inner    reader
 	schema   *arrow.Schema

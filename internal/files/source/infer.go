@@ -34,7 +34,7 @@ var kindNames = [kinds]string{"null", "null word", "bool", "integer", "whole num
 // nullTokens are texts that mean null, unless the column is of type string.
 var nullTokens = []string{"NULL", "null", "NA", "N/A", "#N/A", `\N`, "None", "-"}
 
-// guess counts the forms of the texts in one column of the sample.
+// guess collects statistics about one column's sampled values, for type inference.
 type guess struct {
 	seen     [kinds]int64
 	first    [kinds]sighting
@@ -51,7 +51,7 @@ type sighting struct {
 	text string
 }
 
-// see adds a text, which is on the given line.
+// see records a sampled value and its line number for type inference.
 func (g *guess) see(text []byte, line int64) {
 	k := g.classify(text)
 	g.seen[k]++
@@ -155,8 +155,7 @@ func (g *guess) classifyStamp(text []byte) (kind, bool) {
 	return kindStamp, true
 }
 
-// only reports whether all texts are of the given kinds, null, or words for null, and at least one is of
-// these kinds.
+// only reports whether all sampled values other than nulls are of the given kinds, and at least one such value exists.
 func (g *guess) only(allowed ...kind) bool {
 	var in, all int64
 	for k := kindBool; k < kinds; k++ {
@@ -179,7 +178,7 @@ func (g *guess) typed() (n int64) {
 // maxNanoDays is the range of an int64 of nanoseconds in days from 1970, which is from 1677 to 2262.
 const maxNanoDays = 106_750
 
-// NoValue is the reason for the type of a column without any value in the sample, which is string.
+// NoValue is the reason given when a column defaults to string because the sample has no value for it.
 const NoValue = "no value in the sample"
 
 // IsEmpty reports whether a finding is about a column without any value in the sample, or with only empty lists and objects.

@@ -120,7 +120,7 @@ var extensions = map[string]string{
 	".parquet": "parquet", ".pq": "parquet", ".avro": "avro", ".arrow": "arrow", ".arrows": "arrow", ".ipc": "arrow", ".feather": "arrow",
 }
 
-// detect returns the format. It continues with the decompressed bytes, and sets in.why to the reason.
+// detect sets up decompression and returns the file format. It records the reason in in.why.
 func (in *input) detect(path, asked, encoding string) (string, error) {
 	head, err := in.peek()
 	if err != nil {
@@ -174,8 +174,8 @@ func (in *input) detect(path, asked, encoding string) (string, error) {
 // maxPacked limits the layers of compression. Some files are compressed twice by mistake.
 const maxPacked = 3
 
-// compare checks the format in the name of a file against its first bytes. Text with the name of a binary
-// format is an error, and so is the reverse. JSON is always read as JSON.
+// compare checks the format that the file extension suggests against the file's first bytes. Text with a binary format's
+// extension is an error, and so is the reverse. JSON is always read as JSON.
 func (in *input) compare(named string, head []byte) (string, error) {
 	switch is := magicFormat(head); {
 	case !isBinary(named):
@@ -286,7 +286,7 @@ func (in *input) checkNoBinary(head []byte) error {
 	return nil
 }
 
-// decode continues with the text in UTF-8, and returns its first bytes.
+// decode switches the input to UTF-8, transcoding if necessary, and returns the first decoded bytes.
 func (in *input) decode(head []byte, format, encoding string) ([]byte, error) {
 	name, why := charset.Sniff(head)
 	if encoding != "" {
@@ -329,7 +329,7 @@ func compression(head []byte) string {
 
 const maxZstdWindow = 128 << 20 // what zstd --long=27 makes
 
-// unpack continues with the decompressed bytes, and returns the first ones.
+// unpack switches the input to its decompressed stream, and returns the first decompressed bytes.
 func (in *input) unpack(packer string) ([]byte, error) {
 	r, err := in.decompressor(packer)
 	if err != nil {

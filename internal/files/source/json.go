@@ -202,7 +202,7 @@ func (s *jsonScanner) document() error {
 	}
 }
 
-// isLines reports whether a file has the form lines: the first line is complete JSON, and not an array.
+// isLines reports whether a file is newline-delimited JSON: its first line is a complete value other than an array.
 func isLines(sample []byte, whole bool) bool {
 	text := bytes.TrimLeft(sample, " \t\r\n")
 	if len(text) == 0 || text[0] == '[' {
@@ -220,8 +220,8 @@ func isLines(sample []byte, whole bool) bool {
 	return err == nil
 }
 
-// isDocument reports whether a file with the name of ndjson is a document, because its first value is longer
-// than the first line or the sample.
+// isDocument reports whether a file named as NDJSON is really a multi-line JSON document: its first value extends past the
+// first line or the sample.
 func isDocument(sample []byte, whole bool) bool {
 	text := bytes.TrimLeft(sample, " \t\r\n")
 	line, _, found := bytes.Cut(text, newline)
@@ -236,8 +236,7 @@ func isDocument(sample []byte, whole bool) bool {
 	return err == nil || errors.Is(err, errShort) && !whole
 }
 
-// hasArrays reports whether a document has something after an array at its beginning. Then the arrays are the
-// values, not their elements.
+// hasArrays reports whether more values follow a document's leading array. Each array is then one row, instead of each element.
 func hasArrays(sample []byte) bool {
 	text := bytes.TrimLeft(sample, " \t\r\n")
 	if len(text) == 0 || text[0] != '[' {
@@ -292,8 +291,7 @@ func (s *Source) startJSON(format string, opts Options) error {
 	return nil
 }
 
-// sampleShape returns the shape of the rows in the sample. bad is the error of the first line that is not
-// JSON.
+// sampleShape collects type statistics for the sample's JSON rows. bad is the error for the first line that is not JSON.
 func sampleShape(sample []byte, whole, lines bool) (root *shape, bad, err error) {
 	scan := &jsonScanner{w: &window{buf: sample, end: len(sample), eof: whole}, lines: lines, arrays: hasArrays(sample), line: 1}
 	root = &shape{}
@@ -409,13 +407,12 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 // areRows reports whether most values are objects. If so, all other values are rejected.
 func (s *shape) areRows() bool { return 2*s.seen[nodeObject] > s.typed() }
 
-// haveKeys reports whether the keys of the rows can be columns. Because a column has one value in each row,
-// most rows must have each key once.
+// haveKeys reports whether the JSON objects' keys can become columns, which requires that most objects have no duplicate key.
 func (s *shape) haveKeys() bool {
 	return s.areRows() && len(s.keys) > 0 && 2*s.repeated <= s.seen[nodeObject]
 }
 
-// line returns the line on which the shape first appeared.
+// line returns the first sample line with a value at this JSON path.
 func (s *shape) line() int64 {
 	var line int64
 	for k, n := range s.seen {

@@ -177,7 +177,7 @@ func mapAppender(b *array.MapBuilder, s *spelling) jsonAppender {
 	}
 }
 
-// entry returns the key and the value of one element of a map in the form of an array.
+// entry returns the key and value nodes of a map entry written as {"key": …, "value": …}.
 func entry(v *value, i int32) (key, val int32, err error) {
 	at := make([]int32, 2)
 	n := v.nodes[i]

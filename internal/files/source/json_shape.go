@@ -34,7 +34,7 @@ const (
 
 var nodeNames = [...]string{"null", "bool", "number", "string", "array", "object"}
 
-// see adds the value that begins at node i.
+// see records the JSON value at node i for type inference.
 func (s *shape) see(v *value, i int32, line int64, depth int) {
 	n := v.nodes[i]
 	s.seen[n.kind]++

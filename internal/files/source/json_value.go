@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// value is a JSON value as a list of nodes in the order of the text. A container is before its members, and
-// has the position of its end. The memory is reused for the next value.
+// value is a parsed JSON value, flattened into nodes in text order. An array or object node precedes its members, and records
+// where they end. The memory is reused for the next value.
 type value struct {
 	nodes   []node
 	scratch []byte // strings that had escapes
@@ -103,7 +103,7 @@ func (p *jsonParser) value(depth int) error {
 		return fmt.Errorf("is nested deeper than %d levels", maxJSONDepth)
 	}
 	if len(p.v.nodes) >= maxJSONNodes {
-		return fmt.Errorf("a value has more than %d parts", maxJSONNodes)
+		return fmt.Errorf("a JSON value has more than %d keys and elements", maxJSONNodes)
 	}
 	switch {
 	case c == '{':

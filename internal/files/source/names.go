@@ -45,7 +45,7 @@ func (s *Source) mendNames(names []string, table *schema.Schema) []string {
 	return names
 }
 
-// exactFirst returns the positions of names. Those that are also in table come first.
+// exactFirst returns the indexes of names, starting with the names that exactly match a table column.
 func exactFirst(names []string, table *schema.Schema) []int {
 	known := map[string]bool{}
 	if table != nil {

@@ -17,7 +17,7 @@ type numeral struct {
 	whole, frac []byte // digits before and after the point
 }
 
-// splitNumeral parses [-]digits[.digits] with at least one digit. It rejects codes.
+// splitNumeral parses [-]digits[.digits] with at least one digit. It rejects a plus sign or leading zeros, as in +49 and 01234.
 func splitNumeral(b []byte) (n numeral, ok bool) {
 	if isCode(b) {
 		return n, false
@@ -160,7 +160,7 @@ func parseDecimal(b []byte, precision, scale int32) (decimal128.Num, bool) {
 	return unscaled(n.negative, whole, frac, pad, precision)
 }
 
-// unscaled returns the integer of the digits with pad zeros after them.
+// unscaled returns a decimal's unscaled integer: its digits followed by pad zeros.
 func unscaled(negative bool, whole, frac []byte, pad int, precision int32) (decimal128.Num, bool) {
 	for len(whole) > 0 && whole[0] == '0' {
 		whole = whole[1:]

@@ -99,7 +99,7 @@ func upTo(n int) []int {
 	return out
 }
 
-// badParquetColumn returns the column that the library cannot read.
+// badParquetColumn returns an error that names the column that arrow-go cannot read.
 func (s *Source) badParquetColumn(pf *file.Reader, err error) error {
 	root := pf.MetaData().Schema.Root()
 	for i := range root.NumFields() {
@@ -209,7 +209,7 @@ func (r *parquetReader) column(c *pqarrow.ColumnReader) (arrow.Array, error) {
 		return nil, err
 	}
 	if int64(chunks.Len()) != want {
-		return nil, fmt.Errorf("has %d values instead of %d", chunks.Len(), want)
+		return nil, fmt.Errorf("read %d values; the Parquet footer predicts %d", chunks.Len(), want)
 	}
 	a := chunks.Chunk(0)
 	if len(chunks.Chunks()) > 1 {

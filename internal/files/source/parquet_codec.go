@@ -14,8 +14,8 @@ func init() {
 	compress.RegisterCodec(compress.Codecs.Lz4, hadoopLZ4{raw})
 }
 
-// emptyPages reads pages without bytes, which Spark writes for columns that are always null. A valid block of
-// Snappy has at least its length.
+// emptyPages is a codec that accepts zero-length Parquet pages, which Spark writes for all-null columns although they are not
+// valid Snappy.
 type emptyPages struct {
 	compress.Codec
 	compress.StreamingCodec
@@ -28,8 +28,8 @@ func (c emptyPages) DecodeWithError(dst, src []byte) ([]byte, error) {
 	return compress.Decode(c.Codec, dst, src)
 }
 
-// hadoopLZ4 reads the deprecated LZ4 of Parquet. It has two forms: that of Hadoop, and the plain block that
-// was later named LZ4_RAW.
+// hadoopLZ4 decodes Parquet's deprecated LZ4 codec in both its forms: Hadoop's framing, and the plain block later named
+// LZ4_RAW.
 type hadoopLZ4 struct{ compress.Codec }
 
 func (c hadoopLZ4) DecodeWithError(dst, src []byte) ([]byte, error) {
@@ -39,8 +39,7 @@ func (c hadoopLZ4) DecodeWithError(dst, src []byte) ([]byte, error) {
 	return compress.Decode(c.Codec, dst, src)
 }
 
-// frames reads the form of Hadoop: before each block are its two sizes, the decoded one first, in big-endian
-// order.
+// frames decodes Hadoop's LZ4 framing, in which each block follows its decoded and compressed sizes, in big-endian order.
 func (c hadoopLZ4) frames(dst, src []byte) ([]byte, bool) {
 	n := 0
 	for len(src) >= 8 {

@@ -30,7 +30,7 @@ type remedy struct {
 	toMap bool   // t and cast follow from the list that arrow-go reads
 }
 
-// remedyTypes changes the schema of an open file, and returns the remedies of its columns.
+// remedyTypes patches the Parquet column types that arrow-go misreads, and returns each column's conversion to its actual type.
 func remedyTypes(pf *file.Reader) ([]remedy, error) {
 	meta := pf.MetaData()
 	root := meta.Schema.Root()
@@ -95,7 +95,7 @@ func remedied(s *arrow.Schema, remedies []remedy) *arrow.Schema {
 	return arrow.NewSchema(fields, nil)
 }
 
-// remedyOf returns the remedy of a top-level column, and the column as arrow-go should read it.
+// remedyOf returns a top-level column as arrow-go should read it, and the conversion to its actual type.
 func remedyOf(n pqschema.Node) (pqschema.Node, remedy, error) {
 	if g, ok := n.(*pqschema.GroupNode); ok && hasOptionalKeys(g) {
 		list, err := pqschema.NewGroupNodeLogical(g.Name(), g.RepetitionType(), pqschema.FieldList{g.Field(0)}, pqschema.NewListLogicalType(), g.FieldID())
@@ -133,7 +133,7 @@ func hasOptionalKeys(g *pqschema.GroupNode) bool {
 	return ok && pair.NumFields() == 2 && pair.Field(0).RepetitionType() == parquet.Repetitions.Optional
 }
 
-// remedyNested adds the remedies that depend on the types of arrow-go.
+// remedyNested adds the conversions for nested columns, which depend on the types that arrow-go has chosen.
 func remedyNested(s *arrow.Schema, remedies []remedy) {
 	for i, f := range s.Fields() {
 		switch {
@@ -267,10 +267,10 @@ func int96Remedy(unit arrow.TimeUnit) remedy {
 			at := parquet.Int96(a.(*array.FixedSizeBinary).Value(i))
 			v, ok := int96In(at, unit)
 			if !ok && unit == arrow.Nanosecond {
-				return fmt.Errorf("%s is not of type %s: load the column as timestamp[us, UTC]", at, schema.TypeText(t))
+				return fmt.Errorf("INT96 timestamp %s is not of type %s: load the column as timestamp[us, UTC]", at, schema.TypeText(t))
 			}
 			if !ok {
-				return fmt.Errorf("%s is not of type %s", at, schema.TypeText(t))
+				return fmt.Errorf("INT96 timestamp %s is not of type %s", at, schema.TypeText(t))
 			}
 			b.(*array.TimestampBuilder).Append(arrow.Timestamp(v))
 			return nil
@@ -292,8 +292,8 @@ func int96In(at parquet.Int96, unit arrow.TimeUnit) (int64, bool) {
 
 const secondsPerDay = 24 * 60 * 60
 
-// chooseUnits sets the unit of each INT96 column: that of the wanted column, or else nanoseconds, or
-// microseconds if the first values do not fit, because nanoseconds end in 2262.
+// chooseUnits sets each INT96 column's timestamp unit: the target column's unit, or else nanoseconds, or microseconds if the
+// first values do not fit, because nanoseconds end in 2262.
 func (s *Source) chooseUnits(fr *pqarrow.FileReader, remedies []remedy, rows int64, opts Options) {
 	root := fr.ParquetReader().MetaData().Schema.Root()
 	for i, r := range remedies {

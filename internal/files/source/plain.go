@@ -41,7 +41,7 @@ func newPlainColumn(b array.Builder) plainColumn {
 	return nil
 }
 
-// plainValues returns the plainColumn of a parser.
+// plainValues wraps a field parser as the CSV fast path for one column.
 func plainValues[T any](b interface {
 	AppendValues([]T, []bool)
 }, parse func(s *stretch, at span) (T, bool)) plainColumn {
@@ -60,7 +60,7 @@ func plainValues[T any](b interface {
 	}
 }
 
-// plainTexts adds texts that are not empty. An empty text may mean null.
+// plainTexts is the CSV fast path for non-empty strings. An empty string may mean null.
 func plainTexts(b *array.StringBuilder) plainColumn {
 	return func(s *stretch, column, row int) int {
 		if !s.texts {
@@ -84,7 +84,7 @@ func plainTexts(b *array.StringBuilder) plainColumn {
 	}
 }
 
-// zeroes has eight digits 0.
+// zeroes is eight ASCII '0' digits in one word.
 const zeroes = lowBits * '0'
 
 // digitsAt returns the number in the first n bytes of b, for n from 1 to 8.
@@ -96,7 +96,7 @@ func digitsAt(b []byte, n int) (uint64, bool) {
 	return eightDigits((binary.LittleEndian.Uint64(b) ^ zeroes) << (64 - 8*n))
 }
 
-// eightDigits returns the number whose digits are the bytes of w, the first one in the lowest bits.
+// eightDigits parses the eight ASCII digits in w, with the first digit in the lowest byte.
 func eightDigits(w uint64) (uint64, bool) {
 	ok := (w+lowBits*(0x80-10)|w)&highBits == 0
 	w = w*10 + w>>8 // in each second byte a number of two digits
@@ -104,7 +104,7 @@ func eightDigits(w uint64) (uint64, bool) {
 	return ((w&mask)*(100+1000000<<32) + (w>>16&mask)*(1+10000<<32)) >> 32, ok
 }
 
-// padded reports whether a field begins with a zero and another digit, like a code.
+// padded reports whether a number has a leading zero, as in 01234.
 func padded(s *stretch, at span) bool {
 	return at.to-at.from > 1 && s.data[at.from] == '0' && s.data[at.from+1] != '.'
 }
@@ -202,7 +202,7 @@ func plainFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
 	return v, 7 - place/8, ok && n > 1
 }
 
-// longFixed is plainFixed for longer numbers, and for those at the end of the data.
+// longFixed is the slower variant of plainFixed, for long numbers and numbers at the end of the buffer.
 func longFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
 	text := s.data[at.from:at.to]
 	if len(text) == 0 || len(text) > 17 {
@@ -225,7 +225,7 @@ func longFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
 	return v, len(text) - 1 - point, len(text) > 1
 }
 
-// Years in the table of months.
+// The range of years that the fast date parser supports.
 const (
 	firstYear = 1900
 	lastYear  = 2199
@@ -239,7 +239,7 @@ var monthStarts = func() (days [(lastYear-firstYear+1)*12 + 1]int32) {
 	return days
 }()
 
-// plainDate parses YYYY-MM-DD in these years.
+// plainDate parses YYYY-MM-DD for the years firstYear to lastYear.
 func plainDate(s *stretch, at span) (arrow.Date32, bool) {
 	if at.to-at.from != 10 {
 		return 0, false

@@ -42,9 +42,9 @@ type Options struct {
 	// is the only file of a zip archive.
 	Format string
 
-	// Want is the schema of the rows. Columns are matched by name; upper and lower case only matter if
-	// several names match. Text is read as the types of Want, and columns that the file lacks are null. Other
-	// columns of the file are an error. nil: the schema is that of the file, or inferred.
+	// Want is the target schema. Columns are matched by name; case matters only if several names match. Text is parsed as the
+	// target types, and columns that the file lacks are null. Extra columns in the file are an error. nil: the file's own
+	// schema, stored or inferred.
 	Want *schema.Schema
 
 	// Types overrides inferred column types by name, in the syntax of schema.ParseType. It cannot be combined with Want.
@@ -60,8 +60,8 @@ type Options struct {
 	// CSV is the dialect of csv and tsv. Zero fields are inferred.
 	CSV CSVOptions
 
-	// MaxRejects is the number of rows that may be rejected. One more is an error with the code BAD_INPUT,
-	// which names file, line, column and reason.
+	// MaxRejects is the number of bad rows that may be skipped. Exceeding it is a BAD_INPUT error that names the file, line,
+	// column and reason.
 	MaxRejects int64
 
 	// OnReject, if not nil, receives each rejected row, including the row that exceeds MaxRejects. It is called by the
@@ -250,7 +250,7 @@ func (s *Source) spellingOf(column string) *spelling {
 // NoRows reports whether the source is known to be empty, in which case its schema is meaningless.
 func (s *Source) NoRows() bool { return s.noRows }
 
-// Explain returns the findings: first those about the file, then one for each column.
+// Explain returns what was inferred and why: first for the file, then for each column.
 func (s *Source) Explain() []Finding { return s.findings }
 
 // Batches returns the rows. It can be used once. A batch belongs to the caller. An error is the last element,

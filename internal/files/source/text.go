@@ -59,7 +59,7 @@ func newTextAppender(b array.Builder, s *spelling) appender {
 	return jsonTextAppender(b, s)
 }
 
-// integerAppender returns nil for other types.
+// integerAppender returns the text parser for an integer column, or nil for other types.
 func integerAppender(b array.Builder) appender {
 	t := b.Type()
 	switch b := b.(type) {
@@ -83,7 +83,7 @@ func integerAppender(b array.Builder) appender {
 	return nil
 }
 
-// scalar returns the appender of a parser.
+// scalar returns an appender that parses text with the given parser.
 func scalar[T any](b interface {
 	Append(T)
 	AppendNull()

@@ -21,10 +21,10 @@ func newWindow(r io.Reader, max int) *window {
 	return &window{r: r, buf: make([]byte, windowBytes), max: max}
 }
 
-// rest returns the unused bytes. They are valid until the next call of more.
+// rest returns the buffered bytes that are not consumed yet. They are valid until the next refill.
 func (w *window) rest() []byte { return w.buf[w.pos:w.end] }
 
-// more reads further bytes after the rest. At the end of the stream it sets eof.
+// more refills the buffer, keeping the unconsumed bytes. At the end of the stream it sets eof.
 func (w *window) more() error {
 	if w.r == nil { // a sample has no further data and must not be moved
 		return io.ErrUnexpectedEOF

@@ -47,7 +47,7 @@ func (d *data) bars(all []series, o Options) string {
 	return b.String()
 }
 
-// barFrame is the layout of bars.
+// barFrame is a bar chart's horizontal layout.
 type barFrame struct {
 	labels int // columns for the labels
 	left   int // columns for bars of negative values
@@ -122,7 +122,7 @@ func barText(cells float64, fill rune) string {
 	return bar
 }
 
-// fill returns the character of the bars of a series.
+// fill returns the character that draws a series' bars.
 func fill(series int, o Options) rune {
 	if o.Color {
 		return '█'

@@ -16,7 +16,7 @@ type slots struct {
 // maxSlots limits the columns in a column chart.
 const maxSlots = 1000
 
-// slots returns the slots of a series without negative values, or nil if columns do not suit the series.
+// slots divides a non-negative series into equal time intervals, or returns nil if a column chart does not suit the series.
 func (d *data) slots(all []series) *slots {
 	if len(all) > 1 {
 		return nil
@@ -89,7 +89,7 @@ func divisor(a, b int64) int64 {
 // heights are the block characters that fill 0/8 to 8/8 of a cell from the bottom.
 var heights = []rune{0, '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'}
 
-// columns draws a column for each slot, or returns "" if there is no room for them.
+// columns draws a column chart with one column per time interval, or returns "" if it does not fit the width.
 func columns(s *slots, of series, o Options) string {
 	p := newPlot(newScale(0, of.largest(), plotSteps), o.Width)
 	width := min(p.columns/len(s.values), 12)

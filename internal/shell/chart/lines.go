@@ -87,7 +87,7 @@ func (p *plot) dot(x, y, series int) {
 	c.series = series
 }
 
-// mark sets the character of a series.
+// mark plots a point with its series' marker character.
 func (p *plot) mark(x, y, series int) {
 	p.cells[p.rows-1-y][x] = cell{marks[series], series}
 }

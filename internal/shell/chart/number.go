@@ -32,7 +32,7 @@ func roundStep(v float64) float64 {
 	return 10 * power
 }
 
-// steps returns the number of steps between the ends.
+// steps returns the number of tick intervals on the axis.
 func (s scale) steps() int { return int(math.Round((s.high - s.low) / s.step)) }
 
 // place returns where v is between low (0) and high (1).

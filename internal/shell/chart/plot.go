@@ -28,7 +28,7 @@ type plot struct {
 	cells    [][]cell // from the top
 }
 
-// cell is a character of a series.
+// cell is one character position in a plot, with the series that it belongs to.
 type cell struct {
 	char   rune // 0: empty
 	series int

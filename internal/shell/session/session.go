@@ -85,7 +85,7 @@ func (s *Session) begin(ctx context.Context, readOnly bool) error {
 	return err
 }
 
-// inside calls f for the open transaction.
+// inside calls f with the open transaction, and fails if there is none.
 func (s *Session) inside(f func(*client.Transaction) error) error {
 	if s.tx == nil {
 		return fault.Errorf(fault.InvalidArgument, "no transaction is open").WithHint("BEGIN")

@@ -81,7 +81,7 @@ func (s Statement) String() string {
 
 func isWordByte(c byte) bool { return isLetter(c) || isDigit(c) || c == '$' }
 
-// lastByte returns the last byte of text, or before if there is none.
+// lastByte returns the last byte of text, or the fallback before if text is empty.
 func lastByte(text string, before byte) byte {
 	if text == "" {
 		return before

@@ -144,7 +144,7 @@ func quotedEnd(text string, escapes bool) int {
 	return len(text)
 }
 
-// scanDollar returns a parameter ($1) or a text ($$text$$, $tag$text$tag$).
+// scanDollar scans a parameter ($1) or a dollar-quoted string ($$text$$, $tag$text$tag$).
 func scanDollar(text string) (Kind, int) {
 	digits := runEnd(text[1:], isDigit)
 	if digits > 0 {

@@ -142,8 +142,8 @@ func floatType(bits string) string {
 	return "DOUBLE"
 }
 
-// listValues writes IN for = ANY, and NOT IN for <> ALL, before a list that is not empty. Values after IN
-// take the type of the left operand, which the elements of an array do not, and the engine of a node knows IN.
+// listValues rewrites = ANY as IN, and <> ALL as NOT IN, before a non-empty list. Unlike array elements, IN values take the
+// left operand's type, and the built-in engine supports IN.
 func listValues(st syntax.Statement) {
 	for i := range st.Tokens {
 		word := ""
@@ -165,7 +165,7 @@ func listValues(st syntax.Statement) {
 	}
 }
 
-// isArray reports whether the text at token i is an array, because it is in ANY('{a}') or before ::int[].
+// isArray reports whether the string literal at token i is an array, as in ANY('{a}') or '{1}'::int[].
 func isArray(st syntax.Statement, i int) bool {
 	return is(st, i-2, "any", "(") || is(st, i-2, "all", "(") || is(st, i+1, "::") && is(st, i+3, "[", "]")
 }

@@ -21,7 +21,7 @@ var (
 	emptyViews string
 )
 
-// definition is a view or a function that statements can name.
+// definition is an emulated PostgreSQL system view or function.
 type definition struct {
 	isFunction bool
 	text       string // CREATE OR REPLACE TEMP …

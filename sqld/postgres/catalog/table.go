@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
-// sources are the tables on which the definitions are built.
+// sources are the base tables under the emulated system views.
 var sources = map[string]func(*definer) duck.Table{
 	"tarn_objects":  (*definer).objectTable,
 	"tarn_columns":  (*definer).columnTable,

@@ -348,7 +348,7 @@ func opening(st syntax.Statement, i int) int {
 	return 0
 }
 
-// isText reports whether the tokens from first up to end are a text.
+// isText reports whether the tokens [first, end) form a string literal.
 func isText(st syntax.Statement, first, end int) bool {
 	last := st.Tokens[end-1]
 	return end == first+1 && last.Kind == syntax.Text || end > first+1 && is(st, end-2, "::") && (last.Is("text") || last.Is("varchar"))

@@ -9,7 +9,7 @@ import (
 // element is an element of an array that a client sends; nil: null.
 type element = *string
 
-// arrayLiteral returns an array of PostgreSQL, such as {a,"b c",NULL}, as a list of literals: ['a', 'b c', NULL].
+// arrayLiteral converts a PostgreSQL array, such as {a,"b c",NULL}, to a list literal: ['a', 'b c', NULL].
 func arrayLiteral(oid uint32, text string) (string, error) {
 	parts, err := parseArray(text)
 	if err != nil {
@@ -83,7 +83,7 @@ func nextElement(text string) (part element, rest string, err error) {
 
 // arrayFromBinary returns the text form of a binary array.
 func arrayFromBinary(v []byte) (string, error) {
-	broken := fault.Errorf(fault.BadInput, "a binary array has a wrong length")
+	broken := fault.Errorf(fault.BadInput, "a binary array parameter has an invalid length")
 	if len(v) < 12 {
 		return "", broken
 	}

@@ -153,8 +153,8 @@ func appendNumeric(dst, text []byte) []byte {
 	return dst
 }
 
-// arrayBinary writes the number of dimensions, whether there are nulls, the type of the elements, the length
-// and the first index, and then the elements with their lengths.
+// arrayBinary returns the encoder for PostgreSQL's binary array format: dimension count, null flag, element type, length, first
+// index, and the length-prefixed elements.
 func arrayBinary(a *array.List, element uint32) schema.AppendText {
 	values := a.ListValues()
 	cell := binaryOf(values)

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// appendInterval writes microseconds, days and months.
+// appendInterval appends an interval in PostgreSQL's binary format: microseconds, days and months.
 func appendInterval(dst []byte, v arrow.MonthDayNanoInterval) []byte {
 	micros := microsOf(arrow.Nanosecond)(v.Nanoseconds)
 	return order.AppendUint32(order.AppendUint32(order.AppendUint64(dst, uint64(micros)), uint32(v.Days)), uint32(v.Months))
@@ -55,7 +55,7 @@ func appendSpace(dst []byte, start int) []byte {
 	return append(dst, ' ')
 }
 
-// intervalFromBinary is the reverse of appendInterval, as text of DuckDB.
+// intervalFromBinary converts a binary PostgreSQL interval to DuckDB's text form.
 func intervalFromBinary(v []byte) string {
 	micros := int64(order.Uint64(v))
 	days := int32(order.Uint32(v[8:]))

@@ -171,17 +171,17 @@ func binaryText(oid uint32, v []byte) (string, error) {
 	return "", fault.Errorf(fault.Unsupported, "binary parameters of type %d are not supported", oid).WithHint("send the parameter as text")
 }
 
-// numericText is the reverse of appendNumeric.
+// numericText converts a binary PostgreSQL numeric to text.
 func numericText(v []byte) (string, error) {
 	if len(v) < 8 || len(v) != 8+2*int(order.Uint16(v)) {
-		return "", fault.Errorf(fault.BadInput, "a binary numeric has a wrong length")
+		return "", fault.Errorf(fault.BadInput, "a binary numeric parameter has an invalid length")
 	}
 
 	weight := int(int16(order.Uint16(v[2:])))
 	sign := order.Uint16(v[4:])
 	scale := int(order.Uint16(v[6:]))
 	if sign != 0 && sign != negative || weight > 16 || weight < -16 || scale > 64 {
-		return "", fault.Errorf(fault.BadInput, "a binary numeric is not a number of at most 38 digits")
+		return "", fault.Errorf(fault.BadInput, "a binary numeric parameter is not a number of at most 38 digits")
 	}
 
 	group := func(i int) uint16 {

@@ -105,7 +105,7 @@ func microsOf(unit arrow.TimeUnit) func(int64) int64 {
 	}
 }
 
-// appendTime writes the year, and the rest by layout. The year before 1 is 1 BC.
+// appendTime appends a time: first the year, then the rest formatted with layout. Year 0 is written as 1 BC.
 func appendTime(dst []byte, t time.Time, layout string) []byte {
 	year := t.Year()
 	if year > 0 {

@@ -25,8 +25,8 @@ const (
 // Names lists examples of encodings for messages.
 const Names = "utf-8, utf-16, latin1, windows-1252, windows-1250, iso-8859-15, koi8-r, cp437 and other code pages"
 
-// aliases are the common names that the list of code pages spells otherwise. Latin-1 is read as Windows-1252, as browsers
-// do, because files with that label use its quotes and its euro sign.
+// aliases maps common encoding names to their code page names. Latin-1 is read as Windows-1252, as browsers do, because files
+// with that label use its quotes and its euro sign.
 var aliases = map[string]string{
 	"utf8": UTF8, "ascii": UTF8, "usascii": UTF8, "utf16": utf16LE, "utf16le": utf16LE, "utf16be": utf16BE,
 	"latin1": "windows1252", "iso88591": "windows1252", "ansi": "windows1252", "latin2": "iso88592", "latin9": "iso885915", "macroman": "macintosh",
@@ -52,7 +52,7 @@ func squeeze(name string) string {
 	return strings.NewReplacer("-", "", "_", "", " ", "", ".", "").Replace(strings.ToLower(name))
 }
 
-// codePage finds windows1252, and also cp1252 and ibm437.
+// codePage returns the code page for a normalized name such as windows1252, cp1252 or ibm437.
 func codePage(plain string) *charmap.Charmap {
 	number, isPage := strings.CutPrefix(plain, "cp")
 	if !isPage {

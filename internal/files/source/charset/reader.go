@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// A decoder appends the text of src to dst and returns how many bytes of src it used. At the end of the stream, that is
-// all of them.
+// A decoder appends src to dst as UTF-8, and returns the number of source bytes consumed. At the end of the stream, it consumes
+// all of src.
 type decoder func(dst, src []byte, atEnd bool) (out []byte, used int)
 
 const chunkBytes = 32 << 10

@@ -84,7 +84,7 @@ func (d Dialect) Align(row []Field) ([]Field, bool) {
 	return row, true
 }
 
-// endsOpen reports whether a delimiter is the last character of a row.
+// endsOpen reports whether a row ends with a trailing delimiter.
 func endsOpen(row []Field) bool {
 	last := row[len(row)-1]
 	return len(row) > 1 && len(last.Text) == 0 && !last.Quoted

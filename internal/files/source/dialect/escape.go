@@ -38,8 +38,8 @@ func (s *Splitter) unescape(text []byte, quoted bool) {
 	}
 }
 
-// copyPlain copies the first character of a text without an escape before it, and returns its length. Doubled quotes inside
-// quotes are one.
+// copyPlain copies text's first character, which is unescaped, and returns the bytes consumed. A doubled quote inside quotes is
+// copied once.
 func (s *Splitter) copyPlain(text []byte, quoted bool) int {
 	s.scratch = append(s.scratch, text[0])
 	if quoted && len(text) > 1 && text[0] == s.Quote && text[1] == s.Quote {
@@ -53,7 +53,7 @@ func (s *Splitter) isSpecial(c byte) bool {
 	return c == '\n' || s.Quote != 0 && c == s.Quote || s.Delimiter != 0 && c == s.Delimiter
 }
 
-// seeLone counts an escape before text[at], which needs none. The null marker \N does not count.
+// seeLone counts an unnecessary escape character before text[at]. The null marker \N does not count.
 func (s *Splitter) seeLone(text []byte, at int) {
 	if at == len(text) || at == 1 && string(text[at:]) == "N" {
 		return

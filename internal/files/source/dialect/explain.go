@@ -2,7 +2,7 @@ package dialect
 
 import "fmt"
 
-// explain returns a finding for each choice. Defaults, such as quotes like ", have none.
+// explain returns the reason for each detected dialect property. Defaults, such as the double quote, are omitted.
 func (n *sniffer) explain(c *cut, v verdict) (all []Finding) {
 	add := func(is bool, found string, asked bool, why string) {
 		if asked {

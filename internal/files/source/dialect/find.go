@@ -19,7 +19,7 @@ type Table struct {
 // Finding is one detected property of the dialect, with the reason for it.
 type Finding struct{ Found, Why string }
 
-// How much of the sample decides the dialect.
+// Limits on how much of the sample is used to detect the dialect.
 const (
 	sniffRows  = 1000
 	sniffBytes = 1 << 20
@@ -83,7 +83,7 @@ func excelDelimiter(sample []byte) rune {
 	return rune(line[4])
 }
 
-// newSniffer uses the beginning of the sample, or more if its first line is longer.
+// newSniffer returns a dialect detector for the start of the sample, extended if the first line is long.
 func newSniffer(o Options, asked Dialect, sample []byte, whole bool) *sniffer {
 	n := &sniffer{opts: o, asked: asked, text: sample, whole: whole}
 	if len(sample) > sniffBytes && bytes.IndexByte(sample[:sniffBytes], '\n') >= 0 {
@@ -175,7 +175,7 @@ func (n *sniffer) quotings() []Dialect {
 // skipLines returns the offset in sample after the given number of lines.
 func skipLines(sample []byte, lines int) (int, error) {
 	if lines < 0 {
-		return 0, fault.Errorf(fault.InvalidArgument, "cannot skip %d lines", lines)
+		return 0, fault.Errorf(fault.InvalidArgument, "cannot skip %d lines: the number of lines must not be negative", lines)
 	}
 	lineEnd := []byte{'\n'}
 	if bytes.IndexByte(sample, '\n') < 0 {
@@ -185,7 +185,7 @@ func skipLines(sample []byte, lines int) (int, error) {
 	for i := range lines {
 		end := bytes.Index(sample[at:], lineEnd)
 		if end < 0 {
-			return 0, fault.Errorf(fault.BadInput, "%d lines should be skipped, but there are only %d", lines, i)
+			return 0, fault.Errorf(fault.BadInput, "cannot skip %d lines: only %d were found", lines, i)
 		}
 		at += end + 1
 	}

@@ -10,8 +10,8 @@ import (
 
 const lookRows = 200 // rows that are compared with the first row
 
-// columnLooks returns the look shared by at least 90% of each column's values, or the look of words if there is none. Rows of
-// another width are ignored.
+// columnLooks returns each column's value class, such as number or time: the class shared by at least 90% of its values, or
+// else words. Rows with a different field count are ignored.
 func (n *sniffer) columnLooks(rows []Row, width int) []Look {
 	seen := make([][looks]int, width)
 	for _, r := range rows[:min(len(rows), lookRows)] {
@@ -47,8 +47,8 @@ type verdict struct {
 	why    string
 }
 
-// evaluate compares the first row with those below it. A word or a day above numbers is a name; a number above numbers or texts
-// is a value. Empty fields are neither.
+// evaluate decides whether the first row is a header by comparing it with the rows below. A word or a date above numbers is a
+// column name; a number above numbers or text is a value. Empty fields are neither.
 func (n *sniffer) evaluate(rows []Row, width int) verdict {
 	if len(rows) == 0 {
 		return verdict{why: "no rows"}
@@ -97,7 +97,7 @@ func recurs(rows []Row, column int, text []byte) bool {
 // guess may be wrong if all rows are text.
 const ByLook = "all cells of the first row look like names"
 
-// knownName returns a cell of the first row that is a column of the target table, provided that at least half of the cells are.
+// knownName returns a first-row cell that names a target table column, provided that at least half of the cells do.
 func (n *sniffer) knownName(first []Field) string {
 	if n.opts.Known == nil {
 		return ""
@@ -121,8 +121,7 @@ func (n *sniffer) knownName(first []Field) string {
 	return known
 }
 
-// areYears reports whether the numbers of the first row are years in a row
-// above columns of other numbers: country,2019,2020.
+// areYears reports whether the first row's numbers are years that head numeric columns, as in country,2019,2020.
 func (n *sniffer) areYears(rows []Row, width int) bool {
 	last := 0
 	for i, f := range rows[0].Fields[:min(len(rows[0].Fields), width)] {

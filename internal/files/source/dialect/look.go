@@ -30,7 +30,7 @@ func LookOfText(text string) Look {
 	return Word
 }
 
-// alike reports whether a value with the look a may be in a column with the look b.
+// alike reports whether a value of class a fits a column of class b.
 func alike(a, b Look) bool {
 	return a == b || a > Word && b > Word && (a == Figure || b == Figure)
 }

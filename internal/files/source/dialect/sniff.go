@@ -22,7 +22,7 @@ type sniffer struct {
 	whole bool // text is the whole file
 }
 
-// goodScore is the score of a table that covers half of the rows.
+// goodScore is the score of a candidate dialect that parses half of the sample's rows as a table.
 const goodScore = 0.25
 
 // A cut is the sample as split into rows by one candidate dialect.
@@ -44,7 +44,7 @@ func (r *Row) has(width int) bool {
 	return r.Broken == "" && (n == width || n == width+1 && endsOpen(r.Fields))
 }
 
-// best returns the best table among all candidate dialects.
+// best tries all candidate dialects, and returns the split of the sample with the highest score.
 func (n *sniffer) best() *cut {
 	if n.asked.Delimiter != 0 {
 		return n.quoting(n.asked.Delimiter)
@@ -69,8 +69,8 @@ func (n *sniffer) best() *cut {
 	return best
 }
 
-// quoting returns the table of one delimiter with the quotes and escapes that
-// suit it. Quotes are " unless others explain more rows.
+// quoting splits the sample at delim, with the quote and escape characters that fit best. The default quote is ", unless
+// another choice parses more rows.
 func (n *sniffer) quoting(delim byte) *cut {
 	d := n.asked
 	d.Delimiter = delim
@@ -130,7 +130,7 @@ func (n *sniffer) escaping(d Dialect) *cut {
 	return best
 }
 
-// cut cuts the text and finds the table in it.
+// cut splits the sample with a candidate dialect, and finds the table among its rows.
 func (n *sniffer) cut(d Dialect) *cut {
 	c := &cut{Dialect: d}
 	sample := NewSample(n.text, n.whole, d)
@@ -241,8 +241,8 @@ func (c *cut) tidy() float64 {
 	return float64(tidy) / float64(max(1, all))
 }
 
-// isLump reports whether a field looks like several: it has another delimiter
-// that is neither punctuation, as in "Rome, Italy", nor part of a number.
+// isLump reports whether a field looks like several unsplit fields: it contains another delimiter that is neither punctuation,
+// as in "Rome, Italy", nor part of a number.
 func (c *cut) isLump(text []byte) bool {
 	if len(bytes.Trim(text, "0123456789.,+-% $€£")) == 0 {
 		return false

@@ -25,8 +25,8 @@ type Splitter struct {
 	loneBefore byte   // the character after the first lone escape
 }
 
-// Broken is the error about a row with wrong quotes. It covers one line, even if the quotes span several,
-// because the lines after a stray quote are probably rows.
+// Broken is the error for a CSV row with invalid quoting. It covers one line, even if the quotes span several, because the
+// lines after a stray quote are probably rows.
 type Broken struct{ Reason string }
 
 // Error returns the reason.
@@ -51,8 +51,8 @@ func TrimEOL(b []byte) []byte {
 	return b
 }
 
-// Incomplete returns the first line of data as a Broken, if Split needs more data than there is. Without a
-// line end it returns ErrMore.
+// Incomplete handles a row that continues past data: it rejects the first line with a Broken error, and returns that line's
+// length. Without a line end it returns ErrMore.
 func (s *Splitter) Incomplete(data []byte) (int, error) {
 	if bytes.IndexByte(data, '\n') < 0 {
 		return 0, ErrMore
@@ -110,10 +110,10 @@ func (s *Splitter) comment(line []byte) error {
 	return Broken{fmt.Sprintf("begins with %c, as comments do, but has as many fields as a row", s.Comment)}
 }
 
-// has reports whether a character of the dialect, which may be none, is in text.
+// has reports whether text contains the dialect character c; 0 means unset and never matches.
 func has(text []byte, c byte) bool { return c != 0 && bytes.IndexByte(text, c) >= 0 }
 
-// splitPlain cuts a line without quotes and escapes.
+// splitPlain splits a line without quotes or escapes into fields.
 func (s *Splitter) splitPlain(line []byte) {
 	for {
 		i := bytes.IndexByte(line, s.Delimiter)
@@ -126,7 +126,7 @@ func (s *Splitter) splitPlain(line []byte) {
 	}
 }
 
-// splitQuoted cuts a row with quotes or escapes, which may span lines.
+// splitQuoted splits a row with quotes or escapes, which may span lines, into fields.
 func (s *Splitter) splitQuoted(data []byte) (int, error) {
 	p := 0
 	for {
@@ -214,7 +214,7 @@ func (s *Splitter) splitIndented(data []byte) (n int, ok bool, err error) {
 	return spaces + n, true, err
 }
 
-// errStray: text follows the quote.
+// errStray reports text after a field's closing quote.
 var errStray = errors.New("text follows the closing quote")
 
 // behindQuote returns the offset of the delimiter or line end after the quote at end, skipping spaces.

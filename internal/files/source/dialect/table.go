@@ -62,8 +62,8 @@ func (n *sniffer) hasValue(r *Row) bool {
 	return slices.ContainsFunc(r.Fields, func(f Field) bool { return n.opts.Look(f.Text) > Word })
 }
 
-// finish decides what the best table leaves open: comments, titles that are
-// padded with delimiters, trailing delimiters, short rows, and the header.
+// finish detects the remaining dialect properties: comments, titles padded with delimiters, trailing delimiters, short rows,
+// and the header.
 func (n *sniffer) finish(c *cut) verdict {
 	n.takeComments(c)
 	n.skipTitles(c)
@@ -134,8 +134,8 @@ func (n *sniffer) takeShortHeader(c *cut) verdict {
 	return verdict{header: true, why: why}
 }
 
-// takeComments passes over comments above the table. It makes # the comment character if lines in the table begin with it and
-// hardly any of them fits.
+// takeComments skips comments above the table. It makes # the comment character if lines in the table begin with # and hardly
+// any of them parse as rows.
 func (n *sniffer) takeComments(c *cut) {
 	for c.from < len(c.rows) && n.isComment(c, &c.rows[c.from]) && (!c.rows[c.from].has(c.width) || n.isAboveHeader(c)) {
 		c.from++
@@ -201,7 +201,7 @@ func (n *sniffer) skipTitles(c *cut) {
 	}
 }
 
-// dropUnnamed leaves out a last column without a name and without a value, if the table has none for it.
+// dropUnnamed omits a last column that has no name and no values, unless the target table has a column for it.
 func (n *sniffer) dropUnnamed(c *cut) {
 	if n.opts.Known == nil || !c.Header || c.width < 2 || n.opts.Known(fmt.Sprintf("column%d", c.width)) {
 		return
@@ -214,7 +214,7 @@ func (n *sniffer) dropUnnamed(c *cut) {
 	c.setWidth(c.width - 1)
 }
 
-// takeTrailing finds out whether the rows end with a delimiter and the header does not.
+// takeTrailing detects whether the rows end with a delimiter that the header lacks.
 func (c *cut) takeTrailing() {
 	open := 0
 	exact := 0

@@ -138,7 +138,7 @@ func (t *reader) member() (member int16) {
 	return member
 }
 
-// patchedFile is a file with another footer of the same length.
+// patchedFile is a Parquet file whose footer is replaced by a patched copy of the same length.
 type patchedFile struct {
 	io.ReaderAt
 	start  int64

@@ -7,7 +7,7 @@ import (
 	"iter"
 )
 
-// Kinds of the Thrift compact protocol.
+// Type codes in the Thrift compact protocol.
 const (
 	kindTrue   = 1
 	kindFalse  = 2
@@ -22,8 +22,8 @@ const (
 	kindStruct = 12
 )
 
-// A reader reads until its first error, which it keeps; then it yields
-// zeros. left bounds how many bytes it may take.
+// A reader decodes the Thrift compact protocol. After its first error, it returns only zeros. left limits the bytes that it may
+// consume.
 type reader struct {
 	r    *bufio.Reader
 	left int
@@ -32,7 +32,7 @@ type reader struct {
 
 func (t *reader) byte() byte {
 	if t.err == nil && t.left == 0 {
-		t.err = errors.New("too long")
+		t.err = errors.New("Thrift struct exceeds the available bytes")
 	}
 	if t.err != nil {
 		return 0
@@ -51,7 +51,7 @@ func (t *reader) varint() (v uint64) {
 			return v
 		}
 	}
-	t.fail("a number longer than 64 bits")
+	t.fail("Thrift varint is longer than 64 bits")
 	return 0
 }
 
@@ -96,7 +96,7 @@ func (t *reader) fields() iter.Seq2[int16, byte] {
 
 func (t *reader) skip(kind byte, depth int) {
 	if depth > 16 {
-		t.fail("nested too deeply")
+		t.fail("Thrift struct is nested too deeply")
 	}
 	if t.err != nil {
 		return
@@ -118,7 +118,7 @@ func (t *reader) skip(kind byte, depth int) {
 			t.skip(inner, depth+1)
 		}
 	default:
-		t.fail(fmt.Sprintf("kind %d", kind)) // page headers have no maps
+		t.fail(fmt.Sprintf("unsupported Thrift type %d", kind)) // page headers have no maps
 	}
 }
 
