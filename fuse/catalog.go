@@ -61,7 +61,7 @@ func (c *catalog) clear() {
 	c.leases = map[string]leaseHold{}
 }
 
-// list returns the tables of the cluster; the list is at most maxAge old.
+// list returns the cluster's tables; the list is at most maxAge old.
 func (c *catalog) list(ctx context.Context) (*listing, error) {
 	if l := c.fresh(); l != nil {
 		return l, nil

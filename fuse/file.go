@@ -30,7 +30,7 @@ func (f partFile) path() string {
 	return path.Join("/", f.view.dir, f.part.dir, "…", f.part.name+extension(f.format))
 }
 
-// size returns the size of the file, if it is known without a request.
+// size returns the file's size, if it is known without a request.
 func (f partFile) size() (size int64, known bool) {
 	if files, err := f.part.files(f.format); err == nil {
 		size, known = files.Size(f.part.segment)

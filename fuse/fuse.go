@@ -1,4 +1,4 @@
-// Package fuse mounts the tables of a cluster as a read-only filesystem, so that any program that opens files can read them.
+// Package fuse mounts a cluster's tables as a read-only filesystem, so that any program that opens files can read them.
 //
 //	DIR/TABLE/KEY=VALUE/…/part-SEGMENT-HASH.parquet
 //	DIR/.csv/TABLE/…/part-….csv    the same rows as CSV; likewise .ndjson and .arrow
@@ -45,7 +45,7 @@ type Lake interface {
 	NextNode() bool
 }
 
-// Options are the settings of a mount. A zero field means its default.
+// Options are a mount's settings. A zero field means its default.
 type Options struct {
 	// CacheDir is the directory for cached file sizes that a node had to compute; the default is tarn/mount below
 	// os.UserCacheDir. Several mounts may share it.

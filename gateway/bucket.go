@@ -56,7 +56,7 @@ func (b *bucket) checkScope(key string) error {
 	return nil
 }
 
-// splitIceberg returns the id of a table and the rest of a key below its iceberg.Prefix.
+// splitIceberg splits an S3 key below iceberg.Root into the table id and the file name.
 func splitIceberg(key string) (table, name string, is bool) {
 	rest, isBelow := strings.CutPrefix(key, iceberg.Root)
 	table, name, hasTable := strings.Cut(rest, "/")

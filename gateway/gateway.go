@@ -1,4 +1,4 @@
-// Package gateway serves the tables of a cluster to engines on other machines: as files over S3, and as tables of an Iceberg
+// Package gateway serves a cluster's tables to engines on other machines: as files over S3, and as tables of an Iceberg
 // REST catalog, on one port.
 //
 //	g, err := gateway.Start(ctx, lake, gateway.Config{Listen: ":9000", CertFile: "cert.pem", KeyFile: "key.pem"})
@@ -38,7 +38,7 @@ import (
 // Bucket is the name of the only bucket.
 const Bucket = "lake"
 
-// Config has the options of a gateway. Only Listen is required.
+// Config has a gateway's options. Only Listen is required.
 type Config struct {
 	Listen            string // host:port; port 0: any free port. If the node has no tokens, an empty host means loopback.
 	CertFile, KeyFile string // PEM certificate chain and key for HTTPS; reloaded when they change

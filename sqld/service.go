@@ -53,7 +53,7 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 	}
 }
 
-// checked converts the error of a statement. If the error has left DuckDB unusable, the process exits, and the node starts a
+// checked converts a statement's error. If the error has left DuckDB unusable, the process exits, and the node starts a
 // new one.
 func checked(err error) error {
 	if lake.IsFatal(err) {
@@ -72,7 +72,7 @@ func send(w *wire.BatchWriter, rows arrow.RecordBatch) error {
 	return nil
 }
 
-// GetSchema returns the schema of a statement without running it.
+// GetSchema returns a statement's schema without running it.
 func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*flight.SchemaResult, error) {
 	statement, err := parse(d.GetCmd())
 	if err != nil {

@@ -30,7 +30,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Name is the name of the drop box in the root of a mount.
+// Name is the drop box's directory name in the mount root.
 const Name = ".ingest"
 
 // Lake is the access to a cluster that the drop box needs; *client.Client
@@ -52,13 +52,12 @@ type Lake interface {
 	LoadOnce(ctx context.Context, table string, once client.Once, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error)
 }
 
-// Options are the settings of a drop box. All fields except Delay are required.
+// Options are a drop box's settings. All fields except Delay are required.
 type Options struct {
 	// CacheDir is the parent directory of the spool.
 	CacheDir string
 
-	// MountDir is the absolute path of the mount. Together with the id of the
-	// cluster it selects the spool.
+	// MountDir is the mount's absolute path. Together with the cluster id it selects the spool directory.
 	MountDir string
 
 	// Tables returns the tables by directory name, or the last known tables while the cluster is down. The map is not modified.
@@ -103,7 +102,7 @@ type Box struct {
 	closed  bool
 }
 
-// Stats are the counters of a drop box.
+// Stats are a drop box's counters.
 type Stats struct {
 	Waiting     int       `json:"waiting"`                // closed files that wait for a first or another attempt
 	Loading     int       `json:"loading"`                // files that are being loaded

@@ -9,7 +9,7 @@ import (
 )
 
 // file is a file in the spool that is not a receipt. The callers of its methods
-// hold the mutex of the box.
+// hold the box's mutex.
 //
 //	incomplete --close--> complete --load--> removed, with NAME.done
 //	    |                    |

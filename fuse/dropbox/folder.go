@@ -9,8 +9,7 @@ import (
 	"syscall"
 )
 
-// folder is the directory of one table. Unless a comment says otherwise, the
-// callers of its methods hold the mutex of the box.
+// folder is one table's drop box directory. Unless noted otherwise, callers of its methods hold the box's mutex.
 type folder struct {
 	box    *Box
 	name   string // in the mount

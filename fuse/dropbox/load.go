@@ -35,7 +35,7 @@ type attempt struct {
 	Version int64  `json:"version"`
 }
 
-// result describes the commit with the rows of a file.
+// result describes the commit with a file's rows.
 type result struct {
 	version   int64 // 0: the file has no rows
 	rows      int64 // -1: no longer known
@@ -122,7 +122,7 @@ func (j *job) send(ctx context.Context, table wire.TableInfo) (wire.Receipt, int
 	return receipt, src.Comments(), err
 }
 
-// batches yields the rows of a file. After a bad row it only collects further bad rows, and ends with an error, so that nothing
+// batches yields a file's rows. After a bad row it only collects further bad rows, and ends with an error, so that nothing
 // is committed.
 func (j *job) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {

@@ -31,7 +31,7 @@ func (b *Box) Root(ctx context.Context, parent *fs.Inode, out *fuse.EntryOut) *f
 	return parent.NewInode(ctx, root, inodeOf(syscall.S_IFDIR, ""))
 }
 
-// Entry returns the entry of the drop box in the listing of its parent.
+// Entry returns the drop box's entry in its parent's directory listing.
 func (b *Box) Entry() fuse.DirEntry {
 	return fuse.DirEntry{Name: Name, Mode: syscall.S_IFDIR, Ino: inodeOf(syscall.S_IFDIR, "").Ino}
 }
@@ -42,7 +42,7 @@ func (r *rootNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut
 	return 0
 }
 
-// Lookup finds the directory of a table.
+// Lookup finds a table's directory.
 func (r *rootNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	if no := r.box.admit(ctx); no != 0 {
 		return nil, no

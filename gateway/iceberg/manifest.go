@@ -157,7 +157,7 @@ func (t *Table) writeEntry(a *avro, g group, f File, d Details, partition avro) 
 	}
 }
 
-// metrics are the counts and bounds of the columns of a file.
+// metrics are a file's per-column counts and bounds.
 type metrics struct{ values, nulls, nans, lower, upper items }
 
 func (t *Table) metricsOf(f File, d Details) (m metrics) {
@@ -189,7 +189,7 @@ func (t *Table) metricsOf(f File, d Details) (m metrics) {
 	return m
 }
 
-// ManifestList returns the bytes of the manifest list of a version, given its Manifests and the summary of each.
+// ManifestList encodes a table version's manifest list, given its manifests and their summaries.
 func (t *Table) ManifestList(version int64, manifests []Manifest, summaries []Summary) ([]byte, error) {
 	s, err := t.SchemaAt(version)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 //
 // A SEAL is a hash of all other inputs to the content, because engines cache files by their names.
 
-// Root is the prefix of the files of all tables in a bucket.
+// Root is the S3 key prefix for the Iceberg files of all tables.
 const Root = ".iceberg/"
 
 // revision is hashed into every file name. Increment it whenever the content of any file changes; TestFilesKeepTheirBytes
@@ -30,7 +30,7 @@ const revision = 1
 // Prefix returns the S3 key prefix for a table's Iceberg files, given the table id.
 func Prefix(table string) string { return Root + table + "/" }
 
-// Location returns the URL of the table, without a final slash.
+// Location returns the table's URL, without a final slash.
 func (t *Table) Location() string { return "s3://" + t.bucket + "/" + Root + t.Table }
 
 func (t *Table) seal(s *Schema) string {
@@ -67,7 +67,7 @@ type File struct {
 	Schema *Schema // of the data file
 }
 
-// FileName returns the name of a file, below Prefix.
+// FileName returns a file's name, below Prefix.
 func (t *Table) FileName(f File) string {
 	switch f.Kind {
 	case Data:

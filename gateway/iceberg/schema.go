@@ -39,7 +39,7 @@ type column struct {
 	required bool
 }
 
-// field is a column, a field of a struct, the element of a list, or the key or the value of a map.
+// field is a column, a struct field, a list element, or a map key or value.
 type field struct {
 	id       int32
 	name     string

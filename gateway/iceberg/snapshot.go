@@ -54,7 +54,7 @@ func (m Manifest) hash() (sum uint64) {
 
 const manifestName = "metadata/manifest-%d-%d-%d-%d-%x-%x-%x-%s"
 
-// ManifestName returns the name of a manifest, below Prefix: its group, its first and last segment, and the hash of its files.
+// ManifestName returns a manifest's name, below Prefix: its group, its first and last segment, and the hash of its files.
 func (t *Table) ManifestName(m Manifest) string {
 	first := m.Files[0]
 	return fmt.Sprintf(manifestName, m.kind, m.format, m.schema, m.addedBy, first.Entry.Segment, m.Files[len(m.Files)-1].Entry.Segment, m.hash(), t.seal(first.Schema)+".avro")

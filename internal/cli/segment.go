@@ -281,7 +281,7 @@ ID is the id of a segment on a node that runs on this machine.`,
 	})
 }
 
-// rowsOf returns the rows of a segment.
+// rowsOf returns a segment's rows.
 func rowsOf(ctx context.Context, r *format.Reader) iter.Seq2[arrow.RecordBatch, error] {
 	var ids []int32
 	for _, f := range r.Schema().Fields {

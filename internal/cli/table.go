@@ -474,7 +474,7 @@ func droppedNames(ctx context.Context, n *client.Client) []string {
 	return names
 }
 
-// confirmDrop asks the user to type the name of the table.
+// confirmDrop asks the user to type the table's name.
 func confirmDrop(ctx context.Context, term *terminal, n *client.Client, name string, yes bool) error {
 	if yes {
 		return nil

@@ -102,7 +102,7 @@ func (n names) candidates(tokens []syntax.Token, tables []named, start string) [
 	return append(all, keywords(clauseWords, start)...)
 }
 
-// within returns the completions after "name.": the columns of a table or alias, or the tables of a schema.
+// within returns the completions after "name.": the columns of a table or alias, or a schema's tables.
 func (n names) within(name string, tables []named) (all []candidate) {
 	for _, t := range tables {
 		if strings.EqualFold(t.alias, name) {

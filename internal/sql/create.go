@@ -82,7 +82,7 @@ func (p *parser) oneKey(key []string) {
 	}
 }
 
-// constraints are the words that may follow the type of a column. Tarn knows only NULL, NOT NULL and PRIMARY KEY.
+// constraints are the words that may follow a column's type. Tarn knows only NULL, NOT NULL and PRIMARY KEY.
 var constraints = wordSet("NOT NULL DEFAULT PRIMARY UNIQUE CHECK REFERENCES CONSTRAINT COLLATE GENERATED")
 
 func (p *parser) columnDefinition() schema.Field {

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Merge is MERGE INTO, which applies the rows of a source to a table:
+// Merge is MERGE INTO, which applies a source's rows to a table:
 //
 //	MERGE INTO customers c USING news n ON c.id = n.id
 //	WHEN MATCHED AND n.gone THEN DELETE

@@ -21,7 +21,7 @@ type parser struct {
 	ofTable    map[*expr.Expr]bool // columns that have a qualifier
 }
 
-// qualifier is the name of a table before the dot of a column.
+// qualifier is the table name in a qualified column reference, such as orders.id.
 type qualifier struct{ schema, table string }
 
 func newParser(text string) (*parser, error) {

@@ -110,7 +110,7 @@ func notAList(text string) error {
 		WithHint("give each clause its own flag, or write the whole statement: tarn query 'SELECT … FROM …'")
 }
 
-// MaxBytes bounds the text of one query.
+// MaxBytes bounds one query's text.
 const MaxBytes = 1 << 20
 
 // upper converts a keyword to upper case.

@@ -17,7 +17,7 @@ type Rows struct {
 	schema  *arrow.Schema
 }
 
-// begin finds the schema of the result.
+// begin finds the result's schema.
 func (r *Rows) begin() error {
 	r.options = duckdb.ResultGetArrowOptions(&r.result)
 	var types []duckdb.LogicalType

@@ -68,7 +68,7 @@ func (s *scan) Close() error {
 	return nil
 }
 
-// reader hands the rows of a scan to one thread of DuckDB, a vector at a time.
+// reader hands a scan's rows to one thread of DuckDB, a vector at a time.
 type reader struct {
 	scan  *scan
 	batch arrow.RecordBatch // nil: take the next one

@@ -36,7 +36,7 @@ func parseHandle(b []byte) (h handle, err error) {
 // statement returns the SQL text, with the bound parameter values substituted.
 func (h handle) statement() string { return cmp.Or(h.Bound, h.Text) }
 
-// CreatePreparedStatement returns a handle with the text of the statement. The columns of a statement with
+// CreatePreparedStatement returns a handle with the statement's text. The columns of a statement with
 // parameters are unknown until it has values.
 func (s *service) CreatePreparedStatement(ctx context.Context, req flightsql.ActionCreatePreparedStatementRequest) (r flightsql.ActionCreatePreparedStatementResult, err error) {
 	ctx = within(ctx, req.GetTransactionId())
@@ -131,7 +131,7 @@ func (s *service) DoPutPreparedStatementUpdate(ctx context.Context, u flightsql.
 	return total, err
 }
 
-// eachRow calls f with the values of each row.
+// eachRow calls f with each row's values.
 func eachRow(rows flight.MessageReader, f func([]any) error) error {
 	for rows.Next() {
 		batch := rows.RecordBatch()

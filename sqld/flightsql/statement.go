@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// GetFlightInfoStatement returns a ticket for the result of a statement.
+// GetFlightInfoStatement returns a ticket for a statement's result.
 func (s *service) GetFlightInfoStatement(ctx context.Context, q flightsql.StatementQuery, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
 	return s.start(ctx, q.GetQuery(), q.GetTransactionId(), d)
 }
@@ -61,7 +61,7 @@ func (s *service) start(ctx context.Context, text string, transaction []byte, d 
 	return s.info(found, d, bytes), nil
 }
 
-// GetSchemaStatement returns the columns of a statement without running it.
+// GetSchemaStatement returns a statement's columns without running it.
 func (s *service) GetSchemaStatement(ctx context.Context, q flightsql.StatementQuery, _ *flight.FlightDescriptor) (*flight.SchemaResult, error) {
 	found, err := s.schemaOf(within(ctx, q.GetTransactionId()), q.GetQuery())
 	if err != nil {
@@ -105,7 +105,7 @@ func (s *service) info(found *arrow.Schema, d *flight.FlightDescriptor, ticket [
 	}
 }
 
-// run streams the rows of a statement to a channel, which is closed at the end or after an error.
+// run streams a statement's rows to a channel, which is closed at the end or after an error.
 func (s *service) run(ctx context.Context, text string) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	node, release, err := s.node(ctx)
 	if err != nil {

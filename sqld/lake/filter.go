@@ -65,7 +65,7 @@ func (f *finder) conditions(scan *planNode, names []string, all []planExpr) (kno
 	return known
 }
 
-// condition translates expressions over the output of one scan.
+// condition translates expressions over one scan's output.
 type condition struct{ columns []string }
 
 // all returns the conjunction of those parts that can be translated, or nil.

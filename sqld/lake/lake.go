@@ -38,7 +38,7 @@ func New(db *duck.DB, node *client.Client) *Engine { return &Engine{db: db, node
 // With returns an engine with an extension. The extension then supplies catalog metadata such as information_schema.
 func (e *Engine) With(x Extension) *Engine { return &Engine{e.db, e.node, x} }
 
-// Answer is the result of a statement.
+// Answer is a statement's result.
 type Answer struct {
 	conn      *duck.Conn
 	statement *duck.Statement

@@ -179,7 +179,7 @@ func takesNanoseconds(e map[string]any) bool {
 	})
 }
 
-// resultOf returns the type of an expression as a text.
+// resultOf returns an expression's type as a text.
 func resultOf(e map[string]any) string { return fmt.Sprint(e["return_type"]) }
 
 // operands returns the expressions that belong directly to a node of a plan.

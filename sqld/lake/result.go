@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// schemaOf returns the schema of a result.
+// schemaOf returns a result's schema.
 func schemaOf(columns []duck.Column) *arrow.Schema {
 	fields := make([]arrow.Field, len(columns))
 	for i, c := range columns {

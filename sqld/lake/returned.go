@@ -57,7 +57,7 @@ func addReturned(conn *duck.Conn, stream []byte, nanos nanoseconds) error {
 	return err
 }
 
-// withTypes returns rows with the types of a schema.
+// withTypes returns rows with a schema's types.
 func withTypes(batch arrow.RecordBatch, to *arrow.Schema) (arrow.RecordBatch, error) {
 	values := make([]arrow.Array, batch.NumCols())
 	for i, column := range batch.Columns() {

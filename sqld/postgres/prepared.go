@@ -199,7 +199,7 @@ func (s *session) describe(m *pgproto3.Describe) error {
 	return s.run(p, func() error { return p.describe(s.conn) })
 }
 
-// describePrepared sends the types of the parameters and of the columns.
+// describePrepared sends a prepared statement's parameter types and result columns.
 func (s *session) describePrepared(name string) error {
 	p, err := s.prepared(name)
 	if err != nil {

@@ -35,7 +35,7 @@ func (s *session) begin(mode string) error {
 	return s.setAccess(mode)
 }
 
-// setAccess changes the mode of the transaction, if there is one. "" changes nothing.
+// setAccess changes the transaction's mode, if there is one. "" changes nothing.
 func (s *session) setAccess(mode string) error {
 	if s.tx.status == idle || mode == "" {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
-// source yields the rows of a statement.
+// source yields a statement's rows.
 type source interface {
 	Schema() *arrow.Schema
 	Next() (arrow.RecordBatch, error) // io.EOF after the last one; the caller must release it
@@ -181,7 +181,7 @@ func framed(dst []byte, kind byte, content func([]byte) []byte) ([]byte, error) 
 	return dst, nil
 }
 
-// formatOf returns the format of a column. A client sends none, one for all, or one for each column.
+// formatOf returns a column's format. A client sends none, one for all, or one for each column.
 func formatOf(formats []int16, i int) int16 {
 	switch {
 	case len(formats) == 0:

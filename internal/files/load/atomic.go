@@ -31,7 +31,7 @@ func (l *Loader) allBatches(ctx context.Context, noncanonical *[]string) iter.Se
 	}
 }
 
-// batchesOf yields the rows of one file. It returns false after an error, or if yield returned false.
+// batchesOf yields one file's rows. It returns false after an error, or if yield returned false.
 func (l *Loader) batchesOf(ctx context.Context, path string, noncanonical *[]string, yield func(arrow.RecordBatch, error) bool) bool {
 	src, err := l.open(ctx, path)
 	if err != nil {

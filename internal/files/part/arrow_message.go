@@ -4,7 +4,7 @@ import "encoding/binary"
 
 // The metadata of an Arrow file are FlatBuffers. The two kinds here always have the same fields, so they are laid out by hand,
 // and their size does not depend on their values. A table begins with the distance back to its vtable, which holds the vtable
-// size, the table size and the offset of each field. Sources: Message.fbs and File.fbs of Apache Arrow; FlatBuffers,
+// size, the table size and each field's offset. Sources: Message.fbs and File.fbs of Apache Arrow; FlatBuffers,
 // "Internals".
 
 const (
@@ -82,7 +82,7 @@ func (a *arrowFiles) footer(batches []piece) []byte {
 	return append(append32(b, len(b)), arrowMagic...)
 }
 
-// headerOf returns the offset of the header of a Message, its third field.
+// headerOf returns the offset of an Arrow IPC Message's header, its third field.
 func headerOf(message []byte) int {
 	table := int(le.Uint32(message))
 	vtable := table - int(int32(le.Uint32(message[table:])))

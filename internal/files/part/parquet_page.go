@@ -26,7 +26,7 @@ type chunk struct {
 	wire.LeafSize
 }
 
-// sizes returns the bytes of the dictionary page and of the data page, with their headers.
+// sizes returns the dictionary page size and the data page size, including their headers.
 func (c *chunk) sizes() (dictionary, data int) {
 	if c.Distinct > 0 {
 		n := 4*c.Distinct + c.DistinctBytes

@@ -47,7 +47,7 @@ type leaf struct {
 	maxDef, maxRep int
 }
 
-// parquetSchema is the schema of a file: its elements in preorder, without the root, and the leaves of each column.
+// parquetSchema is the schema of a file: its elements in preorder, without the root, and each column's leaves.
 type parquetSchema struct {
 	elements []element
 	leaves   [][]leaf

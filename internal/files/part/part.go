@@ -11,7 +11,7 @@
 // Files are uncompressed, so the size of each piece follows from the segment's layout: stored statistics about value sizes.
 // Parquet and Arrow files are padded to an upper bound that is computed from the catalog.
 //
-// A file depends on nothing but the segment, its deleted rows and the columns of the table, so it has the same bytes on every
+// A file depends on nothing but the segment, its deleted rows and the table's columns, so it has the same bytes on every
 // node. See [Namer] for what keeps that true from release to release, and docs/decisions/0152-files-without-rendering.md for
 // the reasons.
 package part

@@ -67,7 +67,7 @@ func (l *Lines) choose(c *lineColumn, a arrow.Array) {
 	}
 }
 
-// textOf returns the function that renders the values of an array, quoted where needed.
+// textOf returns the function that renders an array's values, quoted where needed.
 func (l *Lines) textOf(a arrow.Array) schema.AppendText {
 	if l.json {
 		return schema.JSONOf(a)

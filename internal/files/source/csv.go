@@ -144,7 +144,7 @@ func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.
 	return out, nil
 }
 
-// overrides parses Options.Types. names are the columns of the file.
+// overrides parses Options.Types. names are the file's columns.
 func overrides(file string, types map[string]string, names []string) (map[string]arrow.DataType, error) {
 	out := map[string]arrow.DataType{}
 	for name, text := range types {

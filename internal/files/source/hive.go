@@ -165,8 +165,7 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 	return s, nil
 }
 
-// mountPart matches the names of the files of a mount, such as
-// part-00000003-00000001-5f0c2a9e71d4.parquet.
+// mountPart matches a Tarn mount's file names, such as part-00000003-00000001-5f0c2a9e71d4.parquet.
 var mountPart = regexp.MustCompile(`^part-[0-9a-f]{8}-[0-9a-f]{8}-`)
 
 // ofMount reports whether a partition key in a path was derived by a Tarn mount. Mounted files contain all columns, but their

@@ -35,7 +35,7 @@ const (
 
 var mem = memory.NewGoAllocator()
 
-// Options are the settings of a source. The zero value infers everything, and stops at the first bad row.
+// Options are a source's settings. The zero value infers everything, and stops at the first bad row.
 type Options struct {
 	// Format is csv, tsv, ndjson, json, parquet, avro or arrow. If it is empty, the extension of the file
 	// decides, and then its first bytes. These also show if a file is compressed with gzip, zstd or bzip2, or
@@ -209,12 +209,12 @@ func (s *Source) found(column, what, why string) {
 	s.findings = append(s.findings, Finding{column, what, why})
 }
 
-// Schema returns the schema of the batches: Options.Want, or that of the file with ids from 1. The caller
-// must not change it.
+// Schema returns the output schema: Options.Want, or else the file's schema with field ids from 1. The caller must not change
+// it.
 func (s *Source) Schema() *schema.Schema { return s.schema }
 
-// SampledType returns the type of a column of the schema, according to the sample. Parts without any value
-// have the type arrow.Null: {"a":null,"b":1} is a struct<a: null, b: int64>.
+// SampledType returns a column's type as seen in the sample. Nested fields without any value have the type arrow.Null:
+// {"a":null,"b":1} is a struct<a: null, b: int64>.
 func (s *Source) SampledType(column schema.Field) arrow.DataType {
 	if t := s.sampled[column.Name]; t != nil {
 		return t

@@ -1,4 +1,4 @@
-// Package chart draws the rows of a result as text, for a terminal:
+// Package chart draws a result's rows as text, for a terminal:
 //
 //	text, err := chart.Draw(result.Schema(), result.Batches(), chart.Options{Width: 80, Color: true})
 //

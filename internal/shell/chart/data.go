@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/internal/files/sink"
 )
 
-// data is the content of a chart.
+// data is a chart's content.
 type data struct {
 	axis   string // name of the column
 	isTime bool
@@ -46,7 +46,7 @@ func (s series) largest() (most float64) {
 	return most
 }
 
-// roles says how a chart uses the columns of a result.
+// roles says how a chart uses a result's columns.
 type roles struct {
 	axis     int
 	isTime   bool
@@ -54,7 +54,7 @@ type roles struct {
 	split    []int // string columns whose values each form a series
 }
 
-// assign chooses the role of each column.
+// assign chooses each column's role.
 func assign(s *arrow.Schema) (roles, error) {
 	r := roles{axis: -1}
 	for i, f := range s.Fields() {
@@ -144,7 +144,7 @@ func zoneOf(t arrow.DataType) *time.Location {
 	return time.UTC
 }
 
-// add adds the points of one row.
+// add adds one row's points.
 func (r *reader) add(batch arrow.RecordBatch, row int) {
 	var x int64
 	if r.isTime {

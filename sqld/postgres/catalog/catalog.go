@@ -47,7 +47,7 @@ func (c *Catalog) Query(ctx context.Context, st syntax.Statement) (*lake.Answer,
 	return c.engine.Query(ctx, c.translate(st))
 }
 
-// Schema returns the columns of a statement.
+// Schema returns a statement's columns.
 func (c *Catalog) Schema(ctx context.Context, st syntax.Statement) (*arrow.Schema, error) {
 	return c.engine.Schema(ctx, c.translate(st))
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// A sniffer finds the dialect of a file by trial: it splits the sample with each candidate and picks the one that yields the
+// A sniffer finds a file's dialect by trial: it splits the sample with each candidate and picks the one that yields the
 // best table. For
 //
 //	Report of May
