@@ -19,10 +19,10 @@ import (
 // defaultCheckpointEvery is the default of Config.CheckpointEvery.
 const defaultCheckpointEvery = 5 * time.Minute
 
-// checkpointDisks is the number of disks of a node that get a checkpoint.
+// checkpointDisks is how many of a node's disks get a catalog checkpoint.
 const checkpointDisks = 3
 
-// checkpointJob writes the catalog to the disks of this node if it has changed.
+// checkpointJob writes a catalog checkpoint to this node's disks if the catalog has changed.
 func (n *Node) checkpointJob() job.Job {
 	every := n.cfg.CheckpointEvery
 	written := uint64(0)

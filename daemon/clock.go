@@ -8,10 +8,10 @@ import (
 	"github.com/tarnlake/tarn/internal/job"
 )
 
-// clockInterval is the time between two checks of the clock.
+// clockInterval is the interval between clock checks.
 const clockInterval = time.Second
 
-// clockJob logs when the clock of the node becomes wrong, and when it is right again.
+// clockJob logs when the node's clock becomes wrong, and when it is right again.
 func (n *Node) clockJob() job.Job {
 	wrong := false
 	return job.Job{Name: "clock-check", Delay: clockInterval, Every: clockInterval, Run: func(context.Context) error {
@@ -27,7 +27,7 @@ func (n *Node) clockJob() job.Job {
 	}}
 }
 
-// clockReport describes the problem of the node's clock, or returns "".
+// clockReport describes what is wrong with the node's clock, or returns "".
 func (n *Node) clockReport() string {
 	if err := n.clock.Wrong(); err != nil {
 		return err.Error()
@@ -35,7 +35,7 @@ func (n *Node) clockReport() string {
 	return ""
 }
 
-// watchClock adds the metric of the clock.
+// watchClock registers the clock offset metric.
 func (m *metrics) watchClock(n *Node) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "tarn_clock_ahead_seconds", Help: "Offset of this node's clock from the other nodes, or size of its last jump; positive: ahead.",

@@ -51,38 +51,38 @@ import (
 
 // Config has the options of a node. Only Dir and Listen are required.
 type Config struct {
-	Dir             string                // directory of the node; created by the first start
+	Dir             string                // node directory; created by the first start
 	Disks           []nodedir.DiskConfig  // disks to add if they are new; default: one disk in Dir
-	Name            string                // unique name of the node; default: host name
-	Listen          string                // host:port of Flight; port 0: any free port
-	HTTP            string                // host:port of health and metrics; empty: none
+	Name            string                // unique node name; default: host name
+	Listen          string                // host:port for Flight; port 0: any free port
+	HTTP            string                // host:port for health and metrics; empty: none
 	HTTPHosts       []string              // further host names that HTTP requests may have
-	Profiles        bool                  // serves profiles of the process by HTTP, to this machine
+	Profiles        bool                  // serves pprof profiles over HTTP, to this machine only
 	Join            Join                  // the cluster that a new node joins; zero: a new cluster
 	Gossip          string                // host:port of gossip, for a node of a cluster; default: DefaultGossip on the host of Listen
 	Advertise       string                // host:port of Listen for other nodes; default: Listen, or an address of the machine
 	Zone            string                // failure domain above the node, such as a rack; empty: none
-	MemoryLimit     int64                 // memory limit of the process in bytes; default DefaultMemoryLimit
+	MemoryLimit     int64                 // process memory limit in bytes; default DefaultMemoryLimit
 	TrashFor        time.Duration         // how long deleted files can be restored; default 24 hours
 	SendTimeout     time.Duration         // time limit for a client to receive a batch; default 5 minutes
 	RepairRate      int64                 // limit for repair in bytes per second; default: RepairRates for moves, none for rebuilds
-	CheckpointEvery time.Duration         // interval between checkpoints of the catalog; default 5 minutes
+	CheckpointEvery time.Duration         // interval between catalog checkpoints; default 5 minutes
 	NoMerge         bool                  // merges nothing; for tests and comparisons
 	MergeTarget     int64                 // stored bytes of a merged segment; default merge.DefaultTarget
-	StallAfter      time.Duration         // time limit of a disk operation, after which the disk is stalled; default 10 seconds
+	StallAfter      time.Duration         // timeout after which a disk operation counts as stalled; default 10 seconds
 	Watermarks      tiering.Watermarks    // disk usage thresholds that restrict writes, in percent; zero: none
-	LogReserve      int64                 // free bytes that a voter needs on the disk of the catalog to accept rows; 0: no check
+	LogReserve      int64                 // free bytes that a voter needs on the catalog's disk to accept rows; 0: no check
 	SQLD            string                // path of tarn-sqld, which need not exist; empty: only the engine's SQL subset
 	SQLDMemory      int64                 // memory limit of tarn-sqld in bytes; default DefaultSQLDMemory
 	SQLDSpill       int64                 // limit for its temporary files in Dir, in bytes; default DefaultSQLDSpill
 	ReadCache       int64                 // size of the cache in Dir for slow tiers, in bytes; 0: none
-	Clock           clock.Config          // default: clock of the machine
-	Version         string                // of this build, for status
+	Clock           clock.Config          // default: the machine's clock
+	Version         string                // build version, for status
 	Logger          *slog.Logger          // default: slog.Default()
 	protocols       catalog.ProtocolRange // default: those of this build; tests simulate other builds
 	Fatal           func(error)           // called after an error that must end the process; default: log and exit with status 1
 
-	// fs returns the file system of a disk; default: that of the operating system. Benchmarks have slow disks.
+	// fs returns a disk's file system; default: the operating system's. Benchmarks substitute slow disks.
 	fs func(disk string) tiering.FS
 }
 
@@ -173,7 +173,7 @@ const (
 	DefaultSQLDSpill  = 10 << 30
 )
 
-// DefaultGossip is the port of gossip.
+// DefaultGossip is the default gossip port.
 const DefaultGossip = "7462"
 
 // Node is a running node. It is safe for concurrent use.
@@ -191,7 +191,7 @@ type Node struct {
 	started time.Time
 
 	scanMemory *scan.Pool    // limit for all queries together
-	parts      *format.Cache // of segments
+	parts      *format.Cache // segment read cache
 	meters     api.Meters
 	api        *api.Server
 
@@ -217,7 +217,7 @@ type Node struct {
 	once sync.Once
 }
 
-// linkParts sets the references from the parts of a node to the node.
+// linkParts gives the node's components their back references to the node.
 func (n *Node) linkParts() {
 	n.disks.n = n
 	n.monitor.n = n
@@ -473,13 +473,13 @@ func (n *Node) serveHTTP() error {
 	return nil
 }
 
-// Addr returns the host:port of Flight.
+// Addr returns the Flight server's host:port.
 func (n *Node) Addr() string { return n.listener.Addr().String() }
 
-// HTTPAddr returns the host:port of health and metrics, or "".
+// HTTPAddr returns the host:port that serves health and metrics, or "".
 func (n *Node) HTTPAddr() string { return n.httpAddr }
 
-// Fresh reports whether this was the first start of the node.
+// Fresh reports whether this was the node's first start.
 func (n *Node) Fresh() bool { return n.id.Fresh }
 
 // Wait blocks until the node has stopped, and returns the reason; nil after Close.

@@ -120,7 +120,7 @@ func (ds *disks) reportGone(disk string) error {
 	return ds.n.engine.Must(ctx, catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: catalog.DiskDown, Reason: "another disk is at its path"}})
 }
 
-// goneTime is the time limit of reportGone.
+// goneTime is the time limit for marking a swapped-out disk as down in the catalog.
 const goneTime = 10 * time.Second
 
 // forgetRemoved forgets disks that were removed from the cluster, because the next start
@@ -159,7 +159,7 @@ func (ds *disks) forgetRemoved(view *catalog.State, seen map[string]bool) {
 	ds.n.cfg.Logger.Info("removed disks were deleted from node.json", "left", len(stay))
 }
 
-// diskAttached returns the facts of a mounted disk by its path.
+// diskAttached returns the id, tier and size of the disk mounted at a path.
 func (ds *disks) diskAttached(path string) (facts catalog.DiskFacts, err error) {
 	for _, m := range ds.n.engine.Shards.LocalDisks() {
 		if m.Dir() == path && m.Check() == nil {
@@ -171,8 +171,8 @@ func (ds *disks) diskAttached(path string) (facts catalog.DiskFacts, err error) 
 		WithHint("to replace it with the new disk: tarn disk replace %s %s", ds.n.id.Disks[i].ID, path)
 }
 
-// facts returns id, tier and size of a disk of this node. A disk that the cluster knows already
-// keeps its tier, whatever the node was started with.
+// facts returns a local disk's id, tier and size. A disk that the cluster already knows keeps its tier, whatever the node was
+// started with.
 func (ds *disks) facts(m *tiering.Disk) (catalog.DiskFacts, error) {
 	facts, err := ds.n.id.DiskFacts(m)
 	if err != nil {
@@ -202,16 +202,16 @@ func (ds *disks) registration() (*catalog.RegisterNode, error) {
 	return reg, nil
 }
 
-// disks watches the disks of a node, attaches new ones, and caches the fill level and
-// latency of disks on other nodes. It is safe for concurrent use.
+// disks watches a node's disks, attaches new disks, and caches the fill level and latency of remote disks. It is safe for
+// concurrent use.
 type disks struct {
 	n *Node
 
-	fills        atomic.Pointer[map[string]tiering.Fill]  // of disks of other nodes
-	slow         atomic.Pointer[map[string]bool]          // disks of other nodes
-	syncTimes    sync.Map                                 // time.Duration of an fsync, by disk; 0: not known
-	latencies    diskcheck.Latencies                      // of disks of this node
-	logLatencies atomic.Pointer[map[string]time.Duration] // of a write to the Raft log, by node
+	fills        atomic.Pointer[map[string]tiering.Fill]  // fill levels of remote disks
+	slow         atomic.Pointer[map[string]bool]          // slow remote disks
+	syncTimes    sync.Map                                 // fsync latency (time.Duration) by disk; 0: unknown
+	latencies    diskcheck.Latencies                      // tracks which local disks are slow
+	logLatencies atomic.Pointer[map[string]time.Duration] // Raft log write latency by node
 	slowLog      atomic.Pointer[error]                    // why this node should not lead
 	listMu       sync.Mutex                               // held while the list of disks changes
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// evaluateLatencies compares the fsync latency of the disks and the log of this node with
-// the reports of all nodes.
+// evaluateLatencies compares this node's disk and Raft log latencies with the reports of all nodes.
 func (ds *disks) evaluateLatencies(view *catalog.State, reports map[string]health.Report) {
 	for _, m := range ds.n.engine.Shards.LocalDisks() {
 		took, _ := ds.syncTimes.Load(m.ID())
@@ -61,8 +60,7 @@ func (ds *disks) logsFaster(node string) bool {
 	return known && diskcheck.SlowTimes*other <= (*latencies)[ds.n.id.Node]
 }
 
-// measureSync measures the duration of an fsync on a disk. The first result is logged
-// together with the type of the cache.
+// measureSync measures a disk's fsync latency. The first result is logged together with the write cache type.
 func (ds *disks) measureSync(m *tiering.Disk) {
 	known, again := ds.syncTimes.LoadOrStore(m.ID(), time.Duration(0))
 	took, err := m.SyncTime()

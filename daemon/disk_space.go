@@ -15,8 +15,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// DefaultLogReserve is the free space that a voter needs on the disk of the catalog to
-// accept rows, because its Raft log must never fill the disk.
+// DefaultLogReserve is the free space that a voter needs on the catalog's disk to accept rows, because its Raft log must never
+// fill the disk.
 const DefaultLogReserve = 2 << 30
 
 // ParseWatermarks reads four ascending percentages, such as "85,90,93,95", or "none".
@@ -42,8 +42,7 @@ func ParseWatermarks(text string) (w tiering.Watermarks, logReserve int64, err e
 	return w, DefaultLogReserve, nil
 }
 
-// checkLogSpace rejects rows if the disk of the catalog is nearly full. Reads and deletes
-// still work.
+// checkLogSpace rejects rows if the catalog's disk is nearly full. Reads and deletes still work.
 func (ds *disks) checkLogSpace() error {
 	if ds.n.network == nil || ds.n.cfg.LogReserve <= 0 || !ds.votesHere() {
 		return nil
@@ -65,8 +64,7 @@ func (ds *disks) votesHere() bool {
 	return false
 }
 
-// The interval between two checks of the disks grows with the number of nodes, because each
-// check queries all of them.
+// The disk check interval grows with the number of nodes, because each check queries all nodes.
 const (
 	checkInterval        = 10 * time.Second
 	checkIntervalPerNode = 100 * time.Millisecond
@@ -120,13 +118,13 @@ func (ds *disks) pollOthers(ctx context.Context) {
 	ds.n.engine.Places.Reads.SetOthers(reads)
 }
 
-// slowElsewhere reports whether a disk of another node was slow in the last poll.
+// slowElsewhere reports whether a remote disk was slow in the last poll.
 func (ds *disks) slowElsewhere(disk string) bool {
 	slow := ds.slow.Load()
 	return slow != nil && (*slow)[disk]
 }
 
-// fillElsewhere returns the fill level of a disk of another node in the last poll.
+// fillElsewhere returns a remote disk's fill level as of the last poll.
 func (ds *disks) fillElsewhere(disk string) tiering.Fill {
 	if fills := ds.fills.Load(); fills != nil {
 		return (*fills)[disk]
@@ -139,9 +137,8 @@ func (ds *disks) fillElsewhere(disk string) tiering.Fill {
 //   - after another failure, or after a stall of a minute, it is down and read last;
 //   - after a stall has ended for a while, it is up again.
 //
-// A decision of an operator has priority: a draining disk continues to drain when it
-// works, and its shards are rebuilt from others when it is down. A disk that the cluster
-// has evicted by itself is used again when it works.
+// An operator's decision has priority: a draining disk continues to drain when it works, and its shards are rebuilt from other
+// shards when it is down. A disk that the cluster has evicted by itself is used again when it works.
 func (ds *disks) reportState(ctx context.Context, m *tiering.Disk) {
 	d, ok := ds.n.engine.Catalog.View().Topology.Disk(m.ID())
 	if !ok || d.Node != ds.n.id.Node { // it was moved to another node
@@ -170,8 +167,7 @@ func (ds *disks) reportState(ctx context.Context, m *tiering.Disk) {
 	}
 }
 
-// mustReport reports whether the observed state of a disk changes its state in the
-// catalog.
+// mustReport reports whether a disk's observed state requires a catalog update.
 func mustReport(d *catalog.Disk, state catalog.DiskState) bool {
 	switch d.State {
 	case catalog.DiskUp, catalog.DiskSuspect:

@@ -82,7 +82,7 @@ func (mo *monitor) silentNodes(view *catalog.State) (all []string) {
 	return all
 }
 
-// nodeStates returns the Raft role, gossip state and reason for a delayed failure verdict of each node.
+// nodeStates returns each node's Raft role and gossip state, and why the leader postpones marking it as down or lost.
 func (mo *monitor) nodeStates() (votes, gossip, held map[string]string) {
 	return mo.votes(), mo.gossipStates(), mo.heldNodes()
 }

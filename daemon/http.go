@@ -97,7 +97,7 @@ func localOnly(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// watchMerges adds the metrics of merges.
+// watchMerges registers the merge metrics.
 func (m *metrics) watchMerges(n *Node) {
 	for kind, is := range map[string]func(level int) bool{
 		"fresh":  func(level int) bool { return level == 0 },
@@ -123,7 +123,7 @@ func (m *metrics) watchMerges(n *Node) {
 	}, func() float64 { return float64(n.engine.BacklogOfAll()) }))
 }
 
-// segmentsOf counts segments by their level.
+// segmentsOf counts the live segments whose merge level satisfies is.
 func segmentsOf(view *catalog.State, is func(level int) bool) int {
 	count := 0
 	for _, t := range view.Tables() {

@@ -100,7 +100,7 @@ func (n *Node) retentionJob() job.Job {
 	}}
 }
 
-// readCountsJob loads the read counts of partitions from their file, and saves them periodically and when the node stops.
+// readCountsJob loads the partition read counts from their file, and saves them periodically and when the node stops.
 func (n *Node) readCountsJob() job.Job {
 	reads := &n.engine.Places.Reads
 	file := filepath.Join(n.cfg.Dir, "reads.json")

@@ -118,7 +118,7 @@ func joinKey(dir string) (*ecdsa.PrivateKey, error) {
 
 	block, _ := pem.Decode(b)
 	if block == nil {
-		return nil, fault.Errorf(fault.Corrupt, "%s holds no key", at)
+		return nil, fault.Errorf(fault.Corrupt, "%s contains no private key", at)
 	}
 
 	key, err := x509.ParseECPrivateKey(block.Bytes)

@@ -77,7 +77,7 @@ func (m *healthMetrics) Describe(out chan<- *prometheus.Desc) {
 	}
 }
 
-// emit sends the metrics of one scrape.
+// emit is the channel that receives the metrics of one Prometheus scrape.
 type emit chan<- prometheus.Metric
 
 func (to emit) gauge(d *prometheus.Desc, v float64, labels ...string) {

@@ -40,7 +40,7 @@ type network struct {
 	ready   func() bool                     // reports whether the start is complete
 	catalog atomic.Pointer[replica.Catalog] // nil until it is open
 
-	own           *auth.Roots // of node.pem
+	own           *auth.Roots // authorities from node.pem
 	renewer       *auth.Renewer
 	side          auth.Side
 	refusals      *auth.Refusals
@@ -130,14 +130,13 @@ func (w *network) hello() (replica.Hello, error) {
 	return c.Hello(), nil
 }
 
-// knownHello is hello for callers that run only while the catalog is open.
+// knownHello returns this node's handshake message, for callers that run only while the catalog is open.
 func (w *network) knownHello() replica.Hello {
 	hello, _ := w.hello()
 	return hello
 }
 
-// view returns the newest applied state of the catalog, or an empty one before it is
-// open.
+// view returns the newest applied catalog state, or an empty state before the catalog is open.
 func (w *network) view() *catalog.State {
 	if c := w.catalog.Load(); c != nil {
 		return c.View()
@@ -163,7 +162,7 @@ func (w *network) roots() *auth.Roots {
 	return w.own
 }
 
-// isOutdated reports whether the cluster has a new authority for nodes.
+// isOutdated reports whether a node certificate must be renewed, because the cluster has a new certificate authority.
 func (w *network) isOutdated(leaf *x509.Certificate) bool {
 	return w.ready() && w.view().Trust().NodeIsOutdated(leaf)
 }
@@ -238,7 +237,7 @@ func (w *network) watchLockout(ctx context.Context, cancel context.CancelCauseFu
 	}
 }
 
-// locateServer is locate for Raft, which uses the UUID of a node as its address.
+// locateServer resolves a Raft server address, which is a node UUID, to host:port.
 func (w *network) locateServer(server raft.ServerAddress) (addr, node string, err error) {
 	addr, err = w.locate(string(server))
 	return addr, string(server), err
@@ -338,7 +337,7 @@ func (w *network) readCertificate() (*tls.Certificate, error) {
 
 	cert, roots, err := credential.ParsePEM(b)
 	if err == nil && roots == nil {
-		err = errors.New("the file has no CA certificate")
+		err = errors.New("the node's certificate file has no CA certificate")
 	}
 
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// probeTime limits the checks of a probe, because a disk may hang.
+// probeTime is the time limit for a health probe's checks, because a disk may hang.
 const probeTime = 2 * time.Second
 
 // healthz answers 200 if at least one disk works. Otherwise a restart may help.
@@ -30,7 +30,7 @@ func (mo *monitor) readyz(w http.ResponseWriter, r *http.Request) {
 	writeProbe(w, "ready", mo.unready(ctx))
 }
 
-// writeProbe writes good, or status 503 with a line for each problem.
+// writeProbe answers a health probe with the text good, or with status 503 and a line for each problem.
 func writeProbe(w http.ResponseWriter, good string, why []string) {
 	if len(why) == 0 {
 		fmt.Fprintln(w, good)
@@ -61,7 +61,7 @@ func checkDisk(ctx context.Context, m *tiering.Disk) error {
 	case err := <-answered:
 		return err
 	case <-ctx.Done():
-		return errors.New("it does not respond")
+		return errors.New("the disk does not respond")
 	}
 }
 
@@ -104,7 +104,7 @@ func (mo *monitor) logWait(ctx context.Context) {
 	}
 }
 
-// localProblems is unready without the checks that need other nodes.
+// localProblems returns the reasons why the node is not ready that it can find without other nodes.
 func (mo *monitor) localProblems() (why []string) {
 	if !mo.n.serving.Load() {
 		why = append(why, "serving: "+api.ErrStarting.Message)

@@ -52,7 +52,7 @@ func (mo *monitor) report() health.Report {
 	return r
 }
 
-// maxReportedReads keeps reports short.
+// maxReportedReads limits the partition read counts in a health report.
 const maxReportedReads = 1000
 
 // givenTier returns the tier that the node was started with for the disk at a path, or "".
@@ -79,7 +79,7 @@ func scrubInfo(s *repair.Scrub) wire.Scrub {
 // encodeReport returns this node's health report in JSON, for a peer.
 func (mo *monitor) encodeReport(context.Context) ([]byte, error) { return json.Marshal(mo.report()) }
 
-// reportTime is the time limit for the reports of other nodes.
+// reportTime is the time limit for collecting other nodes' health reports.
 const reportTime = 2 * time.Second
 
 // reports returns the reports of all nodes that are up and answer in time. They are

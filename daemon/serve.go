@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// newAPI returns the API over the open engine.
+// newAPI returns the API server for the open engine.
 func (n *Node) newAPI() *api.Server {
 	cfg := api.Config{
 		Node: n.id.Node, Cluster: n.id.Cluster, Version: n.cfg.Version, Started: n.started,

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// AccessPrefix is the beginning of every access token.
+// AccessPrefix starts every access token.
 const AccessPrefix = "tarn_token_"
 
 var accessKind = tokenKind{name: "an access token", prefix: AccessPrefix, size: 1 + idSize + secretSize + checksumSize}
@@ -29,7 +29,7 @@ type AccessToken struct {
 // expires.
 func NewAccessToken(now time.Time, random io.Reader, name string, role Role, life time.Duration) (text string, t AccessToken, err error) {
 	if life < 0 {
-		return "", t, fault.Errorf(fault.InvalidArgument, "a token cannot be valid for %v", life)
+		return "", t, fault.Errorf(fault.InvalidArgument, "invalid access token lifetime %v", life)
 	}
 	fields, err := randomBytes(random, idSize+secretSize)
 	if err != nil {
@@ -106,9 +106,9 @@ func (s State) Authenticate(now time.Time, text string) (Principal, error) {
 	return Principal{Name: t.Name, Role: t.Role, Via: ViaToken, ID: id}, nil
 }
 
-// Principal is the caller of an API.
+// Principal is the authenticated caller of an API.
 type Principal struct {
-	Name string // of the client or token; the UUID of a node
+	Name string // client name, token name or node UUID
 	Role Role
 	Via  string // ViaCertificate, ViaToken or ViaGateway
 	ID   string // the certificate's serial, or the token's id

@@ -6,9 +6,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// CheckAdminLeft returns fault.Conflict if the change from s to next removes the last valid
-// certificate or token with the role admin, because nobody could then issue or revoke anything.
-// Certificates of nodes do not count.
+// CheckAdminLeft returns fault.Conflict if the change from s to next removes the last valid certificate or token with the role
+// admin, because nobody could then issue or revoke anything. Node certificates do not count.
 func (s State) CheckAdminLeft(next State, now time.Time) error {
 	if !s.hasAdmin(now) || next.hasAdmin(now) {
 		return nil

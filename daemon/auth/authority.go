@@ -14,8 +14,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Validity of certificates. They start an hour before they are issued, because some clocks are
-// behind.
+// Certificate lifetimes. Certificates are backdated by an hour, because some clocks are behind.
 const (
 	NodeLife      = 90 * 24 * time.Hour
 	ClientLife    = 365 * 24 * time.Hour // the default
@@ -112,13 +111,13 @@ func (ca CA) sign(now time.Time, pub *ecdsa.PublicKey, id Identity, life time.Du
 	return [][]byte{cert, ca.Certificate}, nil
 }
 
-// commonName is for display only. X.509 limits it to 64 bytes.
+// commonName returns a certificate's common name, which is for display only. X.509 limits it to 64 bytes.
 func commonName(id Identity) string {
 	name := "Tarn " + string(id.Role) + " " + id.Name
 	return name[:min(len(name), 64)]
 }
 
-// usesOf allows only nodes to act as servers.
+// usesOf returns a role's extended key usages. Only nodes may act as TLS servers.
 func usesOf(r Role) []x509.ExtKeyUsage {
 	if r == Node {
 		return []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Certificate is the record of a client certificate, so that it can be listed and revoked.
-// Certificates of nodes have no record, because removing the node is enough.
+// Certificate is the record of a client certificate, so that it can be listed and revoked. Node certificates have no record,
+// because removing the node is enough.
 type Certificate struct {
 	Serial  string    `json:"serial"`
 	Name    string    `json:"name"`
@@ -32,7 +32,7 @@ func (s State) SignClient(now time.Time, csr []byte, name string, role Role, lif
 
 	life = cmp.Or(life, ClientLife)
 	if life < 0 || life > MaxClientLife {
-		return nil, c, fault.Errorf(fault.InvalidArgument, "a client certificate cannot be valid for %v", life).WithHint("up to %v", MaxClientLife)
+		return nil, c, fault.Errorf(fault.InvalidArgument, "invalid client certificate lifetime %v", life).WithHint("up to %v", MaxClientLife)
 	}
 
 	chain, err = s.sign(now, csr, Identity{Cluster: s.Cluster, Role: role, Name: name}, life)

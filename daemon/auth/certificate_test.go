@@ -212,7 +212,7 @@ func TestNoClientIsIssuedANodesRole(t *testing.T) {
 	_, _, err := newState(t).SignClient(noon, csr, uuid.NewString(), Node, 0)
 	wantError(t, err, fault.InvalidArgument, "the role node")
 	_, _, err = newState(t).SignClient(noon, csr, "etl", Reader, MaxClientLife+1)
-	wantError(t, err, fault.InvalidArgument, "cannot be valid")
+	wantError(t, err, fault.InvalidArgument, "invalid client certificate lifetime")
 	_, _, err = newState(t).SignClient(noon, csr, "../etl", Reader, 0)
 	wantError(t, err, fault.InvalidArgument, "not a valid client name")
 }

@@ -13,10 +13,10 @@ import (
 // already done. They reject other connections. Guard gets the identity of the peer from them.
 func Credentials() credentials.TransportCredentials { return handshakeDone{} }
 
-// handshakeDone are credentials without a handshake.
+// handshakeDone are gRPC transport credentials for connections whose TLS handshake is already complete.
 type handshakeDone struct{}
 
-// connInfo gives calls access to their connection.
+// connInfo is the gRPC AuthInfo through which a call reaches its connection.
 type connInfo struct {
 	credentials.CommonAuthInfo
 	conn *Conn
@@ -25,7 +25,7 @@ type connInfo struct {
 // AuthType implements credentials.AuthInfo.
 func (connInfo) AuthType() string { return "tls" }
 
-var errNotSplit = errors.New("the connection does not come from a Splitter")
+var errNotSplit = errors.New("the gRPC connection bypassed the node's TLS listener")
 
 func (handshakeDone) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, ok := raw.(*Conn)
@@ -37,7 +37,7 @@ func (handshakeDone) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 }
 
 func (handshakeDone) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("these credentials are only for servers")
+	return nil, nil, errors.New("server credentials cannot be used for a gRPC client")
 }
 
 func (handshakeDone) Info() credentials.ProtocolInfo {

@@ -30,7 +30,7 @@ type Guard struct {
 	// Delegates is set only for the guard of calls from tarn-sqld, which have neither a certificate nor a token.
 	Delegates *Delegates
 
-	// Own is set only for the guard of calls from the node's own process. It is the principal of these calls.
+	// Own is the principal for in-process calls. It is set only on the guard for these calls.
 	Own *Principal
 }
 
@@ -156,8 +156,8 @@ func (g *Guard) caller(ctx context.Context) (Principal, error) {
 	return g.known(p, err)
 }
 
-// known turns rejections into fault.Unavailable while this node is catching up, because the
-// caller's token or certificate may be new.
+// known passes an authentication result through, but turns rejections into fault.Unavailable while this node is catching up,
+// because the caller's token or certificate may be new.
 func (g *Guard) known(p Principal, err error) (Principal, error) {
 	if err != nil && g.Ready != nil && !g.Ready() {
 		err = fault.Errorf(fault.Unavailable, "the node is starting and does not know all tokens and certificates yet").WithHint("try again, or use another node")
@@ -167,7 +167,7 @@ func (g *Guard) known(p Principal, err error) (Principal, error) {
 
 func (g *Guard) bearer(header []string) (Principal, error) {
 	if len(header) > 1 {
-		return Principal{}, fault.Errorf(fault.Unauthenticated, "the call has %d authorization headers", len(header))
+		return Principal{}, fault.Errorf(fault.Unauthenticated, "the call has %d authorization headers; want one", len(header))
 	}
 	scheme, text, _ := strings.Cut(header[0], " ")
 	if !strings.EqualFold(scheme, "bearer") {
@@ -177,8 +177,8 @@ func (g *Guard) bearer(header []string) (Principal, error) {
 	return g.known(g.State().Authenticate(g.Now(), strings.TrimSpace(text)))
 }
 
-// guarded is a stream that checks its caller again with each message. So a writer that is revoked
-// cannot append more rows.
+// guarded is a gRPC stream that authenticates its caller again with each message, so that a revoked writer cannot append more
+// rows.
 type guarded struct {
 	grpc.ServerStream
 	ctx    context.Context
@@ -219,7 +219,7 @@ func (s *guarded) RecvMsg(m any) error {
 func (s *guarded) action(m any) (string, error) {
 	named, ok := m.(interface{ GetType() string })
 	if !ok {
-		return s.method, fault.Errorf(fault.Internal, "an action without a name")
+		return s.method, fault.Errorf(fault.Internal, "the Flight action has no name")
 	}
 	return named.GetType(), allow(s.who, wire.ActionNamed(named.GetType()).Role, named.GetType())
 }

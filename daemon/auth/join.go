@@ -20,7 +20,7 @@ type NodeFacts struct {
 	Addr      string `json:"addr,omitempty"`      // host:port of the node
 	Gossip    string `json:"gossip,omitempty"`    // host:port of gossip
 	Zone      string `json:"zone,omitempty"`      // failure domain
-	Version   string `json:"version,omitempty"`   // of its build
+	Version   string `json:"version,omitempty"`   // build version
 	Protocols string `json:"protocols,omitempty"` // text of a catalog.ProtocolRange
 }
 
@@ -32,7 +32,7 @@ func (f NodeFacts) check() error {
 	}
 	for _, text := range []string{f.Name, f.Addr, f.Gossip, f.Zone, f.Version, f.Protocols} {
 		if len(text) > maxFact {
-			return fault.Errorf(fault.InvalidArgument, "%s is too long: it has %d bytes; the limit is %d", credential.Quote(text), len(text), maxFact)
+			return fault.Errorf(fault.InvalidArgument, "join request field %s is too long: it has %d bytes; the limit is %d", credential.Quote(text), len(text), maxFact)
 		}
 	}
 	return nil
@@ -54,8 +54,8 @@ type JoinAnswer struct {
 	GossipKeys [][]byte `json:"gossip_keys"`
 }
 
-// Admission is the result of a valid request. First commit Use with State.WithUse, together with
-// the node's entry in the catalog; then send Answer.
+// Admission is the result of a valid join request. First commit Use with State.WithUse, together with the node's catalog entry;
+// then send Answer.
 type Admission struct {
 	Join   string // the token's id
 	Use    Use
@@ -63,7 +63,7 @@ type Admission struct {
 	Answer JoinAnswer
 }
 
-// Admit validates a request. The catalog checks that the UUID is not in use when it adds the node.
+// Admit validates a join request. The catalog checks that the UUID is not in use when it adds the node.
 func (s State) Admit(now time.Time, r JoinRequest) (Admission, error) {
 	t, err := ParseJoinToken(r.Token)
 	if err != nil {
@@ -167,7 +167,7 @@ func (j *Joiner) verify(now time.Time, chain []*x509.Certificate) error {
 	return roots.VerifyServer(now, chain, "")
 }
 
-// pinned returns the authority of the token from a chain.
+// pinned finds the certificate authority that the join token pins in a server's certificate chain.
 func (j *Joiner) pinned(chain []*x509.Certificate) (*Roots, error) {
 	for _, cert := range chain {
 		cluster, ok := credential.AuthorityOf(cert)
@@ -184,7 +184,7 @@ func (j *Joiner) pinned(chain []*x509.Certificate) (*Roots, error) {
 		WithHint("check that --join is a node's address, and that the token is from its cluster; if the cluster has a new authority, make a new token: tarn cluster token")
 }
 
-// Request returns the request to send over the verified connection.
+// Request returns the join request to send over the verified connection.
 func (j *Joiner) Request() (JoinRequest, error) {
 	csr, err := NewCSR(j.key)
 	return JoinRequest{Token: j.token.text, CSR: csr, Facts: j.facts}, err
@@ -198,8 +198,7 @@ type Joined struct {
 	GossipKeys  [][]byte
 }
 
-// Accept verifies an answer: the certificate must be for this node and its key, and signed by the
-// authority in the token.
+// Accept verifies a join response: the certificate must be for this node and its key, and signed by the token's authority.
 func (j *Joiner) Accept(now time.Time, a JoinAnswer) (Joined, error) {
 	cert, err := NewCertificate(j.key, a.Chain)
 	if err != nil {
@@ -211,7 +210,7 @@ func (j *Joiner) Accept(now time.Time, a JoinAnswer) (Joined, error) {
 		return Joined{}, err
 	}
 	if a.Cluster != j.token.Cluster || roots.Cluster() != j.token.Cluster || !roots.Has(j.token.CA) {
-		return Joined{}, fault.Errorf(fault.Unauthenticated, "the answer comes from cluster %s; the join token belongs to %s", credential.Quote(a.Cluster), j.token.Cluster)
+		return Joined{}, fault.Errorf(fault.Unauthenticated, "the join response comes from cluster %s; the join token belongs to %s", credential.Quote(a.Cluster), j.token.Cluster)
 	}
 
 	peer, err := roots.Verify(now, []*x509.Certificate{cert.Leaf}, x509.ExtKeyUsageServerAuth)
@@ -219,10 +218,10 @@ func (j *Joiner) Accept(now time.Time, a JoinAnswer) (Joined, error) {
 		return Joined{}, err
 	}
 	if peer.Role != Node || peer.Name != j.facts.Node {
-		return Joined{}, fault.Errorf(fault.Unauthenticated, "the answer has the certificate of %s; this is node %s", peer.Identity, j.facts.Node)
+		return Joined{}, fault.Errorf(fault.Unauthenticated, "the join response has the certificate of %s; this is node %s", peer.Identity, j.facts.Node)
 	}
 	if slices.ContainsFunc(a.GossipKeys, func(k []byte) bool { return len(k) != gossipKeySize }) || len(a.GossipKeys) == 0 {
-		return Joined{}, fault.Errorf(fault.Corrupt, "the answer has no valid gossip key")
+		return Joined{}, fault.Errorf(fault.Corrupt, "the join response has no valid gossip key")
 	}
 
 	return Joined{Cluster: a.Cluster, Certificate: cert, Roots: roots, GossipKeys: a.GossipKeys}, nil

@@ -21,7 +21,7 @@ import (
 // maxFrame is the limit for a frame. Joiners are not authenticated yet, so it must be small.
 const maxFrame = 64 << 10
 
-// joinReply has either an answer or an error.
+// joinReply is the response to a join request: either an answer or an error.
 type joinReply struct {
 	Answer *JoinAnswer  `json:"answer,omitempty"`
 	Error  *fault.Error `json:"error,omitempty"`
@@ -33,7 +33,7 @@ func writeFrame(w io.Writer, v any) error {
 		return err
 	}
 	if len(b) > maxFrame {
-		return fault.Errorf(fault.LimitExceeded, "a message has %d bytes; the limit is %d", len(b), maxFrame)
+		return fault.Errorf(fault.LimitExceeded, "the join message has %d bytes; the limit is %d", len(b), maxFrame)
 	}
 	_, err = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
 	return err
@@ -47,7 +47,7 @@ func readFrame(r io.Reader, v any) error {
 
 	n := binary.BigEndian.Uint32(head[:])
 	if n > maxFrame {
-		return fault.Errorf(fault.InvalidArgument, "a message has %d bytes; the limit is %d", n, maxFrame)
+		return fault.Errorf(fault.InvalidArgument, "the join message has %d bytes; the limit is %d", n, maxFrame)
 	}
 
 	b := make([]byte, n)
@@ -55,7 +55,7 @@ func readFrame(r io.Reader, v any) error {
 		return err
 	}
 	if err := json.Unmarshal(b, v); err != nil {
-		return fault.Errorf(fault.InvalidArgument, "the message is invalid: %w", err)
+		return fault.Errorf(fault.InvalidArgument, "the join message is invalid: %w", err)
 	}
 
 	return nil
@@ -86,14 +86,13 @@ func (j *Joiner) Ask(ctx context.Context, raw net.Conn, now func() time.Time) (J
 	case reply.Error != nil:
 		return Joined{}, known(reply.Error)
 	case reply.Answer == nil:
-		return Joined{}, fault.Errorf(fault.Corrupt, "the node's answer is empty")
+		return Joined{}, fault.Errorf(fault.Corrupt, "the join response is empty")
 	}
 
 	return j.Accept(now(), *reply.Answer)
 }
 
-// known returns the error of a node. A code that this build does not know becomes
-// fault.Unavailable.
+// known returns the error in a join response. An error code that this build does not know becomes fault.Unavailable.
 func known(e *fault.Error) error {
 	if e.GRPCStatus().Code() == codes.OK {
 		return fault.Errorf(fault.Unavailable, "%s: %s", e.Code, e.Message).WithHint("%s", e.Hint)
@@ -101,7 +100,7 @@ func known(e *fault.Error) error {
 	return e
 }
 
-// askError adds a code to errors that have none.
+// askError adds a fault code to a join error that has none.
 func askError(ctx context.Context, err error) error {
 	var e *fault.Error
 	switch {

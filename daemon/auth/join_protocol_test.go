@@ -115,7 +115,7 @@ func TestMessagesOfJoinersAreBounded(t *testing.T) {
 		return reply.Error
 	}
 	wantError(t, stranger(binary.BigEndian.AppendUint32(nil, maxFrame+1)), fault.InvalidArgument, "the limit is 65536")
-	wantError(t, stranger([]byte{0, 0, 0, 2, '{', '['}), fault.InvalidArgument, "the message is invalid")
+	wantError(t, stranger([]byte{0, 0, 0, 2, '{', '['}), fault.InvalidArgument, "the join message is invalid")
 	wantError(t, stranger([]byte{0, 0, 0, 2, '{', '}'}), fault.InvalidArgument, "not a join token")
 	if err := writeFrame(io.Discard, strings.Repeat("x", maxFrame)); !fault.IsCode(err, fault.LimitExceeded) {
 		t.Errorf("a large message was sent: %v", err)

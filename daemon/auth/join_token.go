@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// JoinPrefix is the beginning of every join token.
+// JoinPrefix starts every join token.
 const JoinPrefix = "tarn_join_"
 
 const (
@@ -29,7 +29,7 @@ var joinKind = tokenKind{name: "a join token", prefix: JoinPrefix, size: 1 + joi
 // safe as its text.
 type JoinToken struct {
 	Cluster string
-	CA      [sha256.Size]byte // SHA-256 of the SPKI of the authority
+	CA      [sha256.Size]byte // SHA-256 of the authority's SPKI
 	ID      string            // not secret
 	Expires time.Time
 	text    string
@@ -90,7 +90,7 @@ func (s State) NewJoinToken(now time.Time, random io.Reader, uses int, life time
 	uses = cmp.Or(uses, 1)
 	life = cmp.Or(life, DefaultJoinLife)
 	if life < time.Second || life > MaxJoinLife {
-		return "", j, fault.Errorf(fault.InvalidArgument, "a join token cannot be valid for %v", life).WithHint("up to %v", MaxJoinLife)
+		return "", j, fault.Errorf(fault.InvalidArgument, "invalid join token lifetime %v", life).WithHint("up to %v", MaxJoinLife)
 	}
 
 	authority, err := s.authorityFor(Node)

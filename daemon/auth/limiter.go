@@ -15,8 +15,8 @@ type Limiter struct {
 	evict list.List // functions that close a connection, the oldest first
 }
 
-// Enter adds a connection. evict must close it; it is called at most once, by the Enter of another
-// connection, and never after leave.
+// Enter registers an unauthenticated connection. evict must close it; evict is called at most once, by another connection's
+// Enter, and never after leave.
 func (c *Limiter) Enter(evict func()) (leave func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

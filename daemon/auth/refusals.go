@@ -17,8 +17,8 @@ type Refusals struct {
 	now func() time.Time
 
 	mu      sync.Mutex
-	spent   int       // used lines of the burst
-	since   time.Time // time of the last change of spent
+	spent   int       // log lines used in the current burst
+	since   time.Time // when spent last changed
 	leftOut int
 	total   uint64
 }
@@ -56,7 +56,7 @@ func (r *Refusals) Note(what, from string, err error, who string) {
 	r.log.Warn("refused", args...)
 }
 
-// reason returns the message without the hint, which is only for the caller.
+// reason returns an error's message without its hint, which is meant for the rejected caller and not for the log.
 func reason(err error) string {
 	var e *fault.Error
 	if errors.As(err, &e) {

@@ -50,18 +50,18 @@ func NewRenewer(cert *tls.Certificate, cfg RenewerConfig) *Renewer {
 // Certificate returns the newest certificate, for Side. Do not change it.
 func (r *Renewer) Certificate() *tls.Certificate { return r.current.Load() }
 
-// GetCertificate is for tls.Config of servers.
+// GetCertificate implements tls.Config.GetCertificate with the newest certificate.
 func (r *Renewer) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return r.current.Load(), nil
 }
 
-// GetClientCertificate is for tls.Config of clients.
+// GetClientCertificate implements tls.Config.GetClientCertificate with the newest certificate.
 func (r *Renewer) GetClientCertificate(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	return r.current.Load(), nil
 }
 
 const (
-	// maxWait limits the wait, so that changes of the clock and sleeping machines are noticed.
+	// maxWait limits the time between renewal checks, so that clock changes and suspends are noticed.
 	maxWait = time.Hour
 
 	minRetry = time.Minute
@@ -73,8 +73,8 @@ func (r *Renewer) Due() time.Time {
 	return leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore) / 3 * 2)
 }
 
-// Step renews the certificate if it is due. It returns the time until the next step, also with an
-// error; the old certificate then stays.
+// Step renews the certificate if it is due, and returns the time until the next check. After an error the old certificate
+// stays.
 func (r *Renewer) Step(ctx context.Context) (wait time.Duration, err error) {
 	now := r.cfg.Now()
 	early := r.early(now)

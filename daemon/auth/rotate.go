@@ -27,7 +27,7 @@ import (
 // Rotation is the current step of a certificate authority rotation, or RotateNot.
 type Rotation string
 
-// Steps of a rotation.
+// Steps of a certificate authority rotation.
 const (
 	RotateNot     Rotation = ""
 	RotateClients Rotation = "clients"
@@ -37,9 +37,9 @@ const (
 // NewAuthority creates the next authority of the cluster.
 func (s State) NewAuthority(now time.Time) (CA, error) { return newCA(s.Cluster, now) }
 
-// WithRotation returns s in the next step. next is the new authority for RotateClients, and otherwise nil. The last step
-// revokes the client certificates that the old authority has signed, and expires all join tokens, because they name the old
-// authority.
+// WithRotation advances the certificate authority rotation. next is the new authority for RotateClients, and otherwise nil. The
+// last step revokes the client certificates that the old authority has signed, and expires all join tokens, because they name
+// the old authority.
 func (s State) WithRotation(now time.Time, to Rotation, next *CA) (State, error) {
 	switch {
 	case s.Rotation == RotateNot && to == RotateClients && next != nil:
@@ -88,7 +88,7 @@ func (s State) OutdatedClients(now time.Time) (old []Certificate) {
 	return old
 }
 
-// name identifies an authority in records of certificates.
+// name identifies an authority in certificate records.
 func (ca CA) name() string {
 	cert, err := x509.ParseCertificate(ca.Certificate)
 	if err != nil {
@@ -120,8 +120,8 @@ func (s State) NodeIsOutdated(leaf *x509.Certificate) bool {
 	return err == nil && !bytes.Equal(leaf.AuthorityKeyId, signer.SubjectKeyId)
 }
 
-// otherAuthorities returns the certificates of all authorities except one, for the chain of a new
-// certificate: its owner then trusts them all.
+// otherAuthorities returns the certificates of all authorities except the signer. They are added to a new certificate's chain,
+// so that its owner trusts them all.
 func (s State) otherAuthorities(but CA) (others [][]byte) {
 	for _, ca := range s.CAs {
 		if !bytes.Equal(ca.Certificate, but.Certificate) {

@@ -55,7 +55,7 @@ func mac(key []byte, text string) []byte {
 	return h.Sum(nil)
 }
 
-// derive returns a secret of 240 bits.
+// derive derives a 240-bit secret from the S3 root secret.
 func (s State) derive(purpose, text string) string {
 	if len(s.S3Root) != s3RootSize {
 		panic("BUG: a secret is derived before the cluster has a root")
@@ -181,7 +181,7 @@ func (s State) session(now time.Time, text string) wire.User {
 	return user
 }
 
-// user returns the owner of the token with an id, if it may read.
+// user returns the owner of the access token with this id, if the token's role may read.
 func (s State) user(now time.Time, id string) wire.User {
 	t, known := s.Tokens[id]
 	switch {
@@ -199,7 +199,8 @@ func refusal(format string, args ...any) wire.User {
 	return wire.User{Refusal: fmt.Sprintf(format, args...)}
 }
 
-// withSigningKey adds the key of AWS Signature Version 4. It is valid for one day, so a gateway never learns a lasting secret.
+// withSigningKey adds an AWS Signature Version 4 signing key to a user. The key is valid for one day, so a gateway never learns
+// a lasting secret.
 func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Scope) wire.User {
 	day, err := time.Parse("20060102", scope.Date)
 	if err != nil || day.Before(now.Add(-scopeBefore)) || day.After(now.Add(scopeAfter)) {

@@ -141,7 +141,7 @@ func (s *Splitter) receive(raw net.Conn) {
 	})
 }
 
-// take passes a connection to the listener of its protocol, or closes it.
+// take completes a connection's TLS handshake and passes it to its protocol's listener, or closes it.
 func (s *Splitter) take(ctx context.Context, cancel context.CancelCauseFunc, raw net.Conn) {
 	defer time.AfterFunc(s.cfg.Handshake, func() { cancel(errSlow) }).Stop()
 	if err := s.deliver(ctx, raw); err != nil {
@@ -175,7 +175,7 @@ func (s *Splitter) deliver(ctx context.Context, raw net.Conn) error {
 	case l.conns <- conn:
 		return nil
 	case <-l.closed:
-		err := fault.Errorf(fault.Unavailable, "%s is no longer served", state.NegotiatedProtocol)
+		err := fault.Errorf(fault.Unavailable, "protocol %s is no longer served", state.NegotiatedProtocol)
 		conn.Close()
 		return err
 	case <-ctx.Done():
@@ -184,7 +184,7 @@ func (s *Splitter) deliver(ctx context.Context, raw net.Conn) error {
 	}
 }
 
-// shakeError returns the reason for a failed handshake.
+// shakeError explains why a TLS handshake failed.
 func shakeError(ctx context.Context, err error) error {
 	var plain tls.RecordHeaderError
 	switch {
@@ -213,8 +213,8 @@ func (s *Splitter) recognize(c *Conn, state tls.ConnectionState) {
 	}
 }
 
-// watchRejected registers the connection of a peer that only Side.Check has rejected. That may be
-// wrong, because this node's catalog may be behind; see Recheck.
+// watchRejected tracks a connection whose valid certificate Side.Check has rejected. The rejection may be wrong, because this
+// node's catalog may be behind; see Recheck.
 func (s *Splitter) watchRejected(c *Conn, leave func()) (forget func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -323,7 +323,7 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// listener is the listener of one protocol.
+// listener is the net.Listener for one ALPN protocol.
 type listener struct {
 	addr   net.Addr
 	conns  chan net.Conn

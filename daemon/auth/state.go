@@ -17,15 +17,15 @@ import (
 type State struct {
 	Cluster      string                 `json:"cluster"`
 	CAs          []CA                   `json:"cas"`                // the newest first; all are trusted
-	Rotation     Rotation               `json:"rotation,omitempty"` // which of them signs; see WithRotation
+	Rotation     Rotation               `json:"rotation,omitempty"` // selects the signing authority; see WithRotation
 	GossipKeys   [][]byte               `json:"gossip_keys"`        // AES-256; the first encrypts, all decrypt
 	S3Root       []byte                 `json:"s3_root,omitempty"`  // all S3 keys are derived from it; nil until the first one is needed
 	Joins        map[string]JoinSecret  `json:"joins,omitempty"`
 	Tokens       map[string]AccessToken `json:"tokens,omitempty"`
-	Certificates map[string]Certificate `json:"certificates,omitempty"` // of clients, by serial
+	Certificates map[string]Certificate `json:"certificates,omitempty"` // client certificates by serial
 }
 
-// Limits for the number of entries.
+// Limits on the number of tokens and certificates.
 const (
 	MaxJoins        = 256
 	MaxTokens       = 10_000
@@ -54,8 +54,8 @@ func NewState(cluster string, now time.Time, random io.Reader) (State, error) {
 // NewGossipKey returns a random key for gossip.
 func NewGossipKey(random io.Reader) ([]byte, error) { return randomBytes(random, gossipKeySize) }
 
-// WithGossipKeys returns s with one or two new gossip keys. It returns fault.Conflict if the
-// current keys are not old, because another change came first.
+// WithGossipKeys returns s with one or two new gossip keys. It returns fault.Conflict if the current keys differ from the
+// argument old, because a concurrent change came first.
 func (s State) WithGossipKeys(old, keys [][]byte) (State, error) {
 	switch {
 	case !slices.EqualFunc(s.GossipKeys, old, bytes.Equal):

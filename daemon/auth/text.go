@@ -82,7 +82,7 @@ func (k tokenKind) read(text string) ([]byte, error) {
 	return fields[1:], nil
 }
 
-// noun returns the name without its article.
+// noun returns the token kind's name without its article, such as "access token".
 func (k tokenKind) noun() string {
 	_, noun, _ := strings.Cut(k.name, " ")
 	return noun

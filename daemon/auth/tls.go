@@ -65,7 +65,7 @@ func (s Side) shown() (*tls.Certificate, error) {
 	return nil, fault.Errorf(fault.Unavailable, "this machine has no certificate yet")
 }
 
-// caller verifies a client.
+// caller verifies a client's certificate chain and returns its identity.
 func (s Side) caller(chain []*x509.Certificate) (Peer, error) {
 	p, err := s.Roots().Verify(s.Now(), chain, x509.ExtKeyUsageClientAuth)
 	if err == nil && s.Check != nil {

@@ -102,7 +102,7 @@ func (t *table) alterOptions(a wire.AlterTable) (err error) {
 	return checkOptions(t.options)
 }
 
-// changes counts the changes of a request.
+// changes counts the alterations in an ALTER TABLE request.
 func changes(a wire.AlterTable) int {
 	n := 0
 	for _, set := range []bool{a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != ""} {
@@ -136,7 +136,7 @@ func (t *table) alterSchema(a wire.AlterTable) (string, error) {
 	return detail, nil
 }
 
-// evolve changes the fields of next.
+// evolve applies an ALTER TABLE column change to the schema next.
 func (t *table) evolve(next *schema.Schema, a wire.AlterTable) (string, error) {
 	switch {
 	case a.Add != nil:
@@ -183,7 +183,7 @@ func (t *table) dropColumn(next *schema.Schema, column string) (string, error) {
 	return "drop " + f.Name, nil
 }
 
-// useOf returns why the table needs a field, or "".
+// useOf returns why a column cannot be dropped, such as its use in the sort key, or "".
 func (t *table) useOf(s *schema.Schema, id int32) string {
 	for _, p := range t.partition {
 		if p.FieldID == id {

@@ -46,7 +46,7 @@ func (s *State) execute(cmd Command) (*State, Result) {
 	return &next, r
 }
 
-// tick returns s with the index and time of a command.
+// tick returns a copy of s advanced to a command's Raft index and time.
 func (s *State) tick(cmd Command, index uint64) *State {
 	next := *s
 	next.index = index

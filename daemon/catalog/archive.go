@@ -23,7 +23,7 @@ func init() { register(&NoteCopies{}, &WantSegments{}) }
 
 // Archived locates a segment's data in vaults. It is set on archived segments, and on segments restored from an archive.
 type Archived struct {
-	File    SegmentID `json:"file"` // its name in the vaults
+	File    SegmentID `json:"file"` // file name in the vaults
 	Hash    string    `json:"hash"`
 	Bytes   int64     `json:"bytes"`
 	Vaults  []string  `json:"vaults"`

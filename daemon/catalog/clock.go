@@ -22,7 +22,7 @@ func init() { register(&SetClock{}) }
 // ClockLag is how far a node's clock may lag behind cluster time before one of the two counts as wrong.
 const ClockLag = time.Minute
 
-// SetClock sets the time of the cluster, which may be earlier than before.
+// SetClock sets the cluster time, possibly backwards.
 type SetClock struct {
 	To time.Time `json:"to"`
 }
@@ -65,7 +65,7 @@ func (c *SetClock) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// advance moves the time of s to that of a command.
+// advance moves the cluster time forward to a command's time.
 func (s *State) advance(at time.Time) {
 	at = at.UTC().Round(0) // without the monotonic part
 	s.clock = at
@@ -77,8 +77,7 @@ func (s *State) advance(at time.Time) {
 // encodable reports whether a time can be encoded as JSON.
 func encodable(t time.Time) bool { return 0 < t.Year() && t.Year() <= 9999 }
 
-// proposedAt returns the clock of the current command's proposer, if it is far behind the time of
-// the cluster; otherwise zero.
+// proposedAt returns the current proposer's clock if it is far behind cluster time; otherwise zero.
 func (s *State) proposedAt() time.Time {
 	if s.time.Sub(s.clock) <= ClockLag || !encodable(s.clock) {
 		return time.Time{}

@@ -52,7 +52,7 @@ type kind struct {
 	traits traits
 }
 
-// traits say where a change is allowed. Without traits it is rejected in all these situations.
+// traits are flags for the restricted situations in which a change is allowed, such as a transaction or a full disk.
 type traits uint8
 
 const (
@@ -96,9 +96,9 @@ func register(changes ...Change) {
 type Result struct {
 	Index      uint64       // of the log entry with the effect
 	Err        *fault.Error // why the command was rejected; nil: success
-	Epoch      Epoch        // OpenEpoch
+	Epoch      Epoch        // result of OpenEpoch
 	Table      *Snapshot    // newest snapshot of the command's table; nil if the table does not exist
-	Reserved   TableID      // ReserveTable
+	Reserved   TableID      // result of ReserveTable
 	Version    Version      // CommitSegments, CreateTable, AlterTable: the version of the change
 	Duplicate  bool         // the idempotency key, or the table to create, existed before
 	Content    string       // CommitSegments, Duplicate: content hash of the earlier commit, see Keyed

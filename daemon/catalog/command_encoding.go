@@ -114,7 +114,7 @@ func decodeCommand(b []byte, limit int) (Command, error) {
 	}
 	body := b[commandHeadSize:]
 	if binary.LittleEndian.Uint64(b[1:]) != xxh3.Hash(body) {
-		return c, fmt.Errorf("catalog command: its checksum does not match")
+		return c, fmt.Errorf("catalog command: the checksum does not match")
 	}
 	if err := c.UnmarshalJSON(body); err != nil {
 		return c, fmt.Errorf("catalog command: %w", err)

@@ -25,7 +25,7 @@ func init() { register(&CommitSegments{}) }
 // In the last two cases no version refers to the segments. Only then may their files be deleted.
 type CommitSegments struct {
 	Txn      string    `json:"txn"`   // the same for all retries of the commit; unique within the epoch
-	Epoch    Epoch     `json:"epoch"` // that gave out the segment ids; must be open
+	Epoch    Epoch     `json:"epoch"` // that allocated the segment ids; must be open
 	Table    TableID   `json:"table"`
 	SchemaID int       `json:"schema"` // schema of the segments; current or earlier
 	Segments []Segment `json:"segments,omitempty"`
@@ -48,7 +48,7 @@ type CommitSegments struct {
 	// commit is rejected.
 	KeysAt Version `json:"keys_at,omitempty"`
 
-	// Hold is the id of a hold that ends with the commit.
+	// Hold is the id of a segment lease (see HoldSegments) that the commit releases.
 	Hold string `json:"hold,omitempty"`
 
 	// Producers lists the batches in the segments. If any of them was committed before, the commit
@@ -72,7 +72,7 @@ type CommitSegments struct {
 	// Expired marks a commit by the storage policy, which may delete archived rows. Statements may not.
 	Expired bool `json:"expired,omitempty"`
 
-	// Noncanonical lists the ids of columns for wire.TableOptions.Noncanonical.
+	// Noncanonical lists the column ids to add to wire.TableOptions.Noncanonical.
 	Noncanonical []int32 `json:"noncanonical,omitempty"`
 }
 
@@ -142,8 +142,8 @@ func (c *CommitSegments) newFields() []schema.Field {
 	return c.Create.Fields
 }
 
-// NewStripe is a stripe of a commit. Placed lists by slot the disk on which the shard is durable.
-// An empty text, or a slot beyond the end, means none.
+// NewStripe is a stripe being committed. Placed lists, by slot, the disk on which the shard is durable. An empty string, or a
+// slot beyond the end, means none.
 type NewStripe struct {
 	Stripe
 	Placed []string `json:"placed"`
@@ -152,7 +152,7 @@ type NewStripe struct {
 // changesRows has the commit operations that clients request, unlike merges.
 var changesRows = map[string]bool{"append": true, "delete": true, "update": true}
 
-// OperationMerge is CommitSegments.Operation of merges: the table has the same rows before and after.
+// OperationMerge is the CommitSegments.Operation of a merge, which leaves the table's rows unchanged.
 const OperationMerge = "merge"
 
 // How many commits the catalog remembers to recognize retries.
@@ -196,7 +196,7 @@ func (c *CommitSegments) check() error {
 		case seg.SchemaID != c.SchemaID && c.Restore == nil && seg.Archived == nil:
 			return fault.Errorf(fault.InvalidArgument, "segment %s has schema %d, its commit has schema %d", seg.ID, seg.SchemaID, c.SchemaID)
 		case seg.Deleted != nil && !seg.IsArchived(), seg.Deleted != nil && (seg.Deleted.Rows < 1 || seg.Deleted.Rows > seg.Rows), seg.Rows < 0, seg.Bytes < 0:
-			return fault.Errorf(fault.InvalidArgument, "segment %s has %d rows in %d bytes", seg.ID, seg.Rows, seg.Bytes)
+			return fault.Errorf(fault.InvalidArgument, "segment %s has an invalid size: %d rows in %d bytes", seg.ID, seg.Rows, seg.Bytes)
 		}
 		ids[seg.ID] = true
 	}
@@ -241,7 +241,7 @@ func (ts *TableStore) outcome(x txn) Result {
 	return r
 }
 
-// admit returns the table if the commit is valid in this state.
+// admit validates the commit against the state and returns its table.
 func (c *CommitSegments) admit(s *State) (*table, error) {
 	t, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
@@ -390,7 +390,7 @@ func (ts *TableStore) add(t *table, segments []Segment, version Version) []*Segm
 	return added
 }
 
-// remember records the producers and the key of a commit, and drops the oldest.
+// remember records a commit's producer batches and idempotency key, and drops the oldest records.
 func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
 	if len(c.Producers) > 0 {
 		t.producers = t.producers.Edit()
@@ -415,7 +415,7 @@ func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
 	}
 }
 
-// trimKeys drops the oldest keys of versions that are no longer kept.
+// trimKeys drops the oldest idempotency keys whose versions have expired.
 func (t *table) trimKeys() {
 	oldest := t.commits.View()[0].Version
 	t.keys.Trim(keyWindow, func(k Keyed) bool { return k.Version >= oldest })

@@ -121,7 +121,7 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 	return s.createAs(*c.Create, c.Table)
 }
 
-// checkReserved rejects the id of a new table that was not reserved, or is in use.
+// checkReserved rejects a new table's id if it was not reserved or is in use.
 func (ts *TableStore) checkReserved(id TableID) error {
 	if id <= 0 || id > ts.lastID || ts.tableEvenDropped(id) != nil {
 		return fault.Errorf(fault.InvalidArgument, "table id %d is not reserved", id)

@@ -21,10 +21,10 @@ func DecodeState(r io.Reader) (*State, error) {
 		return nil, fmt.Errorf("catalog snapshot: %w", err)
 	}
 	if string(magic) == "TARNCAT\x01" {
-		return nil, errors.New("catalog snapshot: it was written by a development build before Tarn 0.1.0, whose format this build cannot read")
+		return nil, errors.New("catalog snapshot: written by a development build before Tarn 0.1.0, whose format this build cannot read")
 	}
 	if string(magic) != stateMagic {
-		return nil, fmt.Errorf("catalog snapshot: it begins with %q; this build reads %q", magic, stateMagic)
+		return nil, fmt.Errorf("catalog snapshot: unknown magic bytes %q; this build reads %q", magic, stateMagic)
 	}
 	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindowBytes))
 	if err != nil {
@@ -43,10 +43,10 @@ func decodeRecords(r io.Reader) (*State, error) {
 	return d.s, nil
 }
 
-// maxWindowBytes is the limit for the window of the zstd stream; Encode uses less.
+// maxWindowBytes limits the zstd window size; Encode uses less.
 const maxWindowBytes = 64 << 20
 
-// decoder builds a state from records.
+// decoder builds a state from the records of a Raft snapshot.
 type decoder struct {
 	s       *State
 	hash    *xxh3.Hasher
@@ -55,8 +55,8 @@ type decoder struct {
 
 	proposed uint64 // index of the last proposal
 
-	epoch   *epoch      // of the following txn records
-	table   *table      // of the following records; added to s when it is complete
+	epoch   *epoch      // epoch to which the next txn records belong
+	table   *table      // table to which the next records belong; added to s when complete
 	dropped *dropRecord // nil: table was not dropped
 	commits []Commit
 	all     []*Segment
@@ -95,7 +95,7 @@ func (d *decoder) read(r io.Reader) error {
 
 func (d *decoder) take(r record) error {
 	if (d.records == 0) != (r.Meta != nil) {
-		return errors.New("the first record must be meta, and no other")
+		return errors.New("the meta record must come first, and only once")
 	}
 
 	switch {
@@ -128,7 +128,7 @@ func (d *decoder) take(r record) error {
 	case r.Node != nil, r.Disk != nil, r.Group != nil, r.Stripe != nil, r.Garbage != nil:
 		return d.takeStorage(r)
 	case d.table == nil:
-		return errors.New("there is no table record before it")
+		return errors.New("a table's record precedes the table itself")
 	}
 
 	return d.takePart(r)
@@ -151,7 +151,7 @@ func (d *decoder) takePart(r record) error {
 
 func takeEntry[V any](w immutable.Window[V], key string, value V) error {
 	if _, there := w.Get(key); there || key == "" {
-		return fmt.Errorf("entry %q is empty or a duplicate", key)
+		return fmt.Errorf("the entry key %q is empty or a duplicate", key)
 	}
 	w.Put(key, value)
 	return nil
@@ -215,11 +215,11 @@ func (d *decoder) takeTable(r tableRecord) error {
 
 func (d *decoder) takeCommit(c Commit) error {
 	if c.Version < 1 || d.table.schemas[c.SchemaID] == nil {
-		return fmt.Errorf("version %d with schema %d is invalid", c.Version, c.SchemaID)
+		return fmt.Errorf("table version %d with schema %d is invalid", c.Version, c.SchemaID)
 	}
 	if n := len(d.commits); n > 0 {
 		if last := d.commits[n-1]; c.Version <= last.Version || c.Time.Before(last.Time) {
-			return fmt.Errorf("version %d does not follow version %d", c.Version, last.Version)
+			return fmt.Errorf("table version %d does not follow version %d", c.Version, last.Version)
 		}
 	}
 	d.commits = append(d.commits, c)
@@ -246,7 +246,7 @@ func (d *decoder) takeSegment(s *Segment) error {
 	if n := len(d.all); n > 0 {
 		last := d.all[n-1]
 		if compareSegments(last, s) >= 0 {
-			return fmt.Errorf("segment %s does not follow segment %s", s.ID, last.ID)
+			return fmt.Errorf("segment %s is out of order after segment %s", s.ID, last.ID)
 		}
 		again = last.ID == s.ID && last.Removed != 0 && last.Removed <= s.Since()
 	}

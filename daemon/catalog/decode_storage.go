@@ -26,7 +26,7 @@ func (d *decoder) takeStorage(r record) error {
 
 func (d *decoder) takeNode(n *Node) error {
 	if _, twice := d.s.Topology.nodes.Set(n.ID, n); twice || n.ID == "" || n.State != NodeUp && n.State != NodeDown && n.State != NodeLost {
-		return fmt.Errorf("node %q, %q, is invalid or a duplicate", n.ID, n.State)
+		return fmt.Errorf("node %q in state %q is invalid or a duplicate", n.ID, n.State)
 	}
 	return nil
 }
@@ -36,7 +36,7 @@ func (d *decoder) takeDisk(k *Disk) error {
 		return fmt.Errorf("disk %q belongs to node %q, which does not exist", k.ID, k.Node)
 	}
 	if _, twice := d.s.Topology.disks.Set(k.ID, k); twice || k.ID == "" || !k.State.known() {
-		return fmt.Errorf("disk %q, %q, is invalid or a duplicate", k.ID, k.State)
+		return fmt.Errorf("disk %q in state %q is invalid or a duplicate", k.ID, k.State)
 	}
 	return nil
 }
@@ -46,7 +46,7 @@ func (d *decoder) takeGroup(g Group) error {
 		return err
 	}
 	if g.ID == 0 || len(g.Slots) != g.Scheme.Width() || g.Index == 0 || g.Index > d.s.index {
-		return fmt.Errorf("group %d of scheme %s with %d slots is invalid", g.ID, g.Scheme, len(g.Slots))
+		return fmt.Errorf("placement group %d of scheme %s with %d slots is invalid", g.ID, g.Scheme, len(g.Slots))
 	}
 
 	seen := map[string]bool{"": true}
@@ -54,7 +54,7 @@ func (d *decoder) takeGroup(g Group) error {
 		_, there := d.s.Topology.disks.Get(slot.Disk)
 		_, thereFrom := d.s.Topology.disks.Get(slot.From)
 		if !there || seen[slot.Disk] || slot.From != "" && (!thereFrom || seen[slot.From]) {
-			return fmt.Errorf("group %d: slot %+v is invalid", g.ID, slot)
+			return fmt.Errorf("placement group %d: slot %+v is invalid", g.ID, slot)
 		}
 		seen[slot.Disk] = true
 		seen[slot.From] = true
@@ -62,7 +62,7 @@ func (d *decoder) takeGroup(g Group) error {
 
 	entry := &group{Group: g, stripes: immutable.NewMap[SegmentID, struct{}](), missing: make([]int, len(g.Slots))}
 	if _, twice := d.s.Topology.groups.Set(g.ID, entry); twice {
-		return fmt.Errorf("group %d is a duplicate", g.ID)
+		return fmt.Errorf("placement group %d is a duplicate", g.ID)
 	}
 
 	return nil
@@ -76,7 +76,7 @@ func (d *decoder) takeStripe(r stripeRecord) error {
 
 	st := &stripe{Stripe: r.Stripe, missing: r.Missing, gone: r.Gone, quarantined: r.Quarantined}
 	if used := st.used(g.Scheme); r.Missing&^used != 0 || r.Gone&^used != 0 {
-		return fmt.Errorf("stripe %s misses shards in slots that it does not use", r.ID)
+		return fmt.Errorf("stripe %s lists missing shards in slots that it does not use", r.ID)
 	}
 
 	for _, m := range r.Data {
@@ -98,7 +98,7 @@ func (d *decoder) takeStripe(r stripeRecord) error {
 	for i := range g.Slots {
 		g.missing[i] += btoi(r.Missing.Has(i))
 		if g.Slots[i].From == "" && r.Gone.Has(i) {
-			return fmt.Errorf("stripe %s: slot %d is not moving", r.ID, i)
+			return fmt.Errorf("stripe %s: slot %d has move state but is not moving to another disk", r.ID, i)
 		}
 	}
 

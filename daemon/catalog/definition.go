@@ -42,7 +42,7 @@ func (ts *TableStore) HasDefinition(id TableID, d TableDefinition) bool {
 	return ok && t.has(d)
 }
 
-// table returns a table without id and versions.
+// table builds a table from the definition, without id and versions.
 func (d TableDefinition) table() (*table, error) {
 	t := &table{
 		name: d.Name, options: d.Options, lastField: d.LastField, schemas: map[int]*schema.Schema{}, partition: d.PartitionBy, sort: d.SortBy,
@@ -98,7 +98,7 @@ func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
 	return t.publish().newest, nil
 }
 
-// Estimated memory of a table without columns, and of a column without its name and comment.
+// Estimated memory use per table, excluding columns, and per column, excluding name and comment.
 const (
 	tableBytes  = 2 << 10
 	columnBytes = 64
@@ -123,7 +123,7 @@ func (s *State) DefinitionBytes() (total int64) {
 // ViewBytes estimates the memory of a view with this query.
 func ViewBytes(query string) int64 { return tableBytes + int64(len(query)) }
 
-// SchemaBytes estimates the memory of the columns of one schema.
+// SchemaBytes estimates the memory used by a schema's columns.
 func SchemaBytes(fields []schema.Field) (total int64) {
 	for _, f := range fields {
 		total += columnBytes + int64(len(f.Name)+len(f.Doc))

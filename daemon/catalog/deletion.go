@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// Rows are deleted without a change of their segment. For example, if version 7 deletes rows of the segment S that version 3
-// has added, the table then has two entries for S:
+// Rows are deleted without rewriting their segment. For example, if version 7 deletes rows of the segment S that version 3 has
+// added, the table then has two entries for S:
 //
 //	S  added 3          removed 7
 //	S  added 3  from 7             without the rows in file F
@@ -20,7 +20,7 @@ import (
 
 // DeleteRows deletes rows of live segments, and of new segments of the same commit.
 type DeleteRows struct {
-	File Shard         `json:"file"` // with the bitmaps; in a stripe of the same commit
+	File Shard         `json:"file"` // deletion file; in a stripe of the same commit
 	From []DeletedFrom `json:"from"`
 }
 
@@ -114,7 +114,7 @@ func (ts *TableStore) changeSegments(t *table, changes map[SegmentID]segmentChan
 	return rows, nil
 }
 
-// replace ends the live entries old at a version, and adds the entries next.
+// replace marks the live segment entries old as removed at a version, and adds the entries next.
 func (t *table) replace(old, next []*Segment, version Version) {
 	ended := make([]*Segment, len(old))
 	for i, seg := range old {
@@ -126,7 +126,7 @@ func (t *table) replace(old, next []*Segment, version Version) {
 	t.live = t.live.Without(old...).With(next...)
 }
 
-// changed returns the next entry of a live segment, or nil if it is removed.
+// changed returns a live segment's entry after a deletion, or nil if the whole segment is removed.
 func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
 	if change.seen != seg.DeletedFile() {
 		return nil, fault.Errorf(fault.Conflict, "write conflict: rows in segment %s of table %q were deleted concurrently", seg.ID, t.name)
@@ -136,7 +136,7 @@ func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
 	}
 	before := seg.Rows - seg.LiveRows()
 	if change.deleted.Rows <= before || change.deleted.Rows > seg.Rows {
-		return nil, fault.Errorf(fault.InvalidArgument, "%d deleted rows of segment %s, which has %d and had %d deleted", change.deleted.Rows, seg.ID, seg.Rows, before)
+		return nil, fault.Errorf(fault.InvalidArgument, "invalid deleted row count %d for segment %s, which has %d rows, %d already deleted", change.deleted.Rows, seg.ID, seg.Rows, before)
 	}
 	next := *seg
 	next.From = change.deleted.Version
@@ -165,18 +165,18 @@ func (c *CommitSegments) checkDelete() error {
 		return nil
 	}
 	if id := c.Delete.File.Segment; id.Epoch() != c.Epoch || len(c.Delete.From) == 0 {
-		return fault.Errorf(fault.InvalidArgument, "file %s does not belong to the epoch %d of the commit, or has no rows", id, c.Epoch)
+		return fault.Errorf(fault.InvalidArgument, "deletion file %s does not belong to the commit's epoch %d, or has no rows", id, c.Epoch)
 	}
 	added := c.deletedFromNew()
 	for _, seg := range c.Segments {
 		if rows, some := added[seg.ID]; some && (rows < 1 || rows > seg.Rows) {
-			return fault.Errorf(fault.InvalidArgument, "%d deleted rows of the new segment %s, which has %d", rows, seg.ID, seg.Rows)
+			return fault.Errorf(fault.InvalidArgument, "invalid deleted row count %d for the new segment %s, which has %d rows", rows, seg.ID, seg.Rows)
 		}
 	}
 	return nil
 }
 
-// unreferenced returns the files to which only gone entries refer, in the order of gone.
+// unreferenced returns the files that the dropped segment entries (gone) refer to and no kept entry does.
 func unreferenced(gone []*Segment, kept iter.Seq[*Segment]) (files []SegmentID) {
 	only := map[SegmentID]bool{}
 	for _, seg := range gone {

@@ -165,7 +165,7 @@ func (c DescribeDisk) String() string {
 	return strings.Join(changes, " ")
 }
 
-// CheckAttach returns fault.Conflict if another node that is up has the disk.
+// CheckAttach returns fault.Conflict if the disk is attached to another node that is up.
 func (top *Topology) CheckAttach(node, disk string) error {
 	if d, ok := top.disks.Get(disk); ok && d.Node != node && top.nodeIs(d.Node, NodeUp) && d.State != DiskDown {
 		return fault.Errorf(fault.Conflict, "disk %s is attached to node %s, which is up: this disk is a copy", disk, top.nodeName(d.Node)).
@@ -249,7 +249,7 @@ func (top *Topology) disksOf(node string) []*Disk {
 	return slices.DeleteFunc(top.Disks(), func(d *Disk) bool { return d.Node != node })
 }
 
-// diskHolds reports whether the shards on a disk count as existing.
+// diskHolds reports whether a disk exists and is not lost, so that its shards count.
 func (top *Topology) diskHolds(id string) bool {
 	d, ok := top.disks.Get(id)
 	return ok && (d.State != DiskLost || failpoint.On(failpoint.CountLostDisk))

@@ -120,7 +120,7 @@ func (*PurgeDropped) apply(s *State) (Result, error) {
 // KeepDropped is how long a dropped table can be undropped, unless a full disk needs its space.
 const KeepDropped = 7 * 24 * time.Hour
 
-// maxDropped limits the dropped tables that are kept. The oldest go first.
+// maxDropped limits the number of restorable dropped tables. The oldest are purged first.
 const maxDropped = 1000
 
 // droppedTable is a table that can be undropped. Its segments are still referenced, so they are still repaired and scrubbed.
@@ -171,7 +171,7 @@ func (ts *TableStore) lastDropped(name string) *droppedTable {
 	return last
 }
 
-// missing returns the error for a table that was dropped.
+// missing returns the "table was dropped" error, with a hint to undrop it.
 func (d *droppedTable) missing() error {
 	by := ""
 	if d.by != "" {
@@ -218,7 +218,7 @@ func (s *State) purge(d *droppedTable) {
 	s.discardAll(d.table)
 }
 
-// bytesOnlyOf returns how much space a table takes: the size of its segments that no other table has.
+// bytesOnlyOf returns the size of a table's segments that no clone shares.
 func (ts *TableStore) bytesOnlyOf(t *table) (total int64) {
 	for seg := range t.lastEntries() {
 		if _, shared := ts.shared.Get(seg.ID); !shared {

@@ -40,7 +40,7 @@ type Epochs struct {
 	open immutable.Map[Epoch, *epoch]
 }
 
-// epoch is an open epoch.
+// epoch is a node's open epoch, with the results of its recent commits.
 type epoch struct {
 	node string
 	txns immutable.Window[txn] // its newest commits, by transaction id
@@ -53,7 +53,7 @@ type txn struct {
 	version Version
 }
 
-// Of returns the open epoch of a node, or 0.
+// Of returns a node's open epoch, or 0.
 func (es *Epochs) Of(node string) Epoch {
 	var open Epoch
 	es.open.Scan(func(e Epoch, o *epoch) bool {
@@ -65,7 +65,7 @@ func (es *Epochs) Of(node string) Epoch {
 	return open
 }
 
-// close closes the epoch of a node, so that its files can no longer be committed.
+// close closes a node's epoch, so that its files can no longer be committed.
 func (es *Epochs) close(node string) {
 	for e := es.Of(node); e != 0; e = es.Of(node) {
 		edit(&es.open).Delete(e)

@@ -18,7 +18,7 @@ func init() { register(&SetFollow{}) }
 type Follow struct {
 	Vault  string    `json:"vault"`          // name or location of the vault with the backups
 	Backup string    `json:"backup"`         // last backup applied to all tables; "": none yet
-	Time   time.Time `json:"time"`           // of that backup
+	Time   time.Time `json:"time"`           // when Backup was taken
 	Next   string    `json:"next,omitempty"` // backup being applied; "": none
 	Since  time.Time `json:"since,omitzero"` // when the tables began to differ from Backup; set by SetFollow
 
@@ -55,7 +55,7 @@ func (c *SetFollow) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.Conflict, "the cluster is being promoted, so it applies no further backup").WithHint("tarn backup promote")
 	}
 	if s.follow != nil && s.follow.Next != "" && c.To.Next == "" && c.To.Backup != s.follow.Next {
-		return Result{}, fault.Errorf(fault.Conflict, "another run is applying backup %s", s.follow.Next)
+		return Result{}, fault.Errorf(fault.Conflict, "another replication run is applying backup %s", s.follow.Next)
 	}
 	next := *c.To
 	switch {
@@ -117,7 +117,7 @@ type Source struct {
 // checkStep rejects a commit from an outdated replication run.
 func (f Follow) checkStep(c *CommitSegments) error {
 	if f.Promoting || c.Detail != f.Detail() {
-		return fault.Errorf(fault.Conflict, "another run is applying a newer backup or promoting the cluster")
+		return fault.Errorf(fault.Conflict, "another replication run is applying a newer backup or promoting the cluster")
 	}
 	return nil
 }
@@ -136,7 +136,7 @@ func (t *table) checkCopiedOnce(c *CommitSegments) error {
 	}
 	for _, seg := range c.Segments {
 		if seg.Source != nil && have[*seg.Source] {
-			return fault.Errorf(fault.Conflict, "table %q was copied concurrently by another run", t.name)
+			return fault.Errorf(fault.Conflict, "table %q was copied concurrently by another replication run", t.name)
 		}
 	}
 	return nil

@@ -26,7 +26,7 @@ func (c *ForgetShards) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// GarbageShards are shards of a stripe that no version refers to.
+// GarbageShards identifies shards of a stripe that no table version references.
 type GarbageShards struct {
 	Stripe SegmentID `json:"stripe"`
 	Slots  Slots     `json:"slots"`
@@ -93,7 +93,7 @@ func (top *Topology) forget(id SegmentID, slots Slots) {
 	}
 }
 
-// dropGarbageOn removes the garbage on a lost disk from the list.
+// dropGarbageOn removes a lost disk's shards from the garbage list.
 func (top *Topology) dropGarbageOn(disk string) {
 	for _, d := range top.garbage.Values() {
 		g, ok := top.groups.Get(d.Group)

@@ -76,27 +76,27 @@ func (*RemoveGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 func (c *RemoveGroup) apply(s *State) (Result, error) {
 	g, ok := s.Topology.groups.Get(c.ID)
 	if !ok || g.Index != c.IfIndex {
-		return Result{}, fault.Errorf(fault.Conflict, "group %d has changed since index %d", c.ID, c.IfIndex)
+		return Result{}, fault.Errorf(fault.Conflict, "placement group %d has changed since catalog index %d", c.ID, c.IfIndex)
 	}
 	if g.stripes.Len() > 0 || s.Topology.HasGarbage(c.ID) {
-		return Result{}, fault.Errorf(fault.Conflict, "group %d has stripes", c.ID)
+		return Result{}, fault.Errorf(fault.Conflict, "placement group %d cannot be removed: it still has stripes", c.ID)
 	}
 	edit(&s.Topology.groups).Delete(c.ID)
 	return Result{}, nil
 }
 
-// check rejects a group that cannot keep its stripes. old is nil for a new group.
+// check validates a placement group's scheme and disks. old is nil for a new group.
 func (c *SetGroup) check(s *State, old *group) error {
 	if err := checkScheme(c.Scheme); err != nil {
 		return err
 	}
 	switch {
 	case c.ID == 0 || len(c.Disks) != c.Scheme.Width():
-		return fault.Errorf(fault.InvalidArgument, "group %d has scheme %s but %d disks", c.ID, c.Scheme, len(c.Disks))
+		return fault.Errorf(fault.InvalidArgument, "placement group %d has scheme %s but %d disks", c.ID, c.Scheme, len(c.Disks))
 	case (old == nil) != (c.IfIndex == 0), old != nil && old.Index != c.IfIndex:
-		return fault.Errorf(fault.Conflict, "group %d has changed since index %d", c.ID, c.IfIndex)
+		return fault.Errorf(fault.Conflict, "placement group %d has changed since catalog index %d", c.ID, c.IfIndex)
 	case old != nil && !grows(old.Scheme, c.Scheme):
-		return fault.Errorf(fault.InvalidArgument, "group %d cannot change its scheme from %s to %s", c.ID, old.Scheme, c.Scheme)
+		return fault.Errorf(fault.InvalidArgument, "placement group %d cannot change its scheme from %s to %s", c.ID, old.Scheme, c.Scheme)
 	}
 	return c.checkSlots(s, old)
 }
@@ -105,23 +105,23 @@ func (c *SetGroup) checkSlots(s *State, old *group) error {
 	seen := map[string]bool{}
 	for i, id := range c.Disks {
 		if seen[id] {
-			return fault.Errorf(fault.InvalidArgument, "group %d has disk %s twice", c.ID, id)
+			return fault.Errorf(fault.InvalidArgument, "placement group %d has disk %s twice", c.ID, id)
 		}
 		if id == "" { // also the From of a slot that is not moving
-			return fault.Errorf(fault.InvalidArgument, "slot %d of group %d has no disk", i, c.ID)
+			return fault.Errorf(fault.InvalidArgument, "slot %d of placement group %d has no disk", i, c.ID)
 		}
 		seen[id] = true
 		if old != nil && i < len(old.Slots) && (id == old.Slots[i].Disk || id == old.Slots[i].From) {
 			continue
 		}
 		if d, ok := s.Topology.disks.Get(id); !ok || d.State != DiskUp || d.Tier != c.Tier {
-			return fault.Errorf(fault.Conflict, "group %d: disk %s does not exist, is not up or is not in tier %s", c.ID, id, c.Tier)
+			return fault.Errorf(fault.Conflict, "placement group %d: disk %s does not exist, is not up or is not in tier %s", c.ID, id, c.Tier)
 		}
 		if old != nil && i < len(old.Slots) && old.Slots[i].From != "" {
-			return fault.Errorf(fault.Conflict, "group %d: slot %d is still moving from disk %s", c.ID, i, old.Slots[i].From)
+			return fault.Errorf(fault.Conflict, "placement group %d: slot %d is still moving from disk %s", c.ID, i, old.Slots[i].From)
 		}
 		if old != nil && slices.ContainsFunc(old.Slots, func(s Slot) bool { return s.Disk == id || s.From == id }) {
-			return fault.Errorf(fault.Conflict, "group %d: disk %s has another slot", c.ID, id)
+			return fault.Errorf(fault.Conflict, "placement group %d: disk %s already has another slot", c.ID, id)
 		}
 	}
 
@@ -172,7 +172,7 @@ func (top *Topology) markSlotMissing(g *group, i int) {
 	top.eachStripe(g, i, func(st *stripe) { st.missing |= slotBit(i) })
 }
 
-// endMove ends a move, because the old disk is no longer needed or is lost.
+// endMove ends a slot's move to another disk, because the old disk is no longer needed or is lost.
 func (top *Topology) endMove(g *group, i int) {
 	g.Slots[i].From = ""
 	top.eachStripe(g, i, func(st *stripe) { st.gone &^= slotBit(i) })
@@ -248,8 +248,7 @@ func (top *Topology) Group(id GroupID) (Group, bool) {
 	return g.Group, true
 }
 
-// GroupLoad returns the number of stripes of a group, the bytes that they take on the disk of each
-// slot, and for each slot how many shards are missing.
+// GroupLoad returns a group's stripe count, the bytes on each slot's disk, and the number of missing shards per slot.
 func (top *Topology) GroupLoad(id GroupID) (stripes int, bytes int64, missing []int) {
 	g, ok := top.groups.Get(id)
 	if !ok {

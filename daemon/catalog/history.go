@@ -19,19 +19,18 @@ import (
 // more, first the versions between full minutes go, then the oldest. See
 // docs/decisions/0124-space-of-old-versions.md.
 const (
-	// minHistoryBytes is the space that the old versions of the smallest table may take.
+	// minHistoryBytes is the minimum space budget for a table's old versions.
 	minHistoryBytes = 1 << 20
 
 	// readersKeep is the minimum lifetime of a version. Within this time the leader learns which versions are being read.
 	readersKeep = 10 * time.Second
 
-	// fileBlock is the unit in which a filesystem gives space to files.
+	// fileBlock is the file system's allocation unit.
 	fileBlock = 4096
 )
 
-// spaceFor returns the limit for the segments that only old versions of a table see, from the size
-// of its newest version. The eighth is there because merged segments are smaller than their inputs:
-// the versions before the first merge of a table should fit.
+// spaceFor returns the space budget for a table's old versions, given the size of its newest version. An eighth is added
+// because merged segments are smaller than their inputs, and the versions before a table's first merge should fit.
 func spaceFor(newest int64) int64 { return max(minHistoryBytes, newest+newest/8) }
 
 // DiskSpace returns the space that a file of this size takes on a disk.
@@ -42,12 +41,11 @@ type history struct {
 	table    *table
 	versions []Commit
 	replaced []replacedSegment
-	limit    int64            // for the sum of replaced
+	limit    int64            // space budget for the replaced segments
 	read     map[Version]bool // versions that queries read
 }
 
-// replacedSegment is a segment that the newest version does not see. The versions from first to
-// end-1 see it.
+// replacedSegment is a segment that only old versions contain: the versions at positions first to end-1.
 type replacedSegment struct {
 	first, end int
 	space      int64
@@ -72,7 +70,7 @@ func newHistory(t *table, versions immutable.List[Commit], read map[Version]bool
 	return h
 }
 
-// affordable returns the versions that stay.
+// affordable returns the table versions that fit into the space budget.
 func (h *history) affordable(now time.Time) immutable.List[Commit] {
 	secure := h.secure(now)
 	full, between := h.byBoundary(min(h.outdated(now), secure), secure, now)
@@ -104,7 +102,7 @@ func (h *history) affordable(now time.Time) immutable.List[Commit] {
 	return immutable.ListOf(stay)
 }
 
-// with returns a copy of kept in which the given versions are kept as well.
+// with returns a copy of the flags kept, with the versions at the positions in more marked too.
 func with(kept []bool, more []int) []bool {
 	kept = slices.Clone(kept)
 	for _, i := range more {
@@ -113,8 +111,9 @@ func with(kept []bool, more []int) []bool {
 	return kept
 }
 
-// secure returns the position from which all versions stay regardless of space: versions that a query may have begun to read,
-// and versions that the table options require. A short RetainFor requires nothing, because its purpose is to save space.
+// secure returns the position from which versions are kept regardless of the space budget: versions that a query may have begun
+// to read, and versions that the table options require. A short RetainFor requires nothing, because its purpose is to save
+// space.
 func (h *history) secure(now time.Time) int {
 	o := h.table.options // zero where unset
 	keepFor := readersKeep
@@ -124,7 +123,7 @@ func (h *history) secure(now time.Time) int {
 	return max(0, min(h.replacedSince(now.Add(-keepFor)), len(h.versions)-int(min(o.RetainVersions, 1<<31))))
 }
 
-// replacedSince returns the position of the first version that was still the newest at a time.
+// replacedSince returns the position of the version that was current at the given time.
 func (h *history) replacedSince(at time.Time) int {
 	return sort.Search(len(h.versions)-1, func(i int) bool { return !h.versions[i+1].Time.Before(at) })
 }
@@ -155,7 +154,7 @@ func (h *history) byBoundary(first, end int, now time.Time) (full, between []int
 	return full, between
 }
 
-// space returns how much space the replaced segments take that some kept version sees.
+// space returns the disk space of the replaced segments that the kept versions still need.
 func (h *history) space(kept []bool) (total int64) {
 	before := make([]int, len(kept)+1) // how many kept versions come before a position
 	for i, k := range kept {

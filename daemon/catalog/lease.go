@@ -24,7 +24,7 @@ type HoldSegments struct {
 	Table    TableID       `json:"table"`
 	ID       string        `json:"id"`                 // for CommitSegments.Hold; repeating an id replaces the hold
 	For      time.Duration `json:"for,omitempty"`      // at most MaxHold, from now on; 0 ends the hold
-	Version  Version       `json:"version,omitempty"`  // of a statement; 0: it is a merge
+	Version  Version       `json:"version,omitempty"`  // version that a statement reads; 0 for a merge
 	Segments []SegmentID   `json:"segments,omitempty"` // the inputs of a merge
 }
 
@@ -33,11 +33,11 @@ func (*HoldSegments) kind() kind { return kind{"hold_segments", onFollower} }
 func (*HoldSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *HoldSegments) apply(s *State) (Result, error) {
-	if err := CheckText("id of the hold", c.ID, MaxIDBytes); err != nil {
+	if err := CheckText("lease id", c.ID, MaxIDBytes); err != nil {
 		return Result{}, err
 	}
 	if c.For < 0 || c.For > MaxHold {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "segments can be held for %v, not for %v", MaxHold, c.For)
+		return Result{}, fault.Errorf(fault.InvalidArgument, "a segment lease can last up to %v, not %v", MaxHold, c.For)
 	}
 	old, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
@@ -57,10 +57,10 @@ func (c *HoldSegments) apply(s *State) (Result, error) {
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
-// Limits for holds.
+// Limits for segment leases.
 const (
 	MaxHold  = time.Minute
-	maxHolds = 1000 // of a table
+	maxHolds = 1000 // per table
 )
 
 // hold is a lease on segments. Its JSON is part of the disk format.
@@ -71,7 +71,7 @@ type hold struct {
 	Segments []SegmentID `json:"segments,omitempty"`
 }
 
-// against reports whether a hold excludes a commit that changes an entry.
+// against reports whether the lease blocks a commit that changes a segment.
 func (h hold) against(seg *Segment, merges bool) bool {
 	if h.Version == 0 {
 		return slices.Contains(h.Segments, seg.ID)
@@ -79,7 +79,7 @@ func (h hold) against(seg *Segment, merges bool) bool {
 	return merges && seg.Since() <= h.Version
 }
 
-// holdsBeside returns the unexpired holds of t, except the hold with this id.
+// holdsBeside returns the table's unexpired segment leases, except the lease with this id.
 func (t *table) holdsBeside(id string, now time.Time) (others []hold) {
 	for _, h := range t.holds {
 		if h.ID != id && h.Until.After(now) {
@@ -89,10 +89,10 @@ func (t *table) holdsBeside(id string, now time.Time) (others []hold) {
 	return others
 }
 
-// check rejects a hold that comes too late. t has the other holds.
+// check rejects a lease if the table has too many, or its segments are already merged or leased. t has the other leases.
 func (c *HoldSegments) check(s *State, t *table) error {
 	if len(t.holds) >= maxHolds {
-		return fault.Errorf(fault.LimitExceeded, "%d statements and merges hold segments of table %q", len(t.holds), t.name)
+		return fault.Errorf(fault.LimitExceeded, "too many concurrent statements and merges (%d) hold segments of table %q", len(t.holds), t.name)
 	}
 	if c.Version > 0 {
 		if t.mergedSince(c.Version) {
@@ -103,7 +103,7 @@ func (c *HoldSegments) check(s *State, t *table) error {
 	return s.TableStore.checkFreeOfHolds(s.time, t, c.ID, c.Segments, true)
 }
 
-// checkFreeOfHolds rejects a commit or hold that affects segments under another hold.
+// checkFreeOfHolds rejects a commit or lease that affects segments under another lease.
 func (ts *TableStore) checkFreeOfHolds(now time.Time, t *table, id string, changed []SegmentID, merges bool) error {
 	others := t.holdsBeside(id, now)
 	if len(others) == 0 {

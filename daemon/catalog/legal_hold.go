@@ -23,7 +23,7 @@ func init() { register(&SetHold{}, &ReleaseHold{}) }
 // legalHold is a legal hold of a table. Like legal.Hold, it is part of the disk format.
 type legalHold struct {
 	legal.Hold
-	Commit *Commit `json:"commit,omitempty"` // of Version, which retention may have dropped since
+	Commit *Commit `json:"commit,omitempty"` // the held version's commit, which retention may have dropped since
 }
 
 // SetHold sets a legal hold, or extends the hold with the same name.
@@ -76,7 +76,7 @@ func (c *SetHold) check() error {
 	case c.Partition != "" && c.Version != 0:
 		return fault.Errorf(fault.InvalidArgument, "hold %q is on a partition and on a version", c.Name).WithHint("set two holds")
 	}
-	return CheckText("name of the hold", c.Name, MaxIDBytes)
+	return CheckText("hold name", c.Name, MaxIDBytes)
 }
 
 func (c *SetHold) newHold(s *State, t *table) (h legalHold, err error) {
@@ -111,7 +111,7 @@ func (c *SetHold) newHold(s *State, t *table) (h legalHold, err error) {
 	return h, h.Check(s.time)
 }
 
-// end returns the end of a new hold; zero: it has none.
+// end returns a new legal hold's end date, or zero for none.
 func (c *SetHold) end(now time.Time) time.Time {
 	if c.For != 0 {
 		return now.Add(c.For)
@@ -161,7 +161,7 @@ func (t *table) partitionNamed(text string) (found []schema.PartitionValue, err 
 				continue
 			}
 			if found != nil { // such as null and the text NULL
-				return nil, fault.Errorf(fault.InvalidArgument, "table %q has several partitions %s", t.name, text).WithHint("hold the whole table")
+				return nil, fault.Errorf(fault.InvalidArgument, "table %q has several partitions named %s", t.name, text).WithHint("hold the whole table")
 			}
 			found = values
 		}
@@ -215,7 +215,7 @@ func (s *State) LegalHolds() []wire.Hold {
 	return all
 }
 
-// checkHolds rejects a change of t if one of its legal holds is against it.
+// checkHolds rejects a change to t if against is true for any of its active legal holds.
 func (t *table) checkHolds(now time.Time, change string, against func(legalHold) bool) error {
 	for _, h := range t.legal {
 		if h.Active(now) && against(h) {
@@ -236,7 +236,7 @@ func (s *State) CheckHeld(table TableID, segments []*Segment) error {
 	})
 }
 
-// IsHeld reports whether a legal hold keeps the rows that the newest version of a table has in a segment.
+// IsHeld reports whether a legal hold covers a segment's live rows.
 func (s *State) IsHeld(table TableID, seg *Segment) bool {
 	t, ok := s.TableStore.tables.Get(table)
 	return ok && t.isHeld(seg, s.time)
@@ -246,7 +246,7 @@ func (t *table) isHeld(seg *Segment, now time.Time) bool {
 	return slices.ContainsFunc(t.legal, func(h legalHold) bool { return h.Active(now) && h.Covers(seg.Partition) })
 }
 
-// rows returns how many rows of some entries the hold keeps.
+// rows counts the rows in these segments that the legal hold covers.
 func (h legalHold) rows(of []*Segment) (n int64) {
 	for _, seg := range of {
 		if h.Covers(seg.Partition) {
@@ -295,7 +295,7 @@ func (t *table) checkHeldRollback(now time.Time, to Version, ended, again []*Seg
 	})
 }
 
-// checkHeldColumn rejects a column that is dropped from held rows.
+// checkHeldColumn rejects dropping a column from rows under a legal hold.
 func (t *table) checkHeldColumn(now time.Time, column string) error {
 	change := fmt.Sprintf("column %q of table %q cannot be dropped", column, t.name)
 	return t.checkHolds(now, change, func(h legalHold) bool { return h.Version == 0 })
@@ -311,7 +311,7 @@ func (t *table) heldVersion(v Version) (Commit, bool) {
 	return Commit{}, false
 }
 
-// isHeldEntry reports whether a version that a legal hold keeps has an entry.
+// isHeldEntry reports whether a segment entry belongs to a version under a legal hold.
 func (t *table) isHeldEntry(seg *Segment) bool {
 	return slices.ContainsFunc(t.legal, func(h legalHold) bool {
 		return h.Commit != nil && seg.Since() <= h.Commit.Version && h.Commit.Version < seg.Removed
@@ -328,11 +328,11 @@ func (t *table) lastingHolds(now time.Time, inUse []TableVersion) (lasting []leg
 	return lasting
 }
 
-// checkHeldVersions rejects holds of a snapshot whose versions have no schema.
+// checkHeldVersions rejects a decoded legal hold whose version or schema is missing.
 func (t *table) checkHeldVersions() error {
 	for _, h := range t.legal {
 		if h.Version != 0 && (h.Commit == nil || t.schemas[h.Commit.SchemaID] == nil) {
-			return fmt.Errorf("hold %q of table %q has no version, or one without a schema", h.Name, t.name)
+			return fmt.Errorf("hold %q of table %q refers to a missing version or schema", h.Name, t.name)
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ type EpochRange struct {
 	Last  Epoch `json:"last"`
 }
 
-// Ids that the lost catalog may have given out and that are never used again.
+// Id ranges that a recovery skips, because the lost catalog may have allocated them.
 const (
 	reservedEpochs = 1 << 16
 	reservedTables = 1000

@@ -12,7 +12,7 @@ import (
 // ShardFile identifies a file on a disk: a segment, or a parity shard of the stripe ID.
 type ShardFile struct {
 	ID     SegmentID
-	Parity int // number of the parity shard, from 0; -1: the segment ID
+	Parity int // parity shard number, from 0; -1: the file is the segment itself
 }
 
 // SegmentFile returns the file of a segment.
@@ -38,7 +38,7 @@ func (f ShardFile) String() string {
 	return f.ID.String() + ".p" + strconv.Itoa(f.Parity)
 }
 
-// ParseShardFile parses a name of ShardFile.String.
+// ParseShardFile parses a shard file name, the inverse of ShardFile.String.
 func ParseShardFile(name string) (ShardFile, error) {
 	id, kind, _ := strings.Cut(name, ".")
 	f := ShardFile{Parity: -1}
@@ -61,8 +61,8 @@ type Location struct {
 	*Stripe           // shared, not to be changed
 	Group       Group // its slots are shared, too
 	Slot        int   // of the requested segment
-	Missing     Slots // not on the slot's Disk
-	Gone        Slots // not on the slot's From
+	Missing     Slots // shards that are not on the slot's Disk
+	Gone        Slots // shards that are not on the slot's old disk (From)
 	Quarantined []Quarantined
 }
 
@@ -127,11 +127,10 @@ func (l *Location) DataCopies() []ShardAt {
 	return all
 }
 
-// Spare returns how many more shards the stripe can lose. If it is negative, rows cannot be read.
+// Spare returns how many more shards the stripe can lose. A negative number means that rows are unreadable.
 func (l *Location) Spare() int { return l.Group.Scheme.Parity - l.Lost().Len() }
 
-// Locate returns where a segment is. It also finds segments that have expired, as long as their
-// stripe has other live segments.
+// Locate returns a segment's stripe and disks. It also finds expired segments, as long as their stripe has other live segments.
 func (top *Topology) Locate(id SegmentID) (Location, bool) {
 	at, ok := top.shards.Get(id)
 	if !ok {
@@ -201,9 +200,8 @@ func (s *State) Verdict(disk string, f ShardFile) Verdict {
 	return Trash
 }
 
-// OwnedBy reports whether a node alone decides about a file with the verdict Wait: the node created
-// the file in its current epoch e, and it is not committed. When the node declares that it will
-// never commit the file, the file is trash.
+// OwnedBy reports whether a file is uncommitted and was created by a node in its current epoch e. Only that node may then trash
+// the file, by declaring that it will never commit it.
 func (s *State) OwnedBy(node string, e Epoch, f ShardFile) bool {
 	epoch, open := s.Epochs.open.Get(e)
 	_, committed := s.Topology.shards.Get(f.ID)

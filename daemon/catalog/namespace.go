@@ -29,7 +29,7 @@ func newNamespace() Namespace {
 }
 
 const (
-	maxViewBytes    = 256 << 10 // of the query of a view
+	maxViewBytes    = 256 << 10 // limit for a view's query text
 	maxViewColumns  = 10_000
 	statementWindow = 10_000 // newest statements that changed names
 )
@@ -95,7 +95,7 @@ func (ns *Namespace) kindOf(name string) string {
 	return ""
 }
 
-// checkFree rejects a name that a table or a view has.
+// checkFree rejects a name that a table or view already uses.
 func (ns *Namespace) checkFree(name string) error {
 	switch ns.kindOf(name) {
 	case "table":
@@ -127,7 +127,7 @@ func (ns *Namespace) renameTable(t *table, to string) (string, error) {
 	return detail, nil
 }
 
-// unusedName returns a name such as "orders_2".
+// unusedName derives a free table name from a taken name, such as "orders_2" from "orders".
 func (ns *Namespace) unusedName(name string) string {
 	for n := 2; ; n++ {
 		next := name + "_" + strconv.Itoa(n)

@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// checkNoncanonical rejects a commit if a column has become text since its rows were read: they
-// would be 17850 where a file has 17850.0. The next attempt reads the text itself.
+// checkNoncanonical rejects a commit if a numeric column was converted to text after the input was parsed: the rows would have
+// 17850 where the file has 17850.0. A retry parses the column as text.
 func (t *table) checkNoncanonical(c *CommitSegments) error {
 	read := t.schemas[c.SchemaID]
 	now := t.newest.Schema
@@ -23,7 +23,7 @@ func (t *table) checkNoncanonical(c *CommitSegments) error {
 	return nil
 }
 
-// noteNoncanonical adds columns to the option of t, which must be a copy.
+// noteNoncanonical adds columns to the Noncanonical table option. t must be a copy.
 func (t *table) noteNoncanonical(ids []int32) {
 	for _, id := range ids {
 		i := t.newest.Schema.ByID(id)

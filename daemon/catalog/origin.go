@@ -14,7 +14,7 @@ import (
 // it does not tell whether the segment was committed. Its JSON is part of the disk format.
 type Origin struct {
 	Table       string                  `json:"table"`   // name
-	Version     Version                 `json:"version"` // of the table when the write began
+	Version     Version                 `json:"version"` // table version when the write began
 	PartitionBy []schema.Transform      `json:"partition_by,omitempty"`
 	SortBy      []schema.SortKey        `json:"sort_by,omitempty"`
 	Options     wire.TableOptions       `json:"options,omitzero"`
@@ -30,7 +30,7 @@ func (o Origin) replaces() []SegmentID {
 	return o.Merged.Replaces
 }
 
-// OriginProperty is the property in a segment's info that has its origin.
+// OriginProperty names the segment file property that stores the Origin.
 const OriginProperty = "origin"
 
 // Origin returns the origin for a new segment of the partition with these values. merged is nil for
@@ -62,7 +62,7 @@ func ParseOrigin(text string) (o Origin, err error) {
 		err = o.check()
 	}
 	if err != nil {
-		return Origin{}, fmt.Errorf("origin of a segment: %w", err)
+		return Origin{}, fmt.Errorf("table metadata in a segment file: %w", err)
 	}
 	return o, nil
 }
@@ -80,15 +80,15 @@ func (o Origin) check() error {
 	return checkOptions(o.Options)
 }
 
-// maxVersion is the highest version that a file may claim. It leaves enough versions above it.
+// maxVersion is the highest table version accepted from a segment file. It leaves room for later versions.
 const maxVersion = 1 << 48
 
 // Merged is the history of a merge, stored in each of its output segments. The outputs of one part
 // together have the rows of the segments in Replaces, and so of everything that these were merged
 // from. A recovery may find any of these generations on a disk and must count the rows only once.
 type Merged struct {
-	Part     SegmentID   `json:"part"` // id of the part: its first segment
-	Rows     int64       `json:"rows"` // of all its segments
+	Part     SegmentID   `json:"part"` // identifies the merge part by its first output segment
+	Rows     int64       `json:"rows"` // total over the part's output segments
 	Replaces []SegmentID `json:"replaces"`
 
 	// Older lists the segments that earlier merges replaced. Parts lists the ids of earlier merge
@@ -143,11 +143,11 @@ func (m *Merged) check() error {
 		return nil
 	}
 	if m.Part == 0 || m.Rows < 0 {
-		return fmt.Errorf("part %s with %d rows is invalid", m.Part, m.Rows)
+		return fmt.Errorf("merge part %s with %d rows is invalid", m.Part, m.Rows)
 	}
 	return errors.Join(m.Older.Check(maxSetBytes), m.Parts.Check(maxSetBytes))
 }
 
-// maxSetBytes limits a set to about 16,000 single ids, or any number of consecutive ids. The highest ids are kept, which are
-// the newest of each node.
+// maxSetBytes limits an id set to about 16,000 scattered ids, or any number of consecutive ids. The highest ids are kept, which
+// are each node's newest.
 const maxSetBytes = 32 << 10

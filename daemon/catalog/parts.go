@@ -16,7 +16,7 @@ func init() { register(&CommandPart{}) }
 //	entry 18   part of x        …
 //	entry 19   last part of x   … }    now the command is applied
 
-// CommandPart is a part of an encoded command.
+// CommandPart is one chunk of a command that is too large for a single Raft log entry.
 type CommandPart struct {
 	Of    string `json:"of"` // id of the whole command, unique forever
 	Bytes []byte `json:"bytes"`

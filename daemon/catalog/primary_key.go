@@ -33,7 +33,7 @@ func WithoutArrival(s *schema.Schema) *schema.Schema {
 	return &schema.Schema{ID: s.ID, Fields: slices.Delete(slices.Clone(s.Fields), at, at+1)}
 }
 
-// KeysKept is the value of CommitSegments.KeysAt if the new rows have the same keys as the deleted rows.
+// KeysKept is the CommitSegments.KeysAt value for a commit whose new rows have the same primary keys as its deleted rows.
 const KeysKept Version = -1
 
 // requireValues makes columns of s NOT NULL.
@@ -97,7 +97,7 @@ func (t *table) alterKey(at Version) error {
 // lastSchema returns the id of the newest schema.
 func (t *table) lastSchema() int { return slices.Max(slices.Collect(maps.Keys(t.schemas))) }
 
-// checkRollback rejects a version that may have duplicate keys.
+// checkRollback rejects a rollback to a version that may have duplicate primary keys.
 func (t *table) checkRollback(to *Snapshot) error {
 	if len(t.options.PrimaryKey) == 0 || to.Schema.ID >= t.keyedSince {
 		return nil

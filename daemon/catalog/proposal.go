@@ -20,11 +20,10 @@ type Proposal struct {
 // ErrLate, and the proposer retries with a new id.
 const ProposalWindow = 1 << 14
 
-// Results of entries without effect. Compare them by identity. Only Result.Err of State.Apply has
-// them.
+// Errors for log entries that had no effect. Compare them by identity. They occur only in Result.Err of State.Apply.
 var (
-	ErrAgain = fault.Errorf(fault.Conflict, "the proposal was applied before")
-	ErrLate  = fault.Errorf(fault.Conflict, "the proposal reached the log too late")
+	ErrAgain = fault.Errorf(fault.Conflict, "the catalog proposal was already applied")
+	ErrLate  = fault.Errorf(fault.Conflict, "the catalog proposal expired before it reached the Raft log")
 )
 
 // CheckProposal rejects an invalid proposal id.
@@ -56,7 +55,7 @@ func (s *State) admitProposal(p Proposal) error {
 	return nil
 }
 
-// forgetProposals drops proposals whose entries can no longer count.
+// forgetProposals drops the proposals that are older than ProposalWindow.
 func (s *State) forgetProposals() {
 	inWindow := func(at uint64) bool { return s.index-at < ProposalWindow }
 	if at, ok := s.Proposals.Oldest(); ok && !inWindow(at) {

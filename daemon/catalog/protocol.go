@@ -39,7 +39,7 @@ func BuildProtocols() ProtocolRange {
 	return ProtocolRange{OldestProtocol, NewestProtocol}
 }
 
-// Known returns the range with zeros replaced by 1.
+// Known returns the protocol range with unset bounds replaced by the first protocol, 1.
 func (s ProtocolRange) Known() ProtocolRange {
 	return ProtocolRange{max(s.Oldest, 1), max(s.Newest, 1)}
 }
@@ -72,8 +72,7 @@ func (s ProtocolRange) Check(node string, cluster Protocol) error {
 	return nil
 }
 
-// Understands returns fault.Unsupported if the cluster of a state uses a protocol that is too new
-// for the node.
+// Understands returns fault.Unsupported if the cluster's protocol is newer than the range.
 func (s ProtocolRange) Understands(state *State) error {
 	if newest := s.Known().Newest; state.Protocol() > newest {
 		return fault.Errorf(fault.Unsupported, "the catalog belongs to a cluster that uses protocol %d; this build supports up to %d", state.Protocol(), newest).

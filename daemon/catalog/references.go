@@ -28,7 +28,7 @@ func (ts *TableStore) refer(id SegmentID, table TableID, added Version) {
 	}
 }
 
-// tablesOf returns the tables that have a file, ordered by id. Do not change the slice, because it is shared.
+// tablesOf returns the tables that reference a file, ordered by id. Do not change the slice, because it is shared.
 func (ts *TableStore) tablesOf(id SegmentID) []TableID {
 	if all, ok := ts.shared.Get(id); ok {
 		return all

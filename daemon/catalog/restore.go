@@ -18,7 +18,7 @@ import (
 // Found is the content of disks, collected from their files without a current catalog.
 type Found struct {
 	Segments []FoundSegment // intact or decodable segments; for segments in the catalog only their metadata counts
-	Stripes  []FoundStripe  // of these segments, and perhaps of others
+	Stripes  []FoundStripe  // stripes of these segments, and perhaps of other segments
 	Deleted  []FoundDeletion
 }
 
@@ -37,7 +37,7 @@ type FoundStripe struct {
 	Disks  []string
 }
 
-// Restored is the report of Restore.
+// Restored reports which segments Restore recovered and which it skipped.
 type Restored struct {
 	Tables     []RestoredTable
 	Superseded int              // segments skipped because other segments have their rows
@@ -55,7 +55,7 @@ type RestoredTable struct {
 	Removed  int // live segments that restored merges have replaced
 }
 
-// RefusedNotice says why a segment was left out.
+// RefusedNotice says why a recovery skipped a segment.
 type RefusedNotice struct {
 	Segment SegmentID
 	Reason  string
@@ -69,7 +69,7 @@ type ConflictNotice struct {
 	Rows     int64
 }
 
-// reservedVersions are skipped, because lost commits may have used them.
+// reservedVersions is how many version numbers a recovery skips, because lost commits may have used them.
 const reservedVersions = 1000
 
 // Restore adds the segments found on the disks of a node to a recovered state (see Recovered), as
@@ -99,7 +99,7 @@ func Restore(s *State, node RegisterNode, found Found) (*State, Restored, error)
 	return &next, a.report, nil
 }
 
-// restoration is one Restore call.
+// restoration is the working state of one Restore call.
 type restoration struct {
 	s       *State // the result, not published yet
 	stripes map[SegmentID]FoundStripe
@@ -109,7 +109,7 @@ type restoration struct {
 	report  Restored
 }
 
-// tableSegment is a segment of one of its tables.
+// tableSegment identifies a segment within one of the tables that share it.
 type tableSegment struct {
 	table TableID
 	id    SegmentID
@@ -157,7 +157,7 @@ func (a *restoration) selectSegments(found []FoundSegment) {
 	}
 }
 
-// in returns f as a segment of another table that has it.
+// in returns a copy of the found segment, assigned to a clone that shares it.
 func (f FoundSegment) in(table TableID) FoundSegment {
 	f.Table = table
 	return f
@@ -205,7 +205,7 @@ func (a *restoration) knows(id SegmentID) bool {
 	return known
 }
 
-// table adds a version to a table, or creates it.
+// table commits the restored segments to a table, which it creates if necessary.
 func (a *restoration) table(id TableID, with *restoredTable) {
 	slices.SortFunc(with.segments, newestOrigin)
 	t, restored := a.base(id, with.segments)
@@ -250,7 +250,7 @@ func (a *restoration) base(id TableID, segments []FoundSegment) (*table, Restore
 		if t, err := a.newTable(id, f); err == nil {
 			return t, RestoredTable{Name: t.name, New: true}
 		} else if f.ID == segments[len(segments)-1].ID {
-			a.reject(f.ID, fmt.Errorf("its description of the table is invalid: %w", err))
+			a.reject(f.ID, fmt.Errorf("the segment's table metadata is invalid: %w", err))
 		}
 	}
 	return nil, RestoredTable{}
@@ -286,7 +286,7 @@ func checkOrder(f FoundSegment) error {
 	}
 	for _, k := range f.Origin.SortBy {
 		if i := f.Schema.ByID(k.FieldID); i < 0 || !index.Bounded(f.Schema.Fields[i].Type) {
-			err = errors.Join(err, fmt.Errorf("field %d does not exist or cannot be sorted", k.FieldID))
+			err = errors.Join(err, fmt.Errorf("sort key field %d does not exist or cannot be sorted", k.FieldID))
 		}
 	}
 	return err
@@ -306,10 +306,10 @@ func (a *restoration) freeName(name string, id TableID) string {
 func (a *restoration) accept(t *table, f FoundSegment) error {
 	st, ok := a.stripes[f.ID]
 	if !ok {
-		return errors.New("it belongs to no stripe")
+		return errors.New("the segment belongs to no stripe")
 	}
 	if len(f.Partition) != len(t.partition) {
-		return fmt.Errorf("it has %s; table %q has %d", fault.Count(len(f.Partition), "partition value"), t.name, len(t.partition))
+		return fmt.Errorf("the segment has %s; table %q has %d", fault.Count(len(f.Partition), "partition value"), t.name, len(t.partition))
 	}
 	if err := errors.Join(a.checkFound(st), t.checkFieldsOf(f.Schema)); err != nil {
 		return err

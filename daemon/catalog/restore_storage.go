@@ -40,8 +40,8 @@ func (a *restoration) checkFound(f FoundStripe) error {
 	return nil
 }
 
-// store adds the stripes of the accepted segments. Stripes with the most shards come first, so that
-// stripes that were found on fewer disks join their groups.
+// store adds the stripes of the restored segments. Stripes with the most shards come first, so that stripes found on fewer
+// disks join their placement groups.
 func (a *restoration) store(stripes []FoundStripe) {
 	needed := slices.DeleteFunc(slices.Clone(stripes), func(f FoundStripe) bool { return a.live[f.ID] == 0 })
 	slices.SortStableFunc(needed, func(a, b FoundStripe) int {
@@ -52,7 +52,7 @@ func (a *restoration) store(stripes []FoundStripe) {
 	}
 }
 
-// found counts the disks with a shard.
+// found counts the disks on which a shard of the stripe was found.
 func (f FoundStripe) found() int {
 	return len(f.Disks) - len(slices.DeleteFunc(slices.Clone(f.Disks), func(disk string) bool { return disk != "" }))
 }
@@ -106,7 +106,7 @@ func (a *restoration) groupFor(f FoundStripe) GroupID {
 	return g.ID
 }
 
-// takes reports whether the found shards are on the disks that the group has for them.
+// takes reports whether a found stripe fits the placement group: each found shard is on its slot's disk.
 func (g *group) takes(f FoundStripe) bool {
 	if g.Scheme != f.Scheme && !(g.Scheme.Copies() && f.Scheme.Copies()) {
 		return false

@@ -14,7 +14,7 @@ func init() { register(&ExpireVersions{}) }
 // ExpireVersions drops the versions of all tables that are past their retention at the time of the
 // command, and tables that were dropped KeepDropped ago.
 type ExpireVersions struct {
-	InUse []TableVersion `json:"in_use,omitempty"` // queries read them, so they stay
+	InUse []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
 }
 
 func (*ExpireVersions) kind() kind { return kind{"expire_versions", onFollower | onFullDisk} }
@@ -63,7 +63,7 @@ const (
 	hourlyAfter = 6 * time.Hour
 )
 
-// spacing returns the distance between kept versions of an age above thinAfter.
+// spacing returns the time between retained versions of a given age above thinAfter.
 func spacing(age time.Duration) time.Duration {
 	if age > hourlyAfter {
 		return time.Hour
@@ -147,7 +147,7 @@ func (c Commit) newestAtBoundary(next Commit, period time.Duration) bool {
 	return !full.Before(c.Time)
 }
 
-// dropUnreferenced turns the segments of t that no kept version sees into garbage.
+// dropUnreferenced turns the segments of t that no retained version contains into garbage.
 func (s *State) dropUnreferenced(t *table) {
 	var gone []*Segment
 	for seg := range t.all.All() {
@@ -161,7 +161,7 @@ func (s *State) dropUnreferenced(t *table) {
 	}
 }
 
-// sees reports whether a kept version sees a segment.
+// sees reports whether a retained version contains a segment entry.
 func (t *table) sees(seg *Segment) bool {
 	if seg.Removed == 0 || t.isHeldEntry(seg) {
 		return true

@@ -41,7 +41,7 @@ func (c *PlaceShards) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// MissShards records shards that are damaged or missing on a disk.
+// MissShards reports shards as damaged or missing on a disk.
 type MissShards struct {
 	Shards []ShardAt `json:"shards"`
 }
@@ -70,7 +70,7 @@ func (c *MissShards) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// QuarantineShard excludes a shard that could not be rebuilt from further attempts.
+// QuarantineShard stops further attempts to rebuild a shard whose rebuild has failed.
 type QuarantineShard struct {
 	Stripe SegmentID `json:"stripe"`
 	Slot   int       `json:"slot"`

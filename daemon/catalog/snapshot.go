@@ -22,7 +22,7 @@ type Snapshot struct {
 	PartitionBy []schema.Transform
 	SortBy      []schema.SortKey
 	Options     wire.TableOptions
-	Stored      bool // it is a result of State.Stored
+	Stored      bool // the snapshot comes from State.Stored and includes deleted rows
 
 	segments   func() []*Segment  // nil: none
 	partitions func() int         // nil: they are counted each time
@@ -91,7 +91,7 @@ func (t *Snapshot) On(tier, profile string) *Snapshot {
 	return &next
 }
 
-// WithSegments returns a copy of a snapshot that has other segments.
+// WithSegments returns a copy of the snapshot with the given segments.
 func (t *Snapshot) WithSegments(segments []*Segment) *Snapshot {
 	next := *t
 	next.segments = func() []*Segment { return segments }
@@ -99,7 +99,7 @@ func (t *Snapshot) WithSegments(segments []*Segment) *Snapshot {
 	return &next
 }
 
-// PartitionText returns the first values of a partition, as in "country=DE/year=2024", or "" if the table has none.
+// PartitionText formats a partition's leading values, as in "country=DE/year=2024", or returns "" for an unpartitioned table.
 func (t *Snapshot) PartitionText(values []schema.PartitionValue) string {
 	var parts []string
 	for i, v := range values {

@@ -27,18 +27,18 @@ type State struct {
 	trust    auth.State // zero before InitTrust
 	audit    audit.Log
 	follow   *Follow  // nil: the cluster is not a second site
-	recovery Recovery // the newest
+	recovery Recovery // the latest recovery
 	protocol Protocol // 0: the first
 
 	index uint64
-	time  time.Time      // of the newest command; only SetClock lets it run backwards
-	clock time.Time      // of the proposer of the current command
-	by    []audit.Caller // of the current command
+	time  time.Time      // time of the newest command; only SetClock moves it backwards
+	clock time.Time      // the current proposer's clock
+	by    []audit.Caller // clients that requested the current command
 
 	// Proposals has the newest proposals by id, with the index of their entry.
 	Proposals  immutable.Window[uint64]
 	statements immutable.Window[TableID]    // newest statements with the trait namespaceStatement, and the table that each renamed
-	parts      immutable.Map[string, parts] // of large commands, by id
+	parts      immutable.Map[string, parts] // incomplete large commands, by id
 }
 
 // NewState returns the empty state before the first command.

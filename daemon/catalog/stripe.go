@@ -23,7 +23,7 @@ func (c *CommitSegments) checkStripes() error {
 
 	for _, st := range c.Stripes {
 		if len(st.Data) == 0 || st.ID != st.Data[0].Segment {
-			return fault.Errorf(fault.InvalidArgument, "stripe %s does not begin with the segment of its id", st.ID)
+			return fault.Errorf(fault.InvalidArgument, "stripe %s is not named after its first segment", st.ID)
 		}
 		for _, m := range st.Data {
 			seg, ok := segments[m.Segment]
@@ -86,7 +86,7 @@ func (top *Topology) checkDurable(g *group, st NewStripe) error {
 		wantNodes = 1
 	}
 	if durable.Len() < want || nodes < wantNodes {
-		return fault.Errorf(fault.Unavailable, "stripe %s is durable on %s of %s; want %d on %d", st.ID,
+		return fault.Errorf(fault.Unavailable, "stripe %s is durable on %s of %s; a commit needs %d disks on %d nodes", st.ID,
 			fault.Count(durable.Len(), "disk"), fault.Count(nodes, "node"), want, wantNodes)
 	}
 
@@ -109,7 +109,7 @@ func (top *Topology) CopiesNeeded(id GroupID) int {
 	return min(2, max(1, disks))
 }
 
-// durable returns the slots whose shard is on the right disk, and the number of their nodes.
+// durable returns the slots whose shard is on the slot's disk, and how many nodes these disks span.
 func (top *Topology) durable(g *group, st NewStripe) (slots Slots, nodes int) {
 	on := map[string]bool{}
 	used := st.used(g.Scheme)
@@ -124,7 +124,7 @@ func (top *Topology) durable(g *group, st NewStripe) (slots Slots, nodes int) {
 	return slots, len(on)
 }
 
-// holding counts the disks of a group that are not lost, and their nodes.
+// holding counts a placement group's disks that are not lost, and their nodes.
 func (top *Topology) holding(g *group) (disks, nodes int) {
 	on := map[string]bool{}
 	for _, slot := range g.Slots {

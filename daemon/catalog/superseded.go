@@ -18,12 +18,12 @@ import (
 // No file records whether it was committed itself. But each lists all segments that it was merged
 // from, and these were committed once.
 
-// mergedPart is the outputs of one part of a merge, as far as they were found.
+// mergedPart holds the output segments that a recovery found for one part of a merge.
 type mergedPart struct {
 	Merged
-	version   Version // of the table when the merge began, after the commit of its inputs
+	version   Version // table version when the merge began, after its inputs were committed
 	outputs   []SegmentID
-	rows      int64         // of the outputs
+	rows      int64         // total over the found outputs
 	older     []SegmentID   // the found segments of Older
 	ancestors []*mergedPart // found merges whose outputs went into this one, so they were committed
 	gap       bool          // inputs were deleted
@@ -31,15 +31,15 @@ type mergedPart struct {
 	decided   bool
 }
 
-// whole reports whether all outputs were found.
+// whole reports whether all output segments of the merge part were found.
 func (p *mergedPart) whole() bool { return p.rows == p.Rows }
 
-// committed reports whether the part was certainly committed.
+// committed reports whether the merge part was certainly committed.
 func (p *mergedPart) committed() bool { return p.whole() && (p.proven || p.gap) }
 
-// merges decides for each part whether its outputs or its inputs are restored.
+// merges decides for each merge part whether a recovery restores its output or its input segments.
 type merges struct {
-	rows map[SegmentID]int64       // of the segments that can be restored
+	rows map[SegmentID]int64       // row counts of the restorable segments
 	ids  []SegmentID               // the keys of rows, sorted
 	part map[SegmentID]*mergedPart // by Merged.Part
 	of   map[SegmentID]*mergedPart // by output
@@ -81,14 +81,13 @@ func (m *merges) markSuperseded(ids []SegmentID) {
 	}
 }
 
-// keepInputs decides that the outputs of a part are superseded.
+// keepInputs chooses a merge part's inputs for the restore, and marks its outputs as superseded.
 func (m *merges) keepInputs(p *mergedPart) {
 	p.decided = true
 	m.markSuperseded(p.outputs)
 }
 
-// dropUncommitted drops parts that were certainly not committed, because another merge used one of
-// their inputs directly.
+// dropUncommitted drops merge parts that cannot have been committed, because another merge used one of their inputs directly.
 func (m *merges) dropUncommitted(all []*mergedPart) {
 	replacing := map[SegmentID][]*mergedPart{}
 	for _, p := range all {
@@ -118,7 +117,7 @@ func (m *merges) prefersOutputs(p *mergedPart) bool {
 	return p.whole() || p.rows > m.inputRows(p)
 }
 
-// inputRows returns how many rows the available inputs of a part have.
+// inputRows counts the rows in a merge part's available input segments.
 func (m *merges) inputRows(p *mergedPart) (rows int64) {
 	covered := map[SegmentID]bool{}
 	below := slices.Concat(p.Replaces, p.older)
@@ -141,8 +140,7 @@ func (m *merges) inputRows(p *mergedPart) (rows int64) {
 	return rows
 }
 
-// keepOutputs decides that the outputs of a part are restored. Its inputs were committed, so the
-// same holds for its ancestors.
+// keepOutputs chooses a merge part's outputs for the restore. Its inputs were committed, and so were its ancestors.
 func (m *merges) keepOutputs(p *mergedPart) {
 	if p.decided {
 		return
@@ -198,7 +196,7 @@ func (m *merges) collect(found []FoundSegment) {
 	}
 }
 
-// findAncestors finds the parts that p was merged from. names are the sorted ids of all parts.
+// findAncestors finds the earlier merge parts whose outputs went into p. names are the sorted ids of all parts.
 func (m *merges) findAncestors(p *mergedPart, names []SegmentID) {
 	p.older = idset.Among(p.Older, m.ids)
 	for _, name := range slices.Concat(idset.Among(p.Older, names), idset.Among(p.Parts, names)) {
@@ -238,8 +236,8 @@ func (f FoundSegment) partition() partitionOf {
 	return partitionOf{f.Table, string(key)}
 }
 
-// mayCover reports whether f may contain the rows of other. Only merges with an incomplete list of
-// inputs can.
+// mayCover reports whether segment f may contain the rows of other. That is possible only if f's list of merge inputs is
+// incomplete.
 func (f FoundSegment) mayCover(other FoundSegment) bool {
 	m := f.Origin.Merged
 	o := other.Origin.Merged

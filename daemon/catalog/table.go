@@ -30,7 +30,7 @@ type table struct {
 
 	commits   immutable.List[Commit]     // kept versions, oldest first
 	all       immutable.Sorted[*Segment] // referenced by a kept version, in the order of compareSegments
-	live      immutable.Sorted[*Segment] // the entries of all without Removed
+	live      immutable.Sorted[*Segment] // the segment entries in the newest version
 	producers immutable.Window[producer]
 	keys      immutable.Window[Keyed]
 	forgot    time.Time // time of the newest commit of a dropped producer; zero: none was dropped
@@ -38,11 +38,11 @@ type table struct {
 	newest *Snapshot
 }
 
-// producer is the newest batch of a producer.
+// producer records a producer's newest committed batch.
 type producer struct {
 	seq     int64
 	version Version
-	at      time.Time // of the version
+	at      time.Time // commit time
 }
 
 func (t *table) lastCommit() Commit { return t.commits.View()[t.commits.Len()-1] }

@@ -14,7 +14,7 @@ type TableStore struct {
 	lastID   TableID // also counts views
 	tables   immutable.Map[TableID, *table]
 	dropped  immutable.Map[TableID, *droppedTable]
-	segments immutable.Map[SegmentID, segmentRef] // of all versions of all tables, also of dropped tables
+	segments immutable.Map[SegmentID, segmentRef] // all referenced segments, including old versions and dropped tables
 	shared   immutable.Map[SegmentID, []TableID]  // for segments in several tables: these tables, ordered by id
 }
 
@@ -133,13 +133,13 @@ func (ts *TableStore) MayHaveForgotten(id TableID, sent time.Time) bool {
 	return ok && !t.forgot.IsZero() && !t.forgot.Before(sent)
 }
 
-// Keyed is the commit that had an idempotency key.
+// Keyed describes the earlier commit that used an idempotency key.
 type Keyed struct {
 	Version Version // may have expired
 	Content string  // the client's hash of the loaded data; "" if none was sent
 }
 
-// CommittedKey returns the commit of a table that had an idempotency key.
+// CommittedKey returns a table's commit with this idempotency key.
 func (ts *TableStore) CommittedKey(id TableID, key string) (Keyed, bool) {
 	t, ok := ts.tables.Get(id)
 	if !ok || key == "" || failpoint.On(failpoint.ForgetKeys) {

@@ -40,16 +40,16 @@ type Node struct {
 	Address   string        `json:"address,omitempty"`
 	Gossip    string        `json:"gossip,omitempty"`  // host:port, as a hint
 	Zone      string        `json:"zone,omitempty"`    // failure domain above the node; empty: none
-	Version   string        `json:"version,omitempty"` // of its build
+	Version   string        `json:"version,omitempty"` // build version
 	Protocols ProtocolRange `json:"protocols,omitzero"`
 	NoMerge   bool          `json:"no_merge,omitempty"` // the node does not merge
 	State     NodeState     `json:"state"`
-	Reason    string        `json:"reason,omitempty"` // of the state, for display
-	Since     time.Time     `json:"since,omitzero"`   // of the state
+	Reason    string        `json:"reason,omitempty"` // why it is in this state, for display
+	Since     time.Time     `json:"since,omitzero"`   // when it entered this state
 }
 
-// LockedOut reports whether the cluster refuses the certificate of the node, because an operator
-// evicted it. A node that was evicted because it stayed down may return.
+// LockedOut reports whether the cluster refuses the node's certificate, because an operator evicted it. A node that was evicted
+// because it stayed down may return.
 func (n *Node) LockedOut() bool { return n.State == NodeLost && n.Reason == OperatorSaid }
 
 // NodeState is the state of a node in the catalog.
@@ -73,7 +73,7 @@ type Disk struct {
 	Reason string    `json:"reason,omitempty"`
 	Since  time.Time `json:"since,omitzero"`
 
-	// Cost is the price of a TB (10^12 bytes) for a month, in the currency of the owner; 0: not known.
+	// Cost is the price per TB (10^12 bytes) and month, in the owner's currency; 0: unknown.
 	Cost float64 `json:"cost,omitempty"`
 
 	// LostWithNode is set on a disk that was lost together with its node. It is used again when the
@@ -87,8 +87,7 @@ type Disk struct {
 	Drains bool `json:"drains,omitempty"`
 }
 
-// Leaves reports whether an operator wants all shards moved off the disk. That stays true if the
-// disk fails or is away for a while.
+// Leaves reports whether the disk is being drained or replaced. That stays true if the disk fails or is down for a while.
 func (d *Disk) Leaves() bool { return d.State == DiskDraining || d.Drains || d.ReplacedBy != "" }
 
 // Reasons for an eviction: automatic, or by an operator.
@@ -127,12 +126,12 @@ type Group struct {
 	Tier   string         `json:"tier"`
 	Scheme tiering.Scheme `json:"scheme"`
 	Slots  []Slot         `json:"slots"` // Scheme.Width() of them
-	Index  uint64         `json:"index"` // of the last command that changed its disks
+	Index  uint64         `json:"index"` // Raft index of the last command that changed its disks
 }
 
 // Slot is one position in a placement group.
 type Slot struct {
-	Disk string `json:"disk"`           // for the shards of the slot
+	Disk string `json:"disk"`           // holds the slot's shards
 	From string `json:"from,omitempty"` // the old disk while the slot moves, which keeps its shards until all have moved
 }
 
@@ -191,8 +190,8 @@ func (s *Stripe) Shard(scheme tiering.Scheme, slot int) (Shard, bool) {
 	return Shard{}, false
 }
 
-// slotBytes returns the size of the longest data shard, which is also the size of the parity. It
-// counts for each slot.
+// slotBytes returns the space that the stripe counts for in each slot: the longest data shard's size, which is also the parity
+// size.
 func (s *Stripe) slotBytes() int64 {
 	longest := int64(0)
 	for _, m := range s.Data {
@@ -231,9 +230,9 @@ type Quarantined struct {
 type stripe struct {
 	Stripe
 	live        int           // data shards that a version of a table refers to
-	missing     Slots         // not on the slot's Disk
-	gone        Slots         // not on the slot's From; empty for slots without one
-	quarantined []Quarantined // of the missing
+	missing     Slots         // shards that are not on the slot's Disk
+	gone        Slots         // shards that are not on a moving slot's old disk (From)
+	quarantined []Quarantined // missing shards whose rebuild has failed
 }
 
 // group is a placement group with its stripes.
@@ -241,7 +240,7 @@ type group struct {
 	Group
 	stripes immutable.Map[SegmentID, struct{}]
 	missing []int // number of missing shards, by slot
-	bytes   int64 // of all stripes, in each slot
+	bytes   int64 // size of all stripes, per slot
 	data    int64 // bytes of all segments
 }
 

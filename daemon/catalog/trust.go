@@ -71,7 +71,7 @@ func (c *SetGossipKeys) apply(s *State) (Result, error) {
 	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithGossipKeys(c.Old, c.Keys) })
 }
 
-// SetS3Root sets auth.State.S3Root, unless the cluster has one.
+// SetS3Root sets the secret from which S3 keys are derived (auth.State.S3Root), unless it is already set.
 type SetS3Root struct {
 	Root []byte `json:"root"`
 }

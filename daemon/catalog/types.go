@@ -36,17 +36,17 @@ import (
 // TableID identifies a table forever. The name of a dropped table may be used again, its id is not.
 type TableID int64
 
-// Version is the number of a commit in one table. The creation of the table is version 1.
+// Version numbers the commits of one table. Creating the table is version 1.
 type Version int64
 
-// SegmentID identifies a segment in the cluster forever. The high 32 bits are the epoch that gave
-// out the id, the low 32 bits count within the epoch.
+// SegmentID identifies a segment in the cluster forever. The high 32 bits are the epoch that allocated the id, the low 32 bits
+// count within the epoch.
 type SegmentID uint64
 
 // NewSegmentID returns the n-th id of an epoch.
 func NewSegmentID(epoch Epoch, n uint32) SegmentID { return SegmentID(epoch)<<32 | SegmentID(n) }
 
-// Epoch returns the epoch that gave out the id.
+// Epoch returns the epoch that allocated the id.
 func (id SegmentID) Epoch() Epoch { return Epoch(id >> 32) }
 
 // String returns the id as in file names: "0000000a-0000002f".
@@ -67,9 +67,9 @@ func ParseSegmentID(s string) (SegmentID, error) {
 // its previous epoch. From then on no file of the closed epoch can be committed, and its uncommitted files are garbage.
 type Epoch uint32
 
-// Segment is an entry of a table for one segment, for the versions from Since() to Removed-1. It is
-// immutable except for Removed, which is set once. A segment gets another entry, with the same ID and
-// Added, if some of its rows are deleted, or if it comes back with a rollback.
+// Segment is a table's entry for one segment file, valid in the versions from Since() to Removed-1. It is immutable except for
+// Removed, which is set once. A segment gets another entry, with the same ID and Added, if some of its rows are deleted, or if
+// it comes back with a rollback.
 type Segment struct {
 	ID        SegmentID               `json:"id"`
 	SchemaID  int                     `json:"schema"`
@@ -95,8 +95,8 @@ type Segment struct {
 
 // Deleted describes the deleted rows of a segment.
 type Deleted struct {
-	Version Version   `json:"version"` // of the most recent deletion
-	File    SegmentID `json:"file"`    // has the bitmap of the rows, see package deletion; 0: see Archived.Deleted
+	Version Version   `json:"version"` // version of the most recent deletion
+	File    SegmentID `json:"file"`    // deletion file with the row bitmap; 0: see Archived.Deleted
 	Rows    int64     `json:"rows"`
 }
 
@@ -116,13 +116,13 @@ func (s *Segment) DeletedFile() SegmentID {
 	return s.Deleted.File
 }
 
-// IsWhole reports whether a version has all rows of the segment.
+// IsWhole reports whether none of the segment's rows are deleted or excluded.
 func (s *Segment) IsWhole() bool { return s.Deleted == nil && s.Except == nil }
 
-// Since returns the first version that sees this entry.
+// Since returns the first table version that contains this segment entry.
 func (s *Segment) Since() Version { return max(s.From, s.Added) }
 
-// compareSegments orders the entries of a table.
+// compareSegments orders a table's segment entries.
 func compareSegments(a, b *Segment) int {
 	return cmp.Or(cmp.Compare(a.Added, b.Added), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Since(), b.Since()))
 }
@@ -139,13 +139,13 @@ type Commit struct {
 	Index     uint64    `json:"index"` // Raft index of the command
 	Operation string    `json:"operation"`
 	Detail    string    `json:"detail,omitempty"`
-	Rows      int64     `json:"rows"`              // added
+	Rows      int64     `json:"rows"`              // rows added
 	Deleted   int64     `json:"deleted,omitempty"` // rows that a statement or load has deleted or replaced
-	Bytes     int64     `json:"bytes"`             // added
+	Bytes     int64     `json:"bytes"`             // bytes added
 	Segments  int       `json:"segments"`
 	TotalRows int64     `json:"total_rows"`
 	SchemaID  int       `json:"schema"`
 	Key       string    `json:"key,omitempty"`
-	Clock     time.Time `json:"clock,omitzero"` // of the proposer, if it is far behind Time
+	Clock     time.Time `json:"clock,omitzero"` // the proposer's clock, if it is far behind Time
 	By        string    `json:"by,omitempty"`   // names of the clients that asked for it, see audit.Names
 }

@@ -132,7 +132,7 @@ func (vs *Vaults) Named(name string) (Vault, error) {
 	return v, nil
 }
 
-// CopiesOf returns the vaults that have a segment which is still on the disks. Do not change the slice, because it is shared.
+// CopiesOf returns the vaults with a copy of a segment that is still on disk. Do not change the slice, because it is shared.
 func (vs *Vaults) CopiesOf(id SegmentID) []string {
 	names, _ := vs.copies.Get(id)
 	return names
@@ -221,7 +221,7 @@ func (ts *TableStore) forgetVault(vault string) {
 	}
 }
 
-// without returns a copy of names without one of them.
+// without returns a copy of names with name removed.
 func without(names []string, name string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == name })
 }

@@ -88,11 +88,11 @@ func checkView(v *wire.View) error {
 		return fault.Errorf(fault.LimitExceeded, "view %q names %d columns; the limit is %d", v.Name, len(v.Columns), maxViewColumns)
 	}
 	for _, column := range v.Columns {
-		if err := CheckText("name of a column", column, schema.MaxNameBytes); err != nil {
+		if err := CheckText("column name", column, schema.MaxNameBytes); err != nil {
 			return err
 		}
 	}
-	return CheckText("query of the view", v.Query, maxViewBytes)
+	return CheckText("view query", v.Query, maxViewBytes)
 }
 
 // renameView gives a view another name. The result has no table.

@@ -17,7 +17,7 @@ import (
 // all values are in the range; they are also checked when a segment with the older type is
 // committed later.
 
-// widenColumn changes the type of a column of next.
+// widenColumn widens a column's type in the schema next.
 func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
 	i, err := t.column(next, w.Column)
 	if err != nil {
@@ -69,7 +69,7 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 	return nil
 }
 
-// proveFit checks by zone maps that a type holds all values of a column.
+// proveFit uses zone maps to check that all values of a column fit into a new type.
 func (t *table) proveFit(f schema.Field, to arrow.DataType) error {
 	if schema.Converts(f.Type, to) == schema.AllValues {
 		return nil
@@ -82,7 +82,7 @@ func (t *table) proveFit(f schema.Field, to arrow.DataType) error {
 
 	for _, id := range slices.Sorted(maps.Keys(zones)) {
 		types := t.typesSince(id, t.newest.Schema.ID, f.ID)
-		if len(types) == 0 { // the column is younger
+		if len(types) == 0 { // the column was added later
 			continue
 		}
 		if _, err := index.ConvertZone(zones[id], append(types, to)...); err != nil {
@@ -100,7 +100,7 @@ func zoneOf(seg *Segment, field int32) index.Zone {
 	return index.Zone{Rows: seg.Rows}
 }
 
-// roomyType returns a type like to that holds all values of from.
+// roomyType returns a variant of the type to that is wide enough for all values of the type from.
 func roomyType(from, to arrow.DataType) arrow.DataType {
 	scale := int32(0)
 	if d, ok := to.(*arrow.Decimal128Type); ok {
@@ -140,8 +140,8 @@ func typesBetween(schemas map[int]*schema.Schema, first, last int, field int32) 
 	return types
 }
 
-// checkOlder rejects a segment with an older schema if a column has a type by now that does not hold
-// all its values. newest is the id of the current schema.
+// checkOlder rejects a segment with an older schema if its values do not fit a column's current type. newest is the current
+// schema id.
 func (t *table) checkOlder(seg *Segment, newest int) error {
 	written := t.schemas[seg.SchemaID]
 	if seg.SchemaID == newest || written == nil {
@@ -153,13 +153,14 @@ func (t *table) checkOlder(seg *Segment, newest int) error {
 			continue
 		}
 		if _, err := index.ConvertZone(zoneOf(seg, f.ID), types...); err != nil {
-			return fmt.Errorf("column %q is %s now: %w", f.Name, schema.TypeText(types[len(types)-1]), err)
+			return fmt.Errorf("values of column %q may not fit its new type %s: %w", f.Name, schema.TypeText(types[len(types)-1]), err)
 		}
 	}
 	return nil
 }
 
-// doubtful returns types up to the last conversion that may not hold all values, or nil if all conversions are safe.
+// doubtful cuts a column's type history after the last conversion that may lose values. It returns nil if all conversions are
+// safe.
 func doubtful(types []arrow.DataType) []arrow.DataType {
 	for i := len(types) - 1; i > 0; i-- {
 		if schema.Converts(types[i-1], types[i]) != schema.AllValues {

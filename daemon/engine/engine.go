@@ -37,8 +37,8 @@ import (
 
 // Config configures an engine. Its functions may be called concurrently.
 type Config struct {
-	Disks   []*tiering.Disk // mounted disks of this node
-	Replica replica.Config  // of the catalog; Connect fills in the network
+	Disks   []*tiering.Disk // this node's mounted disks
+	Replica replica.Config  // catalog replica; Connect fills in the network
 	Logger  *slog.Logger
 
 	// Connect, if not nil, returns the connections to other nodes. It is called once, before the catalog is opened and before
@@ -71,7 +71,7 @@ type Config struct {
 	// LoadScrub returns the saved scrub progress of a disk, and KeepScrub saves it durably.
 	LoadScrub func(disk string) repair.ScrubState
 	KeepScrub func(disk string, st repair.ScrubState) error
-	Scrub     repair.ScrubConfig // Every and Wait
+	Scrub     repair.ScrubConfig // scrub schedule: only Every and Wait are used
 
 	// ClockRight, if not nil, reports whether the node's clock can be trusted to expire versions.
 	ClockRight func() bool
@@ -119,23 +119,23 @@ type Engine struct {
 	Readers *Readers
 	Sweeper *repair.Sweeper
 	Rebuild *repair.Rebuilder
-	Rebuilt *repair.Meter     // bytes of shards
-	InUse   VersionsInUse     // of queries of this node
-	Places  *lifecycle.Placer // of segments by the storage policies
+	Rebuilt *repair.Meter     // counts rebuilt shard bytes
+	InUse   VersionsInUse     // versions that this node's queries read
+	Places  *lifecycle.Placer // computes target tiers from storage policies
 
 	cfg    Config
-	epoch  atomic.Uint32 // of this process; 0 before Register
+	epoch  atomic.Uint32 // this process's epoch; 0 before Register
 	ingest atomic.Pointer[ingest.Ingester]
 	merger atomic.Pointer[merge.Merger]
 	scrubs sync.Map // *repair.Scrub by disk
-	moved  movedOf  // of other nodes; nil: see Network.Moved
+	moved  movedOf  // asks other nodes for merged row positions; see Network.Moved
 
 	placeNow   job.Signal
 	rebuildNow job.Signal
 	damaged    chan catalog.ShardAt
 	repairing  atomic.Bool
 
-	expireFrom time.Time // see doubtLeap
+	expireFrom time.Time // no version expires before this time; see doubtLeap
 
 	moving sync.Mutex
 	placed groupsByDisk // at the last ClearMoved

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// Limits of VersionsInUse.
+// Limits for pinning the table versions that queries read.
 const (
 	// shortQuery is the duration after which a query pins its version. All versions of the last 10 seconds are kept anyway.
 	shortQuery = 2 * time.Second
@@ -17,7 +17,7 @@ const (
 	// readAgain is how long a version stays pinned for a reader that may return, such as a mount that reads several files.
 	readAgain = time.Minute
 
-	// maxInUse limits the list, which is sent with each ping.
+	// maxInUse limits the list of pinned versions, which is sent with each ping.
 	maxInUse = 256
 )
 

@@ -150,7 +150,7 @@ const (
 	leapWait = time.Hour
 )
 
-// doubtLeap delays the expiry of versions if the last command was long ago.
+// doubtLeap delays version expiry if the last command was long ago, because the clock may have jumped ahead.
 func (e *Engine) doubtLeap() {
 	last := e.Catalog.View().Time()
 	if !last.IsZero() && e.Catalog.Now().Sub(last) > maxLeap {

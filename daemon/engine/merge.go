@@ -47,7 +47,7 @@ func (e *Engine) Moved(id catalog.SegmentID, rows index.RowNumbers) (map[catalog
 	return m.Moved(id, rows)
 }
 
-// movedAnywhere is Moved for merges of all nodes. Nodes that do not answer are left out.
+// movedAnywhere asks all nodes for the new positions of a segment's rows after a merge. It skips nodes that do not answer.
 func (e *Engine) movedAnywhere(ctx context.Context, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
 	to, err := e.Moved(id, rows)
 	if to != nil || err != nil || e.moved == nil {

@@ -37,7 +37,7 @@ type Readers struct {
 	shards *shards.Store
 	view   func() *catalog.State
 	report shards.Report
-	cache  *format.Cache                    // of all readers
+	cache  *format.Cache                    // shared by all readers
 	blocks func() *blockcache.Cache         // for segments on slow tiers; nil: none
 	opened atomic.Pointer[blockcache.Cache] // result of blocks; nil before the first call
 	mu     sync.Mutex
@@ -85,7 +85,7 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 	return r, nil
 }
 
-// viewOf returns the state of the catalog that a call sees.
+// viewOf returns the catalog state that a call sees, including its transaction's changes.
 func (rs *Readers) viewOf(ctx context.Context) *catalog.State {
 	if t := replica.TransactionOf(ctx); t != nil {
 		return t.State()
@@ -117,7 +117,7 @@ func (rs *Readers) openFile(view *catalog.State, s *catalog.Segment) (*format.Re
 	return r, nil
 }
 
-// blocksOf returns the file of a segment, with a cache of its blocks if it is on a slow tier.
+// blocksOf returns a segment's file, wrapped in a block cache if it is on a slow tier.
 func (rs *Readers) blocksOf(view *catalog.State, id catalog.SegmentID, f *shards.Segment) io.ReaderAt {
 	at, ok := view.Topology.Locate(id)
 	if !ok || at.Group.Tier == tiering.Tiers[0] || rs.blocks == nil {
@@ -130,7 +130,7 @@ func (rs *Readers) blocksOf(view *catalog.State, id catalog.SegmentID, f *shards
 	return f
 }
 
-// cachedSegment is a segment with a cache of its blocks. The cache is the first of its copies (see format.Mirrored).
+// cachedSegment is a segment behind a block cache. The cache acts as its first copy (see format.Mirrored).
 type cachedSegment struct {
 	*blockcache.File
 	on     *shards.Segment

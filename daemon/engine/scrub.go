@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// ScrubOf returns the scrub of a disk, if the disk is in this node.
+// ScrubOf returns a local disk's scrubber.
 func (e *Engine) ScrubOf(disk string) (*repair.Scrub, bool) {
 	s, here := e.scrubs.Load(disk)
 	if !here {
@@ -59,7 +59,7 @@ func (e *Engine) Detach(disk string) {
 	}
 }
 
-var errDetached = errors.New("it is no longer at its path")
+var errDetached = errors.New("the disk is no longer at its path")
 
 // damagedFound handles a damaged shard found by a scrub.
 func (e *Engine) damagedFound(ctx context.Context, at catalog.ShardAt, why error) (rebuilt bool) {
@@ -87,7 +87,7 @@ func (e *Engine) yieldToRepair(ctx context.Context) error {
 // yieldFor is how often a waiting scrub checks whether the repair has finished.
 const yieldFor = 100 * time.Millisecond
 
-// StartScrub starts a scrub of a disk of this node.
+// StartScrub starts scrubbing a local disk.
 func (e *Engine) StartScrub(disk string) error {
 	scrub, here := e.ScrubOf(disk)
 	if !here {

@@ -1,4 +1,4 @@
-// Package access gives the handlers of the API the tables that their caller may use.
+// Package access gives API handlers the tables that their caller may use.
 //
 // Resolve is the only way from a table name to its snapshot, and Authorize is the only privilege check. The other functions are
 // built on these two. The caller is the principal in the context (see auth.PrincipalOf). Privileges follow from its role.
@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// Privilege is a kind of use of a table or view. Its text appears in errors.
+// Privilege is an access right on a table or view. Its text appears in errors.
 type Privilege string
 
 // Privileges.

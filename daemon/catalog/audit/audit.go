@@ -21,7 +21,7 @@ import (
 // Caller is the identity of whoever asked for a change. It is zero for a node without certificates,
 // and for changes that the cluster makes by itself.
 type Caller struct {
-	Name string `json:"name,omitempty"` // of the certificate or token; "node ID" for a node
+	Name string `json:"name,omitempty"` // certificate or token name; "node ID" for a node
 	Via  string `json:"via,omitempty"`  // "token ID" or "certificate SERIAL"
 }
 
@@ -52,7 +52,7 @@ func CallersOf(ctx context.Context) []Caller {
 // nodePrefix has a space, so no client has such a name.
 const nodePrefix = "node "
 
-// Named returns callers with the names of nodes instead of their ids.
+// Named returns the callers with node ids replaced by node names.
 func Named(all []Caller, nodeName func(id string) string) []Caller {
 	named := slices.Clone(all)
 	for i, c := range named {
@@ -93,7 +93,7 @@ type Entry struct {
 	Detail string    `json:"detail,omitempty"`
 }
 
-// repeats reports whether further changes of the same kind join the entry.
+// repeats reports whether further changes of the same kind are combined into the audit entry.
 func (e Entry) repeats() bool { return e.Times > 0 }
 
 func (e Entry) ofTable() bool { return strings.HasPrefix(e.Change, "table ") }
@@ -104,19 +104,19 @@ func (e Entry) key() string {
 
 // Limits of the log.
 const (
-	maxEntries = 10_000 // of tables, and again of everything else
+	maxEntries = 10_000 // for table changes, and separately for all other changes
 	joinWithin = time.Hour
 )
 
-// Log is the newest entries. It is immutable: With returns another log that shares its entries.
+// Log holds the newest audit entries. It is immutable: With returns another log that shares its entries.
 type Log struct {
 	last    uint64 // number of the newest entry
 	tables  entries
 	cluster entries
 }
 
-// entries share one size limit and are keyed by number. repeated has, for each key, the newest entry that further changes may
-// join.
+// entries is a part of the audit log with its own size limit, keyed by entry number. repeated has, for each key, the newest
+// entry into which further changes may be combined.
 type entries struct {
 	byNumber immutable.Map[uint64, Entry]
 	repeated immutable.Map[string, uint64]
@@ -129,7 +129,7 @@ func newEntries() entries {
 	return entries{immutable.NewMap[uint64, Entry](), immutable.NewMap[string, uint64]()}
 }
 
-// With returns the log with one more change. Its number is set here.
+// With returns the log with one more entry, and assigns the entry's number.
 func (l Log) With(e Entry) Log {
 	of := l.entriesOf(e)
 	*of = entries{of.byNumber.Clone(), of.repeated.Clone()}
@@ -183,7 +183,7 @@ func (of entries) add(e Entry) {
 	}
 }
 
-// Restore adds an entry of All to a log that is not shared yet. Entries must come in their order.
+// Restore appends a saved entry to a log that is not shared yet. Entries must come in the order of All.
 func (l *Log) Restore(e Entry) error {
 	if e.Number <= l.last || e.Change == "" || e.Times < 0 {
 		return fmt.Errorf("audit entry %d after %d is invalid", e.Number, l.last)

@@ -40,7 +40,7 @@ func Pack[ID ~uint64](runs []Run[ID], most int) (set Set, cut ID) {
 	return set, 0
 }
 
-// joined returns the runs from the highest down, without overlaps.
+// joined sorts id ranges in descending order and merges overlapping ranges.
 func joined[ID ~uint64](runs []Run[ID]) (all []Run[ID]) {
 	runs = slices.SortedFunc(slices.Values(runs), func(a, b Run[ID]) int {
 		return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(a.First, b.First))
@@ -77,7 +77,7 @@ func Runs[ID ~uint64](s Set) (all []Run[ID], err error) {
 	return all, nil
 }
 
-// Check rejects a set that Pack cannot have made with this limit.
+// Check rejects a malformed set, or a set too large for Pack with this size limit.
 func (s Set) Check(most int) error {
 	if len(s) > most {
 		return errors.New("a set of ids is too large")

@@ -20,7 +20,7 @@ func (l List[T]) Append(more ...T) List[T] {
 	return withSpare(append(append(items, l.items...), more...))
 }
 
-// ListOf returns a list of items, which must not change any more.
+// ListOf returns a list backed by items, which the caller must not change afterwards.
 func ListOf[T any](items []T) List[T] { return List[T]{items: items} }
 
 // withSpare returns a list whose next appends use the spare capacity of items.

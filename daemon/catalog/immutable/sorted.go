@@ -7,10 +7,10 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Sorted is a set of items in order. A change of a few items copies only a few nodes of its tree.
+// Sorted is an ordered copy-on-write set. A small change copies only a few tree nodes.
 //
-// View needs a slice of all items. It is made when it is first asked for. Sets to which items were only appended share it
-// with the set before, so a reader that follows steady appends never waits for it.
+// View builds a slice of all items on first use. A set that only appends items shares that slice with its predecessor, so a
+// reader that follows steady appends never waits for a rebuild.
 type Sorted[T any] struct {
 	tree sortedTree[T]
 	flat *atomic.Pointer[List[T]] // nil inside: View was not called yet

@@ -1,4 +1,4 @@
-// Package legal has the rules of legal holds, which keep rows for a court or by law. For example:
+// Package legal has the rules of legal holds, which protect rows for litigation or compliance. For example:
 //
 //	case-4711   table orders                      until somebody releases it
 //	tax-2026    table orders, partition year=2026  until 2034-01-01, locked
@@ -23,10 +23,10 @@ const maxYears = 100
 type Hold struct {
 	Name string `json:"name"`
 
-	// Partition has the first partition values of the rows that are held; nil: all rows of the table.
+	// Partition is the partition value prefix of the held rows; nil: the whole table.
 	Partition []schema.PartitionValue `json:"partition,omitempty"`
 
-	// Version is the version that stays readable. Then the rows of newer versions are not held. 0: there is none.
+	// Version is the held table version, if not 0. The rows of newer versions are then not held.
 	Version int64 `json:"version,omitempty"`
 
 	Until  time.Time `json:"until,omitzero"`   // zero: until it is released
@@ -45,7 +45,7 @@ func (h Hold) Covers(partition []schema.PartitionValue) bool {
 	return h.Version == 0 && len(h.Partition) <= len(partition) && slices.Equal(h.Partition, partition[:len(h.Partition)])
 }
 
-// Check rejects a new hold without a valid end.
+// Check rejects a new hold with an invalid end date.
 func (h Hold) Check(now time.Time) error {
 	switch {
 	case h.Locked && h.Until.IsZero():
@@ -83,7 +83,7 @@ func (h Hold) endsAfter(other Hold) bool {
 	return !other.Until.IsZero() && other.Until.Before(h.Until)
 }
 
-// Release returns the hold with its end now. A locked hold cannot be released.
+// Release returns the hold with its end date set to now. A locked hold cannot be released.
 func (h Hold) Release(now time.Time) (Hold, error) {
 	if h.Locked {
 		return h, fault.Errorf(fault.Held, "hold %q is locked %s, and cannot be released earlier", h.Name, h.end()).WithHint("tarn hold list")
@@ -105,7 +105,7 @@ func (h Hold) Refusal(change string) error {
 	return fault.Errorf(fault.Held, "%s because of the hold %q (%s)", change, h.Name, strings.Join(details, "; ")).WithHint("tarn hold list")
 }
 
-// end returns "until 2033-01-01", or what ends a hold without a date.
+// end describes when the hold ends: "until 2033-01-01" or "until it is released".
 func (h Hold) end() string {
 	if h.Until.IsZero() {
 		return "until it is released"
@@ -113,7 +113,7 @@ func (h Hold) end() string {
 	return "until " + date(h.Until)
 }
 
-// String returns the end, the lock and the reason, for the audit log.
+// String describes the hold's end date, lock and reason for the audit log.
 func (h Hold) String() string {
 	text := h.end()
 	if h.Locked {

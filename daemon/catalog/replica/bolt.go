@@ -54,12 +54,12 @@ func checkMeta(f io.ReaderAt, at int64) error {
 		return err
 	}
 	if binary.LittleEndian.Uint32(b[:]) != boltMagic {
-		return errors.New("it is not a meta page")
+		return errors.New("invalid bbolt magic number")
 	}
 	sum := fnv.New64a()
 	sum.Write(b[:boltMetaSize-8])
 	if sum.Sum64() != binary.LittleEndian.Uint64(b[boltMetaSize-8:]) {
-		return errors.New("its checksum does not match")
+		return errors.New("the page checksum does not match")
 	}
 	return nil
 }

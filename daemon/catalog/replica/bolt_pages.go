@@ -17,7 +17,7 @@ import (
 // whole process. So all pages that the newest meta page reaches are checked before bbolt opens the
 // file: kinds, bounds, order of keys, and that no page is reached twice.
 
-// boltPages is one walk over all pages of a file.
+// boltPages validates all pages of a bbolt file in one walk.
 type boltPages struct {
 	f        io.ReaderAt
 	pageSize uint64
@@ -82,10 +82,10 @@ func walkPages(f io.ReaderAt, bytes, size int64) error {
 	}
 	w := &boltPages{f: f, pageSize: uint64(size), pages: le.Uint64(meta[40:]), reached: map[uint64]bool{0: true, 1: true}}
 	if size < 512 || w.pages > uint64(bytes)/w.pageSize {
-		return fmt.Errorf("its %d pages of %d bytes do not fit into %d bytes", w.pages, size, bytes)
+		return fmt.Errorf("%d bbolt pages of %d bytes do not fit into the file size of %d bytes", w.pages, size, bytes)
 	}
 	if le.Uint64(meta[32:]) != boltNoFreelist {
-		return errors.New("it has a freelist, which Tarn never writes")
+		return errors.New("the bbolt file has a freelist, which Tarn never writes")
 	}
 	return w.root(le.Uint64(meta[16:]))
 }
@@ -113,7 +113,7 @@ func (w *boltPages) root(id uint64) error {
 		return nil
 	})
 	if err == nil && !(len(buckets) == 2 && buckets["logs"] && buckets["conf"]) {
-		err = errors.New("it does not have exactly the buckets logs and conf")
+		err = errors.New("the bbolt file does not have exactly the buckets logs and conf")
 	}
 	return err
 }
@@ -121,7 +121,7 @@ func (w *boltPages) root(id uint64) error {
 // page reads a page with its overflow pages, and marks them as reached.
 func (w *boltPages) page(id uint64) ([]byte, error) {
 	if id < 2 || id >= w.pages {
-		return nil, fmt.Errorf("page %d does not exist", id)
+		return nil, fmt.Errorf("bbolt page %d does not exist", id)
 	}
 
 	head := make([]byte, boltPageHead)
@@ -131,12 +131,12 @@ func (w *boltPages) page(id uint64) ([]byte, error) {
 
 	over := uint64(le.Uint32(head[12:]))
 	if le.Uint64(head) != id || over >= w.pages-id {
-		return nil, fmt.Errorf("page %d has another page number, or goes past the end", id)
+		return nil, fmt.Errorf("bbolt page %d has a wrong page number, or extends past the end of the file", id)
 	}
 
 	for i := id; i <= id+over; i++ {
 		if w.reached[i] {
-			return nil, fmt.Errorf("page %d is used twice", i)
+			return nil, fmt.Errorf("bbolt page %d is referenced twice", i)
 		}
 		w.reached[i] = true
 	}
@@ -156,13 +156,13 @@ func (w *boltPages) tree(id uint64, low, high []byte, depth int, each func(key, 
 
 	switch flags := le.Uint16(b[8:]); {
 	case depth > boltDepth:
-		return fmt.Errorf("page %d is too deep", id)
+		return fmt.Errorf("bbolt page %d exceeds the maximum B-tree depth", id)
 	case flags == boltBranch:
 		err = w.branch(b, low, high, depth, each)
 	case flags == boltLeaf:
 		err = w.leaf(b, low, high, each)
 	default:
-		err = fmt.Errorf("its kind is unknown (%#x)", flags)
+		err = fmt.Errorf("unknown bbolt page type %#x", flags)
 	}
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
@@ -171,11 +171,11 @@ func (w *boltPages) tree(id uint64, low, high []byte, depth int, each func(key, 
 	return nil
 }
 
-// element returns the n bytes that element i points to.
+// element returns the n bytes to which element i of a bbolt page points.
 func element(b []byte, i int, at, n uint64) ([]byte, error) {
 	from := boltPageHead + uint64(i)*boltElement + at
 	if count := uint64(le.Uint16(b[10:])); from < boltPageHead+count*boltElement || from > uint64(len(b)) || n > uint64(len(b))-from {
-		return nil, fmt.Errorf("element %d points outside of the page", i)
+		return nil, fmt.Errorf("B-tree element %d points outside its page", i)
 	}
 	return b[from : from+n : from+n], nil
 }
@@ -186,7 +186,7 @@ func elements(b []byte) ([][]byte, error) {
 	for i := range all {
 		from := boltPageHead + i*boltElement
 		if from+boltElement > len(b) {
-			return nil, fmt.Errorf("its %d elements do not fit", len(all))
+			return nil, fmt.Errorf("%d B-tree elements do not fit into the page", len(all))
 		}
 		all[i] = b[from : from+boltElement]
 	}
@@ -199,7 +199,7 @@ func (w *boltPages) branch(b, low, high []byte, depth int, each func(key, value 
 		return err
 	}
 	if len(all) == 0 {
-		return errors.New("it is a branch without children")
+		return errors.New("the B-tree branch page has no children")
 	}
 
 	keys := make([][]byte, len(all))
@@ -244,7 +244,7 @@ func (w *boltPages) leaf(b, low, high []byte, each func(key, value []byte, bucke
 		keys[i] = pair[:ksize]
 		bucket := le.Uint32(e) == boltIsBucket
 		if !bucket && le.Uint32(e) != 0 {
-			return fmt.Errorf("the kind of element %d is unknown", i)
+			return fmt.Errorf("B-tree leaf element %d has unknown flags", i)
 		}
 		if bucket {
 			if err := w.bucket(pair[ksize:]); err != nil {
@@ -263,12 +263,12 @@ func (w *boltPages) leaf(b, low, high []byte, each func(key, value []byte, bucke
 // it is small. Buckets are not nested.
 func (w *boltPages) bucket(b []byte) error {
 	if len(b) < boltBucketHead {
-		return errors.New("a bucket is truncated")
+		return errors.New("a bbolt bucket is truncated")
 	}
 
 	plain := func(_, _ []byte, bucket bool) error {
 		if bucket {
-			return errors.New("a bucket is nested")
+			return errors.New("unexpected nested bbolt bucket")
 		}
 		return nil
 	}
@@ -279,7 +279,7 @@ func (w *boltPages) bucket(b []byte) error {
 
 	b = b[boltBucketHead:]
 	if len(b) < boltPageHead || le.Uint16(b[8:]) != boltLeaf {
-		return errors.New("a bucket has no page")
+		return errors.New("an inline bbolt bucket has no valid leaf page")
 	}
 
 	return w.leaf(b, nil, nil, plain)
@@ -288,7 +288,7 @@ func (w *boltPages) bucket(b []byte) error {
 func ordered(keys [][]byte, low, high []byte) error {
 	for i, k := range keys {
 		if i > 0 && bytes.Compare(keys[i-1], k) >= 0 || bytes.Compare(k, low) < 0 || high != nil && bytes.Compare(k, high) >= 0 {
-			return fmt.Errorf("key %d is out of order", i)
+			return fmt.Errorf("B-tree key %d is out of order", i)
 		}
 	}
 	return nil

@@ -22,7 +22,7 @@ type catchUp struct {
 	store  raft.StableStore
 }
 
-// read loads the mark from the store.
+// read loads the catching-up flag from the store.
 func (f *catchUp) read(from raft.StableStore) error {
 	f.store = from
 	mark, err := from.Get(keyCatchUp)
@@ -33,7 +33,7 @@ func (f *catchUp) read(from raft.StableStore) error {
 	return err
 }
 
-// end removes the mark. It is called when the replica has caught up.
+// end clears the catching-up flag when the replica has caught up.
 func (f *catchUp) end() error {
 	if !f.active.Load() {
 		return nil

@@ -20,7 +20,7 @@ import (
 type checksummedLog struct{ backend }
 
 // errInvalidEntry is the reason for a rejected append. No entry of the append was written.
-var errInvalidEntry = errors.New("the entry is invalid")
+var errInvalidEntry = errors.New("invalid Raft log entry")
 
 // StoreLog appends an entry.
 func (s checksummedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
@@ -39,7 +39,7 @@ func addChecksums(logs []*raft.Log) error {
 		if len(l.Extensions) == 0 {
 			l.Extensions = binary.LittleEndian.AppendUint64(nil, entrySum(l))
 		} else if !checksumMatches(l) {
-			return fmt.Errorf("entry %d: %w: its checksum does not match", l.Index, errInvalidEntry)
+			return fmt.Errorf("entry %d: %w: the checksum does not match", l.Index, errInvalidEntry)
 		}
 		if err := checkKind(l); err != nil {
 			return fmt.Errorf("entry %d: %w: %v", l.Index, errInvalidEntry, err)
@@ -63,7 +63,7 @@ func checkKind(l *raft.Log) (err error) {
 	case raft.LogConfiguration:
 		return checkConfiguration(l.Data)
 	}
-	return fmt.Errorf("entries of type %v are not supported", l.Type)
+	return fmt.Errorf("Raft log entries of type %v are not supported", l.Type)
 }
 
 func checkConfiguration(b []byte) (err error) {
@@ -93,7 +93,7 @@ func (s checksummedLog) Set(key, value []byte) error {
 	return s.backend.Set(key, binary.LittleEndian.AppendUint64(bytes.Clone(value), valueSum(key, value)))
 }
 
-// Get reads a value of Set. A damaged value is fault.Corrupt.
+// Get reads a value that Set stored. A damaged value is fault.Corrupt.
 func (s checksummedLog) Get(key []byte) ([]byte, error) {
 	b, err := s.backend.Get(key)
 	if err != nil {
@@ -111,7 +111,7 @@ func (s checksummedLog) SetUint64(key []byte, v uint64) error {
 	return s.Set(key, binary.BigEndian.AppendUint64(nil, v))
 }
 
-// GetUint64 reads a number of SetUint64.
+// GetUint64 reads a number that SetUint64 stored.
 func (s checksummedLog) GetUint64(key []byte) (uint64, error) {
 	b, err := s.Get(key)
 	if err == nil && len(b) != 8 {
@@ -128,7 +128,7 @@ func (s checksummedLog) GetUint64(key []byte) (uint64, error) {
 const rejoinHint = "let this node join again with an empty catalog; if it is the only voter: tarn recover --from-disks --dir DIR"
 
 func damagedValue(key []byte) error {
-	return fault.Errorf(fault.Corrupt, "%q of the catalog's log is damaged", key).
+	return fault.Errorf(fault.Corrupt, "value %q of the catalog's log is damaged", key).
 		WithHint(rejoinHint)
 }
 
@@ -146,7 +146,7 @@ var (
 	keyVotes = [][]byte{keyTerm, []byte("LastVoteTerm"), []byte("LastVoteCand")}
 )
 
-// verifyVotes verifies Raft's own values.
+// verifyVotes verifies the checksums of Raft's stored term and vote.
 func (s checksummedLog) verifyVotes() error {
 	for _, key := range keyVotes {
 		if _, err := s.Get(key); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
@@ -156,7 +156,7 @@ func (s checksummedLog) verifyVotes() error {
 	return nil
 }
 
-// verify reads all entries and Raft's own values.
+// verify verifies the checksums of all log entries, the term and the vote.
 func (s checksummedLog) verify() error {
 	if err := s.verifyVotes(); err != nil {
 		return err

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// countdown calls a function after the process has run for a time. It counts steps. If the process
-// is frozen or the machine sleeps, the step takes much longer, but counts as one.
+// countdown is a timer that ignores time in which the process is frozen or the machine sleeps. It counts short steps, and a
+// step that spans such a pause still counts as one.
 type countdown struct {
 	step  time.Duration
 	end   func()
@@ -15,7 +15,7 @@ type countdown struct {
 	timer *time.Timer
 }
 
-// countdownSteps is the number of steps. A frozen process so adds at most a tenth of the time.
+// countdownSteps is the number of steps per countdown, so a pause uses up at most a tenth of its time.
 const countdownSteps = 10
 
 func newCountdown(d time.Duration, end func()) *countdown {
@@ -26,7 +26,7 @@ func newCountdown(d time.Duration, end func()) *countdown {
 	return c
 }
 
-// next is called at the end of a step.
+// next advances the countdown by one step.
 func (c *countdown) next() {
 	c.mu.Lock()
 	if c.left > 0 {

@@ -19,7 +19,7 @@ import (
 type Hello struct {
 	Lineage   string
 	Protocols catalog.ProtocolRange
-	Protocol  catalog.Protocol // that the cluster uses, as the node knows it
+	Protocol  catalog.Protocol // the cluster's protocol, as the node knows it
 }
 
 // String returns the text form: lineage, protocol range and protocol, separated by spaces.
@@ -29,7 +29,7 @@ func (h Hello) String() string { return fmt.Sprintf("%s %s %d", h.Lineage, h.Pro
 func ParseHello(text string) (h Hello, err error) {
 	parts := strings.Split(text, " ")
 	if len(parts) != 3 || len(text) > maxHello {
-		return Hello{}, fmt.Errorf("%.100q is not the lineage and protocols of a node", text)
+		return Hello{}, fmt.Errorf("invalid node handshake %.100q: want lineage and protocol versions", text)
 	}
 	h.Lineage = parts[0]
 	h.Protocols, err = catalog.ParseProtocolRange(parts[1])
@@ -39,14 +39,13 @@ func ParseHello(text string) (h Hello, err error) {
 	n, err := strconv.ParseUint(parts[2], 10, 32)
 	h.Protocol = catalog.Protocol(n)
 	if err != nil || h.String() != text {
-		return Hello{}, fmt.Errorf("%.100q is not the lineage and protocols of a node", text)
+		return Hello{}, fmt.Errorf("invalid node handshake %.100q: want lineage and protocol versions", text)
 	}
 	return h, nil
 }
 
-// CheckPeer rejects another node that has the catalog of another recovery (fault.Conflict). It also
-// rejects it if one of the two does not support the protocol of the other's cluster
-// (fault.Unsupported).
+// CheckPeer rejects a peer whose catalog stems from a different recovery (fault.Conflict). It also rejects the peer if either
+// node does not support the protocol of the other's cluster (fault.Unsupported).
 func (h Hello) CheckPeer(other Hello) error {
 	if !catalog.SameLineage(h.Lineage, other.Lineage) {
 		return fault.Errorf(fault.Conflict, "the other node has the catalog of recovery %.100q; this node has that of %q", other.Lineage, h.Lineage).
@@ -63,7 +62,7 @@ func (h Hello) CheckPeer(other Hello) error {
 	return nil
 }
 
-// maxHello is the limit for the text of a Hello, in bytes.
+// maxHello limits an encoded Hello, in bytes.
 const maxHello = 200
 
 // FencedStreams restricts Raft's streams to nodes of the same cluster and recovery. Each stream
@@ -121,7 +120,7 @@ func (f *fencedStreams) admit(conn net.Conn) error {
 
 	n := int(text[0])
 	if n > maxHello {
-		return fmt.Errorf("a Raft stream begins with a Hello of %d bytes; the limit is %d", n, maxHello)
+		return fmt.Errorf("a Raft stream begins with a handshake of %d bytes; the limit is %d", n, maxHello)
 	}
 	if _, err := io.ReadFull(conn, text[1:1+n]); err != nil {
 		return err
@@ -162,5 +161,5 @@ func (c *Catalog) Lineage() string {
 	return c.View().Lineage()
 }
 
-// Hello returns this node's part of the exchange.
+// Hello returns this node's handshake message.
 func (c *Catalog) Hello() Hello { return Hello{c.Lineage(), c.cfg.Protocols, c.View().Protocol()} }

@@ -34,7 +34,7 @@ type published struct {
 	moved   chan struct{}
 }
 
-// position is a log entry. The term is known only for entries after a snapshot.
+// position identifies a Raft log entry. The term is known only for entries after a snapshot.
 type position struct{ index, term uint64 }
 
 func newFSM(p *failStop, protocols catalog.ProtocolRange) *fsm {
@@ -55,7 +55,7 @@ func (f *fsm) publish(s *catalog.State, at position) {
 	close(old.moved)
 }
 
-// await returns the state as soon as ok holds for it.
+// await blocks until the applied state satisfies ok, and returns it.
 func (f *fsm) await(ctx context.Context, ok func(*published) bool) (*catalog.State, error) {
 	for {
 		p := f.now.Load()
@@ -70,7 +70,7 @@ func (f *fsm) await(ctx context.Context, ok func(*published) bool) (*catalog.Sta
 	}
 }
 
-// Apply applies one entry.
+// Apply applies one Raft log entry.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
 // ApplyBatch applies entries in order. Readers see the last state before any of the entries is
@@ -199,7 +199,7 @@ func (f *fsm) read(r io.Reader) (*catalog.State, error) {
 	return s, err
 }
 
-// check validates a snapshot.
+// check validates a Raft snapshot without installing it.
 func (f *fsm) check(r io.Reader) error {
 	_, err := f.read(r)
 	return err

@@ -27,13 +27,13 @@ import (
 type Contents struct {
 	Node, Cluster string // UUIDs that the store records
 
-	Term     uint64    // of the newest vote
+	Term     uint64    // term of the newest vote
 	Last     uint64    // index of the newest entry, in log or snapshot
-	LastTerm uint64    // its term
+	LastTerm uint64    // term of that entry
 	Time     time.Time // of the newest command; zero: there is none
 
 	Snapshot uint64   // index of the newest intact snapshot; 0: none
-	Entries  uint64   // in the log
+	Entries  uint64   // number of log entries
 	Servers  []Server // of the newest configuration; none if the node was never added
 
 	// State is the newest snapshot with the log applied: every command that was acknowledged to this replica. It may include
@@ -113,7 +113,7 @@ func catchDamage(at string, f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("its content is inconsistent: %v", p)
+			err = fmt.Errorf("the Raft log cannot be decoded: %v", p)
 		}
 		if err != nil && fault.FromError(err).Code == fault.Internal {
 			err = damagedLog(at, err)
@@ -126,7 +126,7 @@ func catchDamage(at string, f func() error) (err error) {
 type inspection struct {
 	dir    string
 	r      *Contents
-	state  *catalog.State // of the newest whole snapshot, then of what follows
+	state  *catalog.State // newest intact snapshot, plus the entries applied so far
 	broken bool           // an entry after state is missing
 }
 
@@ -231,7 +231,7 @@ func serversOf(c raft.Configuration) (all []Server) {
 	return all
 }
 
-// log applies the entries of a log whose pages were checked.
+// log replays the Raft log, whose bbolt pages were already checked.
 func (x *inspection) log(at string) error {
 	bolt, err := openReadOnly(at)
 	if errors.Is(err, bolterrors.ErrTimeout) {
@@ -246,7 +246,7 @@ func (x *inspection) log(at string) error {
 	node, err1 := log.Get(keyNode)
 	cluster, err2 := log.Get(keyCluster)
 	if err := errors.Join(err1, err2); err != nil {
-		return fmt.Errorf("its node and cluster cannot be read: %w", err)
+		return fmt.Errorf("the stored node and cluster ids cannot be read: %w", err)
 	}
 
 	x.r.Node = string(node)

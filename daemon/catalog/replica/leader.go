@@ -25,7 +25,7 @@ func newLeadership() *leadership {
 	return l
 }
 
-// current returns a context that the next change cancels.
+// current returns a context that the next leader change cancels.
 func (l *leadership) current() context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,9 +64,8 @@ func (l *leadership) setLeader(known bool) {
 	}
 }
 
-// timeLeft returns how long a call should wait for a leader, at most most. If there has been no
-// leader for a while, less time is left, but at least a second, because a leader may be elected at
-// any moment.
+// timeLeft returns how long a call should still wait for a leader: the limit most, less the time without a leader so far, but
+// at least a second, because a leader may be elected at any moment.
 func (l *leadership) timeLeft(most time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -164,8 +163,7 @@ func during(ctx, other context.Context, f func(context.Context) error) error {
 	return f(ctx)
 }
 
-// waitFor waits for a change, for the pause, or for the end of ctx. It reports whether ctx is still
-// valid.
+// waitFor blocks until change or ctx ends, or the pause has passed. It reports whether ctx is still valid.
 func waitFor(ctx, change context.Context, pause time.Duration) bool {
 	t := time.NewTimer(pause)
 	defer t.Stop()

@@ -17,7 +17,7 @@ type Transport interface {
 	raft.WithClose
 }
 
-// link wraps a transport with the rules of its node: when it may lead and vote.
+// link wraps a Raft transport and enforces when this node may lead and vote.
 type link struct {
 	Transport
 	node    string
@@ -30,7 +30,7 @@ type link struct {
 	heartbeats heartbeats
 }
 
-// Consumer returns the requests of other nodes.
+// Consumer returns the channel of incoming Raft requests.
 func (l *link) Consumer() <-chan raft.RPC { return l.inbox.to }
 
 // SetHeartbeatHandler gives the transport the function that handles heartbeats.
@@ -90,7 +90,7 @@ type acks struct {
 	news      chan struct{} // closed by the next ack; nil if no goroutine waits
 }
 
-// newProbe starts a probe and returns its number.
+// newProbe starts a leadership check and returns its number.
 func (p *acks) newProbe() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,7 +98,7 @@ func (p *acks) newProbe() uint64 {
 	return p.lastProbe
 }
 
-// probe returns the number of the newest probe.
+// probe returns the number of the newest leadership check.
 func (p *acks) probe() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,8 +121,8 @@ func (p *acks) record(voter string, a ack) {
 	}
 }
 
-// count returns how many voters have sent the ack a or a newer one of its term, including the node
-// itself. The channel is closed by the next ack.
+// count returns how many voters, including this node, have confirmed the leadership check a or a later check in its term. The
+// next ack closes the channel.
 func (p *acks) count(self string, voters []string, a ack) (n int, news <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -79,7 +79,7 @@ func (c *Catalog) checkServer(node string) error {
 	return fault.Errorf(fault.InvalidArgument, "node %s has no replica of the catalog", node).WithHint("tarn node list")
 }
 
-// configure makes one change of the servers and waits for its commit.
+// configure makes one Raft membership change and waits for its commit.
 func (c *Catalog) configure(ctx context.Context, change func() raft.IndexFuture) error {
 	ctx, cancel := c.whileOpen(ctx)
 	defer cancel()
@@ -105,7 +105,7 @@ func (c *Catalog) configured(err error) error {
 	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrRaftShutdown), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return unknownOutcome(err)
 	}
-	return fault.Errorf(fault.InvalidArgument, "the servers of the catalog cannot be changed: %w", err)
+	return fault.Errorf(fault.InvalidArgument, "the catalog's Raft membership cannot be changed: %w", err)
 }
 
 // TransferLeadership makes another voter lead, and returns when this node no longer leads.

@@ -18,14 +18,14 @@ type Peers interface {
 	ReadIndex(ctx context.Context, node string) (uint64, error)
 }
 
-// NotLeader is the error of a node that does not lead, for calls that only the leader answers. The
-// call had no effect. Over the network it is fault.Unavailable.
+// NotLeader is the error that a follower returns for calls that only the leader answers. The call had no effect. Over the
+// network it is fault.Unavailable.
 type NotLeader struct {
 	Node   string // that was called
 	Leader string // that Node knows; empty: none
 }
 
-// Error returns a message with both nodes.
+// Error names the called node and the leader that it knows.
 func (e *NotLeader) Error() string {
 	if e.Leader == "" {
 		return fmt.Sprintf("node %s is not the catalog leader and knows no leader", e.Node)

@@ -210,7 +210,7 @@ func (c *Catalog) withLeaderTime(cmd catalog.Command, entry []byte) ([]byte, err
 func checkEntry(entry []byte) (catalog.Command, error) {
 	cmd, err := catalog.DecodeCommand(entry)
 	if err != nil {
-		return cmd, fault.Errorf(fault.InvalidArgument, "the entry was rejected: %w", err).WithHint("check that both nodes run the same version")
+		return cmd, fault.Errorf(fault.InvalidArgument, "the Raft log entry was rejected: %w", err).WithHint("check that both nodes run the same version")
 	}
 	return cmd, catalog.CheckProposal(cmd.Proposal)
 }
@@ -219,7 +219,7 @@ func unknownOutcome(err error) error {
 	return fault.Errorf(fault.Unavailable, "the catalog did not answer, and the outcome is unknown: %w", err)
 }
 
-// ended returns why the catalog answers no further calls, or nil.
+// ended returns why the catalog has closed or failed, or nil while it is open.
 func (c *Catalog) ended() error { return context.Cause(c.open) }
 
 // whileOpen returns a context that also ends when the catalog closes or fails.

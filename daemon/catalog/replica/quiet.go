@@ -14,10 +14,10 @@ import (
 //
 // Heartbeats do not wait.
 
-// maxQuiet is how long a request without news waits. It is shorter than all timeouts of Raft.
+// maxQuiet is the longest delay for a redundant AppendEntries request. It is shorter than all Raft timeouts.
 const maxQuiet = 250 * time.Millisecond
 
-// quiet delays requests without news. It is safe for concurrent use; nil delays nothing.
+// quiet delays AppendEntries requests that tell a follower nothing new. It is safe for concurrent use; nil delays nothing.
 type quiet struct {
 	fsm *fsm
 	end <-chan struct{} // closed with the catalog
@@ -28,19 +28,19 @@ type quiet struct {
 	written chan struct{}          // closed by the next write; nil if no request waits
 }
 
-// news is what a request without entries tells a follower.
+// news is the content of an AppendEntries request without entries: term, last index and commit index.
 type news struct{ term, last, committed uint64 }
 
 func newsIn(req *raft.AppendEntriesRequest) news {
 	return news{req.Term, req.PrevLogEntry, req.LeaderCommitIndex}
 }
 
-// isHeartbeat reports whether a request only says that the leader is there.
+// isHeartbeat reports whether an AppendEntries request is only a heartbeat.
 func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return req.PrevLogEntry == 0 && len(req.Entries) == 0
 }
 
-// delay returns when a request may be sent.
+// delay blocks a redundant AppendEntries request until the next log write, or for maxQuiet.
 func (q *quiet) delay(to raft.ServerID, req *raft.AppendEntriesRequest) {
 	if q == nil || len(req.Entries) > 0 || isHeartbeat(req) {
 		return
@@ -75,8 +75,7 @@ func (q *quiet) nothingNew(to raft.ServerID, req *raft.AppendEntriesRequest) (wr
 	return q.written, true
 }
 
-// answered records the answer to a request. After a failure the follower may have restarted, so it
-// gets the next request at once.
+// answered records a follower's response. After a failure the follower may have restarted, so its next request is not delayed.
 func (q *quiet) answered(by raft.ServerID, req *raft.AppendEntriesRequest, ok bool) {
 	if q == nil || isHeartbeat(req) && ok {
 		return
@@ -93,7 +92,7 @@ func (q *quiet) answered(by raft.ServerID, req *raft.AppendEntriesRequest, ok bo
 	q.known[by] = newsIn(req)
 }
 
-// writes ends the delay of all requests, because entries up to last are being written.
+// writes releases all delayed requests, because log entries up to last are being written.
 func (q *quiet) writes(last uint64) {
 	if q == nil {
 		return

@@ -66,7 +66,7 @@ func (c *Catalog) readAlone() *catalog.State {
 	return now.state
 }
 
-var errBehind = errors.New("its replica of the catalog is behind the leader and did not catch up within " + callTimeout.String())
+var errBehind = errors.New("the local catalog replica is behind the leader and did not catch up within " + callTimeout.String())
 
 // StateAt waits until this node has applied an index and returns the state. If ctx ends first, it
 // returns the newest state and the reason.
@@ -173,7 +173,7 @@ func (c *Catalog) applyEarlier(ctx context.Context, term uint64) error {
 	return err
 }
 
-// majority waits until a majority of the voters has confirmed the probe in this term.
+// majority waits until a majority of the voters has confirmed this node's leadership in this term.
 func (c *Catalog) majority(ctx context.Context, term, probe uint64) error {
 	for first := true; ; first = false {
 		voters, err := c.voters()

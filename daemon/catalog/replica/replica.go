@@ -50,7 +50,7 @@ type Config struct {
 	Transport Transport
 	Peers     Peers
 
-	Protocols     catalog.ProtocolRange // that the node supports; default: catalog.BuildProtocols
+	Protocols     catalog.ProtocolRange // supported by this node; default: catalog.BuildProtocols
 	Volume        *Volume               // log, votes and snapshots; default: files in Dir
 	SnapshotEvery uint64                // log entries between snapshots; default 4096
 
@@ -113,7 +113,7 @@ type Catalog struct {
 
 	catchUp catchUp
 
-	claims claims // of open transactions
+	claims claims // rows deleted by open transactions
 
 	runID     string // names this process in its proposals
 	proposals atomic.Uint64
@@ -219,7 +219,7 @@ func open(cfg Config) (*Catalog, error) {
 	return c, nil
 }
 
-// Election timeouts.
+// Raft timeouts.
 const (
 	// A single voter elects itself without waiting for others, so this only covers Raft's own
 	// loops.
@@ -301,7 +301,7 @@ func (c *Catalog) checkVoter() error {
 	if c.soleVoter() {
 		return nil
 	}
-	return damagedLog(c.cfg.Dir, fmt.Errorf("its servers are %v; want only the voter %s", c.Servers(), c.cfg.Node))
+	return damagedLog(c.cfg.Dir, fmt.Errorf("the Raft configuration has the servers %v; want only the voter %s", c.Servers(), c.cfg.Node))
 }
 
 // View returns the newest state that was applied here. It takes no lock and may be behind the
@@ -316,7 +316,7 @@ func (c *Catalog) ViewIn(ctx context.Context) *catalog.State {
 	return c.View()
 }
 
-// Now returns the time of the cluster, as this node knows it.
+// Now returns this node's clock, which timestamps its proposals.
 func (c *Catalog) Now() time.Time { return c.cfg.Now() }
 
 // DryRun returns the newest state that was applied here, and the state and result that cmd would

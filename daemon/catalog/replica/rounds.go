@@ -15,14 +15,14 @@ type rounds struct {
 	active bool   // run is running
 }
 
-// round is one request and its result.
+// round is one shared read index request and its result.
 type round struct {
 	done  chan struct{} // closed when index and err are set
 	index uint64
 	err   error
 }
 
-// wait returns the result of the next request, or the reason why ctx has ended.
+// wait returns the result of the next shared request, or ctx's error.
 func (r *rounds) wait(ctx context.Context) (uint64, error) {
 	one := r.join()
 	select {
@@ -46,7 +46,7 @@ func (r *rounds) join() *round {
 	return r.next
 }
 
-// take returns the next request if a call waits for it.
+// take returns the next shared request to run, or nil if no call is waiting.
 func (r *rounds) take() *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,7 +14,7 @@ type receivedSnapshots struct {
 	check func(io.Reader) error // reads to the end, or returns an error
 }
 
-// Create begins a snapshot of this node or of another.
+// Create begins a Raft snapshot, which is either taken locally or received from the leader.
 func (s receivedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.SnapshotStore.Create(v, index, term, c, at, t)
 	if err != nil {
@@ -31,7 +31,7 @@ type checkedSink struct {
 	found chan error
 }
 
-// skipCheck is for the node's own snapshots.
+// skipCheck turns validation off, for snapshots that this node takes itself.
 func (s *checkedSink) skipCheck() { s.check = nil }
 
 func (s *checkedSink) Write(b []byte) (int, error) {
@@ -71,7 +71,7 @@ func (s *checkedSink) Cancel() error {
 	return s.SnapshotSink.Cancel()
 }
 
-// end returns the result of the check. why is nil if the snapshot was written completely.
+// end returns the result of the snapshot's validation. why is nil if the snapshot was written completely.
 func (s *checkedSink) end(why error) error {
 	if s.to == nil {
 		return nil

@@ -225,7 +225,7 @@ func newFailStop(call func(error)) *failStop {
 	return &failStop{call: call, fatal: make(chan struct{})}
 }
 
-// kill reports the failure and never returns.
+// kill reports a fatal Raft storage failure and never returns.
 func (p *failStop) kill(err error) {
 	p.once.Do(func() {
 		p.cause = fmt.Errorf("the catalog was stopped: %w", err)
@@ -235,7 +235,7 @@ func (p *failStop) kill(err error) {
 	select {}
 }
 
-// err returns the failure, or nil.
+// err returns the fatal storage failure, or nil.
 func (p *failStop) err() error {
 	select {
 	case <-p.fatal:
@@ -251,7 +251,7 @@ type backend interface {
 	raft.StableStore
 }
 
-// store is a backend that stops the node at its first error.
+// store wraps Raft's log and vote storage, and stops the node at the first error.
 type store struct {
 	checksummedLog
 	failStop *failStop
@@ -314,7 +314,7 @@ func (s *store) Set(key, value []byte) error {
 	return s.write("vote", func() error { return s.checksummedLog.Set(key, value) })
 }
 
-// Get reads a value of Set.
+// Get reads a value that Set stored.
 func (s *store) Get(key []byte) ([]byte, error) {
 	v, err := s.checksummedLog.Get(key)
 	return v, s.check("read", err)
@@ -325,7 +325,7 @@ func (s *store) SetUint64(key []byte, v uint64) error {
 	return s.write("term", func() error { return s.checksummedLog.SetUint64(key, v) })
 }
 
-// GetUint64 reads a number of SetUint64.
+// GetUint64 reads a number that SetUint64 stored.
 func (s *store) GetUint64(key []byte) (uint64, error) {
 	v, err := s.checksummedLog.GetUint64(key)
 	return v, s.check("read", err)

@@ -23,7 +23,7 @@ const (
 // boundedStreams limits the size of messages on Raft's streams.
 type boundedStreams struct{ raft.StreamLayer }
 
-// Accept returns a stream of limited requests.
+// Accept returns an incoming stream whose requests are limited in size.
 func (b boundedStreams) Accept() (net.Conn, error) {
 	c, err := b.StreamLayer.Accept()
 	if err != nil {
@@ -32,7 +32,7 @@ func (b boundedStreams) Accept() (net.Conn, error) {
 	return &boundedConn{Conn: c, in: scanner{requests: true, maxBytes: maxRequestBytes}}, nil
 }
 
-// Dial returns a stream of limited responses.
+// Dial opens a stream whose responses are limited in size.
 func (b boundedStreams) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	c, err := b.StreamLayer.Dial(to, timeout)
 	if err != nil {
@@ -58,7 +58,7 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(p)
 	if bad := c.in.scan(p[:n]); bad != nil {
-		return 0, fault.Errorf(fault.Corrupt, "a Raft message from %v: %w", c.RemoteAddr(), bad)
+		return 0, fault.Errorf(fault.Corrupt, "invalid Raft message from %v: %w", c.RemoteAddr(), bad)
 	}
 	return n, err
 }
@@ -83,7 +83,7 @@ const installSnapshot = 2
 // (https://github.com/msgpack/msgpack/blob/master/spec.md). A request has a type byte before it.
 type scanner struct {
 	requests bool
-	maxBytes int64 // bytes of a message
+	maxBytes int64 // message size limit
 
 	kind   byte
 	within bool   // inside of a message
@@ -125,7 +125,7 @@ func (s *scanner) scan(p []byte) error {
 	return nil
 }
 
-// message scans some bytes of a message and returns how many.
+// message scans the next bytes of a Raft message and returns how many it consumed.
 func (s *scanner) message(p []byte) (n int64, err error) {
 	if s.skip > 0 {
 		n = min(int64(len(p)), s.skip)
@@ -143,7 +143,7 @@ func (s *scanner) message(p []byte) (n int64, err error) {
 
 	s.size += n
 	if err == nil && (s.size+s.skip > s.maxBytes || s.seen+s.items > maxItems) {
-		err = fmt.Errorf("it has more than %d bytes or %d values", s.maxBytes, int64(maxItems))
+		err = fmt.Errorf("the message has more than %d bytes or %d values", s.maxBytes, int64(maxItems))
 	}
 	if s.items == 0 && s.skip == 0 {
 		s.within = false
@@ -152,7 +152,7 @@ func (s *scanner) message(p []byte) (n int64, err error) {
 	return n, err
 }
 
-// item handles an item whose head is complete.
+// item handles a MessagePack item whose header is complete.
 func (s *scanner) item() error {
 	bytes, items := announced(s.head)
 	if s.kind == installSnapshot && s.requests {
@@ -175,7 +175,7 @@ func (s *scanner) field(items int64) error {
 	case s.seen == 0 && (b>>4 == 8 || b >= 0xde && b <= 0xdf): // the map of fields
 		return nil
 	case s.seen == 0:
-		return errors.New("it is not an InstallSnapshot request")
+		return errors.New("malformed InstallSnapshot request")
 	case s.inner > 0:
 		s.inner += items - 1
 	case !s.named:
@@ -190,15 +190,14 @@ func (s *scanner) field(items int64) error {
 		size, ok := integer(s.head)
 		s.raw = size
 		if !ok || size < 0 {
-			return errors.New("the size of its snapshot is not a valid number")
+			return errors.New("the snapshot size is not a valid number")
 		}
 	}
 
 	return nil
 }
 
-// headLens are the lengths of the heads that begin with 0xc4 to 0xdf. All other heads are a single
-// byte.
+// headLens are the lengths of the MessagePack headers that begin with 0xc4 to 0xdf. All other headers are a single byte.
 var headLens = [...]int{
 	2, 3, 5, 2, 3, 5, // bin, ext
 	5, 9, 2, 3, 5, 9, 2, 3, 5, 9, // float, uint, int
@@ -213,7 +212,7 @@ func headLen(b byte) int {
 	return headLens[b-0xc4]
 }
 
-// announced returns how many content bytes and nested items follow an item's head.
+// announced returns how many content bytes and nested items follow a MessagePack header.
 func announced(head []byte) (bytes, items int64) {
 	b := head[0]
 	n := int64(number(head[1:]))
@@ -247,7 +246,7 @@ func number(b []byte) (n uint64) {
 	return n
 }
 
-// integer returns the value of an integer's head. ok is false for other types.
+// integer decodes a MessagePack integer. ok is false for other types.
 func integer(head []byte) (v int64, ok bool) {
 	b := head[0]
 	n := number(head[1:])

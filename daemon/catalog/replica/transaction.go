@@ -26,7 +26,7 @@ type Transaction struct {
 	mu      sync.Mutex
 	state   *catalog.State
 	changes []catalog.Command
-	held    map[catalog.TableID]func() // by Hold
+	held    map[catalog.TableID]func() // release functions registered by Hold
 }
 
 // Savepoint is a point in a transaction to which it can roll back.
@@ -54,7 +54,7 @@ func TransactionOf(ctx context.Context) *Transaction {
 	return t
 }
 
-// Base returns the state with which the transaction has begun.
+// Base returns the catalog state at the transaction's start.
 func (t *Transaction) Base() *catalog.State { return t.base }
 
 // State returns the state with all changes so far.
@@ -64,7 +64,7 @@ func (t *Transaction) State() *catalog.State {
 	return t.state
 }
 
-// Changes returns the changes so far. Do not change them.
+// Changes returns the transaction's commands so far. Do not modify them.
 func (t *Transaction) Changes() []catalog.Command {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -128,7 +128,7 @@ func (t *Transaction) Claim(id catalog.SegmentID, rows *roaring.Bitmap) bool {
 	return true
 }
 
-// release forgets the claims of a transaction.
+// release forgets which rows a transaction has deleted.
 func (c *claims) release(t *Transaction) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// Candidate describes a node for Voters.
+// Candidate describes a node for the voter selection in Voters.
 type Candidate struct {
 	Node     string
-	Zone     string // failure domain; empty: the node is its own
-	Up       bool   // for a while
+	Zone     string // failure domain; empty: the node alone
+	Up       bool   // has been up for a while
 	CaughtUp bool   // its replica is close to the leader's
 	Gone     bool   // lost or removed: its vote moves to another node if possible
 	Left     bool   // removed by an operator: the number of voters may shrink
 }
 
-// Change is one change of the servers. Its kind says which method of Catalog makes it.
+// Change is one Raft membership change. Its kind names the Catalog method that makes it.
 type Change struct {
 	Kind ChangeKind
 	Node string
@@ -32,8 +32,8 @@ const (
 	RemoveServer  ChangeKind = "remove"
 )
 
-// Voters plans the changes of servers for the given nodes. Make them one at a time, each when the one before is committed, and
-// call Voters again after each. Voters is a pure function.
+// Voters plans the Raft membership changes for the given nodes. Make them one at a time, each when the one before is committed,
+// and call Voters again after each. Voters is a pure function.
 //
 //   - Every node has a replica. With 1 or 2 nodes there is one voter, with 3 or 4 three, otherwise five.
 //   - The number of voters is odd, because an even number tolerates no more failures than one less.
@@ -58,11 +58,11 @@ func votersFor(nodes int) int {
 	return 1
 }
 
-// plan is the set of servers after the changes so far.
+// plan is the Raft membership after the changes planned so far.
 type plan struct {
 	nodes  map[string]Candidate
 	order  []string        // all ids, sorted, so that the plan is deterministic
-	voters map[string]bool // of servers
+	voters map[string]bool // by server id
 	target int
 }
 
@@ -90,7 +90,7 @@ func newPlan(servers []Server, nodes []Candidate) *plan {
 	return p
 }
 
-// pick returns the candidates for which ok holds, in order.
+// pick returns the voter candidates that satisfy ok, in id order.
 func (p *plan) pick(ok func(c Candidate, server, voter bool) bool) []Candidate {
 	var picked []Candidate
 	for _, id := range p.order {
@@ -112,7 +112,7 @@ func (p *plan) change(kind ChangeKind, c Candidate) Change {
 	return Change{kind, c.Node}
 }
 
-// additions adds replicas on nodes that have none.
+// additions plans a catalog replica for each node that lacks one.
 func (p *plan) additions() (changes []Change) {
 	for _, c := range p.pick(func(c Candidate, server, _ bool) bool { return !server && !c.Gone && c.Up }) {
 		changes = append(changes, p.change(AddServer, c))
@@ -165,7 +165,7 @@ func (p *plan) staying() []Candidate {
 	return slices.DeleteFunc(p.current(), func(c Candidate) bool { return c.Gone })
 }
 
-// growth adds voters two at a time, so that their number stays odd.
+// growth plans promotions to voter, two at a time, so that the voter count stays odd.
 func (p *plan) growth() (changes []Change) {
 	for len(p.current()) < p.target {
 		was := len(p.current())
@@ -186,16 +186,15 @@ func (p *plan) growth() (changes []Change) {
 	return changes
 }
 
-// undo reverts promotions.
+// undo reverts planned promotions to voter.
 func (p *plan) undo(promotions []Change) {
 	for _, c := range promotions {
 		p.voters[c.Node] = false
 	}
 }
 
-// shrinking removes votes beyond the target, from the fullest zones and from nodes that are down
-// first. It also removes one of an even number if no other node could make it odd, because that
-// voter only adds a possible failure. Then it balances zones.
+// shrinking demotes surplus voters, first from the fullest zones and from nodes that are down. It also demotes one of an even
+// number of voters if no other node could make it odd, because that voter only adds a possible failure. Then it balances zones.
 func (p *plan) shrinking() (changes []Change) {
 	for n := len(p.current()); n > p.target || n > 0 && n%2 == 0 && !p.mayGrow(); n-- {
 		changes = append(changes, p.change(DemoteServer, p.leastNeeded()))
@@ -203,7 +202,7 @@ func (p *plan) shrinking() (changes []Change) {
 	return append(changes, p.balanceZones()...)
 }
 
-// mayGrow reports whether there is a node without a vote that is not gone.
+// mayGrow reports whether any remaining non-voter could be promoted.
 func (p *plan) mayGrow() bool {
 	return len(p.pick(func(c Candidate, _, voter bool) bool { return !voter && !c.Gone })) > 0
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Limits for a write of the log. A disk that hangs blocks all of Raft on its node, so the node cannot even transfer leadership.
+// Time limits for a log write. A disk that hangs blocks all of Raft on its node, so the node cannot even transfer leadership.
 // After slowDisk the node stops its heartbeats (see link), and the other voters elect another leader. After deadDisk the
 // process ends without touching the disk again. Time in which the process was frozen does not count.
 const (
@@ -14,11 +14,11 @@ const (
 	deadDisk = 10 * time.Second
 )
 
-// watchdog measures the writes of the log.
+// watchdog times Raft log writes to detect a hanging disk.
 type watchdog struct {
 	slow, dead time.Duration
 	hanging    atomic.Int32 // current writes that take longer than slow
-	latency    atomic.Int64 // of a write in nanoseconds, a moving average over about a dozen
+	latency    atomic.Int64 // moving average over about a dozen writes, in nanoseconds
 	failStop   *failStop
 }
 
@@ -34,8 +34,8 @@ func (c *Catalog) LogLatency() time.Duration {
 	return 0
 }
 
-// during runs a write and measures it. If the write took longer than dead, during never returns,
-// because the failure was already reported.
+// during runs and times a log write. If the write exceeds the fatal time limit, during never returns, because the failure was
+// already reported.
 func (w *watchdog) during(op string, write func() error) error {
 	if w == nil {
 		return write()

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// Limits of a Guard.
+// Tolerances and timeouts for clock errors.
 const (
 	// MaxSkew is the accepted difference from other clocks, and the largest jump that is ignored.
 	MaxSkew = 500 * time.Millisecond
@@ -96,7 +96,7 @@ func (g *Guard) Observe(ahead time.Duration) {
 	}
 }
 
-// observed reports whether there is a recent measurement.
+// observed reports whether another node has recently measured this clock's offset.
 func (g *Guard) observed(at time.Duration) bool {
 	return g.measured > 0 && at-g.measured < observationLife
 }
@@ -150,7 +150,7 @@ func (g *Guard) Wall() time.Time {
 	return wall
 }
 
-// Wrong returns an error that describes why the clock is corrected, or nil if it is not.
+// Wrong returns an error if the wall clock has jumped or differs from the other nodes' clocks.
 func (g *Guard) Wrong() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

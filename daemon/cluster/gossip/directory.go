@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// State is the state of a node as gossip sees it.
+// State is a node's liveness according to gossip.
 type State string
 
 // Node states.
@@ -35,8 +35,8 @@ type Member struct {
 // longest is dropped.
 const maxMembers = 10_000
 
-// directory has all known nodes. memberlist calls its methods while holding its own locks, so they
-// must not call memberlist.
+// directory is the gossip member list. memberlist calls its methods while holding its own locks, so they must not call
+// memberlist.
 type directory struct {
 	changes   chan struct{}
 	unknown   atomic.Uint64
@@ -63,7 +63,7 @@ func (b *directory) setOwn(own Meta) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.own.Node != "" && b.own.Node != own.Node {
-		return fault.Errorf(fault.InvalidArgument, "this is node %s; it cannot become %s", b.own.Node, own.Node)
+		return fault.Errorf(fault.InvalidArgument, "the gossip identity cannot change from node %s to %s", b.own.Node, own.Node)
 	}
 	b.own = own
 	b.ownText = text
@@ -189,7 +189,7 @@ func (b *directory) NotifyConflict(_, other *memberlist.Node) {
 	b.copies[m.Node] = s
 }
 
-// sighting is a second process with the identity of a node.
+// sighting records a duplicate process that uses another node's identity.
 type sighting struct {
 	Member // Since: when it was first seen
 	last   time.Time

@@ -25,7 +25,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Config configures the gossip of one node.
+// Config configures a node's gossip.
 type Config struct {
 	Cluster   string          // UUID; messages of other clusters are ignored
 	Keys      func() [][]byte // AES-256; the first encrypts, all decrypt; called concurrently for each message
@@ -46,7 +46,7 @@ const (
 	leaveTime     = time.Second     // for leaving; short, because the other nodes may be leaving, too
 )
 
-// Gossip is the gossip of one node. It is safe for concurrent use.
+// Gossip is a node's gossip endpoint. It is safe for concurrent use.
 type Gossip struct {
 	*directory
 	transport *sealedTransport
@@ -58,8 +58,7 @@ type Gossip struct {
 	closed bool
 }
 
-// Start listens and answers other nodes. The node knows no others until Join, or until another node
-// joins it.
+// Start opens the gossip port. The node knows no peers until Join, or until another node contacts it.
 func Start(cfg Config) (*Gossip, error) {
 	cluster, err := uuid.Parse(cfg.Cluster)
 	if err != nil {

@@ -21,7 +21,7 @@ type Meta struct {
 	Node    string // UUID
 	Address string // host:port of gRPC, at most 255 bytes
 	Epoch   uint64 // 0 before the catalog has opened one
-	Version string // of its build, at most 64 bytes
+	Version string // build version, at most 64 bytes
 	Zone    string // failure domain, at most 128 bytes
 	Leaving bool   // set by Leave
 }
@@ -72,7 +72,7 @@ func (m Meta) check() (uuid.UUID, error) {
 	return id, nil
 }
 
-// decodeMeta reads the bytes of encode. The error is fault.Corrupt.
+// decodeMeta is the inverse of Meta.encode. The error is fault.Corrupt.
 func decodeMeta(b []byte) (Meta, error) {
 	r := reader{rest: b}
 	if v := r.byte(); v != metaVersion {

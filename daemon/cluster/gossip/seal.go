@@ -39,10 +39,10 @@ type sealer struct {
 	keys    func() [][]byte
 }
 
-// head returns the plain text before a message.
+// head returns the unencrypted header of a gossip message.
 func (b *sealer) head(kind byte) []byte { return append([]byte{kind}, b.cluster[:]...) }
 
-// checkHead returns why a message with this plain text is rejected, or nil.
+// checkHead validates a message's unencrypted header.
 func (b *sealer) checkHead(kind byte, head []byte) error {
 	switch {
 	case len(head) < packetHead || head[0] != kind:

@@ -21,9 +21,8 @@ const (
 	firstFrame    = 5 * time.Second // time for the first message
 )
 
-// sealedTransport encrypts everything on another transport of memberlist. memberlist has labels and
-// encryption of its own, but with this transport it sees only messages from nodes with a key. So
-// others cannot make it allocate, decode or log anything.
+// sealedTransport wraps a memberlist transport with encryption. memberlist has labels and encryption of its own, but with this
+// transport it sees only messages from nodes with a key. So outsiders cannot make it allocate, decode or log anything.
 type sealedTransport struct {
 	memberlist.Transport
 	box      *sealer
@@ -189,7 +188,7 @@ func (c *sealedConn) Write(message []byte) (int, error) {
 
 var errTooLong = errors.New("the gossip message exceeds 4 MiB")
 
-// Read reads from one message after another.
+// Read returns decrypted bytes, across message boundaries.
 func (c *sealedConn) Read(p []byte) (int, error) {
 	for len(c.left) == 0 {
 		if err := c.fill(); err != nil {

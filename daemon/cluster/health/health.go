@@ -36,18 +36,18 @@ type Facts struct {
 type Report struct {
 	Node      string            `json:"node"`
 	Rate      int64             `json:"rate"`              // speed of rebuilds over the last minute, in bytes per second
-	Rebuilt   int64             `json:"rebuilt"`           // bytes since it started
+	Rebuilt   int64             `json:"rebuilt"`           // bytes rebuilt since the node started
 	Backlog   int               `json:"backlog"`           // fresh segments that wait for a merge
-	Log       time.Duration     `json:"log,omitempty"`     // latency of a write to the catalog's log; 0: unknown
+	Log       time.Duration     `json:"log,omitempty"`     // Raft log write latency; 0: unknown
 	Clock     string            `json:"clock,omitempty"`   // description of a clock error
-	Unready   string            `json:"unready,omitempty"` // why it accepts no calls
+	Unready   string            `json:"unready,omitempty"` // why the node accepts no calls
 	Disks     []DiskReport      `json:"disks"`
 	Evictions []PendingEviction `json:"evictions,omitempty"` // disks that are down, on any node; only from the leader
 
 	// Reads has the partitions that queries of the node read most; see lifecycle.Reads.
 	Reads []lifecycle.PartitionReads `json:"reads,omitempty"`
 
-	// Copies has the addresses of second processes with the identity of a node, by node.
+	// Copies maps node ids to the addresses of duplicate processes that use their identity.
 	Copies map[string]string `json:"copies,omitempty"`
 }
 
@@ -74,7 +74,7 @@ type DiskReport struct {
 	Speed *tiering.Speed `json:"speed,omitempty"` // nil: never measured
 }
 
-// Of returns the health of the cluster.
+// Of computes the cluster's health from the facts.
 func Of(f Facts) wire.Health {
 	h := wire.Health{
 		Summary: f.Shards.String(), NextLoss: nextLoss(f.Shards),

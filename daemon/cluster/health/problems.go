@@ -77,10 +77,10 @@ func rank(level string) int {
 	return 1
 }
 
-// consequences are problems that end when their cause is fixed, which is another problem.
+// consequences are the codes of problems that another problem causes, and that end when it is fixed.
 var consequences = []string{RowsOutOfReach, RowsAtRisk, VotesShort, ShardsQuarantined}
 
-// causes are the usual causes of consequences, the most urgent first.
+// causes are the codes of the problems that usually cause other problems, the most urgent first.
 var causes = []string{NodeDown, NodeSilent, NodeHeld, NodeLost, DiskDown, DiskSuspect, NodeUnready}
 
 // next returns the first command for the operator. It addresses the cause of the worst problem.
@@ -100,7 +100,7 @@ func next(problems []wire.Problem) string {
 	return problems[0].Next
 }
 
-// stopsWriting reports whether there is no majority. That problem names all nodes to start.
+// stopsWriting reports whether a problem is a lost Raft quorum. That problem names all nodes to start.
 func stopsWriting(p wire.Problem) bool { return p.Code == VotesShort && p.Level == wire.LevelDanger }
 
 // rows returns a problem if rows cannot be read, or will be lost with the next disk
@@ -149,8 +149,7 @@ func (f Facts) losesRows() bool {
 	return slices.ContainsFunc(f.Shards.Classes, func(c repair.Class) bool { return c.Spare < 0 && c.Rows > 0 })
 }
 
-// agreement returns a problem if the voters have no majority, or lose it with the next
-// node.
+// agreement returns a problem if the Raft quorum is lost, or would be lost with one more node failure.
 func (f Facts) agreement() (all []wire.Problem) {
 	v := f.votes()
 	next := "check the network between the nodes: tarn node list"
@@ -220,8 +219,8 @@ func (f Facts) nodes() (all []wire.Problem) {
 	return all
 }
 
-// lockedOut completes the problem of a node that cannot return. It can be removed only after its shards have moved, and a
-// cluster of three may have no other node for them.
+// lockedOut fills in the problem text for a node that an operator has evicted. The node can be removed only after its shards
+// have moved, and a cluster of three may have no other node for them.
 func (f Facts) lockedOut(n *catalog.Node, p *wire.Problem) {
 	held := 0
 	unplaceable := 0
@@ -297,7 +296,7 @@ func (f Facts) report(d *catalog.Disk) (DiskReport, bool) {
 	return DiskReport{}, false
 }
 
-// stateOf returns the problem of a disk that follows from its state, if any.
+// stateOf returns the problem that a disk's state implies, if any.
 func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 	why := because(cmp.Or(report.Reason, d.Reason))
 	switch unplaceable := f.Shards.Unplaceable[d.ID]; {
@@ -323,7 +322,7 @@ func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 	return wire.Problem{}
 }
 
-// noPlace returns the problem of a disk whose slots no other disk can take.
+// noPlace returns the problem for a disk that cannot be emptied, because no other disk can take its slots.
 func (f Facts) noPlace(d *catalog.Disk, slots int) wire.Problem {
 	ofTier := ""
 	withTier := ""
@@ -374,7 +373,7 @@ func leaving(d *catalog.Disk, why string) wire.Problem {
 	return wire.Problem{}
 }
 
-// destination says where the shards of a disk go.
+// destination describes where a disk's shards move, for a problem text.
 func destination(d *catalog.Disk) string {
 	if d.ReplacedBy != "" {
 		return "disk " + d.ReplacedBy
@@ -409,7 +408,7 @@ func (f Facts) takeBack(d *catalog.Disk) string {
 	return "; or use it again: tarn disk use " + d.ID
 }
 
-// badOf returns a problem if shards are damaged now.
+// badOf returns a problem if a disk has damaged shards.
 func badOf(d *catalog.Disk, r DiskReport) wire.Problem {
 	damaged := count(r.Scrub.Damaged, "shard that is", "shards that are")
 	switch {
@@ -494,8 +493,7 @@ func (f Facts) merges() []wire.Problem {
 	return []wire.Problem{p}
 }
 
-// clock returns a problem if the time of the catalog is far ahead, because of a command from a node
-// with a wrong clock.
+// clock returns a problem if cluster time is far ahead, because of a command from a node with a wrong clock.
 func (f Facts) clock() []wire.Problem {
 	if f.Ahead <= catalog.ClockLag {
 		return nil

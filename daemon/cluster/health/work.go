@@ -69,7 +69,7 @@ func (f Facts) accepts(disk string) bool {
 	return n != nil && n.State == catalog.NodeUp
 }
 
-// leftOn returns how many bytes a node still has to write.
+// leftOn returns how many shard bytes a node still has to rebuild or receive.
 func (f Facts) leftOn(node string) (bytes int64) {
 	for _, l := range f.Shards.Pending {
 		if d := f.disk(l.Disk); d != nil && d.Node == node {
@@ -79,12 +79,12 @@ func (f Facts) leftOn(node string) (bytes int64) {
 	return bytes
 }
 
-// seconds returns how long bytes take at a rate, but at least 1.
+// seconds returns the transfer time for bytes at a rate, at least 1.
 func seconds(bytes, rate int64) int64 {
 	return max(1, (bytes+rate-1)/rate)
 }
 
-// scrub sums up the running scrubs.
+// scrub sums up the progress of all running disk scrubs.
 func (f Facts) scrub() wire.Work {
 	w := wire.Work{Kind: wire.WorkScrub}
 	for _, r := range f.Reports {

@@ -37,19 +37,19 @@ const (
 // DiskSign is the observed state of one disk in a round.
 type DiskSign struct {
 	Disk  string
-	Epoch catalog.Epoch // of its node; a new epoch restarts the timeout, because an operator may be at work
+	Epoch catalog.Epoch // its node's epoch; a new epoch restarts the timeout, because an operator may be at work
 	Down  bool          // its node is up without it; false for lost disks
 }
 
-// PendingLoss describes a disk that is down and will be lost.
+// PendingLoss describes a disk that is down and will be declared lost.
 type PendingLoss struct {
 	Disk string
 	In   time.Duration // time until the disk is lost, unless it returns
-	Held string        // why it is not lost although the time is over; for display
+	Held string        // why the loss is postponed after the timeout; for display
 }
 
-// DiskDetector decides when disks are lost that stay down while their nodes are up. Like Detector
-// it is pure, and belongs to one leader. It is not safe for concurrent use.
+// DiskDetector declares a disk lost if it stays down while its node is up. Like Detector it is pure, and belongs to one leader.
+// It is not safe for concurrent use.
 type DiskDetector struct {
 	cfg   DiskConfig
 	last  time.Duration // time of the last round; -1 before the first
@@ -113,7 +113,7 @@ func (j *DiskDetector) observe(disks []DiskSign) {
 	}
 }
 
-// down returns the disks that are down, the longest first.
+// down returns the disks that are down, ordered by downtime, longest first.
 func (j *DiskDetector) down(disks []DiskSign) (all []string) {
 	for _, d := range disks {
 		if d.Down {
@@ -126,7 +126,7 @@ func (j *DiskDetector) down(disks []DiskSign) (all []string) {
 	return all
 }
 
-// held returns why a disk is not lost now, or "".
+// held returns why a disk that is down may not be declared lost yet, or "".
 func (j *DiskDetector) held(disk string, limit int, keep func(disk string) string) string {
 	if j.lost.spent(j.last-j.cfg.Window) >= limit {
 		return fmt.Sprintf("already %d of the disks were lost within %v: simultaneous failures usually have a common cause", limit, j.cfg.Window)

@@ -64,7 +64,7 @@ type Sign struct {
 	Ping   bool              // answered the last ping of the leader
 }
 
-// Verdict is the result of a round.
+// Verdict lists the node state changes that one failure detection round has decided.
 type Verdict struct {
 	Commands []catalog.SetNodeState // to propose; repeated later if they have no effect
 	Held     []Held                 // changes that a limit prevents
@@ -77,8 +77,8 @@ type Held struct {
 	Reason string            // for display
 }
 
-// Detector remembers the signs of all nodes. A new leader creates a new Detector, and so waits for
-// the full timeouts. It is not safe for concurrent use.
+// Detector is the failure detector for nodes. A new leader creates a new Detector, and so waits for the full timeouts. It is
+// not safe for concurrent use.
 type Detector struct {
 	cfg   Config
 	last  time.Duration // time of the last round; -1 before the first
@@ -90,7 +90,7 @@ type Detector struct {
 // New returns a Detector without any history.
 func New(cfg Config) *Detector { return &Detector{cfg: cfg.withDefaults(), last: -1} }
 
-// record is the history of a node in one epoch.
+// record is a node's liveness history in one epoch.
 type record struct {
 	epoch  catalog.Epoch
 	silent span // no sign of either kind
@@ -114,7 +114,7 @@ func (s *span) note(is bool, now time.Duration) {
 
 func (s span) lasts(now, atLeast time.Duration) bool { return s.is && now-s.from >= atLeast }
 
-// Round processes one round and returns the commands that follow.
+// Round processes one round of liveness observations and returns the resulting node state changes.
 func (j *Detector) Round(r Round) Verdict {
 	now := j.advance(r.Now)
 	nodes := withSelf(r)
@@ -127,8 +127,8 @@ func (j *Detector) Round(r Round) Verdict {
 	return v
 }
 
-// withSelf returns the signs of all nodes, with both signs set for the leader. Its predecessor may
-// have marked it as down, and no other node corrects that.
+// withSelf returns all nodes' liveness signs, with the leader itself marked as alive. Its predecessor may have marked it as
+// down, and no other node corrects that.
 func withSelf(r Round) []Sign {
 	nodes := slices.Clone(r.Nodes)
 	for i := range nodes {
@@ -148,7 +148,7 @@ func (j *Detector) advance(now time.Duration) time.Duration {
 	return j.last
 }
 
-// observe records the signs. A node in a new epoch starts without a history.
+// observe records each node's gossip and ping results. A node in a new epoch starts without a history.
 func (j *Detector) observe(now time.Duration, nodes []Sign) {
 	before := j.nodes
 	j.nodes = make(map[string]*record, len(nodes))
@@ -169,7 +169,7 @@ type suspect struct {
 	*record
 }
 
-// evaluation is the evaluation of one round.
+// evaluation is the working state of one failure detection round.
 type evaluation struct {
 	*Detector
 	now      time.Duration
@@ -223,8 +223,8 @@ func (h *evaluation) silence(s suspect) time.Duration {
 	return (h.now - s.silent.from).Truncate(time.Second)
 }
 
-// allow reports whether the limits permit one more change, after which left nodes would be up. If
-// not, it records the reason.
+// allow reports whether the safety limits permit marking one more node as down or lost; left is how many would stay up. If not,
+// it records the reason.
 func (h *evaluation) allow(s suspect, state catalog.NodeState, left int, a *allowance, v *Verdict) bool {
 	limit := max(1, h.all*h.cfg.Share/100)
 	reason := ""
@@ -258,10 +258,10 @@ func minUp(all int) int {
 	return all/2 + 1
 }
 
-// allowance counts recent changes.
+// allowance counts recent node state changes, to limit their rate.
 type allowance struct{ at []time.Duration }
 
-// spent returns the number of changes since a time, and forgets older ones.
+// spent returns the number of state changes since a time, and forgets older changes.
 func (a *allowance) spent(since time.Duration) int {
 	a.at = slices.DeleteFunc(a.at, func(at time.Duration) bool { return at <= since })
 	return len(a.at)

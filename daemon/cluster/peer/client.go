@@ -29,7 +29,7 @@ type ClientConfig struct {
 	Hello         func() replica.Hello // describes this node; nil: a node without a catalog
 	View          func() *catalog.State
 
-	// Locate returns the address of a node. Nil takes it from View.
+	// Locate returns a node's address. If nil, the address comes from View.
 	Locate func(node string) (address string, err error)
 	// TLS returns the configuration for a connection to a node, which verifies its identity (auth.Side.Client). Nil means no
 	// TLS, for tests.
@@ -39,8 +39,7 @@ type ClientConfig struct {
 	// Now is the clock for RetryDelay; default time.Now.
 	Now func() time.Time
 
-	// Stall limits calls that need little work; default 10 seconds. Reads get one
-	// more second for each 4 MiB.
+	// Stall is the timeout for short calls; default 10 seconds. Reads get one more second for each 4 MiB.
 	Stall time.Duration
 	// RetryDelay is how long calls to a disk fail at once after it was unreachable or too
 	// slow; default 3 seconds.
@@ -119,8 +118,7 @@ func (c *Client) Redial() {
 	clear(c.conns)
 }
 
-// Ping returns the state of a node. If known is set, the call also carries how far the
-// clock of that node was ahead of the others.
+// Ping returns a node's state. If known is set, the call also tells that node its clock offset from the other nodes.
 func (c *Client) Ping(ctx context.Context, node string, ahead time.Duration, known bool) (Pong, error) {
 	return call[Pong](ctx, c, node, ping, pingHeader{known, int64(ahead)}, nil)
 }
@@ -139,14 +137,13 @@ func (c *Client) ReadIndex(ctx context.Context, node string) (uint64, error) {
 	return a.Index, err
 }
 
-// call is a call with one message in each direction. A context without a deadline gets
-// ClientConfig.Stall.
+// call makes a unary RPC. A context without a deadline gets the timeout ClientConfig.Stall.
 func call[A any](ctx context.Context, c *Client, node, name string, header any, body []byte) (a A, err error) {
 	a, _, err = callWithBody[A](ctx, c, node, name, header, body, 0)
 	return a, err
 }
 
-// callWithBody is call for an answer with up to most bytes of body.
+// callWithBody makes a unary RPC whose response has a body of up to most bytes.
 func callWithBody[A any](ctx context.Context, c *Client, node, name string, header any, body []byte, most int) (a A, answer []byte, err error) {
 	limit := maxCall / 2
 	if _, has := ctx.Deadline(); !has {
@@ -240,8 +237,7 @@ func (c *Client) dial(node, address string) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+address, options...)
 }
 
-// Disk returns a disk of another node, whether it exists or not. Each call looks up its
-// node in the catalog.
+// Disk returns a handle for a remote disk, which need not exist. Each call looks up the disk's node in the catalog.
 func (c *Client) Disk(id string) shards.Disk {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -253,7 +249,7 @@ func (c *Client) Disk(id string) shards.Disk {
 	return d
 }
 
-// nodeOf returns the node of a disk.
+// nodeOf returns the node to which a disk is attached.
 func (c *Client) nodeOf(disk string) (string, error) {
 	d, ok := c.cfg.View().Topology.Disk(disk)
 	if !ok {

@@ -14,12 +14,11 @@ import (
 	"google.golang.org/grpc"
 )
 
-// disk is a disk of another node. If it could not be reached or was too slow, further
-// calls fail at once until retryAt.
+// disk is a handle for a remote disk. If it was unreachable or too slow, further calls fail at once until retryAt.
 type disk struct {
 	client  *Client
 	id      string
-	retryAt atomic.Int64 // until, in Unix nanoseconds
+	retryAt atomic.Int64 // in Unix nanoseconds
 }
 
 var _ shards.Disk = (*disk)(nil)
@@ -28,7 +27,7 @@ func (d *disk) header(file catalog.ShardFile) shardHeader {
 	return shardHeader{Disk: d.id, File: file.String()}
 }
 
-// node returns the node to call, or an error before retryAt.
+// node returns the disk's node, or an error while calls to the disk are backed off.
 func (d *disk) node() (string, error) {
 	if left := time.Duration(d.retryAt.Load() - d.client.cfg.Now().UnixNano()); left > 0 {
 		return "", fault.Errorf(fault.Unavailable, "disk %s did not answer; next attempt in %v", d.id, left.Round(time.Millisecond))
@@ -36,9 +35,8 @@ func (d *disk) node() (string, error) {
 	return d.client.nodeOf(d.id)
 }
 
-// checkError converts the error of a call to one of shards.Disk, and sets retryAt if the
-// disk did not answer. ctx is the context of the caller: if it has ended, the disk is not
-// to blame, unless the caller ended it because of the disk.
+// checkError converts an RPC error to a shards.Disk error, and sets retryAt if the disk did not answer. If the caller's ctx has
+// ended, the disk is not to blame, unless the caller ended it because of the disk.
 func (d *disk) checkError(ctx context.Context, err error) error {
 	err = decodeError(err)
 	if !errors.Is(err, shards.ErrUnreachable) {
@@ -52,7 +50,7 @@ func (d *disk) checkError(ctx context.Context, err error) error {
 	return err
 }
 
-// callDisk is a call about the disk with a time limit.
+// callDisk makes a unary RPC to the disk's node, with a time limit.
 func callDisk[A any](ctx context.Context, d *disk, name string, header any, limit time.Duration) (a A, err error) {
 	node, err := d.node()
 	if err != nil {
@@ -96,7 +94,7 @@ type remoteFile struct {
 func (f *remoteFile) Size() int64  { return f.size }
 func (f *remoteFile) Close() error { return nil }
 
-// ReadAt reads a range; a large one in several calls.
+// ReadAt reads a byte range, in several calls if it is large.
 func (f *remoteFile) ReadAt(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, errors.New("read at a negative offset")
@@ -153,7 +151,7 @@ func (c *Client) readRange(ctx context.Context, node string, h rangeHeader, p []
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		return n, fault.Errorf(fault.Corrupt, "%s ends at byte %d", h.File, h.Offset+int64(n)) // it was longer when it was opened
+		return n, fault.Errorf(fault.Corrupt, "shard %s is truncated at byte %d", h.File, h.Offset+int64(n)) // it was longer when it was opened
 	}
 	if err != nil {
 		return n, fault.FromError(err)
@@ -161,8 +159,7 @@ func (c *Client) readRange(ctx context.Context, node string, h rangeHeader, p []
 	return n, nil
 }
 
-// sent returns the actual error of a stream after a failed send: the one that the other
-// side has returned.
+// sent returns the real cause of a failed stream send: the error that the receiver returned.
 func sent(stream grpc.ClientStream, err error) error {
 	if errors.Is(err, io.EOF) {
 		if err := stream.RecvMsg(new(frame)); err != nil && !errors.Is(err, io.EOF) {
@@ -211,7 +208,7 @@ func (d *disk) Create(ctx context.Context, file catalog.ShardFile) (shards.NewSh
 // use.
 type remoteWriter struct {
 	disk      *disk
-	asked     context.Context // the caller's
+	asked     context.Context // the caller's context
 	streaming context.Context // canceled when the stream has ended
 	cancel    context.CancelCauseFunc
 	stream    grpc.ClientStream
@@ -262,8 +259,7 @@ func (w *remoteWriter) Write(p []byte) (int, error) {
 	return done, err
 }
 
-// Commit ends the shard, and returns size and hash of what the other node has on its
-// disk.
+// Commit finishes the shard, and returns its size and hash on the remote disk.
 func (w *remoteWriter) Commit() (receipt tiering.Receipt, err error) {
 	err = w.step(3*w.disk.client.cfg.Stall, func() error {
 		if err := w.send(endHeader{w.size}, nil); err != nil {

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// encodeError gives an error the code from which decodeError restores it.
+// encodeError gives a disk error a fault code, from which decodeError restores it on the calling node.
 func encodeError(err error) error {
 	if _, wired := err.(*fault.Error); wired || err == nil {
 		return err
@@ -39,8 +39,8 @@ func encodeError(err error) error {
 	return fault.Errorf(code, "%w", err)
 }
 
-// decodeError converts the error of a call to one of shards.Disk: the file does not
-// exist, the disk is full, or the data is corrupt. All other errors wrap ErrUnreachable.
+// decodeError converts an RPC error to a shards.Disk error: the file does not exist, the disk is full, or the data is corrupt.
+// All other errors wrap ErrUnreachable.
 func decodeError(err error) error {
 	if err == nil {
 		return nil

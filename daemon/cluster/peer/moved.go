@@ -19,7 +19,7 @@ type segmentHeader struct {
 	Segment string `json:"segment"`
 }
 
-// Moved asks a node where one of its merges has put rows of a segment: see merge.Merger.Moved.
+// Moved asks a node for the new positions of a segment's rows after a merge there: see merge.Merger.Moved.
 func (c *Client) Moved(ctx context.Context, node string, id catalog.SegmentID, rows index.RowNumbers) (to map[catalog.SegmentID]index.RowNumbers, err error) {
 	_, body, err := callWithBody[empty](ctx, c, node, movedRows, segmentHeader{id.String()}, rows, maxRowNumbers)
 	if err != nil {

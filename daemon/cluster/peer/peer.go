@@ -31,10 +31,10 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// ServiceName is the name of the service.
+// ServiceName is the gRPC service name for calls between nodes.
 const ServiceName = "tarn.peer.v1.Peer"
 
-// Names of the calls.
+// gRPC method names.
 const (
 	ping         = "Ping"
 	propose      = "Propose"
@@ -50,15 +50,15 @@ const (
 
 func method(name string) string { return "/" + ServiceName + "/" + name }
 
-// Limits of messages.
+// Message size limits.
 const (
 	maxHeader = 16 << 10
 	maxChunk  = 1 << 20
-	maxEntry  = 64 << 20 // of the catalog's log; the catalog's own limit is lower
-	maxRead   = 1 << 30  // of one range
+	maxEntry  = 64 << 20 // one Raft log entry; the catalog's own limit is lower
+	maxRead   = 1 << 30  // one range read
 )
 
-// frame is a message.
+// frame is a gRPC message between nodes: a JSON header and a raw body.
 type frame = flight.FlightData
 
 // Headers. They are part of the wire format: names may be added, but never changed.
@@ -83,7 +83,7 @@ type (
 	}
 	receiptHeader struct {
 		Size int64  `json:"size"`
-		Hash string `json:"hash,omitempty"` // xxh3-128, hexadecimal, of what the receiver has on its disk
+		Hash string `json:"hash,omitempty"` // xxh3-128 of the file on the receiver's disk, in hexadecimal
 	}
 	pingHeader struct {
 		Known bool  `json:"known,omitempty"`
@@ -102,7 +102,7 @@ type (
 type Pong struct {
 	Node      string                `json:"node"`
 	Epoch     catalog.Epoch         `json:"epoch"`   // 0: it has not begun one yet
-	Version   string                `json:"version"` // of its build
+	Version   string                `json:"version"` // build version
 	Protocols catalog.ProtocolRange `json:"protocols,omitzero"`
 	Index     uint64                `json:"index"` // the last catalog command that it has applied
 	Clock     int64                 `json:"clock"` // its wall clock, in nanoseconds since 1970
@@ -128,7 +128,7 @@ func newFrame(header any, body []byte) (*frame, error) {
 func decode[H any](f *frame, maxBody int) (h H, err error) {
 	switch {
 	case len(f.DataHeader) > maxHeader:
-		return h, fault.Errorf(fault.LimitExceeded, "the header has %d bytes; the limit is %d", len(f.DataHeader), maxHeader)
+		return h, fault.Errorf(fault.LimitExceeded, "the message header has %d bytes; the limit is %d", len(f.DataHeader), maxHeader)
 	case len(f.DataBody) > maxBody:
 		return h, fault.Errorf(fault.LimitExceeded, "the message has %d bytes; the limit is %d", len(f.DataBody), maxBody)
 	}
@@ -151,7 +151,7 @@ func (h shardHeader) shard() (catalog.ShardFile, error) {
 	return file, nil
 }
 
-// check rejects impossible ranges.
+// check rejects an invalid byte range.
 func (h rangeHeader) check() error {
 	if h.Offset < 0 || h.Length < 0 || h.Length > maxRead || h.Offset+h.Length < 0 {
 		return fault.Errorf(fault.InvalidArgument, "invalid range of %d bytes at offset %d", h.Length, h.Offset)
@@ -159,7 +159,7 @@ func (h rangeHeader) check() error {
 	return nil
 }
 
-// Keys of the metadata of a call.
+// gRPC metadata keys.
 const (
 	keyCluster = "tarn-cluster"
 	keyNode    = "tarn-node"  // the caller
@@ -168,7 +168,7 @@ const (
 	keyHello   = "tarn-hello" // see replica.Hello
 )
 
-// caller is the origin and the destination of a call.
+// caller identifies the sending node and the intended receiver of a call.
 type caller struct {
 	cluster, node, to string
 	hello             replica.Hello
@@ -194,12 +194,12 @@ func callerOf(ctx context.Context) (c caller, err error) {
 	}
 	n, err := strconv.ParseUint(epoch, 10, 32)
 	if err != nil {
-		return c, fault.Errorf(fault.InvalidArgument, "%s of the call: %w", keyEpoch, err)
+		return c, fault.Errorf(fault.InvalidArgument, "invalid call metadata %s: %w", keyEpoch, err)
 	}
 	c.epoch = catalog.Epoch(n)
 	c.hello, err = replica.ParseHello(hello)
 	if err != nil {
-		return c, fault.Errorf(fault.InvalidArgument, "%s of the call: %w", keyHello, err)
+		return c, fault.Errorf(fault.InvalidArgument, "invalid call metadata %s: %w", keyHello, err)
 	}
 	return c, nil
 }

@@ -7,17 +7,17 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Names of the calls for operators.
+// gRPC method names for administration.
 const (
 	report     = "Report"
 	scrubDisk  = "ScrubDisk"
 	attachDisk = "AttachDisk"
 )
 
-// maxReport limits the size of a report.
+// maxReport limits the size of a health report.
 const maxReport = maxChunk
 
-// raw is an answer without a header.
+// raw is a response body without a JSON header.
 type raw []byte
 
 // Report returns the health report of a node, encoded by the daemon.
@@ -50,7 +50,7 @@ func (s *Server) scrubDisk(_ context.Context, h shardHeader, _ []byte) (empty, e
 	return empty{}, s.cfg.Scrub(h.Disk)
 }
 
-// AttachDisk is a directory that a node should use as a disk.
+// AttachDisk asks a node to use a directory as a disk.
 type AttachDisk struct {
 	Path    string `json:"path"`
 	Tier    string `json:"tier"`

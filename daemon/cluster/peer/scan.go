@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Size limits of the messages of package scan.
+// Size limits for scan requests and results.
 const (
 	maxFragment = 32 << 20
 	maxFrame    = 256 << 20
@@ -40,7 +40,7 @@ func (c *Client) Statement(ctx context.Context, node string, request []byte, met
 	return c.work(ctx, node, runStatement, request, meter)
 }
 
-// work makes a node answer a request that may take long.
+// work makes a long-running streaming call to a node, such as a scan or a statement.
 func (c *Client) work(ctx context.Context, node, name string, request []byte, meter *progress.Meter) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		remote := &remoteProgress{meter: meter}
@@ -101,7 +101,7 @@ func (p *remoteProgress) set(now workHeader) {
 	p.last = now
 }
 
-// isLost distinguishes the loss of a connection from an answer of the node.
+// isLost distinguishes a lost connection from an error that the node returned.
 func isLost(e *fault.Error) bool { return e.Code == fault.Unavailable && e.Unwrap() != nil }
 
 func (c *Client) askWork(ctx context.Context, node, name string, request []byte) (grpc.ClientStream, error) {
@@ -139,7 +139,7 @@ func (s *Server) statement(stream grpc.ServerStream) error {
 	return answerWork(stream, s.cfg.Statement)
 }
 
-// answerWork passes the request of a stream to serve, and sends heartbeats until that returns.
+// answerWork serves a long-running streaming call: it passes the request to serve, and sends heartbeats until serve returns.
 func answerWork(stream grpc.ServerStream, serve func(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error) error {
 	if err := bounded(stream.Context()); err != nil {
 		return err
@@ -156,7 +156,7 @@ func answerWork(stream grpc.ServerStream, serve func(ctx context.Context, reques
 	return serve(stream.Context(), in.DataBody, &out.meter, out.send)
 }
 
-// heartbeatStream is a stream with heartbeats. It is safe for concurrent use.
+// heartbeatStream is a gRPC stream that also sends heartbeats with the call's progress. It is safe for concurrent use.
 type heartbeatStream struct {
 	mu     sync.Mutex
 	stream grpc.ServerStream
@@ -175,7 +175,7 @@ func (b *heartbeatStream) send(body []byte) error {
 	return b.stream.SendMsg(f)
 }
 
-// beat sends empty messages until stop is called.
+// beat sends heartbeats until stop is called.
 func (b *heartbeatStream) beat(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})

@@ -21,7 +21,7 @@ func (s *Server) createShard(stream grpc.ServerStream) error {
 	go func() {
 		defer func() {
 			if p := recover(); p != nil {
-				done <- fault.Errorf(fault.Internal, "the node met a bug of its own: %v\n%s", p, debug.Stack())
+				done <- fault.Errorf(fault.Internal, "internal error: %v\n%s", p, debug.Stack())
 			}
 		}()
 		done <- s.receive(stream, func() {
@@ -101,7 +101,7 @@ func copyChunks(stream grpc.ServerStream, to shards.NewShard, alive func()) (int
 			return size, checkEnd(f, size)
 		}
 		if len(f.DataBody) > maxChunk {
-			return size, fault.Errorf(fault.LimitExceeded, "the chunk has %d bytes; the limit is %d", len(f.DataBody), maxChunk)
+			return size, fault.Errorf(fault.LimitExceeded, "the shard chunk has %d bytes; the limit is %d", len(f.DataBody), maxChunk)
 		}
 		if _, err := to.Write(f.DataBody); err != nil {
 			return size, err
@@ -121,7 +121,7 @@ func checkEnd(f *frame, size int64) error {
 	return nil
 }
 
-// readShard sends a range of a shard, up to its end.
+// readShard streams a byte range of a shard, stopping at the end of the file.
 func (s *Server) readShard(stream grpc.ServerStream) error {
 	ctx := stream.Context()
 	if err := bounded(ctx); err != nil {

@@ -30,7 +30,7 @@ type Catalog interface {
 // ServerConfig has the dependencies and options of a Server.
 type ServerConfig struct {
 	Cluster, Node string               // UUIDs
-	Version       string               // of this build
+	Version       string               // build version
 	Epoch         func() catalog.Epoch // returns this node's current epoch
 	Shards        *shards.Store
 	Catalog       Catalog
@@ -48,7 +48,7 @@ type ServerConfig struct {
 	// InUse returns the versions that queries of this node read; nil: none.
 	InUse func() []catalog.TableVersion
 
-	// Keys returns Pong.Keys; nil: the node has no certificate.
+	// Keys returns the catalog index up to which the node has adopted certificate authority changes (Pong.Keys); nil: no TLS.
 	Keys func() uint64
 
 	// Scan executes a fragment of a scan and sends its result. The meter gets the rows that it reads. Nil
@@ -58,7 +58,7 @@ type ServerConfig struct {
 	// Statement runs a statement in the tarn-sqld of this node and sends its result, like Scan.
 	Statement func(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error
 
-	// Moved returns where a merge of this node has put rows of a segment; nil: it does not merge.
+	// Moved returns the new positions of a segment's rows after a merge on this node; nil: the node does not merge.
 	Moved func(id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 
 	// Report returns the health report of the node. Scrub starts to scrub a disk. Nil
@@ -118,8 +118,7 @@ var service = grpc.ServiceDesc{
 	},
 }
 
-// unary describes a call with one message in each direction. The request may have up to
-// maxBody bytes of body.
+// unary builds the descriptor of a unary RPC whose request body has up to maxBody bytes.
 func unary[Q, A any](name string, maxBody int, serve func(*Server, context.Context, Q, []byte) (A, error)) grpc.MethodDesc {
 	handle := func(srv any, ctx context.Context, in any) (any, error) {
 		s := srv.(*Server)
@@ -206,7 +205,7 @@ func isClosed(view *catalog.State, epoch catalog.Epoch) bool {
 	return view.Verdict("", catalog.SegmentFile(catalog.NewSegmentID(epoch, 0))) == catalog.Trash
 }
 
-// maxCall limits every call other than writing a shard.
+// maxCall is the longest deadline for any call except a shard write.
 const maxCall = 2 * time.Hour
 
 // bounded rejects calls without a deadline.
@@ -243,7 +242,7 @@ func (s *Server) readIndex(ctx context.Context, _ empty, _ []byte) (a indexHeade
 	return a, catalogError(err)
 }
 
-// catalogError gives an error of the catalog a code, in case it has none.
+// catalogError adds a fault code to a catalog error that has none.
 func catalogError(err error) error {
 	if err != nil {
 		return fault.FromError(err)
@@ -251,7 +250,7 @@ func catalogError(err error) error {
 	return nil
 }
 
-// find returns the disk and the file that a call is about.
+// find returns the local disk and the shard file that a request names.
 func (s *Server) find(h shardHeader) (shards.Disk, catalog.ShardFile, error) {
 	file, err := h.shard()
 	if err != nil {

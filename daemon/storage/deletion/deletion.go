@@ -42,7 +42,7 @@ var columns = &schema.Schema{ID: 1, Fields: []schema.Field{
 	{ID: 2, Name: "rows", Type: arrow.BinaryTypes.Binary},
 }}
 
-// Write writes the file id with the deleted rows of segments of a table.
+// Write writes a deletion file that lists the deleted rows for segments of one table.
 func Write(to io.Writer, id catalog.SegmentID, table catalog.TableID, deleted map[catalog.SegmentID]index.RowNumbers) error {
 	info := format.Info{Segment: id.String(), Table: strconv.FormatInt(int64(table), 10), Properties: map[string]string{Property: "1"}}
 	w, err := format.NewWriter(to, columns, info, format.Options{})
@@ -70,7 +70,7 @@ type Files struct {
 	read map[catalog.SegmentID]*file
 }
 
-// file is a file in memory.
+// file is a deletion file loaded into memory.
 type file struct {
 	segments []uint64
 	rows     *array.Binary
@@ -102,11 +102,11 @@ func (f *Files) deleted(ctx context.Context, seg *catalog.Segment) (index.RowNum
 
 	i := sort.Search(len(from.segments), func(i int) bool { return from.segments[i] >= uint64(seg.ID) })
 	if i == len(from.segments) || from.segments[i] != uint64(seg.ID) {
-		return nil, fault.Errorf(fault.Corrupt, "file %s has no deleted rows of segment %s", seg.Deleted.File, seg.ID)
+		return nil, fault.Errorf(fault.Corrupt, "deletion file %s has no deleted rows of segment %s", seg.Deleted.File, seg.ID)
 	}
 	rows := index.RowNumbers(from.rows.Value(i))
 	if err := rows.Check(seg.Deleted.Rows, seg.Rows); err != nil {
-		return nil, fault.Errorf(fault.Corrupt, "file %s: deleted rows of segment %s: %w", seg.Deleted.File, seg.ID, err)
+		return nil, fault.Errorf(fault.Corrupt, "deletion file %s: deleted rows of segment %s: %w", seg.Deleted.File, seg.ID, err)
 	}
 	return rows, nil
 }

@@ -21,7 +21,7 @@ const (
 	cacheMemory   WriteCache = "memory"        // a file system in memory
 )
 
-// tooFast is shorter than any real cache flush. A faster fsync has not flushed the cache.
+// tooFast is the fsync latency below which a disk cannot have flushed its write cache.
 const tooFast = 100 * time.Microsecond
 
 // EvaluatePower returns a log message about the behaviour of a disk in a power failure.

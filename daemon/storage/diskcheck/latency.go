@@ -45,7 +45,7 @@ func (p *Latencies) Evaluate(now time.Time, disk string, took time.Duration, oth
 		return nil
 	}
 
-	return fmt.Errorf("it is slow: an fsync takes %v, but %v on comparable disks", took.Round(time.Millisecond), median(others).Round(100*time.Microsecond))
+	return fmt.Errorf("the disk is slow: an fsync takes %v, but %v on comparable disks", took.Round(time.Millisecond), median(others).Round(100*time.Microsecond))
 }
 
 func median(all []time.Duration) time.Duration {

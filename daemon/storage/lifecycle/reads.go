@@ -30,13 +30,13 @@ type Reads struct {
 	others map[readKey]float64
 }
 
-// readKey is a partition of a table; see groupKey.
+// readKey identifies a table partition for read counting; see groupKey.
 type readKey struct {
 	table     catalog.TableID
 	partition string
 }
 
-// readCount is a count as of a time.
+// readCount is a decaying read count, with the time of its last update.
 type readCount struct {
 	count float64
 	at    time.Time
@@ -58,7 +58,7 @@ const (
 	minReads = 0.1    // a lower count is forgotten
 )
 
-// Count counts a query that reads some segments of a table.
+// Count records a query's read for each partition that its segments belong to.
 func (r *Reads) Count(t *catalog.Snapshot, segments []*catalog.Segment) {
 	by := catalog.PolicyOf(t.Options)
 	if by == nil || len(by.Keep) == 0 || len(t.PartitionBy) == 0 {
@@ -84,7 +84,7 @@ func (r *Reads) Count(t *catalog.Snapshot, segments []*catalog.Segment) {
 	}
 }
 
-// Of estimates how often all nodes have read a group in the last week.
+// of estimates how often all nodes have read a partition in the last week.
 func (r *Reads) of(table catalog.TableID, group string) float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -136,7 +136,7 @@ func (r *Reads) Save(file string) error {
 	return os.Rename(file+".new", file)
 }
 
-// Load reads a file of Save. A file that is missing or damaged gives no counts.
+// Load reads the counts that Save wrote. A missing or damaged file gives no counts.
 func (r *Reads) Load(file string) error {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -160,7 +160,7 @@ func (r *Reads) Load(file string) error {
 	return nil
 }
 
-// groupKey names the group of a segment; see Group.
+// groupKey returns the key of a segment's partition, or of the segment itself in an unpartitioned table; see Group.
 func groupKey(seg *catalog.Segment) string {
 	if len(seg.Partition) == 0 {
 		return seg.ID.String()

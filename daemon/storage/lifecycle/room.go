@@ -17,7 +17,7 @@ const (
 	roomAt = 0.65 // lower than fullAt, so that partitions do not oscillate
 )
 
-// member is a group that competes for space on a tier.
+// member is a partition (see Group) that competes for space on a storage tier.
 type member struct {
 	*Group
 	at     readKey
@@ -26,7 +26,7 @@ type member struct {
 	bytes  int64  // on disks, with redundancy
 }
 
-// makeRoom returns the groups that have to leave the tier of their policy, and where they go.
+// makeRoom returns the partitions that must move to a slower tier for lack of space, with their new tiers.
 func (p *Placer) makeRoom(view *catalog.State) map[readKey]string {
 	size := map[string]float64{} // capacity of each tier, in bytes
 	for _, d := range view.Topology.Disks() {
@@ -39,7 +39,7 @@ func (p *Placer) makeRoom(view *catalog.State) map[readKey]string {
 	return fit(members, used, size)
 }
 
-// fit demotes groups until the rest fits, and returns the new tiers of the demoted groups. used has the bytes of other tables
+// fit demotes partitions to slower tiers until the rest fits, and returns their new tiers. used has the bytes of other tables
 // by tier, and size the capacities.
 func fit(members []*member, used, size map[string]float64) map[readKey]string {
 	moved := map[readKey]string{}
@@ -66,8 +66,8 @@ func fit(members []*member, used, size map[string]float64) map[readKey]string {
 	return moved
 }
 
-// members returns the groups of all tables with a policy, in the order of priority: frequently read groups, then the newest.
-// used has the bytes of the other tables by tier.
+// members returns the partitions of all tables with a storage policy, by priority: frequently read, then newest. used has the
+// bytes of the other tables by tier.
 func (p *Placer) members(view *catalog.State) (members []*member, used map[string]float64) {
 	used = map[string]float64{}
 	for _, t := range view.Tables() {
@@ -106,7 +106,7 @@ func before(a, b bool) int {
 	return 1
 }
 
-// storedOn returns the tier of a segment, and its bytes on disks with its part of the redundancy.
+// storedOn returns a segment's tier and its bytes on disk, including its share of copies or parity.
 func storedOn(view *catalog.State, seg *catalog.Segment) (tier string, bytes int64) {
 	at, ok := view.Topology.Locate(seg.ID)
 	if !ok {

@@ -48,7 +48,7 @@ type division struct {
 	tables  []*catalog.Snapshot
 }
 
-// divideEvery is how long the division of a table version is cached, although its rows age.
+// divideEvery is how long the target tiers for a table version are cached, although its rows age.
 const divideEvery = time.Minute
 
 // segmentColumn is a column of a segment.
@@ -57,18 +57,18 @@ type segmentColumn struct {
 	field   int32
 }
 
-// Group is the segments of a partition. In a table without partitions, each segment is a group.
+// Group is the unit that moves between tiers: a partition's segments, or a single segment of an unpartitioned table.
 type Group struct {
 	Partition []schema.PartitionValue
 	Segments  []*catalog.Segment
 	Newest    time.Time // the newest row; zero: no row has a time
 	Reads     float64   // estimated reads in the last week; 0 if the policy does not use them
 	Full      string    // the tier that has no space for the group, or ""
-	Err       error     // of a segment whose age cannot be read; the group stays where it is
+	Err       error     // why a segment's age cannot be read; the group stays where it is
 	policy.Decision
 }
 
-// Of returns the groups of a table with their target tiers, according to the policy and to the free space at the last ByTier.
+// Of returns a table's partitions with their target tiers, given the policy and the free space at the last ByTier.
 func (p *Placer) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
 	groups := p.decided(ctx, t, by)
 	p.mu.Lock()
@@ -82,7 +82,7 @@ func (p *Placer) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy)
 	return groups
 }
 
-// decided returns the groups of a table with their target tiers according to the policy alone.
+// decided returns a table's partitions with their target tiers according to the policy alone.
 func (p *Placer) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
 	now := p.Now()
 	groups := groupsOf(t)
@@ -136,7 +136,7 @@ func groupsOf(t *catalog.Snapshot) []*Group {
 	return all
 }
 
-// newestRow returns the time of the newest row of a segment. Without any time, its rows are always new.
+// newestRow returns the time of a segment's newest row. Rows without a time never age.
 func (p *Placer) newestRow(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, column string) (time.Time, error) {
 	field := t.Schema.Fields[t.Schema.Index(column)].ID
 	if seg.IsArchived() {
@@ -165,7 +165,7 @@ func (p *Placer) newestRow(ctx context.Context, t *catalog.Snapshot, seg *catalo
 	return newest, nil
 }
 
-// newestArchived is newestRow for a segment without a file, by the zone maps in the catalog.
+// newestArchived returns the time of an archived segment's newest row, from the zone maps in the catalog.
 func newestArchived(t *catalog.Snapshot, seg *catalog.Segment, field int32) (newest time.Time, err error) {
 	of := t.Schemas[seg.SchemaID]
 	i := of.ByID(field)
@@ -174,7 +174,7 @@ func newestArchived(t *catalog.Snapshot, seg *catalog.Segment, field int32) (new
 	}
 	zone, known := seg.Zones.Of(field)
 	if !known || len(zone.Max) != 8 && zone.Nulls < zone.Rows {
-		return newest, fmt.Errorf("segment %s is archived, and the catalog does not know its newest %s", seg.ID, of.Fields[i].Name)
+		return newest, fmt.Errorf("segment %s is archived, and the catalog does not know its newest value in column %s", seg.ID, of.Fields[i].Name)
 	}
 	if len(zone.Max) != 8 {
 		return newest, nil
@@ -182,7 +182,7 @@ func newestArchived(t *catalog.Snapshot, seg *catalog.Segment, field int32) (new
 	return timeOf(of.Fields[i].Type, int64(binary.BigEndian.Uint64(zone.Max)^1<<63)), nil
 }
 
-// maxRemembered limits the memory for the ages of segments; they are 40 bytes each.
+// maxRemembered limits the number of cached segment ages, which take 40 bytes each.
 const maxRemembered = 1 << 20
 
 func (p *Placer) remember(at segmentColumn, newest time.Time) {
@@ -264,7 +264,7 @@ func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
 	}))
 }
 
-// updateRoom finds the groups that do not fit on their tier. A recent result for the same policies is reused.
+// updateRoom finds the partitions that do not fit on their tier. A recent result for the same policies is reused.
 func (p *Placer) updateRoom(view *catalog.State) {
 	now := p.Now()
 	var policies []string
@@ -305,7 +305,7 @@ func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) (tables []*catal
 	on := map[string]map[catalog.SegmentID]bool{} // by tier
 	for _, g := range p.Of(context.Background(), t, by) {
 		if g.Err != nil {
-			p.Logger.Warn("rows stay on their tier", "table", t.Name, "segments", len(g.Segments), "error", g.Err)
+			p.Logger.Warn("cannot determine the age of rows; they stay on their tier", "table", t.Name, "segments", len(g.Segments), "error", g.Err)
 			continue
 		}
 		if on[g.Tier] == nil {

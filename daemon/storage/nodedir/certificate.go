@@ -9,11 +9,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 )
 
-// CertificateName is the file with the certificate and key of the node.
+// CertificateName is the file with the node's certificate and key.
 const CertificateName = "node.pem"
 
-// WriteCertificate replaces the certificate and key in the directory of a node. A crash
-// leaves the old or the new file.
+// WriteCertificate replaces the certificate and key in a node directory. A crash leaves the old or the new file.
 func WriteCertificate(dir string, cert *tls.Certificate) error {
 	b, err := credential.MarshalPEM(cert)
 	if err != nil {
@@ -22,8 +21,7 @@ func WriteCertificate(dir string, cert *tls.Certificate) error {
 	return ReplaceFile(filepath.Join(dir, CertificateName), b, 0o600)
 }
 
-// CertifyNode issues a certificate for a node with the authority in t, and writes it with
-// a new key to the directory of the node.
+// CertifyNode issues a certificate for a node with the authority in t, and writes it with a new key to the node directory.
 func CertifyNode(dir string, t auth.State, node string) error {
 	key, csr, err := credential.NewRequest()
 	if err != nil {

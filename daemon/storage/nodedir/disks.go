@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DiskConfig is a directory that the node may use as a disk, best on a device of its own.
+// DiskConfig is a directory that the node may use as a disk, ideally on its own device.
 type DiskConfig struct {
 	Path string
 	Tier string // hot, warm, cold or archive; default: a known disk keeps its tier, a new disk is hot
@@ -63,9 +63,8 @@ type Dir struct {
 	FS func(disk string) tiering.FS
 }
 
-// Open creates the directory of a node if it does not exist, and locks it. Operations on
-// its disks that take longer than stallAfter fail. Call Close in the end, even after an
-// error.
+// Open creates a node directory if it does not exist, and locks it. Operations on its disks that take longer than stallAfter
+// fail. Call Close in the end, even after an error.
 func Open(path string, stallAfter time.Duration, logger *slog.Logger) (*Dir, error) {
 	n := &Dir{path: path, stallAfter: stallAfter, Logger: logger}
 	lock, err := LockDir(path)
@@ -131,14 +130,13 @@ func (n *Dir) MountDisks(given []DiskConfig) ([]*tiering.Disk, error) {
 	return disks, nil
 }
 
-// OtherTier returns the error for a disk that was added with another tier than it has.
+// OtherTier returns the error for adding a known disk with a tier that differs from its current tier.
 func OtherTier(disk, path, has, wanted string) *fault.Error {
 	return fault.Errorf(fault.Conflict, "disk %s in %s is of tier %s, not %s", disk, path, has, wanted).
 		WithHint("tarn disk set %s tier=%s", disk, wanted)
 }
 
-// mountKnown mounts the disks of node.json. missing has an error for each one that
-// failed.
+// mountKnown mounts the disks listed in node.json. missing has an error for each disk that failed.
 func (n *Dir) mountKnown() (disks []*tiering.Disk, missing error) {
 	for _, d := range n.Disks {
 		m, err := tiering.Mount(n.guard(Absolute(n.path, d.Path)), Absolute(n.path, d.Path), n.Cluster)
@@ -247,9 +245,8 @@ func (n *Dir) ForgetRejected(reason error) {
 	}
 }
 
-// WarnShared logs the disks that share a file system with something else. Most often the
-// right device is not mounted. There is no warning if the directory of the node and all disks
-// are on one file system, because that is a trial on one device.
+// WarnShared warns about disks that share a file system with other data, usually because the right device is not mounted. There
+// is no warning if the node directory and all disks are on one file system, because that is a trial setup.
 func (n *Dir) WarnShared(disks []*tiering.Disk) {
 	var dirs []string
 	for _, m := range disks {
@@ -260,13 +257,12 @@ func (n *Dir) WarnShared(disks []*tiering.Disk) {
 	}
 }
 
-// shared is a disk on the filesystem of another directory.
+// shared names a disk and another directory on the same file system.
 type shared struct{ disk, other string }
 
-// findShared finds the disks that share a file system with the root directory or with an
-// earlier disk. A disk below own, the directory of the node, may be on the root file
-// system, because a node without --disk has its disk there. It finds nothing if everything
-// is on one file system.
+// findShared finds the disks that share a file system with the root directory or with an earlier disk. A disk below own, the
+// node directory, may be on the root file system, because a node without --disk has its disk there. It finds nothing if
+// everything is on one file system.
 func findShared(own string, disks []string, device func(dir string) (uint64, bool)) (all []shared) {
 	if onOneDevice(own, disks, device) {
 		return nil
@@ -293,7 +289,7 @@ func findShared(own string, disks []string, device func(dir string) (uint64, boo
 	return all
 }
 
-// onOneDevice reports whether the directory of a node and all its disks are on one file system.
+// onOneDevice reports whether a node directory and all its disks are on one file system.
 func onOneDevice(own string, disks []string, device func(dir string) (uint64, bool)) bool {
 	home, known := device(own)
 	for _, dir := range disks {
@@ -340,8 +336,7 @@ func mountOrFormat(disk tiering.FS, at, cluster string) (*tiering.Disk, error) {
 	return tiering.Mount(disk, at, cluster)
 }
 
-// Relative returns a path below dir relative to dir, so that the directory of a node can
-// be moved. Other paths are returned unchanged.
+// Relative returns a path below dir relative to dir, so that a node directory can be moved. Other paths are returned unchanged.
 func Relative(dir, path string) string {
 	if abs, err := filepath.Abs(dir); err == nil {
 		if rel, err := filepath.Rel(abs, path); err == nil && filepath.IsLocal(rel) {
@@ -351,8 +346,7 @@ func Relative(dir, path string) string {
 	return path
 }
 
-// Absolute returns the absolute path of a disk. A relative path starts at dir, the
-// directory of its node.
+// Absolute returns a disk's absolute path. A relative path starts at dir, the node directory.
 func Absolute(dir, path string) string {
 	if filepath.IsAbs(path) {
 		return path
@@ -364,8 +358,7 @@ func Absolute(dir, path string) string {
 	return abs
 }
 
-// DiskFacts returns the id, tier and size of a disk of this node, as the catalog needs
-// them.
+// DiskFacts returns a local disk's id, tier and size for the catalog.
 func (id *Identity) DiskFacts(m *tiering.Disk) (catalog.DiskFacts, error) {
 	space, err := m.Space()
 	if err != nil {

@@ -53,7 +53,7 @@ type Identity struct {
 	Fresh bool `json:"-"` // Initialized was not set when this process read the file
 }
 
-// Name and format version of the file with the identity.
+// Name and format version of the identity file.
 const (
 	IdentityName    = "node.json"
 	IdentityVersion = 2 // development builds before 0.1.0 wrote 1
@@ -94,8 +94,7 @@ func newIdentity(dir, cluster string) (Identity, error) {
 	return id, id.Write(dir)
 }
 
-// CheckForeign returns an error if a directory has files but is not the directory of a
-// node.
+// CheckForeign returns an error if a directory has files but is not a node directory.
 func CheckForeign(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -168,12 +167,11 @@ func SyncDir(dir string) error {
 // Files that a start creates before node.json.
 const (
 	LockName    = "LOCK"
-	identityTmp = "node.json.tmp" // of ReplaceFile
+	identityTmp = "node.json.tmp" // temporary file of ReplaceFile
 )
 
-// LockDir creates a directory if it does not exist, and takes the lock of the node. It
-// creates nothing in a directory with other files. The kernel releases the lock when the
-// process ends, in whatever way.
+// LockDir creates a node directory if it does not exist, and locks it. It creates nothing in a directory with other files. The
+// kernel releases the lock when the process ends, in whatever way.
 func LockDir(dir string) (*os.File, error) {
 	if dir == "" {
 		return nil, fault.Errorf(fault.InvalidArgument, "a node needs a directory").WithHint("tarn server --dir DIR")

@@ -46,15 +46,14 @@ type KnownPeersFile struct {
 	// Rotation determines which authority signs.
 	Rotation auth.Rotation `json:"rotation,omitempty"`
 
-	// S3Root is here for a recovery, because checkpoints on disks have no keys.
+	// S3Root is the secret behind all S3 keys. It is saved for a recovery, because checkpoints on disks have no keys.
 	S3Root []byte `json:"s3_root,omitempty"`
 }
 
-// KnownPeersName is the name of the file.
+// KnownPeersName is the file with the other nodes' addresses and the cluster's keys.
 const KnownPeersName = "peers.json"
 
-// LoadKnownPeers reads the file in the directory of a node. A missing file is the same as
-// an empty one.
+// LoadKnownPeers reads peers.json in a node directory. A missing file counts as empty.
 func LoadKnownPeers(dir string) (*KnownPeers, error) {
 	f := &KnownPeers{path: filepath.Join(dir, KnownPeersName)}
 	b, err := os.ReadFile(f.path)
@@ -118,7 +117,7 @@ func (f *KnownPeers) Address(node string) string {
 	return ""
 }
 
-// NodesExcept returns the ids of all nodes except one.
+// NodesExcept returns the ids of all known nodes except the given node.
 func (f *KnownPeers) NodesExcept(but string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -138,8 +137,7 @@ func (f *KnownPeers) Trust(cluster string) (t auth.State, known bool) {
 	return auth.State{Cluster: cluster, CAs: f.known.CAs, Rotation: f.known.Rotation, GossipKeys: f.known.Keys, S3Root: f.known.S3Root}, len(f.known.CAs) > 0
 }
 
-// KeysIn returns the keys of the cluster that the directory of a stopped node has. They are empty
-// if the file is missing or damaged.
+// KeysIn returns the cluster keys saved in a stopped node's directory. They are empty if the file is missing or damaged.
 func KeysIn(dir, cluster string) auth.State {
 	f, err := LoadKnownPeers(dir)
 	if err != nil {
@@ -156,7 +154,7 @@ func (f *KnownPeers) Keys() [][]byte {
 	return f.known.Keys
 }
 
-// GossipAddresses returns the gossip addresses of all nodes except one.
+// GossipAddresses returns the gossip addresses of all known nodes except the given node.
 func (f *KnownPeers) GossipAddresses(but string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

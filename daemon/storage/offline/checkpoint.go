@@ -14,9 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ExportCheckpoint copies the newest intact checkpoint on the disks of a node to a new
-// file, and returns its log index. The node may be running. The file contains the secrets
-// of the cluster.
+// ExportCheckpoint copies the newest intact checkpoint on a node's disks to a new file, and returns its log index. The node may
+// be running. The file contains the secrets of the cluster.
 func ExportCheckpoint(dir, file string) (index uint64, err error) {
 	if _, err := os.Stat(filepath.Join(dir, "node.json")); err != nil {
 		return 0, fault.Errorf(fault.InvalidArgument, "%s is not a node's directory: %w", dir, err).WithHint("--dir DIR")
@@ -44,8 +43,7 @@ func ExportCheckpoint(dir, file string) (index uint64, err error) {
 	return s.Index(), nil
 }
 
-// NewestCheckpoint returns the newest intact checkpoint on the disks of a node, with the keys from
-// the directory of the node.
+// NewestCheckpoint returns the newest intact checkpoint on a node's disks, with the keys from the node directory.
 func NewestCheckpoint(dir string, id nodedir.Identity) (*catalog.State, error) {
 	var disks []*tiering.Disk
 	var errs []error
@@ -97,15 +95,14 @@ func RecoverFromCheckpoint(dir, file string, confirm func(RecoveryPlan) (string,
 	return rebuildCatalog(dir, id, s, 1, lastEpochOnDisks(dir, id))
 }
 
-// noKeys is the error of a node that cannot continue a cluster without its keys.
+// noKeys returns the error for a recovery that cannot find the cluster's keys.
 func noKeys(dir string) error {
 	return fault.Errorf(fault.Conflict, "the cluster's keys are neither in the checkpoint nor in %s", filepath.Join(dir, nodedir.KnownPeersName)).
 		WithHint("copy that file from another node or a backup, or use a checkpoint from tarn checkpoint export; without any: tarn recover --from-disks")
 }
 
-// lastEpochOnDisks returns the highest epoch in the file names on the disks of a node. It
-// can be far above those of a checkpoint, because a recovery raises the epochs.
-// Unreadable disks are ignored.
+// lastEpochOnDisks returns the highest epoch in the file names on a node's disks. It can be far above a checkpoint's epochs,
+// because a recovery raises them. Unreadable disks are ignored.
 func lastEpochOnDisks(dir string, id nodedir.Identity) catalog.Epoch {
 	g := &recovery.Gatherer{Report: func(recovery.Problem) {}}
 	for _, m := range availableDisks(dir, id) {

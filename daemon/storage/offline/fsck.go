@@ -28,8 +28,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockStopped locks the existing directory of a stopped node; how is a flag of flock. It
-// creates nothing.
+// lockStopped locks a stopped node's existing directory; how is the flock operation. It creates nothing.
 func lockStopped(dir string, how int) (*os.File, error) {
 	if dir == "" {
 		return nil, fault.Errorf(fault.InvalidArgument, "no node directory was given").WithHint("--dir DIR")
@@ -74,7 +73,7 @@ func openStopped(dir string, how int) (*os.File, nodedir.Identity, error) {
 // CatalogReport describes the catalog replica of a stopped node.
 type CatalogReport struct {
 	Intact   bool      `json:"intact"`
-	Term     uint64    `json:"term"`      // of the newest vote
+	Term     uint64    `json:"term"`      // term of the newest vote
 	Last     uint64    `json:"last"`      // index of the newest entry
 	LastTerm uint64    `json:"last_term"` // its term; the node with the highest (last_term, last) has the newest catalog
 	Time     time.Time `json:"time"`      // of the newest command
@@ -82,8 +81,8 @@ type CatalogReport struct {
 	Entries  uint64    `json:"entries"`
 	Voters   []string  `json:"voters"`
 	Tables   int       `json:"tables"`
-	Segments int       `json:"segments"` // live
-	Rows     int64     `json:"rows"`     // live
+	Segments int       `json:"segments"` // live segments
+	Rows     int64     `json:"rows"`     // live rows
 }
 
 func reportCatalog(r *replica.Contents) CatalogReport {
@@ -166,7 +165,7 @@ func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, e
 	return r.State, nil
 }
 
-// disks checks the disks of the node, and the additional ones in more.
+// disks checks the node's disks, and the additional disks in more.
 func (c *FsckReport) disks(ctx context.Context, dir string, id nodedir.Identity, state *catalog.State, more []nodedir.DiskConfig) error {
 	places := id.Disks
 	for _, d := range more {

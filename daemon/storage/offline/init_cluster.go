@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// InitResult is the result of InitCluster.
+// InitResult describes the cluster that InitCluster has created.
 type InitResult struct {
 	Cluster string // UUID
 	Node    string // UUID of its first node

@@ -23,12 +23,12 @@ type RecoveryPlan struct {
 	Catalog   CatalogReport  `json:"catalog"`
 	Others    []string       `json:"others"`            // names of nodes that would be down
 	SoleVoter bool           `json:"sole_voter"`        // the node is already the only voter and needs no recovery
-	Rebuilt   *RebuildReport `json:"rebuilt,omitempty"` // of RecoverFromDisks
+	Rebuilt   *RebuildReport `json:"rebuilt,omitempty"` // set by RecoverFromDisks
 }
 
-// RecoveryResult is the result of a recovery.
+// RecoveryResult describes a completed catalog recovery.
 type RecoveryResult struct {
-	Number     uint64 // of the recovery
+	Number     uint64 // recovery number
 	OldCatalog string // path of the old catalog; "" if there was none
 
 	NoTrust bool // the certificate authority is lost: run InitCluster before other nodes can join
@@ -87,8 +87,7 @@ func checkConfirmation(confirm func(RecoveryPlan) (string, error), s RecoveryPla
 	return nil
 }
 
-// rebuildCatalog replaces the catalog of a node by a state. seen is the highest epoch
-// found on disks, or 0.
+// rebuildCatalog replaces a node's catalog with a recovered state. seen is the highest epoch found on disks, or 0.
 func rebuildCatalog(dir string, id nodedir.Identity, s *catalog.State, term uint64, seen catalog.Epoch) (RecoveryResult, error) {
 	next := s.AfterRecovery(lastRecovery(dir, id)).Recovered(id.Node, uuid.NewString(), time.Now(), seen)
 	next, err := reread(next)

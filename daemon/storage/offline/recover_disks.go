@@ -73,7 +73,7 @@ func RecoverFromDisks(ctx context.Context, dir string, more []nodedir.DiskConfig
 	return r.finish()
 }
 
-// diskRecovery is a RecoverFromDisks in progress.
+// diskRecovery is the working state of RecoverFromDisks.
 type diskRecovery struct {
 	dir     string
 	id      nodedir.Identity
@@ -84,7 +84,7 @@ type diskRecovery struct {
 	report  RebuildReport
 }
 
-// identify reads or creates the identity of the node, and mounts the disks.
+// identify reads or creates the node's identity, and mounts the disks.
 func (r *diskRecovery) identify(more []nodedir.DiskConfig) error {
 	_, err := os.Stat(filepath.Join(r.dir, "node.json"))
 	switch {
@@ -116,7 +116,7 @@ func (r *diskRecovery) identify(more []nodedir.DiskConfig) error {
 	return nil
 }
 
-// examine reads the catalog of the node, if it can be read.
+// examine reads the node's own catalog replica, if it is readable.
 func (r *diskRecovery) examine() error {
 	x, err := replica.Inspect(nodedir.RaftDir(r.dir))
 	if err != nil || x.State == nil || x.Last == 0 {
@@ -182,8 +182,7 @@ func (r *diskRecovery) mount(more []nodedir.DiskConfig) error {
 
 func (r *diskRecovery) problem(p recovery.Problem) { r.report.Problems = append(r.report.Problems, p) }
 
-// begin chooses the base: the node's own catalog, the newest checkpoint, or an empty
-// state.
+// begin chooses the state on which the recovery builds: the node's own catalog, the newest checkpoint, or an empty state.
 func (r *diskRecovery) begin() error {
 	r.state = catalog.NewState()
 	if r.own != nil {
@@ -310,7 +309,7 @@ func (r *diskRecovery) plan() RecoveryPlan {
 	return RecoveryPlan{Node: r.id.Node, Cluster: r.id.Cluster, Catalog: reportCatalog(x), Others: otherNodes(r.state, r.id.Node), Rebuilt: &r.report}
 }
 
-// finish writes the identity and the catalog.
+// finish writes the node's identity and the rebuilt catalog.
 func (r *diskRecovery) finish() (RecoveryResult, error) {
 	if r.report.NoTrust {
 		r.id.Secured = false // the authority of its certificate is lost

@@ -22,7 +22,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Kind is the kind of a problem.
+// Kind classifies a problem found on a disk.
 type Kind string
 
 // Kinds of problems. They are part of the JSON output.
@@ -31,10 +31,10 @@ const (
 	Damaged    Kind = "damaged"    // a checksum or a hash does not match
 	Missing    Kind = "missing"    // a file that the catalog lists does not exist
 	Unknown    Kind = "unknown"    // a file that the catalog does not know, perhaps of a lost commit
-	Doubtful   Kind = "doubtful"   // rows that may be there twice
+	Doubtful   Kind = "doubtful"   // rows that may be duplicated
 )
 
-// Problem is one finding.
+// Problem is one finding of a disk check or recovery, with the suggested next step.
 type Problem struct {
 	Kind  Kind   `json:"kind"`
 	Where string `json:"where"` // a file, directory, stripe or table
@@ -180,7 +180,7 @@ func verifyFile(ctx context.Context, m *tiering.Disk, name catalog.ShardFile, wa
 		return err
 	}
 	if got := r.Info().Segment; got != name.ID.String() {
-		return fmt.Errorf("it is segment %.40q under a wrong name", got)
+		return fmt.Errorf("the file is segment %.40q under a wrong name", got)
 	}
 
 	return r.Verify(ctx)
@@ -188,14 +188,14 @@ func verifyFile(ctx context.Context, m *tiering.Disk, name catalog.ShardFile, wa
 
 func verifyHash(f *tiering.File, want catalog.Shard) error {
 	if f.Size() != want.Bytes {
-		return fmt.Errorf("it has %d bytes; the catalog says %d", f.Size(), want.Bytes)
+		return fmt.Errorf("the file has %d bytes; the catalog says %d", f.Size(), want.Bytes)
 	}
 	got, err := hashOf(f)
 	if err != nil {
 		return err
 	}
 	if got != want.Hash {
-		return fmt.Errorf("its hash is %s; the catalog says %s", got, want.Hash)
+		return fmt.Errorf("the file's hash is %s; the catalog says %s", got, want.Hash)
 	}
 	return nil
 }
@@ -215,7 +215,7 @@ func verifyParity(ctx context.Context, f *tiering.File) error {
 		return err
 	}
 	if err := s.VerifyShard(ctx, slot, f); err != nil {
-		return errors.Join(errors.New("its content does not match its trailer"), err)
+		return errors.Join(errors.New("the parity file's content does not match its trailer"), err)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (g *Gatherer) Add(m *tiering.Disk) error {
 	for _, e := range entries {
 		f, err := catalog.ParseShardFile(e.Name)
 		if err != nil {
-			g.problem(Unknown, m.Path(e.Name), "it does not belong to Tarn")
+			g.problem(Unknown, m.Path(e.Name), "the file does not belong to Tarn")
 			continue
 		}
 		g.files[f] = append(g.files[f], diskFile{m, f, e.Size})
@@ -103,7 +103,7 @@ func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool
 	return g.found, ctx.Err()
 }
 
-// note records the metadata of a segment that is not wanted. An unreadable segment is ignored.
+// note records only the metadata of a segment that need not be restored. An unreadable segment is ignored.
 func (g *Gatherer) note(file catalog.ShardFile) {
 	if file.Parity >= 0 {
 		return
@@ -161,7 +161,7 @@ func (g *Gatherer) copies(ctx context.Context, id catalog.SegmentID) error {
 	return nil
 }
 
-// most returns the files with the most frequent hash, at most maxCopies.
+// most returns the copies of a segment that have the most frequent hash, up to maxCopies.
 func most(by map[string][]diskFile) (hash string, places []diskFile) {
 	for _, h := range slices.Sorted(maps.Keys(by)) {
 		if len(by[h]) > len(places) {
@@ -201,7 +201,7 @@ func (g *Gatherer) take(src tiering.Source, m catalog.Shard, where string) {
 	g.found.Segments = append(g.found.Segments, s)
 }
 
-// takeDeletion records a file with deleted rows. It reports false for all other files.
+// takeDeletion records a deletion file. It reports false for all other files.
 func (g *Gatherer) takeDeletion(src tiering.Source, m catalog.Shard, where string) bool {
 	r, err := format.Open(src, src.Size())
 	if err != nil {
@@ -229,7 +229,7 @@ func describe(src tiering.Source, m catalog.Shard) (f catalog.FoundSegment, err 
 
 	info := r.Info()
 	if info.Segment != m.Segment.String() {
-		return f, fmt.Errorf("it is segment %.40q under a wrong name", info.Segment)
+		return f, fmt.Errorf("the file is segment %.40q under a wrong name", info.Segment)
 	}
 
 	f.Table, err = tableOf(info)
@@ -260,13 +260,12 @@ func describe(src tiering.Source, m catalog.Shard) (f catalog.FoundSegment, err 
 func tableOf(info format.Info) (catalog.TableID, error) {
 	id, err := strconv.ParseInt(info.Table, 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("its table id %.40q is not a number", info.Table)
+		return 0, fmt.Errorf("the segment's table id %.40q is not a number", info.Table)
 	}
 	return catalog.TableID(id), nil
 }
 
-// levelOf returns 0 for a segment that was never merged, and 1 for others, so that the merge policy
-// considers them again.
+// levelOf returns a recovered segment's merge level: 0 if it was never merged, otherwise 1, so that it may be merged again.
 func levelOf(o catalog.Origin) int {
 	if o.Merged == nil {
 		return 0
@@ -274,7 +273,7 @@ func levelOf(o catalog.Origin) int {
 	return 1
 }
 
-// zonesOf returns the zone maps of the columns over all rows.
+// zonesOf returns each column's zone map over a whole segment.
 func zonesOf(r *format.Reader) (index.Zones, error) {
 	zones := map[int32]index.Zone{}
 	for _, f := range catalog.WithoutArrival(r.Schema()).Fields {
@@ -309,7 +308,7 @@ func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		g.problem(Damaged, id.String(), "its parity is unusable: intact data shards are kept, others are lost: %v", err)
+		g.problem(Damaged, id.String(), "the stripe's parity is unusable, so only its intact data shards are kept: %v", err)
 		return nil // its data shards are treated as copies
 	}
 
@@ -338,7 +337,7 @@ func (o *openStripe) take(ctx context.Context, slot int, st *catalog.FoundStripe
 	o.g.take(tiering.NewDecoder(o.described, o.sources, nil).Shard(ctx, slot), m, "stripe "+st.ID.String())
 }
 
-// openStripe is a stripe with open shards.
+// openStripe is a stripe whose shard files a recovery has opened.
 type openStripe struct {
 	g         *Gatherer
 	described *tiering.Stripe
@@ -383,7 +382,7 @@ func (o *openStripe) openParity(id catalog.SegmentID, n int, p diskFile) error {
 		return err
 	}
 	if s.ID != id.String() || slot != s.Scheme.Data+n {
-		return fmt.Errorf("it is parity %d of stripe %.40q under a wrong name", slot-s.Scheme.Data, s.ID)
+		return fmt.Errorf("the file is parity %d of stripe %.40q under a wrong name", slot-s.Scheme.Data, s.ID)
 	}
 	if o.described == nil {
 		o.described = s
@@ -392,7 +391,7 @@ func (o *openStripe) openParity(id catalog.SegmentID, n int, p diskFile) error {
 	}
 
 	if !slices.Equal(o.described.Data, s.Data) || o.described.Scheme != s.Scheme {
-		return errors.New("it describes other shards than the first parity file")
+		return errors.New("the stripe's parity files describe different shards")
 	}
 	if o.sources[slot] == nil {
 		o.sources[slot] = f
@@ -407,7 +406,7 @@ func (o *openStripe) openData(st *catalog.FoundStripe) error {
 	for i, m := range o.described.Data {
 		file, err := catalog.ParseShardFile(m.Name)
 		if err != nil || file.Parity >= 0 {
-			return fmt.Errorf("its data shard %.60q is not a segment", m.Name)
+			return fmt.Errorf("the stripe's data shard %.60q is not a segment", m.Name)
 		}
 		st.Data = append(st.Data, catalog.Shard{Segment: file.ID, Bytes: m.Size, Hash: m.Hash})
 		for _, p := range o.g.files[file] {
@@ -426,14 +425,13 @@ func (o *openStripe) openData(st *catalog.FoundStripe) error {
 	}
 
 	if st.Data[0].Segment != st.ID {
-		return errors.New("it does not begin with the segment of its id")
+		return errors.New("the stripe is not named after its first segment")
 	}
 
 	return nil
 }
 
-// parity finds the size and hash of all parity shards. It reads existing ones and computes the
-// others.
+// parity finds the size and hash of all parity shards. It reads existing shards and computes missing shards.
 func (o *openStripe) parity(ctx context.Context, st *catalog.FoundStripe) error {
 	sc := o.described.Scheme
 	st.Parity = make([]catalog.Shard, sc.Parity)

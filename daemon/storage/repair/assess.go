@@ -48,8 +48,7 @@ func CountUnrecoverable(view *catalog.State) (stripes int) {
 	return stripes
 }
 
-// CountUnreadable counts the stripes with enough shards, of which too many are on disks
-// that cannot be read now.
+// CountUnreadable counts the stripes that are not lost, but have too many shards on currently unreadable disks.
 func CountUnreadable(view *catalog.State) (stripes int) {
 	view.Topology.Incomplete(func(at catalog.Location) bool {
 		if at.Spare() >= 0 && tooFewReadable(view, at) {
@@ -66,7 +65,7 @@ func deref[T any](all func(func(*T) bool)) func(func(T) bool) {
 	}
 }
 
-// assessment is a HealthOf in progress.
+// assessment is the working state of HealthOf.
 type assessment struct {
 	Health
 	view       *catalog.State
@@ -88,7 +87,7 @@ type pendingKey struct {
 	spare int
 }
 
-// loss is a group without some of its slots.
+// loss identifies a placement group together with a set of unavailable slots.
 type loss struct {
 	group catalog.GroupID
 	slots catalog.Slots
@@ -175,7 +174,7 @@ func (j *assessment) unreadableSlots(g catalog.Group) (away catalog.Slots) {
 	return away
 }
 
-// stripe adds one stripe to its class.
+// stripe counts a stripe in its redundancy class: the stripes that can lose equally many shards.
 func (j *assessment) stripe(at catalog.Location) {
 	unread := j.unreadSlots(at)
 	c := j.class(at.Group.Scheme.Parity - unread.Len())
@@ -295,7 +294,7 @@ func (j *assessment) kind(i item) Kind {
 	return Rebalance
 }
 
-// addHeld counts the slots of a group on their disks.
+// addHeld adds a placement group's slots to the per-disk totals in Health.Held.
 func (j *assessment) addHeld(g catalog.Group) {
 	_, bytes, _ := j.view.Topology.GroupLoad(g.ID)
 	for _, slot := range g.Slots {
@@ -325,7 +324,7 @@ func (j *assessment) addUnplaceable(g catalog.Group) {
 	}
 }
 
-// stayingDisks counts the disks that keep their data, by tier.
+// stayingDisks counts, by tier, the disks that are not being emptied.
 func stayingDisks(view *catalog.State) map[string]int {
 	staying := map[string]int{}
 	for _, d := range view.Topology.Disks() {
@@ -336,8 +335,7 @@ func stayingDisks(view *catalog.State) map[string]int {
 	return staying
 }
 
-// mustEmpty reports whether a disk has to lose its shards without a replacement disk for
-// them.
+// mustEmpty reports whether a disk's shards must move and no replacement disk is named for them.
 func mustEmpty(d *catalog.Disk) bool {
 	return d.ReplacedBy == "" && (d.State == catalog.DiskLost || d.Leaves())
 }

@@ -15,7 +15,7 @@ func (p *planner) cancelMoves() {
 	}
 }
 
-// isAway reports whether a disk accepts no shards until somebody repairs or restarts something.
+// isAway reports whether a disk has failed or is down, and so accepts no shards until an operator acts.
 func (p *planner) isAway(disk string) bool {
 	d, ok := p.view.Topology.Disk(disk)
 	if !ok || d.State == catalog.DiskDown || d.State == catalog.DiskSuspect {

@@ -16,7 +16,7 @@ type Damage struct {
 // maxDamage limits ScrubState.Damage. The next scrub finds the rest.
 const maxDamage = 1000
 
-// Whole records that a shard was rebuilt, or was read without an error.
+// Whole clears a shard's damage record, because it was rebuilt or read without an error.
 func (s *Scrub) Whole(at catalog.ShardAt) {
 	s.update(func(st *ScrubState) { st.repaired(at) })
 }
@@ -49,7 +49,7 @@ func (s *Scrub) CountDamage() (damaged, unrecoverable int) {
 	return damaged, unrecoverable
 }
 
-// The list is replaced, never changed, because State returns it.
+// The damage list is replaced, never changed in place, because Scrub.State returns it.
 
 func (st *ScrubState) damaged(at catalog.ShardAt) {
 	st.repaired(at)
@@ -64,7 +64,7 @@ func (st *ScrubState) repaired(at catalog.ShardAt) {
 	}
 }
 
-// unrecoverable marks a shard that could not be rebuilt, unless it is whole again.
+// unrecoverable marks a damaged shard as impossible to rebuild, unless it was repaired meanwhile.
 func (st *ScrubState) unrecoverable(at catalog.ShardAt) {
 	if i := st.damageOf(at); i >= 0 {
 		st.Damage = slices.Clone(st.Damage)

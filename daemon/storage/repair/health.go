@@ -20,7 +20,7 @@ type Health struct {
 	Unrecoverable     int                // stripes that have lost too many shards to be rebuilt
 	Unreadable        int                // stripes with too few shards on readable disks, including Unrecoverable
 	Pending           []PendingShards    // shards that have to be written
-	Held              map[string]Held    // by disk
+	Held              map[string]Held    // what must leave each disk before its removal
 
 	// Unplaceable counts, by disk, the slots that must leave the disk and have no destination.
 	Unplaceable map[string]int
@@ -30,7 +30,7 @@ type Health struct {
 type Class struct {
 	Spare   int // negative: they cannot be read
 	Stripes int
-	Rows    int64 // of the newest versions
+	Rows    int64 // rows of the newest versions
 	Bytes   int64 // segments of all versions
 }
 
@@ -68,8 +68,8 @@ type PendingShards struct {
 
 // Held counts the slots and bytes that must leave a disk before it can be removed.
 type Held struct {
-	Slots int   // of placement groups, including those that are moving away
-	Bytes int64 // of shards that are not on another disk of their slot yet
+	Slots int   // placement group slots, including slots that are moving away
+	Bytes int64 // size of the shards that have not reached their new disk yet
 }
 
 // String returns one line with the losses that the cluster survives now, and the repairs

@@ -22,7 +22,7 @@ func NewLimiter(bytesPerSecond int64, now func() time.Time, sleep func(context.C
 	return &Limiter{rate: float64(bytesPerSecond), now: now, sleep: sleep}
 }
 
-// limiterSlack is how much unused time an idle limiter makes up for.
+// limiterSlack is how much idle time a rate limiter may make up for in a burst.
 const limiterSlack = time.Second
 
 // Wait blocks until the limit admits bytes, or ctx ends.

@@ -18,7 +18,7 @@ type Meter struct {
 
 const meterSeconds = 60
 
-// bucket is the bytes of one second.
+// bucket counts the bytes measured in one second.
 type bucket struct {
 	second int64
 	bytes  int64
@@ -27,7 +27,7 @@ type bucket struct {
 // NewMeter returns a meter that uses the given clock.
 func NewMeter(now func() time.Time) *Meter { return &Meter{now: now, since: now()} }
 
-// Add counts bytes.
+// Add records transferred bytes.
 func (m *Meter) Add(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -40,7 +40,7 @@ func (m *Meter) Add(bytes int64) {
 	m.total += bytes
 }
 
-// Total returns the sum of all bytes.
+// Total returns all bytes recorded since the meter was created.
 func (m *Meter) Total() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()

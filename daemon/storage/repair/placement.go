@@ -51,12 +51,11 @@ func UpdatePlacement(ctx context.Context, view *catalog.State, fill func(disk st
 //   - an end of moves to disks that have failed, so that the next plan chooses others;
 //   - removal of empty groups with an outdated scheme.
 //
-// Slots of lost disks get another disk at once; of the others at most most move at a
-// time. If nothing is to be done there are no commands.
+// Slots of lost disks get another disk at once; the argument most limits how many other slots move at a time. If nothing is to
+// be done there are no commands.
 //
-// fill returns the fill level of a disk; nil: all are empty. From FillNoGroups on a disk
-// gets no slots, except additional copies and slots of lost or draining disks that fit
-// nowhere else; from FillNoRepair on it gets none at all.
+// fill returns the fill level of a disk; nil: all are empty. From FillNoGroups on a disk gets no slots, except additional
+// copies and slots of lost or draining disks that fit nowhere else; from FillNoRepair on it gets none at all.
 func PlanPlacement(view *catalog.State, most int, fill func(disk string) tiering.Fill) ([]catalog.Command, error) {
 	all := retierGroups(view)
 	if len(all) > 0 { // the other plans follow once the groups are on their new tier
@@ -127,7 +126,7 @@ func tiers(view *catalog.State) []string {
 	return slices.Compact(all)
 }
 
-// planner is a PlanPlacement for one tier.
+// planner plans the placement groups of one tier.
 type planner struct {
 	view       *catalog.State
 	tier       string
@@ -137,7 +136,7 @@ type planner struct {
 	want       tiering.Schemes   // defaults for the disks
 	merged     []tiering.Scheme  // schemes with parity for new stripes
 	groups     []catalog.Group
-	last       catalog.GroupID // of all tiers
+	last       catalog.GroupID // highest group id across all tiers
 	changed    []catalog.SetGroup
 	reassigned map[catalog.GroupID]int // index in changed of groups with reassigned slots
 	removed    []catalog.RemoveGroup
@@ -174,7 +173,7 @@ func newPlanner(view *catalog.State, tier string, fill func(string) tiering.Fill
 	return p, err
 }
 
-// markFull returns the disks, with those marked as full that have reached a fill level.
+// markFull returns the candidate disks, marked as full if they have reached a fill level.
 func markFull(disks []tiering.Candidate, fill func(string) tiering.Fill, level tiering.Fill) []tiering.Candidate {
 	disks = slices.Clone(disks)
 	for i, d := range disks {
@@ -327,7 +326,7 @@ func (p *planner) commands() (all []catalog.Command) {
 	return all
 }
 
-// addCopies gives groups of copies as many copies as the cluster now allows.
+// addCopies raises the copy count of replicated placement groups as far as the cluster now allows.
 func (p *planner) addCopies() {
 	for i, g := range p.groups {
 		if !g.Scheme.Copies() || g.Scheme.Parity >= p.want.L0.Parity || p.isMoving(g) {
@@ -366,8 +365,7 @@ func movingSlots(g catalog.Group) int {
 	return n
 }
 
-// isMoving reports whether a slot of a group is moving, or planned to, so that the others
-// have to wait.
+// isMoving reports whether a group has a slot move in progress or planned, for which its other slots must wait.
 func (p *planner) isMoving(g catalog.Group) bool {
 	_, given := p.reassigned[g.ID]
 	return given || movingSlots(g) > 0
@@ -432,7 +430,7 @@ func (p *planner) disksOf(g catalog.Group) []string {
 	return slotsOf(g)
 }
 
-// currentGroups returns the groups for a topology, including planned changes.
+// currentGroups returns the placement groups, including planned changes, as input for tiering.Topology.
 func (p *planner) currentGroups() (groups []tiering.Group, at map[uint64]catalog.Group) {
 	at = map[uint64]catalog.Group{}
 	for _, g := range p.groups {
@@ -456,7 +454,7 @@ func sourcesOf(g catalog.Group) (disks []string) {
 	return disks
 }
 
-// rebalance plans the topology's moves that wanted accepts, up to the limit most, and returns their number.
+// rebalance plans slot moves that even out the disks, if wanted accepts them, up to the limit most. It returns their number.
 func (p *planner) rebalance(disks *tiering.Topology, most int, wanted func(tiering.Move) bool) (moved int) {
 	groups, at := p.currentGroups()
 	for _, m := range disks.Rebalance(groups, max(most, 0)) {

@@ -30,7 +30,7 @@ type Rebuilder struct {
 	// View, if not nil, returns the newest state that this node has applied.
 	View func() *catalog.State
 
-	// Report, if not nil, receives damaged sources.
+	// Report, if not nil, receives damaged shards that a rebuild finds among its sources.
 	Report shards.Report
 
 	// Whole, if not nil, is called for each shard that was rebuilt, or that was reported as
@@ -280,7 +280,7 @@ func (r *Rebuilder) rebuildBy(ctx context.Context, way method, i item, damaged b
 			return err
 		}
 		if err := disk.Trash(name, index); err != nil && !tiering.IsNotExist(err) {
-			return fmt.Errorf("a damaged %s cannot be replaced: %w", name, err)
+			return fmt.Errorf("the damaged shard %s cannot be replaced: %w", name, err)
 		}
 	}
 
@@ -324,7 +324,7 @@ func verifyOn(ctx context.Context, disk shards.Disk, i item) error {
 	return i.verify(got)
 }
 
-// verify compares size and hash with the catalog.
+// verify compares a shard's size and hash with the catalog.
 func (i item) verify(got tiering.Receipt) error {
 	if want := i.want(); got.Size != want.Bytes || got.Hash != want.Hash {
 		return fmt.Errorf("%w: %s has %d bytes with hash %s; the catalog expects %d bytes with hash %s", tiering.ErrCorrupt, i.file(), got.Size, got.Hash, want.Bytes, want.Hash)
@@ -423,7 +423,7 @@ func (p throttledWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// confirm commits that shards are on their disks.
+// confirm records rebuilt shards in the catalog.
 func (r *Rebuilder) confirm(ctx context.Context, done []catalog.ShardAt) error {
 	if len(done) == 0 {
 		return nil
@@ -459,8 +459,8 @@ type waitingShard struct {
 	why error
 }
 
-// logWaiting logs that shards wait: once for an outage, again when twice as many wait,
-// and when none does any more.
+// logWaiting logs that rebuilds wait for unreachable disks: once per outage, again when their number doubles, and when it
+// reaches zero.
 func (r *Rebuilder) logWaiting() {
 	for _, w := range r.waiting {
 		r.Logger.Debug("a shard waits to be rebuilt", "stripe", w.at.ID, "slot", w.slot, "disk", w.disk(), "error", w.why)

@@ -18,7 +18,7 @@ const (
 // trashedFile is a file in the trash of a disk.
 type trashedFile struct {
 	name  string
-	index uint64 // of its trash
+	index uint64 // catalog index that names its trash directory
 	space int64  // bytes
 }
 
@@ -38,8 +38,8 @@ func (r *replacedFiles) add(disk string, f trashedFile) {
 	r.files[disk] = append(r.files[disk], f)
 }
 
-// excess removes the oldest files of a disk from the list until the others take at most limit
-// bytes, and returns them by the index of their trash.
+// excess removes a disk's oldest replaced files from the list until the rest take at most limit bytes, and returns them by
+// trash index.
 func (r *replacedFiles) excess(disk string, limit int64) map[uint64][]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

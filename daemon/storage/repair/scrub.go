@@ -17,7 +17,7 @@ import (
 
 // ScrubConfig has the dependencies and options of a Scrub.
 type ScrubConfig struct {
-	Disk   string // of this node
+	Disk   string // id of a local disk
 	Shards *shards.Store
 	View   func() *catalog.State // the newest state that this node has applied
 	Logger *slog.Logger
@@ -69,8 +69,8 @@ type ScrubPass struct {
 	Group  catalog.GroupID   `json:"group,omitempty"` // the next position, with Stripe
 	Stripe catalog.SegmentID `json:"stripe,omitempty"`
 
-	Shards        int64 `json:"shards"`        // read
-	Bytes         int64 `json:"bytes"`         // read
+	Shards        int64 `json:"shards"`        // shards read
+	Bytes         int64 `json:"bytes"`         // bytes read
 	Bad           int64 `json:"bad"`           // shards that were wrong, unreadable or not there
 	Unrecoverable int64 `json:"unrecoverable"` // of these, shards that could not be rebuilt
 }
@@ -148,7 +148,7 @@ func (s *Scrub) Run(ctx context.Context) {
 	s.save(0)
 }
 
-// waitForPass waits for a requested pass, or for one that is due after notBefore.
+// waitForPass waits until a scrub pass is requested, or is due after notBefore.
 func (s *Scrub) waitForPass(ctx context.Context, notBefore time.Time) error {
 	for {
 		st := s.State()
@@ -172,7 +172,7 @@ func (s *Scrub) waitForPass(ctx context.Context, notBefore time.Time) error {
 	}
 }
 
-// pass does the rest of a pass.
+// pass runs the current scrub pass to its end.
 func (s *Scrub) pass(ctx context.Context) error {
 	missing, err := s.cfg.Compare(ctx, s.cfg.Disk)
 	if err != nil {
@@ -199,10 +199,10 @@ func (s *Scrub) pass(ctx context.Context) error {
 	}
 }
 
-// saveInterval is how often the progress is saved.
+// saveInterval is how often the scrub progress is saved.
 const saveInterval = 30 * time.Second
 
-// finish ends the pass. The caller holds the lock.
+// finish ends the scrub pass. The caller holds the lock.
 func (s *Scrub) finish() {
 	last := s.state.Pass
 	last.Ended = time.Now()
@@ -380,7 +380,7 @@ func latest(a, b time.Time) time.Time {
 	return b
 }
 
-// sleep waits, but not longer than until a pass is requested.
+// sleep pauses the scrub for d, or until an operator requests a pass.
 func (s *Scrub) sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -399,7 +399,7 @@ func (s *Scrub) update(change func(*ScrubState)) {
 	change(&s.state)
 }
 
-// save saves the progress if the last save was at least every ago.
+// save saves the scrub progress, unless it was saved within the interval every.
 func (s *Scrub) save(every time.Duration) {
 	if s.cfg.SaveState == nil || time.Since(s.savedAt) < every {
 		return

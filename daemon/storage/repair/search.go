@@ -21,16 +21,14 @@ func canRebuild(view *catalog.State, at catalog.Location, slot int) bool {
 	return others < at.Group.Scheme.Parity
 }
 
-// tooFewReadable reports whether too few shards of a stripe can be read now to rebuild
-// another one.
+// tooFewReadable reports whether a stripe has too few readable shards to rebuild a missing shard.
 func tooFewReadable(view *catalog.State, at catalog.Location) bool {
 	return at.Unread(view.Topology.Readable).Len() > at.Group.Scheme.Parity
 }
 
-// search yields a copy from each disk that has a shard although the catalog does not
-// expect it there: for example, a lost disk that has come back after its slots got other
-// disks. Only the right hash counts. An unreachable disk is included, because it may have
-// the shard; its copy fails with ErrUnreachable.
+// search yields a rebuild method for each disk that has a shard although the catalog does not expect it there, such as a lost
+// disk that has returned after its slots moved. Only the right hash counts. An unreachable disk is included, because it may
+// have the shard; its method fails with ErrUnreachable.
 func (r *Rebuilder) search(ctx context.Context, view *catalog.State, i item) iter.Seq[method] {
 	return func(yield func(method) bool) {
 		for _, d := range view.Topology.Disks() {

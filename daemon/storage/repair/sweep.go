@@ -20,7 +20,7 @@ type Sweeper struct {
 	Shards *shards.Store
 	Logger *slog.Logger
 
-	// Read returns a state that is newer than the call.
+	// Read returns a catalog state with all commits before the call (a linearizable read).
 	Read func(ctx context.Context) (*catalog.State, error)
 
 	// View returns the newest state that was applied here.

@@ -90,14 +90,14 @@ type onDisk struct {
 	file catalog.ShardFile
 }
 
-// waitingFiles are files on a disk that their slot has left, which stay until their
-// stripe is whole. It is safe for concurrent use; the zero value is empty.
+// waitingFiles are shard files left on a slot's old disk, which are kept until their stripe is complete. It is safe for
+// concurrent use; the zero value is empty.
 type waitingFiles struct {
 	mu    sync.Mutex
 	files map[onDisk]bool
 }
 
-// note records whether a file waits, and reports whether it did before.
+// note records whether a leftover shard file must wait for its stripe, and reports whether it was waiting before.
 func (w *waitingFiles) note(f onDisk, waits bool) (before bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

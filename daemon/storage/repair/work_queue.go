@@ -57,8 +57,7 @@ type workQueue struct {
 	closed  bool                        // the pass has ended
 }
 
-// attempt says when a shard that had to wait may be tried again, and the last delay.
-// again is zero while the shard is being rebuilt and afterwards.
+// attempt holds a postponed rebuild's retry time and last delay. again is zero while the shard is being rebuilt and afterwards.
 type attempt struct {
 	again time.Time
 	delay time.Duration

@@ -18,7 +18,7 @@ const (
 	merged = tiering.FillNoMerges
 )
 
-// quorum is a number of durable copies, and the number of nodes that have them.
+// quorum counts a segment's durable copies and the nodes that hold them.
 type quorum struct{ copies, nodes int }
 
 func (q quorum) reaches(want quorum) bool { return q.copies >= want.copies && q.nodes >= want.nodes }
@@ -59,7 +59,7 @@ func nodesOf(view *catalog.State, tier string) int {
 type groupScore struct {
 	enough bool   // its writable disks suffice for a commit
 	open   int    // writable disks
-	here   bool   // one of them is in this node and needs no network
+	here   bool   // a writable disk is local and needs no network
 	weight uint64 // rendezvous weight, to break ties
 }
 
@@ -118,7 +118,7 @@ func (s *Store) scoreGroup(view *catalog.State, g catalog.Group, kind tiering.Fi
 	return p
 }
 
-// open reports whether a disk is known to accept a new shard.
+// open reports whether a disk is known to accept new shards.
 func (s *Store) open(view *catalog.State, disk string, kind tiering.Fill) bool {
 	d, ok := view.Topology.Disk(disk)
 	return ok && d.State == catalog.DiskUp && s.Fill(disk) < kind && (s.IsWritable(view, disk) || s.reaches(view, disk))
@@ -159,8 +159,8 @@ func (s *Store) AcceptsMerged(view *catalog.State, tier string) bool {
 	return len(s.groupsOf(view, tier, merged)) > 0
 }
 
-// avoid keeps new segments away from a disk that has failed a writer, for a while. A
-// silent disk is a sign of a silent node, so all disks of its node are avoided.
+// avoid keeps new segments away from a disk for a while after a failed write. A timeout suggests a node failure, so all disks
+// of that node are then avoided.
 func (s *Store) avoid(view *catalog.State, disk string, err error, silent bool) {
 	s.failures.note(disk, err)
 	if d, ok := view.Topology.Disk(disk); ok && silent {

@@ -74,7 +74,7 @@ func (s *Store) openPlaced(ctx context.Context, st catalog.NewStripe) (File, err
 	return nil, errors.Join(errs...)
 }
 
-// copyOf writes the content of a file, commits it and checks the result.
+// copyOf copies an existing segment file to the writer's disks, commits the copies and verifies their hash.
 func (w *Writer) copyOf(from File, want catalog.Shard) (catalog.NewStripe, error) {
 	if _, err := io.Copy(w, io.NewSectionReader(from, 0, want.Bytes)); err != nil {
 		return catalog.NewStripe{}, errors.Join(err, w.Abort())

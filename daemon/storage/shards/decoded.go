@@ -22,7 +22,7 @@ func (s *Store) decodedCopy(at catalog.Location, report Report) *segmentCopy {
 	}}
 }
 
-// decoded is a shard that is decoded while it is read.
+// decoded is a missing shard that is reconstructed from the rest of its stripe while it is read.
 type decoded struct {
 	tiering.Source
 	st *Stripe

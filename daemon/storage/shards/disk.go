@@ -59,7 +59,7 @@ type File interface {
 	io.Closer
 }
 
-// local is a disk of this node.
+// local implements Disk for a disk attached to this node.
 type local struct{ disk *tiering.Disk }
 
 func (l local) Create(_ context.Context, file catalog.ShardFile) (NewShard, error) {

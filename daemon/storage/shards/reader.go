@@ -41,7 +41,7 @@ type segmentCopy struct {
 	file    atomic.Pointer[File]
 }
 
-// States of a copy, the best one first.
+// Health states of a segment copy, best first.
 const (
 	copyOK int32 = iota
 	copyUnreachable
@@ -74,7 +74,7 @@ func (s *Store) Open(view *catalog.State, id catalog.SegmentID, report Report) (
 	return seg, seg.openAny()
 }
 
-// Ranks of copies, the preferred ones first.
+// Ranks of segment copies, in order of read preference.
 const (
 	rankLocal = iota
 	rankRemote
@@ -117,10 +117,10 @@ func (seg *Segment) openAny() error {
 // Size returns the size of the segment in bytes.
 func (seg *Segment) Size() int64 { return seg.size }
 
-// Copies returns the number of copies, including the one that is decoded.
+// Copies returns the number of segment copies, including the virtual copy that is decoded from parity.
 func (seg *Segment) Copies() int { return len(seg.copies) }
 
-// byPreference yields the indexes of the copies, the best one first.
+// byPreference yields the indexes of the segment's copies, best first.
 func (seg *Segment) byPreference() iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for doubt := copyOK; doubt <= copyDamaged; doubt++ {
@@ -133,7 +133,7 @@ func (seg *Segment) byPreference() iter.Seq[int] {
 	}
 }
 
-// copy opens a copy, unless it is open already.
+// copy opens the segment's n-th copy, unless it is already open.
 func (seg *Segment) copy(n int) (File, error) {
 	c := seg.copies[n]
 	if f := c.file.Load(); f != nil {
@@ -181,8 +181,7 @@ func (seg *Segment) ReadAt(p []byte, off int64) (int, error) {
 	return 0, unavailable(fmt.Errorf("segment %s: %w", seg.file.ID, errors.Join(errs...)))
 }
 
-// ReadCopy reads from copy n, below Copies. After an error that copy becomes the last
-// choice.
+// ReadCopy reads from the segment's n-th copy, where n < Copies(). After an error that copy becomes the last choice.
 func (seg *Segment) ReadCopy(n int, p []byte, off int64) (int, error) {
 	f, err := seg.copy(n)
 	if err != nil {

@@ -13,8 +13,7 @@ const (
 	maxAvoid = 2 * time.Minute
 )
 
-// recentFailures records which disks have failed writers lately. It is safe for
-// concurrent use. The zero value is empty.
+// recentFailures records the disks with recent write failures. It is safe for concurrent use. The zero value is empty.
 type recentFailures struct {
 	mu    sync.Mutex
 	disks map[string]recentFailure
@@ -34,8 +33,7 @@ func (t *recentFailures) time() time.Time {
 	return t.now()
 }
 
-// note records that a disk has failed a writer. It ignores errors that are not the
-// disk's.
+// note records a failed write to a disk. It ignores errors that are not the disk's fault.
 func (t *recentFailures) note(disk string, err error) {
 	if NoFilesLeft(err) {
 		return
@@ -58,7 +56,7 @@ func (t *recentFailures) note(disk string, err error) {
 	t.disks[disk] = recentFailure{now.Add(spell), spell}
 }
 
-// has reports whether a disk has failed a writer lately.
+// has reports whether a write to a disk has failed recently.
 func (t *recentFailures) has(disk string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

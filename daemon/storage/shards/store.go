@@ -31,7 +31,7 @@ import (
 // safe for concurrent use.
 type Store struct {
 	mu     sync.RWMutex
-	disks  map[string]*tiering.Disk       // of this node, by disk id
+	disks  map[string]*tiering.Disk       // local disks by id
 	remote func(disk string) Disk         // nil: this node is alone
 	fills  func(disk string) tiering.Fill // nil: nothing is known
 	slow   func(disk string) bool         // nil: no disk is slow
@@ -118,7 +118,7 @@ func (s *Store) LocalDisk(disk string) (*tiering.Disk, bool) {
 	return m, ok
 }
 
-// Local is LocalDisk as a Disk, the interface that remote disks implement, too.
+// Local returns a local disk through the Disk interface, which remote disks implement too.
 func (s *Store) Local(disk string) (Disk, bool) {
 	m, here := s.LocalDisk(disk)
 	return local{m}, here
@@ -133,7 +133,7 @@ func (s *Store) Disk(disk string) (Disk, error) {
 		return local{m}, nil
 	}
 	if s.remote == nil {
-		return nil, fault.Errorf(fault.Unavailable, "%w: it is not attached to this node", ErrUnreachable)
+		return nil, fault.Errorf(fault.Unavailable, "%w: the disk is not attached to this node", ErrUnreachable)
 	}
 	return s.remote(disk), nil
 }
@@ -145,7 +145,7 @@ func (s *Store) IsWritable(view *catalog.State, disk string) bool {
 	return ok && here && d.State == catalog.DiskUp && m.Suspect() == nil && m.Fill() < tiering.FillNoWrites
 }
 
-// reaches reports whether a disk is in another node, which is up.
+// reaches reports whether a disk is attached to another node that is up.
 func (s *Store) reaches(view *catalog.State, disk string) bool {
 	d, ok := view.Topology.Disk(disk)
 	if _, here := s.LocalDisk(disk); here || !ok || d.State == catalog.DiskDown {

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Stripe is a stripe open for reading, with those of its shards that can be reached.
-// Close it when done. Slots are numbered as in the stripe's own scheme; see StripeSlot.
+// Stripe is a stripe open for reading, with its reachable shards. Close it when done. Slots are numbered as in the stripe's own
+// scheme; see StripeSlot.
 type Stripe struct {
 	at     catalog.Location
 	scheme tiering.Scheme // of the stripe, which may have fewer data shards than its group allows

@@ -26,9 +26,9 @@ import (
 // is not safe for concurrent use. It ends with Seal or Abort.
 type StripeWriter struct {
 	store *Store
-	index uint64 // of the state that chose the group
+	index uint64 // catalog index at which the group was chosen
 	group catalog.Group
-	file  NewShard // the current data shard; nil between two of them
+	file  NewShard // the current data shard; nil between shards
 	id    catalog.SegmentID
 	sent  *xxh3.Hasher // hash of what was written to file
 	size  int64        // bytes written to file
@@ -72,8 +72,7 @@ func (s *Store) CanStripe(view *catalog.State, home StorageClass) bool {
 	return !home.Scheme.Copies() && slices.ContainsFunc(view.Topology.Groups(), func(g catalog.Group) bool { return s.acceptsStripes(view, g, home) })
 }
 
-// Create begins the next data shard, after the Commit of the last one. It panics if the
-// stripe has all of its data shards.
+// Create begins the next data shard, after the previous shard's Commit. It panics if the stripe is full.
 func (s *StripeWriter) Create(id catalog.SegmentID) (err error) {
 	if s.file != nil || len(s.made.Data) == s.group.Scheme.Data {
 		panic("BUG: shards: too many data shards for the stripe")
@@ -230,7 +229,7 @@ func (st *Stripe) EncodeParity(ctx context.Context, n int, to io.Writer) error {
 	writers[n] = to
 	_, made, err := described.Encode(ctx, st.sources()[:st.scheme.Data], writers)
 	if want := st.at.Parity[n]; err == nil && made[n].Hash != want.Hash {
-		err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s came out with hash %s; the catalog says %s", n, st.at.ID, made[n].Hash, want.Hash)
+		err = fault.Errorf(fault.Corrupt, "parity %d of stripe %s was recomputed with hash %s; the catalog says %s", n, st.at.ID, made[n].Hash, want.Hash)
 	}
 	return err
 }

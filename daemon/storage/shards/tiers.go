@@ -55,9 +55,7 @@ func SafeTier(view *catalog.State, tier string) bool {
 	return safe[tier].compare(safe[IngestTiers(view)[0]]) >= 0
 }
 
-// safeties returns for each tier the number of copies and nodes that it can offer a
-// commit, both at most two: more of them do not make a row safer before it is
-// acknowledged.
+// safeties returns each tier's write quorum: its copies and nodes, both capped at two, because a commit waits for no more.
 func safeties(view *catalog.State) map[string]quorum {
 	nodes := map[[2]string]bool{}
 	safe := map[string]quorum{}

@@ -15,18 +15,17 @@ import (
 
 // Timeouts after which a stalled copy on another node is left out.
 const (
-	// spareStallTimeout is for a copy that a commit can do without. Repair writes it
-	// later.
+	// spareStallTimeout is the write timeout for a copy that the commit does not need. Repair writes that copy later.
 	spareStallTimeout = time.Second
-	// briefStallTimeout is for a required copy while another group accepts the segment.
+	// briefStallTimeout is the write timeout for a required copy if another placement group can take the segment.
 	briefStallTimeout = 2 * time.Second
-	// stallTimeout is for a required copy without an alternative.
+	// stallTimeout is the write timeout for a required copy without an alternative.
 	stallTimeout = 30 * time.Second
 )
 
 // ErrNoSecondNode is wrapped by errors of a group that needs copies on two nodes and has disks on only one node. The leader
 // gives it a slot on a second node within seconds.
-var ErrNoSecondNode = fmt.Errorf("%w: the group has no disk on a second node yet", ErrUnreachable)
+var ErrNoSecondNode = fmt.Errorf("%w: the placement group has no disk on a second node yet", ErrUnreachable)
 
 // Reasons for leaving out a copy.
 var (
@@ -47,9 +46,9 @@ type Writer struct {
 	need       quorum
 	kind       tiering.Fill
 	fixedGroup bool             // the segment may not move to another group
-	view       *catalog.State   // that chose the group
+	view       *catalog.State   // catalog state in which the group was chosen
 	copies     []*replicaWriter // by slot; nil: left out
-	errs       []error          // of those left out
+	errs       []error          // why copies were left out
 
 	ended chan int     // slots whose asyncWriter has ended; nil without any
 	chunk []byte       // bytes that are not queued yet
@@ -129,7 +128,7 @@ func (s *Store) createIn(view *catalog.State, g catalog.Group, id catalog.Segmen
 	return w, nil
 }
 
-// tryBegin begins the copy of a slot, or leaves it out after an error.
+// tryBegin starts writing the segment copy for a slot, or skips the slot after an error.
 func (w *Writer) tryBegin(slot int) {
 	c, err := w.begin(w.view, slot)
 	if err != nil {
@@ -139,7 +138,7 @@ func (w *Writer) tryBegin(slot int) {
 	w.copies[slot] = c
 }
 
-// begin begins the copy of a slot.
+// begin starts writing the segment copy for a slot.
 func (w *Writer) begin(view *catalog.State, slot int) (*replicaWriter, error) {
 	id := w.group.Slots[slot].Disk
 	file := catalog.SegmentFile(w.id)
@@ -232,7 +231,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// drop leaves out a copy that has failed, and makes new segments avoid its disk.
+// drop gives up a failed segment copy, and makes new segments avoid its disk.
 func (w *Writer) drop(slot int, err error) {
 	w.leaveOut(slot, err)
 	w.store.avoid(w.view, w.group.Slots[slot].Disk, err, errors.Is(err, errLate))
@@ -295,7 +294,7 @@ func (w *Writer) push(slot int, chunk []byte) {
 	}
 }
 
-// stallTimeoutWith returns how long the copy of a slot may delay the others.
+// stallTimeoutWith returns how long a slot's stalled copy may delay the segment write.
 func (w *Writer) stallTimeoutWith(slot int) time.Duration {
 	c := w.copies[slot]
 	if w.count(func(other *replicaWriter) bool { return other != c }).reaches(w.need) {
@@ -304,7 +303,7 @@ func (w *Writer) stallTimeoutWith(slot int) time.Duration {
 	return w.stallTimeout([]int{slot})
 }
 
-// stallTimeout returns how long required copies may delay the others.
+// stallTimeout returns how long stalled copies that the commit needs may delay the segment write.
 func (w *Writer) stallTimeout(slots []int) time.Duration {
 	late := map[string]bool{}
 	for _, slot := range slots {
@@ -316,13 +315,13 @@ func (w *Writer) stallTimeout(slots []int) time.Duration {
 	return stallTimeout
 }
 
-// dropLate leaves out a copy that is too slow.
+// dropLate gives up a segment copy whose write has timed out.
 func (w *Writer) dropLate(slot int) {
 	w.copies[slot].async.cancel(errLate)
 	w.drop(slot, errLate)
 }
 
-// dropEnded leaves out the copies whose asyncWriter has failed.
+// dropEnded gives up the segment copies whose asyncWriter has failed.
 func (w *Writer) dropEnded() {
 	for {
 		select {
@@ -334,8 +333,7 @@ func (w *Writer) dropEnded() {
 	}
 }
 
-// collect records the result of the asyncWriter of a slot, after comparing its receipt
-// with what was sent.
+// collect records the result of a slot's asyncWriter, after comparing the disk's size and hash with the sent data.
 func (w *Writer) collect(slot int) {
 	c := w.copies[slot]
 	if c == nil {
@@ -421,7 +419,7 @@ func (w *Writer) commitAsync(slot int) {
 	}()
 }
 
-// awaitAsync waits until every asyncWriter has ended or is too late.
+// awaitAsync waits until every asyncWriter has ended or timed out.
 func (w *Writer) awaitAsync() {
 	if w.ended == nil {
 		return
@@ -501,7 +499,7 @@ func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
 	return errors.Join(errs...)
 }
 
-// schemeOf returns the scheme of a stripe that has an element of Placed for each slot.
+// schemeOf derives a new stripe's redundancy scheme. Placed must have an element for each slot.
 func schemeOf(st catalog.NewStripe) tiering.Scheme {
 	if len(st.Data) > 1 {
 		return tiering.Scheme{Data: len(st.Placed) - len(st.Parity), Parity: len(st.Parity)}

@@ -245,7 +245,7 @@ func (r *TestCluster) Flip(disk string, file catalog.ShardFile, bit int64) {
 	}
 }
 
-// CommitOf returns the command that commits stripes to the table.
+// CommitOf returns the command that commits stripes to the test table.
 func (r *TestCluster) CommitOf(stripes ...catalog.NewStripe) catalog.Command {
 	c := &catalog.CommitSegments{Txn: fmt.Sprint(stripes[0].ID), Epoch: stripes[0].ID.Epoch(), Table: 1, SchemaID: 1, Stripes: stripes}
 	for _, st := range stripes {

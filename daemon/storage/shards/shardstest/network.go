@@ -14,10 +14,10 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Step is a call to a disk of another node.
+// Step is a kind of remote disk call at which a test can inject a fault.
 type Step string
 
-// Steps.
+// Remote disk calls at which faults can be injected.
 const (
 	Create Step = "create"
 	Write  Step = "write"
@@ -42,14 +42,14 @@ type network struct {
 	garble func(disk string, step Step, p []byte)
 }
 
-// Fault sets the faults from now on; nil: none.
+// Fault installs a fault injector for remote disk calls; nil removes it.
 func (r *TestCluster) Fault(f Fault) {
 	r.net.mu.Lock()
 	defer r.net.mu.Unlock()
 	r.net.fault = f
 }
 
-// Garble makes f change the bytes of every Write and Read between nodes.
+// Garble installs f, which may corrupt the bytes of every Write and Read between nodes.
 func (r *TestCluster) Garble(f func(disk string, step Step, p []byte)) {
 	r.net.mu.Lock()
 	defer r.net.mu.Unlock()
@@ -140,7 +140,7 @@ func (l link) Trash(ctx context.Context, file catalog.ShardFile, index uint64) e
 		return err
 	}
 	if view := l.cluster.State(); view.Verdict(l.id, file) != catalog.Trash && !view.OwnedBy(l.from, l.cluster.Epoch(l.from), file) {
-		return fmt.Errorf("%w: %s is not trash there", shards.ErrUnreachable, file)
+		return fmt.Errorf("%w: shard %s is not garbage on its node", shards.ErrUnreachable, file)
 	}
 	return l.disk().Trash(ctx, file, index)
 }
