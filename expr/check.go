@@ -19,13 +19,12 @@ type TooLarge struct {
 // Error implements error.
 func (t *TooLarge) Error() string { return fmt.Sprintf("%s; the limit is %d", t.What, t.Most) }
 
-// Check returns an error for a malformed query: a node without the operands that its Op needs, an unknown Op,
-// or a tree beyond the limits. In a query that passes, no operand is nil. Names and types are not checked,
-// because that needs the schema of the table.
+// Check returns an error for a malformed query: a node without the operands that its Op needs, an unknown Op, or a tree beyond
+// the limits. In a query that passes, no operand is nil. Names and types are not checked, because that needs the table schema.
 func Check(q *Query) error {
 	c := checker{}
 	if q.Table == "" {
-		return fmt.Errorf("no table")
+		return fmt.Errorf("the query names no table")
 	}
 	if q.Limit != nil && *q.Limit < 0 || q.Offset < 0 {
 		return fmt.Errorf("LIMIT and OFFSET must not be negative")
@@ -93,7 +92,7 @@ func (c *checker) check(e *Expr, depth int) {
 func (c *checker) checkNode(e *Expr) {
 	least, most := arity(e)
 	if n := len(e.Args); n < least || n > most {
-		c.fail("%q has %d operands", e.Op, n)
+		c.fail("operator %q cannot have %d operands", e.Op, n)
 	}
 	switch e.Op {
 	case Literal:
@@ -102,14 +101,14 @@ func (c *checker) checkNode(e *Expr) {
 		}
 	case Among:
 		if e.Keys == nil || len(e.Keys.Bits) == 0 {
-			c.fail("%q has no keys", e.Op)
+			c.fail("operator %q has no key set", e.Op)
 		}
-		if !c.where { // elsewhere, equal texts must mean equal expressions
-			c.fail("%q is only allowed in WHERE", e.Op)
+		if !c.where { // outside WHERE, expressions are compared by their text
+			c.fail("operator %q is only allowed in WHERE", e.Op)
 		}
 	case Column, Cast, Call:
 		if e.Name == "" {
-			c.fail("%q has no name", e.Op)
+			c.fail("expression node %q has no name", e.Op)
 		}
 	}
 }

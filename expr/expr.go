@@ -2,10 +2,10 @@
 // them. Their JSON form is part of the wire format.
 package expr
 
-// Op is the operator of an expression node. The values are part of the wire format: add new ones, but never change one.
+// Op is the operator of an expression node. The values are part of the wire format: they may be added, but never changed.
 type Op string
 
-// Leaves.
+// Operators of leaf nodes, which have no operands.
 const (
 	Column  Op = "col"  // Name is the column
 	Literal Op = "lit"  // Lit is the value
@@ -42,7 +42,7 @@ const (
 	Div  Op = "/"
 	Mod  Op = "%"
 	Neg  Op = "neg"
-	Cast Op = "cast" // Name is the text of the target type
+	Cast Op = "cast" // Name is the target type as text
 	Call Op = "call" // Name is a function of Functions, in lower case
 )
 
@@ -101,7 +101,7 @@ var Functions = map[string]int{
 // Col returns a reference to the named column.
 func Col(name string) *Expr { return &Expr{Op: Column, Name: name} }
 
-// Lit returns a literal of that kind.
+// Lit returns a literal with the given kind and text.
 func Lit(kind Kind, text string) *Expr {
 	return &Expr{Op: Literal, Lit: &Value{Kind: kind, Text: text}}
 }
@@ -112,7 +112,7 @@ func Num(text string) *Expr { return Lit(Number, text) }
 // Str returns a string literal.
 func Str(text string) *Expr { return Lit(String, text) }
 
-// New returns a node of op over args.
+// New returns an expression node that applies op to args.
 func New(op Op, args ...*Expr) *Expr { return &Expr{Op: op, Args: args} }
 
 // IsAggregate reports whether op is an aggregate.

@@ -22,7 +22,7 @@ func (k *Keys) Add(v int64) {
 
 // Has reports whether v is in the set.
 func (k *Keys) Has(v int64) bool {
-	i := uint64(v - k.First) // a smaller v becomes a very large number
+	i := uint64(v - k.First) // wraps around if v is below First
 	return i/8 < uint64(len(k.Bits)) && k.Bits[i/8]>>(i%8)&1 != 0
 }
 

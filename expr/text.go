@@ -26,7 +26,7 @@ func (e *Expr) String() string {
 	case Not:
 		return e.notText()
 	case Neg:
-		if e.Args[0].Op == Literal { // -5 is a literal of its own
+		if e.Args[0].Op == Literal { // -5 would parse as a single literal
 			return "-(" + e.Args[0].String() + ")"
 		}
 		return "-" + e.operand(0)
@@ -68,7 +68,7 @@ func (e *Expr) aggregateText() string {
 	return string(e.Op) + "(" + e.list(0, ", ") + ")"
 }
 
-// operand returns argument i, in parentheses where it is an operation.
+// operand returns argument i as text, in parentheses if it is an operation.
 func (e *Expr) operand(i int) string {
 	a := e.Args[i]
 	switch a.Op {
@@ -106,8 +106,7 @@ func (v *Value) String() string {
 
 func quoteText(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
-// quoteName returns a column name, in double quotes unless it is a plain word
-// that is no keyword.
+// quoteName double-quotes a column name, unless it is a plain identifier and not a keyword.
 func quoteName(s string) string {
 	if s == "" || IsKeyword(s) {
 		return `"` + s + `"`

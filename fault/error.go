@@ -26,7 +26,7 @@ import (
 // Code classifies an error. The Go client, Flight, the command line and the documentation use the same codes.
 type Code string
 
-// Error codes. They are part of the wire format: add new ones, but never change one.
+// Error codes. They are part of the wire format: they may be added, but never changed.
 const (
 	InvalidArgument  Code = "INVALID_ARGUMENT" // a malformed request, filter or option
 	Unsupported      Code = "UNSUPPORTED"      // a valid request that Tarn does not implement
@@ -115,8 +115,8 @@ func (e *Error) Error() string {
 // Unwrap returns the wrapped error, or nil.
 func (e *Error) Unwrap() error { return e.cause }
 
-// Is makes errors.Is find context.Canceled, context.DeadlineExceeded and fs.ErrPermission
-// in errors of these kinds, also when they come from a node.
+// Is makes errors.Is find context.Canceled, context.DeadlineExceeded and fs.ErrPermission in errors with the matching code,
+// including errors received from a node.
 func (e *Error) Is(target error) bool {
 	switch target {
 	case context.Canceled:

@@ -24,7 +24,7 @@ type Cache struct {
 	main       fifo[*kept]
 	held       int64 // bytes in both queues
 	smallBytes int64
-	ghosts     map[partKey]struct{} // keys evicted from small recently; they enter main if they return
+	ghosts     map[partKey]struct{} // keys recently evicted from the small queue; reinserted keys enter the main queue
 	ghostOrder fifo[partKey]
 }
 
@@ -37,11 +37,10 @@ const (
 	maxUses      = 3   // limit of the use counter: rounds that a part may stay in the main queue
 )
 
-// partKey identifies a part by the number of its segment and its offset in the
-// file.
+// partKey identifies a cached page or index by its segment number and file offset.
 type partKey struct{ segment, off uint64 }
 
-// kept is an entry of the cache.
+// kept is a cache entry.
 type kept struct {
 	key   partKey
 	value any // []byte, or a pointer to a page or an index
@@ -160,7 +159,7 @@ func (c *Cache) put(key partKey, value any, bytes int64) {
 	c.shrink()
 }
 
-// grow adds bytes to the size of a part, if value is still the cached value.
+// grow adds bytes to a cache entry's accounted size, if the entry still holds value.
 func (c *Cache) grow(key partKey, value any, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,7 +178,7 @@ func (c *Cache) grow(key partKey, value any, bytes int64) {
 	c.shrink()
 }
 
-// shrink evicts parts until the rest fits.
+// shrink evicts entries until the cache is within its capacity.
 func (c *Cache) shrink() {
 	for limit := c.limit(); c.held > limit; {
 		if c.smallBytes > limit*smallShare/100 || c.main.len() == 0 {
@@ -190,7 +189,7 @@ func (c *Cache) shrink() {
 	}
 }
 
-// enter adds k to its shard, unless the key exists.
+// enter inserts cache entry k into its shard, unless the key exists.
 func (c *Cache) enter(k *kept) bool {
 	s := c.shard(k.key)
 	s.Lock()
@@ -202,7 +201,7 @@ func (c *Cache) enter(k *kept) bool {
 	return true
 }
 
-// forget removes k from its shard and from the size, but not from its queue.
+// forget removes cache entry k from its shard and subtracts its size. The entry stays in its queue.
 func (c *Cache) forget(k *kept) {
 	s := c.shard(k.key)
 	s.Lock()
@@ -214,8 +213,8 @@ func (c *Cache) forget(k *kept) {
 	}
 }
 
-// leaveSmall takes the oldest part out of the small queue. It moves to the main
-// queue if it was used since it was stored; otherwise it is evicted.
+// leaveSmall pops the oldest entry from S3-FIFO's small queue. The entry moves to the main queue if it had a hit; otherwise it
+// is evicted.
 func (c *Cache) leaveSmall() {
 	k := c.small.pop()
 	if k.uses.Load() > 0 {
@@ -233,8 +232,7 @@ func (c *Cache) leaveSmall() {
 	}
 }
 
-// leaveMain takes the oldest part out of the main queue. It returns to the end
-// of the queue once for each use; otherwise it is evicted.
+// leaveMain pops the oldest entry from S3-FIFO's main queue. The entry is requeued once per hit; otherwise it is evicted.
 func (c *Cache) leaveMain() {
 	k := c.main.pop()
 	if n := k.uses.Load(); n > 0 {
@@ -252,7 +250,7 @@ type cachedSegment struct {
 	segment uint64
 }
 
-// get returns the cached part at an offset of the file, or nil.
+// get returns the cached page or index at a file offset, or nil.
 func (s cachedSegment) get(off uint64) any {
 	if s.cache == nil {
 		return nil // not counted as a miss
@@ -260,7 +258,7 @@ func (s cachedSegment) get(off uint64) any {
 	return s.cache.get(partKey{s.segment, off})
 }
 
-// has reports whether a part is cached, without counting a use.
+// has reports whether the page or index at a file offset is cached, without counting a hit.
 func (s cachedSegment) has(off uint64) bool {
 	if s.cache == nil {
 		return false
@@ -272,20 +270,20 @@ func (s cachedSegment) has(off uint64) bool {
 	return in.parts[key] != nil
 }
 
-// bytes returns the cached bytes of a page of an index, or nil.
+// bytes returns a cached index page, or nil.
 func (s cachedSegment) bytes(off uint64) []byte {
 	b, _ := s.get(off).([]byte)
 	return b
 }
 
-// put stores a part that has been verified and will not change.
+// put caches a verified, immutable page or index.
 func (s cachedSegment) put(off uint64, value any, bytes int) {
 	if s.cache != nil {
 		s.cache.put(partKey{s.segment, off}, value, int64(bytes))
 	}
 }
 
-// grow adds bytes to the accounted size of a cached part.
+// grow adds bytes to a cache entry's accounted size.
 func (s cachedSegment) grow(off uint64, value any, bytes int64) {
 	if s.cache != nil {
 		s.cache.grow(partKey{s.segment, off}, value, bytes)
@@ -313,7 +311,7 @@ func (q *fifo[T]) pop() (v T) {
 	return v
 }
 
-// filter removes the elements for which stays is false, and keeps the order.
+// filter removes the elements for which the predicate is false, preserving order.
 func (q *fifo[T]) filter(stays func(T) bool) {
 	n := 0
 	for _, v := range q.items[q.first:] {

@@ -24,7 +24,7 @@ type Column struct {
 	shared *codec.SharedTexts // the column's dictionary, if the page needs it
 }
 
-// opened is the parsed structure of a page, as set by Open.
+// opened is a page's parsed structure, as set by Open.
 type opened struct {
 	valid []byte // bitmap; nil: no nulls
 	nulls int
@@ -34,8 +34,7 @@ type opened struct {
 	text   *codec.Text   // strings and bytes
 }
 
-// keptPage is a page in the cache: its bytes, and the result of Open if that
-// needs little more memory than the bytes.
+// keptPage is a cached page: its bytes and, if that needs little extra memory, its parsed structure.
 type keptPage struct {
 	bytes  []byte
 	opened atomic.Pointer[opened]
@@ -52,8 +51,7 @@ func (c *Column) Type() arrow.DataType { return c.typ }
 // not change it, and must have called Open.
 func (c *Column) Validity() (bitmap []byte, nulls int) { return c.valid, c.nulls }
 
-// Open decodes the structure of the page. Validity, Ints, Floats and Text work
-// only after it. Open itself is not safe for concurrent use.
+// Open parses the page structure. It must be called before Validity, Ints, Floats and Text, and is not safe for concurrent use.
 func (c *Column) Open() error {
 	return c.openAnd((*codec.Text).Check)
 }
@@ -93,7 +91,7 @@ func (c *Column) look() error {
 
 	_, nullable := c.r.typeOf(c.at.place)
 	if int64(c.nulls) != c.at.zone.Nulls || c.nulls > 0 && !nullable || used != c.at.encodings {
-		return c.r.corruptPage(c.at, "%d nulls in encodings %v, but the column meta records %d in %v", c.nulls, used.List(), c.at.zone.Nulls, c.at.encodings.List())
+		return c.r.corruptPage(c.at, "the page has %d nulls and encodings %v, but the column meta records %d and %v", c.nulls, used.List(), c.at.zone.Nulls, c.at.encodings.List())
 	}
 
 	c.keep(spent)
@@ -166,7 +164,7 @@ func (r *Reader) ReadInto(ctx context.Context, columns []*Column, block int, fie
 	return r.shareDictionaries(ctx, columns)
 }
 
-// readInto is ReadInto without the dictionaries.
+// readInto is like ReadInto, but does not load column dictionaries.
 func (r *Reader) readInto(ctx context.Context, columns []*Column, block int, fieldIDs []int32) error {
 	if err := r.loadAll(ctx, block, fieldIDs); err != nil {
 		return err
@@ -185,8 +183,7 @@ func (r *Reader) readInto(ctx context.Context, columns []*Column, block int, fie
 	return r.fill(ctx, columns, missing)
 }
 
-// loadAll reads the metas of fields, and returns an error if the block does not
-// exist.
+// loadAll reads the fields' column metadata. It returns an error if the block does not exist.
 func (r *Reader) loadAll(ctx context.Context, block int, fieldIDs []int32) error {
 	there := block >= 0 && block < r.Blocks()
 	for _, id := range fieldIDs {
@@ -203,7 +200,7 @@ func (r *Reader) loadAll(ctx context.Context, block int, fieldIDs []int32) error
 	return err
 }
 
-// setColumn initializes c, with the bytes of its page if they are in the cache.
+// setColumn initializes c for a page, including the page's bytes if they are cached.
 func (r *Reader) setColumn(c *Column, at pageAt) {
 	*c = Column{r: r, at: at}
 	c.typ, _ = r.typeOf(at.place)
@@ -213,8 +210,7 @@ func (r *Reader) setColumn(c *Column, at pageAt) {
 	}
 }
 
-// fill reads the missing pages of columns, verifies them and stores them in the
-// cache.
+// fill reads, verifies and caches the columns' uncached pages.
 func (r *Reader) fill(ctx context.Context, columns []*Column, missing []int) error {
 	spans := make([]span, len(missing))
 	for k, i := range missing {
@@ -241,7 +237,7 @@ func (r *Reader) fill(ctx context.Context, columns []*Column, missing []int) err
 	return nil
 }
 
-// fetchPages returns the bytes of spans. Cached pages get separate allocations, so that one cached page does not keep the
+// fetchPages returns the given byte ranges. Cached pages get separate allocations, so that one cached page does not keep the
 // buffer of a coalesced read alive.
 func (r *Reader) fetchPages(ctx context.Context, spans []span) ([][]byte, error) {
 	if r.cache.cache == nil {
@@ -259,8 +255,8 @@ func (r *Reader) fetchPages(ctx context.Context, spans []span) ([][]byte, error)
 
 func (c *Column) lazy() bool { return c.ints != nil || c.floats != nil || c.text != nil }
 
-// view reads validity and values of the types that have a view. It returns the
-// encodings in use and the memory taken in bytes.
+// view parses the validity bitmap and values, for types that can be searched without decoding. It returns the encodings used
+// and the bytes allocated.
 func (c *Column) view(b []byte, budget int64) (used codec.Set, spent int64, err error) {
 	d, err := codec.NewDecoder(b, budget)
 	if err != nil {

@@ -44,7 +44,7 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 	return s, errors.Join(err, out.err)
 }
 
-// copySections copies the sections of the footer, including unknown sections, and replaces the Info.
+// copySections copies the footer's sections, including unknown sections, and replaces the Info.
 func (r *Reader) copySections(ctx context.Context, out *output, info Info) (footer, error) {
 	foot := footer{rows: r.footer.rows, columns: r.footer.columns}
 	for _, s := range r.footer.sections {
@@ -67,7 +67,7 @@ func (r *Reader) copySections(ctx context.Context, out *output, info Info) (foot
 // copyBytes is the approximate size of one read.
 const copyBytes = 4 << 20
 
-// copyParts copies a prefix of parts, and returns its length. Parts keep their offsets, because other parts refer to them.
+// copyParts copies the first n file parts in one read. Parts keep their offsets, because other parts refer to them.
 func (r *Reader) copyParts(ctx context.Context, out *output, parts []part) (n int, err error) {
 	var spans []span
 	for n < len(parts) && (n == 0 || parts[n].end()-parts[0].off <= copyBytes) {
@@ -84,7 +84,7 @@ func (r *Reader) copyParts(ctx context.Context, out *output, parts []part) (n in
 		}
 		out.align(p.align)
 		if out.err == nil && uint64(out.at) != p.off {
-			return 0, corrupt(p.name, int64(p.off), "expected at byte %d", out.at)
+			return 0, corrupt(p.name, int64(p.off), "wrong offset: expected byte %d", out.at)
 		}
 		out.write(read[i])
 	}

@@ -14,7 +14,7 @@ type cursor struct {
 
 func (c *cursor) bytes(n uint64) []byte {
 	if c.err == nil && n > uint64(len(c.b)) {
-		c.err = fmt.Errorf("%d bytes expected, but only %d left", n, len(c.b))
+		c.err = fmt.Errorf("truncated data: %d bytes expected, but only %d left", n, len(c.b))
 	}
 	if c.err != nil {
 		return nil
@@ -67,7 +67,7 @@ func (c *cursor) zero(n int) {
 // done returns the first error, or an error if unread bytes remain.
 func (c *cursor) done() error {
 	if c.err == nil && len(c.b) != 0 {
-		c.err = fmt.Errorf("%d unexpected bytes at the end", len(c.b))
+		c.err = fmt.Errorf("%d unexpected bytes after the last field", len(c.b))
 	}
 	return c.err
 }

@@ -86,7 +86,7 @@ func (c columnReader) values(t arrow.DataType, n int, validity *memory.Buffer, n
 	return owned(t, n, bufs, children, nulls), nil
 }
 
-// owned returns array data that holds the only references to its parts.
+// owned returns Arrow array data that takes ownership of the given buffers and children.
 func owned(t arrow.DataType, n int, bufs []*memory.Buffer, children []arrow.ArrayData, nulls int) *array.Data {
 	data := array.NewData(t, n, bufs, children, nulls, 0)
 	for _, b := range bufs {
@@ -100,7 +100,7 @@ func owned(t arrow.DataType, n int, bufs []*memory.Buffer, children []arrow.Arra
 	return data
 }
 
-// buffer allocates n bytes and subtracts them from the budget of the page.
+// buffer allocates n bytes and charges them to the page's memory budget.
 func (c columnReader) buffer(n int) (*memory.Buffer, error) {
 	if err := c.Spend(int64(n)); err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (c columnReader) buffer(n int) (*memory.Buffer, error) {
 	return c.paid(n), nil
 }
 
-// paid allocates n bytes that have already been subtracted from the budget.
+// paid allocates n bytes that were already charged to the memory budget.
 func (c columnReader) paid(n int) *memory.Buffer {
 	b := memory.NewResizableBuffer(c.mem)
 	b.Resize(n)
@@ -120,7 +120,7 @@ func wordsOf[T kern.Uint | int32](b *memory.Buffer) []T {
 	return unsafe.Slice((*T)(unsafe.Pointer(unsafe.SliceData(b.Bytes()))), b.Len()/int(unsafe.Sizeof(v)))
 }
 
-// validity reads n bits. Without a null it returns no buffer.
+// validity reads the validity bitmap of n rows. It returns no buffer if there are no nulls.
 func (c columnReader) validity(n int) (*memory.Buffer, int, error) {
 	valid, constant, err := c.GetConstantBits(n)
 	switch {
@@ -203,7 +203,7 @@ func (c columnReader) fixed(bufs []*memory.Buffer, width, n int) ([]*memory.Buff
 	defer bufs[1].Release() // offsets, which a fixed-width array does not need
 	for i, at := range wordsOf[int32](bufs[1]) {
 		if int(at) != i*width {
-			return nil, fmt.Errorf("the width of value %d is not %d", i-1, width)
+			return nil, fmt.Errorf("fixed-width value %d does not have %d bytes", i-1, width)
 		}
 	}
 	return []*memory.Buffer{bufs[0], bufs[2]}, nil
@@ -229,7 +229,7 @@ func (c columnReader) offsets(bufs []*memory.Buffer, n int) ([]*memory.Buffer, i
 	}
 	total, err := c.GetOffsets(wordsOf[int32](b))
 	if err == nil && total > codec.MaxElements {
-		err = fmt.Errorf("%d list elements; the limit is %d", total, codec.MaxElements)
+		err = fmt.Errorf("the page has %d list elements; the limit is %d", total, codec.MaxElements)
 	}
 	return append(bufs, b), total, err
 }

@@ -12,12 +12,10 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// The dictionary of a column is a section of its meta. It holds the strings
-// that the pages of the column share (see codec.SharedTexts). Unlike an index,
-// it is needed to read the column.
+// A column's dictionary is a section of its metadata. It holds the strings that the column's pages share (see
+// codec.SharedTexts). Unlike an index, it is required to read the column.
 
-// dictionaryRoom limits the memory of the dictionaries of all columns while a
-// segment is written, in bytes.
+// dictionaryRoom limits the total memory of all column dictionaries while a segment is written, in bytes.
 const dictionaryRoom = 128 << 20
 
 // newDictionaries returns a builder for each column that may have a dictionary.
@@ -39,7 +37,7 @@ func newDictionaries(s *schema.Schema) []*codec.SharedBuilder {
 
 func isText(t arrow.DataType) bool { return t.ID() == arrow.STRING || t.ID() == arrow.BINARY }
 
-// putDictionaries writes the dictionaries of all columns, one after another.
+// putDictionaries writes all column dictionaries contiguously.
 func (w *Writer) putDictionaries() {
 	m := takeMaker(w.opts.Profile)
 	defer makers.Put(m)
@@ -69,8 +67,7 @@ func (m *meta) dictionarySpan() (span, bool) {
 	return m.sections[at].span, true
 }
 
-// dictionaryAt returns the dictionary of the column at a place in the
-// directory, or nil if it has none.
+// dictionaryAt returns the dictionary of the column at a directory position, or nil if it has none.
 func (r *Reader) dictionaryAt(place int, m *meta) (*codec.SharedTexts, error) {
 	s, ok := m.dictionarySpan()
 	if !ok {
@@ -101,7 +98,7 @@ func (r *Reader) knownDictionary(place int, s span) *codec.SharedTexts {
 	return nil
 }
 
-// openDictionary verifies the bytes of a dictionary and stores it in the cache.
+// openDictionary verifies, decodes and caches a column dictionary.
 func (r *Reader) openDictionary(place int, s span, b []byte) (*codec.SharedTexts, error) {
 	err := s.check(r.file, sectionDictionary.String(), b)
 	if err != nil {
@@ -109,7 +106,7 @@ func (r *Reader) openDictionary(place int, s span, b []byte) (*codec.SharedTexts
 	}
 	d, used, err := codec.OpenSharedTexts(b)
 	if err == nil && Features(used)&^r.trailer.required != 0 {
-		err = fmt.Errorf("uses encodings %v that the trailer does not declare", used.List())
+		err = fmt.Errorf("the dictionary uses encodings %v that the trailer does not declare", used.List())
 	}
 	if err != nil {
 		return nil, r.badIndex(place, sectionDictionary, err)
@@ -120,8 +117,7 @@ func (r *Reader) openDictionary(place int, s span, b []byte) (*codec.SharedTexts
 	return d, nil
 }
 
-// dictionaryOf returns the dictionary that a page needs, or nil. The meta of
-// the page must have been read.
+// dictionaryOf returns the dictionary that a page needs, or nil. The column metadata must be loaded.
 func (r *Reader) dictionaryOf(p pageAt) (*codec.SharedTexts, error) {
 	if !p.encodings.Has(codec.Shared) {
 		return nil, nil
@@ -129,8 +125,8 @@ func (r *Reader) dictionaryOf(p pageAt) (*codec.SharedTexts, error) {
 	return r.dictionaryAt(p.place, r.metas[p.place].Load())
 }
 
-// shareDictionaries sets the dictionaries that the pages of columns need. Uncached dictionaries are read together, because they
-// are adjacent in the file.
+// shareDictionaries loads the dictionaries that the columns' pages refer to. Uncached dictionaries are read together, because
+// they are adjacent in the file.
 func (r *Reader) shareDictionaries(ctx context.Context, columns []*Column) error {
 	var missing []*Column
 	var spans []span
@@ -171,8 +167,7 @@ func (r *Reader) shareDictionaries(ctx context.Context, columns []*Column) error
 	return nil
 }
 
-// keysOf returns the dictionary of a column as the keys of its value directory.
-// It returns nil if there is no dictionary.
+// keysOf returns a column's dictionary as keys for its value directory, or nil if there is no dictionary.
 func (r *Reader) keysOf(place int, m *meta) (index.Keys, error) {
 	d, err := r.dictionaryAt(place, m)
 	if d == nil {

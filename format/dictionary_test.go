@@ -277,7 +277,7 @@ func TestDictionaryTooSmall(t *testing.T) {
 	fewer := fewerTexts(t, d)
 	p := metas[0].pages[0]
 	page := file[p.off:p.end()]
-	if a, _, err := decodePage(memory.DefaultAllocator, page, fewer, arrow.BinaryTypes.String, BlockRows, r.budget); err == nil || !strings.Contains(err.Error(), "numbers below 41 in a dictionary of only 40") {
+	if a, _, err := decodePage(memory.DefaultAllocator, page, fewer, arrow.BinaryTypes.String, BlockRows, r.budget); err == nil || !strings.Contains(err.Error(), "codes below 41 in a dictionary of only 40") {
 		t.Errorf("got %v, %v; want an error about numbers", a, err)
 	}
 	c := &Column{r: r, at: pageAt{0, 0, p}, typ: arrow.BinaryTypes.String, bytes: page, shared: fewer}

@@ -39,7 +39,7 @@ func Dump(w io.Writer, r io.ReaderAt, size int64) error {
 	return d.err
 }
 
-// dumper writes fields and keeps the first error.
+// dumper writes the lines of a hex dump and keeps the first error.
 type dumper struct {
 	w    io.Writer
 	file io.ReaderAt
@@ -48,7 +48,7 @@ type dumper struct {
 	err  error
 }
 
-// or returns the dumper's own error, or err.
+// or returns the dumper's first error, or err if there was none.
 func (d *dumper) or(err error) error {
 	if d.err != nil {
 		return d.err
@@ -56,7 +56,7 @@ func (d *dumper) or(err error) error {
 	return err
 }
 
-// open starts a part of the file under a heading.
+// open writes a heading and loads the n bytes at offset at for dumping.
 func (d *dumper) open(at int64, n int, heading string, args ...any) {
 	d.at = at
 	d.b = make([]byte, n)
@@ -153,8 +153,7 @@ func (d *dumper) page(s *Reader, p part) {
 	d.pageBody()
 }
 
-// pageBody shows the nodes and buffers of a page, which are the remaining bytes
-// of the part.
+// pageBody dumps a page's nodes and buffers.
 func (d *dumper) pageBody() {
 	start := d.at
 	layout, err := codec.LayoutOf(d.b)
@@ -256,7 +255,7 @@ func (d *dumper) section(s *Reader, p part) {
 	}
 }
 
-// index shows the head of an index and describes its contents.
+// index dumps an index header and describes the index's contents.
 func (d *dumper) index(s *Reader, p part) {
 	f := s.field(p.place)
 	holds, err := s.holds(p.place, p.index)
@@ -337,7 +336,7 @@ func (d *dumper) info(s *Reader) {
 	}
 }
 
-// sizes prints the section with the sizes of a column in other formats.
+// sizes dumps the section with a column's export sizes.
 func (d *dumper) sizes(blocks, leaves int) {
 	d.field(4, "leaves", "")
 	d.field(4, "reserved", "zero")

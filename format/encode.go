@@ -74,7 +74,7 @@ func ones(n int) []byte {
 	return b
 }
 
-// bitmapOf returns a copy of the bits of a's rows, from bit 0.
+// bitmapOf copies the bits for a's rows into a bitmap without an offset.
 func bitmapOf(bits []byte, a arrow.Array) []byte {
 	out := make([]byte, (a.Len()+7)/8)
 	if len(out) > 0 {
@@ -150,7 +150,7 @@ func filled[T kern.Uint](a arrow.Array) []T {
 	return v
 }
 
-// rowsIn returns the memory of a's rows, with per words for each row.
+// rowsIn returns a's value buffer as a slice of T, with per elements for each row.
 func rowsIn[T kern.Uint](a arrow.Array, per int) []T {
 	if a.Len() == 0 {
 		return nil
@@ -170,7 +170,7 @@ func firstValid(a arrow.Array) int {
 	return 0
 }
 
-// filledWide is like filled, for decimals.
+// filledWide returns the values of a decimal array, with each null replaced by a neighbouring value (see filled).
 func filledWide(a *array.Decimal128) []uint64 {
 	v := rowsIn[uint64](a, 2)
 	if a.NullN() == 0 {
@@ -222,7 +222,7 @@ func rebased(offsets []int32) []int32 {
 	return out
 }
 
-// putFixed encodes values of a fixed width. Nulls become zeros of that width.
+// putFixed encodes fixed-width binary values. Nulls are written as zero bytes.
 func putFixed(e *codec.Encoder, a *array.FixedSizeBinary) error {
 	n := a.Len()
 	width := a.DataType().(*arrow.FixedSizeBinaryType).ByteWidth

@@ -46,7 +46,7 @@ func (r *Reader) Expect(block int, fieldIDs []int32) {
 	announce(file, spans)
 }
 
-// announce calls WillNeed for spans, with one call for adjacent spans.
+// announce issues prefetch hints for byte ranges, merging adjacent ranges.
 func announce(file expecter, spans []span) {
 	for order := ordered(spans); len(order) > 0; {
 		n, end := together(spans, order)
@@ -75,7 +75,7 @@ func fetchApart(ctx context.Context, file io.ReaderAt, ahead expecter, spans []s
 	return out, nil
 }
 
-// ordered returns the indexes of spans, sorted by their position in the file.
+// ordered returns the indexes of byte ranges, sorted by file offset.
 func ordered(spans []span) []int {
 	order := make([]int, len(spans))
 	for i := range order {
@@ -85,7 +85,8 @@ func ordered(spans []span) []int {
 	return order
 }
 
-// fetch returns the bytes of spans, in the same order, and coalesces reads where that is cheaper. It does not verify checksums.
+// fetch reads the given byte ranges and returns them in the same order. It coalesces nearby reads, and does not verify
+// checksums.
 func fetch(ctx context.Context, file io.ReaderAt, spans []span) ([][]byte, error) {
 	order := ordered(spans)
 	out := make([][]byte, len(spans))
@@ -108,8 +109,7 @@ func fetch(ctx context.Context, file io.ReaderAt, spans []span) ([][]byte, error
 	return out, nil
 }
 
-// together returns how many of the first spans in order fit in one read, and
-// the end of that read.
+// together returns how many leading byte ranges can be coalesced into one read, and that read's end offset.
 func together(spans []span, order []int) (n int, end uint64) {
 	start := spans[order[0]].off
 	end = spans[order[0]].end()

@@ -26,7 +26,7 @@ type fields struct {
 	whole  *schema.Schema // set by once
 }
 
-// fieldFixed is the smallest size of a field in bytes. It limits their number.
+// fieldFixed is the minimum encoded size of a schema field in bytes. It bounds the field count.
 const fieldFixed = 4 + 4 + 3*4
 
 func parseFields(b []byte) (*fields, error) {
@@ -56,7 +56,7 @@ func parseFields(b []byte) (*fields, error) {
 		at = end
 	}
 	if at != len(b) {
-		return nil, fmt.Errorf("%d unexpected bytes at the end", len(b)-at)
+		return nil, fmt.Errorf("%d unexpected bytes after the last schema field", len(b)-at)
 	}
 	if ambiguous { // a name occurs twice, or two names have the same hash
 		return f, f.schema().Validate()
@@ -79,13 +79,13 @@ func fieldAt(b []byte, at int) (name, typ []byte, end int, err error) {
 	_, at = textAt(b, at)
 	switch {
 	case at < 0:
-		return nil, nil, 0, fmt.Errorf("a string extends past the end")
+		return nil, nil, 0, fmt.Errorf("a name, type or description extends past the end of the schema")
 	case flags > 1:
 		return nil, nil, 0, fmt.Errorf("the nullable and reserved bytes have the invalid value %#x", flags)
 	case id <= 0:
-		return nil, nil, 0, fmt.Errorf("id %d is not positive", id)
+		return nil, nil, 0, fmt.Errorf("field id %d is not positive", id)
 	case len(name) == 0 || len(name) > schema.MaxNameBytes || bytes.IndexByte(name, 0) >= 0 || !utf8.Valid(name):
-		return nil, nil, 0, fmt.Errorf("%.40q is not a valid name", name)
+		return nil, nil, 0, fmt.Errorf("%.40q is not a valid column name", name)
 	}
 
 	return name, typ, at, nil
@@ -105,7 +105,7 @@ func textAt(b []byte, at int) (text []byte, end int) {
 	return b[at : at+n], at + n
 }
 
-// learn verifies a type, once for each distinct text.
+// learn parses and caches a type's text form.
 func (f *fields) learn(text []byte) error {
 	if f.types[string(text)] != nil {
 		return nil
@@ -194,8 +194,7 @@ func (s nameSet) add(name []byte) bool {
 	}
 }
 
-// directory is the list of columns in its stored form: 32 bytes for each
-// column, ascending by field id.
+// directory is a segment's encoded column list: 32 bytes per column, sorted by field id.
 type directory []byte
 
 func (d directory) len() int { return len(d) / columnSize }
@@ -207,12 +206,11 @@ func (d directory) at(i int) column {
 	return column{int32(le.Uint32(b)), le.Uint32(b[4:]), span{le.Uint64(b[8:]), le.Uint64(b[16:]), le.Uint64(b[24:])}}
 }
 
-// parseDirectory verifies the directory of a file with those fields. Metas must
-// end before limit.
+// parseDirectory verifies the column directory against the schema fields. All column metadata must end before offset limit.
 func parseDirectory(b []byte, f *fields, limit uint64) (directory, error) {
 	d := directory(b)
 	if len(b) != f.len()*columnSize {
-		return nil, fmt.Errorf("invalid size: %d bytes for %d columns", len(b), f.len())
+		return nil, fmt.Errorf("invalid column directory size: %d bytes for %d columns", len(b), f.len())
 	}
 	for i := range d.len() {
 		switch col := d.at(i); {
@@ -227,8 +225,7 @@ func parseDirectory(b []byte, f *fields, limit uint64) (directory, error) {
 	return d, nil
 }
 
-// find returns the place of a field in the directory, and false if there is
-// none.
+// find returns a field's position in the column directory, or false if it is absent.
 func (d directory) find(fieldID int32) (place int, ok bool) {
 	lo := 0
 	hi := d.len()

@@ -12,23 +12,21 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Indexes are sections of a column's meta. Package index builds and reads their
-// contents; this file stores, finds and verifies them. A reader skips indexes
-// of unknown kinds.
+// Indexes are sections of a column's metadata. Package index builds and reads their contents; this file stores, finds and
+// verifies them. A reader skips indexes of unknown kinds.
 
 // minIndexRows is the smallest number of rows for an index, because scanning
 // one page of fewer rows is as fast as reading an index.
 const minIndexRows = 4096
 
-// Size limits of the value directory, relative to the pages of its column.
+// Size limits of a value directory, relative to its column's page bytes.
 const (
 	listedShare    = 2       // percent, for all row lists
 	directoryShare = 25      // percent, for everything else
 	directoryFloor = 4 << 10 // bytes always allowed for everything else
 )
 
-// directoryBytes returns the allowed size of a value directory without its row lists; pages
-// is the size of the column's pages.
+// directoryBytes returns a value directory's size limit, excluding row lists; pages is the column's total page size.
 func directoryBytes(pages int64) int64 { return max(pages*directoryShare/100, directoryFloor) }
 
 // check rejects indexes on columns that do not exist or cannot have them.
@@ -46,7 +44,7 @@ func (o Options) check(s *schema.Schema) error {
 	return nil
 }
 
-// columnIndexes are the indexes of one column that are being built.
+// columnIndexes holds one column's index builders.
 type columnIndexes struct {
 	values *index.ValuesBuilder
 	held   int64 // size of the value directory, as counted in Writer.valuesHeld
@@ -79,8 +77,7 @@ func (w *Writer) newIndexes(i int) *columnIndexes {
 	return c
 }
 
-// index adds a block of column i to its indexes and returns its zone. The page
-// of the block must have been made.
+// index adds a block of column i to its indexes and returns the block's zone map. The block's page must already be encoded.
 func (w *Writer) index(s *index.Scratch, i int, col arrow.Array) index.Zone {
 	if w.indexes[i] == nil {
 		w.indexes[i] = w.newIndexes(i)
@@ -118,9 +115,8 @@ func (c *columnIndexes) bytesHeld() (n int64) {
 	return n
 }
 
-// boundValues enforces maxValuesHeld. It is called in the order of columns, so
-// that the choice of columns without a directory does not depend on the
-// scheduling of goroutines.
+// boundValues drops a column's value directory if maxValuesHeld is exceeded. It is called in column order, so that the outcome
+// does not depend on goroutine scheduling.
 func (w *Writer) boundValues(c *columnIndexes) {
 	w.valuesHeld -= c.held
 	c.held = 0
@@ -159,7 +155,7 @@ func (m meta) bytes() (n int64) {
 	return n
 }
 
-// putIndexes writes the sections of all columns.
+// putIndexes writes the index sections of all columns.
 func (w *Writer) putIndexes() error {
 	return inOrder(len(w.indexes), w.goroutines(int(min(w.rows, BlockRows))), w.opts.Profile, func(_ *maker, i int) (func() error, error) {
 		made, err := w.indexes[i].finish(w.metas[i].bytes())
@@ -172,8 +168,7 @@ func (w *Writer) putIndexes() error {
 	})
 }
 
-// sectionBytes is the contents of a section. It is empty if the index was not
-// made.
+// sectionBytes is a serialized index section. It is empty if the index was not built.
 type sectionBytes struct {
 	id    sectionID
 	bytes []byte
@@ -205,7 +200,7 @@ func (c *columnIndexes) finish(pages int64) (made []sectionBytes, err error) {
 	return []sectionBytes{{sectionValues, values}, {sectionBloom, bloom}, {sectionLocate, locator}, {sectionTokens, tokens}}, nil
 }
 
-// putSections writes the sections of column i that are not empty.
+// putSections writes column i's non-empty index sections.
 func (w *Writer) putSections(i int, made []sectionBytes) error {
 	for _, s := range made {
 		if len(s.bytes) > 0 {
@@ -215,9 +210,8 @@ func (w *Writer) putSections(i int, made []sectionBytes) error {
 	return w.out.err
 }
 
-// indexOf returns an index of the column at a place in the directory, from the
-// cache or by calling parse, which also returns the memory of the index in
-// bytes. It returns nil if there is no such index.
+// indexOf returns an index of the column at a directory position, or nil if there is no such index. On a cache miss it calls
+// parse, which also returns the index's memory use in bytes.
 func indexOf[T any](ctx context.Context, r *Reader, place int, id sectionID, parse func(*meta, indexBytes) (x *T, bytes int, err error)) (*T, error) {
 	metas, err := r.load(ctx, []int{place})
 	if err != nil {
@@ -264,7 +258,7 @@ type readError struct{ error }
 
 func (e *readError) Unwrap() error { return e.error }
 
-// indexBytes reads the section of an index.
+// indexBytes reads an index section.
 type indexBytes struct {
 	r *Reader
 	section
@@ -371,7 +365,7 @@ func (r *Reader) Probes(ctx context.Context, leaf *index.Pred) ([]index.Probe, e
 	return out, nil
 }
 
-// sectionProbe adds the name of the section to errors.
+// sectionProbe wraps an index probe and adds the section name to its errors.
 type sectionProbe struct {
 	index.Probe
 	r     *Reader

@@ -150,7 +150,7 @@ func (r *Reader) sameBytes(place int, s section, want []byte) error {
 		return err
 	}
 	if !bytes.Equal(got, want) {
-		return r.badIndex(place, s.id, fmt.Errorf("does not match the rows"))
+		return r.badIndex(place, s.id, fmt.Errorf("the index does not match the rows"))
 	}
 	return nil
 }

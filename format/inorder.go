@@ -29,7 +29,7 @@ func takeMaker(p Profile) *maker {
 	return &maker{profile: p, encoder: codec.NewEncoder(p)}
 }
 
-// making encodes a column and returns the function that writes it.
+// making is a function that encodes a column and returns a function that writes the result.
 type making func(m *maker, column int) (put func() error, err error)
 
 // inOrder calls do for the columns 0 to n-1 on the given number of goroutines, and calls the returned functions in column
@@ -61,8 +61,7 @@ type line struct {
 	panicked any
 }
 
-// work encodes and writes columns until none is left. A maker that has failed
-// is not reused.
+// work encodes and writes columns until none is left. Encoder state is not reused after an error.
 func (l *line) work(p Profile, do making) {
 	defer func() {
 		if x := recover(); x != nil {
@@ -103,7 +102,7 @@ func (l *line) enter(i int) bool {
 
 func (l *line) failed() bool { return l.err != nil || l.panicked != nil }
 
-// leave lets column next be written.
+// leave ends a column's turn to write, and wakes the writer of column next.
 func (l *line) leave(next int, err error, panicked any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

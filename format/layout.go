@@ -7,8 +7,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// The structures with a fixed layout. Each has one function that appends it and
-// one that reads it with a cursor; both list the fields in the same order.
+// Fixed-layout file structures. Each has an append function and a parse function, which list the fields in the same order.
 
 var le = binary.LittleEndian
 
@@ -87,7 +86,7 @@ func (s span) end() uint64 { return s.off + s.len }
 // inside checks that a span lies within the first limit bytes.
 func (s span) inside(limit uint64) error {
 	if s.off > limit || s.len > limit-s.off {
-		return fmt.Errorf("%d bytes at offset %d extend past byte %d", s.len, s.off, limit)
+		return fmt.Errorf("the range of %d bytes at offset %d extends past byte %d", s.len, s.off, limit)
 	}
 	return nil
 }
@@ -166,8 +165,7 @@ const (
 	sectionInfo    sectionID = 3
 )
 
-// Sections of a column's meta: its indexes, its dictionary and its sizes in other formats. The numbers are
-// stored in files and never change.
+// Per-column sections: indexes, dictionary and export sizes. The numbers are stored in files and never change.
 const (
 	sectionValues     sectionID = 16 // index.Values
 	sectionBloom      sectionID = 17 // index.Bloom
@@ -242,7 +240,7 @@ func parseFooter(b []byte, at span) (f footer, err error) {
 // sections reads n sections, all of which must end before limit.
 func (c *cursor) sections(n uint32, limit uint64) []section {
 	if c.err == nil && n > maxSections {
-		c.err = fmt.Errorf("%d sections; the limit is %d", n, maxSections)
+		c.err = fmt.Errorf("too many sections: %d; the limit is %d", n, maxSections)
 	}
 	var out []section
 	for i := uint32(0); i < n && c.err == nil; i++ {

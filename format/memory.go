@@ -56,7 +56,7 @@ type recycled struct {
 
 const classesPerDoubling = 8
 
-// classOf returns the smallest size class for at least zeroedBelow bytes, and the size of its buffers.
+// classOf returns the size class and buffer size for an allocation of at least zeroedBelow bytes.
 func classOf(size int) (class, bytes int) {
 	shift := bits.Len(uint(size-1)) - bits.Len(classesPerDoubling)
 	steps := (size-1)>>shift + 1

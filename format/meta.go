@@ -18,7 +18,7 @@ type meta struct {
 	sections []section
 }
 
-// page is one entry of a meta.
+// page is one entry in a column's page index.
 //
 //	0  8  offset     8  4  length     12  4  rows     16  4  nulls
 //	20 1  length of the least key     21  1  of the greatest
@@ -92,7 +92,7 @@ func zoneFlags(z index.Zone) (flags byte) {
 	return flags
 }
 
-// parseMeta parses a column's meta, for a file with the given row count. Its pages must end before limit.
+// parseMeta parses a column's page index, for a file with the given row count. Its pages must end before offset limit.
 func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, error) {
 	c := cursor{b: b}
 	pages := c.u32()
@@ -117,7 +117,7 @@ func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, er
 
 	m.sections = c.sections(sections, limit)
 	if c.err == nil && uint64(bounds) != uint64(len(c.b)) {
-		return nil, fmt.Errorf("%d bytes of bounds, expected %d", len(c.b), bounds)
+		return nil, fmt.Errorf("the min/max bounds have %d bytes, expected %d", len(c.b), bounds)
 	}
 
 	for i := range m.pages {
@@ -129,8 +129,7 @@ func parseMeta(b []byte, rows int64, limit uint64, required Features) (*meta, er
 	return m, c.done()
 }
 
-// page reads an entry and returns the lengths of its bounds. A bound that
-// exists is set to a non-nil slice.
+// page reads a page index entry and returns the lengths of its min/max bounds. A bound that exists is set to a non-nil slice.
 func (c *cursor) page(p *page) (lens [2]uint8) {
 	p.off = c.u64()
 	p.len = uint64(c.u32())
@@ -155,12 +154,12 @@ func (c *cursor) page(p *page) (lens [2]uint8) {
 	return lens
 }
 
-// bound reads a bound; it has no bytes if the entry has none.
+// bound reads a min/max bound of n bytes. It returns nil if the page has no such bound.
 func (c *cursor) bound(has []byte, n uint8) []byte {
 	switch b := c.bytes(uint64(n)); {
 	case c.err != nil:
 	case has == nil && n != 0, n > index.MaxBoundBytes:
-		c.err = fmt.Errorf("invalid bound of %d bytes", n)
+		c.err = fmt.Errorf("invalid min/max bound of %d bytes", n)
 	case has != nil:
 		return b
 	}
@@ -170,11 +169,11 @@ func (c *cursor) bound(has []byte, n uint8) []byte {
 func (p page) check(rows int, limit uint64, required Features) error {
 	switch {
 	case p.zone.Rows != int64(rows):
-		return fmt.Errorf("page of %d rows, expected %d", p.zone.Rows, rows)
+		return fmt.Errorf("page has %d rows, expected %d", p.zone.Rows, rows)
 	case p.zone.Nulls > p.zone.Rows:
-		return fmt.Errorf("page of %d rows with %d nulls", p.zone.Rows, p.zone.Nulls)
+		return fmt.Errorf("page has only %d rows, but %d nulls", p.zone.Rows, p.zone.Nulls)
 	case p.off < headSize || p.off%pageAlign != 0:
-		return fmt.Errorf("page at the invalid offset %d", p.off)
+		return fmt.Errorf("invalid page offset %d", p.off)
 	case Features(p.encodings)&^required != 0:
 		return fmt.Errorf("page uses encodings %v that the trailer does not declare", p.encodings.List())
 	}
@@ -183,8 +182,8 @@ func (p page) check(rows int, limit uint64, required Features) error {
 
 func blocksOf(rows int64) int64 { return (rows + BlockRows - 1) / BlockRows }
 
-// BlocksOf returns the number of blocks of a segment with the given row count.
+// BlocksOf returns the block count of a segment with the given row count.
 func BlocksOf(rows int64) int { return int(blocksOf(rows)) }
 
-// rowsOf returns the rows of block b.
+// rowsOf returns the row count of block b.
 func rowsOf(rows int64, b int) int { return int(min(rows-int64(b)*BlockRows, BlockRows)) }

@@ -31,7 +31,7 @@ type oneCopy struct {
 
 func (c oneCopy) ReadAt(p []byte, off int64) (int, error) { return c.ReadCopy(c.n, p, off) }
 
-// openCopies opens a segment by its first copy with an intact tail.
+// openCopies opens a replicated segment, using the first copy whose footer is intact.
 func openCopies(cache cachedSegment, m Mirrored, size int64) (*Reader, error) {
 	var errs []error
 	for n := range m.Copies() {
@@ -49,8 +49,8 @@ func openCopies(cache cachedSegment, m Mirrored, size int64) (*Reader, error) {
 	return nil, errors.Join(errs...)
 }
 
-// reread replaces the corrupt bytes in b with the bytes of the first copy that right accepts, and reports whether it found such
-// a copy. It reports damaged copies to the file.
+// reread replaces the corrupt bytes in b with bytes from the first replica that passes the check right, and reports whether it
+// found such a replica. It reports damaged replicas to the file.
 func reread(file io.ReaderAt, b []byte, off int64, wrong error, right func([]byte) bool) bool {
 	m, ok := file.(Mirrored)
 	if !ok {

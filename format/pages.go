@@ -16,16 +16,15 @@ import (
 // They are not necessarily damaged.
 var ErrTooLarge = codec.ErrTooLarge
 
-// PageAbilities is the set of features that DecodePages supports: encodings of
-// pages that can be decoded with nothing but the dictionary of their column.
-// New encodings are added only after a check that this holds for them.
+// PageAbilities is the set of encodings that DecodePages supports. Their pages can be decoded with only the column's
+// dictionary; check that before adding an encoding.
 const PageAbilities = known & (1<<(codec.Prefixed+1) - 1)
 
 // Masks is a protocol feature, not a file feature. A receiver that accepts it can take a block together with a schema.Mask that
 // selects some of its rows.
 const Masks Features = 1 << 63
 
-// Stored describes a page as it is stored, according to the metas.
+// Stored describes an encoded page, according to the column metadata.
 type Stored struct {
 	Type       arrow.DataType // type of the values
 	Bytes      int64          // encoded size
@@ -34,8 +33,8 @@ type Stored struct {
 	Needs      Features       // features needed to decode the page
 }
 
-// Stored describes the page of a column in a block. It reads no page. It
-// returns an error if the field or the block does not exist.
+// Stored describes a column's page in a block, without reading the page. It returns an error if the field or the block does not
+// exist.
 func (r *Reader) Stored(ctx context.Context, fieldID int32, block int) (Stored, error) {
 	places, err := r.find([]int32{fieldID}, block)
 	if err != nil {
@@ -76,9 +75,8 @@ func (r *Reader) Pages(ctx context.Context, block int, fieldIDs []int32) ([][]by
 	return out, nil
 }
 
-// Dictionaries returns the dictionaries of columns as they are stored, for
-// OpenDictionaries in another process; nil for a column without one. Checksums
-// are verified. The cache is not used.
+// Dictionaries returns the columns' encoded dictionaries, for OpenDictionaries in another process; nil for a column without a
+// dictionary. It verifies checksums and bypasses the cache.
 func (r *Reader) Dictionaries(ctx context.Context, fieldIDs []int32) ([][]byte, error) {
 	places, err := r.places(fieldIDs)
 	if err != nil {
@@ -115,8 +113,8 @@ func (r *Reader) Dictionaries(ctx context.Context, fieldIDs []int32) ([][]byte, 
 	return out, nil
 }
 
-// Dictionaries holds the dictionaries of a list of columns. It is immutable and
-// safe for concurrent use. A nil Dictionaries is empty.
+// Dictionaries holds the decoded dictionaries of several columns. It is immutable and safe for concurrent use. A nil
+// Dictionaries is empty.
 type Dictionaries struct {
 	columns []*codec.SharedTexts // nil where there is none
 	bytes   int64
@@ -178,7 +176,7 @@ func DecodePages(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte
 
 func decodePages(read readColumn, mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
 	if rows < 0 || rows > BlockRows || len(pages) != s.NumFields() {
-		return nil, fmt.Errorf("%w: %d pages of %d rows for %d columns", ErrCorrupt, len(pages), rows, s.NumFields())
+		return nil, fmt.Errorf("%w: invalid block: %d pages of %d rows for %d columns", ErrCorrupt, len(pages), rows, s.NumFields())
 	}
 
 	columns := make([]arrow.Array, 0, len(pages))
@@ -198,14 +196,14 @@ func decodePages(read readColumn, mem memory.Allocator, s *arrow.Schema, rows in
 		columns = append(columns, a)
 		budget = d.Left()
 		if a.NullN() > 0 && !f.Nullable {
-			return nil, fmt.Errorf("%w: page of column %s has %d nulls", ErrCorrupt, f.Name, a.NullN())
+			return nil, fmt.Errorf("%w: non-nullable column %s has %d nulls", ErrCorrupt, f.Name, a.NullN())
 		}
 	}
 
 	return array.NewRecordBatch(withTypesOf(columns, s), columns, int64(rows)), nil
 }
 
-// withTypesOf returns s, or a copy if one of the columns is not expanded.
+// withTypesOf returns schema s, or a copy with the arrays' actual types if any array is still in compact form.
 func withTypesOf(columns []arrow.Array, s *arrow.Schema) *arrow.Schema {
 	if !slices.ContainsFunc(columns, func(a arrow.Array) bool { return Expanded(a.DataType()).ID() != a.DataType().ID() }) {
 		return s

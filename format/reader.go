@@ -16,9 +16,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Reader reads a segment that a Writer wrote. It reads the meta of a column on
-// first use and keeps it. Pages and indexes are kept only by its Cache, if it
-// has one. A Reader is safe for concurrent use if its io.ReaderAt is.
+// Reader reads a segment that a Writer wrote. It reads a column's metadata on first use and keeps it. Pages and indexes are
+// kept only by its Cache, if it has one. A Reader is safe for concurrent use if its io.ReaderAt is.
 type Reader struct {
 	file    io.ReaderAt
 	index   io.ReaderAt // the same file, for its footer, zone maps and indexes
@@ -32,7 +31,7 @@ type Reader struct {
 	budget  int64 // bytes of values that one page may decode to
 	cache   cachedSegment
 
-	dictionaries []atomic.Pointer[weak.Pointer[codec.SharedTexts]] // by place, while they are in use
+	dictionaries []atomic.Pointer[weak.Pointer[codec.SharedTexts]] // by directory position, while in use
 }
 
 // tailSize is the number of bytes that Open reads at once. It is enough for
@@ -171,7 +170,7 @@ func (r *Reader) parseSection(id sectionID, b []byte) (err error) {
 	case sectionSchema:
 		r.fields, err = parseFields(b)
 		if err == nil && r.fields.len() != int(r.footer.columns) {
-			err = fmt.Errorf("%d fields, but the footer records %d", r.fields.len(), r.footer.columns)
+			err = fmt.Errorf("the schema has %d fields, but the footer records %d", r.fields.len(), r.footer.columns)
 		}
 	case sectionColumns:
 		r.columns, err = parseDirectory(b, r.fields, r.trailer.footer.off)
@@ -196,8 +195,7 @@ func (r *Reader) Rows() int64 { return int64(r.footer.rows) }
 // Blocks returns the number of blocks.
 func (r *Reader) Blocks() int { return int(blocksOf(r.Rows())) }
 
-// BlockRows returns the number of rows of block b: BlockRows, or fewer in the
-// last one.
+// BlockRows returns the row count of block b. Only the last block may have fewer than 65,536 rows.
 func (r *Reader) BlockRows(b int) int { return rowsOf(r.Rows(), b) }
 
 // Zone returns the zone map of a column in a block. Callers must not change its
@@ -219,17 +217,15 @@ func (r *Reader) Zone(fieldID int32, block int) (index.Zone, error) {
 	return metas[0].pages[block].zone, nil
 }
 
-// field returns the field at a place in the directory.
+// field returns the field at a position in the column directory.
 func (r *Reader) field(place int) schema.Field { return r.fields.at(r.columns.at(place).position) }
 
-// typeOf returns the type of the column at a place in the directory, and
-// whether it may be null.
+// typeOf returns the type and nullability of the column at a directory position.
 func (r *Reader) typeOf(place int) (t arrow.DataType, nullable bool) {
 	return r.fields.typeOf(r.columns.at(place).position)
 }
 
-// find returns the places of fields in the directory, and an error if the block
-// does not exist.
+// find returns the fields' positions in the column directory. It returns an error if the block does not exist.
 func (r *Reader) find(fieldIDs []int32, block int) ([]int, error) {
 	if block < 0 || block >= r.Blocks() {
 		return nil, fmt.Errorf("the segment has no block %d, only %d blocks", block, r.Blocks())
@@ -237,7 +233,7 @@ func (r *Reader) find(fieldIDs []int32, block int) ([]int, error) {
 	return r.places(fieldIDs)
 }
 
-// places returns the places of fields in the directory.
+// places returns the fields' positions in the column directory.
 func (r *Reader) places(fieldIDs []int32) ([]int, error) {
 	places := make([]int, len(fieldIDs))
 	for i, id := range fieldIDs {
@@ -250,7 +246,7 @@ func (r *Reader) places(fieldIDs []int32) ([]int, error) {
 	return places, nil
 }
 
-// load returns the metas of the columns at those places in the directory.
+// load returns the metadata of the columns at the given directory positions.
 func (r *Reader) load(ctx context.Context, places []int) ([]*meta, error) {
 	metas := make([]*meta, len(places))
 	var missing []int
@@ -350,7 +346,7 @@ func (r *Reader) ReadBlock(ctx context.Context, mem memory.Allocator, block int,
 	return out, nil
 }
 
-// pageAt is a page with the place of its column and the number of its block.
+// pageAt is a page index entry with its column's directory position and its block number.
 type pageAt struct {
 	place, block int
 	page
@@ -394,7 +390,7 @@ func (r *Reader) decodeChecked(mem memory.Allocator, p pageAt, shared *codec.Sha
 	used := d.Used()
 	if nulls := int64(a.NullN()); nulls != p.zone.Nulls || nulls > 0 && !nullable || used != p.encodings {
 		a.Release()
-		return nil, r.corruptPage(p, "%d nulls in encodings %v, but the column meta records %d in %v", nulls, used.List(), p.zone.Nulls, p.encodings.List())
+		return nil, r.corruptPage(p, "the page has %d nulls and encodings %v, but the column meta records %d and %v", nulls, used.List(), p.zone.Nulls, p.encodings.List())
 	}
 	return a, nil
 }

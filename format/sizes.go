@@ -11,20 +11,19 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Sizes gives the size of one column of one block when exported to other file formats, so that export sizes are known in
-// advance.
+// Sizes gives one column block's size in each export format, so that export sizes are known in advance.
 type Sizes struct {
 	Text   schema.TextSize
 	Leaves []LeafSize // nil unless schema.HasLeaves
 }
 
-// LeafSize describes the values of a leaf (see schema.Leaves) without compression.
+// LeafSize gives the uncompressed size of a leaf column (see schema.Leaves).
 type LeafSize struct {
 	Entries int
 	Values  int // entries that are not null
 	Bytes   int // total size of the values, if they are text
 
-	// Distinct describes the dictionary of the page. It is zero without one, and for nested columns.
+	// Distinct is the size of the page's dictionary. It is zero for nested columns and pages without a dictionary.
 	Distinct codec.Distinct
 }
 
@@ -54,13 +53,14 @@ func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds 
 	return schema.FileBounds{Parquet: int64(inParquet), Arrow: int64(inArrow + l.Bytes)}
 }
 
-// BoundsOf returns the maximum exported size of a column with leaves, if each leaf has the total size l across all blocks.
+// BoundsOf returns the maximum exported size of a text or nested column, if each leaf column has the total size l across all
+// blocks.
 func BoundsOf(t arrow.DataType, l LeafSize, blocks int) (sum schema.FileBounds) {
 	schema.EachLeaf(t, func(leaf arrow.DataType, depth int) { sum = sum.Plus(l.bounds(leaf, depth, blocks)) })
 	return sum
 }
 
-// addSizes adds the blocks of a column to the sizes of its segment.
+// addSizes adds a column's per-block export sizes to the segment total.
 func addSizes(sum *schema.FileSizes, t arrow.DataType, blocks []Sizes) {
 	for _, b := range blocks {
 		sum.Text = sum.Text.Plus(b.Text)
@@ -75,7 +75,7 @@ func addSizes(sum *schema.FileSizes, t arrow.DataType, blocks []Sizes) {
 	}
 }
 
-// sizesOf returns the sizes of a block of a column, whose page has the dictionary distinct.
+// sizesOf returns one column block's export sizes; distinct is the size of its page's dictionary.
 func sizesOf(a arrow.Array, distinct codec.Distinct) Sizes {
 	s := Sizes{Text: schema.TextSizeOf(a), Leaves: LeafSizesOf(a)}
 	if isText(a.DataType()) && s.Leaves[0].Values > 0 {
@@ -84,7 +84,7 @@ func sizesOf(a arrow.Array, distinct codec.Distinct) Sizes {
 	return s
 }
 
-// LeafSizesOf returns the sizes of the leaves of some rows, without a dictionary. It returns nil unless schema.HasLeaves.
+// LeafSizesOf returns the sizes of an array's leaf columns, assuming no dictionary. It returns nil unless schema.HasLeaves.
 func LeafSizesOf(a arrow.Array) []LeafSize {
 	switch {
 	case !schema.HasLeaves(a.DataType()):
@@ -104,7 +104,7 @@ func LeafSizesOf(a arrow.Array) []LeafSize {
 	return out
 }
 
-// textBytes returns the length of the values of some rows, or of all that are not null.
+// textBytes returns the total value length of the given rows, or of all non-null rows if rows is nil.
 func textBytes(a arrow.Array, rows []int32) (n int) {
 	text := a.(interface{ ValueOffsets() []int32 }).ValueOffsets()
 	if rows == nil && a.NullN() == 0 && a.Len() > 0 {
@@ -124,7 +124,7 @@ func textBytes(a arrow.Array, rows []int32) (n int) {
 	return n
 }
 
-// appendSizes writes the section of a column:
+// appendSizes writes a column's export size section:
 //
 //	u32 leaves, u32 zero
 //	for each block: u64 bytes in CSV, u64 bytes in JSON, and five u32 for each leaf
@@ -143,7 +143,7 @@ func appendSizes(b []byte, blocks []Sizes) []byte {
 	return b
 }
 
-// storedLeaves returns the number of leaves whose sizes a column stores.
+// storedLeaves returns the number of leaf columns whose sizes are stored for type t.
 func storedLeaves(t arrow.DataType) int {
 	if !schema.HasLeaves(t) {
 		return 0
@@ -156,7 +156,7 @@ func parseSizes(b []byte, blocks, leaves int) ([]Sizes, error) {
 	stored := int(c.u32())
 	c.zero(4)
 	if c.err == nil && (stored != leaves || len(c.b) != blocks*(2*8+leaves*5*4)) {
-		return nil, fmt.Errorf("%d bytes for %d leaves; the column has %d leaves and %d blocks", len(c.b), stored, leaves, blocks)
+		return nil, fmt.Errorf("the size section has %d bytes for %d leaf columns; expected %d leaf columns and %d blocks", len(c.b), stored, leaves, blocks)
 	}
 
 	out := make([]Sizes, blocks)
@@ -171,7 +171,7 @@ func parseSizes(b []byte, blocks, leaves int) ([]Sizes, error) {
 	return out, c.done()
 }
 
-// putSizes writes the sizes of all columns.
+// putSizes writes each column's export size section.
 func (w *Writer) putSizes() {
 	for i, blocks := range w.sizes {
 		if len(blocks) > 0 {
@@ -180,7 +180,8 @@ func (w *Writer) putSizes() {
 	}
 }
 
-// Sizes returns the sizes of a column in each block, or nil if the segment lacks this optional section. The caller must not change them.
+// Sizes returns a column's export sizes by block, or nil if the segment lacks this optional section. The caller must not modify
+// the result.
 func (r *Reader) Sizes(ctx context.Context, fieldID int32) ([]Sizes, error) {
 	places, err := r.places([]int32{fieldID})
 	if err != nil {
@@ -223,7 +224,7 @@ func checkSizes(a arrow.Array, stored Sizes) error {
 		distinct = stored.Leaves[0].Distinct
 	}
 	if got := sizesOf(a, distinct); got.Text != stored.Text || !slices.Equal(got.Leaves, stored.Leaves) || distinct.Values > a.Len() {
-		return fmt.Errorf("the stored sizes are %v; the values have %v", stored, got)
+		return fmt.Errorf("the stored export sizes are %v, but the values need %v", stored, got)
 	}
 	return nil
 }

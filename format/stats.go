@@ -28,8 +28,7 @@ type IndexStats struct {
 	Holds string // human-readable description of the contents
 }
 
-// Stats describes every column, in the order of the schema. It reads all metas
-// and parts of the indexes, but no page.
+// Stats describes every column, in schema order. It reads all column metadata and parts of the indexes, but no data page.
 func (r *Reader) Stats() ([]ColumnStats, error) {
 	metas, err := r.load(context.Background(), r.all())
 	if err != nil {
@@ -109,7 +108,7 @@ func (r *Reader) holds(place int, id sectionID) (string, error) {
 	return "", nil
 }
 
-// all returns the places of all columns in the directory.
+// all returns the directory positions of all columns.
 func (r *Reader) all() []int {
 	places := make([]int, r.columns.len())
 	for i := range places {

@@ -34,7 +34,7 @@ func Expanded(t arrow.DataType) arrow.DataType {
 	return t
 }
 
-// unexpanded is the column reader of DecodeUnexpanded.
+// unexpanded reads a column for DecodeUnexpanded, keeping dictionary codes and 64-bit decimals.
 func (c columnReader) unexpanded(t arrow.DataType, n int) (*array.Data, error) {
 	validity, nulls, err := c.validity(n)
 	if err != nil {
@@ -70,7 +70,7 @@ func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nu
 	values, codes, _ := text.Codes()
 	distinct := len(values.Offsets) - 1
 	if distinct > math.MaxUint16+1 {
-		return nil, fmt.Errorf("a dictionary of %d values for %d rows", distinct, n)
+		return nil, fmt.Errorf("invalid dictionary of %d values for %d rows", distinct, n)
 	}
 	if shared, _, _ := text.Shared(); shared == nil { // the values may alias the page, which the caller owns
 		values.Data = slices.Clone(values.Data)

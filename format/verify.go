@@ -72,7 +72,7 @@ type part struct {
 	align int64
 	page  *page
 	index sectionID // kind, for a section of a column
-	place int       // place of the column in the directory, for a page or an index
+	place int       // the column's directory position, for a page or an index
 	block int
 }
 
@@ -150,14 +150,14 @@ func (r *Reader) verifyPart(ctx context.Context, p part, checks []*indexCheck) e
 	return verifyZone(p, a)
 }
 
-// verifyZone verifies that the values lie within the bounds of the page. The
-// bounds may be looser than those of the current ZoneOf.
+// verifyZone verifies that the values lie within the page's min/max bounds, which may be looser than the bounds that
+// index.ZoneOf computes today.
 func verifyZone(p part, a arrow.Array) error {
 	got, want := p.page.zone, index.ZoneOf(a)
 	lowOK := got.Min == nil || want.Min != nil && bytes.Compare(got.Min, want.Min) <= 0
 	highOK := got.Max == nil || want.Max != nil && bytes.Compare(got.Max, want.Max) >= 0
 	if want.Nulls < want.Rows && (!lowOK || !highOK) {
-		return corrupt("page", int64(p.off), "values are outside the bounds of the page")
+		return corrupt("page", int64(p.off), "values are outside the page's min/max bounds")
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 // Profile sets the trade-off between write speed and file size.
 type Profile = codec.Profile
 
-// The profiles; codec.Profile describes them.
+// Encoding profiles; see codec.Profile.
 const (
 	ProfileDefault = codec.Default
 	ProfileFast    = codec.Fast
@@ -44,8 +44,8 @@ type Options struct {
 	// file.
 	Goroutines int
 
-	// Choices, from a segment with similar rows, are tried first. They avoid searching for encodings, and building value
-	// directories that would be too large.
+	// Choices are encoding choices from a segment with similar rows. Trying them first avoids searching for encodings, and
+	// building value directories that would be too large.
 	Choices Choices
 }
 
@@ -56,10 +56,10 @@ type Choices struct {
 	unlisted []bool
 }
 
-// Choices returns the choices of a closed Writer, for other Writers with the same schema.
+// Choices returns a closed Writer's encoding choices, for other Writers with the same schema.
 func (w *Writer) Choices() Choices { return Choices{w.memory, w.unlisted} }
 
-// listed reports whether a value directory of a column is worth trying.
+// listed reports whether building a value directory for a column is worth trying.
 func (c Choices) listed(column int) bool { return column >= len(c.unlisted) || !c.unlisted[column] }
 
 // clone returns a copy that a Writer may change.
@@ -261,15 +261,14 @@ func (w *Writer) Held() int64 {
 	return held
 }
 
-// makePage encodes the page of column i in m, with its entry in the meta except
-// for the offset, and adds its values to the indexes.
+// makePage encodes column i's page in m, fills its page index entry except for the offset, and adds its values to the indexes.
 func (w *Writer) makePage(m *maker, i int) error {
 	col, err := joined(w.pending[i])
 	if err != nil {
 		return err
 	}
 	if n := schema.Bytes(col); n > MaxBlockBytes {
-		return fmt.Errorf("%d rows have %d bytes; the limit of a block is %d: keep values this large outside the table", col.Len(), n, MaxBlockBytes)
+		return fmt.Errorf("a block of %d rows has %d bytes; the limit is %d: keep values this large outside the table", col.Len(), n, MaxBlockBytes)
 	}
 
 	m.encoder.Remember(&w.memory[i])
@@ -334,7 +333,7 @@ func (w *Writer) Close() (Summary, error) {
 		return Summary{}, w.err
 	}
 
-	w.err = fmt.Errorf("segment is closed")
+	w.err = fmt.Errorf("segment writer is closed")
 	return w.summary(), nil
 }
 

@@ -10,7 +10,7 @@ import (
 // It is the split-block filter of Parquet over HashKey, divided into pages of 4 KiB: the concatenated pages are the bitset of a
 // Parquet filter. It is safe for concurrent use.
 //
-// Fields of the head: blocks u32, zero u32.
+// Header fields: blocks u32, zero u32.
 type Bloom struct {
 	pages  *pages
 	blocks uint64
@@ -34,7 +34,7 @@ func bloomBlocks(n int) uint64 {
 
 func bloomBlock(hash, blocks uint64) uint64 { return hash >> 32 * blocks >> 32 }
 
-// bloomBit returns the bit of a hash in word i of its block.
+// bloomBit returns the bit that a hash sets in word i of its filter block.
 func bloomBit(hash uint64, i int) uint32 { return 1 << (uint32(hash) * bloomSalt[i] >> 27) }
 
 // bloomFilter is a filter under construction: its blocks one after another.
@@ -106,7 +106,7 @@ func (f *Bloom) MayHold(hash uint64) (bool, error) {
 	}
 	at := block % bloomPageBlocks * bloomBlockBytes
 	if at+bloomBlockBytes > uint64(len(page)) {
-		return false, fmt.Errorf("block %d is not in its page", block)
+		return false, fmt.Errorf("block %d of the Bloom filter is beyond the end of its page", block)
 	}
 	for i := range bloomWords {
 		if bit := bloomBit(hash, i); le.Uint32(page[at+uint64(4*i):])&bit == 0 {

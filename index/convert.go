@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-var errNoBounds = errors.New("there are no statistics for its values")
+var errNoBounds = errors.New("the column has no usable min/max statistics")
 
 // ConvertZone returns the zone map of the same rows after schema.Convert has converted them through each of types in turn.
 // types[0] is the type of z. For example, 3…7 of int32 is 3.00…7.00 of decimal(12,2).

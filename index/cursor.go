@@ -17,7 +17,7 @@ func (c *cursor) fail(format string, args ...any) {
 
 func (c *cursor) bytes(n uint64) []byte {
 	if n > uint64(len(c.b)) {
-		c.fail("%d bytes expected, but only %d left", n, len(c.b))
+		c.fail("truncated index: %d bytes expected, but only %d left", n, len(c.b))
 	}
 	if c.err != nil {
 		return nil
@@ -55,7 +55,7 @@ func (c *cursor) u64() uint64 {
 	return 0
 }
 
-// width reads the width of a packed array.
+// width reads a packed array's bit width.
 func (c *cursor) width() uint {
 	w := c.u8()
 	if w > maxWidth {
@@ -64,7 +64,7 @@ func (c *cursor) width() uint {
 	return uint(w)
 }
 
-// packed reads n numbers.
+// packed reads n bit-packed integers.
 func (c *cursor) packed(n int, width uint) packedUints {
 	return packedUints{c.bytes(uint64(packedBytes(n, width))), width}
 }
@@ -81,7 +81,7 @@ func (c *cursor) zero(n uint64) {
 // done returns the first error, or an error if unread bytes remain.
 func (c *cursor) done() error {
 	if len(c.b) != 0 {
-		c.fail("%d unexpected bytes at the end", len(c.b))
+		c.fail("%d unexpected bytes after the last index field", len(c.b))
 	}
 	return c.err
 }

@@ -118,7 +118,8 @@ func floatOrder(v float64) uint64 {
 	return bits | 1<<63
 }
 
-// ofStrings implements extremes for strings; data starts at the first offset. A prefix comparison rejects most values.
+// ofStrings returns the rows with the minimum and maximum string; data starts at the first offset. A prefix comparison rejects
+// most values.
 func ofStrings(arr arrow.Array, offsets []int32, data []byte) (lo, hi int) {
 	valid := validity(arr)
 	value := textsOf(offsets, data)
@@ -176,7 +177,7 @@ func ofDecimals(a *array.Decimal128) (lo, hi int) {
 	return lo, hi
 }
 
-// ofKeys implements extremes for any type, by comparing keys.
+// ofKeys returns the rows with the minimum and maximum value of any type, by comparing keys.
 func ofKeys(arr arrow.Array) (lo, hi int) {
 	lo = -1
 	hi = -1

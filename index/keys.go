@@ -81,7 +81,7 @@ func floatWords[T float32 | float64](dst []uint64, values []T) []uint64 {
 	return dst
 }
 
-// appendWordKey appends the key that word stands for.
+// appendWordKey appends the byte form of a key that appendWords returned as a number.
 func appendWordKey(dst []byte, word uint64, t arrow.DataType) []byte {
 	if t.ID() == arrow.BOOL {
 		return append(dst, byte(word))
@@ -105,9 +105,8 @@ func keyAt(scratch []byte, arr arrow.Array, i int) []byte {
 	return AppendKey(scratch[:0], arr, i)
 }
 
-// keysOf returns a function that gives the key of a value of arr, for types
-// whose keys are neither numbers nor decimals. The result is the value's own
-// memory and must not be changed.
+// keysOf returns a key accessor for arr, whose type must be neither numeric nor decimal. Keys alias the array and must not be
+// changed.
 func keysOf(arr arrow.Array) func(i int) []byte {
 	switch a := arr.(type) {
 	case *array.String:
@@ -119,7 +118,7 @@ func keysOf(arr arrow.Array) func(i int) []byte {
 	case array.ExtensionArray:
 		return keysOf(a.Storage())
 	}
-	panic("BUG: keys of type " + arr.DataType().String() + " are not bytes")
+	panic("BUG: index keys of type " + arr.DataType().String() + " are not bytes")
 }
 
 // textsOf returns an accessor for strings; data starts at the first offset.
@@ -168,8 +167,7 @@ type recentKey struct {
 
 const recentKeys = 256
 
-// ends returns the first and last bytes of a key. Two keys of the same length
-// up to 16 are equal if their ends are.
+// ends returns a key's first and last bytes. For keys of equal length up to 16 bytes, comparing these decides equality.
 func ends(key []byte) (first, last uint64) {
 	switch n := len(key); {
 	case n >= 8:
@@ -206,7 +204,7 @@ func (c *coder) place(word uint64) uint64 {
 	return word * 0x9e3779b97f4a7c15 >> (64 - uint(bits.Len(uint(len(c.slots)-1))))
 }
 
-// ofWord returns the code of a key that is a number.
+// ofWord returns the dictionary code of a numeric key.
 func (c *coder) ofWord(word uint64) uint32 {
 	mask := uint64(len(c.slots) - 1)
 	for at := c.place(word); ; at = (at + 1) & mask {
@@ -219,7 +217,7 @@ func (c *coder) ofWord(word uint64) uint32 {
 	}
 }
 
-// ofDecimal returns the code of a key that is a decimal.
+// ofDecimal returns the dictionary code of a decimal key.
 func (c *coder) ofDecimal(low uint64, high int64) uint32 {
 	mask := uint64(len(c.slots) - 1)
 	for at := c.place(low); ; at = (at + 1) & mask {
@@ -233,7 +231,7 @@ func (c *coder) ofDecimal(low uint64, high int64) uint32 {
 	}
 }
 
-// ofKey returns the code of a key that is bytes.
+// ofKey returns the dictionary code of a byte string key.
 func (c *coder) ofKey(key []byte) uint32 {
 	if c.recent == nil {
 		c.recent = new([recentKeys]recentKey)
@@ -299,8 +297,7 @@ func (c *coder) grow() {
 	}
 }
 
-// sorted returns the codes of all values but null in the order of their keys,
-// and the keys in that order.
+// sorted returns the codes and keys of all non-null values, in key order.
 func (c *coder) sorted(t arrow.DataType) (codes []uint32, keys [][]byte) {
 	codes = make([]uint32, 0, c.len())
 	for code := range c.len() {
@@ -322,8 +319,7 @@ func (c *coder) sorted(t arrow.DataType) (codes []uint32, keys [][]byte) {
 	return codes, keys
 }
 
-// order returns a function that compares the keys of two codes, and one that
-// appends the key of a code.
+// order returns two functions: compare orders two codes by their keys, and appendKey appends a code's key.
 func (c *coder) order(t arrow.DataType) (compare func(a, b uint32) int, appendKey func([]byte, uint32) []byte) {
 	switch {
 	case t.ID() == arrow.DECIMAL128:

@@ -5,17 +5,14 @@ import (
 	"slices"
 )
 
-// Locator maps a lookup key to its rows. It returns every row with the key, and
-// for about one key in a thousand also a row without it, so callers compare the
-// values again. It is safe for concurrent use.
+// Locator maps a lookup key to its rows. It returns every row with the key, and for about one key in a thousand also a row
+// without it, so callers compare the values again. It is safe for concurrent use.
 //
-// The rows are sorted by the hashes of their keys. The first bits of a hash
-// select the page, the next four the part of the page, and the next 16 are
-// stored. A page has the 16 ends of its parts (u32), the stored bits of all
-// rows (u16), and the packed row ids.
+// The rows are sorted by the hashes of their keys. The first bits of a hash select the page, the next four the part of the
+// page, and the next 16 are stored. A page has the 16 ends of its parts (u32), the stored bits of all rows (u16), and the
+// packed row ids.
 //
-// Fields of the head: entries u64, rows u64, bits of a page u8, width of row
-// ids u8, six zero.
+// Header fields: entries u64, rows u64, bits of a page u8, width of row ids u8, six zero.
 type Locator struct {
 	pages   *pages
 	entries uint64
@@ -36,8 +33,7 @@ const (
 
 func topBits(hash uint64, n uint) uint64 { return hash >> (64 - n) } // returns 0 for n = 0
 
-// partOf returns the part of its page to which a hash belongs, and the bits of
-// it that are stored.
+// partOf returns a hash's bucket within its locator page, and the 16 hash bits that are stored.
 func partOf(hash uint64, pageBits uint) (part int, kept uint16) {
 	rest := hash << pageBits
 	return int(topBits(rest, locatorPartBits)), uint16(topBits(rest<<locatorPartBits, locatorKept))
@@ -56,7 +52,7 @@ func OpenLocator(read ReadFunc, size uint64, rows int64) (*Locator, error) {
 		return nil, err
 	}
 	if l.bits > locatorBitsMost || p.n != 1<<l.bits || l.rows != uint64(rows) || l.entries > l.rows {
-		return nil, fmt.Errorf("%d entries of %d rows in %d pages; the segment has %d rows", l.entries, l.rows, p.n, rows)
+		return nil, fmt.Errorf("the lookup index has %d entries for %d rows in %d pages; the segment has %d rows", l.entries, l.rows, p.n, rows)
 	}
 	return l, nil
 }
@@ -72,7 +68,7 @@ func (l *Locator) Held() int {
 // Entries returns the number of indexed rows: all rows whose key is not null.
 func (l *Locator) Entries() int64 { return int64(l.entries) }
 
-// locatorPart is a decoded page.
+// locatorPart is a decoded lookup index page.
 type locatorPart struct {
 	ends, kept []byte
 	n          int
@@ -91,7 +87,7 @@ func (l *Locator) page(i int) (p locatorPart, err error) {
 		p.n = p.end(locatorParts - 1)
 	}
 	if uint64(p.n) > l.entries {
-		c.fail("the page has %d rows, but the index has %d", p.n, l.entries)
+		c.fail("a lookup index page has %d rows, but the whole index has only %d", p.n, l.entries)
 	}
 
 	p.kept = c.bytes(2 * uint64(p.n))
@@ -99,7 +95,7 @@ func (l *Locator) page(i int) (p locatorPart, err error) {
 	last := 0
 	for part := 0; part < locatorParts && c.err == nil; part++ {
 		if p.end(part) < last || p.end(part) > p.n {
-			c.fail("part %d ends before it starts", part)
+			c.fail("hash bucket %d of a lookup index page has an invalid end offset", part)
 		}
 		last = p.end(part)
 	}
@@ -112,7 +108,7 @@ func (l *Locator) page(i int) (p locatorPart, err error) {
 
 func (p locatorPart) end(part int) int { return int(le.Uint32(p.ends[4*part:])) }
 
-// Append appends the rows that may have a key with that hash.
+// Append appends the rows whose key may have the given hash.
 func (l *Locator) Append(rows []uint32, hash uint64) ([]uint32, error) {
 	p, err := l.page(int(topBits(hash, l.bits)))
 	if err != nil || p.n == 0 {
@@ -131,7 +127,7 @@ func (l *Locator) Append(rows []uint32, hash uint64) ([]uint32, error) {
 		}
 		row := p.rows.at(i)
 		if row >= l.rows {
-			return rows, fmt.Errorf("row %d is out of range for %d rows", row, l.rows)
+			return rows, fmt.Errorf("indexed row %d is out of range for a segment of %d rows", row, l.rows)
 		}
 		rows = append(rows, uint32(row))
 	}
@@ -151,14 +147,14 @@ func (l *Locator) Check() error {
 		for k := range p.n {
 			row := p.rows.at(k)
 			if row >= l.rows || seen[row/64]>>(row%64)&1 == 1 {
-				return fmt.Errorf("page %d: row %d occurs twice or does not exist", i, row)
+				return fmt.Errorf("lookup index page %d: row %d occurs twice or does not exist", i, row)
 			}
 			seen[row/64] |= 1 << (row % 64)
 			n++
 		}
 	}
 	if n != l.entries {
-		return fmt.Errorf("%d rows; want %d", n, l.entries)
+		return fmt.Errorf("the lookup index lists %d rows, expected %d", n, l.entries)
 	}
 
 	return nil

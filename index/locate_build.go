@@ -107,8 +107,7 @@ func (l *LookupBuilder) add(hash uint64, i int) {
 	l.entries++
 }
 
-// numberRows stores the rows of the entries so far, because later rows may have
-// no entry.
+// numberRows records the row number of each entry so far. After the first null, entry numbers no longer equal row numbers.
 func (l *LookupBuilder) numberRows() {
 	l.rowsOf = make([][]uint32, 0, len(l.hashes)+1)
 	for entry := range l.entries {
@@ -147,7 +146,7 @@ func (l *LookupBuilder) Finish() (bloom, locator []byte) {
 	return filter.section(), w.pages.finish()
 }
 
-// locatorWriter writes the section of a locator.
+// locatorWriter serializes a lookup index.
 type locatorWriter struct {
 	from     *LookupBuilder
 	pageBits uint
@@ -158,7 +157,7 @@ type locatorWriter struct {
 	rows     []uint64 // scratch
 }
 
-// located is an entry and its hash.
+// located is a lookup index entry with its key hash.
 type located struct {
 	hash  uint64
 	entry uint32
@@ -191,7 +190,7 @@ func (w *locatorWriter) writePages() {
 	}
 }
 
-// byPage returns the entries page by page, and where pages start and end.
+// byPage returns the entries grouped by page, and the page boundaries.
 func (w *locatorWriter) byPage() (order []uint32, starts []int) {
 	starts = make([]int, 1<<w.pageBits+1)
 	for _, chunk := range w.from.hashes {
@@ -247,9 +246,8 @@ func (w *locatorWriter) writePage(found []located) {
 	w.pages.b = appendPacked(b, w.rows, w.width)
 }
 
-// pageSorter sorts the entries of a page by hash and then by row. Hashes are
-// evenly distributed, so the bits after those of the page put nearly every
-// entry in its final position.
+// pageSorter sorts the entries of a page by hash and then by row. Hashes are evenly distributed, so the bits after the page
+// number put nearly every entry in its final position.
 type pageSorter struct {
 	ends [1<<sortBits + 1]uint32
 	out  []located
@@ -296,7 +294,7 @@ func compareLocated(a, b located) int {
 	return int(a.entry) - int(b.entry)
 }
 
-// hashWord is HashKey of the key of a number: xxh64 of eight bytes.
+// hashWord is HashKey for a numeric key: xxh64 of its eight bytes.
 func hashWord(word uint64) uint64 {
 	const p1 uint64 = 11400714785074694791
 	const p2 uint64 = 14029467366897019727

@@ -2,8 +2,7 @@ package index
 
 import "math/bits"
 
-// BlockRows is the number of rows of a block, and of a container of a roaring
-// bitmap.
+// BlockRows is the row count of a block. It equals the capacity of a roaring bitmap container.
 const BlockRows = 1 << 16
 
 // Mask is a bitmap of the rows of one block, least significant bit first.

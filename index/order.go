@@ -12,9 +12,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// An Order sorts rows by the sort key of a table: column by column, ascending
-// or descending. NaN follows all other values, and null follows NaN, in both
-// directions.
+// An Order sorts rows by a table's sort key: column by column, ascending or descending. NaN follows all other values, and null
+// follows NaN, in both directions.
 type Order []sortColumn
 
 type sortColumn struct {
@@ -31,7 +30,7 @@ func NewOrder(s *schema.Schema, keys []schema.SortKey) Order {
 	return o
 }
 
-// The byte before each value in a key.
+// Marker bytes that precede each value in a sort key, to order NaN and null last.
 const (
 	keyValue = iota
 	keyNaN

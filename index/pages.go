@@ -7,8 +7,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A large index is read in pages: a query needs one or a few of them, each
-// with a checksum of its own.
+// A large index is read in pages: a query needs only a few, and each has its own checksum.
 //
 //	0  4  bytes of the head    4  4  pages
 //	8  2  version, 1          10  2  zero     12  4  bytes of fields
@@ -35,8 +34,8 @@ type pagesWriter struct {
 	n    int // pages ended
 }
 
-// newPagesWriter starts a section of n pages whose head has those fields. room
-// is the expected size of all pages in bytes.
+// newPagesWriter starts an index section of n pages with the given header fields. room is the expected total page size in
+// bytes.
 func newPagesWriter(fields []byte, n, room int) *pagesWriter {
 	head := pagesFixed + len(fields) + pageEntry*n + 8
 	b := make([]byte, 0, head+room)
@@ -71,7 +70,7 @@ func (w *pagesWriter) finish() []byte {
 	return w.b
 }
 
-// pagesOf returns a section of these pages.
+// pagesOf returns an index section with the given header fields and pages.
 func pagesOf(fields []byte, pages [][]byte) []byte {
 	w := newPagesWriter(fields, len(pages), 0)
 	for _, p := range pages {
@@ -81,7 +80,7 @@ func pagesOf(fields []byte, pages [][]byte) []byte {
 	return w.finish()
 }
 
-// pages reads a section of pages. It is safe for concurrent use if read is.
+// pages reads a paged index section. It is safe for concurrent use if read is.
 type pages struct {
 	read  ReadFunc
 	head  uint64 // bytes
@@ -89,8 +88,8 @@ type pages struct {
 	table []byte
 }
 
-// openPages reads and verifies the head of a section of size bytes and returns
-// its fields. For an unknown version, pages is nil.
+// openPages reads and verifies the header of a paged index section of size bytes, and returns a cursor over the header fields.
+// For an unknown version, pages is nil.
 func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 	b, err := read(0, min(size, firstRead), nil)
 	if err != nil {
@@ -100,7 +99,7 @@ func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 	c := cursor{b: b}
 	p := &pages{read: read, head: uint64(c.u32()), n: int(c.u32())}
 	if c.err != nil || p.head > size || p.head < pagesFixed+8 {
-		return nil, nil, fmt.Errorf("a head of %d bytes does not fit a section of %d bytes", p.head, size)
+		return nil, nil, fmt.Errorf("an index header of %d bytes does not fit a section of %d bytes", p.head, size)
 	}
 	if p.head > uint64(len(b)) {
 		b, err = read(0, p.head, nil)
@@ -111,7 +110,7 @@ func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 
 	b = b[:p.head]
 	if xxh3.Hash(b[:p.head-8]) != le.Uint64(b[p.head-8:]) {
-		return nil, nil, fmt.Errorf("checksum of the head does not match")
+		return nil, nil, fmt.Errorf("index header checksum does not match")
 	}
 
 	c = cursor{b: b[8:]}
@@ -122,7 +121,7 @@ func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 	c.zero(2)
 	fields := uint64(c.u32())
 	if c.err == nil && p.head != pagesFixed+fields+pageEntry*uint64(p.n)+8 {
-		c.fail("a head of %d bytes does not match %d bytes of fields and %d pages", p.head, fields, p.n)
+		c.fail("an index header of %d bytes does not match %d bytes of fields and %d pages", p.head, fields, p.n)
 	}
 	if c.err != nil {
 		return nil, nil, c.err
@@ -138,12 +137,12 @@ func (p *pages) check(rest uint64) error {
 	last := uint64(0)
 	for i := range p.n {
 		if p.end(i) < last {
-			return fmt.Errorf("page %d ends before it starts", i)
+			return fmt.Errorf("index page %d ends before it starts", i)
 		}
 		last = p.end(i)
 	}
 	if last != rest {
-		return fmt.Errorf("pages have %d bytes; the section has %d for them", last, rest)
+		return fmt.Errorf("index pages total %d bytes, but the section has %d bytes after its header", last, rest)
 	}
 	return nil
 }
@@ -161,7 +160,7 @@ func (p *pages) page(i int) ([]byte, error) {
 	}
 	return p.read(p.head+from, p.end(i)-from, func(b []byte) error {
 		if xxh3.Hash(b) != le.Uint64(p.table[pageEntry*i+8:]) {
-			return fmt.Errorf("checksum of page %d does not match", i)
+			return fmt.Errorf("checksum of index page %d does not match", i)
 		}
 		return nil
 	})

@@ -12,10 +12,10 @@ type Pred struct {
 	Args  []*Pred  // And, Or: any number; Not: one
 }
 
-// PredOp is the operator of a Pred.
+// PredOp is a predicate's operator.
 type PredOp uint8
 
-// Operators. The numbers are never stored.
+// Predicate operators. The numbers are never stored.
 const (
 	Opaque  PredOp = iota // not known; may have any result for any row
 	Never                 // false for every row
@@ -120,7 +120,7 @@ func negate(o outcomes) outcomes {
 	return n
 }
 
-// both evaluates a AND b: null where neither is false and one is null.
+// both evaluates a AND b in three-valued logic.
 func both(a, b outcomes) outcomes {
 	out := a & b & canTrue
 	out |= (a | b) & canFalse
@@ -154,7 +154,7 @@ func leaf(p *Pred, z Zone) outcomes {
 	return out | compareZone(p, z)
 }
 
-// compareZone returns the possible results for the rows of z that are not null.
+// compareZone returns a comparison's possible results for the non-null rows of zone map z.
 func compareZone(p *Pred, z Zone) outcomes {
 	switch p.Op {
 	case HasToken:
@@ -177,7 +177,7 @@ func compareZone(p *Pred, z Zone) outcomes {
 		return split(below(z, p.Keys[0]) || reaches(z, p.Keys[0]), above(z, p.Keys[0]))
 	}
 
-	panic("BUG: no zone rule for predicate")
+	panic("BUG: no zone map rule for the predicate")
 }
 
 func split(t, f bool) outcomes {
@@ -205,7 +205,7 @@ func among(keys [][]byte, z Zone) outcomes {
 	return out
 }
 
-// constant reports whether all values of z that are not null are equal.
+// constant reports whether all non-null values of zone map z are equal.
 func constant(z Zone) bool {
 	return z.MinExact && z.MaxExact && z.Min != nil && bytes.Equal(z.Min, z.Max)
 }

@@ -26,7 +26,7 @@ func NewRowNumbers(before RowNumbers, more *roaring.Bitmap) (RowNumbers, error) 
 func (s RowNumbers) Check(card, rows int64) error {
 	got, err := checkRows(s, rows)
 	if err == nil && got != card {
-		err = fmt.Errorf("%d row numbers, expected %d", got, card)
+		err = fmt.Errorf("the row set has %d rows, expected %d", got, card)
 	}
 	return err
 }
@@ -65,7 +65,7 @@ func (s RowNumbers) Since(before RowNumbers) (positions *roaring.Bitmap, ok bool
 	return positions, true, nil
 }
 
-// Without returns all rows of a segment, except the set difference s minus others.
+// Without returns the complement of (s minus others) within a segment of the given row count.
 func (s RowNumbers) Without(others RowNumbers, rows int64) (RowNumbers, error) {
 	left, err := s.Bitmap()
 	if err != nil {
@@ -117,7 +117,7 @@ func (m *Mask) Rows() []int32 {
 	return rows
 }
 
-// First sets the mask to the first rows of a block, up to the given count.
+// First sets the mask to rows [0, rows).
 func (m *Mask) First(rows int) {
 	clear(m[:])
 	m.setRange(0, rows)

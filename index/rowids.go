@@ -20,7 +20,7 @@ const (
 	withoutStarts = 4 // a bitmap with runs and fewer containers has no offset table
 )
 
-// container is the rows of one block.
+// container is a roaring bitmap container, which holds one block's rows.
 type container struct {
 	block int
 	card  int
@@ -43,7 +43,7 @@ func walkContainers(b []byte) (*containerWalk, error) {
 	case cookie == cookiePlain:
 		n := c.u32()
 		if n > BlockRows {
-			c.fail("%d containers", n)
+			c.fail("the roaring bitmap has too many containers: %d", n)
 		}
 		w.n = int(n)
 	case cookie&0xffff == cookieRuns:
@@ -67,7 +67,7 @@ func walkContainers(b []byte) (*containerWalk, error) {
 func (w *containerWalk) next() (k container, ok bool, err error) {
 	if w.i == w.n {
 		if len(w.rest) != 0 {
-			return k, false, fmt.Errorf("%d bytes after the last container", len(w.rest))
+			return k, false, fmt.Errorf("%d unexpected bytes after the last roaring bitmap container", len(w.rest))
 		}
 		return k, false, nil
 	}
@@ -77,10 +77,10 @@ func (w *containerWalk) next() (k container, ok bool, err error) {
 		runs: w.runBits != nil && w.runBits[w.i/8]>>(w.i%8)&1 == 1,
 	}
 	if k.block <= w.last {
-		return k, false, fmt.Errorf("the container of block %d follows that of block %d", k.block, w.last)
+		return k, false, fmt.Errorf("roaring bitmap containers are out of order: block %d follows block %d", k.block, w.last)
 	}
 	if w.starts != nil && int(le.Uint32(w.starts[4*w.i:])) != w.size-len(w.rest) {
-		return k, false, fmt.Errorf("the container of block %d starts at the wrong offset", k.block)
+		return k, false, fmt.Errorf("the roaring bitmap container of block %d starts at the wrong offset", k.block)
 	}
 
 	c := cursor{b: w.rest}
@@ -91,8 +91,7 @@ func (w *containerWalk) next() (k container, ok bool, err error) {
 	return k, c.err == nil, c.err
 }
 
-// bytes returns the size of the container's data. For a container of runs it
-// reads their number first.
+// bytes returns the container's data size. For a run container it first reads the run count.
 func (k container) bytes(c *cursor) uint64 {
 	switch {
 	case k.runs:
@@ -103,8 +102,7 @@ func (k container) bytes(c *cursor) uint64 {
 	return 2 * uint64(k.card)
 }
 
-// addTo adds the rows to m and verifies that they ascend and that their number
-// is right.
+// addTo adds the container's rows to m and verifies their order and count.
 func (k container) addTo(m *Mask) error {
 	n := 0
 	switch {
@@ -120,7 +118,7 @@ func (k container) addTo(m *Mask) error {
 		n = k.addArray(m)
 	}
 	if n != k.card {
-		return fmt.Errorf("container of block %d: %d rows in order, expected %d", k.block, n, k.card)
+		return fmt.Errorf("the roaring bitmap container of block %d has %d valid rows, expected %d", k.block, n, k.card)
 	}
 
 	return nil
@@ -155,7 +153,7 @@ func (k container) addRuns(m *Mask) (n int) {
 	return n
 }
 
-// addRows adds the rows of one block in a bitmap to m and returns their number.
+// addRows adds one block's rows from a roaring bitmap to m and returns their count.
 func addRows(b []byte, block int, m *Mask) (int, error) {
 	w, err := walkContainers(b)
 	if err != nil {
@@ -172,8 +170,7 @@ func addRows(b []byte, block int, m *Mask) (int, error) {
 	}
 }
 
-// checkRows verifies a whole bitmap, whose row ids must be below rows, and
-// returns the number of its rows.
+// checkRows verifies a whole roaring bitmap, whose row ids must be below rows, and returns its cardinality.
 func checkRows(b []byte, rows int64) (card int64, err error) {
 	w, err := walkContainers(b)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// Match describes the rows of a block that pass a filter or one leaf of it.
+// Match says which rows of a block pass a filter or one of its comparisons.
 type Match uint8
 
 // The kinds of matches. The numbers are never stored.
@@ -18,8 +18,7 @@ const (
 	Exact                   // exactly the rows of the mask pass
 )
 
-// Probe evaluates one leaf of a filter with one index. It is safe for
-// concurrent use.
+// Probe evaluates one comparison of a filter with one index. It is safe for concurrent use.
 type Probe interface {
 	// Block returns which rows of a block match the leaf. For Candidates and
 	// Exact it overwrites m; otherwise the contents of m are undefined.
@@ -196,7 +195,7 @@ func (b *blockRows) of(n *rowsNode) (results, error) {
 	return b.leaf(n)
 }
 
-// every evaluates the AND of args after applying turned to each.
+// every evaluates the AND of args, after transforming each result with turned.
 func (b *blockRows) every(args []*rowsNode, turned func(results) results) (results, error) {
 	out := results{yes: rowset{kind: all}}
 	for _, a := range args {
@@ -209,7 +208,7 @@ func (b *blockRows) every(args []*rowsNode, turned func(results) results) (resul
 	return out, nil
 }
 
-// both evaluates x AND y: null where neither is false and one is null.
+// both evaluates x AND y in three-valued logic.
 func (b *blockRows) both(x, y results) results {
 	return results{
 		yes: b.intersect(x.yes, y.yes),
@@ -248,7 +247,7 @@ func wholeIf(o outcomes) rowset {
 	return rowset{}
 }
 
-// narrow returns r, reduced by the result of a probe.
+// narrow refines the possible results r with an index probe's result.
 func (b *blockRows) narrow(r results, found Match, m *Mask) results {
 	switch found {
 	case NoRow:

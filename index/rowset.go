@@ -29,7 +29,7 @@ func (a *masks) get() *Mask {
 	return a.all[a.used-1]
 }
 
-// intersect returns the rows of both a and b.
+// intersect returns the rows that are in both a and b.
 func (s *masks) intersect(a, b rowset) rowset {
 	switch {
 	case a.kind == none || b.kind == all:

@@ -7,9 +7,8 @@ import (
 	"sort"
 )
 
-// Terms are byte strings in ascending order, front-coded: each stores how many
-// bytes it shares with the one before it. Every termRun-th is complete, and a
-// table has its offset.
+// Terms are byte strings in ascending order, front-coded: each stores how many bytes it shares with the previous term. Every
+// termRun-th term is complete, and a table has its offset.
 //
 //	terms u32 | bytes of data u32 | u32 for each run: where it starts | data
 //	data: shared uvarint, length of the rest uvarint, the rest
@@ -60,7 +59,7 @@ func (c *cursor) terms() terms {
 	n := c.u32()
 	size := c.u32()
 	if n >= maxTerms {
-		c.fail("%d terms", n)
+		c.fail("invalid index term count %d", n)
 	}
 	runs := (uint64(n) + termRun - 1) / termRun
 	return terms{int(n), c.bytes(4 * runs), c.bytes(uint64(size))}
@@ -72,18 +71,18 @@ func (t terms) check() error {
 	var last []byte
 	for i := range t.n {
 		if i%termRun == 0 && t.start(i/termRun) != len(t.data)-len(w.rest) {
-			return fmt.Errorf("term %d is not at the start of its run", i)
+			return fmt.Errorf("index term %d does not start at its recorded offset", i)
 		}
 		last = append(last[:0], w.term...)
 		if err := w.next(i%termRun == 0); err != nil {
 			return fmt.Errorf("term %d: %w", i, err)
 		}
 		if i > 0 && bytes.Compare(last, w.term) >= 0 {
-			return fmt.Errorf("term %d is out of order", i)
+			return fmt.Errorf("index term %d is out of order", i)
 		}
 	}
 	if len(w.rest) != 0 {
-		return fmt.Errorf("%d bytes after the last term", len(w.rest))
+		return fmt.Errorf("%d unexpected bytes after the last index term", len(w.rest))
 	}
 
 	return nil
@@ -91,7 +90,7 @@ func (t terms) check() error {
 
 func (t terms) start(run int) int { return int(le.Uint32(t.starts[4*run:])) }
 
-// walk starts at the first term of a run.
+// walk returns an iterator that starts at the first term of a front-coded run.
 func (t terms) walk(run int) (termWalk, error) {
 	at := t.start(run)
 	if at > len(t.data) {
@@ -153,17 +152,17 @@ type termWalk struct {
 	term []byte
 }
 
-// next reads a term. A whole term shares no bytes with the one before it.
+// next decodes the next term. If whole is set, the term must share no prefix with the previous term.
 func (w *termWalk) next(whole bool) error {
 	shared, n := binary.Uvarint(w.rest)
 	size, m := binary.Uvarint(w.rest[max(n, 0):])
 	switch {
 	case n <= 0 || m <= 0:
-		return fmt.Errorf("invalid lengths")
+		return fmt.Errorf("an index term has invalid prefix or suffix lengths")
 	case shared > uint64(len(w.term)) || whole && shared > 0:
 		return fmt.Errorf("a shared prefix of %d bytes exceeds the previous term of %d bytes", shared, len(w.term))
 	case size > uint64(len(w.rest)-n-m) || shared+size > maxTerm:
-		return fmt.Errorf("%d bytes expected, but only %d left", size, len(w.rest)-n-m)
+		return fmt.Errorf("truncated index term: %d bytes expected, but only %d left", size, len(w.rest)-n-m)
 	}
 	rest := w.rest[n+m:]
 	w.term = append(w.term[:shared], rest[:size]...)

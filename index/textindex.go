@@ -10,8 +10,8 @@ import (
 // TextIndex is an inverted index: it maps a token to the rows of a string column that contain it. It is safe for concurrent
 // use.
 //
-// Fields of the head: tokenizer u16 (1 is EachToken), its version u16, zero u32, rows u64, terms u64, width of row ids u8,
-// length of the Unicode version u8, that version; then the first term of each page, as terms.
+// Header fields: tokenizer u16 (1 is EachToken), its version u16, zero u32, rows u64, terms u64, width of row ids u8, length of
+// the Unicode version u8, that version; then the first term of each page, as terms.
 //
 // A page: terms; a byte for the width of counts and one for that of ends; 2 bits for each term with the storage form of its
 // rows (termPlace); the number of rows of each term, packed; the ends of their data, packed; data.
@@ -31,8 +31,7 @@ const (
 	MaxTokenBytes = 128
 )
 
-// termPlace says how the rows of a term are stored. The numbers are stored in
-// files and never change.
+// termPlace is the storage form of a term's posting list. The numbers are stored in files and never change.
 type termPlace uint8
 
 const (
@@ -63,7 +62,7 @@ func OpenTextIndex(read ReadFunc, size uint64, rows int64) (*TextIndex, error) {
 		return nil, err
 	}
 	if x.rows != rows || x.firsts.n != p.n {
-		return nil, fmt.Errorf("%d rows, %d first terms, expected %d, %d", x.rows, x.firsts.n, rows, p.n)
+		return nil, fmt.Errorf("the text index has %d rows and %d page keys, expected %d and %d", x.rows, x.firsts.n, rows, p.n)
 	}
 	if x.width != widthOf(uint64(rows-1)) { // with a width of 0, a list could claim any number of rows
 		return nil, fmt.Errorf("invalid row id width of %d bits for %d rows", x.width, rows)
@@ -107,7 +106,7 @@ func (x *TextIndex) page(i int) (p textPage, err error) {
 	return p, c.err
 }
 
-// posting is the list of rows of a term.
+// posting is a term's posting list: the rows that contain the term.
 type posting struct {
 	place termPlace
 	count uint64
@@ -137,22 +136,21 @@ func (x *TextIndex) posting(p textPage, i int) (t posting, err error) {
 	return t, nil
 }
 
-// list decodes and verifies a list of rows, which ascend.
+// list decodes a posting list and verifies that its rows ascend.
 func (x *TextIndex) list(t posting) (someRows, error) {
 	out := make(someRows, t.count)
 	ids := packedUints{t.data, x.width}
 	for i := range out {
 		id := ids.at(i)
 		if id >= uint64(x.rows) || i > 0 && uint32(id) <= out[i-1] {
-			return nil, fmt.Errorf("row %d of %d is out of order", id, x.rows)
+			return nil, fmt.Errorf("invalid posting list: row %d is out of order, or not below %d", id, x.rows)
 		}
 		out[i] = uint32(id)
 	}
 	return out, nil
 }
 
-// Probe returns the rows that match a leaf, or nil if the index cannot evaluate
-// it.
+// Probe returns the rows that match a comparison, or nil if the index cannot evaluate it.
 func (x *TextIndex) Probe(leaf *Pred) (Probe, error) {
 	if leaf.Op != HasToken || len(leaf.Keys[0]) > MaxTokenBytes {
 		return nil, nil
@@ -199,7 +197,7 @@ func (x *TextIndex) find(token []byte) (posting, error) {
 	return x.posting(p, i)
 }
 
-// exactRows is an ascending list of exactly the rows that match a leaf.
+// exactRows is an ascending list of exactly the rows that match a comparison.
 type exactRows someRows
 
 func (e exactRows) Block(block int, m *Mask) (Match, error) {
@@ -210,7 +208,7 @@ func (e exactRows) Block(block int, m *Mask) (Match, error) {
 	return found, err
 }
 
-// bitmapRows is a roaring bitmap of exactly the rows that match a leaf.
+// bitmapRows is a roaring bitmap of exactly the rows that match a comparison.
 type bitmapRows []byte
 
 func (r bitmapRows) Block(block int, m *Mask) (Match, error) {
@@ -236,12 +234,12 @@ func (x *TextIndex) Check() error {
 			return fmt.Errorf("page %d: %w", i, err)
 		}
 		if p.terms.n == 0 {
-			return fmt.Errorf("page %d has no terms", i)
+			return fmt.Errorf("text index page %d has no terms", i)
 		}
 		var bad error
 		err = p.terms.each(func(k int, term []byte) {
 			if bad == nil && n > 0 && bytes.Compare(last, term) >= 0 {
-				bad = fmt.Errorf("page %d starts with a term that is out of order", i)
+				bad = fmt.Errorf("text index page %d starts with a term that is out of order", i)
 			}
 			if bad == nil {
 				bad = x.checkPosting(p, k)
@@ -254,7 +252,7 @@ func (x *TextIndex) Check() error {
 		}
 	}
 	if n != x.terms {
-		return fmt.Errorf("%d terms; want %d", n, x.terms)
+		return fmt.Errorf("the text index has %d terms, expected %d", n, x.terms)
 	}
 
 	return nil
@@ -272,7 +270,7 @@ func (x *TextIndex) checkPosting(p textPage, i int) error {
 		n := int64(0)
 		n, err = checkRows(t.data, x.rows)
 		if err == nil && uint64(n) != t.count {
-			err = fmt.Errorf("%d rows; want %d", n, t.count)
+			err = fmt.Errorf("a posting list has %d rows, expected %d", n, t.count)
 		}
 	}
 	return err

@@ -20,7 +20,7 @@ type TextIndexBuilder struct {
 	bytes int // approximate memory use
 }
 
-// gathered holds the rows of a term so far.
+// gathered is a term's posting list under construction.
 type gathered struct {
 	count  int64
 	last   uint32 // the last row added
@@ -107,7 +107,7 @@ func (t *gathered) rowsOf() []uint32 {
 	return out
 }
 
-// Finish returns the section of the index.
+// Finish returns the serialized index.
 func (x *TextIndexBuilder) Finish() ([]byte, error) {
 	if x.rows == 0 {
 		return nil, nil
@@ -137,7 +137,7 @@ func (x *TextIndexBuilder) Finish() ([]byte, error) {
 	return pagesOf(appendTerms(fields, w.firsts), w.pages), nil
 }
 
-// textWriter writes pages.
+// textWriter writes text index pages.
 type textWriter struct {
 	width  uint
 	firsts [][]byte
@@ -172,7 +172,7 @@ func (w *textWriter) add(key []byte, t *gathered) error {
 	return nil
 }
 
-// addRows stores rows in the smaller of the two forms.
+// addRows stores a posting list as packed row ids or as a roaring bitmap, whichever is smaller.
 func (w *textWriter) addRows(rows []uint32) (termPlace, error) {
 	bitmap := roaring.BitmapOf(rows...)
 	bitmap.RunOptimize()

@@ -36,12 +36,11 @@ type Values struct {
 const (
 	valuesVersion       = 1
 	valuesVersionShared = 2
-	// MaxValues is the largest number of distinct values in a directory.
+	// MaxValues is the maximum number of distinct values in a value directory.
 	MaxValues = 1 << 16
 )
 
-// valuePlace says how the rows of a value are stored. The numbers are stored in
-// files and never change.
+// valuePlace is the storage form of a value's row set. The numbers are stored in files and never change.
 type valuePlace uint8
 
 const (
@@ -51,9 +50,9 @@ const (
 	inRows     valuePlace = 3 // a roaring bitmap of the rows
 )
 
-// ParseValues opens the directory of a column with the given row and null counts. It retains b. Row bitmaps are verified only
-// when they are used. It returns nil for an unknown version. shared is the dictionary of the column, or nil; a directory can
-// use the keys of the dictionary instead of its own.
+// ParseValues opens the value directory of a column with the given row and null counts. It retains b. Row bitmaps are verified
+// only when they are used. It returns nil for an unknown version. shared is the dictionary of the column, or nil; a directory
+// can use the keys of the dictionary instead of its own.
 func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 	c := cursor{b: b}
 	version := c.u16()
@@ -70,7 +69,7 @@ func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 	c.zero(1)
 	nullRank := c.u32()
 	if n > MaxValues {
-		c.fail("%d values", n)
+		c.fail("the value directory has too many values: %d", n)
 	}
 
 	var own *ownKeys
@@ -85,9 +84,9 @@ func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 	case c.err != nil:
 		return nil, c.err
 	case v.keys == nil || v.keys.len() != n:
-		return nil, fmt.Errorf("the number of keys is not %d", n)
+		return nil, fmt.Errorf("the value directory does not have the %d keys that its header declares", n)
 	case own != nil && nullRank != 0, own == nil && ranks != 0, own == nil && int64(nullRank) > int64(n):
-		return nil, fmt.Errorf("invalid null rank %d in version %d", nullRank, version)
+		return nil, fmt.Errorf("invalid null rank %d in a value directory of version %d", nullRank, version)
 	}
 
 	v.places, v.counts = c.packed(n+1, 2), c.packed(n, counts)
@@ -101,7 +100,7 @@ func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 	case c.err != nil:
 		return nil, c.err
 	case v.rows != rows || v.nulls != nulls:
-		return nil, fmt.Errorf("%d rows, %d of them null; the segment has %d, %d", v.rows, v.nulls, rows, nulls)
+		return nil, fmt.Errorf("the value directory has %d rows and %d nulls; the segment has %d and %d", v.rows, v.nulls, rows, nulls)
 	}
 	if own != nil {
 		if err := own.terms.check(); err != nil {
@@ -127,10 +126,10 @@ func (v *Values) check() error {
 		}
 	}
 	if v.nulls == 0 && v.keys.rank(v.Len()) != v.Len() {
-		return fmt.Errorf("null has a rank but no rows")
+		return fmt.Errorf("the value directory records a first appearance of null, but no null rows")
 	}
 	if total != v.rows || end != uint64(len(v.data)) {
-		return fmt.Errorf("values have %d rows and %d bytes, expected %d, %d", total, end, v.rows, len(v.data))
+		return fmt.Errorf("value directory entries total %d rows and %d bytes, expected %d and %d", total, end, v.rows, len(v.data))
 	}
 
 	return nil
@@ -140,24 +139,24 @@ func (v *Values) checkValue(i int, from uint64, ranks []uint64) error {
 	to := v.ends.at(i)
 	rank := v.keys.rank(i)
 	if to < from || to > uint64(len(v.data)) {
-		return fmt.Errorf("invalid data range: bytes %d to %d of %d", from, to, len(v.data))
+		return fmt.Errorf("invalid byte range of a value's row set: bytes %d to %d of %d", from, to, len(v.data))
 	}
 	if rank > v.Len() || ranks[rank/64]>>(rank%64)&1 == 1 {
-		return fmt.Errorf("rank %d occurs twice or is too high", rank)
+		return fmt.Errorf("first-appearance rank %d is duplicate or out of range", rank)
 	}
 
 	ranks[rank/64] |= 1 << (rank % 64)
 	if i < v.Len() && (v.Count(i) < 1 || v.Count(i) > v.rows) {
-		return fmt.Errorf("%d rows", v.Count(i))
+		return fmt.Errorf("invalid row count %d", v.Count(i))
 	}
 
 	place := v.place(i)
 	isNull := i == v.Len()
 	switch size := to - from; {
 	case (place == nowhere) != (isNull && v.nulls == 0):
-		return fmt.Errorf("the storage form does not fit the number of rows")
+		return fmt.Errorf("the storage form of a value's row set contradicts its row count")
 	case (place == nowhere || place == everywhere) && size != 0:
-		return fmt.Errorf("%d unexpected bytes of data", size)
+		return fmt.Errorf("%d unexpected bytes for a value that stores no row set", size)
 	case place == inBlocks:
 		return v.checkBlocks(v.data[from:to])
 	}
@@ -170,13 +169,12 @@ func (v *Values) checkBlocks(b []byte) error {
 		return fmt.Errorf("invalid block bitmap: %d bytes for %d blocks", len(b), v.blocks)
 	}
 	if v.blocks%8 != 0 && b[len(b)-1]>>(v.blocks%8) != 0 {
-		return fmt.Errorf("a block number exceeds the last block")
+		return fmt.Errorf("invalid block bitmap: a bit is set beyond the last block")
 	}
 	return nil
 }
 
-// Check verifies the row bitmaps too: that they can be read and have the stated
-// number of rows.
+// Check verifies that the row bitmaps are well-formed and have the recorded row counts.
 func (v *Values) Check() error {
 	for i := range v.Len() + 1 {
 		if v.place(i) != inRows {
@@ -191,7 +189,7 @@ func (v *Values) Check() error {
 			return fmt.Errorf("value %d: %w", i, err)
 		}
 		if card != want {
-			return fmt.Errorf("value %d: %d rows, expected %d", i, card, want)
+			return fmt.Errorf("value %d: the row bitmap has %d rows, expected %d", i, card, want)
 		}
 	}
 
@@ -226,7 +224,7 @@ func (v *Values) Listed() (values, bytes int) {
 
 func (v *Values) place(i int) valuePlace { return valuePlace(v.places.at(i)) }
 
-// of returns the data of value i.
+// of returns the stored block bitmap or row bitmap of value i.
 func (v *Values) of(i int) []byte {
 	from := uint64(0)
 	if i > 0 {
@@ -235,8 +233,7 @@ func (v *Values) of(i int) []byte {
 	return v.data[from:v.ends.at(i)]
 }
 
-// Probe returns the rows that match a leaf over the column, or nil if the
-// directory cannot evaluate it.
+// Probe returns the rows that match a comparison on the column, or nil if the value directory cannot evaluate it.
 func (v *Values) Probe(leaf *Pred) (Probe, error) {
 	in, err := v.matching(leaf)
 	if err != nil || in == nil {
@@ -265,8 +262,8 @@ func count(runs []span) (n int) {
 	return n
 }
 
-// matching returns the values that match a leaf as ascending spans that do not
-// touch, or nil if values cannot evaluate the leaf.
+// matching returns the values that match a comparison, as ascending disjoint ranges, or nil if the value directory cannot
+// evaluate it.
 func (v *Values) matching(leaf *Pred) ([]span, error) {
 	n := v.Len()
 	switch leaf.Op {
@@ -341,17 +338,15 @@ func (v *Values) others(s []span) []span {
 	return v.otherValues(s)
 }
 
-// side is a set of values with their blocks, and with their rows if these are
-// listed.
+// side holds the blocks and row bitmaps of the values that match a comparison, or of the values that do not.
 type side struct {
 	listed  []int    // values that have a row bitmap
 	present []uint64 // blocks that have a value of the set
 	dense   []uint64 // blocks that contain a value without a row bitmap
 }
 
-// maxSide is the largest number of values examined for a leaf. A larger set is
-// treated as if it were in every block, because with some hundred values that
-// is nearly always true, and zone maps are as precise.
+// maxSide is the largest number of values examined for a comparison. A larger set is treated as if it were in every block,
+// because with some hundred values that is nearly always true, and zone maps are as precise.
 const maxSide = 512
 
 func (v *Values) side(runs []span) (side, error) {
@@ -398,7 +393,7 @@ func (v *Values) addTo(s *side, i int) error {
 	return nil
 }
 
-// markBlocks sets the bits of the blocks that have listed rows of value i.
+// markBlocks sets the bits of the blocks that occur in value i's row bitmap.
 func (v *Values) markBlocks(i int, blocks []uint64) error {
 	w, err := walkContainers(v.of(i))
 	if err != nil {
@@ -416,8 +411,8 @@ func (v *Values) markBlocks(i int, blocks []uint64) error {
 	}
 }
 
-// valuesProbe evaluates a leaf that is true for the values of in and false for
-// those of out.
+// valuesProbe evaluates a comparison with a value directory: it is true for the values in p.in and false for the values in
+// p.out.
 type valuesProbe struct {
 	v       *Values
 	in, out side
@@ -438,8 +433,8 @@ func (p *valuesProbe) Block(block int, m *Mask) (Match, error) {
 	return Unknown, nil
 }
 
-// allBut sets the rows of a block that have no value of out. Nulls are
-// included, unless they are listed too.
+// allBut sets m to the block's rows that are in no row bitmap of a non-matching value. Nulls are included, unless they have a
+// row bitmap too.
 func (p *valuesProbe) allBut(block int, m *Mask) (Match, error) {
 	*m = Mask{}
 	if err := p.v.rowsOf(p.out.listed, block, m); err != nil {
@@ -458,7 +453,7 @@ func (p *valuesProbe) allBut(block int, m *Mask) (Match, error) {
 	return found, nil
 }
 
-// rowsOf adds the rows that listed values have in a block.
+// rowsOf adds one block's rows from the given values' row bitmaps to m.
 func (v *Values) rowsOf(listed []int, block int, m *Mask) error {
 	for _, i := range listed {
 		if _, err := addRows(v.of(i), block, m); err != nil {
@@ -468,7 +463,7 @@ func (v *Values) rowsOf(listed []int, block int, m *Mask) error {
 	return nil
 }
 
-// bitsOf returns the blocks of a set as bytes, as they are stored.
+// bitsOf serializes a block bitmap.
 func bitsOf(set []uint64, blocks int) []byte {
 	b := make([]byte, 0, 8*len(set))
 	for _, w := range set {

@@ -29,7 +29,7 @@ type ValuesBuilder struct {
 	*Scratch                 // set only during Add
 }
 
-// occurrence counts the rows and blocks of a value so far.
+// occurrence tracks the rows and blocks in which a value has occurred so far.
 type occurrence struct {
 	count  int64
 	rows   *roaring.Bitmap // nil before the first listed row, and for common values
@@ -44,7 +44,7 @@ type inBlock struct {
 	end         uint32 // end of the value's rows in the gathered row list
 }
 
-// see records that the block has the value.
+// see records that the value occurs in a block.
 func (t *occurrence) see(block int) {
 	if block < 64 {
 		t.first |= 1 << block
@@ -56,7 +56,7 @@ func (t *occurrence) see(block int) {
 	t.more[block/64-1] |= 1 << (block % 64)
 }
 
-// present returns a bit for each of the blocks.
+// present returns a bitmap of the blocks that contain the value.
 func (t *occurrence) present(blocks int) []uint64 {
 	out := make([]uint64, 1, 1+len(t.more))
 	out[0] = t.first
@@ -69,12 +69,11 @@ func (t *occurrence) everywhere(blocks int) bool {
 }
 
 const (
-	// Rows are not listed for a value that needs more bytes than this in one block,
-	// because scanning the block is as fast.
+	// A value gets no row bitmap if it needs more bytes than this in one block, because scanning the block is as fast.
 	listedBlockBytes = bitmapBytes
 	listedFixed      = 16 // approximate size of a bitmap's header
 	listedContainer  = 8  // bytes of a container before its rows
-	// After this many rows, a column whose values rarely repeat is abandoned.
+	// If a column's values rarely repeat within this many rows, it gets no value directory.
 	tryRows = 1 << 13
 	// Keys longer than this are not indexed.
 	maxValueBytes = 1 << 12
@@ -94,13 +93,12 @@ func (v *ValuesBuilder) Held() int64 {
 	return v.coder.bytes() + occurrenceBytes*int64(cap(v.occurrences)) + 2*v.spent
 }
 
-// occurrenceBytes is the size of an occurrence and of its bits.
+// occurrenceBytes is the memory use of one occurrence, including its block bitmap.
 const occurrenceBytes = 64
 
-// Add adds the next block, which has BlockRows rows or, if it is the last,
-// fewer. Afterwards the listed rows take at most room bytes. It returns false
-// if the column will have no directory; then further calls are useless. After
-// the last block, most is the allowed size of the section without listed rows.
+// Add adds the next block; only the last block may have fewer than BlockRows rows. room limits the total size of the row
+// bitmaps, and most limits the rest of the finished section, in bytes. Add returns false if the column will have no directory;
+// further calls are then useless.
 func (v *ValuesBuilder) Add(s *Scratch, arr arrow.Array, room, most int64) bool {
 	if v.gone {
 		return false
@@ -163,16 +161,15 @@ func (v *ValuesBuilder) Zone(arr arrow.Array) Zone {
 	return zoneBetween(arr, appendKey(nil, uint32(v.least)), appendKey(nil, uint32(v.most)))
 }
 
-// Growth estimates the minimum number of bytes that the given further rows would add to the section, excluding listed rows. It
+// Growth estimates the minimum number of bytes that more rows would add to the value directory, excluding row bitmaps. It
 // extrapolates from the end of the last block, which must be full.
 func (v *ValuesBuilder) Growth(rows int) int64 {
 	const leastBytes = 4 // two lengths and a byte of the key, and a rank
 	return int64(v.late) * leastBytes * int64(rows) / tryRows
 }
 
-// leastBytes is a lower bound for the size of the section without listed rows. Each
-// value takes two bits for its place, one for its count, and, where the column has no
-// dictionary that has the keys, at least three bytes of a term and its rank.
+// leastBytes is a lower bound on the value directory's size without row bitmaps. Each value takes two bits for its storage
+// form, one for its count and, unless the column's dictionary has the keys, at least three bytes for its key and rank.
 func (v *ValuesBuilder) leastBytes() int64 {
 	values := int64(v.coder.len())
 	bits := int64(3)
@@ -295,8 +292,8 @@ func (v *ValuesBuilder) countCodes() (here []uint32) {
 // bytes returns the size of the value's rows in a block, as an array or run container, whichever is smaller.
 func (b inBlock) bytes() int64 { return min(2*int64(b.count), 4*int64(b.runs)+2) }
 
-// choose selects the values whose rows stay listed: no value that is common in
-// the block, and the rarest first while there is space.
+// choose selects the values that keep their row bitmaps: the rarest first while there is space, and none that is common in this
+// block.
 func (v *ValuesBuilder) choose(here []uint32, room int64) {
 	for _, c := range here {
 		t := &v.occurrences[c]
@@ -322,7 +319,7 @@ func (v *ValuesBuilder) choose(here []uint32, room int64) {
 	}
 }
 
-// bytesWith returns the bytes that choose counts for the current block.
+// bytesWith returns the estimated size of the value's row bitmap entry for the current block.
 func (t *occurrence) bytesWith(h inBlock) (n int64) {
 	if h.count > 0 {
 		n = h.bytes() + listedContainer
@@ -333,7 +330,7 @@ func (t *occurrence) bytesWith(h inBlock) (n int64) {
 	return n
 }
 
-// drop permanently stops listing the rows of a value.
+// drop permanently discards a value's row bitmap.
 func (v *ValuesBuilder) drop(t *occurrence) {
 	if t.rows != nil {
 		v.spent -= listedBytes(t.rows)
@@ -344,7 +341,7 @@ func (v *ValuesBuilder) drop(t *occurrence) {
 
 func listedBytes(rows *roaring.Bitmap) int64 { return int64(rows.GetSerializedSizeInBytes()) }
 
-// byCount returns the codes that are listed, the most common first.
+// byCount returns the codes of the values that have row bitmaps, the most common first.
 func (v *ValuesBuilder) byCount() []uint32 {
 	const codeBits = 17
 	const maxRows = 1 << 32 // bounds both the codes and the rows of a segment
@@ -362,7 +359,7 @@ func (v *ValuesBuilder) byCount() []uint32 {
 	return out
 }
 
-// list adds the rows of the block to the values that stay listed.
+// list adds the block's rows to the remaining row bitmaps.
 func (v *ValuesBuilder) list(here []uint32) {
 	wanted := uint32(0)
 	for _, c := range here {
@@ -379,7 +376,7 @@ func (v *ValuesBuilder) list(here []uint32) {
 	}
 }
 
-// gather collects the rows of the listed values, value by value.
+// gather groups the block's rows by value, for the values that have row bitmaps.
 func (v *ValuesBuilder) gather(here []uint32, wanted uint32) {
 	v.Scratch.rows = slices.Grow(v.Scratch.rows[:0], int(wanted))[:wanted]
 	rows := v.Scratch.rows
@@ -397,8 +394,7 @@ func (v *ValuesBuilder) gather(here []uint32, wanted uint32) {
 	}
 }
 
-// append adds the rows of a block to those of a value, and replaces the
-// estimate of choose by the actual size.
+// append adds a block's rows to a value's row bitmap, and replaces the estimated size with the actual size.
 func (v *ValuesBuilder) append(t *occurrence, h inBlock, rows []uint32) {
 	v.spent -= t.bytesWith(h)
 	block := roaring.BitmapOf(rows...)
@@ -413,12 +409,12 @@ func (v *ValuesBuilder) append(t *occurrence, h inBlock, rows []uint32) {
 	v.spent += listedBytes(t.rows)
 }
 
-// ShareKeys declares that the dictionary of the column has exactly the values
-// that were added. The section then has no keys of its own.
+// ShareKeys declares that the column's dictionary has exactly the values that were added, so that the value directory need not
+// store keys.
 func (v *ValuesBuilder) ShareKeys() { v.shared = true }
 
-// Finish returns the section, or nil if the column has too many values or if a
-// section without listed rows would take more than most bytes.
+// Finish returns the serialized value directory, or nil if the column has too many values or the directory without row bitmaps
+// would exceed most bytes.
 func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
 	if v.gone || v.rows == 0 {
 		return nil, nil
@@ -435,7 +431,7 @@ func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
 	return b, nil
 }
 
-// valuesWriter writes a section.
+// valuesWriter serializes a value directory.
 type valuesWriter struct {
 	b      *ValuesBuilder
 	order  []uint32 // codes

@@ -15,8 +15,7 @@ type Keys interface {
 	Number(place int) int
 }
 
-// valueKeys holds the keys of a directory and the order of their first
-// appearance.
+// valueKeys holds a value directory's keys and their order of first appearance.
 type valueKeys interface {
 	len() int
 	// search returns the position of the first key that is not below key, and
@@ -29,7 +28,7 @@ type valueKeys interface {
 	rank(i int) int
 }
 
-// ownKeys are keys stored in the directory itself.
+// ownKeys are keys stored in the value directory itself.
 type ownKeys struct {
 	terms
 	ranks packedUints
@@ -38,7 +37,7 @@ type ownKeys struct {
 func (k *ownKeys) len() int       { return k.terms.n }
 func (k *ownKeys) rank(i int) int { return int(k.ranks.at(i)) }
 
-// sharedKeys are keys of the column's dictionary.
+// sharedKeys are value directory keys that come from the column's dictionary.
 type sharedKeys struct {
 	Keys
 	null int // rank of null
@@ -72,7 +71,7 @@ func (k sharedKeys) each(f func(i int, key []byte)) error {
 // sameKeys verifies that two directories have the same keys.
 func sameKeys(v, want *Values) error {
 	if v.Len() != want.Len() {
-		return fmt.Errorf("%d values; the rows have %d", v.Len(), want.Len())
+		return fmt.Errorf("the value directory has %d distinct values; the rows have %d", v.Len(), want.Len())
 	}
 
 	keys := make([][]byte, 0, v.Len())
@@ -87,7 +86,7 @@ func sameKeys(v, want *Values) error {
 		}
 	})
 	if err == nil && other >= 0 {
-		err = fmt.Errorf("value %d differs from the rows", other)
+		err = fmt.Errorf("key %d of the value directory does not match the rows", other)
 	}
 
 	return err

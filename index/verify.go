@@ -34,8 +34,7 @@ func NewValuesCheck(v *Values, t arrow.DataType) (*ValuesCheck, error) {
 	return c, v.Check()
 }
 
-// Add verifies that the rows that v lists in the next block have the right
-// values.
+// Add verifies the value directory's row bitmaps against the next block.
 func (c *ValuesCheck) Add(arr arrow.Array) error {
 	var m Mask
 	for i := range c.v.Len() + 1 {
@@ -58,7 +57,7 @@ func (c *ValuesCheck) Add(arr arrow.Array) error {
 	return nil
 }
 
-// listed verifies that the rows of m have value i.
+// listed verifies that every row in mask m holds value i.
 func (c *ValuesCheck) listed(i int, arr arrow.Array, m *Mask) error {
 	var key []byte
 	wantNull := i == c.v.Len()
@@ -70,7 +69,7 @@ func (c *ValuesCheck) listed(i int, arr arrow.Array, m *Mask) error {
 				key = AppendKey(key[:0], arr, row)
 			}
 			if row >= arr.Len() || isNull != wantNull || !isNull && !bytes.Equal(key, c.keys[i]) {
-				return fmt.Errorf("value %d is not in row %d of block %d", i, row, c.block)
+				return fmt.Errorf("the value directory wrongly lists value %d in row %d of block %d", i, row, c.block)
 			}
 		}
 	}
@@ -104,10 +103,10 @@ func (c *ValuesCheck) Finish() error {
 // same compares value i with the rebuilt directory.
 func (c *ValuesCheck) same(want *Values, i int) error {
 	if i < want.Len() && want.Count(i) != c.v.Count(i) {
-		return fmt.Errorf("%d rows; want %d", c.v.Count(i), want.Count(i))
+		return fmt.Errorf("the recorded row count is %d, expected %d", c.v.Count(i), want.Count(i))
 	}
 	if want.Rank(i) != c.v.Rank(i) {
-		return fmt.Errorf("rank %d, expected %d", c.v.Rank(i), want.Rank(i))
+		return fmt.Errorf("first-appearance rank is %d, expected %d", c.v.Rank(i), want.Rank(i))
 	}
 
 	got, err := c.v.side([]span{{i, i + 1}})
@@ -122,7 +121,7 @@ func (c *ValuesCheck) same(want *Values, i int) error {
 
 	for k := range has.present {
 		if got.present[k] != has.present[k] {
-			return fmt.Errorf("the listed blocks do not match the rows")
+			return fmt.Errorf("the value's block bitmap does not match the rows")
 		}
 	}
 

@@ -210,7 +210,7 @@ func AppendKey(dst []byte, arr arrow.Array, i int) []byte {
 		return AppendKey(dst, a.Storage(), i)
 	}
 
-	panic("BUG: no key for type " + arr.DataType().String())
+	panic("BUG: no index key for type " + arr.DataType().String())
 }
 
 // IntKey appends the key of an integer, date or time. A uint64 column uses a different encoding (unsigned, 8 bytes) and is

@@ -19,7 +19,7 @@ type FieldZone struct {
 	Zone
 }
 
-// ZonesOf returns zone maps by field id.
+// ZonesOf converts a map of zone maps by field id to Zones.
 func ZonesOf(zones map[int32]Zone) Zones {
 	all := make(Zones, 0, len(zones))
 	for field, z := range zones {

@@ -26,7 +26,7 @@ func Canonicalize(mem memory.Allocator, a arrow.Array) (arrow.Array, error) {
 	return canonicalize(mem, a, want)
 }
 
-// ResultValues is Canonicalize for the type ResultType(a.DataType()).
+// ResultValues is like Canonicalize, but converts a to the type that it has in query results (see ResultType).
 func ResultValues(mem memory.Allocator, a arrow.Array) (arrow.Array, error) {
 	want, err := ResultType(a.DataType())
 	if err != nil {
@@ -253,9 +253,8 @@ func canonicalizeList(mem memory.Allocator, a array.ListLike, want arrow.DataTyp
 	return rebuildList(mem, a, want, func(elems arrow.Array) (arrow.Array, error) { return canonicalElems(mem, elems, want) })
 }
 
-// rebuildList converts any list layout to 32-bit offsets that start at 0. It copies
-// the elements only if they are not adjacent. change returns the elements under the
-// element type of want.
+// rebuildList converts any list layout to 32-bit offsets that start at 0. It copies the elements only if they are not adjacent.
+// change converts the elements to want's element type.
 func rebuildList(mem memory.Allocator, a array.ListLike, want arrow.DataType, change func(arrow.Array) (arrow.Array, error)) (arrow.Array, error) {
 	offsets, err := listOffsets(a)
 	if err != nil {

@@ -83,7 +83,7 @@ func someUnless(all bool) Exactness {
 // isExact reports whether t is an integer or a decimal.
 func isExact(t arrow.DataType) bool { return arrow.IsInteger(t.ID()) || t.ID() == arrow.DECIMAL128 }
 
-// convertsNumber is Converts for an integer or decimal.
+// convertsNumber implements Converts for an integer or decimal source type.
 func convertsNumber(from, to arrow.DataType) Exactness {
 	digits, scale := digitsOf(from)
 	switch {
@@ -117,8 +117,7 @@ func digitsOf(t arrow.DataType) (whole, scale int32) {
 	return map[int]int32{8: 3, 16: 5, 32: 10, 64: 19}[t.(arrow.FixedWidthDataType).BitWidth()], 0
 }
 
-// bitsOf returns the number of bits for the greatest value of an integer, or of
-// a decimal without scale.
+// bitsOf returns the bit length of the maximum value of an integer type, or of a decimal type with scale 0.
 func bitsOf(t arrow.DataType) int {
 	if d, ok := t.(*arrow.Decimal128Type); ok {
 		return int(d.Precision)*10/3 + 1 // at least log2(10) for each digit

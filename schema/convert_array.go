@@ -171,7 +171,7 @@ func putFloat(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) boo
 		f := float64(int64(v.LowBits()))
 		switch b := b.(type) {
 		case *array.Float16Builder:
-			half, _ := ToHalf(f) // in range, because the limit is
+			half, _ := ToHalf(f) // in range, because limit is in range
 			b.Append(half)
 		case *array.Float32Builder:
 			b.Append(float32(f))

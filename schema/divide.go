@@ -30,14 +30,14 @@ func NewDivision(to [][]uint32, parts int) Division {
 // Rows returns the number of rows of a part.
 func (d Division) Rows(part int) int { return d.rows[part] }
 
-// Divide copies a column to one array for each part, in the order of the rows. batches are the arrays of the column,
-// of the canonical type t:
+// Divide copies a column to one array for each part, in the order of the rows. batches holds the column's arrays, which have
+// the canonical type t:
 //
 //	d := NewDivision([][]uint32{{0, 1, 0}}, 2)
 //	d.Divide(arrow.BinaryTypes.String, ["a", "b", "c"]) // ["a", "c"], ["b"]
 //
-// Each array has exactly the memory that its values need, because the rows of each part were counted before. It fails if
-// a part gets more than 2 GiB of text or 2^31 list elements.
+// Each array has exactly the memory that its values need, because the rows of each part were counted before. It fails if a part
+// gets more than 2 GiB of text or 2^31 list elements.
 func (d Division) Divide(t arrow.DataType, batches []arrow.Array) ([]arrow.Array, error) {
 	values, err := d.values(t, batches)
 	if err != nil {
@@ -72,7 +72,7 @@ func (d Division) values(t arrow.DataType, batches []arrow.Array) ([]partValues,
 	case arrow.FixedWidthDataType:
 		return divideWidth(d, t.BitWidth()/8, batches), nil
 	}
-	panic(fmt.Sprintf("BUG: values of type %s cannot be divided", t))
+	panic(fmt.Sprintf("BUG: values of type %s cannot be split into partitions", t))
 }
 
 // validBits is the validity bitmap of a part. It is empty if all rows are valid.

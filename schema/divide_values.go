@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// divideWidth divides fixed-width values.
+// divideWidth distributes fixed-width values to the output parts.
 func divideWidth(d Division, width int, batches []arrow.Array) []partValues {
 	switch width {
 	case 1:
@@ -91,7 +91,7 @@ func divideBools(d Division, batches []arrow.Array) []partValues {
 	return buffersOf(bits)
 }
 
-// divideTexts divides strings or bytes.
+// divideTexts distributes string or binary values to the output parts.
 func divideTexts(d Division, batches []arrow.Array) ([]partValues, error) {
 	offsets, err := divideOffsets(d, func(b int) []int32 {
 		offsets, _ := textOf(batches[b])
@@ -131,7 +131,7 @@ func textOf(a arrow.Array) (offsets []int32, data []byte) {
 	case *array.Binary:
 		return a.ValueOffsets(), a.ValueBytes()
 	}
-	panic("BUG: no text in type " + a.DataType().String())
+	panic("BUG: expected a string or binary array, got " + a.DataType().String())
 }
 
 // divideOffsets converts the Arrow offsets of each batch to offsets for each part. n rows have n+1 offsets.
@@ -157,7 +157,7 @@ func divideOffsets(d Division, of func(batch int) []int32) ([][]int32, error) {
 	return out, nil
 }
 
-// divideFields divides the fields of structs.
+// divideFields distributes struct fields to the output parts.
 func divideFields(d Division, t *arrow.StructType, batches []arrow.Array) ([]partValues, error) {
 	out := make([]partValues, len(d.rows))
 	for i, f := range t.Fields() {
@@ -176,7 +176,7 @@ func divideFields(d Division, t *arrow.StructType, batches []arrow.Array) ([]par
 	return out, nil
 }
 
-// divideLists divides lists. An element goes to the part of its list.
+// divideLists distributes lists, with their elements, to the output parts.
 func divideLists(d Division, t arrow.ListLikeType, batches []arrow.Array) ([]partValues, error) {
 	offsets, err := divideOffsets(d, func(b int) []int32 { return storedOffsets(batches[b]) })
 	if err != nil {

@@ -34,7 +34,7 @@ func instantOf(a arrow.Array) func(int) instant {
 			return instant{sec, (v - sec*perSecond) * nanos}
 		}
 	}
-	panic("BUG: no instant in type " + a.DataType().String())
+	panic("BUG: expected a date or timestamp array, got " + a.DataType().String())
 }
 
 // civil returns the year, and a time.Time in which all fields except the year are valid.

@@ -15,7 +15,7 @@ type Mask []byte
 // Check returns an error if m is not a valid mask for the given row count.
 func (m Mask) Check(rows int) error {
 	if len(m) != (rows+7)/8 || rows%8 != 0 && m[len(m)-1]>>(rows%8) != 0 {
-		return fmt.Errorf("a mask of %d bytes does not fit %d rows", len(m), rows)
+		return fmt.Errorf("a row selection mask of %d bytes does not fit %d rows", len(m), rows)
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func (m Mask) runs() (all []run) {
 	return all
 }
 
-// next returns the first row at or after at whose bit differs from the bits of same, or the end of the mask.
+// next returns the first row from at whose mask bit differs from same (0x00 or 0xff), or the end of the mask.
 func (m Mask) next(at int, same byte) int {
 	for i := at / 8; i < len(m); i++ {
 		different := (m[i] ^ same) >> (at % 8) << (at % 8)

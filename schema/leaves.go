@@ -89,7 +89,7 @@ func leafOf(a arrow.Array, in slots) Leaf {
 	return Leaf{Values: a, Entries: len(in.at), Rows: rows, Def: in.def, Rep: in.rep, MaxDef: in.maxDef, MaxRep: in.maxRep}
 }
 
-// nulls returns the same entries, with the definition level incremented for non-null entries.
+// nulls returns the same entries, with the Dremel definition level incremented for non-null entries.
 func (s slots) nulls(a arrow.Array) slots {
 	out := slots{at: s.at, def: make([]uint8, len(s.at)), rep: s.rep, maxDef: s.maxDef + 1, maxRep: s.maxRep}
 	copy(out.def, s.def)

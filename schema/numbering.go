@@ -37,11 +37,11 @@ func NewNumbering(by Transform) *Numbering {
 	return &Numbering{by: by, byKey: map[string]uint32{}, byStep: map[int64]uint32{}, byPeriod: map[int64]uint32{}}
 }
 
-// Values returns the partition values, indexed by number. The next call of Codes may append to the slice.
+// Values returns the partition values, indexed by partition number. The next Codes call may append to the slice.
 func (n *Numbering) Values() []PartitionValue { return n.values }
 
-// Codes returns the number of the partition value of each row. The type of a must be that of the
-// transform's column or a narrower one. A string that is not valid UTF-8 is an error.
+// Codes returns each row's partition number. a must have the type of the transform's column, or a narrower type. A string that
+// is not valid UTF-8 is an error.
 func (n *Numbering) Codes(a arrow.Array) ([]uint32, error) {
 	if err := n.by.check(a.DataType()); err != nil {
 		return nil, err
@@ -123,10 +123,10 @@ func newRecentSteps(rows int) recentSteps {
 	return make(recentSteps, 1<<min(12, bits.Len(uint(rows)/4)))
 }
 
-// at returns the cache slot of a step. The slot may hold another step.
+// at returns the cache slot for a day or hour. The slot may hold another day or hour.
 func (r recentSteps) at(step int64) *recentStep { return &r[uint64(step)&uint64(len(r)-1)] }
 
-// period returns the number of the period that holds at.
+// period returns the partition number of the year, month, day or hour that contains at.
 func (n *Numbering) period(at instant) uint32 {
 	period := n.by.period(at)
 	code, known := n.byPeriod[period]
@@ -137,7 +137,7 @@ func (n *Numbering) period(at instant) uint32 {
 	return code
 }
 
-// keys numbers the rows by the bytes that identify their partition.
+// keys assigns partition numbers to the rows by their partition key bytes.
 func (n *Numbering) keys(codes []uint32, a arrow.Array) error {
 	appendKey, text := n.by.keyed(a)
 	var key, last []byte

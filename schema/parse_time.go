@@ -19,7 +19,7 @@ const (
 	fileForms                         // negative years, years after 9999, z, ±HHMM, and all combinations of short offsets
 )
 
-// The syntaxes of timestamps.
+// Timestamp syntaxes, by input source.
 const (
 	AsOfSyntax    = looseForms              // AS OF and command-line flags
 	LiteralSyntax = looseForms | shortForms // SQL literals
@@ -252,7 +252,7 @@ func parseOffset(b []byte, syntax TimeSyntax, afterSeconds bool) (int64, error) 
 // Unix returns the whole seconds since 1970 in UTC. It may overflow for years with more than 11 digits.
 func (t Timestamp) Unix() int64 { return t.Days*secondsPerDay + t.Clock.Seconds - t.Offset }
 
-// In returns the time in units since 1970 in UTC. It returns false if the unit cannot hold the time exactly.
+// In returns the UTC time since 1970 in the given unit, or false if the unit cannot represent it exactly.
 func (t Timestamp) In(unit arrow.TimeUnit) (int64, bool) {
 	frac, ok := t.Clock.Fraction(unit)
 	if !ok {
@@ -266,7 +266,7 @@ func (t Timestamp) In(unit arrow.TimeUnit) (int64, bool) {
 	return mulAdd(seconds, perSecond, frac)
 }
 
-// Fraction returns the fraction of a second in units, and whether that is exact.
+// Fraction returns the fractional seconds in the given time unit, and whether the conversion is exact.
 func (c Clock) Fraction(unit arrow.TimeUnit) (int64, bool) {
 	nanos := int64(unit.Multiplier())
 	return c.Nanos / nanos, c.Nanos%nanos == 0

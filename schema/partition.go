@@ -31,7 +31,7 @@ func (t Transform) keyed(a arrow.Array) (key func([]byte, int) []byte, text func
 	return rawValue(a), func(_ []byte, i int) string { return valueText(a, i) }
 }
 
-// periodLayout is the format of a period after the year.
+// periodLayout is the time layout that follows the year in a time partition's value.
 var periodLayout = map[TransformKind]string{Year: "", Month: "-01", Day: "-01-02", Hour: "-01-02-15"}
 
 // period returns the number of the year, month, day or hour that contains at.
@@ -137,7 +137,7 @@ func firstRunes(s string, n int64) string {
 	return s
 }
 
-// valueText returns the partition text of a value for Identity.
+// valueText returns a value's text as an identity partition value.
 func valueText(a arrow.Array, i int) string {
 	switch a := a.(type) {
 	case *array.String:
@@ -165,7 +165,7 @@ func truncateInt(v, n int64) int64 {
 	return down
 }
 
-// decimalStep returns n as the unscaled value of a decimal of that scale.
+// decimalStep returns the truncate width n as an unscaled decimal with the given scale.
 func decimalStep(n int64, scale int32) decimal128.Num {
 	if scale < 0 {
 		return decimal128.FromI64(n)
@@ -173,8 +173,7 @@ func decimalStep(n int64, scale int32) decimal128.Num {
 	return decimal128.FromI64(n).IncreaseScaleBy(scale)
 }
 
-// truncateDecimal rounds v down to a multiple of step, with the same rule at
-// the lower end of the range.
+// truncateDecimal rounds v down to a multiple of step. Like truncateInt, it saturates at the lower end of the range.
 func truncateDecimal(v, step decimal128.Num) decimal128.Num {
 	q, rem := v.Div(step)
 	if rem.Sign() < 0 {

@@ -24,8 +24,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// Field is one column of a table. An ID is never reused: a renamed column keeps
-// its data, and a new column with the name of a dropped one is empty.
+// Field is one column of a table. An ID is never reused: a renamed column keeps its data, and a new column with the name of a
+// dropped column is empty.
 type Field struct {
 	ID       int32
 	Name     string

@@ -33,7 +33,7 @@ func Take(mem memory.Allocator, a arrow.Array, rows []int32) (arrow.Array, error
 	return array.MakeFromData(data), nil
 }
 
-// taker builds the buffers of the result.
+// taker builds the Arrow buffers for the result of Take.
 type taker struct {
 	mem      memory.Allocator
 	rows     []int32
@@ -52,7 +52,7 @@ func (t *taker) release() {
 	}
 }
 
-// buffer adds a buffer of that many bytes.
+// buffer allocates and appends a result buffer of size bytes.
 func (t *taker) buffer(size int) []byte {
 	b := memory.NewResizableBuffer(t.mem)
 	b.Resize(size)
@@ -60,7 +60,7 @@ func (t *taker) buffer(size int) []byte {
 	return b.Bytes()
 }
 
-// validity sets the first buffer, if there are nulls, and returns their number.
+// validity builds the result's validity bitmap, if there are nulls, and returns the null count.
 func (t *taker) validity(a arrow.Array) (nulls int) {
 	if a.NullN() == 0 && !t.anyNone() {
 		return 0
@@ -92,7 +92,7 @@ func (t *taker) anyNone() bool {
 	return false
 }
 
-// values adds all buffers except the validity.
+// values builds all result buffers except the validity bitmap.
 func (t *taker) values(a arrow.Array) error {
 	t.buffers = append(t.buffers, nil)
 	switch a := a.(type) {
@@ -111,7 +111,7 @@ func (t *taker) values(a arrow.Array) error {
 
 	fixed, ok := a.DataType().(arrow.FixedWidthDataType)
 	if !ok {
-		return fmt.Errorf("BUG: rows of type %s cannot be taken", a.DataType())
+		return fmt.Errorf("BUG: Take does not support type %s", a.DataType())
 	}
 
 	t.fixed(a.Data(), fixed.BitWidth()/8)
@@ -181,8 +181,7 @@ func (t *taker) bools(a *array.Boolean) {
 	}
 }
 
-// texts adds strings, whose bytes in data are adjacent. The first starts at
-// offsets[0], which is the first byte of data.
+// texts builds the result's offset and data buffers for strings. data starts at offsets[0].
 func (t *taker) texts(offsets []int32, data []byte) error {
 	ends := as[int32](t.buffer(4 * (len(t.rows) + 1)))
 	ends[0] = 0

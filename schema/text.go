@@ -12,7 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal256"
 )
 
-// AppendText appends the text of the value in row i, which is not null.
+// AppendText is a formatter: it appends the text of non-null row i to dst.
 type AppendText = func(dst []byte, i int) []byte
 
 // TextOf returns a formatter for the values of a, as they are displayed and exported: 2.50, 2010-12-01 08:26:00. The array must
@@ -137,7 +137,7 @@ func appendFloat(dst []byte, v float64, bits int) []byte {
 // DecimalText formats the unscaled value v with all digits of its scale: 250 with scale 2 is 2.50.
 func DecimalText(v decimal128.Num, scale int32) string { return string(appendDecimal(nil, v, scale)) }
 
-// appendDecimal writes all digits of the scale: 2.50 of decimal(9,2).
+// appendDecimal formats a decimal with all digits of its scale: 2.50 for decimal(9,2).
 func appendDecimal(dst []byte, v decimal128.Num, scale int32) []byte {
 	if _, small := smallDecimal(v); small && scale >= 0 {
 		return appendSmallDecimal(dst, int64(v.LowBits()), scale)

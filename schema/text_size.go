@@ -22,7 +22,7 @@ type TextSize struct {
 // Plus returns the sum of two sizes.
 func (s TextSize) Plus(t TextSize) TextSize { return TextSize{s.CSV + t.CSV, s.JSON + t.JSON} }
 
-// NullsSize returns the size of n nulls.
+// NullsSize returns the CSV and JSON size of n nulls.
 func NullsSize(n int64) TextSize { return TextSize{JSON: n * int64(len("null"))} }
 
 // TextSizeOf returns the total text size of an array of a canonical type. Common values are measured without formatting them.
@@ -34,7 +34,7 @@ func TextSizeOf(a arrow.Array) TextSize {
 	return size.Plus(NullsSize(int64(a.NullN())))
 }
 
-// writtenSize writes each value that is not null, and counts the bytes.
+// writtenSize measures the text size by formatting each non-null value.
 func writtenSize(a arrow.Array) (size TextSize) {
 	nested := TextOf(a) == nil
 	cell := CellOf(a)

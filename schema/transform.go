@@ -81,7 +81,7 @@ func unquoteName(text string) string {
 
 func (t Transform) check(dt arrow.DataType) error {
 	if (t.Kind == Bucket || t.Kind == Truncate) && t.N < 1 {
-		return fmt.Errorf("%s(%d): the argument must be at least 1", t.Kind, t.N)
+		return fmt.Errorf("%s(%d): the bucket count or width must be at least 1", t.Kind, t.N)
 	}
 
 	ok := false
@@ -91,7 +91,7 @@ func (t Transform) check(dt arrow.DataType) error {
 	case Bucket:
 		ok = isInteger(dt) || dt.ID() == arrow.STRING || dt.ID() == arrow.BINARY || dt.ID() == arrow.FIXED_SIZE_BINARY || IsUUID(dt) || dt.ID() == arrow.DECIMAL128 || isDateOrTimestamp(dt)
 		if t.N > 1<<16 {
-			return fmt.Errorf("more than %d buckets", 1<<16)
+			return fmt.Errorf("the bucket count exceeds the limit of %d", 1<<16)
 		}
 	case Year, Month, Day:
 		ok = isDateOrTimestamp(dt)
@@ -106,7 +106,7 @@ func (t Transform) check(dt arrow.DataType) error {
 		return fmt.Errorf("unknown function %q; known: year, month, day, hour, bucket(n, col), truncate(n, col), or a column alone", t.Kind)
 	}
 	if !ok {
-		return fmt.Errorf("%s does not support type %s", t.Kind, TypeText(dt))
+		return fmt.Errorf("partition function %s does not support type %s", t.Kind, TypeText(dt))
 	}
 
 	return nil
@@ -131,8 +131,7 @@ func (t Transform) Text(s *Schema) string {
 	return fmt.Sprintf("%s(%s)", t.Kind, name)
 }
 
-// Name returns the key of the transform in the name of a partition directory:
-// the column for identity, `ts_day` for day(ts).
+// Name returns the transform's key in partition directory names: the column name for identity, `ts_day` for day(ts).
 func (t Transform) Name(s *Schema) string {
 	if t.Kind == Identity {
 		return t.column(s)

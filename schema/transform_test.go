@@ -62,7 +62,7 @@ func TestParseTransformRefuses(t *testing.T) {
 		"day(ts": "closing parenthesis", "day(ts) x": "closing parenthesis", "day()": "no column", "day(ts, id)": "no column",
 		"week(ts)": `unknown function "week"`, "(ts)": `unknown function ""`,
 		"bucket(id)": "expected bucket(N, column)", "bucket(0, id)": "expected bucket(N, column)", "bucket(-1, id)": "expected bucket", "bucket(x, id)": "expected bucket",
-		"bucket(16)": "expected bucket", "bucket(16,)": "no column", "bucket(65537, id)": "more than 65536", "bucket(99999999999999999999, id)": "expected bucket",
+		"bucket(16)": "expected bucket", "bucket(16,)": "no column", "bucket(65537, id)": "limit of 65536", "bucket(99999999999999999999, id)": "expected bucket",
 		"truncate(0, id)": "expected truncate(N, column)", "truncate(1.5, id)": "expected truncate",
 		"ratio": "identity does not support type float64", "tags": "does not support type list<string>", "raw": "identity does not support type binary",
 		"key": "does not support type fixed[4]", "at": "does not support type time[s]",

@@ -183,7 +183,7 @@ func (p *typeParser) until(stop string) string {
 
 func (p *typeParser) parse(depth int) (arrow.DataType, error) {
 	if depth > MaxDepth {
-		return nil, p.errorf("nested more than %d levels deep", MaxDepth)
+		return nil, p.errorf("the type is nested more than %d levels deep", MaxDepth)
 	}
 
 	name := strings.ToLower(p.ident())
@@ -260,8 +260,7 @@ func (p *typeParser) fixed() (arrow.DataType, error) {
 	return &arrow.FixedSizeBinaryType{ByteWidth: int(n)}, p.want("]")
 }
 
-// timed reads unit and time zone of a time type. Without brackets it is SQL's
-// TIME or TIMESTAMP, in microseconds.
+// timed parses a time type's unit and time zone. Without brackets it is SQL's TIME or TIMESTAMP, in microseconds.
 func (p *typeParser) timed(name string) (arrow.DataType, error) {
 	unit := arrow.Microsecond
 	zone := ""
@@ -270,7 +269,7 @@ func (p *typeParser) timed(name string) (arrow.DataType, error) {
 		var ok bool
 		unit, ok = units[text]
 		if !ok {
-			return nil, p.errorf("unit %.40q is not s, ms, us or ns", text)
+			return nil, p.errorf("time unit %.40q is not s, ms, us or ns", text)
 		}
 		if name == "timestamp" && p.take(",") {
 			zone = p.until("]")

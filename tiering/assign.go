@@ -11,7 +11,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// ErrTooFewDisks means that some slots of a group have no disk.
+// ErrTooFewDisks means that some slots of a placement group have no disk.
 var ErrTooFewDisks = errors.New("too few disks")
 
 // AssignDisks returns a disk for each slot of a group. A slot keeps its current disk, unless that disk is draining. Other slots
@@ -36,7 +36,7 @@ func (t *Topology) AssignDisks(g Group) ([]string, error) {
 	return t.names(slots), t.checkFull(g, slots)
 }
 
-// draw chooses disks for the empty slots, until no disk is left.
+// draw chooses disks for a placement group's empty slots, until no suitable disk is left.
 func (t *Topology) draw(g Group, slots []int) []int {
 	l := t.limitsFor(g.Scheme)
 	shards := slices.Clone(slots)
@@ -57,8 +57,8 @@ func (t *Topology) draw(g Group, slots []int) []int {
 	return drawn
 }
 
-// best returns the disk for one more shard: the disk that violates the fewest limits, with ties broken by before. It returns
-// none if no disk is left.
+// best returns the disk for one more shard: the disk that violates the fewest limits, with ties broken by the function before.
+// It returns none if no disk is left.
 func (t *Topology) best(shards []int, l limits, before func(a, b int) bool) int {
 	best := none
 	bestOver := 0
@@ -79,7 +79,7 @@ func (t *Topology) best(shards []int, l limits, before func(a, b int) bool) int 
 	return best
 }
 
-// overWith returns how many limits one more shard on d would break.
+// overWith returns how many failure domain limits one more shard on disk d would exceed.
 func (t *Topology) overWith(shards []int, d int, l limits) int {
 	inNode := 1
 	inZone := 1

@@ -30,7 +30,7 @@ func coderFor(s Scheme) *coder {
 	return c.(*coder)
 }
 
-// solve computes the wanted shards of a row. The row must have as many known shards as the scheme has data shards.
+// solve reconstructs the wanted shards of one stripe row. The row must have as many known shards as the scheme has data shards.
 func (c *coder) solve(r *row, want []int) {
 	required := make([]bool, len(r.shards))
 	for _, slot := range want {

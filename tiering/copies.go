@@ -7,7 +7,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// copyTo copies the file of a stripe of copies to each writer, and verifies its hash.
+// copyTo copies a replicated stripe's file to each writer, and verifies its hash.
 func (s *Stripe) copyTo(ctx context.Context, src Source, to []io.Writer) ([]Receipt, error) {
 	out := newSinks(to)
 	err := copyHashed(ctx, src, s.Data[0], out)
@@ -43,7 +43,7 @@ func readHashed(ctx context.Context, src Source, m Shard, use func(n int64, b []
 	return checkHash(h, m.Hash)
 }
 
-// readCopy reads a range from the first of the other copies that can be read.
+// readCopy reads a byte range from the first readable replica other than slot.
 func (d *Decoder) readCopy(ctx context.Context, slot int, p []byte, off int64) (int, error) {
 	bad := make([]error, len(d.sources))
 	bad[slot] = errToDecode
@@ -64,8 +64,7 @@ func (d *Decoder) readCopy(ctx context.Context, slot int, p []byte, off int64) (
 	return 0, d.stripe.fault(bad, ErrTooFew)
 }
 
-// copies yields the slots to try, one after the other. The caller sets bad for those that
-// failed.
+// copies yields the replica slots to try, in order. The caller records failures in bad.
 func (d *Decoder) copies(bad []error) func(yield func(int) bool) {
 	return func(yield func(int) bool) {
 		r := newRow(len(bad))
@@ -78,8 +77,8 @@ func (d *Decoder) copies(bad []error) func(yield func(int) bool) {
 	}
 }
 
-// rebuildCopies looks for a copy with the right hash, and then reads it again to write
-// it, because writes cannot be undone.
+// rebuildCopies finds a replica with the right hash, then reads it again to write the lost replicas, because writes cannot be
+// undone.
 func (d *Decoder) rebuildCopies(ctx context.Context, b *rebuild) error {
 	bad := make([]error, len(d.sources))
 	for _, slot := range b.slots {

@@ -34,16 +34,16 @@ func (c *cursor) u16() uint16 { return uint16(c.number(2)) }
 func (c *cursor) u32() uint32 { return uint32(c.number(4)) }
 func (c *cursor) u64() uint64 { return c.number(8) }
 
-// text reads a length of at most 255, and that many bytes.
+// text reads a length-prefixed string of at most 255 bytes.
 func (c *cursor) text() string {
 	n := c.u32()
 	if c.err == nil && n > 255 {
-		c.err = errors.New("name too long")
+		c.err = errors.New("a name in the stripe trailer exceeds 255 bytes")
 	}
 	return string(c.take(int(n & 255)))
 }
 
-// pad reads zeros up to a multiple of 8 bytes, in a slice that had total bytes.
+// pad consumes zero padding up to a multiple of 8 bytes; total is the input's original length.
 func (c *cursor) pad(total int) {
 	n := -(total - len(c.rest)) & 7
 	if b := c.take(n); c.err == nil && !allZero(b) {

@@ -87,7 +87,7 @@ func (d *Decoder) ReadAt(ctx context.Context, slot int, p []byte, off int64) (in
 	return done, err
 }
 
-// readRange decodes block by block.
+// readRange reconstructs a byte range of a lost shard, block by block.
 func (d *Decoder) readRange(ctx context.Context, slot int, p []byte, off int64) (int, error) {
 	r := newRow(d.stripe.Scheme.Width())
 	defer r.release()
@@ -108,7 +108,7 @@ func (d *Decoder) readRange(ctx context.Context, slot int, p []byte, off int64) 
 	return done, nil
 }
 
-// solve computes and verifies the wanted slots of a row that has enough known shards.
+// solve reconstructs and verifies the wanted blocks of a stripe row that has enough known shards.
 func (d *Decoder) solve(r *row, want []int) error {
 	d.coder.solve(r, want)
 	bad := make([]error, len(r.shards))
@@ -121,7 +121,7 @@ func (d *Decoder) solve(r *row, want []int) error {
 // errDecoded means that a block decoded from intact blocks has a wrong checksum: the parity is inconsistent with the data.
 var errDecoded = errors.New("the decoded data differs from the written data")
 
-// gather reads blocks of a row, skipping the slots in want, until enough shards are known to decode.
+// gather reads blocks of a stripe row, skipping the slots in want, until enough shards are known to decode.
 func (d *Decoder) gather(ctx context.Context, r *row, want []int) error {
 	bad := make([]error, len(r.shards)) // by slot: the reason to skip it
 	for _, slot := range want {
@@ -148,8 +148,7 @@ func (d *Decoder) gather(ctx context.Context, r *row, want []int) error {
 	return nil
 }
 
-// addZeroes adds the data shards that end before this row, lost or not, and returns their
-// number.
+// addZeroes fills in zeros for the data shards that end before this stripe row, lost or not, and returns their count.
 func (d *Decoder) addZeroes(r *row) int {
 	known := 0
 	for slot := range d.stripe.Scheme.Data {

@@ -38,7 +38,7 @@ func (s *Stripe) Encode(ctx context.Context, sources []Source, parity []io.Write
 	return e.stripe, receiptsOf(e.out), nil
 }
 
-// checkSizes compares the sources with the sizes of the stripe.
+// checkSizes compares each source's size with the shard size that the stripe records.
 func (s *Stripe) checkSizes(sources []Source) error {
 	bad := make([]error, s.Scheme.Width())
 	for slot, src := range sources {
@@ -86,7 +86,7 @@ func (e *encoder) run(ctx context.Context) error {
 	return e.writeAll(func(slot int) []byte { return e.stripe.foot(slot) })
 }
 
-// fill reads a row of data and computes its checksums.
+// fill reads one block from each data shard and computes the checksums.
 func (e *encoder) fill(r *row) error {
 	bad := make([]error, len(r.shards))
 	parallel(e.data, func(slot int) {
@@ -104,7 +104,7 @@ func (e *encoder) sum(n int64, slot int, b []byte) {
 	}
 }
 
-// encode computes, checks and writes a row of parity.
+// encode computes, checks and writes one block of each parity shard.
 func (e *encoder) encode(r *row) error {
 	e.coder.solve(r, e.parity)
 	if err := e.coder.checkBack(r, e.parity, e.data); err != nil {

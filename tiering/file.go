@@ -80,10 +80,10 @@ func (w *Writer) open() (err error) {
 	return err
 }
 
-// end allows other writers for the same name.
+// end releases the writer's claim on its file name.
 func (w *Writer) end() { w.m.writing.CompareAndDelete(w.name, w) }
 
-// createError is writeError for a failed create. It does not blame the disk for an existing file or for the open file limit.
+// createError classifies a failed create. An existing file or the open file limit does not count as a disk fault.
 func (m *Disk) createError(err error) error {
 	for _, fine := range []error{fs.ErrExist, syscall.EMFILE, syscall.ENFILE} {
 		if errors.Is(err, fine) {
@@ -181,8 +181,7 @@ func (w *Writer) Commit() (Receipt, error) {
 		return Receipt{}, errors.Join(w.m.blame(err), w.m.fs.Remove(w.m.tmp(w.name)))
 	}
 
-	// The old name in tmp needs no sync: after a crash it is a leftover that
-	// is removed, and removing it leaves the shard alone.
+	// The tmp directory needs no sync: after a crash the old name is removed as a leftover, which does not affect the shard.
 	if err := w.m.syncDir(w.m.dataDirOf(w.name)); err != nil {
 		return Receipt{}, err
 	}
@@ -298,7 +297,7 @@ func (m *Disk) Inventory() ([]Entry, error) {
 	return all, nil
 }
 
-// Leftovers lists the files that were being written when the disk was last used.
+// Leftovers lists the uncommitted temporary files from the disk's previous mount.
 func (m *Disk) Leftovers() ([]Entry, error) { return m.list(filepath.Join(m.dir, tmpDir)) }
 
 // RemoveLeftovers removes the files that Leftovers lists. It fails unless it is called between Mount and the first Create.

@@ -6,10 +6,10 @@ import "fmt"
 // deletes.
 type Fill int32
 
-// Fill levels.
+// Disk fill levels, from empty to full.
 const (
 	FillOpen     Fill = iota // accepts everything
-	FillNoGroups             // no more slots of placement groups
+	FillNoGroups             // no new placement group slots
 	FillNoMerges             // also no merged segments
 	FillNoRepair             // also no rebuilt shards
 	FillNoWrites             // no writes at all
@@ -63,7 +63,7 @@ func (s Space) Percent() float64 {
 func (m *Disk) CheckFill(level Fill) error { return m.CheckSpace(level, 0) }
 
 // CheckSpace is CheckFill for a file of known size, which must not bring the disk to FillNoWrites. The file may bring the disk
-// to level; otherwise a large file could be refused indefinitely by a disk just below that level.
+// up to the given level; otherwise a large file could be refused indefinitely by a disk just below that level.
 func (m *Disk) CheckSpace(level Fill, bytes int64) error {
 	s, err := m.Space()
 	if err != nil {

@@ -160,7 +160,7 @@ func writeHeader(fsys FS, dir string, h header) error {
 // ErrForeign is wrapped by the error for a disk of another cluster.
 var ErrForeign = errors.New("the disk belongs to another cluster")
 
-// ErrOldFormat is in errors of a disk that a build before 0.1.0 has formatted.
+// ErrOldFormat is wrapped by the error for a disk that was formatted before Tarn 0.1.0.
 var ErrOldFormat = errors.New("the disk was formatted by a development build before Tarn 0.1.0")
 
 // Mount opens the disk in dir. It fails if there is no header, which is how an unmounted
@@ -222,7 +222,7 @@ func hasOldHeader(fsys FS, dir string) bool {
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "medium.json" })
 }
 
-// parseHeader reads and checks the bytes of a header.
+// parseHeader parses and verifies the content of disk.json.
 func parseHeader(b []byte) (header, error) {
 	var h header
 	if err := json.Unmarshal(b, &h); err != nil {

@@ -95,7 +95,7 @@ func guarded[R any](g *Guard, what, path string, do func() (R, error), late func
 	return bounded(g, what, path, do, late)
 }
 
-// bounded is guarded without the check whether the disk is stalled.
+// bounded runs an operation with a timeout, even if the disk is already stalled.
 func bounded[R any](g *Guard, what, path string, do func() (R, error), late func(R, error)) (R, error) {
 	type outcome struct {
 		r   R
@@ -241,7 +241,7 @@ func (f *guardedFile) Close() error {
 	return err
 }
 
-// maxGuardedRead is how much is read from the disk with one call.
+// maxGuardedRead is the maximum size of one read system call, in bytes.
 const maxGuardedRead = 1 << 20
 
 // buffers holds read buffers, because an abandoned read must not write into the caller's memory.

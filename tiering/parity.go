@@ -29,7 +29,7 @@ const (
 
 var le = binary.LittleEndian
 
-// head returns the first bytes of a parity shard.
+// head returns a parity shard's header.
 func (s *Stripe) head(slot int) []byte {
 	b := make([]byte, 0, headSize)
 	b = append(b, parityMagic...)
@@ -77,7 +77,7 @@ func (s *Stripe) trailerSize() int64 {
 	return (n+7)&^7 + 8*s.countSums()
 }
 
-// countSums returns the number of blocks of all shards.
+// countSums returns the number of block checksums across all shards.
 func (s *Stripe) countSums() int64 {
 	n := int64(s.Scheme.Parity) * blocksOf(s.coded())
 	for _, m := range s.Data {
@@ -144,7 +144,7 @@ func ReadStripe(parity Source) (*Stripe, int, error) {
 		return nil, 0, fmt.Errorf("%w: trailer: %w", ErrCorrupt, err)
 	}
 	if s.tailAt()+tailSize != parity.Size() || t.slot < s.Scheme.Data || t.slot >= s.Scheme.Width() {
-		return nil, 0, fmt.Errorf("%w: slot %d with %d bytes does not match the stripe in its trailer", ErrCorrupt, t.slot, parity.Size())
+		return nil, 0, fmt.Errorf("%w: the shard in slot %d, with %d bytes, does not match the stripe in its trailer", ErrCorrupt, t.slot, parity.Size())
 	}
 
 	return s, t.slot, nil
@@ -154,11 +154,11 @@ func ReadStripe(parity Source) (*Stripe, int, error) {
 // nil for missing shards. If no trailer is intact the error is a *StripeError. Stripes of
 // copies have no trailer; use NewStripe for them.
 func FindStripe(id string, scheme Scheme, sources []Source) (*Stripe, error) {
-	e := &StripeError{Stripe: id, Scheme: scheme, Err: errors.New("no intact trailer")}
+	e := &StripeError{Stripe: id, Scheme: scheme, Err: errors.New("no parity shard has an intact trailer")}
 	for slot := scheme.Data; slot < scheme.Width(); slot++ {
 		s, err := findIn(sources, slot)
 		if err == nil && (s.ID != id || s.Scheme != scheme) {
-			err = fmt.Errorf("%w: belongs to stripe %s (%v)", ErrCorrupt, s.ID, s.Scheme)
+			err = fmt.Errorf("%w: the shard belongs to stripe %s (%v)", ErrCorrupt, s.ID, s.Scheme)
 		}
 		if err == nil {
 			return s, nil
@@ -174,12 +174,12 @@ func findIn(sources []Source, slot int) (*Stripe, error) {
 	}
 	s, at, err := ReadStripe(sources[slot])
 	if err == nil && at != slot {
-		err = fmt.Errorf("%w: belongs to slot %d", ErrCorrupt, at)
+		err = fmt.Errorf("%w: the shard belongs to slot %d", ErrCorrupt, at)
 	}
 	return s, err
 }
 
-// tail is the content of the last bytes of a parity shard.
+// tail is a parity shard's fixed-size footer, which locates the trailer.
 type tail struct {
 	at, length int64 // position of the trailer
 	sum        uint64
@@ -202,16 +202,16 @@ func readTail(parity Source) (tail, error) {
 	return t, nil
 }
 
-// decodeTail parses and verifies the tail of a file of that size.
+// decodeTail parses and verifies the footer of a parity shard with the given file size.
 func decodeTail(b []byte, size int64) (tail, error) {
 	if string(b[48:52]) != parityMagic || le.Uint64(b[56:]) != xxh3.Hash(b[:56]) {
 		return tail{}, errors.New("invalid magic or checksum")
 	}
 	if v := le.Uint16(b[52:]); v != parityMajor {
-		return tail{}, fmt.Errorf("unknown version %d; this build reads %d", v, parityMajor)
+		return tail{}, fmt.Errorf("unknown parity shard version %d; this build reads %d", v, parityMajor)
 	}
 	if f := le.Uint64(b[32:]); f != 0 {
-		return tail{}, fmt.Errorf("unknown required features %#x", f)
+		return tail{}, fmt.Errorf("the parity shard has unknown required features %#x", f)
 	}
 	t := tail{int64(le.Uint64(b)), int64(le.Uint64(b[8:])), le.Uint64(b[16:]), int(le.Uint16(b[40:]))}
 	if t.length < 0 || t.length > maxTrailer || t.at < headSize || t.at > size || t.at+t.length+tailSize != size ||
@@ -234,7 +234,7 @@ func decodeTrailer(b []byte) (*Stripe, error) {
 		return nil, err
 	}
 	if s.Scheme.Copies() {
-		return nil, errors.New("copies have no trailer")
+		return nil, errors.New("the trailer names a replication scheme, but replicas have no trailer")
 	}
 
 	for range s.Scheme.Data {
@@ -248,7 +248,7 @@ func decodeTrailer(b []byte) (*Stripe, error) {
 		return nil, err
 	}
 	if int64(len(c.rest)) != 8*s.countSums() {
-		return nil, fmt.Errorf("%d bytes of checksums, expected %d", len(c.rest), 8*s.countSums())
+		return nil, fmt.Errorf("the trailer has %d bytes of checksums, expected %d", len(c.rest), 8*s.countSums())
 	}
 
 	s.sums = s.newSums()
@@ -273,10 +273,10 @@ func (s *Stripe) newSums() [][]uint64 {
 	return by
 }
 
-// checkEnvelope verifies the bytes around the coded bytes of a parity shard.
+// checkEnvelope verifies a shard's size and, for a parity shard, its header, trailer and footer.
 func (s *Stripe) checkEnvelope(slot int, src Source) error {
 	if src.Size() != s.Size(slot) {
-		return fmt.Errorf("%w: %d bytes; want %d", ErrCorrupt, src.Size(), s.Size(slot))
+		return fmt.Errorf("%w: the shard has %d bytes, expected %d", ErrCorrupt, src.Size(), s.Size(slot))
 	}
 	if slot < s.Scheme.Data || s.Scheme.Copies() {
 		return nil
@@ -296,7 +296,7 @@ func checkBytes(src Source, at int64, want []byte) error {
 		return err
 	}
 	if !bytes.Equal(got, want) {
-		return fmt.Errorf("%w: does not match the stripe", ErrCorrupt)
+		return fmt.Errorf("%w: the shard's metadata does not match the stripe", ErrCorrupt)
 	}
 	return nil
 }

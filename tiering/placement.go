@@ -96,13 +96,12 @@ func (n numbers) of(name string) int {
 	return n[name]
 }
 
-// slotsPerDisk limits the slots of a disk across all groups. It is high enough to rebuild a lost disk from many disks in
+// slotsPerDisk limits a disk's slots across all placement groups. It is high enough to rebuild a lost disk from many disks in
 // parallel, and low enough that the loss of m+1 disks rarely hits a single group.
 const slotsPerDisk = 64
 
-// Groups returns how many groups of a scheme the disks should have; 0 if there are fewer
-// open disks than shards in a stripe. Small clusters have fewer slots for each disk,
-// because a stripe is formed only once a group has enough segments.
+// Groups returns how many placement groups of a scheme the disks should have; 0 if there are fewer open disks than shards in a
+// stripe. Small clusters have fewer slots for each disk, because a stripe is formed only once a group has enough segments.
 func (t *Topology) Groups(s Scheme) int {
 	open := 0
 	for _, d := range t.disks {
@@ -120,8 +119,7 @@ func (t *Topology) Groups(s Scheme) int {
 // none marks a slot without a disk.
 const none = -1
 
-// resolve returns the disk numbers of a group's slots. Unknown disks and duplicates are
-// none.
+// resolve returns the disk number of each slot in a placement group; -1 for unknown disks and duplicates.
 func (t *Topology) resolve(g Group) []int {
 	slots := make([]int, g.Scheme.Width())
 	for i := range slots {
@@ -136,7 +134,7 @@ func (t *Topology) resolve(g Group) []int {
 	return slots
 }
 
-// numbered returns the numbers of the disks that are in this tier.
+// numbered maps disk ids to disk numbers, omitting disks outside this tier.
 func (t *Topology) numbered(disks []string) (all []int) {
 	for _, id := range disks {
 		if d, ok := t.index[id]; ok {
@@ -146,7 +144,7 @@ func (t *Topology) numbered(disks []string) (all []int) {
 	return all
 }
 
-// keptSlots is resolve without draining disks.
+// keptSlots returns the disk number of each slot in a placement group, treating slots on draining disks as empty.
 func (t *Topology) keptSlots(g Group) []int {
 	slots := t.resolve(g)
 	for i, d := range slots {

@@ -18,7 +18,7 @@ type readQueue struct {
 	waiting []waitingRead // sorted by place
 }
 
-// place is a file and an offset. Files in one directory are often physically close.
+// place is a read position: a file and an offset. Files in one directory are often physically close.
 type place struct {
 	file string
 	off  int64

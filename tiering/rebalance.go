@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Move is the relocation of one slot of a group to another disk.
+// Move relocates one slot of a placement group to another disk.
 type Move struct {
 	Group    uint64
 	Slot     int
@@ -57,7 +57,7 @@ type balance struct {
 	order  []int      // disks that are not draining, emptiest first
 }
 
-// groupState is a group during a Rebalance.
+// groupState is a placement group's state during a Rebalance.
 type groupState struct {
 	Group
 	slots []int
@@ -65,7 +65,7 @@ type groupState struct {
 	moved []bool
 }
 
-// slotID is a slot of the group with that index.
+// slotID identifies a slot by its placement group's index and its slot number.
 type slotID struct{ group, slot int }
 
 func (t *Topology) newBalance(groups []Group, most int) *balance {
@@ -118,7 +118,7 @@ func (b *balance) take(s slotID, d int) {
 	b.on[d] = slices.DeleteFunc(b.on[d], func(x slotID) bool { return x == s })
 }
 
-// move plans a move and applies it.
+// move records a slot move and updates the planned disk usage.
 func (b *balance) move(s slotID, to int) {
 	g := &b.groups[s.group]
 	m := Move{Group: g.ID, Slot: s.slot, To: b.disks[to].ID}
@@ -174,8 +174,8 @@ func (b *balance) fillSlots(which func(p *groupState, slot int) bool) {
 	}
 }
 
-// emptier compares two disks by their fill with one more slot of a group, and then by
-// score.
+// emptier returns a comparison that prefers the disk with the lower usage after adding one slot of g, and then the better
+// rendezvous score.
 func (b *balance) emptier(g Group) func(x, y int) bool {
 	with := func(d int) float64 { return (b.used[d] + float64(g.Bytes)) / float64(b.disks[d].Weight) }
 	return func(x, y int) bool {
@@ -193,7 +193,7 @@ func (b *balance) separate() {
 	}
 }
 
-// separateOne makes the move that reduces the excess of a group the most.
+// separateOne plans the move that most reduces a group's shards above the node and zone limits.
 func (b *balance) separateOne(g int) bool {
 	p := &b.groups[g]
 	l := b.limits[p.Scheme]
@@ -235,7 +235,7 @@ const (
 	maxTargets       = 64
 )
 
-// evenOut moves slots from the fullest disks to the emptiest ones that accept them.
+// evenOut moves slots from the fullest disks to the emptiest disks that accept them.
 func (b *balance) evenOut() {
 	enough := balancedFraction * b.mean()
 	stuck := make([]bool, len(b.disks))
@@ -249,7 +249,7 @@ func (b *balance) evenOut() {
 	}
 }
 
-// mean returns the average fill.
+// mean returns the average disk usage.
 func (b *balance) mean() float64 {
 	used := 0.0
 	weight := 0.0
@@ -260,7 +260,8 @@ func (b *balance) mean() float64 {
 	return used / weight
 }
 
-// relieve moves the slot with the largest gain off a disk, to a disk whose fill is lower by more than the given margin.
+// relieve moves the slot that best improves the balance off a disk, to a disk whose usage is lower by more than the given
+// margin.
 func (b *balance) relieve(from int, enough float64) bool {
 	tries := 0
 	for _, to := range b.order {
@@ -279,7 +280,7 @@ func (b *balance) relieve(from int, enough float64) bool {
 	return false
 }
 
-// choose returns the slot whose move between two disks has the largest gain.
+// choose returns the slot whose move between two disks improves the balance most.
 func (b *balance) choose(from, to int) (best slotID, ok bool) {
 	most := 0.0
 	for _, s := range b.on[from] {

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Output is the destination of a lost shard.
+// Output is the destination for a rebuilt shard.
 type Output struct {
 	Slot int
 	To   io.Writer
@@ -83,7 +83,7 @@ func (b *rebuild) run(ctx context.Context) error {
 	return b.writeParity(b.d.stripe.foot)
 }
 
-// writeParity writes the head or foot of each lost parity shard.
+// writeParity writes the header or footer of each lost parity shard.
 func (b *rebuild) writeParity(part func(slot int) []byte) error {
 	return writeAll(b.out, func(i int) []byte {
 		if b.slots[i] < b.d.stripe.Scheme.Data {
@@ -93,7 +93,7 @@ func (b *rebuild) writeParity(part func(slot int) []byte) error {
 	})
 }
 
-// solve computes, verifies and writes a row of the lost shards.
+// solve reconstructs, verifies and writes one block of each lost shard.
 func (b *rebuild) solve(r *row) error {
 	s := b.d.stripe
 	var made, known []int
@@ -114,7 +114,7 @@ func (b *rebuild) solve(r *row) error {
 	return writeAll(b.out, func(i int) []byte { return r.shards[b.slots[i]][:s.blockLen(b.slots[i], r.n)] })
 }
 
-// checkHashes compares the hashes of the written files with the expected ones.
+// checkHashes compares the hashes of the written files with the expected hashes.
 func (b *rebuild) checkHashes() error {
 	bad := make([]error, b.d.stripe.Scheme.Width())
 	for i, slot := range b.slots {

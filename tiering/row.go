@@ -33,7 +33,7 @@ func (r *row) begin(s *Stripe, n int64) {
 	}
 }
 
-// room returns size bytes of memory for a slot. The slot is still unknown.
+// room returns a slot's block buffer, taken from the pool on first use. It does not mark the slot's shard as known.
 func (r *row) room(slot int) []byte {
 	if r.blocks[slot] == nil {
 		r.blocks[slot] = blockPool.Get().(*block)
@@ -41,7 +41,7 @@ func (r *row) room(slot int) []byte {
 	return r.blocks[slot][:r.size]
 }
 
-// release returns the memory of the row to the pool. The row must not be used afterwards.
+// release returns the row's buffers to the pool. The row must not be used afterwards.
 func (r *row) release() {
 	for slot, b := range r.blocks {
 		if b != nil {
@@ -52,8 +52,7 @@ func (r *row) release() {
 	}
 }
 
-// read reads the block of a slot. It returns the bytes of the file; the shard in the row
-// is padded with zeros.
+// read reads a slot's block into the row, padded with zeros, and returns the unpadded bytes.
 func (r *row) read(s *Stripe, slot int, src Source) ([]byte, error) {
 	b := r.room(slot)
 	got := b[:s.blockLen(slot, r.n)]
@@ -65,7 +64,7 @@ func (r *row) read(s *Stripe, slot int, src Source) ([]byte, error) {
 	return got, nil
 }
 
-// readChecked is read with a verification of the checksum.
+// readChecked reads a slot's block and verifies its checksum.
 func (r *row) readChecked(s *Stripe, slot int, src Source) ([]byte, error) {
 	b, err := r.read(s, slot, src)
 	if err == nil {

@@ -10,8 +10,7 @@ type Shape struct {
 	Zones, Nodes, DisksPerNode int
 }
 
-// ShapeOf counts zones, nodes and disks, without draining disks. Disks without a zone are
-// in one zone.
+// ShapeOf counts zones, nodes and disks, excluding draining disks. Disks without a zone count as one zone.
 func ShapeOf(disks []Candidate) Shape {
 	zones := map[string]bool{}
 	nodes := map[string]int{}

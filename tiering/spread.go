@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// limits are the maximum numbers of shards of a stripe in one zone and one node.
+// limits are the maximum shard counts of one stripe per zone and per node.
 type limits struct {
 	zone, node int
 }
@@ -58,12 +58,12 @@ type spread struct {
 // NodesToLose returns how many node failures a scheme tolerates on these disks, given the best possible placement.
 func (t *Topology) NodesToLose(s Scheme) int { return s.Parity / t.limitsFor(s).node }
 
-// worse reports whether s is less safe than before.
+// worse reports whether shard distribution s is less fault tolerant than before.
 func (s spread) worse(before spread) bool {
 	return s.zones < before.zones || s.nodes < before.nodes || s.excess > before.excess
 }
 
-// spreadOf computes the spread of slots, some of which may be none.
+// spreadOf measures how well a group's slots, some of which may have no disk, are separated across failure domains.
 func (t *Topology) spreadOf(s Scheme, slots []int, l limits) spread {
 	zones := domains(slots, t.zones)
 	nodes := domains(slots, t.nodes)
@@ -71,7 +71,7 @@ func (t *Topology) spreadOf(s Scheme, slots []int, l limits) spread {
 	return spread{survives(zones, budget), survives(nodes, budget), over(zones, l.zone) + over(nodes, l.node)}
 }
 
-// domains returns the number of shards in each domain, the largest first.
+// domains returns the shard count of each failure domain, the largest first.
 func domains(slots, of []int) []int {
 	var in, counts [maxWidth]int
 	n := 0
@@ -92,8 +92,7 @@ func domains(slots, of []int) []int {
 	return counts[:n:n]
 }
 
-// survives returns how many domains may be lost, in the worst case, if budget shards may
-// be lost.
+// survives returns how many failure domains may be lost in the worst case, if budget shards may be lost.
 func survives(fullestFirst []int, budget int) int {
 	for lost, n := range fullestFirst {
 		budget -= n

@@ -12,7 +12,7 @@ import (
 // blockSize is the number of bytes per checksum, and therefore the minimum read from a shard for decoding.
 const blockSize = 256 << 10
 
-// Limits on trailers, which bound a reader's allocations.
+// Size limits of parity shard trailers, which bound a reader's allocations.
 const (
 	maxShardSize = 1 << 40
 	maxTrailer   = 64 << 20
@@ -54,7 +54,7 @@ func (s *Stripe) check() error {
 		return err
 	}
 	if len(s.Data) != s.Scheme.Data {
-		return fmt.Errorf("%d data shards; scheme %v has %d", len(s.Data), s.Scheme, s.Scheme.Data)
+		return fmt.Errorf("the stripe has %d data shards, but scheme %v needs %d", len(s.Data), s.Scheme, s.Scheme.Data)
 	}
 
 	seen := map[string]bool{}

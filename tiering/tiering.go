@@ -100,8 +100,8 @@ const (
 
 func dataDirName(b byte) string { return fmt.Sprintf("%02x", b) }
 
-// checkName allows letters, digits, '-', '_' and '.', but no leading dot, so that a name
-// cannot leave its directory.
+// checkName allows file names with letters, digits, '-', '_' and '.', but no leading dot, so that a name cannot leave its
+// directory.
 func checkName(name string) error {
 	ok := name != "" && len(name) <= 255 && name[0] != '.'
 	for i := 0; ok && i < len(name); i++ {

@@ -80,8 +80,7 @@ func (m *Disk) isTrashed(name, bin string) bool {
 	return true
 }
 
-// Undelete moves a file back from the trash of an index. It never replaces an existing
-// file.
+// Undelete moves a file back from a catalog index's trash directory. It never replaces an existing file.
 func (m *Disk) Undelete(name string, index uint64) error {
 	if err := checkName(name); err != nil {
 		return err
@@ -100,7 +99,7 @@ func (m *Disk) Undelete(name string, index uint64) error {
 	return errors.Join(m.syncDir(m.dataDirOf(name)), m.syncBin(index))
 }
 
-// syncBin syncs the trash of an index, unless it has been emptied meanwhile.
+// syncBin syncs a catalog index's trash directory, unless it has been removed concurrently.
 func (m *Disk) syncBin(index uint64) error {
 	if bins, err := m.bins(); err == nil && !slices.Contains(bins, index) {
 		return nil
@@ -157,8 +156,7 @@ func ignoreNotExist(err error) error {
 	return err
 }
 
-// bins returns the indexes that have trash, in ascending order, and ignores other
-// directories.
+// bins returns the catalog indexes that have a trash directory, in ascending order.
 func (m *Disk) bins() ([]uint64, error) {
 	entries, err := m.fs.ReadDir(filepath.Join(m.dir, trashDir))
 	if err != nil {

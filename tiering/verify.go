@@ -68,7 +68,7 @@ type verifier struct {
 	expected *row           // recomputed parity
 }
 
-// each runs a check for all intact slots at the same time.
+// each runs a check on all intact shards concurrently.
 func (v *verifier) each(check func(slot int) error) {
 	var slots []int
 	for slot, src := range v.sources {
@@ -111,7 +111,7 @@ func (v *verifier) run(ctx context.Context) error {
 	return nil
 }
 
-// fill reads a row, without damaged shards.
+// fill reads one block from each shard that is not damaged.
 func (v *verifier) fill(r *row) error {
 	v.each(func(slot int) error {
 		if v.stripe.blockLen(slot, r.n) == 0 {
@@ -131,7 +131,7 @@ func (v *verifier) fill(r *row) error {
 // errParityMismatch means that a parity shard has valid checksums, but does not match the data.
 var errParityMismatch = fmt.Errorf("%w: parity does not match the data", ErrCorrupt)
 
-// compare encodes a row of data again and compares the parity.
+// compare re-encodes one stripe row and compares the result with the stored parity.
 func (v *verifier) compare(r *row) error {
 	p := v.expected
 	p.begin(v.stripe, r.n)

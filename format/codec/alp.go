@@ -23,16 +23,15 @@ import (
 // integers.
 type power struct{ e, f uint8 }
 
-// alpColumn is a column converted to integers.
+// alpColumn is a float column converted to ALP integers.
 type alpColumn[T kern.Uint] struct {
 	powers []power // by vector
 	ints   []T
 	exceptions[T]
 }
 
-// planFloats estimates the size with ALP and Decimal from a sample. It encodes
-// the column with the better one if that should be smaller than the best plan
-// so far.
+// planFloats estimates the size with ALP and Decimal from a sample. It encodes the column with the smaller encoding if that
+// should be smaller than the best plan so far.
 func planFloats[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limits) {
 	switch wordBytes[T]() {
 	case 8:
@@ -56,7 +55,7 @@ func planReals[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limit
 	}
 }
 
-// thinned takes every fourth value of a sample.
+// thinned returns every fourth value of a sample.
 func thinned[T kern.Uint](s []T) []T {
 	if len(s) < 256 {
 		return s
@@ -86,8 +85,7 @@ func planALP[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, combos []
 	})
 }
 
-// toInteger returns the integer for v, and whether it converts back to exactly
-// v.
+// toInteger returns the ALP integer for float v, and whether it converts back to exactly v.
 func toInteger[F real](v F, p power, powers, unders []F) (int64, bool) {
 	x := float64(v * powers[p.e] * unders[p.f])
 	if !(math.Abs(x) < wholeLimit[F]()) { // too large, or NaN
@@ -97,8 +95,7 @@ func toInteger[F real](v F, p power, powers, unders []F) (int64, bool) {
 	return m, same(v, F(m)*powers[p.f]*unders[p.e], m)
 }
 
-// searchPowers returns the five best powers for s, best first, and the size of
-// s with the best one in bits.
+// searchPowers returns the five best ALP exponent/factor pairs for sample s, best first, and the smallest encoded size in bits.
 func searchPowers[F real, T kern.Uint](s []T) (best []power, least int) {
 	type scored struct {
 		power
@@ -126,8 +123,8 @@ func searchPowers[F real, T kern.Uint](s []T) (best []power, least int) {
 	return best, all[0].bits
 }
 
-// powerBits returns the size of s with p in bits. It returns false if at least
-// half of the values are exceptions.
+// powerBits returns the ALP-encoded size of sample s with exponent/factor pair p, in bits. It returns false if at least half of
+// the values are exceptions.
 func powerBits[F real, T kern.Uint](s []T, p power) (int, bool) {
 	powers := powers[F]()
 	unders := unders[F]()
@@ -150,7 +147,7 @@ func powerBits[F real, T kern.Uint](s []T, p power) (int, bool) {
 	return (len(s)-bad)*bits.Len64(uint64(hi-lo)) + bad*(kern.Bits[T]()+16), true
 }
 
-// alpOf converts v to integers, each vector with its best power among combos.
+// alpOf converts v to ALP integers, choosing the best exponent/factor pair in combos for each vector.
 func alpOf[F real, T kern.Uint](v []T, combos []power) *alpColumn[T] {
 	c := &alpColumn[T]{ints: make([]T, len(v)), exceptions: newExceptions[T](len(v))}
 	powers := powers[F]()
@@ -175,8 +172,8 @@ func alpOf[F real, T kern.Uint](v []T, combos []power) *alpColumn[T] {
 	return c
 }
 
-// fillFirst gives exceptions at the start of a vector the integer of the first
-// other value, so that they do not need more bits.
+// fillFirst gives a vector's leading exceptions the integer of its first regular value, so that they do not increase the bit
+// width.
 func (c *alpColumn[T]) fillFirst() {
 	places := c.places
 	for k, n := range c.counts {

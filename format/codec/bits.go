@@ -108,7 +108,7 @@ func (d *Decoder) constantBits(n, depth int) (value, constant bool, err error) {
 		return false, false, err
 	}
 	if next.param > 1 {
-		return false, false, fmt.Errorf("invalid constant bit %d", next.param)
+		return false, false, fmt.Errorf("invalid value for a constant bitmap: %d", next.param)
 	}
 	return next.param == 1, true, nil
 }
@@ -148,7 +148,7 @@ func getRawBits(d *Decoder, n node, dst []byte) error {
 		return err
 	}
 	if n.count%8 != 0 && dst[n.count/8]>>(n.count%8) != 0 {
-		return fmt.Errorf("bits past the last are not zero")
+		return fmt.Errorf("bitmap padding bits are not zero")
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ import (
 	"fmt"
 )
 
-// Encoding identifies a method of storing values. Files contain these numbers: never change or reuse one, and stay below
+// Encoding identifies a method of storing values. Files contain these numbers: never change or reuse a number, and stay below
 // MaxEncodings.
 type Encoding uint8
 
@@ -145,8 +145,7 @@ const (
 	MaxPageValues = 3 << 30
 )
 
-// ErrTooLarge means that values do not fit in one page: more than MaxElements,
-// or more than MaxPageValues bytes.
+// ErrTooLarge means that values do not fit in one page: more than MaxElements, or more than MaxPageValues bytes.
 var ErrTooLarge = errors.New("too large for one page")
 
 const (
@@ -154,8 +153,8 @@ const (
 	nodeSize   = 16
 )
 
-// alignUp rounds the offset of a buffer of n bytes up to its alignment. Large
-// buffers start on a cache line; for small ones that would waste space.
+// alignUp rounds the offset of a buffer of n bytes up to its alignment. Large buffers start on a cache line; for small buffers
+// that would waste space.
 func alignUp(offset, n int) int {
 	align := 8
 	if n >= 256 {

@@ -16,7 +16,7 @@ func (e *Encoder) putConstantInt(shape Shape, count int, v uint64) {
 
 func getConstantInt[T kern.Uint](n node, dst []T) error {
 	if uint64(T(n.param)) != n.param {
-		return fmt.Errorf("constant %#x does not fit %s", n.param, n.shape)
+		return fmt.Errorf("constant %#x does not fit value shape %s", n.param, n.shape)
 	}
 	kern.Fill(dst, T(n.param))
 	return nil
@@ -27,7 +27,7 @@ func (e *Encoder) putConstantBytes(count int, v []byte) {
 	e.buffer(v)
 }
 
-// getConstantBytes writes v count times.
+// getConstantBytes decodes a constant string node by repeating its value for each row.
 func getConstantBytes(d *Decoder, n node, offsets []int32, alloc func(int) []byte) error {
 	v, err := d.anyBuffer()
 	if err != nil {

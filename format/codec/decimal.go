@@ -16,7 +16,7 @@ import (
 // values. Three buffers, the exceptions; two nodes: digits (of the same shape,
 // signed) and places (Word8).
 
-// decimalColumn is a column as digits and places.
+// decimalColumn is a float column converted to integer digits and decimal places.
 type decimalColumn[T kern.Uint] struct {
 	digits []T
 	places []uint8
@@ -31,8 +31,7 @@ func maxDigits[F real]() int {
 	return 7
 }
 
-// sampleDecimal returns the number of digits that most values of s have, and
-// the size of s with that many digits in bits.
+// sampleDecimal returns the most common digit count in sample s, and the sample's encoded size with that count, in bits.
 func sampleDecimal[F real, T kern.Uint](s []T) (digits, least int) {
 	var text [32]byte
 	wanted := 0
@@ -83,7 +82,7 @@ func planDecimal[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, digit
 	})
 }
 
-// decimalOf scales every value of v to that many digits.
+// decimalOf converts every float in v to an integer with the given digit count.
 func decimalOf[F real, T kern.Uint](v []T, digits int) *decimalColumn[T] {
 	c := &decimalColumn[T]{digits: make([]T, len(v)), places: make([]uint8, len(v)), exceptions: newExceptions[T](len(v))}
 	powers := powers[F]()
@@ -104,8 +103,8 @@ func decimalOf[F real, T kern.Uint](v []T, digits int) *decimalColumn[T] {
 	return c
 }
 
-// toDecimal returns the digits of v and their places, and whether they convert
-// back to exactly v. Zero takes the places of the value before it, last.
+// toDecimal returns the digits and decimal places of v, and whether they convert back to exactly v. Zero reuses last, the
+// previous value's places.
 func toDecimal[F real](v F, digits, last int, powers []F) (m int64, places int, ok bool) {
 	size := math.Abs(float64(v))
 	if size == 0 {
@@ -172,7 +171,7 @@ func getDecimalOf[F real, T kern.Uint](d *Decoder, n node, dst []T, depth int) e
 	powers := powers[F]()
 	top := kern.Max(places)
 	if int(top) >= len(powers) {
-		return fmt.Errorf("invalid decimal with %d places", top)
+		return fmt.Errorf("invalid decimal-encoded float with %d decimal places", top)
 	}
 
 	whole := 0

@@ -55,8 +55,8 @@ func (d *Decoder) Done() error {
 // Used returns the set of encodings read so far.
 func (d *Decoder) Used() Set { return d.used }
 
-// Spend subtracts n bytes of values from the budget. Callers must call it
-// before they allocate memory for the decoder's output.
+// Spend charges n bytes to the decoder's memory budget. Callers must call it before they allocate memory for the decoder's
+// output.
 func (d *Decoder) Spend(n int64) error {
 	err := d.afford(n)
 	d.budget -= n
@@ -67,12 +67,12 @@ func (d *Decoder) Spend(n int64) error {
 // allocated later.
 func (d *Decoder) afford(n int64) error {
 	if n > d.budget {
-		return fmt.Errorf("page decodes to more than its limit: %w", ErrTooLarge)
+		return fmt.Errorf("page decodes to more than its memory budget: %w", ErrTooLarge)
 	}
 	return nil
 }
 
-// Left returns the remaining budget in bytes.
+// Left returns the decoder's remaining memory budget in bytes.
 func (d *Decoder) Left() int64 { return d.budget }
 
 type node struct {
@@ -91,9 +91,9 @@ func (d *Decoder) node(shape Shape, count, depth int) (node, error) {
 	case depth > MaxDepth:
 		return n, fmt.Errorf("encodings nest deeper than %d levels", MaxDepth)
 	case n.shape != shape:
-		return n, fmt.Errorf("node holds %s, expected %s", n.shape, shape)
+		return n, fmt.Errorf("encoding node has value shape %s, expected %s", n.shape, shape)
 	case n.count != count:
-		return n, fmt.Errorf("node counts %d values, expected %d", n.count, count)
+		return n, fmt.Errorf("encoding node has %d values, expected %d", n.count, count)
 	}
 	return n, nil
 }
@@ -111,7 +111,7 @@ func (d *Decoder) anyNode() (node, error) {
 // peek returns the next node without moving past it.
 func (d *Decoder) peek() (node, error) {
 	if len(d.nodes) == 0 {
-		return node{}, fmt.Errorf("page ends before its column does")
+		return node{}, fmt.Errorf("page has too few encoding nodes for its column")
 	}
 	b := d.nodes
 	n := node{Encoding(b[0]), Shape(b[1]), int(binary.LittleEndian.Uint32(b[4:])), binary.LittleEndian.Uint64(b[8:])}
@@ -119,7 +119,7 @@ func (d *Decoder) peek() (node, error) {
 		return n, fmt.Errorf("reserved node bytes are not zero")
 	}
 	if n.count > MaxElements {
-		return n, fmt.Errorf("node counts %d values, limit is %d", n.count, MaxElements)
+		return n, fmt.Errorf("encoding node has %d values; the limit is %d", n.count, MaxElements)
 	}
 	return n, nil
 }
@@ -128,7 +128,7 @@ func (d *Decoder) peek() (node, error) {
 func (d *Decoder) buffer(n int) ([]byte, error) {
 	b, err := d.anyBuffer()
 	if err == nil && len(b) != n {
-		return nil, fmt.Errorf("buffer of %d bytes, expected %d", len(b), n)
+		return nil, fmt.Errorf("page buffer has %d bytes, expected %d", len(b), n)
 	}
 	return b, err
 }
@@ -175,5 +175,5 @@ func (n node) noParam() error {
 }
 
 func (n node) unknown() error {
-	return fmt.Errorf("%s is not a valid encoding of %s", n.enc, n.shape)
+	return fmt.Errorf("%s is not a valid encoding for value shape %s", n.enc, n.shape)
 }

@@ -13,8 +13,8 @@ import (
 // nodes: the values (of the node's own shape) and the codes (Word8, Word16 or Word32, the narrowest that the number of values
 // allows). Because the values are sorted, codes compare like values.
 
-// planDictionary checks whether there are few distinct values. It stops as soon
-// as there are too many to be cheaper than the best plan so far.
+// planDictionary tries dictionary encoding. It stops as soon as there are too many distinct values to beat the best plan so
+// far.
 func planDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	limit := dictionaryLimit(plan.cost, len(v))
 	if limit < 2 || !e.words.build(len(v), limit, func(t *wordTable) bool { return addWords(t, v) }) {
@@ -26,7 +26,7 @@ func planDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats
 	}
 }
 
-// priceDictionary computes the size of the dictionary in the hash table from the sizes of its parts.
+// priceDictionary computes the encoded size of the dictionary in the encoder's hash table: its values plus its codes.
 func priceDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	keys := e.words.keys
 	order, rank := ranks(len(keys), func(a, b uint32) int {
@@ -74,8 +74,7 @@ func addWords[T kern.Uint](t *wordTable, v []T) bool {
 	return true
 }
 
-// ranks sorts the numbers below n. It returns their order, and the position of
-// each in it.
+// ranks sorts the indexes 0 to n-1 by compare. It returns the sorted indexes, and each index's position among them.
 func ranks(n int, compare func(a, b uint32) int) (order, rank []uint32) {
 	order = make([]uint32, n)
 	rank = make([]uint32, n)
@@ -96,8 +95,8 @@ type codePlan struct {
 	runs  int
 }
 
-// planCodes plans the storage of rank[codes[i]] for every i, or of the codes
-// themselves if rank is nil, in the narrowest words for numbers below distinct.
+// planCodes plans the encoding of dictionary codes, remapped through rank unless rank is nil. It uses the narrowest integer
+// type for the distinct count.
 func planCodes(e *Encoder, c *choice, codes, rank []uint32, distinct int, r limits) codePlan {
 	r = r.below(Runs, Sparse, Patched)
 	switch {
@@ -123,7 +122,7 @@ func mapCodes[C kern.Uint](codes, rank []uint32) []C {
 	return out
 }
 
-// distinct returns the number of values in a dictionary node after checking it.
+// distinct validates and returns a dictionary node's value count.
 func (n node) distinct() (int, error) {
 	if n.param == 0 || n.param > uint64(n.count) {
 		return 0, fmt.Errorf("invalid dictionary of %d values for %d rows", n.param, n.count)

@@ -36,7 +36,7 @@ type Distinct struct {
 // no dictionary was used.
 func (e *Encoder) Distinct() Distinct { return e.texts }
 
-// span is a buffer in the arena.
+// span locates a page buffer in the encoder's arena.
 type span struct{ off, n int }
 
 // NewEncoder returns an encoder that chooses encodings according to profile.

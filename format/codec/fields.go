@@ -35,7 +35,7 @@ const (
 	maxRendered = 20
 )
 
-// part is one part of all values.
+// part is one component of a text pattern, such as the number in "order-0815", for all rows.
 type part struct {
 	class   partKind // partText, partNumber or partLetters
 	numbers []uint64
@@ -44,7 +44,7 @@ type part struct {
 	widths  [2]int
 }
 
-// classOf returns the class of parts that contain the byte c.
+// classOf returns the character class of byte c: digit, lower-case letter or other.
 func classOf(c byte) partKind {
 	switch {
 	case c >= '0' && c <= '9':
@@ -55,7 +55,7 @@ func classOf(c byte) partKind {
 	return partText
 }
 
-// run returns the number of bytes of a class at the start of v.
+// run returns the number of leading bytes of v that are in a character class.
 func run(v []byte, class partKind) int {
 	for i, c := range v {
 		if classOf(c) != class {
@@ -123,8 +123,8 @@ func split(s Strings) []part {
 	return parts
 }
 
-// take stores the start of v as value i of the part and returns its length in
-// bytes. It returns 0 if the class differs or the part is too long.
+// take parses the start of v as the pattern part of row i, and returns the bytes consumed. It returns 0 if the character class
+// differs or the part is too long.
 func (p *part) take(v []byte, i int) (n int) {
 	x := uint64(0)
 	switch p.class {
@@ -157,8 +157,7 @@ func (p *part) take(v []byte, i int) (n int) {
 	return n
 }
 
-// kind returns the storage form of the part, and false if the numbers of
-// leading zeros differ.
+// kind returns the pattern part's storage form, or false if its zero padding is inconsistent.
 func (p *part) kind() (partKind, bool) {
 	switch {
 	case p.class != partNumber || !p.zeroes:
@@ -169,8 +168,7 @@ func (p *part) kind() (partKind, bool) {
 	return 0, false
 }
 
-// planFields returns a function that writes s as fields, and its cost; nil if s
-// has no common pattern.
+// planFields returns a function that writes s in the Fields encoding, and its cost; nil if the strings have no common pattern.
 func planFields(e *Encoder, c *choice, s Strings) (write func(), cost int) {
 	parts := split(s)
 	if parts == nil {
@@ -228,14 +226,14 @@ func getFields(d *Decoder, n node, offsets []int32, alloc func(int) []byte) erro
 	return err
 }
 
-// fieldsText is text stored as fields. It has been verified: each value has all
-// parts, none is empty, and adjacent parts have different classes.
+// fieldsText is text in the Fields encoding. It has been verified: each value has all pattern parts, none is empty, and
+// adjacent parts have different character classes.
 type fieldsText struct {
 	rows  int
 	parts []partColumn
 }
 
-// partColumn is a part that has been read.
+// partColumn holds one decoded pattern part for all rows.
 type partColumn struct {
 	kind    partKind
 	numbers []uint64 // with capacity for whole vectors
@@ -262,14 +260,14 @@ func readFields(d *Decoder, n node) (*fieldsText, error) {
 			return nil, err
 		}
 		if i > 0 && p.class() == f.parts[i-1].class() {
-			return nil, fmt.Errorf("parts %d and %d have the same character class", i-1, i)
+			return nil, fmt.Errorf("text pattern parts %d and %d have the same character class", i-1, i)
 		}
 	}
 
 	return f, nil
 }
 
-// get reads n parts.
+// get decodes one pattern part for n rows.
 func (c *partColumn) get(d *Decoder, kind partKind, n int) (err error) {
 	c.kind = kind
 	switch {
@@ -280,7 +278,7 @@ func (c *partColumn) get(d *Decoder, kind partKind, n int) (err error) {
 		}
 		return c.checkText()
 	case kind != partNumber && kind != partLetters && (kind <= partPadded || kind > partPadded+maxNumber):
-		return fmt.Errorf("unknown part kind %d", kind)
+		return fmt.Errorf("unknown kind of text pattern part: %d", kind)
 	}
 
 	whole := vectors(n) * kern.Vector
@@ -295,29 +293,29 @@ func (c *partColumn) get(d *Decoder, kind partKind, n int) (err error) {
 
 	c.top = kern.Max(c.numbers)
 	if kind > partPadded && c.top >= tens[kind-partPadded] {
-		return fmt.Errorf("number %d does not fit %d digits", c.top, kind-partPadded)
+		return fmt.Errorf("number %d in a text pattern does not fit %d digits", c.top, kind-partPadded)
 	}
 	if kind == partLetters && slices.Contains(c.numbers, 0) {
-		return fmt.Errorf("a part has no letters")
+		return fmt.Errorf("a letter part of a text pattern is empty")
 	}
 
 	return nil
 }
 
-// checkText rejects text with bytes that belong in another part.
+// checkText rejects a text part that is empty or contains digits or lower-case letters.
 func (c *partColumn) checkText() error {
 	for i := range c.text.rows() {
 		if c.text.Offsets[i] == c.text.Offsets[i+1] {
-			return fmt.Errorf("a part has no text")
+			return fmt.Errorf("a literal part of a text pattern is empty")
 		}
 	}
 	for at := range places(c.text.Data, &digitsAndLetters) {
-		return fmt.Errorf("invalid byte %d in a text part", c.text.Data[at])
+		return fmt.Errorf("invalid byte %d in a literal part of a text pattern", c.text.Data[at])
 	}
 	return nil
 }
 
-// digitsAndLetters lists the bytes that parts of text cannot have.
+// digitsAndLetters lists the bytes that a pattern's text parts cannot contain.
 var digitsAndLetters = func() (set byteSet) {
 	for b := range 256 {
 		if classOf(byte(b)) != partText {
@@ -327,7 +325,7 @@ var digitsAndLetters = func() (set byteSet) {
 	return set
 }()
 
-// class returns the class of bytes in the part.
+// class returns the pattern part's character class.
 func (c *partColumn) class() partKind {
 	if c.kind > partPadded {
 		return partNumber
@@ -417,7 +415,7 @@ func digitsOf(x uint64) int {
 	return max(n, 1)
 }
 
-// partWriter writes the values of one part, one after the other.
+// partWriter renders one pattern part as text, row by row.
 type partWriter struct {
 	*partColumn
 	last     uint64 // the last number rendered
@@ -453,7 +451,7 @@ func writeRow(dst []byte, writers []partWriter, row int) (at int) {
 	return at
 }
 
-// write writes part i to the beginning of dst and returns its length.
+// write renders the pattern part of row i at the start of dst and returns its length.
 func (w *partWriter) write(dst []byte, i int) int {
 	if w.kind == partText {
 		return copy(dst, w.text.value(i))

@@ -8,10 +8,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Fields are searched part by part. The search text is divided into runs like
-// the values. Each run is compared with one part: the first run may match the
-// end of a part, the last one the beginning, a single run any place within a
-// part, and all others must equal their parts.
+// Text in the Fields encoding is searched part by part. The search text is split into runs of one character class, like the
+// values. Each run is compared with one part: the first run may match a suffix, the last run a prefix, and a single run any
+// substring; inner runs must equal their parts.
 
 // Rows returns the number of rows.
 func (f *fieldsText) Rows() int { return f.rows }
@@ -48,7 +47,7 @@ func (f *fieldsText) Contains(m []kern.Mask, s []byte) {
 	f.keep(m, runs, 0, len(f.parts)-len(runs), true, true)
 }
 
-// classRuns divides s into its longest runs of one class.
+// classRuns splits s into maximal runs of one character class.
 func classRuns(s []byte) (runs [][]byte) {
 	for len(s) > 0 {
 		n := run(s, classOf(s[0]))
@@ -58,9 +57,8 @@ func classRuns(s []byte) (runs [][]byte) {
 	return runs
 }
 
-// keep keeps the rows with these runs in adjacent parts, where the first run is
-// in one of the parts first to last. With openLeft the part may have other
-// bytes before the first run, with openRight after the last one.
+// keep keeps the rows whose adjacent pattern parts match runs, starting at a part from first to last. openLeft allows other
+// bytes before the first run, openRight after the last run.
 func (f *fieldsText) keep(m []kern.Mask, runs [][]byte, first, last int, openLeft, openRight bool) {
 	if len(runs) == 0 {
 		return // every row matches
@@ -84,8 +82,7 @@ func (f *fieldsText) keep(m []kern.Mask, runs [][]byte, first, last int, openLef
 	}
 }
 
-// keep clears the bits of rows of vector k whose part is not s. With openLeft
-// the part may have other bytes before s, with openRight after it.
+// keep deselects the rows of vector k whose pattern part is not s. openLeft allows other bytes before s, openRight after s.
 func (w *partWriter) keep(m *kern.Mask, k int, s []byte, openLeft, openRight bool) {
 	test := bytes.Equal
 	switch {
@@ -112,7 +109,7 @@ func (w *partWriter) keep(m *kern.Mask, k int, s []byte, openLeft, openRight boo
 	}
 }
 
-// keepLong clears the bits of numbers whose text form is shorter than n bytes.
+// keepLong deselects the rows whose number has a text form shorter than n bytes.
 func (w *partWriter) keepLong(m *kern.Mask, from, n int) {
 	least, ok := w.leastOf(n)
 	if !ok || least > w.top {
@@ -134,7 +131,7 @@ func (w *partWriter) try(x uint64, s []byte, test func(v, s []byte) bool) bool {
 	return w.hit
 }
 
-// keepRows clears the bits of rows that do not pass the test.
+// keepRows clears the mask bits of rows that fail the test.
 func keepRows(m *kern.Mask, test func(i int) bool) {
 	for j, w := range m {
 		for left := w; left != 0; left &= left - 1 {

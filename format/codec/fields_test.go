@@ -85,15 +85,15 @@ func TestFieldsDamage(t *testing.T) {
 	}{
 		{"no parts", nil, func(e *Encoder) {}, "fields node: 0 parts"},
 		{"many parts", make([]uint8, 17), func(e *Encoder) {}, "fields node: 17 parts"},
-		{"unknown kind", []uint8{3}, func(e *Encoder) {}, "unknown part kind 3"},
-		{"padded to nothing", []uint8{16}, func(e *Encoder) {}, "unknown part kind 16"},
-		{"padded too wide", []uint8{16 + 19}, func(e *Encoder) {}, "unknown part kind 35"},
-		{"number wider than its part", []uint8{16 + 2}, func(e *Encoder) { e.putConstantInt(Word64, 9, 100) }, "number 100 does not fit 2 digits"},
+		{"unknown kind", []uint8{3}, func(e *Encoder) {}, "kind of text pattern part: 3"},
+		{"padded to nothing", []uint8{16}, func(e *Encoder) {}, "kind of text pattern part: 16"},
+		{"padded too wide", []uint8{16 + 19}, func(e *Encoder) {}, "kind of text pattern part: 35"},
+		{"number wider than its part", []uint8{16 + 2}, func(e *Encoder) { e.putConstantInt(Word64, 9, 100) }, "number 100 in a text pattern does not fit 2 digits"},
 		{"fields in fields", []uint8{0}, func(e *Encoder) { e.node(Fields, Bytes, 9, 1); e.buffer([]byte{1}) }, "nested in another fields node"},
 		{"two numbers", []uint8{1, 16 + 2}, func(e *Encoder) { e.putConstantInt(Word64, 9, 1); e.putConstantInt(Word64, 9, 1) }, "parts 0 and 1 have the same character class"},
-		{"no letter", []uint8{2}, func(e *Encoder) { e.putConstantInt(Word64, 9, 0) }, "no letters"},
-		{"no text", []uint8{0}, func(e *Encoder) { e.putConstantBytes(9, nil) }, "no text"},
-		{"a digit in text", []uint8{0}, func(e *Encoder) { e.putConstantBytes(9, []byte("-1")) }, "byte 49 in a text part"},
+		{"no letter", []uint8{2}, func(e *Encoder) { e.putConstantInt(Word64, 9, 0) }, "letter part of a text pattern is empty"},
+		{"no text", []uint8{0}, func(e *Encoder) { e.putConstantBytes(9, nil) }, "literal part of a text pattern is empty"},
+		{"a digit in text", []uint8{0}, func(e *Encoder) { e.putConstantBytes(9, []byte("-1")) }, "byte 49 in a literal part"},
 	} {
 		b, _ := page(t, Default, func(e *Encoder) error {
 			e.node(Fields, Bytes, 9, uint64(len(c.kinds)))

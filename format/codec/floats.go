@@ -101,7 +101,7 @@ func (x *exceptions[T]) put(e *Encoder) {
 	e.buffer(bytesOf(x.values))
 }
 
-// getExceptions reads the exceptions of n values.
+// getExceptions reads the exceptions (floats stored unencoded) of a node with n values.
 func getExceptions[T kern.Uint](d *Decoder, n int) (x exceptions[T], err error) {
 	x.counts, err = words[uint16](d, vectors(n))
 	if err != nil {
@@ -127,7 +127,7 @@ func (x *exceptions[T]) restore(dst []T) error {
 		vec := dst[k*kern.Vector : min(len(dst), (k+1)*kern.Vector)]
 		for i, at := range places[:c] {
 			if int(at) >= len(vec) {
-				return fmt.Errorf("exception for value %d is outside a vector of %d", at, len(vec))
+				return fmt.Errorf("float exception at position %d is outside a vector of %d values", at, len(vec))
 			}
 			vec[at] = values[i]
 		}

@@ -32,13 +32,13 @@ const (
 	maxExpansion = maxSymbol
 )
 
-// symbol is up to eight bytes, the first in the lowest bits.
+// symbol is an FSST symbol of up to eight bytes, packed little-endian.
 type symbol struct {
 	bytes uint64
 	len   uint8
 }
 
-// appendSymbols writes a table.
+// appendSymbols serializes an FSST symbol table.
 func appendSymbols(b []byte, symbols []symbol) []byte {
 	b = append(b, byte(len(symbols)))
 	for _, s := range symbols {
@@ -63,7 +63,7 @@ func readSymbols(b []byte) (*kern.Symbols, int, error) {
 	rest := b[1+symbols:]
 	for code, n := range lens {
 		if n == 0 || n > maxSymbol || int(n) > len(rest) {
-			return nil, 0, fmt.Errorf("invalid symbol %d of %d bytes, %d left", code, n, len(rest))
+			return nil, 0, fmt.Errorf("FSST symbol %d has the invalid length %d, with %d bytes left", code, n, len(rest))
 		}
 		var padded [maxSymbol]byte
 		copy(padded[:], rest[:n])
@@ -72,15 +72,14 @@ func readSymbols(b []byte) (*kern.Symbols, int, error) {
 		rest = rest[n:]
 	}
 	if len(rest) != 0 {
-		return nil, 0, fmt.Errorf("%d bytes after the symbols", len(rest))
+		return nil, 0, fmt.Errorf("%d unexpected bytes after the FSST symbol table", len(rest))
 	}
 
 	return t, symbols, nil
 }
 
-// symbolText is text stored as codes of symbols. The codes of a row must be
-// verified before it is decoded, which cannot fail afterwards. Before a search,
-// all codes must be verified.
+// symbolText is FSST-compressed text. The codes of a row must be verified before it is decoded, which cannot fail afterwards.
+// Before a search, all codes must be verified.
 type symbolText struct {
 	symbols *kern.Symbols
 	known   int // number of symbols; higher codes are invalid
@@ -94,7 +93,7 @@ type symbolText struct {
 	escapes int         // number of escapes, set by once
 }
 
-// readSymbolText reads codes; rows reads where strings lie in them.
+// readSymbolText reads an FSST node; the callback rows reads each string's position in the codes.
 func readSymbolText(d *Decoder, n node, rows func() (*textRows, error)) (*symbolText, error) {
 	table, err := d.anyBuffer()
 	if err != nil {
@@ -106,7 +105,7 @@ func readSymbolText(d *Decoder, n node, rows func() (*textRows, error)) (*symbol
 		return nil, err
 	}
 	if n.param > uint64(len(codes))*maxExpansion {
-		return nil, fmt.Errorf("%d bytes of codes cannot encode %d bytes of text", len(codes), n.param)
+		return nil, fmt.Errorf("%d bytes of FSST codes cannot encode %d bytes of text", len(codes), n.param)
 	}
 
 	r, err := rows()
@@ -114,7 +113,7 @@ func readSymbolText(d *Decoder, n node, rows func() (*textRows, error)) (*symbol
 		return nil, err
 	}
 	if r.total() != len(codes) {
-		return nil, fmt.Errorf("strings have %d bytes of codes, expected %d", r.total(), len(codes))
+		return nil, fmt.Errorf("strings have %d bytes of FSST codes, expected %d", r.total(), len(codes))
 	}
 
 	return newSymbolText(table, codes, r, int(n.param))
@@ -144,7 +143,7 @@ func (t *symbolText) checkAll() error {
 		return err
 	}
 	if made := t.symbols.Size(t.codes) + literals; made != t.size {
-		return fmt.Errorf("codes decode to %d bytes, expected %d", made, t.size)
+		return fmt.Errorf("FSST codes decode to %d bytes, expected %d", made, t.size)
 	}
 	return nil
 }
@@ -159,7 +158,7 @@ func (t *symbolText) checkRows(rows []int32) error {
 	defer scratch.release()
 	for i, span := range t.rows.spans(rows, scratch) {
 		if at := t.firstWrong(t.codes[span.from:span.to]); at >= 0 {
-			return fmt.Errorf("string %d: code %d at %d has no symbol, or is an incomplete escape", rows[i], t.codes[int(span.from)+at], int(span.from)+at)
+			return fmt.Errorf("string %d: FSST code %d at byte %d has no symbol, or is an incomplete escape", rows[i], t.codes[int(span.from)+at], int(span.from)+at)
 		}
 	}
 	return nil
@@ -197,11 +196,11 @@ func (t *symbolText) findEscapes() (literals int, err error) {
 		switch code := t.codes[at]; {
 		case at == literal:
 		case code != escape || at+1 == len(t.codes):
-			return 0, fmt.Errorf("code %d at %d has no symbol", code, at)
+			return 0, fmt.Errorf("FSST code %d at byte %d has no symbol", code, at)
 		default:
 			literal = at + 1
 			if row, end := rows.find(at); end == literal {
-				return 0, fmt.Errorf("string %d ends in the middle of an escape", row)
+				return 0, fmt.Errorf("string %d ends in the middle of an FSST escape sequence", row)
 			}
 			literals += 1 - int(t.symbols.Lens[t.codes[literal]])
 			t.escapes++
@@ -229,7 +228,7 @@ func getFSST(d *Decoder, n node, offsets []int32, alloc func(int) []byte, depth 
 	return err
 }
 
-// stretch is the number of codes that are decoded at once.
+// stretch is the number of FSST codes that are decoded in one batch.
 const stretch = 2048
 
 // decode writes the text of the rows given by offsets to dst, and converts offsets from positions in the codes to positions in
@@ -303,7 +302,7 @@ func putSymbol(dst []byte, t *kern.Symbols, code byte) int {
 	return n
 }
 
-// sizeOf returns the length of the text of a row's codes, in bytes.
+// sizeOf returns the decoded length of a row's FSST codes, in bytes.
 func (t *symbolText) sizeOf(codes []byte) (n int) {
 	for i := 0; i < len(codes); i++ {
 		n += int(t.symbols.Lens[codes[i]])
@@ -315,8 +314,7 @@ func (t *symbolText) sizeOf(codes []byte) (n int) {
 	return n
 }
 
-// expand writes the text of a row's codes to dst and returns its length. dst
-// needs maxSymbol bytes more than the text.
+// expand decodes a row's FSST codes into dst and returns the length. dst needs maxSymbol bytes of padding.
 func (t *symbolText) expand(dst, codes []byte) (n int) {
 	for i := 0; i < len(codes); i++ {
 		code := codes[i]

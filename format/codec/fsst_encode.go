@@ -32,7 +32,7 @@ func longSlot(word uint64) uint64 {
 	return (word & 0xffffff * 0x9e3779b97f4a7c15) >> (64 - 11)
 }
 
-// set fills the finder with the first 255 symbols that find a free slot.
+// set fills the finder with the first 255 symbols that do not collide in its hash table.
 func (f *symbolFinder) set(symbols []symbol) {
 	f.symbols = f.symbols[:0]
 	clear(f.long[:])
@@ -116,7 +116,7 @@ const (
 	maxPairs      = 1 << 14
 )
 
-// trainer holds reusable memory for training.
+// trainer holds reusable memory for building FSST symbol tables.
 type trainer struct {
 	finder symbolFinder
 	sample []byte  // strings one after another, and padding
@@ -127,8 +127,7 @@ type trainer struct {
 	codes  []byte // scratch of encodeAll
 }
 
-// take collects a sample of strings from all parts of s. Long ones are
-// shortened.
+// take samples strings evenly from s, truncating long strings.
 func (t *trainer) take(s Strings) {
 	t.sample = t.sample[:0]
 	t.ends = t.ends[:0]
@@ -146,7 +145,7 @@ func (t *trainer) take(s Strings) {
 	t.sample = append(t.sample, zeros[:maxSymbol]...)
 }
 
-// train computes the symbols of the finder from the sample.
+// train builds the FSST symbol table from the sample.
 func (t *trainer) train() {
 	t.finder.set(nil)
 	for range generations {
@@ -237,7 +236,7 @@ func (f *symbolFinder) symbolOf(code uint32) symbol {
 	return f.symbols[code]
 }
 
-// propose adds the used codes and their pairs as candidates.
+// propose adds the used codes and adjacent code pairs as candidate symbols for the next generation.
 func (t *trainer) propose() {
 	t.wanted.reset()
 	for code, n := range t.ones {
@@ -325,8 +324,8 @@ func (c *candidates) add(s symbol, gain int) {
 	}
 }
 
-// promising returns candidates that certainly include the best n: those whose
-// gain has at least as many bits as that of the n-th best.
+// promising prefilters candidate symbols: it keeps each candidate whose gain has at least the bit length of the n-th best gain,
+// and thus the best n.
 func (c *candidates) promising(n int) []candidate {
 	var sizes [65]int
 	for _, s := range c.list {
@@ -361,7 +360,7 @@ func (t *trainer) encodeAll(s Strings) (codes []byte, lengths []uint32) {
 		from := int(s.Offsets[i])
 		to := int(s.Offsets[i+1])
 		text := s.Data[from:]
-		if len(text) < to-from+maxSymbol { // the last few
+		if len(text) < to-from+maxSymbol { // near the end of the data
 			text = append(append(make([]byte, 0, to-from+maxSymbol), s.Data[from:to]...), zeros[:maxSymbol]...)
 		}
 		if need := total + 2*(to-from); need > len(t.codes) {

@@ -7,10 +7,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Text is searched in its encoded form. A row can match only if it has certain
-// codes in certain places, whose symbols can be part of the search text. Only
-// these rows are decoded and compared. The memory of a search fits in the L1
-// cache and is reused.
+// FSST text is searched without decompressing all of it. A matching row must contain certain codes, whose symbols overlap the
+// search text. Only these candidate rows are decoded and compared. A search's memory fits in the L1 cache and is reused.
 
 // Rows returns the number of rows.
 func (t *symbolText) Rows() int { return t.rows.n }
@@ -37,7 +35,7 @@ func (t *symbolText) HasSuffix(m []kern.Mask, s []byte) {
 	t.keepByEnd(m, s, &last, true, bytes.HasSuffix)
 }
 
-// codesThat returns the codes for whose symbols fit is true, and the escape.
+// codesThat returns the FSST codes whose symbols satisfy fit, plus the escape code.
 func (t *symbolText) codesThat(fit func(symbol []byte) bool) (set byteSet) {
 	set.add(escape)
 	var symbol [maxSymbol]byte
@@ -50,9 +48,8 @@ func (t *symbolText) codesThat(fit func(symbol []byte) bool) (set byteSet) {
 	return set
 }
 
-// keepByEnd keeps the rows that pass the test with s. It decodes only rows
-// whose first code, or last code if last is set, is in ends. s must not be
-// empty, unless every row has it.
+// keepByEnd keeps the rows for which test(row, s) is true. It decodes only rows whose first FSST code (or last code, if last is
+// set) is in ends. s may be empty only if every row matches.
 func (t *symbolText) keepByEnd(m []kern.Mask, s []byte, ends *byteSet, last bool, test func(row, s []byte) bool) {
 	if len(s) == 0 {
 		return
@@ -119,8 +116,7 @@ func (t *symbolText) Contains(m []kern.Mask, s []byte) {
 	keeper.Keep(t.Rows())
 }
 
-// eachVector decodes the rows of each vector that has a bit in m, and passes
-// them to search with their mask.
+// eachVector decodes each vector that has a selected row in m, and passes its text and mask to search.
 func (t *symbolText) eachVector(m []kern.Mask, scratch *textScratch, search func(text kern.Strings, one []kern.Mask)) {
 	for k := range m {
 		if !m[k].Any() {
@@ -134,22 +130,19 @@ func (t *symbolText) eachVector(m []kern.Mask, scratch *textScratch, search func
 }
 
 const (
-	// window is the number of bytes of the search text in which rare codes are
-	// looked for.
+	// window is the number of search text bytes that are examined for rare FSST codes.
 	window = 32
-	// sampleCodes is the number of codes sampled to find rare ones.
+	// sampleCodes is the sample size for estimating FSST code frequencies.
 	sampleCodes = 1 << 12
 )
 
-// escapesOther reports whether the escaped byte at that place is not b.
+// escapesOther reports whether the escaped literal byte at position at differs from b.
 func (t *symbolText) escapesOther(at int, b byte) bool {
 	return t.codes[at] == escape && b != escape && at+1 < len(t.codes) && t.codes[at+1] != b
 }
 
-// rarest returns a set of codes and their approximate share of all codes.
-// Wherever s occurs in the text, one code of the set encodes a certain byte of
-// it, which is place. Of all bytes of s, place is the one with the rarest
-// codes.
+// rarest picks the byte of search text s (returned as place) that the least frequent FSST codes can encode. It returns these
+// codes and their approximate share of all codes. Every occurrence of s contains one of them.
 func (t *symbolText) rarest(s []byte) (set byteSet, place byte, share float64) {
 	s = s[:min(len(s), window)]
 	counts, literals, total := t.sampleCounts()

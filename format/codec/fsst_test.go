@@ -113,16 +113,16 @@ func TestFSSTDamage(t *testing.T) {
 	}{
 		{"no table", nil, nil, nil, 0, "symbol table of 0"},
 		{"short table", []byte{9, 1, 1}, nil, nil, 0, "symbol table of 3"},
-		{"empty symbol", []byte{1, 0}, nil, nil, 0, "symbol 0 of 0"},
-		{"long symbol", append([]byte{1, 9}, make([]byte, 9)...), nil, nil, 0, "symbol 0 of 9"},
-		{"symbol past the end", []byte{1, 2, 'a'}, nil, nil, 0, "symbol 0 of 2"},
-		{"more than symbols", []byte{1, 1, 'a', 'b'}, nil, nil, 0, "1 bytes after"},
-		{"unknown code", table, []byte{0, 2}, []int32{0, 2}, 9, "code 2 at 1"},
-		{"escape of nothing", table, []byte{0, 255}, []int32{0, 2}, 9, "code 255 at 1"},
+		{"empty symbol", []byte{1, 0}, nil, nil, 0, "symbol 0 has the invalid length 0"},
+		{"long symbol", append([]byte{1, 9}, make([]byte, 9)...), nil, nil, 0, "symbol 0 has the invalid length 9"},
+		{"symbol past the end", []byte{1, 2, 'a'}, nil, nil, 0, "symbol 0 has the invalid length 2"},
+		{"more than symbols", []byte{1, 1, 'a', 'b'}, nil, nil, 0, "1 unexpected bytes after"},
+		{"unknown code", table, []byte{0, 2}, []int32{0, 2}, 9, "code 2 at byte 1"},
+		{"escape of nothing", table, []byte{0, 255}, []int32{0, 2}, 9, "code 255 at byte 1"},
 		{"too much", table, []byte{0, 1}, []int32{0, 2}, 2, "decode to 3 bytes"},
 		{"too little", table, []byte{0, 1}, []int32{0, 2}, 4, "decode to 3 bytes"},
-		{"split escape", table, []byte{0, 255, 7}, []int32{0, 2, 3}, 2, "middle of an escape"},
-		{"split escape far on", table, append(make([]byte, stretch-1), 255, 7), []int32{0, stretch, stretch + 1}, stretch, "middle of an escape"},
+		{"split escape", table, []byte{0, 255, 7}, []int32{0, 2, 3}, 2, "middle of an FSST escape"},
+		{"split escape far on", table, append(make([]byte, stretch-1), 255, 7), []int32{0, stretch, stretch + 1}, stretch, "middle of an FSST escape"},
 	} {
 		_, err := checkedText(c.table, c.codes, rowsAt(c.offsets), c.size)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -8,11 +8,10 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// chunk is the number of bytes that may be read after the values that gather
-// copies.
+// chunk is the padding in bytes that gather may read past the last dictionary value.
 const chunk = 32
 
-// sizeOfCodes returns the total size of the values of codes, in bytes.
+// sizeOfCodes returns the total size of the dictionary values that codes refer to, in bytes.
 func sizeOfCodes[C kern.Uint](codes []C, values Strings) (total int64) {
 	if codes, ok := any(codes).([]uint8); ok && values.longest() <= math.MaxUint8 {
 		return sizeOfBytes(codes, values)
@@ -24,12 +23,11 @@ func sizeOfCodes[C kern.Uint](codes []C, values Strings) (total int64) {
 	return total
 }
 
-// SizeOf returns the total size of the values of valid codes, in bytes.
+// SizeOf returns the total size of the values that codes refer to, in bytes. All codes must be valid.
 func (s Strings) SizeOf(codes []uint16) int64 { return sizeOfCodes(codes, s) }
 
-// sizeOfBytes is sizeOfCodes for codes and value lengths of one byte, which can
-// be added up like symbols. There may be more values than codes can express,
-// because a dictionary can have grown since.
+// sizeOfBytes is a fast path of sizeOfCodes for one-byte codes and value lengths, which reuses the FSST size kernel. The
+// dictionary may have over 256 values, because it can grow after a page is written.
 func sizeOfBytes(codes []uint8, values Strings) int64 {
 	var t kern.Symbols
 	for i := range min(values.rows(), len(t.Lens)) {
@@ -75,9 +73,8 @@ func gather[C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings)
 	}
 }
 
-// gatherBy is gather with copies of one fixed length. The rest of a longer
-// value is copied separately. Near the end of dst, values are copied byte by
-// byte.
+// gatherBy is gather with a fixed copy width. The rest of a longer value is copied separately. Near the end of dst, values are
+// copied byte by byte.
 func gatherBy[W [8]byte | [16]byte | [chunk]byte, C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings) {
 	room := int(unsafe.Sizeof(*new(W)))
 	from := unsafe.Pointer(unsafe.SliceData(values.Data))

@@ -18,14 +18,14 @@ func Head[T string | []byte](s T) int64 {
 	return headOf(binary.LittleEndian.Uint64(b[:]))
 }
 
-// headOf returns the prefix for these bytes, the first in the lowest bits.
+// headOf converts a string's first eight bytes, packed little-endian, to an order-preserving integer (see Head).
 func headOf(first uint64) int64 { return int64(bits.ReverseBytes64(first) ^ 1<<63) }
 
-// Heads sets dst to the Head of each value, decoding as little as possible. The values must have been verified, and must not be
-// dictionary-encoded.
+// Heads sets dst to each value's order-preserving prefix (see Head), decoding as little as possible. The values must have been
+// verified, and must not be dictionary-encoded.
 func (t *Text) Heads(dst []int64) {
 	if t.plain == nil {
-		panic("BUG: codec: Heads of text that has codes")
+		panic("BUG: codec: Heads called on dictionary-encoded text")
 	}
 	t.plain.heads(dst[:t.n])
 }
@@ -41,8 +41,7 @@ func (t plainText) heads(dst []int64) {
 	}
 }
 
-// firstBytes returns the first bytes of b, a text of length n, with the first
-// in the lowest bits.
+// firstBytes returns up to eight leading bytes of b, a text of length n, packed little-endian.
 func firstBytes(b []byte, n int) uint64 {
 	if len(b) < headSize {
 		var padded [headSize]byte
@@ -67,7 +66,7 @@ func (t *symbolText) heads(dst []int64) {
 	}
 }
 
-// firstBytes is firstBytes of the text of a row's codes.
+// firstBytes decodes up to eight leading bytes from a row's FSST codes, packed little-endian.
 func (t *symbolText) firstBytes(codes []byte) (first uint64) {
 	for i, n := 0, 0; i < len(codes) && n < headSize; i++ {
 		code := codes[i]
@@ -83,8 +82,7 @@ func (t *symbolText) firstBytes(codes []byte) (first uint64) {
 	return first
 }
 
-// heads adds the parts of the values one after the other, as far as they are
-// within the first bytes.
+// heads computes each value's order-preserving prefix, rendering only the pattern parts within the first eight bytes.
 func (f *fieldsText) heads(dst []int64) {
 	writers := f.writers()
 	var first [kern.Vector]uint64
@@ -102,7 +100,7 @@ func (f *fieldsText) heads(dst []int64) {
 	}
 }
 
-// addFirst adds the part to the first bytes of the rows from that place on.
+// addFirst appends this pattern part to the eight-byte prefixes of the rows starting at from.
 func (w *partWriter) addFirst(first []uint64, lengths []uint8, from int) {
 	if w.kind == partText {
 		for i := range first {
@@ -125,7 +123,7 @@ func (w *partWriter) addFirst(first []uint64, lengths []uint8, from int) {
 	}
 }
 
-// add appends a part of length n to the first bytes of a text.
+// add appends a pattern part of length n to a text's eight-byte prefix.
 func add(first *uint64, length *uint8, part uint64, n int) {
 	*first |= part << (8 * *length) // no effect past headSize
 	*length = uint8(min(int(*length)+n, headSize))

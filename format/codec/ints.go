@@ -28,7 +28,7 @@ const (
 	costZstdSmall  = 105 // for the profile Compact
 )
 
-// kind is the meaning of the bits of a word.
+// kind says whether a word is an unsigned integer, a signed integer or a float.
 type kind uint8
 
 const (
@@ -37,9 +37,8 @@ const (
 	float // IEEE 754, of 32 or 64 bits
 )
 
-// flipOf returns the bit to invert so that values of that kind compare like
-// unsigned ones: the sign bit of signed integers. Floats are compared by their
-// bits.
+// flipOf returns the XOR mask that makes values compare as unsigned: the sign bit for signed integers. Floats are compared by
+// their bits.
 func flipOf[T kern.Uint](k kind) T {
 	if k == signed {
 		return 1 << (kern.Bits[T]() - 1)
@@ -47,8 +46,8 @@ func flipOf[T kern.Uint](k kind) T {
 	return 0
 }
 
-// PutInts appends the values of v. The value of a null row should repeat the
-// one before it, because that costs nothing in any encoding.
+// PutInts appends the values of v. The value of a null row should repeat the previous value, because that costs nothing in any
+// encoding.
 func PutInts[T kern.Uint](e *Encoder, v []T, isSigned bool) error {
 	if len(v) > MaxElements {
 		return ErrTooLarge
@@ -72,12 +71,12 @@ func PutFloats[T uint32 | uint64](e *Encoder, v []T) error {
 	return nil
 }
 
-// planRoot plans a column that is not part of another one.
+// planRoot chooses the encoding of a top-level integer column.
 func planRoot[T kern.Uint](e *Encoder, c *choice, v []T, k kind) intPlan[T] {
 	return planKnown(e, c, v, k, e.root())
 }
 
-// planKnown plans v within r. It tries the remembered choice c first.
+// planKnown chooses an encoding for v within the limits r. It tries the previous block's choice c first.
 func planKnown[T kern.Uint](e *Encoder, c *choice, v []T, k kind, r limits) intPlan[T] {
 	if c.trusted() {
 		plan := planInts(e, v, k, limits{r.may & c.used, r.depth, c.top})
@@ -104,7 +103,7 @@ type limits struct {
 	top   Encoding // if not 0, the only encoding with child nodes allowed for this node
 }
 
-// root returns the limits of a node without a parent.
+// root returns the encoding limits of a top-level node.
 func (e *Encoder) root() limits {
 	may := Set(1<<Runs | 1<<Dictionary | 1<<Sparse | 1<<Patched)
 	if e.profile != Fast {
@@ -118,11 +117,10 @@ func (r limits) has(enc Encoding) bool {
 	return r.depth > 1 && r.may.Has(enc) && (r.top == 0 || r.top == enc)
 }
 
-// without returns the limits without one encoding.
+// without returns the limits with one encoding disallowed.
 func (r limits) without(enc Encoding) limits { r.may &^= 1 << enc; return r }
 
-// below returns the limits of the children of a node; list has the encodings that
-// they may use.
+// below returns the encoding limits for a node's children; list has the encodings that they may use.
 func (r limits) below(list ...Encoding) limits {
 	may := Set(0)
 	for _, enc := range list {
@@ -185,7 +183,7 @@ func planInts[T kern.Uint](e *Encoder, v []T, k kind, r limits) (plan intPlan[T]
 	return plan
 }
 
-// intStats has the results of one pass over the values.
+// intStats holds the statistics from one pass over an integer column.
 type intStats[T kern.Uint] struct {
 	kind     kind
 	flip     T // see flipOf

@@ -24,7 +24,7 @@ func cloneChoices(all []*choice) []*choice {
 	return out
 }
 
-// choice is the choice of encodings for one put of a page.
+// choice records the encodings chosen for one Put call of a page.
 type choice struct {
 	used    Set      // encodings of the tree; 0 if nothing was chosen yet
 	top     Encoding // its root
@@ -55,7 +55,7 @@ func (e *Encoder) Remember(m *Memory) {
 	e.puts = 0
 }
 
-// recall returns the choice of the next put.
+// recall returns the remembered encoding choice for the next Put call.
 func (e *Encoder) recall() *choice {
 	if e.memory == nil {
 		return new(choice)

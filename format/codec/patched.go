@@ -42,13 +42,12 @@ func histogramOf[T kern.Uint](vec []T, base T) (h widthHistogram) {
 	return h
 }
 
-// extraBytes returns the extra bytes of a patch beside its 16 bits, if the rest
-// has n bits including the sign.
+// extraBytes returns the bytes that a patch needs beyond its 16 bits, if the exception's high part has n bits including the
+// sign.
 func extraBytes(n int) int { return max(0, n-6+7) / 8 }
 
-// best returns the width with the smallest size, including patches. The largest
-// of n differences needs full bits. In addition, below differences are negative
-// and need a patch of belowBits at any width.
+// best returns the bit width that minimizes a vector's size, including patches. The largest of its n differences has full bits.
+// below is the number of negative differences, which need a patch of belowBits at any width.
 func (h *widthHistogram) best(full, n, below, belowBits int) (p frame) {
 	p.width = full
 	p.bits = math.MaxInt
@@ -121,7 +120,7 @@ func trimmedBase[T kern.Uint](vec []T, lo T, width int) (T, bool) {
 	return lo + low, low > 0 && bits.Len64(uint64(high-low)) < width
 }
 
-// planAbove returns the best layout for a base that is larger than some values.
+// planAbove returns the best patched layout for a base that exceeds some of the values.
 func planAbove[T kern.Uint](vec []T, base, lo, hi T) patchedVector[T] {
 	var h widthHistogram
 	below := 0
@@ -247,7 +246,7 @@ func getPatched[T kern.Uint](d *Decoder, n node, dst []T) error {
 	return nil
 }
 
-// patchBuffers reads the places and extra bytes of all patches.
+// patchBuffers reads the positions and extra bytes of all patches.
 func patchBuffers[T kern.Uint](d *Decoder, patches []uint16) (places []uint16, extras []byte, err error) {
 	count := 0
 	bytes := 0
@@ -255,7 +254,7 @@ func patchBuffers[T kern.Uint](d *Decoder, patches []uint16) (places []uint16, e
 		count += int(p & 0xfff)
 		bytes += int(p&0xfff) * int(p>>12)
 		if int(p>>12) > wordBytes[T]() {
-			return nil, nil, fmt.Errorf("a patch has %d extra bytes, but its word has only %d", p>>12, wordBytes[T]())
+			return nil, nil, fmt.Errorf("a bit-packing exception has %d extra bytes, but its integer type has only %d", p>>12, wordBytes[T]())
 		}
 	}
 	places, err = words[uint16](d, count)
@@ -272,7 +271,7 @@ func patch[T kern.Uint](vec []T, width uint, places []uint16, extras []byte, ext
 	for i, place := range places {
 		at := int(place & 1023)
 		if at >= len(vec) {
-			return fmt.Errorf("a patch of value %d is outside a vector of %d", at, len(vec))
+			return fmt.Errorf("bit-packing exception at position %d is outside a vector of %d values", at, len(vec))
 		}
 		rest := uint64(place >> 10)
 		if extra > 0 {

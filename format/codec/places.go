@@ -13,7 +13,7 @@ type byteSet [4]uint64
 func (s *byteSet) add(b byte)      { s[b>>6] |= 1 << (b & 63) }
 func (s *byteSet) has(b byte) bool { return s[b>>6]>>(b&63)&1 == 1 }
 
-// places returns the positions of bytes of set in b, in ascending order.
+// places yields the positions in b whose bytes are in set, in ascending order.
 func places(b []byte, set *byteSet) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		var found kern.Mask

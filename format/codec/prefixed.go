@@ -5,14 +5,10 @@ import (
 	"math"
 )
 
-// Prefixed: the values of a dictionary, which are sorted, so that adjacent
-// values often start with the same bytes. For each value it stores the length
-// of the prefix that it shares with the value before, and the rest, compressed
-// with symbols if that is smaller. The parameter is the total length of all
-// values in bytes. Two nodes: the lengths of the prefixes, and the lengths of
-// the stored rests (Word32 both). Two buffers: the symbol table as in FSST
-// (empty if there is none), and the rests of all values. Only dictionaries use
-// it, because they are always read as a whole.
+// Prefixed: front coding for sorted dictionary values. Each value stores the length of the prefix that it shares with the
+// previous value, and its suffix, FSST-compressed if that is smaller. The parameter is the total length of all values in bytes.
+// Two nodes: the prefix lengths and the stored suffix lengths (both Word32). Two buffers: the FSST symbol table (empty if
+// unused), and all suffixes. Only dictionaries use this encoding, because they are always read as a whole.
 
 // putValues writes the values of a dictionary.
 func (e *Encoder) putValues(c *choice, values Strings, r limits) {
@@ -36,8 +32,7 @@ func (e *Encoder) putValues(c *choice, values Strings, r limits) {
 	e.putLengths(nth(&c.parts, 2), lengths, r)
 }
 
-// cutPrefixes removes from each value the prefix that it shares with the one
-// before it.
+// cutPrefixes removes from each value the prefix that it shares with the previous value.
 func cutPrefixes(values Strings) (shared []uint32, rest Strings) {
 	shared = make([]uint32, values.rows())
 	rest = Strings{Offsets: make([]int32, 1, len(values.Offsets))}
@@ -56,8 +51,7 @@ func cutPrefixes(values Strings) (shared []uint32, rest Strings) {
 	return shared, rest
 }
 
-// restOf returns the storage form of the rest of values: encoded with symbols,
-// or unchanged.
+// restOf returns the storage form of front-coded suffixes: FSST-compressed, or unchanged.
 func (e *Encoder) restOf(c *choice, rest Strings) (table, codes []byte, lengths []uint32) {
 	const most = 1 << 10 // maximum size of a symbol table
 	if rest.size() > 2*most && int(e.textRatio(c, rest)*float64(rest.size()))+most < rest.size()*costRaw/costFSST {
@@ -113,7 +107,7 @@ func getPrefixed(d *Decoder, n node, depth int) (Strings, error) {
 		return Strings{}, err
 	}
 	if total != int64(len(codes)) {
-		return Strings{}, fmt.Errorf("strings have %d bytes of codes, expected %d", total, len(codes))
+		return Strings{}, fmt.Errorf("dictionary suffixes have %d stored bytes, expected %d", total, len(codes))
 	}
 	if err := d.expandRest(&rest, table, int64(n.param)-sumOf(shared)); err != nil {
 		return Strings{}, err
@@ -129,13 +123,13 @@ func sumOf(lengths []uint32) (total int64) {
 	return total
 }
 
-// expandRest decodes the rest of all values, which has size bytes of text.
+// expandRest decompresses the front-coded suffixes, which total size bytes.
 func (d *Decoder) expandRest(rest *Strings, table []byte, size int64) error {
 	switch {
 	case len(table) == 0 && size == int64(len(rest.Data)):
 		return nil
 	case len(table) == 0 || size < 0 || size > int64(len(rest.Data))*maxExpansion:
-		return fmt.Errorf("%d bytes of codes cannot encode %d bytes of text", len(rest.Data), size)
+		return fmt.Errorf("%d bytes of FSST codes cannot encode %d bytes of text", len(rest.Data), size)
 	}
 
 	t, err := newSymbolText(table, rest.Data, rowsAt(rest.Offsets), int(size))
@@ -154,7 +148,7 @@ func (d *Decoder) expandRest(rest *Strings, table []byte, size int64) error {
 	return nil
 }
 
-// joinPrefixes joins prefixes and rests to values of size bytes in total.
+// joinPrefixes rebuilds front-coded values, size bytes in total, from prefix lengths and suffixes.
 func (d *Decoder) joinPrefixes(shared []uint32, rest Strings, size int) (Strings, error) {
 	if err := d.Spend(int64(size)); err != nil {
 		return Strings{}, err
@@ -165,7 +159,7 @@ func (d *Decoder) joinPrefixes(shared []uint32, rest Strings, size int) (Strings
 	for i, n := range shared {
 		at := len(out.Data)
 		if int64(n) > int64(at-from) {
-			return Strings{}, fmt.Errorf("value %d shares %d bytes with a previous value of %d bytes", i, n, at-from)
+			return Strings{}, fmt.Errorf("dictionary value %d shares %d bytes with a previous value of %d bytes", i, n, at-from)
 		}
 		out.Data = append(out.Data, out.Data[from:from+int(n)]...)
 		out.Data = append(out.Data, rest.value(i)...)

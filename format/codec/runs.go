@@ -101,12 +101,12 @@ func getLengths(d *Decoder, runs, total, depth int) ([]uint32, error) {
 	sum := uint64(0)
 	for _, n := range lengths {
 		if n == 0 {
-			return nil, fmt.Errorf("a run is empty")
+			return nil, fmt.Errorf("run-length encoding has an empty run")
 		}
 		sum += uint64(n)
 	}
 	if sum != uint64(total) {
-		return nil, fmt.Errorf("runs have %d values, expected %d", sum, total)
+		return nil, fmt.Errorf("run lengths total %d values, expected %d", sum, total)
 	}
 	return lengths, nil
 }

@@ -10,10 +10,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Shared: values of the column's dictionary, given by their numbers. The
-// parameter is the limit for the numbers in this page, at most the size of the
-// dictionary. One node: the numbers (Word8, Word16 or Word32, the narrowest
-// that the parameter allows).
+// Shared: references into the column's dictionary, by value number. The parameter is an upper bound on this page's value
+// numbers, at most the dictionary size. One node: the value numbers (Word8, Word16 or Word32, the narrowest that the parameter
+// allows).
 
 // SharedTexts is the dictionary that the pages of a column share. It is immutable and safe for concurrent use.
 //
@@ -66,7 +65,7 @@ func OpenSharedTexts(b []byte) (*SharedTexts, Set, error) {
 	return s, d.Used(), s.arrange(sorted)
 }
 
-// arrange sorts the values by their numbers.
+// arrange reorders the sorted dictionary values by value number.
 func (s *SharedTexts) arrange(sorted Strings) error {
 	n := len(s.order)
 	if sorted.size() > MaxSharedBytes {
@@ -76,11 +75,11 @@ func (s *SharedTexts) arrange(sorted Strings) error {
 	places := make([]int32, n) // position plus one, by number
 	for i, number := range s.order {
 		if places[number] != 0 {
-			return fmt.Errorf("number %d occurs twice", number)
+			return fmt.Errorf("dictionary code %d is assigned to two values", number)
 		}
 		places[number] = int32(i + 1)
 		if i > 0 && bytes.Compare(sorted.value(i-1), sorted.value(i)) >= 0 {
-			return fmt.Errorf("value %d is out of order", i)
+			return fmt.Errorf("dictionary value %d is out of order", i)
 		}
 	}
 
@@ -102,13 +101,13 @@ func (s *SharedTexts) arrange(sorted Strings) error {
 // Len returns the number of values.
 func (s *SharedTexts) Len() int { return len(s.list) }
 
-// Texts returns the values by number. Callers must not change the slice.
+// Texts returns the dictionary values, indexed by code. Callers must not change the slice.
 func (s *SharedTexts) Texts() []string { return s.list }
 
-// Key returns the value at a position in ascending order.
+// Key returns the dictionary value at a position in sorted order.
 func (s *SharedTexts) Key(place int) []byte { return s.texts.value(int(s.order[place])) }
 
-// Number returns the number of the value at a position in ascending order.
+// Number returns the dictionary code of the value at a position in sorted order.
 func (s *SharedTexts) Number(place int) int { return int(s.order[place]) }
 
 // Bytes returns the memory use of the dictionary.
@@ -117,7 +116,7 @@ func (s *SharedTexts) Bytes() int { return len(s.texts.Data) + 24*len(s.list) }
 // TextBytes returns the total length of all values in bytes.
 func (s *SharedTexts) TextBytes() int { return s.texts.size() }
 
-// pick returns the values of numbers.
+// pick returns the dictionary values with the given codes.
 func (s *SharedTexts) pick(numbers []uint32) Strings {
 	out := Strings{Offsets: make([]int32, 1, len(numbers)+1)}
 	for _, n := range numbers {
@@ -130,13 +129,13 @@ func (s *SharedTexts) pick(numbers []uint32) Strings {
 // Share sets the dictionary of the page's column, or nil if it has none.
 func (d *Decoder) Share(s *SharedTexts) { d.shared = s }
 
-// sharedNumbers returns the limit for the numbers in a node after checking it.
+// sharedNumbers validates and returns a Shared node's upper bound on dictionary codes.
 func (d *Decoder) sharedNumbers(n node) (int, error) {
 	if d.shared == nil {
 		return 0, fmt.Errorf("page refers to a dictionary that the column does not have")
 	}
 	if n.param == 0 || n.param > uint64(d.shared.Len()) {
-		return 0, fmt.Errorf("page uses numbers below %d in a dictionary of only %d values", n.param, d.shared.Len())
+		return 0, fmt.Errorf("page uses codes below %d in a dictionary of only %d values", n.param, d.shared.Len())
 	}
 	return int(n.param), nil
 }
@@ -163,7 +162,7 @@ func (d *Decoder) viewSharedStrings(n int) (*Text, error) {
 	return &Text{n: n, shared: d.shared, values: d.shared.texts, codes: codes}, err
 }
 
-// viewSharedValues reads the numbers of the n values that a page uses.
+// viewSharedValues reads the shared dictionary codes of the n values that a page uses.
 func (d *Decoder) viewSharedValues(n int) ([]uint32, error) {
 	next, err := d.node(Bytes, n, 2)
 	if err != nil {
@@ -176,13 +175,13 @@ func (d *Decoder) viewSharedValues(n int) ([]uint32, error) {
 	numbers, err := getNumbers(d, n, below, 3)
 	for i := 1; i < len(numbers); i++ {
 		if numbers[i] <= numbers[i-1] {
-			return nil, fmt.Errorf("numbers of values do not ascend at %d", i)
+			return nil, fmt.Errorf("shared dictionary codes are out of order at position %d", i)
 		}
 	}
 	return numbers, err
 }
 
-// getNumbers reads n numbers below a limit.
+// getNumbers reads n dictionary codes and verifies that they are below a limit.
 func getNumbers(d *Decoder, n, below, depth int) ([]uint32, error) {
 	if err := d.Spend(int64(n) * 4); err != nil {
 		return nil, err

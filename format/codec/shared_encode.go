@@ -22,18 +22,17 @@ type SharedBuilder struct {
 	pages int    // number of pages with shared values
 }
 
-// Limits of a dictionary that pages share.
+// Size limits of a column's shared dictionary.
 const (
-	// MaxShared is the largest number of values.
+	// MaxShared is the maximum number of values in a shared dictionary.
 	MaxShared = 1 << 16
-	// MaxSharedBytes is the largest total length of all values.
+	// MaxSharedBytes is the maximum total length of a shared dictionary's values.
 	MaxSharedBytes = 4 << 20
 	// keyBytes is the memory for a key without its text.
 	keyBytes = 64
 )
 
-// lateRows is the number of rows at the end of a block from which the number of
-// new values in the next block is estimated.
+// lateRows is the number of trailing rows of a block that are used to estimate how many new values the next block will have.
 const lateRows = 1 << 13
 
 // NewSharedBuilder returns a builder that uses approximately room bytes at
@@ -46,16 +45,15 @@ func (b *SharedBuilder) Held() int64 { return int64(b.bytes + len(b.keys)*keyByt
 // Complete reports whether the dictionary is in use and contains every value of the column.
 func (b *SharedBuilder) Complete() bool { return b.pages > 0 && b.whole == b.block }
 
-// Share declares that the strings put next, up to Page, may share values with
-// other pages of their column, which b collects. more says that further blocks
-// will follow, because this one is full.
+// Share lets the strings of the current page use the column's shared dictionary, which b builds. more means that this block is
+// full, so further blocks will follow.
 func (e *Encoder) Share(b *SharedBuilder, more bool) {
 	e.shared = b
 	e.more = more
 	b.block++
 }
 
-// blockValues counts the values of a block.
+// blockValues holds one block's string statistics, for choosing between a shared and a page-local dictionary.
 type blockValues struct {
 	rows     int
 	from     int // numbers from here on are new
@@ -70,7 +68,7 @@ type blockValues struct {
 // most returns the maximum number of distinct values for which a dictionary is useful, for the given row count.
 func most(rows int) int { return max(1, rows/3) }
 
-// putShared writes s with numbers of shared values, with a page-local dictionary, or as text, and reports whether it did. It
+// putShared writes s with shared dictionary codes, with a page-local dictionary, or as text, and reports whether it did. It
 // does not handle blocks with a single value, or blocks that do not fit in the dictionary.
 func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 	t := &e.strings
@@ -98,9 +96,8 @@ func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 	return true
 }
 
-// number sets rows to the numbers of the values of s; new values get the next
-// numbers. It returns false if too many values are new for any dictionary or
-// for the column's, and if all rows are null.
+// number sets rows to each string's shared dictionary code, assigning codes to new values. It returns false if there are too
+// many new values for a dictionary, or if all rows are null.
 func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool) {
 	v = blockValues{rows: s.rows(), from: len(b.keys)}
 	code := uint32(0)
@@ -152,7 +149,7 @@ func firstValue(s Strings) []byte {
 	return nil
 }
 
-// add counts a value that first comes in row i.
+// add counts a distinct value that first occurs in row i of the block.
 func (v *blockValues) add(i, size int, fresh bool) {
 	v.distinct++
 	v.text += size
@@ -171,13 +168,13 @@ func (v *blockValues) codes(distinct int) int {
 	return min(packedCodes(v.rows, distinct), packedCodes(v.runs, distinct)+v.runs)
 }
 
-// numbers estimates the size of the rows' numbers for a shared dictionary with all values: either the numbers themselves, or
-// codes into a list of the numbers in the block.
+// numbers estimates the size of the row codes for a shared dictionary of the given size: either shared codes directly, or local
+// codes into a list of the block's shared codes.
 func (v *blockValues) numbers(all int) int {
 	return min(v.codes(all), v.codes(v.distinct)+packedCodes(v.distinct, all))
 }
 
-// freshNumbers returns the size of the numbers of new values in the dictionary.
+// freshNumbers returns the bytes that the codes of the block's new values add to the shared dictionary.
 func (v *blockValues) freshNumbers(all int) int { return packedCodes(all-v.from, all) }
 
 // sharePays reports whether the block is smaller with the shared dictionary than with a local dictionary. It discounts the cost
@@ -194,8 +191,7 @@ func (v *blockValues) sharePays(all int, more bool) bool {
 	return shared <= own
 }
 
-// add returns the number of a value, and false if there would be too many. A
-// new value is not copied before keep.
+// add returns a value's dictionary code, or false if the dictionary is full. A new value is copied only when keep is called.
 func (b *SharedBuilder) add(x []byte) (uint32, bool) {
 	hash := xxh3.Hash(x)
 	if len(b.table) == 0 {
@@ -231,7 +227,7 @@ func (b *SharedBuilder) find(hash uint64, x []byte) (at uint64, found bool) {
 	return at, false
 }
 
-// refill enlarges the table for limit values.
+// refill grows the hash table to hold limit values.
 func (b *SharedBuilder) refill(limit int) {
 	b.slots.reset(limit)
 	for i, key := range b.keys {
@@ -276,8 +272,7 @@ func (b *SharedBuilder) forget(v blockValues) {
 	}
 }
 
-// own fills t with the values of the block, and with codes instead of numbers
-// for the rows.
+// own fills t with a page-local dictionary: the block's distinct values, and a local code for each row.
 func (b *SharedBuilder) own(t *stringTable, v blockValues) {
 	numbers, local := b.present(v)
 	t.keys = t.keys[:0]
@@ -290,8 +285,8 @@ func (b *SharedBuilder) own(t *stringTable, v blockValues) {
 	}
 }
 
-// present returns the numbers that occur in a block, in ascending order, and
-// the position of each among them.
+// present returns the shared dictionary codes that occur in a block, in ascending order, and a mapping from each code to its
+// position in that list.
 func (b *SharedBuilder) present(v blockValues) (numbers, local []uint32) {
 	numbers = make([]uint32, 0, v.distinct)
 	local = make([]uint32, len(b.keys))
@@ -304,8 +299,8 @@ func (b *SharedBuilder) present(v blockValues) (numbers, local []uint32) {
 	return numbers, local
 }
 
-// putNumbers writes the numbers of the rows, or codes into a list of the
-// numbers in the block, whichever is smaller.
+// putNumbers writes each row's shared dictionary code, either directly or through a list of the block's codes, whichever is
+// smaller.
 func (e *Encoder) putNumbers(b *SharedBuilder, c *choice, v blockValues) {
 	rows := e.strings.codes
 	all := len(b.keys)

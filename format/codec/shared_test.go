@@ -171,11 +171,11 @@ func TestHostileSharedTexts(t *testing.T) {
 		{"none", header(0), "header: 0 values"},
 		{"too many", header(MaxShared + 1), "header: 65537 values"},
 		{"no page", header(5), "shorter than its header"},
-		{"number twice", page([]uint8{1, 1, 0}, "a", "b", "c"), "number 1 occurs twice"},
+		{"number twice", page([]uint8{1, 1, 0}, "a", "b", "c"), "code 1 is assigned to two values"},
 		{"number too high", page([]uint8{0, 1, 3}, "a", "b", "c"), "code 3"},
 		{"out of order", page([]uint8{0, 1, 2}, "a", "c", "b"), "value 2 is out of order"},
 		{"value twice", page([]uint8{0, 1, 2}, "a", "b", "b"), "value 2 is out of order"},
-		{"only numbers", bombPage, "ends before"},
+		{"only numbers", bombPage, "too few encoding nodes"},
 		{"too long", page([]uint8{0, 1}, strings.Repeat("a", MaxSharedBytes), "b"), "bytes of values"},
 	} {
 		if _, _, err := OpenSharedTexts(c.b); err == nil || !strings.Contains(err.Error(), c.want) {

@@ -82,7 +82,7 @@ func count[T kern.Uint](v []T, x T) (n int) {
 
 func getSparse[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 	if uint64(T(n.param)) != n.param {
-		return fmt.Errorf("sparse value %#x does not fit %s", n.param, n.shape)
+		return fmt.Errorf("sparse value %#x does not fit value shape %s", n.param, n.shape)
 	}
 
 	size := kern.MaskWords * kern.MasksFor(len(dst))
@@ -106,7 +106,8 @@ func getSparse[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 	return nil
 }
 
-// scatter moves rest, which is the end of dst, to the marked places.
+// scatter moves the exceptions in rest, which aliases the end of dst, to the marked rows. The other rows get the common value
+// top.
 func scatter[T kern.Uint](dst []T, marked []uint64, rest []T, top T) {
 	for ; len(dst) >= kern.Vector; dst, marked = dst[kern.Vector:], marked[kern.MaskWords:] {
 		rest = rest[kern.Expand((*[kern.Vector]T)(dst), rest, (*kern.Mask)(marked), top):]

@@ -18,8 +18,7 @@ import (
 // one node of the same shape, x (signed); one buffer, the bases (a word for
 // each vector). A writer sets x[0] to x[1], so that it costs nothing.
 
-// planSteps computes the sizes with Scaled and Delta, which both need the
-// common divisor.
+// planSteps tries the Scaled and Delta encodings, which both need the values' common divisor.
 func planSteps[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	if s.kind == float || s.hi-s.lo < 2 || wordBytes[T]() < 2 {
 		return
@@ -90,7 +89,7 @@ func getScaled[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 	return nil
 }
 
-// unitOf checks a divisor.
+// unitOf validates and returns the divisor of a Scaled or Delta node.
 func unitOf[T kern.Uint](n node) (T, error) {
 	if n.param == 0 || uint64(T(n.param)) != n.param {
 		return 0, fmt.Errorf("invalid %s divisor %d for %s", n.enc, n.param, n.shape)
@@ -145,7 +144,7 @@ func deltas[T kern.Uint](v []T, unit T) (x, bases []T) {
 	return x, bases
 }
 
-// int64Of widens the bits of a signed value.
+// int64Of sign-extends x to 64 bits.
 func int64Of[T kern.Uint](x T) int64 {
 	shift := 64 - kern.Bits[T]()
 	return int64(uint64(x)<<shift) >> shift

@@ -65,8 +65,7 @@ func (e *Encoder) PutStrings(s Strings) error {
 	return nil
 }
 
-// putStrings writes s with the remembered choice c if the cost is the same as
-// before, and otherwise in the cheapest way.
+// putStrings writes s with the previous block's encoding c if its cost is unchanged, and otherwise with the cheapest encoding.
 func (e *Encoder) putStrings(c *choice, s Strings, r limits) {
 	if c.trusted() && e.putRemembered(c, s, r) {
 		c.age++
@@ -93,8 +92,8 @@ func (e *Encoder) putStrings(c *choice, s Strings, r limits) {
 	e.putText(c, s, r)
 }
 
-// putRemembered writes s as fields or symbols, if the last block did and the cost is the same. Other encodings need a pass over
-// all values anyway.
+// putRemembered writes s as Fields or FSST, if the previous block did and the cost is unchanged. Other encodings need a pass
+// over all values anyway.
 func (e *Encoder) putRemembered(c *choice, s Strings, r limits) bool {
 	switch {
 	case c.used.Has(Fields) && r.has(Fields):
@@ -145,8 +144,7 @@ func (t *stringTable) fill(s Strings) bool {
 	return true
 }
 
-// first adds the first value that is not null, or the empty string, for null
-// rows at the start.
+// first adds the first non-null value, or else the empty string, to the dictionary. Leading null rows use its code.
 func (t *stringTable) first(s Strings) (uint32, []byte) {
 	v := []byte{}
 	for i := range s.rows() {
@@ -159,9 +157,8 @@ func (t *stringTable) first(s Strings) (uint32, []byte) {
 	return code, v
 }
 
-// dictionaryPays compares the size of a dictionary, given the bytes of its
-// codes and texts, with that of the text itself. Both can be compressed
-// further; if that could change the result, a sample gives an estimate.
+// dictionaryPays reports whether dictionary encoding, with the given bytes of codes and values, is smaller than plain text. If
+// further compression could change the result, it is estimated from a sample.
 func (e *Encoder) dictionaryPays(c *choice, s Strings, codes, stored int) bool {
 	plain := s.rows() * 3 / 4
 	if (codes+stored)*4 <= plain+s.size() || codes+stored <= s.rows()+s.size()/8 {
@@ -171,10 +168,8 @@ func (e *Encoder) dictionaryPays(c *choice, s Strings, codes, stored int) bool {
 	return (codes+int(float64(stored)*ratio))*costDictionary <= (plain+int(float64(s.size())*ratio))*costFSST
 }
 
-// textRatio estimates the compressed size of the text of s, relative to the
-// original, with the encoding of the profile. In the default profile it leaves
-// the symbols for s in e.trainer: those that c remembers, if they are still
-// good.
+// textRatio estimates the compression ratio of s under the encoder's profile. In the default profile it leaves an FSST symbol
+// table for s in e.trainer, reusing the table in c if that still compresses well.
 func (e *Encoder) textRatio(c *choice, s Strings) float64 {
 	switch {
 	case e.profile == Compact:
@@ -233,8 +228,7 @@ func (e *Encoder) putDictionaryStrings(c *choice, rows int) {
 	e.texts = Distinct{len(t.keys), len(values.Data)}
 }
 
-// putText writes strings with many distinct values: as fields, with symbols, or
-// unchanged.
+// putText writes strings with many distinct values as Fields, FSST or Raw.
 func (e *Encoder) putText(c *choice, s Strings, r limits) {
 	plain := (s.size()+s.rows()*3/4)*costRaw/100 + nodeSize
 	if s.size() < minFSST || !r.has(FSST) {
@@ -377,7 +371,7 @@ func getOffsets(d *Decoder, offsets []int32, depth int) (int64, error) {
 		lengths[i] = uint32(total)
 	}
 	if total > math.MaxInt32 {
-		return 0, fmt.Errorf("lengths sum up to %d: %w", total, ErrTooLarge)
+		return 0, fmt.Errorf("value lengths total %d: %w", total, ErrTooLarge)
 	}
 	offsets[0] = 0
 	return int64(total), nil

@@ -30,7 +30,7 @@ func (s *slots) reset(limit int) {
 	s.shift = uint(64 - bits.Len(uint(size-1)))
 }
 
-// wordTable numbers distinct words.
+// wordTable is a hash table that assigns dictionary codes to distinct integers.
 type wordTable struct {
 	slots
 	keys  []uint64 // by number
@@ -55,7 +55,7 @@ func resized(v []uint32, n int) []uint32 {
 	return v[:n]
 }
 
-// add returns the number of x, or false if the table is full.
+// add returns the dictionary code of x, or false if the table is full.
 func (t *wordTable) add(x uint64) (uint32, bool) {
 	mask := uint64(len(t.table) - 1)
 	for at := x * 0x9e3779b97f4a7c15 >> t.shift; ; at = (at + 1) & mask {
@@ -74,7 +74,7 @@ func (t *wordTable) add(x uint64) (uint32, bool) {
 	}
 }
 
-// stringTable numbers distinct byte strings.
+// stringTable is a hash table that assigns dictionary codes to distinct byte strings.
 type stringTable struct {
 	slots
 	keys   []stringKey // by number
@@ -97,7 +97,7 @@ func (t *stringTable) reset(n, limit int) {
 	t.codes = resized(t.codes, n)
 }
 
-// add returns the number of v, or false if the table is full. The table retains v until it is reset.
+// add returns the dictionary code of v, or false if the table is full. The table retains v until it is reset.
 func (t *stringTable) add(v []byte) (uint32, bool) {
 	hash := xxh3.Hash(v)
 	mask := uint64(len(t.table) - 1)

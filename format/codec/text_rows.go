@@ -48,12 +48,12 @@ func (r *textRows) findStarts() error {
 		r.starts = append(r.starts, int32(total))
 	}
 	if total > math.MaxInt32 {
-		return fmt.Errorf("lengths sum up to %d: %w", total, ErrTooLarge)
+		return fmt.Errorf("value lengths total %d: %w", total, ErrTooLarge)
 	}
 	return nil
 }
 
-// rowsAt returns rows with known and verified offsets.
+// rowsAt wraps offsets that have already been verified.
 func rowsAt(offsets []int32) *textRows {
 	r := &textRows{n: max(len(offsets)-1, 0), offsets: offsets}
 	for at := 0; at < r.n; at += kern.Vector {
@@ -76,8 +76,7 @@ func (r *textRows) total() int {
 // inVector returns the number of rows in vector k.
 func (r *textRows) inVector(k int) int { return min(kern.Vector, r.n-k*kern.Vector) }
 
-// vector sets dst to the offsets of the rows of vector k and the end of the
-// last of them, and returns that much of dst.
+// vector writes the row offsets of vector k, plus an end offset, to dst and returns the filled part.
 func (r *textRows) vector(dst *[kern.Vector + 1]int32, k int) []int32 {
 	out := dst[:r.inVector(k)+1]
 	if r.offsets != nil {
@@ -96,7 +95,7 @@ func wordsAfter(offsets *[kern.Vector + 1]int32) *[kern.Vector]uint32 {
 	return (*[kern.Vector]uint32)(unsafe.Pointer(&offsets[1]))
 }
 
-// words sets dst to vector k of a run of uint32.
+// words decodes vector k of a uint32 column into dst.
 func (x *Ints) words(dst *[kern.Vector]uint32, k int) {
 	switch v := x.v.(type) {
 	case *packedView[uint32]:
@@ -119,7 +118,7 @@ func (x *Ints) words(dst *[kern.Vector]uint32, k int) {
 	}
 }
 
-// all sets dst to the offsets of all rows, and the end of the last.
+// all writes all row offsets, plus an end offset, to dst.
 func (r *textRows) all(dst []int32) []int32 {
 	if r.offsets != nil {
 		copy(dst, r.offsets)
@@ -144,10 +143,10 @@ func (r *textRows) allIn(scratch *textScratch) []int32 {
 	return r.all(scratch.all[:r.n+1])
 }
 
-// rowSpan is the position of a row.
+// rowSpan is a row's byte range.
 type rowSpan struct{ from, to int32 }
 
-// spans returns the positions of rows, using scratch for memory.
+// spans returns the byte ranges of ascending rows, allocated from scratch.
 func (r *textRows) spans(rows []int32, scratch *textScratch) []rowSpan {
 	scratch.spans = slices.Grow(scratch.spans[:0], len(rows))
 	if len(rows) > vectors(r.n) && !slices.IsSorted(rows) {
@@ -166,7 +165,7 @@ func (r *textRows) spans(rows []int32, scratch *textScratch) []rowSpan {
 	return scratch.spans
 }
 
-// spansAnywhere is like spans, for rows in any order.
+// spansAnywhere returns the byte ranges of rows in any order.
 func (r *textRows) spansAnywhere(rows []int32, scratch *textScratch) []rowSpan {
 	offsets := r.allIn(scratch)
 	for _, row := range rows {
@@ -175,7 +174,7 @@ func (r *textRows) spansAnywhere(rows []int32, scratch *textScratch) []rowSpan {
 	return scratch.spans
 }
 
-// rowFinder finds the rows at ascending byte positions.
+// rowFinder maps ascending byte positions to the rows that contain them.
 type rowFinder struct {
 	rows    *textRows
 	scratch *textScratch
@@ -188,7 +187,7 @@ func (r *textRows) finder(scratch *textScratch) rowFinder {
 	return rowFinder{rows: r, scratch: scratch, k: -1}
 }
 
-// find returns the row that has the byte at a position, and the end of the row.
+// find returns the row that contains a byte position, and the row's end offset.
 func (f *rowFinder) find(at int) (row, end int) {
 	if f.k < 0 || int(f.rows.starts[f.k+1]) <= at {
 		for f.k++; int(f.rows.starts[f.k+1]) <= at; {
@@ -202,7 +201,7 @@ func (f *rowFinder) find(at int) (row, end int) {
 	return f.k*kern.Vector + f.row, int(ends[f.row])
 }
 
-// start returns the start of the row that was found.
+// start returns the start offset of the row that find returned last.
 func (f *rowFinder) start() int { return int(f.offsets[f.row]) }
 
 // firstAbove returns the index of the first element of ends that is above at.

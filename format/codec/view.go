@@ -31,7 +31,7 @@ type intView interface {
 	bounds() (lo, hi int64)
 }
 
-// coder is a view with a faster way to read codes than vector.
+// coder is an integer view with a fast path for decoding to 16-bit codes.
 type coder interface {
 	codes(dst *[kern.Vector]uint16, k int, base int64)
 }
@@ -65,7 +65,7 @@ func (x *Ints) Read(dst []int64, masks []kern.Mask) {
 	}
 }
 
-// vectorOf returns vector k of values that are whole vectors.
+// vectorOf returns vector k of values, which must be padded to whole vectors.
 func vectorOf[T any](values []T, k int) *[kern.Vector]T {
 	return (*[kern.Vector]T)(values[k*kern.Vector:])
 }
@@ -183,7 +183,7 @@ func viewInts[T kern.Uint](d *Decoder, n int, signed bool, depth int) (*Ints, er
 	return &Ints{n, v}, err
 }
 
-// widened converts a word to its value.
+// widened converts a stored word to int64, with sign extension if signed is set.
 func widened[T kern.Uint](v T, signed bool) int64 {
 	if shift := 64 - kern.Bits[T](); signed {
 		return int64(uint64(v)<<shift) >> shift
@@ -191,7 +191,7 @@ func widened[T kern.Uint](v T, signed bool) int64 {
 	return int64(v)
 }
 
-// extent is the range of the values of T.
+// extent returns the minimum and maximum value of T.
 func extent[T kern.Uint](signed bool) (lo, hi int64) {
 	top := ^T(0)
 	if !signed {
@@ -224,7 +224,7 @@ func (c constantView) vector(dst *[kern.Vector]int64, _ int) {
 	}
 }
 
-// packedView is a view of Packed.
+// packedView is a view of bit-packed integers.
 type packedView[T kern.Uint] struct {
 	signed bool
 	widths []uint8
@@ -265,7 +265,7 @@ func packedViewOf[T kern.Uint](widths []uint8, bases, packed []T, signed bool) p
 	return v
 }
 
-// vectorRange returns a range for vector k, from its base and width.
+// vectorRange returns bounds on the values of vector k, from its base and bit width.
 func (p *packedView[T]) vectorRange(k int) (lo, hi int64) {
 	from, to := extent[T](p.signed)
 	lo = widened(p.bases[k], p.signed)
@@ -344,7 +344,7 @@ func widen[T kern.Uint](dst []int64, src []T, signed bool) {
 	}
 }
 
-// codedView is a view of a dictionary. Codes have the order of their values.
+// codedView is a view of dictionary-encoded integers. Codes sort like their values.
 type codedView struct {
 	values []int64
 	codes  *Ints
@@ -359,13 +359,13 @@ func viewCoded[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView
 	widen(v.values, words, signed)
 	for i := 1; i < len(words); i++ {
 		if v.values[i] <= v.values[i-1] {
-			return nil, fmt.Errorf("dictionary values do not ascend at %d", i)
+			return nil, fmt.Errorf("dictionary values are out of order at position %d", i)
 		}
 	}
 	return v, nil
 }
 
-// dictionaryAt reads the words of a dictionary, and the code of each value.
+// dictionaryAt reads an integer dictionary and each row's code.
 func dictionaryAt[T kern.Uint](d *Decoder, n node, depth int) (words []T, codes *Ints, err error) {
 	distinct, err := n.distinct()
 	if err != nil {

@@ -35,7 +35,7 @@ func (x *Ints) Gather(dst []int64, rows []int32) {
 	}
 }
 
-// rowView is a view that can read a single value.
+// rowView is an integer view that can decode a single value without its whole vector.
 type rowView interface{ row(i int) int64 }
 
 func (c constantView) row(int) int64 { return int64(c) }
@@ -71,7 +71,7 @@ func (v *sparseView) row(i int) int64 {
 	return v.rest.row(int(v.before[k]) + CountOnes(bytesOf(v.marks[k][:]), i%kern.Vector))
 }
 
-// row walks the lengths of the runs from where its vector begins.
+// row returns the value of row i by scanning run lengths from the start of its vector.
 func (v *runsView) row(i int) int64 {
 	lengths := takeVector()
 	defer vectorPool.Put(lengths)

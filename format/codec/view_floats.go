@@ -28,8 +28,7 @@ type floatView interface {
 	vector(dst *[kern.Vector]float64, k int)
 }
 
-// wholeView is a view that can decode all vectors faster than one after the
-// other.
+// wholeView is a float view with a fast path for decoding all vectors at once.
 type wholeView interface{ all(dst []float64) }
 
 // Len returns the number of values.
@@ -196,8 +195,8 @@ func (v *sparseFloats) vector(dst *[kern.Vector]float64, k int) {
 	v.spread(asBits(dst), k, int64(math.Float64bits(v.top)), func(to *[kern.Vector]int64, k int) { v.rest.v.vector(asFloats(to), k) })
 }
 
-// all decodes each vector of exceptions once. Decoding a single vector needs
-// two vectors of them.
+// all decodes the whole column. It decodes each vector of exceptions once, while vector-by-vector access would decode most
+// twice.
 func (v *sparseFloats) all(dst []float64) {
 	room := floatPool.Get().(*[]float64)
 	defer floatPool.Put(room)
@@ -259,7 +258,7 @@ func viewDigits(d *Decoder, n int, x exceptions[uint64], digits *Ints, scale sca
 		from := v.first[k]
 		for _, at := range x.places[from:][:c] {
 			if int(at) >= min(kern.Vector, n-k*kern.Vector) {
-				return nil, fmt.Errorf("exception for value %d is outside a vector of %d", at, min(kern.Vector, n-k*kern.Vector))
+				return nil, fmt.Errorf("float exception at position %d is outside a vector of %d values", at, min(kern.Vector, n-k*kern.Vector))
 			}
 		}
 		v.first = append(v.first, from+int32(c))
@@ -294,9 +293,8 @@ func (v *digitsView) within(masks []kern.Mask, lo, hi int64) {
 	}
 }
 
-// digitsWithin returns the range of integers whose values have ranks from lo to
-// hi. If there are none, least is above most. Values must ascend with the
-// integers and never be NaN.
+// digitsWithin maps the float rank range [lo, hi] (see kern.Rank) to a range of encoded integers; least > most if it is empty.
+// The conversion value must be ascending and never return NaN.
 func digitsWithin(value func(int64) float64, lo, hi int64) (least, most int64) {
 	least, some := firstDigits(value, lo)
 	if !some {
@@ -315,8 +313,7 @@ func digitsWithin(value func(int64) float64, lo, hi int64) (least, most int64) {
 	}
 }
 
-// firstDigits returns the smallest integer whose value has at least rank r, and
-// whether there is one.
+// firstDigits returns the smallest encoded integer whose float has at least rank r (see kern.Rank), or false if there is none.
 func firstDigits(value func(int64) float64, r int64) (first int64, some bool) {
 	lo := int64(math.MinInt64)
 	hi := int64(math.MaxInt64)
@@ -440,7 +437,7 @@ func viewDecimal(d *Decoder, n, depth int) (floatView, error) {
 
 	most := kern.Max(places.words)
 	if most > kern.MaxPlaces {
-		return nil, fmt.Errorf("invalid decimal with %d places", most)
+		return nil, fmt.Errorf("invalid decimal-encoded float with %d decimal places", most)
 	}
 
 	return viewDigits(d, n, x, digits, decimalScale{places, most})

@@ -67,7 +67,7 @@ func (v *patchedView[T]) addPatches(k, n int, places []uint16, extras []byte, ex
 	for i, place := range places {
 		at := int(place & 1023)
 		if at >= n {
-			return fmt.Errorf("a patch of value %d is outside a vector of %d", at, n)
+			return fmt.Errorf("bit-packing exception at position %d is outside a vector of %d values", at, n)
 		}
 		one := [1]T{v.bases[k] + packedAt(v.packed[v.starts[k]:], width, at)}
 		if err := patch(one[:], uint(width), []uint16{place &^ 1023}, extras[i*extra:][:extra], extra); err != nil {
@@ -156,7 +156,7 @@ func (v *patchedView[T]) vector(dst *[kern.Vector]int64, k int) {
 	}
 }
 
-// codes applies the patches like vector does.
+// codes decodes vector k as 16-bit codes relative to base, with the patches applied.
 func (v *patchedView[T]) codes(dst *[kern.Vector]uint16, k int, base int64) {
 	v.packedView.codes(dst, k, base)
 	places, values := v.patchesOf(k)

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// runsView is a view of Runs. It stores the first run of each vector, and
-// counts the others from there.
+// runsView is a view of run-length encoded integers. It stores each vector's first run, and finds later runs by scanning from
+// there.
 type runsView struct {
 	n       int
 	values  *Ints
@@ -45,7 +45,7 @@ func viewRuns[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView,
 	return v, v.findStarts()
 }
 
-// findStarts adds up the lengths and verifies them.
+// findStarts verifies the run lengths and records the run at which each vector starts.
 func (v *runsView) findStarts() error {
 	v.starts = make([]runStart, 0, vectors(v.n))
 	lengths := takeVector()
@@ -57,19 +57,19 @@ func (v *runsView) findStarts() error {
 		}
 		length := lengths[run%kern.Vector]
 		if length == 0 {
-			return fmt.Errorf("a run is empty")
+			return fmt.Errorf("run-length encoding has an empty run")
 		}
 		start := end
 		end += length
 		if end > int64(v.n) {
-			return fmt.Errorf("runs have more than %d values", v.n)
+			return fmt.Errorf("run lengths total more than %d values", v.n)
 		}
 		for next := int64(len(v.starts)) * kern.Vector; next < end; next += kern.Vector {
 			v.starts = append(v.starts, runStart{int32(run), int32(next - start)})
 		}
 	}
 	if end != int64(v.n) {
-		return fmt.Errorf("runs have %d values, expected %d", end, v.n)
+		return fmt.Errorf("run lengths total %d values, expected %d", end, v.n)
 	}
 
 	return nil
@@ -118,7 +118,7 @@ type sparseView struct {
 
 func viewSparse[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView, error) {
 	if uint64(T(n.param)) != n.param {
-		return nil, fmt.Errorf("sparse value %#x does not fit %s", n.param, n.shape)
+		return nil, fmt.Errorf("sparse value %#x does not fit value shape %s", n.param, n.shape)
 	}
 	marks, others, err := getSparseMarks(d, n.count, depth)
 	if err != nil {
@@ -142,13 +142,13 @@ func (v *sparseView) in(masks []kern.Mask, set []uint64) { decodedIn(v, masks, s
 
 func (v *sparseView) vector(dst *[kern.Vector]int64, k int) { v.spread(dst, k, v.top, v.rest.v.vector) }
 
-// sparseMarks has the positions of the exceptions.
+// sparseMarks locates the exceptions: the rows that differ from a sparse column's common value.
 type sparseMarks struct {
 	marks  []kern.Mask // one bit for each row, set for exceptions
 	before []int32     // number of exceptions before each vector
 }
 
-// getSparseMarks reads the marks of n values and counts the exceptions.
+// getSparseMarks reads the exception bitmap of n values and counts the exceptions.
 func getSparseMarks(d *Decoder, n, depth int) (s sparseMarks, others int, err error) {
 	if err := d.Spend(int64(vectors(n)) * (kern.VectorBytes + 4)); err != nil {
 		return s, 0, err
@@ -183,8 +183,8 @@ func (s *sparseMarks) spread(dst *[kern.Vector]int64, k int, top int64, read fun
 
 var pairPool = sync.Pool{New: func() any { return new([2 * kern.Vector]int64) }}
 
-// deposit returns the rows of vector k that pass a test. top is its result for
-// the common value, passed has the results for the exceptions.
+// deposit returns the mask of the rows in vector k that pass a filter. top is the filter's result for the common value; passed
+// has its results for the exceptions.
 func (s *sparseMarks) deposit(passed []kern.Mask, k int, top bool) (m kern.Mask) {
 	next := int(s.before[k])
 	for w, marks := range s.marks[k] {
@@ -207,7 +207,7 @@ func (s *sparseMarks) deposit(passed []kern.Mask, k int, top bool) (m kern.Mask)
 	return m
 }
 
-// bitsAt returns n bits of words from the i-th on, in the low bits.
+// bitsAt extracts n bits from a bitmap, starting at bit i.
 func bitsAt(words []uint64, i, n int) uint64 {
 	if n == 0 {
 		return 0

@@ -18,7 +18,7 @@ var vectorPool = sync.Pool{New: func() any { return new([kern.Vector]int64) }}
 
 func takeVector() *[kern.Vector]int64 { return vectorPool.Get().(*[kern.Vector]int64) }
 
-// decodedWithin implements within by decoding each vector.
+// decodedWithin is the fallback range filter: it decodes each vector and compares the values.
 func decodedWithin(v intView, masks []kern.Mask, lo, hi int64) {
 	vec := takeVector()
 	defer vectorPool.Put(vec)
@@ -30,7 +30,7 @@ func decodedWithin(v intView, masks []kern.Mask, lo, hi int64) {
 	}
 }
 
-// decodedIn implements in by decoding each vector.
+// decodedIn is the fallback set filter: it decodes each vector and looks up the values.
 func decodedIn(v intView, masks []kern.Mask, set []uint64) {
 	vec := takeVector()
 	defer vectorPool.Put(vec)
@@ -42,7 +42,7 @@ func decodedIn(v intView, masks []kern.Mask, set []uint64) {
 	}
 }
 
-// asWords returns a vector as the kernels take it.
+// asWords reinterprets a vector as the unsigned words that package kern expects.
 func asWords(vec *[kern.Vector]int64) []uint64 {
 	return (*[kern.Vector]uint64)(unsafe.Pointer(vec))[:]
 }

@@ -80,7 +80,7 @@ func (t *Text) Search() (text kern.Text, ok bool) { return t.plain, t.plain != n
 // dictionary-encoded.
 func (t *Text) Read(rows []int32) Strings {
 	if t.plain == nil {
-		panic("BUG: codec: Read of text that has codes")
+		panic("BUG: codec: Read called on dictionary-encoded text")
 	}
 	return t.plain.read(rows)
 }
@@ -131,8 +131,8 @@ func (d *Decoder) ViewStrings(n int) (*Text, error) {
 	return &Text{n: n, plain: v}, nil
 }
 
-// viewSymbols subtracts the memory of the view from the budget. Text that may
-// be decoded later must also fit in the budget, but is not subtracted.
+// viewSymbols returns a view of FSST text and charges it to the memory budget. The decoded text must also fit in the budget,
+// but is not charged.
 func (d *Decoder) viewSymbols(n node) (textView, error) {
 	if err := d.Spend(int64(unsafe.Sizeof(kern.Symbols{}))); err != nil {
 		return nil, err
@@ -144,8 +144,7 @@ func (d *Decoder) viewSymbols(n node) (textView, error) {
 	return t, d.afford(int64(n.count+1)*4 + int64(t.size))
 }
 
-// viewPlainStrings refers to the strings in the page, unless they are
-// compressed.
+// viewPlainStrings returns a view of Raw strings. It aliases the page, unless the bytes are compressed.
 func (d *Decoder) viewPlainStrings(n node) (textView, error) {
 	if err := n.noParam(); err != nil {
 		return nil, err
@@ -186,8 +185,8 @@ func (d *Decoder) viewBlob(n, depth int) ([]byte, error) {
 	return d.buffer(n)
 }
 
-// viewFields subtracts the text that may be decoded later from the budget: its
-// upper bound or, if that does not fit, its actual size.
+// viewFields returns a view of Fields text. It charges the decoded size to the memory budget: an upper bound or, if that does
+// not fit, the exact size.
 func (d *Decoder) viewFields(n int) (*Text, error) {
 	next, err := d.node(Bytes, n, 1)
 	if err != nil {
@@ -308,8 +307,7 @@ func (s *textScratch) bytes(n int) []byte {
 	return s.data
 }
 
-// text returns the text of a row's codes. It is valid until the next use of the
-// scratch.
+// text decodes a row's FSST codes. The result is valid until the scratch buffer's next use.
 func (s *textScratch) text(t *symbolText, codes []byte) []byte {
 	dst := s.room(t, len(codes))
 	return dst[:t.expand(dst, codes)]

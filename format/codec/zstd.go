@@ -11,7 +11,7 @@ import (
 // Zstd: the Raw bytes of words or a blob, compressed as one frame (RFC 8878). There is no parameter, because the count gives
 // the size.
 
-// minZstd is the smallest number of bytes for which a frame is tried.
+// minZstd is the minimum input size in bytes for trying zstd.
 const minZstd = 256
 
 // saves reports whether a frame of n bytes is at least a sixth smaller than raw, which justifies the cost of decompression.
@@ -44,7 +44,7 @@ func newUnzstd() *zstd.Decoder {
 	return r
 }
 
-// compress returns a frame of b.
+// compress compresses b into one zstd frame.
 func (e *Encoder) compress(b []byte) []byte {
 	pool := &fastEncoders
 	if e.profile == Compact {
@@ -85,7 +85,7 @@ func getZstd(d *Decoder, n node, dst []byte) error {
 	case err != nil:
 		return fmt.Errorf("zstd: %w", err)
 	case len(out) != len(dst):
-		return fmt.Errorf("zstd frame of %d bytes, expected %d", len(out), len(dst))
+		return fmt.Errorf("zstd frame decompresses to %d bytes, expected %d", len(out), len(dst))
 	case len(dst) > 0 && &out[0] != &dst[0]:
 		panic("BUG: zstd decoded into a newly allocated buffer")
 	}

@@ -25,10 +25,9 @@ func DecodeALP[T uint32 | uint64](dst *[Vector]T, src []T, base T, width, expone
 	}
 }
 
-// ScaleALP replaces each signed integer by the bits of value * 10^factor *
-// 10^-exponent, a float of the same width. It uses two multiplications in this
-// order, like ALP in Parquet, so that every tier gives the same bits. 0 <=
-// factor <= exponent <= MaxExponent64 (or MaxExponent32) must hold.
+// ScaleALP replaces each signed integer by the bits of value * 10^factor * 10^-exponent, a float of the same width. It uses two
+// multiplications in this order, like ALP in Parquet, so that every SIMD tier gives the same bits. 0 <= factor <= exponent <=
+// MaxExponent64 (or MaxExponent32) must hold.
 func ScaleALP[T uint32 | uint64](v *[Vector]T, exponent, factor int) {
 	if scaleFast(v, exponent, factor) {
 		return

@@ -2,7 +2,7 @@ package kern
 
 import "unsafe"
 
-// Number is the set of types of unpacked values.
+// Number is the type constraint for unpacked values.
 type Number interface {
 	Uint | int8 | int16 | int32 | int64 | Float
 }
@@ -75,7 +75,7 @@ func kindOf[T Number]() kind {
 	return unsigned | size
 }
 
-// compare reduces the six comparisons to three.
+// compare implements all six comparison operators with the kernels for Eq, Lt and Le.
 func compare(m *Mask, op Op, a, b operand, k kind) {
 	switch op {
 	case Eq, Lt, Le:

@@ -46,8 +46,8 @@ func unpackFast[T Uint](dst *[Vector]T, src []T, base T, width int) bool {
 	return true
 }
 
-// withinFast expects lo and span as clip returns them. It moves them to the
-// highest bits of their words, where the kernels compare.
+// withinFast is the SIMD path of Within. It expects lo and span as clip returns them, and shifts them to the top bits, where
+// the kernels compare.
 func withinFast[T Uint](m *Mask, src []T, width int, lo, span T) bool {
 	d := unsafe.Pointer(m)
 	s := unsafe.Pointer(unsafe.SliceData(src))
@@ -156,8 +156,7 @@ func compressFast[T Uint](dst, src *[Vector]T, m *Mask) (int, bool) {
 	return 0, false
 }
 
-// expandFast reads whole registers of src, so src must have more values than
-// are taken.
+// expandFast is the SIMD path of Expand. It reads whole registers, so src needs padding after the values that are consumed.
 func expandFast[T Uint](dst *[Vector]T, src []T, m *Mask, other T, taken int) bool {
 	size := int(unsafe.Sizeof(other))
 	if now != avx512 || len(src) < taken+64/size {
@@ -181,7 +180,7 @@ func expandFast[T Uint](dst *[Vector]T, src []T, m *Mask, other T, taken int) bo
 	return true
 }
 
-// inFast looks up sets that fit in registers.
+// inFast is the SIMD path of In, for sets that fit in registers.
 func inFast[T Uint](m *Mask, v *[Vector]T, set []uint64) bool {
 	var x T
 	size := unsafe.Sizeof(x)
@@ -432,7 +431,7 @@ func groupCountFast[C Code](counts []int64, codes *[Vector]C, m *Mask) bool {
 	return true
 }
 
-// lengthsFast processes the first 64*words rows.
+// lengthsFast filters the first 64*words strings by length, with SIMD.
 func lengthsFast(m *Mask, offsets []int32, words int, low, high int32) bool {
 	if now == scalar || words == 0 {
 		return false
@@ -485,7 +484,7 @@ func mulFast(dst, a, b *[Vector]int64) bool {
 	return now == avx512
 }
 
-// widenFast supports all words except those of 64 bits.
+// widenFast is the SIMD path of Widen, for words of up to 32 bits.
 func widenFast[T Uint](dst *[Vector]int64, src *[Vector]T, isSigned bool) bool {
 	if now == scalar {
 		return false

@@ -2,7 +2,7 @@ package kern
 
 import "math/bits"
 
-// Code is the set of types of group numbers.
+// Code is the type constraint for group numbers.
 type Code interface{ uint8 | uint16 }
 
 // GroupCount adds to counts[c], for every group c, the number of its rows whose
@@ -65,14 +65,14 @@ func GroupCountSum[C Code](both []int64, codes *[Vector]C, v *[Vector]int64, m *
 	}
 }
 
-// CountOf returns the count in an element of GroupCountSum.
+// CountOf extracts the row count from a combined GroupCountSum accumulator.
 func CountOf(both int64) int64 { return both & (1<<CountBits - 1) }
 
-// SumOf returns the sum in an element of GroupCountSum.
+// SumOf extracts the sum from a combined GroupCountSum accumulator.
 func SumOf(both int64) int64 { return both >> CountBits }
 
-// dense is the number of set bits in a word of a mask above which all 64 rows
-// are added without branches, with zeros for the rows that are not set.
+// dense is the number of set bits per mask word above which all 64 rows are added without branches, using zero for unselected
+// rows.
 const dense = 40
 
 // GroupSumNarrow adds to sums[c], for every group c, the values of its rows whose bits are set in m. Every code

@@ -15,7 +15,7 @@ func In[T Uint](m *Mask, src []T, width int, base T, set []uint64) {
 	}
 }
 
-// InAnd intersects m with the result of In.
+// InAnd clears the bits of m whose unpacked values are not in set; see In.
 func InAnd[T Uint](m *Mask, src []T, width int, base T, set []uint64) {
 	if !m.Any() {
 		return

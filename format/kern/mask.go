@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// MaskWords is the number of words of the mask of a vector.
+// MaskWords is the number of 64-bit words in a Mask.
 const MaskWords = Vector / 64
 
 // Mask has one bit for each value of a vector: bit i%64 of word i/64 is for
@@ -92,8 +92,7 @@ func MaskWordsOf(m []Mask) []uint64 {
 	return unsafe.Slice((*uint64)(unsafe.Pointer(unsafe.SliceData(m))), len(m)*MaskWords)
 }
 
-// OrMasks calls Mask.Or for each mask of m with the mask of o at the same
-// index. o must have at least as many masks as m.
+// OrMasks sets m[i] to m[i] OR o[i] for each mask in m. o must be at least as long as m.
 func OrMasks(m, o []Mask) {
 	o = o[:len(m)]
 	if !orFast(m, o) {

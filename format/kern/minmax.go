@@ -6,8 +6,8 @@ import (
 	"unsafe"
 )
 
-// MinMaxOf returns the smallest and the largest value of v whose bits are set
-// in m, and whether there is one. It ignores NaNs, and -0 is less than 0.
+// MinMaxOf returns the minimum and maximum of the values that m selects in v; ok is false if there are none. It ignores NaNs,
+// and -0 is less than 0.
 func MinMaxOf[T Number](v *[Vector]T, m *Mask) (lo, hi T, ok bool) {
 	k := kindOf[T]()
 	some := *m
@@ -56,8 +56,8 @@ func minMaxKeys(v unsafe.Pointer, m *Mask, k kind) (lo, hi int64) {
 	return minMaxScalar((*[Vector]int64)(v), m, math.MaxInt64)
 }
 
-// minMaxScalar inverts the bits of fold in negative values, which makes the
-// bits of floats compare as integers, and again in the results.
+// minMaxScalar is the scalar min/max kernel. It XORs negative values with fold, so that float bits compare as integers, and
+// undoes that in the results.
 func minMaxScalar[T Integer](v *[Vector]T, m *Mask, fold T) (int64, int64) {
 	var lo, hi T
 	first := true

@@ -58,7 +58,7 @@ func Unpack[T Uint](dst *[Vector]T, src []T, base T, width int) {
 	}
 }
 
-// unpackScalar is the reference of Unpack.
+// unpackScalar is the scalar reference implementation of Unpack.
 func unpackScalar[T Uint](dst *[Vector]T, src []T, base T, width int) {
 	bits := int(unsafe.Sizeof(base)) * 8
 	lanes := Vector / bits

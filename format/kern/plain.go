@@ -64,5 +64,5 @@ func lengthsFast(*Mask, []int32, int, int32, int32) bool { return false }
 func sizeFast([]byte, *[256]uint8) (size, done int) { return 0, 0 }
 
 func pairFast(*[pairChunks]uint64, unsafe.Pointer, unsafe.Pointer, int, byte, byte) {
-	panic("BUG: kern: the plain build has no tier but scalar")
+	panic("BUG: kern: a build without SIMD has only the scalar tier")
 }

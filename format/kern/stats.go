@@ -1,8 +1,7 @@
 package kern
 
-// MinMax returns the smallest and the largest element of v. Values are compared
-// with the bits of flip inverted: flip is 0 for unsigned values, and the sign
-// bit for signed ones. v must not be empty.
+// MinMax returns the smallest and the largest element of v. Values are compared with the bits of flip inverted: flip is 0 for
+// unsigned values, and the sign bit for signed values. v must not be empty.
 func MinMax[T Uint](v []T, flip T) (lo, hi T) {
 	lo = v[0] ^ flip
 	hi = v[0] ^ flip

@@ -2,22 +2,21 @@ package kern
 
 import "unsafe"
 
-// Symbols is a table of up to 255 strings of one to eight bytes, indexed by
-// code. It has the bytes of each string, the first in the lowest bits and
-// followed by zeros, and its length, which is 0 for an unused code. Code 255 is
-// always unused, because it marks a literal byte.
+// Symbols is an FSST symbol table of up to 255 strings of one to eight bytes, indexed by code. It has the bytes of each string,
+// the first in the lowest bits and followed by zeros, and its length, which is 0 for an unused code. Code 255 is always unused,
+// because it marks a literal byte.
 type Symbols struct {
 	Bytes [256]uint64
 	Lens  [256]uint8
 }
 
-// Escape is the code before a literal byte.
+// Escape is the FSST code that precedes a literal byte.
 const Escape = 255
 
-// MaxSymbol is the length of the longest symbols.
+// MaxSymbol is the maximum FSST symbol length in bytes.
 const MaxSymbol = 8
 
-// Size returns the total length of the symbols of all codes, in bytes.
+// Size returns the total symbol length for a sequence of FSST codes, in bytes.
 func (t *Symbols) Size(codes []byte) int {
 	size, done := sizeFast(codes, &t.Lens)
 	for _, c := range codes[done:] {
@@ -40,7 +39,7 @@ const (
 // seven bytes of dst after the text may be overwritten.
 func (t *Symbols) Expand(dst []byte, out int, codes []byte, ends []int32) (done, end int) {
 	if len(ends) < len(codes) {
-		panic("BUG: kern: fewer ends than codes")
+		panic("BUG: kern: the ends slice is shorter than codes")
 	}
 
 	from := unsafe.Pointer(unsafe.SliceData(codes))
@@ -74,7 +73,7 @@ func (t *Symbols) Expand(dst []byte, out int, codes []byte, ends []int32) (done,
 	return done, out
 }
 
-// put writes eight bytes and returns the end of the symbol.
+// put stores a code's symbol at offset out with one eight-byte write, and returns the symbol's end offset.
 func (t *Symbols) put(dst unsafe.Pointer, out int, code uint8) int {
 	*(*uint64)(unsafe.Add(dst, out)) = t.Bytes[code]
 	return out + int(t.Lens[code])

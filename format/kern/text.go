@@ -70,8 +70,7 @@ func (t Strings) lengths(m []Mask, low, high int) {
 	}
 }
 
-// fits sets the bits of the rows with a length from low to high, in the vector
-// that starts at row from.
+// fits sets the mask bits of the strings with a length from low to high, in the vector that starts at row from.
 func (t Strings) fits(m *Mask, from, low, high int) {
 	offsets := t.Offsets[from:min(from+Vector+1, len(t.Offsets))]
 	done := 0
@@ -84,8 +83,7 @@ func (t Strings) fits(m *Mask, from, low, high int) {
 	}
 }
 
-// keep clears the bits of rows i that do not have s at from[i]-back. All rows
-// must be long enough.
+// keep deselects each row i that does not contain s at byte offset from[i]-back. All rows must be long enough.
 func (t Strings) keep(m []Mask, s []byte, from []int32, back int) {
 	head := headOf(s)
 	for k := range m {
@@ -103,7 +101,7 @@ func (t Strings) keep(m []Mask, s []byte, from []int32, back int) {
 	}
 }
 
-// head is a string whose first eight bytes are compared at once.
+// head is a search string whose first eight bytes are compared as one integer.
 type head struct {
 	word, mask uint64
 	s          []byte
@@ -115,8 +113,7 @@ func headOf(s []byte) head {
 	return head{binary.LittleEndian.Uint64(first[:]), 1<<(8*n) - 1, s}
 }
 
-// at reports whether the string is at that position of data, which must be long
-// enough.
+// at reports whether the search string occurs at a position in data, which must be long enough.
 func (h *head) at(data []byte, at int) bool {
 	if at+8 > len(data) {
 		return bytes.Equal(data[at:at+len(h.s)], h.s)
@@ -197,8 +194,7 @@ type finder struct {
 	end    int
 }
 
-// try keeps the row that has the string at this position, if the whole string
-// is within the row.
+// try keeps the row in which the search string occurs at this position, unless the match crosses a row boundary.
 func (f *finder) try(at int) {
 	next := f.text.Offsets[1:]
 	if f.row >= len(next) || at+len(f.head.s) > f.end || at < int(f.text.Offsets[f.row]) || !f.head.at(f.text.Data, at) {

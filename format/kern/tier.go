@@ -20,7 +20,7 @@ const (
 
 var tierNames = [...]string{scalar: "scalar", avx2: "avx2", avx512: "avx512"}
 
-// now is the current tier. Only init and SetTier modify it.
+// now is the active SIMD tier. Only init and SetTier modify it.
 var now tier
 
 // errTier is the reason why the tier in TARN_KERN is not used.
@@ -38,7 +38,7 @@ func init() {
 
 func best() tier { return slices.Max(available()) }
 
-// Tier returns the name of the current tier: scalar, avx2 or avx512.
+// Tier returns the name of the active SIMD tier: scalar, avx2 or avx512.
 func Tier() string { return tierNames[now] }
 
 // Tiers returns the names of the tiers that this build and this CPU support,
@@ -56,9 +56,8 @@ func Tiers() []string {
 // used instead; a program that prefers to stop can check this error.
 func TierError() error { return errTier }
 
-// SetTier selects the tier for all kernels. It must not be called while kernels
-// run; it is for the start of a program and for tests. For an unknown or
-// unsupported name it returns an error and changes nothing.
+// SetTier selects the SIMD tier for all kernels. It must not be called while kernels run; it is for the start of a program and
+// for tests. For an unknown or unsupported name it returns an error and changes nothing.
 func SetTier(name string) error {
 	t := slices.Index(tierNames[:], name)
 	if t < 0 {

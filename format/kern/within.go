@@ -18,7 +18,7 @@ func Within[T Uint](m *Mask, src []T, width int, lo, span T) {
 	}
 }
 
-// WithinAnd intersects m with the result of Within. It returns immediately if m is empty.
+// WithinAnd clears the bits of m whose packed values are outside the range; see Within. It returns immediately if m is empty.
 func WithinAnd[T Uint](m *Mask, src []T, width int, lo, span T) {
 	if !m.Any() {
 		return
@@ -28,7 +28,7 @@ func WithinAnd[T Uint](m *Mask, src []T, width int, lo, span T) {
 	m.And(&found)
 }
 
-// withinScalar is the reference of Within.
+// withinScalar is the scalar reference implementation of Within.
 func withinScalar[T Uint](m *Mask, src []T, width int, lo, span T) {
 	var v [Vector]T
 	unpackScalar(&v, src, 0, width)
@@ -50,8 +50,8 @@ const (
 	all
 )
 
-// clip returns the part of a cyclic range that can be represented with width
-// bits, again as a cyclic range. lo and span are then less than 1<<width.
+// clip intersects the wrapping range [lo, lo+span] with the values that fit in width bits. The returned lo and span are less
+// than 1<<width.
 func clip[T Uint](lo, span T, width int) (T, T, verdict) {
 	top := T(1)<<width - 1 // all ones for the full width
 	hi := lo + span

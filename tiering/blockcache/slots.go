@@ -41,7 +41,7 @@ type blockID struct {
 	block uint32
 }
 
-// slots is the file and an index of it in memory, of about 250 bytes for each slot.
+// slots is the cache file and its in-memory index, which takes about 250 bytes per slot.
 type slots struct {
 	file *os.File
 
@@ -122,7 +122,7 @@ func (h header) bytes() int64        { return int64(binary.LittleEndian.Uint32(h
 func (h header) isIndex() bool       { return binary.LittleEndian.Uint32(h[20:])&hasIndex != 0 }
 func (h header) sum(part int) uint64 { return binary.LittleEndian.Uint64(h[sumsAt+8*part:]) }
 
-var errNoHeader = errors.New("the slot has no valid header")
+var errNoHeader = errors.New("the cache slot has no valid header")
 
 func (s *slots) header(i int) (header, error) {
 	h := make(header, usedHeader)
@@ -135,7 +135,7 @@ func (s *slots) header(i int) (header, error) {
 	return h, nil
 }
 
-// read reads a part of a block if it is there and intact.
+// read reads part of a block if the block is cached and intact.
 func (s *slots) read(id blockID, p []byte, from int64) bool {
 	i, b, ok := s.use(id)
 	if !ok {
@@ -205,7 +205,7 @@ func (s *slots) readSlot(i int, b slot, p []byte, from int64) error {
 	return nil
 }
 
-var errDamaged = errors.New("the block is damaged")
+var errDamaged = errors.New("the cached block is damaged")
 
 // edges holds buffers for the bytes between a requested range and its checksum boundaries.
 var edges = sync.Pool{New: func() any { return new([2 * partBytes]byte) }}

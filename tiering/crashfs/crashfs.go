@@ -17,7 +17,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// ErrCrashed is the error of every operation of a FS without power.
+// ErrCrashed is returned by every operation after a simulated power cut.
 var ErrCrashed = errors.New("power cut")
 
 // FS is a filesystem in memory, for tests of crashes:
@@ -35,11 +35,11 @@ var ErrCrashed = errors.New("power cut")
 type FS struct {
 	mu       sync.Mutex
 	root     *crashNode
-	ops      int // operations that change something, so far
-	cut      int // the power goes before operation number cut; negative: never
+	ops      int // modifying operations so far
+	cut      int // power is cut before this operation number; negative: never
 	dead     bool
 	capacity int64
-	used     int64 // bytes of what has a name
+	used     int64 // total bytes of linked files
 	failSync func(path string) error
 	before   func(op Op, path string) error
 }
@@ -61,7 +61,7 @@ const (
 // crashNode is a file or, where names is not nil, a directory.
 type crashNode struct {
 	data, durable []byte
-	lost          bool // a failed sync dropped pages: only durable counts
+	lost          bool // a failed sync dropped dirty pages, so only durable data survives
 	names, onDisk map[string]*crashNode
 	mode          fs.FileMode
 }
@@ -163,7 +163,7 @@ func (c *FS) Reboot(rng *rand.Rand) *FS {
 	return &FS{root: root, cut: -1, capacity: c.capacity, used: root.bytes()}
 }
 
-// markNamed collects what has a name in the cache.
+// markNamed collects all nodes that are reachable through cached directory entries.
 func (n *crashNode) markNamed(named map[*crashNode]bool) {
 	named[n] = true
 	for _, child := range n.names {
@@ -182,7 +182,7 @@ func (n *crashNode) reboot(rng *rand.Rand, named map[*crashNode]bool) *crashNode
 	maps.Copy(all, n.names)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		child := n.onDisk[name]
-		renamed := child != nil && named[child] // away from here, if it is not here any more
+		renamed := child != nil && named[child] // still linked somewhere, so a missing entry here means a rename
 		if rng != nil && child != n.names[name] && !renamed && rng.IntN(2) == 0 {
 			child = n.names[name]
 		}
@@ -195,8 +195,8 @@ func (n *crashNode) reboot(rng *rand.Rand, named map[*crashNode]bool) *crashNode
 	return kept
 }
 
-// survivor returns the content after a crash: what was synced, all that was
-// written, or the right length with only a part of the rest in place.
+// survivor returns a file's content after a crash: the synced data, all written data, or the full length with a torn unsynced
+// tail.
 func (n *crashNode) survivor(rng *rand.Rand) []byte {
 	rest := len(n.data) - len(n.durable)
 	if rng == nil || n.lost || rest == 0 {
@@ -213,7 +213,7 @@ func (n *crashNode) survivor(rng *rand.Rand) []byte {
 	return torn
 }
 
-// change counts an operation that changes something.
+// change counts a modifying operation, and fails if the power is cut.
 func (c *FS) change() error {
 	if c.dead || c.ops == c.cut {
 		c.dead = true

@@ -28,7 +28,7 @@ func (p *Policy) Forecast(now []Rows, perMonth float64, months int) []map[string
 // Vault is the pseudo-tier for vaults in a forecast.
 const Vault = "vault"
 
-// place adds rows to the tier where they belong.
+// place adds the rows' bytes to the tier that the policy assigns to them.
 func (p *Policy) place(tiers map[string]float64, r Rows) {
 	switch d := p.At(r.Age, nil); {
 	case d.Expired:

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Lengths of the units. Months and years have a fixed length, so that a decision depends only on a row's age.
+// Time units of policies. Months and years have a fixed length, so that a decision depends only on a row's age.
 const (
 	Day   = 24 * time.Hour
 	Week  = 7 * Day

@@ -111,7 +111,7 @@ type Vault struct {
 	bad     []Damage        // volumes that cannot be read
 }
 
-// place is a file and its volume.
+// place is a vault file and the volume that contains it.
 type place struct {
 	volume string
 	File
@@ -229,7 +229,7 @@ func (v *Vault) File(f Ref) (Source, error) {
 	return &member{io.NewSectionReader(src, at.Offset, at.Size), src}, nil
 }
 
-// member is a file in an open volume.
+// member reads one file within an open tar volume.
 type member struct {
 	*io.SectionReader
 	io.Closer
@@ -266,7 +266,7 @@ func (v *Vault) Verify(want func(Ref) bool, progress func(File) error) (damaged 
 	return damaged, v.noteDamage(damaged)
 }
 
-// sorted returns files in the order of the volumes.
+// sorted returns the wanted files in volume order.
 func (v *Vault) sorted(want func(Ref) bool) (all []place) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -287,7 +287,7 @@ func (v *Vault) verify(at place) error {
 	defer src.Close()
 	hash, err := hashOf(io.NewSectionReader(src, 0, at.Size))
 	if err == nil && hash != at.Hash {
-		err = fmt.Errorf("its hash is %s, expected %s", hash, at.Hash)
+		err = fmt.Errorf("the file's hash is %s, expected %s", hash, at.Hash)
 	}
 	return err
 }
@@ -434,7 +434,7 @@ func (v *Vault) removeVolume(volume string) error {
 // Lock locks the vault; see Store.Lock.
 func (v *Vault) Lock(shared bool) (unlock func(), err error) { return v.store.Lock(shared) }
 
-// Read returns a small object.
+// Read returns the content of a small metadata object, such as a backup manifest.
 func (v *Vault) Read(name string) ([]byte, error) {
 	src, err := v.store.Open(name)
 	if err != nil {
@@ -452,7 +452,7 @@ func (v *Vault) Read(name string) ([]byte, error) {
 // maxSmall limits the objects that are read into memory. Tarn never writes larger metadata objects.
 const maxSmall = 512 << 20
 
-// Write writes a small object.
+// Write stores a small metadata object, such as a backup manifest.
 func (v *Vault) Write(name string, text []byte) error {
 	o, err := v.store.Create(name)
 	if err != nil {
@@ -470,7 +470,7 @@ func (v *Vault) List(folder string) ([]string, error) { return v.store.List(fold
 // Remove removes an object other than a volume.
 func (v *Vault) Remove(name string) error { return v.store.Remove(name) }
 
-// catalogue is the list of files at the end of a volume and beside it.
+// catalogue is a volume's file list, stored both at the end of the volume and in a separate JSON object.
 type catalogue struct {
 	Files []File `json:"files"`
 }
@@ -481,7 +481,7 @@ func parseCatalogue(text []byte) ([]File, error) {
 		return nil, err
 	}
 	if c.Files == nil {
-		return nil, errors.New("it has no list of files")
+		return nil, errors.New("the volume's catalogue has no file list")
 	}
 	for _, f := range c.Files {
 		if f.Offset < 0 || f.Size < 0 || f.Name == "" {

@@ -154,7 +154,7 @@ func scan(src Source) ([]File, error) {
 			if errors.Is(err, io.EOF) || len(files) > 0 {
 				return files, nil
 			}
-			return nil, fmt.Errorf("its headers cannot be read: %w", err)
+			return nil, fmt.Errorf("the volume's tar headers cannot be read: %w", err)
 		}
 		at, err := all.Seek(0, io.SeekCurrent)
 		if err != nil {

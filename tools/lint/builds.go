@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	runs    = 31 // of the binary
-	slowest = 5  // packages that are listed
+	runs    = 31 // runs of the binary per startup measurement
+	slowest = 5  // number of slowest packages to list
 )
 
-// Programs with the Go client, whose size its users pay.
+// Sample programs that import the Go client, to measure the binary size that it costs its users.
 var (
 	//go:embed testdata/connect/main.go
 	connectSource []byte
@@ -56,8 +56,8 @@ func buildFigures(root string) ([]figure, error) {
 		sizeOf("  a Go client that queries", query)), err
 }
 
-// buildClient builds the same source in every tree, also in an older one. Like the users of the client, it sets no
-// GOEXPERIMENT, and so gets no SIMD kernels.
+// buildClient builds a sample client program against any checkout, including older checkouts. Like the client's users, it sets
+// no GOEXPERIMENT, and so gets no SIMD kernels.
 func buildClient(root, out string, source []byte) error {
 	dir, err := os.MkdirTemp(root, "_client")
 	if err != nil {
@@ -89,7 +89,7 @@ func sizeOf(name, file string) figure {
 	return figure{name, fmt.Sprintf("%.1f", float64(info.Size())/1e6)}
 }
 
-// startFigures runs `tarn version` several times and gives the time that packages need to initialise.
+// startFigures runs `tarn version` several times and returns the package initialisation times.
 func startFigures(tarn string) ([]figure, error) {
 	var totals []float64
 	perPackage := map[string][]float64{}
@@ -108,7 +108,7 @@ func startFigures(tarn string) ([]figure, error) {
 		totals = append(totals, total)
 	}
 
-	// On a busy machine the median says little, but the fastest run of each package does.
+	// On a busy machine the median is noisy, but each package's fastest run is stable.
 	fastest := 0.0
 	micros := map[string]int{}
 	for name, times := range perPackage {

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	listed    = 6  // places of each list of the largest
-	longLines = 70 // of a function
+	listed    = 6  // entries in each top-N list
+	longLines = 70 // line count of a long function
 )
 
-// codeFigures measures the code without tests and generated files.
+// codeFigures computes code metrics, excluding tests and generated files.
 func (t *tree) codeFigures() []figure {
 	perPackage := map[string]int{}
 	exported := map[string]int{}
@@ -136,7 +136,7 @@ func (t *tree) spreadTypes() []figure {
 	return figures
 }
 
-// receiver gives the name of a method's type, without a star and type parameters.
+// receiver returns a method's receiver type name, without pointer and type parameters.
 func receiver(t ast.Expr) string {
 	name, _, _ := strings.Cut(types.ExprString(t), "[")
 	return strings.TrimPrefix(name, "*")

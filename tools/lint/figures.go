@@ -7,13 +7,13 @@ import (
 	"text/tabwriter"
 )
 
-// A figure is one line of the report.
+// A figure is one code metric: a line of the report.
 type figure struct {
 	name  string
 	value string
 }
 
-// printFigures prints the figures of a tree, beside those of an older one if base is given.
+// printFigures prints a checkout's code metrics, beside the metrics of an older checkout if base is given.
 func printFigures(base, root string) error {
 	now, err := measure(root)
 	if err != nil {
@@ -32,7 +32,7 @@ func printFigures(base, root string) error {
 	return printColumns(os.Stdout, before, now)
 }
 
-// printColumns aligns the figures of one or more trees, which all have the same names.
+// printColumns prints the metrics of one or more checkouts as aligned columns. All must have the same metric names.
 func printColumns(w io.Writer, trees ...[]figure) error {
 	out := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 	for i, f := range trees[0] {

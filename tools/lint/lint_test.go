@@ -84,9 +84,9 @@ func TestProse(t *testing.T) {
 		"README.md", "Their\n`heirs`\nheir.json\n",
 		"past/1.md", "heir\n")
 	expect(t, tr.checkProse(r),
-		`a.go:4: "heir" is no term of databases, write "successor"`,
-		`a.go:9: "heir" is no term of databases, write "successor"`,
-		`README.md:2: "heir" is no term of databases, write "successor"`)
+		`a.go:4: "heir" is not a standard database term, write "successor"`,
+		`a.go:9: "heir" is not a standard database term, write "successor"`,
+		`README.md:2: "heir" is not a standard database term, write "successor"`)
 }
 
 const steps = `package a
@@ -112,7 +112,7 @@ func f(n int, s []int, g func() error) {
 
 func TestStatements(t *testing.T) {
 	tr := treeOf(t, "a.go", steps)
-	why := ": the initialiser changes what was there before: put it on a line of its own before the statement"
+	why := ": the initialiser modifies an existing variable: put it on its own line before the statement"
 	expect(t, tr.checkInitialisers(), "a.go:6"+why, "a.go:7"+why, "a.go:9"+why)
 
 	expect(t, tr.checkParallel(&rules{parallel: 3}))

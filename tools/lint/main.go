@@ -1,5 +1,4 @@
-// Command lint measures the code and keeps its vocabulary. `make lint` and
-// `make figures` run it.
+// Command lint checks the project's vocabulary and style rules, and prints code metrics. `make lint` and `make figures` run it.
 package main
 
 import (
@@ -33,7 +32,7 @@ func main() {
 	}
 }
 
-// check prints what breaks a rule, one finding per line.
+// check prints the rule violations, one per line.
 func check(root string) error {
 	t, err := readTree(root)
 	if err != nil {
@@ -53,7 +52,7 @@ func check(root string) error {
 		fmt.Println(f)
 	}
 	if len(findings) > 0 {
-		return fmt.Errorf("%d findings; the words and the limit are in %s", len(findings), rulesFile)
+		return fmt.Errorf("%d findings; the rules are in %s", len(findings), rulesFile)
 	}
 	return nil
 }

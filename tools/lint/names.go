@@ -10,7 +10,7 @@ import (
 	"unicode"
 )
 
-// checkNames finds declared names, and names of files and folders, that contain a retired word.
+// checkNames finds identifiers, file names and folder names that contain a retired (banned) word.
 func (t *tree) checkNames(r *rules) []string {
 	var findings []string
 	report := func(file string, line int, name string) {
@@ -33,7 +33,7 @@ func (t *tree) checkNames(r *rules) []string {
 	return findings
 }
 
-// declared gives the names that a file declares: types, functions, fields, variables, parameters and labels.
+// declared returns the identifiers that a file declares: types, functions, fields, variables, parameters and labels.
 func declared(code *ast.File) []*ast.Ident {
 	var names []*ast.Ident
 	add := func(exprs ...ast.Expr) {
@@ -78,7 +78,7 @@ var (
 	acronym    = regexp.MustCompile(`(\p{Lu})(\p{Lu}\p{Ll})`)
 )
 
-// splitName gives the lower-case words of a name: "toHTTPServer_2" is "to", "http", "server", "2".
+// splitName splits an identifier into lower-case words: "toHTTPServer_2" is "to", "http", "server", "2".
 func splitName(name string) []string {
 	name = lowerUpper.ReplaceAllString(name, "$1 $2")
 	name = acronym.ReplaceAllString(name, "$1 $2")

@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// checkProse finds retired words in comments, in texts of the program and in documentation.
+// checkProse finds retired (banned) words in comments, string literals and documentation.
 func (t *tree) checkProse(r *rules) []string {
 	var findings []string
 	report := func(file string, line int, text string) {
 		for i, l := range strings.Split(text, "\n") {
 			for _, rule := range r.find(file, l, true) {
-				findings = append(findings, fmt.Sprintf("%s:%d: %q is no term of databases, write %q", file, line+i, strings.Join(rule.words, " "), rule.standard))
+				findings = append(findings, fmt.Sprintf("%s:%d: %q is not a standard database term, write %q", file, line+i, strings.Join(rule.words, " "), rule.standard))
 			}
 		}
 	}
@@ -35,8 +35,8 @@ func (t *tree) checkProse(r *rules) []string {
 	return findings
 }
 
-// sentences gives the string literals of more than one word. A single word may be a
-// name in a file or a message, which has to stay, and so may the tag of a field.
+// sentences returns the string literals with more than one word. Single words and struct tags are skipped, because they may be
+// stored or wire names that cannot change.
 func sentences(code *ast.File) []*ast.BasicLit {
 	tags := map[*ast.BasicLit]bool{}
 	var found []*ast.BasicLit

@@ -13,19 +13,19 @@ const rulesFile = "tools/lint/rules.txt"
 //go:embed rules.txt
 var rulesText string
 
-// rules is what rules.txt says.
+// rules is the parsed content of rules.txt.
 type rules struct {
 	retired  []rule
 	parallel int // how many parallel assignments may remain
 }
 
-// A rule retires a word.
+// A rule bans a word and names its standard replacement.
 type rule struct {
 	words    []string // the lower-case words of the old name: giveUp is "give", "up"
 	standard string
 	prose    bool     // also in comments, texts and documentation
 	in       string   // the folder to which the rule is limited, if any
-	except   []string // files, folders, names and quotations in which the old word still holds
+	except   []string // files, folders, names and quotations that are exempt
 }
 
 func parseRules(text string) (*rules, error) {
@@ -49,7 +49,7 @@ func parseRules(text string) (*rules, error) {
 	return r, nil
 }
 
-// retire adds the rule of a line such as `folder: old word (prose) | standard term | where it still holds`.
+// retire parses a rules.txt line such as `folder: old word (prose) | standard term | where it still holds`.
 func (r *rules) retire(columns []string) error {
 	if len(columns) < 2 || len(columns) > 3 {
 		return fmt.Errorf("want: old word | standard term | where it still holds")
@@ -72,7 +72,7 @@ func (r *rules) retire(columns []string) error {
 	return nil
 }
 
-// find gives the rules that a name or a line of prose breaks.
+// find returns the rules that an identifier or a line of prose violates.
 func (r *rules) find(file, text string, prose bool) []rule {
 	words := splitName(text)
 	var broken []rule
@@ -90,7 +90,7 @@ func under(file, folder string) bool {
 	return file == folder || strings.HasPrefix(file, folder+"/")
 }
 
-// match tells whether the words of the rule follow one another, the last of them perhaps as a plural.
+// match reports whether words contains the rule's words consecutively; the last may be a plural.
 func (r rule) match(words []string) bool {
 	old := strings.Join(r.words, " ") + " "
 	plural := strings.Join(r.words, " ") + "s "

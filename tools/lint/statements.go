@@ -8,18 +8,18 @@ import (
 	"slices"
 )
 
-// checkInitialisers finds `if n -= k; n == 0 {`: a step that hides in a condition.
+// checkInitialisers finds side effects hidden in a condition, such as `if n -= k; n == 0 {`.
 func (t *tree) checkInitialisers() []string {
 	var findings []string
 	for _, s := range t.files {
 		for _, at := range initialisers(s.code) {
-			findings = append(findings, t.finding(at, "the initialiser changes what was there before: put it on a line of its own before the statement"))
+			findings = append(findings, t.finding(at, "the initialiser modifies an existing variable: put it on its own line before the statement"))
 		}
 	}
 	return findings
 }
 
-// checkParallel holds the number of parallel assignments down.
+// checkParallel enforces the limit on parallel assignments, such as `a, b = x, y`.
 func (t *tree) checkParallel(r *rules) []string {
 	var found []token.Pos
 	for _, s := range t.files {
@@ -94,7 +94,7 @@ func parallels(code *ast.File) []token.Pos {
 	return found
 }
 
-// swaps tells whether an assignment only moves values between the places that it names.
+// swaps reports whether an assignment only permutes its operands, such as `a, b = b, a`.
 func swaps(s *ast.AssignStmt) bool {
 	return slices.Equal(sortedText(s.Lhs), sortedText(s.Rhs))
 }

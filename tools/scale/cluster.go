@@ -6,17 +6,17 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Hardware assumptions of all tables.
+// Hardware assumptions of all scale tables.
 const (
 	disksPerNode = 24
 	diskBytes    = 20e12
-	filled       = 0.7 // of its capacity
-	slotsPerDisk = 64  // as tiering gives it: placementTables checks that
+	filled       = 0.7 // used fraction of a disk's capacity
+	slotsPerDisk = 64  // must match package tiering; placementTables checks it
 
 	usedPerDisk = filled * diskBytes
 	usedPerNode = usedPerDisk * disksPerNode
 
-	shardBytes = 256 << 20 // of a segment that is merged for good
+	shardBytes = 256 << 20 // size of a fully merged segment
 )
 
 // cluster is a cluster configuration to simulate.
@@ -31,8 +31,8 @@ type mix string
 
 const (
 	equal      mix = ""
-	mixedDisks mix = ", mixed disks" // in every node
-	mixedNodes mix = ", mixed nodes" // all of a node the same
+	mixedDisks mix = ", mixed disks" // sizes differ within each node
+	mixedNodes mix = ", mixed nodes" // sizes differ between nodes
 )
 
 // upTo returns the clusters to simulate, up to the given number of nodes.

@@ -10,16 +10,16 @@ import (
 
 // Sizes on the wire, from daemon/cluster/gossip and memberlist's messages.
 const (
-	sealBytes = 1 + 16 + 12 + 16 // kind, cluster, nonce and tag around each message
-	pingBytes = 150              // a ping or its answer, sealed: two UUIDs as text, an address, names of fields
+	sealBytes = 1 + 16 + 12 + 16 // encryption overhead per message: kind, cluster, nonce and tag
+	pingBytes = 150              // an encrypted ping or ack: two UUIDs as text, an address, field names
 	metaBytes = 1 + 16 + 1 + 2 + 3 + 21 + 10 + 8
 
-	// stateBytes is one node in a push/pull: msgpack with the names of its
-	// seven fields, the name as text, an address of 16 bytes, meta, six versions.
+	// stateBytes is one node's size in a memberlist push/pull exchange: msgpack with seven field names, the node name, a
+	// 16-byte address, metadata and six version numbers.
 	stateBytes = 1 + (35 + 7) + (2 + 36) + (2 + 16) + 3 + (2 + metaBytes) + 5 + 1 + (2 + 6)
 
-	mostMeta    = 478     // that a node may say of itself
-	streamBytes = 4 << 20 // the most that gossip takes in one message
+	mostMeta    = 478     // maximum metadata bytes per node
+	streamBytes = 4 << 20 // maximum gossip message size
 )
 
 // gossipTables evaluates memberlist's formulas for its LAN settings, which daemon/cluster/gossip uses.
@@ -34,7 +34,7 @@ func gossipTables() ([]table, error) {
 		}
 		every := pushPullEvery(c, n)
 		least, most := suspicion(c, n)
-		// Each node starts one exchange in that time and is asked for one, both of which go both ways.
+		// Per interval, each node starts one exchange and answers one; both are bidirectional.
 		average := 2 * 2 * exchange / every.Seconds()
 		noticed := firstNoticed(c, n)
 		t.add(count(float64(n)), scaled(storm)+"/s", scaled(probeBytes(c))+"/s", scaled(exchange), seconds(every), scaled(average)+"/s",
@@ -43,18 +43,17 @@ func gossipTables() ([]table, error) {
 	return []table{t}, nil
 }
 
-// probeBytes: each node probes one other and is probed by one, on average.
+// probeBytes returns a node's probe traffic per second. On average it sends one probe and receives one per interval.
 func probeBytes(c *memberlist.Config) float64 { return 4 * pingBytes / c.ProbeInterval.Seconds() }
 
-// suspicion is memberlist's suspicionTimeout, and the longest that it grows
-// to when nobody else confirms.
+// suspicion returns memberlist's minimum suspicion timeout, and the maximum, which applies if no other node confirms.
 func suspicion(c *memberlist.Config, n int) (least, most time.Duration) {
 	scale := math.Max(1, math.Log10(math.Max(1, float64(n))))
 	least = time.Duration(c.SuspicionMult) * time.Duration(scale*1000) * c.ProbeInterval / 1000
 	return least, time.Duration(c.SuspicionMaxTimeoutMult) * least
 }
 
-// pushPullEvery is memberlist's pushPullScale.
+// pushPullEvery returns the interval between full state exchanges for n nodes, as memberlist's pushPullScale does.
 func pushPullEvery(c *memberlist.Config, n int) time.Duration {
 	const threshold = 32
 	if n <= threshold {
@@ -63,12 +62,11 @@ func pushPullEvery(c *memberlist.Config, n int) time.Duration {
 	return time.Duration(math.Ceil(math.Log2(float64(n))-math.Log2(threshold))+1) * c.PushPullInterval
 }
 
-// firstNoticed is the mean time until a dead node is suspected. Of n-1 nodes
-// that probe one each, none probes it in an interval with probability (1-1/(n-1))^(n-1);
-// a probe without an answer, the indirect ones included, takes one interval.
+// firstNoticed returns the mean time until a dead node is suspected. In one interval, all n-1 other nodes miss it with
+// probability (1-1/(n-1))^(n-1). A failed probe, including indirect probes, takes one interval.
 func firstNoticed(c *memberlist.Config, n int) time.Duration {
 	missed := math.Pow(1-1/float64(n-1), float64(n-1))
-	intervals := 1/(1-missed) - 0.5 + 1 // it died in the middle of one
+	intervals := 1/(1-missed) - 0.5 + 1 // on average, the node dies mid-interval
 	return time.Duration(intervals * float64(c.ProbeInterval))
 }
 

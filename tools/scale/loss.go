@@ -14,17 +14,17 @@ func lossTable() table {
 	return table{name: "loss", head: []string{"nodes", "at once", "of", "stripes anywhere", "in groups", "simulated", "lost on average", "lost if at all"}}
 }
 
-// losses adds the data loss from m+1 simultaneous failures, first of disks and then of nodes.
+// losses adds table rows for the data loss from m+1 simultaneous disk failures and node failures.
 func (l *layout) losses(t *table) {
 	deaths := l.scheme.Parity + 1
 	l.loss(t, "disks", deaths, len(l.disks), func(d int) int { return d })
 	l.loss(t, "nodes", deaths, l.nodes, func(d int) int { return d / l.perNode })
 }
 
-// loss adds a row: domain numbers the domain of each disk.
+// loss adds a table row for the given number of simultaneous failures; domain maps each disk to its failure domain.
 func (l *layout) loss(t *table, what string, deaths, domains int, domain func(disk int) int) {
 	stripes := usedPerDisk * float64(len(l.disks)) / float64(l.scheme.Width()) / shardBytes
-	hit := choose(l.scheme.Width(), deaths) / choose(domains, deaths) // for a stripe or a group of its own
+	hit := choose(l.scheme.Width(), deaths) / choose(domains, deaths) // probability of hitting one given stripe or group
 	inGroups := -math.Expm1(-float64(len(l.groups)) * hit)
 	data := usedPerDisk * float64(len(l.disks)) / l.scheme.Overhead()
 	t.add(l.String(), fmt.Sprintf("%d %s", deaths, what), count(float64(domains)),
@@ -55,8 +55,7 @@ func (l *layout) simulate(deaths, domains int, domain func(disk int) int) string
 	return percent(float64(lost) / trials)
 }
 
-// domainsOf returns the domains of the shards of each group. With more nodes than shards, no
-// node has two of a group.
+// domainsOf returns the failure domains of each group's shards. With more nodes than shards, no node has two shards of a group.
 func (l *layout) domainsOf(domain func(disk int) int) [][]int {
 	number := map[string]int{}
 	for i, d := range l.disks {
@@ -80,7 +79,7 @@ func hasAll(shards, dead []int) bool {
 	return true
 }
 
-// distinct draws many distinct numbers below n.
+// distinct draws the given count of distinct random numbers below n.
 func distinct(rng *rand.Rand, many, n int) []int {
 	drawn := make([]int, 0, many)
 	for len(drawn) < many {

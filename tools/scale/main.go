@@ -56,7 +56,7 @@ func run(nodes int, page string) error {
 	return os.WriteFile(page, []byte(filled), 0o644)
 }
 
-// section is one part of the page.
+// section computes the tables for one part of scale.md.
 type section struct {
 	name   string
 	tables func() ([]table, error)

@@ -10,11 +10,11 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// The thresholds of the page.
+// Catalog limits that scale.md assumes.
 const (
-	maxSnapshot = 2 << 30  // bytes: what a new voter loads, and a restart reads
-	maxMemory   = 64 << 30 // bytes: what a node can spare for the catalog
-	maxCommits  = 4000     // a second, of one Raft group
+	maxSnapshot = 2 << 30  // bytes that a new voter or a restart must load
+	maxMemory   = 64 << 30 // bytes that a node can spare for the catalog
+	maxCommits  = 4000     // per second and Raft group
 )
 
 // size is the footprint of a catalog.
@@ -26,7 +26,7 @@ func (a size) minus(b size) size {
 
 func (a size) times(x float64) size { return size{a.lines * x, a.snapshot * x, a.memory * x} }
 
-// slope measures the marginal catalog size per item, from catalogs with many and with a third as many items.
+// slope measures the marginal catalog size per item, by comparing a catalog with many items and one with a third as many.
 func slope(many int, make func(n int) *synthetic) (size, error) {
 	more, err := measure(func() *synthetic { return make(many) })
 	if err != nil {
@@ -55,7 +55,7 @@ func measure(make func() *synthetic) (size, error) {
 
 func heap() float64 {
 	runtime.GC()
-	runtime.GC() // what the first has only finalised
+	runtime.GC() // frees objects that the first cycle only finalised
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return float64(m.HeapAlloc)
@@ -77,12 +77,12 @@ type counter struct{ n *float64 }
 
 func (c counter) Write(b []byte) (int, error) { *c.n += float64(len(b)); return len(b), nil }
 
-// costs are the measured slopes.
+// costs are the measured catalog sizes per item.
 type costs struct {
-	group         size // of 10+4
-	stripe, wide  size // of 10+4 with its segments, of 10 and of 50 columns
-	bare          size // the same without zone maps
-	fresh, single size // a segment of 10 columns with two copies more: of a commit of many, and of its own
+	group         size // a 10+4 placement group
+	stripe, wide  size // a 10+4 stripe with its segments, with 10 and with 50 columns
+	bare          size // a 10+4 stripe without zone maps
+	fresh, single size // a 1+2 segment with 10 columns: in a shared commit, and in its own commit
 
 }
 
@@ -145,7 +145,7 @@ func (c costs) entries() table {
 
 func (c costs) perSegment() size { return c.stripe.times(0.1) }
 
-// shards are the sizes of segments that the page looks at.
+// shards are the segment sizes that scale.md compares.
 var shards = []struct {
 	name  string
 	bytes float64

@@ -10,7 +10,7 @@ import (
 // Assumptions of the Markov model.
 const (
 	hoursPerYear = 8760
-	lossRate     = 0.02  // of a slot, per year: disks die at 1.5 %, nodes for good at 0.5 %
+	lossRate     = 0.02  // per slot and year: 1.5 % disk failures plus 0.5 % permanent node failures
 	bitErrors    = 1e-15 // unreadable bits per bit read
 )
 
@@ -21,8 +21,7 @@ type chain struct {
 	mttr float64 // hours
 }
 
-// lossPerYear returns the probability that more slots than m are lost within a
-// year, once the chain has run a while.
+// lossPerYear returns the steady-state annual probability that a group loses more slots than it has parity shards.
 func (c chain) lossPerYear() float64 { return -math.Expm1(-1 / c.yearsTo(c.Parity+1)) }
 
 // yearsTo returns the mean time from no lost slots to the given number. It sums the times from j to j+1, directly or after a
@@ -51,8 +50,7 @@ func nineCount(p float64) string { return fmt.Sprintf("%.1f", -math.Log10(p)) }
 
 func ninesTables() ([]table, error) { return []table{stripeNines(), clusterNines()}, nil }
 
-// stripeNines is the table by scheme and repair time: both causes together,
-// and in brackets that of bad sectors alone.
+// stripeNines tabulates a stripe's durability by scheme and repair time: overall, and in brackets for bad sectors alone.
 func stripeNines() table {
 	t := table{name: "nines", head: []string{"scheme", "overhead"}}
 	times := []float64{1, 12, 72, 24 * 30}
@@ -77,7 +75,7 @@ type lake struct {
 	logical float64
 	nodes   int
 	scheme  tiering.Scheme
-	used    float64 // of a disk, bytes
+	used    float64 // bytes used per disk
 }
 
 // lakeOf returns a lake with as many nodes as its bytes need, but at least ten.
@@ -105,8 +103,8 @@ func (l lake) groups() float64 {
 
 func (l lake) stripes(shard float64) float64 { return l.logical / float64(l.scheme.Data) / shard }
 
-// clusterNines is the table of lakes: slots of a group are lost together, so
-// deaths count by group; bad sectors count by stripe.
+// clusterNines tabulates whole-cluster durability by data volume. Disk failures count per placement group, whose stripes are
+// lost together; bad sectors count per stripe.
 func clusterNines() table {
 	t := table{name: "lakes", head: []string{"rows", "nodes", "scheme", "groups", "stripes", "rebuilt in", "deaths a year", "bad sectors", "both, nines"}}
 	for _, l := range lakes() {

@@ -15,8 +15,8 @@ type layout struct {
 	scheme tiering.Scheme
 	disks  []tiering.Candidate
 	groups []tiering.Group
-	drawn  fills // as AssignDisks drew them
-	moved  int   // slots, to even that out
+	drawn  fills // disk usage before rebalancing
+	moved  int   // slots moved by rebalancing
 }
 
 // placementTables simulates clusters and tabulates their balance, data movement, and loss from simultaneous disk failures.
@@ -42,7 +42,7 @@ func placementTables(clusters []cluster) ([]table, error) {
 	return []table{places, moves, losses}, nil
 }
 
-// lay places and rebalances all groups of merged segments.
+// lay places and rebalances a cluster's placement groups for merged segments.
 func lay(c cluster) (*layout, error) {
 	l := &layout{cluster: c, scheme: schemeOf(c.nodes), disks: c.disks()}
 	t, err := tiering.NewTopology(l.disks, "hot")
@@ -89,7 +89,7 @@ func inParallel(n int, f func(int) error) error {
 	return nil
 }
 
-// rebalanced returns groups as they are after all moves that t asks for.
+// rebalanced applies all moves that t plans, and returns the resulting groups and the moves.
 func rebalanced(t *tiering.Topology, groups []tiering.Group) ([]tiering.Group, []tiering.Move) {
 	next := make([]tiering.Group, len(groups))
 	at := map[uint64]int{}
@@ -201,7 +201,7 @@ func weight(disks []tiering.Candidate) float64 {
 	return sum
 }
 
-// fills is how full the emptiest and the fullest disk are.
+// fills is the usage of the emptiest and the fullest disk.
 type fills struct{ least, most float64 }
 
 func fillsOf(disks []tiering.Candidate, groups []tiering.Group) fills {

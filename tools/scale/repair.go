@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// detection is how long a node is silent before its data is rebuilt: liveness's timeout for "lost". A failed disk is reported
+// detection is how long a node must be unreachable before it counts as lost and its data is rebuilt. A failed disk is reported
 // at once.
 const detection = 0.25 // hours
 

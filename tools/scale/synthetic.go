@@ -28,8 +28,7 @@ type synthetic struct {
 	err     error
 }
 
-// newSynthetic makes nodes of one disk each, groups of a scheme on them, and a
-// table.
+// newSynthetic creates a catalog with single-disk nodes, placement groups of a scheme, and one table.
 func newSynthetic(s tiering.Scheme, nodes, groups, columns int) *synthetic {
 	c := &synthetic{state: catalog.NewState(), rng: rand.New(rand.NewPCG(1, 2)), columns: columns, scheme: s}
 	node := ""

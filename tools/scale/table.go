@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// table is one table of the page, between the lines `<!-- scale NAME -->` and
-// `<!-- end -->`. The first column is a text, the others are numbers.
+// table is one table of scale.md, between the lines `<!-- scale NAME -->` and `<!-- end -->`. The first column is a text, the
+// others are numbers.
 type table struct {
 	name string
 	head []string
@@ -47,7 +47,7 @@ func between(page, name string) (from, to int, err error) {
 	return from, from + n, nil
 }
 
-// fill puts the tables in their places.
+// fill replaces the marked tables in a Markdown page.
 func fill(page string, tables map[string]table) (string, error) {
 	for name, t := range tables {
 		from, to, err := between(page, name)
@@ -88,7 +88,7 @@ func percent(x float64) string {
 	return fmt.Sprintf("%.2g %%", 100*x)
 }
 
-// power writes a small number: 9e-07.
+// power formats a small number in scientific notation: 9e-07.
 func power(x float64) string { return fmt.Sprintf("%.0e", x) }
 
 // scaled formats bytes with decimal units.

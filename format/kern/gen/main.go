@@ -104,7 +104,7 @@ func (t tier) Feature() string { return strings.ToUpper(t.Name) }
 // Words returns the bit sizes of packed words.
 func (tier) Words() []int { return []int{8, 16, 32, 64} }
 
-// Kernels returns the kernels of every width of bits-bit words.
+// Kernels returns one kernel for each packed bit width, for words of the given size.
 func (t tier) Kernels(bits int) []kernel {
 	var ks []kernel
 	for w := 1; w <= bits; w++ {
@@ -113,8 +113,7 @@ func (t tier) Kernels(bits int) []kernel {
 	return ks
 }
 
-// ALPKernels returns the kernels that fit into the mantissa of a float64 with
-// room for the base.
+// ALPKernels returns the kernels whose bit width fits a float64 mantissa, with room for the base.
 func (t tier) ALPKernels() []kernel { return t.Kernels(64)[:51] }
 
 // Lanes returns how many values of the given bit size fit in a register.
@@ -125,7 +124,7 @@ func (t tier) Vec(kind string, bits int) string {
 	return fmt.Sprintf("%s%dx%d", kind, bits, t.Lanes(bits))
 }
 
-// Array returns the array type from which such a register is loaded.
+// Array returns the array type from which a SIMD register of the given kind and bit size is loaded.
 func (t tier) Array(kind string, bits int) string {
 	return fmt.Sprintf("[%d]%s%d", t.Lanes(bits), kind, bits)
 }
@@ -180,7 +179,7 @@ func (tier) Types() []numbers {
 	return all
 }
 
-// numbers is a type of unpacked values; Name is its name in package kern.
+// numbers describes an unpacked value type; Name is its name in package kern.
 type numbers struct {
 	Kind string
 	Bits int

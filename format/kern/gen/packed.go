@@ -12,7 +12,7 @@ import (
 const rowBytes = 128
 const halfBytes = 64
 
-// kernel is one width of one word type.
+// kernel describes the generated function for one packed bit width and word type.
 type kernel struct {
 	tier
 	Bits, Width int
@@ -31,10 +31,10 @@ func (k kernel) Period() int {
 	return p
 }
 
-// Repeat returns the number of periods in a vector.
+// Repeat returns how often the kernel's unrolled loop body runs per vector.
 func (k kernel) Repeat() int { return k.Bits / k.Period() }
 
-// Halves is the number of parts into which the lanes are cut.
+// Halves returns the number of passes, each over a subset of the lanes, that the kernel makes.
 func (k kernel) Halves() int { return rowBytes / k.span() }
 
 func (k kernel) span() int {
@@ -44,19 +44,19 @@ func (k kernel) span() int {
 	return halfBytes
 }
 
-// Source is the number of packed bytes of a period.
+// Source returns the packed bytes that one loop iteration reads.
 func (k kernel) Source() int { return k.Period() * k.Width / k.Bits * rowBytes }
 
-// Dest is the number of unpacked bytes of a period.
+// Dest returns the unpacked bytes that one loop iteration writes.
 func (k kernel) Dest() int { return k.Period() * rowBytes }
 
-// MaskStep is the size of the mask of a period.
+// MaskStep returns the mask bytes per loop iteration.
 func (k kernel) MaskStep() int { return k.Period() * k.MaskBytes() }
 
-// MaskHalf is the size of the mask of half a row.
+// MaskHalf returns the mask bytes for half of a 128-byte row.
 func (k kernel) MaskHalf() int { return k.MaskBytes() / 2 }
 
-// MaskBytes is the size of the mask of a row.
+// MaskBytes returns the mask bytes for a 128-byte row.
 func (k kernel) MaskBytes() int { return rowBytes * 8 / k.Bits / 8 }
 
 // field is the position of a row's bits: from bit From of word Lo to bit To (exclusive) of word Hi.
@@ -73,7 +73,7 @@ func (k kernel) load(word, part int) string {
 	return fmt.Sprintf("load%d%s(s, %d)", bits, k.Suffix, word*rowBytes+part)
 }
 
-// Unpack returns one line of Go for each register of the rows of a period.
+// Unpack generates the unpacking loop body, with one line of Go per SIMD register.
 func (k kernel) Unpack() string {
 	var b strings.Builder
 	for row := range k.Period() {
@@ -85,7 +85,7 @@ func (k kernel) Unpack() string {
 	return b.String()
 }
 
-// value is the expression of a row's values, in the low bits of their words.
+// value generates an expression with a row's values in the low bits of their words.
 func (k kernel) value(f field, part int) string {
 	lo := k.load(f.Lo, part)
 	hi := k.load(f.Hi, part)
@@ -106,8 +106,8 @@ func (k kernel) value(f field, part int) string {
 	return fmt.Sprintf("%s.Or(%s).And(m)", k.right(lo, f.From), left(hi, k.Bits-f.From))
 }
 
-// ALP returns one line of Go for each register: a shift that brings the field
-// to the top, and one that brings it down again below the exponent of 2^52.
+// ALP generates the ALP decoding loop body, with one line of Go per register: it shifts the field to the top, then down into
+// the mantissa of 2^52.
 func (k kernel) ALP() string {
 	var b strings.Builder
 	for row := range k.Bits {
@@ -119,8 +119,8 @@ func (k kernel) ALP() string {
 	return b.String()
 }
 
-// Within returns one line of Go for each half row. Values and constants are both shifted to the top of their words, so that the
-// lower bits need no masking.
+// Within generates the range filter's loop body, with one line of Go per half row. Values and bounds are shifted to the top
+// bits, so that the lower bits need no masking.
 func (k kernel) Within() string {
 	var b strings.Builder
 	for row := range k.Period() {
@@ -144,7 +144,7 @@ func (k kernel) compare(parts []string) string {
 	return fmt.Sprintf("Bits%d(over.Greater(%s%s), over.Greater(%s%s))", k.Bits, parts[0], signed, parts[1], signed)
 }
 
-// top is the expression of a row's values in the high bits of their words.
+// top generates an expression with a row's values in the high bits of their words.
 func (k kernel) top(f field, part int) string {
 	lo := k.load(f.Lo, part)
 	hi := k.load(f.Hi, part)

@@ -8,7 +8,7 @@ import "simd/archsimd"
 // 1 <= n <= 15.
 var Right16 [16][16]uint16
 
-// right32 and right64 are the distances of variable shifts, the same in each lane.
+// right32 and right64 hold shift counts for variable shifts, broadcast to all lanes.
 var (
 	right32 [32][8]uint32
 	right64 [64][4]uint64
@@ -35,10 +35,10 @@ func init() {
 // Bits8 joins the results of two comparisons of 8-bit lanes into one mask, with a bit per lane.
 func Bits8(a, b archsimd.Mask8x32) uint64 { return uint64(a.ToBits()) | uint64(b.ToBits())<<32 }
 
-// Bits32 is Bits8 for lanes of 32 bits.
+// Bits32 joins two comparison results with 32-bit lanes into one bit mask.
 func Bits32(a, b archsimd.Mask32x8) uint16 { return uint16(a.ToBits()) | uint16(b.ToBits())<<8 }
 
-// Bits64 is Bits8 for lanes of 64 bits.
+// Bits64 joins two comparison results with 64-bit lanes into one bit mask.
 func Bits64(a, b archsimd.Mask64x4) uint8 { return a.ToBits() | b.ToBits()<<4 }
 
 var (
@@ -47,8 +47,8 @@ var (
 	quarters = [8]uint32{0, 1, 4, 5, 2, 3, 6, 7}
 )
 
-// Bits16 is Bits8 for lanes of 16 bits. It takes one byte of each lane, because AVX2 has no mask
-// of 16-bit lanes.
+// Bits16 joins two comparison results with 16-bit lanes into one bit mask. It takes one byte per lane, because AVX2 has no
+// 16-bit movemask.
 func Bits16(a, b archsimd.Mask16x16) uint32 {
 	low := a.ToInt16x16().AsInt8x32().PermuteOrZeroGrouped(archsimd.LoadInt8x32(&evenLow))
 	high := b.ToInt16x16().AsInt8x32().PermuteOrZeroGrouped(archsimd.LoadInt8x32(&evenHigh))

@@ -148,7 +148,7 @@ func (s *Store) hold(l *lock) {
 	}()
 }
 
-// valid reports whether the lock was renewed in time.
+// valid reports whether the lock was renewed in time, and so is still held.
 func (l *lock) valid() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

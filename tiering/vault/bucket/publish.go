@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// commitPatience is long, because some servers copy all parts of a volume into one file first.
+	// commitPatience is the retry limit for completing an upload. It is long, because some servers first copy all parts into
+	// one file.
 	commitPatience = 5 * time.Minute
 
 	// markHeader identifies the upload in its object's metadata. It distinguishes a commit whose response was lost from a

@@ -16,7 +16,7 @@ const patience = time.Minute // time limit for a server that keeps failing
 
 var backoff = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: 5 * time.Second, Jitter: true}
 
-// clock is replaced in tests.
+// clock holds the time functions and timeouts, so that tests can replace them.
 type clock struct {
 	now     func() time.Time
 	sleep   func(context.Context, time.Duration) error

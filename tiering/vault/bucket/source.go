@@ -117,7 +117,7 @@ func (s *source) chunkAt(offset, size int64) *chunk {
 	return c
 }
 
-// runAt returns the run that contains offset or ends there, or a new run.
+// runAt returns the sequential read range that contains offset or ends there, or starts a new range.
 func (s *source) runAt(offset int64) *run {
 	for i, r := range s.runs {
 		if len(r.chunks) > 0 && r.chunks[0].offset <= offset && offset <= r.end && !r.failed() {
@@ -133,7 +133,7 @@ func (s *source) runAt(offset int64) *run {
 	return r
 }
 
-// failed reports whether a request has failed. The next reader tries it again.
+// failed reports whether any of the run's range requests has failed. The next reader retries it.
 func (r *run) failed() bool {
 	return slices.ContainsFunc(r.chunks, func(c *chunk) bool {
 		select {
@@ -145,7 +145,7 @@ func (r *run) failed() bool {
 	})
 }
 
-// request adds a chunk to a run.
+// request starts a range request for the next size bytes of a sequential read.
 func (s *source) request(r *run, size int64) {
 	size = min(max(size, minChunk), maxChunk, s.size-r.end)
 	c := &chunk{offset: r.end, data: make([]byte, size), done: make(chan struct{})}

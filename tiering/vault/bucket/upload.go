@@ -73,7 +73,7 @@ func (u *upload) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// send sends the part in the background, and waits for an empty buffer.
+// send uploads the current part in the background, and waits for an empty buffer.
 func (u *upload) send() error {
 	if err := u.start(); err != nil {
 		return err
@@ -89,7 +89,7 @@ func (u *upload) send() error {
 	}
 }
 
-// start begins to send the part.
+// start begins uploading the current part.
 func (u *upload) start() error {
 	if u.id == "" {
 		if err := u.begin(); err != nil {
@@ -118,7 +118,7 @@ func (u *upload) begin() error {
 	})
 }
 
-// put sends a part. The server compares its hash.
+// put uploads one part of a multipart upload. The server verifies its hash.
 func (u *upload) put(part *minio.CompletePart, body []byte) error {
 	options := minio.PutObjectPartOptions{Sha256Hex: hashOf(body), DisableContentSha256: true}
 	return u.store.retryIn(u.ctx, patience, func() error {

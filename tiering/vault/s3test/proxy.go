@@ -19,7 +19,7 @@ import (
 // Fault is a failure that the proxy injects into a request.
 type Fault int
 
-// Faults.
+// Faults that the proxy can inject.
 const (
 	None    Fault = iota
 	Busy          // 503 SlowDown
@@ -33,7 +33,7 @@ const (
 	Slow          // the response arrives in small pieces
 )
 
-// proxy stands between clients and the server.
+// proxy is a fault-injecting HTTP proxy in front of the S3 server.
 type proxy struct {
 	server   *http.Transport // connections to the server
 	mu       sync.Mutex
@@ -144,7 +144,7 @@ func (p *proxy) damage(r *http.Response) error {
 	return nil
 }
 
-// body wraps a response body.
+// body wraps a response body to count, delay or truncate it.
 type body struct {
 	io.ReadCloser
 	sent  *atomic.Int64

@@ -78,7 +78,7 @@ func begin(t *testing.T, s vault.Store, name string, content []byte) vault.Objec
 	return o
 }
 
-// Check reads an object and compares it.
+// Check reads an object and fails the test unless its content equals want.
 func Check(t *testing.T, s vault.Store, name string, want []byte) {
 	t.Helper()
 	src, err := s.Open(name)
@@ -92,7 +92,7 @@ func Check(t *testing.T, s vault.Store, name string, want []byte) {
 	}
 	got, err := io.ReadAll(io.NewSectionReader(src, 0, src.Size()))
 	if err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%s: %d bytes, which are right: %v, %v", name, len(got), bytes.Equal(got, want), err)
+		t.Errorf("%s: read %d bytes, content matches: %v, error: %v", name, len(got), bytes.Equal(got, want), err)
 	}
 }
 
@@ -145,7 +145,7 @@ func testAppearance(t *testing.T, open func() vault.Store) {
 	if err := errors.Join(o.Abort(), o.Abort()); err != nil {
 		t.Error(err)
 	}
-	absent("after it was given up")
+	absent("after it was aborted")
 
 	Write(t, s, "volumes/a.tar", Bytes(5000))
 	if _, err := open().Create("volumes/a.tar"); !errors.Is(err, fs.ErrExist) {
@@ -211,7 +211,7 @@ func testLocks(t *testing.T, open func() vault.Store) {
 		t.Helper()
 		unlock, err := open().Lock(shared)
 		if free && err != nil || !free && !errors.Is(err, vault.ErrInUse) {
-			t.Fatalf("lock, shared: %v, gives %v; want that the vault is free: %v", shared, err, free)
+			t.Fatalf("Lock(shared=%v) = %v; want success: %v", shared, err, free)
 		}
 		return unlock
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// testVault runs a vault on the store: volumes, files, a check of all bytes, and the removal of old volumes.
+// testVault tests a vault on the store: writing volumes, reading files, verification and pruning.
 func testVault(t *testing.T, open func() vault.Store) {
 	v := openVault(t, open())
 	writeVolume(t, v, 100, 2<<20)
@@ -33,7 +33,7 @@ func testVault(t *testing.T, open func() vault.Store) {
 	v = openVault(t, open())
 	checkFiles(t, v, 100, 3000, 4000, 5000)
 	if v.Has(fileOf(2 << 20).Ref()) {
-		t.Error("a file that nobody wants is still there")
+		t.Error("an unwanted file was not pruned")
 	}
 }
 
