@@ -45,6 +45,10 @@ func main() {
 	memory := flag.Int64("memory-limit", 1<<30, "`BYTES` of memory for the process")
 	spillDir := flag.String("spill-dir", "", "`DIR` for spilling data that does not fit in memory; its content is removed")
 	spillLimit := flag.Int64("spill-limit", 0, "`BYTES` in --spill-dir")
+	flag.Usage = func() {
+		fmt.Fprintln(os.Stderr, "To serve PostgreSQL clients, see: tarn-sqld serve --help\nA node starts tarn-sqld itself, with these flags:")
+		flag.PrintDefaults()
+	}
 	flag.Parse()
 
 	sacrifice()

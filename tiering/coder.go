@@ -43,7 +43,7 @@ func (c *coder) solve(r *row, want []int) {
 }
 
 // errSelfCheck means that computed shards do not decode back to their input, which indicates faulty memory, CPU or code.
-var errSelfCheck = errors.New("the encoded data does not decode to the original data")
+var errSelfCheck = errors.New("erasure coding self-check failed: the computed shards do not decode to their input")
 
 // checkBack recomputes one known shard from the computed shards and compares the two. Successive rows check different shards.
 func (c *coder) checkBack(r *row, made, known []int) error {

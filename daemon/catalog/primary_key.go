@@ -24,7 +24,7 @@ import (
 // are merged. It identifies the last of several rows with the same key, because a load sorts and splits its rows.
 const ArrivalField = math.MaxInt32
 
-// WithoutArrival returns a segment's schema without the ArrivalField.
+// WithoutArrival returns a segment's schema without the hidden column that holds each row's input position (ArrivalField).
 func WithoutArrival(s *schema.Schema) *schema.Schema {
 	at := s.ByID(ArrivalField)
 	if at < 0 {

@@ -22,7 +22,7 @@ type command struct {
 func commands() []command {
 	return []command{
 		{[]string{`\?`, `\h`, `\help`, ".help", "help"}, "", "show this help", (*Shell).help},
-		{[]string{`\q`, `\quit`, ".quit", ".exit", "quit", "exit"}, "", "leave, like Ctrl-D", (*Shell).quit},
+		{[]string{`\q`, `\quit`, ".quit", ".exit", "quit", "exit"}, "", "quit, like Ctrl-D", (*Shell).quit},
 		{[]string{`\d`, ".schema", ".describe"}, "[TABLE]", "list the tables and views, or describe TABLE", (*Shell).describe},
 		{[]string{`\dt`, ".tables"}, "", "list the tables", (*Shell).listTables},
 		{[]string{`\dv`}, "", "list the views", (*Shell).listViews},
@@ -76,7 +76,7 @@ func (s *Shell) help(context.Context, string) error {
 	}
 	fmt.Fprint(out, `
 A statement ends with a semicolon, and may have several lines. Tab completes names,
-the arrow keys bring back earlier statements, and Ctrl-R searches them. Ctrl-C cancels
+the arrow keys recall earlier statements, and Ctrl-R searches them. Ctrl-C cancels
 a query or clears the input.
 `)
 	return out.Close()

@@ -75,7 +75,8 @@ func (q *quiet) nothingNew(to raft.ServerID, req *raft.AppendEntriesRequest) (wr
 	return q.written, true
 }
 
-// answered records a follower's response. After a failure the follower may have restarted, so its next request is not delayed.
+// answered records a follower's AppendEntries response, so that redundant requests can be delayed. A failure ends the delay:
+// the follower may have restarted.
 func (q *quiet) answered(by raft.ServerID, req *raft.AppendEntriesRequest, ok bool) {
 	if q == nil || isHeartbeat(req) && ok {
 		return

@@ -338,7 +338,7 @@ func (g *Group) Why(by *policy.Policy) string {
 	if g.Err != nil {
 		return g.Err.Error()
 	}
-	newest := fmt.Sprintf("the newest %s is of %s", by.By, g.Newest.UTC().Format(time.DateOnly))
+	newest := fmt.Sprintf("the newest %s is %s", by.By, g.Newest.UTC().Format(time.DateOnly))
 	if g.Newest.IsZero() {
 		newest = fmt.Sprintf("no row has a value in %s", by.By)
 	}

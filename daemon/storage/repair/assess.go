@@ -310,8 +310,8 @@ func (j *assessment) addHeld(g catalog.Group) {
 	}
 }
 
-// addUnplaceable counts the slots of a group that must leave their disk and have no destination, because each slot needs its
-// own disk.
+// addUnplaceable counts a placement group's slots (shard positions) that cannot move off a drained or evicted disk, because
+// the tier has too few other disks to give each slot its own.
 func (j *assessment) addUnplaceable(g catalog.Group) {
 	stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
 	if stripes == 0 || j.staying[g.Tier] >= len(g.Slots) {

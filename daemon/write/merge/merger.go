@@ -258,7 +258,7 @@ func (m *Merger) waitedLongEnough(id catalog.SegmentID) bool {
 	return time.Since(since) >= maxFreshWait
 }
 
-// maxWaiting limits the fresh, misplaced segments whose waiting time is tracked.
+// maxWaiting limits the size of Merger.waiting, which records since when each level 0 segment has waited for a merge.
 const maxWaiting = 10_000
 
 // skippedNow returns the segments that are excluded from merges after a recent failure.

@@ -55,7 +55,7 @@ func escapeFirst(s string) string {
 }
 
 // escapeVisible is like escape, but also escapes a leading dot, so that the
-// name is neither hidden nor ".." nor the name of another tree.
+// name cannot be hidden, "..", or a special directory of the mount such as .csv.
 func escapeVisible(s string) string {
 	if strings.HasPrefix(s, ".") {
 		return escapeFirst(s)
