@@ -63,7 +63,7 @@ func (c *Client) Authorities(ctx context.Context) ([]byte, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "a connection without TLS has no certificate authority").WithHint("give --cert FILE; to give a standalone node certificates: tarn cluster init")
 	}
 	now, err := Call(ctx, c, wire.ActionAuthorities, wire.None{})
-	if err != nil {
+	if err != nil && !fault.IsCode(err, fault.PermissionDenied) { // the gateway role may not ask, and gets its configured CAs
 		return nil, err
 	}
 	if len(now.Certificates) == 0 {

@@ -249,3 +249,11 @@ func (l *testLake) values(table string, version int) (values []string) {
 	}
 	return slices.Sorted(slices.Values(values))
 }
+
+func TestGatewayRoleGetsCA(t *testing.T) {
+	l := newTestLake(t)
+	want := must(l.admin.Authorities(t.Context()))
+	if got, err := l.own.Authorities(t.Context()); err != nil || string(got) != string(want) {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
