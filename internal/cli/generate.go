@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/internal/generate"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // generateFlags are the flags of "tarn generate".
@@ -84,7 +85,7 @@ func generateFiles(term *terminal, dir string, f generateFlags) error {
 // printAnswers prints a query about the orders and its correct result, which is
 // computed from the model of the shop, not from the files.
 func printAnswers(term *terminal, t generate.Totals) error {
-	revenue := decimal128.FromI64(t.Revenue).ToString(2)
+	revenue := schema.DecimalText(decimal128.FromI64(t.Revenue), 2)
 	if err := term.printLine("SELECT count(*), sum(total), count(return_of), count(*) - count(customer_id) FROM orders"); err != nil {
 		return err
 	}

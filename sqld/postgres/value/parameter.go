@@ -117,12 +117,11 @@ func InBraces(text []byte) bool {
 
 // instant writes a time with an offset in UTC, because DuckDB ignores the offset of a TIMESTAMP.
 func instant(text string) string {
-	for _, layout := range []string{"2006-01-02 15:04:05Z07", "2006-01-02 15:04:05Z07:00", time.RFC3339} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return "TIMESTAMP " + Quote(t.UTC().Format("2006-01-02 15:04:05.999999"))
-		}
+	t, err := schema.ParseTimestamp([]byte(text), schema.LiteralSyntax)
+	if err != nil || !t.Zoned {
+		return Quote(text)
 	}
-	return Quote(text)
+	return "TIMESTAMP " + Quote(time.Unix(t.Unix(), t.Clock.Nanos).UTC().Format("2006-01-02 15:04:05.999999"))
 }
 
 // binaryText returns the text form of a binary value.

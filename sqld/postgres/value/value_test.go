@@ -190,6 +190,22 @@ func TestFloatLiteral(t *testing.T) {
 	}
 }
 
+// TestInstant: a timestamptz parameter with an offset is converted to UTC.
+func TestInstant(t *testing.T) {
+	for text, want := range map[string]string{
+		"2024-05-06 07:08:09.5+02":  "TIMESTAMP '2024-05-06 05:08:09.5'",
+		"2024-05-06 07:08:09+05:30": "TIMESTAMP '2024-05-06 01:38:09'",
+		"2024-05-06T23:08:09-03:30": "TIMESTAMP '2024-05-07 02:38:09'",
+		"2024-05-06T07:08:09Z":      "TIMESTAMP '2024-05-06 07:08:09'",
+		"2024-05-06 07:08:09":       "'2024-05-06 07:08:09'",
+		"infinity":                  "'infinity'",
+	} {
+		if got, err := Literal(TimestampTZ, TextFormat, []byte(text)); got != want || err != nil {
+			t.Errorf("%s: got %s, %v; want %s", text, got, err, want)
+		}
+	}
+}
+
 // TestOffset: a column without a zone ignores the offset of a time, as in PostgreSQL.
 func TestOffset(t *testing.T) {
 	for text, want := range map[string]string{
