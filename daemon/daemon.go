@@ -37,7 +37,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/jobs/backup"
 	"github.com/tarnlake/tarn/daemon/jobs/leader"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/statement/sidecar"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
@@ -371,7 +371,7 @@ func (n *Node) openStorage(background context.Context) error {
 	n.connectLeader()
 	n.archiver = archive.New(n.engine, n.id.Cluster, n.cfg.Logger)
 	n.archiver.Committed = n.saveCheckpoint // because a recovery would miss the rows on the disks
-	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: transfer.StoreOf}
+	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: vaultcopy.StoreOf}
 	n.api = n.newAPI()
 
 	if n.id.Fresh {

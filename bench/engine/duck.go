@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
-	"github.com/tarnlake/tarn/internal/generate/extension"
+	"github.com/tarnlake/tarn/internal/generate/tpc"
 )
 
 // Duck is a DuckDB database that holds a table either in its own storage or as a view of a Parquet file.
@@ -57,7 +57,7 @@ func (d *Duck) Exec(text string) error {
 // LoadExtension loads an extension, after writing its library file into dir. Open the database with
 // allow_unsigned_extensions=true.
 func (d *Duck) LoadExtension(ctx context.Context, name, dir string) error {
-	return extension.Load(ctx, d.conn, name, dir)
+	return tpc.Load(ctx, d.conn, name, dir)
 }
 
 // Integers runs a query with a single integer column, and returns its values.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -88,7 +88,7 @@ func (s *State) proposedAt() time.Time {
 // withClock returns a copy of t without timestamps after now.
 func (t *table) withClock(now time.Time) *table {
 	right := *t
-	right.commits = immutable.ListOf(correctTimes(t.commits.View(), now))
+	right.commits = collections.ListOf(correctTimes(t.commits.View(), now))
 	if right.forgot.After(now) {
 		right.forgot = now
 	}

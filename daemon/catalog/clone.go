@@ -7,7 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -93,10 +93,10 @@ func (t *table) branch(at *Snapshot) *table {
 	next.holds = nil
 	next.legal = nil
 	next.sources = append([]TableID{t.id}, t.sources...)
-	next.commits = immutable.List[Commit]{}
-	next.producers = immutable.NewWindow[producer]()
+	next.commits = collections.List[Commit]{}
+	next.producers = collections.NewWindow[producer]()
 	next.forgot = time.Time{}
-	next.keys = immutable.NewWindow[Keyed]()
+	next.keys = collections.NewWindow[Keyed]()
 	t.keys.Each(func(key string, k Keyed) {
 		if k.Version <= at.Version {
 			next.keys.Put(key, k)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
@@ -194,7 +194,7 @@ func newTable(c wire.CreateTable) (*table, error) {
 	t := &table{
 		name: c.Name, options: c.Options, lastField: int32(len(first.Fields)),
 		schemas:   map[int]*schema.Schema{1: first},
-		producers: immutable.NewWindow[producer](), keys: immutable.NewWindow[Keyed](),
+		producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](),
 	}
 	t.setSegments(nil)
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/zeebo/xxh3"
 )
@@ -149,7 +149,7 @@ func (d *decoder) takePart(r record) error {
 	return errors.New("the record is empty")
 }
 
-func takeEntry[V any](w immutable.Window[V], key string, value V) error {
+func takeEntry[V any](w collections.Window[V], key string, value V) error {
 	if _, there := w.Get(key); there || key == "" {
 		return fmt.Errorf("the entry key %q is empty or a duplicate", key)
 	}
@@ -169,7 +169,7 @@ func (d *decoder) takeEpoch(r epochRecord) error {
 	if _, there := d.s.Epochs.open.Get(r.ID); there || r.ID == 0 || r.ID > d.s.Epochs.last || r.Node == "" {
 		return fmt.Errorf("epoch %d of node %q is invalid or a duplicate", r.ID, r.Node)
 	}
-	d.epoch = &epoch{r.Node, immutable.NewWindow[txn]()}
+	d.epoch = &epoch{r.Node, collections.NewWindow[txn]()}
 	d.s.Epochs.open.Set(r.ID, d.epoch)
 	return nil
 }
@@ -279,7 +279,7 @@ func (d *decoder) finishTable() error {
 		return fmt.Errorf("table %q has no version", t.name)
 	}
 
-	t.commits = immutable.ListOf(d.commits)
+	t.commits = collections.ListOf(d.commits)
 	t.setSegments(d.all)
 	t.publish()
 	if err := t.checkFieldsOf(t.newest.Schema); err != nil {

@@ -3,7 +3,7 @@ package catalog
 import (
 	"fmt"
 
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 // takeStorage reads a record about nodes, disks, groups or stripes.
@@ -60,7 +60,7 @@ func (d *decoder) takeGroup(g Group) error {
 		seen[slot.From] = true
 	}
 
-	entry := &group{Group: g, stripes: immutable.NewMap[SegmentID, struct{}](), missing: make([]int, len(g.Slots))}
+	entry := &group{Group: g, stripes: collections.NewMap[SegmentID, struct{}](), missing: make([]int, len(g.Slots))}
 	if _, twice := d.s.Topology.groups.Set(g.ID, entry); twice {
 		return fmt.Errorf("placement group %d is a duplicate", g.ID)
 	}

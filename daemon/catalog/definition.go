@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -46,7 +46,7 @@ func (ts *TableStore) HasDefinition(id TableID, d TableDefinition) bool {
 func (d TableDefinition) table() (*table, error) {
 	t := &table{
 		name: d.Name, options: d.Options, lastField: d.LastField, schemas: map[int]*schema.Schema{}, partition: d.PartitionBy, sort: d.SortBy,
-		producers: immutable.NewWindow[producer](), keys: immutable.NewWindow[Keyed](),
+		producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](),
 	}
 	for _, info := range d.Schemas {
 		s := info.Schema()

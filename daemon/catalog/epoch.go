@@ -2,7 +2,7 @@ package catalog
 
 import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -30,20 +30,20 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 
 	s.Epochs.close(c.Node)
 	s.Epochs.last++
-	edit(&s.Epochs.open).Set(s.Epochs.last, &epoch{c.Node, immutable.NewWindow[txn]()})
+	edit(&s.Epochs.open).Set(s.Epochs.last, &epoch{c.Node, collections.NewWindow[txn]()})
 	return Result{Epoch: s.Epochs.last}, nil
 }
 
 // Epochs has the open epoch of each node. All other epochs up to the last are closed.
 type Epochs struct {
 	last Epoch
-	open immutable.Map[Epoch, *epoch]
+	open collections.Map[Epoch, *epoch]
 }
 
 // epoch is a node's open epoch, with the results of its recent commits.
 type epoch struct {
 	node string
-	txns immutable.Window[txn] // its newest commits, by transaction id
+	txns collections.Window[txn] // its newest commits, by transaction id
 }
 
 // txn is the result of a commit, in case the node retries it.

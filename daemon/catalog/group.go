@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
@@ -38,7 +38,7 @@ func (c *SetGroup) apply(s *State) (Result, error) {
 	if there {
 		g = s.Topology.editGroup(c.ID)
 	} else {
-		g = &group{Group: Group{ID: c.ID, Tier: c.Tier}, stripes: immutable.NewMap[SegmentID, struct{}]()}
+		g = &group{Group: Group{ID: c.ID, Tier: c.Tier}, stripes: collections.NewMap[SegmentID, struct{}]()}
 		edit(&s.Topology.groups).Set(g.ID, g)
 	}
 

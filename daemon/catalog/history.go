@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -51,7 +51,7 @@ type replacedSegment struct {
 	space      int64
 }
 
-func newHistory(t *table, versions immutable.List[Commit], read map[Version]bool) *history {
+func newHistory(t *table, versions collections.List[Commit], read map[Version]bool) *history {
 	h := &history{table: t, versions: versions.View(), read: read}
 	newest := int64(0)
 	for s := range t.lastEntries() {
@@ -71,7 +71,7 @@ func newHistory(t *table, versions immutable.List[Commit], read map[Version]bool
 }
 
 // affordable returns the table versions that fit into the space budget.
-func (h *history) affordable(now time.Time) immutable.List[Commit] {
+func (h *history) affordable(now time.Time) collections.List[Commit] {
 	secure := h.secure(now)
 	full, between := h.byBoundary(min(h.outdated(now), secure), secure, now)
 	kept := make([]bool, len(h.versions))
@@ -89,7 +89,7 @@ func (h *history) affordable(now time.Time) immutable.List[Commit] {
 	fit := sort.Search(len(order), func(n int) bool { return h.space(with(kept, order[:n+1])) > h.limit })
 	kept = with(kept, order[:fit])
 	if !slices.Contains(kept, false) {
-		return immutable.ListOf(h.versions)
+		return collections.ListOf(h.versions)
 	}
 
 	var stay []Commit
@@ -99,7 +99,7 @@ func (h *history) affordable(now time.Time) immutable.List[Commit] {
 		}
 	}
 
-	return immutable.ListOf(stay)
+	return collections.ListOf(stay)
 }
 
 // with returns a copy of the flags kept, with the versions at the positions in more marked too.
@@ -170,10 +170,10 @@ func (h *history) space(kept []bool) (total int64) {
 
 // Entries returns a table's newest snapshot, its retained versions and their segment entries, in order. The table is found by
 // id, or by name if the id is "". Do not change the results, because they are shared.
-func (s *State) Entries(name, id string) (*Snapshot, []Commit, immutable.Sorted[*Segment], error) {
+func (s *State) Entries(name, id string) (*Snapshot, []Commit, collections.Sorted[*Segment], error) {
 	t, err := s.tableOf(name, id)
 	if err != nil {
-		return nil, nil, immutable.Sorted[*Segment]{}, err
+		return nil, nil, collections.Sorted[*Segment]{}, err
 	}
 	return t.newest, t.commits.View(), t.all, nil
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 // Recovery records that the catalog was restored from the files of one node, because the majority
@@ -55,7 +55,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	last := max(s.Epochs.last, seen)
 	next.Epochs.last = last + min(reservedEpochs, math.MaxUint32-last)
 	next.TableStore.lastID += reservedTables
-	next.Epochs.open = immutable.NewMap[Epoch, *epoch]()
+	next.Epochs.open = collections.NewMap[Epoch, *epoch]()
 	next.recovery = Recovery{
 		Number: s.recovery.Number + 1, ID: id, Node: node, Time: next.time,
 		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.Epochs.last}),

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -15,16 +15,16 @@ import (
 // first dot is the schema: "shop.orders" is the table orders in the schema shop. A schema exists if it was created or
 // contains a table or view. See docs/decisions/0134-views-and-schemas.md.
 type Namespace struct {
-	tables  immutable.Map[string, TableID]
-	views   immutable.Map[string, *wire.View]
-	schemas immutable.Map[string, struct{}] // created explicitly
+	tables  collections.Map[string, TableID]
+	views   collections.Map[string, *wire.View]
+	schemas collections.Map[string, struct{}] // created explicitly
 }
 
 func newNamespace() Namespace {
 	return Namespace{
-		tables:  immutable.NewMap[string, TableID](),
-		views:   immutable.NewMap[string, *wire.View](),
-		schemas: immutable.NewMap[string, struct{}](),
+		tables:  collections.NewMap[string, TableID](),
+		views:   collections.NewMap[string, *wire.View](),
+		schemas: collections.NewMap[string, struct{}](),
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
@@ -263,7 +263,7 @@ func (a *restoration) newTable(id TableID, f FoundSegment) (*table, error) {
 	t := &table{
 		id: id, name: a.freeName(f.Origin.Table, id), schemas: map[int]*schema.Schema{f.SchemaID: f.Schema},
 		partition: f.Origin.PartitionBy, sort: f.Origin.SortBy,
-		producers: immutable.NewWindow[producer](), keys: immutable.NewWindow[Keyed](),
+		producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](),
 	}
 	t.setSegments(nil)
 	var err error

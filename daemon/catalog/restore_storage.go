@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -102,7 +102,7 @@ func (a *restoration) groupFor(f FoundStripe) GroupID {
 		g.Slots = append(g.Slots, Slot{Disk: disk})
 	}
 
-	edit(&a.s.Topology.groups).Set(g.ID, &group{Group: g, stripes: immutable.NewMap[SegmentID, struct{}](), missing: make([]int, len(g.Slots))})
+	edit(&a.s.Topology.groups).Set(g.ID, &group{Group: g, stripes: collections.NewMap[SegmentID, struct{}](), missing: make([]int, len(g.Slots))})
 	return g.ID
 }
 

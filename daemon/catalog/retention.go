@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 func init() { register(&ExpireVersions{}) }
@@ -91,7 +91,7 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 
 // retained returns the versions of a table to keep: versions within the retention period, as far as space allows, and versions
 // in use.
-func (s *State) retained(t *table, now time.Time, inUse []TableVersion) immutable.List[Commit] {
+func (s *State) retained(t *table, now time.Time, inUse []TableVersion) collections.List[Commit] {
 	if s.follow != nil && s.follow.Next != "" { // a promotion may have to roll back
 		return t.commits
 	}
@@ -111,7 +111,7 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) immutabl
 
 // thinned returns the newest RetainVersions versions, and those younger than RetainFor, thinned.
 // Versions that are read stay.
-func (t *table) thinned(now time.Time, read map[Version]bool) immutable.List[Commit] {
+func (t *table) thinned(now time.Time, read map[Version]bool) collections.List[Commit] {
 	o := t.newest.Options
 	all := t.commits.View()
 	beyond := max(0, len(all)-int(min(o.RetainVersions, 1<<31)))
@@ -137,7 +137,7 @@ func (t *table) thinned(now time.Time, read map[Version]bool) immutable.List[Com
 		return t.commits.From(expired)
 	}
 
-	return immutable.ListOf(slices.Concat(kept, all[old:]))
+	return collections.ListOf(slices.Concat(kept, all[old:]))
 }
 
 // newestAtBoundary reports whether c was the newest version at a full minute or hour. next is the

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -36,9 +36,9 @@ type State struct {
 	by    []audit.Caller // clients that requested the current command
 
 	// Proposals has the newest proposals by id, with the index of their entry.
-	Proposals  immutable.Window[uint64]
-	statements immutable.Window[TableID]    // newest statements with the trait namespaceStatement, and the table that each renamed
-	parts      immutable.Map[string, parts] // incomplete large commands, by id
+	Proposals  collections.Window[uint64]
+	statements collections.Window[TableID]    // newest statements with the trait namespaceStatement, and the table that each renamed
+	parts      collections.Map[string, parts] // incomplete large commands, by id
 }
 
 // NewState returns the empty state before the first command.
@@ -48,11 +48,11 @@ func NewState() *State {
 		TableStore: newTableStore(),
 		Namespace:  newNamespace(),
 		Vaults:     newVaults(),
-		Epochs:     Epochs{open: immutable.NewMap[Epoch, *epoch]()},
+		Epochs:     Epochs{open: collections.NewMap[Epoch, *epoch]()},
 		audit:      audit.NewLog(),
-		Proposals:  immutable.NewWindow[uint64](),
-		statements: immutable.NewWindow[TableID](),
-		parts:      immutable.NewMap[string, parts](),
+		Proposals:  collections.NewWindow[uint64](),
+		statements: collections.NewWindow[TableID](),
+		parts:      collections.NewMap[string, parts](),
 	}
 }
 
@@ -177,7 +177,7 @@ func notKept(name string, at expr.At, commits []Commit) *fault.Error {
 }
 
 // edit replaces *m with a copy that may be changed until it is published.
-func edit[K cmp.Ordered, V any](m *immutable.Map[K, V]) immutable.Map[K, V] {
+func edit[K cmp.Ordered, V any](m *collections.Map[K, V]) collections.Map[K, V] {
 	*m = (*m).Clone()
 	return *m
 }

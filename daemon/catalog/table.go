@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -28,11 +28,11 @@ type table struct {
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 
-	commits   immutable.List[Commit]     // kept versions, oldest first
-	all       immutable.Sorted[*Segment] // referenced by a kept version, in the order of compareSegments
-	live      immutable.Sorted[*Segment] // the segment entries in the newest version
-	producers immutable.Window[producer]
-	keys      immutable.Window[Keyed]
+	commits   collections.List[Commit]     // kept versions, oldest first
+	all       collections.Sorted[*Segment] // referenced by a kept version, in the order of compareSegments
+	live      collections.Sorted[*Segment] // the segment entries in the newest version
+	producers collections.Window[producer]
+	keys      collections.Window[Keyed]
 	forgot    time.Time // time of the newest commit of a dropped producer; zero: none was dropped
 
 	newest *Snapshot

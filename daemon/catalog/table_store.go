@@ -5,25 +5,25 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 // TableStore has the tables by id, with their versions and segments. To find a table by name, use State.Table.
 type TableStore struct {
 	lastID   TableID // also counts views
-	tables   immutable.Map[TableID, *table]
-	dropped  immutable.Map[TableID, *droppedTable]
-	segments immutable.Map[SegmentID, segmentRef] // all referenced segments, including old versions and dropped tables
-	shared   immutable.Map[SegmentID, []TableID]  // for segments in several tables: these tables, ordered by id
+	tables   collections.Map[TableID, *table]
+	dropped  collections.Map[TableID, *droppedTable]
+	segments collections.Map[SegmentID, segmentRef] // all referenced segments, including old versions and dropped tables
+	shared   collections.Map[SegmentID, []TableID]  // for segments in several tables: these tables, ordered by id
 }
 
 func newTableStore() TableStore {
 	return TableStore{
-		tables:   immutable.NewMap[TableID, *table](),
-		dropped:  immutable.NewMap[TableID, *droppedTable](),
-		segments: immutable.NewMap[SegmentID, segmentRef](),
-		shared:   immutable.NewMap[SegmentID, []TableID](),
+		tables:   collections.NewMap[TableID, *table](),
+		dropped:  collections.NewMap[TableID, *droppedTable](),
+		segments: collections.NewMap[SegmentID, segmentRef](),
+		shared:   collections.NewMap[SegmentID, []TableID](),
 	}
 }
 

@@ -4,31 +4,31 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // Topology is the physical layout of the cluster: nodes have disks, disks fill the slots of placement groups, stripes
 // belong to groups, and the shards of stripes are segments or parity. See docs/decisions/0100-cluster.md.
 type Topology struct {
-	nodes      immutable.Map[string, *Node]
-	disks      immutable.Map[string, *Disk]
-	groups     immutable.Map[GroupID, *group]
-	stripes    immutable.Map[SegmentID, *stripe]        // with at least one referenced segment
-	incomplete immutable.Map[SegmentID, struct{}]       // stripes with missing shards
-	garbage    immutable.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
-	shards     immutable.Map[SegmentID, SegmentID]      // the stripe of each segment, also in garbage
+	nodes      collections.Map[string, *Node]
+	disks      collections.Map[string, *Disk]
+	groups     collections.Map[GroupID, *group]
+	stripes    collections.Map[SegmentID, *stripe]        // with at least one referenced segment
+	incomplete collections.Map[SegmentID, struct{}]       // stripes with missing shards
+	garbage    collections.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
+	shards     collections.Map[SegmentID, SegmentID]      // the stripe of each segment, also in garbage
 }
 
 func newTopology() Topology {
 	return Topology{
-		nodes:      immutable.NewMap[string, *Node](),
-		disks:      immutable.NewMap[string, *Disk](),
-		groups:     immutable.NewMap[GroupID, *group](),
-		stripes:    immutable.NewMap[SegmentID, *stripe](),
-		incomplete: immutable.NewMap[SegmentID, struct{}](),
-		garbage:    immutable.NewMap[SegmentID, *garbageStripe](),
-		shards:     immutable.NewMap[SegmentID, SegmentID](),
+		nodes:      collections.NewMap[string, *Node](),
+		disks:      collections.NewMap[string, *Disk](),
+		groups:     collections.NewMap[GroupID, *group](),
+		stripes:    collections.NewMap[SegmentID, *stripe](),
+		incomplete: collections.NewMap[SegmentID, struct{}](),
+		garbage:    collections.NewMap[SegmentID, *garbageStripe](),
+		shards:     collections.NewMap[SegmentID, SegmentID](),
 	}
 }
 
@@ -238,7 +238,7 @@ type stripe struct {
 // group is a placement group with its stripes.
 type group struct {
 	Group
-	stripes immutable.Map[SegmentID, struct{}]
+	stripes collections.Map[SegmentID, struct{}]
 	missing []int // number of missing shards, by slot
 	bytes   int64 // size of all stripes, per slot
 	data    int64 // bytes of all segments

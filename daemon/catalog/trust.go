@@ -3,7 +3,7 @@ package catalog
 import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -106,9 +106,9 @@ func (s *State) Trust() auth.State { return s.trust }
 // repair. KeysFrom restores the keys.
 func (s *State) ForDisks() *State {
 	next := *s
-	next.parts = immutable.NewMap[string, parts]() // a recovery cannot complete them
+	next.parts = collections.NewMap[string, parts]() // a recovery cannot complete them
 	if s.Vaults.byName.Len() > 0 {
-		next.Vaults.byName = immutable.NewMap[string, Vault]()
+		next.Vaults.byName = collections.NewMap[string, Vault]()
 		for _, v := range s.Vaults.byName.Values() {
 			v.Key = ""
 			next.Vaults.byName.Set(v.Name, v)

@@ -28,7 +28,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -128,8 +128,8 @@ func compareSegments(a, b *Segment) int {
 }
 
 // sortedSegments returns the entries as an immutable sorted set.
-func sortedSegments(all []*Segment) immutable.Sorted[*Segment] {
-	return immutable.NewSorted(func(a, b *Segment) bool { return compareSegments(a, b) < 0 }, all)
+func sortedSegments(all []*Segment) collections.Sorted[*Segment] {
+	return collections.NewSorted(func(a, b *Segment) bool { return compareSegments(a, b) < 0 }, all)
 }
 
 // Commit describes one version of a table.

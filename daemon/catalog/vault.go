@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -14,16 +14,16 @@ func init() { register(&AddVault{}, &RemoveVault{}) }
 
 // Vaults has the backup and archive targets, and the progress of copies to them and restores from them.
 type Vaults struct {
-	byName immutable.Map[string, Vault]
-	copies immutable.Map[SegmentID, []string]  // vaults with a copy of a segment that is still on disks
-	wanted immutable.Map[SegmentID, time.Time] // archived segments to restore, and until when
+	byName collections.Map[string, Vault]
+	copies collections.Map[SegmentID, []string]  // vaults with a copy of a segment that is still on disks
+	wanted collections.Map[SegmentID, time.Time] // archived segments to restore, and until when
 }
 
 func newVaults() Vaults {
 	return Vaults{
-		byName: immutable.NewMap[string, Vault](),
-		copies: immutable.NewMap[SegmentID, []string](),
-		wanted: immutable.NewMap[SegmentID, time.Time](),
+		byName: collections.NewMap[string, Vault](),
+		copies: collections.NewMap[SegmentID, []string](),
+		wanted: collections.NewMap[SegmentID, time.Time](),
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/jobs/backup"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -51,7 +51,7 @@ func newVaultStores(id string) map[string]*vaultStore {
 	return all
 }
 
-// place is transfer.Places for a process.
+// place is vaultcopy.Places for a process.
 func (l *process) place(_ context.Context, v catalog.Vault) (vault.Store, error) {
 	return &vaultOf{l.c.vaults[v.Place], l}, nil
 }
@@ -250,7 +250,7 @@ func (s *vaultStore) flip(rng *rand.Rand) {
 // archive lets a process work for the storage policies with vaults.
 func (l *process) archive() {
 	a := archive.New(l.eng.Load(), l.c.id, l.c.logger)
-	a.Places = transfer.Places(l.place)
+	a.Places = vaultcopy.Places(l.place)
 	l.archiver.Store(a)
 	l.every(3*time.Second, func() { a.Step(l.ctx) })
 }
@@ -318,13 +318,13 @@ func (k *checker) archivesKept() {
 	}
 	view := l.catalog().View()
 	needed := map[vault.Ref]bool{}
-	view.EachInVaults(func(f catalog.FileHash) { needed[transfer.RefOf(f.File, f.Hash)] = true })
+	view.EachInVaults(func(f catalog.FileHash) { needed[vaultcopy.RefOf(f.File, f.Hash)] = true })
 	for _, name := range vaultNames {
 		var v *vault.Vault
 		var leave func()
 		var err error
 		k.c.until(time.Minute, func() bool { // an archiver may have it
-			v, leave, err = transfer.Places(l.place).Open(k.c.ctx, view, name, false)
+			v, leave, err = vaultcopy.Places(l.place).Open(k.c.ctx, view, name, false)
 			return err == nil
 		})
 		if !k.must("opening vault "+name, err) {
@@ -380,7 +380,7 @@ func backUpOnce(ctx context.Context, l *process) (*backup.Backup, map[string]map
 	if err != nil {
 		return nil, nil, err
 	}
-	v, leave, err := transfer.Places(l.place).Open(ctx, view, backupPlace, false)
+	v, leave, err := vaultcopy.Places(l.place).Open(ctx, view, backupPlace, false)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -414,7 +414,7 @@ func restoreOnce(ctx context.Context, l *process, b *backup.Backup, table, name 
 	if _, err := view.Table(name); err == nil { // an earlier try
 		return nil
 	}
-	v, err := transfer.Places(l.place).Read(ctx, view, backupPlace)
+	v, err := vaultcopy.Places(l.place).Read(ctx, view, backupPlace)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/internal/generate/extension"
+	"github.com/tarnlake/tarn/internal/generate/tpc"
 )
 
 // sqlSuite is a benchmark of analytical SQL. DuckDB makes its tables.
@@ -136,7 +136,7 @@ func suiteDuck(t *testing.T) *sql.DB {
 // loadExtension loads an extension of DuckDB, such as tpch.
 func loadExtension(t *testing.T, duck *sql.DB, name string) {
 	t.Helper()
-	if err := extension.Load(t.Context(), duck, name, t.TempDir()); err != nil {
+	if err := tpc.Load(t.Context(), duck, name, t.TempDir()); err != nil {
 		t.Fatal(err)
 	}
 }

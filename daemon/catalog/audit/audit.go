@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/auth"
-	"github.com/tarnlake/tarn/daemon/catalog/immutable"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
 // Caller is the identity of whoever asked for a change. It is zero for a node without certificates,
@@ -118,15 +118,15 @@ type Log struct {
 // entries is a part of the audit log with its own size limit, keyed by entry number. repeated has, for each key, the newest
 // entry into which further changes may be combined.
 type entries struct {
-	byNumber immutable.Map[uint64, Entry]
-	repeated immutable.Map[string, uint64]
+	byNumber collections.Map[uint64, Entry]
+	repeated collections.Map[string, uint64]
 }
 
 // NewLog returns an empty log.
 func NewLog() Log { return Log{tables: newEntries(), cluster: newEntries()} }
 
 func newEntries() entries {
-	return entries{immutable.NewMap[uint64, Entry](), immutable.NewMap[string, uint64]()}
+	return entries{collections.NewMap[uint64, Entry](), collections.NewMap[string, uint64]()}
 }
 
 // With returns the log with one more entry, and assigns the entry's number.

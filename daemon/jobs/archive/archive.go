@@ -23,7 +23,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/tiering/policy"
@@ -35,7 +35,7 @@ type Archiver struct {
 	Engine  *engine.Engine
 	Cluster string // id of the cluster
 	Logger  *slog.Logger
-	Places  transfer.Places // default transfer.StoreOf
+	Places  vaultcopy.Places // default vaultcopy.StoreOf
 
 	// Committed, if not nil, is called after rows were archived, so that the node can write a checkpoint for recovery.
 	Committed func()
@@ -53,7 +53,7 @@ const interval = 20 * time.Second
 
 // New returns an archiver.
 func New(e *engine.Engine, cluster string, logger *slog.Logger) *Archiver {
-	return &Archiver{Engine: e, Cluster: cluster, Logger: logger, Places: transfer.StoreOf, wake: job.NewSignal(), busy: map[catalog.Vault]bool{}, problems: map[string]string{}}
+	return &Archiver{Engine: e, Cluster: cluster, Logger: logger, Places: vaultcopy.StoreOf, wake: job.NewSignal(), busy: map[catalog.Vault]bool{}, problems: map[string]string{}}
 }
 
 // Job returns the background job that calls Step.
@@ -142,7 +142,7 @@ func (a *Archiver) serve(ctx context.Context, view *catalog.State, v catalog.Vau
 		missing.archived = nil
 	}
 	toRestore := wantedFrom(view, v.Name, a.Engine.Catalog.Now())
-	if missing.isEmpty() && len(toRestore) == 0 || transfer.IsBucket(v) && !a.Engine.Catalog.Leads() || !a.Places.Reachable(ctx, v) {
+	if missing.isEmpty() && len(toRestore) == 0 || vaultcopy.IsBucket(v) && !a.Engine.Catalog.Leads() || !a.Places.Reachable(ctx, v) {
 		return nil
 	}
 	var restored error
@@ -173,7 +173,7 @@ func (a *Archiver) complete(ctx context.Context, view *catalog.State, v catalog.
 		return err
 	}
 	defer leave()
-	if err := transfer.Claim(open, a.Cluster, false); err != nil {
+	if err := vaultcopy.Claim(open, a.Cluster, false); err != nil {
 		return err
 	}
 	if err := a.confirm(ctx, open, v, missing.restored); err != nil {
@@ -244,5 +244,5 @@ func refOf(view *catalog.State, id catalog.SegmentID) (ref vault.Ref, ok bool) {
 		return ref, false
 	}
 	shard := at.Data[at.DataIndex()]
-	return transfer.RefOf(id, shard.Hash), true
+	return vaultcopy.RefOf(id, shard.Hash), true
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -64,7 +64,7 @@ func (a *Archiver) copy(ctx context.Context, view *catalog.State, open *vault.Va
 		return nil
 	}
 	defer a.Engine.InUse.Keep(view)()
-	c := &transfer.Copier{Engine: a.Engine, Vault: open, View: view, Archive: true}
+	c := &vaultcopy.Copier{Engine: a.Engine, Vault: open, View: view, Archive: true}
 	defer c.Abort()
 	ids := map[vault.Ref]catalog.SegmentID{}
 	err := a.copyAll(ctx, c, all, ids)
@@ -72,7 +72,7 @@ func (a *Archiver) copy(ctx context.Context, view *catalog.State, open *vault.Va
 }
 
 // copyAll copies segments, and adds their files to ids. Unreadable segments are skipped and reported in the error.
-func (a *Archiver) copyAll(ctx context.Context, c *transfer.Copier, all []inTable, ids map[vault.Ref]catalog.SegmentID) error {
+func (a *Archiver) copyAll(ctx context.Context, c *vaultcopy.Copier, all []inTable, ids map[vault.Ref]catalog.SegmentID) error {
 	var unread []error
 	for _, in := range all {
 		for _, seg := range in.segments {
@@ -81,9 +81,9 @@ func (a *Archiver) copyAll(ctx context.Context, c *transfer.Copier, all []inTabl
 				if !ok {
 					continue
 				}
-				err := c.Copy(ctx, id, transfer.FolderOf(in.table, seg))
-				_, bad := errors.AsType[*transfer.SourceError](err)
-				_, expired := errors.AsType[*transfer.ExpiredError](err)
+				err := c.Copy(ctx, id, vaultcopy.FolderOf(in.table, seg))
+				_, bad := errors.AsType[*vaultcopy.SourceError](err)
+				_, expired := errors.AsType[*vaultcopy.ExpiredError](err)
 				switch {
 				case err == nil:
 					ids[ref] = id
@@ -157,9 +157,9 @@ func (a *Archiver) noteOrigins(ctx context.Context, open *vault.Vault, v catalog
 
 // refsOf returns the files of a segment in its vaults.
 func refsOf(seg *catalog.Segment) []vault.Ref {
-	refs := []vault.Ref{transfer.RefOf(seg.Archived.File, seg.Archived.Hash)}
+	refs := []vault.Ref{vaultcopy.RefOf(seg.Archived.File, seg.Archived.Hash)}
 	if d := seg.Archived.Deleted; d != nil {
-		refs = append(refs, transfer.RefOf(d.File, d.Hash))
+		refs = append(refs, vaultcopy.RefOf(d.File, d.Hash))
 	}
 	return refs
 }

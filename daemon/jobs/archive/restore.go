@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -63,14 +63,14 @@ func (a *Archiver) restore(ctx context.Context, v *vault.Vault, name string, in 
 func (a *Archiver) restoreSome(ctx context.Context, v *vault.Vault, name string, t *catalog.Snapshot, segments []*catalog.Segment) error {
 	wanted := a.Engine.Catalog.View().Vaults.Wanted()
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge, Detail: "restored from vault " + name}
-	f := transfer.NewFetcher(a.Engine.Ingester(), v, t)
+	f := vaultcopy.NewFetcher(a.Engine.Ingester(), v, t)
 	var damaged []error
 	for _, seg := range segments {
 		until, still := wanted[seg.ID]
 		if !still {
 			continue
 		}
-		source := transfer.SourceOf(seg)
+		source := vaultcopy.SourceOf(seg)
 		source.Replaces = seg.ID
 		next, err := f.Fetch(ctx, source)
 		if fault.IsCode(err, fault.Corrupt) {

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -73,12 +73,12 @@ func (a *Archiver) Add(ctx context.Context, req wire.AddVault) (added wire.Added
 		return added, err
 	}
 	defer leave()
-	err = transfer.Claim(open, a.Cluster, true)
-	added.Foreign = errors.Is(err, transfer.ErrForeign)
+	err = vaultcopy.Claim(open, a.Cluster, true)
+	added.Foreign = errors.Is(err, vaultcopy.ErrForeign)
 	if err != nil && !added.Foreign {
 		return added, err
 	}
-	v.ID, err = transfer.Identify(open)
+	v.ID, err = vaultcopy.Identify(open)
 	if err != nil {
 		return added, err
 	}

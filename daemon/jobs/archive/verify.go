@@ -10,7 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -110,10 +110,10 @@ func archivedFiles(view *catalog.State, name string) map[vault.Ref]*archivedFile
 			if seg.Archived == nil || !slices.Contains(seg.Archived.Vaults, name) {
 				continue
 			}
-			f := &archivedFile{transfer.FolderOf(t, seg), seg.Archived.Vaults}
-			all[transfer.RefOf(seg.Archived.File, seg.Archived.Hash)] = f
+			f := &archivedFile{vaultcopy.FolderOf(t, seg), seg.Archived.Vaults}
+			all[vaultcopy.RefOf(seg.Archived.File, seg.Archived.Hash)] = f
 			if d := seg.Archived.Deleted; d != nil {
-				all[transfer.RefOf(d.File, d.Hash)] = f
+				all[vaultcopy.RefOf(d.File, d.Hash)] = f
 			}
 		}
 	}
@@ -154,7 +154,7 @@ func (a *Archiver) copyArchived(ctx context.Context, view *catalog.State, open *
 			segments = append(segments, seg)
 			for _, ref := range refsOf(seg) {
 				if needed[ref] == nil && !open.HasArchived(ref) {
-					needed[ref] = &archivedFile{transfer.FolderOf(in.table, seg), seg.Archived.Vaults}
+					needed[ref] = &archivedFile{vaultcopy.FolderOf(in.table, seg), seg.Archived.Vaults}
 					missing = append(missing, ref)
 				}
 			}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -75,11 +75,11 @@ func describe(view *catalog.State, cluster string, now time.Time) *Backup {
 }
 
 // sourceOf returns the vault files of a segment.
-func (t Table) sourceOf(seg *catalog.Segment) transfer.Source {
+func (t Table) sourceOf(seg *catalog.Segment) vaultcopy.Source {
 	if seg.IsArchived() {
-		return transfer.SourceOf(seg)
+		return vaultcopy.SourceOf(seg)
 	}
-	s := transfer.Source{Segment: seg, File: catalog.FileHash{File: seg.ID, Hash: seg.Hash}}
+	s := vaultcopy.Source{Segment: seg, File: catalog.FileHash{File: seg.ID, Hash: seg.Hash}}
 	if id := seg.DeletedFile(); id != 0 {
 		s.Deleted = &catalog.FileHash{File: id, Hash: t.Deleted[baseOf(id)]}
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -51,7 +51,7 @@ func TestNeeds(t *testing.T) {
 		},
 	}}}
 	want := map[vault.Ref]need{
-		transfer.RefOf(1, "a"): {10, false}, transfer.RefOf(2, "b"): {6, false}, transfer.RefOf(3, "c"): {0, false}, transfer.RefOf(4, "d"): {7, true},
+		vaultcopy.RefOf(1, "a"): {10, false}, vaultcopy.RefOf(2, "b"): {6, false}, vaultcopy.RefOf(3, "c"): {0, false}, vaultcopy.RefOf(4, "d"): {7, true},
 	}
 	if got := b.needs(); !maps.Equal(got, want) {
 		t.Errorf("got %v; want %v", got, want)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -32,7 +32,7 @@ const maxTries = 5
 
 // Create writes a backup of all tables while the cluster keeps working. After an error, the next backup reuses all complete volumes.
 func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (done Done, err error) {
-	if err := transfer.Claim(v, o.Cluster, o.New); err != nil {
+	if err := vaultcopy.Claim(v, o.Cluster, o.New); err != nil {
 		return done, err
 	}
 	for try := 1; ; try++ {
@@ -41,11 +41,11 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 			return done, err
 		}
 		done.Backup = describe(view, o.Cluster, o.Now)
-		c := &transfer.Copier{Engine: e, Vault: v, View: view}
+		c := &vaultcopy.Copier{Engine: e, Vault: v, View: view}
 		err = copyTables(ctx, c, done.Backup, o.Meter)
 		done.Files += c.Files
 		done.Bytes += c.Bytes
-		if expired := (*transfer.ExpiredError)(nil); errors.As(err, &expired) && try < maxTries {
+		if expired := (*vaultcopy.ExpiredError)(nil); errors.As(err, &expired) && try < maxTries {
 			continue
 		}
 		if err != nil {
@@ -56,7 +56,7 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 }
 
 // copyTables copies the files of a backup that the vault does not have.
-func copyTables(ctx context.Context, c *transfer.Copier, b *Backup, meter *progress.Meter) error {
+func copyTables(ctx context.Context, c *vaultcopy.Copier, b *Backup, meter *progress.Meter) error {
 	defer c.Engine.InUse.Keep(c.View)()
 	defer c.Abort()
 	for _, t := range b.Tables {
@@ -72,7 +72,7 @@ func copyTables(ctx context.Context, c *transfer.Copier, b *Backup, meter *progr
 			if of.IsArchived() { // already in its archive vaults
 				return nil
 			}
-			return c.Copy(ctx, file.File, transfer.FolderOf(in, of))
+			return c.Copy(ctx, file.File, vaultcopy.FolderOf(in, of))
 		})
 		if err != nil {
 			return err

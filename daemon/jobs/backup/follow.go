@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -182,7 +182,7 @@ func (f *follower) commit(ctx context.Context, id catalog.TableID, t Table, miss
 		cmd.Seen = append(cmd.Seen, seg.DeletedFile())
 	}
 
-	fetcher := transfer.NewFetcher(f.engine.Ingester(), f.vault, to)
+	fetcher := vaultcopy.NewFetcher(f.engine.Ingester(), f.vault, to)
 	for _, seg := range missing {
 		f.meter.Expect(seg.LiveRows())
 	}
@@ -198,7 +198,7 @@ func (f *follower) commit(ctx context.Context, id catalog.TableID, t Table, miss
 	return err
 }
 
-func (f *follower) fetch(ctx context.Context, from *transfer.Fetcher, t Table, seg *catalog.Segment) error {
+func (f *follower) fetch(ctx context.Context, from *vaultcopy.Fetcher, t Table, seg *catalog.Segment) error {
 	source := sourceOf(seg)
 	if seg.IsArchived() {
 		copied := *seg

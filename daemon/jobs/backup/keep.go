@@ -9,7 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -132,7 +132,7 @@ func (b *Backup) needs() map[vault.Ref]need {
 	all := map[vault.Ref]need{}
 	for _, t := range b.Tables {
 		_ = t.files(func(file catalog.FileHash, of *catalog.Segment, rows int64) error {
-			all[transfer.RefOf(file.File, file.Hash)] = need{rows, of.IsArchived()}
+			all[vaultcopy.RefOf(file.File, file.Hash)] = need{rows, of.IsArchived()}
 			return nil
 		})
 	}
@@ -148,7 +148,7 @@ func Prune(v *vault.Vault, view *catalog.State, before time.Time, archives bool)
 		return pruned, err
 	}
 	needed := map[vault.Ref]bool{}
-	view.EachInVaults(func(f catalog.FileHash) { needed[transfer.RefOf(f.File, f.Hash)] = true })
+	view.EachInVaults(func(f catalog.FileHash) { needed[vaultcopy.RefOf(f.File, f.Hash)] = true })
 	for i, name := range names {
 		b, err := read(v, name)
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -64,7 +64,7 @@ func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, c
 		return restored, nil
 	}
 	e1 := fault.FromError(errs[0])
-	return restored, fault.Errorf(e1.Code, "%s of %d not restored: %w", fault.Count(len(errs), "table"), len(tables), errors.Join(errs...)).WithHint("%s", transfer.TryAnother)
+	return restored, fault.Errorf(e1.Code, "%s of %d not restored: %w", fault.Count(len(errs), "table"), len(tables), errors.Join(errs...)).WithHint("%s", vaultcopy.TryAnother)
 }
 
 // choose returns the selected tables under their new names. If again is set, it skips tables that were already restored from
@@ -116,7 +116,7 @@ func restoreTable(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Back
 	if held { // before the storage policy can delete a row
 		cmd.Holds = slices.DeleteFunc(slices.Clone(b.Holds), func(h wire.Hold) bool { return h.Table != t.Name })
 	}
-	f := transfer.NewFetcher(e.Ingester(), v, empty)
+	f := vaultcopy.NewFetcher(e.Ingester(), v, empty)
 	for _, seg := range t.Segments {
 		if seg.IsArchived() {
 			err = f.Keep(seg)

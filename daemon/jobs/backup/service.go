@@ -7,7 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/engine"
-	"github.com/tarnlake/tarn/daemon/jobs/transfer"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -19,7 +19,7 @@ type Service struct {
 	Cluster string
 	Now     func() time.Time
 	Meter   func(context.Context) (m *progress.Meter, end func()) // of a call
-	Places  transfer.Places
+	Places  vaultcopy.Places
 }
 
 func (s *Service) open(ctx context.Context, name string, shared bool) (v *vault.Vault, leave func(), err error) {
@@ -83,7 +83,7 @@ func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire
 		return pruned, err
 	}
 	defer leave()
-	if err := transfer.Claim(v, s.Cluster, false); err != nil {
+	if err := vaultcopy.Claim(v, s.Cluster, false); err != nil {
 		return pruned, err
 	}
 	view, err := s.Engine.Catalog.Read(ctx)

@@ -1,11 +1,11 @@
-// Package extension gives DuckDB the generators of TPC-H and TPC-DS. DuckDB's Go module has their code as
+// Package tpc gives DuckDB the generators of TPC-H and TPC-DS. DuckDB's Go module has their code as
 // static libraries, but does not register it.
 //
-//	err := extension.Load(ctx, db, "tpch", dir)
+//	err := tpc.Load(ctx, db, "tpch", dir)
 //	_, err = db.ExecContext(ctx, "CALL dbgen(sf = 1)")
 //
 // It needs g++ and the go command, and runs in a module that requires DuckDB. Only benchmarks and tests use it.
-package extension
+package tpc
 
 import (
 	"bytes"

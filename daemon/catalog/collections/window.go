@@ -1,6 +1,6 @@
-// Package immutable has copy-on-write collections. A change creates a new collection that shares memory with the original, so
+// Package collections has copy-on-write collections. A change creates a new collection that shares memory with the original, so
 // readers need no lock. Only one goroutine at a time may change collections with a common history.
-package immutable
+package collections
 
 // Window is a map that knows the age of its entries, so that the oldest can be dropped. Change only
 // a copy from Edit, before it is published. Copies share their trees (copy on write).

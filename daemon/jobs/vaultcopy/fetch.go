@@ -1,4 +1,4 @@
-package transfer
+package vaultcopy
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ import (
 
 // Fetcher restores segments from a vault to the cluster's disks, for one commit:
 //
-//	f := transfer.NewFetcher(ingester, v, t)
+//	f := vaultcopy.NewFetcher(ingester, v, t)
 //	next, err := f.Fetch(ctx, seg)      // for each segment
 //	res, err := f.Commit(ctx, cmd)      // with the other fields of cmd
 //

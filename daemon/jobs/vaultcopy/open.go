@@ -1,13 +1,13 @@
-// Package transfer moves segments between the disks of a cluster and vaults, which are directories and buckets outside of it. Backups
+// Package vaultcopy moves segments between the disks of a cluster and vaults, which are directories and buckets outside of it. Backups
 // and archives are built on it:
 //
-//	v, leave, err := transfer.Places(transfer.StoreOf).Open(ctx, view, "shelf", false)
-//	c := &transfer.Copier{Engine: e, Vault: v, View: view}
+//	v, leave, err := vaultcopy.Places(vaultcopy.StoreOf).Open(ctx, view, "shelf", false)
+//	c := &vaultcopy.Copier{Engine: e, Vault: v, View: view}
 //	err = c.Copy(ctx, seg.ID, "orders/country=DE")
 //	err = c.End()
-//	f := transfer.NewFetcher(ingester, v, table)
-//	next, err := f.Fetch(ctx, transfer.SourceOf(seg))
-package transfer
+//	f := vaultcopy.NewFetcher(ingester, v, table)
+//	next, err := f.Fetch(ctx, vaultcopy.SourceOf(seg))
+package vaultcopy
 
 import (
 	"cmp"
