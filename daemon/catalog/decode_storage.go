@@ -106,9 +106,7 @@ func (d *decoder) takeStripe(r stripeRecord) error {
 		d.s.Topology.incomplete.Set(r.ID, struct{}{})
 	}
 
-	g.stripes.Set(r.ID, struct{}{})
-	g.bytes += st.slotBytes()
-	g.data += st.dataBytes()
+	g.add(st)
 	d.s.Topology.stripes.Set(r.ID, st)
 	return nil
 }

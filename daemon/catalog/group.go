@@ -257,6 +257,13 @@ func (top *Topology) GroupLoad(id GroupID) (stripes int, bytes int64, missing []
 	return g.stripes.Len(), g.bytes, slices.Clone(g.missing)
 }
 
+// add enters a stripe in an unpublished group, and counts its bytes.
+func (g *group) add(st *stripe) {
+	g.stripes.Set(st.ID, struct{}{})
+	g.bytes += st.slotBytes()
+	g.data += st.dataBytes()
+}
+
 // GroupData returns the bytes of all segments in a group, without copies and parity.
 func (top *Topology) GroupData(id GroupID) int64 {
 	g, ok := top.groups.Get(id)

@@ -61,8 +61,7 @@ func (a *restoration) storeFound(f FoundStripe, live int) {
 	g := a.s.Topology.editGroup(a.groupFor(f))
 	st := &stripe{Stripe: f.Stripe, live: live}
 	st.Group = g.ID
-	g.stripes.Set(st.ID, struct{}{})
-	g.bytes += st.slotBytes()
+	g.add(st)
 	a.s.Topology.change(g, st, func(st *stripe) {
 		for i, slot := range g.Slots {
 			if st.used(g.Scheme).Has(i) && !f.on(i, slot.Disk) {

@@ -178,7 +178,11 @@ func TestRestoreTakesEachRowOnce(t *testing.T) {
 		if table.Commit.TotalRows != int64(l.acked) || told.Tables[0].Rows != int64(l.acked) {
 			t.Fatalf("seed %d: %d rows are counted, and %d told of; want %d", seed, table.Commit.TotalRows, told.Tables[0].Rows, l.acked)
 		}
-		again, told, err := Restore(reencoded(t, s).Recovered("n", "y", testStart, 0), threeDisks(), l.found())
+		decoded := reencoded(t, s)
+		if got, want := s.Topology.GroupData(1), decoded.Topology.GroupData(1); got != want || got == 0 {
+			t.Fatalf("seed %d: group 1 has %d bytes of data after the rebuild, and %d after a restart", seed, got, want)
+		}
+		again, told, err := Restore(decoded.Recovered("n", "y", testStart, 0), threeDisks(), l.found())
 		if err != nil || len(told.Tables) > 0 || restoredTable1(t, again).Version != table.Version {
 			t.Fatalf("seed %d: done again it gives %+v, %v; want no change", seed, told, err)
 		}

@@ -142,9 +142,7 @@ func (top *Topology) addStripes(stripes []NewStripe) {
 	for _, ns := range stripes {
 		g := top.editGroup(ns.Group)
 		st := &stripe{Stripe: ns.Stripe, live: len(ns.Data)}
-		g.stripes.Set(st.ID, struct{}{})
-		g.bytes += st.slotBytes()
-		g.data += st.dataBytes()
+		g.add(st)
 		top.change(g, st, func(st *stripe) {
 			for i, slot := range g.Slots {
 				if !st.used(g.Scheme).Has(i) {
