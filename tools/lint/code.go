@@ -6,14 +6,13 @@ import (
 	"go/ast"
 	"go/types"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 )
 
 const (
-	listed    = 6  // entries in each top-N list
-	longLines = 70 // line count of a long function
+	listed    = 6  // entries in each ranking
+	longLines = 70 // a longer function is counted as long
 )
 
 // codeFigures computes code metrics, excluding tests and generated files.
@@ -49,10 +48,10 @@ func (t *tree) codeFigures() []figure {
 		}
 	}
 
-	figures := append(functionFigures(lengths), longest)
+	figures := slices.Concat(t.lineFigures(), functionFigures(lengths), []figure{longest})
 	figures = append(figures, top("files of a package", perPackage, listed)...)
 	figures = append(figures, top("exported names of a package", exported, listed)...)
-	figures = append(figures, t.spreadTypes()...)
+	figures = append(figures, t.methodFigures()...)
 	return append(figures,
 		figure{"initialisers that change state", fmt.Sprint(hidden)},
 		figure{"parallel assignments", fmt.Sprint(parallel)},
@@ -112,28 +111,26 @@ func exportedNames(code *ast.File) int {
 	return n
 }
 
-// spreadTypes finds the types whose methods are in the most files.
-func (t *tree) spreadTypes() []figure {
-	inFiles := map[string]int{"daemon.Node": 0, "daemon/query/scan.Plan": 0}
+// lineFigures counts lines, including comments and blank lines.
+func (t *tree) lineFigures() []figure {
+	lines := map[bool]int{}
 	for _, s := range t.files {
-		seen := map[string]bool{}
+		lines[s.test()] += t.fset.File(s.code.Pos()).LineCount()
+	}
+	return []figure{{"lines of code", fmt.Sprint(lines[false])}, {"lines of tests", fmt.Sprint(lines[true])}}
+}
+
+// methodFigures lists the types with the most methods.
+func (t *tree) methodFigures() []figure {
+	methods := map[string]int{}
+	for _, s := range t.files {
 		for _, d := range s.code.Decls {
-			f, ok := d.(*ast.FuncDecl)
-			if !ok || f.Recv == nil || s.test() {
-				continue
-			}
-			name := s.pkg() + "." + receiver(f.Recv.List[0].Type)
-			if !seen[name] {
-				seen[name] = true
-				inFiles[name]++
+			if f, ok := d.(*ast.FuncDecl); ok && f.Recv != nil && !s.test() {
+				methods[s.pkg()+"."+receiver(f.Recv.List[0].Type)]++
 			}
 		}
 	}
-	figures := top("files with methods of a type", inFiles, listed)
-	for _, name := range []string{"daemon.Node", "daemon/query/scan.Plan"} {
-		figures = append(figures, figure{"  " + path.Base(name), fmt.Sprint(inFiles[name])})
-	}
-	return figures
+	return top("methods per type", methods, listed)
 }
 
 // receiver returns a method's receiver type name, without pointer and type parameters.

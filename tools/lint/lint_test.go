@@ -136,12 +136,12 @@ func TestCodeFigures(t *testing.T) {
 		got[group+f.name] = f.value
 	}
 	for name, want := range map[string]string{
-		"functionsfunctions":                                           "4",
-		"functions  over 70 lines":                                     "1 (25.00 %)",
-		"functions  longest":                                           "81  b/b.go:7 long",
-		"files of a package  1.":                                       "2  b",
-		"exported names of a package  1.":                              "3  b",
-		"files with methods of a type  1.":                             "2  b.B",
+		"functionsfunctions":              "4",
+		"functions  over 70 lines":        "1 (25.00 %)",
+		"functions  longest":              "81  b/b.go:7 long",
+		"files of a package  1.":          "2  b",
+		"exported names of a package  1.": "3  b",
+		"methods per type  1.":            "2  b.B",
 		"initialisers that change stateinitialisers that change state": "3",
 		"parallel assignmentsparallel assignments":                     "3",
 	} {
