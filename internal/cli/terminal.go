@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"math"
 	"os"
@@ -136,11 +135,6 @@ func unescaped(w io.Writer) io.Writer {
 // openInput opens a file for reading. It prints a notice while it waits for a named pipe's writer.
 func (t *terminal) openInput(ctx context.Context, path string) (*os.File, error) {
 	return pipe.Open(ctx, path, func() { t.reportWait(path) })
-}
-
-// openOutput opens a file for writing. It prints a notice while it waits for a named pipe's reader.
-func (t *terminal) openOutput(ctx context.Context, path string, flag int, mode fs.FileMode) (*os.File, error) {
-	return pipe.OpenFile(ctx, path, flag, mode, func() { t.reportWait(path) })
 }
 
 func (t *terminal) reportWait(path string) {
