@@ -156,6 +156,7 @@ func collectPlain(t *testing.T, addr, sql string) arrow.Table {
 // node makes of them for others, and so with every limit of a block: too large
 // ones have to be asked for again.
 func TestBlocksAreRows(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir(), "127.0.0.1:0")
 	loadMixed(t, dial(t, n.Addr()))
 	for _, sql := range []string{
@@ -185,6 +186,7 @@ func TestBlocksAreRows(t *testing.T) {
 // which follow each other and one without, and for limits that blocks fit and
 // others do not.
 func TestDictionariesAreRows(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir(), "127.0.0.1:0")
 	load(t, dial(t, n.Addr()), "repeated", repeated, 150_000, 20_000, 140_000)
 	for _, sql := range []string{
@@ -214,6 +216,7 @@ func TestDictionariesAreRows(t *testing.T) {
 // TestBlocksAreLetGo: whoever leaves early, or whose context ends, leaves
 // nothing behind, and gets no batch larger than others do.
 func TestBlocksAreLetGo(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir(), "127.0.0.1:0")
 	loadMixed(t, dial(t, n.Addr()))
 	mem := memory.NewCheckedAllocator(memory.DefaultAllocator)

@@ -107,6 +107,7 @@ func lostAnswer(t *testing.T, c *client.Client, m *mute, statement string, done 
 // TestStatementOutlivesItsNode: a client that loses its node after the commit of a statement sends it to the
 // next one, and it has its effect once. Without another node the client says that the outcome is unknown.
 func TestStatementOutlivesItsNode(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir(), "127.0.0.1:0")
 	direct := dial(t, n.Addr())
 	createLog(t, direct)

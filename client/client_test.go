@@ -82,6 +82,7 @@ func counts(t *testing.T, c *client.Client) string {
 
 // TestSchema: the columns of a statement are known without running it.
 func TestSchema(t *testing.T) {
+	t.Parallel()
 	c := dial(t, startNode(t, t.TempDir(), "127.0.0.1:0").Addr())
 	createLog(t, c)
 	s, err := c.Schema(t.Context(), "SELECT id, count(*) AS n FROM log GROUP BY id")
@@ -96,6 +97,7 @@ func TestSchema(t *testing.T) {
 // TestResultKeepsItsVersion: each range over a result reads the version that
 // the query was fixed to, also when the table has grown since.
 func TestResultKeepsItsVersion(t *testing.T) {
+	t.Parallel()
 	c := dial(t, startNode(t, t.TempDir(), "127.0.0.1:0").Addr())
 	createLog(t, c)
 	append5 := func(first int) {
@@ -139,6 +141,7 @@ func idsOf(t *testing.T, r *client.Result) (out []int64) {
 // TestResultIsLeft: a loop over a result may end early, and a context that ends
 // between the query and its rows is an error of the rows.
 func TestResultIsLeft(t *testing.T) {
+	t.Parallel()
 	c := dial(t, startNode(t, t.TempDir(), "127.0.0.1:0").Addr())
 	createLog(t, c)
 	if _, err := c.Append(t.Context(), "log", ids(0, 50_000)); err != nil {
@@ -170,6 +173,7 @@ func TestResultIsLeft(t *testing.T) {
 // TestAppendOutlivesANode stops and starts the node under its writers: every
 // Append returns without an error, and every row is there once.
 func TestAppendOutlivesANode(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	n := startNode(t, dir, "127.0.0.1:0")
 	addr := n.Addr()
@@ -207,6 +211,7 @@ func TestAppendOutlivesANode(t *testing.T) {
 }
 
 func TestAppendStopsWithItsContext(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir(), "127.0.0.1:0")
 	c := dial(t, n.Addr())
 	createLog(t, c)
@@ -222,6 +227,7 @@ func TestAppendStopsWithItsContext(t *testing.T) {
 
 // TestSchemaMayChangeBetweenAppends: a stream has one schema, a client many.
 func TestSchemaMayChangeBetweenAppends(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir(), "127.0.0.1:0")
 	c := dial(t, n.Addr())
 	createLog(t, c)
@@ -246,6 +252,7 @@ func TestSchemaMayChangeBetweenAppends(t *testing.T) {
 
 // TestLeavingAScanEarly: the loop may end at any batch, and the client goes on.
 func TestLeavingAScanEarly(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir(), "127.0.0.1:0")
 	c := dial(t, n.Addr())
 	createLog(t, c)
@@ -266,6 +273,7 @@ func TestLeavingAScanEarly(t *testing.T) {
 }
 
 func TestLoadOfABrokenSource(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir(), "127.0.0.1:0")
 	c := dial(t, n.Addr())
 	createLog(t, c)
@@ -284,6 +292,7 @@ func TestLoadOfABrokenSource(t *testing.T) {
 }
 
 func TestDialSaysWhatToDo(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -97,6 +97,7 @@ var endings = []error{context.Canceled, context.DeadlineExceeded}
 // TestCallsEndWithTheirContext calls every method of the client that takes a context. Whether the context
 // ends before the call or while the node works on it, the error is that of the context.
 func TestCallsEndWithTheirContext(t *testing.T) {
+	t.Parallel()
 	for _, why := range endings {
 		addr, called := startSilent(t, nil)
 		for name, call := range calls(dial(t, addr)) {
@@ -171,6 +172,7 @@ func errorOf(results []reflect.Value) error {
 
 // TestResultsEndWithTheirContext: the same in the middle of a result.
 func TestResultsEndWithTheirContext(t *testing.T) {
+	t.Parallel()
 	schema, blocks, dictionary := sharedBlocks(t)
 	blocks[0].Dictionaries = [][]byte{dictionary}
 	for _, why := range endings {
@@ -197,6 +199,7 @@ func TestResultsEndWithTheirContext(t *testing.T) {
 
 // TestDialEndsWithItsContext: the same where the other end accepts and is silent.
 func TestDialEndsWithItsContext(t *testing.T) {
+	t.Parallel()
 	for _, why := range endings {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {

@@ -90,6 +90,7 @@ func sharedBlocks(t *testing.T) (*arrow.Schema, []wire.Block, []byte) {
 // TestDictionariesThatLie: a dictionary that never came, or was taken away, or
 // is none, is damage.
 func TestDictionariesThatLie(t *testing.T) {
+	t.Parallel()
 	s, blocks, good := sharedBlocks(t)
 	for _, test := range []struct {
 		name          string

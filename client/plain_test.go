@@ -12,6 +12,7 @@ import (
 // TestPlainFloats: nearly equal floats of two dictionaries stay what they are, and other
 // columns stay as they were.
 func TestPlainFloats(t *testing.T) {
+	t.Parallel()
 	batch := func(f string) arrow.RecordBatch {
 		s := arrow.NewSchema([]arrow.Field{
 			{Name: "f", Type: &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: arrow.PrimitiveTypes.Float64}},

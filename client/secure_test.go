@@ -316,6 +316,7 @@ func statusBy(t *testing.T, addrs string, options ...client.Option) (string, err
 }
 
 func TestCertificateAndToken(t *testing.T) {
+	t.Parallel()
 	a := newAuthority(t)
 	addr, l := a.node("n1")
 	for _, test := range []struct {
@@ -338,6 +339,7 @@ func TestCertificateAndToken(t *testing.T) {
 
 // TestFrozenNode: the kernel accepts connections to a process that is stopped.
 func TestFrozenNode(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0") // nobody calls Accept
 	if err != nil {
 		t.Fatal(err)
@@ -355,6 +357,7 @@ func TestFrozenNode(t *testing.T) {
 // TestRefusals: whatever is wrong is said, with its code, before or after the
 // handshake.
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	a := newAuthority(t)
 	other := newAuthority(t)
 	addr, _ := a.node("n1")
@@ -411,6 +414,7 @@ func TestRefusals(t *testing.T) {
 // TestSeveralAddresses: they are tried in turn, and what is wrong is said of
 // each if none lets us in.
 func TestSeveralAddresses(t *testing.T) {
+	t.Parallel()
 	a := newAuthority(t)
 	other := newAuthority(t)
 	first, _ := a.node("n1")
@@ -436,6 +440,7 @@ func TestSeveralAddresses(t *testing.T) {
 // TestReadsMoveOn: when a node goes away before it has answered, what only
 // reads is asked of the next.
 func TestReadsMoveOn(t *testing.T) {
+	t.Parallel()
 	first, l1 := startPlain(t, "n1", newRows())
 	second, _ := startPlain(t, "n2", newRows())
 	c := dial(t, first+","+second)
@@ -456,6 +461,7 @@ func TestReadsMoveOn(t *testing.T) {
 
 // TestQueriesMoveOn: as long as no rows were handed on, and no longer.
 func TestQueriesMoveOn(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		dies string
 		want int64 // rows
@@ -489,6 +495,7 @@ func TestQueriesMoveOn(t *testing.T) {
 // TestSuspectReads checks that a read whose node went away is repeated once, and marked. If that
 // node goes away, too, no other one gets the read.
 func TestSuspectReads(t *testing.T) {
+	t.Parallel()
 	reads := map[string]func(*client.Client) error{
 		wire.ActionStatus.Name: func(c *client.Client) error { _, err := c.Status(t.Context()); return err },
 		"get": func(c *client.Client) error {
@@ -523,6 +530,7 @@ func TestSuspectReads(t *testing.T) {
 
 // TestWritesDoNotMoveOn: what changes something is not repeated by itself.
 func TestWritesDoNotMoveOn(t *testing.T) {
+	t.Parallel()
 	first, l1 := startPlain(t, "n1", newRows())
 	second, l2 := startPlain(t, "n2", newRows())
 	c := dial(t, first+","+second)
@@ -540,6 +548,7 @@ func TestWritesDoNotMoveOn(t *testing.T) {
 // TestAppendMovesOn: a batch whose receipt is lost with its node goes to the
 // next under its number, and is known there.
 func TestAppendMovesOn(t *testing.T) {
+	t.Parallel()
 	cluster := newRows()
 	first, l1 := startPlain(t, "n1", cluster)
 	second, _ := startPlain(t, "n2", cluster)
@@ -562,6 +571,7 @@ func TestAppendMovesOn(t *testing.T) {
 // another one, by appends, queries and questions; and back, when that one can do
 // nothing and the first can again.
 func TestNodeWithoutLeader(t *testing.T) {
+	t.Parallel()
 	shared := newRows()
 	a, first := startPlain(t, "n1", shared)
 	b, second := startPlain(t, "n2", shared)

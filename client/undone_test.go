@@ -10,6 +10,7 @@ import (
 
 // TestIsUndone follows the rows of version 2 through rollbacks. A history has the target of each version from 3 on; 0: no rollback.
 func TestIsUndone(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		targets []int64
 		want    bool

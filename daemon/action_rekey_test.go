@@ -20,6 +20,7 @@ import (
 // TestRekey changes the gossip key while all nodes are up, and expects an error while one
 // is down.
 func TestRekey(t *testing.T) {
+	t.Parallel()
 	c := &testCluster{t: t, log: slog.New(slog.DiscardHandler)}
 	c.form(3)
 	old := c.nodes[0].engine.Catalog.View().Trust().GossipKeys[0]
@@ -72,6 +73,7 @@ func (c *testCluster) newAdmin(name string) (old []byte) {
 // TestRotateAuthority replaces all keys while rows are written and read. The node that had begun
 // the last step dies, and another one finishes.
 func TestRotateAuthority(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 3)
 	before := c.running().engine.Catalog.View().Trust()
 	at := c.leader()

@@ -31,6 +31,7 @@ func slotsOn(view *catalog.State, disk string) (n int) {
 // TestDiskReplaced replaces a disk by an empty directory without a restart. All slots
 // move there, and the old disk can be removed only when it is empty.
 func TestDiskReplaced(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 3)
 	makeTable(t, r.c)
 	r.append(0, 100)
@@ -86,6 +87,7 @@ func TestDiskReplaced(t *testing.T) {
 // TestDiskReplacedInPlace mounts a new disk at the path of the old one while the node runs. The
 // command works without a restart, whether the new disk is empty or was in use before.
 func TestDiskReplacedInPlace(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 4)
 	makeTable(t, r.c)
 	r.append(0, 100)
@@ -139,6 +141,7 @@ func TestDiskReplacedInPlace(t *testing.T) {
 // TestDiskAdded adds a directory as a disk without a restart, and expects errors for
 // unsuitable ones.
 func TestDiskAdded(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 2)
 	makeTable(t, r.c)
 	r.append(0, 100)
@@ -187,6 +190,7 @@ func TestDiskAdded(t *testing.T) {
 // changes it. A node that is started with it keeps the old tier and says so. No tier means the one that
 // the disk has.
 func TestTierOfAKnownDisk(t *testing.T) {
+	t.Parallel()
 	r := &testNode{t: t, dir: t.TempDir()}
 	r.addDisks(2)
 	r.disks[1].Tier = "cold"
@@ -218,6 +222,7 @@ func TestTierOfAKnownDisk(t *testing.T) {
 // TestForeignDisksAreRejected gives a node the disk of another node, or a copy of it, at
 // a start and later. The node rejects it and continues unchanged.
 func TestForeignDisksAreRejected(t *testing.T) {
+	t.Parallel()
 	c := newTestCluster(t, 2)
 	theirs := c.nodes[0].engine.Shards.LocalDisks()[0]
 	mine := c.nodes[1].engine.Shards.LocalDisks()[0]
@@ -250,6 +255,7 @@ func TestForeignDisksAreRejected(t *testing.T) {
 // TestNodeReplaced replaces a lost node by a new one. Its slots move there, and no others
 // move.
 func TestNodeReplaced(t *testing.T) {
+	t.Parallel()
 	c := newTestCluster(t, 3)
 	c.createTable(0)
 	for i := range int64(10) {
@@ -290,6 +296,7 @@ func TestNodeReplaced(t *testing.T) {
 // TestEvictCostsRows expects an error for the eviction of a disk with the last copy of
 // rows.
 func TestEvictCostsRows(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 2)
 	makeTable(t, r.c)
 	r.append(0, 50)

@@ -12,6 +12,7 @@ import (
 
 // TestStripeShow reads the stripes of a table on every node, also while one is down.
 func TestStripeShow(t *testing.T) {
+	t.Parallel()
 	c := newTestCluster(t, 3)
 	c.createTable(0)
 	c.until("groups of three copies", func() bool {

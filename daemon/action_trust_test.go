@@ -12,6 +12,7 @@ import (
 
 // TestAuditLog checks that changes have the name of the token or certificate of their caller.
 func TestAuditLog(t *testing.T) {
+	t.Parallel()
 	c := newTestCluster(t, 1)
 	admin := c.dial(0)
 	secret, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "etl", Role: "writer"})

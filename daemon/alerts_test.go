@@ -93,6 +93,7 @@ func firing(rules map[string]string, now, before series) (all []string) {
 // TestAlerts evaluates the rules with what a node serves. None fires for a new node or a healthy one,
 // and each one fires for its reason, alone.
 func TestAlerts(t *testing.T) {
+	t.Parallel()
 	rules := alertRules(t)
 	page, err := os.ReadFile("../docs/operations/metrics.md")
 	if err != nil {

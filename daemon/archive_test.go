@@ -21,6 +21,7 @@ import (
 
 // TestArchive: the retail data, ten years later. Old rows are in vaults only; a query says so, and gets the old answer after a restore.
 func TestArchive(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	r := &testNode{t: t, dir: t.TempDir(), merge: 64 << 10, clock: f.config()}
 	r.addDisks(2)
@@ -235,6 +236,7 @@ func (r *testNode) answerWith(mode, query string) string {
 
 // TestBucketVault: rows are backed up to an encrypted bucket, archived there and restored, while some requests fail.
 func TestBucketVault(t *testing.T) {
+	t.Parallel()
 	server := s3test.Start(t)
 	var requests atomic.Int64
 	server.Fail(func(*http.Request) s3test.Fault {
@@ -321,6 +323,7 @@ func (r *testNode) addVault(name string) (place string) {
 
 // TestHeldArchivedVersion: the archived rows of a held version can be read in a clone after the storage policy has deleted them.
 func TestHeldArchivedVersion(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	r := newArchivingNode(t, f, "hot for 1 year, then vault tape; delete after 20 years")
 	held := int64(r.table().Version)
@@ -359,6 +362,7 @@ func TestHeldArchivedVersion(t *testing.T) {
 // TestLostVault: restored rows are copied again before they leave the disks, if their vault was removed meanwhile. No other vault gets
 // its name while versions refer to it.
 func TestLostVault(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
 	if err := client.Do(t.Context(), r.c, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); err == nil || !strings.Contains(err.Error(), "tarn tier set t") {
@@ -390,6 +394,7 @@ func TestLostVault(t *testing.T) {
 
 // TestVaultsAreNotMistaken: a vault may move, but no other directory is taken for it, and it does not count twice.
 func TestVaultsAreNotMistaken(t *testing.T) {
+	t.Parallel()
 	r := newArchivingNode(t, &fakeClock{}, "hot for 1 year, then vault tape")
 	place := r.node.engine.Catalog.View().Vaults.All()[0].Place
 	link := filepath.Join(t.TempDir(), "link")
@@ -420,6 +425,7 @@ func TestVaultsAreNotMistaken(t *testing.T) {
 
 // TestVaultIsReplaced: archived rows are copied to a vault that the policy names later, and then the old one can go.
 func TestVaultIsReplaced(t *testing.T) {
+	t.Parallel()
 	r := newArchivingNode(t, &fakeClock{}, "hot for 1 year, then vault tape")
 	r.addVault("next")
 	r.alter(wire.TableOptions{StoragePolicy: "hot for 1 year, then vault next"})
@@ -434,6 +440,7 @@ func TestVaultIsReplaced(t *testing.T) {
 
 // TestVaultForgets: a vault that has lost the files of restored rows gets them again.
 func TestVaultForgets(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
 	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreRows, wire.RestoreRows{Table: "t", For: time.Hour, Wait: true}); err != nil {
@@ -450,6 +457,7 @@ func TestVaultForgets(t *testing.T) {
 
 // TestArchivedRowsElsewhere: a second site reads archived rows from the same vaults, before and after it takes over.
 func TestArchivedRowsElsewhere(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
 	site := &testNode{t: t, dir: t.TempDir(), clock: f.config()}
@@ -494,6 +502,7 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 // TestArchiveOutlivesPrune: rows that a backup has copied before they were archived stay when the backup is pruned, because one in another
 // vault may need them.
 func TestArchiveOutlivesPrune(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	r := &testNode{t: t, dir: t.TempDir(), clock: f.config()}
 	r.addDisks(2)
@@ -531,6 +540,7 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 
 // TestArchivedClones: archived rows come back in each table that has them, and a table does not go back to rows in a vault that is gone.
 func TestArchivedClones(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
 	archived := int64(r.table().Version)

@@ -38,6 +38,7 @@ func (r *testNode) answers(table string) string {
 // TestBackup: tables with deleted rows, several schemas, a primary key and partitions come back as they were, in another cluster and
 // beside the live ones. A second backup copies only what is new.
 func TestBackup(t *testing.T) {
+	t.Parallel()
 	r := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
 	r.addDisks(2)
 	r.start()
@@ -121,6 +122,7 @@ func TestBackup(t *testing.T) {
 
 // TestDamagedVault: a flipped bit is found, and restoring the table fails without leaving anything.
 func TestDamagedVault(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 2)
 	makeTable(t, r.c)
 	r.append(0, 100)
@@ -156,6 +158,7 @@ func TestDamagedVault(t *testing.T) {
 
 // TestPruneBackups: old backups go, with the rows that only they have.
 func TestPruneBackups(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	r := &testNode{t: t, dir: t.TempDir(), clock: f.config()}
 	r.addDisks(2)
@@ -185,6 +188,7 @@ func TestPruneBackups(t *testing.T) {
 
 // TestFollow: a second site has the tables of the newest backup, refuses changes, and can be promoted.
 func TestFollow(t *testing.T) {
+	t.Parallel()
 	r := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
 	r.addDisks(2)
 	r.start()
@@ -271,6 +275,7 @@ func TestFollow(t *testing.T) {
 
 // TestPromoteHalfway: if a step has copied some tables only, all go back to the backup before.
 func TestPromoteHalfway(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 1)
 	vault := t.TempDir()
 	for _, table := range []string{"a", "b"} {
@@ -338,6 +343,7 @@ func TestPromoteHalfway(t *testing.T) {
 // TestFollowReplacedTable: a table of the other cluster may have the name of an earlier table or view, with other columns. If that step is
 // interrupted, the earlier one comes back.
 func TestFollowReplacedTable(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 1)
 	site := newTestNode(t, 1)
 	vault := t.TempDir()
@@ -415,6 +421,7 @@ func (r *testNode) damageLast(place string) {
 
 // TestBackupUnderLoad: while clients write, a backup has exactly one version of each table, row by row.
 func TestBackupUnderLoad(t *testing.T) {
+	t.Parallel()
 	r := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
 	r.addDisks(2)
 	r.start()

@@ -16,6 +16,7 @@ import (
 
 // TestStatementsThatWrite changes a lake with SQL alone, without tarn-sqld.
 func TestStatementsThatWrite(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	for _, s := range []struct{ text, count string }{
 		{"CREATE TABLE t (id BIGINT NOT NULL, country VARCHAR, price DECIMAL(10,2), day DATE) WITH (partition_by = 'country', sort_by = 'id desc')", ""},
@@ -69,6 +70,7 @@ func TestStatementsThatWrite(t *testing.T) {
 // TestRefusedWrites: a value that does not fit exactly, or a wrong number of them, adds nothing, and the
 // error names the column.
 func TestRefusedWrites(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	rows(t, c, "CREATE TABLE t (id INT NOT NULL, price DECIMAL(10,2), day DATE, f REAL)")
 	rows(t, c, "INSERT INTO t (id, price) VALUES (1, 1.25)")
@@ -116,6 +118,7 @@ func TestRefusedWrites(t *testing.T) {
 // TestRepeatedStatements sends each statement twice with the same id, as a client does that has lost its
 // node. The second one changes nothing and has the same answer.
 func TestRepeatedStatements(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	for i, s := range []struct{ text, count string }{
 		{"CREATE TABLE t (id BIGINT)", ""},
@@ -147,6 +150,7 @@ func TestRepeatedStatements(t *testing.T) {
 // TestStatementTicket: a generic Flight client gets a ticket first. That runs nothing, and the statement has
 // its effect once, however often the ticket is used.
 func TestStatementTicket(t *testing.T) {
+	t.Parallel()
 	n, c := start(t, t.TempDir())
 	rows(t, c, "CREATE TABLE t (id BIGINT)")
 	fc, err := flight.NewClientWithMiddleware(n.Addr(), nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -180,6 +184,7 @@ func TestStatementTicket(t *testing.T) {
 // TestRenameDuringLoad gives a table another name in the middle of a load. The rows and the key of the load
 // are in the renamed table.
 func TestRenameDuringLoad(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	createOrders(t, c)
 	const batches = 100 // so many that the node works on the first ones before the last ones are sent

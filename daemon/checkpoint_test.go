@@ -18,6 +18,7 @@ import (
 // TestRecoverFromCheckpoint deletes the catalog of a node and restores it from a
 // checkpoint. Files of later commits are kept and reported.
 func TestRecoverFromCheckpoint(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 1)
 	if err := c.nodes[0].checkpoint(c.nodes[0].engine.Catalog.View()); err != nil {
 		t.Fatal(err)
@@ -69,6 +70,7 @@ func TestRecoverFromCheckpoint(t *testing.T) {
 }
 
 func TestDamagedCheckpointIsPassedOver(t *testing.T) {
+	t.Parallel()
 	dir := stoppedNode(t)
 	id, err := nodedir.LoadIdentity(dir, "")
 	if err != nil {
@@ -101,6 +103,7 @@ func TestDamagedCheckpointIsPassedOver(t *testing.T) {
 // TestCheckpointsHaveNoKeys reads a checkpoint as the finder of a lost disk would. The keys come back
 // from the directory of the node, and a recovery without it needs a new authority.
 func TestCheckpointsHaveNoKeys(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 1)
 	if err := c.nodes[0].checkpoint(c.nodes[0].engine.Catalog.View()); err != nil {
 		t.Fatal(err)
@@ -155,6 +158,7 @@ func TestCheckpointsHaveNoKeys(t *testing.T) {
 // TestCheckpointsAreOnSeveralDisks also checks that a checkpoint after a recovery is
 // newer than one with a higher index from before it.
 func TestCheckpointsAreOnSeveralDisks(t *testing.T) {
+	t.Parallel()
 	c := &testCluster{t: t, disks: checkpointDisks + 1}
 	c.form(1)
 	n := c.nodes[0]
@@ -191,6 +195,7 @@ func TestCheckpointsAreOnSeveralDisks(t *testing.T) {
 // TestNoCheckpointOnLeavingDisks checks that draining and removed disks keep no secrets
 // of the cluster.
 func TestNoCheckpointOnLeavingDisks(t *testing.T) {
+	t.Parallel()
 	c := &testCluster{t: t, disks: 2}
 	c.form(1)
 	n := c.nodes[0]

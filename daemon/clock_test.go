@@ -28,6 +28,7 @@ func (f *fakeClock) config() clock.Config {
 // TestClockJumpExpiresNothing sets the clock ten years ahead. No version expires until
 // the clock has been stable for a while.
 func TestClockJumpExpiresNothing(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	r := &testNode{t: t, dir: t.TempDir(), clock: f.config()}
 	r.addDisks(1)
@@ -66,6 +67,7 @@ func TestClockJumpExpiresNothing(t *testing.T) {
 // TestClockOfOneNode sets the clock of one node wrong. Only that node reports it, and the
 // others keep their time.
 func TestClockOfOneNode(t *testing.T) {
+	t.Parallel()
 	c := newTestCluster(t, 3)
 	c.createTable(0)
 	c.stop(2)
@@ -104,6 +106,7 @@ func TestClockOfOneNode(t *testing.T) {
 // TestTwoNodesAckTwoCopies expects two copies of the first append to a new cluster of two
 // nodes.
 func TestTwoNodesAckTwoCopies(t *testing.T) {
+	t.Parallel()
 	c := newTestCluster(t, 2)
 	c.createTable(0)
 	for i := range 4 {
@@ -131,6 +134,7 @@ func TestTwoNodesAckTwoCopies(t *testing.T) {
 // TestCatalogClock starts a node with a clock that is a year ahead, and again with the right one. The
 // status names the problem, and the command that it names ends it.
 func TestCatalogClock(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	f.off.Store(int64(365 * 24 * time.Hour))
 	r := &testNode{t: t, dir: t.TempDir(), clock: f.config()}

@@ -12,6 +12,7 @@ import (
 // TestCloneTable clones a table, changes and merges both, and drops the first. Then it loses the catalog, and restores it
 // from a checkpoint and the segments. Each table always has its own rows.
 func TestCloneTable(t *testing.T) {
+	t.Parallel()
 	r := newMergingNode(t, 1, 16<<10)
 	makeTable(t, r.c)
 	r.append(0, 100)

@@ -58,12 +58,9 @@ func newLoadedCluster(t *testing.T, n int) *testCluster {
 	return c
 }
 
-// form starts the cluster. Tests of clusters run in parallel, because they mostly wait.
+// form starts the cluster.
 func (c *testCluster) form(n int) {
 	c.t.Helper()
-	if n > 1 {
-		c.t.Parallel()
-	}
 	f, err := offline.InitCluster(c.t.Context(), c.config(0).Dir, c.config(0).Logger)
 	if err != nil {
 		c.t.Fatal(err)
@@ -256,6 +253,7 @@ func (c *testCluster) trySums(i int) (rows, sum int64, err error) {
 }
 
 func TestClusterForms(t *testing.T) {
+	t.Parallel()
 	c := newTestCluster(t, 3)
 	c.createTable(1)
 	for i := range 3 {
@@ -273,6 +271,7 @@ func TestClusterForms(t *testing.T) {
 // TestNodeFailure stops the leader. The others continue with all acknowledged rows, and
 // the node catches up when it is back.
 func TestNodeFailure(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 3)
 	gone := c.leader()
 	c.stop(gone)
@@ -292,12 +291,14 @@ func TestNodeFailure(t *testing.T) {
 
 // TestClusterStartsAgain: all nodes stop, and find each other again.
 func TestClusterStartsAgain(t *testing.T) {
+	t.Parallel()
 	newLoadedCluster(t, 3).restart(func(int) {})
 }
 
 // TestExpiredCertificates starts a cluster whose certificates have all expired while it
 // was off. Each node issues itself a new one.
 func TestExpiredCertificates(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 3)
 	state := c.running().engine.Catalog.View().Trust()
 	c.restart(func(i int) {
@@ -361,6 +362,7 @@ func (c *testCluster) restart(off func(i int)) {
 // TestAddressChanges gives all nodes new addresses, one after the other. They find each
 // other through the last known addresses.
 func TestAddressChanges(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 3)
 	for i := range c.nodes {
 		c.stop(i)
@@ -374,6 +376,7 @@ func TestAddressChanges(t *testing.T) {
 // TestEvictedNode checks that a node that an operator evicts stops, and that the others refuse
 // it when it is started again. Its disk comes back with a new node.
 func TestEvictedNode(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 3)
 	given := (c.leader() + 1) % 3
 	name := fmt.Sprintf("node%d", given)
@@ -411,6 +414,7 @@ func TestEvictedNode(t *testing.T) {
 // TestEvictedNodeIsLockedOut checks that the certificate of an evicted node opens nothing, also on
 // a connection that was open before.
 func TestEvictedNodeIsLockedOut(t *testing.T) {
+	t.Parallel()
 	c := newTestCluster(t, 3)
 	at := c.leader()
 	given := (at + 1) % 3
@@ -447,6 +451,7 @@ func TestEvictedNodeIsLockedOut(t *testing.T) {
 // TestClusterStripes merges segments into stripes with parity over all nodes, and reads
 // the rows without any one node.
 func TestClusterStripes(t *testing.T) {
+	t.Parallel()
 	c := &testCluster{t: t, disks: 2, merge: 4 << 10}
 	c.form(3)
 	c.createTable(0)

@@ -143,6 +143,7 @@ func wantRows(t *testing.T, c *client.Client, sql string, want ...string) {
 }
 
 func TestAppendIsVisibleAtOnce(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	createOrders(t, c)
 	r, err := c.Append(t.Context(), "orders", orders(0, 6))
@@ -157,6 +158,7 @@ func TestAppendIsVisibleAtOnce(t *testing.T) {
 }
 
 func TestConcurrentAppendsShareCommits(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	createOrders(t, c)
 	const writers = 8
@@ -183,6 +185,7 @@ func TestConcurrentAppendsShareCommits(t *testing.T) {
 }
 
 func TestLoadIsAtomicAndIdempotent(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	createOrders(t, c)
 	broken := func(yield func(arrow.RecordBatch, error) bool) {
@@ -213,6 +216,7 @@ func TestLoadIsAtomicAndIdempotent(t *testing.T) {
 }
 
 func TestTimeTravelAndEvolution(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	createOrders(t, c)
 	for i := range 3 {
@@ -246,6 +250,7 @@ func TestTimeTravelAndEvolution(t *testing.T) {
 }
 
 func TestRestartKeepsEverything(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	n, c := start(t, dir)
 	createOrders(t, c)
@@ -269,6 +274,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 // TestCrashCleanup expects that a start removes an unfinished write, and moves a finished
 // one without a commit to the trash.
 func TestCrashCleanup(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	n, c := start(t, dir)
 	createOrders(t, c)
@@ -303,6 +309,7 @@ func TestCrashCleanup(t *testing.T) {
 }
 
 func TestErrorsHaveKinds(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	createOrders(t, c)
 	odd := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "prize", Type: arrow.PrimitiveTypes.Int64}}, nil))
@@ -330,6 +337,7 @@ func TestErrorsHaveKinds(t *testing.T) {
 }
 
 func TestDropMovesFilesToTrash(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	createOrders(t, c)
 	if _, err := c.Append(t.Context(), "orders", orders(0, 10)); err != nil {
@@ -349,6 +357,7 @@ func TestDropMovesFilesToTrash(t *testing.T) {
 // and large in the table. The node accepts what fits into its limits and rejects the
 // rest.
 func TestCompressedPuts(t *testing.T) {
+	t.Parallel()
 	_, c := startWith(t, daemon.Config{Dir: t.TempDir(), MemoryLimit: 128 << 20})
 	_, err := c.CreateTable(t.Context(), wire.CreateTable{Name: "wide", Fields: []schema.Field{field("a", "string"), field("b", "int64")}})
 	if err != nil {
@@ -380,6 +389,7 @@ func TestCompressedPuts(t *testing.T) {
 // Every node holds the columns of all tables in memory, so a client that only creates tables must
 // not fill it, not even if it drops them again.
 func TestTablesHaveALimitTogether(t *testing.T) {
+	t.Parallel()
 	_, c := startWith(t, daemon.Config{Dir: t.TempDir(), MemoryLimit: 64 << 20})
 	fields := make([]schema.Field, 1500)
 	for i := range fields {
@@ -404,6 +414,7 @@ func TestTablesHaveALimitTogether(t *testing.T) {
 
 // TestNullColumns sends the columns without values that other clients send.
 func TestNullColumns(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	_, err := c.CreateTable(t.Context(), wire.CreateTable{Name: "n", Fields: []schema.Field{field("a", "int64"), field("s", "struct<x: string, y: int64>")}})
 	if err != nil {
@@ -424,6 +435,7 @@ func TestNullColumns(t *testing.T) {
 
 // TestSendTimeout expects the end of a scan whose client does not read.
 func TestSendTimeout(t *testing.T) {
+	t.Parallel()
 	n, c := startWith(t, daemon.Config{Dir: t.TempDir(), SendTimeout: 10 * time.Millisecond})
 	createOrders(t, c)
 	if _, err := c.Append(t.Context(), "orders", orders(0, 300_000)); err != nil {
@@ -453,6 +465,7 @@ func TestSendTimeout(t *testing.T) {
 // TestGenericFlightClient uses only the client of arrow-go, with a path and with SQL.
 // TestProgress asks for the progress of a query whose rows nobody reads, and again after it was canceled.
 func TestProgress(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	createOrders(t, c)
 	if _, err := c.Append(t.Context(), "orders", orders(0, 600_000)); err != nil {
@@ -480,6 +493,7 @@ func TestProgress(t *testing.T) {
 }
 
 func TestGenericFlightClient(t *testing.T) {
+	t.Parallel()
 	n, c := start(t, t.TempDir())
 	createOrders(t, c)
 	fc, err := flight.NewClientWithMiddleware(n.Addr(), nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -542,6 +556,7 @@ func countFlight(t *testing.T, fc flight.Client, d *flight.FlightDescriptor) (n 
 }
 
 func TestHTTP(t *testing.T) {
+	t.Parallel()
 	n, _ := start(t, t.TempDir())
 	for path, want := range map[string]string{"/healthz": "ok", "/readyz": "ready", "/metrics": "tarn_tables 0"} {
 		if body := get(t, n, path); !strings.Contains(body, want) {
@@ -566,6 +581,7 @@ func TestHTTP(t *testing.T) {
 
 // Profiles show names of tables and slow the node down, so they are served only on request.
 func TestProfilesAreOptional(t *testing.T) {
+	t.Parallel()
 	for on, want := range map[bool]int{false: 404, true: 200} {
 		n, _ := startWith(t, daemon.Config{Dir: t.TempDir(), Profiles: on})
 		res, err := http.Get("http://" + n.HTTPAddr() + "/debug/pprof/")
@@ -594,6 +610,7 @@ func get(t *testing.T, n *daemon.Node, path string) string {
 }
 
 func TestOneNodePerDirectory(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	start(t, dir)
 	_, err := daemon.Start(context.Background(), daemon.Config{Dir: dir, Listen: "127.0.0.1:0"})

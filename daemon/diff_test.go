@@ -40,6 +40,7 @@ func (r *testNode) changes(from, to int64) string {
 // TestDiffVersions compares versions between appends, updates, deletes, merges and a rollback. Rows that a merge has moved
 // are no difference.
 func TestDiffVersions(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 1)
 	makeTable(t, r.c)
 	r.append(0, 100)

@@ -11,6 +11,7 @@ import (
 )
 
 func TestParseWatermarks(t *testing.T) {
+	t.Parallel()
 	if w, reserve, err := ParseWatermarks("85, 90,93,95"); err != nil || w != tiering.DefaultWatermarks || reserve != DefaultLogReserve {
 		t.Errorf("got %v, %d, %v; want the defaults", w, reserve, err)
 	}
@@ -27,6 +28,7 @@ func TestParseWatermarks(t *testing.T) {
 // TestFullDisks expects errors with a hint for rows above the last watermark, while reads
 // and drops work. With free space, rows are accepted again.
 func TestFullDisks(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 2)
 	makeTable(t, r.c)
 	r.append(0, 20)
@@ -48,6 +50,7 @@ func TestFullDisks(t *testing.T) {
 // TestFailedDisk expects a disk to be suspect after a failed fsync, and down after
 // another one.
 func TestFailedDisk(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 3)
 	makeTable(t, r.c)
 	m := r.node.engine.Shards.LocalDisks()[0]
@@ -72,6 +75,7 @@ func TestFailedDisk(t *testing.T) {
 // TestMustReport checks that a node reports what only it can observe, and does not
 // override an operator.
 func TestMustReport(t *testing.T) {
+	t.Parallel()
 	const up = catalog.DiskUp
 	const suspect = catalog.DiskSuspect
 	const down = catalog.DiskDown

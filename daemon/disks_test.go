@@ -209,6 +209,7 @@ func shardsIn(t *testing.T, disk string) (n int) {
 // TestDiskLost wipes one of three disks with three copies. No row is lost, appends work,
 // and the copies are rebuilt on a new disk.
 func TestDiskLost(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 3)
 	makeTable(t, r.c)
 	r.append(0, 200)
@@ -256,6 +257,7 @@ func TestDiskLost(t *testing.T) {
 
 // TestDiskDrained drains a disk during appends, and removes it.
 func TestDiskDrained(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 4)
 	makeTable(t, r.c)
 	r.append(0, 100)
@@ -286,6 +288,7 @@ func TestDiskDrained(t *testing.T) {
 // TestPlacementDuringRebuild checks that slots of a lost disk move while a node is still
 // rebuilding, which may take hours.
 func TestPlacementDuringRebuild(t *testing.T) {
+	t.Parallel()
 	r := &testNode{t: t, dir: t.TempDir(), rate: 1} // a byte a second
 	r.addDisks(5)
 	r.start()
@@ -309,6 +312,7 @@ func TestPlacementDuringRebuild(t *testing.T) {
 // TestDamagedCopy deletes or damages a copy. The next start finds it, and reads use
 // another one.
 func TestDamagedCopy(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 2)
 	makeTable(t, r.c)
 	r.append(0, 50)
@@ -333,6 +337,7 @@ func TestDamagedCopy(t *testing.T) {
 // TestBitRot flips a byte in every copy on one disk. Reads return the right rows, and the
 // copies are rebuilt.
 func TestBitRot(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 2)
 	makeTable(t, r.c)
 	r.append(0, 50)
@@ -383,6 +388,7 @@ func rot(t *testing.T, disk string) {
 // TestScrubRepairs flips bits in all files of one disk and deletes a file from another.
 // One scrub of each finds and repairs all damage.
 func TestScrubRepairs(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 3)
 	makeTable(t, r.c)
 	r.append(0, 50)
@@ -435,6 +441,7 @@ func evictOne(t *testing.T, disk string) {
 // TestMovedShardsAreTrashed expects that files on the old disk go to the trash after a
 // move, without a restart.
 func TestMovedShardsAreTrashed(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 4)
 	makeTable(t, r.c)
 	r.append(0, 100)

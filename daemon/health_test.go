@@ -13,6 +13,7 @@ import (
 // TestSilentNodes stops two of three nodes at once. Without a leader the catalog still
 // has them up, but the health counts neither their disks nor their votes.
 func TestSilentNodes(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 3)
 	c.until("copies on all nodes", func() bool {
 		h := c.nodes[0].monitor.health(t.Context())
@@ -52,6 +53,7 @@ func survives(t *testing.T, n *Node, kind string) float64 {
 
 // TestHealthCache expects the cached result only while the same disks are readable.
 func TestHealthCache(t *testing.T) {
+	t.Parallel()
 	r := shardstest.New(t, 6, 1)
 	r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 2}, "n1d1", "n2d1", "n3d1"), []byte("abc"))
 	var j healthCache
@@ -71,6 +73,7 @@ func TestHealthCache(t *testing.T) {
 
 // TestFullDiskEmptiesTrash expects that a nearly full disk empties its trash early.
 func TestFullDiskEmptiesTrash(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 1)
 	m := r.node.engine.Shards.LocalDisks()[0]
 	m.SetReserve(0)

@@ -39,6 +39,7 @@ func wantHeld(t *testing.T, what string, err error) {
 
 // TestLegalHold: held rows stay whatever clients, administrators and the node itself try. Other rows go on.
 func TestLegalHold(t *testing.T) {
+	t.Parallel()
 	r := newHeldNode(t)
 	const all = "SELECT id FROM orders ORDER BY id"
 	before := strings.Join(r.query(all), " ")
@@ -84,6 +85,7 @@ func TestLegalHold(t *testing.T) {
 
 // TestHeldRowsOutliveTheirPolicy: the storage policy deletes old rows, except held ones, and merges go on.
 func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
+	t.Parallel()
 	r := newHeldNode(t)
 	if _, err := r.c.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Options: &wire.TableOptions{StoragePolicy: "hot; delete after 10 years"}}); err != nil {
 		t.Fatal(err)
@@ -129,6 +131,7 @@ func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
 
 // TestHoldSurvivesRecovery: a hold is on the disks at once, so that a catalog that is restored from them has it.
 func TestHoldSurvivesRecovery(t *testing.T) {
+	t.Parallel()
 	r := newHeldNode(t)
 	held := wire.SetHold{Name: "audit", Table: "orders", Version: 2, Until: time.Now().AddDate(1, 0, 0), Locked: true}
 	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, held); err != nil {

@@ -9,6 +9,7 @@ import (
 // TestServedHosts rejects requests that name a foreign host, as a browser sends them for a web
 // page whose name resolves to this machine.
 func TestServedHosts(t *testing.T) {
+	t.Parallel()
 	cfg := Config{Name: "Rack1", HTTP: "127.0.0.1:7461", Advertise: "tarn1.lake.example:7460", HTTPHosts: []string{"metrics.example"}}
 	h := servedHosts(cfg, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }))
 	for host, want := range map[string]int{
@@ -28,6 +29,7 @@ func TestServedHosts(t *testing.T) {
 
 // TestProfilesAreLocal expects an error for profiles from another machine.
 func TestProfilesAreLocal(t *testing.T) {
+	t.Parallel()
 	h := localOnly(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
 	for from, want := range map[string]int{"127.0.0.1:9": http.StatusOK, "[::1]:9": http.StatusOK, "10.0.0.7:9": http.StatusForbidden, "": http.StatusForbidden} {
 		r := httptest.NewRequest("GET", "/debug/pprof/", nil)

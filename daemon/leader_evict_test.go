@@ -15,6 +15,7 @@ import (
 // TestDiskStaysDown expects the announced eviction of a disk that stays down, and the
 // rebuild of its shards. When the disk returns it is used again.
 func TestDiskStaysDown(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 4)
 	makeTable(t, r.c)
 	r.append(0, 100)
@@ -47,6 +48,7 @@ func TestDiskStaysDown(t *testing.T) {
 
 // TestDiskIsKept expects no eviction if no other disk can have the shards.
 func TestDiskIsKept(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 3)
 	makeTable(t, r.c)
 	r.append(0, 10)

@@ -31,6 +31,7 @@ func (l *lockedBuffer) String() string {
 // TestStopHandsOver stops the leader, which transfers the leadership first, without an
 // election.
 func TestStopHandsOver(t *testing.T) {
+	t.Parallel()
 	log := &lockedBuffer{}
 	c := &testCluster{t: t, log: slog.New(slog.NewTextHandler(log, nil))}
 	c.form(3)
@@ -47,6 +48,7 @@ func TestStopHandsOver(t *testing.T) {
 
 // TestSlowLogHandsOver expects a leader with a slow log to transfer the leadership.
 func TestSlowLogHandsOver(t *testing.T) {
+	t.Parallel()
 	c := &testCluster{t: t, log: slog.New(slog.DiscardHandler)}
 	c.form(3)
 	old := c.leader()

@@ -14,6 +14,7 @@ import (
 
 // TestLedgerOfArchivedRows: a gateway can make every file but the data file, so queries of other rows still work.
 func TestLedgerOfArchivedRows(t *testing.T) {
+	t.Parallel()
 	r := newArchivingNode(t, &fakeClock{}, "hot for 1 year, then vault tape; by at", 2)
 
 	ledger, err := r.c.Ledger(t.Context(), wire.GetLedger{Name: "t"})
@@ -36,6 +37,7 @@ func TestLedgerOfArchivedRows(t *testing.T) {
 }
 
 func TestGatewaysKeepOnlyRealVersions(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 1)
 	r.query("CREATE TABLE kept (id BIGINT)")
 	table, err := r.node.engine.Catalog.View().Table("kept")

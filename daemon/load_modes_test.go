@@ -51,6 +51,7 @@ func inBatches(rows []keyedRow) iter.Seq2[arrow.RecordBatch, error] {
 // TestLoadModes changes a table in all modes, with random rows of which many have the same keys, and compares it with a map
 // after each change.
 func TestLoadModes(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	for n, create := range []string{
 		"CREATE TABLE t%d (id BIGINT PRIMARY KEY, part BIGINT, value BIGINT)",
@@ -195,6 +196,7 @@ func (m *keyedModel) compare(t *testing.T) {
 
 // TestReplaceWhere replaces the rows that match a condition, in a table without a primary key.
 func TestReplaceWhere(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	mustSQL(t, c, "CREATE TABLE t (id BIGINT, part BIGINT, value BIGINT)")
 	mustSQL(t, c, "INSERT INTO t VALUES (1, 1, 1), (2, 1, 2), (3, 2, 3), (4, 3, 4)")
@@ -219,6 +221,7 @@ func TestReplaceWhere(t *testing.T) {
 // TestSequence changes keys in any order, and expects the row with the highest value of each: that of the last change, if
 // they had come in order. A deleted key keeps its value.
 func TestSequence(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	mustSQL(t, c, "CREATE TABLE t (id BIGINT PRIMARY KEY, part BIGINT NOT NULL, value BIGINT) WITH (sequence_by = 'value', partition_by = 'part')")
 	rng := rand.New(rand.NewPCG(3, 4))
@@ -281,6 +284,7 @@ func TestSequence(t *testing.T) {
 // TestReplaceAtTheSameTime: of several clients that replace the same new partition, or the same range without rows, one
 // comes last, and the table has only its rows.
 func TestReplaceAtTheSameTime(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	mustSQL(t, c, "CREATE TABLE t (id BIGINT, part BIGINT, value BIGINT) WITH (partition_by = 'part')")
 	for part := range int64(10) {
@@ -305,6 +309,7 @@ func TestReplaceAtTheSameTime(t *testing.T) {
 
 // TestReplaceByNothing deletes the rows of a range, because the load has none.
 func TestReplaceByNothing(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	mustSQL(t, c, "CREATE TABLE t (id BIGINT NOT NULL, part BIGINT)")
 	mustSQL(t, c, "INSERT INTO t VALUES (1, 1), (2, 1), (3, 2)")

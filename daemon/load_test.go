@@ -78,6 +78,7 @@ func files(t *testing.T, dir, folder string) (sizes []int64) {
 // TestLoadFillsSegments expects one segment with the rows in order for a load without
 // partitions, and the same segments in each run for more partitions than fit into memory.
 func TestLoadFillsSegments(t *testing.T) {
+	t.Parallel()
 	const rows = 5*65536 + 1234
 	for _, c := range []struct {
 		kinds          int
@@ -124,6 +125,7 @@ func checkVisits(t *testing.T, c *client.Client, n, kinds int) {
 // TestLoadThatFailsLeavesNothing sends an invalid last batch after several blocks were
 // written.
 func TestLoadThatFailsLeavesNothing(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	_, c := start(t, dir)
 	createVisits(t, c, "visits", "kind")

@@ -23,6 +23,7 @@ import (
 // TestChangeTheSameRows: statements that change the same rows run one after the other, also while rows are
 // appended and merged.
 func TestChangeTheSameRows(t *testing.T) {
+	t.Parallel()
 	r := newMergingNode(t, 1, 16<<10)
 	makeTable(t, r.c)
 	r.append(0, 100)
@@ -57,6 +58,7 @@ func TestChangeTheSameRows(t *testing.T) {
 // TestRebuildWithoutDeletedRows rebuilds a catalog from disks. Rows that were deleted stay deleted, whether a
 // merge has left them out or not.
 func TestRebuildWithoutDeletedRows(t *testing.T) {
+	t.Parallel()
 	r := newMergingNode(t, 1, 16<<10)
 	makeTable(t, r.c)
 	r.append(0, 400)
@@ -65,6 +67,7 @@ func TestRebuildWithoutDeletedRows(t *testing.T) {
 	r.count("DELETE FROM t WHERE x % 10 = 4")
 	r.append(400, 800)
 	r.count("DELETE FROM t WHERE x % 10 = 5")
+	r.untilMerged(1) // a rebuild cannot tell the output of an unfinished merge from committed segments
 	r.stop()
 	r.evictCatalog()
 	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, func(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil }); err != nil {
@@ -79,6 +82,7 @@ func TestRebuildWithoutDeletedRows(t *testing.T) {
 // TestMergeCarriesDeletionsOver deletes rows while a merge runs: some rows, and all of one input. Others are deleted all
 // the time. The merge is committed, and no deleted row comes back.
 func TestMergeCarriesDeletionsOver(t *testing.T) {
+	t.Parallel()
 	for _, sorted := range [][]string{nil, {"x"}} {
 		r := newTestNode(t, 1)
 		if _, err := r.c.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted}); err != nil {
@@ -135,6 +139,7 @@ func TestMergeCarriesDeletionsOver(t *testing.T) {
 // TestHoldMerges: while a statement runs, the segments that it reads are not merged. Newer ones are, and its commit does
 // not fail.
 func TestHoldMerges(t *testing.T) {
+	t.Parallel()
 	r := newMergingNode(t, 1, 16<<10)
 	makeTable(t, r.c)
 	r.append(0, 50)
@@ -173,6 +178,7 @@ func TestHoldMerges(t *testing.T) {
 // TestTransactionAfterMerges: merges replace the segments that transactions read, before these delete rows of them. A
 // transaction deletes the right rows, and none that somebody else has deleted.
 func TestTransactionAfterMerges(t *testing.T) {
+	t.Parallel()
 	for _, sorted := range [][]string{nil, {"x"}} {
 		r := newMergingNode(t, 1, 16<<10)
 		if _, err := r.c.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted}); err != nil {

@@ -84,6 +84,7 @@ func (r *testNode) versions() (answers []string) {
 // TestMergeUnderIngest merges while several clients write and read. Every version keeps
 // its rows, and few segments are left in the end.
 func TestMergeUnderIngest(t *testing.T) {
+	t.Parallel()
 	r := newMergingNode(t, 1, 16<<10)
 	makeTable(t, r.c)
 	var wg sync.WaitGroup
@@ -163,6 +164,7 @@ func (r *testNode) checkSnapshots() {
 // TestMergeFormsStripes expects stripes of 4+2 on six disks. Two disks are wiped; all
 // versions keep their rows, and the shards are rebuilt.
 func TestMergeFormsStripes(t *testing.T) {
+	t.Parallel()
 	r := newMergingNode(t, 6, 4<<10)
 	makeTable(t, r.c)
 	r.append(0, 800)
@@ -210,6 +212,7 @@ func TestMergeFormsStripes(t *testing.T) {
 // again. The stripes that were formed meanwhile have two shards on a node. They are written again,
 // so that the loss of any two nodes is survived as before.
 func TestNodeIsUsedAgain(t *testing.T) {
+	t.Parallel()
 	c := &testCluster{t: t, disks: 2, merge: 4 << 10}
 	c.form(5)
 	c.createTable(0)
@@ -269,6 +272,7 @@ func (c *testCluster) mostShardsOnANode() (most int) {
 // TestMergeByTable changes tier and scheme of a table, and expects its merged segments to
 // move.
 func TestMergeByTable(t *testing.T) {
+	t.Parallel()
 	r := &testNode{t: t, dir: t.TempDir(), merge: 4 << 10}
 	r.addDisks(10)
 	for i := range 4 {
@@ -343,6 +347,7 @@ func (r *testNode) untilMoved(tier, scheme string) {
 
 // TestMergeSorts expects disjoint key ranges for the merged segments of each partition.
 func TestMergeSorts(t *testing.T) {
+	t.Parallel()
 	r := newMergingNode(t, 1, 16<<10)
 	_, err := r.c.CreateTable(t.Context(), wire.CreateTable{
 		Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}},
@@ -392,6 +397,7 @@ func (r *testNode) merger() *merge.Merger {
 // TestMergeConflict merges segments that were replaced meanwhile. The merge is rejected
 // and leaves no files.
 func TestMergeConflict(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 6)
 	makeTable(t, r.c)
 	r.append(0, 200)

@@ -17,6 +17,7 @@ import (
 // TestMetricsAreDocumented compares names, labels and help texts with the table in
 // docs/operations/metrics.md.
 func TestMetricsAreDocumented(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 1)
 	page, err := os.ReadFile("../docs/operations/metrics.md")
 	if err != nil {
@@ -54,6 +55,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 
 // TestScrape compares the scraped metrics with that table.
 func TestScrape(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 3)
 	makeTable(t, r.c)
 	r.append(0, 100)
@@ -104,6 +106,7 @@ func TestScrape(t *testing.T) {
 // TestProbes checks that a node is ready when it serves, and alive while one of its disks
 // works, and that the answer has the reason otherwise.
 func TestProbes(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 2)
 	server := http.NewServeMux()
 	server.HandleFunc("/healthz", r.node.monitor.healthz)

@@ -10,6 +10,7 @@ import (
 
 // TestChangeRows deletes and changes rows with SQL. Old versions keep theirs.
 func TestChangeRows(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	for _, s := range []struct{ text, count string }{
 		{"CREATE TABLE t (id BIGINT NOT NULL, country VARCHAR, price DECIMAL(10,2)) WITH (partition_by = 'country', sort_by = 'id')", ""},

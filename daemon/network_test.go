@@ -11,6 +11,7 @@ import (
 // TestUnknownNodesDuringStart checks that a starting node does not call unknown nodes
 // removed, because its catalog may be old.
 func TestUnknownNodesDuringStart(t *testing.T) {
+	t.Parallel()
 	c := newTestCluster(t, 1)
 	n := c.nodes[0]
 	stranger := auth.Peer{Identity: auth.Identity{Role: auth.Node, Name: uuid.NewString()}}

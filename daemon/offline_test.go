@@ -94,6 +94,7 @@ func kinds(c offline.FsckReport) (all []recovery.Kind) {
 }
 
 func TestFsckFindsNothing(t *testing.T) {
+	t.Parallel()
 	dir := stoppedNode(t)
 	before := content(t, dir)
 	c := fsck(t, dir)
@@ -118,6 +119,7 @@ func TestFsckFindsNothing(t *testing.T) {
 }
 
 func TestFsckFindsDamage(t *testing.T) {
+	t.Parallel()
 	dir := stoppedNode(t)
 	files := segmentsIn(t, dir)
 	flip(t, files[0], 200)
@@ -144,6 +146,7 @@ func TestFsckFindsDamage(t *testing.T) {
 // TestFsckFindsAnyFlip flips bits in the log of the catalog. Fsck finds each one that
 // matters, and never panics.
 func TestFsckFindsAnyFlip(t *testing.T) {
+	t.Parallel()
 	dir := stoppedNode(t)
 	at := filepath.Join(nodedir.RaftDir(dir), "store", "log.db")
 	whole, err := os.ReadFile(at)
@@ -164,6 +167,7 @@ func TestFsckFindsAnyFlip(t *testing.T) {
 }
 
 func TestFsckOfTheWrongPlace(t *testing.T) {
+	t.Parallel()
 	dir := stoppedNode(t)
 	empty := t.TempDir()
 	if _, err := offline.Fsck(t.Context(), empty, nil); !fault.IsCode(err, fault.InvalidArgument) {
@@ -183,6 +187,7 @@ func TestFsckOfTheWrongPlace(t *testing.T) {
 }
 
 func TestFsckOfALostDisk(t *testing.T) {
+	t.Parallel()
 	dir := stoppedNode(t)
 	if err := os.Rename(filepath.Join(dir, "disks", "0"), filepath.Join(dir, "disks", "away")); err != nil {
 		t.Fatal(err)

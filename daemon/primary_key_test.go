@@ -46,6 +46,7 @@ func trySQL(t *testing.T, c *client.Client, statement string) (string, error) {
 
 // TestPrimaryKeyIsUnique sends rows with keys that exist, in all ways in which rows can arrive.
 func TestPrimaryKeyIsUnique(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	for _, table := range []struct{ create, key, other string }{
 		{"CREATE TABLE t (id BIGINT PRIMARY KEY, part INTEGER, price DOUBLE)", "id", "1"},
@@ -85,6 +86,7 @@ func TestPrimaryKeyIsUnique(t *testing.T) {
 
 // TestConcurrentAppendsOfOneKey lets many clients add the same keys at once. One of them succeeds with each key.
 func TestConcurrentAppendsOfOneKey(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	mustSQL(t, c, "CREATE TABLE t (id BIGINT PRIMARY KEY, node BIGINT)")
 	mustSQL(t, c, "CREATE TABLE one AS SELECT count(*) AS n FROM t")
@@ -120,6 +122,7 @@ func TestConcurrentAppendsOfOneKey(t *testing.T) {
 
 // TestAlterPrimaryKey gives a key to a table with rows, and takes it away.
 func TestAlterPrimaryKey(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	alter := func(key ...string) error {
 		info, err := c.Table(t.Context(), "t", expr.At{})

@@ -45,6 +45,7 @@ func (r *testNode) evictCatalog() {
 // which also have the inputs of the merges. Every row is there once, and the lost shards
 // are rebuilt.
 func TestRebuildFromSegments(t *testing.T) {
+	t.Parallel()
 	r := newMergingNode(t, 6, 4<<10)
 	makeTable(t, r.c)
 	r.append(0, 800)
@@ -88,6 +89,7 @@ func TestRebuildFromSegments(t *testing.T) {
 // TestRebuildWithoutFirstMerges merges rows twice and deletes the results of the first
 // merges. Their inputs are still there beside the current segments.
 func TestRebuildWithoutFirstMerges(t *testing.T) {
+	t.Parallel()
 	r := newMergingNode(t, 1, 16<<10)
 	makeTable(t, r.c)
 	for from := range 8 {
@@ -182,6 +184,7 @@ func isMerged(t *testing.T, m *tiering.Disk, name string) bool {
 // TestRebuildFromClusterDisks moves the disks of three nodes without a catalog to one
 // node, which becomes the first of the cluster.
 func TestRebuildFromClusterDisks(t *testing.T) {
+	t.Parallel()
 	c := newTestCluster(t, 3)
 	c.createTable(0)
 	for i := range int64(3) {
@@ -229,6 +232,7 @@ func TestRebuildFromClusterDisks(t *testing.T) {
 // TestRebuildFromCheckpoint adds the segments that were committed after the checkpoint,
 // and keeps the identity of the cluster.
 func TestRebuildFromCheckpoint(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 1)
 	if err := c.nodes[0].checkpoint(c.nodes[0].engine.Catalog.View()); err != nil {
 		t.Fatal(err)
@@ -271,6 +275,7 @@ func TestRebuildFromCheckpoint(t *testing.T) {
 // TestLostMajorityWithADisk loses two of three voters and the last commit. Its rows are
 // restored from a disk of one of them.
 func TestLostMajorityWithADisk(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 3)
 	c.until("the first rows on node 0", func() bool {
 		return c.nodes[0].engine.Catalog.View().Index() >= c.nodes[1].engine.Catalog.View().Index()
@@ -302,6 +307,7 @@ func TestLostMajorityWithADisk(t *testing.T) {
 
 // TestRebuildInEmptyDirectory has only a disk.
 func TestRebuildInEmptyDirectory(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 1)
 	makeTable(t, r.c)
 	r.append(0, 50)
@@ -324,6 +330,7 @@ func TestRebuildInEmptyDirectory(t *testing.T) {
 // TestDamagedCopiesAreRejected damages one copy of a segment, and both copies of another,
 // which is reported.
 func TestDamagedCopiesAreRejected(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 2)
 	makeTable(t, r.c)
 	r.append(0, 20)
@@ -360,6 +367,7 @@ func TestDamagedCopiesAreRejected(t *testing.T) {
 // TestRebuildKeepsMetadata expects the same partitions, sort key, options, added columns
 // and zones as before.
 func TestRebuildKeepsMetadata(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 1)
 	_, err := r.c.CreateTable(t.Context(), wire.CreateTable{
 		Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, PartitionBy: []string{"bucket(2, x)"}, SortBy: []string{"x desc"},

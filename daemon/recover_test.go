@@ -21,6 +21,7 @@ func yes(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil }
 // TestRecoverLostMajority recovers the last of three voters, with all rows. A node with
 // the old catalog is rejected with a hint, and can rejoin with its data.
 func TestRecoverLostMajority(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 3)
 	c.until("all replicas", func() bool {
 		for _, n := range c.nodes {
@@ -93,6 +94,7 @@ func TestRecoverLostMajority(t *testing.T) {
 // TestRecoveredNodeLeavesOldCluster recovers a node that was only separated from a
 // healthy majority. The others never accept it, until it drops its recovery and rejoins.
 func TestRecoveredNodeLeavesOldCluster(t *testing.T) {
+	t.Parallel()
 	c := newLoadedCluster(t, 3)
 	all := make([]Config, 3)
 	for i := range all {
@@ -148,6 +150,7 @@ func (c *testCluster) createdElsewhere() {
 }
 
 func TestRecoverRefuses(t *testing.T) {
+	t.Parallel()
 	if _, err := offline.Recover(t.TempDir(), yes); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("an empty directory: %v; want a refusal", err)
 	}
@@ -161,6 +164,7 @@ func TestRecoverRefuses(t *testing.T) {
 // TestOldCatalogIsRejected restores the catalog of the only voter from an old copy. Rows
 // that were acknowledged later are not garbage, and are found on the disks.
 func TestOldCatalogIsRejected(t *testing.T) {
+	t.Parallel()
 	c := &testCluster{t: t, disks: 1}
 	c.form(1)
 	c.createTable(0)

@@ -12,6 +12,7 @@ import (
 // TestRenamedMeanwhile deletes rows of a table while another one takes its name, just before the query for the
 // rows. Ids of rows of one table must not delete rows of the other.
 func TestRenamedMeanwhile(t *testing.T) {
+	t.Parallel()
 	n, err := Start(t.Context(), Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)

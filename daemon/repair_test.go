@@ -10,6 +10,7 @@ import (
 // TestRepairRate expects the rate of the fastest tier of the node, unless it is
 // configured.
 func TestRepairRate(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		given int64
 		tiers []string
@@ -38,6 +39,7 @@ func TestRepairRate(t *testing.T) {
 
 // TestRepairThrottle expects no limit for lost shards, unless it is configured.
 func TestRepairThrottle(t *testing.T) {
+	t.Parallel()
 	node := &Node{id: &nodedir.Dir{Identity: nodedir.Identity{Disks: []nodedir.DiskEntry{{Tier: "archive"}}}}}
 	node.linkParts()
 	latency := node.disks.repairThrottle()

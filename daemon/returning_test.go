@@ -11,6 +11,7 @@ import (
 
 // TestReturning returns columns of rows that statements change. Without tarn-sqld, other lists are refused.
 func TestReturning(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	rows(t, c, "CREATE TABLE t (id BIGINT NOT NULL, country VARCHAR, price DECIMAL(10,2), at timestamp[ns, UTC]) WITH (partition_by = 'country')")
 	for _, s := range []struct{ text, want string }{
@@ -42,6 +43,7 @@ func TestReturning(t *testing.T) {
 
 // TestReturningAgain sends statements again, as after a lost answer. They have one effect, and no wrong answer.
 func TestReturningAgain(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	rows(t, c, "CREATE TABLE t (id BIGINT)")
 
@@ -63,6 +65,7 @@ func TestReturningAgain(t *testing.T) {
 
 // TestReturningTooMuch: a statement whose answer needs more memory than the node has for it changes nothing.
 func TestReturningTooMuch(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	rows(t, c, "CREATE TABLE t (id BIGINT, note VARCHAR)")
 	rows(t, c, "INSERT INTO t VALUES (1, '"+strings.Repeat("x", 500_000)+"')")
@@ -80,6 +83,7 @@ func TestReturningTooMuch(t *testing.T) {
 
 // TestUpsertValues replaces and leaves out rows by their primary key, without tarn-sqld.
 func TestUpsertValues(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	rows(t, c, "CREATE TABLE t (id BIGINT, country VARCHAR, price INT, PRIMARY KEY (country, id)) WITH (partition_by = 'country')")
 	for _, s := range []struct{ text, want string }{

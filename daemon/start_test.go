@@ -9,6 +9,7 @@ import (
 
 // TestStartIsLogged: the log says that a node starts, what the start waits for, and its end.
 func TestStartIsLogged(t *testing.T) {
+	t.Parallel()
 	var log bytes.Buffer
 	n, err := Start(t.Context(), Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil {

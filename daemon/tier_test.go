@@ -30,6 +30,7 @@ import (
 // TestRowsMoveByAge: a year of rows in partitions of a month. As time passes, they go from tier to tier, and in the end
 // they are deleted. Until then every query gives the same answer.
 func TestRowsMoveByAge(t *testing.T) {
+	t.Parallel()
 	f := &fakeClock{}
 	r := &testNode{t: t, dir: t.TempDir(), merge: 64 << 10, clock: f.config()}
 	r.addDisks(6)
@@ -144,6 +145,7 @@ func (r *testNode) checkTierReport() {
 
 // TestReadRowsStay: a partition that queries read stays on its tier, whatever its age.
 func TestReadRowsStay(t *testing.T) {
+	t.Parallel()
 	r := &testNode{t: t, dir: t.TempDir(), merge: 64 << 10}
 	r.addDisks(4)
 	for i, tier := range []string{"hot", "hot", "cold", "cold"} {
@@ -208,6 +210,7 @@ func (r *testNode) untilTier(tier string) {
 // TestColdBitRot flips a byte in every shard of one cold disk, and then of the other. Queries are right all the same, although the
 // cache for slow disks may have the wrong bytes.
 func TestColdBitRot(t *testing.T) {
+	t.Parallel()
 	r := coldNode(t)
 	for _, disk := range r.disks[2:] {
 		r.stop()
@@ -225,6 +228,7 @@ func TestColdBitRot(t *testing.T) {
 // TestDisksChangeTier: all cold disks become warm ones while they have rows, then they drain, although their
 // tier has no others.
 func TestDisksChangeTier(t *testing.T) {
+	t.Parallel()
 	r := coldNode(t)
 	for _, d := range r.disks[2:] {
 		if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: r.disk(d.Path).ID, Change: wire.DiskDescribe, Tier: "warm"}); err != nil {
@@ -269,6 +273,7 @@ func (d smallDisk) Space(string) (tiering.Space, error) {
 
 // TestFullTier: the policy keeps everything on the fast disks, but they are too small. So the oldest partitions move on, and no others.
 func TestFullTier(t *testing.T) {
+	t.Parallel()
 	r := &testNode{t: t, dir: t.TempDir(), merge: 1 << 20}
 	r.addDisks(4)
 	r.disks[2].Tier = "cold"
@@ -386,6 +391,7 @@ func (r *testNode) archiveAndRestore(answers map[string]string) {
 
 // TestRetailGrowsOld: a year of sales, seen on the last day of sales, a month and a year later, and after ten years.
 func TestRetailGrowsOld(t *testing.T) {
+	t.Parallel()
 	year := retailRows(t)
 	last := time.Date(2011, 12, 9, 13, 0, 0, 0, time.UTC)
 	passed := atomic.Int64{}

@@ -46,6 +46,7 @@ func begin(t *testing.T, c *client.Client) (*client.Transaction, context.Context
 
 // TestTransaction changes rows and tables in a transaction. Others see nothing of it before its commit, and then all.
 func TestTransaction(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	must(t.Context(), t, c, "CREATE TABLE a (id BIGINT, v VARCHAR)", "CREATE TABLE b (id BIGINT)", "CREATE TABLE old (id BIGINT)",
 		"INSERT INTO a VALUES (1, 'one'), (2, 'two'), (3, 'three')")
@@ -122,6 +123,7 @@ func answer(ctx context.Context, t *testing.T, c *client.Client, query string) (
 // TestTransactionConflicts: transactions that change different rows both succeed, also of one segment. The second that
 // changes the same row fails at once, whether the first is still open or committed.
 func TestTransactionConflicts(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)")
 
@@ -159,6 +161,7 @@ func TestTransactionConflicts(t *testing.T) {
 
 // TestSavepoints undoes a part of a transaction, and then all of it.
 func TestSavepoints(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT)")
 	tx, in := begin(t, c)
@@ -195,6 +198,7 @@ func TestSavepoints(t *testing.T) {
 
 // TestManyRowsInTransaction changes the same table in many statements, of which the commit makes one version.
 func TestManyRowsInTransaction(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT)")
 	tx, in := begin(t, c)
@@ -215,6 +219,7 @@ func TestManyRowsInTransaction(t *testing.T) {
 
 // TestTransactionsOfKeys: a primary key stays unique, whether the same key comes from a transaction or from elsewhere.
 func TestTransactionsOfKeys(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT PRIMARY KEY, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0)")
 
@@ -258,6 +263,7 @@ func TestTransactionsOfKeys(t *testing.T) {
 
 // TestReplaceInTransaction replaces all rows of a table, of which some were deleted before the transaction and in it.
 func TestReplaceInTransaction(t *testing.T) {
+	t.Parallel()
 	_, c := start(t, t.TempDir())
 	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT, part BIGINT, value BIGINT)", "INSERT INTO t VALUES (1, 1, 1), (2, 1, 1), (3, 1, 1)", "DELETE FROM t WHERE id = 1")
 	tx, in := begin(t, c)

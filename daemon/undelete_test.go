@@ -11,6 +11,7 @@ import (
 
 // TestUndelete restores the only copy of a segment from the trash, and the node finds it.
 func TestUndelete(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 1)
 	makeTable(t, r.c)
 	r.append(0, 10)

@@ -40,6 +40,7 @@ func (c *testCluster) useNewerProtocol(i int) error {
 // TestUpgradeOneByOne upgrades three nodes one after the other during appends. After the
 // last one the cluster uses the newer protocol and rejects older builds with the reason.
 func TestUpgradeOneByOne(t *testing.T) {
+	t.Parallel()
 	c := &testCluster{t: t, protocols: olderBuild}
 	c.form(3)
 	c.createTable(0)

@@ -33,6 +33,7 @@ var wideningColumns = []struct {
 // have the result of a table that had the final types from the start: before a merge, after
 // it, and at an old version.
 func TestWidenedLikeNew(t *testing.T) {
+	t.Parallel()
 	r := newTestNode(t, 1)
 	seeds := uint64(5)
 	if testing.Short() {

@@ -84,7 +84,7 @@ func build() (err error) {
 func buildTo(path, ldflags string) error {
 	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", ldflags, "-o", path, "./cmd/tarn")
 	cmd.Dir = filepath.Join("..", "..")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath", "GOEXPERIMENT=simd") // as make does, to share what is compiled
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOEXPERIMENT=simd")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("building tarn: %w\n%s", err, out)
 	}

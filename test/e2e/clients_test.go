@@ -12,6 +12,7 @@ import (
 
 // TestClientADBC runs testdata/adbc.py, which queries and loads tables with ADBC and pandas.
 func TestClientADBC(t *testing.T) {
+	t.Parallel()
 	python := installed(t, "TARN_PYTHON")
 	_, addr := startFlightSQL(t)
 	runClient(t, python, "testdata/adbc.py", "grpc://"+addr)
@@ -19,18 +20,21 @@ func TestClientADBC(t *testing.T) {
 
 // TestClientPsycopg runs testdata/psycopg_client.py: prepared statements, cursors and COPY.
 func TestClientPsycopg(t *testing.T) {
+	t.Parallel()
 	python := installed(t, "TARN_PYTHON")
 	runClient(t, python, "testdata/psycopg_client.py", "postgresql://"+startClientLake(t))
 }
 
 // TestClientPandas runs testdata/pandas_client.py, which reads and writes tables with pandas and SQLAlchemy.
 func TestClientPandas(t *testing.T) {
+	t.Parallel()
 	python := installed(t, "TARN_PYTHON")
 	runClient(t, python, "testdata/pandas_client.py", "postgresql://"+startClientLake(t))
 }
 
 // TestClientJDBC runs testdata/JdbcClient.java, which uses pgJDBC as BI tools do.
 func TestClientJDBC(t *testing.T) {
+	t.Parallel()
 	driver := installed(t, "TARN_PGJDBC")
 	java, err := exec.LookPath("java")
 	if err != nil {

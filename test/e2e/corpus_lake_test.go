@@ -15,6 +15,7 @@ import (
 // TestCorpusInTables loads one file of each kind into a table. What a scan
 // returns is what TestCorpus compares, which reads files without a node.
 func TestCorpusInTables(t *testing.T) {
+	t.Parallel()
 	root := testData(t, "duckdb")
 	n := startNode(t, t.TempDir())
 	for i, name := range []string{

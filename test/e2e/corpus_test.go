@@ -30,6 +30,7 @@ import (
 // TARN_CORPUS_REPORT=file writes all differences there. With -short it reads
 // every fifth file.
 func TestCorpus(t *testing.T) {
+	t.Parallel()
 	c := &corpus{root: testData(t, "duckdb"), ctx: t.Context(), duck: corpusDuck(t)}
 	files := corpusFiles(t, c.root)
 	outcomes := c.compareAll(files)

@@ -60,6 +60,7 @@ func wantAll(t *testing.T, out string, parts ...string) {
 }
 
 func TestDemo(t *testing.T) {
+	t.Parallel()
 	out := demo(t, checkout(t), "ROWS=40000", "INPUT=")
 	wantAll(t, out, "nothing added", "pruned by partition", "That was the tour")
 	if f, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0); err != nil {
@@ -71,6 +72,7 @@ func TestDemo(t *testing.T) {
 }
 
 func TestDemoOfOwnFiles(t *testing.T) {
+	t.Parallel()
 	dir := checkout(t)
 	for name, text := range map[string]string{
 		"in/sales-2024.csv":          "id,price\n1,2.50\n2,3.00\n",
@@ -93,6 +95,7 @@ func TestDemoOfOwnFiles(t *testing.T) {
 
 // TestDemoLeavesOthersAlone: a directory with something in it is not the demo's.
 func TestDemoLeavesOthersAlone(t *testing.T) {
+	t.Parallel()
 	dir := checkout(t)
 	mine := filepath.Join(dir, "demo-lake", "mine")
 	if err := os.MkdirAll(mine, 0o755); err != nil {

@@ -15,6 +15,7 @@ import (
 // JSON that comes with them. There every cell is text; nothing between two
 // commas, which is null here, is empty text there.
 func TestCSVSpectrum(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(npmPackage(t, "csv-spectrum", "2.0.0"), "package")
 	files, err := filepath.Glob(filepath.Join(dir, "csvs", "*.csv"))
 	if err != nil || len(files) != 12 {

@@ -50,6 +50,7 @@ func matches(re *regexp.Regexp, err error) bool {
 // TestKnownDifferences shows the differences that docs/reference/sql.md lists, so that
 // the page stays true of both. An answer that begins with ! is an error.
 func TestKnownDifferences(t *testing.T) {
+	t.Parallel()
 	table := &diffTable{name: "t", batches: []arrow.RecordBatch{knownRows(t)}}
 	d := &differ{tarn: diffNode(t, []*diffTable{table}), duck: diffDuck(t, []*diffTable{table})}
 	for _, k := range []struct{ query, tarn, duck string }{

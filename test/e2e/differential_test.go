@@ -31,6 +31,7 @@ import (
 // of them; TARN_DIFF_ONLY=n asks only question n. A failure names all that it
 // takes to ask it again.
 func TestDifferential(t *testing.T) {
+	t.Parallel()
 	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := diffTables(rand.New(rand.NewPCG(uint64(seed), 0)))
 	d := &differ{t: t, tarn: diffNode(t, tables), duck: diffDuck(t, tables), lake: newDiffLake(t, tables), excused: map[string]int{}}
@@ -56,6 +57,7 @@ func TestDifferential(t *testing.T) {
 // TestPruning asks four times as many questions of the scan alone, with and
 // without pruning.
 func TestPruning(t *testing.T) {
+	t.Parallel()
 	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), 4*envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := diffTables(rand.New(rand.NewPCG(uint64(seed), 0)))
 	lake := newDiffLake(t, tables)
@@ -81,7 +83,8 @@ func TestPruning(t *testing.T) {
 // several blocks: the scan by itself, by every tier of kernels, with and
 // without pruning, and DuckDB.
 func TestShapes(t *testing.T) {
-	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", 1000), envInt(t, "TARN_DIFF_ONLY", -1)
+	t.Parallel()
+	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := shapeTables(rand.New(rand.NewPCG(uint64(seed), 0)))
 	d := &differ{t: t, duck: diffDuck(t, tables), lake: newDiffLake(t, tables), excused: map[string]int{}}
 	checkShapes(t, d.lake)
@@ -131,7 +134,7 @@ func checkShapes(t *testing.T, l *diffLake) {
 	}
 }
 
-// diffQueries is how many queries a test asks, if nobody says it.
+// diffQueries is the default number of random queries in a differential test.
 func diffQueries() int {
 	if testing.Short() {
 		return 250

@@ -16,6 +16,7 @@ var runnable = regexp.MustCompile("(?ms)^```sh run\n(.*?)^```$")
 // TestDocs runs the shell examples of the documents that are marked "sh run",
 // those of one document in order, in one directory, against one node.
 func TestDocs(t *testing.T) {
+	t.Parallel()
 	root := filepath.Join("..", "..")
 	files, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
 	if err != nil {

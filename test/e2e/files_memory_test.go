@@ -16,6 +16,7 @@ import (
 
 // TestFilesWithManyReaders reads 64 files at once, 16 of each format. The memory of the mount stays within its limit and 64 MiB.
 func TestFilesWithManyReaders(t *testing.T) {
+	t.Parallel()
 	const segments = 16
 	const overhead = 64 << 20
 	limit := int64(128 << 20)

@@ -23,6 +23,7 @@ type sampleLake struct {
 // TestFilesInEveryReader compares what each reader finds in the mount with the rows of tarn query, for every type and after
 // every kind of change. The readers of Python and JavaScript need "make test-files".
 func TestFilesInEveryReader(t *testing.T) {
+	t.Parallel()
 	l := startSampleLake(t)
 	controls := l.writeControls(t)
 	for _, r := range fileReaders {

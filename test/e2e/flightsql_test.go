@@ -18,6 +18,7 @@ import (
 // TestFlightSQL runs statements with the client of the Arrow project: joins, values for parameters, writes, and the
 // lists of tables.
 func TestFlightSQL(t *testing.T) {
+	t.Parallel()
 	n, addr := startFlightSQL(t)
 	n.tarn("query", "CREATE TABLE orders AS SELECT i AS id, i % 3 AS customer FROM range(10) AS r(i)")
 	n.tarn("query", "CREATE SCHEMA shop")

@@ -218,6 +218,7 @@ func (n *node) startWatcher(patience time.Duration) (stop func()) {
 
 // TestWatchAnswers is the process of startWatcher. It ends with its input.
 func TestWatchAnswers(t *testing.T) {
+	t.Parallel()
 	n := &node{t: t, addr: os.Getenv("TARN_WATCH"), http: os.Getenv("TARN_WATCH_HTTP")}
 	if n.addr == "" {
 		t.Skip("TestFuzzNode runs it")

@@ -9,6 +9,7 @@ import (
 // TestGeneratedLake makes the same lake in every format, and gets the answers
 // that the model of the shop gives, from each.
 func TestGeneratedLake(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir())
 	var lines string
 	for _, format := range []string{"parquet", "arrow", "ndjson", "csv"} {

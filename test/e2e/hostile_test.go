@@ -46,6 +46,7 @@ func startWide(t *testing.T) *node {
 // TestHostileQueries runs queries that would need gigabytes if nobody counted them. Each gets an
 // answer or a clear error, and the node stays within its memory.
 func TestHostileQueries(t *testing.T) {
+	t.Parallel()
 	n := startWide(t)
 	c := n.dial()
 	for i, query := range []string{
@@ -92,6 +93,7 @@ func readAll(ctx context.Context, c *client.Client, query string) error {
 // TestPausedReaders lets clients ask for everything and read nothing. Others still get the memory
 // that they need.
 func TestPausedReaders(t *testing.T) {
+	t.Parallel()
 	n := startWide(t)
 	for range 60 {
 		fc, err := flight.NewClientWithMiddleware(n.addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))

@@ -14,6 +14,7 @@ import (
 
 // TestJSONSuite: what must be refused is refused, what must be taken is taken.
 func TestJSONSuite(t *testing.T) {
+	t.Parallel()
 	dir := testData(t, "formats", "json-test-suite")
 	files, err := filepath.Glob(filepath.Join(dir, "[yn]_*.json"))
 	if err != nil || len(files) < 200 {
@@ -35,6 +36,7 @@ func TestJSONSuite(t *testing.T) {
 // TestDamagedFiles cuts and flips good files: the command ends with an error
 // or with rows, never with a panic, and the node goes on.
 func TestDamagedFiles(t *testing.T) {
+	t.Parallel()
 	dir := testData(t, "formats")
 	n := startNode(t, t.TempDir())
 	rng := rand.New(rand.NewPCG(3, 5))
@@ -73,6 +75,7 @@ func TestDamagedFiles(t *testing.T) {
 // TestDamagedSegments flips bytes of a stored segment: a scan gives an error
 // that says so, or the right rows; never wrong ones.
 func TestDamagedSegments(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	n := startNode(t, dir)
 	var csv strings.Builder
@@ -122,6 +125,7 @@ func TestDamagedSegments(t *testing.T) {
 }
 
 func TestFailedIngestChangesNothing(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir())
 	n.tarn("table", "create", "t", "--schema", "id int64, at date")
 	if r := n.tryIn("id,at\n1,2020-01-01\n", "ingest", "t", "-", "--format", "csv"); r.status != 0 {
@@ -155,6 +159,7 @@ func TestFailedIngestChangesNothing(t *testing.T) {
 // node: both stay under the limit. TARN_MEMORY_TEST=full makes it 512 MiB and
 // 2 GiB; otherwise it is 512 MiB and 700 MiB, enough to see growth.
 func TestMemory(t *testing.T) {
+	t.Parallel()
 	const limit = 512 << 20
 	size := int64(700 << 20)
 	if os.Getenv("TARN_MEMORY_TEST") == "full" {

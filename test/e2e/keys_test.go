@@ -55,6 +55,7 @@ var keyModel = porcupine.Model{
 // TestUpsertsAreLinearizable lets 20 clients upsert, delete and read the same keys, several of them at once, and has
 // porcupine find an order of all calls that explains their answers.
 func TestUpsertsAreLinearizable(t *testing.T) {
+	t.Parallel()
 	keys := int64(1000)
 	span := time.Minute
 	if testing.Short() {

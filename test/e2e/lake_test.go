@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 		bin = filepath.Join(dir, "tarn")
 		build := exec.Command("go", "build", "-buildvcs=false", "-o", bin, "./cmd/tarn")
 		build.Dir = filepath.Join("..", "..")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath", "GOEXPERIMENT=simd") // as make does, to share what is compiled
+		build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOEXPERIMENT=simd")
 		if out, err := build.CombinedOutput(); err != nil {
 			fmt.Fprintf(os.Stderr, "building tarn: %v\n%s", err, out)
 			return 1

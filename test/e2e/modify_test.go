@@ -13,6 +13,7 @@ import (
 // TestRandomChanges runs random statements that change rows in Tarn and in DuckDB. Each must change as many
 // rows, and afterwards the tables are equal.
 func TestRandomChanges(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	db, err := sql.Open("duckdb", "")
 	if err != nil {
@@ -192,6 +193,7 @@ func (g *changes) merge() string {
 // TestKeptValues changes one column of rows with statements that run in DuckDB. It cannot hold all values of the
 // others, which must stay as they are.
 func TestKeptValues(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	d := &differ{tarn: n.dial()}
 	run := func(statement string) string {
@@ -259,6 +261,7 @@ func (d *differ) context(t *testing.T) context.Context {
 // TestRandomTransactions runs random statements in transactions. Both engines must see the same rows in the transaction,
 // outside of it, and after its end.
 func TestRandomTransactions(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	db, err := sql.Open("duckdb", "")
 	if err != nil {
@@ -337,6 +340,7 @@ func (d *differ) rowsOutside(t *testing.T) string {
 
 // TestRandomUpserts runs random INSERT … ON CONFLICT in Tarn and in DuckDB.
 func TestRandomUpserts(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	db, err := sql.Open("duckdb", "")
 	if err != nil {
@@ -384,6 +388,7 @@ func (g *changes) upsert(key string) string {
 
 // TestValuesOfOtherRows: values that a statement takes from other rows pass through DuckDB, and stay as they are.
 func TestValuesOfOtherRows(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	d := &differ{tarn: n.dial()}
 	run := func(statement string) string {

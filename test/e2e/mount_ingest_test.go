@@ -92,6 +92,7 @@ func dropFile(name string, file int, renames bool) error {
 // TestMountTakesEveryFormat also checks what a drop box could break in the rest
 // of the mount, and the reverse.
 func TestMountTakesEveryFormat(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir())
 	n.tarn("table", "create", "t", "--schema", "n int64")
 	n.tarn("table", "create", "one", "--schema", "n int64")

@@ -82,6 +82,7 @@ func exists(path string) bool {
 }
 
 func TestMountInBackground(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir())
 	n.tarn("table", "create", "t", "--schema", "n int64")
 	m := newMountPoint(t, n)
@@ -110,6 +111,7 @@ func TestMountInBackground(t *testing.T) {
 
 // TestMountCommand runs mount(8), which finds tarn through mount.fuse3.
 func TestMountCommand(t *testing.T) {
+	t.Parallel()
 	if !exists("/sbin/mount.fuse3") {
 		t.Skip("needs the package fuse3")
 	}

@@ -37,6 +37,7 @@ var oddPartitions = map[string]string{"texts": "s", "dates": "d", "both": "s, d"
 // TestPartitionValuesOfEngines: whatever a partition is called, an engine gives
 // the values of its rows, or an error.
 func TestPartitionValuesOfEngines(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir())
 	for table, by := range oddPartitions {
 		loadOddValues(t, n, table, by)
@@ -83,6 +84,7 @@ func unquoted(lines []string) []string {
 // TestIngestOfACopiedMount: the directories of a copy have names that are no
 // columns, such as s-text=007.
 func TestIngestOfACopiedMount(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir())
 	for table, by := range oddPartitions {
 		loadOddValues(t, n, table, by)
@@ -109,6 +111,7 @@ func TestIngestOfACopiedMount(t *testing.T) {
 // TestDamagedSegmentThroughTheMount: an engine reports a part that cannot be
 // read, instead of the rows of the others.
 func TestDamagedSegmentThroughTheMount(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir())
 	loadOddValues(t, n, "texts", "s")
 	files := "'" + n.mount() + "/texts/**/*.parquet'"

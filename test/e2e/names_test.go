@@ -30,6 +30,7 @@ func startNames(t *testing.T) *node {
 
 // TestViews reads views with the three ways in: tarn query, the Go client and psql.
 func TestViews(t *testing.T) {
+	t.Parallel()
 	n := startNames(t)
 	c := n.dial()
 	host, port := servePostgres(t, n)
@@ -80,6 +81,7 @@ func TestViews(t *testing.T) {
 
 // TestBrokenViews: a view says which table it lacks, and nothing else fails because of it.
 func TestBrokenViews(t *testing.T) {
+	t.Parallel()
 	n := startNames(t)
 	c := n.dial()
 	try := func(statement string, code fault.Code, want string) {
@@ -119,6 +121,7 @@ func TestBrokenViews(t *testing.T) {
 // TestExchangedNames reads a table in tarn-sqld while it exchanges its name with another one, as dbt does it.
 // Each answer is from one of them.
 func TestExchangedNames(t *testing.T) {
+	t.Parallel()
 	n := startNames(t)
 	c := n.dial()
 	n.query("CREATE TABLE a AS SELECT 1 AS v FROM generate_series(1, 1000)")
@@ -165,6 +168,7 @@ func TestExchangedNames(t *testing.T) {
 
 // TestViewCycle: of two views that would read each other, only one is created, also at the same moment.
 func TestViewCycle(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	c := n.dial()
 	create := func(view, query string) error {
@@ -189,6 +193,7 @@ func TestViewCycle(t *testing.T) {
 
 // TestNamesInTwoCases joins tables and views whose names differ only in upper and lower case.
 func TestNamesInTwoCases(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	n.tarn("query", "CREATE TABLE orders AS SELECT 1 AS id, 'small' AS name")
 	n.tarn("query", "CREATE TABLE Orders AS SELECT 1 AS id, 'large' AS name")

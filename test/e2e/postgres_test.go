@@ -76,6 +76,7 @@ func serveClients(t *testing.T, n *node, protocol string, flags ...string) (host
 // TestHungryClient: if a client of PostgreSQL needs too much memory for a value, which DuckDB does not count, all clients
 // learn why their connections end, and can connect again.
 func TestHungryClient(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	host, port := serveClients(t, n, "PostgreSQL", "--memory", "512MiB")
 	connect := func() *pgx.Conn {
@@ -105,6 +106,7 @@ func TestHungryClient(t *testing.T) {
 
 // TestEverydaySQLInPsql has psql run what people type in their first week.
 func TestEverydaySQLInPsql(t *testing.T) {
+	t.Parallel()
 	n, _ := startShop(t)
 	comparePsql(t, n, slices.DeleteFunc(readStatements(t, "everyday.sql"), func(statement string) bool {
 		return strings.HasPrefix(statement, "EXPLAIN") || strings.Contains(statement, "information_schema") // psql gets PostgreSQL's names of types
@@ -154,6 +156,7 @@ func comparePsql(t *testing.T, n *node, statements []string) {
 
 // TestPreparedCommit: drivers such as pgJDBC send COMMIT like any prepared statement.
 func TestPreparedCommit(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	host, port := servePostgres(t, n)
 	c, err := pgx.Connect(t.Context(), fmt.Sprintf("postgres://ana@%s:%s/lake", host, port))
@@ -171,6 +174,7 @@ func TestPreparedCommit(t *testing.T) {
 
 // TestPsqlCopy loads a CSV file with psql's \copy, and rows that are in its script.
 func TestPsqlCopy(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	host, port := servePostgres(t, n)
 	file := filepath.Join(t.TempDir(), "a.csv")
@@ -187,6 +191,7 @@ func TestPsqlCopy(t *testing.T) {
 
 // TestPsqlViews runs the commands of psql that describe views and schemas.
 func TestPsqlViews(t *testing.T) {
+	t.Parallel()
 	psql, err := exec.LookPath("psql")
 	if err != nil {
 		t.Skip("psql is not installed: apt-get install postgresql-client")

@@ -28,6 +28,7 @@ import (
 
 // TestFilesOfANodeAreClosed: no other user of the machine may read what a node writes.
 func TestFilesOfANodeAreClosed(t *testing.T) {
+	t.Parallel()
 	defer syscall.Umask(syscall.Umask(0)) // which the node inherits
 	n := startNode(t, filepath.Join(t.TempDir(), "lake"))
 	if r := n.tryIn("a\nsecret\n", "ingest", "t", "-", "--format", "csv", "--create"); r.status != 0 {
@@ -54,6 +55,7 @@ func TestFilesOfANodeAreClosed(t *testing.T) {
 // TestForeignPut puts rows in with arrow-go's own Flight client: the table as
 // path, all batches one commit.
 func TestForeignPut(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir())
 	n.tarn("table", "create", "log", "--schema", "batch int64, line int64")
 	c, err := flight.NewClientWithMiddleware(n.addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -92,6 +94,7 @@ func TestForeignPut(t *testing.T) {
 // TestScansSeeWholeCommits appends batches that each add up to zero, from
 // several writers, while readers look: no reader ever sees another sum.
 func TestScansSeeWholeCommits(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir())
 	n.tarn("table", "create", "books", "--schema", "account int64, amount int64", "--partition-by", "bucket(4, account)", "--flush-interval", "5ms")
 	c := n.dial()
@@ -140,6 +143,7 @@ func transfer(k int64) arrow.RecordBatch {
 
 // TestInterruptedIngest presses Ctrl-C in the middle of a stream.
 func TestInterruptedIngest(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir())
 	n.tarn("table", "create", "t", "--schema", "id int64, at timestamp[us], name string, price decimal(10,2)")
 	cmd := exec.Command(bin, "ingest", "t", "-", "--format", "csv")
@@ -166,6 +170,7 @@ func TestInterruptedIngest(t *testing.T) {
 // TestFullDisk fills a small disk: writing stops with a clear error, and
 // reading and dropping go on.
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=96m"); err != nil {
 		t.Skipf("cannot mount a small disk: %v", err)

@@ -46,6 +46,7 @@ func loadRetail(t *testing.T) (*node, []string) {
 }
 
 func TestRetail(t *testing.T) {
+	t.Parallel()
 	n, files := loadRetail(t)
 	t.Run("command line", func(t *testing.T) { retailCLI(t, n) })
 	t.Run("Go client", func(t *testing.T) { retailClient(t, n) })

@@ -121,6 +121,7 @@ func salesNode(t *testing.T, n *node) *node {
 
 // TestShellEditing completes names, edits a statement of several lines, and finds it again in the next session.
 func TestShellEditing(t *testing.T) {
+	t.Parallel()
 	n := salesNode(t, startNode(t, t.TempDir()))
 	home := t.TempDir()
 	x := n.openShell(t, home, 80)
@@ -155,6 +156,7 @@ func TestShellEditing(t *testing.T) {
 
 // TestShellPager leaves a result that is longer than the screen.
 func TestShellPager(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("less"); err != nil {
 		t.Skip("this test needs less")
 	}
@@ -175,6 +177,7 @@ func TestShellPager(t *testing.T) {
 
 // TestShellCancel shows the progress of a query that would take hours, cancels it, and goes on.
 func TestShellCancel(t *testing.T) {
+	t.Parallel()
 	n := salesNode(t, startSQLNode(t))
 	x := n.openShell(t, t.TempDir(), 80)
 	x.enter("SELECT sum(amount * range) FROM sales, range(1000000000000);")
@@ -205,6 +208,7 @@ func (x *terminal) waitForEnd() {
 
 // TestShellChart draws bars that fill the width of the terminal.
 func TestShellChart(t *testing.T) {
+	t.Parallel()
 	n := salesNode(t, startNode(t, t.TempDir()))
 	for _, width := range []int{80, 200} {
 		x := n.openShell(t, t.TempDir(), width, "NO_COLOR=1")

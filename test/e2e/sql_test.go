@@ -32,7 +32,7 @@ var sqldPath = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(os.TempDir(), fmt.Sprintf("tarn-sqld-%d", os.Getpid()))
 	build := exec.Command("go", "build", "-buildvcs=false", "-tags", "duckdb_arrow", "-ldflags", "-s -w", "-o", path, ".")
 	build.Dir = filepath.Join("..", "..", "sqld")
-	build.Env = append(os.Environ(), "CGO_ENABLED=1", "GOFLAGS=-trimpath", "GOEXPERIMENT=simd", "GOWORK=")
+	build.Env = append(os.Environ(), "CGO_ENABLED=1", "GOEXPERIMENT=simd", "GOWORK=")
 	out, err := build.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("building tarn-sqld: %w\n%s", err, out)
@@ -78,6 +78,7 @@ func shopDuck(t *testing.T, dir string) *sql.DB {
 
 // TestEverydaySQL asks what people type in their first week.
 func TestEverydaySQL(t *testing.T) {
+	t.Parallel()
 	n, dir := startShop(t)
 	compareEveryday(t, n.dial(), dir)
 }
@@ -115,6 +116,7 @@ var everyColumn = slices.Repeat([]bool{true}, 100)
 
 // TestSQLErrors: an error says what is wrong in the words of Tarn, whoever finds it.
 func TestSQLErrors(t *testing.T) {
+	t.Parallel()
 	n, _ := startShop(t)
 	for _, test := range []struct{ statement, want string }{
 		{"SELECT * FROM nosuch", `table "nosuch" does not exist`},
@@ -141,6 +143,7 @@ func TestSQLErrors(t *testing.T) {
 
 // TestTypesOfDuckDB: values of types that tables do not have are written as DuckDB writes them, and stored as that text.
 func TestTypesOfDuckDB(t *testing.T) {
+	t.Parallel()
 	sqld, err := sqldPath()
 	if err != nil {
 		t.Fatal(err)
@@ -171,6 +174,7 @@ func TestTypesOfDuckDB(t *testing.T) {
 // TestKilledSQLD kills tarn-sqld in the middle of queries. Each gets its answer or an error that says
 // so, the node still answers, and no temporary files are left.
 func TestKilledSQLD(t *testing.T) {
+	t.Parallel()
 	n, _ := startShop(t)
 	c := n.dial()
 	statement := "SELECT count(*), sum(l.quantity) FROM order_lines l JOIN orders o USING (order_id) JOIN products p USING (product_id)"
@@ -227,6 +231,7 @@ func TestKilledSQLD(t *testing.T) {
 // TestHungryQuery: a cross join of everything fails, or ends with its client, and the others get their
 // answers.
 func TestHungryQuery(t *testing.T) {
+	t.Parallel()
 	n, _ := startShop(t, "--sqld-memory", "256MiB", "--sqld-spill", "64MiB")
 	c := n.dial()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -250,6 +255,7 @@ func TestHungryQuery(t *testing.T) {
 // TestHungryValue: a single value that is larger than the memory fails, although DuckDB does not count it, and the
 // next statement gets its answer.
 func TestHungryValue(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t, "--sqld-memory", "64MiB")
 	if r := n.try("query", "SELECT list_sum(range(1000000000))"); r.status == 0 || !strings.Contains(r.err, "the limit of the process is 64 MiB") {
 		t.Errorf("a list of 8 GB: status %d, %s", r.status, r.err)
@@ -289,6 +295,7 @@ func (n *node) sqld() int {
 // subqueries of them. DuckDB gives the same answer to its own copy of the rows, whatever filters the node
 // applies for it. All types that both have are in the tables.
 func TestDifferentialSQLD(t *testing.T) {
+	t.Parallel()
 	path, err := sqldPath()
 	if err != nil {
 		t.Fatal(err)
@@ -373,6 +380,7 @@ func TestSQLOnThreeNodes(t *testing.T) {
 
 // TestLargeJoins: DuckDB would begin with a join of people who have the same school, which are 720 million pairs.
 func TestLargeJoins(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	n.tarn("query", "CREATE TABLE people AS SELECT i AS id, 'school ' || i % 5 AS school FROM range(60000) r(i)")
 	n.tarn("query", "CREATE TABLE gifts AS SELECT i AS id, i * 7 % 60000 AS giver, i * 11 % 60000 AS taker FROM range(2000) r(i)")
@@ -388,6 +396,7 @@ func TestLargeJoins(t *testing.T) {
 
 // TestOldVersions: each table of a join can have a version of its own.
 func TestOldVersions(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	n.tarn("query", "CREATE SCHEMA shop")
 	n.tarn("query", "CREATE TABLE shop.prices AS SELECT 1 AS id, 10 AS price") // version 2
@@ -419,6 +428,7 @@ func TestOldVersions(t *testing.T) {
 // TestUncomputable: DuckDB answers if the engine of a node cannot compute a value. If it cannot either, the error of
 // the engine remains.
 func TestUncomputable(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	n.tarn("query", "CREATE TABLE large (i BIGINT, t VARCHAR)")
 	n.tarn("query", "INSERT INTO large VALUES (9223372036854775807, '1_000'), (9223372036854775807, 'x')")
@@ -431,6 +441,7 @@ func TestUncomputable(t *testing.T) {
 
 // TestUUIDs: a UUID stays one if DuckDB answers.
 func TestUUIDs(t *testing.T) {
+	t.Parallel()
 	n := startSQLNode(t)
 	n.tarn("query", "CREATE TABLE keys (k UUID, n BIGINT)")
 	n.tarn("query", "INSERT INTO keys VALUES ('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', 1), (NULL, 2)")

@@ -27,6 +27,7 @@ var unlikeTarn = regexp.MustCompile(`(?i)\b(?:unique|check|references|default|ge
 // TestDuckDBChanges sends all statements of DuckDB's own tests to Tarn. A file runs to its end with the answers that it
 // expects, or it stops at a statement that Tarn refuses. No answer may be wrong.
 func TestDuckDBChanges(t *testing.T) {
+	t.Parallel()
 	root := testData(t, "duckdb", "sql")
 	r := &logicRunner{T: t}
 	r.start(t.TempDir())

@@ -16,6 +16,7 @@ import (
 // TestStartupStatements asks what BI tools and drivers ask when they connect. testdata/startup/README.md describes
 // the files, and how a PostgreSQL writes the answers into them.
 func TestStartupStatements(t *testing.T) {
+	t.Parallel()
 	server := os.Getenv("TARN_POSTGRES")
 	record := server != ""
 	if !record {

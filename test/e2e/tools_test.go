@@ -64,6 +64,7 @@ func TestDBT(t *testing.T) {
 
 // TestODBC runs testdata/odbc_client.py, and a query in isql, with the driver of PostgreSQL for ODBC.
 func TestODBC(t *testing.T) {
+	t.Parallel()
 	python := toolProgram(t, "python")
 	isql, err := exec.LookPath("isql")
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 // TestWritesLikeDuckDB runs statements that write in Tarn and in DuckDB, and compares the tables. Most
 // queries in them need tarn-sqld.
 func TestWritesLikeDuckDB(t *testing.T) {
+	t.Parallel()
 	n, dir := startShop(t)
 	d := &differ{tarn: n.dial(), duck: shopDuck(t, dir)}
 	for _, statement := range []string{

@@ -73,7 +73,7 @@ func TestFragmentServe(t *testing.T) {
 		"as it is":            {func(*Fragment) {}, "", ""},
 		"some segments":       {func(s *Fragment) { s.Query.Segments = s.Query.Segments[1:] }, "", ""},
 		"a newer catalog":     {func(s *Fragment) { s.Index = 6 }, fault.Unavailable, "is behind"},
-		"another table":       {func(s *Fragment) { s.Table = 9 }, fault.TableNotFound, "number 9"},
+		"another table":       {func(s *Fragment) { s.Table = 9 }, fault.TableNotFound, "table id 9"},
 		"another version":     {func(s *Fragment) { s.Query.At.Version = 3 }, fault.VersionNotFound, "version 3"},
 		"an earlier version":  {func(s *Fragment) { s.Query.At.Version = 1 }, fault.InvalidArgument, "is not part of table t"},
 		"a foreign segment":   {func(s *Fragment) { s.Query.Segments[1] = foreign }, fault.InvalidArgument, "is not part of table t"},
