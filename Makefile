@@ -7,66 +7,88 @@ VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 FUZZTIME    ?= 30s
 
-# The packages whose tests take longest begin first, so that no core waits for them at the end.
-SLOW := ./daemon ./daemon/query/scan ./daemon/catalog ./daemon/sim
-
-# Packages in which goroutines meet: the race detector runs over these.
-RACE := $(SLOW) ./tiering ./client ./internal/files/source/... ./internal/sql/... ./client/wire/... ./client/credential/... ./daemon/... ./fuse/... ./gateway ./tiering/...
-
 export CGO_ENABLED ?= 0
-
-# Paths are left out of what is built, so that the binary, the tests and another
-# clone share what was compiled.
-export GOFLAGS += -trimpath
 
 # The kernels of format/kern are SIMD under this experiment of Go, and scalar
 # without it: GOEXPERIMENT= make build.
 export GOEXPERIMENT ?= simd
 
-.PHONY: build sql test long plain kern quick race sim failpoints e2e fuzz-node kill test-sql test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
+# All programs, tests and checkouts share one set of flags, and so compile each package once.
+# docs/decisions/0160-build-time.md has the gain of each flag. DEBUG=1 keeps DWARF, for a debugger.
+TAGS    := netgo,osusergo,arrow_json_stdlib,duckdb_arrow
+KERNELS := github.com/apache/arrow-go/v18/arrow/compute/internal/kernels
+override GOFLAGS += -trimpath -buildvcs=false -vet=off -tags=$(TAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=2GiB' \
+  $(if $(DEBUG),,-gcflags=all=-dwarf=false '-gcflags=$(KERNELS)=-dwarf=false -l')
+export GOFLAGS
+
+# One package more than there are cores, because tests of clusters mostly wait.
+GOTEST := $(GO) test -p $(shell echo $$(($$(nproc) + 1))) -timeout 60m
+
+# The race detector runs on the plain build, so two sets of flags cover all three builds.
+GORACE := GOEXPERIMENT= CGO_ENABLED=1 $(GOTEST) -race -short
+
+# Tests of whole nodes and clusters. They are the slowest, and start first.
+NODES := ./daemon ./daemon/sim
+
+# Under the race detector, make test runs all tests of CONCURRENT, and the tests of MIXED that match CONCURRENT_TESTS.
+CONCURRENT := ./daemon/catalog/replica ./daemon/catalog/collections ./daemon/api/... ./daemon/auth ./daemon/cluster/... ./daemon/jobs/... \
+  ./daemon/query/ordered ./daemon/query/quota ./daemon/statement/... ./daemon/storage/... ./daemon/write/... ./fuse/... ./gateway \
+  ./tiering/... ./internal/job ./internal/progress ./internal/files/source/pipe ./format/kern
+MIXED := ./daemon ./daemon/query/scan ./client ./format ./internal/files/part ./internal/files/source
+CONCURRENT_TESTS := Concurrent|Goroutines|InOrder|Cache|Piece|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
+CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode)$$
+
+.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e fuzz-node kill test-sql test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
 
 build: ## bin/tarn
-	$(GO) build -buildvcs=false -ldflags '-X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
+	$(GO) build -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
 
-# The package of DuckDB has its Arrow functions under a tag.
 sql: deps build ## bin/tarn-sqld, for joins and all other SQL; installs a C compiler if there is none
-	cd sqld && CGO_ENABLED=1 $(GO) build -buildvcs=false -tags duckdb_arrow -ldflags '-s -w' -o ../bin/tarn-sqld .
+	cd sqld && CGO_ENABLED=1 $(GO) build -ldflags '$(if $(DEBUG),,-s -w)' -o ../bin/tarn-sqld .
 
-test: deps lint build ## every test: unit, plain build, race, fuzz seeds, end to end beside DuckDB, the Python package; random tests with fewer rounds than in make long
-	$(GO) test -short -timeout 30m $(SLOW) ./...
-	$(MAKE) plain race e2e test-python engines-short cluster-short test-s3 E2EFLAGS=-short S3FLAGS=-short
+env: ## the build settings, for your own go commands: eval "$(make env)"
+	@echo "export CGO_ENABLED=$$CGO_ENABLED GOEXPERIMENT=$$GOEXPERIMENT GOFLAGS=\"$$GOFLAGS\""
 
-long: deps build ## the random tests with all their rounds: half an hour
-	$(GO) test -timeout 60m $(SLOW) ./...
-	$(MAKE) e2e
+test: deps ## a short form of every kind of test; prints the time of each stage
+	@SHORT=-short tools/stages.sh sql lint unit kernel-tiers race e2e test-python engines-short cluster-short test-s3
 
-# The other tests take the best tier that the processor has.
-plain: ## what a build without SIMD kernels gives, and formats on the lower tiers of kernels
-	GOEXPERIMENT= $(GO) build ./... && GOEXPERIMENT= $(GO) test -short ./format/...
-	for tier in scalar avx2; do TARN_KERN=$$tier $(GO) test -count=1 -short ./format/codec ./format || exit 1; done
+long: deps ## random tests with all their rounds, the race detector on all packages, the plain build; prints the time of each stage
+	@tools/stages.sh sql unit kernel-tiers plain race-all e2e test-s3
+
+quick: ## vet and the short tests of the main module, except those of whole nodes and clusters
+	$(GO) vet ./...
+	$(GOTEST) -short $$($(GO) list ./... | grep -vxF "$$($(GO) list $(NODES))")
+
+unit: ## the tests of the main module; SHORT=-short gives random tests fewer rounds
+	$(GOTEST) $(SHORT) $(NODES) ./...
+
+kernel-tiers: ## encodings and segments with scalar and AVX2 kernels; other tests use the best kernels of the CPU
+	for tier in scalar avx2; do \
+	  TARN_KERN=$$tier $(GOTEST) -count=1 -short $(if $(SHORT),-skip 'Flipped|Damage|Goroutines|Retail|Copy|Unexpanded') ./format ./format/codec || exit 1; \
+	done
+
+plain: ## the build without SIMD kernels
+	GOEXPERIMENT= $(GO) vet ./... && GOEXPERIMENT= $(GOTEST) -short ./format/...
 
 kern: ## the kernels, timed on every tier
 	$(GO) test -run '^$$' -bench . -benchtime 50ms ./format/kern
 
-quick: ## the tests of one module, without the race detector and the oracle
-	$(GO) vet ./... && $(GO) test -short ./...
+race: deps ## concurrent tests and two simulated clusters under the race detector
+	$(GORACE) $(CONCURRENT)
+	TARN_SIM_SEEDS=2 $(GORACE) -run '$(CONCURRENT_TESTS)|TestSeeds' $(MIXED) ./daemon/sim
 
-# Tests of kernels and encodings have no goroutines: what is shared of them is met in
-# those of scans and readers.
-race: deps ## the concurrent packages under the race detector
-	GOEXPERIMENT= CGO_ENABLED=1 $(GO) test -race -short -timeout 40m $(RACE)
-	GOEXPERIMENT= CGO_ENABLED=1 $(GO) test -race -short -run 'Cache|Concurrent|InOrder|Goroutines' ./format
-	GOEXPERIMENT= CGO_ENABLED=1 $(GO) test -race -short -run 'Piece|Readers' ./internal/files/part
+race-all: deps ## all short tests of the main module under the race detector
+	$(GORACE) $(NODES) ./...
 
 sim: ## whole clusters in one process: SEEDS=n of them, from FROM=n on, TIERS=1 for those with two tiers, or SEED=n alone with what the nodes log
 	TARN_SIM_SEED='$(SEED)' TARN_SIM_SEEDS='$(SEEDS)' TARN_SIM_FROM='$(FROM)' TARN_SIM_TIERS='$(TIERS)' $(GO) test -count=1 -timeout 24h -run TestSeeds $(if $(SEED),-v) ./daemon/sim
 
 failpoints: ## faults built in on purpose, and that the simulation catches each of them
-	$(GO) test -tags failpoint -count=1 -timeout 60m -v -run TestFailpoints ./daemon/sim
+	$(GO) test -tags $(TAGS),failpoint -count=1 -timeout 60m -v -run TestFailpoints ./daemon/sim
 
 e2e: sql ## the real binaries on real data, answers compared with DuckDB
-	cd sqld && CGO_ENABLED=1 $(GO) test -tags duckdb_arrow ./...
-	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 60m -count=1 $(E2EFLAGS) ./...
+	cd sqld && CGO_ENABLED=1 $(GO) test ./...
+	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 60m -count=1 $(SHORT) $(E2EFLAGS) ./...
 
 fuzz-node: build ## random requests of every kind to a node with little memory, for ten minutes; SEED=n sends the same ones again
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_FUZZ_FOR=$(or $(FOR),10m) TARN_FUZZ_SEED='$(SEED)' $(GO) test -timeout 60m -count=1 -v -run TestFuzzNode ./...
@@ -81,11 +103,11 @@ test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them 
 	cd test/e2e && CGO_ENABLED=1 TARN_TOOLS=$(CURDIR)/bin/tools/bin TARN_SUPERSET=$(CURDIR)/bin/superset/bin TARN_PICTURE=$(abspath $(PICTURE)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run 'TestDBT|TestODBC|TestSuperset' ./...
 
 test-s3: bin/versitygw ## vaults in a bucket of a real S3 server, which it builds, with faults of the network
-	TARN_S3_SERVER=$(CURDIR)/bin/versitygw $(GO) test -count=1 $(S3FLAGS) ./tiering/vault/...
+	TARN_S3_SERVER=$(CURDIR)/bin/versitygw $(GO) test -count=1 $(SHORT) ./tiering/vault/...
 	TARN_S3_SERVER=$(CURDIR)/bin/versitygw $(GO) test -count=1 -run "^TestBucketVault$$" ./daemon
 
 bin/versitygw: test/s3/go.mod
-	cd test/s3 && $(GO) build -buildvcs=false -o $(CURDIR)/$@ github.com/versity/versitygw/cmd/versitygw
+	cd test/s3 && $(GO) build -o $(CURDIR)/$@ github.com/versity/versitygw/cmd/versitygw
 
 test-mount: deps build ## 200 queries of DuckDB and of ClickHouse through a mount, while commits go on and nodes are killed; 1,000 files into the drop box; installs ClickHouse with npm
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_MOUNT_QUERIES=200 TARN_CLICKHOUSE=1 $(GO) test -timeout 60m -count=1 -v -run 'Mount|PartitionValues' ./...
@@ -116,10 +138,10 @@ steady: build ## three nodes for an hour, with ten appends a second: disk space,
 scale: ## the tables of docs/internals/scale.md: placement, repair, nines, metadata, gossip; minutes, for 1,000 nodes
 	$(GO) run ./tools/scale -write docs/internals/scale.md
 
-lint: ## gofmt, vet, staticcheck (on the plain build: it does not know SIMD), import order, documented exports, vocabulary
+lint: ## gofmt, vet, staticcheck, import order, documented exports, vocabulary
 	@test -z "$$(gofmt -l . | tee /dev/stderr)" || { echo 'run: gofmt -w .'; exit 1; }
-	$(GO) vet ./... && GOEXPERIMENT= $(GO) vet ./format/...
-	GOEXPERIMENT= $(GO) run $(STATICCHECK) -checks all,-ST1000,-ST1003,-ST1005,-ST1016,-ST1020,-ST1021,-ST1022 ./...
+	$(GO) vet ./...
+	GOGC=200 $(GO) run $(STATICCHECK) -checks all,-ST1000,-ST1003,-ST1005,-ST1016,-ST1020,-ST1021,-ST1022 ./...
 	$(GO) test -run 'TestImportOrder|TestExportedDocs' .
 	$(GO) run ./tools/lint check
 
@@ -156,7 +178,7 @@ bench: sql ## side by side with the peers; WORK=name,… ROWS=n BENCHFLAGS=… n
 endif
 
 bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/engines/installed ## the mount beside local Parquet files, and the gateway beside plain servers; WORK=name,… ROWS=n narrow it down; BENCHFLAGS=-fresh loads the lake again
-	cd bench && CGO_ENABLED=1 $(GO) build -buildvcs=false -o ../bin/tarn-bench-files ./files
+	cd bench && CGO_ENABLED=1 $(GO) build -o ../bin/tarn-bench-files ./files
 	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-files $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS)
 
 bench-vaults: ## backup, restore and archive with a vault of 50 MB/s
@@ -282,7 +304,7 @@ bin/jars/%.installed: test/engines/jars/%/pom.xml test/engines/jars/pom.xml
 	touch $@
 
 bin/iceberg-go: $(wildcard test/engines/iceberg-go/*)
-	cd test/engines/iceberg-go && $(GO) build -buildvcs=false -o $(CURDIR)/$@ .
+	cd test/engines/iceberg-go && $(GO) build -o $(CURDIR)/$@ .
 
 clean: ## what builds and demos leave
 	rm -rf bin demo-lake

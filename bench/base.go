@@ -55,7 +55,7 @@ func buildInWorktree(ctx context.Context, commit, bin string) error {
 // build of another commit.
 func ofMake(variable string) bool {
 	name, _, _ := strings.Cut(variable, "=")
-	return slices.Contains([]string{"MAKEFLAGS", "MFLAGS", "MAKELEVEL", "MAKEOVERRIDES", "VERSION"}, name)
+	return slices.Contains([]string{"MAKEFLAGS", "MFLAGS", "MAKELEVEL", "MAKEOVERRIDES", "VERSION", "GOFLAGS"}, name)
 }
 
 func git(ctx context.Context, args ...string) (string, error) {
