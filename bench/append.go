@@ -55,7 +55,7 @@ func appendLatency(ctx context.Context, b *bench, w work) (*result.Work, error) 
 
 const flushInterval = 5 * time.Millisecond
 
-// startLog starts a node on a new lake with an empty table, log.
+// startLog starts a node in a new data directory, and creates the empty table "log" for the append benchmark.
 func (b *bench) startLog(ctx context.Context, lake string) (*engine.Node, error) {
 	n, err := engine.StartNode(ctx, b.bin, lake, b.threads)
 	if err != nil {

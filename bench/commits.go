@@ -14,21 +14,22 @@ import (
 	"github.com/tarnlake/tarn/bench/compare"
 )
 
-// comparison measures the binaries of two commits in turn.
+// comparison benchmarks the tarn binaries of two commits against each other, alternating between them.
 type comparison struct {
 	before, now *side
 	broken      []string // works that failed
 }
 
-// Each session starts new processes, because one process can be faster than
-// the next by chance, for example because of its memory layout.
+// Limits for a session, a series of benchmark rounds on one pair of processes. Each session starts new processes, because a
+// process can be faster than the next by chance, for example because of its memory layout.
 const (
 	sessionTime   = time.Second
 	sessionRounds = 3 // at least, however long they take
 	enoughRounds  = 100
 )
 
-// pass is one measuring pass: a session count, and a rule that flags slow workloads.
+// pass configures one pass over the workloads when comparing two commits: how often each is measured with new processes, and
+// the rule that flags it as slower.
 type pass struct {
 	sessions int
 	picks    func(compare.Summary) bool
@@ -118,7 +119,7 @@ func names(ws []work) string {
 	return strings.Join(all, ", ")
 }
 
-// all measures and prints workloads, and returns those that the pass selects.
+// all benchmarks each workload on both binaries and prints the result. It returns the workloads that p flags as slower.
 func (c *comparison) all(ctx context.Context, ws []work, p pass) (picked []work) {
 	for _, w := range ws {
 		all, unit, err := c.measure(ctx, w, p.sessions)
@@ -145,7 +146,7 @@ func (c *comparison) all(ctx context.Context, ws []work, p pass) (picked []work)
 	return picked
 }
 
-// measure returns each session's before/now timing pairs, and their unit.
+// measure times a workload on both binaries, with new processes for each session. It returns the timings and their unit.
 func (c *comparison) measure(ctx context.Context, w work, sessions int) (all []*compare.Pairs, unit string, err error) {
 	for i := range sessions {
 		before, now, err := c.start(ctx, w, i%2 == 1)
@@ -162,7 +163,7 @@ func (c *comparison) measure(ctx context.Context, w work, sessions int) (all []*
 	return all, unit, nil
 }
 
-// start starts both binaries for a session. nowFirst starts the current binary first.
+// start prepares the old and the current binary for measuring a workload. nowFirst starts the current binary first.
 func (c *comparison) start(ctx context.Context, w work, nowFirst bool) (before, now *trial, err error) {
 	if nowFirst {
 		now, before, err = startBoth(ctx, w, c.now, c.before)
@@ -184,7 +185,7 @@ func startBoth(ctx context.Context, w work, first, second *side) (a, b *trial, e
 	return a, b, nil
 }
 
-// session runs all rounds on one pair of processes, and returns their timings.
+// session times a workload repeatedly on one pair of processes, the old and the current binary, and returns the timings.
 func session(before, now *trial) (*compare.Pairs, error) {
 	if now.rounds == 0 {
 		if err := round(before, now, 0, &compare.Pairs{}); err != nil { // to warm up
@@ -201,7 +202,7 @@ func session(before, now *trial) (*compare.Pairs, error) {
 	return pairs, nil
 }
 
-// enough reports whether a session has run enough rounds.
+// enough reports whether a pair of processes has been timed often enough: wanted rounds if set, else by count and elapsed time.
 func enough(done, wanted int, took time.Duration) bool {
 	if wanted > 0 {
 		return done >= wanted
@@ -209,7 +210,7 @@ func enough(done, wanted int, took time.Duration) bool {
 	return done >= enoughRounds || done >= sessionRounds && took >= sessionTime
 }
 
-// round measures both binaries once. They take turns at being the first.
+// round times a workload once on the old and once on the current binary, and compares their answers. The order alternates.
 func round(before, now *trial, i int, pairs *compare.Pairs) error {
 	order := []*trial{before, now}
 	if i%2 == 1 {

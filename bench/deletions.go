@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// filteredSum selects 1% of the rows, scattered over the table.
+// filteredSum is a query that sums 1% of the rows, scattered over the table.
 const filteredSum = "SELECT sum(balance) FROM customers WHERE balance BETWEEN %d AND %d"
 
 // deletions times the deletion of 1% of the rows. It should take no longer than an append and three queries with the same
@@ -66,7 +66,7 @@ func deletedRows(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	return b.beside([]*loading{asking("fewer", string(engine.Tarn)), asking("customers", "tarn, no row deleted")}, 1/1.2)
 }
 
-// customersNode starts a node with the table customers. Its rows are in no order of balance.
+// customersNode starts a node with a generated table "customers", whose rows are not sorted by balance.
 func (b *bench) customersNode(ctx context.Context) (n *engine.Node, stop func(), err error) {
 	dir, err := os.MkdirTemp(b.cache, "customers")
 	if err != nil {
@@ -96,7 +96,7 @@ func timed(ctx context.Context, n *engine.Node, statements ...string) (time.Dura
 	return time.Since(start), nil
 }
 
-// beside runs two variants alternately. The first should take at most 1/least of the second's time.
+// beside times two variants of a workload alternately. The target is that the first is faster by a factor of least or more.
 func (b *bench) beside(all []*loading, least float64) (*result.Work, error) {
 	if err := inTurn(all); err != nil {
 		return nil, err

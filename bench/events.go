@@ -65,7 +65,7 @@ func writeEvents(f *os.File, rows int64, sorted bool) error {
 	return w.Flush() // which returns the first error of all writes
 }
 
-// appendEvent appends the CSV line for event i, counted from 0.
+// appendEvent appends the CSV line for row i of the generated events table, counted from 0.
 func appendEvent(line []byte, i, rows int64) []byte {
 	var source rand.PCG
 	source.Seed(seed, uint64(i))

@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/bench/result"
 )
 
-// export reads a whole table through Flight; node and client share the cores.
-// Bytes are those of the values as Arrow has them, not those on the disk.
+// export measures the throughput of reading a whole table through Flight, with node and client on the same cores. It counts the
+// decoded Arrow bytes, not the bytes on disk.
 func export(ctx context.Context, b *bench, w work) (*result.Work, error) {
 	p, err := b.prepare(ctx, "lines", b.rows)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/internal/generate"
 )
 
-// growthQueries are the five scans of the growth workload.
+// growthQueries are the five scans that measure how time and memory grow with table size.
 var growthQueries = []struct{ name, sql string }{
 	{"sum-product", sumProductSQL},
 	{"group-eight", eightSQL},
@@ -49,8 +49,8 @@ func growth(ctx context.Context, b *bench, w work) (*result.Work, error) {
 	return r, nil
 }
 
-// growthOf adds a point to an engine's curves. When memory is measured, each query is repeated factor times as often, because
-// uncollected garbage depends on the total work of a process, not on the query.
+// growthOf measures an engine's time and peak memory at one table size, and adds them to each query's curve. For memory, each
+// query is repeated factor times as often, because uncollected garbage depends on a process's total work.
 func (b *bench) growthOf(ctx context.Context, k engine.Kind, p *prepared, factor int, curves map[string]*result.Curve) error {
 	times, _, err := b.growthPoints(ctx, k, p.place, b.runs)
 	if err != nil {

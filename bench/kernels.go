@@ -25,7 +25,7 @@ var floors = []struct {
 
 var kernelLine = regexp.MustCompile(`(?m)^Benchmark(\S+)\s.*?([\d.]+) (values/ns|MB/s)`)
 
-// kernels reports the kernels' own Go benchmarks, whose data fits in the L1 cache.
+// kernels runs the Go benchmarks of the SIMD decoding kernels, whose data fits in the L1 cache, and reports their throughput.
 func kernels(ctx context.Context, b *bench, _ work) (*result.Work, error) {
 	cmd := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", "^Benchmark(Packed|Decode|FSSTDecode)$/^(Unpack|Within|ALP64|prose)$",
 		"-benchtime", "50ms", "-count", strconv.Itoa(b.runs), "-cpu", "1", "./format/kern", "./format/codec")

@@ -74,7 +74,7 @@ func timeSums(words []uint64, threads int) time.Duration {
 	return took
 }
 
-// sum uses eight accumulators, so that it is bound by memory.
+// sum adds up words for the memory bandwidth probe. It uses eight accumulators, so that it is bound by memory.
 func sum(words []uint64) uint64 {
 	var a, b, c, d, e, f, g, h uint64
 	for ; len(words) >= 8; words = words[8:] {

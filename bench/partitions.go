@@ -94,7 +94,7 @@ func endedCPU() time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// partitionedResult compares the first variant with the rest. The second variant is the unpartitioned load.
+// partitionedResult reports the partitioned load, all[0], against its baselines. all[1] is Tarn's unpartitioned load.
 func (b *bench) partitionedResult(all []*loading) *result.Work {
 	ours := all[0]
 	plain := all[1]
@@ -133,9 +133,8 @@ func (b *bench) startMergeTree(ctx context.Context, dir string) (*engine.Engine,
 	return engine.Start(ctx, engine.ClickHouse, engine.Place{Table: "none", Home: dir, Threads: b.threads, Modules: b.modules})
 }
 
-// ClickHouse takes up to 100 partitions in one block of an INSERT. Like the
-// others, it sorts no rows, merges nothing meanwhile, and has them on the disk
-// at the end.
+// createMergeTree creates ClickHouse's table for the partitioned load. ClickHouse allows 100 partitions in one INSERT block.
+// Like the other engines, it does not sort or merge during the load, and syncs the rows to disk.
 const createMergeTree = `CREATE TABLE events (id Int64, at DateTime64(6), customer Int64, country String, device String, page String, amount Decimal(12, 2))
 	ENGINE = MergeTree PARTITION BY toYYYYMM(at) ORDER BY tuple() SETTINGS fsync_after_insert = 1, fsync_part_directory = 1`
 

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// prepared is a data set that all engines can read.
+// prepared is a benchmark data set that has been loaded into each engine's storage.
 type prepared struct {
 	set   dataSet
 	rows  int64
@@ -21,10 +21,10 @@ type prepared struct {
 	keys  map[string][]int64 // samples of columns
 }
 
-// sampledKeys exceeds the number of keys that all rounds look up.
+// sampledKeys is the number of keys sampled for point lookups, more than a benchmark run uses.
 const sampledKeys = 4000
 
-// sampleKeys picks existing keys, the same in every run.
+// sampleKeys picks existing values of a column for point lookups, the same in every run.
 func (p *prepared) sampleKeys(column string) error {
 	if p.keys[column] != nil {
 		return nil
@@ -39,8 +39,8 @@ func (p *prepared) sampleKeys(column string) error {
 	return err
 }
 
-// prepare makes a data set readable by all engines. The peers' files are kept between runs. Tarn's lake is rebuilt unless
-// -reuse is set, because its format may have changed.
+// prepare loads a data set into each engine's storage. The other engines' files are cached between runs. Tarn's lake is rebuilt
+// unless -reuse is set, because its format may have changed.
 func (b *bench) prepare(ctx context.Context, name string, rows int64) (*prepared, error) {
 	p, err := b.locate(name, rows, b.cache)
 	if err != nil {

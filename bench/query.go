@@ -72,7 +72,7 @@ func (q question) run(ctx context.Context, b *bench, w work) (*result.Work, erro
 	return m.result(), nil
 }
 
-// ask returns the SQL for a round: one query, or a number of lookups.
+// ask returns the SQL for one benchmark round: the workload's query, or a number of point lookups with different keys.
 func (q question) ask(p *prepared, round, lookups int) []string {
 	if q.keyColumn == "" {
 		return []string{q.sql}
@@ -86,8 +86,8 @@ func (q question) ask(p *prepared, round, lookups int) []string {
 	return sql
 }
 
-// A lookup round starts with a few keys, and then grows to the full number, or to as many as fit in a long round if an engine
-// is slow.
+// The lookup benchmark warms up with fewLookups keys. Later rounds use the full number of keys, or as many as fit in longRound
+// if an engine is slow.
 const (
 	fewLookups = 10
 	longRound  = 20 * time.Second
@@ -226,7 +226,7 @@ func (q question) same(sql []string, first, other []engine.Answer) error {
 	return nil
 }
 
-// coldQueries limits the queries of a round that run cold, each after dropping the page cache.
+// coldQueries limits the queries that each cold run times, because the page cache is dropped before each query.
 const coldQueries = 5
 
 // coldRuns measures freshly started engines whose files are not in the page cache.
@@ -275,7 +275,7 @@ func (m *measurement) coldRun(ctx context.Context, k engine.Kind, round int) err
 
 func millis(d time.Duration) float64 { return d.Seconds() * 1000 }
 
-// result turns times into figures, ratios and targets.
+// result builds a workload's report from its timings: each engine's median, Tarn's speedups, and whether targets were met.
 func (m *measurement) result() *result.Work {
 	q := m.question
 	w := &result.Work{Data: q.data, Rows: m.on.rows, Threads: m.place.Threads, Unit: "ms", SQL: q.ask(m.on, 0, 1)[0]}

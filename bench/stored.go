@@ -136,8 +136,7 @@ func declaredIn(f *os.File) (n int64, err error) {
 // loadRuns is the number of timed loads. It is small, because loads are slow and vary little.
 const loadRuns = 3
 
-// Whether a load declares the lookup keys of the table, and so indexes them:
-// the peer's file has no indexes.
+// Whether the load benchmark builds lookup indexes. The Parquet file that it is compared with has none.
 const (
 	withoutKeys = false
 	withKeys    = true

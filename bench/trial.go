@@ -12,7 +12,8 @@ import (
 	"github.com/tarnlake/tarn/internal/generate"
 )
 
-// side is one of the two binaries of a comparison. It has its own lakes, because the storage format may differ.
+// side is the old or the current tarn binary in a comparison of two commits. It has its own lakes, because the storage format
+// may differ.
 type side struct {
 	*bench                      // whose bin is this binary
 	name   string               // before or now
@@ -29,14 +30,14 @@ type trial struct {
 	close  func() error
 }
 
-// measured is the outcome of one round.
+// measured is the result of running a workload once on one binary: the measurement, and the queries with their answers.
 type measured struct {
 	value   float64 // less is better
 	sql     []string
 	answers []engine.Answer
 }
 
-// table returns a data set in a lake that this binary has written.
+// table loads a data set with this side's tarn binary, unless it is already loaded, and returns it.
 func (s *side) table(ctx context.Context, name string) (*prepared, error) {
 	if p := s.tables[name]; p != nil {
 		return p, nil
@@ -52,7 +53,7 @@ func (s *side) table(ctx context.Context, name string) (*prepared, error) {
 	return p, nil
 }
 
-// trialLookups is how many keys a round looks up.
+// trialLookups is the number of point lookups per measurement when two commits are compared.
 const trialLookups = 40
 
 // trial measures a SQL workload through Flight, as users would run it.
@@ -164,7 +165,7 @@ func (s *side) ingestTrial(ctx context.Context, set dataSet, file string) *trial
 
 func nothing() error { return nil }
 
-// trialAppends is the number of sequential appends per round.
+// trialAppends is the number of sequential appends per measurement when two commits are compared.
 const trialAppends = 10
 
 func appendTrial(ctx context.Context, s *side) (*trial, error) {

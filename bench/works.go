@@ -113,7 +113,7 @@ func ask(name, title string, q question) work { return work{name, title, q.run, 
 
 func against(peer engine.Kind, least, aim float64) []promise { return []promise{{peer, least, aim}} }
 
-// rowsPerSecond adds the only target that is absolute instead of relative to a peer.
+// rowsPerSecond adds a throughput target to a result: 3 billion rows per second on one core.
 func rowsPerSecond(w *result.Work, p *prepared) {
 	giga := float64(p.rows) / w.Ours.Median / 1e6
 	w.Targets = append(w.Targets, result.Against("3 billion rows/s of a core", giga/3, 1, 0))

@@ -25,7 +25,7 @@ func Do[Request any](ctx context.Context, c *Client, action wire.Action[Request,
 	return c.call(ctx, wire.ActionInfo(action), req, new(wire.None))
 }
 
-// call is the non-generic part of Call. res points to the response.
+// call sends an action to the node, with failover, and decodes the response into res. It is the non-generic part of Call.
 func (c *Client) call(ctx context.Context, action wire.ActionInfo, req, res any) error {
 	return c.again(ctx, new(suspicion), func(ctx context.Context) (bool, error) {
 		return action.Retry, c.callOnce(ctx, action.Name, req, res)

@@ -53,13 +53,13 @@ func ended(ctx context.Context, err error) error {
 	return err
 }
 
-// suspicion records whether a node has died during a call.
+// suspicion records whether a node has died during a call, which may therefore have caused the crash.
 type suspicion struct{ atomic.Bool }
 
 // first records that a node has died during the call, and reports whether it is the first node to die.
 func (s *suspicion) first() bool { return !s.Swap(true) }
 
-// mark adds wire.SuspectHeader to ctx if a node has died during the call.
+// mark adds a header (wire.SuspectHeader) to ctx if a node has died during the call, so that the next node isolates the retry.
 func (s *suspicion) mark(ctx context.Context) context.Context {
 	if s.Load() {
 		return metadata.AppendToOutgoingContext(ctx, wire.SuspectHeader, "1")

@@ -73,8 +73,8 @@ func (c *Client) change(ctx context.Context, put wire.Put, batch arrow.RecordBat
 
 var appendRetries = retry.Policy{Delay: 20 * time.Millisecond, MaxDelay: time.Second, Jitter: true}
 
-// producerStream is one producer: its id, the sequence number of its last batch, and its stream. It sends one batch at a time,
-// so numbers reach the node in order, and a number that the node knows always means a committed batch.
+// producerStream is a DoPut stream for idempotent appends, with a producer id and the sequence number of its last batch. It
+// sends one batch at a time, so that the node sees the numbers in order and can treat a known number as a committed batch.
 type producerStream struct {
 	c        *Client
 	put      wire.Put

@@ -48,7 +48,7 @@ type Client struct {
 	done    bool
 }
 
-// Addr returns the address given to Dial.
+// Addr returns the node address, or the list of addresses, that was given to Dial.
 func (c *Client) Addr() string { return c.addr }
 
 // Close closes the connection. Running calls fail.
@@ -150,7 +150,7 @@ func (c *Client) Explain(ctx context.Context, q *expr.Query) (wire.Explanation, 
 	return Call(ctx, c, wire.ActionExplain, *q)
 }
 
-// WithProgress returns a context for one query or statement, and the id by which Progress finds it.
+// WithProgress returns a context for one query or statement, and the id to pass to Client.Progress while it runs.
 func WithProgress(ctx context.Context) (_ context.Context, id string) {
 	id = uuid.NewString()
 	return metadata.AppendToOutgoingContext(ctx, wire.ProgressHeader, id), id

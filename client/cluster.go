@@ -11,14 +11,14 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Clock compares the time of the catalog with the clocks of the nodes.
+// Clock returns the time of the catalog's newest change and the nodes' wall-clock time, to detect clock skew.
 func (c *Client) Clock(ctx context.Context) (wire.Clock, error) {
 	read := wire.ActionClock
 	read.Retry = true // because nothing is set
 	return Call(ctx, c, read, wire.SetClock{})
 }
 
-// SetClock sets the time of the catalog to the clocks of the nodes.
+// SetClock resets the catalog's commit clock to the nodes' wall-clock time.
 func (c *Client) SetClock(ctx context.Context) (wire.Clock, error) {
 	return Call(ctx, c, wire.ActionClock, wire.SetClock{Set: true})
 }
@@ -42,8 +42,7 @@ func (c *Client) IssueCertificate(ctx context.Context, name, role string, life t
 	return cert, c.checkIssued(cert)
 }
 
-// checkIssued verifies that the authority of the cluster has signed a new certificate, and
-// that its chain contains this authority.
+// checkIssued verifies that the cluster's CA has signed a new client certificate, and that its chain contains this CA.
 func (c *Client) checkIssued(cert *tls.Certificate) error {
 	roots, err := credential.NewRoots(cert.Certificate[1:]...)
 	if err != nil {
@@ -56,7 +55,7 @@ func (c *Client) checkIssued(cert *tls.Certificate) error {
 	return err
 }
 
-// Authorities returns the cluster's CA certificates in PEM, as WithToken needs them.
+// Authorities returns the cluster's CA certificates in PEM, the form that WithToken needs to verify nodes.
 func (c *Client) Authorities(ctx context.Context) ([]byte, error) {
 	roots := c.dialer.secrets.roots
 	if roots == nil {

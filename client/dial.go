@@ -167,7 +167,7 @@ func (d *dialer) target() string { return scheme + ":///lake" }
 
 const scheme = "tarn"
 
-// options make gRPC try the addresses in turn, and use the first one that answers until that
+// options returns the gRPC dial options: try the node addresses in turn, and stay with the first node that answers until its
 // connection breaks.
 func (d *dialer) options() []grpc.DialOption {
 	options := []grpc.DialOption{
@@ -250,8 +250,8 @@ func (d *dialer) address() string {
 	return ""
 }
 
-// skip moves on to the next address if from is still the current address, so that calls that fail together move only once.
-// Other running calls continue on the old connection.
+// skip switches the client to the next node address, if from is still the current address, so that calls that fail together
+// switch only once. Other running calls continue on the old connection.
 func (d *dialer) skip(from string) {
 	d.moving.Lock()
 	defer d.moving.Unlock()

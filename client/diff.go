@@ -70,13 +70,13 @@ func (c *Client) side(ctx context.Context, mark string, q expr.Query) (s side, e
 	return s, err
 }
 
-// Schema returns the columns of Batches: wire.ChangeMark, followed by the columns of the later version.
+// Schema returns the schema of the diff rows: a column with "-" or "+" (wire.ChangeMark), then the later version's columns.
 func (d *Diff) Schema() *arrow.Schema {
 	fields := []arrow.Field{{Name: wire.ChangeMark, Type: arrow.BinaryTypes.String}}
 	return arrow.NewSchema(append(fields, d.added.rows.Schema().Fields()...), nil)
 }
 
-// Batches yields the removed rows, and then the added rows. A batch is valid until the next iteration.
+// Batches yields the rows removed between the two versions, and then the added rows. A batch is valid until the next iteration.
 func (d *Diff) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		moved, err := d.moved()
@@ -108,7 +108,7 @@ func (d *Diff) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	}
 }
 
-// Count returns how many rows were removed and added.
+// Count returns how many rows were removed and added between the two versions.
 func (d *Diff) Count() (removed, added int64, err error) {
 	if d.removed.size == 0 || d.added.size == 0 {
 		return d.removed.size, d.added.size, nil
@@ -126,7 +126,8 @@ func (d *Diff) Count() (removed, added int64, err error) {
 	return removed, added, nil
 }
 
-// moved counts the rows of the added side by hash. It returns nil if either side is empty, because then no row has moved.
+// moved counts the later version's candidate rows by hash, to recognize rows that a merge has only moved to another segment. It
+// returns nil if rows were only added or only removed.
 func (d *Diff) moved() (map[xxh3.Uint128]int32, error) {
 	if d.removed.size == 0 || d.added.size == 0 {
 		return nil, nil
@@ -148,8 +149,8 @@ func (d *Diff) moved() (map[xxh3.Uint128]int32, error) {
 	return moved, nil
 }
 
-// each yields the differing rows of a side, with the side's mark as the first column; a nil filter selects all rows. It returns
-// false if yield did, or after an error.
+// each yields one half of a diff, with "-" or "+" as the first column. differs selects rows by hash; nil selects all rows. It
+// returns false if yield did, or after an error.
 func (s side) each(as *arrow.Schema, differs func(xxh3.Uint128) bool, yield func(arrow.RecordBatch, error) bool) bool {
 	for batch, err := range s.rows.Batches() {
 		columns := []arrow.Array(nil)
@@ -175,7 +176,7 @@ func (s side) each(as *arrow.Schema, differs func(xxh3.Uint128) bool, yield func
 	return true
 }
 
-// chosen returns the rows of a batch that differ.
+// chosen filters a batch down to the rows whose hash satisfies differs, and returns its columns. A nil differs keeps all rows.
 func chosen(batch arrow.RecordBatch, differs func(xxh3.Uint128) bool) ([]arrow.Array, error) {
 	if differs == nil {
 		return batch.Columns(), nil
@@ -211,7 +212,7 @@ func hashRows(batch arrow.RecordBatch) []xxh3.Uint128 {
 	return hashes
 }
 
-// appendValue appends an encoding of a value. Two values have the same encoding only if they are equal.
+// appendValue appends an encoding of value i of a column, for hashing rows. Only equal values have the same encoding.
 func appendValue(to []byte, c arrow.Array, i int) []byte {
 	if c.IsNull(i) {
 		return append(to, 0)

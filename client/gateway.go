@@ -30,24 +30,24 @@ func (c *Client) NewSession(ctx context.Context, req wire.NewSession) (wire.Sess
 	return Call(ctx, c, wire.ActionSession, req)
 }
 
-// KeepVersions keeps versions from expiring for a minute. It needs the role gateway.
+// KeepVersions keeps table versions from expiring for a minute, while external engines read them. It needs the gateway role.
 func (c *Client) KeepVersions(ctx context.Context, versions []wire.TableVersion) error {
 	return Do(ctx, c, wire.ActionKeep, wire.KeepVersions{Versions: versions})
 }
 
-// Ledger returns the segments of each retained version of a table.
+// Ledger lists the segments of each retained version of a table, from which a gateway builds Iceberg metadata.
 func (c *Client) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, error) {
 	return Call(ctx, c, wire.ActionLedger, req)
 }
 
-// Stored describes segments, including their deleted rows. It fails with fault.VersionNotFound if a segment is in no retained
-// version.
+// Stored returns the metadata and zone maps of segments as written, that is, including rows deleted since. It fails with
+// fault.VersionNotFound if a segment is in no retained version.
 func (c *Client) Stored(ctx context.Context, req wire.GetStored) ([]wire.Stored, error) {
 	list, err := Call(ctx, c, wire.ActionStored, req)
 	return list.Segments, err
 }
 
-// Deleted returns a ledger entry's deleted rows as a roaring bitmap in the portable format.
+// Deleted returns a segment's deletion bitmap as of a table version, in the portable roaring format.
 func (c *Client) Deleted(ctx context.Context, req wire.GetDeleted) ([]byte, error) {
 	rows, err := Call(ctx, c, wire.ActionDeleted, req)
 	return rows.Bitmap, err

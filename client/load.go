@@ -30,7 +30,7 @@ func (c *Client) Load(ctx context.Context, table, key string, batches iter.Seq2[
 	return c.LoadOnce(ctx, table, Once{Key: key}, batches)
 }
 
-// Once makes a load idempotent, so that its rows are added only once.
+// Once has the idempotency key and content hash of a bulk load, so that a repeated load adds its rows only once.
 type Once struct {
 	Key string // idempotency key; empty: a second load adds the rows again
 
@@ -54,7 +54,7 @@ func (c *Client) LoadOnce(ctx context.Context, table string, once Once, batches 
 	return c.LoadChanges(ctx, table, Changes{Once: once}, batches)
 }
 
-// Changes sets how a load treats the existing rows of the table.
+// Changes sets whether a bulk load inserts, upserts, deletes or replaces rows.
 type Changes struct {
 	Once
 
@@ -106,7 +106,8 @@ func IsUndone(history []wire.Commit, version int64) bool {
 	return at < version
 }
 
-// compare fails if the content hash differs from the earlier load's hash. Both hashes are optional.
+// compare fails with ErrOtherContent if the content hash differs from that of the earlier load with the same idempotency key. A
+// missing hash matches any hash.
 func (o Once) compare(before wire.Receipt) error {
 	if o.Hash == nil || before.Content == "" {
 		return nil
@@ -200,7 +201,7 @@ func (l *load) open(ctx context.Context, s *arrow.Schema) (err error) {
 	return nil
 }
 
-// stop cancels the load, and waits until its sender has ended.
+// stop aborts a bulk load, and waits until the goroutine that sends its batches has ended.
 func (l *load) stop(cancel context.CancelFunc) {
 	cancel()
 	if l.sender != nil {
@@ -230,7 +231,7 @@ func (l *load) finish() (wire.Receipt, error) {
 	return readReceipt(res)
 }
 
-// end returns the metadata for a load's final message; see wire.LoadEnd.
+// end returns the metadata of a bulk load's final message, with the row count and content hash (wire.LoadEnd).
 func (l *load) end() ([]byte, error) {
 	last := wire.LoadEnd{Rows: l.rows}
 	if l.once.Noncanonical != nil {

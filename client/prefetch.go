@@ -60,15 +60,15 @@ type decoded struct {
 	err   error
 }
 
-// release frees the rows, if there are any.
+// release frees a decoded block's record batch, if there is one.
 func (d decoded) release() {
 	if d.batch != nil {
 		d.batch.Release()
 	}
 }
 
-// decodeBlocks decodes and delivers next and the remaining result stream. It always cancels the call, and returns when all its
-// goroutines have ended.
+// decodeBlocks decodes a result's encoded blocks in parallel, starting with next, and delivers their rows in order. It always
+// cancels the call, and returns when all its goroutines have ended.
 func (c *Client) decodeBlocks(rows *rows, next wire.Rows, out *delivery) error {
 	ctx := rows.ctx
 	p := &prefetcher{mem: c.blockMem, limit: c.maxBlock, rows: rows.RowReader, queue: make(chan *pending, runtime.GOMAXPROCS(0)), memory: semaphore.NewWeighted(maxPrefetchBytes)}
@@ -110,7 +110,7 @@ func deliverAll(batch arrow.RecordBatch, out *delivery) error {
 	return nil
 }
 
-// end cancels the call, and releases the blocks that were not delivered.
+// end cancels the query, and releases the prefetched blocks that were not delivered.
 func (p *prefetcher) end(cancel context.CancelFunc) {
 	cancel()
 	for b := range p.queue {
@@ -119,8 +119,7 @@ func (p *prefetcher) end(cancel context.CancelFunc) {
 	p.group.Wait()
 }
 
-// feed queues the rows of the result. It stops after the last one or after an error, which
-// it queues as well.
+// feed reads the result stream and queues its blocks for decoding, until the stream ends or fails. An error is queued too.
 func (p *prefetcher) feed(ctx context.Context, next wire.Rows) {
 	defer close(p.queue)
 	var err error
@@ -166,7 +165,7 @@ func (p *prefetcher) start(ctx context.Context, b *pending, next wire.Rows) erro
 	return nil
 }
 
-// openDictionaries replaces the current dictionaries by those of a block, if it has any.
+// openDictionaries replaces the column dictionaries for decoding with those that arrived with a block, if there are any.
 func (p *prefetcher) openDictionaries(stored [][]byte) error {
 	if len(stored) == 0 {
 		return nil

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Result is a running query with a fixed version and schema.
+// Result is a running query, whose table version and result schema are already fixed.
 type Result struct {
 	c       *Client
 	ctx     context.Context
@@ -71,8 +71,7 @@ func (c *Client) SQL(ctx context.Context, text string, values ...any) (*Result, 
 	return r, err
 }
 
-// outcome returns the error of a statement that changes tables: ErrUnknownOutcome if a node worked on it
-// and did not answer.
+// outcome converts a write statement's error to ErrUnknownOutcome if a node may have committed it without answering.
 func (r *Result) outcome(err error) error {
 	e := fault.FromError(err)
 	switch {
@@ -104,7 +103,7 @@ func (c *Client) start(ctx context.Context, r *Result) (*Result, error) {
 	return r, nil
 }
 
-// resolve starts the query, and returns its first rows and their version.
+// resolve starts the query, and returns its result stream and the table version that it reads.
 func (r *Result) resolve(ctx context.Context) (*rows, int64, error) {
 	first, err := r.run(ctx, format.PageAbilities|format.Masks)
 	if err != nil {
@@ -144,8 +143,7 @@ func (r *Result) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	}
 }
 
-// read delivers the rows of the result. The node may send blocks as stored pages if these
-// need only the features in accept.
+// read passes the result's rows to out. The node may send blocks still encoded, if they use only the format features in accept.
 func (r *Result) read(ctx context.Context, out *delivery, accept format.Features) error {
 	rows := r.first.Swap(nil)
 	if rows != nil {
@@ -182,8 +180,7 @@ type rows struct {
 	cancel context.CancelFunc
 }
 
-// run starts the query with a single call, because every node accepts a query without a fixed
-// version as a ticket.
+// run starts the query with a DoGet call. It skips GetFlightInfo, because nodes accept the query itself as a Flight ticket.
 func (r *Result) run(ctx context.Context, accept format.Features) (_ *rows, err error) {
 	ticket, err := r.ticket()
 	if err != nil {
@@ -217,7 +214,7 @@ func DryRun(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, wire.DryRunHeader, "1")
 }
 
-// identify adds the statement id to the headers of a call.
+// identify adds the statement id to a call's headers, so that a retried statement takes effect only once.
 func (r *Result) identify(ctx context.Context) context.Context {
 	ctx = metadata.AppendToOutgoingContext(ctx, wire.StatementHeader, r.statement)
 	if r.sent.Swap(true) {
@@ -285,20 +282,20 @@ func (r *rows) version() (int64, error) {
 	return version, nil
 }
 
-// stop cancels the call, if it is still running.
+// stop cancels the query's Flight call, if it is still running, and releases the result reader.
 func (r *rows) stop() {
 	r.cancel()
 	r.Close()
 }
 
-// delivery passes batches to the consumer of a result.
+// delivery passes a result's batches to the caller's range loop. After a retry it skips rows that were already delivered.
 type delivery struct {
 	yield func(arrow.RecordBatch, error) bool
 	skip  int64 // rows that the consumer already has, when a query is repeated
 	rows  int64 // rows of the current attempt
 }
 
-// errEnough means that the consumer has stopped the loop.
+// errEnough means that the caller has left its loop over a result's batches early.
 var errEnough = errors.New("enough rows")
 
 func (d *delivery) deliver(batch arrow.RecordBatch) error {

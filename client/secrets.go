@@ -130,13 +130,13 @@ func (tlsCredentials) Info() credentials.ProtocolInfo {
 
 func (s tlsCredentials) Clone() credentials.TransportCredentials { return s }
 
-// overTLS allows gRPC to send tokens over the connection.
+// overTLS tells gRPC that a connection is encrypted, so that gRPC allows sending access tokens over it.
 type overTLS struct{ credentials.CommonAuthInfo }
 
 // AuthType implements credentials.AuthInfo.
 func (overTLS) AuthType() string { return "tls" }
 
-// bearer sends a token with each call.
+// bearer is an access token that gRPC sends in the authorization header of each call.
 type bearer string
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.

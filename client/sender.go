@@ -58,7 +58,7 @@ func (s *sender) send(batch arrow.RecordBatch) error {
 	}
 }
 
-// end waits until all batches are sent, and returns the first error. Further calls have no effect.
+// end waits until all queued batches of a load are sent, and returns the first error. It must be called only once.
 func (s *sender) end() error {
 	close(s.queue)
 	<-s.ended

@@ -30,7 +30,7 @@ func (c *Client) Begin(ctx context.Context) (*Transaction, error) {
 	return &Transaction{c: c, id: t.ID}, err
 }
 
-// ID identifies the transaction, for Client.Transaction.
+// ID returns the transaction's id, with which another Client can join it; see Client.Transaction.
 func (t *Transaction) ID() string { return t.id }
 
 // Transaction returns a handle for a transaction that another Client of the same user has begun on the same node.

@@ -15,7 +15,7 @@ import (
 // errSilent is recorded for a connection that has not received any data yet.
 var errSilent = errors.New("the server accepts connections, but does not answer")
 
-// tries has the result of the last connection attempt for each address.
+// tries records the result of the last connection attempt for each node address, for error messages.
 type tries struct {
 	mu   sync.Mutex
 	last map[string]error
@@ -37,8 +37,8 @@ func (t *tries) at(addr string) (err error, tried bool) {
 	return err, tried
 }
 
-// explain returns the error for the case that no address has answered. ended is the error of
-// the context, or nil if all addresses have failed.
+// explain builds the connection error when no node address has answered. ended is the context's error, or nil if all addresses
+// have failed before the deadline.
 func (t *tries) explain(addrs []string, secure bool, ended error) error {
 	var first *fault.Error
 	var whys []string

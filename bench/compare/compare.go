@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Limit is the largest ratio that does not count as slower.
+// Limit is the largest ratio of new time to old time that does not count as a regression.
 const Limit = 1.10
 
 // Pairs holds the measurements of both binaries in one session (one set of processes): one pair per round, in any unit where
@@ -18,13 +18,13 @@ type Pairs struct {
 	before, now []float64
 }
 
-// Add appends the values of one round.
+// Add records one measurement of the old binary and the matching measurement of the new binary.
 func (p *Pairs) Add(before, now float64) {
 	p.before = append(p.before, before)
 	p.now = append(p.now, now)
 }
 
-// ratio returns the median of now/before.
+// ratio returns the median ratio of the new binary's measurements to the old binary's.
 func (p *Pairs) ratio() float64 {
 	ratios := make([]float64, len(p.now))
 	for i, now := range p.now {
@@ -33,18 +33,16 @@ func (p *Pairs) ratio() float64 {
 	return quantile(ratios, 0.5)
 }
 
-// Summary aggregates all sessions of one workload.
+// Summary compares the old and the new binary on one workload, over all measurements.
 type Summary struct {
 	Before, Now float64 // medians
 	Ratio       float64 // median of the sessions' ratios now/before: 1.2 means 20% slower
 	Low, High   float64 // 99% confidence interval of Ratio
 }
 
-// Summarize returns the medians. There must be at least one session, and each
-// must have a pair.
-//
-// The interval counts sessions, not rounds, because the rounds of one session
-// share the memory layout of its processes and the load of the machine at that time.
+// Summarize returns the median timings, their ratio and its confidence interval. It needs at least one session (set of
+// processes), each with a measurement. The interval counts sessions, not measurements, because those within a session share
+// memory layout and machine load.
 func Summarize(sessions []*Pairs) Summary {
 	var before, now, ratios []float64
 	for _, p := range sessions {
@@ -68,8 +66,8 @@ func margin(n int) float64 { return min(0.5, 2.576/2/math.Sqrt(float64(n))) }
 // Suspicious reports whether the new binary seems slower by more than the limit.
 func (s Summary) Suspicious() bool { return s.Ratio > Limit }
 
-// Slower reports whether the new binary is Suspicious and the slowdown is statistically significant. On a busy machine, a ratio
-// above the limit alone can be noise.
+// Slower reports whether the new binary is slower by more than Limit, and the slowdown is statistically significant. On a busy
+// machine, a ratio above the limit alone can be noise.
 func (s Summary) Slower() bool { return s.Suspicious() && s.Low > 1 }
 
 // quantile returns the value below which a share of the values lies, from 0 to

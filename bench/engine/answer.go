@@ -15,9 +15,9 @@ type Answer [][]string
 
 const null = "NULL"
 
-// Same returns an error that says where two answers differ. Rows are compared in order if ordered is set, otherwise as a set.
-// Floats may differ in the tenth digit. With a tie column (from 0; -1 is none), rows that share the last row's value in it are
-// compared in that column alone: a top-N may pick any of them.
+// Same returns an error that says where two query results differ. Rows are compared in order if ordered is set, otherwise as a
+// set. Floats may differ in the tenth digit. tie is the index of a top-N query's sort column, or -1: rows that tie with the
+// last row are compared in that column alone, because a top-N may pick any of them.
 func Same(a, b Answer, ordered bool, tie int) error {
 	if len(a) != len(b) {
 		return fmt.Errorf("the row counts differ: %d and %d", len(a), len(b))

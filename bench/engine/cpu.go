@@ -34,7 +34,7 @@ func treeCPU(pid int) (total time.Duration, err error) {
 	return total, nil
 }
 
-// ProcessCPU reads the clock of a process, which counts nanoseconds; /proc/PID/stat counts hundredths of a second.
+// ProcessCPU returns a process's CPU time. It reads the nanosecond CPU clock, because /proc/PID/stat has only 10 ms resolution.
 func ProcessCPU(pid int) (time.Duration, error) {
 	const schedulerClock = 2 // CPUCLOCK_SCHED of the kernel
 	var used unix.Timespec

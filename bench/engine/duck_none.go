@@ -16,23 +16,23 @@ func openDuck(Kind, Place) (executor, error) { return nil, errNoDuck }
 // Duck is a stub for builds without DuckDB.
 type Duck struct{}
 
-// OpenDuckDB returns an error.
+// OpenDuckDB always fails, because this build has no DuckDB.
 func OpenDuckDB(string, int) (*Duck, error) { return nil, errNoDuck }
 
-// Exec returns an error.
+// Exec always fails, because this build has no DuckDB.
 func (*Duck) Exec(string) error { return errNoDuck }
 
-// LoadExtension returns an error.
+// LoadExtension always fails, because this build has no DuckDB.
 func (*Duck) LoadExtension(context.Context, string, string) error { return errNoDuck }
 
-// Integers returns an error.
+// Integers always fails, because this build has no DuckDB.
 func (*Duck) Integers(string) ([]int64, error) { return nil, errNoDuck }
 
-// Answer returns an error.
+// Answer always fails, because this build has no DuckDB.
 func (*Duck) Answer(context.Context, string) (Answer, error) { return nil, errNoDuck }
 
-// Version returns no version.
+// Version returns "", because this build has no DuckDB.
 func (*Duck) Version() string { return "" }
 
-// Close returns an error.
+// Close always fails, because this build has no DuckDB.
 func (*Duck) Close() error { return errNoDuck }

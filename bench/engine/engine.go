@@ -27,7 +27,7 @@ import (
 // Kind identifies an engine. The values appear in result files.
 type Kind string
 
-// The engines.
+// The query engines that the benchmarks compare.
 const (
 	Tarn        Kind = "tarn"        // the daemon's scan, in process
 	TarnFlight  Kind = "tarn-flight" // a node and the Go client, on loopback
@@ -57,7 +57,7 @@ type Request struct {
 	Profile string   `json:"profile,omitempty"` // start a CPU profile into this file; "-" ends it
 }
 
-// Reply is the answer to a Request.
+// Reply is an engine process's response to a Request: the query results and the time taken.
 type Reply struct {
 	Nanos   int64    `json:"nanos"`             // all queries together
 	Answers []Answer `json:"answers,omitempty"` // one for each query

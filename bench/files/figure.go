@@ -18,7 +18,7 @@ type figure struct {
 // timings holds run times in seconds.
 type timings []float64
 
-// add runs a function and keeps its time.
+// add times one call of run, and appends the duration.
 func (t *timings) add(run func() error) error {
 	start := time.Now()
 	err := run()

@@ -108,7 +108,7 @@ func get(w io.Writer, url, span string, buffer []byte) error {
 	return err
 }
 
-// namedKey finds the keys in a listing, and in Iceberg's metadata.
+// namedKey matches the object keys in an S3 listing and in Iceberg metadata.
 var namedKey = regexp.MustCompile(`(?:<Key>|s3://lake/)([-\w./=]+\.(?:parquet|avro|json))`)
 
 // copyNamed copies the objects named in a gateway response to root/lake, recursively.

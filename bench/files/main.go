@@ -22,7 +22,7 @@ import (
 	"github.com/tarnlake/tarn/internal/generate"
 )
 
-// work is a group of measurements.
+// work is one benchmark workload, with the tables that it needs.
 type work struct {
 	name   string
 	tables []table
@@ -141,7 +141,7 @@ func (b *bench) runWork(ctx context.Context, w work) error {
 	return w.run(b, ctx)
 }
 
-// makeDir makes the directory for this number of rows, in the cache of all benchmarks.
+// makeDir creates the cache directory for this row count's local files and lake.
 func (b *bench) makeDir() error {
 	cache, err := engine.CacheDir()
 	if err != nil {

@@ -27,7 +27,7 @@ var queries = []query{
 	{"one of 40 partitions", "SELECT mode, count(*), sum(quantity), sum(extended_price) FROM LINES WHERE region = 'r07' GROUP BY ALL", 1.5},
 }
 
-// allColumns reads every byte of the table.
+// allColumns is a query that reads every value of the order lines table.
 var allColumns = query{name: "all columns", text: "SELECT bit_xor(hash(COLUMNS(*))) FROM LINES"}
 
 // on returns the query's SQL for the tables below a directory.
@@ -81,7 +81,7 @@ func (b *bench) repeat(once func() error) error {
 	return nil
 }
 
-// warm measures queries that have run on the mount before.
+// warm benchmarks queries on the mount with warm caches, against local files.
 func (b *bench) warm(ctx context.Context) error {
 	return b.withMount(ctx, func(m mount) error {
 		for _, q := range queries {
@@ -108,7 +108,8 @@ func (b *bench) warmQuery(ctx context.Context, m mount, q query) error {
 	return nil
 }
 
-// firstTouch measures each run on a new mount. The node keeps running, and the local files stay in the page cache.
+// firstTouch benchmarks queries with cold mount caches, by using a new mount for each run. The node keeps running, and the
+// local baseline files stay in the page cache.
 func (b *bench) firstTouch(ctx context.Context) error {
 	for _, q := range queries {
 		t, err := b.newTrial(ctx, q)

@@ -64,7 +64,8 @@ func (b *bench) firstRowOf(ctx context.Context, format string) (figure, error) {
 	return f, err
 }
 
-// largestFile returns the name of the largest file of the large table. Names are the same in every mount.
+// largestFile returns the name of the largest file in the mount for the table with large segments. Names are the same in every
+// mount.
 func (b *bench) largestFile(ctx context.Context, format string) (name string, err error) {
 	err = b.withMount(ctx, func(m mount) error {
 		files, err := filesBelow(m.table(format, large.name))
@@ -111,7 +112,7 @@ func readFirstBatch(f *os.File) error {
 // streamTargets are the throughput targets by format, in MB per CPU second of the mount.
 var streamTargets = map[string]float64{"csv": 250, "arrow": 1000}
 
-// stream measures sequential reads of the first order line files, each time on a new mount.
+// stream measures the throughput of sequentially reading an eighth of the order line files, each time on a new mount.
 func (b *bench) stream(ctx context.Context) error {
 	for _, format := range formats {
 		var ours, both, wall []float64
@@ -144,7 +145,7 @@ func (b *bench) addRates(format string, ours, both, wall float64) {
 	b.figures = append(b.figures, f)
 }
 
-// usage is the cost of reading some files.
+// usage has the bytes read from a mount, and the CPU time and wall time that reading them took.
 type usage struct {
 	bytes             int64 // without holes
 	mount, node, wall time.Duration

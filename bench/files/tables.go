@@ -129,7 +129,7 @@ func writeGenerated(path string, t generate.Table) error {
 	return s.Close()
 }
 
-// writeParts writes one row for each part_key of the lines.
+// writeParts writes the dimension table for joins, with one row for each part_key in the order lines.
 func (b *bench) writeParts(dir string) error {
 	return b.copyTo(dir+"/rows.parquet", fmt.Sprintf(`SELECT i AS part_key, 'brand ' || hash(i) %% 25 AS brand, (hash(i, 1) %% 50)::INTEGER AS size
 		FROM range(1, %d) AS keys(i)`, b.rows/30+2))
@@ -144,7 +144,7 @@ func (b *bench) writeMany(dir string) error {
 	return b.copyTo(dir+"/rows.parquet", fmt.Sprintf("SELECT i // 4 AS shop, i AS id FROM range(%d) AS ids(i)", 4*b.partitions()))
 }
 
-// writeLarge writes rows so narrow that 12 million fit one segment.
+// writeLarge writes the table for the time-to-first-row benchmark. Its rows are so narrow that 12 million fit one segment.
 func (b *bench) writeLarge(dir string) error {
 	return b.copyTo(dir+"/rows.parquet", fmt.Sprintf(`SELECT i AS id, TIMESTAMP '2024-01-01' + to_seconds(i) AS seen, (hash(i) %% 1000000)::BIGINT AS customer,
 		'country ' || hash(i, 1) %% 40 AS country, (hash(i, 2) %% 100000 * 0.01)::DECIMAL(12, 2) AS amount FROM range(%d) AS ids(i)`, 2*b.rows))

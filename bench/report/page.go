@@ -84,7 +84,7 @@ func machines(p *text, works []*result.Work) {
 	}
 }
 
-// small warns of results measured on less data than the targets assume.
+// small adds a warning to the report if results were measured on fewer rows than the performance targets assume.
 func small(p *text, works []*result.Work) {
 	for _, w := range works {
 		if w.Data == "lines" && w.Rows < 6_000_000 && len(w.Growth) == 0 {
@@ -125,7 +125,7 @@ func verdict(t result.Target) string {
 	return "**missed**"
 }
 
-// misses lists the missed targets, each with its reason.
+// misses writes the report section that lists the missed performance targets, each with its reason.
 func misses(p *text, works []*result.Work, why map[string]string) {
 	all, missed := 0, &text{}
 	for _, w := range works {
@@ -146,7 +146,7 @@ func misses(p *text, works []*result.Work, why map[string]string) {
 	}
 }
 
-// cold lists the targets against peers that are met warm but missed cold.
+// cold lists in the report the speedup targets that are missed with a cold page cache.
 func cold(p *text, works []*result.Work, why map[string]string) {
 	all, missed := 0, &text{}
 	for _, w := range works {
@@ -181,7 +181,7 @@ func reason(why map[string]string, work, against string) string {
 
 func isQuery(w *result.Work) bool { return w.Unit == "ms" && len(w.Peers) > 1 }
 
-// engines lists the columns of the query time table.
+// engines lists the engines that have a column in the report's table of query times.
 var engines = []struct{ kind, name string }{
 	{"tarn-flight", "Tarn, Flight"}, {"duckdb", "DuckDB"}, {"duckdb-parquet", "DuckDB, Parquet"}, {"clickhouse-parquet", "ClickHouse, Parquet"},
 }
@@ -244,7 +244,7 @@ func others(p *text, works []*result.Work) {
 	}
 }
 
-// suites shows the workloads that consist of many queries.
+// suites writes a report section for each workload that consists of many queries, such as TPC-H.
 func suites(p *text, works []*result.Work) {
 	for _, w := range works {
 		if len(w.Queries) == 0 {

@@ -74,7 +74,7 @@ func target(w *result.Work, peer string) (result.Target, bool) {
 	return result.Target{}, false
 }
 
-// mark draws one or two short strokes where a target is.
+// mark draws a speedup target in the ratio plot: one short stroke for the required value, or two for the desired value.
 func (d *drawing) mark(x, y float64, engine string, strokes int) {
 	for i := range strokes {
 		at := x + 4*float64(i)
@@ -136,7 +136,7 @@ func growthPlot(works []*result.Work) string {
 	return ""
 }
 
-// The two rows of the growth plot.
+// growthRows are the two metrics that are plotted against table size: time and peak memory.
 var growthRows = []struct {
 	title string
 	value func(result.Point) float64

@@ -46,7 +46,7 @@ func (d *drawing) dot(x, y float64, engine, tip string) {
 	d.add(`<circle cx="%.1f" cy="%.1f" r="5" fill="%s"><title>%s</title></circle>`, x, y, colours[engine], html.EscapeString(tip))
 }
 
-// svg finishes the drawing. The label is for screen readers.
+// svg returns the drawing as a complete SVG document. The label is for screen readers.
 func (d *drawing) svg(label string) string {
 	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" width="%.0f" role="img" aria-label="%s">`+"\n",
 		d.width, d.height, d.width, html.EscapeString(label)) + style + d.String() + "</svg>\n"

@@ -11,9 +11,8 @@ import (
 	"time"
 )
 
-// Work is the result of one workload, for Tarn and its peers.
-//
-// Ratios say how many times better Tarn is: above 1 it is ahead, whatever the unit.
+// Work is the result of one workload, for Tarn and the engines that it is compared with (peers). Ratios say how many times
+// better Tarn is: above 1 it is ahead, whatever the unit.
 type Work struct {
 	Name    string   `json:"work"`
 	Title   string   `json:"title"`
@@ -45,14 +44,14 @@ type Figure struct {
 	ColdRatio float64   `json:"cold_ratio,omitempty"`
 }
 
-// Query holds the medians of one query of a multi-query Work, in the Work's unit.
+// Query has Tarn's and the other engine's median time for one query of a suite such as TPC-H.
 type Query struct {
 	Name string  `json:"query"`
 	Ours float64 `json:"ours"`
 	Peer float64 `json:"peer"`
 }
 
-// Cost returns Tarn's cost as a multiple of the peer's.
+// Cost returns Tarn's time for a query as a multiple of the other engine's time.
 func (q Query) Cost() float64 { return ratio(q.Ours, q.Peer) }
 
 // Target is a performance goal and whether it was met.
@@ -72,7 +71,7 @@ type Curve struct {
 	Points []Point `json:"points"`
 }
 
-// Point is one measurement of a Curve.
+// Point is a query's time and peak memory at one table size.
 type Point struct {
 	Rows   int64   `json:"rows"`
 	Millis float64 `json:"ms"`
@@ -98,7 +97,8 @@ type Machine struct {
 	LoadAverage float64 `json:"load_average"` // when the run began, without us
 }
 
-// Against returns the Target for a measured ratio to a peer or bound. least is the required ratio, and aim the desired ratio.
+// Against returns a performance target with its outcome. ratio is Tarn's measured speedup over what, another engine or a fixed
+// bound. least is the required speedup, and aim the desired speedup.
 func Against(what string, ratio, least, aim float64) Target {
 	return Target{Against: what, Ratio: ratio, Least: least, Aim: aim, Met: ratio >= least, Aimed: ratio >= max(aim, least)}
 }
@@ -112,7 +112,7 @@ func Median(values []float64) float64 {
 	return s[len(s)/2]
 }
 
-// Compare computes the ratios to all peers, for units where lower is better.
+// Compare computes Tarn's speedup over each other engine, for units where lower is better.
 func (w *Work) Compare() {
 	for i := range w.Peers {
 		p := &w.Peers[i]
@@ -138,7 +138,7 @@ func (w *Work) Peer(engine string) (Figure, bool) {
 	return Figure{}, false
 }
 
-// Met reports whether every target was met.
+// Met reports whether a workload met all its performance targets.
 func (w *Work) Met() bool {
 	return !slices.ContainsFunc(w.Targets, func(t Target) bool { return !t.Met })
 }

@@ -11,8 +11,8 @@ import (
 // ProtocolGRPC is the ALPN protocol of connections for gRPC.
 const ProtocolGRPC = "h2"
 
-// Dialing returns the TLS configuration of a client for one protocol. verify accepts or rejects the chain of
-// the server. It replaces the check of crypto/tls, which compares host names and does not know clusters.
+// Dialing returns a client's TLS configuration for an ALPN protocol. verify accepts or rejects the server's certificate chain.
+// It replaces the check of crypto/tls, which compares host names instead of cluster ids.
 func Dialing(protocol string, now func() time.Time, verify func(chain []*x509.Certificate) error) *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS13,

@@ -15,8 +15,8 @@ import (
 // the server.
 const NodeName = "node." + Domain
 
-// Domain is the domain of all names in certificates, and the only one for which authorities may sign. Its top
-// level is reserved for private use.
+// Domain is the DNS domain of all names in certificates, and the only domain for which a cluster's CAs may sign. Its top-level
+// domain is reserved for private use.
 const Domain = "tarn.internal"
 
 // Identity is the owner of a certificate. Name is the UUID of a node or the name of a client.
@@ -36,7 +36,7 @@ func (id Identity) String() string {
 
 const scheme = "tarn"
 
-// ClusterURI returns the URI in the certificates of a cluster's authorities.
+// ClusterURI returns the URI that identifies a cluster in its CA certificates.
 func ClusterURI(cluster string) *url.URL { return &url.URL{Scheme: scheme, Host: cluster} }
 
 // URI returns the URI that encodes the identity in a certificate.
@@ -77,7 +77,7 @@ func isAlphanumeric(r rune) bool {
 // NameRule describes valid client and node names, for error hints.
 const NameRule = "1 to 64 letters, digits and . _ @ -, beginning with a letter or digit"
 
-// Check returns an error if the identity is not valid.
+// Check returns an error unless the identity has a cluster UUID, a known role, and a valid node UUID or client name.
 func (id Identity) Check() error {
 	if !IsUUID(id.Cluster) {
 		return fault.Errorf(fault.InvalidArgument, "%s is not a cluster's UUID", Quote(id.Cluster))

@@ -34,8 +34,8 @@ func NewCertificate(key *ecdsa.PrivateKey, chain [][]byte) (*tls.Certificate, er
 	return &tls.Certificate{Certificate: chain, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// MarshalPEM returns key and chain as one file: PKCS #8, then the certificates. Only its owner should be able
-// to read it. Other programs accept the same file as key, as chain and as authority.
+// MarshalPEM encodes a private key (PKCS #8) and its certificate chain as one PEM file, which only its owner should be able to
+// read. Other programs accept this file as key file, certificate file and CA file.
 func MarshalPEM(cert *tls.Certificate) ([]byte, error) {
 	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
 	if err != nil {
@@ -49,8 +49,8 @@ func MarshalPEM(cert *tls.Certificate) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// ParsePEM reads the result of MarshalPEM, or another file with a key and its chain, in any order. Roots are
-// the authorities in the chain; nil if there are none.
+// ParsePEM reads a PEM file with a private key and its certificate chain, such as MarshalPEM writes. roots has the CA
+// certificates in the chain; nil if there are none.
 func ParsePEM(data []byte) (cert *tls.Certificate, roots *Roots, err error) {
 	if len(data) > maxPEM {
 		return nil, nil, fault.Errorf(fault.InvalidArgument, "the certificate file has %d bytes; the limit is %d", len(data), maxPEM)
@@ -112,7 +112,7 @@ func ParseCAs(data []byte) (*Roots, error) {
 	return NewRoots(ders...)
 }
 
-// PEM returns the certificates of the authorities as a file for other programs.
+// PEM encodes the CA certificates as a PEM file.
 func (r *Roots) PEM() []byte {
 	var out bytes.Buffer
 	for _, c := range r.certs {

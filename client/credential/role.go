@@ -17,13 +17,13 @@ const (
 	Node   Role = "node"   // is part of the cluster; only certificates have it
 )
 
-// Gateway is outside this order. A gateway reads only on behalf of its users, never in its own name. Admins and nodes may also
-// act as gateways.
+// Gateway is the role of an S3 and Iceberg gateway, outside the ranking of the other roles. A gateway reads only on behalf of
+// its users, never in its own name. Admins and nodes may also act as gateways.
 const Gateway Role = "gateway"
 
 var ranks = map[Role]int{Reader: 1, Writer: 2, Admin: 3, Node: 4}
 
-// May reports whether r has all permissions of the role least. An unknown role has none.
+// May reports whether r includes all permissions of the required role, least. An unknown role has no permissions.
 func (r Role) May(least Role) bool {
 	if least == Gateway {
 		return r == Gateway || r.May(Admin)

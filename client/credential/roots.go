@@ -19,7 +19,7 @@ type Roots struct {
 	pool    *x509.CertPool
 }
 
-// NewRoots returns the authorities with these DER certificates. All must belong to one cluster.
+// NewRoots returns a set of trusted CAs from their DER certificates. All must belong to one cluster.
 func NewRoots(certs ...[]byte) (*Roots, error) {
 	if len(certs) == 0 {
 		return nil, fault.Errorf(fault.InvalidArgument, "no CA certificate was found")
@@ -60,10 +60,10 @@ func AuthorityOf(cert *x509.Certificate) (cluster string, ok bool) {
 	return u.Host, IsUUID(u.Host) && u.String() == ClusterURI(u.Host).String()
 }
 
-// Cluster returns the UUID of the cluster.
+// Cluster returns the UUID of the cluster that the CAs belong to.
 func (r *Roots) Cluster() string { return r.cluster }
 
-// Has reports whether a CA certificate has this key fingerprint.
+// Has reports whether any trusted CA certificate has this public key fingerprint.
 func (r *Roots) Has(print [sha256.Size]byte) bool {
 	return slices.ContainsFunc(r.certs, func(c *x509.Certificate) bool { return Fingerprint(c) == print })
 }

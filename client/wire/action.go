@@ -23,7 +23,7 @@ type Action[Request, Response any] ActionInfo
 // None is an empty request or response.
 type None = struct{}
 
-// Values of ActionInfo.Retry.
+// Values of ActionInfo.Retry: whether a client may repeat a failed action on another node.
 const (
 	retry = true
 	once  = false

@@ -48,12 +48,12 @@ type ArchivedElsewhere struct {
 	Vaults []string `json:"vaults"`
 }
 
-// BackupList is the response to ActionBackups, newest first.
+// BackupList lists the backups in a vault, newest first.
 type BackupList struct {
 	Backups []Backup `json:"backups"`
 }
 
-// CreatedBackup is the response to ActionCreateBackup.
+// CreatedBackup describes a new backup, and how much data was copied to the vault for it.
 type CreatedBackup struct {
 	Backup
 	CopiedFiles int   `json:"copied_files"` // that the vault did not have
@@ -68,7 +68,7 @@ type RestoreBackup struct {
 	As     string `json:"as,omitempty"`     // new name of the table; "": the same
 }
 
-// RestoredTable is a table that was restored.
+// RestoredTable describes a table that was restored from a backup.
 type RestoredTable struct {
 	Name     string `json:"name"`
 	Version  int64  `json:"version"`
@@ -76,7 +76,7 @@ type RestoredTable struct {
 	Segments int    `json:"segments"`
 }
 
-// RestoredBackup is the response to ActionRestoreBackup.
+// RestoredBackup lists the tables that were restored from a backup.
 type RestoredBackup struct {
 	Backup   string            `json:"backup"`
 	Tables   []RestoredTable   `json:"tables"`
@@ -89,7 +89,7 @@ type VerifyBackup struct {
 	Backup string `json:"backup,omitempty"`
 }
 
-// VaultReport is the response to ActionVerifyBackup.
+// VaultReport is the result of a backup verification: the files and bytes checked, and the problems found.
 type VaultReport struct {
 	Files    int      `json:"files"`
 	Bytes    int64    `json:"bytes"`
@@ -103,13 +103,13 @@ type PruneBackups struct {
 	Keep     time.Duration `json:"keep"`
 }
 
-// PrunedBackups is the response to ActionPruneBackups.
+// PrunedBackups lists the old backups that were removed from a vault.
 type PrunedBackups struct {
 	Backups []string `json:"backups"` // their names
 	Volumes int      `json:"volumes"` // removed or rewritten
 }
 
-// Followed is the response of ActionFollow: the changes copied from the newest backup of another cluster.
+// Followed is the result of one replication step: the changes copied from another cluster's newest backup.
 type Followed struct {
 	Backup string    `json:"backup"`
 	Time   time.Time `json:"time"`   // of the backup
@@ -117,7 +117,7 @@ type Followed struct {
 	Bytes  int64     `json:"bytes"`
 }
 
-// Promoted is the response to ActionPromote.
+// Promoted is the result of promoting a standby cluster: the last replicated backup, and the time span of lost commits.
 type Promoted struct {
 	Backup  string        `json:"backup"`
 	Time    time.Time     `json:"time"`              // later commits of the other cluster are missing

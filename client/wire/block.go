@@ -22,11 +22,11 @@ import (
 // no other features. It sends everything else as Arrow.
 const PagesHeader = "tarn-pages"
 
-// PagesAccepted returns the value of PagesHeader for a set of features.
+// PagesAccepted formats the page encoding features that a client can decode as a header value; see PagesHeader.
 func PagesAccepted(abilities uint64) string { return strconv.FormatUint(abilities, 16) }
 
-// ParsePagesAccepted parses the values of PagesHeader. It returns 0, no features, unless there
-// is exactly one valid value.
+// ParsePagesAccepted parses the header in which a client lists the page encoding features that it can decode (PagesHeader). It
+// returns 0, no features, unless there is exactly one valid value.
 func ParsePagesAccepted(values []string) uint64 {
 	if len(values) != 1 {
 		return 0
@@ -49,8 +49,8 @@ type Block struct {
 	Dictionaries [][]byte
 }
 
-// blockHeader is the application metadata of a message with a block. The message has no Arrow
-// header. Its body is the pages, the mask and then the dictionaries, each aligned to blockAlign.
+// blockHeader is the application metadata of a Flight message that carries an encoded block instead of an Arrow batch. The
+// message body has the pages, the row selection mask and then the dictionaries, each aligned to blockAlign.
 type blockHeader struct {
 	Block struct {
 		Rows         int   `json:"rows"`
@@ -64,8 +64,8 @@ const blockAlign = 64
 
 var blockPadding [blockAlign]byte
 
-// WriteBlock sends a block, and before the first message the schema. Use it only if the
-// client has sent PagesHeader. The pages must not change until the stream ends.
+// WriteBlock sends result rows in their stored encoding, preceded by the schema if this is the first message. Use it only if
+// the client can decode pages (see PagesHeader). The pages must not change until the stream ends.
 func (w *BatchWriter) WriteBlock(b Block) error {
 	if err := w.begin(); err != nil {
 		return err
@@ -86,7 +86,7 @@ func (w *BatchWriter) WriteBlock(b Block) error {
 	return w.out.stream.SendMsg(encoded(append(mem.BufferSlice{mem.SliceBuffer(head)}, body.buffers...)))
 }
 
-// writeAligned writes parts, each aligned to blockAlign, and returns their sizes.
+// writeAligned appends byte slices to a message body, each padded to a multiple of blockAlign, and returns their sizes.
 func (s *bufferList) writeAligned(parts [][]byte) (sizes []int) {
 	for _, b := range parts {
 		sizes = append(sizes, len(b))
@@ -101,7 +101,7 @@ func (s *bufferList) writeAligned(parts [][]byte) (sizes []int) {
 	return sizes
 }
 
-// begin sends the schema, unless a message was already sent.
+// begin sends the Arrow schema that starts a Flight stream, unless a message was already sent.
 func (w *BatchWriter) begin() error {
 	if w.out.begun {
 		return nil
@@ -113,8 +113,7 @@ func (w *BatchWriter) begin() error {
 	return err
 }
 
-// blockOf returns the block in a message, or nil for an Arrow message. The block refers to
-// the memory of the message.
+// blockOf parses a Flight message as an encoded block, without copying. It returns nil for an ordinary Arrow message.
 func blockOf(m *flight.FlightData) (_ *Block, err error) {
 	if len(m.DataHeader) > 0 || len(m.AppMetadata) == 0 {
 		return nil, nil
@@ -162,13 +161,13 @@ func takeAligned(body []byte, sizes []int) (parts [][]byte, rest []byte, err err
 	return parts, body, nil
 }
 
-// Rows are the next rows of a result: either a batch or a block.
+// Rows is the next chunk of a query result: either an Arrow batch or a block that is still encoded.
 type Rows struct {
 	Batch arrow.RecordBatch // valid until the next call of RowReader.Next
 	Block *Block
 }
 
-// RowReader reads the rows of a Flight stream. It returns blocks only if the client has sent
+// RowReader reads a query result from a Flight stream. It returns encoded blocks only if the client has requested them with
 // PagesHeader. It is not safe for concurrent use.
 type RowReader struct {
 	in   *messages
@@ -216,7 +215,7 @@ func (r *RowReader) Next() (Rows, error) {
 // Close releases the memory of the reader. It does not end the stream.
 func (r *RowReader) Close() { r.rows.Release() }
 
-// messages passes the messages of a stream to the Arrow library.
+// messages adapts a Flight stream to the Arrow IPC reader (ipc.MessageReader).
 type messages struct {
 	stream flight.DataStreamReader
 	next   *flight.FlightData // already received; nil: none

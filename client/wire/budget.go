@@ -19,28 +19,28 @@ type Budget struct {
 	all   *atomic.Int64 // free bytes of the limit that several budgets share
 }
 
-// ErrBudget is wrapped by the errors with which a Budget panics.
+// ErrBudget means that decoding a batch exceeded its memory limit. A Budget panics with an error that wraps it.
 var ErrBudget = errors.New("too little memory")
 
-// MaxBatchMemory is enough for the batches of ordinary files.
+// MaxBatchMemory is a memory limit for decoding one batch (see Budget) that is high enough for ordinary input files.
 const MaxBatchMemory = 1 << 30
 
-// NewBudget returns a Budget of limit bytes for each batch.
+// NewBudget returns an Arrow allocator that allows at most limit bytes for each batch.
 func NewBudget(limit int64) *Budget {
 	all := &atomic.Int64{}
 	all.Store(math.MaxInt64 / 2) // not MaxInt64, because Free may be called after Renew
 	return NewSharedBudget(limit, all)
 }
 
-// NewSharedBudget returns a Budget of limit bytes for each batch. In addition, all budgets
-// with the same counter share the bytes in it. Call Renew at the end.
+// NewSharedBudget returns an Arrow allocator that allows at most limit bytes for each batch. It also draws on all, a counter of
+// free bytes that several allocators share. Call Renew at the end, to return the last batch's bytes.
 func NewSharedBudget(limit int64, all *atomic.Int64) *Budget {
 	b := &Budget{limit: limit, all: all}
 	b.left.Store(limit)
 	return b
 }
 
-// Renew begins a new batch, and counts the memory of the previous batch as free.
+// Renew resets the allocator's limit for a new batch, and counts the previous batch's memory as free.
 func (b *Budget) Renew() { b.all.Add(b.limit - b.left.Swap(b.limit)) }
 
 func (b *Budget) take(n int) {

@@ -65,7 +65,7 @@ func Verb(text string) string {
 	return first
 }
 
-// firstWord returns the first word of a statement in upper case, or "" if it is longer than every keyword in changes.
+// firstWord returns the first word of a SQL statement in upper case, or "" if it is too long to be a write keyword.
 func firstWord(text string) string {
 	text = withoutComments(text)
 	end := strings.IndexFunc(text, func(r rune) bool { return (r|0x20 < 'a' || r|0x20 > 'z') && r != '_' })
@@ -95,14 +95,14 @@ func withoutComments(text string) string {
 	}
 }
 
-// statementMark begins the text of a statement with an id, for clients that send no StatementHeader.
+// statementMark begins the SQL comment that carries a statement's idempotency id, for clients that cannot send StatementHeader.
 const statementMark = "/* tarn-statement: "
 
 // MarkStatement prefixes a statement with a comment that has its id. The statement then takes effect only once, however often
 // it is sent.
 func MarkStatement(id, text string) string { return statementMark + id + " */ " + text }
 
-// MarkedStatement returns the id that MarkStatement has added, or "".
+// MarkedStatement returns the idempotency id in a SQL statement's leading comment (see MarkStatement), or "".
 func MarkedStatement(text string) string {
 	rest, marked := strings.CutPrefix(text, statementMark)
 	id, _, closed := strings.Cut(rest, " */")
@@ -123,16 +123,16 @@ const ChangeMark = "tarn.change"
 // merged.
 const Arrival = "tarn.arrival"
 
-// KeptMark is the name prefix of a hidden column that copies the next column, as text if DuckDB cannot represent its values
-// exactly. Only the target table of a writing statement has such columns.
+// KeptMark is the name prefix of a hidden column that carries a column's old values through an UPDATE or MERGE, as text if
+// DuckDB cannot represent them exactly. The column's name follows the prefix. Only the target table has such columns.
 const KeptMark = "tarn.kept."
 
-// ChangedMark is a SQL comment that marks the target table of a writing statement, after its version. In DuckDB, only this
-// table has the columns RowID and KeptMark.
+// ChangedMark is a SQL comment that marks the target table of an UPDATE, DELETE or MERGE in a query for tarn-sqld. Only this
+// table gets the hidden columns for row ids (RowID) and old values (KeptMark).
 const ChangedMark = "/* changed */"
 
-// StoredMark and CreatedMark are SQL comments after a query whose rows go into an existing table or a new table, respectively.
-// tarn-sqld then never truncates digits.
+// StoredMark and CreatedMark are SQL comments after the query of INSERT … SELECT and CREATE TABLE AS, respectively. tarn-sqld
+// then never truncates nanosecond timestamps.
 const (
 	StoredMark  = "/* stored */"
 	CreatedMark = "/* created */"

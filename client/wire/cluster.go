@@ -15,12 +15,12 @@ var (
 	ActionAuthorities = declare[None, Authorities]("tarn.cluster.authorities", credential.Reader, retry, "get the CA certificates")
 )
 
-// SetClock requests the catalog time. With Set, the catalog time is first set to the nodes' clocks.
+// SetClock requests the time of the catalog's commit clock. With Set, that clock is first reset to the nodes' wall-clock time.
 type SetClock struct {
 	Set bool `json:"set,omitempty"`
 }
 
-// Clock compares the time of the catalog with the clocks of the nodes.
+// Clock has the time of the catalog's newest change and the nodes' wall-clock time, to detect clock skew.
 type Clock struct {
 	Catalog time.Time `json:"catalog"` // of its newest change
 	Nodes   time.Time `json:"nodes"`
@@ -33,7 +33,7 @@ type RotateAuthority struct {
 	Force  bool `json:"force,omitempty"` // finish although clients have old certificates
 }
 
-// Rotation lists the names of the clients that still need a new certificate.
+// Rotation is the state of a CA rotation: the clients that still need a certificate from the new CA.
 type Rotation struct {
 	Outdated []string `json:"outdated,omitempty"`
 }

@@ -13,12 +13,12 @@ type Decoding struct {
 
 type decodingKey struct{}
 
-// WithDecoding returns a context whose queries have these options.
+// WithDecoding returns a context whose queries decode their result pages with the options d.
 func WithDecoding(ctx context.Context, d Decoding) context.Context {
 	return context.WithValue(ctx, decodingKey{}, d)
 }
 
-// DecodingOf returns the options in ctx.
+// DecodingOf returns the page decoding options that WithDecoding has stored in ctx, or the zero value.
 func DecodingOf(ctx context.Context) Decoding {
 	d, _ := ctx.Value(decodingKey{}).(Decoding)
 	return d

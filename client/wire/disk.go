@@ -85,7 +85,7 @@ type SetDisk struct {
 	Cost *float64 `json:"cost,omitempty"` // for DiskDescribe: per TB (10^12 bytes) and month, in any currency; nil: unchanged
 }
 
-// Values of SetDisk.Change.
+// The changes that a SetDisk request can make to a disk.
 const (
 	DiskUse      = "use"      // the disk accepts shards again
 	DiskDrain    = "drain"    // its shards are moved to other disks
@@ -101,7 +101,7 @@ type AddDisk struct {
 	Node string `json:"node,omitempty"` // name or id; empty: the node that receives the call
 }
 
-// AddedDisk is the result of AddDisk.
+// AddedDisk has the id of a disk that was just added to the cluster.
 type AddedDisk struct {
 	ID string `json:"id"`
 }

@@ -21,7 +21,7 @@ const (
 
 var errFlat = errors.New("damaged Arrow message")
 
-// slot is one field of a flatbuffers table.
+// slot describes the type of one field of a FlatBuffers table, for verifying untrusted Arrow metadata.
 type slot struct {
 	kind  slotKind
 	size  int    // bytes of a scalar, or of an element of a vector
@@ -119,8 +119,7 @@ func VerifyMessage(buf []byte) (Message, error) {
 	return m, nil
 }
 
-// number returns the scalar with size bytes in slot i of a verified table, or 0 if the slot is
-// empty.
+// number returns field i of a verified FlatBuffers table as an integer of size bytes (1 or 8), or 0 if the field is absent.
 func (v *verifier) number(table, i, size int) int64 {
 	at, ok := v.field(table, i)
 	switch {
@@ -132,10 +131,10 @@ func (v *verifier) number(table, i, size int) int64 {
 	return int64(binary.LittleEndian.Uint64(v.buf[at:]))
 }
 
-// inside reports whether n bytes at a position are in the buffer.
+// inside reports whether the n bytes starting at position at lie within the FlatBuffers message.
 func (v *verifier) inside(at, n int) bool { return at >= 0 && n >= 0 && at <= len(v.buf)-n }
 
-// offset returns the target of the offset at a position.
+// offset follows the FlatBuffers offset stored at a position, and reports whether its target lies within the message.
 func (v *verifier) offset(at int) (int, bool) {
 	if !v.inside(at, 4) {
 		return 0, false
@@ -144,7 +143,7 @@ func (v *verifier) offset(at int) (int, bool) {
 	return to, v.inside(to, 4)
 }
 
-// field returns the position of slot i of a table, or 0 if the slot is empty.
+// field returns the position of field i of a FlatBuffers table, or 0 if the field is absent. false means a malformed table.
 func (v *verifier) field(at, i int) (int, bool) {
 	if !v.inside(at, 4) {
 		return 0, false
@@ -204,7 +203,7 @@ func (v *verifier) slot(at, i, pos int, s slot) bool {
 	return v.tables(to, s.table)
 }
 
-// vector returns the number of elements of a vector, and whether all are in the buffer.
+// vector returns the length of a FlatBuffers vector, and whether all its elements lie within the message.
 func (v *verifier) vector(at, size int) (int, bool) {
 	n := int(binary.LittleEndian.Uint32(v.buf[at:]))
 	return n, n <= len(v.buf) && v.inside(at+4, n*size)
@@ -222,7 +221,7 @@ func (v *verifier) tables(at int, t *table) bool {
 	return ok
 }
 
-// union checks a table whose type is in slot kindSlot.
+// union verifies the value of a FlatBuffers union field. The field kindSlot of the enclosing table has the value's type.
 func (v *verifier) union(at, kindSlot, to int, tables []*table) bool {
 	pos, ok := v.field(at, kindSlot)
 	if !ok || pos == 0 {

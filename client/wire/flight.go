@@ -35,11 +35,11 @@ const SuspectHeader = "tarn-suspect"
 // with the same id, and a change that was already committed has no second effect.
 const StatementHeader = "tarn-statement"
 
-// WaitedHeader is the header of a repeated statement: the time since it was first sent, as in 1500ms.
-// See Waited.
+// WaitedHeader is the header that tells the node how long ago a retried statement was first sent, as in 1500ms.
 const WaitedHeader = "tarn-waited"
 
-// Waited returns the value of WaitedHeader. Duration.String is unsuitable, because headers cannot contain its "µs".
+// Waited formats a retried statement's age for WaitedHeader. Duration.String is unsuitable, because headers cannot contain
+// "µs".
 func Waited(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) + "ms" }
 
 // DryRunHeader makes a writing statement only count the rows that it would change.
@@ -51,7 +51,7 @@ const TransactionHeader = "tarn-transaction"
 // ArchivedHeader sets how a query treats archived rows: ArchivedFail, ArchivedSkip or ArchivedRestore.
 const ArchivedHeader = "tarn-archived"
 
-// The values of ArchivedHeader.
+// How a query treats rows that are archived in a vault; the values of ArchivedHeader.
 const (
 	ArchivedFail    = "fail"    // a query that needs archived rows fails; the default
 	ArchivedSkip    = "skip"    // archived rows are left out
@@ -125,7 +125,7 @@ type BatchID struct {
 	Seq      int64  `json:"seq"` // rises by one for each batch of a producer
 }
 
-// Sent is the application metadata of an appended batch.
+// Sent is the Flight metadata of an appended batch: its id for deduplication, and how long the client has been retrying it.
 type Sent struct {
 	BatchID
 	Waited time.Duration `json:"waited_ns,omitempty"` // since the first attempt; 0: this is the first one
@@ -141,7 +141,7 @@ type LoadEnd struct {
 	Noncanonical []string `json:"noncanonical,omitempty"`
 }
 
-// Receipt confirms that rows are durable and visible.
+// Receipt is the node's acknowledgement of a write: the rows are durable, and visible from this table version on.
 type Receipt struct {
 	Version   int64 `json:"version"`
 	Rows      int64 `json:"rows"`

@@ -20,7 +20,7 @@ type GetAccessKey struct {
 	Token string `json:"token,omitempty"` // its name or id; "": the caller's token
 }
 
-// AccessKey is a key for S3.
+// AccessKey is an S3 access key id with its secret.
 type AccessKey struct {
 	ID     string `json:"id"`
 	Secret string `json:"secret"`
@@ -49,8 +49,8 @@ type Scope struct {
 	Service string `json:"service"`
 }
 
-// User is the response to a Claim. A rejected claim is not an error of the call, so that a gateway can distinguish it from the
-// rejection of its own credentials.
+// User is the result of authenticating a gateway user's credentials (Claim). Rejected credentials are not an error of the call,
+// so that a gateway can distinguish them from the rejection of its own credentials.
 type User struct {
 	ID    string `json:"id,omitempty"` // of the access token
 	Name  string `json:"name,omitempty"`
@@ -83,7 +83,7 @@ type KeepVersions struct {
 	Versions []TableVersion `json:"versions"`
 }
 
-// MaxKeepVersions is the maximum number of versions in a KeepVersions.
+// MaxKeepVersions limits the table versions that one KeepVersions request may keep from expiring.
 const MaxKeepVersions = 64
 
 // TableVersion identifies a version by table id and version number.

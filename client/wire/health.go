@@ -26,7 +26,7 @@ type Health struct {
 	Votes             Votes              `json:"votes"`
 }
 
-// Levels of Health and of a Problem.
+// Severity levels of a cluster's health and of each problem.
 const (
 	LevelOK      = "ok"      // no problems, and nothing to repair
 	LevelBusy    = "busy"    // shards are being moved or rebuilt
@@ -41,7 +41,7 @@ type Survives struct {
 	Zones int `json:"zones"`
 }
 
-// Risk counts the stripes that can lose the same number of shards.
+// Risk counts the stripes that have the same remaining redundancy: the number of further shards that each can lose.
 type Risk struct {
 	Spare   int   `json:"spare"` // number of shards that they can lose; negative: they cannot be read now
 	Stripes int   `json:"stripes"`
@@ -49,7 +49,7 @@ type Risk struct {
 	Bytes   int64 `json:"bytes"` // of the segments of all versions
 }
 
-// Work is one kind of background work.
+// Work is the progress of one kind of background work in the cluster, such as rebuilds, scrubs or merges.
 type Work struct {
 	Kind    string `json:"kind"`                  // one of the kinds below
 	Count   int    `json:"count"`                 // of shards; of disks for WorkScrub, of fresh segments for WorkMerge
@@ -59,7 +59,7 @@ type Work struct {
 	Seconds int64  `json:"eta_seconds,omitempty"` // 0: unknown
 }
 
-// Kinds of Work.
+// The kinds of background work that a health report lists.
 const (
 	WorkRebuild   = "rebuild"   // lost shards are rebuilt
 	WorkDrain     = "drain"     // shards are moved from disks that are drained
@@ -90,7 +90,7 @@ type Problem struct {
 	Next  string    `json:"next,omitempty"` // the next step, usually a command
 }
 
-// Votes describes the voters of the cluster.
+// Votes describes the catalog's Raft voters: how many there are, how many are up, and the leader.
 type Votes struct {
 	Voters int    `json:"voters"`
 	Up     int    `json:"up"`

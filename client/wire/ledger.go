@@ -62,7 +62,8 @@ type Entry struct {
 	Deleted int64
 }
 
-// Entries is encoded compactly as varints within JSON, because a table may have millions of entries.
+// Entries lists which table versions each segment belongs to. It is encoded as varints within JSON, because a table may have
+// millions of entries.
 type Entries []Entry
 
 func (e *Entry) numbers() [6]*int64 {
@@ -106,23 +107,23 @@ func (all *Entries) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// GetStored requests descriptions of segments, including deleted rows, with the columns of one schema version. See
-// expr.Query.Stored.
+// GetStored requests the metadata and zone maps of segments as written, that is, including rows deleted since, with the columns
+// of one schema version. See expr.Query.Stored.
 type GetStored struct {
 	Table    string   `json:"table"` // id
 	Schema   int      `json:"schema"`
 	Segments []string `json:"segments"`
 }
 
-// MaxStoredZones limits the number of segments times columns in a GetStored.
+// MaxStoredZones limits the zone maps (segments times columns) that one GetStored request may ask for.
 const MaxStoredZones = 50_000
 
-// StoredList has the segments in the order of the request.
+// StoredList has the metadata and zone maps of the segments in a GetStored request, in the same order.
 type StoredList struct {
 	Segments []Stored `json:"segments"`
 }
 
-// Stored describes a segment, including its deleted rows.
+// Stored has a segment's metadata and zone maps as written, that is, including rows deleted since.
 type Stored struct {
 	Segment
 	Zones []Zone `json:"zones"` // of each column
@@ -136,14 +137,14 @@ type Zone struct {
 	Max   []byte `json:"z,omitzero"`
 }
 
-// GetDeleted requests the deleted rows of an Entry.
+// GetDeleted requests a segment's deletion bitmap as of the table version Since.
 type GetDeleted struct {
 	Table   string `json:"table"` // id
 	Segment string `json:"segment"`
 	Since   int64  `json:"since"`
 }
 
-// DeletedRows has row numbers as a roaring bitmap in its portable format.
+// DeletedRows is a segment's deletion bitmap, in the portable roaring format.
 type DeletedRows struct {
 	Bitmap []byte `json:"bitmap"`
 }

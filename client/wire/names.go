@@ -68,7 +68,7 @@ func SplitName(name string) (schema, table string) {
 	return schema, table
 }
 
-// JoinName returns the name of a table in a schema, as SplitName reads it.
+// JoinName returns a qualified table name such as shop.orders, omitting the default schema. It is the inverse of SplitName.
 func JoinName(schema, table string) string {
 	if schema == "" || IsDefaultSchema(schema) {
 		return table

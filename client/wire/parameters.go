@@ -16,7 +16,7 @@ import (
 // sqlParts matches the parameters ? and $1, and the tokens that can hide them: strings, quoted names, comments and words.
 var sqlParts = regexp.MustCompile(`(?s)[eE]'(?:[^'\\]|''|\\.)*'|'(?:[^']|'')*'|"(?:[^"]|"")*"|--[^\n]*|/\*.*?\*/|\$\$.*?\$\$|[\pL_][\pL_0-9$]*|\?|\$[0-9]+`)
 
-// parts yields the tokens that sqlParts matches in a statement, except comments, plus brackets and commas.
+// parts yields a SQL statement's words, strings, quoted names, parameters, brackets and commas. It skips comments.
 func parts(text string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for text != "" {
@@ -114,7 +114,7 @@ func bracketed(number string) string {
 	return number
 }
 
-// floatLiteral returns a number with an exponent, which makes it a float.
+// floatLiteral formats v as a SQL literal. It always has an exponent, so that SQL reads it as a float and not as a decimal.
 func floatLiteral(v float64, bits int) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return fmt.Sprintf("CAST('%v' AS DOUBLE)", v)

@@ -9,7 +9,7 @@ import (
 // ActionLayout returns a segment's block sizes, for clients that present the segment as a file.
 var ActionLayout = declare[GetLayout, Layout]("tarn.segment.layout", credential.Reader, retry, "describe the blocks of a segment")
 
-// GetLayout requests the layout of a segment in a version of a table.
+// GetLayout requests a segment's per-block row counts and sizes in a table version, to present the segment as a file.
 type GetLayout struct {
 	Table   string  `json:"table"`
 	At      expr.At `json:"at,omitzero"`
@@ -41,7 +41,7 @@ type ColumnLayout struct {
 	Max [][]byte `json:"max,omitempty"`
 }
 
-// LeafSize is the size of one leaf column (see schema.Leaves) in a block.
+// LeafSize is the size of one primitive column within a possibly nested column (as in Parquet; see schema.Leaves) in a block.
 type LeafSize struct {
 	Entries int `json:"n"`
 	Values  int `json:"v,omitempty"` // entries that are not null

@@ -35,12 +35,12 @@ type CancelQuery struct {
 	Statement string `json:"statement"` // its StatementHeader
 }
 
-// Canceled is the answer to CancelQuery.
+// Canceled reports whether the query that CancelQuery named was still running.
 type Canceled struct {
 	Running bool `json:"running"` // false: there is no such call, or it has ended
 }
 
-// GetProgress asks for the progress of a DoGet.
+// GetProgress requests the progress of a running query, by the id that the client sent in ProgressHeader.
 type GetProgress struct {
 	ID string `json:"id"`
 }

@@ -51,7 +51,7 @@ func NewBatchWriter(stream interface{ SendMsg(any) error }, s *arrow.Schema, kee
 	return &BatchWriter{s, ipc.NewWriterWithPayloadWriter(out, ipc.WithSchema(s)), out}
 }
 
-// Describe sets the command in the descriptor of the first message.
+// Describe sets the Flight descriptor command that is sent with the stream's first message, such as a write's target table.
 func (w *BatchWriter) Describe(cmd []byte) {
 	w.out.descriptor = appendField([]byte{1 << 3, byte(flight.DescriptorCMD)}, 2, cmd) // type and cmd of a FlightDescriptor
 }
@@ -79,7 +79,7 @@ type payloads struct {
 func (p *payloads) Start() error { return nil }
 func (p *payloads) Close() error { return nil }
 
-// WritePayload sends one message. It skips a second schema.
+// WritePayload sends one Arrow IPC payload as a Flight message. It skips the schema if WriteBlock has already sent it.
 func (p *payloads) WritePayload(payload ipc.Payload) error {
 	if p.ahead {
 		p.ahead = false
@@ -128,10 +128,10 @@ func (s *bufferList) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Len returns the number of bytes.
+// Len returns the total size of the collected buffers, in bytes.
 func (s *bufferList) Len() int { return s.buffers.Len() }
 
-// copied returns a copy of all bytes, in a buffer that gRPC recycles.
+// copied concatenates the collected buffers into one buffer from gRPC's pool.
 func (s *bufferList) copied() mem.Buffer {
 	pool := mem.DefaultBufferPool()
 	room := pool.Get(s.Len())
@@ -139,7 +139,7 @@ func (s *bufferList) copied() mem.Buffer {
 	return mem.NewBuffer(room, pool)
 }
 
-// encoded is a complete message in its wire format.
+// encoded is a Flight message that is already serialized, so that Codec sends it without a copy.
 type encoded mem.BufferSlice
 
 // Codec returns the gRPC codec for connections with rows. It is compatible with the protobuf
@@ -162,8 +162,8 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return c.CodecV2.Unmarshal(data, v)
 }
 
-// readData decodes a message with rows into m. For messages with other fields and for invalid
-// ones, it returns false and does not change m; then protobuf decodes them.
+// readData decodes a serialized FlightData message into m, with fewer copies than protobuf. It handles only the header,
+// metadata and body fields. Otherwise it returns false and leaves m unchanged, and the protobuf codec takes over.
 func readData(data mem.BufferSlice, m *flight.FlightData) bool {
 	r := data.Reader()
 	defer r.Close()

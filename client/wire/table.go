@@ -35,8 +35,8 @@ type CreateTable struct {
 	Options     TableOptions   `json:"options,omitzero"`
 }
 
-// Auto is the default of two table options. As Scheme, it chooses the scheme by cluster size. As Tier, it keeps merged segments
-// on the tier of fresh segments.
+// Auto is the default value of the table options Scheme and Tier. As Scheme, it chooses the redundancy by cluster size. As
+// Tier, it keeps merged segments on the same tier as level 0 segments.
 const Auto = "auto"
 
 // TableOptions are the options of a table. Zero values mean the defaults.
@@ -113,14 +113,14 @@ type CloneTable struct {
 	At   expr.At `json:"at,omitzero"` // default: the newest version
 }
 
-// Diff resolves two versions of a table, which the client then compares with expr.Query.Except.
+// Diff requests the version numbers of two points in a table's history, so that the client can compare their rows.
 type Diff struct {
 	Name string  `json:"name"`
 	From expr.At `json:"from"`
 	To   expr.At `json:"to,omitzero"` // default: the newest version
 }
 
-// DiffVersions has the resolved version numbers of a Diff.
+// DiffVersions has the table id and the two version numbers that a table diff compares.
 type DiffVersions struct {
 	Table string `json:"table"` // id
 	From  int64  `json:"from"`

@@ -28,7 +28,7 @@ type TierPlace struct {
 	Saves     float64   `json:"saves,omitempty"`   // monthly saving after the move to Target
 }
 
-// TierList is the answer to ActionTiers.
+// TierList has a table's storage policy, and the current and target tiers of its partitions.
 type TierList struct {
 	Policy string      `json:"policy,omitempty"`
 	Places []TierPlace `json:"places"`
@@ -44,7 +44,7 @@ type TierShare struct {
 	Cost       float64 `json:"cost"`       // for a month, by the prices of the disks
 }
 
-// TierReport is the answer to ActionTierReport.
+// TierReport has the storage use and monthly cost of each table on each tier.
 type TierReport struct {
 	Shares []TierShare `json:"shares"`
 	Hot    float64     `json:"hot"` // monthly cost if all data were on the fastest tier

@@ -19,7 +19,7 @@ var (
 	ActionRevokeCert  = declare[Revoke, None]("tarn.cert.revoke", credential.Admin, once, "revoke a client certificate")
 )
 
-// CreateJoinToken requests a join token. By default, one node can join with it within a day.
+// CreateJoinToken requests a token with which new nodes join the cluster. By default it is valid for one node and one day.
 type CreateJoinToken struct {
 	Uses int           `json:"uses,omitempty"`
 	For  time.Duration `json:"for,omitempty"`
@@ -30,7 +30,7 @@ type JoinTokenList struct {
 	Tokens []JoinToken `json:"tokens"`
 }
 
-// JoinToken describes a join token.
+// JoinToken describes a token with which new nodes join the cluster, without its secret.
 type JoinToken struct {
 	ID      string    `json:"id"`
 	Created time.Time `json:"created"`

@@ -20,7 +20,7 @@ type TransactionStep struct {
 	Savepoint string `json:"savepoint,omitempty"` // name; with StepRollBack "": the whole transaction
 }
 
-// Values of TransactionStep.Do.
+// The operations that a TransactionStep can request.
 const (
 	StepCommit   = "commit"
 	StepRollBack = "rollback"

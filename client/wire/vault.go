@@ -29,7 +29,7 @@ type Vault struct {
 	Restoring int64  `json:"restoring,omitempty"` // bytes of pending restores
 }
 
-// VaultList is the response to ActionVaults.
+// VaultList lists the vaults that are registered with the cluster.
 type VaultList struct {
 	Vaults []Vault `json:"vaults"`
 }
@@ -43,7 +43,7 @@ type AddVault struct {
 	Key     string `json:"key,omitempty"` // of an existing encrypted vault; "" with Encrypt: a new key
 }
 
-// AddedVault is the response to ActionAddVault.
+// AddedVault is the result of registering a vault: its encryption key, and whether another cluster owns it.
 type AddedVault struct {
 	Key     string `json:"key,omitempty"`     // without it, nobody can read the vault
 	Foreign bool   `json:"foreign,omitempty"` // the vault belongs to another cluster, and is read-only here
@@ -57,7 +57,7 @@ type RestoreRows struct {
 	Wait  bool          `json:"wait,omitempty"` // respond only when the rows are restored
 }
 
-// RestoredRows is the response to ActionRestoreRows.
+// RestoredRows reports how many archived rows a restore covers, until when they stay on disk, and how much is still pending.
 type RestoredRows struct {
 	Rows    int64     `json:"rows"` // that were archived
 	Bytes   int64     `json:"bytes"`

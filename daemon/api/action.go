@@ -77,7 +77,7 @@ func propose(ctx context.Context, c *replica.Catalog, cmd catalog.Command) (cata
 	return c.Change(ctx, cmd)
 }
 
-// resolve is access.Resolve in the newest state of the catalog.
+// resolve looks up a table version in the newest catalog state, and checks that the caller has privilege p on it.
 func resolve(ctx context.Context, c *replica.Catalog, name string, at expr.At, p access.Privilege) (*catalog.Snapshot, error) {
 	view, err := c.Read(ctx)
 	if err != nil {

@@ -104,10 +104,10 @@ func New(c Config) *Server {
 	}
 }
 
-// part is a group of handlers.
+// part is a group of related API actions, such as those on disks, that registers their handlers.
 type part interface{ register(handlers) }
 
-// adminParts returns the handler groups that no other group depends on.
+// adminParts returns the handlers of the administrative actions, grouped by subject: status, nodes, disks and so on.
 func adminParts(c Config) []part {
 	e := c.Engine
 	node := wire.Status{Version: c.Version, Node: c.Node, Cluster: c.Cluster, Started: c.Started}
@@ -124,8 +124,8 @@ func adminParts(c Config) []part {
 	}
 }
 
-// NewGRPC returns a gRPC server for the API. The interceptors in options, which authenticate the caller, run after the gate and
-// before the lookup of the caller's transaction.
+// NewGRPC returns a gRPC server for the API. The interceptors in options, which authenticate the caller, run after admission
+// control (gate) and before the lookup of the caller's transaction.
 func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 	messages := s.service.writes.memory.messages
 	server := grpc.NewServer(slices.Concat([]grpc.ServerOption{
@@ -151,7 +151,7 @@ func (s *Server) RegisterPeer(server *grpc.Server, cfg peer.ServerConfig) {
 	peer.Register(server, cfg)
 }
 
-// Statements returns a runner for one statement that the node itself issues.
+// Statements returns an executor for one SQL statement that the node itself issues.
 func (s *Server) Statements(ctx context.Context) *statement.Node {
 	return s.service.statements.runner(ctx)
 }

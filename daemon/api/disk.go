@@ -24,7 +24,7 @@ type disks struct {
 	checkRowLoss func(cmd catalog.Command, hint string) (*catalog.State, error)
 }
 
-// reports collects the reports of all nodes that respond, by node UUID.
+// reports is a function that collects the health reports of all nodes that respond, by node UUID.
 type reports func(context.Context, *catalog.State) map[string]health.Report
 
 func (s *disks) register(h handlers) {
@@ -36,7 +36,7 @@ func (s *disks) register(h handlers) {
 	handle(h, wire.ActionMeasureDisk, s.measureDisk)
 }
 
-// disks lists the disks of the cluster with their slots and shards.
+// disks lists the cluster's disks with their state, used bytes and number of shard positions in placement groups (slots).
 func (s *disks) disks(ctx context.Context, _ wire.None) (wire.DiskList, error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
@@ -165,7 +165,7 @@ func (s *disks) addDisk(ctx context.Context, req wire.AddDisk) (added wire.Added
 	return wire.AddedDisk{ID: facts.ID}, err
 }
 
-// attachInto attaches a directory to the local node or to a remote node.
+// attachInto asks the node with the given id, local or remote, to open a directory as a disk.
 func (s *disks) attachInto(ctx context.Context, view *catalog.State, id string, p peer.AttachDisk) (catalog.DiskFacts, error) {
 	if id == s.self {
 		return s.attachDisk(p)

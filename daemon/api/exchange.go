@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// exchange returns the nodes over which a scan can be distributed. A suspect call (see wire.SuspectHeader) runs only locally,
-// so that it cannot crash other nodes.
+// exchange returns the nodes over which a scan can be distributed. A retried call that may have crashed a node (see
+// wire.SuspectHeader) runs only locally, so that it cannot crash more nodes.
 func (s *queries) exchange(ctx context.Context) scan.Exchange {
 	if s.peers == nil || isSuspect(ctx) || !mayAskOthers(ctx) {
 		return scan.Exchange{}
@@ -27,8 +27,7 @@ func (s *queries) exchange(ctx context.Context) scan.Exchange {
 	return scan.Exchange{Index: view.Index(), Nodes: &locations{self: s.self, user: userOf(ctx), view: view, peers: s.peers, meter: s.meters.Of(ctx)}}
 }
 
-// locations assigns segments to the nodes that have them. It is immutable and safe for
-// concurrent use.
+// locations assigns each segment of a distributed scan to a node that stores it. It is immutable and safe for concurrent use.
 type locations struct {
 	self  string
 	user  string // who runs the query
@@ -51,7 +50,8 @@ func (h *locations) Place(seg *catalog.Segment) string {
 	return h.named(chosen(nodes, seg.ID))
 }
 
-// Instead returns a replacement node for the first segment after the nodes in failed have failed; "" is this node.
+// Instead chooses another node to scan segments whose node has failed: one that stores the first segment and is not in failed.
+// "" is this node.
 func (h *locations) Instead(segments []*catalog.Segment, failed []string, _ error) string {
 	left := slices.DeleteFunc(h.of(segments[0].ID), func(node string) bool { return slices.Contains(failed, node) })
 	if len(left) == 0 || slices.Contains(left, h.self) {
@@ -60,7 +60,7 @@ func (h *locations) Instead(segments []*catalog.Segment, failed []string, _ erro
 	return chosen(left, segments[0].ID)
 }
 
-// Scan executes a fragment on another node and returns its results.
+// Scan runs a fragment of a distributed scan on another node, and yields its encoded results.
 func (h *locations) Scan(ctx context.Context, node string, share []byte) iter.Seq2[[]byte, error] {
 	ctx = metadata.AppendToOutgoingContext(ctx, wire.UserHeader, h.user)
 	return func(yield func([]byte, error) bool) {
@@ -111,8 +111,7 @@ func chosen(nodes []string, id catalog.SegmentID) string {
 	})
 }
 
-// catchUpTimeout is how long a fragment waits until this node has the catalog state that
-// it needs.
+// catchUpTimeout limits how long a scan request from another node waits for the local catalog replica to catch up.
 const catchUpTimeout = 5 * time.Second
 
 // scanFragment executes a fragment of another node's scan. Data passed to send must not

@@ -22,7 +22,7 @@ type fallback struct {
 	sendTimeout time.Duration
 }
 
-// query runs a statement that the engine has rejected in tarn-sqld.
+// query runs a statement in tarn-sqld (DuckDB) after the built-in engine has rejected it, and streams the result.
 func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, text string, refusal error, stream flight.FlightService_DoGetServer) error {
 	statement, node, err := s.beyondEngine(ctx, text, refusal)
 	if err != nil {
@@ -40,8 +40,8 @@ func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, text 
 	})
 }
 
-// compute retries a statement in tarn-sqld after the engine failed on a value, such as a sum beyond 64 bits. If tarn-sqld fails
-// too, compute returns the engine's error, which is documented.
+// compute retries a statement in tarn-sqld after the built-in engine failed on a value, such as a sum beyond 64 bits. If
+// tarn-sqld fails too, compute returns the engine's original error.
 func (s *fallback) compute(ctx context.Context, end context.CancelCauseFunc, text string, failure error, stream flight.FlightService_DoGetServer) error {
 	if err := s.query(ctx, end, text, failure, stream); err != nil {
 		return failure
@@ -71,8 +71,8 @@ func (s *fallback) viewSchema(ctx context.Context, v *wire.View) ([]byte, error)
 	return s.relay.Schema(ctx, node, statement)
 }
 
-// beyondEngine prepares a statement that the engine does not support, and finds a node with tarn-sqld. Other errors, such as a
-// lack of memory, are returned unchanged.
+// beyondEngine builds the tarn-sqld request for a statement that the built-in engine has rejected, and finds a node with
+// tarn-sqld. If the rejection has another cause than unsupported SQL, such as a lack of memory, it returns that error.
 func (s *fallback) beyondEngine(ctx context.Context, text string, refusal error) (_ wire.Statement, node string, _ error) {
 	e := fault.FromError(refusal)
 	known := e.Code == fault.InvalidArgument || e.Code == fault.Unsupported || e.Code == fault.TableNotFound || e.Code == fault.ColumnNotFound

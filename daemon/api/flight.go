@@ -59,7 +59,8 @@ func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*f
 	return &flight.SchemaResult{Schema: flight.SerializeSchema(p.Schema(), memory.DefaultAllocator)}, nil
 }
 
-// relayInfo is GetFlightInfo for a statement that the engine has rejected. The ticket is the statement itself.
+// relayInfo answers GetFlightInfo for a statement that the built-in engine has rejected: a write, or a query for tarn-sqld. The
+// ticket is the SQL text.
 func (s *service) relayInfo(ctx context.Context, d *flight.FlightDescriptor, refusal error) (*flight.FlightInfo, error) {
 	text := statementIn(d.GetCmd())
 	if wire.IsChange(text) {

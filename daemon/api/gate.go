@@ -13,7 +13,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// gate admits calls: it rejects clients during the start, runs suspect calls one at a time, and records errors.
+// gate is the API's admission control: it rejects clients while the node starts, serializes retried calls that may have crashed
+// a node, and counts and logs errors.
 type gate struct {
 	ready      func() bool
 	work       *sync.RWMutex

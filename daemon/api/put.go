@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// writes receives the rows of DoPut.
+// writes handles Flight DoPut streams, which append or bulk-load rows into tables.
 type writes struct {
 	engine        *engine.Engine
 	statements    *statements // for the condition of wire.ModeReplace
@@ -121,7 +121,7 @@ func (s *writes) appendBatch(stream flight.FlightService_DoPutServer, put *wire.
 	return sendReceipt(stream, r)
 }
 
-// load commits the whole stream when the client has closed its side.
+// load writes all batches of a DoPut stream as one commit, once the client has closed its side.
 func (s *writes) load(stream *verifiedStream, rows *receive.Rows, put *wire.Put) error {
 	s.work.RLock()
 	defer s.work.RUnlock()

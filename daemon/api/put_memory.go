@@ -73,7 +73,7 @@ const (
 	maxSchemaTables = 50 * maxColumns
 )
 
-// keepSchema counts the memory of the schema, the first message, until the stream ends.
+// keepSchema charges a stream's schema, its first message, to the node's memory budget until the stream ends.
 func (s *verifiedStream) keepSchema(m wire.Message) error {
 	size := int64(m.Tables) * tableBytes
 	switch {
@@ -89,7 +89,7 @@ func (s *verifiedStream) keepSchema(m wire.Message) error {
 	return nil
 }
 
-// keep counts the memory of a dictionary until the stream ends.
+// keep charges an Arrow dictionary to the node's memory budget, until it is replaced or the stream ends.
 func (s *verifiedStream) keep(m wire.Message, size int64) error {
 	if !m.IsDelta {
 		s.node.messages.Unkeep(s.kept[m.DictionaryID])
@@ -103,7 +103,7 @@ func (s *verifiedStream) keep(m wire.Message, size int64) error {
 	return nil
 }
 
-// close releases the memory of the stream.
+// close returns a write stream's schema, dictionaries and last batch to the node's memory budget.
 func (s *verifiedStream) close() {
 	s.memory.Renew()
 	s.node.messages.Unkeep(s.schema)

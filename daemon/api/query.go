@@ -60,7 +60,7 @@ func (s *queries) query(text string, refusal error, stream flight.FlightService_
 	return s.fallback.query(ctx, end, text, refusal, stream)
 }
 
-// read sends the rows of a query.
+// read runs the query in a Flight ticket and streams its rows. If the built-in engine cannot run it, tarn-sqld does.
 func (s *queries) read(t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)

@@ -64,8 +64,8 @@ func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options
 	return p, err
 }
 
-// scanOptions returns the limits of a query. It may use all query memory until other queries need some; then evict cancels it
-// (see quota.Config). A suspect call gets a small separate pool.
+// scanOptions returns a query's memory limits. It may use all query memory until other queries need some; then evict cancels it
+// (see quota.Config). A retried call that may have crashed a node gets a small separate pool.
 func (s *queries) scanOptions(ctx context.Context, evict func(error)) scan.Options {
 	opts := scan.Options{MemoryBytes: s.scanMemory.Limit(), Pool: s.scanMemory, User: userOf(ctx), Evict: evict, Meter: s.meters.Of(ctx)}
 	if isSuspect(ctx) {
@@ -75,7 +75,7 @@ func (s *queries) scanOptions(ctx context.Context, evict func(error)) scan.Optio
 	return opts
 }
 
-// shortRequest is the maximum size of a request that is planned without waiting.
+// shortRequest is the size in bytes up to which a query is planned at once, bypassing the limit on concurrent planning.
 const shortRequest = 4 << 10
 
 // awaitPlanning limits how many long requests are planned concurrently, because hundreds would starve all other work. Call done

@@ -35,7 +35,7 @@ type running struct {
 	calls map[callID]*context.CancelCauseFunc
 }
 
-// callID includes the user, so that users can cancel only their own calls.
+// callID identifies a cancelable query by user and statement id, so that users can cancel only their own queries.
 type callID struct{ user, statement string }
 
 // enter registers a call that has a statement id, and returns its cancelable context. The caller must call leave.

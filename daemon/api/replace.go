@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// replaceDisk moves a disk's placement group slots to another disk, or to a directory that becomes a disk.
+// replaceDisk moves a disk's shards to another disk, or to a directory that becomes a disk.
 func (s *disks) replaceDisk(ctx context.Context, req wire.ReplaceDisk) (wire.None, error) {
 	view, old, err := s.disk(ctx, req.ID)
 	if err != nil {
@@ -83,7 +83,7 @@ func bytesOn(view *catalog.State, d *catalog.Disk) int64 {
 	return repair.HealthOf(view).Held[d.ID].Bytes
 }
 
-// replaceNode moves a node's placement group slots to another node's disks.
+// replaceNode moves a node's shards to another node's disks.
 func (s *nodes) replaceNode(ctx context.Context, req wire.ReplaceNode) (wire.None, error) {
 	view, old, err := readNode(ctx, s.engine.Catalog, req.Node)
 	if err != nil {

@@ -28,7 +28,7 @@ func (s *rotation) register(h handlers) {
 	handle(h, wire.ActionRotate, s.rotateAuthority)
 }
 
-// rekeyStep is the time limit for the nodes to apply a new key.
+// rekeyStep limits how long each step of a key or CA rotation waits for all nodes.
 const rekeyStep = 30 * time.Second
 
 // rekey changes the gossip key in three steps, so that all nodes can decrypt each other's
@@ -171,7 +171,7 @@ func (s *rotation) checkAllUp() error {
 	return nil
 }
 
-// untilKeys waits until all nodes have adopted the TLS keys as of a catalog log index; see peer.Pong.
+// untilKeys waits until all nodes use the CAs and certificates that the catalog has at a Raft log index; see peer.Pong.
 func (s *rotation) untilKeys(ctx context.Context, index uint64) error {
 	return s.untilNodes(ctx, func(p peer.Pong) bool { return p.Keys >= index }, "has not adopted the new certificate authority; the old authority is still trusted")
 }

@@ -72,7 +72,7 @@ func committed(history []catalog.Commit, v catalog.Version) (at time.Time) {
 	return history[i].Time
 }
 
-// layout describes a segment for files in other formats.
+// layout returns a segment's per-block row counts and sizes, for clients that present it as a Parquet, Arrow or text file.
 func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {

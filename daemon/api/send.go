@@ -84,7 +84,7 @@ func endReason(ctx context.Context) error {
 	return nil
 }
 
-// send performs one send within the time limit.
+// send calls one, which sends a message to the client, and ends the query if that exceeds the send timeout.
 func (s *sender) send(one func() error) error {
 	s.timer.Reset(s.timeout)
 	defer s.timer.Stop()
@@ -107,7 +107,8 @@ func sendBatch(w *wire.BatchWriter, batch arrow.RecordBatch) error {
 	return nil
 }
 
-// versioned sends the table version as a header with the first message. Until then, the query can still fall back to tarn-sqld.
+// versioned wraps a result stream, and sets the table version header only with the first message. Until then, the query can
+// still fall back to tarn-sqld.
 type versioned struct {
 	stream  flight.FlightService_DoGetServer
 	version int64

@@ -152,8 +152,8 @@ func statementOf(ctx context.Context, text string) (context.Context, wire.Sent, 
 	return metadata.NewIncomingContext(ctx, md), wire.Sent{BatchID: wire.BatchID{Producer: id, Seq: 1}, Waited: waited}, nil
 }
 
-// changeInfo is GetFlightInfo for a statement that changes tables. It runs when the client uses the ticket,
-// and only once.
+// changeInfo answers GetFlightInfo for a statement that changes tables, without running it. The ticket carries a new statement
+// id, so the statement takes effect only once, however often the ticket is used.
 func (s *statements) changeInfo(ctx context.Context, d *flight.FlightDescriptor, text string) (*flight.FlightInfo, error) {
 	c, err := sql.ParseChange(text)
 	if err != nil {

@@ -37,7 +37,7 @@ func (s *status) status(ctx context.Context, _ wire.None) (wire.Status, error) {
 	}, nil
 }
 
-// setClock returns the catalog time. With req.Set, it first sets the catalog time to the nodes' clocks.
+// setClock returns the time of the catalog's commit clock. With req.Set, it first resets that clock to wall-clock time.
 func (s *status) setClock(ctx context.Context, req wire.SetClock) (wire.Clock, error) {
 	if req.Set {
 		if _, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.SetClock{To: s.clock.Accept()}}); err != nil {

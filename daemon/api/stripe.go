@@ -162,7 +162,7 @@ func nodeOfDisk(view *catalog.State, disk string) string {
 	return d.Node
 }
 
-// retryQuarantined lets repair try all quarantined shards again.
+// retryQuarantined makes repair retry all shards that it has given up rebuilding (quarantined shards).
 func (s *stripes) retryQuarantined(ctx context.Context, _ wire.None) (wire.None, error) {
 	_, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.ReadmitShards{}})
 	s.engine.WakeRepair()

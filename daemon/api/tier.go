@@ -101,8 +101,8 @@ func placeOf(view *catalog.State, g *lifecycle.Group, seg *catalog.Segment) (tie
 	return tier, cmp.Or(g.Tier, tier)
 }
 
-// placesOf returns one entry for each tier on which a group has segments. If the target tier has a problem, the segments stay
-// on their tier.
+// placesOf summarizes a partition's segments, with one entry for each pair of current and target tier. If problem says why the
+// target tier cannot take them, the current tier is reported as the target.
 func placesOf(view *catalog.State, t *catalog.Snapshot, g *lifecycle.Group, by *policy.Policy, now time.Time, problem error) (all []wire.TierPlace) {
 	at := map[string]int{}
 	for _, seg := range g.Segments {

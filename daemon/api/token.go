@@ -57,7 +57,7 @@ func trustState(ctx context.Context, c *replica.Catalog) (auth.State, error) {
 	return view.Trust(), nil
 }
 
-// joinToken creates a join token.
+// joinToken creates a token with which new nodes join the cluster.
 func (s *tokens) joinToken(ctx context.Context, req wire.CreateJoinToken) (wire.Secret, error) {
 	t, err := trustState(ctx, s.catalog)
 	if err != nil {
@@ -140,8 +140,7 @@ func (s *tokens) revokeToken(ctx context.Context, req wire.Revoke) (wire.None, e
 	return wire.None{}, err
 }
 
-// issueCertificate signs the request of a client. The catalog records the certificate
-// first, so that it can be revoked.
+// issueCertificate signs a client's certificate request. The catalog records the certificate first, so that it can be revoked.
 func (s *tokens) issueCertificate(ctx context.Context, req wire.IssueCertificate) (wire.IssuedCertificate, error) {
 	t, err := trustState(ctx, s.catalog)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// trustWithS3 is trustState with the root secret from which S3 keys are derived. The first call creates the secret.
+// trustWithS3 returns the cluster's authentication state, including the root secret from which S3 keys are derived. The first
+// call creates that secret.
 func (s *tokens) trustWithS3(ctx context.Context) (auth.State, error) {
 	t, err := trustState(ctx, s.catalog)
 	if err != nil || t.S3Root != nil {

@@ -61,7 +61,8 @@ func printArchived(term *terminal, elsewhere wire.ArchivedElsewhere, vault strin
 	}
 }
 
-// repeat calls f once, or periodically if every is set. In that case retryable errors are printed and do not end the loop.
+// repeat calls f with a connected client: once, or in a loop if every is an interval such as 1h. In the loop, retryable errors
+// are only printed.
 func repeat(ctx context.Context, conn *connection, term *terminal, every string, f func(context.Context, *client.Client) error) error {
 	if every == "" {
 		return conn.withProgress(ctx, f)

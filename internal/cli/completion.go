@@ -73,7 +73,7 @@ func (conn *connection) completeColumns(c *cobra.Command, args []string, word st
 	}), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }
 
-// oneOf completes with fixed words.
+// oneOf returns a shell completion function that offers a fixed list of words.
 func oneOf(words ...string) cobra.CompletionFunc {
 	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
 }

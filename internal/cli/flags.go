@@ -136,7 +136,7 @@ func parseSpan(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// optionalSpan parses the value of a duration flag. An empty value is 0, which selects the default.
+// optionalSpan parses the value of a duration flag, such as 2h or 7d. An empty value is 0, which selects the default.
 func optionalSpan(flag, text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
@@ -148,7 +148,7 @@ func optionalSpan(flag, text string) (time.Duration, error) {
 	return d, nil
 }
 
-// spanText returns a duration in the form that parseSpan accepts, whole days as 7d.
+// spanText formats a duration as a flag value, whole days as in 7d. Zero becomes "".
 func spanText(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {

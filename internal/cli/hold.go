@@ -62,7 +62,7 @@ command with a later expiry. A hold cannot be shortened.`,
 	return c
 }
 
-// parseEnd sets a hold's expiry from --for or --until. The node rejects a request that has both.
+// parseEnd sets a legal hold's expiry from --for or --until. The node rejects a request that has both.
 func parseEnd(req *wire.SetHold, length, end string, now time.Time) (err error) {
 	if length != "" {
 		req.For, err = parseAge(length, now)
@@ -79,7 +79,7 @@ func parseEnd(req *wire.SetHold, length, end string, now time.Time) (err error) 
 	return nil
 }
 
-// parseAge is parseSpan with calendar years, such as 7y.
+// parseAge parses a duration such as 2h or 7d, or a number of calendar years from now, such as 7y.
 func parseAge(text string, now time.Time) (time.Duration, error) {
 	years, inYears := strings.CutSuffix(text, "y")
 	n, err := strconv.Atoi(years)
@@ -89,7 +89,7 @@ func parseAge(text string, now time.Time) (time.Duration, error) {
 	return parseSpan(text)
 }
 
-// heldText describes a hold's scope and expiry.
+// heldText describes a legal hold's scope and expiry.
 func heldText(h wire.Hold) string {
 	text := "table " + h.Table
 	if h.Partition != "" {
@@ -132,7 +132,7 @@ func holdList(conn *connection, out *output) *cobra.Command {
 	})
 }
 
-// heldVersion returns the version that a hold keeps, or "".
+// heldVersion returns the table version that a legal hold retains, as text, or "" if the hold names no version.
 func heldVersion(h wire.Hold) string {
 	if h.Version == 0 {
 		return ""

@@ -156,7 +156,7 @@ func (f *ingestFlags) checkMode() error {
 	return nil
 }
 
-// complete fills in the load options that need parsing.
+// complete fills in the load options that flag parsing does not set directly: table, CSV dialect, column lists and input files.
 func (f *ingestFlags) complete(flags *pflag.FlagSet, table string, paths []string) (err error) {
 	f.Table = table
 	f.RejectFile = cmp.Or(f.RejectFile, table+".rejects.csv")
@@ -186,7 +186,7 @@ func (f *ingestFlags) complete(flags *pflag.FlagSet, table string, paths []strin
 	return err
 }
 
-// explainFiles prints the findings for each file, and the schema that fits all files.
+// explainFiles prints the format and column types inferred for each input file, and the schema that fits all files.
 func explainFiles(ctx context.Context, out *output, opts load.Options) error {
 	list, s, err := load.Explain(ctx, opts)
 	if err != nil {

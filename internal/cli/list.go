@@ -16,7 +16,7 @@ type column struct {
 	values arrow.Array
 }
 
-// texts builds a string column. Empty strings become null.
+// texts builds a string column for a printed list, with one value per row. Empty strings become null.
 func texts[R any](name string, rows []R, value func(R) string) column {
 	b := array.NewStringBuilder(memory.DefaultAllocator)
 	for _, r := range rows {

@@ -100,7 +100,7 @@ func serveMount(ctx context.Context, conn *connection, term *terminal, dir strin
 	return err
 }
 
-// mountInBackground runs the command c again in a background process.
+// mountInBackground restarts "tarn mount" with the same flags as a background process, and prints its process id.
 func mountInBackground(c *cobra.Command, conn *connection, term *terminal, dir, log string) error {
 	flags := service.FlagArgs(c.Flags(), "background", "log-file")
 	pid, err := service.Start(c.Context(), slices.Concat([]string{"mount"}, flags, []string{"--", dir}), log)

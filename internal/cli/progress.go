@@ -34,7 +34,7 @@ type progress struct {
 
 const redraw = 100 * time.Millisecond
 
-// start shows the bar, if standard error is a terminal.
+// start shows the progress bar for loading files, if standard error is a terminal.
 func (m *progress) start(files []string) {
 	if m.term.progressWriter() == nil {
 		return
@@ -73,7 +73,7 @@ func (m *progress) follow() {
 	}
 }
 
-// sums returns rows and bytes of all files so far.
+// sums returns the rows and bytes that the load has read so far, from all input files.
 func (m *progress) sums() (rows, bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -103,7 +103,7 @@ func (m *progress) speed() string {
 	return fmt.Sprintf(" %s  %.0f rows/s  %.1f MB/s", fault.Count(rows, "row"), float64(rows)/seconds, float64(bytes)/1e6/seconds)
 }
 
-// watch switches the bar to the next file, or to a retry of the current file. src is nil for a skipped file.
+// watch switches the progress bar to the next input file, or to a retry of the current file. src is nil for a skipped file.
 func (m *progress) watch(path string, src *source.Source) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -118,7 +118,7 @@ func (m *progress) watch(path string, src *source.Source) {
 	m.src = src
 }
 
-// print writes a line of output above the bar.
+// print writes a line of output above the progress bar.
 func (m *progress) print(line string) {
 	if m.bars != nil && m.term.outTerminal {
 		fmt.Fprintln(m.bars, sink.Printable(line))
@@ -127,7 +127,7 @@ func (m *progress) print(line string) {
 	fmt.Fprintln(m.term.stdout, line)
 }
 
-// stop removes the bar.
+// stop removes the progress bar from the terminal.
 func (m *progress) stop() {
 	if m.bars == nil {
 		return

@@ -194,7 +194,8 @@ func explainStatement(c *cobra.Command, out *output, n *client.Client, s *statem
 	return printPlan(out, result)
 }
 
-// printPlan prints the last column, because a plan is a drawing of several lines.
+// printPlan prints the result of DuckDB's EXPLAIN. In the table format it prints only the last column, as plain text, because
+// the plan is a multi-line drawing.
 func printPlan(out *output, result *client.Result) error {
 	if out.format != "table" {
 		_, err := out.printRows(result.Schema(), result.Batches(), all)
@@ -328,8 +329,8 @@ func shellFiles(dir string) (names []string) {
 	return names
 }
 
-// restoreStars replaces each run of all file names by a star. The shell may have
-// sorted them in another order.
+// restoreStars undoes the shell's expansion of *: it replaces each sequence of arguments that lists all files, in any order,
+// with "*".
 func restoreStars(args, files []string) []string {
 	if len(files) == 0 {
 		return args

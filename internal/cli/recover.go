@@ -85,7 +85,7 @@ the catalog from a checkpoint file alone.`,
 	return c
 }
 
-// recovered runs the kind of recovery that the flags select.
+// recovered recovers a node's catalog from the source that the flags select: its disks, a checkpoint file, or its own replica.
 func recovered(ctx context.Context, dir, checkpoint string, fromDisks bool, disks []string, confirm func(offline.RecoveryPlan) (string, error)) (offline.RecoveryResult, error) {
 	switch {
 	case fromDisks:

@@ -40,7 +40,7 @@ func run(ctx context.Context, args []string, term terminal) int {
 	return fault.ExitCode(err)
 }
 
-// systemError gives a full disk its own code, because it is not an internal error.
+// systemError converts an out-of-space error to fault.DiskFull, so that it is not reported as an internal error.
 func systemError(err error) error {
 	var e *fault.Error
 	full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)

@@ -67,8 +67,8 @@ func scanArgs(c *cobra.Command, given []string) error {
 	return args(cobra.ExactArgs(1))(c, given)
 }
 
-// query parses each flag alone, so that an error names that flag. Then it parses all
-// of them as one statement, so that --group-by may name an output column.
+// query builds the query of "tarn scan" from its flags. It parses each flag alone, so that an error names that flag, and then
+// all flags as one statement, so that --group-by may name an output column.
 func (f scanFlags) query(table string) (*expr.Query, error) {
 	for _, check := range []struct {
 		flag, text string

@@ -74,7 +74,7 @@ func problemPairs(h wire.Health, now time.Time) []pair {
 	return append(pairs, pair{"next", cmp.Or(h.Next, h.Problems[0].Next)})
 }
 
-// nodeText describes the node that answers.
+// nodeText formats the node line of "tarn status": id, address, readiness and uptime.
 func nodeText(s wire.Status, addr string, now time.Time) string {
 	ready := "ready"
 	if !s.Ready {
@@ -133,7 +133,7 @@ var workUnits = map[string]string{
 	wire.WorkRebuild: "shard", wire.WorkReplace: "shard", wire.WorkDrain: "shard", wire.WorkRebalance: "shard", wire.WorkScrub: "disk", wire.WorkMerge: "fresh segment",
 }
 
-// ago describes how long something has lasted.
+// ago formats a problem's start time and age as ", since TIME (DURATION)". A zero time gives "".
 func ago(since, now time.Time) string {
 	if since.IsZero() {
 		return ""

@@ -76,7 +76,7 @@ var alterUsage = map[string]string{
 	"add": `"COLUMN TYPE"`, "drop": "COLUMN", "rename": "COLUMN TO", "widen": "COLUMN TYPE", "set": "OPTION=VALUE…",
 }
 
-// alteration parses a change: a verb and its arguments.
+// alteration builds the request for "tarn table alter" from a verb, such as add or rename, and its arguments.
 func alteration(ctx context.Context, n *client.Client, table, verb string, args []string) (wire.AlterTable, error) {
 	req := wire.AlterTable{Name: table}
 	var err error

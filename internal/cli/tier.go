@@ -131,7 +131,7 @@ func tierExplain(conn *connection, out *output) *cobra.Command {
 	return out.formatFlag(c)
 }
 
-// listPlaces prints the tier placements of a table for which choose returns true.
+// listPlaces prints the current and target tiers of a table's partitions, filtered by choose.
 func listPlaces(ctx context.Context, conn *connection, out *output, table string, choose func(wire.TierPlace) bool) error {
 	return conn.withClient(ctx, func(n *client.Client) error {
 		list, err := n.Tiers(ctx, table)
@@ -159,7 +159,7 @@ func listPlaces(ctx context.Context, conn *connection, out *output, table string
 	})
 }
 
-// printMoves prints the estimated duration and the monthly savings of the pending moves.
+// printMoves prints the estimated duration and the monthly savings of the pending moves between tiers.
 func printMoves(term *terminal, all []wire.TierPlace, rate int64) {
 	bytes := int64(0)
 	saves := 0.0

@@ -25,7 +25,7 @@ type forecast struct {
 	prices   map[string]float64
 }
 
-// costs is the forecast for one month.
+// costs is the forecast data size and storage cost for one month.
 type costs struct {
 	month         time.Time
 	bytes         int64
@@ -116,7 +116,7 @@ func (f *forecast) read(ctx context.Context, n *client.Client, table string) err
 	return nil
 }
 
-// set applies --policy, --new and --price, and checks that the inputs are complete.
+// set applies the flags --policy, --new and --price to a cost forecast, and checks that its inputs are complete.
 func (f *forecast) set(text, arriving string, prices map[string]string) (err error) {
 	if text != "" {
 		f.policy, err = policy.Parse(text)

@@ -15,7 +15,7 @@ type click struct {
 	shown    []int64 // products on the page, the first at the top
 }
 
-// clicksPerSession is how many clicks in a row share a visitor.
+// clicksPerSession is the number of consecutive generated clicks that belong to one visitor's session.
 const clicksPerSession = 6
 
 var (

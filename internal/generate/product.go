@@ -21,7 +21,7 @@ type category struct {
 	things    []string
 }
 
-// Golden tests depend on these words: only append.
+// The words from which generated products are built. Golden tests depend on them: only append.
 var (
 	categories = []category{
 		{"kitchen", 299, 8900, []string{"teapot", "Teekanne", "théière", "急須", "чайник", "mug", "espresso cup", "salad bowl", "Käsehobel"}},

@@ -40,15 +40,12 @@ func (r *random) below(n int64) int64 {
 	return int64(hi)
 }
 
-// chance is true in n of 1,000 cases.
+// chance returns true with a probability of n in 1,000.
 func (r *random) chance(n int64) bool { return r.below(1000) < n }
 
-// skewed returns a rank in [0, n) by Zipf's law with exponent 1: rank k comes
-// up in proportion to 1/(k + 2^flat), but for steps at powers of two. The
-// larger flat is, the less the first ranks stand out.
-//
-// An octave is drawn and then a number in it, which needs no logarithm: those
-// differ between processors in the last bit.
+// skewed draws a rank in [0, n) from an approximate Zipf distribution: rank k has a probability of about 1/(k + 2^flat), so a
+// larger flat weakens the skew. It draws a power-of-two range and then a number in it. That avoids logarithms, whose last bit
+// differs between processors.
 func (r *random) skewed(n int64, flat uint) int64 {
 	first := int64(1) << flat
 	octaves := int64(bits.Len64(uint64(n+first-1))) - int64(flat)
@@ -67,14 +64,14 @@ func scatter(rank, n int64) int64 {
 	return place
 }
 
-// pick returns one of the values.
+// pick returns a uniformly random element of values.
 func pick[T any](r *random, values []T) T { return values[r.below(int64(len(values)))] }
 
 // pickOften returns a random value, skewed towards the first values.
 func pickOften[T any](r *random, values []T) T { return values[r.skewed(int64(len(values)), 1)] }
 
-// mulDiv returns a*b/n, rounded down, and the remainder, for a < n or b < n
-// and nothing negative, with no overflow in between.
+// mulDiv returns the quotient and remainder of a*b/n, without intermediate overflow. No argument may be negative, and a or b
+// must be less than n.
 func mulDiv(a, b, n int64) (quotient, remainder int64) {
 	hi, lo := bits.Mul64(uint64(a), uint64(b))
 	q, r := bits.Div64(hi, lo, uint64(n))

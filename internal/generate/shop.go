@@ -1,7 +1,6 @@
 package generate
 
-// shop is the model behind the rows: everything in it is a function of the
-// seed and a number.
+// shop models the retailer whose example tables are generated. Each row is a function of the seed and the row number.
 type shop struct {
 	seed                            uint64
 	products, orders, lines, clicks int64 // rows of each table
@@ -45,10 +44,11 @@ type line struct {
 
 func (l line) amount() int64 { return l.quantity * l.price }
 
-// groupOrders is the number of orders that share a fixed budget of lines, so that basket sizes vary but the total is exact.
+// groupOrders is the number of consecutive orders that share a fixed number of order lines, so that order sizes vary but the
+// table's row count is exact.
 const groupOrders = 64
 
-// eachOrder calls f with the orders as they come in, until f returns false.
+// eachOrder calls f with each generated order, in arrival order, until f returns false.
 func (s *shop) eachOrder(f func(order) bool) {
 	for first := int64(0); first < s.orders; first += groupOrders {
 		for i, size := range s.baskets(first, min(first+groupOrders, s.orders)) {
@@ -59,8 +59,7 @@ func (s *shop) eachOrder(f func(order) bool) {
 	}
 }
 
-// baskets returns how many lines each order of the group [first, end) has: at
-// least one, and mostly few.
+// baskets returns the number of order lines for each order in [first, end): at least one, and mostly few.
 func (s *shop) baskets(first, end int64) []int64 {
 	from, _ := mulDiv(first, s.lines, s.orders)
 	to := s.lines
@@ -112,7 +111,7 @@ func (s *shop) order(i, size int64) order {
 	return o
 }
 
-// late returns an arrival delay: usually zero or tiny, but up to most in n of 1,000 cases.
+// late returns a random arrival delay in microseconds: usually under two seconds, but in n of 1,000 cases up to the limit most.
 func (r *random) late(n, most int64) int64 {
 	if r.chance(n) {
 		return r.skewed(most, 30)

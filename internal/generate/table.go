@@ -6,7 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 )
 
-// The types that the tables are made of. Money is a decimal, never a float.
+// The column types of the generated tables. Money is a decimal, never a float.
 var (
 	int64Type   = arrow.PrimitiveTypes.Int64
 	int32Type   = arrow.PrimitiveTypes.Int32

@@ -13,7 +13,7 @@ type Totals struct {
 	Late     int64 // orders that came in more than a minute after they were made
 }
 
-// Count returns the totals of Retail(seed, rows).
+// Count computes the expected row counts and sums of the tables that Retail(seed, rows) generates.
 func Count(seed uint64, rows int64) Totals {
 	s := newShop(seed, rows)
 	t := Totals{Products: s.products, Clicks: s.clicks}

@@ -8,7 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 )
 
-// WholesaleRows is the number of rows in the benchmarks.
+// WholesaleRows is the default row count of the generated benchmark table (see Wholesale).
 const WholesaleRows = 6_000_000
 
 // Wholesale returns the order lines of a wholesaler: one wide table, lines. Its columns have the properties
@@ -35,7 +35,7 @@ func Wholesale(seed uint64, rows int64) Table {
 
 var amountType = &arrow.Decimal128Type{Precision: 15, Scale: 2}
 
-// The date range of orders, and the cutoff date after which outcomes are unknown.
+// The date range of generated orders, and the cutoff date after which order lines count as not yet shipped or received.
 var (
 	firstOrder = dayOf(2017, time.January, 1)
 	lastOrder  = dayOf(2023, time.August, 1)
@@ -80,7 +80,7 @@ func (w wholesaler) walk(b *array.RecordBuilder, more func() bool) {
 	}
 }
 
-// orderKey returns the key of the i-th order to arrive. Each step swaps orders in pairs, so keys stay unique.
+// orderKey returns the key of the i-th generated order. Keys roughly ascend; they are shuffled by swaps, so they stay unique.
 func (w wholesaler) orderKey(i int64) int64 {
 	if i%16 == 5 {
 		far := randomOf(w.seed, kindTill, i>>12)
@@ -92,7 +92,7 @@ func (w wholesaler) orderKey(i int64) int64 {
 	return 1 + 4*i + gap.below(4)
 }
 
-// wholesaleLine is one row; money and quantities are in hundredths.
+// wholesaleLine is one order line of the generated benchmark table. Money and quantities are in hundredths.
 type wholesaleLine struct {
 	order, part, supplier, number  int64
 	quantity, price, discount, tax int64
@@ -120,13 +120,14 @@ func (w wholesaler) line(r *random, order, number, ordered int64) wholesaleLine 
 	return l
 }
 
-// unitPrice returns the price of a part in cents.
+// unitPrice returns the price in cents of the product with the given part_key.
 func (w wholesaler) unitPrice(part int64) int64 {
 	r := randomOf(w.seed, kindPart, part)
 	return 90_000 + r.below(120_000)
 }
 
-// outcome returns a line's flags: Kept or Returned once received, Unknown before; Done once shipped, Open before.
+// outcome returns an order line's flags as of the cutoff date. returnFlag is K (kept) or R (returned) once received, and U
+// (unknown) before. status is D (done) once shipped, and O (open) before.
 func outcome(r *random, shipped, received int64) (returnFlag, status string) {
 	returnFlag = "U"
 	status = "O"
@@ -142,7 +143,7 @@ func outcome(r *random, shipped, received int64) (returnFlag, status string) {
 	return returnFlag, status
 }
 
-// wholesaleRow appends rows. It looks up the column builders once, for speed.
+// wholesaleRow appends order lines to an Arrow record builder. It looks up the column builders once, for speed.
 type wholesaleRow struct {
 	order, part, supplier          *array.Int64Builder
 	number                         *array.Int32Builder

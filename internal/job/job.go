@@ -46,7 +46,7 @@ type Job struct {
 // Signal wakes a job. Signals that arrive during a run cause one more run.
 type Signal chan struct{}
 
-// NewSignal returns a signal for one job.
+// NewSignal returns a channel for waking one job early; see Job.Wake.
 func NewSignal() Signal { return make(Signal, 1) }
 
 // Send wakes the job. It never blocks.

@@ -69,7 +69,7 @@ func (m *Meters) Add(meter *Meter) (id string, end func()) {
 	return id, m.keep(id, meter)
 }
 
-// keep increments the reference count of id, creating the entry with meter if necessary.
+// keep takes a reference to the meter registered under id, registering meter if there is none. end drops the reference.
 func (m *Meters) keep(id string, meter *Meter) (end func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// candidate is a possible completion.
+// candidate is a word that tab completion may offer.
 type candidate struct {
 	text  string
 	kind  string // its group: columns, tables, schemas, functions, keywords, commands
@@ -58,7 +58,7 @@ func tokensAt(before string) []syntax.Token {
 	return tokens
 }
 
-// statementAt returns the whole statement that begins at start.
+// statementAt returns the tokens of the statement that begins at byte offset start of text, or nil.
 func statementAt(text string, start int) []syntax.Token {
 	for _, s := range syntax.Split(text) {
 		if s.Start() == start {
@@ -68,7 +68,7 @@ func statementAt(text string, start int) []syntax.Token {
 	return nil
 }
 
-// candidates returns the words that may follow the tokens.
+// candidates returns the keywords and names that tab completion offers after a statement's tokens so far.
 func (n names) candidates(tokens []syntax.Token, tables []named, start string) []candidate {
 	last := len(tokens) - 1
 	switch {

@@ -51,7 +51,7 @@ func (s *Shell) newEditor() *editor {
 	return e
 }
 
-// read returns the next statement or command. It drops cached table names, which may be stale.
+// read returns the next statement or meta-command that the user types. It first drops the table names cached for completion.
 func (e *editor) read() (string, error) {
 	e.words.forget()
 	e.clear() // the library does so only after the first prompt, which has room for the input
@@ -101,7 +101,7 @@ func complete(l *lookup, line []rune, cursor int) readline.Completions {
 	return all
 }
 
-// maxRemembered is the length of the longest statement in the history, in bytes.
+// maxRemembered is the length of the longest statement that is saved in the shell history, in bytes.
 const maxRemembered = 8 << 10
 
 // history is the history file, with one statement per line. Only its owner can read it.
@@ -128,7 +128,7 @@ func openHistory(path string) readline.History {
 	return history{h}
 }
 
-// Write adds a statement, unless it is very long or begins with a space.
+// Write adds a statement to the shell history, unless it is very long or begins with a space.
 func (h history) Write(statement string) (int, error) {
 	if len(statement) > maxRemembered || strings.HasPrefix(statement, " ") {
 		return h.Len(), nil

@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Colors of the input.
+// ANSI colors for syntax highlighting.
 const (
 	keywordColor = "\x1b[34m"
 	textColor    = "\x1b[32m"
@@ -30,7 +30,7 @@ func highlight(input string) string {
 	return b.String()
 }
 
-// between writes the text between two tokens: spaces, semicolons and comments.
+// between writes the text between two SQL tokens (spaces, semicolons and comments), with comments highlighted.
 func between(b *strings.Builder, s string) {
 	comment := strings.IndexAny(s, "-/")
 	if comment < 0 {
@@ -50,7 +50,7 @@ func colorOf(t syntax.Token) string {
 	return ""
 }
 
-// colored colors each line of s, because the editor draws lines one by one.
+// colored wraps each line of s in an ANSI color separately, because the editor draws lines one by one.
 func colored(s, color string) string {
 	if color == "" || s == "" {
 		return s

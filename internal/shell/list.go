@@ -116,7 +116,7 @@ func newLister(texts, numbers []string) lister {
 	return lister{array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(fields, nil))}
 }
 
-// add appends a row of strings and int64. Nil is null.
+// add appends a row to a listing. Each value is a string, an int64, or nil for null.
 func (l lister) add(values ...any) {
 	for i, v := range values {
 		switch v := v.(type) {

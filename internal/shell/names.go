@@ -23,7 +23,7 @@ type names struct {
 	functions []string
 }
 
-// table is a table or view.
+// table is a table or view with its column names, for tab completion.
 type table struct {
 	name    string // in the catalog, as in shop.orders
 	view    bool
@@ -44,7 +44,8 @@ func columnsOf(fields []schema.Field) (all []string) {
 // answerTime limits how long completion waits for the node.
 const answerTime = time.Second
 
-// lookup fetches names from the node: tables once per prompt, functions once per session. It is not safe for concurrent use.
+// lookup fetches names for tab completion from the node: tables once per prompt, functions once per session. It is not safe for
+// concurrent use.
 type lookup struct {
 	client    *client.Client
 	known     *names // cached until the next prompt

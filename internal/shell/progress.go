@@ -88,7 +88,7 @@ func progressLine(elapsed time.Duration, p wire.Progress) string {
 	return text + "; Ctrl-C cancels"
 }
 
-// stop removes the line. It may be called more than once.
+// stop erases the progress line. It may be called more than once.
 func (p *progress) stop() {
 	p.once.Do(func() {
 		p.took = p.elapsed()

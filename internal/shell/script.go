@@ -122,7 +122,7 @@ func (s *script) next() (text string, first int, err error) {
 	}
 }
 
-// isWhole reports whether text is a command, or ends with a whole statement.
+// isWhole reports whether text is a meta-command, or ends with a complete SQL statement.
 func isWhole(text string) bool {
 	name, _ := splitCommand(text)
 	return name != "" || syntax.IsComplete(text)

@@ -53,10 +53,10 @@ type Shell struct {
 // New returns a shell.
 func New(o Options) *Shell { return &Shell{Options: o, session: session.New(o.Client)} }
 
-// errQuit ends a shell.
+// errQuit is returned by the \q meta-command to end the shell.
 var errQuit = errors.New("quit")
 
-// run runs the statements in text, or a command. line is the number of its first line.
+// run runs the SQL statements or the meta-command in text. line is text's first line number in the script, for errors.
 func (s *Shell) run(ctx context.Context, text string, line int) error {
 	if name, arg := splitCommand(text); name != "" {
 		return at(line, s.command(s.session.In(ctx), name, arg))

@@ -93,7 +93,7 @@ func (s *Shell) printWritten(out io.Writer, rows *client.Result, text string) er
 	return err
 }
 
-// result holds the first rows of the last result.
+// result holds the first rows of the last query result, so that \chart can draw them.
 type result struct {
 	schema  *arrow.Schema
 	batches []arrow.RecordBatch
@@ -107,7 +107,7 @@ func (r *result) release() {
 	}
 }
 
-// all is the sequence of the rows that were kept.
+// all yields the batches that were retained from the last query result.
 func (r *result) all(yield func(arrow.RecordBatch, error) bool) {
 	for _, b := range r.batches {
 		if !yield(b, nil) {

@@ -5,7 +5,7 @@ import "strings"
 // statementWords are the keywords that start a statement.
 var statementWords = strings.Fields(`ALTER BEGIN COMMIT CREATE DESCRIBE DROP EXPLAIN FROM INSERT PIVOT ROLLBACK SELECT SHOW SUMMARIZE VALUES WITH`)
 
-// clauseWords are the remaining keywords. They are never treated as table aliases.
+// clauseWords are the SQL keywords that occur inside a statement. Completion never treats them as table aliases.
 var clauseWords = strings.Fields(`ADD ALL ALTER AND ANTI ANY AS ASC ASOF BETWEEN BY CASE COLUMN CROSS DESC DISTINCT DROP ELSE END EXCEPT
 	EXCLUDE EXISTS FALSE FILTER FIRST FROM FULL GROUP HAVING IF ILIKE IN INNER INTERSECT INTERVAL INTO IS JOIN LAST LATERAL LEFT LIKE
 	LIMIT NATURAL NOT NULL NULLS OF OFFSET ON OR ORDER OUTER OVER PARTITION QUALIFY RENAME REPLACE RIGHT ROWS SCHEMA SELECT SEMI SET

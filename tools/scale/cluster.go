@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Hardware assumptions of all scale tables.
+// The hardware that all estimates in scale.md assume.
 const (
 	disksPerNode = 24
 	diskBytes    = 20e12
@@ -58,7 +58,7 @@ func (c cluster) disks() []tiering.Candidate {
 	return all
 }
 
-// node returns the disks of the n-th node.
+// node returns the disks of a simulated cluster's n-th node.
 func (c cluster) node(n int) []tiering.Candidate {
 	disks := make([]tiering.Candidate, c.perNode)
 	for i := range disks {

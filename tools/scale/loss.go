@@ -32,7 +32,7 @@ func (l *layout) loss(t *table, what string, deaths, domains int, domain func(di
 		scaled(data*hit), scaled(data*hit/inGroups))
 }
 
-// simulate fails the given number of random failure domains at once, and returns how often a group lost too many shards.
+// simulate repeatedly fails a number of random disks or nodes at once, and formats how often a placement group lost data.
 func (l *layout) simulate(deaths, domains int, domain func(disk int) int) string {
 	of := l.domainsOf(domain)
 	in := make([][]int, domains) // the groups that have a shard there
@@ -55,7 +55,8 @@ func (l *layout) simulate(deaths, domains int, domain func(disk int) int) string
 	return percent(float64(lost) / trials)
 }
 
-// domainsOf returns the failure domains of each group's shards. With more nodes than shards, no node has two shards of a group.
+// domainsOf returns the failure domain (disk or node) of each shard position, for each placement group. With more nodes than
+// shards, no node occurs twice in a group.
 func (l *layout) domainsOf(domain func(disk int) int) [][]int {
 	number := map[string]int{}
 	for i, d := range l.disks {

@@ -17,7 +17,7 @@ const (
 	maxCommits  = 4000     // per second and Raft group
 )
 
-// size is the footprint of a catalog.
+// size is the footprint of a catalog, in bytes: uncompressed, as a snapshot, and in memory.
 type size struct{ lines, snapshot, memory float64 }
 
 func (a size) minus(b size) size {
@@ -151,7 +151,7 @@ var shards = []struct {
 	bytes float64
 }{{"256 MiB", 256 << 20}, {"1 GiB", 1 << 30}, {"4 GiB", 4 << 30}}
 
-// exabyte tabulates the catalog size for an exabyte without folding.
+// exabyte tabulates the catalog size for an exabyte of data, if the catalog keeps an entry for every segment.
 func (c costs) exabyte() table {
 	t := table{name: "exabyte", head: []string{"segments of", "segments", "stripes", "snapshot", "memory", "Raft groups for it", "the groups' map alone"}}
 	groups := lakeOf("", 1e18).groups()
@@ -164,7 +164,7 @@ func (c costs) exabyte() table {
 	return t
 }
 
-// split tabulates how much data one Raft group holds before it reaches a threshold.
+// split tabulates how much data one catalog Raft group can describe before its snapshot or memory limit forces a split.
 func (c costs) split() table {
 	t := table{name: "split", head: []string{"segments of", "snapshot of 2 GiB at", "segments", "nodes of 336 TB", "memory of 64 GiB at", "first reached"}}
 	for _, m := range shards {
@@ -182,7 +182,7 @@ func (c costs) split() table {
 	return t
 }
 
-// commits tabulates the commits per second made by appending nodes.
+// commits tabulates the catalog commit rate by number of appending nodes and flush interval.
 func commits() table {
 	t := table{name: "commits", head: []string{"nodes that append", "one flush in 250 ms", "one in 20 ms, the default", "one in 2 s, under backpressure"}}
 	for _, n := range []float64{10, 80, 100, 1000, 8000} {

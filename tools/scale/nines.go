@@ -7,25 +7,25 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Assumptions of the Markov model.
+// Assumptions of the Markov model that estimates durability.
 const (
 	hoursPerYear = 8760
 	lossRate     = 0.02  // per slot and year: 1.5 % disk failures plus 0.5 % permanent node failures
 	bitErrors    = 1e-15 // unreadable bits per bit read
 )
 
-// chain models a group of n slots that tolerates m losses as a Markov chain over the number of lost slots. Each slot fails at
-// rate lossRate, and all lost slots are rebuilt in parallel at rate 1/mttr.
+// chain models the durability of a placement group of n disks that tolerates m losses, as a Markov chain over the number of
+// lost disks. Each disk fails at rate lossRate, and all lost disks are rebuilt in parallel at rate 1/mttr.
 type chain struct {
 	tiering.Scheme
 	mttr float64 // hours
 }
 
-// lossPerYear returns the steady-state annual probability that a group loses more slots than it has parity shards.
+// lossPerYear returns the annual probability that a placement group loses more disks than it has parity shards.
 func (c chain) lossPerYear() float64 { return -math.Expm1(-1 / c.yearsTo(c.Parity+1)) }
 
-// yearsTo returns the mean time from no lost slots to the given number. It sums the times from j to j+1, directly or after a
-// repair.
+// yearsTo returns the mean time until a placement group has lost the given number of disks at once. It sums the mean times from
+// j to j+1 lost disks, allowing for repairs.
 func (c chain) yearsTo(lost int) float64 {
 	repair := hoursPerYear / c.mttr
 	step := 0.0
@@ -78,7 +78,7 @@ type lake struct {
 	used    float64 // bytes used per disk
 }
 
-// lakeOf returns a lake with as many nodes as its bytes need, but at least ten.
+// lakeOf sizes a cluster for a data volume in bytes: as many nodes as the data needs, but at least ten.
 func lakeOf(name string, logical float64) lake {
 	l := lake{name: name, logical: logical, nodes: 10}
 	for {

@@ -89,7 +89,7 @@ func inParallel(n int, f func(int) error) error {
 	return nil
 }
 
-// rebalanced applies all moves that t plans, and returns the resulting groups and the moves.
+// rebalanced applies all rebalancing moves that t plans, and returns the resulting placement groups and the moves.
 func rebalanced(t *tiering.Topology, groups []tiering.Group) ([]tiering.Group, []tiering.Move) {
 	next := make([]tiering.Group, len(groups))
 	at := map[uint64]int{}
@@ -117,7 +117,7 @@ func (l *layout) places(t *table) error {
 	return nil
 }
 
-// moves adds the data moved when a node joins, a node leaves, and a disk leaves.
+// moves adds a table row with the share of data that moves when a node joins, a node leaves, or a disk leaves.
 func (l *layout) moves(t *table) error {
 	come := l.node(l.nodes)
 	more, err := l.with(append(l.cluster.disks(), come...))
@@ -142,7 +142,7 @@ func (l *layout) moves(t *table) error {
 	return nil
 }
 
-// change is the outcome of Rebalance after the set of disks changes.
+// change is the outcome of rebalancing after disks are added or removed: the shard moves, and the resulting disk usage.
 type change struct {
 	moves []tiering.Move
 	fills fills
@@ -157,7 +157,7 @@ func (l *layout) with(disks []tiering.Candidate) (change, error) {
 	return change{moves, fillsOf(disks, groups)}, nil
 }
 
-// on returns the groups that have a slot on a disk.
+// on returns the placement groups that include a disk.
 func (l *layout) on(disk string) []tiering.Group {
 	var on []tiering.Group
 	for _, g := range l.groups {
@@ -170,7 +170,7 @@ func (l *layout) on(disk string) []tiering.Group {
 	return on
 }
 
-// helpers counts the nodes to which and from which a lost disk is rebuilt.
+// helpers counts the nodes that take part in rebuilding a lost disk, as destinations and as sources.
 func (l *layout) helpers(lost string, moves []tiering.Move) (to, from int) {
 	nodeOf := map[string]string{}
 	for _, d := range l.disks {

@@ -13,8 +13,8 @@ const detection = 0.25 // hours
 // bandwidths are the per-node repair bandwidths, for both network and disks.
 var bandwidths = []float64{200e6, 1e9}
 
-// repairHours returns the time to rebuild bytes spread over slots, at a per-node bandwidth in bytes per second. Each byte costs
-// k reads and one write. One node rebuilds each slot, so at most slots nodes take part.
+// repairHours returns the time to rebuild lost bytes that belong to slots placement groups, at a per-node bandwidth in bytes
+// per second. Each byte costs k reads and one write. One node rebuilds each group's share, so at most slots nodes take part.
 func repairHours(s tiering.Scheme, bytes float64, slots, nodes int, bandwidth float64) float64 {
 	cost := float64(s.Data + 1)
 	if s.Copies() {

@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// synthetic is a catalog filled by commands, as a cluster would fill it. Ids, hashes and column bounds are random, so that it
-// compresses no better than a real catalog. It keeps the first error.
+// synthetic is a generated catalog for size measurements, filled by the commands that a cluster would issue. Ids, hashes and
+// column bounds are random, so that it compresses no better than a real catalog. It keeps the first error.
 type synthetic struct {
 	state   *catalog.State
 	rng     *rand.Rand
@@ -75,7 +75,7 @@ func (c *synthetic) addGroup(id catalog.GroupID) {
 	c.apply(catalog.Command{Change: &catalog.SetGroup{ID: id, Tier: "hot", Scheme: c.scheme, Disks: disks}})
 }
 
-// commit commits a version with the given number of full stripes.
+// commit adds a table version with the given number of full stripes to the synthetic catalog.
 func (c *synthetic) commit(stripes int) {
 	cmd := &catalog.CommitSegments{Txn: c.uuid(), Epoch: c.epoch, Table: c.table.ID, SchemaID: c.table.Schema.ID, Operation: "merge"}
 	for range stripes {

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Columns returns the layout of a segment of t for Parquet and Arrow.
+// Columns returns a segment's per-block row counts and column sizes, from which clients size its Parquet and Arrow files.
 func (s Source) Columns(ctx context.Context, t *catalog.Snapshot, entry *catalog.Segment) (wire.Layout, error) {
 	seg, err := s.open(ctx, t, entry)
 	if err != nil {
@@ -30,7 +30,8 @@ func (s Source) Columns(ctx context.Context, t *catalog.Snapshot, entry *catalog
 	return out, err
 }
 
-// column returns the stored sizes and statistics of a column, and records the blocks that must be measured.
+// column returns a column's per-block sizes and statistics from the segment's metadata. Blocks for which the metadata is
+// insufficient are noted, to be measured from their rows later.
 func (s *segment) column(ctx context.Context, f schema.Field) (c wire.ColumnLayout, err error) {
 	if !s.r.Has(f.ID) {
 		return s.nullColumn(f), nil
@@ -74,7 +75,7 @@ func (s *segment) column(ctx context.Context, f schema.Field) (c wire.ColumnLayo
 	return c, nil
 }
 
-// nullColumn returns the layout of a column that was added after the segment was written.
+// nullColumn returns the per-block sizes of an all-null column, which was added after the segment was written.
 func (s *segment) nullColumn(f schema.Field) (c wire.ColumnLayout) {
 	c.Nulls = s.rows
 	if schema.HasLeaves(f.Type) {
@@ -95,8 +96,8 @@ func addLeaves(sum []wire.LeafSize, leaves []format.LeafSize) {
 	}
 }
 
-// measureColumn returns a measure that computes one block's column sizes from its rows. The file uses a dictionary wherever the
-// segment does.
+// measureColumn returns a callback that adds a column's null count and sizes in one block to c, computed from its values. With
+// dictionary, it also counts distinct values, because the exported file then uses dictionary encoding.
 func measureColumn(f schema.Field, c wire.ColumnLayout, block int, dictionary bool) measure {
 	var leaves []wire.LeafSize
 	if c.Leaves != nil {

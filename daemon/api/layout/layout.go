@@ -17,7 +17,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Source reads segments. Rows runs a query; a batch is valid until the next batch.
+// Source gives the size computations access to segments. Open opens a segment file. Rows runs a query, whose batches are each
+// valid until the next.
 type Source struct {
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error)
 	Rows func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
@@ -34,7 +35,7 @@ type segment struct {
 	unknown [][]measure // by block
 }
 
-// measure computes a column's sizes from its rows, and adds them to a layout.
+// measure is a pending size computation for a column in a block: add is called with the column's values once they are read.
 type measure struct {
 	column string
 	add    func(arrow.Array)
@@ -74,7 +75,7 @@ func (s *segment) keptType(f schema.Field) bool {
 	return arrow.TypeEqual(typeIn(s.r.Schema(), f.ID), f.Type)
 }
 
-// stored returns the sizes that the segment has for a column, or nil if there are none for its current type.
+// stored returns the per-block sizes that a segment file records for a column; nil if there are none for its current type.
 func (s *segment) stored(ctx context.Context, f schema.Field) ([]format.Sizes, error) {
 	if !s.keptType(f) {
 		return nil, nil
@@ -82,7 +83,7 @@ func (s *segment) stored(ctx context.Context, f schema.Field) ([]format.Sizes, e
 	return s.r.Sizes(ctx, f.ID)
 }
 
-// measure reads the columns whose sizes are not stored, and reports whether there were any.
+// measure computes the block sizes that the segment's metadata lacks by reading the rows, and reports whether it read any.
 func (s *segment) measure(ctx context.Context) (measured bool, err error) {
 	for block, columns := range s.unknown {
 		if len(columns) == 0 || s.rows[block] == 0 {

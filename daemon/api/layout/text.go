@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Text returns the layout of a segment of t for CSV and NDJSON.
+// Text returns a segment's per-block row counts and text lengths, from which clients size its CSV and NDJSON files.
 func (s Source) Text(ctx context.Context, t *catalog.Snapshot, entry *catalog.Segment) (wire.Layout, error) {
 	seg, err := s.open(ctx, t, entry)
 	if err != nil {
@@ -26,7 +26,8 @@ func (s Source) Text(ctx context.Context, t *catalog.Snapshot, entry *catalog.Se
 	return out, err
 }
 
-// addText adds a column's text length to each block, or records that the length must be measured.
+// addText adds a column's length as text to each block's total. Blocks without a recorded length are noted, to be measured from
+// their rows later.
 func (s *segment) addText(ctx context.Context, f schema.Field, blocks []schema.TextSize) error {
 	if !s.r.Has(f.ID) { // the column was added later
 		for b, rows := range s.rows {

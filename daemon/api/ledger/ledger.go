@@ -22,7 +22,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Service has the handlers of the ledger actions, which read the newest catalog state. It is safe for concurrent use.
+// Service answers the requests from which gateways build Iceberg metadata, using the newest catalog state. It is safe for
+// concurrent use.
 type Service struct {
 	Cluster string // UUID
 	Read    func(context.Context) (*catalog.State, error)
@@ -81,8 +82,8 @@ func spans(commits []catalog.Commit) (all []wire.Span) {
 	return all
 }
 
-// shown samples a table's commits for its ledger. Steady appends keep 48,000 versions retained, and engines read the whole list
-// for each query.
+// shown picks the commits that a gateway presents as Iceberg snapshots: the newest 500, then one per minute, at most 1,000.
+// Steady appends keep 48,000 versions retained, and engines read the whole list for each query.
 func shown(commits []catalog.Commit) (some []wire.Commit) {
 	const newest, most = 500, 1000
 	for i := len(commits) - 1; i >= 0 && len(some) < most; i-- {
@@ -95,7 +96,7 @@ func shown(commits []catalog.Commit) (some []wire.Commit) {
 	return some
 }
 
-// Stored describes segments, including their deleted rows.
+// Stored returns the metadata and zone maps of segments as written, that is, including rows deleted since.
 func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.StoredList, _ error) {
 	view, err := s.Read(ctx)
 	if err != nil {
@@ -145,8 +146,9 @@ func zoneOf(t *catalog.Snapshot, seg *catalog.Segment, f schema.Field) wire.Zone
 	return wire.Zone{Known: known, Nulls: z.Nulls, Min: z.Min, Max: z.Max}
 }
 
-// Deleted returns the deleted rows of an entry. For an archived segment it returns a placeholder with the same count, because DuckDB also
-// reads the delete files of pruned partitions. The placeholder is never applied, because a restored segment has another id.
+// Deleted returns a segment's deletion bitmap as of a table version. For an archived segment it returns a placeholder with the
+// same count, because DuckDB also reads the delete files of pruned partitions. The placeholder is never applied, because a
+// restored segment has another id.
 func (s Service) Deleted(ctx context.Context, req wire.GetDeleted) (out wire.DeletedRows, _ error) {
 	view, err := s.Read(ctx)
 	if err != nil {

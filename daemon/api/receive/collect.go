@@ -2,8 +2,8 @@ package receive
 
 import "runtime"
 
-// used is a sentinel for a finished message: the garbage collector frees both in one cycle. It contains a pointer, because the
-// runtime may delay freeing small objects without pointers.
+// used is a sentinel that becomes garbage together with a processed message, so that its cleanup signals when the message's
+// memory is free. It contains a pointer, because the runtime may delay freeing small objects without pointers.
 type used struct{ *Memory }
 
 // retire returns a message's bytes to the budget only after the garbage collector has freed them. Otherwise a client that sends

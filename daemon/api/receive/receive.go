@@ -42,9 +42,9 @@ type Memory struct {
 	patience   func(size int64) time.Duration // time limit for a message to arrive while other messages wait
 }
 
-// New returns a Memory of limit bytes, at least 2*maxMessage, for messages of at most maxMessage
-// bytes. Handlers may keep limit/4 bytes for longer than one message, and the number of calls
-// is limited, so that their short messages have at most limit/2 bytes.
+// New returns a budget of limit bytes, at least 2*maxMessage, for incoming messages of at most maxMessage bytes. In addition,
+// handlers may reserve limit/4 bytes with Keep, and concurrent calls are capped so that their short messages total at most
+// limit/2 bytes.
 func New(limit, maxMessage int64) *Memory {
 	limit = max(limit, 2*maxMessage)
 	m := &Memory{maxMessage: maxMessage, messages: semaphore.NewWeighted(limit), calls: make(chan struct{}, limit/2/CallBytes), patience: patience}
@@ -171,7 +171,7 @@ func (m *Memory) receive(ctx context.Context, v any, other func(any) error) (rel
 	return func() { m.retire(size) }, err
 }
 
-// length reads the next message's size from its header. The error is io.EOF at the end of the stream.
+// length reads the next gRPC message's size from its frame header. The error is io.EOF at the end of the stream.
 func (m *Memory) length(from transport) (int64, error) {
 	var header [5]byte // a flag for compression, and the length
 	if err := from.ReadMessageHeader(header[:]); err != nil {
@@ -214,7 +214,8 @@ func (m *Memory) acquire(ctx context.Context, bytes int64) error {
 	return m.messages.Acquire(ctx, bytes)
 }
 
-// patience returns how long a message may take to arrive. After that it loses its memory if other messages are waiting.
+// patience returns how long a message of size bytes may take to arrive. After that, the call fails and its memory reservation
+// is released if other messages are waiting for memory.
 func patience(size int64) time.Duration {
 	const minRate = 1 << 20 // bytes per second
 	return 10*time.Second + time.Duration(size)*time.Second/minRate

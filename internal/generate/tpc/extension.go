@@ -49,7 +49,7 @@ func Load(ctx context.Context, duck Conn, name, dir string) error {
 	return err
 }
 
-// link makes a shared library of a static one.
+// link uses g++ to turn a DuckDB extension's static library into a shared library at path.
 func link(name, path string) error {
 	module := "github.com/duckdb/duckdb-go-bindings/lib/" + runtime.GOOS + "-" + runtime.GOARCH
 	dir, err := output("go", "list", "-m", "-f", "{{.Dir}}", module)
@@ -70,8 +70,8 @@ func output(name string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// footer returns the end of an extension's file: eight fields of 32 bytes, the last one first, and an empty
-// signature of 256 bytes.
+// footer returns the metadata that DuckDB expects at the end of an extension file: eight fields of 32 bytes in reverse order,
+// and an empty signature of 256 bytes.
 func footer(ctx context.Context, duck Conn) ([]byte, error) {
 	var version, platform string
 	if err := duck.QueryRowContext(ctx, "SELECT library_version FROM pragma_version()").Scan(&version); err != nil {

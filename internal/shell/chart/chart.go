@@ -64,7 +64,7 @@ func Draw(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error], o Option
 	return b.String(), nil
 }
 
-// draw returns the chart of series that share a scale.
+// draw renders series that share a scale: as bars for categories, and as columns or lines for times.
 func (d *data) draw(s []series, o Options) string {
 	if !d.isTime {
 		return d.bars(s, o)
@@ -103,16 +103,16 @@ func comparable(all []series) (groups [][]series) {
 	return groups
 }
 
-// colors are the ANSI codes of the series.
+// colors has the ANSI color code of each chart series.
 var colors = [maxSeries]int{36, 33, 35, 32, 34, 31, 96, 93}
 
-// fills and marks distinguish series when color is off.
+// fills (for bars) and marks (for lines) are the characters that distinguish chart series when color is off.
 var (
 	fills = [maxSeries]rune{'█', '░', '▓', '▒', '#', '=', '+', '-'}
 	marks = [maxSeries]rune{'*', 'o', '+', 'x', '#', '@', '%', '&'}
 )
 
-// legend names the series.
+// legend renders a chart's legend: each series' symbol and name, wrapped to the chart width.
 func legend(all []series, o Options) string {
 	if len(all) == 1 {
 		return all[0].name + "\n"

@@ -112,7 +112,7 @@ func columns(s *slots, of series, o Options) string {
 	return p.draw(ticks(s.first, s.last, p.columns, s.length, column), o)
 }
 
-// column fills cells from below up to the height of v.
+// column draws one vertical bar of a column chart, from the baseline up to the value v.
 func (p *plot) column(at, width int, v float64) {
 	full := int(math.Round(p.place(v) * float64(p.rows*8)))
 	if v > 0 {

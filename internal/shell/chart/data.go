@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/internal/files/sink"
 )
 
-// data is a chart's content.
+// data is a query result converted for charting: the horizontal axis and the series of values.
 type data struct {
 	axis   string // name of the column
 	isTime bool
@@ -31,7 +31,7 @@ type series struct {
 	points  []point // in time order, or else in input order
 }
 
-// point is a value at a category, or at a time in microseconds since 1970.
+// point is one value of a chart series. x is a category index, or a time in microseconds since 1970.
 type point struct {
 	x int64
 	y float64 // NaN: null
@@ -54,7 +54,7 @@ type roles struct {
 	split    []int // string columns whose values each form a series
 }
 
-// assign chooses each column's role.
+// assign decides which result column becomes the chart's axis, which columns are plotted, and which split rows into series.
 func assign(s *arrow.Schema) (roles, error) {
 	r := roles{axis: -1}
 	for i, f := range s.Fields() {
@@ -95,7 +95,7 @@ func isNumber(t arrow.DataType) bool {
 	return arrow.IsInteger(t.ID()) || arrow.IsFloating(t.ID()) || arrow.IsDecimal(t.ID())
 }
 
-// reader collects the points of all series.
+// reader converts a query result's rows into chart series.
 type reader struct {
 	roles
 	names  []string // of the columns
@@ -144,7 +144,7 @@ func zoneOf(t arrow.DataType) *time.Location {
 	return time.UTC
 }
 
-// add adds one row's points.
+// add appends one result row's numeric values to their chart series.
 func (r *reader) add(batch arrow.RecordBatch, row int) {
 	var x int64
 	if r.isTime {
@@ -166,7 +166,8 @@ func (r *reader) add(batch arrow.RecordBatch, row int) {
 	}
 }
 
-// category returns the index of a label. If there is one series, each row is a category, even if labels repeat.
+// category returns the position of a label on a bar chart's category axis, adding it if it is new. If no column splits the rows
+// into series, each row is a category of its own, even if labels repeat.
 func (r *reader) category(label string) int64 {
 	x, known := r.labels[label]
 	if !known || len(r.split) == 0 {

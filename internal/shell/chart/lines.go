@@ -77,7 +77,7 @@ func segment(from, to [2]int, draw func(x, y int)) {
 	}
 }
 
-// dot sets a Braille dot. y counts from below.
+// dot plots a point of a line chart as a Braille dot. y counts from the bottom.
 func (p *plot) dot(x, y, series int) {
 	c := &p.cells[p.rows-1-y/4][x/2]
 	if c.char == 0 {

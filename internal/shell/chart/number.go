@@ -9,7 +9,7 @@ import (
 // scale is a vertical axis with ticks at round numbers.
 type scale struct{ low, high, step float64 }
 
-// newScale returns a scale that contains the values, with about the given number of steps.
+// newScale returns a vertical axis that covers low to high, with about the given number of tick intervals.
 func newScale(low, high float64, steps int) scale {
 	if low > 0 && low < high/2 || low == high && low > 0 {
 		low = 0 // a baseline elsewhere exaggerates differences
@@ -35,7 +35,7 @@ func roundStep(v float64) float64 {
 // steps returns the number of tick intervals on the axis.
 func (s scale) steps() int { return int(math.Round((s.high - s.low) / s.step)) }
 
-// place returns where v is between low (0) and high (1).
+// place returns v's relative position on the vertical axis, from 0 (bottom) to 1 (top).
 func (s scale) place(v float64) float64 { return (v - s.low) / (s.high - s.low) }
 
 // label returns the text of tick i. All ticks have the same unit.

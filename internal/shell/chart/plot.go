@@ -46,7 +46,7 @@ func newPlot(s scale, width int) *plot {
 	return p
 }
 
-// margin returns the columns that the labels of the vertical axis take.
+// margin returns the width of the vertical axis labels, in terminal columns.
 func (p *plot) margin() (most int) {
 	for i := range p.steps() + 1 {
 		most = max(most, len(p.scale.label(i)))
@@ -102,7 +102,7 @@ func rowText(row []cell, o Options) string {
 	return b.String()
 }
 
-// labelRow writes each label below its tick.
+// labelRow renders the line below the horizontal axis, with each label under its tick.
 func labelRow(ticks []tick) string {
 	row := ""
 	for _, t := range ticks {

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// The layout of a picture, in pixels.
+// The layout of an SVG chart, in pixels.
 const (
 	svgWidth  = 800
 	svgHeight = 400
@@ -49,7 +49,7 @@ func SVG(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, error]) (string, 
 	return p.text.String(), nil
 }
 
-// picture is an SVG that is being written.
+// picture is an SVG line chart that is being written.
 type picture struct {
 	scale
 	first, last int64 // ends of the horizontal axis
