@@ -16,9 +16,8 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// catalog caches the tables of the cluster for at most maxAge. It also keeps
-// parts that are no longer listed until their lease ends. It is safe for
-// concurrent use.
+// catalog caches the cluster's table list and each table's directory tree for at most maxAge. It also keeps data files that
+// have left a listing readable for a grace period (see lease). It is safe for concurrent use.
 type catalog struct {
 	lake   Lake
 	life   context.Context // lasts as long as the mount, so that a shared request outlives its first caller
@@ -32,14 +31,14 @@ type catalog struct {
 	leases  map[string]leaseHold // by path within a tree, from its "/"
 }
 
-// listing is a list of all tables. It is immutable.
+// listing is a cached list of the cluster's tables. It is immutable.
 type listing struct {
 	at    time.Time
 	infos map[string]wire.TableInfo // by directory
 	order []string
 }
 
-// leaseHold is an entry that is no longer listed, but stays readable until its lease expires.
+// leaseHold is a file or directory that a commit has removed from the listing, but that stays readable for a grace period.
 type leaseHold struct {
 	entry entry
 	until time.Time
@@ -74,7 +73,7 @@ func (c *catalog) list(ctx context.Context) (*listing, error) {
 	})
 }
 
-// fresh returns the newest listing, or nil if it is older than maxAge.
+// fresh returns the cached table list, or nil if it is older than maxAge.
 func (c *catalog) fresh() *listing {
 	if l := c.latest(); !l.at.IsZero() && c.now().Sub(l.at) < c.maxAge {
 		return l
@@ -138,8 +137,8 @@ func (c *catalog) table(ctx context.Context, dir string) (*table, error) {
 	})
 }
 
-// loaded returns the cached snapshot in dir if it is at least as new as info
-// and of the same table, or nil.
+// loaded returns the cached snapshot for a table directory, or nil if it is older than info's version or belongs to another
+// table.
 func (c *catalog) loaded(dir string, info wire.TableInfo) *table {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,8 +178,8 @@ func (c *catalog) load(dir string, info wire.TableInfo) (*table, error) {
 	return t, nil
 }
 
-// retire starts a lease for each entry in dir that old has and t lacks, ends the leases of entries in t, and removes expired
-// leases. The caller holds c.mu.
+// retire starts the grace period (lease) of each file and directory that the old snapshot has and the new snapshot t lacks. It
+// drops leases that have expired or that t makes unnecessary. The caller holds c.mu.
 func (c *catalog) retire(dir string, old, t *table) {
 	shown := map[string]bool{}
 	if t != nil {
@@ -209,9 +208,8 @@ func (t *table) each(dir string, visit func(path string, e entry)) {
 	t.root.walk("/"+dir, visit)
 }
 
-// find returns the entry at a path below the root of a tree, from the newest
-// snapshot or from a lease. If the cluster does not answer, the last known
-// snapshot is used.
+// find resolves a path such as /TABLE/PARTITION/FILE in the newest snapshot, or else among recently removed entries. If the
+// cluster does not respond, it uses the last known snapshot.
 func (c *catalog) find(ctx context.Context, path string) (entry, error) {
 	names := strings.Split(strings.TrimPrefix(path, "/"), "/")
 	t, err := c.table(ctx, names[0])
@@ -227,7 +225,8 @@ func (c *catalog) find(ctx context.Context, path string) (entry, error) {
 	return entry{}, err
 }
 
-// tableOrOutage returns the newest snapshot, or a placeholder tree (see newOutage) if the cluster is unavailable.
+// tableOrOutage returns a table's newest snapshot or, if the cluster is unavailable, placeholder directories whose files fail
+// to open (see newOutage).
 func (c *catalog) tableOrOutage(ctx context.Context, dir string) (*table, error) {
 	t, err := c.table(ctx, dir)
 	switch errnoOf(err) {

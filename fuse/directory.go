@@ -12,8 +12,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// OpendirHandle reads the listing once for the whole handle, so that later
-// commits do not change it.
+// OpendirHandle opens a directory. Its listing is fixed at that moment, so that later commits do not change it.
 func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	if d.path == "" {
 		entries, err := d.tables(ctx)
@@ -37,8 +36,8 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 	return h, fuse.FOPEN_CACHE_DIR, 0
 }
 
-// visit returns the directory as the calling process sees it: at the snapshot of its current walk, or else at the newest
-// snapshot.
+// visit returns a table or partition directory as the calling process sees it: at the snapshot pinned for its current table
+// traversal, or else at the newest snapshot.
 func (d *dirNode) visit(ctx context.Context) (f *folder, leave func(), err error) {
 	names := strings.Split(d.path[1:], "/")
 	process, thread := d.m.threads.callerOf(ctx)
@@ -79,7 +78,8 @@ func (d *dirNode) entries(f *folder) []fuse.DirEntry {
 	return entries
 }
 
-// tables lists the root of a tree. On error it also returns the last known tables.
+// tables lists a top-level directory (the mount root, .csv, .at/42, …), which has a subdirectory per table. If the cluster
+// fails, it returns the last known tables along with the error.
 func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 	l, err := d.view.catalog.list(ctx)
 	if err != nil {
@@ -106,7 +106,7 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 	return entries, err
 }
 
-// dirHandle is an open directory. Reading an incomplete listing ends with an error.
+// dirHandle is an open directory. If a cluster error left its listing incomplete, readdir fails after the last entry.
 type dirHandle struct {
 	d      *dirNode
 	folder *folder // nil at the root of a tree
@@ -152,8 +152,8 @@ func (h *dirHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut)
 	return d.partChild(ctx, p, out), 0
 }
 
-// Readdirent returns the next entry, or nil after the last. A program is done with the directory once a request returns no
-// entry or an error; Releasedir comes later, possibly after the next listing.
+// Readdirent returns the next directory entry, or nil after the last. At the end it unpins the snapshot, because Releasedir may
+// arrive only after the program's next listing.
 func (h *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
 	if h.next == len(h.all()) {
 		if h.ended || h.next == 0 || h.end != 0 {

@@ -14,12 +14,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// partTimeout is how long the kernel may cache a part. Its contents never
-// change; its name disappears some time after it was last listed.
+// partTimeout is how long the kernel may cache a data file's name and attributes. The contents never change; the name
+// disappears some time after it was last listed.
 const partTimeout = time.Minute
 
-// partFile is a part in one format. It is never stored on the local disk: its size follows from the listing, and its pieces are
-// rendered on read and kept in the kernel's page cache.
+// partFile is a segment presented as a data file in one format, such as Parquet. It is never stored on the local disk: its size
+// is computed from catalog metadata, and its bytes are rendered on read and kept in the kernel's page cache.
 type partFile struct {
 	view   *view
 	part   *tablePart
@@ -30,7 +30,7 @@ func (f partFile) path() string {
 	return path.Join("/", f.view.dir, f.part.dir, "…", f.part.name+extension(f.format))
 }
 
-// size returns the file's size, if it is known without a request.
+// size returns the file's size, if it is known without asking the cluster.
 func (f partFile) size() (size int64, known bool) {
 	if files, err := f.part.files(f.format); err == nil {
 		size, known = files.Size(f.part.segment)
@@ -96,7 +96,7 @@ func (d *dirNode) measureLater(in *folder) {
 	}
 }
 
-// measure computes the sizes of queued files, until the mount ends.
+// measure computes the sizes of recently listed data files in the background, until the mount ends.
 func (m *lakeFS) measure() {
 	for {
 		select {
@@ -129,8 +129,8 @@ var (
 // still reach the end of the file.
 const placeholderSize = 1 << 40
 
-// fill sets the attributes, and reports whether the size is exact. It never fails, because query engines silently skip a file
-// that they cannot stat. They do report the error of the Open that follows.
+// fill sets a data file's stat attributes, and reports whether the size is exact. It never fails, because query engines
+// silently skip a file that they cannot stat. They do report the error of the Open that follows.
 func (n *partNode) fill(ctx context.Context, out *fuse.Attr) (exact bool) {
 	if _, known := n.size(); !known && n.part.cause == nil {
 		_, err := n.open(ctx)
@@ -147,7 +147,7 @@ func (n *partNode) fill(ctx context.Context, out *fuse.Attr) (exact bool) {
 	return exact
 }
 
-// Getattr returns size and time.
+// Getattr returns the data file's size and commit time.
 func (n *partNode) Getattr(ctx context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	if n.fill(ctx, &out.Attr) {
 		out.SetTimeout(partTimeout)
@@ -229,7 +229,7 @@ func (r lentResult) Bytes(dest []byte) ([]byte, fuse.Status) {
 // Done implements fuse.ReadResult.
 func (r lentResult) Done() { r.loan.Return() }
 
-// Lseek reports the padding before a footer as a hole, so that cp and rsync do not copy it.
+// Lseek reports the padding before a data file's footer as a hole (SEEK_HOLE), so that cp and rsync do not copy it.
 func (h *handle) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
 	at, ok := h.file.SeekData(int64(off), whence == unix.SEEK_HOLE)
 	if !ok {

@@ -5,9 +5,9 @@
 //	DIR/.at/42/…                   all of these at an older version, or at a time
 //	DIR/.status                    the state of the mount, as JSON
 //
-// Each format has a tree of its own. A part is one segment with one schema, and one file in each tree. It never changes:
-// different rows or a different schema give it a new name. Package part computes its size and renders its bytes on read;
-// nothing is written to disk.
+// Each format has its own directory tree, with one file (a part) per segment and schema. A part never changes: different rows or a
+// different schema give it a new name. Package part computes its size and renders its bytes on read; nothing is written to
+// disk.
 //
 // The package reads tables through a Lake, such as a *client.Client. Only the drop box, package dropbox, writes to them.
 package fuse
@@ -118,7 +118,7 @@ func defaultCacheDir() (string, error) {
 	return filepath.Join(dir, "tarn", "mount"), nil
 }
 
-// openCache opens the mount's cache, and removes segment layouts that have been unused for a month.
+// openCache opens the mount's data file cache, and deletes on-disk size information (layouts) that has been unused for a month.
 func openCache(o Options) (*part.Cache, error) {
 	layouts := filepath.Join(o.CacheDir, "layouts")
 	if err := os.MkdirAll(layouts, 0o700); err != nil {

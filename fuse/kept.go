@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// keptListing tracks a directory listing that the kernel caches, so that rereading it needs no request. The kernel has one
-// cache for all processes, which may see different versions (see walks), so a handle may use it only if it has the same names.
-// It is safe for concurrent use.
+// keptListing tracks a directory listing that the kernel caches, so that rereading it needs no FUSE request. All processes
+// share that cache but may see different table versions, so a directory handle may use it only if it lists the same names. It
+// is safe for concurrent use.
 type keptListing struct {
 	mu      sync.Mutex
 	names   []string // nil: the kernel has none

@@ -138,8 +138,8 @@ func resolve(dir string, follow bool) (string, error) {
 	return filepath.Join(parent, filepath.Base(abs)), err
 }
 
-// prepare creates dir if necessary, removes mounts of dead processes from it,
-// and checks that it is empty. It returns the directory without symbolic links.
+// prepare readies a mount point: it creates dir if necessary, removes mounts left by dead processes, and checks that dir is
+// empty. It returns the path with symbolic links resolved.
 func prepare(dir string) (string, error) {
 	const stacked = 16 // limit for dead mounts in one directory
 	for range stacked {

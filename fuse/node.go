@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lakeFS is the state that all nodes of the filesystem share.
+// lakeFS is the state shared by all inodes of a mount.
 type lakeFS struct {
 	lake     *watchedLake
 	life     context.Context // ends with the mount
@@ -34,7 +34,8 @@ type lakeFS struct {
 	dirTimeout time.Duration
 }
 
-// view is the set of all tables at one point in time, or at their newest versions. It has one tree per format.
+// view is the mount's set of tables, either at their newest versions or at one past point (.at/POINT). It has one directory
+// tree per file format.
 type view struct {
 	*lakeFS
 	dir     string // "" or "/.at/POINT"
@@ -42,7 +43,7 @@ type view struct {
 	walks   *walks
 }
 
-// newView returns a view of lake whose listings are cached for at most maxAge.
+// newView returns the directory trees for lake's tables, with listings cached for at most maxAge.
 func (m *lakeFS) newView(dir string, lake Lake, maxAge time.Duration) *view {
 	return &view{
 		lakeFS: m, dir: dir, catalog: newCatalog(m.life, lake, maxAge, time.Now),
@@ -50,7 +51,7 @@ func (m *lakeFS) newView(dir string, lake Lake, maxAge time.Duration) *view {
 	}
 }
 
-// hiddenTrees maps directory names to the formats other than Parquet.
+// hiddenTrees maps the dot directories that show the tables in formats other than Parquet to those formats.
 var hiddenTrees = map[string]part.Format{".arrow": part.Arrow, ".csv": part.CSV, ".ndjson": part.NDJSON}
 
 func extension(f part.Format) string { return "." + string(f) }
@@ -80,7 +81,7 @@ func (m *lakeFS) fail(op, path string, err error) syscall.Errno {
 	return no
 }
 
-// attr sets the attributes that all nodes have.
+// attr sets the stat attributes common to all inodes.
 func (m *lakeFS) attr(out *fuse.Attr, mode uint32, size int64, mtime time.Time) {
 	out.Mode = mode
 	out.Size = uint64(size)
@@ -126,7 +127,7 @@ func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	return 0
 }
 
-// dirNode is a directory: the root of a tree, a table or a partition.
+// dirNode is the inode of a directory that lists tables, a table's directory, or a partition's directory.
 type dirNode struct {
 	node
 	view   *view
@@ -144,7 +145,8 @@ func (v *view) newDir(f part.Format, path string) *dirNode {
 	return &dirNode{node: node{m: v.lakeFS}, view: v, format: f, path: path}
 }
 
-// isTop reports whether the directory is a view's root, which contains .csv, .ndjson and .arrow.
+// isTop reports whether the directory is the mount root or a time travel root (.at/POINT). Only these contain .csv, .ndjson and
+// .arrow.
 func (d *dirNode) isTop() bool { return d.path == "" && d.format == part.Parquet }
 
 // Lookup returns the inode of a directory entry.
@@ -163,7 +165,7 @@ func (d *dirNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (
 	return d.partChild(ctx, e.part, out), 0
 }
 
-// lookupHidden returns the inode of a special entry in a view's root, such as .csv or .status, or nil.
+// lookupHidden returns the inode of a special top-level entry, such as .csv or .status, or nil.
 func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.EntryOut) *fs.Inode {
 	format, isTree := hiddenTrees[name]
 	switch {
@@ -181,7 +183,8 @@ func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.Entry
 	return nil
 }
 
-// find resolves a name in the tree of this format.
+// find resolves a name in the directory to a subdirectory or a data file. A file name must have the directory's format
+// extension.
 func (d *dirNode) find(ctx context.Context, name string) (entry, error) {
 	if base, ok := strings.CutSuffix(name, extension(d.format)); ok {
 		e, err := d.view.find(ctx, d.path+"/"+base)
@@ -236,7 +239,7 @@ func (d *dirNode) partChild(ctx context.Context, p *tablePart, out *fuse.EntryOu
 	return d.NewInode(ctx, n, d.view.stablePart(d.format, p))
 }
 
-// Getattr returns the attributes; the time is that of the last change.
+// Getattr returns the directory's attributes; the modification time is that of its latest commit.
 func (d *dirNode) Getattr(ctx context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	mtime, err := d.mtime(ctx)
 	if err != nil {
@@ -261,8 +264,8 @@ func (d *dirNode) mtime(ctx context.Context) (time.Time, error) {
 	return e.folder.mtime, nil
 }
 
-// treeTime returns the time of the newest known commit of any table. It makes
-// no request, so the root of a mount is always accessible.
+// treeTime returns the modification time for top-level directories: the newest known commit of any table. It does not contact
+// the cluster, so the mount root is always accessible.
 func (v *view) treeTime() (newest time.Time) {
 	infos := v.catalog.latest().infos
 	if len(infos) == 0 {

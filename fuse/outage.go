@@ -6,11 +6,10 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// unavailable is the name of the placeholder partition and, after "part-", of the placeholder part in a directory that cannot
-// be listed.
+// unavailable names the placeholder partition and file (part-unavailable) that a table shows while the cluster cannot list it.
 const unavailable = "unavailable"
 
-// newOutage returns a placeholder tree for a table whose snapshot cannot be loaded, for example because the node is down:
+// newOutage returns placeholder directories for a table whose snapshot cannot be loaded, for example because the node is down:
 //
 //	country=SE/part-unavailable             for each partition in old
 //	country=unavailable/part-unavailable    for new partitions
@@ -44,7 +43,7 @@ func unavailablePart(info wire.TableInfo, keys int, cause error) *tablePart {
 	return p
 }
 
-// withOnly copies f's directory tree, with p as the only file in each partition.
+// withOnly copies f's directory tree, with the placeholder file p as the only file in each partition.
 func (f *folder) withOnly(p *tablePart) *folder {
 	same := newFolder()
 	same.mtime = f.mtime

@@ -17,7 +17,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// pastName is the directory with older versions:
+// pastName is the name of the time travel directory, which shows older table versions:
 //
 //	.at/42/orders/…                    version 42 of each table that has one
 //	.at/2026-03-01T12:00:00Z/orders/…  each table as it was then
@@ -35,7 +35,8 @@ var (
 	_ fs.NodeGetattrer = (*pastNode)(nil)
 )
 
-// Lookup returns the view of a point in time. The view lives as long as the kernel knows its directory.
+// Lookup returns the directory .at/NAME, which shows all tables as of that version or time. Its state lives as long as the
+// kernel keeps the inode.
 func (n *pastNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	at, ok := parsePoint(name, time.Now())
 	if !ok {
@@ -54,12 +55,12 @@ func (n *pastNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 	return child, 0
 }
 
-// Readdir lists nothing.
+// Readdir lists nothing, so that find and rsync do not read every table version.
 func (*pastNode) Readdir(context.Context) (fs.DirStream, syscall.Errno) {
 	return fs.NewListDirStream(nil), 0
 }
 
-// Getattr returns the attributes.
+// Getattr returns the attributes of the .at directory.
 func (n *pastNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	n.m.attr(&out.Attr, 0o555, 0, n.m.started)
 	return 0
@@ -74,8 +75,8 @@ func parsePoint(name string, now time.Time) (at expr.At, ok bool) {
 	return expr.At{Time: t}, err == nil && !t.IsZero() && !t.After(now)
 }
 
-// pastViews bounds the memory of the time travel views below .at, because the kernel may hold any number of them. It is safe
-// for concurrent use.
+// pastViews is an LRU list that limits how many time travel directories (.at/POINT) keep snapshots in memory. It is safe for
+// concurrent use.
 type pastViews struct {
 	mu     sync.Mutex
 	loaded []*view // views that may hold snapshots, most recently used last
@@ -83,7 +84,8 @@ type pastViews struct {
 
 const loadedViews = 8
 
-// use marks a view as recently used. The least recently used view drops its snapshots, and reloads them on demand.
+// use marks a time travel directory as recently used. The least recently used directory drops its snapshots, and reloads them
+// on demand.
 func (p *pastViews) use(v *view) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -32,7 +32,7 @@ type tablePart struct {
 	version atomic.Int64
 }
 
-// folder is one directory of a snapshot. It is immutable once built.
+// folder is a table or partition directory in one table snapshot. It is immutable once built.
 type folder struct {
 	mtime   time.Time
 	folders map[string]*folder
@@ -41,15 +41,14 @@ type folder struct {
 	cause   error                 // why the listing is not complete, see newOutage
 }
 
-// table is one snapshot of a table as a tree of folders.
+// table is one table snapshot as a directory tree of partitions and data files.
 type table struct {
 	info  wire.TableInfo
 	root  *folder
 	parts map[string]*tablePart // by identity
 }
 
-// newTable builds the directory tree of a snapshot. It reuses the parts that
-// are also in old.
+// newTable builds the directory tree of a table snapshot. It reuses the data files that the previous snapshot, old, also has.
 func newTable(info wire.TableInfo, list wire.SegmentList, old *table) (*table, error) {
 	t := &table{info: info, root: newFolder(), parts: map[string]*tablePart{}}
 	keys := part.NewPartitions(info)
@@ -157,7 +156,7 @@ func (f *folder) walk(path string, visit func(path string, e entry)) {
 	}
 }
 
-// entry is the target of a path: either a folder or a part.
+// entry is the result of a path lookup: either a directory or a data file.
 type entry struct {
 	folder *folder
 	part   *tablePart

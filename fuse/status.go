@@ -60,7 +60,7 @@ func (c *counters) fail(op, path string, err error) {
 	c.last.Store(&failure{time.Now().UTC(), op, brief(path), brief(err.Error())})
 }
 
-// brief truncates a text so that five such texts fit in statusBytes, even at six JSON bytes per character.
+// brief truncates a text for the fixed-size .status file: five such texts fit, even at six JSON bytes per character.
 func brief(text string) string { return fmt.Sprintf("%.300s", text) }
 
 func (m *lakeFS) status(ctx context.Context) status {
@@ -92,13 +92,13 @@ var (
 	_ fs.FileReader    = statusHandle(nil)
 )
 
-// Getattr returns the attributes.
+// Getattr returns the attributes of the .status file.
 func (n *statusNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	n.m.attr(&out.Attr, 0o444, statusBytes, n.m.started)
 	return 0
 }
 
-// Open takes a snapshot of the status for the new handle.
+// Open renders the mount's current status as JSON, which stays fixed while the file is open.
 func (n *statusNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	if writes(flags) {
 		return nil, 0, syscall.EROFS
@@ -116,7 +116,7 @@ func (n *statusNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uin
 // statusHandle is an open .status file.
 type statusHandle []byte
 
-// Read returns bytes of the status.
+// Read reads from the status JSON that was rendered at open.
 func (h statusHandle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	n := copy(dest, h[min(off, int64(len(h))):])
 	return fuse.ReadResultData(dest[:n]), 0

@@ -29,8 +29,8 @@ func share[T any](ctx context.Context, group *singleflight.Group, key string, do
 	})
 }
 
-// patiently calls wait again after each interruption, unless the process that made the system call is being killed. wait must
-// only wait for work that continues without it.
+// patiently calls wait again whenever a signal interrupts the FUSE request, unless the calling process is being killed. wait
+// must only wait for work that continues without it.
 func patiently[T any](ctx context.Context, wait func(context.Context) (T, error)) (T, error) {
 	answer, err := wait(ctx)
 	for interrupted := ctx.Err(); err != nil && err == interrupted; interrupted = context.DeadlineExceeded {
@@ -44,12 +44,12 @@ func patiently[T any](ctx context.Context, wait func(context.Context) (T, error)
 	return answer, err
 }
 
-// deadly lists the signals that end the wait of a caller.
+// deadly lists the signals that abort a process's blocked filesystem call with EINTR.
 var deadly = []syscall.Signal{syscall.SIGKILL, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 
-// leaves returns why an interrupted caller should stop waiting, or nil. The kernel interrupts on any signal, and Go programs
-// send themselves SIGURG many times a second. Programs do not expect stat to fail for that reason, so only a pending fatal
-// signal counts.
+// leaves returns the error with which an interrupted FUSE request ends, or nil if it keeps waiting. Only a pending fatal signal
+// ends it: the kernel interrupts on any signal, Go programs get SIGURG many times a second, and programs do not expect stat to
+// fail for that reason.
 func leaves(ctx context.Context) error {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok {

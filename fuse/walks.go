@@ -27,7 +27,7 @@ type walks struct {
 	of map[place]*walk
 }
 
-// place identifies a walk by process, table and file format.
+// place is the map key for a table traversal: process, table and file format.
 type place struct {
 	process int // 0: of another pid namespace
 	format  part.Format
@@ -56,8 +56,8 @@ const (
 	walkLife = time.Minute
 )
 
-// join returns the table's subdirectory at path from the pinned snapshot, if the listing continues the process's current walk.
-// The caller calls leave when the directory is closed.
+// join returns a partition directory from the snapshot pinned for the process's current table traversal, or nil if this listing
+// does not continue that traversal. The caller calls leave when the directory is closed.
 func (w *walks) join(at place, thread int, path []string) (f *folder, leave func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -93,7 +93,8 @@ func (w *walks) begin(at place, thread int, root *folder) (f *folder, leave func
 	return k.root, w.enter(k, k.root, thread)
 }
 
-// find returns the entry at path in any active walk, or the zero entry. A query may list a part long before it looks it up.
+// find resolves a path in any snapshot pinned by a table traversal, or returns the zero entry. A query may list a data file
+// long before it looks it up.
 func (w *walks) find(path string) entry {
 	names := strings.Split(strings.TrimPrefix(path, "/"), "/")
 	w.mu.Lock()
@@ -109,14 +110,14 @@ func (w *walks) find(path string) entry {
 	return entry{}
 }
 
-// clear ends all walks.
+// clear forgets all table traversals, which unpins their snapshots.
 func (w *walks) clear() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	clear(w.of)
 }
 
-// enter records that a walk has opened a directory. The caller holds w.mu.
+// enter records that a table traversal has opened a directory. The caller holds w.mu.
 func (w *walks) enter(k *walk, f *folder, thread int) (leave func()) {
 	if f == k.root {
 		k.rounds++
@@ -137,8 +138,9 @@ func (w *walks) enter(k *walk, f *folder, thread int) (leave func()) {
 	})
 }
 
-// covers reports whether a thread that lists f continues the walk. For the pattern t/**/*.parquet DuckDB lists each directory
-// twice, that of the table included; for t/*/**/*.parquet it lists only those below twice. The caller holds w.mu.
+// covers reports whether listing directory f continues the table traversal k, and so must see its pinned snapshot. For
+// t/**/*.parquet DuckDB lists every directory twice; for t/*/**/*.parquet only the table's subdirectories. The caller holds
+// w.mu.
 func (w *walks) covers(k *walk, f *folder, thread int) bool {
 	now := w.now()
 	rests := k.idle(now) >= w.pause
@@ -151,7 +153,7 @@ func (w *walks) covers(k *walk, f *folder, thread int) bool {
 	return !rests && k.seen[f] < 2*k.rounds
 }
 
-// over reports whether no running query is still listing the walk's directories.
+// over reports whether a table traversal has ended, so that the process's next listing may see a newer snapshot.
 func (k *walk) over(now time.Time, pause time.Duration, thread int) bool {
 	shortPause := pause / 20
 	switch {
@@ -170,7 +172,7 @@ func (k *walk) idle(now time.Time) time.Duration {
 	return now.Sub(k.active)
 }
 
-// finished reports whether the walk has listed every subdirectory as often as the table's directory.
+// finished reports whether a table traversal has listed every partition directory as often as the table's own directory.
 func (k *walk) finished() bool {
 	all := true
 	k.root.eachFolder(func(f *folder) { all = all && (f == k.root || k.seen[f] >= k.rounds) })

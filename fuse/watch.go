@@ -51,7 +51,7 @@ func watch(life context.Context, lake Lake) *watchedLake {
 	return w
 }
 
-// run runs a call, and repeats it after a failover.
+// run sends a request to the cluster, and repeats it after a failover to another node.
 func (w *watchedLake) run(ctx context.Context, call func(context.Context) error) error {
 	for {
 		if err := w.runOnce(ctx, call); err != errNextNode {
@@ -85,7 +85,8 @@ func (w *watchedLake) runOnce(ctx context.Context, call func(context.Context) er
 	return err
 }
 
-// persist is run with retries while a node restarts or the cluster elects a leader. It retries only at the start of an outage.
+// persist sends a request like run, but also retries while a node restarts or the cluster elects a leader. It retries only
+// during the first probeTimeout of an outage.
 func (w *watchedLake) persist(ctx context.Context, call func(context.Context) error) error {
 	for begun := time.Now(); ; {
 		err := w.run(ctx, call)
@@ -119,7 +120,8 @@ func (w *watchedLake) watchCall(call context.Context) {
 	}
 }
 
-// check returns once a node responds. If the current node does not, it cancels the running calls.
+// check probes the current node. If the node hangs, check cancels the running requests and tries other nodes until one
+// responds.
 func (w *watchedLake) check() {
 	err := w.probe()
 	if err == nil {
@@ -136,7 +138,8 @@ func (w *watchedLake) check() {
 	w.restart(errNextNode, nil)
 }
 
-// restart cancels the running calls with the error running, and makes later calls fail with outage, unless it is nil.
+// restart cancels all running requests to the cluster with the error running. Later requests fail at once with outage, unless
+// that is nil.
 func (w *watchedLake) restart(running, outage error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -145,7 +148,7 @@ func (w *watchedLake) restart(running, outage error) {
 	w.outage = outage
 }
 
-// probe returns an error if the node hangs or is slow to fail.
+// probe is a health check that lists the tables. It fails if the node times out, or is slow to report that it is unavailable.
 func (w *watchedLake) probe() error {
 	ctx, cancel := context.WithTimeout(w.life, probeTimeout)
 	defer cancel()

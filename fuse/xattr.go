@@ -19,7 +19,7 @@ var xattrs = []struct {
 	{"user.tarn.checksum", func(p *tablePart) string { return p.segment.Hash }},                        // hash of the segment file
 }
 
-// Getxattr returns one attribute.
+// Getxattr returns one extended attribute of a data file.
 func (n *partNode) Getxattr(_ context.Context, name string, dest []byte) (uint32, syscall.Errno) {
 	for _, x := range xattrs {
 		if x.name == name {
@@ -29,7 +29,7 @@ func (n *partNode) Getxattr(_ context.Context, name string, dest []byte) (uint32
 	return noXattr(name)
 }
 
-// Getxattr finds nothing, because only parts have attributes.
+// Getxattr finds nothing, because only data files have extended attributes.
 func (*node) Getxattr(_ context.Context, name string, _ []byte) (uint32, syscall.Errno) {
 	return noXattr(name)
 }
@@ -43,7 +43,7 @@ func noXattr(name string) (uint32, syscall.Errno) {
 	return 0, syscall.EOPNOTSUPP
 }
 
-// Listxattr returns the names of all attributes.
+// Listxattr returns the names of a data file's extended attributes.
 func (n *partNode) Listxattr(_ context.Context, dest []byte) (uint32, syscall.Errno) {
 	names := ""
 	for _, x := range xattrs {

@@ -39,7 +39,7 @@ func newAccessLog(w io.Writer) *slog.Logger {
 	}}))
 }
 
-// logRequest omits the query string, because in a presigned URL it grants read access.
+// logRequest writes a request to the access log. It omits the query string, because in a presigned URL that grants read access.
 func (g *Gateway) logRequest(r *request, start time.Time) {
 	if g.log != nil {
 		g.log.Info("", "method", r.Method, "path", r.URL.Path, "status", r.w.status, "bytes", r.w.bytes,

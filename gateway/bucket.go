@@ -16,14 +16,15 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// bucket is the lake as a user sees it over S3:
+// bucket presents the cluster's tables to one user as S3 objects:
 //
 //	orders/country=SE/part-….parquet       as in the mount
 //	orders@42/country=SE/part-….parquet    version 42
 //	.csv/orders/…, .ndjson/…, .arrow/…     other formats
 //	.iceberg/7/…                           Iceberg's files of the table with the id 7
 //
-// Only the first kind is in every listing. The others are listed if the prefix names them, so that a copy of the bucket has each row once.
+// Only the first kind is in every listing. The others are listed if the prefix names them, so that a copy of the bucket has
+// each row once.
 type bucket struct{ reader }
 
 // Open implements s3.Bucket.

@@ -19,8 +19,8 @@ import (
 
 // This file is the REST catalog of Apache Iceberg. Source: its rest-catalog-open-api.yaml, version 1.10.
 
-// defaultNamespace holds the tables that are in no schema. It is named as in PostgreSQL, because DuckDB never asks a catalog
-// for main.
+// defaultNamespace is the Iceberg namespace for tables without a schema. It is PostgreSQL's "public", because DuckDB never asks
+// an Iceberg catalog for "main".
 const defaultNamespace = "public"
 
 type object = map[string]any
@@ -126,7 +126,7 @@ func (c call) config() (object, error) {
 	return object{"defaults": c.whereS3(), "overrides": object{}, "endpoints": endpoints}, nil
 }
 
-// whereS3 returns the client properties for reaching the bucket.
+// whereS3 returns the Iceberg client properties (endpoint, region, path style) for reaching the gateway's S3 bucket.
 func (c call) whereS3() map[string]string {
 	return map[string]string{"s3.endpoint": c.endpoint(c.Request), "s3.path-style-access": "true", "s3.region": s3.Region, "client.region": s3.Region}
 }
@@ -178,7 +178,8 @@ func (c call) listTables() (object, error) {
 	return c.page("identifiers", names, func(name string) any { return object{"namespace": []string{c.namespace}, "name": name} }), err
 }
 
-// page returns the requested page of names. The page token is the last name of the previous page.
+// page returns one page of a namespace or table listing in the Iceberg REST format. The page token is the previous page's last
+// name.
 func (c call) page(field string, names []string, show func(string) any) object {
 	query := c.URL.Query()
 	slices.Sort(names)
@@ -245,8 +246,8 @@ func (c call) loadCredentials() (object, error) {
 	return object{"storage-credentials": c.storageCredentials(t, keys)}, err
 }
 
-// storageCredentials adds the S3 endpoint to keys. A table's config must not contain the endpoint, because ClickHouse then
-// doubles the path.
+// storageCredentials returns Iceberg's storage-credentials list: a table's temporary S3 keys plus the endpoint. The table's
+// config must not contain the endpoint, because ClickHouse then doubles the path.
 func (c call) storageCredentials(t *iceberg.Table, keys map[string]string) []object {
 	all := c.whereS3()
 	maps.Copy(all, keys)

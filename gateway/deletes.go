@@ -18,7 +18,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// deleted returns the row numbers that a delete file lists.
+// deleted returns the deleted row numbers that an Iceberg delete file lists.
 func (r reader) deleted(ctx context.Context, t *iceberg.Table, f iceberg.File) (index.RowNumbers, error) {
 	b, err := r.bodies.get(ctx, "rows of "+fileKey(t, f), forever, func(ctx context.Context) (body, error) {
 		bitmap, err := ask(ctx, r.user, r.lake.Deleted, wire.GetDeleted{Table: t.Table, Segment: wire.SegmentID(f.Entry.Segment), Since: f.Entry.Since})
@@ -39,8 +39,8 @@ func (r reader) deletionVector(ctx context.Context, t *iceberg.Table, f iceberg.
 // positionFiles renders position delete files. Parquet supports their column types, so there is no error.
 var positionFiles, _ = part.NewFiles(part.Parquet, iceberg.PositionColumns)
 
-// positionDeletes returns a position delete file. It is rendered as a part of a virtual table, so its size follows from the row
-// count, and only the blocks that are read are rendered.
+// positionDeletes returns an Iceberg position delete file. It is rendered as Parquet from a virtual segment, so its size
+// follows from the row count, and only the blocks that are read are rendered.
 func (r reader) positionDeletes(t *iceberg.Table, f iceberg.File) *lazyFile {
 	const blockRoom = 128 // for the headers of two pages
 	lake := positions{url: t.DataURL(f), count: f.Entry.Deleted, load: func(ctx context.Context) (index.RowNumbers, error) { return r.deleted(ctx, t, f) }}
@@ -53,7 +53,8 @@ func (r reader) positionDeletes(t *iceberg.Table, f iceberg.File) *lazyFile {
 	return &lazyFile{files: positionFiles, lake: lake, part: p, cache: r.pieces}
 }
 
-// positions is a part.Lake with a single virtual segment of iceberg.PositionColumns.
+// positions is the row source (a part.Lake) for one Iceberg position delete file: a virtual segment with a (file_path, pos) row
+// per deleted row.
 type positions struct {
 	url   string
 	count int64

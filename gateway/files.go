@@ -18,7 +18,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// stored fetches the segment descriptions for files that share a schema.
+// stored fetches the segment metadata (size, partition, zone maps) for Iceberg files that share a schema.
 func (r reader) stored(ctx context.Context, t *iceberg.Table, files []iceberg.File) (all []wire.Stored, _ error) {
 	s := files[0].Schema
 	for some := range slices.Chunk(files, wire.MaxStoredZones/len(s.Stored.Fields)) {
@@ -35,7 +35,7 @@ func (r reader) stored(ctx context.Context, t *iceberg.Table, files []iceberg.Fi
 	return all, nil
 }
 
-// details returns the statistics of a file for its manifest entry, usually without another request.
+// details returns an Iceberg file's size and column statistics for its manifest entry, usually without another cluster request.
 func (r reader) details(ctx context.Context, t *iceberg.Table, f iceberg.File, seg wire.Stored) (d iceberg.Details, err error) {
 	d.Segment = seg
 	switch f.Kind {
@@ -61,7 +61,7 @@ func fileKey(t *iceberg.Table, f iceberg.File) string {
 	return fmt.Sprintf("%x", xxh3.HashString128(t.FileName(f)).Bytes())
 }
 
-// fileObject returns a data file or a delete file.
+// fileObject returns an Iceberg data file or delete file as an S3 object.
 func (r reader) fileObject(ctx context.Context, t *iceberg.Table, f iceberg.File) (s3.Object, error) {
 	switch f.Kind {
 	case iceberg.PositionDeletes:

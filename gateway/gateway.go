@@ -78,8 +78,8 @@ type Gateway struct {
 	ended  chan error
 }
 
-// Start serves a cluster until Close. lake must have the gateway or admin role, and stay open until then. ctx applies only to
-// startup.
+// Start starts a gateway, which serves until Close. The client lake must have the gateway or admin role, and stay open until
+// then. ctx applies only to startup.
 func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, error) {
 	hello, err := lake.Hello(ctx)
 	if fault.IsCode(err, fault.PermissionDenied) {

@@ -19,7 +19,8 @@ const (
 	renewEvery = 3 * time.Second
 )
 
-// leases are the versions that engines may be reading. The zero value has none. It is safe for concurrent use.
+// leases tracks the table versions that query engines may still be reading, to protect them from retention. The zero value is
+// empty. It is safe for concurrent use.
 type leases struct {
 	mu    sync.Mutex
 	until map[wire.TableVersion]time.Time
@@ -73,7 +74,7 @@ func (l *leases) sorted() []wire.TableVersion {
 	})
 }
 
-// running returns the versions whose leases have not expired.
+// running returns the table versions whose retention leases have not expired.
 func (l *leases) running(now time.Time) []wire.TableVersion {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -81,7 +82,8 @@ func (l *leases) running(now time.Time) []wire.TableVersion {
 	return l.sorted()
 }
 
-// renewLeases periodically sends the leases to a node, because they expire there and the gateway may have switched nodes.
+// renewLeases periodically tells a node which table versions to retain for running queries. The leases expire on the node, and
+// the gateway may have switched nodes.
 func (g *Gateway) renewLeases(ctx context.Context) {
 	tick := time.NewTicker(renewEvery)
 	defer tick.Stop()

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/s3"
 )
 
-// listParts fills a page with the same files as the mount shows. All pages of a listing use one table version, because a merge
+// listParts fills an S3 listing page with the tables' data files. All pages of a listing use one table version, because a merge
 // between pages would otherwise duplicate or lose rows. The continuation token or marker carries the version; for clients that
 // continue from the last key, the gateway remembers it.
 func (r reader) listParts(ctx context.Context, page *s3.Page) error {
@@ -77,8 +77,8 @@ func (r reader) list(ctx context.Context) (wire.TableList, error) {
 	return ask(ctx, r.user, func(ctx context.Context, _ struct{}) (wire.TableList, error) { return r.lake.List(ctx) }, struct{}{})
 }
 
-// versionToList returns the version to list in a directory: the version in its name, else that of the previous page, else the
-// newest. It also reports whether the previous page ended in this directory.
+// versionToList picks the table version for an S3 listing: the version in the directory name (orders@42/), else the previous
+// page's version, else the newest. It also reports whether the previous page ended in this directory.
 func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_ *version, continues bool, _ error) {
 	at := placeOf(dir)
 	which := wire.GetLedger{Name: at.table}

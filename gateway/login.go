@@ -18,7 +18,7 @@ import (
 // anyone is a placeholder credential for a cluster without tokens, because clients require one.
 const anyone = "anyone"
 
-// catalogUser returns the user of a request to the catalog, which has a bearer token or a signature.
+// catalogUser authenticates an Iceberg REST catalog request by its bearer token or AWS signature, and returns the user.
 func (g *Gateway) catalogUser(r *http.Request) (user wire.User, err error) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch {

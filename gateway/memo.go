@@ -44,10 +44,10 @@ func newMemo[V any](now func() time.Time, limit int64, bytesOf func(V) int64) *m
 	return &memo[V]{now: now, limit: limit, bytesOf: bytesOf, byKey: map[string]*list.Element{}}
 }
 
-// constant returns a size function for values of about the same size.
+// constant returns a size estimator that charges the same number of bytes for every cached value.
 func constant[V any](bytes int64) func(V) int64 { return func(V) int64 { return bytes } }
 
-// find returns a value that is younger than maxAge.
+// find returns the cached value for a key, if it is younger than maxAge.
 func (m *memo[V]) find(key string, maxAge time.Duration) (value V, found bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -59,7 +59,7 @@ func (m *memo[V]) find(key string, maxAge time.Duration) (value V, found bool) {
 	return place.Value.(memoEntry[V]).value, true
 }
 
-// put adds a value that was current at the given time, unless the memo has a newer value.
+// put caches a value that was current at the given time, unless the cache has a newer value for the key.
 func (m *memo[V]) put(key string, value V, at time.Time) {
 	e := memoEntry[V]{key, value, int64(len(key)) + m.bytesOf(value), at}
 	m.mu.Lock()

@@ -21,8 +21,8 @@ type body struct {
 
 func newBody(b []byte) body { return body{b, fmt.Sprintf("%x", xxh3.Hash128(b).Bytes())} }
 
-// icebergTime is the modification time of all Iceberg files. Commit times expire from the ledger, but a file's time must never
-// change.
+// icebergTime is the fixed modification time of all Iceberg files. Commit times are forgotten when versions expire, but an
+// object's time must never change.
 var icebergTime = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const binaryType = "application/octet-stream"
@@ -41,7 +41,7 @@ func memoKey(t *iceberg.Table, name string) string {
 
 var errUnknownFile = fault.Errorf(fault.VersionNotFound, "no retained version of the table has this file").WithHint("load the table again")
 
-// openIceberg returns a file below the iceberg.Prefix of a table.
+// openIceberg returns one of a table's Iceberg files (metadata, manifest, data or deletes) as an S3 object.
 func (r reader) openIceberg(ctx context.Context, table, name string) (s3.Object, error) {
 	which := wire.GetLedger{Table: table}
 	if name != iceberg.HintName {

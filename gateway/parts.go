@@ -26,7 +26,8 @@ type version struct {
 	files map[part.Format]func() (*part.Files, error)
 }
 
-// placedPart is a segment with its path in the directory of its table. The path ends with the dot before the extension.
+// placedPart is a segment with its data file's path in the table's directory. The path ends with the dot before the format's
+// extension.
 type placedPart struct {
 	path, key string
 	segment   wire.Segment
@@ -83,7 +84,7 @@ func (v *version) search(text string) (int, bool) {
 	return slices.BinarySearchFunc(v.parts, text, func(p placedPart, text string) int { return strings.Compare(p.path, text) })
 }
 
-// place is the parsed start of a key or prefix, such as .csv/orders@42/.
+// place is a parsed S3 key or prefix, such as .csv/orders@42/…: file format, table, version and remaining path.
 type place struct {
 	tree    string // with its slash; "": Parquet
 	format  part.Format
@@ -125,8 +126,8 @@ func (r reader) partObject(ctx context.Context, v *version, p placedPart, format
 	return f.object(ctx, contentTypes[format])
 }
 
-// openPart returns a file as the mount shows it. It may belong to any retained version, because merges replace segments while
-// engines work through a listing.
+// openPart returns a table's data file as an S3 object. The file may belong to any retained version, because merges replace
+// segments while engines work through a listing.
 func (r reader) openPart(ctx context.Context, key string) (s3.Object, error) {
 	at := placeOf(key)
 	stem, isFile := strings.CutSuffix(at.rest, string(at.format))
@@ -156,14 +157,14 @@ func (r reader) openPart(ctx context.Context, key string) (s3.Object, error) {
 	return s3.Object{}, noSuchKey("no retained version of table %q has this file", at.table)
 }
 
-// candidate is a version that may contain a requested file.
+// candidate is a table version that may contain a requested data file.
 type candidate struct {
 	version int64
 	entry   wire.Entry
 }
 
-// candidates returns the versions that may contain a file: for each ledger entry of its segment, the newest version of each
-// schema.
+// candidates returns the table versions in which to look for a requested data file: for each state of its segment's deleted
+// rows, the newest version with each schema.
 func candidates(t *iceberg.Table, at place) (found []candidate) {
 	const most = 8
 	if at.version != 0 {

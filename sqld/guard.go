@@ -60,7 +60,8 @@ func guardEnd(ctx context.Context) (ended func()) {
 	}
 }
 
-// beforeEnd notifies directly connected clients of why the process exits. It must be set before a guard starts.
+// beforeEnd tells connected PostgreSQL clients why the process is about to exit. It must be set before the memory and time
+// watchdogs start.
 var beforeEnd = func(reason string) {}
 
 func end(format string, args ...any) {

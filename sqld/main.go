@@ -31,7 +31,7 @@ import (
 // maxStatement limits a message with a statement and its rows, in bytes. The node has already accounted for them.
 const maxStatement = 64 << 20
 
-// The inherited connections.
+// The file descriptors of the two connections inherited from the parent node.
 const (
 	serveFD = 3 // for calls of the node
 	nodeFD  = 4 // for calls to the node

@@ -206,7 +206,7 @@ func (f *serveFlags) config() (postgres.Config, error) {
 // version is set by the build: -ldflags "-X main.version=v1.2.3".
 var version = "dev"
 
-// checkMemory reads --memory.
+// checkMemory parses and validates the --memory flag.
 func (f *serveFlags) checkMemory() error {
 	for suffix, unit := range map[string]int64{"MiB": 1 << 20, "GiB": 1 << 30} {
 		digits, ok := strings.CutSuffix(f.memory, suffix)
@@ -253,8 +253,8 @@ func (f *serveFlags) authority() ([]byte, error) {
 	return ca, nil
 }
 
-// tls returns the configuration for clients, or nil without a certificate. The files are read again for
-// each client, so a new certificate needs no restart.
+// tls returns the TLS configuration for client connections, or nil without a certificate. The files are read again for each
+// connection, so a new certificate needs no restart.
 func (f *serveFlags) tls() (*tls.Config, error) {
 	if f.cert == "" && f.key == "" {
 		return nil, nil

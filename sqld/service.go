@@ -94,7 +94,8 @@ func parse(request []byte) (s wire.Statement, err error) {
 	return s, nil
 }
 
-// delegated returns a context for calls back to the node, which identifies the incoming call that they serve.
+// delegated copies the incoming call's headers (user, transaction, progress) to the scans that it sends back to the node, so
+// that they run on that user's behalf.
 func delegated(ctx context.Context) context.Context {
 	for _, header := range []string{wire.DelegateHeader, wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader} {
 		for _, id := range metadata.ValueFromIncomingContext(ctx, header) {

@@ -30,7 +30,7 @@ const (
 
 func isWorker() bool { return os.Getenv(workerVariable) != "" }
 
-// supervise runs workers until SIGINT or SIGTERM.
+// supervise runs the worker process, and restarts it whenever it fails, until SIGINT or SIGTERM.
 func (f *serveFlags) supervise(cfg postgres.Config) error {
 	sockets, err := f.sockets()
 	if err != nil {

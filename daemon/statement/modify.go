@@ -106,8 +106,8 @@ func (n *Node) orConflict(ctx context.Context, t *catalog.Snapshot, err error) e
 	return fault.Errorf(fault.Conflict, "%s", e.Message).WithHint("%s", e.Hint)
 }
 
-// checkName returns fault.Conflict if t was renamed or its version expired during the statement, because the query may then
-// have read the wrong table. err is the query's error.
+// checkName returns fault.Conflict if table t was renamed or dropped, or the version being read expired, during a DML
+// statement: its query may then have read the wrong table. err is that query's error.
 func (n *Node) checkName(ctx context.Context, t *catalog.Snapshot, err error) error {
 	view, failed := n.Ingester.Catalog.Read(ctx)
 	if failed != nil {
@@ -171,7 +171,8 @@ func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.R
 	return n.untilCommitted(ctx, m.Table, sent, func(load *ingest.Load) (int64, error) { return n.mergeInto(ctx, load, m) })
 }
 
-// mergeInto reads the rows that MERGE changes, and returns how many there are.
+// mergeInto runs a MERGE's query, adds the resulting deletes and new rows to the uncommitted load, and returns the affected row
+// count.
 func (n *Node) mergeInto(ctx context.Context, load *ingest.Load, m *sql.Merge) (int64, error) {
 	t := load.Table()
 	m.Returning = n.returning != nil
@@ -205,7 +206,7 @@ func (n *Node) mergeInto(ctx context.Context, load *ingest.Load, m *sql.Merge) (
 	})
 }
 
-// checkMerge rejects a MERGE whose cases do not fit the table.
+// checkMerge rejects a MERGE whose WHEN clauses do not fit the table's columns.
 func (n *Node) checkMerge(ctx context.Context, m *sql.Merge, t *catalog.Snapshot) error {
 	if err := m.Bind(t.Schema.Fields); err != nil {
 		return err
@@ -223,7 +224,7 @@ func (n *Node) checkMerge(ctx context.Context, m *sql.Merge, t *catalog.Snapshot
 	return nil
 }
 
-// checkActions returns the error of the first row whose case is WHEN … THEN ERROR.
+// checkActions fails if any row of a MERGE matches a WHEN … THEN ERROR clause.
 func checkActions(m *sql.Merge, actions arrow.Array) error {
 	for _, action := range actions.(*array.Int32).Int32Values() {
 		if i := action - int32(sql.MergeError); i >= 0 {
@@ -285,7 +286,7 @@ func deleteRows(load *ingest.Load, ids arrow.Array) error {
 	return load.Delete(there)
 }
 
-// withoutDeleted returns the rows whose action is not MergeDelete.
+// withoutDeleted returns the rows that a MERGE inserts or updates, omitting the rows that it only deletes.
 func withoutDeleted(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
 	actions := batch.Column(0).(*array.Int32)
 	var kept []int32
@@ -314,8 +315,8 @@ func takeRows(batch arrow.RecordBatch, rows []int32) (arrow.RecordBatch, error) 
 	return array.NewRecordBatch(batch.Schema(), columns, int64(len(rows))), nil
 }
 
-// changed converts the columns of batch, starting at from, to rows of the table. Columns marked with wire.KeptMark follow these
-// columns.
+// changed extracts the new table rows from an UPDATE's or MERGE's query result, where they start at column from. Any later
+// columns (marked with wire.KeptMark) hold old values that stay unchanged.
 func (to *target) changed(batch arrow.RecordBatch, from int) (arrow.RecordBatch, error) {
 	end := from + len(to.fields)
 	values := array.NewRecordBatch(arrow.NewSchema(batch.Schema().Fields()[from:end], nil), batch.Columns()[from:end], batch.NumRows())
@@ -338,7 +339,7 @@ func (to *target) changed(batch arrow.RecordBatch, from int) (arrow.RecordBatch,
 	return array.NewRecordBatch(rows.Schema(), columns, rows.NumRows()), nil
 }
 
-// withKept merges new values with the old values that MERGE leaves unchanged. A non-null value in kept wins.
+// withKept combines a column's new values with the old values that MERGE leaves unchanged (kept). A non-null old value wins.
 func withKept(values, kept arrow.Array) (arrow.Array, error) {
 	old, err := source.Convert(kept, values.DataType())
 	if err != nil {
@@ -358,7 +359,8 @@ func withKept(values, kept arrow.Array) (arrow.Array, error) {
 	return schema.Take(memory.DefaultAllocator, both, from)
 }
 
-// checkColumns rejects a table that has a column name reserved by the generated query.
+// checkColumns rejects a table with a column name that UPDATE, DELETE and MERGE reserve for their generated query, such as the
+// row id.
 func checkColumns(t *catalog.Snapshot) error {
 	for _, f := range t.Schema.Fields {
 		if name := strings.ToLower(f.Name); name == wire.RowID || strings.HasPrefix(name, wire.KeptMark) {
@@ -369,7 +371,7 @@ func checkColumns(t *catalog.Snapshot) error {
 	return nil
 }
 
-// assignsKey reports whether set assigns to a primary key column.
+// assignsKey reports whether a SET clause assigns to a primary key column.
 func assignsKey(t *catalog.Snapshot, set []sql.Assignment) bool {
 	return slices.ContainsFunc(set, func(a sql.Assignment) bool {
 		i := t.Schema.Index(a.Column)
@@ -377,7 +379,7 @@ func assignsKey(t *catalog.Snapshot, set []sql.Assignment) bool {
 	})
 }
 
-// checkAssignments rejects unknown columns and columns that are assigned twice.
+// checkAssignments rejects a SET clause that names an unknown column or assigns a column twice.
 func checkAssignments(t *catalog.Snapshot, set []sql.Assignment) error {
 	seen := map[int]bool{}
 	for _, a := range set {

@@ -28,7 +28,7 @@ func (n *Node) run(ctx context.Context, text string, refusal error) (*query, err
 	})
 }
 
-// start calls run in the background, and returns a reader of the rows that it sends.
+// start runs a query function in a goroutine, and returns a reader for the rows that it streams.
 func start(ctx context.Context, run func(*stream) error) (*query, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	md = md.Copy()

@@ -57,7 +57,7 @@ func (n *Node) ReplaceWhere(ctx context.Context, l *ingest.Load, where string) e
 	return nil
 }
 
-// rowIDs calls found with the ids of the rows of a version that match a DELETE.
+// rowIDs calls found with the ids of the rows that a DELETE matches in the given table version.
 func (n *Node) rowIDs(ctx context.Context, m *sql.Modify, at catalog.Version, found func(ids []int64) error) error {
 	_, err := n.each(ctx, m.Query(int64(at), nil), func(batch arrow.RecordBatch) error {
 		return found(batch.Column(0).(*array.Int64).Int64Values())
@@ -65,7 +65,7 @@ func (n *Node) rowIDs(ctx context.Context, m *sql.Modify, at catalog.Version, fo
 	return err
 }
 
-// rowText returns the first values of a row, for messages.
+// rowText formats a row's first five columns for an error message.
 func rowText(t *catalog.Snapshot, cols []arrow.Array, row int) string {
 	const most = 5
 	var values []string

@@ -34,7 +34,8 @@ type answer struct {
 	bytes   int64 // of batches
 }
 
-// mergeAction is the extra column after the table columns in MERGE rows. It has no id, and * does not include it.
+// mergeAction is the virtual column that tells RETURNING whether MERGE inserted, updated or deleted a row. It follows the table
+// columns, has no id, and is not included in *.
 var mergeAction = schema.Field{Name: sql.MergeActionColumn, Type: arrow.BinaryTypes.String}
 
 // returnedColumns returns the columns that RETURNING needs, or nil without RETURNING.
@@ -129,7 +130,7 @@ func checkNames(r *sql.Returning, columns []schema.Field) error {
 	return nil
 }
 
-// picked returns the result schema of a plain column list.
+// picked returns the result schema of a RETURNING list that has only column names.
 func (a *answer) picked(columns []schema.Field) *arrow.Schema {
 	var names []string
 	for _, item := range a.node.returning.List {
@@ -171,7 +172,7 @@ func countRows(batches []arrow.RecordBatch) (rows int64) {
 	return rows
 }
 
-// computedBytes is the batch size sent to tarn-sqld.
+// computedBytes is the size of the row batches that are sent to tarn-sqld to evaluate RETURNING expressions.
 const computedBytes = 1 << 20
 
 // add evaluates RETURNING for table rows, and buffers the result.
@@ -202,7 +203,7 @@ func (a *answer) add(ctx context.Context, rows arrow.RecordBatch) error {
 	return nil
 }
 
-// keep charges batches to the memory budget until the statement ends.
+// keep buffers RETURNING batches, and charges them to the node's memory budget until the statement ends.
 func (a *answer) keep(batches ...arrow.RecordBatch) error {
 	for _, b := range batches {
 		size := schema.BatchBytes(b)
@@ -216,7 +217,7 @@ func (a *answer) keep(batches ...arrow.RecordBatch) error {
 	return nil
 }
 
-// compute runs a query over rows in tarn-sqld.
+// compute has tarn-sqld run a query over an in-memory batch, to evaluate RETURNING expressions.
 func (n *Node) compute(ctx context.Context, query string, rows arrow.RecordBatch) (*arrow.Schema, []arrow.RecordBatch, error) {
 	content, err := encode(rows)
 	if err != nil {

@@ -26,7 +26,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// Node executes one statement, through callbacks into the node.
+// Node executes one DML or DDL statement. Its fields are callbacks into the server node's catalog, ingester and query engine.
 type Node struct {
 	Ingester *ingest.Ingester
 	Create   func(context.Context, wire.CreateTable) (wire.TableInfo, error)
@@ -236,7 +236,7 @@ func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wi
 	return n.load(ctx, load, rows, &target{table: c.Table.Name, fields: c.Table.Fields})
 }
 
-// load writes all rows and commits them.
+// load writes a query's result rows to the target table and commits them.
 func (n *Node) load(ctx context.Context, load *ingest.Load, rows *query, to *target) (*wire.Receipt, error) {
 	err := n.write(ctx, load, rows, to)
 	if err == nil {

@@ -22,7 +22,8 @@ type target struct {
 	fields []schema.Field
 }
 
-// newTarget returns the named columns, or all if there are no names. given is the number of values.
+// newTarget resolves an INSERT's column list; nil names means all table columns. It fails unless the list has exactly given
+// columns.
 func newTarget(t *catalog.Snapshot, names []string, given int) (*target, error) {
 	to := &target{table: t.Name, fields: t.Schema.Fields}
 	if names != nil {
@@ -152,8 +153,8 @@ func literals(rows [][]*expr.Value, i int, t arrow.DataType) (arrow.Array, error
 	return source.Convert(b.NewArray(), arrow.BinaryTypes.String)
 }
 
-// literal encodes a value for source.Convert: raw bytes for binary, hexadecimal digits for fixed-size binary, and text
-// otherwise.
+// literal encodes an SQL literal for conversion to column type t: as raw bytes for binary, hexadecimal digits for fixed-size
+// binary, and text otherwise.
 func literal(lit *expr.Value, t arrow.DataType) ([]byte, error) {
 	isFixed := t.ID() == arrow.FIXED_SIZE_BINARY
 	switch {

@@ -23,7 +23,7 @@ func (n *Node) upsert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire
 	})
 }
 
-// upsertValues is upsert for VALUES, which are first converted to the column types.
+// upsertValues runs INSERT … VALUES … ON CONFLICT. The values are first converted to the column types.
 func (n *Node) upsertValues(ctx context.Context, load *ingest.Load, i *sql.Insert) (int64, error) {
 	t := load.Table()
 	to, err := newTarget(t, i.Columns, len(i.Rows[0]))
@@ -50,7 +50,7 @@ func (n *Node) upsertValues(ctx context.Context, load *ingest.Load, i *sql.Inser
 	return n.mergeInto(ctx, load, m)
 }
 
-// upsertQuery is upsert for the rows of a query.
+// upsertQuery runs INSERT … SELECT … ON CONFLICT.
 func (n *Node) upsertQuery(ctx context.Context, load *ingest.Load, i *sql.Insert) (int64, error) {
 	none, err := n.run(ctx, "SELECT * FROM ("+i.Query+") WHERE false", i.Refusal) // for its columns
 	if err != nil {
@@ -73,7 +73,8 @@ func (n *Node) upsertQuery(ctx context.Context, load *ingest.Load, i *sql.Insert
 	return n.mergeInto(ctx, load, m)
 }
 
-// replaceRows replaces or skips rows whose primary key exists. It needs no tarn-sqld, because no old values are kept.
+// replaceRows inserts rows, replacing or skipping those whose primary key already exists. This upsert needs no tarn-sqld,
+// because it keeps no old column values.
 func (n *Node) replaceRows(ctx context.Context, load *ingest.Load, i *sql.Insert, rows arrow.RecordBatch) (int64, error) {
 	ids, again, err := load.FindKeys(ctx, rows)
 	if err != nil {

@@ -82,7 +82,7 @@ const (
 	maxFiles = 100_000
 )
 
-// Box is the drop box of one mount. It is safe for concurrent use.
+// Box is a mount's drop box: the writable directory whose files are loaded into tables. It is safe for concurrent use.
 type Box struct {
 	lake    Lake
 	opts    Options
@@ -113,8 +113,8 @@ type Stats struct {
 	Spool       string    `json:"spool"`                  // the directory with the files
 }
 
-// Open opens the spool and continues with the files that an earlier mount has
-// left there. ctx limits only this call. The caller must close the box.
+// Open starts a drop box, and resumes loading the files that an earlier mount has left in its local spool directory. ctx limits
+// only this call. The caller must close the box.
 func Open(ctx context.Context, lake Lake, opts Options) (*Box, error) {
 	status, err := lake.Status(ctx)
 	if err != nil {

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// file is a file in the spool that is not a receipt. The callers of its methods
-// hold the box's mutex.
+// file is a user's data file, spooled until it is loaded. The callers of its methods hold the box's mutex.
 //
 //	incomplete --close--> complete --load--> removed, with NAME.done
 //	    |                    |
@@ -54,7 +53,8 @@ func (f *file) setMark(m mark) error {
 	return nil
 }
 
-// beginChange makes the file durably incomplete, before its contents change.
+// beginChange durably marks a spooled file as incomplete before a write, so that a half-written file is not loaded after a
+// crash.
 func (f *file) beginChange() error {
 	f.changed = true
 	f.changes++
@@ -73,7 +73,7 @@ func (f *file) spoil(why string) error {
 	return err
 }
 
-// retry queues a rejected file again, unchanged.
+// retry queues a rejected file for another load attempt, unchanged.
 func (f *file) retry() error {
 	f.damage = ""
 	f.folder.removeReceipts(f.name)
@@ -84,7 +84,7 @@ func (f *file) retry() error {
 	return nil
 }
 
-// forget removes the file from memory, after it has left the spool.
+// forget drops a file's in-memory state after the file was deleted from the spool directory.
 func (f *file) forget() {
 	f.unschedule()
 	f.removed = true
@@ -92,7 +92,8 @@ func (f *file) forget() {
 	delete(f.folder.files, f.name)
 }
 
-// isDue reports whether the file is ready to be loaded or rejected.
+// isDue reports whether a spooled file is ready for a load attempt: closed by all writers, not rejected, and without a
+// temporary name.
 func (f *file) isDue() bool {
 	if f.removed || f.mark == rejected || len(f.writers) > 0 || isTemporary(f.name) {
 		return false

@@ -18,7 +18,7 @@ type folder struct {
 	files  map[string]*file // without receipts
 }
 
-// folderOf returns the named folder, and creates it in memory if necessary.
+// folderOf returns a table's drop box directory, and creates its in-memory state if necessary.
 func (b *Box) folderOf(name, table string) *folder {
 	if b.folders[name] == nil {
 		b.folders[name] = &folder{box: b, name: name, table: table, files: map[string]*file{}}
@@ -30,12 +30,13 @@ func (d *folder) spoolPath(names ...string) string {
 	return filepath.Join(d.box.spool.tablesDir(), d.name, filepath.Join(names...))
 }
 
-// path returns where a file or a receipt is stored; for "", their directory.
+// path returns the local spool path of a data file or load receipt; for "", their directory.
 func (d *folder) path(name string) string { return d.spoolPath("files", name) }
 
 func (d *folder) attemptPath(name string) string { return d.spoolPath("attempts", name) }
 
-// store creates the folder in the spool. The file with the table name is written last, so a folder without it has no files.
+// store creates a table's directory in the local spool. The file that records the table name is written last, so a directory
+// without it has no data files.
 func (d *folder) store() error {
 	if d.stored {
 		return nil
@@ -49,7 +50,7 @@ func (d *folder) store() error {
 	return err
 }
 
-// isEmpty reports whether the folder has neither files nor receipts.
+// isEmpty reports whether a table's drop box directory has neither data files nor load receipts.
 func (d *folder) isEmpty() bool {
 	dir, err := os.Open(d.path(""))
 	if err != nil {
@@ -68,7 +69,7 @@ func (d *folder) add(name string, m mark) *file {
 	return f
 }
 
-// create makes an empty file, and returns it opened.
+// create creates and opens an empty data file in the spool.
 func (d *folder) create(name string) (*file, *os.File, error) {
 	if d.box.files >= maxFiles {
 		return nil, nil, syscall.ENOSPC
@@ -88,13 +89,14 @@ func (d *folder) create(name string) (*file, *os.File, error) {
 	return f, data, nil
 }
 
-// removeReceipts removes the receipts of an earlier file with this name, so that they are not mistaken for the new file's.
+// removeReceipts removes the NAME.done and NAME.rejected of an earlier file with this name, so that they are not mistaken for
+// the new file's.
 func (d *folder) removeReceipts(name string) {
 	os.Remove(d.path(name + doneSuffix)) // most names have none
 	os.Remove(d.path(name + rejectedSuffix))
 }
 
-// remove removes a file or a receipt.
+// remove deletes a spooled file or a load receipt. It fails with EBUSY while the file is being loaded.
 func (d *folder) remove(name string) error {
 	f := d.files[name]
 	if f != nil && f.loading {
@@ -108,7 +110,7 @@ func (d *folder) remove(name string) error {
 	return removeIfExists(d.attemptPath(name))
 }
 
-// rename renames a file, replacing any file with the new name. A rejected file is retried.
+// rename renames a spooled file, replacing any file with the new name. If its load was rejected, it is retried.
 func (d *folder) rename(from, to string) error {
 	f := d.files[from]
 	replaced := d.files[to]
@@ -138,7 +140,7 @@ func (d *folder) rename(from, to string) error {
 	return nil
 }
 
-// readSpool finds the files of earlier mounts, and schedules them.
+// readSpool finds the files that earlier mounts have left in the spool, and schedules them for loading.
 func (b *Box) readSpool() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -193,7 +195,8 @@ func (d *folder) readFiles() error {
 	return nil
 }
 
-// readAttempts loads the recorded attempts of the files, and removes those of finished files.
+// readAttempts restores the on-disk records of load attempts that a restart interrupted, and deletes records that are no longer
+// needed.
 func (d *folder) readAttempts() error {
 	entries, err := os.ReadDir(d.attemptPath(""))
 	if err != nil {

@@ -12,11 +12,10 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// handle is an open file or receipt.
+// handle is an open data file or load receipt in the drop box.
 //
-// The kernel sends FLUSH at each close(2), which waits for the answer, and
-// RELEASE some time after the last one. So a file becomes durable and complete
-// at the FLUSH that seems to be the last one, but is loaded only after RELEASE.
+// The kernel sends FLUSH at each close(2), which waits for the answer, and RELEASE some time after the last one. So a file
+// becomes durable and complete at the FLUSH that seems to be the last one, but is loaded only after RELEASE.
 type handle struct {
 	box  *Box
 	data *os.File
@@ -36,14 +35,15 @@ var (
 	_ fs.FileReleaser = (*handle)(nil)
 )
 
-// Handles bypass the page cache, so that each write arrives with its process,
-// and none arrives after close.
+// Open flags for drop box files. They bypass the page cache, so that each write identifies its process, and none arrives after
+// close.
 const (
 	writeFlags = fuse.FOPEN_DIRECT_IO
 	readFlags  = fuse.FOPEN_DIRECT_IO | fuse.FOPEN_NOFLUSH
 )
 
-// addWriter returns a handle that writes to data. The caller holds the mutex.
+// addWriter returns a write handle for a spooled file, and postpones its load. data is the open local file. The caller holds
+// the mutex.
 func (f *file) addWriter(ctx context.Context, data *os.File) *handle {
 	h := &handle{box: f.folder.box, data: data, file: f, thread: threadOf(ctx)}
 	h.opener = inspect(h.thread).process
@@ -69,7 +69,7 @@ func (h *handle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResul
 	return fuse.ReadResultData(dest[:n]), 0
 }
 
-// Write writes to the spool.
+// Write writes to the file's local copy in the spool directory.
 func (h *handle) Write(ctx context.Context, data []byte, off int64) (uint32, syscall.Errno) {
 	err := h.change(ctx, func() error {
 		_, err := h.data.WriteAt(data, off)
@@ -117,7 +117,7 @@ func (h *handle) spoilAfter(err error) error {
 	return errors.Join(err, h.box.locked(func() error { return h.file.spoil(why) }))
 }
 
-// Fsync makes the contents durable. The file stays incomplete.
+// Fsync makes the file's contents durable. It does not mark the file as ready for loading; only close does.
 func (h *handle) Fsync(context.Context, uint32) syscall.Errno {
 	if h.file == nil {
 		return 0
@@ -125,7 +125,8 @@ func (h *handle) Fsync(context.Context, uint32) syscall.Errno {
 	return errnoOf(h.spoilAfter(h.data.Sync()))
 }
 
-// Flush notices a writer that has failed, and seals the file at its last close.
+// Flush handles close(2). It marks the file as damaged if its writer was killed or has failed, and otherwise, at the last
+// close, as ready for loading.
 func (h *handle) Flush(ctx context.Context) syscall.Errno {
 	if h.file == nil {
 		return 0
@@ -148,7 +149,7 @@ func (h *handle) Flush(ctx context.Context) syscall.Errno {
 	return errnoOf(h.seal())
 }
 
-// seal syncs the file and then marks it as complete, if all its writers have closed it.
+// seal syncs a spooled file and marks it as ready for loading, if all its writers have closed it.
 func (h *handle) seal() error {
 	f := h.file
 	var changes int

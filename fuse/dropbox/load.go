@@ -102,7 +102,7 @@ func (j *job) checkComplete() error {
 		WithHint("write the file again\ntouch %s   (to load it as it is)", j.shellPath())
 }
 
-// send loads the rows, and also returns the number of lines taken for comments.
+// send loads a spooled file's rows into the table in one commit. It also returns the number of comment lines skipped.
 func (j *job) send(ctx context.Context, table wire.TableInfo) (wire.Receipt, int64, error) {
 	if err := j.begin(ctx, table); err != nil {
 		return wire.Receipt{}, 0, err
@@ -141,7 +141,8 @@ func (j *job) batches(src *source.Source) iter.Seq2[arrow.RecordBatch, error] {
 	}
 }
 
-// begin records the first attempt. On a retry, it checks that the table would still remember the key of an earlier commit.
+// begin records a file's first load attempt. On a retry, it checks that the table still remembers the idempotency key, so that
+// the file cannot be loaded twice.
 func (j *job) begin(ctx context.Context, table wire.TableInfo) error {
 	first := j.file.first
 	if first == nil {

@@ -13,13 +13,13 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// The wait after a failed attempt doubles from firstWait to lastWait.
+// The backoff after a failed load attempt doubles from firstWait to lastWait.
 const (
 	firstWait = 250 * time.Millisecond
 	lastWait  = 30 * time.Second
 )
 
-// work takes files from the queue until the box is closed.
+// work loads queued files into their tables until the drop box is closed.
 func (b *Box) work(ctx context.Context) {
 	for f := b.next(); f != nil; f = b.next() {
 		j := &job{box: b, file: f}
@@ -30,7 +30,7 @@ func (b *Box) work(ctx context.Context) {
 	}
 }
 
-// next waits for a queued file and hands it to the calling loader. It returns nil after Close.
+// next waits for a queued file, marks it as loading, and returns it. It returns nil after Close.
 func (b *Box) next() *file {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -63,8 +63,8 @@ func (b *Box) retryLater(f *file, err error) {
 	f.failures++
 }
 
-// finish loads or rejects the file, and publishes its receipt. After an error
-// the file has to be tried again.
+// finish loads or rejects a spooled file, and writes its receipt (NAME.done or NAME.rejected). An error means that the load
+// must be retried.
 func (j *job) finish(ctx context.Context) error {
 	result, err := j.run(ctx)
 	if fault.IsCode(err, fault.SchemaMismatch) || fault.IsCode(err, fault.KeyExists) {
@@ -81,8 +81,8 @@ func (j *job) finish(ctx context.Context) error {
 	return err
 }
 
-// permanent lists the error codes that are not retried. All other errors are retried, including credential errors, which the
-// next mount may fix.
+// permanent lists the error codes for which a file is rejected. Loads that fail otherwise are retried, even after credential
+// errors, which the next mount may fix.
 var permanent = []fault.Code{
 	fault.InvalidArgument, fault.Unsupported, fault.TableNotFound, fault.ColumnNotFound, fault.SchemaMismatch,
 	fault.KeyExists, fault.BadInput, fault.Held, fault.LimitExceeded,
@@ -96,8 +96,8 @@ func isPermanent(err error) bool {
 	return slices.Contains(permanent, fault.FromError(err).Code)
 }
 
-// publish writes a receipt and runs mark, atomically as seen through the mount. After a crash in between, the next attempt has
-// the same result.
+// publish writes a file's load receipt and calls mark to update the file's state, atomically as seen through the mount. After a
+// crash in between, the next load attempt has the same result.
 func (j *job) publish(suffix, text string, mark func() error) error {
 	f := j.file
 	staged, err := j.box.spool.stage([]byte(text))

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// Receipts have the name of their file and one of these suffixes.
+// A receipt reports the outcome of a load. Its name is the data file's name plus one of these suffixes.
 const (
 	doneSuffix     = ".done"
 	rejectedSuffix = ".rejected"
@@ -22,7 +22,7 @@ var (
 	temporarySuffixes = []string{"~", ".tmp", ".temp", ".part", ".partial", ".filepart", ".crdownload", ".swp", ".bak", ".crc", "._copying_"}
 )
 
-// isTemporary reports whether a file is ignored until it is renamed.
+// isTemporary reports whether a file name looks temporary, such as x.tmp. Such a file is not loaded until it is renamed.
 func isTemporary(name string) bool {
 	name = strings.ToLower(name)
 	return slices.ContainsFunc(temporaryPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) ||
@@ -33,7 +33,7 @@ func isReceipt(name string) bool {
 	return strings.HasSuffix(name, doneSuffix) || strings.HasSuffix(name, rejectedSuffix)
 }
 
-// checkName rejects receipt names, and names too long for a receipt suffix.
+// checkName rejects file names that end in .done or .rejected (the load receipts), or that are too long for these suffixes.
 func checkName(name string) syscall.Errno {
 	switch {
 	case isReceipt(name):

@@ -24,8 +24,8 @@ var (
 	_ fs.NodeOpener    = (*fileNode)(nil)
 )
 
-// path returns the path in the spool. For a file that has left it, the error
-// makes the kernel look the name up again. The caller holds the mutex.
+// path returns the file's local spool path. For a deleted file it returns ESTALE, so that the kernel looks the name up again.
+// The caller holds the mutex.
 func (n *fileNode) path() (string, error) {
 	switch {
 	case n.file == nil:
@@ -56,12 +56,12 @@ func (n *fileNode) fill(open fs.FileHandle, out *fuse.Attr) error {
 	return err
 }
 
-// Getattr returns size and time.
+// Getattr returns the file's size and modification time.
 func (n *fileNode) Getattr(_ context.Context, open fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	return errnoOf(n.box.locked(func() error { return n.fill(open, &out.Attr) }))
 }
 
-// Open opens a file, or a receipt for reading.
+// Open opens a spooled file or a load receipt. Receipts are read-only.
 func (n *fileNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	if flags&syscall.O_ACCMODE == syscall.O_RDONLY {
 		h, no := n.openReader(ctx)
@@ -103,7 +103,7 @@ func (n *fileNode) openWriter(ctx context.Context) (h *handle, no syscall.Errno)
 	return h, no
 }
 
-// Setattr changes size and time. It accepts and ignores mode and owner.
+// Setattr changes the file's size and modification time. It accepts and ignores mode and owner.
 func (n *fileNode) Setattr(ctx context.Context, open fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	size, resizes := in.GetSize()
 	if resizes {

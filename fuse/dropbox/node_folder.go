@@ -36,20 +36,19 @@ func (n *folderNode) fill(out *fuse.Attr) {
 	n.box.setAttr(out, 0o700, 0, mtime)
 }
 
-// Getattr returns the attributes.
+// Getattr returns the directory's attributes.
 func (n *folderNode) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	n.fill(&out.Attr)
 	return 0
 }
 
-// Setattr changes nothing. It succeeds, because rsync -a sets the mode and the
-// time of its target.
+// Setattr changes nothing. It succeeds, because rsync -a sets the mode and modification time of its target directory.
 func (n *folderNode) Setattr(ctx context.Context, _ fs.FileHandle, _ *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	n.fill(&out.Attr)
 	return n.box.admit(ctx)
 }
 
-// inode returns the inode identity of an entry. A file keeps it across renames. The caller holds the mutex.
+// inode returns a directory entry's stable inode number, which a file keeps across renames. The caller holds the mutex.
 func (d *folder) inode(name string) fs.StableAttr {
 	if f := d.files[name]; f != nil {
 		return inodeOf(syscall.S_IFREG, "/"+strconv.FormatUint(f.id, 10))
@@ -57,7 +56,7 @@ func (d *folder) inode(name string) fs.StableAttr {
 	return inodeOf(syscall.S_IFREG, d.name+"/"+name)
 }
 
-// child returns the node of an entry. The caller holds the mutex.
+// child returns the inode for a directory entry. The caller holds the mutex.
 func (n *folderNode) child(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, error) {
 	child := &fileNode{file: n.folder.files[name]}
 	child.box = n.box
@@ -70,7 +69,7 @@ func (n *folderNode) child(ctx context.Context, name string, out *fuse.EntryOut)
 	return n.NewInode(ctx, child, n.folder.inode(name)), nil
 }
 
-// Lookup finds a file or a receipt.
+// Lookup finds a spooled file or a load receipt in a table's drop box directory.
 func (n *folderNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (child *fs.Inode, no syscall.Errno) {
 	no = n.box.serve(ctx, func() (err error) {
 		child, err = n.child(ctx, name, out)
@@ -79,7 +78,7 @@ func (n *folderNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut
 	return child, no
 }
 
-// Readdir lists files and receipts.
+// Readdir lists a table's spooled files and load receipts.
 func (n *folderNode) Readdir(ctx context.Context) (fs.DirStream, syscall.Errno) {
 	stored, err := os.ReadDir(n.folder.path(""))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -96,7 +95,7 @@ func (n *folderNode) Readdir(ctx context.Context) (fs.DirStream, syscall.Errno) 
 	return fs.NewListDirStream(entries), no
 }
 
-// Create makes a file.
+// Create creates a file that is loaded into the directory's table once it is closed.
 func (n *folderNode) Create(ctx context.Context, name string, _, _ uint32, out *fuse.EntryOut) (child *fs.Inode, h fs.FileHandle, flags uint32, no syscall.Errno) {
 	if no := checkName(name); no != 0 {
 		return nil, nil, 0, no
@@ -117,7 +116,7 @@ func (n *folderNode) Create(ctx context.Context, name string, _, _ uint32, out *
 	return child, h, writeFlags, no
 }
 
-// Unlink removes a file or a receipt.
+// Unlink deletes a spooled file or a load receipt.
 func (n *folderNode) Unlink(ctx context.Context, name string) syscall.Errno {
 	no := n.box.serve(ctx, func() error { return n.folder.remove(name) })
 	if no != 0 || isReceipt(name) {
@@ -126,8 +125,8 @@ func (n *folderNode) Unlink(ctx context.Context, name string) syscall.Errno {
 	return errnoOf(syncPath(n.folder.path(""))) // otherwise the file could reappear after a power failure, and be loaded
 }
 
-// Rename renames a file within its directory. For another table it returns
-// EXDEV, so that mv copies the file.
+// Rename renames a file within its directory. For a move to another table's directory it returns EXDEV, so that mv copies the
+// file.
 func (n *folderNode) Rename(ctx context.Context, from string, parent fs.InodeEmbedder, to string, flags uint32) syscall.Errno {
 	target, inBox := parent.(*folderNode)
 	switch {

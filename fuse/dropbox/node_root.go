@@ -10,8 +10,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// rootNode is .ingest. It has a directory for each table, and for each dropped
-// table that still has files or receipts.
+// rootNode is the inode of the drop box directory, .ingest. It has a subdirectory for each table, and for each dropped table
+// that still has spooled files or load receipts.
 type rootNode struct{ directory }
 
 var (
@@ -22,8 +22,7 @@ var (
 	_ fs.NodeRmdirer   = (*rootNode)(nil)
 )
 
-// Root returns the node of the drop box as a child of parent, and sets out. It
-// is the answer to a lookup of Name.
+// Root returns the inode of the drop box directory as a child of parent, and sets its attributes in out.
 func (b *Box) Root(ctx context.Context, parent *fs.Inode, out *fuse.EntryOut) *fs.Inode {
 	root := &rootNode{}
 	root.box = b
@@ -58,7 +57,8 @@ func (r *rootNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 	return r.NewInode(ctx, child, inodeOf(syscall.S_IFDIR, name)), 0
 }
 
-// findFolder returns a folder, or nil. A folder with entries needs no request, so a hung cluster does not delay its writers.
+// findFolder returns a table's drop box directory, or nil. A non-empty directory needs no cluster request, so a hung cluster
+// does not delay its writers.
 func (b *Box) findFolder(ctx context.Context, name string) *folder {
 	b.mu.Lock()
 	d := b.folders[name]
@@ -77,7 +77,7 @@ func (b *Box) findFolder(ctx context.Context, name string) *folder {
 	return b.folderOf(name, info.Name)
 }
 
-// Readdir lists the directories.
+// Readdir lists the drop box's per-table directories.
 func (r *rootNode) Readdir(ctx context.Context) (fs.DirStream, syscall.Errno) {
 	names := slices.Collect(maps.Keys(r.box.opts.Tables(ctx)))
 	no := r.box.serve(ctx, func() error {

@@ -15,7 +15,7 @@ import (
 // shows what it is doing. A thread in a pid namespace that the mount cannot see
 // has the id 0, and nothing is known about it.
 
-// thread holds the /proc information about the sender of a request.
+// thread holds the /proc information about the thread that caused a FUSE request.
 type thread struct {
 	id      uint32
 	process uint32 // 0: unknown

@@ -13,7 +13,8 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// doneAge is how long NAME.done is kept. Rejected files are kept until the user removes them.
+// doneAge is how long the receipt of a successful load (NAME.done) is kept. Rejected files are kept until the user removes
+// them.
 const doneAge = 7 * 24 * time.Hour
 
 // receipt builds the text of a .done or .rejected file, as "key: value" lines.
@@ -91,7 +92,7 @@ func (j *job) hints(e *fault.Error) []string {
 	return []string{correct, touch}
 }
 
-// expireReceipts removes old receipts once an hour, until ctx ends.
+// expireReceipts hourly removes the NAME.done files that are older than doneAge, until ctx ends.
 func (b *Box) expireReceipts(ctx context.Context) {
 	for {
 		b.removeDoneBefore(time.Now().Add(-doneAge))

@@ -16,7 +16,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// spool is the local directory of one drop box:
+// spool is the local directory that holds a drop box's files until they are loaded:
 //
 //	CACHE/ingest/CLUSTER-HASH/
 //	    lock                       locked by the mount; has the path of the mount
@@ -29,9 +29,8 @@ type spool struct {
 	lock *os.File
 }
 
-// mark is the durable state of a file. It is stored as the mode of the file in
-// the spool, so that one rename moves name, contents and state together. The
-// bits give no access, because the spool is closed to other users.
+// mark is a spooled file's durable state: incomplete, complete or rejected. It is stored as the file's mode, so that one rename
+// moves name, contents and state together. The mode bits grant nothing, because other users cannot enter the spool directory.
 type mark fs.FileMode
 
 const (
@@ -73,7 +72,7 @@ func (s *spool) tablesDir() string { return filepath.Join(s.dir, "tables") }
 
 func (s *spool) tmpDir() string { return filepath.Join(s.dir, "tmp") }
 
-// acquire locks the spool.
+// acquire takes an exclusive file lock on the spool directory, so that only one mount uses it.
 func (s *spool) acquire(ctx context.Context) (err error) {
 	s.lock, err = os.OpenFile(filepath.Join(s.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

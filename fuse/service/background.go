@@ -15,8 +15,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Start runs this program with args in a session of its own, and appends its output to the file log. It returns when the child
-// has called Ready, or with the error of the child. If ctx is canceled first, the child is terminated.
+// Start runs this program with args as a background mount process (setsid), and appends its output to the file log. It returns
+// once the child has called Supervisor.Ready or has failed. If ctx is canceled first, the child is terminated.
 func Start(ctx context.Context, args []string, log string) (pid int, err error) {
 	reports, child, err := startChild(args, log)
 	if err != nil {

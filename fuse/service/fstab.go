@@ -31,8 +31,8 @@ func Args(argv []string) []string {
 	return args
 }
 
-// Options that are meant for mount(8) or systemd, or that change nothing: a
-// mount has no devices, programs or access times.
+// Mount options that are ignored: they are meant for mount(8) or systemd, or concern devices, executables and access times,
+// which a Tarn mount lacks.
 var (
 	ignored = strings.Fields(`defaults auto noauto nofail _netdev user nouser users owner group comment
 		rw dev nodev suid nosuid exec noexec async atime noatime diratime nodiratime relatime norelatime
@@ -89,8 +89,8 @@ func isIgnored(name string) bool {
 		slices.ContainsFunc(ignoredPrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
-// isOption reports whether a flag can be a mount option. The address is the
-// source of the mount, and a helper always starts it in the background.
+// isOption reports whether a "tarn mount" flag may be given as a mount option (-o). --addr is the mount source instead, and
+// --background is implied.
 func isOption(f *pflag.Flag) bool {
 	return !f.Hidden && !slices.Contains([]string{"addr", "background", "help"}, f.Name)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// childVariable is set in the environment of a process that Start has started.
-// Such a process writes one report to reportFD.
+// childVariable is the environment variable that marks a background mount process. Such a process writes its startup result to
+// the file descriptor reportFD.
 const (
 	childVariable = "TARN_MOUNT_CHILD"
 	reportFD      = 3
@@ -24,7 +24,8 @@ type report struct {
 	Error *fault.Error `json:"error,omitempty"` // nil: the mount is ready
 }
 
-// Supervisor is the process that waits for this mount to start, if any: systemd, or a parent in Start.
+// Supervisor is the process that waits for this mount to become ready, if any: systemd, or the parent that started it in the
+// background.
 type Supervisor struct {
 	socket string   // of systemd
 	pipe   *os.File // to Start; nil after the report

@@ -34,7 +34,7 @@ func (a *avro) present(is bool) bool {
 	return is
 }
 
-// nulls writes n optional values that are null.
+// nulls writes n optional Avro values that are null.
 func (a *avro) nulls(n int) { *a = append(*a, make([]byte, n)...) }
 
 func (a *avro) someLong(v int64) {
@@ -42,7 +42,7 @@ func (a *avro) someLong(v int64) {
 	a.long(v)
 }
 
-// items holds the encoded elements of an array.
+// items holds the encoded elements of an Avro array, and their count.
 type items struct {
 	avro
 	n int64
@@ -55,7 +55,7 @@ func (m *items) add(field int32) *avro {
 	return &m.avro
 }
 
-// someArray writes an optional array that is not null.
+// someArray writes an optional Avro array that is not null.
 func (a *avro) someArray(m items) {
 	a.present(true)
 	if m.n > 0 {
@@ -65,7 +65,7 @@ func (a *avro) someArray(m items) {
 	a.long(0)
 }
 
-// value writes a partition value of a FileType.
+// value writes a partition value, given as a zone map key, in Avro encoding. t is its Iceberg type (see FileType).
 func (a *avro) value(t arrow.DataType, key []byte) {
 	switch t := t.(type) {
 	case *arrow.BooleanType:
@@ -125,13 +125,13 @@ func optional(id int, name string, typ any) object {
 
 func arrayOf(id int, typ any) object { return object{"type": "array", "items": typ, "element-id": id} }
 
-// byField returns the schema of a map keyed by field id. The value's own field id is keyID+1.
+// byField returns the Avro schema of an Iceberg map keyed by field id. The value's own field id is keyID+1.
 func byField(keyID int, typ string) object {
 	pair := record(fmt.Sprintf("k%d_v%d", keyID, keyID+1), required(keyID, "key", "int"), required(keyID+1, "value", typ))
 	return object{"type": "array", "logicalType": "map", "items": pair}
 }
 
-// avroType returns the Avro type for partition values of type t, a FileType. id makes the type name unique.
+// avroType returns the Avro type for partition values of Iceberg type t (see FileType). id makes the type name unique.
 func avroType(t arrow.DataType, id int) any {
 	switch t := t.(type) {
 	case *arrow.Date32Type:

@@ -56,10 +56,10 @@ func decimalKey(v decimal128.Num) []byte {
 	return be.AppendUint64(index.IntKey(nil, v.HighBits()), v.LowBits())
 }
 
-// twosComplement returns a decimal as 16 big-endian bytes.
+// twosComplement converts a decimal's zone map key to 16 big-endian two's complement bytes.
 func twosComplement(key []byte) []byte { return append([]byte{key[0] ^ 0x80}, key[1:]...) }
 
-// single returns a value of a FileType in Iceberg's "binary single-value serialization".
+// single converts a zone map key to Iceberg's "binary single-value serialization", which manifests use for bounds.
 func single(t arrow.DataType, key []byte) []byte {
 	switch t.ID() {
 	case arrow.INT32, arrow.DATE32:
@@ -76,7 +76,7 @@ func single(t arrow.DataType, key []byte) []byte {
 	return key
 }
 
-// bounds returns the lower and the upper bound of a column in a data file; nil: none.
+// bounds converts a column's zone map to the lower and upper bounds of an Iceberg manifest entry; nil: no bound.
 func bounds(stored arrow.DataType, z wire.Zone) (lower, upper []byte) {
 	if len(z.Max) == 0 { // also if all strings are empty, which nodes do not distinguish from no bound
 		return nil, nil
@@ -101,7 +101,8 @@ func bounds(stored arrow.DataType, z wire.Zone) (lower, upper []byte) {
 	return single(t, low), single(t, high)
 }
 
-// floatBounds returns no bounds for a column with NaN, because its zone map then lacks the largest number.
+// floatBounds encodes a float column's Iceberg bounds. A column with NaN gets none, because its zone map then lacks the largest
+// number.
 func floatBounds(t arrow.DataType, low, high float64) (lower, upper []byte) {
 	if math.IsNaN(high) {
 		return nil, nil
@@ -124,7 +125,7 @@ func validPrefix(b []byte) []byte {
 	return b
 }
 
-// upperText returns a valid UTF-8 string that is at least b, or nil if there is none.
+// upperText turns a truncated string bound into a valid UTF-8 upper bound that is at least b, or returns nil if there is none.
 func upperText(b []byte) []byte {
 	prefix := validPrefix(b)
 	if len(prefix) == len(b) {

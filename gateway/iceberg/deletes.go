@@ -16,8 +16,8 @@ const (
 	rowPositionField = 2147483645
 )
 
-// PositionColumns is the schema of a PositionDeletes file: the DataURL, and a row number in that file. Callers must not modify
-// it.
+// PositionColumns is the schema of an Iceberg position delete file: a data file's URL, and a row number in that file. Callers
+// must not modify it.
 var PositionColumns = &schema.Schema{Fields: []schema.Field{
 	{ID: pathField, Name: "file_path", Type: arrow.BinaryTypes.String},
 	{ID: positionField, Name: "pos", Type: arrow.PrimitiveTypes.Int64},

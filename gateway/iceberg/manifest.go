@@ -86,8 +86,9 @@ func (f File) records() int64 {
 	return f.Entry.Deleted
 }
 
-// snapshotOf returns the id of the snapshot that added a file. For a file with converted values it returns a nonexistent id, so
-// that ClickHouse takes the file's schema from the manifest instead of the snapshot.
+// snapshotOf returns the snapshot id for a file's manifest entry: the snapshot that added the file. A data file rendered with a
+// newer schema than its segment's gets the nonexistent id 0, so that ClickHouse takes the schema from the manifest instead of
+// the snapshot.
 func (g group) snapshotOf(f File) int64 {
 	if g.addedBy == 0 && int64(f.Schema.ID) != f.Entry.Schema {
 		return 0
@@ -124,7 +125,7 @@ func (t *Table) entrySchema(s *Schema, format int) object {
 		optional(4, "file_sequence_number", "long"), required(2, "data_file", record("r2", file...)))
 }
 
-// writeEntry writes the fields of entrySchema.
+// writeEntry writes a file's manifest entry as an Avro record; see entrySchema.
 func (t *Table) writeEntry(a *avro, g group, f File, d Details, partition avro) {
 	a.long(min(g.addedBy, 1)) // EXISTING or ADDED
 	a.someLong(g.snapshotOf(f))
@@ -225,7 +226,7 @@ func listSchema(format int) object {
 	return record("manifest_file", fields...)
 }
 
-// writeListed writes the fields of listSchema.
+// writeListed writes a manifest's entry in the manifest list as an Avro record; see listSchema.
 func (t *Table) writeListed(a *avro, s *Schema, m Manifest, sum Summary) {
 	var rows, newest int64
 	oldest := int64(math.MaxInt64)

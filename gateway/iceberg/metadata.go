@@ -49,7 +49,8 @@ func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []by
 
 func nameUUID(of []byte) string { return uuid.NewSHA1(uuid.NameSpaceURL, of).String() }
 
-// FindMetadata returns the version in the name of a metadata file: a name from Metadata, or metadata/v42.metadata.json.
+// FindMetadata parses the table version from a metadata file name: metadata/00042-HASH.metadata.json or
+// metadata/v42.metadata.json.
 func (t *Table) FindMetadata(name string) (version int64, _ error) {
 	var rest string
 	if _, err := fmt.Sscanf(name, "metadata/v%d.metadata.json", &version); err == nil && name == HintedName(version) {
@@ -68,8 +69,8 @@ const HintName = "metadata/version-hint.text"
 // HintedName returns the name under which engines without a catalog look for the metadata of a version.
 func HintedName(version int64) string { return fmt.Sprintf("metadata/v%d.metadata.json", version) }
 
-// commitsUpTo returns the commits that become snapshots, ending with version. If the ledger no longer lists that commit, it
-// gets the time of the next listed commit.
+// commitsUpTo returns the commits up to version, which become Iceberg snapshots. If the table's history no longer lists that
+// version's commit, it gets the time of the next listed commit.
 func (t *Table) commitsUpTo(version int64, s *Schema) []wire.Commit {
 	i := sort.Search(len(t.Commits)-1, func(i int) bool { return t.Commits[i].Version >= version })
 	if t.Commits[i].Version == version {
@@ -112,7 +113,8 @@ func (n *totals) add(other totals, sign int64) {
 	n.deleted += sign * other.deleted
 }
 
-// totals returns the snapshot summary of each commit, as a running sum over the versions in which entries begin and end.
+// totals returns the file and row counts for each commit's snapshot summary, as running sums over the segments added and
+// removed.
 func (t *Table) totals(commits []wire.Commit) []totals {
 	at := func(version int64) int {
 		return sort.Search(len(commits), func(i int) bool { return commits[i].Version >= version })

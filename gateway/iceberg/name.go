@@ -23,8 +23,8 @@ import (
 // Root is the S3 key prefix for the Iceberg files of all tables.
 const Root = ".iceberg/"
 
-// revision is hashed into every file name. Increment it whenever the content of any file changes; TestFilesKeepTheirBytes
-// detects that.
+// revision versions the encoding of the generated Iceberg files, and is hashed into their names because engines cache by name.
+// Increment it whenever any file's content changes; TestFilesKeepTheirBytes detects that.
 const revision = 1
 
 // Prefix returns the S3 key prefix for a table's Iceberg files, given the table id.
@@ -67,7 +67,7 @@ type File struct {
 	Schema *Schema // of the data file
 }
 
-// FileName returns a file's name, below Prefix.
+// FileName returns a data or delete file's name, relative to the table's location.
 func (t *Table) FileName(f File) string {
 	switch f.Kind {
 	case Data:
@@ -88,7 +88,8 @@ func (t *Table) DataURL(f File) string {
 	return t.Location() + "/" + t.FileName(f)
 }
 
-// FindFile returns the file with the given name. It returns false unless a retained version has its segment.
+// FindFile returns the data or delete file with the given name. It returns false unless a retained table version has its
+// segment.
 func (t *Table) FindFile(name string) (File, bool) {
 	_, rest, _ := strings.Cut(name, "-")
 	segment, _ := ParseSegmentID(rest) // no segment has id 0

@@ -66,7 +66,7 @@ func transformName(s *schema.Schema, t schema.Transform) string {
 	return fmt.Sprintf("truncate[%d]", int64(width))
 }
 
-// specJSON returns the fields of the partition spec, with their names and sources in a schema.
+// specJSON returns the partition spec's fields as JSON objects, with their names and source column ids in schema s.
 func (t *Table) specJSON(s *Schema) []object {
 	fields := []object{}
 	for i, name := range t.partitionNames(s) {
@@ -90,7 +90,7 @@ func (t *Table) partitionNames(s *Schema) (names []string) {
 
 func (p partitionField) source(s *Schema) column { return s.columns[s.Stored.ByID(p.FieldID)] }
 
-// resultType returns the data file type (see FileType) of the partition values.
+// resultType returns the Iceberg type (see FileType) of a partition field's values.
 func (p partitionField) resultType(s *Schema) arrow.DataType {
 	switch p.Kind {
 	case schema.Year, schema.Month, schema.Hour:
@@ -130,7 +130,8 @@ func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) 
 	return index.IntKey(nil, nearest(n, schema.BitWidth(t))), nil
 }
 
-// nearest clamps n to a signed integer of the given width, so that the hour of an "infinite" timestamp still sorts last.
+// nearest clamps a partition value to a signed integer of the given bit width, so that the hour of an "infinite" timestamp
+// still sorts last.
 func nearest(n *big.Int, bits int) int64 {
 	most := int64(math.MaxInt64) >> (64 - bits)
 	switch {

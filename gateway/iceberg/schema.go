@@ -84,7 +84,8 @@ func (s *Schema) next(stored *schema.Schema) *Schema {
 	return next
 }
 
-// number returns a field that reuses the ids of old, which may be nil, and assigns new ids to the rest.
+// number assigns Iceberg field ids to a field and its nested fields. It reuses the ids of old, the field's previous version, if
+// not nil.
 func (s *Schema) number(name string, t arrow.DataType, old *field) field {
 	if old == nil {
 		s.lastID++
@@ -149,8 +150,8 @@ func countsUnits(t arrow.DataType) bool {
 	return !arrow.IsInteger(t.ID()) && FileType(t).ID() == arrow.INT64
 }
 
-// fileSchema returns the schema id of a data file in a snapshot with schema s. That is the schema with which the segment was
-// written, unless one of its columns has since been given a new id.
+// fileSchema returns the id of the schema with which a segment's data file is rendered in a snapshot with schema s. That is the
+// segment's original schema, unless an incompatible type change has since given one of its columns a new Iceberg field id.
 func (s *Schema) fileSchema(written *Schema) int {
 	id := written.ID
 	had := make(map[int32]bool, len(written.columns))

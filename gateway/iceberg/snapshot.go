@@ -31,7 +31,7 @@ type group struct {
 	addedBy int64 // the version that adds the files; 0: earlier versions added them
 }
 
-// sequence returns the version that created a file.
+// sequence returns a file's Iceberg sequence number: the table version that created it.
 func (f File) sequence() int64 {
 	if f.Kind == Data {
 		return f.Entry.Added
@@ -39,8 +39,8 @@ func (f File) sequence() int64 {
 	return f.Entry.Since
 }
 
-// hash identifies a file within its manifest group. A manifest's hash is the sum of its file hashes, so that FindManifest can
-// update it from version to version.
+// hash identifies a file within a manifest. A manifest's hash is the sum of its file hashes, so that FindManifest can update it
+// incrementally from version to version.
 func (f File) hash() uint64 {
 	return xxh3.Hash(le.AppendUint64(le.AppendUint64(make([]byte, 0, 16), f.Entry.Segment), uint64(f.sequence())))
 }
@@ -54,7 +54,8 @@ func (m Manifest) hash() (sum uint64) {
 
 const manifestName = "metadata/manifest-%d-%d-%d-%d-%x-%x-%x-%s"
 
-// ManifestName returns a manifest's name, below Prefix: its group, its first and last segment, and the hash of its files.
+// ManifestName returns a manifest's file name, relative to the table's location. The name encodes the files' kind and schema,
+// the segment id range and a hash, so that FindManifest can rebuild the manifest from it.
 func (t *Table) ManifestName(m Manifest) string {
 	first := m.Files[0]
 	return fmt.Sprintf(manifestName, m.kind, m.format, m.schema, m.addedBy, first.Entry.Segment, m.Files[len(m.Files)-1].Entry.Segment, m.hash(), t.seal(first.Schema)+".avro")
@@ -64,7 +65,7 @@ func has(e wire.Entry, version int64) bool {
 	return e.Since <= version && (e.Until == 0 || version < e.Until)
 }
 
-// Manifests returns the manifests of a version. It fails with fault.VersionNotFound unless the version is kept.
+// Manifests returns a table version's manifests. It fails with fault.VersionNotFound unless the version is retained.
 func (t *Table) Manifests(version int64) (all []Manifest, _ error) {
 	s, err := t.SchemaAt(version)
 	if err != nil {
@@ -103,8 +104,8 @@ func (t *Table) Manifests(version int64) (all []Manifest, _ error) {
 	return all, nil
 }
 
-// divide appends m, split into manifests that are small enough. It splits at the highest bit in which segment ids differ, so
-// adding or removing files elsewhere does not move the boundaries.
+// divide splits m into manifests of at most manifestFiles files, and appends them to all. It splits at the highest bit in which
+// segment ids differ, so adding or removing files elsewhere does not move the boundaries.
 func divide(all []Manifest, m Manifest) []Manifest {
 	if len(m.Files) <= manifestFiles {
 		return append(all, m)
@@ -114,13 +115,13 @@ func divide(all []Manifest, m Manifest) []Manifest {
 	return divide(divide(all, Manifest{m.group, m.Files[:cut]}), Manifest{m.group, m.Files[cut:]})
 }
 
-// member is a file that belongs to a manifest group in the table versions [since, until).
+// member is a data or delete file with the table versions [since, until) in which a manifest lists it.
 type member struct {
 	File
 	since, until int64
 }
 
-// FindManifest returns the manifest with a name. It returns false unless the table still has all its files.
+// FindManifest rebuilds a manifest from its file name. It returns false unless the table still retains all its files.
 func (t *Table) FindManifest(name string) (m Manifest, ok bool) {
 	var first, last, hash uint64
 	_, err := fmt.Sscanf(name, manifestName, &m.kind, &m.format, &m.schema, &m.addedBy, &first, &last, &hash, new(string))
@@ -152,7 +153,7 @@ func (t *Table) FindManifest(name string) (m Manifest, ok bool) {
 	return m, false
 }
 
-// members returns the ledger entries' files that belong to a manifest group in some table version.
+// members returns the files of the given segments that a manifest with the attributes g lists in some retained table version.
 func (t *Table) members(g group, entries []wire.Entry) (members []member) {
 	spans := map[int64][]wire.Span{} // by written schema
 	for _, e := range entries {
@@ -179,8 +180,8 @@ func (t *Table) members(g group, entries []wire.Entry) (members []member) {
 	return members
 }
 
-// spansWith returns the version ranges in which a segment written with the schema id written has a data file with the schema id
-// file.
+// spansWith returns the table version ranges in which a segment that was written with schema id written is rendered with schema
+// id file.
 func (t *Table) spansWith(written, file int) (spans []wire.Span) {
 	same := false
 	for i, span := range t.Kept {

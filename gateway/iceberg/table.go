@@ -2,7 +2,7 @@
 // versions and their segments) to metadata files, which are identical on every node.
 //
 //	t, err := iceberg.New(bucket, ledger)
-//	metadata, err := t.Metadata(t.Newest())        // names a manifest list for each version
+//	_, text, err := t.Metadata(version, false)     // names a manifest list for each version
 //	manifests, err := t.Manifests(version)         // the entries of that list
 //	body, summary, err := t.Manifest(m, files)     // one of them
 //	list, err := t.ManifestList(version, manifests, summaries)
@@ -23,7 +23,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Table is a table with its retained versions. It is immutable.
+// Table presents a Tarn table's retained versions as an Iceberg table. It is immutable.
 type Table struct {
 	wire.Ledger // Entries are ordered by segment, then by version
 
@@ -32,8 +32,8 @@ type Table struct {
 	spec    []partitionField
 }
 
-// New returns the table for a complete ledger, and takes ownership of the ledger. The table's files are below Prefix in the
-// given bucket.
+// New builds the Iceberg table from a complete ledger (a table's retained versions and their segments), which it takes over.
+// The table's file URLs point into the given S3 bucket.
 func New(bucket string, ledger wire.Ledger) (*Table, error) {
 	if len(ledger.Schemas) == 0 || len(ledger.Kept) == 0 || len(ledger.Commits) == 0 {
 		return nil, fault.Errorf(fault.Internal, "the ledger of table %q has no version", ledger.Name)
@@ -46,7 +46,7 @@ func New(bucket string, ledger wire.Ledger) (*Table, error) {
 	return t, nil
 }
 
-// Newest returns the newest version.
+// Newest returns the table's newest version number.
 func (t *Table) Newest() int64 { return t.Kept[len(t.Kept)-1].Last }
 
 // Schema returns the schema with an id, or nil.
@@ -67,7 +67,7 @@ func (t *Table) SchemaAt(version int64) (*Schema, error) {
 	return t.Schema(t.Kept[i].Schema), nil
 }
 
-// EntriesOf returns the ledger entries of the segments from first to last. Callers must not modify them.
+// EntriesOf returns the version history (wire.Entry) of the segments with ids from first to last. Callers must not modify it.
 func (t *Table) EntriesOf(first, last uint64) []wire.Entry {
 	from := sort.Search(len(t.Entries), func(i int) bool { return t.Entries[i].Segment >= first })
 	end := sort.Search(len(t.Entries), func(i int) bool { return t.Entries[i].Segment > last })

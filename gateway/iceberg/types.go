@@ -12,8 +12,8 @@ import (
 
 const maxDigits = 38
 
-// FileType returns the type with which data files store a canonical type. Iceberg has no 8-bit, 16-bit or unsigned integers, no
-// negative scales and no durations, and its times are in microseconds.
+// FileType maps a Tarn column type to the Arrow type that Iceberg data files use for it. Iceberg has no 8-bit, 16-bit or
+// unsigned integers, no negative scales and no durations, and its times are in microseconds.
 func FileType(t arrow.DataType) arrow.DataType {
 	switch t := t.(type) {
 	case *arrow.Int8Type, *arrow.Int16Type, *arrow.Uint8Type, *arrow.Uint16Type:
@@ -52,7 +52,7 @@ func FileType(t arrow.DataType) arrow.DataType {
 	return t
 }
 
-// primitiveName returns Iceberg's name for a FileType that is not nested.
+// primitiveName returns Iceberg's name for a non-nested data file type, such as "long".
 func primitiveName(t arrow.DataType) string {
 	switch t := t.(type) {
 	case *arrow.Decimal128Type:
@@ -79,8 +79,8 @@ var primitiveNames = map[arrow.Type]string{
 
 func isNested(t arrow.DataType) bool { return arrow.IsNested(t.ID()) }
 
-// ToFile returns a column as its FileType. It fails for a value that this type does not hold, such as a second after the year 294,247. The
-// caller releases the result.
+// ToFile converts a column to the type that Iceberg data files use (see FileType). It fails for a value that is out of range,
+// such as a timestamp after the year 294,247. The caller releases the result.
 func ToFile(a arrow.Array) (arrow.Array, error) {
 	from := a.DataType()
 	to := FileType(from)
@@ -133,7 +133,7 @@ func unscaled(a *array.Decimal128, to arrow.DataType) (arrow.Array, error) {
 	return b.NewArray(), nil
 }
 
-// withZeros appends zeros to the digits of v, and reports whether a decimal holds the result.
+// withZeros multiplies v by 10^zeros, and reports whether the result fits in 38 digits.
 func withZeros(v decimal128.Num, zeros int32) (decimal128.Num, bool) {
 	return v.IncreaseScaleBy(zeros), v.Sign() == 0 || zeros < maxDigits && v.FitsInPrecision(maxDigits-zeros)
 }

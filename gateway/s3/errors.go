@@ -43,7 +43,7 @@ type Error struct {
 	Message string
 }
 
-// Errorf returns an *Error.
+// Errorf returns an S3 error with the given code and a formatted message.
 func Errorf(code Code, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }

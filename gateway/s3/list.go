@@ -36,8 +36,8 @@ type Page struct {
 	count    int
 }
 
-// Offer reports whether the caller must add the object with this key. It returns false if the key is filtered out or rolled up
-// into a common prefix.
+// Offer proposes a key for the listing page, and reports whether the caller must add its object. It returns false if the page
+// is full, or the key is filtered out or rolled up into a common prefix.
 func (p *Page) Offer(key string) bool {
 	if !strings.HasPrefix(key, p.Prefix) {
 		return false
@@ -59,7 +59,8 @@ func (p *Page) Offer(key string) bool {
 	return !common
 }
 
-// Enter offers a key prefix, such as a directory, and reports whether the caller must offer the keys below it.
+// Enter reports whether the listing page needs the individual keys below a directory prefix. If the directory is rolled up into
+// a common prefix, Enter lists that prefix itself.
 func (p *Page) Enter(dir string) bool {
 	if p.Full || dir < p.After && !strings.HasPrefix(p.After, dir) {
 		return false
@@ -153,7 +154,7 @@ func serveList(w http.ResponseWriter, r *http.Request, name string, b Bucket) er
 	return writeXML(w, out)
 }
 
-// marker returns the pagination marker: the last key with Pin appended, which sorts directly after that key.
+// marker returns the pagination marker: the last key plus the listing's snapshot token (Pin). It sorts directly after that key.
 func (p *Page) marker() string {
 	if p.Pin == "" {
 		return p.Last
@@ -163,7 +164,7 @@ func (p *Page) marker() string {
 
 var pinned = regexp.MustCompile(`(?s)^(.*)!([0-9@]{1,40})$`)
 
-// resume sets the page's start key and Pin from a pagination marker.
+// resume sets the page's start key and snapshot token (Pin) from a pagination marker.
 func (p *Page) resume(marker string) {
 	p.After = marker
 	if parts := pinned.FindStringSubmatch(marker); parts != nil {

@@ -153,7 +153,7 @@ func (o *Info) rangeOf(h http.Header) (from, end int64, partial bool) {
 	return 0, o.Size, false
 }
 
-// offset parses digits, and saturates on overflow.
+// offset parses a byte offset in a Range header, and saturates on overflow.
 func offset(text string) (int64, bool) {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n, text != "" && strings.Trim(text, "0123456789") == ""

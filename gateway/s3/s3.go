@@ -38,7 +38,7 @@ type Info struct {
 	Archived bool // it cannot be read now
 }
 
-// Object is an object that can be read.
+// Object is an S3 object's metadata with a function that reads its content.
 type Object struct {
 	Info
 	Type string // content type
@@ -74,12 +74,13 @@ func Serve(w http.ResponseWriter, r *http.Request, name string, b Bucket) error 
 	return serveList(w, r, name, b)
 }
 
-// subresources are the parameters that select other operations.
+// subresources are the query parameters that select S3 operations which Tarn does not support.
 var subresources = strings.Fields(`accelerate acl analytics attributes cors delete encryption intelligent-tiering inventory legal-hold lifecycle
 	logging metrics notification object-lock ownershipControls partNumber policy policyStatus publicAccessBlock replication requestPayment
 	restore retention select tagging torrent uploadId uploads versions website`)
 
-// operations maps method, target and subresource to operation names that cannot be derived from them.
+// operations names the unsupported S3 operations, for error messages, where the name does not follow from method, target and
+// subresource.
 var operations = map[string]string{
 	"POST Object uploads": "CreateMultipartUpload", "PUT Object partNumber": "UploadPart", "POST Object uploadId": "CompleteMultipartUpload",
 	"DELETE Object uploadId": "AbortMultipartUpload", "GET Object uploadId": "ListParts", "GET Bucket uploads": "ListMultipartUploads",

@@ -24,11 +24,11 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// scanName is the table function that reads a Table by its number.
+// scanName is the DuckDB table function that scans a table supplied by Go. Its argument is the number from Conn.AddTable.
 const scanName = "tarn_scan"
 
-// registerScan creates the table function. DuckDB calls, in this order, tarnBind for the columns,
-// tarnInit with the columns that it needs, tarnInitThread for each thread, and tarnFill for rows.
+// registerScan registers the table function through which DuckDB reads rows from Go. DuckDB calls, in this order, tarnBind for
+// the columns, tarnInit with the columns that it needs, tarnInitThread for each thread, and tarnFill for rows.
 func (d *DB) registerScan() error {
 	f := duckdb.CreateTableFunction()
 	defer duckdb.DestroyTableFunction(&f)

@@ -19,7 +19,8 @@ type Column struct {
 	Cast string
 }
 
-// Columns returns the columns of the statement's rows. UUIDs, and values of types in Cast, come as text.
+// Columns returns the statement's result columns. DuckDB delivers UUIDs, and values that need a cast (see Column.Cast), as
+// text.
 func (s *Statement) Columns() ([]Column, error) {
 	var options duckdb.ArrowOptions
 	duckdb.ConnectionGetArrowOptions(s.conn.conn, &options)
@@ -63,7 +64,8 @@ func formOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	return f, nil
 }
 
-// anyFormOf is like formOf, but also accepts types that a result cannot contain.
+// anyFormOf maps a DuckDB type to its Arrow type and any required cast. Unlike formOf, it does not fall back to text for types
+// that Tarn's results cannot hold.
 func anyFormOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
 	switch id := duckdb.GetTypeId(t); id {
 	case duckdb.TypeList:

@@ -10,7 +10,7 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// Conn is a connection with tables that no other connection sees. It runs one statement at a time.
+// Conn is a DuckDB connection with tables that no other connection sees. It runs one statement at a time.
 type Conn struct {
 	db      *DB
 	conn    duckdb.Connection

@@ -21,7 +21,7 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// Options are the limits of a DB.
+// Options are the resource limits of a DuckDB instance.
 type Options struct {
 	MemoryBytes int64  // for all statements together
 	SpillDir    string // for data that does not fit in memory; created on demand; "": no spilling

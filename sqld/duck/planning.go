@@ -26,7 +26,8 @@ func (p *planning) prepare() (done func() (inTime bool)) {
 	return afterPatience(p.mu.RUnlock)
 }
 
-// without disables optimizers. The caller calls done, which reports whether they were disabled all the time.
+// without disables the named DuckDB optimizers until the caller calls done. done reports false if a timeout has re-enabled them
+// earlier.
 func (p *planning) without(optimizers string) (done func() (inTime bool)) {
 	p.mu.Lock()
 	_ = run(p.settings, "SET GLOBAL disabled_optimizers = '"+optimizers+"'")
@@ -36,7 +37,8 @@ func (p *planning) without(optimizers string) (done func() (inTime bool)) {
 	})
 }
 
-// afterPatience returns a function that releases the planning lock. The lock is also released after the timeout patience.
+// afterPatience returns a function that releases the lock on DuckDB's optimizer setting. After 100 ms (patience), the lock is
+// released anyway.
 func afterPatience(release func()) (done func() (inTime bool)) {
 	timer := time.AfterFunc(patience, release)
 	return func() bool {

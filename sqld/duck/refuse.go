@@ -24,8 +24,8 @@ var fileFunctions = []string{
 	"read_json_objects_auto", "read_ndjson", "read_ndjson_auto", "read_ndjson_objects", "read_parquet", "read_text", "sniff_csv", "sql_auto_complete",
 }
 
-// systemFunctions change DuckDB for all connections, or expose other users' activity, as the query log does. Some execute a
-// string, which could conceal the other functions, or take a memory address.
+// systemFunctions are forbidden table functions: they change DuckDB for all connections, expose other users' activity (the
+// query log), take a memory address, or execute a string that could conceal other forbidden functions.
 var systemFunctions = []string{
 	"enable_logging", "disable_logging", "truncate_duckdb_logs", "duckdb_logs", "duckdb_logs_parsed", "duckdb_log_contexts",
 	"enable_profiling", "disable_profiling", "enable_peg_parser", "disable_peg_parser", "checkpoint", "force_checkpoint",
@@ -33,11 +33,11 @@ var systemFunctions = []string{
 	"duckdb_settings", "duckdb_temporary_files", "duckdb_external_file_cache", "duckdb_secrets", "which_secret", "duckdb_extensions",
 }
 
-// scalarFunctions are rejected like systemFunctions, but are not table functions.
+// scalarFunctions are the scalar DuckDB functions that statements may not call.
 var scalarFunctions = []string{"json_serialize_plan", "write_log"}
 
-// hideFunctions shadows table functions with macros, because built-in functions cannot be dropped. DuckDB also resolves to the
-// macros when a statement names a file as a table, as in FROM 'orders.csv'.
+// hideFunctions disables the forbidden table functions by shadowing them with macros that fail, because built-in functions
+// cannot be dropped. This also covers a file named as a table, as in FROM 'orders.csv'.
 func (d *DB) hideFunctions() error {
 	for _, name := range slices.Concat(fileFunctions, systemFunctions) {
 		text := fmt.Sprintf("CREATE MACRO %s(a := NULL, b := NULL) AS TABLE SELECT error(%s)", quoteName(name), quoteText(refused(name).Message))
@@ -48,7 +48,7 @@ func (d *DB) hideFunctions() error {
 	return nil
 }
 
-// refused returns the error for a function, or nil if statements may call it.
+// refused returns the error for a forbidden DuckDB function, or nil if statements may call it.
 func refused(function string) *Error {
 	switch {
 	case slices.Contains(fileFunctions, function):

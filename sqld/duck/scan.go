@@ -25,7 +25,8 @@ type batchOrError struct {
 	err  error
 }
 
-// begin starts reading. It is deferred until needed, because DuckDB reads the whole build side of a join before the probe side.
+// begin starts fetching the table's batches in the background. It is deferred until DuckDB asks for rows, because DuckDB reads
+// a join's whole build side before the probe side.
 func (s *scan) begin() {
 	s.once.Do(func() { go s.produce() })
 }

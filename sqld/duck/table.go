@@ -12,7 +12,7 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 )
 
-// Table is a table whose rows come from Go.
+// Table is a table that DuckDB scans through Go callbacks, which return Arrow batches.
 type Table struct {
 	Schema *arrow.Schema
 	Rows   func() int64 // must be accurate, because DuckDB orders joins by it
@@ -37,8 +37,8 @@ type column struct {
 	write     writer // nil: toChunk converts
 }
 
-// tables holds the sources by number. A view over tarn_scan(number) names a source within one connection. DuckDB's replacement
-// scans would be simpler, but do not identify the calling connection.
+// tables is the registry of Go-supplied tables, by number. Each connection reaches its tables through views over
+// tarn_scan(number). DuckDB's replacement scans would be simpler, but do not identify the calling connection.
 type tables struct {
 	mu       sync.Mutex
 	byNumber map[int64]*source
@@ -121,8 +121,8 @@ func (d *DB) newColumn(f arrow.Field) (c column, err error) {
 	return c, nil
 }
 
-// toChunk converts values to a chunk of one vector, which refers to their memory. DuckDB releases
-// it with the last reference.
+// toChunk converts an Arrow array to a single-column DuckDB data chunk, which shares the array's memory and releases it with
+// its last reference.
 func (d *DB) toChunk(c column, values arrow.Array) (duckdb.DataChunk, error) {
 	values, err := aligned(values)
 	if err != nil {
@@ -136,7 +136,7 @@ func (d *DB) toChunk(c column, values arrow.Array) (duckdb.DataChunk, error) {
 	return chunk, takeError(problem)
 }
 
-// takeError returns the error in data, and frees it.
+// takeError converts DuckDB's error data to a Go error or nil, and frees the data.
 func takeError(data duckdb.ErrorData) error {
 	defer duckdb.DestroyErrorData(&data)
 	if !duckdb.ErrorDataHasError(data) {

@@ -41,12 +41,12 @@ func writeFixed[T any](v duckdb.Vector, values arrow.Array, from, to int) {
 	copy(vectorOf[T](v, to-from), fixed[T](values, from, to))
 }
 
-// vectorOf returns the values of a vector.
+// vectorOf returns a DuckDB vector's memory as a Go slice.
 func vectorOf[T any](v duckdb.Vector, rows int) []T {
 	return unsafe.Slice((*T)(duckdb.VectorGetData(v)), rows)
 }
 
-// fixed returns the stored values of an array.
+// fixed returns the rows [from, to) of a fixed-width Arrow array as a Go slice, without a copy.
 func fixed[T any](values arrow.Array, from, to int) []T {
 	data := values.Data()
 	stored := data.Buffers()[1].Bytes()

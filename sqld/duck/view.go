@@ -27,7 +27,7 @@ func (c *Conn) AddView(name string, columns []string, query string) error {
 	return c.Define(head + " AS " + query)
 }
 
-// checkSingle rejects a text with several statements, because run would execute them all.
+// checkSingle rejects a view definition with several statements, because DuckDB would execute them all.
 func (c *Conn) checkSingle(text string) error {
 	var parsed duckdb.ExtractedStatements
 	defer duckdb.DestroyExtracted(&parsed)
@@ -47,13 +47,13 @@ func (c *Conn) Tree(text string) string {
 	return c.tree(text)
 }
 
-// tree is Tree for text without comments. For a syntax error it returns DuckDB's error as JSON.
+// tree returns DuckDB's JSON syntax tree for SQL text without comments. For a syntax error it returns DuckDB's error as JSON.
 func (c *Conn) tree(text string) string {
 	defer c.db.planning.prepare()()
 	return c.text("SELECT json_serialize_sql(" + quoteText(text) + ")")
 }
 
-// text returns the single value of a query, which is a text, or "" after an error.
+// text runs a query that yields a single string, and returns that string, or "" after an error.
 func (c *Conn) text(query string) string {
 	var result duckdb.Result
 	defer duckdb.DestroyResult(&result)

@@ -14,7 +14,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// handle is the client-side state of a prepared statement.
+// handle is a prepared statement's whole state. The client holds it as the opaque Flight SQL handle, so the server stays
+// stateless.
 type handle struct {
 	Text        string `json:"text"`
 	Bound       string `json:"bound,omitempty"`       // Text with the latest parameter values substituted

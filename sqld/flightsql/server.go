@@ -101,7 +101,7 @@ func (s *service) describe(version string) error {
 	return nil
 }
 
-// node returns a client with the token of a call. The caller releases it.
+// node returns a cluster client that uses the Flight SQL call's access token. The caller must release it.
 func (s *service) node(ctx context.Context) (*client.Client, func(), error) {
 	token, _ := flight.AuthFromContext(ctx).(string) // none without tokens
 	return s.clients.get(ctx, token)

@@ -24,7 +24,7 @@ const (
 	view          = "VIEW"
 )
 
-// GetFlightInfoCatalogs and the methods like it return the request itself as the ticket.
+// GetFlightInfoCatalogs returns a ticket for the catalog list. As for all metadata calls, the ticket is the request itself.
 func (s *service) GetFlightInfoCatalogs(_ context.Context, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
 	return s.info(schema_ref.Catalogs, d, d.GetCmd()), nil
 }
@@ -144,7 +144,7 @@ func matches(pattern *string, name string) bool {
 	return regexp.MustCompile("(?s)^" + text + "$").MatchString(name)
 }
 
-// list returns a result with these rows, whose values are texts, bytes or numbers.
+// list returns a single-batch Flight SQL result with the given rows, whose values are strings, byte slices or int64.
 func (s *service) list(columns *arrow.Schema, rows [][]any) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	b := array.NewRecordBuilder(s.Alloc, columns)
 	defer b.Release()

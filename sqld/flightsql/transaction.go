@@ -36,7 +36,7 @@ func (s *service) EndTransaction(ctx context.Context, req flightsql.ActionEndTra
 	return tx.Rollback(ctx)
 }
 
-// within returns the context for calls to a node that belong to a transaction, if there is one.
+// within adds a transaction id, if not empty, to the gRPC metadata of outgoing calls to a node.
 func within(ctx context.Context, transaction []byte) context.Context {
 	if len(transaction) == 0 {
 		return ctx

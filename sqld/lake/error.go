@@ -190,7 +190,7 @@ func missingTable(err error) (name string, ok bool) {
 	return wire.JoinName(found[2], strings.TrimPrefix(found[1], found[2]+".")), true // the name may have the schema, too
 }
 
-// missing replaces DuckDB's unknown-table error by the node's own.
+// missing replaces DuckDB's unknown-table error with Tarn's, which suggests similar names or explains why a view is broken.
 func (a *Answer) missing(err error, all []wire.TableInfo) error {
 	name, ok := missingTable(err)
 	if !ok {

@@ -21,7 +21,8 @@ func explainedBy(text string) (statement string, isExplain bool) {
 	return text[len(words):], words != ""
 }
 
-// describe explains how a statement is divided between DuckDB and the nodes. inOrder is the result of orderJoins.
+// describe returns the EXPLAIN text that shows each table's scan on the nodes and its pushed-down filter. inOrder says that
+// joins keep their written order.
 func describe(tables map[int64]*table, inOrder bool) string {
 	var lines []string
 	for _, t := range tables {
@@ -52,7 +53,7 @@ func describe(tables map[int64]*table, inOrder bool) string {
 	return strings.Join(append([]string{head}, lines...), "\n")
 }
 
-// takePlan returns the first row of an EXPLAIN.
+// takePlan returns the extra first row of an EXPLAIN result, which describes the scans on the nodes.
 func (a *Answer) takePlan() arrow.RecordBatch {
 	b := array.NewRecordBuilder(memory.DefaultAllocator, a.schema)
 	defer b.Release()

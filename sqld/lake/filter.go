@@ -34,7 +34,7 @@ type finder struct {
 	found  map[int64][]*expr.Expr
 }
 
-// visit looks for scans in n and its descendants. above is the parent of n.
+// visit collects pushdown filters for the table scans in plan operator n and its descendants. above is n's parent.
 func (f *finder) visit(n, above *planNode) {
 	if number, ok := n.table(); ok {
 		f.found[number] = nil
@@ -47,7 +47,8 @@ func (f *finder) visit(n, above *planNode) {
 	}
 }
 
-// conditions translates the conditions that Tarn supports, and drops the rest.
+// conditions translates a scan's DuckDB filter conditions to Tarn expressions for pushdown, and drops the unsupported
+// conditions.
 func (f *finder) conditions(scan *planNode, names []string, all []planExpr) (known []*expr.Expr) {
 	c := &condition{}
 	for _, column := range scan.Columns {
@@ -65,10 +66,10 @@ func (f *finder) conditions(scan *planNode, names []string, all []planExpr) (kno
 	return known
 }
 
-// condition translates expressions over one scan's output.
+// condition translates DuckDB filter expressions over one table scan to Tarn expressions.
 type condition struct{ columns []string }
 
-// all returns the conjunction of those parts that can be translated, or nil.
+// all translates the operands of an AND for pushdown, omitting unsupported operands. It returns nil if none remains.
 func (c *condition) all(parts []planExpr) *expr.Expr {
 	var known []*expr.Expr
 	for i := range parts {
@@ -89,7 +90,8 @@ func join(op expr.Op, parts []*expr.Expr) *expr.Expr {
 	return expr.New(op, parts...)
 }
 
-// translate returns a condition that is true for each row for which e is true, or nil.
+// translate converts a DuckDB condition to a Tarn filter that passes at least the same rows, or returns nil if it is
+// unsupported.
 func (c *condition) translate(e *planExpr) *expr.Expr {
 	switch {
 	case e.Class == "BOUND_COMPARISON" && e.Left != nil && e.Right != nil:
@@ -108,7 +110,8 @@ func (c *condition) translate(e *planExpr) *expr.Expr {
 	return nil
 }
 
-// like translates a text search. DuckDB rewrites LIKE '%green%' as contains(name, 'green').
+// like translates DuckDB's LIKE, contains, prefix and suffix to a Tarn LIKE filter. DuckDB rewrites LIKE '%green%' as
+// contains(name, 'green').
 func (c *condition) like(e *planExpr) *expr.Expr {
 	column := c.column(&e.Children[0])
 	value := c.literal(&e.Children[1], planType{ID: "VARCHAR"})
@@ -205,7 +208,7 @@ func (c *condition) compare(op expr.Op, column, value *planExpr) *expr.Expr {
 	return expr.New(op, left, right)
 }
 
-// compareColumns compares two columns of one type.
+// compareColumns translates a comparison of two same-typed columns for pushdown, or returns nil.
 func (c *condition) compareColumns(op expr.Op, x, y *planExpr) *expr.Expr {
 	left := c.column(x)
 	right := c.column(y)
@@ -215,7 +218,7 @@ func (c *condition) compareColumns(op expr.Op, x, y *planExpr) *expr.Expr {
 	return expr.New(op, left, right)
 }
 
-// between translates those bounds of a BETWEEN that can be translated.
+// between translates a BETWEEN for pushdown, omitting a bound that is unsupported.
 func (c *condition) between(e *planExpr) *expr.Expr {
 	lower := planExpr{Class: "BOUND_COMPARISON", Type: "COMPARE_GREATERTHAN", Left: e.Input, Right: e.Lower}
 	if e.LowerInclusive {
@@ -230,7 +233,8 @@ func (c *condition) between(e *planExpr) *expr.Expr {
 	return c.all([]planExpr{lower, upper})
 }
 
-// column returns a column of the table, or nil for another expression.
+// column translates a DuckDB column reference for pushdown. It returns nil for other expressions and for columns that cannot be
+// filtered.
 func (c *condition) column(e *planExpr) *expr.Expr {
 	if e.Class != "BOUND_REF" || e.Index < 0 || e.Index >= len(c.columns) || c.columns[e.Index] == "" {
 		return nil
@@ -279,7 +283,7 @@ func (c *condition) literal(e *planExpr, beside planType) *expr.Expr {
 	return nil
 }
 
-// instant returns a time as a literal, if its year has four digits.
+// instant returns a date or timestamp literal for pushdown, or nil if the year is outside 1 to 9999.
 func instant(kind expr.Kind, t time.Time, layout string) *expr.Expr {
 	if t.Year() < 1 || t.Year() > 9999 {
 		return nil // or infinity

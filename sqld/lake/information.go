@@ -11,8 +11,8 @@ import (
 
 const informationSchema = "information_schema."
 
-// informationViews replace the information_schema views in which DuckDB would list all tables as views of a single schema.
-// lake_names supplies the real names.
+// informationViews replace DuckDB's information_schema views, which would list all Tarn tables as views in a single schema. The
+// helper view lake_names supplies the real schemas, names and kinds.
 var informationViews = []struct{ name, query string }{
 	{"tables", `SELECT t.* REPLACE (n.in_schema AS table_schema, n.name AS table_name, n.kind AS table_type)
 		FROM information_schema.tables t JOIN lake_names n ON t.table_name = n.whole`},
@@ -24,7 +24,8 @@ var informationViews = []struct{ name, query string }{
 		FROM information_schema.schemata s, lake_names n WHERE n.kind = 'SCHEMA' AND s.schema_name = 'main' AND s.catalog_name = 'temp'`},
 }
 
-// addInformation defines the information_schema views, if the statement mentions them. It returns their names, for flatten.
+// addInformation defines the information_schema views if the statement mentions them. It returns them, so that references to
+// them can be rewritten.
 func addInformation(conn *duck.Conn, text string, all []wire.TableInfo, schemas []string) (added []wire.TableInfo, err error) {
 	if !strings.Contains(strings.ToLower(text), informationSchema) {
 		return nil, nil

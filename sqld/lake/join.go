@@ -15,7 +15,8 @@ type place struct {
 	column int
 }
 
-// matched records that a table's rows are needed only if the value of one column also occurs in another column.
+// matched is a semi-join constraint: a table's row is needed only if its value in column rows also occurs in column keys of
+// another table.
 type matched struct {
 	rows, keys place
 	nulls      bool // a null matches a null
@@ -28,10 +29,10 @@ type output struct {
 	rows   place // the table column whose rows can be filtered if only some values are needed
 }
 
-// matches returns the key constraints that a plan's joins imply for its tables.
+// matches returns the semi-join constraints in a DuckDB plan: which columns can be filtered by another table's join keys.
 func matches(plans []planNode) []matched { return joinsIn(plans).found }
 
-// joinsIn looks for the joins in a plan.
+// joinsIn analyzes the joins in a DuckDB plan, for join key pushdown and join ordering.
 func joinsIn(plans []planNode) *matcher {
 	f := &matcher{reads: map[int64]int{}, ctes: map[int][]output{}}
 	for i := range plans {
@@ -51,7 +52,8 @@ type matcher struct {
 	delim [][]output       // distinct keys supplied by the enclosing delim joins
 }
 
-// outputs returns the columns of an operator, or nil if it is unknown, and looks for joins below it.
+// outputs traces a plan operator's output columns back to table columns, and records the joins below it. It returns nil for an
+// unknown operator.
 func (f *matcher) outputs(n *planNode) []output {
 	switch n.Type {
 	case "LOGICAL_GET":
@@ -114,7 +116,8 @@ func (f *matcher) scan(n *planNode) []output {
 	return pick(columns, n.Projection)
 }
 
-// references returns the columns that expressions refer to. Other expressions are unknown columns.
+// references maps a plan operator's expressions to the input columns that they refer to. A computed expression gets the zero
+// output.
 func references(list []planExpr, below []output) []output {
 	columns := make([]output, len(list))
 	for i, e := range list {
@@ -167,7 +170,7 @@ func (f *matcher) join(n *planNode) []output {
 	return beside(left, right)
 }
 
-// beside concatenates the columns of both sides, or returns nil if either is unknown.
+// beside concatenates the output columns of a join's two inputs, or returns nil if either is unknown.
 func beside(left, right []output) []output {
 	if left == nil || right == nil {
 		return nil

@@ -46,7 +46,8 @@ func hasCrossProduct(plans []planNode) bool {
 	return false
 }
 
-// hasLargeJoin reports whether a plan has an inner join of two tables that is too large.
+// hasLargeJoin reports whether a plan has an inner join on string columns whose estimated result is far larger than both its
+// tables.
 func (e *Engine) hasLargeJoin(ctx context.Context, plan string, tables map[int64]*table) bool {
 	for _, pairs := range joinsIn(parsePlan(plan)).pairs {
 		left := tables[pairs[0][0].table]

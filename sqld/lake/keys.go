@@ -17,7 +17,8 @@ const (
 	mostMatched = 50      // keys that match more than this percentage of a table's rows are not sent
 )
 
-// keys holds the values of an integer column that a scan has passed to DuckDB. They are complete when the scan ends.
+// keys holds the join keys seen while scanning an integer column, to filter another table's scan. They are available once the
+// scan ends.
 type keys struct {
 	of     *table
 	column int // of the table
@@ -25,14 +26,14 @@ type keys struct {
 	nulls  bool // there is a null; for readers of set
 }
 
-// partner is a join column of a table, with the keys that its rows must match.
+// partner is a table's join column, with the other table's join keys that can filter it.
 type partner struct {
 	column string
 	keys   *keys
 	nulls  bool // a null is a key
 }
 
-// match links the join columns of tables to the keys collected from other tables.
+// match sets up join key pushdown: it links each filterable join column to the keys that the other table's scan will collect.
 func match(found []matched, tables map[int64]*table) {
 	for _, m := range found {
 		rows := tables[m.rows.table]
@@ -70,7 +71,7 @@ func (t *table) partnerColumns() []string {
 	return slices.Compact(names)
 }
 
-// matching returns filters for the join keys that are known so far.
+// matching returns scan filters for the join keys that other tables' finished scans have collected.
 func (t *table) matching() []*expr.Expr {
 	var conditions []*expr.Expr
 	for _, p := range t.partners {
@@ -148,7 +149,7 @@ func appendKeys[T int8 | int16 | int32 | int64](l *keyList, column arrow.Array, 
 	}
 }
 
-// set returns the keys, or nil if their range is too wide. Without keys it returns an empty set, which matches no row.
+// set returns the collected join keys as a bitmap, or nil if their range is too wide. Without keys, the bitmap matches no row.
 func (l *keyList) set() *expr.Keys {
 	if len(l.values) == 0 {
 		return expr.NewKeys(0, 0)

@@ -27,12 +27,12 @@ type Engine struct {
 	extra Extension // nil: none
 }
 
-// Extension adds tables and functions of its own to the connection in which a statement runs.
+// Extension adds its own tables and functions, such as PostgreSQL's system catalogs, to a statement's DuckDB connection.
 type Extension interface {
 	Extend(ctx context.Context, conn *duck.Conn, text string, all wire.TableList) error
 }
 
-// New returns an engine over the tables of a node's cluster.
+// New returns an engine that runs SQL in db and reads the cluster's tables through node.
 func New(db *duck.DB, node *client.Client) *Engine { return &Engine{db: db, node: node} }
 
 // With returns an engine with an extension. The extension then supplies catalog metadata such as information_schema.
@@ -171,7 +171,7 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Statement) (all 
 	return all, read, a.conn.Begin()
 }
 
-// addTables registers tables with DuckDB and returns them by number. It also records the views.
+// addTables registers tables with DuckDB and returns them by number. Views are only collected, to be defined afterwards.
 func (e *Engine) addTables(ctx context.Context, a *Answer, found []wire.TableInfo) (map[int64]*table, error) {
 	read := map[int64]*table{}
 	added := map[string]bool{}
@@ -195,7 +195,7 @@ func (e *Engine) addTables(ctx context.Context, a *Answer, found []wire.TableInf
 	return read, nil
 }
 
-// prepare checks a statement, and finds the schema of its rows.
+// prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema.
 func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Statement) error {
 	a.nanos = nanosecondsOf(s.SQL)
 	all, read, err := e.connect(ctx, a, s)
@@ -238,7 +238,8 @@ func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Statement) error
 	return nil
 }
 
-// plan decides which rows the nodes send, and prepares the statement. It returns the text that DuckDB runs.
+// plan pushes filters and join keys down to the nodes, chooses the join order, and prepares the statement. It returns the SQL
+// text that DuckDB runs.
 func (e *Engine) plan(ctx context.Context, a *Answer, text string, read map[int64]*table) (string, error) {
 	explained, isExplain := explainedBy(text)
 	separated := explained
@@ -266,7 +267,7 @@ func (e *Engine) plan(ctx context.Context, a *Answer, text string, read map[int6
 	return run, err
 }
 
-// Schema returns the schema of the rows, with types that Tarn has.
+// Schema returns the result schema, in Tarn's types.
 func (a *Answer) Schema() *arrow.Schema { return a.schema }
 
 // Next returns the next rows, or io.EOF after the last ones. The caller must release them.

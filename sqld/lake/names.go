@@ -20,7 +20,8 @@ import (
 // DuckDB's syntax tree says which names are tables, and where they are in the text. If it has another form than expected, the
 // statement stays as it is, and only the name in quotes works.
 
-// flatten rewrites a statement for DuckDB: it folds schemas into table names, and quotes the column name at.
+// flatten rewrites a statement for DuckDB: it turns shop.orders into the single identifier "shop.orders", and quotes a column
+// named at, which is a DuckDB keyword.
 func flatten(conn *duck.Conn, text string, all []wire.TableInfo) string {
 	text = quoteAt(text)
 	f := newFlattener(text, all)
@@ -43,7 +44,7 @@ func flatten(conn *duck.Conn, text string, all []wire.TableInfo) string {
 // leadingWords matches the keywords that may precede a query or table name.
 var leadingWords = regexp.MustCompile(`(?i)^\s*(explain\s+analyze|explain|describe|desc|show|summarize)\s+`)
 
-// tableWord finds the beginning of TABLE shop.orders, which is a query, but takes no alias.
+// tableWord matches the TABLE keyword before a table name: the query TABLE shop.orders accepts no alias.
 var tableWord = regexp.MustCompile(`(?i)\btable\s+$`)
 
 type flattener struct {
@@ -87,7 +88,8 @@ type edit struct {
 	by       string
 }
 
-// read finds the names in a syntax tree. It returns false if there is no tree.
+// read collects the edits for schema-qualified table and column names from DuckDB's JSON syntax tree. It returns false if the
+// tree is invalid.
 func (f *flattener) read(tree string) bool {
 	statements := parseTree(tree)
 	eachNode(statements, func(node map[string]any) {
@@ -189,10 +191,10 @@ func (f *flattener) column(place int, node map[string]any) {
 	}
 }
 
-// changed returns the text with all edits.
+// changed returns the SQL text with the collected name edits applied.
 func (f *flattener) changed() string { return replaceAll(f.text, f.edits) }
 
-// replaceAll returns a text with all edits.
+// replaceAll applies byte-range replacements to SQL text, and skips overlapping replacements.
 func replaceAll(text string, edits []edit) string {
 	slices.SortFunc(edits, func(a, b edit) int { return cmp.Compare(a.from, b.from) })
 	var b strings.Builder

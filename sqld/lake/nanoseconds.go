@@ -40,7 +40,7 @@ func nanosecondsOf(text string) nanoseconds {
 	return cutOff
 }
 
-// isCut reports whether DuckDB truncates the nanoseconds of a type.
+// isCut reports whether t is a zoned nanosecond timestamp, which DuckDB truncates to microseconds.
 func isCut(t arrow.DataType) bool {
 	time, ok := t.(*arrow.TimestampType)
 	return ok && time.Unit == arrow.Nanosecond && time.TimeZone != ""
@@ -56,7 +56,8 @@ func anyCut(tables map[int64]*table) bool {
 	return false
 }
 
-// typeOf returns the type with which DuckDB reads values of type t.
+// typeOf returns the type with which a column is passed to DuckDB: nanosecond timestamps drop their zone if all digits must be
+// kept.
 func (n nanoseconds) typeOf(t arrow.DataType) arrow.DataType {
 	if n == exact && isCut(t) && t.ID() == arrow.TIMESTAMP {
 		return &arrow.TimestampType{Unit: arrow.Nanosecond}
@@ -114,7 +115,8 @@ func losesDigits(a arrow.Array) bool {
 	return false
 }
 
-// needed returns the nanosecond handling that a statement actually needs, after its tables were registered in exact mode.
+// needed decides how a writing statement passes zoned nanosecond timestamps to DuckDB: without their zone (exact) if its plan
+// allows that, else truncated, with an error if stored values would lose digits (checked).
 func (a *Answer) needed(text string) nanoseconds {
 	if !needsZone(a.conn.BoundPlan(a.text)) && !strings.HasSuffix(text, wire.CreatedMark) { // a new column would have no zone
 		return exact
@@ -156,7 +158,8 @@ func needsZone(plan string) bool {
 	return found
 }
 
-// isZoned reports whether e, an operand of outer, is a cast or function that depends on the time zone or loses nanoseconds.
+// isZoned reports whether the plan expression e, an operand of outer, is a cast or function that depends on the time zone or
+// loses nanoseconds.
 func isZoned(e, outer map[string]any) bool {
 	if !takesNanoseconds(e) {
 		return false
@@ -172,14 +175,14 @@ func isZoned(e, outer map[string]any) bool {
 	return false
 }
 
-// takesNanoseconds reports whether an operand of e has times in nanoseconds, perhaps before a cast.
+// takesNanoseconds reports whether a plan expression has a nanosecond timestamp operand, perhaps under a cast.
 func takesNanoseconds(e map[string]any) bool {
 	return slices.ContainsFunc(operands(e), func(inner map[string]any) bool {
 		return strings.Contains(resultOf(inner), "TIMESTAMP_NS") || inner["expression_class"] == "BOUND_CAST" && takesNanoseconds(inner)
 	})
 }
 
-// resultOf returns an expression's type as a text.
+// resultOf returns a DuckDB plan expression's return type as text.
 func resultOf(e map[string]any) string { return fmt.Sprint(e["return_type"]) }
 
 // operands returns the expressions that belong directly to a node of a plan.

@@ -17,8 +17,8 @@ import (
 //	SELECT … FROM nation n1, nation n2 WHERE n1.name = 'FRANCE' AND n2.name = 'PERU'
 //	SELECT … FROM nation n1, "nation (2)" n2 WHERE n1.name = 'FRANCE' AND n2.name = 'PERU'
 
-// separate rewrites a statement so that each table reference has its own copy of the table, and adds the copies to the
-// connection and to read. Views are not copied.
+// separate rewrites a statement so that each reference to a table has its own DuckDB table, and so its own pushdown filter. It
+// adds these tables to the connection and to read. Views are not duplicated.
 func (e *Engine) separate(ctx context.Context, a *Answer, text string, read map[int64]*table) string {
 	f := &separator{flattener: flattener{text: text, tables: map[string]string{}}, found: map[int]foundTable{}}
 	byName := map[string]wire.TableInfo{}
@@ -45,7 +45,7 @@ func (e *Engine) separate(ctx context.Context, a *Answer, text string, read map[
 	return f.changed()
 }
 
-// separator finds the table references in a syntax tree.
+// separator finds repeated references to a table in a statement and renames them, so that each gets its own pushdown filter.
 type separator struct {
 	flattener
 	found  map[int]foundTable // by place in the text
@@ -76,7 +76,7 @@ func (s *separator) read(tree string) bool {
 	return statements != nil
 }
 
-// hide removes the names of common table expressions, which shadow tables.
+// hide excludes the names of common table expressions from renaming, because they shadow tables.
 func (s *separator) hide(node map[string]any) {
 	ctes, _ := node["cte_map"].(map[string]any)
 	list, _ := ctes["map"].([]any)
@@ -106,7 +106,7 @@ func (s *separator) find(node map[string]any) {
 	}
 }
 
-// rename replaces a table by a copy with another name.
+// rename rewrites a repeated table reference to a unique name such as "orders (2)", and keeps the original name as its alias.
 func (s *separator) rename(at int, t foundTable, name string) {
 	by := quoted(name)
 	if !t.alias {
@@ -116,11 +116,11 @@ func (s *separator) rename(at int, t foundTable, name string) {
 	s.copies = append(s.copies, copiedTable{name, t.name})
 }
 
-// copiedName matches a table copy and its alias, such as "orders (2)" AS orders.
+// copiedName matches a renamed repeated table reference with its alias, such as "orders (2)" AS orders.
 var copiedName = regexp.MustCompile(`"([^"]+) \(\d+\)" AS (` + name + `)`)
 
-// withoutCopies removes the names of table copies from a column name, which DuckDB derives from the expression's text: (SELECT
-// max(id) FROM "orders (2)" AS orders).
+// withoutCopies restores the original table names in a result column name that DuckDB derived from rewritten SQL, such as
+// (SELECT max(id) FROM "orders (2)" AS orders).
 func withoutCopies(column string) string {
 	return copiedName.ReplaceAllStringFunc(column, func(text string) string {
 		parts := copiedName.FindStringSubmatch(text)

@@ -12,7 +12,7 @@ import (
 // filter.go reads conditions on a single table, and join.go those of joins. The JSON is not a stable interface: anything
 // unexpected is ignored, and then DuckDB gets all rows.
 
-// planNode is an operator of the plan.
+// planNode is an operator in DuckDB's JSON query plan.
 type planNode struct {
 	Type        string     `json:"type"`
 	Name        string     `json:"name"` // of the table function
@@ -49,7 +49,7 @@ type joinCondition struct {
 	Comparison string   `json:"comparison"`
 }
 
-// planExpr is an expression over the output columns of the operator below.
+// planExpr is an expression in DuckDB's JSON query plan. Its column references index the child operator's output.
 type planExpr struct {
 	Class    string     `json:"expression_class"`
 	Type     string     `json:"type"`
@@ -93,7 +93,7 @@ func parsePlan(text string) []planNode {
 	return root.Plans
 }
 
-// table returns the number of the table that n reads, if it reads one.
+// table returns the number under which the scanned table is registered in DuckDB, if the plan operator is a Tarn table scan.
 func (n *planNode) table() (number int64, ok bool) {
 	if n.Type != "LOGICAL_GET" || n.Name != "tarn_scan" || len(n.Parameters) != 1 {
 		return 0, false
@@ -102,7 +102,7 @@ func (n *planNode) table() (number int64, ok bool) {
 	return number, err == nil
 }
 
-// reads counts how often each table is read in n and below.
+// reads counts each table's scans in a plan operator and its descendants.
 func (n *planNode) reads(count map[int64]int) {
 	if number, ok := n.table(); ok {
 		count[number]++
@@ -131,5 +131,5 @@ func at[T any](values []T, place int) (v T) {
 	return v
 }
 
-// isOne reports whether text is one of some words.
+// isOne reports whether text equals any of the words.
 func isOne(text string, words ...string) bool { return slices.Contains(words, text) }

@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// addReturned registers wire.Statement.Rows as a table in DuckDB.
+// addReturned registers the rows that a node sent along with a statement (for RETURNING or an upsert) as a DuckDB table.
 func addReturned(conn *duck.Conn, stream []byte, nanos nanoseconds) error {
 	schema.RegisterTypes()
 	in, err := ipc.NewReader(bytes.NewReader(stream))
@@ -57,7 +57,7 @@ func addReturned(conn *duck.Conn, stream []byte, nanos nanoseconds) error {
 	return err
 }
 
-// withTypes returns rows with a schema's types.
+// withTypes converts a batch's columns to the types in a schema.
 func withTypes(batch arrow.RecordBatch, to *arrow.Schema) (arrow.RecordBatch, error) {
 	values := make([]arrow.Array, batch.NumCols())
 	for i, column := range batch.Columns() {

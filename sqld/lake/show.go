@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// asQuery returns SHOW SCHEMAS and SHOW TABLES FROM shop as queries, because DuckDB does not know the schemas of a lake.
-// Other statements stay as they are.
+// asQuery rewrites SHOW SCHEMAS and SHOW TABLES FROM shop as queries, because DuckDB does not know Tarn's schemas. Other
+// statements are returned unchanged.
 func asQuery(text string, list wire.TableList) (string, error) {
 	all := syntax.Split(text)
 	if len(all) != 1 || !all[0].Is(0, "show") {

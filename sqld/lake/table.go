@@ -55,7 +55,7 @@ func isMentioned(text, name string) bool {
 	return strings.Contains(text, in) && strings.Contains(text, table)
 }
 
-// table is a table that a statement may read.
+// table is a table that a statement may read, with the filters and join keys pushed down to its scan.
 type table struct {
 	info   wire.TableInfo
 	filter *expr.Expr // of rows that DuckDB needs; nil: all
@@ -120,7 +120,8 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 	return duck.Table{Schema: arrow.NewSchema(columns, nil), Rows: t.estimate, Scan: scan}
 }
 
-// keptAsText converts to text the columns that an update leaves unchanged (see wire.KeptMark).
+// keptAsText converts to text the extra columns that carry an update's unchanged values (see wire.KeptMark), so that DuckDB
+// cannot alter them.
 func keptAsText(batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for batch, err := range batches {
@@ -175,7 +176,7 @@ func (t *table) estimate() int64 {
 	return *t.passing * 100 / assumedShare
 }
 
-// conditions returns the filter as a list.
+// conditions returns the table's pushed-down filter as a list with zero or one element.
 func (t *table) conditions() []*expr.Expr {
 	if t.filter == nil {
 		return nil
@@ -188,7 +189,8 @@ func (t *table) query() *expr.Query {
 	return &expr.Query{Table: t.info.Name, At: expr.At{Version: t.info.Version, Table: t.info.ID}, Where: t.filter}
 }
 
-// filterable returns the column names, with "" for columns whose values DuckDB alters, such as zoned nanosecond timestamps.
+// filterable returns the column names for filter pushdown, with "" for columns whose values DuckDB alters, such as zoned
+// nanosecond timestamps.
 func (t *table) filterable() []string {
 	var names []string
 	for _, f := range t.info.Schema.Schema().Arrow().Fields() {
@@ -204,8 +206,8 @@ func (t *table) filterable() []string {
 	return names
 }
 
-// mostFiltered is the highest selectivity, in percent, at which a filter is pushed down. Nodes send whole blocks faster than
-// parts of blocks.
+// mostFiltered is the largest percentage of rows that a filter may pass and still be pushed down. Nodes send whole blocks
+// faster than filtered blocks.
 const mostFiltered = 30
 
 // push derives filters and join keys from a statement's plan and pushes them down to the nodes. If that fails, the nodes send
@@ -228,10 +230,11 @@ func (e *Engine) push(ctx context.Context, conn *duck.Conn, text string, tables 
 	match(matches(plans), tables)
 }
 
-// mostSearched is the largest row count for which the selectivity of costly conditions is measured.
+// mostSearched is the largest table, in rows, on which the selectivity of costly conditions such as LIKE is measured before
+// pushdown.
 const mostSearched = 1 << 20
 
-// restrict chooses the conditions to push down.
+// restrict counts the rows that pass a table's conditions, and pushes the conditions down if they are selective enough.
 func (e *Engine) restrict(ctx context.Context, t *table, conditions []*expr.Expr) {
 	var counted []*expr.Expr
 	for _, c := range conditions {
@@ -263,7 +266,7 @@ func (e *Engine) count(ctx context.Context, t *table) (rows int64, err error) {
 	return e.countOf(ctx, t.query(), expr.New(expr.Count, expr.New(expr.Star)))
 }
 
-// countOf returns the result of a query that selects only count, which is an aggregate.
+// countOf runs a COUNT aggregate over a query's rows on the nodes, and returns the result.
 func (e *Engine) countOf(ctx context.Context, q *expr.Query, count *expr.Expr) (n int64, err error) {
 	q.Select = []expr.Item{{Expr: count}}
 	for batch, err := range e.node.Scan(ctx, q) {

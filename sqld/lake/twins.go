@@ -41,7 +41,7 @@ func lakeName(name string) string {
 }
 
 // checkCase returns an error if a statement reads two tables whose names differ only in case without aliasing both, because
-// DuckDB would confuse their columns. all includes the twins.
+// DuckDB would confuse their columns. all must include the renamed tables from twins.
 func checkCase(conn *duck.Conn, text string, all []wire.TableInfo) error {
 	named := map[string]string{} // in the text, by name in lower case
 	for _, info := range all {

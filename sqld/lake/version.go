@@ -21,7 +21,7 @@ import (
 
 const versionMark = " @" // cannot occur in a table name
 
-// changedMark ends the name of the table whose rows a statement changes; see wire.ChangedMark.
+// changedMark is the suffix in the DuckDB name of an UPDATE's, DELETE's or MERGE's target table; see wire.ChangedMark.
 const changedMark = " changed"
 
 func isChanged(info wire.TableInfo) bool {

@@ -63,7 +63,7 @@ func (s *session) plan(st syntax.Statement) (job, error) {
 	return s.planQuery(st), nil
 }
 
-// command returns a job that has no rows and does not involve a node.
+// command returns the plan for a session-local statement without result rows, such as SET. tag is its command tag.
 func command(tag string, do func() error) job {
 	return job{outside: true, do: func(context.Context) (string, error) { return tag, do() }}
 }

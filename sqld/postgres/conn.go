@@ -53,7 +53,7 @@ const (
 	sendTime   = 5 * time.Minute // per flushBytes; a client that reads nothing for this long is disconnected
 )
 
-// send adds a message to the output. An error comes from the next flush.
+// send buffers a protocol message for the client. The next flush reports any error.
 func (c *conn) send(m message) {
 	if c.err != nil {
 		return
@@ -64,7 +64,7 @@ func (c *conn) send(m message) {
 	}
 }
 
-// flush sends all messages.
+// flush writes the buffered messages to the client.
 func (c *conn) flush() error {
 	if c.err != nil {
 		return c.err

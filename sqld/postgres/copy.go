@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
-// copyFormat is how COPY … TO STDOUT writes rows.
+// copyFormat holds a COPY statement's options: format, header, delimiter and null string.
 type copyFormat struct {
 	name      string // text, csv or binary
 	header    bool
@@ -59,7 +59,7 @@ func outside(st syntax.Statement, word string) int {
 	return -1
 }
 
-// copied returns the query whose rows are copied.
+// copied returns the query whose rows COPY … TO STDOUT sends. to is the token index of TO.
 func copied(st syntax.Statement, to int) syntax.Statement {
 	if st.Tokens[1].IsSymbol("(") {
 		return st.Until(to - 1).From(2)
@@ -115,7 +115,8 @@ func parseCopy(options syntax.Statement) (*copyFormat, error) {
 	return f, nil
 }
 
-// copyOut sends all rows, one per message. The first message includes the binary file header, because clients expect it there.
+// copyOut sends the rows of COPY … TO STDOUT, one per CopyData message. The first message includes the binary file header,
+// because clients expect it there.
 func (p *portal) copyOut(c *conn) error {
 	f := p.job.copy
 	response := &pgproto3.CopyOutResponse{ColumnFormatCodes: make([]uint16, p.rows.Schema().NumFields())}
@@ -152,7 +153,7 @@ func (p *portal) copyOut(c *conn) error {
 	return nil
 }
 
-// appendNames writes the names of the columns as the first line.
+// appendNames appends the header line of COPY output, with the column names.
 func (f *copyFormat) appendNames(dst []byte, s *arrow.Schema) []byte {
 	for i, field := range s.Fields() {
 		if i > 0 {

@@ -52,7 +52,7 @@ func (s *session) planCopyIn(st syntax.Statement, from int) (job, error) {
 	return job{do: c.run, changes: "COPY FROM"}, nil
 }
 
-// written returns an identifier as nodes read it: they preserve the case of unquoted names.
+// written returns an identifier's name as Tarn resolves it: unlike PostgreSQL, it preserves the case of unquoted names.
 func written(t syntax.Token) string {
 	if t.Kind == syntax.Word {
 		return t.Text
@@ -60,7 +60,7 @@ func written(t syntax.Token) string {
 	return t.Name()
 }
 
-// run takes the rows from the client while a node loads them.
+// run receives the client's COPY data and streams it into the table, in one commit.
 func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 	fields, err := c.fields(ctx)
 	if err != nil {

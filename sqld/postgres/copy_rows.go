@@ -43,7 +43,7 @@ type copyCell struct {
 	isNull bool
 }
 
-// batches returns all rows.
+// batches yields the client's COPY rows as Arrow batches.
 func (r *copyRows) batches() iter.Seq2[arrow.RecordBatch, error] {
 	r.csv.Dialect = dialect.Dialect{Delimiter: r.format.delimiter[0], Quote: '"'}
 	return func(yield func(arrow.RecordBatch, error) bool) {
@@ -64,7 +64,7 @@ func (r *copyRows) batches() iter.Seq2[arrow.RecordBatch, error] {
 	}
 }
 
-// batch returns the next rows, or io.EOF.
+// batch parses the next batch of COPY rows, or returns io.EOF.
 func (r *copyRows) batch() (arrow.RecordBatch, error) {
 	first := r.row + 1
 	texts := make([]*array.BinaryBuilder, len(r.fields))
@@ -113,7 +113,8 @@ func (r *copyRows) convert(texts []*array.BinaryBuilder, first int64) (arrow.Rec
 	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, r.row+1-first), nil
 }
 
-// misfit returns the error for the first row whose value does not fit.
+// misfit finds the first COPY row whose value cannot be converted to the column's type, and returns an error with its row
+// number.
 func misfit(all arrow.Array, f schema.Field, first int64, err error) error {
 	for i := range int64(all.Len()) {
 		if _, one := fromText(array.NewSlice(all, i, i+1), f.Type); one != nil {
@@ -123,7 +124,7 @@ func misfit(all arrow.Array, f schema.Field, first int64, err error) error {
 	return fault.Errorf(fault.BadInput, "column %q: %w", f.Name, err)
 }
 
-// fromText converts texts in the form in which PostgreSQL writes values.
+// fromText converts a column from PostgreSQL's text format to the given type.
 func fromText(texts arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	switch to.ID() {
 	case arrow.BINARY:
@@ -181,7 +182,7 @@ func longBool(text []byte) ([]byte, error) {
 // errWidth is wrapped by the error of a row with too few or too many values.
 var errWidth = errors.New("wrong number of columns")
 
-// next reads the next row into cells, or returns io.EOF.
+// next parses the next COPY row into r.cells, or returns io.EOF.
 func (r *copyRows) next() error {
 	for {
 		n, err := r.split()
@@ -227,7 +228,7 @@ func (r *copyRows) more() error {
 	return err
 }
 
-// split divides the first row of rest into cells, and returns its length.
+// split parses the first buffered COPY row into fields, and returns its length in bytes.
 func (r *copyRows) split() (int, error) {
 	r.cells = r.cells[:0]
 	if r.format.name == "text" {

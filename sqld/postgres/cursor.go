@@ -64,8 +64,8 @@ func (s *session) openCursor(ctx context.Context, name string, query syntax.Stat
 	return s.keep(name, p)
 }
 
-// follow cancels p if ctx, the context of a statement that uses p, is canceled before the returned function is called. Normal
-// completion of that statement does not cancel p.
+// follow forwards a cancel request or timeout from a statement that uses cursor p (DECLARE, FETCH) to the cursor's query, until
+// the returned function is called. Normal completion of that statement does not cancel the query.
 func (p *portal) follow(ctx context.Context) func() {
 	stop := context.AfterFunc(ctx, func() {
 		if cause := context.Cause(ctx); cause != context.Canceled {

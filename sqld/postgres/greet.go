@@ -82,7 +82,7 @@ func (s *Server) begin(ctx context.Context, n *session, parameters map[string]st
 	return nil
 }
 
-// open connects the session to a node, unless ctx ends.
+// open validates the startup parameters, authenticates the client, and connects the session to a node.
 func (n *session) open(ctx context.Context, parameters map[string]string) error {
 	n.ctx, n.cancel = context.WithCancel(n.server.ctx)
 	n.settings = newSettings(parameters, n.server.cfg.Version)
@@ -116,7 +116,7 @@ func refused(err error, wrongToken fault.Code) error {
 		WithHint("the password is an access token: tarn token create NAME")
 }
 
-// password asks for the token if the cluster has tokens, but only inside TLS.
+// password asks the client for its password, which is an access token, if the cluster requires tokens. It fails without TLS.
 func (n *session) password() (string, error) {
 	if !n.server.cfg.Tokens {
 		return "", nil

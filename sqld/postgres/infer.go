@@ -79,7 +79,7 @@ func (s *session) insertTypes(ctx context.Context, st syntax.Statement) map[int]
 	return valueTypes(st.From(values+1), found)
 }
 
-// valueTypes returns the types of the parameters in ($1, $2), ($3, now()) that form a whole value.
+// valueTypes maps each parameter that is a whole value in a VALUES list, such as ($1, $2), ($3, now()), to its column's type.
 func valueTypes(st syntax.Statement, columns *arrow.Schema) map[int]arrow.DataType {
 	types := map[int]arrow.DataType{}
 	depth := 0
@@ -114,7 +114,7 @@ func isAlone(st syntax.Statement, i int) bool {
 
 // inferOpen infers the types of untyped parameters whose text is ambiguous:
 //
-//   - A time with an offset. The driver for Java sends it, and expects that the offset is ignored beside a column without
+//   - A time with an offset. JDBC sends it, and expects the offset to be ignored for a column without
 //     a zone.
 //   - {a,b}, which psycopg sends for a list of texts. Beside a column of structs it is a text.
 func (s *session) inferOpen(p *prepared, sent [][]byte) error {

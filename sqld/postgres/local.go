@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// planLocal runs a statement in this process's DuckDB. DuckDB cannot always be interrupted, so each step is reported to
-// Config.Watch.
+// planLocal plans a system catalog query, which runs in this process's DuckDB. DuckDB cannot always be interrupted, so a
+// watchdog (Config.Watch) monitors each step.
 func (s *session) planLocal(st syntax.Statement) job {
 	local := s.catalog()
 	watch := s.server.cfg.Watch

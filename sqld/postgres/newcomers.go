@@ -27,7 +27,7 @@ type newcomer struct {
 	drop func() // ends its connection
 }
 
-// add registers a connection until remove is called.
+// add tracks an unauthenticated connection until remove is called. At the limit, it first evicts another connection.
 func (n *newcomers) add(from net.Addr, drop func()) *newcomer {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -41,7 +41,7 @@ func (n *newcomers) add(from net.Addr, drop func()) *newcomer {
 	return added
 }
 
-// last returns the index of the next connection to evict.
+// last picks the unauthenticated connection to evict: the oldest from the address with the most connections.
 func (n *newcomers) last() int {
 	count := map[netip.Prefix]int{}
 	most := 0

@@ -31,7 +31,7 @@ type portal struct {
 	ended  bool    // all rows are sent
 }
 
-// job is the plan of a statement: either a row source or a command.
+// job is a planned statement: functions that either produce its result rows or run it as a command.
 type job struct {
 	verb   string // of rows: SELECT, FETCH or SHOW
 	schema func(context.Context) (*arrow.Schema, error)
@@ -78,7 +78,7 @@ func (p *portal) close() {
 	p.size = 0
 }
 
-// check rejects a statement that the transaction does not allow.
+// check rejects a statement in an aborted transaction, and a write in a read-only transaction.
 func (p *portal) check() error {
 	if p.job.always {
 		return nil
@@ -216,7 +216,7 @@ func (p *portal) sendRows(c *conn, most int64) (sent int64, err error) {
 	})
 }
 
-// each calls send for up to most rows.
+// each calls send for the portal's next result rows, at most most of them.
 func (p *portal) each(most int64, send func(*cells) error) (sent int64, err error) {
 	for sent < most && !p.ended {
 		batch, err := p.rows.take(most - sent)

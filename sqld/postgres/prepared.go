@@ -126,7 +126,7 @@ func (s *session) bind(m *pgproto3.Bind) error {
 	return nil
 }
 
-// keep stores a portal under a name.
+// keep stores a portal or cursor under a name, and charges its memory to the session's limit.
 func (s *session) keep(name string, p *portal) error {
 	size := overhead + tokenBytes*len(p.statement.Tokens) + 2*len(p.formats)
 	for _, t := range p.statement.Tokens {
@@ -209,7 +209,8 @@ func (s *session) describePrepared(name string) error {
 	return s.study(p, func(ctx context.Context) error { return s.sendTypes(ctx, p) })
 }
 
-// study runs work that analyzes a prepared statement without executing it.
+// study calls work, which analyzes a prepared statement without executing it, in the session's transaction and subject to
+// cancel requests and statement_timeout.
 func (s *session) study(p *prepared, work func(context.Context) error) error {
 	sample, err := s.newPortal(syntax.Statement{}, nil)
 	if err != nil {

@@ -35,7 +35,7 @@ func (s *session) begin(mode string) error {
 	return s.setAccess(mode)
 }
 
-// setAccess changes the transaction's mode, if there is one. "" changes nothing.
+// setAccess sets the current transaction, if any, to READ ONLY or READ WRITE. "" changes nothing.
 func (s *session) setAccess(mode string) error {
 	if s.tx.status == idle || mode == "" {
 		return nil
@@ -47,7 +47,7 @@ func (s *session) setAccess(mode string) error {
 	return nil
 }
 
-// setDefaultAccess changes the mode of later transactions. "" changes nothing.
+// setDefaultAccess sets the session's later transactions to READ ONLY or READ WRITE. "" changes nothing.
 func (s *session) setDefaultAccess(mode string) error {
 	if mode == "" {
 		return nil

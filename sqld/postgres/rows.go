@@ -157,7 +157,7 @@ func (c *cells) release() {
 	}
 }
 
-// append writes the number of columns, and the values with their lengths.
+// append appends the current row in DataRow layout: the column count, then the length-prefixed values.
 func (c *cells) append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(c.columns)))
 	for i, column := range c.columns {
@@ -181,7 +181,8 @@ func framed(dst []byte, kind byte, content func([]byte) []byte) ([]byte, error) 
 	return dst, nil
 }
 
-// formatOf returns a column's format. A client sends none, one for all, or one for each column.
+// formatOf returns the format code (text or binary) for column or parameter i. A client sends no codes, one for all, or one
+// each.
 func formatOf(formats []int16, i int) int16 {
 	switch {
 	case len(formats) == 0:

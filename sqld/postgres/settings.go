@@ -110,8 +110,8 @@ func unsupportedValue(name, v string) error {
 	return errorf(featureNotSupported, "setting %s cannot be %q", name, v).WithHint("SET %s = %s", name, fixed[name][0])
 }
 
-// change changes a setting. Times are always sent in UTC with their offset, so the time zone stays: a client
-// that shows local times converts them.
+// change sets a session parameter. Changes of the time zone are ignored: timestamps are always sent in UTC with their offset,
+// and clients convert them.
 func (s *settings) change(name, v string) error {
 	name = strings.ToLower(name)
 	switch {

@@ -33,7 +33,8 @@ func (t *transaction) fail() {
 	}
 }
 
-// within returns the context for a statement of the session.
+// within returns a context that runs calls to the node in the session's transaction, if any. It begins that transaction on the
+// node at first use.
 func (t *transaction) within(ctx context.Context, node *client.Client) (context.Context, error) {
 	if t.status != active {
 		return ctx, nil

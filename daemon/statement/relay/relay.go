@@ -31,7 +31,7 @@ type Relay struct {
 	last atomic.Value // string: the node where a tarn-sqld was last found
 }
 
-// request is the message between the relays of two nodes.
+// request is the message with which a node asks another node to run a statement in its tarn-sqld.
 type request struct {
 	Statement wire.Statement `json:"statement"`
 	Caller    auth.Principal `json:"caller"`           // the statement uses this caller's rights and memory quota
@@ -71,8 +71,8 @@ func (r *Relay) has(ctx context.Context, node string) bool {
 	return true
 }
 
-// Query runs a statement on the node that Find has returned, with the rights of the caller of ctx, and
-// sends its rows to out.
+// Query runs a statement in the tarn-sqld of the given node (see Find), with the calling user's rights, and sends the rows to
+// out.
 func (r *Relay) Query(ctx context.Context, node string, statement wire.Statement, out func(*flight.FlightData) error) error {
 	caller, _ := auth.PrincipalOf(ctx)
 	if node == "" {

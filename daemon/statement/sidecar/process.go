@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// process is one run of tarn-sqld.
+// process is a started tarn-sqld child process with its connections.
 type process struct {
 	cfg    Config
 	cmd    *exec.Cmd
@@ -161,7 +161,7 @@ func dial(conn net.Conn) (*grpc.ClientConn, error) {
 // maxMessage is the maximum message size from tarn-sqld, as in package client. Only a single large row can reach it.
 const maxMessage = 256 << 20
 
-// head keeps the beginning of a process's output.
+// head buffers the first 1 KiB of tarn-sqld's stderr, so that a crash can be explained.
 type head struct {
 	mu   sync.Mutex
 	text []byte
@@ -176,7 +176,7 @@ func (h *head) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// first returns the first line.
+// first returns the first line of the buffered stderr.
 func (h *head) first() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -87,7 +87,7 @@ func (s *Sidecar) running() (*process, error) {
 	return p, nil
 }
 
-// Query runs a statement, and sends its rows to out. The metadata of ctx goes to the process.
+// Query runs a statement in tarn-sqld, and sends the rows to out. The gRPC metadata in ctx is passed on.
 func (s *Sidecar) Query(ctx context.Context, statement wire.Statement, out func(*flight.FlightData) error) error {
 	p, request, err := s.begin(statement)
 	if err != nil {
@@ -137,8 +137,8 @@ func (s *Sidecar) begin(statement wire.Statement) (*process, []byte, error) {
 	return p, request, err
 }
 
-// explain replaces the error of a call if the process has exited. The code is not fault.Unavailable, because clients would
-// retry the statement on the next node.
+// explain replaces a connection error with the reason why tarn-sqld exited. The code is not fault.Unavailable, because clients
+// would retry the statement on the next node.
 func (p *process) explain(err error) error {
 	if s, ok := status.FromError(err); !ok || s.Code() != codes.Unavailable || fault.FromError(err).Unwrap() == nil {
 		return err

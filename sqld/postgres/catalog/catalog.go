@@ -35,14 +35,14 @@ type Catalog struct {
 	tables  *lake.Engine // without the system catalogs
 }
 
-// New returns a catalog of the tables that a node knows.
+// New returns the emulated system catalogs for a session, which describe the cluster's tables and views.
 func New(db *duck.DB, node *client.Client, s Session) *Catalog {
 	c := &Catalog{session: s, tables: lake.New(db, node)}
 	c.engine = c.tables.With(c)
 	return c
 }
 
-// Query starts a statement. Close the answer.
+// Query starts a query on the emulated system catalogs. The caller must close the result.
 func (c *Catalog) Query(ctx context.Context, st syntax.Statement) (*lake.Answer, error) {
 	return c.engine.Query(ctx, c.translate(st))
 }

@@ -27,7 +27,7 @@ func nameColumns(st syntax.Statement, _ Session) {
 	}
 }
 
-// clauses are the words that end the list of columns.
+// clauses are the keywords that end a SELECT list.
 var clauses = []string{"from", "where", "group", "having", "window", "order", "limit", "offset", "fetch", "union", "intersect", "except"}
 
 // itemEnd returns the index after the select item that starts at token i.

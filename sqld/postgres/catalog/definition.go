@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
-// Each line of empty.txt is a view without rows: its name and its columns, which are numbers unless they
-// have another type.
+// The emulated system views and functions. Each line of empty.txt defines a view without rows: its name and its columns, which
+// are BIGINT unless a type follows the colon.
 var (
 	//go:embed catalog.sql
 	catalogSQL string

@@ -24,7 +24,7 @@ func (o object) query() string {
 	return o.info.View.Query
 }
 
-// newObjects returns the objects of a cluster.
+// newObjects returns the cluster's tables, views and schemas with their PostgreSQL OIDs.
 func newObjects(all wire.TableList) []object {
 	var found []object
 	schemas := slices.Clone(all.Schemas)
@@ -50,7 +50,8 @@ func newObjects(all wire.TableList) []object {
 // firstOID is the first OID that PostgreSQL does not reserve.
 const firstOID = 16384
 
-// number assigns each object an OID. It is derived from the id, so that it is the same in all sessions and on all nodes.
+// number assigns each table, view and schema an OID. It is a hash of the object's id, so it is the same in all sessions and on
+// all nodes.
 func number(all []object) {
 	slices.SortFunc(all, func(a, b object) int { return cmp.Compare(a.info.ID, b.info.ID) })
 	taken := map[int64]bool{}

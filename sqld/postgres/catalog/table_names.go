@@ -27,7 +27,7 @@ type nameFinder struct {
 	found  []int
 }
 
-// level is the parser state within one pair of brackets.
+// level is the table name finder's state within one pair of parentheses in a statement.
 type level struct {
 	next    nameKind // what the next token names
 	begun   bool     // there was a token
@@ -94,7 +94,7 @@ var queryWords = map[string]bool{
 	"select": true, "with": true, "from": true, "table": true, "values": true, "pivot": true, "unpivot": true, "describe": true, "summarize": true, "show": true,
 }
 
-// keyword updates the state for the names that follow a keyword.
+// keyword handles an SQL keyword such as FROM, JOIN or INTO, by recording whether a table name follows.
 func (f *nameFinder) keyword(i int, l *level) {
 	opens := !l.begun || is(f.st, i-1, ")") || f.st.Is(i-1, "explain") || f.st.Is(i-1, "analyze") // WITH a AS (…) UPDATE b
 	switch f.st.Word(i) {
@@ -146,7 +146,7 @@ func (f *nameFinder) keyword(i int, l *level) {
 	}
 }
 
-// from reads FROM, which does not begin a list of tables in extract(day FROM x), x IS DISTINCT FROM y, COPY t FROM STDIN
+// from records that table names follow a FROM keyword, except in extract(day FROM x), x IS DISTINCT FROM y, COPY t FROM STDIN
 // and FETCH FROM c.
 func (f *nameFinder) from(i int, l *level) {
 	first := f.st.Word(0)
@@ -162,7 +162,8 @@ func (f *nameFinder) from(i int, l *level) {
 	}
 }
 
-// definitions reads what follows WITH: [RECURSIVE] name [(columns)] AS [[NOT] MATERIALIZED] (query), …
+// definitions parses the common table expression names after WITH: [RECURSIVE] name [(columns)] AS [[NOT] MATERIALIZED]
+// (query), …
 func (f *nameFinder) definitions(i int) (all []queryName) {
 	recursive := f.st.Is(i, "recursive")
 	if recursive {
@@ -196,7 +197,7 @@ func (f *nameFinder) definitions(i int) (all []queryName) {
 	return all
 }
 
-// isDefined reports whether WITH defines the name at token i.
+// isDefined reports whether token i names a common table expression that is in scope.
 func (f *nameFinder) isDefined(i int) bool {
 	for _, l := range f.levels {
 		if slices.ContainsFunc(l.defined, func(d queryName) bool { return d.from < i && strings.EqualFold(d.name, f.st.Tokens[i].Name()) }) {

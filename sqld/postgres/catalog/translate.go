@@ -36,7 +36,8 @@ func is(st syntax.Statement, i int, words ...string) bool {
 	return true
 }
 
-// dropSchemas: pg_catalog.pg_class → pg_class, information_schema.tables → information_schema_tables.
+// dropSchemas removes system schema qualifiers for DuckDB: pg_catalog.pg_class → pg_class, information_schema.tables →
+// information_schema_tables.
 func dropSchemas(st syntax.Statement, _ Session) {
 	for i := range st.Tokens {
 		if !is(st, i, "pg_catalog", ".") && !is(st, i, "information_schema", ".") {
@@ -53,7 +54,7 @@ func dropSchemas(st syntax.Statement, _ Session) {
 	}
 }
 
-// dropCollations: COLLATE "default" has no meaning here.
+// dropCollations removes COLLATE clauses from a system catalog query, because DuckDB lacks PostgreSQL's collations.
 func dropCollations(st syntax.Statement, _ Session) {
 	for i := range st.Tokens {
 		if is(st, i, "collate") && i+1 < len(st.Tokens) {
@@ -62,7 +63,7 @@ func dropCollations(st syntax.Statement, _ Session) {
 	}
 }
 
-// dropOperators: OPERATOR(~) → ~.
+// dropOperators rewrites PostgreSQL's OPERATOR(~) syntax as the bare operator for DuckDB.
 func dropOperators(st syntax.Statement, _ Session) {
 	for i := range st.Tokens {
 		if is(st, i, "operator", "(") && is(st, i+3, ")") {
@@ -71,8 +72,8 @@ func dropOperators(st syntax.Statement, _ Session) {
 	}
 }
 
-// dropTableOIDs: c.tableoid, the number of the catalog in which a row is, becomes 0. Only descriptions use it, which
-// Tarn does not have.
+// dropTableOIDs replaces PostgreSQL's system column tableoid with 0. Clients use it only to look up object comments, which the
+// emulated catalogs lack.
 func dropTableOIDs(st syntax.Statement, _ Session) {
 	for i := range st.Tokens {
 		if i > 0 && is(st, i, ".", "tableoid") {
@@ -95,7 +96,7 @@ func renameFunctions(st syntax.Statement, _ Session) {
 	}
 }
 
-// formats: format('%I.%s', a, b) → printf('%s.%s', a, b), because DuckDB's format is another function.
+// formats rewrites PostgreSQL's format('%I.%s', a, b) as printf('%s.%s', a, b), because DuckDB's format has another syntax.
 func formats(st syntax.Statement, _ Session) {
 	for i := range st.Tokens {
 		if !is(st, i, "format", "(") || i+2 == len(st.Tokens) || st.Tokens[i+2].Kind != syntax.Text {
@@ -106,9 +107,9 @@ func formats(st syntax.Statement, _ Session) {
 	}
 }
 
-// nameSeries: FROM generate_series(1, 3) s → FROM generate_series(1, 3) s(s), because in PostgreSQL s is also the
-// name of the column. FROM string_to_array('a,b', ',') s → FROM (SELECT string_to_array('a,b', ',')) s(s), because
-// only PostgreSQL takes any function for a table.
+// nameSeries rewrites functions in FROM for DuckDB. generate_series(1, 3) s becomes generate_series(1, 3) s(s), because in
+// PostgreSQL the alias also names the column. string_to_array(…) s becomes (SELECT string_to_array(…)) s(s), because DuckDB
+// allows no scalar function there.
 func nameSeries(st syntax.Statement, _ Session) {
 	for i := len(st.Tokens) - 1; i >= 0; i-- { // inFrom counts the brackets before i, which are not changed yet
 		isTable := is(st, i, "generate_series", "(")
@@ -133,8 +134,7 @@ func nameSeries(st syntax.Statement, _ Session) {
 	}
 }
 
-// unnestSeries: SELECT generate_series(1, 3) FROM pg_class → SELECT unnest(generate_series(1, 3)) FROM pg_class, because
-// there it is a row for each number in PostgreSQL, and a list in DuckDB.
+// unnestSeries wraps generate_series in unnest() outside FROM, because there it yields rows in PostgreSQL but a list in DuckDB.
 func unnestSeries(st syntax.Statement, _ Session) {
 	if !slices.ContainsFunc(st.Tokens, func(t syntax.Token) bool { return t.Is("from") }) {
 		return
@@ -150,8 +150,8 @@ func unnestSeries(st syntax.Statement, _ Session) {
 	}
 }
 
-// skipArrays: SELECT ARRAY(SELECT … unnest(i.indkey) …) FROM pg_index i → SELECT []::VARCHAR[] FROM pg_index i, because
-// pg_index never has a row for which DuckDB would need the array. It refuses outer joins in such subqueries.
+// skipArrays replaces an ARRAY(SELECT …) subquery with an empty list if it refers to an always-empty system view such as
+// pg_index. It would never be evaluated, and DuckDB rejects outer joins in such subqueries.
 func skipArrays(st syntax.Statement, _ Session) {
 	for i := range st.Tokens {
 		if !is(st, i, "array", "(") {
@@ -185,8 +185,8 @@ func isEmpty(tokens []syntax.Token, name string) bool {
 	return false
 }
 
-// searchArrays: a.attnum = ANY(i.indkey) → a.attnum IN i.indkey, because DuckDB takes ANY for a subquery, which it refuses
-// in the condition of an outer join.
+// searchArrays rewrites x = ANY(array_column) as x IN array_column, because DuckDB treats ANY as a subquery, which it rejects
+// in an outer join condition.
 func searchArrays(st syntax.Statement, _ Session) {
 	for i := range st.Tokens {
 		if !is(st, i, "=", "any", "(") {
@@ -221,7 +221,7 @@ func inFrom(st syntax.Statement, i int) bool {
 	return false
 }
 
-// closing returns the bracket that closes token i.
+// closing returns the index of the token that closes the parenthesis at token i.
 func closing(st syntax.Statement, i int) int {
 	depth := 0
 	for ; i < len(st.Tokens); i++ {
@@ -238,7 +238,8 @@ func closing(st syntax.Statement, i int) int {
 	return i
 }
 
-// matchParts: in PostgreSQL, a regular expression matches a part of the text, in DuckDB all of it.
+// matchParts wraps the pattern of a ~ operator in .*, because PostgreSQL's regular expressions match substrings and DuckDB's
+// the whole text.
 func matchParts(st syntax.Statement, _ Session) {
 	for i, t := range st.Tokens {
 		operator, ignoreCase := strings.CutSuffix(t.Text, "*")
@@ -261,8 +262,8 @@ func matchParts(st syntax.Statement, _ Session) {
 // objectTypes are PostgreSQL's OID alias types. A cast converts a name to an OID, and an OID to a name.
 var objectTypes = []string{"regclass", "regtype", "regproc", "regprocedure", "regnamespace", "regrole"}
 
-// castObjects: 'orders'::regclass → tarn_to_regclass('orders'), c.oid::regclass → tarn_from_regclass(c.oid), and
-// likewise CAST(… AS regclass).
+// castObjects rewrites casts to OID alias types as function calls: 'orders'::regclass → tarn_to_regclass('orders'),
+// c.oid::regclass → tarn_from_regclass(c.oid), and likewise CAST(… AS regclass).
 func castObjects(st syntax.Statement, _ Session) {
 	for i, t := range st.Tokens {
 		name := t.Name()
@@ -300,7 +301,8 @@ var types = map[string]string{
 	"xid": "BIGINT", "cid": "BIGINT", "cardinal_number": "INTEGER", "int2vector": "BIGINT[]", "oidvector": "BIGINT[]", "jsonb": "JSON",
 }
 
-// castTypes: 'orders'::name → 'orders'::VARCHAR, and likewise CAST(… AS name).
+// castTypes replaces PostgreSQL types that DuckDB lacks in casts: 'orders'::name → 'orders'::VARCHAR, and likewise CAST(… AS
+// name).
 func castTypes(st syntax.Statement, _ Session) {
 	for i, t := range st.Tokens {
 		plain := types[t.Name()]
@@ -331,7 +333,7 @@ func operand(st syntax.Statement, i int) int {
 	return max(first, 0)
 }
 
-// opening returns the bracket that token i closes.
+// opening returns the index of the opening bracket that matches token i.
 func opening(st syntax.Statement, i int) int {
 	depth := 0
 	for ; i > 0; i-- {

@@ -50,7 +50,7 @@ func parseArray(text string) ([]element, error) {
 	return parts, nil
 }
 
-// nextElement returns the first element and the text after its comma.
+// nextElement parses the first element of a PostgreSQL array in text format, and returns the text after its comma.
 func nextElement(text string) (part element, rest string, err error) {
 	var b strings.Builder
 	quoted := false

@@ -95,8 +95,8 @@ func timeBinary(a arrow.Array) schema.AppendText {
 	return schema.CellOf(a)
 }
 
-// numericBinary writes groups of four decimal digits: 12345.67 is 1, 2345, 6700 with the weight 1, because
-// the first group counts 10,000s.
+// numericBinary returns the encoder for PostgreSQL's binary numeric format, which has base-10,000 digits: 12345.67 is 1, 2345,
+// 6700 with weight 1.
 func numericBinary(a arrow.Array) schema.AppendText {
 	text := schema.TextOf(a)
 	var buf []byte

@@ -73,8 +73,8 @@ func literal(oid uint32, text string) (string, error) {
 	return Quote(text), nil
 }
 
-// number validates a number, because it is inserted into the statement unquoted. Brackets keep its sign from merging with
-// adjacent operators.
+// number validates a numeric parameter and returns it as an unquoted SQL literal. Parentheses keep a minus sign from merging
+// with adjacent operators.
 func number(form *regexp.Regexp, text, want, suffix string) (string, error) {
 	if !form.MatchString(text) {
 		return "", invalid(text, want)
@@ -115,7 +115,7 @@ func InBraces(text []byte) bool {
 	return len(text) > 1 && text[0] == '{' && text[len(text)-1] == '}'
 }
 
-// instant writes a time with an offset in UTC, because DuckDB ignores the offset of a TIMESTAMP.
+// instant converts a timestamptz parameter to a TIMESTAMP literal in UTC, because DuckDB ignores the offset in such a literal.
 func instant(text string) string {
 	t, err := schema.ParseTimestamp([]byte(text), schema.LiteralSyntax)
 	if err != nil || !t.Zoned {

@@ -18,8 +18,8 @@ const (
 	BinaryFormat = 1
 )
 
-// Cells returns a function that appends a row's non-null value in the given format. The array must have a result type (see
-// schema.ResultType).
+// Cells returns a function that appends a column's non-null value in PostgreSQL's text or binary format. The array must have a
+// result type (see schema.ResultType).
 func Cells(a arrow.Array, format int16) schema.AppendText {
 	if format == BinaryFormat {
 		return binaryOf(a)
@@ -27,7 +27,7 @@ func Cells(a arrow.Array, format int16) schema.AppendText {
 	return textOf(a)
 }
 
-// textOf is schema.CellOf with PostgreSQL's text formats.
+// textOf returns a column's encoder for PostgreSQL's text format.
 func textOf(a arrow.Array) schema.AppendText {
 	switch a := a.(type) {
 	case *array.Boolean:
@@ -143,7 +143,7 @@ func arrayText(a *array.List) schema.AppendText {
 	}
 }
 
-// quoteElement puts the element that begins at start into quotes if necessary.
+// quoteElement quotes the PostgreSQL array element in dst[start:] if it is empty, spells NULL or has special characters.
 func quoteElement(dst []byte, start int) []byte {
 	text := string(dst[start:])
 	if text != "" && !strings.ContainsAny(text, "{},\"\\ \t\r\n\v\f") && !strings.EqualFold(text, "null") {

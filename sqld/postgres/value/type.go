@@ -1,7 +1,7 @@
 // Package value encodes result values in PostgreSQL's text and binary formats, and decodes parameters.
 //
 //	column := value.TypeOf(arrow.PrimitiveTypes.Int64) // int8
-//	cell, err := value.Cells(values, column, value.Binary)
+//	cell := value.Cells(values, value.BinaryFormat)
 //	row = cell(row, 0)
 package value
 
