@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// defaultCheckpointEvery is the default of Config.CheckpointEvery.
+// defaultCheckpointEvery is the default interval between catalog checkpoints.
 const defaultCheckpointEvery = 5 * time.Minute
 
 // checkpointDisks is how many of a node's disks get a catalog checkpoint.
@@ -39,15 +39,16 @@ func (n *Node) checkpointJob() job.Job {
 	}}
 }
 
-// saveCheckpoint writes the newest state to the disks of this node now. If none accepts it, checkpointJob tries again.
+// saveCheckpoint writes a catalog checkpoint to this node's disks now. After a failure, the periodic checkpoint job tries
+// again.
 func (n *Node) saveCheckpoint() {
 	if err := n.checkpoint(n.engine.Catalog.View()); err != nil {
 		n.cfg.Logger.Warn("writing a checkpoint of the catalog", "error", err)
 	}
 }
 
-// checkpoint writes a state without its keys to the first disks that accept it. Disks that
-// are being removed get none. The error means that no disk has it.
+// checkpoint writes a catalog state, without its secret keys, to up to three local disks, skipping disks that are being
+// removed. It fails only if no disk accepts the checkpoint.
 func (n *Node) checkpoint(view *catalog.State) error {
 	view = view.ForDisks()
 	kept := 0
@@ -97,8 +98,8 @@ func split(disks []*tiering.Disk, pick func(*tiering.Disk) bool) (others, picked
 	return others, picked
 }
 
-// rejectOldCatalog returns an error if the only voter has an older catalog than its
-// disks. With such a catalog, newer commits would be lost.
+// rejectOldCatalog fails the start if this node is the only Raft voter and its disks hold newer data than its catalog, because
+// those commits would be lost.
 func (n *Node) rejectOldCatalog(disks []*tiering.Disk) error {
 	last := replica.LastEntry(nodedir.RaftDir(n.cfg.Dir))
 	newest := uint64(0)

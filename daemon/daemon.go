@@ -86,18 +86,18 @@ type Config struct {
 	fs func(disk string) tiering.FS
 }
 
-// gcPercent reduces the number of garbage collections, because scans allocate much and
-// keep little. The memory limit applies in any case.
+// gcPercent is the node's GOGC value. It is high, because scans allocate much and retain little. The memory limit still
+// applies.
 const gcPercent = 400
 
-// LimitMemory sets the memory limit of the Go runtime. A quarter is left, because the
-// runtime does not count all memory, and exceeds its limit during large allocations.
+// LimitMemory sets the Go runtime's soft memory limit to three quarters of limit, because the runtime does not count all
+// memory, and overshoots during large allocations.
 func LimitMemory(limit int64) {
 	debug.SetMemoryLimit(limit / 4 * 3)
 	debug.SetGCPercent(gcPercent)
 }
 
-// DefaultMemoryLimit is the default of Config.MemoryLimit, in bytes.
+// DefaultMemoryLimit is a node's default process memory limit, in bytes.
 const DefaultMemoryLimit = 512 << 20
 
 // ReadMemory divides the memory for reads. Queries get up to a third of the limit. The segment cache gets a fifteenth, plus
@@ -167,7 +167,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Defaults of Config.SQLDMemory and Config.SQLDSpill, in bytes.
+// Default memory limit and spill file limit of the tarn-sqld process, in bytes.
 const (
 	DefaultSQLDMemory = 1 << 30
 	DefaultSQLDSpill  = 10 << 30
@@ -413,8 +413,8 @@ func (n *Node) startNetwork(background context.Context) {
 	n.serve(w.listener())
 }
 
-// begin waits until the catalog has caught up, registers the node and its disks, and
-// opens an epoch. Then it cleans up after the previous process.
+// begin waits until the catalog has caught up, registers the node and its disks, and opens a new epoch, which fences the
+// previous process's uncommitted writes. Then it cleans up after that process.
 func (n *Node) begin(ctx context.Context) error {
 	err := n.engine.Register(ctx)
 	if errors.Is(err, engine.ErrOldCopy) {
@@ -500,7 +500,7 @@ func (n *Node) Close() error {
 	return n.Wait()
 }
 
-// stopGrace is how long calls may continue after Close.
+// stopGrace is how long running requests may continue when the node shuts down.
 const stopGrace = 5 * time.Second
 
 func (n *Node) shut(reason error) {

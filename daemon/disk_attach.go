@@ -123,8 +123,8 @@ func (ds *disks) reportGone(disk string) error {
 // goneTime is the time limit for marking a swapped-out disk as down in the catalog.
 const goneTime = 10 * time.Second
 
-// forgetRemoved forgets disks that were removed from the cluster, because the next start
-// would add them again. seen collects the disks that the catalog has had.
+// forgetRemoved deletes disks from node.json that were removed from the cluster, because the next start would add them again.
+// seen collects the disks that the catalog has ever listed.
 func (ds *disks) forgetRemoved(view *catalog.State, seen map[string]bool) {
 	ds.listMu.Lock()
 	defer ds.listMu.Unlock()

@@ -19,8 +19,8 @@ import (
 // fill the disk.
 const DefaultLogReserve = 2 << 30
 
-// ParseWatermarks reads four ascending percentages, such as "85,90,93,95", or "none".
-// With watermarks, logReserve is DefaultLogReserve, and otherwise 0.
+// ParseWatermarks parses the disk usage thresholds that restrict writes: four ascending percentages, such as "85,90,93,95", or
+// "none". logReserve is the free space to keep for the Raft log; 0 for "none".
 func ParseWatermarks(text string) (w tiering.Watermarks, logReserve int64, err error) {
 	if text == "none" {
 		return w, 0, nil
@@ -70,7 +70,8 @@ const (
 	checkIntervalPerNode = 100 * time.Millisecond
 )
 
-// checkJob calls checkDisks periodically.
+// checkJob returns the job that periodically checks the local disks' usage, latency and health, and polls other nodes for
+// theirs.
 func (ds *disks) checkJob() job.Job {
 	pause := func() time.Duration {
 		return checkInterval + checkIntervalPerNode*time.Duration(len(ds.n.engine.Catalog.View().Topology.Nodes()))

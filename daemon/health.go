@@ -30,11 +30,11 @@ type healthCache struct {
 	expires    time.Time // until then the result is used if the same disks are unreadable
 }
 
-// healthCacheShare is the lifetime of a cached result, as a multiple of its computation time.
+// healthCacheShare is the lifetime of the cached redundancy summary, as a multiple of its computation time.
 const healthCacheShare = 20
 
-// of returns the health of a catalog state; the disks of silent nodes count as unreadable. The result may be slightly stale,
-// but never from a state with more readable disks.
+// of returns the cached redundancy summary for a catalog state; the disks of the unresponsive nodes in silent count as
+// unreadable. The result may be slightly stale, but never from a state with more readable disks.
 func (j *healthCache) of(view *catalog.State, silent []string) repair.Health {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -87,7 +87,7 @@ func (mo *monitor) nodeStates() (votes, gossip, held map[string]string) {
 	return mo.votes(), mo.gossipStates(), mo.heldNodes()
 }
 
-// votes returns "leader", "voter" or "learner" for each node with a replica.
+// votes returns the Raft role ("leader", "voter" or "learner") of each node with a catalog replica.
 func (mo *monitor) votes() map[string]string {
 	all := map[string]string{}
 	for _, s := range mo.n.engine.Catalog.Servers() {

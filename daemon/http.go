@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// metrics has all metrics of a node.
+// metrics holds a node's Prometheus registry.
 type metrics struct{ registry *prometheus.Registry }
 
 // watch adds the gauges that are read from the node in each scrape.

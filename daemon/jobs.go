@@ -55,8 +55,8 @@ func (n *Node) connectLeader() {
 	}
 }
 
-// checkEpoch stops the node if the cluster has closed its epoch, and returns false. That happens if the node was evicted, or if
-// a copy of it has started. A closed epoch cannot commit anything.
+// checkEpoch stops the node and returns false if the cluster has revoked this process's right to commit (closed its epoch).
+// That happens if the node was evicted, or if a copy of it has started.
 func (n *Node) checkEpoch() bool {
 	own := n.ownEpoch()
 	view := n.engine.Catalog.View()
@@ -80,7 +80,7 @@ func (n *Node) checkEpoch() bool {
 	return false
 }
 
-// removedDisksJob forgets disks that were removed from the cluster.
+// removedDisksJob returns the job that deletes disks from node.json once they were removed from the cluster.
 func (n *Node) removedDisksJob() job.Job {
 	seen := map[string]bool{}
 	return job.Job{Name: "removed-disks", Every: removedInterval, Run: func(context.Context) error {

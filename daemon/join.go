@@ -104,7 +104,8 @@ func (n *Node) keepJoined(j auth.Joined) error {
 	return os.Remove(filepath.Join(n.cfg.Dir, keyName))
 }
 
-// joinKey returns the key with which this node joins. It is saved before its first use.
+// joinKey loads or creates the private key for this node's join request. It is saved before its first use, so that a retry uses
+// the same key.
 func joinKey(dir string) (*ecdsa.PrivateKey, error) {
 	at := filepath.Join(dir, keyName)
 	b, err := os.ReadFile(at)
@@ -178,8 +179,8 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 	return a.Answer, nil
 }
 
-// refuseForeign handles a peer with an incompatible lineage or protocol. If the cluster was recovered without this node, or
-// uses a protocol that this build does not support, this node stops.
+// refuseForeign handles a peer with a different catalog recovery history or an incompatible protocol. If the cluster was
+// recovered without this node, or uses a protocol that this build does not support, this node stops.
 func (n *Node) refuseForeign(other replica.Hello, why error) {
 	own := n.engine.Catalog.Hello()
 	switch {

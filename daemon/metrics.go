@@ -137,7 +137,7 @@ func (m *healthMetrics) rows(to emit, h repair.Health) {
 	to.gauge(m.quarantined, float64(h.Quarantined))
 }
 
-// shards counts nodes and disks by state. It includes zero counts, so that alerts on them work.
+// shards exports the node and disk counts by state. It includes zero counts, so that alerts on them work.
 func (m *healthMetrics) shards(to emit, view *catalog.State) {
 	nodes := map[catalog.NodeState]int{catalog.NodeUp: 0, catalog.NodeDown: 0, catalog.NodeLost: 0}
 	for _, n := range view.Topology.Nodes() {

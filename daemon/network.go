@@ -95,8 +95,8 @@ func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, epoch func() catal
 // listener returns the listener for gRPC.
 func (w *network) listener() net.Listener { return w.splitter.Listener(auth.ProtocolGRPC) }
 
-// leave announces the stop in gossip and accepts no more connections. Open connections continue. It saves the last known
-// addresses of the other nodes, because they may just have changed.
+// leave announces this node's shutdown in gossip and stops accepting connections; open connections continue. It saves the other
+// nodes' last known addresses, because they may just have changed.
 func (w *network) leave() error {
 	w.saveKnownPeers()
 	if err := w.gossip.Leave(); err != nil {
@@ -113,7 +113,7 @@ func (w *network) close() error {
 	return errors.Join(append(errs, w.closeSplitter(), w.peers.Close(), w.transport.Close())...)
 }
 
-// announceEpoch publishes the new epoch of the node in gossip.
+// announceEpoch publishes in gossip the epoch that the catalog has assigned to this run of the node.
 func (w *network) announceEpoch(epoch catalog.Epoch) {
 	meta := gossip.Meta{Node: w.node, Address: w.address, Epoch: uint64(epoch), Version: w.cfg.Version, Zone: w.cfg.Zone}
 	if err := w.gossip.Update(meta); err != nil {
@@ -121,7 +121,8 @@ func (w *network) announceEpoch(epoch catalog.Epoch) {
 	}
 }
 
-// hello returns the lineage and protocols that this node presents to its peers. It fails until the catalog is open.
+// hello returns this node's peer handshake: its catalog's recovery history and its protocol versions. It fails until the
+// catalog is open.
 func (w *network) hello() (replica.Hello, error) {
 	c := w.catalog.Load()
 	if c == nil {
@@ -287,7 +288,8 @@ func (w *network) saveKnownPeers() bool {
 	return err == nil
 }
 
-// updateKeys saves the authorities, and renews the certificate if the cluster has a new authority.
+// updateKeys saves the cluster's certificate authorities and keys to peers.json, and renews the node certificate if there is a
+// new authority.
 func (w *network) updateKeys() {
 	index := w.view().Index()
 	saved := w.saveKnownPeers()

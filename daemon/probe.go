@@ -39,7 +39,7 @@ func writeProbe(w http.ResponseWriter, good string, why []string) {
 	http.Error(w, "not "+good+":\n"+strings.Join(why, "\n"), http.StatusServiceUnavailable)
 }
 
-// failedDisks returns the errors of the disks if none of them works.
+// failedDisks returns the local disks' errors if all of them have failed, and nil if any disk works.
 func (mo *monitor) failedDisks(ctx context.Context) (why []string) {
 	disks := mo.n.engine.Shards.LocalDisks()
 	for _, m := range disks {
@@ -65,7 +65,7 @@ func checkDisk(ctx context.Context, m *tiering.Disk) error {
 	}
 }
 
-// unready returns why calls would fail on this node.
+// unready returns the reasons why this node cannot serve requests, for the readiness probe.
 func (mo *monitor) unready(ctx context.Context) []string {
 	why := mo.localProblems()
 	if _, err := mo.n.engine.Catalog.Read(ctx); err != nil {

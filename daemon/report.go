@@ -82,8 +82,7 @@ func (mo *monitor) encodeReport(context.Context) ([]byte, error) { return json.M
 // reportTime is the time limit for collecting other nodes' health reports.
 const reportTime = 2 * time.Second
 
-// reports returns the reports of all nodes that are up and answer in time. They are
-// queried in parallel.
+// reports collects, in parallel, the health reports of all nodes that are up and respond in time.
 func (mo *monitor) reports(ctx context.Context, view *catalog.State) map[string]health.Report {
 	ctx, cancel := context.WithTimeout(ctx, reportTime)
 	defer cancel()

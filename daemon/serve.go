@@ -62,7 +62,8 @@ func (n *Node) Connect() (net.Conn, error) {
 	return theirs, err
 }
 
-// serveLocal serves calls without TLS, until their connection ends. identify sets how the guard identifies the caller.
+// serveLocal serves gRPC without TLS for tarn-sqld or an in-process client, until the listener closes. identify configures how
+// the caller is authenticated.
 func (n *Node) serveLocal(l net.Listener, identify func(*auth.Guard)) {
 	options := []grpc.ServerOption{grpc.WaitForHandlers(true)}
 	if n.network != nil {

@@ -14,10 +14,10 @@ import (
 // ErrTooFewDisks means that some slots of a placement group have no disk.
 var ErrTooFewDisks = errors.New("too few disks")
 
-// AssignDisks returns a disk for each slot of a group. A slot keeps its current disk, unless that disk is draining. Other slots
-// get disks by weighted rendezvous hashing of the group id. No disk gets two shards and, given enough disks, no node or zone
-// gets more shards than the scheme can lose. A slot without a suitable disk gets an empty name, and the error wraps
-// ErrTooFewDisks; the other slots are valid.
+// AssignDisks returns a disk for each slot (shard position) of a placement group. A slot keeps its current disk, unless that
+// disk is draining. Other slots get disks by weighted rendezvous hashing of the group id. No disk gets two shards and, given
+// enough disks, no node or zone gets more shards than the scheme can lose. A slot without a suitable disk gets an empty name,
+// and the error wraps ErrTooFewDisks; the other slots are valid.
 //
 // The choice is independent of other groups. Rebalance corrects an uneven result.
 func (t *Topology) AssignDisks(g Group) ([]string, error) {
@@ -57,8 +57,8 @@ func (t *Topology) draw(g Group, slots []int) []int {
 	return drawn
 }
 
-// best returns the disk for one more shard: the disk that violates the fewest limits, with ties broken by the function before.
-// It returns none if no disk is left.
+// best returns the disk for one more shard of a stripe: the disk that violates the fewest per-node and per-zone shard limits,
+// with ties broken by the function before. It returns -1 if no disk is left.
 func (t *Topology) best(shards []int, l limits, before func(a, b int) bool) int {
 	best := none
 	bestOver := 0
@@ -79,7 +79,7 @@ func (t *Topology) best(shards []int, l limits, before func(a, b int) bool) int 
 	return best
 }
 
-// overWith returns how many failure domain limits one more shard on disk d would exceed.
+// overWith returns how many shard limits (per node, per zone) a stripe would exceed with one more shard on disk d.
 func (t *Topology) overWith(shards []int, d int, l limits) int {
 	inNode := 1
 	inZone := 1
@@ -111,8 +111,8 @@ func (t *Topology) checkFull(g Group, slots []int) error {
 	return nil
 }
 
-// score is the weighted rendezvous hash of a disk for a group. The lowest score wins. Each disk wins with a probability in
-// proportion to its weight, and adding or removing a disk changes only the draws that this disk wins.
+// score is the weighted rendezvous hash of a disk for a placement group. The lowest score wins. Each disk wins with a
+// probability in proportion to its weight, and adding or removing a disk changes only the draws that this disk wins.
 func (t *Topology) score(group uint64, d int) float64 {
 	return exponential(t.hash(group, d)) / float64(t.disks[d].Weight)
 }

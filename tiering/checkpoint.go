@@ -18,8 +18,8 @@ const (
 	checkpointKeep = 2         // number of checkpoints retained
 )
 
-// PutCheckpoint writes a checkpoint and makes it durable, replacing any checkpoint of the same name. write produces the
-// content. Only the two checkpoints whose names sort last are kept.
+// PutCheckpoint writes a catalog checkpoint to the disk and makes it durable, replacing any checkpoint of the same name. write
+// produces the content. Only the two checkpoints whose names sort last are kept.
 func (m *Disk) PutCheckpoint(name string, write func(io.Writer) error) error {
 	if err := errors.Join(checkName(name), m.Suspect(), m.checkSpace()); err != nil {
 		return err
@@ -65,7 +65,7 @@ func (m *Disk) writeNew(path string, write func(io.Writer) error) error {
 	return f.Close()
 }
 
-// DropCheckpoints removes all checkpoints, for a disk that leaves the cluster.
+// DropCheckpoints removes all catalog checkpoints from a disk that leaves the cluster.
 func (m *Disk) DropCheckpoints() error {
 	m.points.Lock()
 	defer m.points.Unlock()
@@ -85,7 +85,7 @@ func (m *Disk) keepCheckpoints(newest int) error {
 	return nil
 }
 
-// Checkpoints returns the paths of the checkpoints, in descending order of name.
+// Checkpoints returns the paths of the disk's catalog checkpoints, in descending order of name.
 func (m *Disk) Checkpoints() ([]string, error) {
 	entries, err := m.fs.ReadDir(filepath.Join(m.dir, checkpointDir))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -17,7 +17,7 @@ type coder struct {
 
 var coders sync.Map // Scheme to *coder; each coder caches its inverted matrices
 
-// coderFor returns the coder of a valid scheme.
+// coderFor returns the cached Reed-Solomon coder for a valid scheme.
 func coderFor(s Scheme) *coder {
 	if c, ok := coders.Load(s); ok {
 		return c.(*coder)
@@ -30,7 +30,8 @@ func coderFor(s Scheme) *coder {
 	return c.(*coder)
 }
 
-// solve reconstructs the wanted shards of one stripe row. The row must have as many known shards as the scheme has data shards.
+// solve reconstructs the wanted blocks of a stripe row (the blocks at one offset in all shards). At least k blocks must be
+// present.
 func (c *coder) solve(r *row, want []int) {
 	required := make([]bool, len(r.shards))
 	for _, slot := range want {
@@ -45,7 +46,8 @@ func (c *coder) solve(r *row, want []int) {
 // errSelfCheck means that computed shards do not decode back to their input, which indicates faulty memory, CPU or code.
 var errSelfCheck = errors.New("erasure coding self-check failed: the computed shards do not decode to their input")
 
-// checkBack recomputes one known shard from the computed shards and compares the two. Successive rows check different shards.
+// checkBack is the erasure coder's self-check: it decodes one input block from the computed blocks, and compares it with the
+// original. The checked shard rotates with the block number.
 func (c *coder) checkBack(r *row, made, known []int) error {
 	if len(made) == 0 || len(known) == 0 {
 		return nil

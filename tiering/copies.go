@@ -43,7 +43,8 @@ func readHashed(ctx context.Context, src Source, m Shard, use func(n int64, b []
 	return checkHash(h, m.Hash)
 }
 
-// readCopy reads a byte range from the first readable replica other than slot.
+// readCopy reads a byte range of a replicated segment from the first readable replica, skipping the lost replica at position
+// slot.
 func (d *Decoder) readCopy(ctx context.Context, slot int, p []byte, off int64) (int, error) {
 	bad := make([]error, len(d.sources))
 	bad[slot] = errToDecode
@@ -64,7 +65,8 @@ func (d *Decoder) readCopy(ctx context.Context, slot int, p []byte, off int64) (
 	return 0, d.stripe.fault(bad, ErrTooFew)
 }
 
-// copies yields the replica slots to try, in order. The caller records failures in bad.
+// copies yields the positions of a segment's replicas, in the order in which to try reading them. The caller records failures
+// in bad.
 func (d *Decoder) copies(bad []error) func(yield func(int) bool) {
 	return func(yield func(int) bool) {
 		r := newRow(len(bad))

@@ -2,8 +2,7 @@ package tiering
 
 import "errors"
 
-// cursor reads numbers and texts from a byte slice. After the first error it returns
-// zeros, and err is set.
+// cursor decodes integers and strings from a parity shard's trailer. After the first error it returns zeros, and err is set.
 type cursor struct {
 	rest []byte
 	err  error

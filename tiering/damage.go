@@ -19,7 +19,7 @@ type Damage struct {
 	Err  error
 }
 
-// String formats the slot, the shard name and the error.
+// String formats the damaged shard's position in its stripe, its name and the error.
 func (d Damage) String() string { return fmt.Sprintf("slot %d (%s): %v", d.Slot, d.Name, d.Err) }
 
 // StripeError lists the unusable shards of a stripe.
@@ -58,7 +58,7 @@ func (e *StripeError) Unwrap() []error {
 	return all
 }
 
-// fault returns a StripeError for the errors by slot, or nil if there is none.
+// fault builds a StripeError from per-shard errors, or returns nil if no shard has an error.
 func (s *Stripe) fault(bad []error, follows error) error {
 	e := &StripeError{Stripe: s.ID, Scheme: s.Scheme, Err: follows}
 	for slot, err := range bad {

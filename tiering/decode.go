@@ -28,9 +28,9 @@ type Decoder struct {
 	failed  []atomic.Bool // by slot: an earlier read failed, so the source is tried last
 }
 
-// NewDecoder returns a decoder for a stripe of copies, or for a stripe with checksums (from Encode or ReadStripe). sources is
-// indexed by slot, with nil for missing shards. report, if not nil, is called once for each damaged or unreadable shard,
-// possibly concurrently.
+// NewDecoder returns a decoder for the lost shards of a replicated stripe, or of a stripe with block checksums (from Encode or
+// ReadStripe). sources is indexed by slot, with nil for missing shards. report, if not nil, is called once for each damaged or
+// unreadable shard, possibly concurrently.
 func NewDecoder(s *Stripe, sources []Source, report func(Damage)) *Decoder {
 	if len(sources) != s.Scheme.Width() {
 		panic("BUG: decoder: source count differs from the stripe width")
@@ -108,7 +108,7 @@ func (d *Decoder) readRange(ctx context.Context, slot int, p []byte, off int64) 
 	return done, nil
 }
 
-// solve reconstructs and verifies the wanted blocks of a stripe row that has enough known shards.
+// solve reconstructs the wanted blocks of a stripe row (the blocks at one offset in all shards), and verifies their checksums.
 func (d *Decoder) solve(r *row, want []int) error {
 	d.coder.solve(r, want)
 	bad := make([]error, len(r.shards))
@@ -121,7 +121,7 @@ func (d *Decoder) solve(r *row, want []int) error {
 // errDecoded means that a block decoded from intact blocks has a wrong checksum: the parity is inconsistent with the data.
 var errDecoded = errors.New("the decoded data differs from the written data")
 
-// gather reads blocks of a stripe row, skipping the slots in want, until enough shards are known to decode.
+// gather reads the block at one offset from enough surviving shards to reconstruct the shards in want.
 func (d *Decoder) gather(ctx context.Context, r *row, want []int) error {
 	bad := make([]error, len(r.shards)) // by slot: the reason to skip it
 	for _, slot := range want {
@@ -148,7 +148,7 @@ func (d *Decoder) gather(ctx context.Context, r *row, want []int) error {
 	return nil
 }
 
-// addZeroes fills in zeros for the data shards that end before this stripe row, lost or not, and returns their count.
+// addZeroes supplies all-zero blocks for the data shards that end before the offset being decoded, and returns their count.
 func (d *Decoder) addZeroes(r *row) int {
 	known := 0
 	for slot := range d.stripe.Scheme.Data {
@@ -161,7 +161,7 @@ func (d *Decoder) addZeroes(r *row) int {
 	return known
 }
 
-// pick returns up to n slots to read next: data before parity, and failed sources last.
+// pick chooses up to n shards to read next for decoding: data shards before parity, and shards with earlier read errors last.
 func (d *Decoder) pick(r *row, bad []error, n int) []int {
 	var good, doubtful []int
 	for slot := range r.shards {

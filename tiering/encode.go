@@ -104,7 +104,7 @@ func (e *encoder) sum(n int64, slot int, b []byte) {
 	}
 }
 
-// encode computes, checks and writes one block of each parity shard.
+// encode computes, verifies and writes one block of each parity shard.
 func (e *encoder) encode(r *row) error {
 	e.coder.solve(r, e.parity)
 	if err := e.coder.checkBack(r, e.parity, e.data); err != nil {

@@ -65,7 +65,7 @@ func (m *Disk) Create(name string) (*Writer, error) {
 	return w, nil
 }
 
-// open creates the file in tmp. An existing file there was left by a writer that could not remove it while the disk was
+// open creates the shard's temporary file. It replaces a stale file that an earlier writer could not remove while the disk was
 // stalled.
 func (w *Writer) open() (err error) {
 	tmp := w.m.tmp(w.name)
@@ -80,7 +80,7 @@ func (w *Writer) open() (err error) {
 	return err
 }
 
-// end releases the writer's claim on its file name.
+// end unregisters the writer from its disk, so that the file name can be used again.
 func (w *Writer) end() { w.m.writing.CompareAndDelete(w.name, w) }
 
 // createError classifies a failed create. An existing file or the open file limit does not count as a disk fault.
@@ -104,8 +104,7 @@ func (m *Disk) has(name string) (bool, error) {
 	return true, f.Close()
 }
 
-// checkSpaceBytes is how much is written between two checks of the free space, because
-// the final size is unknown.
+// checkSpaceBytes is the number of bytes written to a file between two free space checks, because the final size is unknown.
 const checkSpaceBytes = 1 << 20
 
 // Write appends to the file. After an error only Abort may be called. It checks free space once per MiB, and fails with
@@ -216,7 +215,7 @@ func (w *Writer) syncAndClose() error {
 	return nil
 }
 
-// sync makes the content durable.
+// sync flushes the file to the disk. A failure marks the disk as suspect, which blocks further writes.
 func (w *Writer) sync() error {
 	if err := w.file.Sync(); err != nil {
 		return w.m.markSuspect(err)
@@ -284,7 +283,7 @@ type Entry struct {
 	Size int64
 }
 
-// Inventory lists all committed files, in no particular order.
+// Inventory lists all committed shard files on the disk, in no particular order.
 func (m *Disk) Inventory() ([]Entry, error) {
 	var all []Entry
 	for i := range dataDirs {
@@ -300,7 +299,8 @@ func (m *Disk) Inventory() ([]Entry, error) {
 // Leftovers lists the uncommitted temporary files from the disk's previous mount.
 func (m *Disk) Leftovers() ([]Entry, error) { return m.list(filepath.Join(m.dir, tmpDir)) }
 
-// RemoveLeftovers removes the files that Leftovers lists. It fails unless it is called between Mount and the first Create.
+// RemoveLeftovers removes uncommitted temporary files from the disk's previous mount. It must be called before the first
+// Create.
 func (m *Disk) RemoveLeftovers() error {
 	if m.created.Load() {
 		return fmt.Errorf("disk %s: RemoveLeftovers must be called before the first Create", m.dir)

@@ -15,17 +15,19 @@ const (
 	FillNoWrites             // no writes at all
 )
 
-// Watermarks are the usage percentages at which the levels FillNoGroups to FillNoWrites begin. Zero disables a level.
+// Watermarks are the disk usage percentages at which a disk stops accepting new placement groups, merged segments, rebuilt
+// shards, and all writes, in this order. Zero disables a watermark.
 type Watermarks [FillNoWrites]float64
 
 // DefaultWatermarks leave space for repair after placement and merges have stopped, and
 // for deletes after all writes have stopped.
 var DefaultWatermarks = Watermarks{85, 90, 93, 95}
 
-// fillHysteresis is how many percentage points usage must fall below a watermark before the level ends.
+// fillHysteresis is how many percentage points disk usage must fall below a watermark before its write restriction is lifted.
 const fillHysteresis = 2
 
-// Next returns the new level of a disk, from its old level and its fill in percent.
+// Next returns a disk's new fill level (the highest watermark reached, with hysteresis), given its old level and its usage in
+// percent.
 func (w Watermarks) Next(had Fill, percent float64) Fill {
 	level := FillOpen
 	for i, mark := range w {
@@ -37,14 +39,14 @@ func (w Watermarks) Next(had Fill, percent float64) Fill {
 	return level
 }
 
-// SetWatermarks sets the watermarks of the disk. Without them its level is always
+// SetWatermarks sets the usage percentages at which the disk restricts writes. Without watermarks its fill level is always
 // FillOpen.
 func (m *Disk) SetWatermarks(w Watermarks) { m.marks.Store(&w) }
 
-// Fill returns the fill level as of the last Space, Create or Write.
+// Fill returns the disk's fill level (the highest usage watermark reached), as of the last Space, Create or Write.
 func (m *Disk) Fill() Fill { return Fill(m.fill.Load()) }
 
-// updateFill updates the fill level.
+// updateFill recomputes which usage watermark the disk has reached.
 func (m *Disk) updateFill(s Space) {
 	if w := m.marks.Load(); w != nil && s.Total > 0 {
 		m.fill.Store(int32(w.Next(m.Fill(), s.Percent())))
@@ -59,11 +61,12 @@ func (s Space) Percent() float64 {
 	return 100 * float64(s.Total-s.Free) / float64(s.Total)
 }
 
-// CheckFill returns an error that wraps ErrDiskFull if the disk has reached a level.
+// CheckFill returns an error that wraps ErrDiskFull if the disk's usage has reached the given level's watermark.
 func (m *Disk) CheckFill(level Fill) error { return m.CheckSpace(level, 0) }
 
-// CheckSpace is CheckFill for a file of known size, which must not bring the disk to FillNoWrites. The file may bring the disk
-// up to the given level; otherwise a large file could be refused indefinitely by a disk just below that level.
+// CheckSpace returns ErrDiskFull if the disk's usage has reached the given level's watermark, or if a new file of the given
+// size would take it to the watermark that stops all writes. The file may cross the given level; otherwise a disk just below
+// that level could refuse a large file indefinitely.
 func (m *Disk) CheckSpace(level Fill, bytes int64) error {
 	s, err := m.Space()
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// header is the content of disk.json. Names may be added, but never changed. Checksum
-// is the xxh3-128 of the same JSON with an empty checksum.
+// header is the content of disk.json, which identifies a disk and its cluster. JSON keys may be added, but never changed.
+// Checksum is the xxh3-128 of the same JSON with an empty checksum.
 type header struct {
 	Format   string `json:"format"`  // headerFormat
 	Version  int    `json:"version"` // headerVersion
@@ -59,7 +59,7 @@ func Format(fsys FS, dir, cluster, id string) error {
 	return writeHeader(fsys, dir, header{Format: headerFormat, Version: headerVersion, Disk: id, Cluster: cluster})
 }
 
-// checkUnused rejects a directory with files in it.
+// checkUnused rejects a directory that cannot be formatted as a disk, because it contains files.
 func checkUnused(fsys FS, dir string) error {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {

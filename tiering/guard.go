@@ -39,10 +39,10 @@ type Guard struct {
 // stallRecovery is how long a disk is avoided after a stall has ended.
 const stallRecovery = time.Minute
 
-// NewGuard returns a Guard for one disk; bound is the timeout of each operation.
+// NewGuard wraps a disk's filesystem so that each operation times out after bound.
 func NewGuard(fs FS, bound time.Duration) *Guard { return &Guard{fs: fs, bound: bound} }
 
-// Stalled returns an error while a timed-out operation has not returned, or nil.
+// Stalled returns an error while a timed-out system call on the disk has not returned, and nil otherwise.
 func (g *Guard) Stalled() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -86,7 +86,8 @@ func (g *Guard) Failed() error {
 	return g.failed
 }
 
-// guarded runs an operation with a timeout. If the operation is abandoned, late receives its eventual result.
+// guarded runs a filesystem operation with a timeout, or fails at once if the disk is stalled. After a timeout, late receives
+// the operation's eventual result.
 func guarded[R any](g *Guard, what, path string, do func() (R, error), late func(R, error)) (R, error) {
 	if err := g.Stalled(); err != nil {
 		var none R
@@ -95,7 +96,7 @@ func guarded[R any](g *Guard, what, path string, do func() (R, error), late func
 	return bounded(g, what, path, do, late)
 }
 
-// bounded runs an operation with a timeout, even if the disk is already stalled.
+// bounded runs a filesystem operation with a timeout, even if the disk is already stalled.
 func bounded[R any](g *Guard, what, path string, do func() (R, error), late func(R, error)) (R, error) {
 	type outcome struct {
 		r   R
@@ -142,13 +143,13 @@ func (g *Guard) returned() {
 	g.back = time.Now()
 }
 
-// run runs an operation without a result.
+// run runs a filesystem operation that returns only an error, with a timeout.
 func (g *Guard) run(what, path string, do func() error) error {
 	_, err := guarded(g, what, path, func() (struct{}, error) { return struct{}{}, do() }, func(struct{}, error) {})
 	return err
 }
 
-// sync runs a sync and records a failure, even after the timeout.
+// sync runs an fsync with a timeout. If the fsync fails after the timeout, the error is recorded for Failed.
 func (g *Guard) sync(what, path string, do func() error) error {
 	_, err := guarded(g, what, path, func() (struct{}, error) { return struct{}{}, do() }, func(_ struct{}, err error) { g.fail(err) })
 	return err

@@ -44,7 +44,8 @@ func (s *Stripe) head(slot int) []byte {
 	return b[:headSize]
 }
 
-// foot returns the bytes after the coded bytes: padding, trailer and tail.
+// foot returns the end of a parity shard's file, after the parity data: padding, the trailer that describes the stripe, and the
+// footer.
 func (s *Stripe) foot(slot int) []byte {
 	end := headSize + s.coded()
 	at := (end + 7) &^ 7
@@ -65,10 +66,10 @@ func (s *Stripe) foot(slot int) []byte {
 	return append(b, tail...)
 }
 
-// tailAt returns the offset of the tail in each parity shard.
+// tailAt returns the file offset of the fixed-size footer in the stripe's parity shards.
 func (s *Stripe) tailAt() int64 { return (headSize+s.coded()+7)&^7 + s.trailerSize() }
 
-// trailerSize returns the size of the trailer in bytes.
+// trailerSize returns the byte size of a parity shard's trailer, which lists the stripe's shards and block checksums.
 func (s *Stripe) trailerSize() int64 {
 	n := int64(4 + len(s.ID) + 8)
 	for _, m := range s.Data {
@@ -122,9 +123,8 @@ type Source interface {
 	Size() int64
 }
 
-// ReadStripe reads and verifies the trailer of a parity shard. It returns the stripe and
-// the slot of that shard. It allocates no more than 64 MiB, and no more than the size of
-// the file.
+// ReadStripe reads and verifies the trailer of a parity shard. It returns the stripe description and the shard's position in
+// the stripe. It allocates no more than 64 MiB, and no more than the size of the file.
 func ReadStripe(parity Source) (*Stripe, int, error) {
 	t, err := readTail(parity)
 	if err != nil {
@@ -150,9 +150,9 @@ func ReadStripe(parity Source) (*Stripe, int, error) {
 	return s, t.slot, nil
 }
 
-// FindStripe reads the stripe from the first intact parity shard. sources are by slot;
-// nil for missing shards. If no trailer is intact the error is a *StripeError. Stripes of
-// copies have no trailer; use NewStripe for them.
+// FindStripe reads a stripe's description from the trailer of its first intact parity shard. sources is indexed by shard
+// position, with nil for missing shards. If no trailer is intact, the error is a *StripeError. Replicated stripes have no
+// trailer; use NewStripe.
 func FindStripe(id string, scheme Scheme, sources []Source) (*Stripe, error) {
 	e := &StripeError{Stripe: id, Scheme: scheme, Err: errors.New("no parity shard has an intact trailer")}
 	for slot := scheme.Data; slot < scheme.Width(); slot++ {
@@ -221,7 +221,7 @@ func decodeTail(b []byte, size int64) (tail, error) {
 	return t, nil
 }
 
-// decodeTrailer parses and validates the output of appendTrailer. It does not retain b.
+// decodeTrailer parses and validates the stripe description in a parity shard's trailer. It does not retain b.
 func decodeTrailer(b []byte) (*Stripe, error) {
 	s := &Stripe{}
 	c := cursor{rest: b}
@@ -261,7 +261,7 @@ func decodeTrailer(b []byte) (*Stripe, error) {
 	return s, nil
 }
 
-// newSums allocates the checksums of all blocks.
+// newSums allocates one checksum for each block of each shard in the stripe.
 func (s *Stripe) newSums() [][]uint64 {
 	all := make([]uint64, s.countSums())
 	by := make([][]uint64, s.Scheme.Width())

@@ -19,7 +19,7 @@ type Candidate struct {
 	State  DiskState
 }
 
-// DiskState says what placement may do with a disk. Lost disks are not candidates at all.
+// DiskState says whether a disk keeps its shards and accepts new shards. Lost disks are not considered for placement at all.
 type DiskState uint8
 
 // States of a disk.
@@ -42,9 +42,9 @@ type Group struct {
 	From   []string // source disks of the moves; they cannot take another slot of the group
 }
 
-// Topology has the disks of one tier, prepared for placement. It is immutable and safe
-// for concurrent use. Results depend only on the disks and the arguments: they are the
-// same on every machine, and do not depend on the order of the disks.
+// Topology holds one tier's disks with their nodes and zones, and computes shard placement on them. It is immutable and safe
+// for concurrent use. Results depend only on the disks and the arguments: they are the same on every machine, and do not depend
+// on the order of the disks.
 type Topology struct {
 	disks []Candidate // sorted by id
 	index map[string]int
@@ -54,8 +54,8 @@ type Topology struct {
 	nodeCount, zoneCount int
 }
 
-// NewTopology selects the disks of a tier. Ids must be unique, weights above zero, and
-// all disks of a node in one zone.
+// NewTopology builds the shard placement topology from the disks that belong to a tier. Ids must be unique, weights above zero,
+// and all disks of a node in one zone.
 func NewTopology(disks []Candidate, tier string) (*Topology, error) {
 	t := &Topology{index: map[string]int{}}
 	for _, d := range disks {
@@ -86,7 +86,7 @@ func NewTopology(disks []Candidate, tier string) (*Topology, error) {
 	return t, nil
 }
 
-// numbers assigns numbers to names, in the order of their first use.
+// numbers assigns dense integers to node or zone names, in order of first use.
 type numbers map[string]int
 
 func (n numbers) of(name string) int {
@@ -96,12 +96,12 @@ func (n numbers) of(name string) int {
 	return n[name]
 }
 
-// slotsPerDisk limits a disk's slots across all placement groups. It is high enough to rebuild a lost disk from many disks in
-// parallel, and low enough that the loss of m+1 disks rarely hits a single group.
+// slotsPerDisk limits the number of placement groups that a disk belongs to. It is high enough to rebuild a lost disk from many
+// disks in parallel, and low enough that the loss of m+1 disks rarely hits a single group.
 const slotsPerDisk = 64
 
-// Groups returns how many placement groups of a scheme the disks should have; 0 if there are fewer open disks than shards in a
-// stripe. Small clusters have fewer slots for each disk, because a stripe is formed only once a group has enough segments.
+// Groups returns how many placement groups a tier should have for a scheme; 0 if fewer disks accept shards than a stripe needs.
+// Small clusters get fewer groups per disk, because a stripe is formed only once a group has enough segments.
 func (t *Topology) Groups(s Scheme) int {
 	open := 0
 	for _, d := range t.disks {
@@ -116,10 +116,10 @@ func (t *Topology) Groups(s Scheme) int {
 	return (slots + s.Width() - 1) / s.Width()
 }
 
-// none marks a slot without a disk.
+// none marks a placement group's slot (shard position) that has no disk.
 const none = -1
 
-// resolve returns the disk number of each slot in a placement group; -1 for unknown disks and duplicates.
+// resolve converts a placement group's disk ids to indexes into Topology.disks; -1 for unknown disks and duplicates.
 func (t *Topology) resolve(g Group) []int {
 	slots := make([]int, g.Scheme.Width())
 	for i := range slots {
@@ -134,7 +134,7 @@ func (t *Topology) resolve(g Group) []int {
 	return slots
 }
 
-// numbered maps disk ids to disk numbers, omitting disks outside this tier.
+// numbered converts disk ids to indexes into Topology.disks, omitting disks outside this tier.
 func (t *Topology) numbered(disks []string) (all []int) {
 	for _, id := range disks {
 		if d, ok := t.index[id]; ok {
@@ -144,7 +144,7 @@ func (t *Topology) numbered(disks []string) (all []int) {
 	return all
 }
 
-// keptSlots returns the disk number of each slot in a placement group, treating slots on draining disks as empty.
+// keptSlots converts a placement group's disk ids to indexes into Topology.disks; -1 for draining and unknown disks.
 func (t *Topology) keptSlots(g Group) []int {
 	slots := t.resolve(g)
 	for i, d := range slots {

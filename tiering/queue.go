@@ -33,7 +33,7 @@ type waitingRead struct {
 	begin chan struct{}
 }
 
-// enter waits until a read may begin. Call leave when it has ended.
+// enter waits in a hard disk's read queue until the read may begin. Call leave when the read has ended.
 func (q *readQueue) enter(file string, off int64) {
 	if q == nil {
 		return
@@ -51,7 +51,7 @@ func (q *readQueue) enter(file string, off int64) {
 	<-r.begin
 }
 
-// leave finishes a read that ended at off, and admits the next read.
+// leave finishes a hard disk read that ended at off, and admits the next queued read in elevator order.
 func (q *readQueue) leave(file string, off int64) {
 	if q == nil {
 		return

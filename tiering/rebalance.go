@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// Move relocates one slot of a placement group to another disk.
+// Move relocates one slot of a placement group (shard i of all its stripes) to another disk.
 type Move struct {
 	Group    uint64
 	Slot     int
 	From, To string // From is empty or unknown if the slot has lost its disk
 }
 
-// Rebalance plans a limited number of moves, in order of priority:
+// Rebalance plans a limited number of moves of placement group slots (shard positions) between disks, in order of priority:
 //  1. slots without a disk or on a draining disk, the most affected groups first;
 //  2. shards that exceed the limit of a node or zone;
 //  3. slots from the fullest disks to the emptiest, until usage differs by less than 5 % of the mean.
@@ -32,9 +32,9 @@ func (t *Topology) Rebalance(groups []Group, most int) []Move {
 	return b.moves
 }
 
-// ReplaceLost plans a new disk for every slot that has none, the most affected groups first. Unlike Rebalance, it has no limit
-// and includes moving groups. Slots without a suitable target are omitted. groups must include all groups with slots on these
-// disks.
+// ReplaceLost plans a new disk for every placement group slot (shard position) that has lost its disk, the most affected groups
+// first. Unlike Rebalance, it has no move limit and includes groups that are already moving. Slots without a suitable target
+// are omitted. groups must include all groups that use these disks.
 func (t *Topology) ReplaceLost(groups []Group) []Move {
 	b := t.newBalance(groups, math.MaxInt)
 	for g := range b.groups {
@@ -44,8 +44,7 @@ func (t *Topology) ReplaceLost(groups []Group) []Move {
 	return b.moves
 }
 
-// balance is a Rebalance in progress, with the groups as they are after the planned
-// moves.
+// balance is the working state of Rebalance: the placement groups and disk usage after the moves planned so far.
 type balance struct {
 	*Topology
 	most   int
@@ -65,7 +64,7 @@ type groupState struct {
 	moved []bool
 }
 
-// slotID identifies a slot by its placement group's index and its slot number.
+// slotID identifies one shard position of one placement group.
 type slotID struct{ group, slot int }
 
 func (t *Topology) newBalance(groups []Group, most int) *balance {
@@ -118,7 +117,7 @@ func (b *balance) take(s slotID, d int) {
 	b.on[d] = slices.DeleteFunc(b.on[d], func(x slotID) bool { return x == s })
 }
 
-// move records a slot move and updates the planned disk usage.
+// move plans the move of a placement group's slot (shard position) to another disk, and updates the planned disk usage.
 func (b *balance) move(s slotID, to int) {
 	g := &b.groups[s.group]
 	m := Move{Group: g.ID, Slot: s.slot, To: b.disks[to].ID}
@@ -134,7 +133,7 @@ func (b *balance) move(s slotID, to int) {
 	b.moves = append(b.moves, m)
 }
 
-// refill applies change to the usage of disk d, and keeps the disks sorted.
+// refill applies change to the planned usage of disk d, and keeps the disks sorted by usage.
 func (b *balance) refill(d int, change func()) {
 	i, _ := slices.BinarySearchFunc(b.order, d, b.byFill)
 	b.order = slices.Delete(b.order, i, i+1)
@@ -143,8 +142,8 @@ func (b *balance) refill(d int, change func()) {
 	b.order = slices.Insert(b.order, i, d)
 }
 
-// fillEmptySlots finds disks for lost slots first, then for slots on draining disks. Draining disks still have their shards, so
-// a lost slot has priority for the last free disk.
+// fillEmptySlots plans new disks for placement group slots (shard positions) on lost disks first, then for slots on draining
+// disks. Draining disks still have their shards, so a lost slot has priority for the last free disk.
 func (b *balance) fillEmptySlots() {
 	b.fillSlots(b.lost)
 	b.fillSlots(b.leaving)
@@ -174,8 +173,8 @@ func (b *balance) fillSlots(which func(p *groupState, slot int) bool) {
 	}
 }
 
-// emptier returns a comparison that prefers the disk with the lower usage after adding one slot of g, and then the better
-// rendezvous score.
+// emptier returns a disk comparison that prefers the lower usage after taking on placement group g's shards, and then the
+// better rendezvous hash.
 func (b *balance) emptier(g Group) func(x, y int) bool {
 	with := func(d int) float64 { return (b.used[d] + float64(g.Bytes)) / float64(b.disks[d].Weight) }
 	return func(x, y int) bool {
@@ -185,7 +184,7 @@ func (b *balance) emptier(g Group) func(x, y int) bool {
 	}
 }
 
-// separate moves shards off nodes and zones that hold too many shards of one group.
+// separate plans moves off nodes and zones that hold too many shards of one placement group.
 func (b *balance) separate() {
 	for g := range b.groups {
 		for !b.full() && b.separateOne(g) {
@@ -193,7 +192,7 @@ func (b *balance) separate() {
 	}
 }
 
-// separateOne plans the move that most reduces a group's shards above the node and zone limits.
+// separateOne plans the move that most reduces a placement group's shards above the node and zone limits.
 func (b *balance) separateOne(g int) bool {
 	p := &b.groups[g]
 	l := b.limits[p.Scheme]
@@ -228,14 +227,14 @@ func (b *balance) separateOne(g int) bool {
 	return true
 }
 
-// Limits of evenOut: the accepted difference of fill, as a fraction of the mean, and how
-// many of the emptiest disks are tried as targets.
+// Disk usage balancing limits: the accepted usage difference, as a fraction of the mean, and how many of the emptiest disks are
+// tried as targets.
 const (
 	balancedFraction = 0.05
 	maxTargets       = 64
 )
 
-// evenOut moves slots from the fullest disks to the emptiest disks that accept them.
+// evenOut balances disk usage: it plans shard moves from the fullest disks to the emptiest disks that accept shards.
 func (b *balance) evenOut() {
 	enough := balancedFraction * b.mean()
 	stuck := make([]bool, len(b.disks))
@@ -260,8 +259,8 @@ func (b *balance) mean() float64 {
 	return used / weight
 }
 
-// relieve moves the slot that best improves the balance off a disk, to a disk whose usage is lower by more than the given
-// margin.
+// relieve plans one move of a placement group's shards from a disk to another whose usage is lower by more than the given
+// margin. It reports whether it found such a move.
 func (b *balance) relieve(from int, enough float64) bool {
 	tries := 0
 	for _, to := range b.order {
@@ -280,7 +279,7 @@ func (b *balance) relieve(from int, enough float64) bool {
 	return false
 }
 
-// choose returns the slot whose move between two disks improves the balance most.
+// choose returns the placement group slot (shard position) whose move between two disks evens out their usage most.
 func (b *balance) choose(from, to int) (best slotID, ok bool) {
 	most := 0.0
 	for _, s := range b.on[from] {
@@ -294,8 +293,9 @@ func (b *balance) choose(from, to int) (best slotID, ok bool) {
 	return best, ok
 }
 
-// gain returns how much a move reduces the sum of weight × fill², which guarantees termination. A move that narrows the gap
-// between two disks by less than a tenth has no gain, because it would only chase rounding errors.
+// gain scores a move of bytes between two disks: the reduction in the sum of capacity × usage², which guarantees that
+// rebalancing ends. A move that narrows the usage gap by less than a tenth scores 0, because it would only chase rounding
+// errors.
 func (b *balance) gain(bytes float64, from, to int) float64 {
 	apart := b.fill(from) - b.fill(to)
 	closer := bytes/float64(b.disks[from].Weight) + bytes/float64(b.disks[to].Weight)
@@ -305,7 +305,7 @@ func (b *balance) gain(bytes float64, from, to int) float64 {
 	return bytes * (2*apart - closer)
 }
 
-// mayMove reports whether moving a slot to another disk keeps the group's fault tolerance.
+// mayMove reports whether a placement group keeps its fault tolerance if one of its shard positions moves to another disk.
 func (b *balance) mayMove(s slotID, to int) bool {
 	p := &b.groups[s.group]
 	if slices.Contains(p.slots, to) {

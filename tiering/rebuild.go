@@ -40,7 +40,7 @@ func (d *Decoder) Rebuild(ctx context.Context, lost []Output) ([]Receipt, error)
 	return receiptsOf(b.out), nil
 }
 
-// rebuild is a Rebuild in progress.
+// rebuild is the working state for reconstructing a stripe's lost shards.
 type rebuild struct {
 	d     *Decoder
 	lost  []Output
@@ -127,7 +127,8 @@ func (b *rebuild) checkHashes() error {
 	return b.d.stripe.fault(bad, errDecoded)
 }
 
-// hash returns the hash of a slot's file, or "" if it is unknown.
+// hash returns the expected file hash of the shard at position slot, or "" for a parity shard, whose hash the stripe does not
+// record.
 func (s *Stripe) hash(slot int) string {
 	switch {
 	case s.Scheme.Copies():

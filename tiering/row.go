@@ -24,7 +24,7 @@ func newRow(width int) *row {
 	return &row{shards: make([][]byte, width), blocks: make([]*block, width)}
 }
 
-// begin resets r to row n of s, with all shards unknown.
+// begin resets the stripe row's buffers to hold block n of each shard, with no block read yet.
 func (r *row) begin(s *Stripe, n int64) {
 	r.n = n
 	r.size = s.blockLen(s.Scheme.Data, n)
@@ -33,7 +33,7 @@ func (r *row) begin(s *Stripe, n int64) {
 	}
 }
 
-// room returns a slot's block buffer, taken from the pool on first use. It does not mark the slot's shard as known.
+// room returns the buffer for one shard's block, taken from the pool on first use. It does not mark the block as read.
 func (r *row) room(slot int) []byte {
 	if r.blocks[slot] == nil {
 		r.blocks[slot] = blockPool.Get().(*block)
@@ -41,7 +41,7 @@ func (r *row) room(slot int) []byte {
 	return r.blocks[slot][:r.size]
 }
 
-// release returns the row's buffers to the pool. The row must not be used afterwards.
+// release returns a stripe row's block buffers to the pool. The row must not be used afterwards.
 func (r *row) release() {
 	for slot, b := range r.blocks {
 		if b != nil {
@@ -52,7 +52,7 @@ func (r *row) release() {
 	}
 }
 
-// read reads a slot's block into the row, padded with zeros, and returns the unpadded bytes.
+// read reads one shard's current block into its buffer, zero-padded for erasure coding, and returns the unpadded bytes.
 func (r *row) read(s *Stripe, slot int, src Source) ([]byte, error) {
 	b := r.room(slot)
 	got := b[:s.blockLen(slot, r.n)]
@@ -64,7 +64,7 @@ func (r *row) read(s *Stripe, slot int, src Source) ([]byte, error) {
 	return got, nil
 }
 
-// readChecked reads a slot's block and verifies its checksum.
+// readChecked reads one shard's current block and verifies its checksum.
 func (r *row) readChecked(s *Stripe, slot int, src Source) ([]byte, error) {
 	b, err := r.read(s, slot, src)
 	if err == nil {
@@ -76,8 +76,9 @@ func (r *row) readChecked(s *Stripe, slot int, src Source) ([]byte, error) {
 	return b, err
 }
 
-// eachRow calls fill and then use for each row, in order, as a pipeline: fill runs up to two rows ahead. Neither function runs
-// concurrently with itself. After an error or cancellation, eachRow waits for running calls and returns.
+// eachRow calls fill and then use for each stripe row (the blocks at one offset in all shards), in order, as a pipeline: fill
+// runs up to two rows ahead. Neither function runs concurrently with itself. After an error or cancellation, eachRow waits for
+// running calls and returns.
 func eachRow(ctx context.Context, s *Stripe, rows int64, fill, use func(*row) error) error {
 	const ahead = 2
 	free := make(chan *row, ahead)
@@ -117,7 +118,7 @@ func eachRow(ctx context.Context, s *Stripe, rows int64, fill, use func(*row) er
 	return group.Wait()
 }
 
-// parallel runs f concurrently for all slots, and waits for all calls.
+// parallel runs f concurrently for each given shard position, and waits for all calls.
 func parallel(slots []int, f func(slot int)) {
 	if len(slots) == 1 {
 		f(slots[0])
@@ -130,7 +131,7 @@ func parallel(slots []int, f func(slot int)) {
 	all.Wait()
 }
 
-// slotsFrom returns the slots [from, to).
+// slotsFrom returns the shard positions in the range [from, to).
 func slotsFrom(from, to int) []int {
 	slots := make([]int, 0, to-from)
 	for i := from; i < to; i++ {

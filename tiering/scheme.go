@@ -18,8 +18,8 @@ type Scheme struct {
 // maxWidth limits the shards of a stripe, which bounds a reader's allocations.
 const maxWidth = 64
 
-// ParseScheme parses the text form, such as "4+2": two numbers without leading zeros or
-// blanks. The scheme must pass Check.
+// ParseScheme parses an erasure coding scheme, such as "4+2": two numbers without leading zeros or blanks. The scheme must pass
+// Check.
 func ParseScheme(text string) (Scheme, error) {
 	data, parity, ok := strings.Cut(text, "+")
 	s := Scheme{number(data), number(parity)}
@@ -54,7 +54,7 @@ func (s Scheme) Check() error {
 	return nil
 }
 
-// String returns the text form.
+// String formats the scheme as data+parity, such as "4+2".
 func (s Scheme) String() string { return fmt.Sprintf("%d+%d", s.Data, s.Parity) }
 
 // Width returns the number of shards of a stripe.
@@ -63,5 +63,5 @@ func (s Scheme) Width() int { return s.Data + s.Parity }
 // Copies reports whether all shards are copies of one segment.
 func (s Scheme) Copies() bool { return s.Data == 1 }
 
-// Overhead returns the stored bytes for each byte of data, for shards of equal length.
+// Overhead returns the scheme's stored bytes per data byte, such as 1.5 for 4+2, assuming shards of equal length.
 func (s Scheme) Overhead() float64 { return float64(s.Width()) / float64(s.Data) }

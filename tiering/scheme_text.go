@@ -1,9 +1,9 @@
 package tiering
 
-// MarshalText returns the text form, as String does.
+// MarshalText formats the scheme as data+parity, such as "4+2".
 func (s Scheme) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText parses the text form, as ParseScheme does.
+// UnmarshalText parses a scheme such as "4+2".
 func (s *Scheme) UnmarshalText(b []byte) (err error) {
 	*s, err = ParseScheme(string(b))
 	return err

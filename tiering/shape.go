@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Shape is the size of a cluster, which determines the default schemes. DisksPerNode is the minimum over all nodes.
+// Shape counts a cluster's zones, nodes and disks, which determine the default schemes. DisksPerNode is the minimum over all
+// nodes.
 type Shape struct {
 	Zones, Nodes, DisksPerNode int
 }
@@ -58,7 +59,7 @@ func (s Scheme) Fits(disks []Candidate) error {
 	return nil
 }
 
-// Schemes are the default schemes of a cluster.
+// Schemes are a cluster's default erasure coding schemes for L0 segments and for merged segments.
 type Schemes struct {
 	L0     Scheme // fresh segments
 	Merged Scheme // merged segments, L1 and above
@@ -85,8 +86,8 @@ func MergedScheme(tier string, disks []Candidate) Scheme {
 	return usual
 }
 
-// copies returns the scheme for fresh segments: three copies where possible, because two would be less safe than merged
-// segments.
+// copies returns the replication scheme for L0 segments: three copies where possible, because two would be less safe than
+// merged segments.
 func copies(s Shape) Scheme {
 	places := s.Nodes
 	if s.Nodes == 1 {
@@ -131,15 +132,14 @@ func (s Scheme) Survives(in Shape) Loss {
 	}
 }
 
-// Survives returns the fault tolerance that both fresh and merged segments have.
+// Survives returns how many disk, node and zone failures both the L0 scheme and the merged segment scheme tolerate.
 func (s Schemes) Survives(in Shape) Loss {
 	a := s.L0.Survives(in)
 	b := s.Merged.Survives(in)
 	return Loss{min(a.Disks, b.Disks), min(a.Nodes, b.Nodes), min(a.Zones, b.Zones)}
 }
 
-// survivable returns how many of n domains may be lost, if the shards are distributed
-// evenly.
+// survivable returns how many of n failure domains (nodes or zones) a stripe can lose, if its shards are distributed evenly.
 func survivable(s Scheme, n int) int {
 	if n == 0 {
 		return 0

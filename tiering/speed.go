@@ -63,7 +63,7 @@ func (m *Disk) MeasureSpeed(ctx context.Context) (Speed, error) {
 // fewReads is the rate of random reads per second below which a disk is treated as rotating.
 const fewReads = 1000
 
-// fitReads enables the read queue if the disk seeks slowly. s may be nil.
+// fitReads enables the disk's elevator read queue if the benchmark result s shows slow seeks. s may be nil.
 func (m *Disk) fitReads(s *Speed) {
 	g, guarded := m.fs.(*Guard)
 	switch {
@@ -75,7 +75,7 @@ func (m *Disk) fitReads(s *Speed) {
 	}
 }
 
-// Speed returns the result of the last MeasureSpeed, or nil if there is none.
+// Speed returns the disk's stored benchmark result, or nil if it was never measured.
 func (m *Disk) Speed() *Speed {
 	text, err := os.ReadFile(filepath.Join(m.dir, speedFile))
 	s := &Speed{}
@@ -85,7 +85,7 @@ func (m *Disk) Speed() *Speed {
 	return s
 }
 
-// eachChunk reads or writes the whole file sequentially.
+// eachChunk reads or writes the whole disk benchmark file sequentially.
 func eachChunk(ctx context.Context, chunk []byte, do func([]byte, int64) (int, error)) error {
 	for off := int64(0); off < speedBytes; off += speedChunk {
 		if ctx.Err() != nil {

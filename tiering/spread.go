@@ -10,8 +10,8 @@ type limits struct {
 	zone, node int
 }
 
-// limitsFor returns the limits that maximize the tolerated zone failures, and then the tolerated node failures. A domain type
-// that cannot tolerate any failure gets no limit.
+// limitsFor returns a stripe's shard limits per zone and per node that maximize the tolerated zone failures, and then the
+// tolerated node failures. If not even one zone (or node) failure can be tolerated, that limit is omitted.
 func (t *Topology) limitsFor(s Scheme) limits {
 	width := min(s.Width(), t.room(limits{maxWidth, maxWidth}))
 	l := limits{maxWidth, maxWidth}
@@ -20,7 +20,8 @@ func (t *Topology) limitsFor(s Scheme) limits {
 	return l
 }
 
-// least returns the loosest per-domain limit that tolerates as many domain failures as the tightest feasible limit.
+// least returns the highest shard limit per failure domain (node or zone) that tolerates as many domain failures as the lowest
+// feasible limit.
 func least(s Scheme, enough func(int) bool) int {
 	for n := 1; n <= s.Parity; n++ {
 		if enough(n) {
@@ -30,7 +31,7 @@ func least(s Scheme, enough func(int) bool) int {
 	return maxWidth
 }
 
-// room returns how many shards of one stripe fit on the disks under these limits.
+// room returns how many shards of one stripe fit on the tier's disks under the given per-node and per-zone limits.
 func (t *Topology) room(l limits) int {
 	inNode := make([]int, t.nodeCount)
 	inZone := make([]int, t.zoneCount)
@@ -63,7 +64,8 @@ func (s spread) worse(before spread) bool {
 	return s.zones < before.zones || s.nodes < before.nodes || s.excess > before.excess
 }
 
-// spreadOf measures how well a group's slots, some of which may have no disk, are separated across failure domains.
+// spreadOf measures how well a placement group's disks are separated across nodes and zones. Shards without a disk count as
+// lost.
 func (t *Topology) spreadOf(s Scheme, slots []int, l limits) spread {
 	zones := domains(slots, t.zones)
 	nodes := domains(slots, t.nodes)
@@ -71,7 +73,7 @@ func (t *Topology) spreadOf(s Scheme, slots []int, l limits) spread {
 	return spread{survives(zones, budget), survives(nodes, budget), over(zones, l.zone) + over(nodes, l.node)}
 }
 
-// domains returns the shard count of each failure domain, the largest first.
+// domains returns a placement group's shard count in each failure domain (node or zone), the largest first.
 func domains(slots, of []int) []int {
 	var in, counts [maxWidth]int
 	n := 0
@@ -121,7 +123,8 @@ func missing(slots []int) int {
 	return n
 }
 
-// Survives returns the fault tolerance of a group on its current disks. Slots on unknown disks count as lost.
+// Survives returns how many disk, node and zone failures a placement group tolerates now. Shards on unknown disks count as
+// lost.
 func (t *Topology) Survives(g Group) Loss {
 	slots := t.resolve(g)
 	now := t.spreadOf(g.Scheme, slots, limits{maxWidth, maxWidth})

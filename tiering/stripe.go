@@ -95,7 +95,7 @@ func (m Shard) check() error {
 	return nil
 }
 
-// Name returns the file name of a slot.
+// Name returns the file name of the shard at position slot in the stripe.
 func (s *Stripe) Name(slot int) string {
 	switch {
 	case s.Scheme.Copies():
@@ -108,7 +108,7 @@ func (s *Stripe) Name(slot int) string {
 
 func parityName(stripe string, n int) string { return stripe + ".p" + strconv.Itoa(n) }
 
-// Size returns the file size of a slot in bytes.
+// Size returns the file size in bytes of the shard at position slot in the stripe.
 func (s *Stripe) Size(slot int) int64 {
 	switch {
 	case s.Scheme.Copies():
@@ -119,8 +119,8 @@ func (s *Stripe) Size(slot int) int64 {
 	return s.tailAt() + tailSize
 }
 
-// payload returns the number of coded bytes of a slot: the whole file for a data shard,
-// and the size of the longest data shard for parity.
+// payload returns a shard's erasure-coded byte count: the whole file for a data shard, and the longest data shard's size for
+// parity.
 func (s *Stripe) payload(slot int) int64 {
 	if slot < s.Scheme.Data {
 		return s.Data[slot].Size
@@ -132,17 +132,17 @@ func (s *Stripe) payload(slot int) int64 {
 	return longest
 }
 
-// coded returns the payload size of a parity shard, the largest payload of the stripe.
+// coded returns the parity bytes in each parity shard, which equals the longest data shard's size.
 func (s *Stripe) coded() int64 { return s.payload(s.Scheme.Data) }
 
 func blocksOf(size int64) int64 { return (size + blockSize - 1) / blockSize }
 
-// blockLen returns the size of block n of a slot; 0 past its end.
+// blockLen returns the size of a shard's nth checksummed block; 0 past the shard's end.
 func (s *Stripe) blockLen(slot int, n int64) int {
 	return int(min(max(s.payload(slot)-n*blockSize, 0), blockSize))
 }
 
-// blockAt returns the offset of block n in the file of a slot.
+// blockAt returns the file offset of a shard's nth checksummed block.
 func (s *Stripe) blockAt(slot int, n int64) int64 {
 	if slot < s.Scheme.Data {
 		return n * blockSize
@@ -150,7 +150,7 @@ func (s *Stripe) blockAt(slot int, n int64) int64 {
 	return headSize + n*blockSize
 }
 
-// checkBlock verifies the checksum of a block.
+// checkBlock verifies a shard's nth block against the checksum in the stripe trailer.
 func (s *Stripe) checkBlock(slot int, n int64, block []byte) error {
 	got := xxh3.Hash(block)
 	want := s.sums[slot][n]

@@ -114,8 +114,8 @@ func checkName(name string) error {
 	return nil
 }
 
-// blame handles a failed write or rename and returns the error for the caller. After any
-// error other than a full disk its state is unknown, so the disk becomes suspect.
+// blame classifies a failed write or rename and returns the error for the caller. Any error other than a full or stalled disk
+// marks the disk as suspect, which blocks further writes.
 func (m *Disk) blame(err error) error {
 	if errors.Is(err, ErrStalled) { // a stall can be temporary
 		return fmt.Errorf("disk %s: %w", m.dir, err)
@@ -126,8 +126,8 @@ func (m *Disk) blame(err error) error {
 	return m.markSuspect(err)
 }
 
-// markSuspect marks the disk as suspect because of err. Every failed sync must do so, because the kernel may have dropped the
-// dirty pages.
+// markSuspect marks the disk as suspect because of err, which blocks further writes. Every failed sync must do so, because the
+// kernel may have dropped the dirty pages.
 func (m *Disk) markSuspect(err error) error {
 	if errors.Is(err, ErrStalled) { // its Guard reports the outcome later
 		return fmt.Errorf("disk %s: %w", m.dir, err)
@@ -162,8 +162,8 @@ func (m *Disk) SetSlow(why error) {
 	m.slow.Store(&why)
 }
 
-// Slow returns the reason given to SetSlow, or nil. A slow disk works, but should be the
-// last choice.
+// Slow returns why the disk is marked as slower than its peers, or nil. A slow disk works, but should be the last choice for
+// I/O.
 func (m *Disk) Slow() error {
 	if why := m.slow.Load(); why != nil {
 		return *why
@@ -206,7 +206,7 @@ type Space struct {
 	Reserve int64 // Create fails if Free is below it; FS.Space leaves it 0
 }
 
-// Space returns the space on the disk, and updates Fill.
+// Space returns the disk's total and free bytes, and updates its fill level.
 func (m *Disk) Space() (Space, error) {
 	s, err := m.fs.Space(m.dir)
 	if err != nil {

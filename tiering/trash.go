@@ -13,8 +13,8 @@ import (
 // Deletes work on full and suspect disks, because they need no new blocks and only
 // affect garbage.
 
-// trashAt returns the trash directory of a catalog index. Its name has 16 hexadecimal
-// digits, so that names sort like indexes.
+// trashAt returns the trash directory for files that were deleted at a catalog log index. Its name has 16 hexadecimal digits,
+// so that names sort like indexes.
 func (m *Disk) trashAt(index uint64) string {
 	return filepath.Join(m.dir, trashDir, fmt.Sprintf("%016x", index))
 }
@@ -25,8 +25,7 @@ func (m *Disk) Trash(name string, index uint64) error {
 	return m.TrashAll([]string{name}, index)[0]
 }
 
-// TrashAll is Trash for several files, with one sync for each directory. It returns an
-// error or nil for each file.
+// TrashAll moves several files to the disk's trash, with one sync per directory. It returns an error or nil for each file.
 func (m *Disk) TrashAll(names []string, index uint64) []error {
 	m.trash.Lock()
 	defer m.trash.Unlock()
@@ -205,7 +204,7 @@ func (m *Disk) emptyBin(bin string) error {
 	return nil
 }
 
-// Trashed lists the files in the trash of a catalog index.
+// Trashed lists the files in the disk's trash that were deleted at the given catalog log index.
 func (m *Disk) Trashed(index uint64) ([]Entry, error) {
 	entries, err := m.list(m.trashAt(index))
 	if IsNotExist(err) {

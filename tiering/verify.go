@@ -57,7 +57,7 @@ func (s *Stripe) Verify(ctx context.Context, sources []Source) error {
 	return s.fault(v.bad, nil)
 }
 
-// verifier is a Verify in progress.
+// verifier is the working state for checking all shards and the parity of one stripe.
 type verifier struct {
 	stripe   *Stripe
 	sources  []Source
@@ -131,7 +131,7 @@ func (v *verifier) fill(r *row) error {
 // errParityMismatch means that a parity shard has valid checksums, but does not match the data.
 var errParityMismatch = fmt.Errorf("%w: parity does not match the data", ErrCorrupt)
 
-// compare re-encodes one stripe row and compares the result with the stored parity.
+// compare recomputes the parity for one block of each data shard, and compares it with the stored parity.
 func (v *verifier) compare(r *row) error {
 	p := v.expected
 	p.begin(v.stripe, r.n)

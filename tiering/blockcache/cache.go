@@ -61,7 +61,8 @@ type File struct {
 // ReadAt implements io.ReaderAt.
 func (f *File) ReadAt(p []byte, off int64) (int, error) { return f.read(p, off, false) }
 
-// ReadIndexAt is ReadAt for footers, zone maps and indexes.
+// ReadIndexAt reads footers, zone maps and indexes through the cache. Their blocks are cached on the first read and retained
+// longer.
 func (f *File) ReadIndexAt(p []byte, off int64) (int, error) { return f.read(p, off, true) }
 
 // WillNeed asks the slow disk to prefetch the uncached blocks among n bytes at off, if the disk supports prefetching.
@@ -100,7 +101,7 @@ func (f *File) read(p []byte, off int64, index bool) (int, error) {
 	return done, nil
 }
 
-// readBlock reads part of a block, starting at offset from.
+// readBlock reads part of a file block from the cache, or on a miss from the slow disk. from is the offset within the block.
 func (f *File) readBlock(block int64, p []byte, from int64, index bool) error {
 	at := blockID{f.number, uint32(block)}
 	if f.cache.slots.read(at, p, from) {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The file has slots of equal size, each with a header and a block:
+// The cache file has slots of equal size, each with a header and a block:
 //
 //	header   8 bytes  "tarncach"
 //	         8        number of the file
@@ -32,7 +32,7 @@ const (
 	usedHeader  = sumsAt + 8*parts + 8
 )
 
-// hasIndex is the header bit that marks an index block.
+// hasIndex is the cache slot header bit for a block with a footer, zone map or index, which is retained longer.
 const hasIndex = 1 << 31
 
 // blockID names a block of a file.
@@ -58,8 +58,8 @@ type slots struct {
 	seenNext  int
 }
 
-// slot is the in-memory state of a slot. Its block survives a sweep of the clock hand if it was read since the previous sweep,
-// or if it is an index block.
+// slot is the in-memory state of one cache entry. Its block survives a CLOCK eviction sweep if it was read since the previous
+// sweep, or if it holds index data.
 type slot struct {
 	id    blockID
 	index bool
@@ -86,7 +86,7 @@ func openSlots(path string, count int) (*slots, error) {
 	return s, nil
 }
 
-// load reads the headers, and cuts off slots beyond the limit.
+// load rebuilds the in-memory index from the cache file's slot headers. A file above the size limit is truncated instead.
 func (s *slots) load() error {
 	info, err := s.file.Stat()
 	if err != nil {
@@ -112,7 +112,7 @@ func (s *slots) load() error {
 	return nil
 }
 
-// header is the encoded header of a slot.
+// header is the on-disk header of a cached block: file number, block number, length and checksums.
 type header []byte
 
 func (h header) id() blockID {
@@ -158,7 +158,7 @@ func (s *slots) has(id blockID) bool {
 	return ok && !s.ended
 }
 
-// use finds the slot of a block and pins it against eviction.
+// use finds a block in the cache and pins it against eviction.
 func (s *slots) use(id blockID) (i int, b slot, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,7 +171,8 @@ func (s *slots) use(id blockID) (i int, b slot, ok bool) {
 	return int(at), s.blocks[at], true
 }
 
-// readSlot reads part of a block into p. The checksummed parts at both ends of the range are read in full.
+// readSlot reads and verifies a byte range of a cached block. The 64 KiB checksum units at both ends of the range are read in
+// full.
 func (s *slots) readSlot(i int, b slot, p []byte, from int64) error {
 	to := from + int64(len(p))
 	if to > b.bytes {
@@ -210,7 +211,7 @@ var errDamaged = errors.New("the cached block is damaged")
 // edges holds buffers for the bytes between a requested range and its checksum boundaries.
 var edges = sync.Pool{New: func() any { return new([2 * partBytes]byte) }}
 
-// readInto fills buffers with successive bytes of the file.
+// readInto fills buffers with successive bytes of the cache file.
 func (s *slots) readInto(off int64, buffers ...[]byte) error {
 	n, err := unix.Preadv(int(s.file.Fd()), buffers, off)
 	if err != nil {
@@ -278,7 +279,7 @@ func (s *slots) write(id blockID, block []byte, index bool) {
 	s.fill(i, id, h)
 }
 
-// fill records which block a slot holds.
+// fill records in the in-memory index that cache slot i holds the given block.
 func (s *slots) fill(i int, id blockID, h header) {
 	s.at[id] = int32(i)
 	b := slot{id: id, full: true, index: h.isIndex(), bytes: h.bytes()}
@@ -291,7 +292,8 @@ func (s *slots) fill(i int, id blockID, h header) {
 	}
 }
 
-// take chooses a slot for a block by the CLOCK algorithm. Index blocks are evicted only once they occupy half of the slots.
+// take chooses a cache slot for a new block by CLOCK eviction. Blocks with index data are evicted only once they occupy half of
+// the cache.
 func (s *slots) take(id blockID) (i int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -330,7 +332,7 @@ func (s *slots) drop(file uint64) {
 	}
 }
 
-// forget removes a block from the index.
+// forget removes the block in cache slot i from the in-memory index.
 func (s *slots) forget(i int) {
 	if b := &s.blocks[i]; b.full {
 		delete(s.at, b.id)

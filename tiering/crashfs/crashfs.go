@@ -47,7 +47,7 @@ type FS struct {
 // Op is an operation of a filesystem.
 type Op string
 
-// Operations that FS.Before receives.
+// Filesystem operations into which FS.Before can inject faults.
 const (
 	OpCreate  Op = "create"
 	OpOpen    Op = "open"
@@ -163,7 +163,7 @@ func (c *FS) Reboot(rng *rand.Rand) *FS {
 	return &FS{root: root, cut: -1, capacity: c.capacity, used: root.bytes()}
 }
 
-// markNamed collects all nodes that are reachable through cached directory entries.
+// markNamed collects all files and directories that are reachable through the current, possibly unsynced, directory entries.
 func (n *crashNode) markNamed(named map[*crashNode]bool) {
 	named[n] = true
 	for _, child := range n.names {
@@ -223,7 +223,7 @@ func (c *FS) change() error {
 	return nil
 }
 
-// find resolves a path to its node.
+// find resolves a path to its in-memory file or directory.
 func (c *FS) find(op, name string) (*crashNode, error) {
 	if c.dead {
 		return nil, ErrCrashed
@@ -387,7 +387,7 @@ func (c *FS) SyncDir(name string) error {
 	return nil
 }
 
-// sync counts a sync and returns its error, if it should fail.
+// sync counts an fsync as a modifying operation, and returns the injected error, if any.
 func (c *FS) sync(name string) error {
 	if err := c.change(); err != nil {
 		return err
@@ -416,7 +416,7 @@ func (n *crashNode) bytes() int64 {
 	return total
 }
 
-// crashHandle is an open file of a FS.
+// crashHandle is an open file in the simulated filesystem.
 type crashHandle struct {
 	fs   *FS
 	node *crashNode
@@ -492,7 +492,7 @@ func (h *crashHandle) Stat() (fs.FileInfo, error) {
 	return h.node.info(path.Base(h.name)), nil
 }
 
-// crashInfo is the fs.FileInfo of a node.
+// crashInfo is the fs.FileInfo of a simulated file or directory.
 type crashInfo struct {
 	name string
 	size int64

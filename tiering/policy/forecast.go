@@ -2,7 +2,7 @@ package policy
 
 import "time"
 
-// Rows is a set of rows of about the same age. Bytes is their size on disk.
+// Rows is an input to the storage forecast: rows of about the same age, and their size on disk.
 type Rows struct {
 	Age   time.Duration
 	Bytes float64

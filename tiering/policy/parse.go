@@ -31,7 +31,7 @@ const Example = "hot for 30 days, warm until 1 year, then cold; delete after 10 
 // MaxBytes is the maximum length of a policy's text.
 const MaxBytes = 2000
 
-// maxReads is the maximum read threshold of a keep clause.
+// maxReads is the largest N in a policy's "keep TIER while read more than N times" clause.
 const maxReads = 1_000_000_000
 
 // maxAge is the longest age that a time.Duration can have, in whole years.
@@ -92,7 +92,7 @@ type reader struct {
 	policy *Policy
 }
 
-// next goes to the next word, number or symbol. Names may be in double quotes.
+// next advances the parser to the next token: a word, number, symbol or double-quoted name.
 func (r *reader) next() {
 	r.at = r.end
 	for r.at < len(r.text) && strings.ContainsRune(" \t\r\n", rune(r.text[r.at])) {
@@ -215,7 +215,7 @@ func (r *reader) step() {
 	p.Steps = append(p.Steps, s)
 }
 
-// vaults reads the names of vaults.
+// vaults parses a policy's list of vault names, joined by "and".
 func (r *reader) vaults() {
 	for {
 		name := r.name()

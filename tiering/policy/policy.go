@@ -29,7 +29,7 @@ type Policy struct {
 	By     string        // column that gives a row's age; "": the table's only eligible time column
 }
 
-// Step is a tier and the age at which rows leave it.
+// Step is one stage of a storage policy: a tier and the age at which rows leave it.
 type Step struct {
 	Tier  string
 	Until time.Duration // 0: never

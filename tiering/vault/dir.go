@@ -14,7 +14,7 @@ import (
 // Dir is a Store in a local directory. An object is written under a temporary name, synced and renamed.
 type Dir string
 
-// partSuffix marks unfinished objects.
+// partSuffix is the file name suffix of a vault object that is still being written.
 const partSuffix = ".part"
 
 func (d Dir) at(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }

@@ -49,7 +49,8 @@ type Store interface {
 	Lock(shared bool) (unlock func(), err error)
 }
 
-// Remote is a store that benefits from concurrent requests. Disks and tapes do not, because they seek.
+// Remote is a vault storage backend that benefits from concurrent requests, such as S3. Disks and tapes do not, because they
+// seek.
 type Remote interface {
 	Store
 	Parallel() int // the best number of concurrent requests
@@ -63,7 +64,7 @@ func IsReadOnly(err error) bool {
 	return errors.Is(err, unix.EROFS) || errors.Is(err, fs.ErrPermission)
 }
 
-// Object is an object that is being written. It ends with Commit or Abort; Abort after Commit does nothing.
+// Object is a vault object that is being written. It ends with Commit or Abort; Abort after Commit does nothing.
 type Object interface {
 	io.Writer
 	Commit() error
@@ -74,14 +75,14 @@ type Object interface {
 // earlier state may reuse a name.
 type Ref struct{ Base, Hash string }
 
-// Source is an object that is open for reading.
+// Source is a vault object that is open for reading.
 type Source interface {
 	io.ReaderAt
 	io.Closer
 	Size() int64
 }
 
-// File is a file in a volume.
+// File describes a file within a volume (one of the vault's tar archives).
 type File struct {
 	Name   string `json:"name"`
 	Offset int64  `json:"offset"` // position of the file's first byte in the volume
@@ -91,7 +92,7 @@ type File struct {
 	Damaged bool `json:"damaged,omitempty"` // verification failed, possibly only temporarily
 }
 
-// Ref returns the reference to a file.
+// Ref returns the base name and hash that identify the file in a vault.
 func (f File) Ref() Ref { return Ref{path.Base(f.Name), f.Hash} }
 
 const (
@@ -111,13 +112,13 @@ type Vault struct {
 	bad     []Damage        // volumes that cannot be read
 }
 
-// place is a vault file and the volume that contains it.
+// place is a vault file and the volume (tar archive) that contains it.
 type place struct {
 	volume string
 	File
 }
 
-// Open reads the catalogues of a vault. Unreadable volumes are skipped; Verify reports them.
+// Open opens a vault and reads the file list of each volume (tar archive). Unreadable volumes are skipped; Verify reports them.
 func Open(s Store) (*Vault, error) {
 	v := &Vault{store: s, files: map[Ref]place{}, damaged: map[Ref]place{}, live: map[string]bool{}}
 	names, err := s.List(volumes)
@@ -137,7 +138,7 @@ func Open(s Store) (*Vault, error) {
 	return v, calls.Wait()
 }
 
-// load reads the catalogue of a volume.
+// load adds the files of a volume (tar archive) to the vault's in-memory index, or records the volume as unreadable.
 func (v *Vault) load(volume string) {
 	files, err := v.catalogueOf(volume)
 	if err == nil {
@@ -171,7 +172,7 @@ func (v *Vault) add(volume string, files []File) {
 	}
 }
 
-// catalogueOf returns the files of a volume, omitting files that lie beyond the end of a truncated volume.
+// catalogueOf lists the files in a volume (tar archive), omitting files that lie beyond the end of a truncated volume.
 func (v *Vault) catalogueOf(volume string) ([]File, error) {
 	src, err := v.store.Open(path.Join(volumes, volume+tarSuffix))
 	if err != nil {
@@ -204,7 +205,8 @@ func (v *Vault) Has(f Ref) bool {
 	return ok
 }
 
-// HasArchived is like Has, but requires the file to be in an archive volume, which Prune keeps.
+// HasArchived reports whether the vault has an intact copy of the file in a volume for archived rows, which pruning backups
+// does not remove.
 func (v *Vault) HasArchived(f Ref) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -235,7 +237,7 @@ type member struct {
 	io.Closer
 }
 
-// Damage is a file that cannot be read back, or a whole volume if File is empty.
+// Damage is a vault file that cannot be read back, or a whole volume (tar archive) if File is empty.
 type Damage struct {
 	Volume string
 	File
@@ -266,7 +268,7 @@ func (v *Vault) Verify(want func(Ref) bool, progress func(File) error) (damaged 
 	return damaged, v.noteDamage(damaged)
 }
 
-// sorted returns the wanted files in volume order.
+// sorted returns the vault files that want selects, ordered by volume and offset for sequential reading.
 func (v *Vault) sorted(want func(Ref) bool) (all []place) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -292,7 +294,7 @@ func (v *Vault) verify(at place) error {
 	return err
 }
 
-// noteDamage marks damaged files in the catalogues beside their volumes.
+// noteDamage marks files as damaged in their volumes' JSON file lists, so that the next backup copies them again.
 func (v *Vault) noteDamage(damaged []Damage) error {
 	of := map[string]bool{}
 	v.mu.Lock()
@@ -337,8 +339,9 @@ func (v *Vault) filesIn(volume string) []File {
 	return files
 }
 
-// Prune removes the volumes that contain no wanted file, and returns their number. A volume that is less than one third wanted
-// is compacted, unless a wanted file in it is damaged. Archive volumes (see Begin) are kept, unless archives is set.
+// Prune removes the volumes (tar archives) that contain no file that the caller wants, and returns their count. A volume with
+// less than one third wanted bytes is compacted, unless a wanted file in it is damaged. Volumes with archived rows are kept,
+// unless archives is set.
 func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, err error) {
 	total := map[string]int64{}
 	used := map[string]int64{}
@@ -375,7 +378,8 @@ func (v *Vault) Prune(wanted func(Ref) bool, archives bool) (removed int, err er
 	return removed, nil
 }
 
-// onlyDamaged returns the volumes with damaged files that are wanted and have no other copy here.
+// onlyDamaged returns the volumes that pruning must keep because they hold the vault's only, though damaged, copy of a needed
+// file.
 func (v *Vault) onlyDamaged(wanted func(Ref) bool) map[string]bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -412,7 +416,7 @@ func (v *Vault) rewrite(files []place, archive bool) error {
 	return w.Close()
 }
 
-// removeVolume removes a volume and then its catalogue, which is harmless on its own.
+// removeVolume removes a volume's tar archive and then its JSON file list, which is harmless if it is left behind.
 func (v *Vault) removeVolume(volume string) error {
 	v.mu.Lock()
 	delete(v.live, volume)

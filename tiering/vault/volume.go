@@ -24,7 +24,7 @@ const (
 	hashPrefix    = "xxh3-128 "
 )
 
-// Volume is a volume that is being written. It ends with Close or Abort. It is not safe for concurrent use.
+// Volume is a tar archive that is being written to a vault. It ends with Close or Abort. It is not safe for concurrent use.
 type Volume struct {
 	vault  *Vault
 	name   string
@@ -41,8 +41,8 @@ const archiveSuffix = "-archive"
 
 func isArchive(volume string) bool { return strings.HasSuffix(volume, archiveSuffix) }
 
-// Begin starts a new archive or backup volume. The volume is named after the current time, so that its name cannot collide with
-// an offline volume.
+// Begin starts a new volume (tar archive) for backup files or, if archive is set, for archived rows. The volume is named after
+// the current time, so that its name cannot collide with an offline volume.
 func (v *Vault) Begin(archive bool) (*Volume, error) {
 	name := time.Now().UTC().Format("20060102T150405.000000000Z")
 	if archive {
@@ -57,7 +57,7 @@ func (v *Vault) Begin(archive bool) (*Volume, error) {
 	return w, nil
 }
 
-// Write implements io.Writer for the archive.
+// Write receives the tar writer's output, and appends it to the volume's vault object.
 func (w *Volume) Write(p []byte) (int, error) {
 	n, err := w.object.Write(p)
 	w.size += int64(n)
@@ -87,7 +87,7 @@ func (w *Volume) Add(f File, r io.Reader) error {
 	return nil
 }
 
-// fill copies size bytes, padding with zeros if r ends early or fails. bad is the error of r.
+// fill copies size bytes from r into the tar archive, padding with zeros if r ends early or fails. bad is r's error.
 func (w *Volume) fill(size int64, r io.Reader) (bad, err error) {
 	buf := make([]byte, 1<<20)
 	for size > 0 {

@@ -56,7 +56,7 @@ func New(e *engine.Engine, cluster string, logger *slog.Logger) *Archiver {
 	return &Archiver{Engine: e, Cluster: cluster, Logger: logger, Places: vaultcopy.StoreOf, wake: job.NewSignal(), busy: map[catalog.Vault]bool{}, problems: map[string]string{}}
 }
 
-// Job returns the background job that calls Step.
+// Job returns the background job that periodically archives rows to vaults and restores requested rows.
 func (a *Archiver) Job() job.Job {
 	return job.Job{Name: "archive", Delay: interval, Every: interval, Wake: a.wake, Run: a.Step}
 }
@@ -64,8 +64,8 @@ func (a *Archiver) Job() job.Job {
 // Wake starts the next archiver run now.
 func (a *Archiver) Wake() { a.wake.Send() }
 
-// Step copies and restores segments, and on the leader commits archived segments. It returns the error of that commit;
-// errors of single vaults are logged.
+// Step is one archiver run: it copies segments to vaults and restores requested segments; the leader also commits copied
+// segments as archived. It returns that commit's error; errors of single vaults are logged.
 func (a *Archiver) Step(ctx context.Context) error {
 	a.step.Lock()
 	defer a.step.Unlock()
@@ -80,7 +80,8 @@ func (a *Archiver) Step(ctx context.Context) error {
 	return a.commit(ctx)
 }
 
-// maxWait is how long a step waits for its vaults. A hanging vault, such as a dead NFS mount, blocks only its own goroutine.
+// maxWait is how long an archiver run waits for its vaults. A hanging vault, such as a dead NFS mount, blocks only its own
+// goroutine.
 const maxWait = time.Minute
 
 func (a *Archiver) serveAll(ctx context.Context, view *catalog.State) {
@@ -152,7 +153,7 @@ func (a *Archiver) serve(ctx context.Context, view *catalog.State, v catalog.Vau
 	return errors.Join(restored, a.complete(ctx, view, v, missing))
 }
 
-// complete copies the missing files to a vault.
+// complete copies the segment files that storage policies assign to a vault and that the vault does not have yet.
 func (a *Archiver) complete(ctx context.Context, view *catalog.State, v catalog.Vault, missing missing) error {
 	if missing.isEmpty() {
 		return nil
@@ -185,7 +186,7 @@ func (a *Archiver) complete(ctx context.Context, view *catalog.State, v catalog.
 	return a.copy(ctx, view, open, v, missing.segments)
 }
 
-// inTable is a table with some of its segments.
+// inTable lists the segments of one table that are to be archived or restored.
 type inTable struct {
 	table    *catalog.Snapshot
 	segments []*catalog.Segment

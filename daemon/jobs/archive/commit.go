@@ -36,10 +36,10 @@ func (a *Archiver) commit(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// change pairs a segment on disk with its archived entry.
+// change pairs a segment on disk with the catalog entry that replaces it once it exists only in vaults.
 type change struct{ from, to *catalog.Segment }
 
-// archived returns the archived entry for a segment that was copied to vaults.
+// archived returns the catalog change that marks a segment as archived, after it was copied to the named vaults.
 func archived(view *catalog.State, seg *catalog.Segment, names []string) change {
 	from := catalog.Archived{File: seg.ID, Hash: seg.Hash, Bytes: seg.Bytes, Vaults: names}
 	if file := seg.DeletedFile(); file != 0 {
@@ -95,7 +95,8 @@ func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.S
 	return err
 }
 
-// replace commits the archived entries of a table. After a write conflict, the next step retries.
+// replace commits one table's swap of on-disk segments for archived catalog entries. After a write conflict, the next archiver
+// run retries.
 func (a *Archiver) replace(ctx context.Context, t *catalog.Snapshot, changes []change) error {
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge}
 	for _, c := range changes {

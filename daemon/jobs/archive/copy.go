@@ -20,7 +20,7 @@ type missing struct {
 
 func (m missing) isEmpty() bool { return len(m.segments)+len(m.restored)+len(m.archived) == 0 }
 
-// missing returns the missing segments by vault name.
+// missing returns, by vault name, the segments that storage policies assign to a vault but that it is not known to have.
 func (a *Archiver) missing(ctx context.Context, view *catalog.State) map[string]missing {
 	all := map[string]missing{}
 	a.archivable(ctx, view, func(t *catalog.Snapshot, seg *catalog.Segment, names []string) {
@@ -71,7 +71,8 @@ func (a *Archiver) copy(ctx context.Context, view *catalog.State, open *vault.Va
 	return errors.Join(err, a.note(ctx, open, v, ids))
 }
 
-// copyAll copies segments, and adds their files to ids. Unreadable segments are skipped and reported in the error.
+// copyAll copies segments to a vault, and adds the copied files to ids. Unreadable segments are skipped and reported in the
+// error.
 func (a *Archiver) copyAll(ctx context.Context, c *vaultcopy.Copier, all []inTable, ids map[vault.Ref]catalog.SegmentID) error {
 	var unread []error
 	for _, in := range all {
@@ -123,7 +124,7 @@ func (a *Archiver) note(ctx context.Context, open *vault.Vault, v catalog.Vault,
 // maxAtOnce is the maximum number of segments in one catalog command.
 const maxAtOnce = 1000
 
-// confirm verifies the original files of restored segments, and records the result.
+// confirm verifies that a vault has intact files for segments that were archived before, and records the result in the catalog.
 func (a *Archiver) confirm(ctx context.Context, open *vault.Vault, v catalog.Vault, all []*catalog.Segment) error {
 	if len(all) == 0 {
 		return nil
@@ -155,7 +156,7 @@ func (a *Archiver) noteOrigins(ctx context.Context, open *vault.Vault, v catalog
 		a.noteCopies(ctx, v, catalog.NoteCopies{Restored: true, Damaged: true}, lost))
 }
 
-// refsOf returns the files of a segment in its vaults.
+// refsOf returns the vault references of an archived segment's data file and deletion file.
 func refsOf(seg *catalog.Segment) []vault.Ref {
 	refs := []vault.Ref{vaultcopy.RefOf(seg.Archived.File, seg.Archived.Hash)}
 	if d := seg.Archived.Deleted; d != nil {

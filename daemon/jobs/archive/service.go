@@ -149,7 +149,7 @@ func archivedIn(ctx context.Context, t *catalog.Snapshot, where *expr.Expr) (nee
 	return nil, restored, err
 }
 
-// want requests that segments be restored and kept on disk until a given time.
+// want records in the catalog that archived segments are to be restored and kept on disk until the given time.
 func (a *Archiver) want(ctx context.Context, ids []catalog.SegmentID, until time.Time) error {
 	for some := range slices.Chunk(ids, maxAtOnce) {
 		want := &catalog.WantSegments{Segments: some, Until: until}
@@ -160,7 +160,8 @@ func (a *Archiver) want(ctx context.Context, ids []catalog.SegmentID, until time
 	return nil
 }
 
-// nowArchived maps archived segments of any version to their entries in the newest version. It skips restored segments.
+// nowArchived maps archived segments from any table version to their catalog entries in the newest version. It skips restored
+// segments.
 func nowArchived(view *catalog.State, segments []*catalog.Segment) (now []*catalog.Segment) {
 	wanted := map[catalog.FileHash]bool{}
 	for _, seg := range segments {

@@ -107,7 +107,7 @@ func (t Table) files(f func(file catalog.FileHash, of *catalog.Segment, rows int
 // baseOf returns a segment's file name in a vault, without folders.
 func baseOf(id catalog.SegmentID) string { return catalog.SegmentFile(id).String() }
 
-// sealed is the stored form of a manifest, with its checksum.
+// sealed is the stored form of a backup manifest, with its checksum.
 type sealed struct {
 	Hash   string          `json:"hash"` // xxh3-128 of the rest, hexadecimal
 	Backup json.RawMessage `json:"backup"`

@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Options configures Create.
+// Options configures the creation of a backup.
 type Options struct {
 	Cluster string          // id of the cluster
 	Now     time.Time       // determines the backup's name
@@ -20,7 +20,7 @@ type Options struct {
 	New     bool            // allows an empty directory as the vault
 }
 
-// Done is the result of Create.
+// Done describes a finished backup: its manifest, and the files and bytes copied.
 type Done struct {
 	Backup *Backup
 	Files  int // files copied

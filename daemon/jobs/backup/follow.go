@@ -19,7 +19,8 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// A second site follows a cluster by its backups. Each step copies the missing segments of the newest backup:
+// A standby cluster (second site) replicates a primary cluster through its backups. Each Follow call copies the missing
+// segments of the newest backup:
 //
 //	backup   2026-12-24T10-00   orders: segments 1 2 3     here: 1 2 3
 //	backup   2026-12-24T10-05   orders: segments 1 4       here: 1 4      2 and 3 were merged there
@@ -27,7 +28,7 @@ import (
 // So the site has all tables as they were at one moment, a little ago. Its own merges would make the segments differ, so there
 // are none before the promotion.
 
-// follower holds the state of one Follow call.
+// follower is the working state for updating a standby cluster to one backup of its primary.
 type follower struct {
 	engine *engine.Engine
 	vault  *vault.Vault
@@ -129,7 +130,7 @@ func sourceOf(seg *catalog.Segment) catalog.Source {
 	return catalog.Source{File: seg.ID, Hash: seg.Hash, Deleted: seg.DeletedFile()}
 }
 
-// table updates a table to its segments in the backup.
+// table updates a standby cluster's table to the segments that it has in the backup.
 func (f *follower) table(ctx context.Context, t Table) error {
 	view := f.engine.Catalog.View()
 	have := map[catalog.Source]*catalog.Segment{}
@@ -167,7 +168,8 @@ func (f *follower) table(ctx context.Context, t Table) error {
 	return f.commit(ctx, id, t, missing, gone)
 }
 
-// commit adds the missing segments to a table, and removes the segments in gone.
+// commit updates a standby cluster's table in one commit: it fetches the missing segments from the vault, and removes those in
+// gone.
 func (f *follower) commit(ctx context.Context, id catalog.TableID, t Table, missing, gone []*catalog.Segment) error {
 	to, err := t.RestoredTable(id)
 	if err != nil {
@@ -212,8 +214,8 @@ func (f *follower) fetch(ctx context.Context, from *vaultcopy.Fetcher, t Table, 
 	return err
 }
 
-// Promote turns a second site into a primary cluster. If the last step was interrupted and try cannot complete it, the tables
-// are rolled back to the previous backup.
+// Promote turns a standby cluster into a primary cluster. If applying the last backup was interrupted and try cannot complete
+// it, the tables are rolled back to the previous backup.
 func Promote(ctx context.Context, e *engine.Engine, now time.Time, try func() error) (done wire.Promoted, err error) {
 	at := e.Catalog.View().Following()
 	if at == nil {
@@ -251,7 +253,7 @@ func retryConflicts(ctx context.Context, try func() error) error {
 	})
 }
 
-// goBack rolls each table back to its version in the last completely copied backup.
+// goBack rolls each table of a standby cluster back to the last backup that was applied completely.
 func goBack(ctx context.Context, e *engine.Engine, at catalog.Follow) error {
 	at.Promoting = true
 	if err := setFollow(ctx, e, &at); err != nil {
@@ -290,7 +292,7 @@ func goBack(ctx context.Context, e *engine.Engine, at catalog.Follow) error {
 	return errors.Join(errs...)
 }
 
-// versionIn returns the version that a table had in a backup, or 0.
+// versionIn returns the standby table's version that corresponds to the named backup of the primary, or 0.
 func versionIn(view *catalog.State, table, backup string) (to catalog.Version) {
 	history, _ := view.History(table) // the table exists
 	for _, c := range history {

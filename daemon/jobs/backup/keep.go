@@ -114,7 +114,8 @@ func Verify(ctx context.Context, v *vault.Vault, name string, meter *progress.Me
 	return report, err
 }
 
-// needers describes the backups that need a file. backups is sorted newest first.
+// needers names the backups that depend on a missing or damaged file, for the verification report. backups is sorted newest
+// first.
 func needers(backups []string) string {
 	if len(backups) == 1 {
 		return "backup " + backups[0] + " needs it"
@@ -122,7 +123,7 @@ func needers(backups []string) string {
 	return fmt.Sprintf("%d backups need it, the newest is %s", len(backups), backups[0])
 }
 
-// need is a file that a backup needs.
+// need describes a vault file that a backup refers to.
 type need struct {
 	rows      int64 // 0 for a file with deleted rows
 	elsewhere bool  // it was archived, perhaps in other vaults

@@ -122,7 +122,7 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 	return done, err
 }
 
-// Follow updates a second site to the newest backup in a vault. It does not lock the vault, so that the primary cluster can
+// Follow updates a standby cluster to the newest backup in a vault. It does not lock the vault, so that the primary cluster can
 // write its next backup concurrently.
 func (s *Service) Follow(ctx context.Context, req wire.VaultName) (done wire.Followed, err error) {
 	v, err := s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
@@ -134,7 +134,7 @@ func (s *Service) Follow(ctx context.Context, req wire.VaultName) (done wire.Fol
 	return Follow(ctx, s.Engine, v, req.Vault, meter)
 }
 
-// Promote turns a second site into a primary cluster.
+// Promote turns a standby cluster, which replicates another cluster's backups, into a primary cluster.
 func (s *Service) Promote(ctx context.Context, _ struct{}) (wire.Promoted, error) {
 	return Promote(ctx, s.Engine, s.Now(), func() error {
 		_, err := s.Follow(ctx, wire.VaultName{Vault: s.Engine.Catalog.View().Following().Vault})

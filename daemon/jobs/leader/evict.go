@@ -37,7 +37,8 @@ func (le *Leader) EvictionJob() job.Job {
 	}
 }
 
-// EvictDisks is one run of EvictionJob; now is the time since this node became the leader.
+// EvictDisks checks once for disks that have stayed down too long, and marks at most one as lost, so that its shards are
+// rebuilt elsewhere. now is the time since this node became the leader.
 func (le *Leader) EvictDisks(ctx context.Context, evaluate *liveness.DiskDetector, now time.Duration) {
 	view := le.Engine.Catalog.View()
 	lost, pending := evaluate.Round(now, diskSigns(view), le.whyKept)
@@ -56,8 +57,8 @@ func evict(disk string) catalog.Command {
 	return catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: catalog.DiskLost, Reason: catalog.StayedDown}}
 }
 
-// diskSigns returns the state of the disks for the detector. Disks of an unreachable node
-// and disks that are being replaced do not count as down.
+// diskSigns returns each disk's state as input for the disk failure detector. Disks of an unreachable node and disks that are
+// being replaced do not count as down.
 func diskSigns(view *catalog.State) (all []liveness.DiskSign) {
 	for _, d := range view.Topology.Disks() {
 		n, ok := view.Topology.Node(d.Node)
@@ -69,9 +70,8 @@ func diskSigns(view *catalog.State) (all []liveness.DiskSign) {
 	return all
 }
 
-// whyKept returns why a disk that is down must not be evicted, or "": rows would be lost,
-// it may be needed to read rows while other disks are unreachable, or no other disk has
-// space for any of its slots.
+// whyKept returns why a disk that is down must not be evicted, or "": rows would be lost, it may be needed to read rows while
+// other disks are unreachable, or no other disk has space for any of its shards.
 func (le *Leader) whyKept(disk string) string {
 	after, err := le.CheckRowLoss(evict(disk), "")
 	if err != nil {
@@ -89,7 +89,7 @@ func (le *Leader) whyKept(disk string) string {
 	return ""
 }
 
-// storeEvictions saves the pending evictions for the report of this node.
+// storeEvictions saves the pending disk evictions for this node's health report.
 func (le *Leader) storeEvictions(pending []liveness.PendingLoss) {
 	all := make([]health.PendingEviction, 0, len(pending))
 	for _, f := range pending {

@@ -36,8 +36,8 @@ func (le *Leader) othersVote() (others int) {
 	return others
 }
 
-// handOverTo transfers the leadership to a voter, or to the best one if successor is "".
-// It reports whether that has succeeded.
+// handOverTo transfers the Raft leadership to successor, or to the best voter if successor is "". It reports whether that has
+// succeeded.
 func (le *Leader) handOverTo(ctx context.Context, successor, why string) bool {
 	if err := le.Engine.Catalog.TransferLeadership(ctx, successor); err != nil {
 		le.Logger.Info("the leadership could not be transferred", "reason", why, "error", err)
@@ -59,8 +59,8 @@ func (l *term) reasonToYield() string {
 	return ""
 }
 
-// yield transfers the leadership if this node has been unfit to lead for some rounds, and
-// reports whether it has.
+// yield transfers the Raft leadership if this node's clock was wrong or its log disk slow in several successive checks. It
+// reports whether the leadership moved.
 func (l *term) yield(ctx context.Context, view *catalog.State) bool {
 	why := l.reasonToYield()
 	if why == "" {
@@ -79,7 +79,7 @@ func (l *term) yield(ctx context.Context, view *catalog.State) bool {
 	return l.handOverTo(ctx, successor, why)
 }
 
-// successor returns a voter with a correct clock, a fast enough log and an up-to-date replica, or "".
+// successor picks the next Raft leader: a voter with a correct clock, a fast enough log disk and an up-to-date replica, or "".
 func (l *term) successor(view *catalog.State) string {
 	for _, s := range l.Engine.Catalog.Servers() {
 		ahead, asked := l.ahead[s.Node]

@@ -18,7 +18,7 @@ import (
 // roundInterval is the interval between two runs of the membership job.
 const roundInterval = time.Second
 
-// MembershipJob returns the job that detects which nodes are up, down or lost, and assigns replicas and votes.
+// MembershipJob returns the job that detects which nodes are up, down or lost, and chooses the Raft members and voters.
 func (le *Leader) MembershipJob() job.Job {
 	var current *term
 	return job.Job{
@@ -85,7 +85,8 @@ func (l *term) readCatalog(ctx context.Context) error {
 // PingTimeout is the time limit of a ping.
 const PingTimeout = 900 * time.Millisecond
 
-// ping queries all nodes in parallel, and returns those that have answered.
+// ping pings all other nodes in parallel, records their log indexes, clock offsets and table versions in use, and returns the
+// responders.
 func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, PingTimeout)
 	defer cancel()
@@ -131,16 +132,16 @@ func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
 	return answered
 }
 
-// inUse is the versions that a node's queries read, and the time of that report.
+// inUse lists the table versions that a node's running queries read, and when the node reported them.
 type inUse struct {
 	versions []catalog.TableVersion
 	at       time.Time
 }
 
-// silentFor is how long the versions in use on an unreachable node stay pinned.
+// silentFor is how long the table versions that an unreachable node's queries were reading stay protected from expiry.
 const silentFor = time.Minute
 
-// keepInUse publishes the versions in use on all nodes.
+// keepInUse publishes the table versions that other nodes' queries are reading, so that they do not expire.
 func (l *term) keepInUse(reading map[string]inUse) {
 	maps.DeleteFunc(reading, func(_ string, u inUse) bool { return time.Since(u.at) > silentFor })
 	all := []catalog.TableVersion{}
@@ -186,8 +187,7 @@ func (l *term) evaluateNodes(ctx context.Context, view *catalog.State, answered 
 	l.held.Store(&verdict.Held)
 }
 
-// updateVoters gives each node a replica of the catalog, and votes to those that
-// replica.Voters chooses. The choice is repeated after each change.
+// updateVoters adds, promotes, demotes and removes Raft members, one at a time, until they match the plan of replica.Voters.
 func (l *term) updateVoters(ctx context.Context, view *catalog.State) {
 	nodes := l.candidates(view)
 	for range maxChanges {
@@ -217,8 +217,8 @@ func (l *term) mustLeave(n *catalog.Node) bool {
 	return n.LockedOut() && l.Engine.Catalog.Now().Sub(n.Since) > lockoutNotice
 }
 
-// candidates returns the nodes for replica.Voters. A lost node has no replica unless it answers again: it then needs a replica
-// to learn of its eviction, or to open a new epoch.
+// candidates describes each node as input for choosing the Raft members and voters. A lost node has no catalog replica unless
+// it responds again: it then needs a replica to learn of its eviction, or to resume writing.
 func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
 	servers := l.Engine.Catalog.Servers()
 	for _, n := range view.Topology.Nodes() {
@@ -235,8 +235,8 @@ func (l *term) candidates(view *catalog.State) (all []replica.Candidate) {
 	return all
 }
 
-// caughtUp reports whether a node has answered for some rounds and its replica is nearly
-// up to date. A voter that does not answer would cost the majority.
+// caughtUp reports whether a node has answered successive pings and its catalog replica is nearly up to date, so that it may
+// become a Raft voter. An unresponsive voter would endanger the quorum.
 func (l *term) caughtUp(node string, view *catalog.State) bool {
 	return l.answerStreak[node] >= minStreak && l.indexes[node]+maxLag >= view.Index()
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// volumeBytes is the volume size at which a new volume starts.
+// volumeBytes is the size at which a vault volume (tar archive) is finished and the next volume starts.
 const volumeBytes = 4 << 30
 
 // Copier copies segments of a catalog state to the volumes of a vault. It skips files that the vault already has.
@@ -36,7 +36,7 @@ type Copier struct {
 // ExpiredError reports that a table version expired while it was being copied.
 type ExpiredError struct{ id catalog.SegmentID }
 
-// Error names the segment.
+// Error names the segment that expired before it was copied.
 func (e *ExpiredError) Error() string {
 	return fmt.Sprintf("segment %s has expired before it was copied: raise retain-for of its table", e.id)
 }
@@ -96,7 +96,7 @@ func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) 
 	return nil
 }
 
-// FolderOf returns where a segment is in a volume, such as "orders/country=DE".
+// FolderOf returns a segment's folder within a vault's tar archive, such as "orders/country=DE".
 func FolderOf(t *catalog.Snapshot, seg *catalog.Segment) string {
 	folders := []string{t.Name}
 	for i, v := range seg.Partition {
@@ -109,7 +109,7 @@ func FolderOf(t *catalog.Snapshot, seg *catalog.Segment) string {
 // maxFolder is the maximum length of a folder name in bytes, which all common filesystems accept.
 const maxFolder = 200
 
-// add writes the first intact copy of a file.
+// add writes a segment file to the current vault volume, trying each replica until the hash matches.
 func (c *Copier) add(ctx context.Context, f vault.File, src *shards.Segment) error {
 	var errs []error
 	for n := range src.Copies() {
@@ -125,7 +125,7 @@ func (c *Copier) add(ctx context.Context, f vault.File, src *shards.Segment) err
 	return &SourceError{fault.Errorf(fault.Corrupt, "no copy of %s can be read: %w", f.Name, errors.Join(errs...)).WithHint("tarn status")}
 }
 
-// End completes the last volume. Without it, the files in this volume are lost.
+// End finishes the current vault volume (tar archive) and makes it durable. Without End, the files in this volume are lost.
 func (c *Copier) End() error {
 	if c.volume == nil {
 		return nil
@@ -142,7 +142,7 @@ func (c *Copier) Abort() {
 	}
 }
 
-// copyOf reads one copy of a segment.
+// copyOf is an io.ReaderAt for the nth replica of a segment.
 type copyOf struct {
 	*shards.Segment
 	n int

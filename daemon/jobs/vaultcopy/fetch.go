@@ -35,7 +35,7 @@ type Fetcher struct {
 	hashes   map[catalog.SegmentID]string // of files with deleted rows
 }
 
-// NewFetcher returns a fetcher for a commit to t.
+// NewFetcher returns a Fetcher that restores segments from vault v into table t, in one commit.
 func NewFetcher(g *ingest.Ingester, v *vault.Vault, t *catalog.Snapshot) *Fetcher {
 	f := &Fetcher{ingest: g, vault: v, table: t, gone: map[catalog.SegmentID]*roaring.Bitmap{}, hashes: map[catalog.SegmentID]string{}}
 	f.files.Open = f.openDeleted
@@ -155,5 +155,5 @@ func (f *Fetcher) Commit(ctx context.Context, cmd catalog.CommitSegments) (catal
 	return f.ingest.Commit(ctx, cmd)
 }
 
-// Discard removes the new segments, which no version refers to.
+// Discard deletes the segments that were fetched from the vault but not committed.
 func (f *Fetcher) Discard() { f.ingest.Discard(f.stripes) }

@@ -76,8 +76,9 @@ type file struct {
 	rows     *array.Binary
 }
 
-// Rows returns the deleted rows of a segment, and those that Segment.Except leaves out; nil if there are none. Do not
-// change them. The error is fault.Corrupt if a file does not match the catalog.
+// Rows returns a segment's deleted rows, or nil; callers must not modify them. If seg.Except names another table version's
+// entry for the segment, the rows that are live in that version count as deleted, too. The error is fault.Corrupt if a
+// deletion file does not match the catalog.
 func (f *Files) Rows(ctx context.Context, seg *catalog.Segment) (index.RowNumbers, error) {
 	deleted, err := f.deleted(ctx, seg)
 	if err != nil || seg.Except == nil {

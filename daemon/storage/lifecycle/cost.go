@@ -51,7 +51,7 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	return r
 }
 
-// addStripe adds the shards of a stripe that are on disks, and returns their bytes.
+// addStripe adds a stripe's stored bytes and cost to a table's entry in the tier report, and returns the bytes.
 func addStripe(to *wire.TierShare, at catalog.Location, prices map[string]float64) (total int64) {
 	for slot := range at.Group.Slots {
 		shard, used := at.Shard(at.Group.Scheme, slot)

@@ -39,8 +39,8 @@ func (p *Placer) makeRoom(view *catalog.State) map[readKey]string {
 	return fit(members, used, size)
 }
 
-// fit demotes partitions to slower tiers until the rest fits, and returns their new tiers. used has the bytes of other tables
-// by tier, and size the capacities.
+// fit demotes partitions to slower tiers until no tier is overfull, and returns their new tiers. used has the bytes of tables
+// without a storage policy by tier, and size the tier capacities.
 func fit(members []*member, used, size map[string]float64) map[readKey]string {
 	moved := map[readKey]string{}
 	for _, tier := range tiering.Tiers { // a demoted group needs space on the next tier

@@ -48,10 +48,10 @@ type division struct {
 	tables  []*catalog.Snapshot
 }
 
-// divideEvery is how long the target tiers for a table version are cached, although its rows age.
+// divideEvery is how long a table version's target tiers are cached before they are recomputed from the rows' ages.
 const divideEvery = time.Minute
 
-// segmentColumn is a column of a segment.
+// segmentColumn is the cache key for the newest timestamp in one column of a segment.
 type segmentColumn struct {
 	segment catalog.SegmentID
 	field   int32
@@ -68,7 +68,8 @@ type Group struct {
 	policy.Decision
 }
 
-// Of returns a table's partitions with their target tiers, given the policy and the free space at the last ByTier.
+// Of returns a table's partitions with their target tiers, according to its storage policy and the tiers' last known free
+// space.
 func (p *Placer) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy) []*Group {
 	groups := p.decided(ctx, t, by)
 	p.mu.Lock()
@@ -107,7 +108,7 @@ func (p *Placer) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Po
 	return groups
 }
 
-// decide sets a group's target tier. A group without any row time never ages.
+// decide sets a partition's target tier from its age and read count. A partition without any timestamp never ages.
 func (g *Group) decide(by *policy.Policy, now time.Time) {
 	age := time.Duration(0)
 	if !g.Newest.IsZero() {
@@ -226,8 +227,8 @@ func timeOf(t arrow.DataType, value int64) time.Time {
 	return time.Time{}
 }
 
-// ByTier returns the tables of a state, without the segments that have copies in vaults. A table with a policy appears once for
-// each tier, with the segments that belong there. Segments whose age cannot be read are left out.
+// ByTier returns the merge job's input: all tables, without the segments that have copies in vaults. A table with a storage
+// policy appears once per target tier, with the segments that belong there. Segments whose age cannot be read are left out.
 func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 	p.updateRoom(view)
 	var all []*catalog.Snapshot
@@ -289,7 +290,7 @@ func (p *Placer) updateRoom(view *catalog.State) {
 	p.divided = nil
 }
 
-// divisionOf splits a table by target tier, or returns the cached division.
+// divisionOf splits a table's segments by target tier, reusing a recent result for the same table version.
 func (p *Placer) divisionOf(t *catalog.Snapshot, by *policy.Policy) division {
 	now := p.Now()
 	p.mu.Lock()
@@ -333,7 +334,7 @@ func profileOn(tier string) string {
 	return ""
 }
 
-// Why explains a group's target tier. by is the storage policy of its table.
+// Why explains a partition's target tier to the user. by is the table's storage policy.
 func (g *Group) Why(by *policy.Policy) string {
 	if g.Err != nil {
 		return g.Err.Error()

@@ -121,7 +121,7 @@ func DirError(dir string, err error) error {
 		WithHint("give --dir a directory that this user can create and write to")
 }
 
-// MarkInitialized records that the first start has succeeded.
+// MarkInitialized records in node.json that the node's first start has succeeded.
 func (id *Identity) MarkInitialized(dir string) error {
 	id.Initialized = true
 	return id.Write(dir)

@@ -70,8 +70,8 @@ func LoadKnownPeers(dir string) (*KnownPeers, error) {
 	return f, nil
 }
 
-// Save replaces the file and returns when it is durable. It writes nothing if nothing has
-// changed.
+// Save durably replaces peers.json, which holds the other nodes' addresses and the cluster's keys. It writes nothing if nothing
+// has changed.
 func (f *KnownPeers) Save(known KnownPeersFile) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -89,8 +89,8 @@ func (f *KnownPeers) Save(known KnownPeersFile) error {
 	return nil
 }
 
-// Update saves the addresses, keys and authorities of a catalog state. A state without
-// keys is ignored, because the replica has not caught up yet.
+// Update copies node addresses, keys and certificate authorities from a catalog state to peers.json. A state without keys is
+// ignored, because the replica has not caught up yet.
 func (f *KnownPeers) Update(view *catalog.State) error {
 	keys := view.Trust().GossipKeys
 	if len(keys) == 0 {
@@ -130,7 +130,7 @@ func (f *KnownPeers) NodesExcept(but string) []string {
 	return ids
 }
 
-// Trust returns the keys of the cluster, if the file has them: enough to sign certificates.
+// Trust returns the cluster's certificate authorities and keys from peers.json, which suffice to sign certificates.
 func (f *KnownPeers) Trust(cluster string) (t auth.State, known bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ExportCheckpoint copies the newest intact checkpoint on a node's disks to a new file, and returns its log index. The node may
-// be running. The file contains the secrets of the cluster.
+// ExportCheckpoint copies the newest intact catalog checkpoint on a node's disks to a new file, and returns its log index. The
+// node may be running. The file contains the secrets of the cluster.
 func ExportCheckpoint(dir, file string) (index uint64, err error) {
 	if _, err := os.Stat(filepath.Join(dir, "node.json")); err != nil {
 		return 0, fault.Errorf(fault.InvalidArgument, "%s is not a node's directory: %w", dir, err).WithHint("--dir DIR")
@@ -43,7 +43,8 @@ func ExportCheckpoint(dir, file string) (index uint64, err error) {
 	return s.Index(), nil
 }
 
-// NewestCheckpoint returns the newest intact checkpoint on a node's disks, with the keys from the node directory.
+// NewestCheckpoint returns the newest intact catalog checkpoint on a node's disks, with the cluster's secret keys from the node
+// directory.
 func NewestCheckpoint(dir string, id nodedir.Identity) (*catalog.State, error) {
 	var disks []*tiering.Disk
 	var errs []error
@@ -101,8 +102,8 @@ func noKeys(dir string) error {
 		WithHint("copy that file from another node or a backup, or use a checkpoint from tarn checkpoint export; without any: tarn recover --from-disks")
 }
 
-// lastEpochOnDisks returns the highest epoch in the file names on a node's disks. It can be far above a checkpoint's epochs,
-// because a recovery raises them. Unreadable disks are ignored.
+// lastEpochOnDisks returns the highest writer epoch (the first half of a segment id) in the file names on a node's disks, so
+// that a recovered catalog reuses no segment id. It can be far above a checkpoint's epochs. Unreadable disks are ignored.
 func lastEpochOnDisks(dir string, id nodedir.Identity) catalog.Epoch {
 	g := &recovery.Gatherer{Report: func(recovery.Problem) {}}
 	for _, m := range availableDisks(dir, id) {

@@ -56,8 +56,7 @@ func lockStopped(dir string, how int) (*os.File, error) {
 	return f, nil
 }
 
-// openStopped locks the directory as lockStopped does, and reads the identity of the
-// node.
+// openStopped locks a stopped node's directory and reads the node's identity.
 func openStopped(dir string, how int) (*os.File, nodedir.Identity, error) {
 	lock, err := lockStopped(dir, how)
 	if err != nil {
@@ -110,7 +109,7 @@ func reportCatalog(r *replica.Contents) CatalogReport {
 	return c
 }
 
-// FsckReport is the result of Fsck.
+// FsckReport is the result of checking a stopped node's catalog and disks.
 type FsckReport struct {
 	Node     string                `json:"node"`
 	Cluster  string                `json:"cluster"`
@@ -140,7 +139,8 @@ func Fsck(ctx context.Context, dir string, disks []nodedir.DiskConfig) (c FsckRe
 
 const nextCatalog = "in a cluster: tarn recover --rejoin --dir DIR, if other voters have the catalog; else: tarn recover --from-disks --dir DIR"
 
-// catalog checks the catalog. It returns the state, or nil if it cannot be read.
+// catalog checks a stopped node's catalog replica and records its problems. It returns the catalog state, or nil if it is
+// unreadable.
 func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, error) {
 	r, err := replica.Inspect(nodedir.RaftDir(dir))
 	if fault.IsCode(err, fault.Conflict) {

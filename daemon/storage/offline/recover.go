@@ -87,7 +87,8 @@ func checkConfirmation(confirm func(RecoveryPlan) (string, error), s RecoveryPla
 	return nil
 }
 
-// rebuildCatalog replaces a node's catalog with a recovered state. seen is the highest epoch found on disks, or 0.
+// rebuildCatalog replaces a node's catalog with a recovered state. seen is the highest epoch in the segment ids on its disks,
+// or 0.
 func rebuildCatalog(dir string, id nodedir.Identity, s *catalog.State, term uint64, seen catalog.Epoch) (RecoveryResult, error) {
 	next := s.AfterRecovery(lastRecovery(dir, id)).Recovered(id.Node, uuid.NewString(), time.Now(), seen)
 	next, err := reread(next)
@@ -98,8 +99,8 @@ func rebuildCatalog(dir string, id nodedir.Identity, s *catalog.State, term uint
 	return RecoveryResult{Number: next.Recovery().Number, OldCatalog: before}, err
 }
 
-// lastRecovery returns the highest recovery number in the replica and on the disks of a node. The next recovery needs a higher
-// number, or it would count as older.
+// lastRecovery returns the sequence number of the latest catalog recovery that a node's replica or checkpoints record. The next
+// recovery needs a higher number, or it would count as older.
 func lastRecovery(dir string, id nodedir.Identity) (last uint64) {
 	if r, err := replica.Inspect(nodedir.RaftDir(dir)); err == nil && r.State != nil {
 		last = r.State.Recovery().Number

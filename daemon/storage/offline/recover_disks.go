@@ -73,7 +73,7 @@ func RecoverFromDisks(ctx context.Context, dir string, more []nodedir.DiskConfig
 	return r.finish()
 }
 
-// diskRecovery is the working state of RecoverFromDisks.
+// diskRecovery is the working state for rebuilding a lost catalog from a node's disks.
 type diskRecovery struct {
 	dir     string
 	id      nodedir.Identity
@@ -223,7 +223,7 @@ func (r *diskRecovery) keys() auth.State {
 	return nodedir.KeysIn(r.dir, r.id.Cluster)
 }
 
-// restore adds the segments on the disks to the state.
+// restore scans the disks and adds the segments that it finds to the catalog being rebuilt.
 func (r *diskRecovery) restore(ctx context.Context) error {
 	g := &recovery.Gatherer{Report: r.problem}
 	for _, m := range r.disks {
@@ -267,8 +267,7 @@ func (r *diskRecovery) restore(ctx context.Context) error {
 	return err
 }
 
-// reread encodes and decodes a state, so that an error shows now and not at the next
-// start.
+// reread encodes and decodes a rebuilt catalog state, so that an inconsistency shows now and not at the next start.
 func reread(s *catalog.State) (*catalog.State, error) {
 	var b bytes.Buffer
 	if err := s.Encode(&b); err != nil {

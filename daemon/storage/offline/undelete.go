@@ -65,7 +65,7 @@ func undelete(m *tiering.Disk, trash []tiering.Deleted, name string) error {
 	return err
 }
 
-// mountDisk mounts the disk in a directory, of any cluster.
+// mountDisk opens the formatted disk in a directory, whichever cluster it belongs to.
 func mountDisk(dir string) (*tiering.Disk, error) {
 	at, err := filepath.Abs(dir)
 	if err != nil {

@@ -53,20 +53,20 @@ type DiskReport struct {
 	Unknown int    `json:"unknown"`
 }
 
-// Checker checks the disks of a node against a state. It is not safe for concurrent use.
+// Checker verifies the files on a node's disks against a catalog state. It is not safe for concurrent use.
 type Checker struct {
 	State   *catalog.State       // nil: check only the files' own checksums
 	Report  func(Problem)        // called for each problem
 	stripes map[string]Reference // expected files of the current disk, by name
 }
 
-// Reference is a file that a state expects on a disk.
+// Reference is a shard file that the catalog expects on a disk.
 type Reference struct {
 	Shard   catalog.Shard
 	Missing bool // the catalog knows that the file is missing
 }
 
-// References returns the files that a state expects on a disk, by name.
+// References returns the shard files that a catalog state expects on a disk, by name.
 func References(s *catalog.State, disk string) map[string]Reference {
 	want := map[string]Reference{}
 	for _, g := range s.Topology.Groups() {
@@ -129,7 +129,7 @@ func (c *Checker) problem(kind Kind, where, next, what string, args ...any) {
 
 const nextUnknown = "keep it; if its rows are missed, see docs/operations/recovery.md"
 
-// file checks one file of a disk.
+// file verifies one shard file, and counts it in the disk's report as intact, garbage or unknown, or reports it as damaged.
 func (c *Checker) file(ctx context.Context, m *tiering.Disk, f tiering.Entry, r *DiskReport) {
 	name, err := catalog.ParseShardFile(f.Name)
 	if err != nil {

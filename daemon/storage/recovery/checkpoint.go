@@ -12,13 +12,13 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// CheckpointName returns the file name of a checkpoint. Names sort by age. They begin with the
-// number of the recovery, because a recovery may return to a lower index.
+// CheckpointName returns a catalog checkpoint's file name. Names sort by age. They begin with the count of catalog recoveries,
+// because a recovery may return to a lower log index.
 func CheckpointName(s *catalog.State) string {
 	return fmt.Sprintf("%08x-%016x", s.Recovery().Number, s.Index())
 }
 
-// NewestName returns the recovery and the index in the name of a disk's newest checkpoint.
+// NewestName returns the catalog recovery count and the log index from the file name of a disk's newest catalog checkpoint.
 func NewestName(m *tiering.Disk) (recovery, index uint64, ok bool) {
 	all, err := m.Checkpoints()
 	if err != nil || len(all) == 0 {
@@ -52,8 +52,7 @@ func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 // ErrNoCheckpoint is wrapped by the error of NewestOf if no disk has a checkpoint.
 var ErrNoCheckpoint = errors.New("no disk has a checkpoint")
 
-// NewestOf reads the newest intact checkpoint on several disks. If no disk has any, the error
-// wraps ErrNoCheckpoint.
+// NewestOf reads the newest intact catalog checkpoint on several disks. If no disk has any, the error wraps ErrNoCheckpoint.
 func NewestOf(disks []*tiering.Disk) (*catalog.State, error) {
 	var paths []string
 	var errs []error
@@ -78,7 +77,7 @@ func NewestOf(disks []*tiering.Disk) (*catalog.State, error) {
 	return nil, errors.Join(errs...)
 }
 
-// ReadCheckpoint reads the state in a checkpoint file, and verifies its checksums.
+// ReadCheckpoint reads the catalog state in a checkpoint file, and verifies its checksums.
 func ReadCheckpoint(path string) (*catalog.State, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Gatherer describes the content of disks without a catalog. It reads copies and parity completely.
-// Of the data shards of stripes with parity it reads only the ends, because the parity has their
-// hashes and every reader verifies the rest. A Gatherer is not safe for concurrent use.
+// Gatherer scans disks for the tables, segments and stripes from which a lost catalog is rebuilt. It reads replicas and parity
+// shards completely. Of an erasure-coded data shard it reads only the metadata, because the parity shards have its hash and
+// every reader verifies the rest. A Gatherer is not safe for concurrent use.
 type Gatherer struct {
 	Report func(Problem)
 
@@ -28,7 +28,7 @@ type Gatherer struct {
 	found  catalog.Found
 }
 
-// diskFile is a file on a disk.
+// diskFile is a shard file that a catalog recovery has found on a disk.
 type diskFile struct {
 	disk *tiering.Disk
 	file catalog.ShardFile
@@ -37,7 +37,7 @@ type diskFile struct {
 
 func (p diskFile) open() (*tiering.File, error) { return p.disk.Open(p.file.String()) }
 
-// Add lists the files of a disk.
+// Add registers a disk's shard files as input for rebuilding the catalog.
 func (g *Gatherer) Add(m *tiering.Disk) error {
 	entries, err := m.Inventory()
 	if err != nil {
@@ -59,7 +59,7 @@ func (g *Gatherer) Add(m *tiering.Disk) error {
 	return nil
 }
 
-// LastEpoch returns the newest epoch of any file.
+// LastEpoch returns the highest epoch (the number of the node run that wrote a segment) in the names of the shard files found.
 func (g *Gatherer) LastEpoch() (last catalog.Epoch) {
 	for f := range g.files {
 		last = max(last, f.ID.Epoch())
@@ -71,8 +71,8 @@ func (g *Gatherer) problem(kind Kind, where, what string, args ...any) {
 	g.Report(Problem{Kind: kind, Where: where, What: fmt.Sprintf(what, args...), Next: "keep it; see docs/operations/recovery.md"})
 }
 
-// Gather reads the files for which want holds, and only the metadata of other segments. It returns an error only if ctx ends;
-// damage is reported, and the intact files are returned.
+// Gather verifies the shard files that want selects, and returns their segments and stripes for rebuilding the catalog. Of
+// other segments it reads only the metadata. Damage is reported; an error is returned only if ctx ends.
 func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool) (catalog.Found, error) {
 	g.found = catalog.Found{}
 	g.copied = map[catalog.SegmentID]bool{}
@@ -122,7 +122,7 @@ func (g *Gatherer) note(file catalog.ShardFile) {
 	}
 }
 
-// copies finds the intact copies of a segment.
+// copies verifies a replicated segment's files, and records the intact replicas for the rebuilt catalog.
 func (g *Gatherer) copies(ctx context.Context, id catalog.SegmentID) error {
 	whole := map[string][]diskFile{} // by hash
 	for _, p := range g.files[catalog.SegmentFile(id)] {
@@ -188,7 +188,7 @@ func (p diskFile) verified(ctx context.Context) (string, error) {
 	return hashOf(f)
 }
 
-// take records the metadata of a readable segment.
+// take records a readable segment's or deletion file's metadata for the rebuilt catalog.
 func (g *Gatherer) take(src tiering.Source, m catalog.Shard, where string) {
 	if g.takeDeletion(src, m, where) {
 		return
@@ -201,7 +201,7 @@ func (g *Gatherer) take(src tiering.Source, m catalog.Shard, where string) {
 	g.found.Segments = append(g.found.Segments, s)
 }
 
-// takeDeletion records a deletion file. It reports false for all other files.
+// takeDeletion records a deletion file's row counts for the rebuilt catalog. It reports false for all other files.
 func (g *Gatherer) takeDeletion(src tiering.Source, m catalog.Shard, where string) bool {
 	r, err := format.Open(src, src.Size())
 	if err != nil {
@@ -220,7 +220,7 @@ func (g *Gatherer) takeDeletion(src tiering.Source, m catalog.Shard, where strin
 	return true
 }
 
-// describe reads the metadata of a segment.
+// describe reconstructs a segment's catalog entry, table id and schema from the segment file.
 func describe(src tiering.Source, m catalog.Shard) (f catalog.FoundSegment, err error) {
 	r, err := format.Open(src, src.Size())
 	if err != nil {
@@ -290,7 +290,8 @@ func zonesOf(r *format.Reader) (index.Zones, error) {
 	return index.ZonesOf(zones), nil
 }
 
-// stripe finds the shards of a stripe with parity.
+// stripe locates and verifies an erasure-coded stripe's shards, and records the stripe and its segments for the rebuilt
+// catalog.
 func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
 	o := &openStripe{g: g}
 	defer o.close()
@@ -321,7 +322,8 @@ func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
 	return ctx.Err()
 }
 
-// take records a data shard, decoded from the other shards if its file is unusable.
+// take records a data shard's segment for the rebuilt catalog. If its file is unusable, the segment is decoded from the other
+// shards.
 func (o *openStripe) take(ctx context.Context, slot int, st *catalog.FoundStripe) {
 	m := st.Data[slot]
 	if src := o.sources[slot]; src != nil {
@@ -352,8 +354,7 @@ func (o *openStripe) close() {
 	}
 }
 
-// describe opens the parity shards of a stripe. It reports whether any of them describes the
-// stripe.
+// describe opens a stripe's parity shards, and reports whether any of them has an intact trailer with the stripe's shard list.
 func (o *openStripe) describe(id catalog.SegmentID) bool {
 	for n := 0; o.described == nil || n < o.described.Scheme.Parity; n++ {
 		if n > maxParity {
@@ -401,7 +402,7 @@ func (o *openStripe) openParity(id catalog.SegmentID, n int, p diskFile) error {
 	return nil
 }
 
-// openData opens the existing data shards.
+// openData opens those data shards listed in the stripe's parity trailer that exist on the disks.
 func (o *openStripe) openData(st *catalog.FoundStripe) error {
 	for i, m := range o.described.Data {
 		file, err := catalog.ParseShardFile(m.Name)

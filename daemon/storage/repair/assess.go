@@ -9,10 +9,9 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// HealthOf computes the health of a catalog state. It reads every group, the incomplete stripes, and
-// the stripes of groups that are less safe than others, but not the stripes of a healthy
-// cluster. silent are nodes that count as unreachable although the state says that they
-// are up.
+// HealthOf computes the cluster's redundancy and pending repairs from a catalog state. It visits every placement group, but
+// single stripes only if they miss shards or their group is less safe than others. The nodes in silent count as unreachable,
+// although the catalog says that they are up.
 func HealthOf(view *catalog.State, silent ...string) Health {
 	j := assessment{
 		view: view, Health: Health{Spare: tiering.Loss{Disks: 1 << 30, Nodes: 1 << 30, Zones: 1 << 30}, Held: map[string]Held{}, Unplaceable: map[string]int{}},
@@ -65,7 +64,7 @@ func deref[T any](all func(func(*T) bool)) func(func(T) bool) {
 	}
 }
 
-// assessment is the working state of HealthOf.
+// assessment is the working state for computing the cluster's redundancy and pending repairs.
 type assessment struct {
 	Health
 	view       *catalog.State
@@ -87,14 +86,14 @@ type pendingKey struct {
 	spare int
 }
 
-// loss identifies a placement group together with a set of unavailable slots.
+// loss identifies a placement group together with a set of unavailable shard positions.
 type loss struct {
 	group catalog.GroupID
 	slots catalog.Slots
 }
 
-// UnreadableDisks returns the disks that cannot be read now, by the state or because
-// their node is in silent.
+// UnreadableDisks returns the disks that cannot be read now, according to the catalog or because their node is among the
+// unresponsive nodes in silent.
 func UnreadableDisks(view *catalog.State, silent ...string) map[string]bool {
 	away := map[string]bool{}
 	for _, d := range view.Topology.Disks() {
@@ -105,8 +104,8 @@ func UnreadableDisks(view *catalog.State, silent ...string) map[string]bool {
 	return away
 }
 
-// groups adds the stripes without missing shards. For the groups of the safest class,
-// which has most of the stripes, it uses the totals of the group.
+// groups adds the stripes without missing shards to the redundancy summary. For the placement groups with the most parity,
+// which hold most stripes, it uses the group totals.
 func (j *assessment) groups() {
 	most := -1
 	whole := func(g catalog.Group) bool { return j.unreadableSlots(g) == 0 }
@@ -140,7 +139,7 @@ func (j *assessment) groups() {
 	}
 }
 
-// addWholeGroup adds the complete stripes of a group without reading them.
+// addWholeGroup adds a placement group's complete stripes to the redundancy summary, using the group's totals.
 func (j *assessment) addWholeGroup(g catalog.Group) {
 	stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
 	bytes := j.view.Topology.GroupData(g.ID)
@@ -164,7 +163,7 @@ func (j *assessment) addEachStripe(g catalog.Group) {
 	})
 }
 
-// unreadableSlots returns the slots of a group whose disk cannot be read.
+// unreadableSlots returns a placement group's slots (shard positions) whose disk cannot be read.
 func (j *assessment) unreadableSlots(g catalog.Group) (away catalog.Slots) {
 	for i, slot := range g.Slots {
 		if j.unreadable[slot.Disk] {
@@ -217,7 +216,7 @@ func (j *assessment) class(spare int) *Class {
 	return c
 }
 
-// unreadSlots returns the slots of a stripe whose shard is on no readable disk.
+// unreadSlots returns the positions of a stripe's shards that are on no readable disk.
 func (j *assessment) unreadSlots(at catalog.Location) catalog.Slots {
 	return at.Unread(j.isDiskReadable)
 }
@@ -228,7 +227,7 @@ func (j *assessment) isReadable(at catalog.Location, slot int) bool {
 
 func (j *assessment) isDiskReadable(disk string) bool { return !j.unreadable[disk] }
 
-// addMissing counts the missing shards of a stripe.
+// addMissing adds a stripe's missing shards to the health counters: lost, quarantined or waiting for repair.
 func (j *assessment) addMissing(at catalog.Location) {
 	lost := at.Lost()
 	j.Missing += at.Missing.Len()
@@ -294,7 +293,7 @@ func (j *assessment) kind(i item) Kind {
 	return Rebalance
 }
 
-// addHeld adds a placement group's slots to the per-disk totals in Health.Held.
+// addHeld adds a placement group to each of its disks' totals of data that must move before the disk can be removed.
 func (j *assessment) addHeld(g catalog.Group) {
 	_, bytes, _ := j.view.Topology.GroupLoad(g.ID)
 	for _, slot := range g.Slots {
@@ -340,7 +339,8 @@ func mustEmpty(d *catalog.Disk) bool {
 	return d.ReplacedBy == "" && (d.State == catalog.DiskLost || d.Leaves())
 }
 
-// updateSpare records how many failures a group survives without some of its slots.
+// updateSpare lowers the cluster's tolerated disk, node and zone failures to those of a placement group that lacks the given
+// shards.
 func (j *assessment) updateSpare(g catalog.Group, without catalog.Slots) {
 	if j.counted[loss{g.ID, without}] {
 		return

@@ -13,7 +13,7 @@ type Damage struct {
 	Unrecoverable bool `json:"unrecoverable,omitempty"` // it could not be rebuilt when it was found
 }
 
-// maxDamage limits ScrubState.Damage. The next scrub finds the rest.
+// maxDamage limits the damaged shards that a disk's scrub remembers. The next scrub finds the rest.
 const maxDamage = 1000
 
 // Whole clears a shard's damage record, because it was rebuilt or read without an error.
@@ -27,7 +27,7 @@ func (s *Scrub) Damaged() []Damage {
 	return s.needed(s.State().Damage)
 }
 
-// needed returns the shards that the catalog still expects on the disk.
+// needed filters damage records to the shards that the catalog still expects on the scrubbed disk.
 func (s *Scrub) needed(all []Damage) []Damage {
 	view := s.cfg.View()
 	return slices.DeleteFunc(slices.Clone(all), func(d Damage) bool {

@@ -7,7 +7,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 )
 
-// copyBlindly implements failpoint.BlindRebuild: it copies from any disk without a check.
+// copyBlindly is a deliberate bug for tests (failpoint.BlindRebuild): it rebuilds a shard by copying it from any disk,
+// unverified.
 func (r *Rebuilder) copyBlindly(ctx context.Context, i item, to io.Writer) error {
 	for _, m := range i.at.DataCopies() {
 		src, err := r.Shards.OpenOn(ctx, m.Disk, i.file(), i.want().Bytes)

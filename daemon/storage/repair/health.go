@@ -34,20 +34,20 @@ type Class struct {
 	Bytes   int64 // segments of all versions
 }
 
-// QuarantinedShard is a shard that could not be rebuilt.
+// QuarantinedShard is a shard that repair has set aside, with the reason, because rebuilding it failed.
 type QuarantinedShard struct {
 	catalog.Quarantined
 	Stripe catalog.SegmentID
 	Disk   string // where it should be
 }
 
-// maxQuarantined limits Health.QuarantinedShards.
+// maxQuarantined limits how many shards that failed to rebuild are listed in the health summary.
 const maxQuarantined = 100
 
 // Kind is the reason why a shard has to be written to another disk.
 type Kind string
 
-// Kinds of pending shards.
+// Reasons why a shard is waiting to be written to a disk.
 const (
 	Rebuild   Kind = "rebuild"   // no readable disk has it
 	Drain     Kind = "drain"     // its disk is draining
@@ -66,7 +66,7 @@ type PendingShards struct {
 	Bytes  int64
 }
 
-// Held counts the slots and bytes that must leave a disk before it can be removed.
+// Held counts the placement group slots (shard positions) and bytes that must move off a disk before it can be removed.
 type Held struct {
 	Slots int   // placement group slots, including slots that are moving away
 	Bytes int64 // size of the shards that have not reached their new disk yet
@@ -96,7 +96,7 @@ func (h Health) promise() string {
 	return fmt.Sprintf("any %s or %s may be lost", count(h.Spare.Disks, "disk", "disks"), count(h.Spare.Nodes, "node", "nodes"))
 }
 
-// losesRows reports whether the newest versions have rows that cannot be read.
+// losesRows reports whether the current version of any table has rows that cannot be read.
 func (h Health) losesRows() bool {
 	return slices.ContainsFunc(h.Classes, func(c Class) bool { return c.Spare < 0 && c.Rows > 0 })
 }

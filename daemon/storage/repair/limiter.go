@@ -33,7 +33,7 @@ func (l *Limiter) Wait(ctx context.Context, bytes int64) error {
 	return ctx.Err()
 }
 
-// take reserves bytes and returns how long they have to wait.
+// take reserves bytes from the rate limit, and returns how long the caller must wait before transferring them.
 func (l *Limiter) take(bytes int64) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -24,7 +24,7 @@ type bucket struct {
 	bytes  int64
 }
 
-// NewMeter returns a meter that uses the given clock.
+// NewMeter returns a throughput meter that uses the given clock.
 func NewMeter(now func() time.Time) *Meter { return &Meter{now: now, since: now()} }
 
 // Add records transferred bytes.

@@ -4,9 +4,9 @@
 //   - Scrub reads all shards of a disk back and reports damage.
 //   - Sweeper compares disks with the catalog and moves garbage to the trash.
 //
-// Example: a disk is lost. PlanPlacement gives its slots other disks; the catalog then calls the shards of these slots missing;
-// the Rebuilder of each new disk's node copies or decodes them, most endangered stripes first, and confirms them in the
-// catalog.
+// Example: a disk is lost. PlanPlacement assigns its slots (its shard positions in placement groups) to other disks; the
+// catalog then calls the shards of these slots missing; the Rebuilder of each new disk's node copies or decodes them, most
+// endangered stripes first, and confirms them in the catalog.
 //
 // HealthOf computes the fault tolerance. Plans are pure functions of a catalog state, and it is harmless to execute a plan
 // twice or in part. The package does not decide when a disk or node is lost; see package liveness.
@@ -24,11 +24,11 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// maxMoves is how many slots of placement groups may move to another disk at a time.
+// maxMoves is how many placement group slots (shard positions) may be moving to another disk at a time.
 const maxMoves = 16
 
-// UpdatePlacement proposes the commands of PlanPlacement, until one fails. Only the
-// leader should call it.
+// UpdatePlacement adapts the placement groups to the current disks: it commits PlanPlacement's commands, until one fails. Only
+// the leader should call it.
 func UpdatePlacement(ctx context.Context, view *catalog.State, fill func(disk string) tiering.Fill, propose func(context.Context, catalog.Command) error) error {
 	plan, err := PlanPlacement(view, maxMoves, fill)
 	if err != nil {
@@ -44,10 +44,10 @@ func UpdatePlacement(ctx context.Context, view *catalog.State, fill func(disk st
 
 // PlanPlacement returns the commands that adapt the placement groups to the disks:
 //   - another tier for the groups of a tier without disks;
-//   - new groups for tiers that have too few: groups of copies for fresh segments, groups with parity
+//   - new groups for tiers that have too few: replicated groups for L0 segments, groups with parity
 //     for merged ones;
 //   - more copies after the cluster has grown;
-//   - other disks for slots whose disk is lost, draining, now of another tier, or fuller than others;
+//   - other disks for slots (shard positions) whose disk is lost, draining, now of another tier, or fuller than others;
 //   - an end of moves to disks that have failed, so that the next plan chooses others;
 //   - removal of empty groups with an outdated scheme.
 //
@@ -86,8 +86,8 @@ func PlanPlacement(view *catalog.State, most int, fill func(disk string) tiering
 	return all, nil
 }
 
-// CountUnplaceable returns how many slots a lost disk has, and how many of them would
-// still be there after the next PlanPlacement because no other disk can have them.
+// CountUnplaceable returns how many placement groups use a lost disk, and how many of them would find no other disk to replace
+// it.
 func CountUnplaceable(view *catalog.State, disk string, fill func(disk string) tiering.Fill) (slots, kept int, err error) {
 	d, ok := view.Topology.Disk(disk)
 	if !ok {
@@ -113,7 +113,7 @@ func CountUnplaceable(view *catalog.State, disk string, fill func(disk string) t
 	return slots, count(), nil
 }
 
-// tiers returns the tiers that have disks or groups.
+// tiers returns the storage tiers that have disks or placement groups.
 func tiers(view *catalog.State) []string {
 	var all []string
 	for _, d := range view.Topology.Disks() {
@@ -173,7 +173,7 @@ func newPlanner(view *catalog.State, tier string, fill func(string) tiering.Fill
 	return p, err
 }
 
-// markFull returns the candidate disks, marked as full if they have reached a fill level.
+// markFull returns the placement candidates, with the disks at or above the given usage watermark marked as full.
 func markFull(disks []tiering.Candidate, fill func(string) tiering.Fill, level tiering.Fill) []tiering.Candidate {
 	disks = slices.Clone(disks)
 	for i, d := range disks {
@@ -204,8 +204,9 @@ func mergedScheme(tier string, disks []tiering.Candidate, o wire.TableOptions) t
 	return tiering.MergedScheme(tier, disks)
 }
 
-// LessSafe reports whether stripes of an old scheme survive fewer node failures than new stripes and fresh rows. Such stripes
-// are written while the cluster is smaller: 4+2 on four nodes keeps two shards on one node, also after the fifth node returns.
+// LessSafe reports whether stripes with an old scheme survive fewer node failures than both newly merged stripes and L0
+// segments. Such stripes are written while the cluster is smaller: 4+2 on four nodes keeps two shards on one node, also after
+// the fifth node returns.
 func LessSafe(view *catalog.State, tier string, old, merged tiering.Scheme) bool {
 	disks := disksOf(view, tier)
 	t, err := tiering.NewTopology(disks, tier)
@@ -232,8 +233,8 @@ func mergedSchemes(view *catalog.State, tier string, disks []tiering.Candidate) 
 	return all
 }
 
-// CheckStorageClass rejects table options whose tier has no disks, has too few disks for
-// the scheme, or would store merged rows less safely than fresh ones.
+// CheckStorageClass rejects table options whose tier has no disks, has too few disks for the scheme, or would store merged rows
+// less safely than newly ingested rows.
 func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
 	if slices.Contains(tiering.Tiers, o.Tier) && len(disksOf(view, o.Tier)) == 0 {
 		return fault.Errorf(fault.InvalidArgument, "there are no disks of tier %s", o.Tier).WithHint("add disks first: tarn disk add PATH,tier=%s", o.Tier)
@@ -260,8 +261,8 @@ func CheckStorageClass(view *catalog.State, o wire.TableOptions) error {
 	return nil
 }
 
-// disksOf returns the disks of a tier that are not lost, as candidates for placement. Suspect and unreachable disks keep their
-// slots.
+// disksOf returns a tier's disks that are not lost, as placement candidates. Suspect and unreachable disks keep their shards,
+// but get no more.
 func disksOf(view *catalog.State, tier string) []tiering.Candidate {
 	var all []tiering.Candidate
 	for _, d := range view.Topology.Disks() {
@@ -282,9 +283,8 @@ func disksOf(view *catalog.State, tier string) []tiering.Candidate {
 	return all
 }
 
-// addGroups creates groups of a scheme, until there are as many as the disks should have.
-// Existing groups count if like accepts their scheme. Groups with an outdated scheme keep
-// their stripes and get no more.
+// addGroups plans new placement groups with a scheme, until the tier has enough for its disks. Existing groups count if like
+// accepts their scheme. Groups with an outdated scheme keep their stripes and get no more.
 func (p *planner) addGroups(scheme tiering.Scheme, like func(tiering.Scheme) bool) {
 	there := 0
 	for _, g := range p.groups {
@@ -303,8 +303,7 @@ func (p *planner) addGroups(scheme tiering.Scheme, like func(tiering.Scheme) boo
 	}
 }
 
-// removeEmptyGroups removes empty groups with parity whose scheme is no longer used for
-// new stripes.
+// removeEmptyGroups plans the removal of empty erasure-coded placement groups whose scheme is no longer used for new stripes.
 func (p *planner) removeEmptyGroups() {
 	p.groups = slices.DeleteFunc(p.groups, func(g catalog.Group) bool {
 		stripes, _, _ := p.view.Topology.GroupLoad(g.ID)
@@ -341,8 +340,8 @@ func (p *planner) addCopies() {
 	}
 }
 
-// moving counts the slots that are moving. A slot whose new disk accepts nothing does not
-// count, because it may wait for long and must not block the others.
+// moving counts the placement group slots (shard positions) that are moving to another disk. A move to an unwritable disk does
+// not count, because it may wait for long and must not block other moves.
 func (p *planner) moving() int {
 	n := 0
 	for _, g := range p.groups {
@@ -365,7 +364,7 @@ func movingSlots(g catalog.Group) int {
 	return n
 }
 
-// isMoving reports whether a group has a slot move in progress or planned, for which its other slots must wait.
+// isMoving reports whether a placement group has a shard move in progress or planned, for which its further moves must wait.
 func (p *planner) isMoving(g catalog.Group) bool {
 	_, given := p.reassigned[g.ID]
 	return given || movingSlots(g) > 0
@@ -379,8 +378,9 @@ func slotsOf(g catalog.Group) []string {
 	return disks
 }
 
-// replaceLostDisks reassigns the slots of lost disks: to the replacement disk, if an operator has named it, then to any disk,
-// then to fuller disks. These slots do not wait for other moves, because redundancy is reduced until their shards are rebuilt.
+// replaceLostDisks plans a new disk for each lost disk in a placement group: the replacement that an operator has named, else
+// any disk, else a nearly full disk. These changes do not wait for other moves, because redundancy is reduced until the shards
+// are rebuilt.
 func (p *planner) replaceLostDisks() {
 	for _, g := range p.groups {
 		for slot, s := range g.Slots {
@@ -411,7 +411,7 @@ func (p *planner) isLost(disk string) bool {
 	return !ok || d.State == catalog.DiskLost
 }
 
-// assign plans another disk for a slot.
+// assign plans to give a placement group's slot (shard position) another disk.
 func (p *planner) assign(g catalog.Group, slot int, disk string) {
 	i, ok := p.reassigned[g.ID]
 	if !ok {
@@ -422,7 +422,7 @@ func (p *planner) assign(g catalog.Group, slot int, disk string) {
 	p.changed[i].Disks[slot] = disk
 }
 
-// disksOf returns the disks of a group by slot, including planned changes.
+// disksOf returns a placement group's disks in shard order, including planned changes.
 func (p *planner) disksOf(g catalog.Group) []string {
 	if i, ok := p.reassigned[g.ID]; ok {
 		return p.changed[i].Disks
@@ -444,7 +444,7 @@ func (p *planner) currentGroups() (groups []tiering.Group, at map[uint64]catalog
 	return groups, at
 }
 
-// sourcesOf returns the disks from which slots of a group are moving away.
+// sourcesOf returns the disks from which a placement group's shards are moving away.
 func sourcesOf(g catalog.Group) (disks []string) {
 	for _, s := range g.Slots {
 		if s.From != "" {
@@ -454,7 +454,8 @@ func sourcesOf(g catalog.Group) (disks []string) {
 	return disks
 }
 
-// rebalance plans slot moves that even out the disks, if wanted accepts them, up to the limit most. It returns their number.
+// rebalance plans up to most shard moves that even out disk usage, keeping only those that wanted accepts. It returns their
+// count.
 func (p *planner) rebalance(disks *tiering.Topology, most int, wanted func(tiering.Move) bool) (moved int) {
 	groups, at := p.currentGroups()
 	for _, m := range disks.Rebalance(groups, max(most, 0)) {
@@ -466,8 +467,8 @@ func (p *planner) rebalance(disks *tiering.Topology, most int, wanted func(tieri
 	return moved
 }
 
-// drainToFullerDisks moves slots from lost and draining disks to fuller disks, if no
-// other disk can have them.
+// drainToFullerDisks plans shard moves from lost and draining disks to nearly full disks, for placement groups that found no
+// emptier disk.
 func (p *planner) drainToFullerDisks(most int) {
 	planned := map[catalog.GroupID]bool{}
 	for _, cmd := range p.changed {

@@ -128,9 +128,8 @@ func (r *Rebuilder) queue(view *catalog.State) []item {
 	return all
 }
 
-// isWritable reports whether a shard can be written to its disk. A draining disk still
-// receives the shards that are moving to it, because a slot can move on only when they
-// have arrived.
+// isWritable reports whether a rebuilt shard can be written to its disk. A draining disk still receives the shards that were
+// already moving to it, because they can move elsewhere only after they have arrived.
 func (r *Rebuilder) isWritable(view *catalog.State, i item) bool {
 	d, ok := view.Topology.Disk(i.disk())
 	if !ok || d.State != catalog.DiskDraining || i.at.Group.Slots[i.slot].From == "" {
@@ -151,7 +150,8 @@ func (i item) want() catalog.Shard {
 	return m
 }
 
-// rebuild makes a shard durable on its disk and reads it back.
+// rebuild restores one missing or damaged shard on its assigned disk, unless it is there intact, and verifies it by reading it
+// back.
 func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) error {
 	if failpoint.On(failpoint.PlaceUnwritten) {
 		return nil
@@ -183,8 +183,7 @@ func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) er
 	return errors.Join(errs...)
 }
 
-// syncExisting makes the name of an existing shard durable, because its writer may have failed
-// before that.
+// syncExisting syncs the directory entry of a shard file that already exists, because its writer may have failed before that.
 func (r *Rebuilder) syncExisting(i item) error {
 	disk, here := r.Shards.LocalDisk(i.disk())
 	if !here {
@@ -197,9 +196,9 @@ func (r *Rebuilder) syncExisting(i item) error {
 // content.
 type method func(ctx context.Context, i item, to io.Writer) error
 
-// methods yields the ways to rebuild a shard, the cheapest first: copy it from the disk that
-// its slot moves from; decode it from the other shards; encode lost parity from the data;
-// and, if too few shards are left or readable, copy it from any disk that has it.
+// methods yields the ways to rebuild a shard, the cheapest first: copy it from the disk that it is moving away from; decode it
+// from the other shards; encode lost parity from the data; and, if too few shards are left or readable, copy it from any disk
+// that has it.
 func (r *Rebuilder) methods(ctx context.Context, view *catalog.State, i item) iter.Seq[method] {
 	if failpoint.On(failpoint.BlindRebuild) {
 		return slices.Values([]method{r.copyBlindly})
@@ -227,7 +226,7 @@ func (r *Rebuilder) methods(ctx context.Context, view *catalog.State, i item) it
 	}
 }
 
-// copyFromSource copies a shard from the disk that its slot moves from.
+// copyFromSource copies a shard from the disk that it is moving away from.
 func (r *Rebuilder) copyFromSource(ctx context.Context, i item, to io.Writer) error {
 	return r.copyFrom(ctx, i.at.DisksOf(i.slot)[0], i, to)
 }
@@ -270,8 +269,8 @@ func (r *Rebuilder) encode(ctx context.Context, i item, to io.Writer) error {
 	return nil
 }
 
-// rebuildBy rebuilds a shard with one method. A damaged file is trashed only after a
-// trial run has succeeded, because it may be the last one.
+// rebuildBy rebuilds a shard with one method. A damaged file is trashed only after a trial run has succeeded, because it may be
+// the last copy.
 func (r *Rebuilder) rebuildBy(ctx context.Context, way method, i item, damaged bool, index uint64) error {
 	disk, _ := r.Shards.LocalDisk(i.disk())
 	name := i.file().String()
@@ -380,7 +379,8 @@ func (r *Rebuilder) ReportDamaged(ctx context.Context, view *catalog.State, m ca
 	return err == nil
 }
 
-// RetryDamaged calls ReportDamaged again for the shards that could not be rebuilt before.
+// RetryDamaged rechecks the damaged shards that could not be rebuilt before, and reports whether any of them is now queued for
+// a rebuild.
 func (r *Rebuilder) RetryDamaged(ctx context.Context, view *catalog.State) (rebuild bool) {
 	for _, m := range slices.Collect(maps.Keys(r.damaged)) {
 		if r.View != nil { // newer, because reading shards takes long
@@ -391,8 +391,8 @@ func (r *Rebuilder) RetryDamaged(ctx context.Context, view *catalog.State) (rebu
 	return rebuild
 }
 
-// noteDamaged remembers a damaged shard for RetryDamaged. Beyond maxDamaged, the next
-// scrub finds it again.
+// noteDamaged remembers a damaged shard that cannot be rebuilt now, for a later retry. If the list is full, the next scrub
+// finds the shard again.
 func (r *Rebuilder) noteDamaged(m catalog.ShardAt) {
 	if r.damaged == nil {
 		r.damaged = map[catalog.ShardAt]bool{}
@@ -444,7 +444,7 @@ func (r *Rebuilder) markWhole(shards ...catalog.ShardAt) {
 	}
 }
 
-// quarantine marks a shard that cannot be rebuilt.
+// quarantine records in the catalog why a shard's rebuild failed, so that repair skips the shard.
 func (r *Rebuilder) quarantine(ctx context.Context, i item, why error) {
 	r.Logger.Error("a shard cannot be rebuilt and is quarantined", "stripe", i.at.ID, "slot", i.slot, "disk", i.disk(), "error", why)
 	cmd := catalog.Command{Change: &catalog.QuarantineShard{Stripe: i.at.ID, Slot: i.slot, Reason: why.Error()}}
@@ -479,8 +479,8 @@ func (r *Rebuilder) logWaiting() {
 	}
 }
 
-// isTemporary reports whether a retry may succeed without help: this node has a problem,
-// sources may become reachable, or the shard is being written right now.
+// isTemporary reports whether a failed shard rebuild may succeed later: the target disk is full or failing, source disks are
+// unreachable, or the shard is being written right now.
 func isTemporary(err error) bool {
 	for _, may := range []error{tiering.ErrDiskFull, tiering.ErrSuspect, shards.ErrUnreachable, fs.ErrExist, context.Canceled, context.DeadlineExceeded} {
 		if errors.Is(err, may) {

@@ -38,8 +38,8 @@ func (r *replacedFiles) add(disk string, f trashedFile) {
 	r.files[disk] = append(r.files[disk], f)
 }
 
-// excess removes a disk's oldest replaced files from the list until the rest take at most limit bytes, and returns them by
-// trash index.
+// excess selects a disk's oldest trashed merge inputs for permanent deletion, until the rest take at most limit bytes. It
+// removes them from the list, and returns their names by trash directory.
 func (r *replacedFiles) excess(disk string, limit int64) map[uint64][]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -62,8 +62,7 @@ func (r *replacedFiles) excess(disk string, limit int64) map[uint64][]string {
 	return old
 }
 
-// emptyReplaced deletes replaced files from the trash of this node's disks, as far as they take too
-// much space.
+// emptyReplaced permanently deletes the oldest merge input segments from the local disks' trash, if they take too much space.
 func (s *Sweeper) emptyReplaced(view *catalog.State) {
 	for _, m := range s.Shards.LocalDisks() {
 		for index, names := range s.replaced.excess(m.ID(), bytesOn(view, m.ID())/replacedShare) {

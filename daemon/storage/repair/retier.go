@@ -8,13 +8,15 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// An operator can give a disk another tier while it has shards. The groups of its old tier then leave it, as if it were draining:
+// An operator can give a disk another tier while it has shards. The placement groups of its old tier then leave it, as if it
+// were draining:
 //
 //	hot: A B C    tarn disk set C tier=cold    hot: A B, and groups that move from C    cold: C
 //
 // A tier whose last disk leaves in this way, or drains, gives its groups to another tier.
 
-// formerDisks returns the disks of other tiers that still have slots of a tier, as candidates that its groups are leaving.
+// formerDisks returns the disks that were moved to another tier but still hold shards of this tier, as draining placement
+// candidates.
 func formerDisks(view *catalog.State, tier string) (all []tiering.Candidate) {
 	seen := map[string]bool{}
 	for _, g := range view.Topology.Groups() {
@@ -36,8 +38,9 @@ func formerDisks(view *catalog.State, tier string) (all []tiering.Candidate) {
 	return all
 }
 
-// retierGroups moves the groups of tiers without disks to another tier. Copies on a draining disk also go to a faster tier if
-// their tier has too few disks left: with two cold and two hot disks, the second cold disk would otherwise never become empty.
+// retierGroups moves the placement groups of tiers without disks to another tier. Replicated groups on a draining disk also go
+// to a faster tier if their tier has too few disks left: with two cold and two hot disks, the second cold disk would otherwise
+// never become empty.
 func retierGroups(view *catalog.State) (all []catalog.Command) {
 	staying := map[string]int{} // disks of each tier
 	for _, tier := range tiering.Tiers {
@@ -60,7 +63,7 @@ func retierGroups(view *catalog.State) (all []catalog.Command) {
 	return all
 }
 
-// drains reports whether an operator wants the shards of a group moved off a disk.
+// drains reports whether an operator is draining or replacing any disk of a placement group.
 func drains(view *catalog.State, g catalog.Group) bool {
 	return slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool {
 		d, ok := view.Topology.Disk(s.Disk)
@@ -68,8 +71,8 @@ func drains(view *catalog.State, g catalog.Group) bool {
 	})
 }
 
-// successorOf returns the tier that takes over a group, or "" if no other tier has disks. It prefers tiers with enough disks,
-// then the tier of most of the group's disks, then the nearest tier.
+// successorOf returns the tier that takes over a placement group whose tier has too few disks left, or "" if no other tier has
+// disks. It prefers tiers with enough disks, then the tier of most of the group's disks, then the nearest tier.
 func successorOf(view *catalog.State, g catalog.Group, staying map[string]int) string {
 	now := map[string]int{}
 	for _, s := range g.Slots {

@@ -46,7 +46,7 @@ const (
 	ScrubWait    = 10 * time.Minute // because a starting node has more urgent work
 )
 
-// Limits for the speed of a scheduled pass, in bytes per second.
+// Speed limits of a scheduled disk scrub, in bytes per second.
 const (
 	minScrubRate = 1 << 20
 	maxScrubRate = 64 << 20
@@ -103,17 +103,17 @@ func NewScrub(cfg ScrubConfig, from ScrubState) *Scrub {
 	return &Scrub{cfg: cfg, wake: make(chan struct{}, 1), state: from, closed: closed, cancel: cancel}
 }
 
-// Close stops Run permanently, because the disk was removed from this node.
+// Close stops scrubbing permanently, because the disk was removed from this node.
 func (s *Scrub) Close() { s.cancel() }
 
-// State returns the current progress.
+// State returns the disk scrub's current progress and known damage.
 func (s *Scrub) State() ScrubState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state
 }
 
-// Left returns how many bytes the current pass still has to read; 0 if there is none.
+// Left returns how many bytes the running disk scrub still has to read; 0 if none is running.
 func (s *Scrub) Left() int64 {
 	st := s.State()
 	if st.Pass.Started.IsZero() {
@@ -122,7 +122,7 @@ func (s *Scrub) Left() int64 {
 	return max(0, bytesOn(s.cfg.View(), s.cfg.Disk)-st.Pass.Bytes)
 }
 
-// Start begins a pass at once, at full speed. A current pass starts again.
+// Start scrubs the whole disk now, at full speed. A running scrub starts over.
 func (s *Scrub) Start() {
 	s.update(func(st *ScrubState) { st.Pass = ScrubPass{Started: time.Now(), Full: true} })
 	select {
@@ -172,7 +172,7 @@ func (s *Scrub) waitForPass(ctx context.Context, notBefore time.Time) error {
 	}
 }
 
-// pass runs the current scrub pass to its end.
+// pass scrubs the disk once: it checks for missing files, and then verifies every shard from the saved position on.
 func (s *Scrub) pass(ctx context.Context) error {
 	missing, err := s.cfg.Compare(ctx, s.cfg.Disk)
 	if err != nil {
@@ -213,8 +213,8 @@ func (s *Scrub) finish() {
 		"took", last.Ended.Sub(last.Started).Round(time.Second))
 }
 
-// next returns the next shard to read and advances the position. At the end it finishes
-// the pass.
+// next returns the next shard to scrub and advances the scrub position. After the disk's last shard it marks the scrub as
+// finished.
 func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -251,8 +251,8 @@ func holds(at catalog.Location, slot int) bool {
 	return used
 }
 
-// slotOn returns the slot of a group that is on a disk, or is moving away from it; -1 if
-// there is none.
+// slotOn returns a disk's shard position in a placement group, even if the shards are moving away; -1 if the group does not use
+// the disk.
 func slotOn(g catalog.Group, disk string) int {
 	return slices.IndexFunc(g.Slots, func(s catalog.Slot) bool { return s.Disk == disk || s.From == disk })
 }
@@ -338,8 +338,7 @@ func (s *Scrub) belongs(i item) bool {
 	return ok && now.Group.ID == i.at.Group.ID && i.slot < len(now.Group.Slots) && slices.Contains(now.DisksOf(i.slot), s.cfg.Disk)
 }
 
-// limitRate blocks until the next bytes may be read: there is no more urgent work, and the
-// pass is not too fast.
+// limitRate throttles the scrub: it blocks while there is more urgent work, or while the scrub is ahead of its schedule.
 func (s *Scrub) limitRate(ctx context.Context, bytes int64) error {
 	if s.cfg.Yield != nil {
 		if err := s.cfg.Yield(ctx); err != nil {
@@ -362,10 +361,10 @@ func (s *Scrub) limitRate(ctx context.Context, bytes int64) error {
 	return nil
 }
 
-// minPause avoids many short sleeps.
+// minPause is the shortest delay for which a throttled scrub sleeps.
 const minPause = 20 * time.Millisecond
 
-// scrubRate returns the speed that completes a pass in time, in bytes per second.
+// scrubRate returns the bytes per second needed to finish a disk scrub in the time left, within the speed limits.
 func scrubRate(bytes int64, left time.Duration) float64 {
 	if left <= 0 {
 		return maxScrubRate

@@ -37,13 +37,11 @@ type Sweeper struct {
 	trashed  trashCount
 }
 
-// maxPerCommand is how many stripes or shards one command contains; its size is limited
-// by catalog.MaxCommandBytes.
+// maxPerCommand limits the stripes or shards in one catalog command, to keep it below catalog.MaxCommandBytes.
 const maxPerCommand = 1000
 
-// Sweep moves garbage on the disks of this node to the trash, and then confirms that to
-// the catalog. After a crash in between the move is repeated. Sweep also retries files
-// that had to wait until their stripe was whole.
+// Sweep moves garbage on the disks of this node to the trash, and then confirms that to the catalog. After a crash in between
+// the move is repeated. Sweep also rechecks the old copies of moved shards, which are kept until their stripe is complete.
 func (s *Sweeper) Sweep(ctx context.Context, view *catalog.State) {
 	for _, w := range s.waiting.all() {
 		if m, here := s.Shards.LocalDisk(w.disk); here {
@@ -65,7 +63,7 @@ func (s *Sweeper) Sweep(ctx context.Context, view *catalog.State) {
 	s.trashed.log(s.Logger)
 }
 
-// garbageFile is a shard of a garbage stripe.
+// garbageFile is a shard file whose stripe no table version refers to any more.
 type garbageFile struct {
 	stripe, slot int
 	name         string

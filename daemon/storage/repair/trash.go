@@ -12,10 +12,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// trashIfGarbage moves a file to the trash if the newest state calls it garbage. A slot
-// may move back to this disk at any time, and find its shards there. So the state is
-// checked for each file, before and after the move; a file that has become necessary in
-// between is undeleted.
+// trashIfGarbage moves a shard file to the trash if the newest catalog state does not need it. Shards may be reassigned to this
+// disk at any time, so the state is checked before and after the move; a file that is needed again is undeleted.
 func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile) {
 	view := s.View()
 	v := view.Verdict(m.ID(), f)
@@ -43,8 +41,8 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile) {
 	s.Logger.Debug("garbage was moved to the trash", "file", f, "disk", m.ID())
 }
 
-// trashCount counts files for the log, which gets at most one line a minute for all of them. It is
-// safe for concurrent use; the zero value is empty.
+// trashCount counts trashed files, so that they are logged in at most one line per minute. It is safe for concurrent use; the
+// zero value is empty.
 type trashCount struct {
 	mu    sync.Mutex
 	files int
@@ -77,8 +75,8 @@ func (s *Sweeper) undelete(m *tiering.Disk, f catalog.ShardFile, index uint64) {
 	s.Logger.Info("a file that is needed again was restored from the trash", "file", f, "disk", m.ID())
 }
 
-// inStripe reports whether the stripe of a file is committed, so that the file waits for
-// a move and not for a commit.
+// inStripe reports whether the catalog knows a shard file's stripe. An unexpected file is then left over from a move, not
+// awaiting its commit.
 func inStripe(view *catalog.State, f catalog.ShardFile) bool {
 	_, known := view.Topology.Locate(f.ID)
 	return known
@@ -90,14 +88,14 @@ type onDisk struct {
 	file catalog.ShardFile
 }
 
-// waitingFiles are shard files left on a slot's old disk, which are kept until their stripe is complete. It is safe for
-// concurrent use; the zero value is empty.
+// waitingFiles are the old copies of shards that have moved to another disk, which are kept until their stripe is complete. It
+// is safe for concurrent use; the zero value is empty.
 type waitingFiles struct {
 	mu    sync.Mutex
 	files map[onDisk]bool
 }
 
-// note records whether a leftover shard file must wait for its stripe, and reports whether it was waiting before.
+// note records whether a moved shard's old copy must be kept until its stripe is complete, and returns the previous setting.
 func (w *waitingFiles) note(f onDisk, waits bool) (before bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

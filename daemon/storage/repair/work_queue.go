@@ -12,7 +12,7 @@ import (
 // syncing overlap.
 const maxRebuilds = 4
 
-// outcome is the result of one rebuild.
+// outcome is the result of rebuilding one shard.
 type outcome struct {
 	item
 	err error
@@ -43,9 +43,8 @@ func (r *Rebuilder) rebuildAll(ctx context.Context, l *workQueue) <-chan outcome
 	return outcomes
 }
 
-// workQueue has the shards of a pass, the most urgent first. A pass may take hours, in
-// which more disks fail, so the queue is refreshed from the newest state. It is safe for
-// concurrent use.
+// workQueue holds the shards to rebuild in one repair pass, the most urgent first. A pass may take hours, in which more disks
+// fail, so the queue is refreshed from the newest catalog state. It is safe for concurrent use.
 type workQueue struct {
 	r *Rebuilder
 
@@ -63,8 +62,8 @@ type attempt struct {
 	delay time.Duration
 }
 
-// A refresh reads all missing shards, so it may take only 1/refreshShare of the time. A shard that had to wait is retried after
-// retryAfter, with exponential backoff, so that it does not starve other shards.
+// Refreshing the rebuild queue visits all missing shards, so it may take only 1/refreshShare of the time. A shard that had to
+// wait is retried after retryAfter, with exponential backoff, so that it does not starve other shards.
 const (
 	refreshInterval = 2 * time.Second
 	refreshShare    = 20
@@ -85,7 +84,7 @@ func (l *workQueue) refresh(view *catalog.State) {
 	l.again = now.Add(max(refreshInterval, refreshShare*now.Sub(start)))
 }
 
-// retry makes a shard available again in this pass, after a delay.
+// retry requeues a shard whose rebuild failed temporarily, with exponential backoff.
 func (l *workQueue) retry(i item) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -28,7 +28,7 @@ const (
 	heartbeatInterval = 20 * time.Second
 )
 
-// startAsync begins to write a file. It calls ended once, at the end; ended must not
+// startAsync starts a goroutine that writes one segment replica to a disk. It calls ended once, at the end; ended must not
 // block.
 func startAsync(disk Disk, file catalog.ShardFile, ended func()) *asyncWriter {
 	ctx, cancel := context.WithCancelCause(context.Background())

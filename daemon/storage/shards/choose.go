@@ -12,7 +12,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Fill levels at which a disk stops accepting fresh and merged segments.
+// Disk usage levels at which a disk stops accepting newly ingested (L0) segments and merged segments.
 const (
 	fresh  = tiering.FillNoWrites
 	merged = tiering.FillNoMerges
@@ -23,11 +23,9 @@ type quorum struct{ copies, nodes int }
 
 func (q quorum) reaches(want quorum) bool { return q.copies >= want.copies && q.nodes >= want.nodes }
 
-// quorumOf returns how many copies of a segment must be durable before it can be
-// committed. With disks on two or more nodes it is two copies on two nodes; a group that
-// has disks on one node only must wait for a slot on another. With a single node it is
-// what the catalog requires of a commit: two copies, or one if the group has no second
-// disk.
+// quorumOf returns how many replicas of a segment, on how many nodes, must be durable before it can be committed. If the tier
+// has disks on several nodes, that is two replicas on two nodes; a placement group on a single node must then wait for a disk
+// on another. Otherwise it is two replicas, or one if the group has no second disk.
 func quorumOf(view *catalog.State, g catalog.Group) quorum {
 	if failpoint.On(failpoint.AckOneCopy) {
 		return quorum{1, 1}
@@ -67,8 +65,8 @@ func (p groupScore) compare(q groupScore) int {
 	return cmp.Or(compareBools(p.enough, q.enough), cmp.Compare(p.open, q.open), compareBools(p.here, q.here), cmp.Compare(p.weight, q.weight))
 }
 
-// groupFor chooses the placement group for a new segment: the group of copies with the
-// best score. Segments are distributed over equal groups by a hash of their ids.
+// groupFor chooses the replicated placement group for a new segment, preferring more writable disks and then a local disk. Ties
+// are broken by a hash of the segment id.
 func (s *Store) groupFor(view *catalog.State, tier string, id catalog.SegmentID, kind tiering.Fill) (catalog.Group, error) {
 	groups := s.groupsOf(view, tier, kind)
 	if len(groups) == 0 {
@@ -90,9 +88,8 @@ func (s *Store) groupFor(view *catalog.State, tier string, id catalog.SegmentID,
 	return best, nil
 }
 
-// groupsOf returns the groups of copies on a tier that may receive a segment of a kind.
-// For a merged segment all disks must have space, because missing copies would have to be
-// rebuilt.
+// groupsOf returns a tier's replicated placement groups that may receive a new L0 or merged segment, as kind says. For a merged
+// segment all disks must have space, because missing replicas would have to be rebuilt.
 func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []catalog.Group {
 	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool {
 		full := func(slot catalog.Slot) bool { return s.Fill(slot.Disk) >= kind }
@@ -100,7 +97,7 @@ func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []
 	})
 }
 
-// scoreGroup counts the writable disks of a group, except those to avoid.
+// scoreGroup rates a placement group for a new segment by its writable disks, ignoring slow disks and those in avoid.
 func (s *Store) scoreGroup(view *catalog.State, g catalog.Group, kind tiering.Fill, avoid map[string]bool) (p groupScore) {
 	nodes := map[string]bool{}
 	for _, slot := range g.Slots {
@@ -141,16 +138,14 @@ func (s *Store) isSlow(disk string) bool {
 	return s.slow != nil && s.slow(disk)
 }
 
-// hasAlternative reports whether some group accepts a fresh segment now, without these
-// disks.
+// hasAlternative reports whether any placement group can take a new L0 segment now, without using the given disks.
 func (s *Store) hasAlternative(view *catalog.State, without map[string]bool) bool {
 	return slices.ContainsFunc(IngestTiers(view), func(tier string) bool {
 		return slices.ContainsFunc(s.groupsOf(view, tier, fresh), func(g catalog.Group) bool { return s.scoreGroup(view, g, fresh, without).enough })
 	})
 }
 
-// AcceptsFresh reports whether some group accepts a fresh segment now, so that a failed
-// write is worth a retry.
+// AcceptsFresh reports whether any placement group can take a new L0 segment now, so that a failed write is worth a retry.
 func (s *Store) AcceptsFresh(view *catalog.State) bool { return s.hasAlternative(view, nil) }
 
 // AcceptsMerged reports whether some placement group of a tier has space for merged

@@ -11,11 +11,9 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Complete adds the copies of a fresh segment that are missing because its placement
-// group has changed since it was written, for example during a load of several hours. st
-// is the stripe as Writer.Commit returned it, and no version refers to it yet. Copies on
-// disks that left the group go to the trash. Complete returns the stripe with its current
-// disks, and st itself after an error or if a commit accepts it as it is.
+// Complete writes the replicas that an uncommitted segment lacks because its placement group changed after it was written, for
+// example during a load of several hours. st is the result of Writer.Commit. Replicas on disks that left the group go to the
+// trash. Complete returns the stripe with its current disks, or st itself after an error or if st can be committed as it is.
 func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.NewStripe) (catalog.NewStripe, error) {
 	g, ok := view.Topology.Group(st.Group)
 	if !ok || !g.Scheme.Copies() || view.Topology.IsDurable(st) {
@@ -58,7 +56,7 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 	return st, nil
 }
 
-// openPlaced opens a fresh segment on any disk that has it.
+// openPlaced opens an uncommitted segment on any disk that it was written to.
 func (s *Store) openPlaced(ctx context.Context, st catalog.NewStripe) (File, error) {
 	var errs []error
 	for _, disk := range st.Placed {

@@ -86,8 +86,8 @@ func (l local) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receip
 	return hashFile(ctx, l.disk, file, nil)
 }
 
-// HashLocal is Disk.Hash for a disk of this node, with a limit on its speed: throttle, if
-// not nil, is called after each chunk of 1 MiB and returns when the next one may be read.
+// HashLocal reads a shard from a local disk, bypassing the page cache, and returns its size and hash. throttle, if not nil, is
+// called after each MiB and blocks to limit the rate.
 func (s *Store) HashLocal(ctx context.Context, disk string, file catalog.ShardFile, throttle func(ctx context.Context, bytes int64) error) (tiering.Receipt, error) {
 	m, here := s.LocalDisk(disk)
 	if !here {

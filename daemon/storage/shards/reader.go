@@ -101,7 +101,7 @@ func (s *Store) copyOn(view *catalog.State, m catalog.ShardAt, seg *Segment) *se
 	return c
 }
 
-// openAny opens the first copy that can be opened.
+// openAny opens the segment's most preferred replica that can be opened.
 func (seg *Segment) openAny() error {
 	var errs []error
 	for n := range seg.byPreference() {
@@ -153,7 +153,7 @@ func (seg *Segment) copy(n int) (File, error) {
 	return f, nil
 }
 
-// failed records that a copy could not be read.
+// failed marks a segment's nth replica as unreachable or damaged after a read error.
 func (seg *Segment) failed(n int, err error) {
 	switch {
 	case NoFilesLeft(err): // not the disk's fault
@@ -168,7 +168,7 @@ func (seg *Segment) failed(n int, err error) {
 	}
 }
 
-// ReadAt reads from the first copy that can be read, as io.ReaderAt does.
+// ReadAt reads a byte range of the segment, falling back to other replicas after an error.
 func (seg *Segment) ReadAt(p []byte, off int64) (int, error) {
 	var errs []error
 	for n := range seg.byPreference() {
@@ -199,7 +199,7 @@ func (seg *Segment) ReadCopy(n int, p []byte, off int64) (int, error) {
 	return read, err
 }
 
-// Damaged marks copy n as damaged: it becomes the last choice and is reported.
+// Damaged marks the segment's nth replica as damaged: it becomes the last choice for reads, and is reported for repair.
 func (seg *Segment) Damaged(n int, err error) {
 	c := seg.copies[n]
 	if c.state.Swap(copyDamaged) != copyDamaged && !c.decoded && seg.report != nil {

@@ -20,7 +20,7 @@ type recentFailures struct {
 	now   func() time.Time // nil: time.Now
 }
 
-// recentFailure is the time for which a disk is avoided.
+// recentFailure records how long new segments avoid a disk after a failed write.
 type recentFailure struct {
 	until    time.Time
 	duration time.Duration

@@ -70,8 +70,8 @@ func (s *Store) SetRemoteDisks(remote func(disk string) Disk) {
 	s.remote = remote
 }
 
-// SetRemoteFills sets the function that returns the fill levels of remote disks. fills must not block; it returns
-// tiering.FillOpen for unknown disks.
+// SetRemoteFills sets the function that returns which usage watermark a remote disk has reached. fills must not block; it
+// returns tiering.FillOpen for unknown disks.
 func (s *Store) SetRemoteFills(fills func(disk string) tiering.Fill) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,7 +85,7 @@ func (s *Store) SetRemoteSlow(slow func(disk string) bool) {
 	s.slow = slow
 }
 
-// Fill returns the last known fill level of a disk of any node.
+// Fill returns the last known fill level (the highest usage watermark reached) of a local or remote disk.
 func (s *Store) Fill(disk string) tiering.Fill {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Stripe is a stripe open for reading, with its reachable shards. Close it when done. Slots are numbered as in the stripe's own
-// scheme; see StripeSlot.
+// Stripe is a stripe open for reading, with its reachable shards. Close it when done. Shard positions follow the stripe's own
+// scheme, which may be narrower than its placement group's; see StripeSlot.
 type Stripe struct {
 	at     catalog.Location
 	scheme tiering.Scheme // of the stripe, which may have fewer data shards than its group allows
@@ -40,7 +40,7 @@ func (s *Store) OpenStripe(ctx context.Context, at catalog.Location) *Stripe {
 	return st
 }
 
-// openShard opens the shard of a slot on the first disk that has it.
+// openShard opens a stripe's shard at position slot, on the first disk that has it.
 func (s *Store) openShard(ctx context.Context, at catalog.Location, slot int) source {
 	m, _ := at.Shard(at.Group.Scheme, slot)
 	var errs []error
@@ -54,9 +54,8 @@ func (s *Store) openShard(ctx context.Context, at catalog.Location, slot int) so
 	return source{err: errors.Join(errs...)}
 }
 
-// StripeSlot converts a slot of the placement group to a slot of the stripe. They differ
-// if the stripe has fewer data shards than the group allows: parity follows the last data
-// shard.
+// StripeSlot converts a shard's position in the placement group to its position in the stripe. They differ if the stripe has
+// fewer data shards than the group allows: parity follows the last data shard.
 func (st *Stripe) StripeSlot(slot int) int {
 	if st.at.Group.Scheme.Copies() || slot < len(st.at.Data) {
 		return slot
@@ -86,8 +85,8 @@ func (st *Stripe) describe(sources []tiering.Source) (*tiering.Stripe, error) {
 	return tiering.FindStripe(st.at.ID.String(), st.scheme, sources)
 }
 
-// Decoder returns a decoder of the stripe, for slots of the stripe's own scheme. report
-// may be nil. Errors wrap ErrUnreachable if an unreachable shard could have helped.
+// Decoder returns a decoder that reconstructs the stripe's lost shards, numbered as by StripeSlot. report may be nil. Errors
+// wrap ErrUnreachable if an unreachable shard could have helped.
 func (st *Stripe) Decoder(report Report) (*tiering.Decoder, error) {
 	sources := st.sources()
 	tell := func(d tiering.Damage) {
@@ -107,7 +106,7 @@ func (st *Stripe) Decoder(report Report) (*tiering.Decoder, error) {
 	return nil, errors.Join(err, st.Unreachable())
 }
 
-// sources returns the shards by slot; nil for those that cannot be read.
+// sources returns the stripe's open shard files in shard order; nil for shards that cannot be read.
 func (st *Stripe) sources() []tiering.Source {
 	all := make([]tiering.Source, len(st.slots))
 	for slot, src := range st.slots {

@@ -21,9 +21,9 @@ import (
 //	for each segment: Create, Write…, Commit    // data shards, one after the other
 //	Seal                                        // parity shards, then verification
 //
-// Each shard goes to the disk of its slot, on any node. Parity is computed from the bytes on the disks, not from the bytes that
-// were sent, and every shard is read back twice before Seal succeeds: by the node that has it and by this node. A StripeWriter
-// is not safe for concurrent use. It ends with Seal or Abort.
+// Shard i goes to the placement group's disk i, on any node. Parity is computed from the bytes on the disks, not from the bytes
+// that were sent, and every shard is read back twice before Seal succeeds: by the node that has it and by this node. A
+// StripeWriter is not safe for concurrent use. It ends with Seal or Abort.
 type StripeWriter struct {
 	store *Store
 	index uint64 // catalog index at which the group was chosen
@@ -55,8 +55,7 @@ func (s *Store) BeginStripe(view *catalog.State, home StorageClass, id catalog.S
 	}}, nil
 }
 
-// stripeGroups returns the groups of a storage class in which all disks accept merged
-// segments.
+// stripeGroups returns the placement groups with a given tier and scheme whose disks all accept merged segments.
 func (s *Store) stripeGroups(view *catalog.State, home StorageClass) []catalog.Group {
 	return slices.DeleteFunc(view.Topology.Groups(), func(g catalog.Group) bool { return !s.acceptsStripes(view, g, home) })
 }
@@ -67,7 +66,8 @@ func (s *Store) acceptsStripes(view *catalog.State, g catalog.Group, home Storag
 	})
 }
 
-// CanStripe reports whether BeginStripe would find a group for a scheme with parity.
+// CanStripe reports whether an erasure-coded stripe can be written now: a placement group with this tier and scheme has all its
+// disks writable.
 func (s *Store) CanStripe(view *catalog.State, home StorageClass) bool {
 	return !home.Scheme.Copies() && slices.ContainsFunc(view.Topology.Groups(), func(g catalog.Group) bool { return s.acceptsStripes(view, g, home) })
 }
@@ -84,7 +84,7 @@ func (s *StripeWriter) Create(id catalog.SegmentID) (err error) {
 	return err
 }
 
-// create begins the file of a slot.
+// create starts writing a shard file on the placement group's disk at position slot.
 func (s *StripeWriter) create(slot int, file catalog.ShardFile) (NewShard, error) {
 	disk, err := s.store.Disk(s.group.Slots[slot].Disk)
 	if err != nil {
@@ -138,8 +138,7 @@ func (s *StripeWriter) Seal(ctx context.Context) (catalog.NewStripe, error) {
 	return s.made, nil
 }
 
-// scheme returns the scheme of the stripe, which may have fewer data shards than its
-// group allows.
+// scheme returns the scheme of the stripe, which may have fewer data shards than its placement group allows.
 func (s *StripeWriter) scheme() tiering.Scheme {
 	return tiering.Scheme{Data: len(s.made.Data), Parity: s.group.Scheme.Parity}
 }
@@ -285,7 +284,7 @@ func (s *StripeWriter) hashOnDisk(ctx context.Context, slot int, want catalog.Sh
 	return err
 }
 
-// open opens the shards that are on the disks so far.
+// open opens the new stripe's shards that have been written so far, for reading.
 func (s *StripeWriter) open(ctx context.Context) *Stripe {
 	return s.store.OpenStripe(ctx, s.location())
 }
@@ -295,7 +294,7 @@ func (s *StripeWriter) location() catalog.Location {
 	return catalog.Location{Stripe: &made.Stripe, Group: s.group}
 }
 
-// withParity returns the stripe with an element for each parity shard, written or not.
+// withParity returns the new stripe's catalog entry, with placeholders for parity shards that are not written yet.
 func (s *StripeWriter) withParity() catalog.NewStripe {
 	st := s.made
 	st.Parity = make([]catalog.Shard, s.group.Scheme.Parity)
@@ -303,8 +302,7 @@ func (s *StripeWriter) withParity() catalog.NewStripe {
 	return st
 }
 
-// Abort discards the stripe: its shards go to the trash. It may be called again; after
-// Seal it discards the stripe that Seal returned.
+// Abort discards the new stripe, even if it is complete: its shards go to the trash. It may be called repeatedly.
 func (s *StripeWriter) Abort() error {
 	var errs []error
 	if s.file != nil {

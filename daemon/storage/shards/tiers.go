@@ -16,8 +16,8 @@ type StorageClass struct {
 	Scheme tiering.Scheme
 }
 
-// IngestTiers returns the tiers for fresh segments in the order of preference: the safest first, and among equally safe tiers
-// the fastest. A single fast disk could lose rows that two slow disks keep.
+// IngestTiers returns the tiers that may receive new L0 segments: those with the most redundancy, the fastest first. A single
+// fast disk could lose rows that two slow disks keep.
 func IngestTiers(view *catalog.State) []string {
 	kept := tiersWithCopies(view)
 	if len(kept) == 0 {
@@ -28,7 +28,7 @@ func IngestTiers(view *catalog.State) []string {
 	return slices.DeleteFunc(kept, func(tier string) bool { return safe[tier].compare(safe[safest]) < 0 })
 }
 
-// tiersWithCopies returns the tiers that have groups of copies, the fastest first.
+// tiersWithCopies returns the tiers that have replicated placement groups, the fastest first.
 func tiersWithCopies(view *catalog.State) (tiers []string) {
 	groups := view.Topology.Groups()
 	for _, tier := range tiering.Tiers {
@@ -39,9 +39,8 @@ func tiersWithCopies(view *catalog.State) (tiers []string) {
 	return tiers
 }
 
-// TierOf returns the tier for merged segments of a table with these options: the tier
-// that the table asks for, if its disks keep rows as safe as fresh ones, and otherwise
-// the tier of fresh segments.
+// TierOf returns the tier for a table's merged segments: the tier in its options, if that is as redundant as the ingest tier,
+// and otherwise the ingest tier.
 func TierOf(view *catalog.State, o wire.TableOptions) string {
 	if o.Tier != "" && slices.Contains(tiersWithCopies(view), o.Tier) && SafeTier(view, o.Tier) {
 		return o.Tier
@@ -49,7 +48,7 @@ func TierOf(view *catalog.State, o wire.TableOptions) string {
 	return IngestTiers(view)[0]
 }
 
-// SafeTier reports whether rows on a tier are at least as safe as fresh rows.
+// SafeTier reports whether a tier has enough disks and nodes to store rows as redundantly as the ingest tier does.
 func SafeTier(view *catalog.State, tier string) bool {
 	safe := safeties(view)
 	return safe[tier].compare(safe[IngestTiers(view)[0]]) >= 0
@@ -78,9 +77,8 @@ func (q quorum) compare(p quorum) int {
 	return cmp.Or(cmp.Compare(q.nodes, p.nodes), cmp.Compare(q.copies, p.copies))
 }
 
-// MergeTier returns the tier to which a merge can write now: TierOf, or, while its disks
-// are too full, a tier for fresh segments, from where the rows move later. It returns
-// false if no tier accepts merged segments.
+// MergeTier returns the tier to which a merge can write now: the table's tier or, while its disks are too full, an ingest tier,
+// from where the rows move later. It returns false if no tier accepts merged segments.
 func (s *Store) MergeTier(view *catalog.State, o wire.TableOptions) (tier string, ok bool) {
 	for _, tier := range append([]string{TierOf(view, o)}, IngestTiers(view)...) {
 		if s.AcceptsMerged(view, tier) {

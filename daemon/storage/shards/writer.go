@@ -13,7 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Timeouts after which a stalled copy on another node is left out.
+// Timeouts after which a segment write continues without a stalled remote replica.
 const (
 	// spareStallTimeout is the write timeout for a copy that the commit does not need. Repair writes that copy later.
 	spareStallTimeout = time.Second
@@ -23,11 +23,11 @@ const (
 	stallTimeout = 30 * time.Second
 )
 
-// ErrNoSecondNode is wrapped by errors of a group that needs copies on two nodes and has disks on only one node. The leader
-// gives it a slot on a second node within seconds.
+// ErrNoSecondNode means that a placement group needs replicas on two nodes, but has disks on only one node. The leader assigns
+// it a disk on a second node within seconds.
 var ErrNoSecondNode = fmt.Errorf("%w: the placement group has no disk on a second node yet", ErrUnreachable)
 
-// Reasons for leaving out a copy.
+// Reasons why a segment write skips a replica.
 var (
 	errLate    = fmt.Errorf("%w: the write timed out", ErrUnreachable)
 	errAvoided = fmt.Errorf("%w: the disk has failed recently", ErrUnreachable)
@@ -65,12 +65,11 @@ type replicaWriter struct {
 	receipt tiering.Receipt // valid when the copy is durable
 }
 
-// groupsTried is the number of placement groups that Create tries.
+// groupsTried is how many placement groups are tried for a new segment before the write fails.
 const groupsTried = 3
 
-// Create begins a fresh segment in the best placement group of the view. If too few of
-// its disks accept the segment it tries other groups. It does not wait for other nodes.
-// The error is fault.Unavailable if other nodes are the reason.
+// Create starts writing a replicated L0 segment in the best placement group. If too few of its disks accept the segment it
+// tries other groups. It does not wait for other nodes. The error is fault.Unavailable if other nodes are the reason.
 func (s *Store) Create(view *catalog.State, id catalog.SegmentID) (*Writer, error) {
 	var first error // error of the preferred tier
 	for _, tier := range IngestTiers(view) {
@@ -85,8 +84,8 @@ func (s *Store) Create(view *catalog.State, id catalog.SegmentID) (*Writer, erro
 	return nil, first
 }
 
-// CreateMerged begins a merged segment on a tier, in a group in which all disks have
-// space for merged segments. If there is none the error wraps tiering.ErrDiskFull.
+// CreateMerged begins a merged segment on a tier, in a replicated placement group in which all disks have space for merged
+// segments. If there is none the error wraps tiering.ErrDiskFull.
 func (s *Store) CreateMerged(view *catalog.State, tier string, id catalog.SegmentID) (*Writer, error) {
 	return s.create(view, tier, id, merged)
 }
@@ -128,7 +127,8 @@ func (s *Store) createIn(view *catalog.State, g catalog.Group, id catalog.Segmen
 	return w, nil
 }
 
-// tryBegin starts writing the segment copy for a slot, or skips the slot after an error.
+// tryBegin starts writing the segment's replica on the placement group's disk at position slot. After an error it skips that
+// replica.
 func (w *Writer) tryBegin(slot int) {
 	c, err := w.begin(w.view, slot)
 	if err != nil {
@@ -138,7 +138,7 @@ func (w *Writer) tryBegin(slot int) {
 	w.copies[slot] = c
 }
 
-// begin starts writing the segment copy for a slot.
+// begin starts writing the segment's replica on the placement group's disk at position slot.
 func (w *Writer) begin(view *catalog.State, slot int) (*replicaWriter, error) {
 	id := w.group.Slots[slot].Disk
 	file := catalog.SegmentFile(w.id)
@@ -181,7 +181,7 @@ func (w *Writer) begin(view *catalog.State, slot int) (*replicaWriter, error) {
 func begun(*replicaWriter) bool     { return true }
 func durable(c *replicaWriter) bool { return c.durable }
 
-// count counts the copies that satisfy a condition, and their nodes.
+// count counts the segment's replicas that satisfy a condition, and their distinct nodes.
 func (w *Writer) count(which func(*replicaWriter) bool) quorum {
 	nodes := map[string]bool{}
 	n := 0
@@ -194,8 +194,7 @@ func (w *Writer) count(which func(*replicaWriter) bool) quorum {
 	return quorum{n, len(nodes)}
 }
 
-// enough returns an error if the copies that satisfy a condition do not suffice for a
-// commit.
+// enough returns an error if the segment's replicas that satisfy a condition do not reach the write quorum.
 func (w *Writer) enough(which func(*replicaWriter) bool) error {
 	have := w.count(which)
 	if have.reaches(w.need) {
@@ -242,7 +241,7 @@ func (w *Writer) leaveOut(slot int, err error) {
 	w.errs = append(w.errs, fmt.Errorf("disk %s: %w", w.group.Slots[slot].Disk, err))
 }
 
-// send copies bytes into chunks, which all asyncWriters share.
+// send buffers segment bytes for the remote replicas, and queues each full chunk.
 func (w *Writer) send(p []byte) {
 	w.hash.Write(p)
 	w.size += int64(len(p))
@@ -257,7 +256,7 @@ func (w *Writer) send(p []byte) {
 	w.dropEnded()
 }
 
-// flush queues the current chunk for each asyncWriter.
+// flush queues the buffered segment bytes for each remote replica's background writer.
 func (w *Writer) flush() {
 	chunk := w.chunk
 	w.chunk = nil
@@ -271,8 +270,7 @@ func (w *Writer) flush() {
 	}
 }
 
-// push queues a chunk for the copy of a slot. The copy is left out if its queue stays
-// full for too long.
+// push queues a chunk of the segment for one remote replica. The replica is abandoned if its queue stays full for too long.
 func (w *Writer) push(slot int, chunk []byte) {
 	l := w.copies[slot].async
 	select {
@@ -294,7 +292,8 @@ func (w *Writer) push(slot int, chunk []byte) {
 	}
 }
 
-// stallTimeoutWith returns how long a slot's stalled copy may delay the segment write.
+// stallTimeoutWith returns how long one stalled replica may delay the segment write: only briefly if the quorum does not need
+// it.
 func (w *Writer) stallTimeoutWith(slot int) time.Duration {
 	c := w.copies[slot]
 	if w.count(func(other *replicaWriter) bool { return other != c }).reaches(w.need) {
@@ -321,7 +320,7 @@ func (w *Writer) dropLate(slot int) {
 	w.drop(slot, errLate)
 }
 
-// dropEnded gives up the segment copies whose asyncWriter has failed.
+// dropEnded abandons the segment replicas whose background writer has failed.
 func (w *Writer) dropEnded() {
 	for {
 		select {
@@ -333,7 +332,7 @@ func (w *Writer) dropEnded() {
 	}
 }
 
-// collect records the result of a slot's asyncWriter, after comparing the disk's size and hash with the sent data.
+// collect records the result of one replica's background writer, after comparing the disk's size and hash with the sent data.
 func (w *Writer) collect(slot int) {
 	c := w.copies[slot]
 	if c == nil {
@@ -419,7 +418,7 @@ func (w *Writer) commitAsync(slot int) {
 	}()
 }
 
-// awaitAsync waits until every asyncWriter has ended or timed out.
+// awaitAsync waits until every replica's background writer has finished or timed out.
 func (w *Writer) awaitAsync() {
 	if w.ended == nil {
 		return
@@ -443,7 +442,7 @@ func (w *Writer) awaitAsync() {
 	}
 }
 
-// pending returns the slots whose copy is not durable yet.
+// pending returns the placement group positions of the segment replicas that are not durable yet.
 func (w *Writer) pending() []int {
 	var slots []int
 	for slot, c := range w.copies {
@@ -469,14 +468,12 @@ func (w *Writer) Abort() error {
 	return errors.Join(errs...)
 }
 
-// discardTime is how long Discard waits for other nodes.
+// discardTime is how long to wait for other nodes when deleting an uncommitted stripe's shards.
 const discardTime = 2 * time.Second
 
-// Discard moves the shards of a stripe to the trash. This node must have written them in
-// its current epoch, and no commit may ever refer to them; index is the catalog index on
-// which that decision is based. st.Placed has the disks by slot. Other nodes refuse if
-// their own state knows a commit. Shards on unreachable disks become garbage when the
-// epoch is closed.
+// Discard moves an uncommitted stripe's shards to the trash. This node must have written them since its start, and no commit
+// may ever refer to them; index is the catalog log index on which that decision is based. Other nodes refuse if they know of a
+// commit. Shards on unreachable disks become garbage after this node's next restart.
 func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), discardTime)
 	defer cancel()
@@ -499,7 +496,7 @@ func (s *Store) Discard(st catalog.NewStripe, index uint64) error {
 	return errors.Join(errs...)
 }
 
-// schemeOf derives a new stripe's redundancy scheme. Placed must have an element for each slot.
+// schemeOf derives a new stripe's redundancy scheme. st.Placed must have an element for each disk of the placement group.
 func schemeOf(st catalog.NewStripe) tiering.Scheme {
 	if len(st.Data) > 1 {
 		return tiering.Scheme{Data: len(st.Placed) - len(st.Parity), Parity: len(st.Parity)}

@@ -36,7 +36,7 @@ type Store struct {
 
 var _ vault.Remote = (*Store)(nil)
 
-// openPatience is the retry limit of Open. It is short, because the address may be mistyped.
+// openPatience is how long Open retries an unreachable S3 server. It is short, because the address may be mistyped.
 const openPatience = 10 * time.Second
 
 // Open opens a vault in a bucket, which must exist. Canceling ctx cancels all calls of the store. The form of the address is
@@ -75,7 +75,7 @@ func (s *Store) probe() error {
 	})
 }
 
-// Parallel implements vault.Remote.
+// Parallel returns the number of concurrent S3 requests to use.
 func (s *Store) Parallel() int { return 16 }
 
 // key returns the name of an object in the bucket.

@@ -29,7 +29,7 @@ const (
 	environment = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, where the node runs"
 )
 
-// parse parses an address. Its errors do not quote the address, because it may contain a password.
+// parse parses an s3:// vault address. Its errors do not quote the address, because it may contain a password.
 func parse(address string) (at location, err error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "s3" || u.Host == "" {
@@ -104,7 +104,7 @@ func (at location) server() string {
 	return "http://" + at.endpoint
 }
 
-// connect returns a client with credentials. It sends nothing to the server.
+// connect returns an S3 client with credentials. It sends nothing to the server.
 func connect(at location, clock clock) (*minio.Client, error) {
 	transport, err := minio.DefaultTransport(at.secure)
 	if err != nil {

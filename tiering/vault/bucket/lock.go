@@ -33,7 +33,7 @@ const (
 	lockTries  = 4
 )
 
-// lock is a lock that this process holds.
+// lock is a vault lock that this process holds: a lease, stored as an object in the bucket.
 type lock struct {
 	store *Store
 	name  string

@@ -27,8 +27,8 @@ func (u *upload) options() minio.PutObjectOptions {
 // errUnclear means that a request may or may not have created the object.
 var errUnclear = errors.New("the uploaded object is not visible yet")
 
-// publish creates the object, unless the name exists. Servers without conditional writes get an unconditional write, which may
-// replace an object that another process has written since Create.
+// publish completes an upload, which creates the S3 object, unless the name exists. Servers without conditional writes get an
+// unconditional write, which may replace an object that another process has written since Create.
 func (u *upload) publish(write func(minio.PutObjectOptions) error) error {
 	options := u.options()
 	options.SetMatchETagExcept("*")
@@ -50,7 +50,8 @@ func (u *upload) publish(write func(minio.PutObjectOptions) error) error {
 	})
 }
 
-// checkPublished returns nil if the stored object comes from this upload.
+// checkPublished checks after an ambiguous response that the S3 object exists and comes from this upload, not from another
+// writer.
 func (u *upload) checkPublished() error {
 	info, err := u.store.client.StatObject(u.store.ctx, u.store.bucket, u.store.key(u.name), minio.StatObjectOptions{})
 	switch {

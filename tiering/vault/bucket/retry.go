@@ -25,7 +25,7 @@ type clock struct {
 
 var wallClock = clock{now: time.Now, sleep: retry.Sleep, silence: 30 * time.Second}
 
-// retries waits between the attempts of one request.
+// retries is the backoff state for retrying one S3 request.
 type retries struct {
 	clock
 	limit    time.Duration // maximum time without progress
@@ -37,7 +37,7 @@ func (c clock) retries(limit time.Duration) *retries {
 	return &retries{clock: c, limit: limit, since: c.now()}
 }
 
-// progress records that the last attempt made progress.
+// progress resets the backoff and the retry deadline, because the last attempt transferred some data.
 func (r *retries) progress() {
 	r.since = r.now()
 	r.failures = 0

@@ -21,7 +21,7 @@ const (
 	maxRuns  = 4
 )
 
-// source is an object that is open for reading. Its readahead equals the length of the sequential run so far:
+// source is an S3 object that is open for reading. Its readahead equals the number of bytes read sequentially so far:
 //
 //	read        requested
 //	0-4K        0-64K
@@ -42,14 +42,14 @@ type source struct {
 	runs []*run // most recently used last
 }
 
-// run is a range of the object that is being read sequentially.
+// run is the readahead state for one sequential read of an S3 object.
 type run struct {
 	start  int64
 	end    int64    // end offset of the last chunk
 	chunks []*chunk // without gaps
 }
 
-// chunk is the response to one range request.
+// chunk is the response to one S3 range request.
 type chunk struct {
 	offset int64
 	data   []byte
@@ -98,7 +98,7 @@ func (s *source) ReadAt(p []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
-// chunkAt returns the chunk that contains offset, for a read of size bytes, and starts readahead.
+// chunkAt returns the S3 range request that covers offset, for a read of size bytes, and starts readahead.
 func (s *source) chunkAt(offset, size int64) *chunk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +133,7 @@ func (s *source) runAt(offset int64) *run {
 	return r
 }
 
-// failed reports whether any of the run's range requests has failed. The next reader retries it.
+// failed reports whether any S3 range request of a sequential read has failed. The next reader retries it.
 func (r *run) failed() bool {
 	return slices.ContainsFunc(r.chunks, func(c *chunk) bool {
 		select {
@@ -157,7 +157,7 @@ func (s *source) request(r *run, size int64) {
 	}()
 }
 
-// fetch reads a chunk. After an error it resumes at the first missing byte.
+// fetch downloads a byte range of the S3 object. After an error it resumes at the first missing byte.
 func (s *source) fetch(c *chunk) error {
 	got := 0
 	attempts := s.store.clock.retries(patience)

@@ -23,8 +23,8 @@ const (
 	abortPatience = 10 * time.Second
 )
 
-// upload is an object that is being written. It has at most partsInFlight+1 parts in memory. An object of at most one part is
-// sent in a single request.
+// upload writes an S3 object as a multipart upload. It has at most partsInFlight+1 parts in memory. An object of at most one
+// part is sent in a single request.
 type upload struct {
 	store *Store
 	name  string
@@ -73,7 +73,7 @@ func (u *upload) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// send uploads the current part in the background, and waits for an empty buffer.
+// send uploads the current part of a multipart upload in the background, and waits for an empty buffer.
 func (u *upload) send() error {
 	if err := u.start(); err != nil {
 		return err
@@ -89,7 +89,7 @@ func (u *upload) send() error {
 	}
 }
 
-// start begins uploading the current part.
+// start begins sending the current part of a multipart upload, and creates the upload if necessary.
 func (u *upload) start() error {
 	if u.id == "" {
 		if err := u.begin(); err != nil {
@@ -130,8 +130,8 @@ func (u *upload) put(part *minio.CompletePart, body []byte) error {
 	})
 }
 
-// reader reads a buffer until end is called. The HTTP transport may keep reading after the response, when the buffer is already
-// reused.
+// reader is an HTTP request body that can be detached from its buffer by calling end. The HTTP transport may keep reading after
+// the response, when the buffer is already reused.
 type reader struct {
 	mu   sync.Mutex
 	rest []byte

@@ -74,7 +74,7 @@ func (s *store) Create(name string) (vault.Object, error) {
 	return &object{WriteCloser: w, to: o}, nil
 }
 
-// object is an object that is being written.
+// object is a vault object that is encrypted as it is written.
 type object struct {
 	io.WriteCloser
 	to vault.Object
@@ -104,7 +104,7 @@ func (s *store) Open(name string) (vault.Source, error) {
 	return &source{plain: plain, Closer: src, name: name, size: size}, nil
 }
 
-// source is an object that is open for reading.
+// source is an open vault object that is decrypted as it is read.
 type source struct {
 	plain io.ReaderAt
 	io.Closer

@@ -52,7 +52,7 @@ func Bytes(size int) []byte {
 	return b
 }
 
-// Write writes an object in pieces of odd sizes.
+// Write writes and commits a vault object, using odd-sized writes.
 func Write(t *testing.T, s vault.Store, name string, content []byte) {
 	t.Helper()
 	o := begin(t, s, name, content)
@@ -96,7 +96,7 @@ func Check(t *testing.T, s vault.Store, name string, want []byte) {
 	}
 }
 
-// testObjects writes and reads objects around the limits of parts and blocks.
+// testObjects writes and reads objects with sizes around the multipart upload and encryption block boundaries.
 func testObjects(t *testing.T, open func() vault.Store) {
 	sizes := []int{0, 1, 1000, 64 << 10, 64<<10 + 1, 3<<20 + 17, 16 << 20, 16<<20 + 1, 40 << 20}
 	if testing.Short() {

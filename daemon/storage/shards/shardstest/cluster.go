@@ -158,7 +158,7 @@ func (r *TestCluster) Store(node string) *shards.Store {
 	return r.stores[node]
 }
 
-// Epoch returns the first epoch of a node.
+// Epoch returns the epoch in a test node's segment ids: 1 for n1, 2 for n2, and so on.
 func (r *TestCluster) Epoch(node string) catalog.Epoch {
 	return catalog.Epoch(slices.Index(r.nodes, node) + 1)
 }
@@ -198,7 +198,7 @@ func (r *TestCluster) owner(disk string) *shards.Store {
 	return r.Store(d.Node)
 }
 
-// Content returns a file of a disk.
+// Content returns the bytes of a shard file on a test disk.
 func (r *TestCluster) Content(disk string, file catalog.ShardFile) ([]byte, error) {
 	m, _ := r.owner(disk).LocalDisk(disk)
 	f, err := m.Open(file.String())

@@ -31,8 +31,7 @@ const (
 // Writing lists the steps of writing a shard.
 var Writing = []Step{Create, Write, Commit}
 
-// Fault is called before each step on a disk of another node. The step fails with its
-// error. It may block until ctx ends.
+// Fault injects an error or delay before a simulated remote disk call. It may block until ctx ends.
 type Fault func(ctx context.Context, disk string, step Step) error
 
 // network connects the nodes of a TestCluster to each other's disks.
@@ -89,7 +88,7 @@ func (n *network) pass(disk string, step Step, p []byte) {
 	}
 }
 
-// link is a disk as seen by another node.
+// link is a disk as seen by another test node, through the fault-injecting network.
 type link struct {
 	cluster *TestCluster
 	from    string // the calling node
@@ -193,7 +192,7 @@ func (f linkFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Hash returns the hash that a file with this content has in a receipt.
+// Hash returns the hexadecimal xxh3-128 hash of content, as a disk reports it for a written file.
 func Hash(content []byte) string {
 	sum := xxh3.Hash128(content).Bytes()
 	return hex.EncodeToString(sum[:])
