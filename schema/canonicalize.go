@@ -11,13 +11,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Canonicalize converts a to the type Canonical(a.DataType()): it expands
-// dictionaries and runs, and converts large and view layouts. The result may
-// share memory with a, which is not changed. The caller releases the result.
+// Canonicalize converts a to the type Canonical(a.DataType()): it expands dictionary and run-end encoding, and converts large
+// and view layouts. The result may share memory with a, which is not changed. The caller releases the result.
 //
-// It fails for an unsupported type, for an array of more than 2 GiB of bytes or
-// 2^31 elements, and for a dictionary index or a date that is out of range.
-// Otherwise a must be valid (see array.ValidateFull).
+// It fails for an unsupported type, for an array of more than 2 GiB of bytes or 2^31 elements, and for a dictionary index or a
+// date that is out of range. Otherwise a must be valid (see array.ValidateFull).
 func Canonicalize(mem memory.Allocator, a arrow.Array) (arrow.Array, error) {
 	want, err := Canonical(a.DataType())
 	if err != nil {
@@ -35,7 +33,8 @@ func ResultValues(mem memory.Allocator, a arrow.Array) (arrow.Array, error) {
 	return canonicalize(mem, a, want)
 }
 
-// canonicalize converts a to want, which is its canonical type or its result type.
+// canonicalize converts an Arrow array to want, the type in which Tarn stores its values (Canonical) or returns them from
+// queries (ResultType).
 func canonicalize(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arrow.Array, error) {
 	if arrow.TypeEqual(a.DataType(), want) {
 		a.Retain()
@@ -237,7 +236,7 @@ func canonicalizeStruct(mem memory.Allocator, a *array.Struct, want arrow.DataTy
 	return array.MakeFromData(array.NewData(want, a.Len(), bufs, children, a.NullN(), 0)), nil
 }
 
-// validityOf returns the validity bitmap of a from bit 0, or nil.
+// validityOf returns a copy of an array's validity bitmap with offset 0, or nil if the array has no nulls.
 func validityOf(mem memory.Allocator, a arrow.Array) *memory.Buffer {
 	if a.NullN() == 0 {
 		return nil
@@ -319,7 +318,7 @@ func oneRun(a array.ListLike) (first int64, ok bool) {
 	return first, true
 }
 
-// elemPicks returns the positions of the n elements of the lists, in order.
+// elemPicks returns the child array indexes for all n elements of the non-null lists, in row order.
 func elemPicks(a array.ListLike, n int) []int32 {
 	picks := make([]int32, 0, n)
 	for i := range a.Len() {
@@ -334,8 +333,8 @@ func elemPicks(a array.ListLike, n int) []int32 {
 	return picks
 }
 
-// canonicalElems converts the elements of a list or the entries of a map.
-// Entries get exactly the struct type of the map type.
+// canonicalElems converts a list's elements or a map's entries to the element type of want, the list or map type in which they
+// are stored.
 func canonicalElems(mem memory.Allocator, elems arrow.Array, want arrow.DataType) (arrow.Array, error) {
 	if m, ok := want.(*arrow.MapType); ok {
 		return canonicalizeStruct(mem, elems.(*array.Struct), m.Elem())

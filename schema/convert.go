@@ -29,8 +29,8 @@ const (
 	AllValues
 )
 
-// Converts reports whether Convert can convert all, some or no values of type from to type to. Both types must be canonical,
-// but may contain arrow.Null, which converts to every type.
+// Converts reports whether all, some or no values of type from can be converted to type to without loss. Both must be storage
+// types (see Canonical), but may contain arrow.Null, which converts to every type.
 func Converts(from, to arrow.DataType) Exactness {
 	switch {
 	case from.ID() == arrow.NULL, arrow.TypeEqual(from, to), Widens(from, to):
@@ -45,8 +45,8 @@ func Converts(from, to arrow.DataType) Exactness {
 	return convertsTime(from, to)
 }
 
-// BecomesText reports whether a change from one type to the other converts values to text, at any nesting depth. Only source
-// types for which counts returns true are considered. The types need not be convertible.
+// BecomesText reports whether changing a column's type from from to to turns values into strings, at any nesting depth. Only
+// source types for which counts returns true are considered. The types need not be convertible.
 func BecomesText(from, to arrow.DataType, counts func(arrow.DataType) bool) bool {
 	inner, nested := from.(arrow.NestedType)
 	outer, stays := to.(arrow.NestedType)
@@ -83,7 +83,7 @@ func someUnless(all bool) Exactness {
 // isExact reports whether t is an integer or a decimal.
 func isExact(t arrow.DataType) bool { return arrow.IsInteger(t.ID()) || t.ID() == arrow.DECIMAL128 }
 
-// convertsNumber implements Converts for an integer or decimal source type.
+// convertsNumber reports whether all, some or no values of an integer or decimal type convert to type to without loss.
 func convertsNumber(from, to arrow.DataType) Exactness {
 	digits, scale := digitsOf(from)
 	switch {
@@ -134,7 +134,8 @@ func mantissaBits(t arrow.DataType) int {
 	return map[arrow.Type]int{arrow.FLOAT16: 11, arrow.FLOAT32: 24, arrow.FLOAT64: 53}[t.ID()]
 }
 
-// convertsTime is Converts for temporal types. The target must have the same meaning, and an equal or finer unit.
+// convertsTime reports whether all, some or no values of a temporal type convert to type to without loss. The target must be of
+// the same kind and time zone, with a finer unit.
 func convertsTime(from, to arrow.DataType) Exactness {
 	f, okFrom := clockOf(from)
 	t, okTo := clockOf(to)
@@ -149,7 +150,7 @@ func greatest(t arrow.DataType) int64 {
 	return math.MaxInt64 >> (64 - t.(arrow.FixedWidthDataType).BitWidth())
 }
 
-// clock describes a temporal type: its meaning, and its unit in nanoseconds.
+// clock describes a temporal type: its kind (time, duration, or timestamp with its zone) and its unit in nanoseconds.
 type clock struct {
 	meaning string
 	nanos   int64
@@ -173,7 +174,8 @@ func clockOf(t arrow.DataType) (clock, bool) {
 	return clock{}, false
 }
 
-// convertsNested is Converts for lists, maps and structs. Struct fields may be added and reordered.
+// convertsNested reports whether all, some or no values of a list, map or struct type convert to type to without loss. Struct
+// fields may be added and reordered.
 func convertsNested(from, to arrow.DataType) Exactness {
 	if from.ID() != to.ID() {
 		return NoValues

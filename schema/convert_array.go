@@ -36,7 +36,7 @@ func Convert(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Arra
 	return convertScalars(mem, a, to)
 }
 
-// convertStruct matches fields by name. Fields missing from a are null.
+// convertStruct converts a struct array to another struct type, matching fields by name. Fields missing from a are null.
 func convertStruct(mem memory.Allocator, a *array.Struct, to *arrow.StructType) (arrow.Array, error) {
 	from := a.DataType().(*arrow.StructType)
 	children := make([]arrow.ArrayData, to.NumFields())
@@ -56,7 +56,7 @@ func convertStruct(mem memory.Allocator, a *array.Struct, to *arrow.StructType) 
 	return array.MakeFromData(array.NewData(to, a.Len(), bufs, children, a.NullN(), 0)), nil
 }
 
-// convertScalars builds the new array value by value.
+// convertScalars converts a non-nested array to another type, value by value. It fails at the first value that would change.
 func convertScalars(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	b := array.NewBuilder(mem, to)
 	defer b.Release()
@@ -113,7 +113,7 @@ func putDecimal(a arrow.Array, b *array.Decimal128Builder, to *arrow.Decimal128T
 	}
 }
 
-// numbersOf returns the unscaled values of integers or decimals.
+// numbersOf returns an accessor that reads an integer or decimal array's values as unscaled 128-bit integers.
 func numbersOf(a arrow.Array) func(i int) decimal128.Num {
 	switch a := a.(type) {
 	case *array.Decimal128:
@@ -160,8 +160,9 @@ func count[T ~int8 | ~int16 | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32](valu
 	return func(i int) int64 { return int64(value(i)) }
 }
 
-// putFloat accepts only the contiguous range of integers that the float type represents exactly. Some larger integers are exact
-// too, but accepting them would prevent checking a column by its bounds.
+// putFloat returns a function that appends an integer to a float builder, and reports whether it is within the float type's
+// contiguous exact range. Some larger integers are exact too, but accepting them would prevent checking a column by its min and
+// max.
 func putFloat(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) bool {
 	value := numbersOf(a)
 	most := decimal128.FromU64(1 << mantissaBits(to))
@@ -208,8 +209,8 @@ func putTime(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) bool
 	}
 }
 
-// ConvertThrough converts a to each of types in turn. The intermediate types affect text: the int32 5 becomes the decimal(12,2)
-// 5.00, and then "5.00".
+// ConvertThrough converts an array to each of types in turn, replaying a column's type changes. The intermediate types affect
+// strings: the int32 5 becomes the decimal(12,2) 5.00, and then "5.00".
 func ConvertThrough(mem memory.Allocator, a arrow.Array, types []arrow.DataType) (arrow.Array, error) {
 	last := types[len(types)-1]
 	if arrow.TypeEqual(a.DataType(), last) || Widens(a.DataType(), last) {

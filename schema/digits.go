@@ -54,8 +54,9 @@ func appendPoint(dst []byte, whole, fraction uint64, places int) []byte {
 	return appendDigits(append(dst, '.'), fraction, places)
 }
 
-// shortFloat returns the digits of |v| if it has at most nine before the point and six after it, such as a price. No other text
-// of at most 15 digits reads as the same float64, so this is the shortest one.
+// shortFloat is a fast path for formatting floats: it returns the digits of |v| if v has at most nine digits before the point
+// and six after it, such as a price. No other text of at most 15 digits parses as the same float64, so the result is the
+// shortest form.
 func shortFloat(v float64) (whole, fraction uint64, places int, short bool) {
 	v = math.Abs(v)
 	if !(v < 1e9) {

@@ -9,14 +9,15 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Division assigns each row of a list of batches to an output part. It is safe for concurrent use.
+// Division is a scatter plan: it assigns each row of several batches to an output, such as a partition. It is safe for
+// concurrent use.
 type Division struct {
 	to   [][]uint32 // target part, by batch and row
 	rows []int      // row count by part
 }
 
-// NewDivision returns a Division that assigns row i of batch b to part to[b][i], which must be less than parts. It retains the
-// slice.
+// NewDivision returns a scatter plan that sends row i of batch b to output number to[b][i], which must be less than parts. It
+// retains the slice.
 func NewDivision(to [][]uint32, parts int) Division {
 	rows := make([]int, parts)
 	for _, batch := range to {
@@ -27,17 +28,16 @@ func NewDivision(to [][]uint32, parts int) Division {
 	return Division{to, rows}
 }
 
-// Rows returns the number of rows of a part.
+// Rows returns the number of rows that are assigned to the given output.
 func (d Division) Rows(part int) int { return d.rows[part] }
 
-// Divide copies a column to one array for each part, in the order of the rows. batches holds the column's arrays, which have
-// the canonical type t:
+// Divide scatters a column's rows into one array per output (partition), preserving row order. batches holds the column's
+// arrays, which have the canonical type t:
 //
 //	d := NewDivision([][]uint32{{0, 1, 0}}, 2)
 //	d.Divide(arrow.BinaryTypes.String, ["a", "b", "c"]) // ["a", "c"], ["b"]
 //
-// Each array has exactly the memory that its values need, because the rows of each part were counted before. It fails if a part
-// gets more than 2 GiB of text or 2^31 list elements.
+// Each array is allocated at its exact size. It fails if an output gets more than 2 GiB of text or 2^31 list elements.
 func (d Division) Divide(t arrow.DataType, batches []arrow.Array) ([]arrow.Array, error) {
 	values, err := d.values(t, batches)
 	if err != nil {
@@ -53,7 +53,7 @@ func (d Division) Divide(t arrow.DataType, batches []arrow.Array) ([]arrow.Array
 	return out, nil
 }
 
-// partValues holds the buffers and children of a part's array, except its validity bitmap.
+// partValues holds the Arrow buffers and child arrays for one partition's share of a column, without the validity bitmap.
 type partValues struct {
 	buffers  []*memory.Buffer
 	children []arrow.ArrayData
@@ -75,7 +75,7 @@ func (d Division) values(t arrow.DataType, batches []arrow.Array) ([]partValues,
 	panic(fmt.Sprintf("BUG: values of type %s cannot be split into partitions", t))
 }
 
-// validBits is the validity bitmap of a part. It is empty if all rows are valid.
+// validBits is the validity bitmap for one partition's share of a column. It is empty if no row is null.
 type validBits struct {
 	bits  []byte
 	nulls int
@@ -115,7 +115,7 @@ func anyNull(batches []arrow.Array) bool {
 	return false
 }
 
-// clear marks a row as null; rows is the length of the part.
+// clear marks a row as null. On first use it allocates the bitmap, for the given number of rows.
 func (v *validBits) clear(row, rows int) {
 	if v.bits == nil {
 		v.bits = make([]byte, bitutil.BytesForBits(int64(rows)))

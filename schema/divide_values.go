@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// divideWidth distributes fixed-width values to the output parts.
+// divideWidth scatters a fixed-width column's values to their partitions.
 func divideWidth(d Division, width int, batches []arrow.Array) []partValues {
 	switch width {
 	case 1:
@@ -26,7 +26,7 @@ func divideWidth(d Division, width int, batches []arrow.Array) []partValues {
 	return divideWide(d, width, batches)
 }
 
-// roomFor returns an empty slice for each part, with capacity for the given number of values per row.
+// roomFor returns an empty slice for each partition, with capacity for each values per row.
 func roomFor[T any](d Division, each int) [][]T {
 	out := make([][]T, len(d.rows))
 	for part, rows := range d.rows {
@@ -91,7 +91,7 @@ func divideBools(d Division, batches []arrow.Array) []partValues {
 	return buffersOf(bits)
 }
 
-// divideTexts distributes string or binary values to the output parts.
+// divideTexts scatters a string or binary column's values to their partitions.
 func divideTexts(d Division, batches []arrow.Array) ([]partValues, error) {
 	offsets, err := divideOffsets(d, func(b int) []int32 {
 		offsets, _ := textOf(batches[b])
@@ -123,7 +123,7 @@ func divideTexts(d Division, batches []arrow.Array) ([]partValues, error) {
 	return out, nil
 }
 
-// textOf returns the offsets of the values, and the data starting at the first value.
+// textOf returns a string or binary array's offsets, and its data buffer starting at the first value.
 func textOf(a arrow.Array) (offsets []int32, data []byte) {
 	switch a := a.(type) {
 	case *array.String:
@@ -134,7 +134,8 @@ func textOf(a arrow.Array) (offsets []int32, data []byte) {
 	panic("BUG: expected a string or binary array, got " + a.DataType().String())
 }
 
-// divideOffsets converts the Arrow offsets of each batch to offsets for each part. n rows have n+1 offsets.
+// divideOffsets computes each partition's Arrow offsets when a string or list column is split by partition. n rows have n+1
+// offsets.
 func divideOffsets(d Division, of func(batch int) []int32) ([][]int32, error) {
 	out := make([][]int32, len(d.rows))
 	for part, rows := range d.rows {
@@ -157,7 +158,7 @@ func divideOffsets(d Division, of func(batch int) []int32) ([][]int32, error) {
 	return out, nil
 }
 
-// divideFields distributes struct fields to the output parts.
+// divideFields scatters a struct column to its partitions, field by field.
 func divideFields(d Division, t *arrow.StructType, batches []arrow.Array) ([]partValues, error) {
 	out := make([]partValues, len(d.rows))
 	for i, f := range t.Fields() {
@@ -176,7 +177,7 @@ func divideFields(d Division, t *arrow.StructType, batches []arrow.Array) ([]par
 	return out, nil
 }
 
-// divideLists distributes lists, with their elements, to the output parts.
+// divideLists scatters a list or map column's rows, with their elements, to their partitions.
 func divideLists(d Division, t arrow.ListLikeType, batches []arrow.Array) ([]partValues, error) {
 	offsets, err := divideOffsets(d, func(b int) []int32 { return storedOffsets(batches[b]) })
 	if err != nil {

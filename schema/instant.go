@@ -37,15 +37,15 @@ func instantOf(a arrow.Array) func(int) instant {
 	panic("BUG: expected a date or timestamp array, got " + a.DataType().String())
 }
 
-// civil returns the year, and a time.Time in which all fields except the year are valid.
+// civil splits a point in time into its calendar year and a time.Time in which all fields except the year are valid.
 func (at instant) civil() (year int64, rest time.Time) {
 	era := floorDiv(at.sec, secondsPerEra)
 	rest = time.Unix(at.sec-era*secondsPerEra, at.nano).UTC()
 	return int64(rest.Year()) + 400*era, rest
 }
 
-// text returns the year with at least four digits, followed by the rest in the
-// format layout.
+// text formats a point in time: the year with at least four digits, followed by the other fields in the given time.Format
+// layout.
 func (at instant) text(layout string) string {
 	year, rest := at.civil()
 	sign := ""

@@ -13,7 +13,7 @@ import (
 // and days vary in length. Tables cannot have this type; they store the text that AppendInterval writes.
 var Interval = arrow.FixedWidthTypes.MonthDayNanoInterval
 
-// Maximum text lengths.
+// Maximum text lengths of a formatted interval and a formatted decimal256.
 const (
 	maxIntervalText = len("-178956970 years -11 months -2147483648 days -2562047:47:16.854775808")
 	maxDecimalText  = len("-0.") + 76
@@ -34,8 +34,7 @@ func AppendInterval(dst []byte, months, days, nanos int64) []byte {
 	return AppendHours(dst, nanos)
 }
 
-// appendUnits appends a number with its unit, unless it is 0. The whole text begins
-// at start.
+// appendUnits appends one interval component, such as "3 days", unless n is 0. The interval's text begins at dst[start].
 func appendUnits(dst []byte, start int, n int64, unit string) []byte {
 	if n == 0 {
 		return dst

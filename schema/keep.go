@@ -57,7 +57,7 @@ func (m Mask) next(at int, same byte) int {
 	return 8 * len(m)
 }
 
-// Keep returns the rows of a batch that m selects. It copies runs of consecutive rows, so it suits masks that keep most rows.
+// Keep filters a batch by a row selection bitmap. It copies ranges of consecutive rows, so it suits masks that keep most rows.
 // Types must be canonical. The caller releases the result, which shares no memory with the batch.
 func Keep(mem memory.Allocator, batch arrow.RecordBatch, m Mask) (arrow.RecordBatch, error) {
 	all := m.runs()
@@ -98,7 +98,8 @@ func rowsOf(all []run, n int) []int32 {
 	return rows
 }
 
-// keepRuns copies the selected runs, n rows in total. It returns nil if the column has nulls or an unsupported type.
+// keepRuns copies the given row ranges of a column, n rows in total, into a new array. It returns nil if the column has nulls
+// or an unsupported type.
 func keepRuns(mem memory.Allocator, a arrow.Array, all []run, n int) arrow.Array {
 	if a.NullN() > 0 || n == 0 {
 		return nil

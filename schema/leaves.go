@@ -26,8 +26,9 @@ func (l *Leaf) Count() int {
 	return len(l.Rows)
 }
 
-// Leaves returns the leaves of a column, from left to right. The type must be canonical. Fields of structs, elements of lists and values
-// of maps can be null, keys of maps cannot; nullable says whether the column can. The leaves share the memory of a.
+// Leaves shreds a column into its primitive leaf columns, from left to right, as Parquet stores them. The type must be
+// canonical. Struct fields, list elements and map values can be null, map keys cannot; nullable says whether the column itself
+// can. The leaves share a's memory.
 func Leaves(a arrow.Array, nullable bool) []Leaf {
 	if _, nested := a.(interface{ NumField() int }); a.NullN() == 0 && !nested && !isList(a) {
 		l := Leaf{Values: a, Entries: a.Len()}
@@ -50,7 +51,8 @@ func isList(a arrow.Array) bool {
 	return is
 }
 
-// slots are the entries of one level of a nested column, in order. An entry without a value has the position -1; its levels say why.
+// slots is the intermediate state of Dremel shredding at one nesting level: each entry's array position, definition level and
+// repetition level. A null or an empty list has position -1.
 type slots struct {
 	at             []int32
 	def, rep       []uint8 // nil: all are 0
@@ -89,7 +91,8 @@ func leafOf(a arrow.Array, in slots) Leaf {
 	return Leaf{Values: a, Entries: len(in.at), Rows: rows, Def: in.def, Rep: in.rep, MaxDef: in.maxDef, MaxRep: in.maxRep}
 }
 
-// nulls returns the same entries, with the Dremel definition level incremented for non-null entries.
+// nulls descends into a nullable field during Dremel shredding: it returns the same entries, with the definition level
+// incremented where a is not null.
 func (s slots) nulls(a arrow.Array) slots {
 	out := slots{at: s.at, def: make([]uint8, len(s.at)), rep: s.rep, maxDef: s.maxDef + 1, maxRep: s.maxRep}
 	copy(out.def, s.def)
@@ -109,7 +112,8 @@ func (s slots) nulls(a arrow.Array) slots {
 	return out
 }
 
-// elements returns the elements of lists, and an entry for each list without elements.
+// elements descends into a list during Dremel shredding: it returns an entry per list element, and a placeholder entry for each
+// null or empty list.
 func (s slots) elements(a array.ListLike) slots {
 	out := slots{maxDef: s.maxDef + 1, maxRep: s.maxRep + 1}
 	for i, at := range s.at {
@@ -147,7 +151,8 @@ func HasLeaves(t arrow.DataType) bool {
 	return !fixed && !IsUUID(t)
 }
 
-// EachLeaf calls visit for each leaf of a canonical type, from left to right. A column without children has depth 1.
+// EachLeaf calls visit for each primitive (leaf) type within a column type, from left to right, with its nesting depth. A
+// non-nested type has depth 1.
 func EachLeaf(t arrow.DataType, visit func(leaf arrow.DataType, depth int)) {
 	nested, ok := t.(arrow.NestedType)
 	if !ok || IsUUID(t) {
@@ -159,13 +164,13 @@ func EachLeaf(t arrow.DataType, visit func(leaf arrow.DataType, depth int)) {
 	}
 }
 
-// CountLeaves returns the number of leaves of a canonical type.
+// CountLeaves returns the number of primitive (leaf) columns within a column type.
 func CountLeaves(t arrow.DataType) (n int) {
 	EachLeaf(t, func(arrow.DataType, int) { n++ })
 	return n
 }
 
-// BitWidth returns the in-memory width of a value in bits, for a canonical type for which HasLeaves is false.
+// BitWidth returns a value's in-memory width in bits. t must be a fixed-width type or UUID.
 func BitWidth(t arrow.DataType) int {
 	if IsUUID(t) {
 		return 128

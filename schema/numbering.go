@@ -11,7 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// ErrManyPartitions reports more partitions than one commit may contain. The limit bounds the memory of a Numbering.
+// ErrManyPartitions reports that rows span more partitions than one commit may contain. The limit bounds the memory for
+// splitting rows by partition.
 var ErrManyPartitions = errors.New("the rows have too many partitions")
 
 const maxCodes = 1 << 17
@@ -32,7 +33,7 @@ type Numbering struct {
 	byPeriod map[int64]uint32
 }
 
-// NewNumbering returns an empty Numbering for a transform.
+// NewNumbering returns an empty dictionary that numbers the distinct values of one partition expression, such as day(ts).
 func NewNumbering(by Transform) *Numbering {
 	return &Numbering{by: by, byKey: map[string]uint32{}, byStep: map[int64]uint32{}, byPeriod: map[int64]uint32{}}
 }
@@ -67,8 +68,8 @@ func (n *Numbering) nullCode() uint32 {
 	return n.null
 }
 
-// periods numbers the rows of a date or timestamp by year, month, day or hour. It computes the period once per distinct day or
-// hour, because a batch usually has few.
+// periods sets each row's partition number for a year, month, day or hour partition expression. It computes the partition once
+// per distinct day or hour, because a batch usually has few.
 func (n *Numbering) periods(codes []uint32, a arrow.Array) error {
 	width := int64(secondsPerDay)
 	if n.by.Kind == Hour {
@@ -109,8 +110,8 @@ func (n *Numbering) periods(codes []uint32, a arrow.Array) error {
 	return nil
 }
 
-// recentSteps is a direct-mapped cache of the codes of recent days or hours. It avoids map lookups, which dominate for unsorted
-// rows. Its length is a power of two.
+// recentSteps is a direct-mapped cache from a day or hour to its partition number. It avoids map lookups, which dominate for
+// unsorted rows. Its length is a power of two.
 type recentSteps []recentStep
 
 type recentStep struct {
@@ -137,7 +138,7 @@ func (n *Numbering) period(at instant) uint32 {
 	return code
 }
 
-// keys assigns partition numbers to the rows by their partition key bytes.
+// keys sets each row's partition number for an identity, bucket or truncate partition expression.
 func (n *Numbering) keys(codes []uint32, a arrow.Array) error {
 	appendKey, text := n.by.keyed(a)
 	var key, last []byte

@@ -91,7 +91,8 @@ func ParseClock(b []byte, syntax TimeSyntax) (Clock, error) {
 	return c, err
 }
 
-// rejects reports whether a text uses forms that are not in the syntax.
+// rejects reports whether a timestamp's text uses an optional spelling (used is set) from a group, forms, that syntax s does
+// not allow.
 func (s TimeSyntax) rejects(forms TimeSyntax, used bool) bool { return used && s&forms == 0 }
 
 func takeSpaces(b []byte) (rest []byte, n int) {
@@ -166,7 +167,8 @@ func daysIn(year, month int64) int64 {
 	return 31
 }
 
-// DaysSince1970 converts a Gregorian date. It counts in eras of 400 years, and a year begins in March, so that the leap day is its last day.
+// DaysSince1970 returns the days from 1970-01-01 to a Gregorian date. It counts in 400-year eras with years that begin in
+// March, so that the leap day comes last.
 func DaysSince1970(year, month, day int64) int64 {
 	if month <= 2 {
 		year--

@@ -11,8 +11,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// keyed returns two functions. key appends bytes that identify the partition of
-// row i; text converts these bytes to the text of the partition.
+// keyed returns two functions that evaluate a partition expression on array a: key appends bytes that identify row i's
+// partition, and text converts these bytes to the partition value's text.
 func (t Transform) keyed(a arrow.Array) (key func([]byte, int) []byte, text func([]byte, int) string) {
 	switch t.Kind {
 	case Bucket:
@@ -49,10 +49,9 @@ func (t Transform) period(at instant) int64 {
 	return floorDiv(at.sec, 60*60)
 }
 
-// rawValue returns the canonical bytes of a value, the same for a narrow and a
-// wide type: integers and times as 8 bytes, decimals as 16, little-endian;
-// strings and bytes unchanged. Bucket hashes them, so they are part of the
-// storage format.
+// rawValue returns a function that appends a row's value as bytes that do not change when the column's type is widened:
+// integers and times as 8 bytes, decimals as 16, little-endian; strings and bytes unchanged. Bucket partitioning hashes them,
+// so they are part of the storage format.
 func rawValue(a arrow.Array) func([]byte, int) []byte {
 	if v := integerValue(a); v != nil {
 		return func(b []byte, i int) []byte { return binary.LittleEndian.AppendUint64(b, uint64(v(i))) }
@@ -137,7 +136,7 @@ func firstRunes(s string, n int64) string {
 	return s
 }
 
-// valueText returns a value's text as an identity partition value.
+// valueText formats row i as the partition value for a table that is partitioned directly by this column.
 func valueText(a arrow.Array, i int) string {
 	switch a := a.(type) {
 	case *array.String:

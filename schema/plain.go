@@ -6,10 +6,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// PlainBytes returns the size of a after Canonicalize, in bytes, without
-// converting it. A small dictionary, run or list view can expand to more than
-// the available memory, so callers check first. It stops counting beyond limit
-// and returns the sum so far. a must be valid (see array.ValidateFull).
+// PlainBytes returns an array's size in bytes after conversion to its storage type (see Canonicalize), without converting it. A
+// small dictionary-encoded, run-end encoded or list view array can expand beyond the available memory, so callers check first.
+// It stops counting beyond limit and returns the sum so far. a must be valid (see array.ValidateFull).
 func PlainBytes(a arrow.Array, limit int64) int64 {
 	n := int64(a.Len())
 	switch a := a.(type) {

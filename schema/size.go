@@ -95,7 +95,7 @@ type FileBounds struct {
 	Arrow   int64 `json:"arrow,omitempty"`
 }
 
-// Plus returns the sum of two bounds.
+// Plus adds two upper bounds on exported file sizes, per format.
 func (b FileBounds) Plus(c FileBounds) FileBounds {
 	return FileBounds{b.Parquet + c.Parquet, b.Arrow + c.Arrow}
 }

@@ -33,7 +33,7 @@ func Take(mem memory.Allocator, a arrow.Array, rows []int32) (arrow.Array, error
 	return array.MakeFromData(data), nil
 }
 
-// taker builds the Arrow buffers for the result of Take.
+// taker builds the Arrow buffers for an array that is gathered from another array by row index (see Take).
 type taker struct {
 	mem      memory.Allocator
 	rows     []int32
@@ -52,7 +52,7 @@ func (t *taker) release() {
 	}
 }
 
-// buffer allocates and appends a result buffer of size bytes.
+// buffer adds a new buffer of size bytes to the gathered Arrow array, and returns it for filling.
 func (t *taker) buffer(size int) []byte {
 	b := memory.NewResizableBuffer(t.mem)
 	b.Resize(size)
@@ -60,7 +60,7 @@ func (t *taker) buffer(size int) []byte {
 	return b.Bytes()
 }
 
-// validity builds the result's validity bitmap, if there are nulls, and returns the null count.
+// validity builds the gathered array's validity bitmap, if there are nulls, and returns the null count.
 func (t *taker) validity(a arrow.Array) (nulls int) {
 	if a.NullN() == 0 && !t.anyNone() {
 		return 0
@@ -92,7 +92,7 @@ func (t *taker) anyNone() bool {
 	return false
 }
 
-// values builds all result buffers except the validity bitmap.
+// values gathers the selected rows of a into new Arrow buffers, except for the validity bitmap.
 func (t *taker) values(a arrow.Array) error {
 	t.buffers = append(t.buffers, nil)
 	switch a := a.(type) {
@@ -181,7 +181,7 @@ func (t *taker) bools(a *array.Boolean) {
 	}
 }
 
-// texts builds the result's offset and data buffers for strings. data starts at offsets[0].
+// texts gathers the selected strings into new Arrow offset and data buffers. data starts at offsets[0].
 func (t *taker) texts(offsets []int32, data []byte) error {
 	ends := as[int32](t.buffer(4 * (len(t.rows) + 1)))
 	ends[0] = 0

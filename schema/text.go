@@ -157,7 +157,7 @@ func appendDecimal(dst []byte, v decimal128.Num, scale int32) []byte {
 	return withPoint(dst, start, scale)
 }
 
-// appendSmallDecimal is appendDecimal for 64 bits and a scale that is not negative.
+// appendSmallDecimal formats a decimal whose unscaled value fits 64 bits and whose scale is not negative.
 func appendSmallDecimal(dst []byte, v int64, scale int32) []byte {
 	if v < 0 {
 		dst = append(dst, '-')
@@ -171,7 +171,7 @@ func appendSmallDecimal(dst []byte, v int64, scale int32) []byte {
 	return append(dst[:len(dst)-2], '.', cents[0], cents[1])
 }
 
-// appendWideDecimal is appendDecimal for decimal256, whose scale is not negative.
+// appendWideDecimal formats a decimal256, whose scale is not negative.
 func appendWideDecimal(dst []byte, v decimal256.Num, scale int32) []byte {
 	start := len(dst)
 	dst = v.BigInt().Append(dst, 10)

@@ -38,7 +38,7 @@ func JSONOf(a arrow.Array) AppendText {
 	return func(dst []byte, i int) []byte { return append(text(append(dst, '"'), i), '"') }
 }
 
-// orNull wraps c so that it writes null for null rows.
+// orNull wraps a JSON formatter so that it writes null for the array's null rows.
 func orNull(a arrow.Array, c AppendText) AppendText {
 	if a.NullN() == 0 {
 		return c

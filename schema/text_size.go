@@ -19,13 +19,14 @@ type TextSize struct {
 	JSON int64 `json:"json"`
 }
 
-// Plus returns the sum of two sizes.
+// Plus adds two text sizes, separately for CSV and JSON.
 func (s TextSize) Plus(t TextSize) TextSize { return TextSize{s.CSV + t.CSV, s.JSON + t.JSON} }
 
 // NullsSize returns the CSV and JSON size of n nulls.
 func NullsSize(n int64) TextSize { return TextSize{JSON: n * int64(len("null"))} }
 
-// TextSizeOf returns the total text size of an array of a canonical type. Common values are measured without formatting them.
+// TextSizeOf returns the total length of an array's values in CSV and in JSON. The type must be canonical. Common values are
+// measured without formatting them.
 func TextSizeOf(a arrow.Array) TextSize {
 	size, known := computedSize(a)
 	if !known {
@@ -182,7 +183,8 @@ func stampsSize(a *array.Timestamp) TextSize {
 	})
 }
 
-// stringsSize scans the bytes of all strings in one pass, because few strings need quotes or escapes.
+// stringsSize returns a string array's total length in CSV and in JSON; known is false for invalid UTF-8. It scans all bytes in
+// one pass, because few strings need quotes or escapes.
 func stringsSize(a *array.String) (size TextSize, known bool) {
 	if a.Len() == 0 {
 		return size, true

@@ -146,8 +146,8 @@ func (t Transform) column(s *Schema) string {
 	return fmt.Sprintf("#%d", t.FieldID)
 }
 
-// PartitionValue is the result of one transform: null, or a text. Two values
-// are equal exactly if their texts are.
+// PartitionValue is the value of one partition expression, such as 2026-03-01 for day(ts): a text, or null. Values are equal
+// exactly if their texts are.
 type PartitionValue struct {
 	Text string `json:"text,omitempty"`
 	Null bool   `json:"null,omitempty"`

@@ -172,7 +172,7 @@ func (p *typeParser) ident() string {
 	return p.in[start:p.pos]
 }
 
-// until returns the trimmed text before the next byte of stop.
+// until consumes the type text up to the next character in stop, and returns it trimmed.
 func (p *typeParser) until(stop string) string {
 	start := p.pos
 	for p.pos < len(p.in) && !strings.ContainsRune(stop, rune(p.in[p.pos])) {
@@ -235,7 +235,7 @@ func (p *typeParser) decimal() (arrow.DataType, error) {
 	return t, p.want(")")
 }
 
-// number reads the number before the next byte of stop.
+// number parses an integer type parameter, such as a decimal's precision, that ends at a character in stop.
 func (p *typeParser) number(stop string) (int32, error) {
 	text := p.until(stop)
 	n, err := strconv.ParseInt(text, 10, 32)

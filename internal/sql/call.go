@@ -71,7 +71,7 @@ func (p *parser) function(name string, args []node) node {
 	return p.wrap(&expr.Expr{Op: expr.Call, Name: name}, args...)
 }
 
-// coalesce rewrites a call with many arguments as nested calls, because the scan supports only two arguments.
+// coalesce rewrites COALESCE with many arguments as nested calls, because Tarn's scan engine supports only two arguments.
 func (p *parser) coalesce(args []node) node {
 	n := args[len(args)-1]
 	for _, a := range slices.Backward(args[:len(args)-1]) {

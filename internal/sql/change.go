@@ -92,7 +92,7 @@ func ParseChange(text string) (*Change, error) {
 	return c, nil
 }
 
-// change reads a whole statement.
+// change parses a whole DDL, DML or transaction control statement.
 func (p *parser) change() *Change {
 	for p.accept(";") {
 	}
@@ -180,7 +180,7 @@ func (p *parser) with() string {
 	return p.text[start:p.at(0).start]
 }
 
-// transactions are the words that begin and end a transaction.
+// transactions maps each transaction control keyword to its standard form: BEGIN, COMMIT or ROLLBACK.
 var transactions = map[string]string{
 	"BEGIN": "BEGIN", "START": "BEGIN", "COMMIT": "COMMIT", "END": "COMMIT", "ROLLBACK": "ROLLBACK", "ABORT": "ROLLBACK",
 }
@@ -292,7 +292,7 @@ func (p *parser) row() []*expr.Value {
 	return row
 }
 
-// queryOfInsert returns the text of a query up to ON CONFLICT or RETURNING.
+// queryOfInsert returns the unparsed source query of an INSERT, up to ON CONFLICT or RETURNING.
 func (p *parser) queryOfInsert() string {
 	depth := 0
 	for i, t := range p.in[p.pos:] {
@@ -310,7 +310,7 @@ func (p *parser) queryOfInsert() string {
 	return p.rest()
 }
 
-// rest returns the remaining text, which is a query.
+// rest consumes the rest of the statement and returns it unparsed, such as the query in CREATE TABLE AS.
 func (p *parser) rest() string {
 	if p.ended() {
 		p.syntaxError()

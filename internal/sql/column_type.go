@@ -30,7 +30,7 @@ func (p *parser) columnType() arrow.DataType {
 	return t
 }
 
-// typeTokens reads the tokens of a type.
+// typeTokens consumes a column type's tokens, up to a comma, a closing parenthesis or a constraint.
 func (p *parser) typeTokens() []token {
 	start := p.pos
 	for depth := 0; !p.ended(); p.next() {
@@ -46,7 +46,8 @@ func (p *parser) typeTokens() []token {
 	return p.in[start:p.pos]
 }
 
-// bracketDepth returns how many brackets of a type t opens, or closes as a negative number.
+// bracketDepth returns how token t changes the bracket nesting in a type name: 1 for (, [ or <, and negative for closing
+// brackets.
 func bracketDepth(t token) int {
 	switch {
 	case t.is("(") || t.is("[") || t.is("<"):
@@ -111,7 +112,7 @@ func (p *parser) mapType(tokens []token, depth int) arrow.DataType {
 	return arrow.MapOf(key, value)
 }
 
-// typeParts divides tokens at the commas outside of brackets.
+// typeParts splits a STRUCT's or MAP's argument tokens at the top-level commas.
 func typeParts(tokens []token) (parts [][]token) {
 	start := 0
 	depth := 0

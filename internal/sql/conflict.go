@@ -21,7 +21,7 @@ type OnConflict struct {
 	If      string       // a condition for Set; "": none
 }
 
-// Names in the MERGE source that Upsert builds.
+// Internal column and relation names, used when INSERT … ON CONFLICT is rewritten as a MERGE.
 const (
 	keyMark    = "tarn.key." // prefix of the primary key columns
 	sourceRow  = "tarn.row"  // the number of the row
@@ -78,8 +78,8 @@ func (i *Insert) Upsert(key, given []string, from string) (*Merge, error) {
 // Ignores reports whether rows with an existing key are skipped (DO NOTHING).
 func (c *OnConflict) Ignores() bool { return c.Set == nil && !c.Replace }
 
-// KeepsNothing reports whether a conflict never mixes old and new values: the new row is either skipped or replaces every
-// column. given lists the inserted columns, and all lists the table's columns.
+// KeepsNothing reports whether an INSERT … ON CONFLICT never mixes old and new values: a conflicting row is either skipped or
+// replaces every column. given lists the inserted columns, and all lists the table's columns.
 func (i *Insert) KeepsNothing(key, given, all []string) bool {
 	c := i.Conflict
 	if c.Ignores() {
@@ -145,8 +145,8 @@ func (p *parser) seesConflict(n int) bool {
 	return p.at(n).is("ON") && p.at(n+1).is("CONFLICT") && (next.is("DO") || next.is("(") || next.is("ON") || next.is("WHERE"))
 }
 
-// onConflict reads an optional ON CONFLICT [(columns)] DO NOTHING or DO UPDATE SET … [WHERE …]. given is the result of
-// orConflict.
+// onConflict parses an optional ON CONFLICT [(columns)] DO NOTHING or DO UPDATE SET … [WHERE …]. given is the action from a
+// preceding INSERT OR REPLACE or OR IGNORE, or nil; a statement cannot have both.
 func (p *parser) onConflict(given *OnConflict) *OnConflict {
 	if !p.seesConflict(0) {
 		return given

@@ -183,7 +183,7 @@ func (p *parser) alter() *wire.AlterTable {
 	return a
 }
 
-// newType reads [COLUMN] name [SET DATA] TYPE type.
+// newType parses the rest of ALTER TABLE … ALTER [COLUMN] name [SET DATA] TYPE type.
 func (p *parser) newType() *wire.Widen {
 	p.accept("COLUMN")
 	w := &wire.Widen{Column: p.name()}

@@ -9,21 +9,20 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// errorAt returns an error with the line of text that contains byte start, and with carets below the bytes
-// from start to end.
+// errorAt returns an SQL error that quotes the offending line, with carets below the bytes [start, end) of text.
 func errorAt(text string, start, end int, format string, args ...any) *fault.Error {
 	return fault.Errorf(fault.InvalidArgument, "%s\n%s", fmt.Sprintf(format, args...), pointAt(text, start, end))
 }
 
-// lineWidth is the number of characters of a long line that an error shows.
+// lineWidth is the maximum number of characters that an error quotes from a line of SQL.
 const lineWidth = 72
 
-// pointAt draws
+// pointAt returns an SQL excerpt for an error message, with carets below the bytes [start, end):
 //
 //	line 2: SELECT a b c FROM t
-//	             ^
+//	                   ^
 //
-// and leaves "line 2:" out where the text has one line.
+// The line number is omitted for single-line SQL.
 func pointAt(text string, start, end int) string {
 	lineStart := strings.LastIndexByte(text[:start], '\n') + 1
 	line, _, _ := strings.Cut(text[lineStart:], "\n")
@@ -42,7 +41,7 @@ func pointAt(text string, start, end int) string {
 	return label + string(shown) + "\n" + indent + strings.Repeat("^", mark)
 }
 
-// flatten replaces characters that would misalign the carets.
+// flatten replaces a control character by a space, so that the carets below an error's SQL excerpt stay aligned.
 func flatten(r rune) rune {
 	if r < ' ' {
 		return ' '
@@ -90,7 +89,7 @@ func (p *parser) misplaced(at int) string {
 	return ""
 }
 
-// hinted adds a hint about a probable mistake near the token at.
+// hinted adds a hint to a syntax error at token index at, for example about a misspelled keyword or a keyword used as a name.
 func (p *parser) hinted(at int, e *fault.Error) error {
 	if hint := p.misplaced(at); hint != "" {
 		return e.WithHint("%s", hint)
@@ -113,7 +112,7 @@ func (p *parser) hinted(at int, e *fault.Error) error {
 	return e
 }
 
-// clauses are the words that an error may suggest in place of a misspelled one.
+// clauses lists the keywords that a syntax error's "did you mean" hint may suggest.
 var clauses = []string{"SELECT", "DISTINCT", "FROM", "WHERE", "GROUP BY", "HAVING", "ORDER BY", "LIMIT", "OFFSET", "BETWEEN"}
 
 // isStrayKeyword reports whether tokens starts with a keyword that was most

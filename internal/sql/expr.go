@@ -21,14 +21,14 @@ import (
 //	cast        x::type
 //	primary     literals, columns, calls, brackets
 
-// node is an expression plus parse details that its tree does not record.
+// node is a parsed expression, with its tree height and whether it was parenthesized.
 type node struct {
 	e        *expr.Expr
 	height   int
 	brackets bool // the expression is parenthesized
 }
 
-// maxTree is the largest depth of an expression, with or without brackets.
+// maxTree is the maximum depth of an expression tree.
 const maxTree = 1000
 
 // build returns an expression node that applies op to args.
@@ -36,7 +36,7 @@ func (p *parser) build(op expr.Op, args ...node) node {
 	return p.wrap(&expr.Expr{Op: op}, args...)
 }
 
-// wrap returns e with args as its operands.
+// wrap attaches args as operands to expression e, and enforces the depth limit.
 func (p *parser) wrap(e *expr.Expr, args ...node) node {
 	n := node{e: e}
 	for _, a := range args {
@@ -65,7 +65,7 @@ func (p *parser) deeper(rule func() node) node {
 	return rule()
 }
 
-// nothing returns the placeholder expression used after an error.
+// nothing returns a NULL literal, as a placeholder expression after a parse error.
 func (p *parser) nothing() node { return node{e: expr.Lit(expr.Null, "")} }
 
 func (p *parser) expr() node { return p.deeper(p.or) }

@@ -8,8 +8,8 @@ type Index struct {
 	Columns []string
 }
 
-// createIndex reads [CONCURRENTLY] [IF NOT EXISTS] [name] ON table [USING method] (column, …). The name is not kept,
-// because a column has one index at most.
+// createIndex parses the rest of CREATE INDEX [CONCURRENTLY] [IF NOT EXISTS] [name] ON table [USING method] (column, …). The
+// name is ignored, because a column has at most one index.
 func (p *parser) createIndex() *Change {
 	p.accept("CONCURRENTLY")
 	p.accept("IF", "NOT", "EXISTS")
@@ -28,7 +28,7 @@ func (p *parser) createIndex() *Change {
 	return &Change{Index: i}
 }
 
-// indexedColumns reads (name [ASC | DESC], …). The sort order is ignored.
+// indexedColumns parses CREATE INDEX's column list: (name [ASC | DESC], …). The sort order is ignored.
 func (p *parser) indexedColumns() []string {
 	var names []string
 	p.expect("(")
@@ -45,7 +45,7 @@ func (p *parser) indexedColumns() []string {
 	return names
 }
 
-// dropIndex reads [CONCURRENTLY] IF EXISTS name. Indexes have no names, so nothing is dropped.
+// dropIndex parses the rest of DROP INDEX [CONCURRENTLY] IF EXISTS name. Indexes have no names, so nothing is dropped.
 func (p *parser) dropIndex() *Change {
 	p.accept("CONCURRENTLY")
 	if !p.accept("IF", "EXISTS") {

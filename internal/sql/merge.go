@@ -29,7 +29,7 @@ type Merge struct {
 	Returning bool // Query also returns the values of rows that are deleted
 }
 
-// MergeCase is one WHEN clause. The first clause that matches a row applies.
+// MergeCase is one WHEN clause of a MERGE statement. The first clause that matches a row applies.
 type MergeCase struct {
 	Rows   MergeRows
 	If     string // a further condition; "": none
@@ -43,20 +43,20 @@ type MergeCase struct {
 	Message string
 }
 
-// MergeRows selects the rows to which a WHEN clause applies.
+// MergeRows selects the rows to which a MERGE's WHEN clause applies: MATCHED, NOT MATCHED, or NOT MATCHED BY SOURCE.
 type MergeRows uint8
 
-// The kinds of WHEN clause.
+// The kinds of WHEN clause in a MERGE statement.
 const (
 	Matched     MergeRows = iota // table rows that match a source row
 	NotInTable                   // source rows without a matching table row
 	NotInSource                  // table rows without a matching source row
 )
 
-// MergeAction is the action of a WHEN clause. It is the first column of Merge.Query.
+// MergeAction is the action of a MERGE's WHEN clause, such as UPDATE or DELETE. Merge.Query returns it in its first column.
 type MergeAction int32
 
-// The actions of a WHEN clause.
+// The actions of a MERGE's WHEN clause.
 const (
 	MergeNothing MergeAction = iota
 	MergeUpdate
@@ -67,15 +67,16 @@ const (
 	MergeError
 )
 
-// String returns the action as it appears in MergeActionColumn of RETURNING.
+// String returns the action's keyword, such as UPDATE, which RETURNING shows in the merge_action column.
 func (a MergeAction) String() string {
 	return [...]string{MergeNothing: "", MergeUpdate: "UPDATE", MergeInsert: "INSERT", MergeDelete: "DELETE", MergeError: "ERROR"}[min(a, MergeError)]
 }
 
-// inSource names a marker column added to the source: true in source rows, null where the join found none.
+// inSource names a marker column that is added to a MERGE's source. After the outer join, it is null for table rows without a
+// source row.
 const inSource = "tarn.source"
 
-// Bind assigns the values of an INSERT VALUES (…) without a column list to the table's columns, by position.
+// Bind assigns the values in each MERGE clause INSERT VALUES (…) without a column list to the table's columns, by position.
 func (m *Merge) Bind(columns []schema.Field) error {
 	for i, c := range m.Cases {
 		if c.Values == nil {
@@ -93,8 +94,8 @@ func (m *Merge) Bind(columns []schema.Field) error {
 	return nil
 }
 
-// Checks returns validation queries that yield no rows. They fail if a NOT MATCHED clause refers to the missing side of the
-// join, whose columns would silently be null in Query.
+// Checks returns queries that validate a MERGE and yield no rows. They fail if a NOT MATCHED clause refers to the missing side
+// of the join, whose columns would otherwise silently be null.
 func (m *Merge) Checks(at int64) (queries []string) {
 	for _, c := range m.Cases {
 		from := m.Source + " AS " + quote(m.As)
@@ -135,9 +136,9 @@ func hasOnly(value, alias string) bool {
 	return err == nil
 }
 
-// Query returns the query for the rows that change. Its columns are the action, the id of the table row if any, and the new
-// column values. Unchanged values follow in separate KeptMark columns and are null among the new values; otherwise all clauses
-// would share one type, which might not hold them exactly.
+// Query rewrites a MERGE as a SELECT that returns the affected rows in table version at. Its columns are the action, the table
+// row's id if any, and the new column values. Unchanged values may follow in extra columns (prefixed with wire.KeptMark) and
+// are then null among the new values; otherwise old and new values would share one type, which might not hold them exactly.
 func (m *Merge) Query(at int64, columns []schema.Field) string {
 	id := column(m.Alias, wire.RowID)
 	action := "CASE"
@@ -183,7 +184,8 @@ func (m *Merge) Query(at int64, columns []schema.Field) string {
 	return m.With + "SELECT * FROM (" + text + ") WHERE action > 0"
 }
 
-// condition returns the SQL condition for a WHEN clause. id is the row id column, which is null if no table row matches.
+// condition returns the SQL condition under which a MERGE's WHEN clause applies. id is the row id column, which is null if no
+// table row matches.
 func (m *Merge) condition(c MergeCase, id string) string {
 	source := column(m.As, inSource)
 	text := id + " IS NOT NULL AND " + source
@@ -199,7 +201,7 @@ func (m *Merge) condition(c MergeCase, id string) string {
 	return text
 }
 
-// value returns the SQL expression for a column's new value under a WHEN clause.
+// value returns the SQL expression for a column's new value under a MERGE's WHEN clause.
 func (m *Merge) value(c MergeCase, f schema.Field) string {
 	for _, a := range c.Set {
 		if strings.EqualFold(a.Column, f.Name) {
@@ -215,8 +217,8 @@ func (m *Merge) value(c MergeCase, f schema.Field) string {
 	return "NULL"
 }
 
-// keptApart returns the columns that need a KeptMark column: some clause keeps them, and either another clause assigns them or
-// DuckDB cannot represent all their values.
+// keptApart returns the table columns whose unchanged values a MERGE must select in an extra column: some WHEN clause leaves
+// the column unchanged, and either another clause assigns it or DuckDB cannot represent all its values.
 func (m *Merge) keptApart(columns []schema.Field) (apart []schema.Field) {
 	for _, f := range columns {
 		keeps := func(c MergeCase) bool { return m.keeps(c, f.Name) }
@@ -228,7 +230,8 @@ func (m *Merge) keptApart(columns []schema.Field) (apart []schema.Field) {
 	return apart
 }
 
-// keeps reports whether a clause needs the column's current value.
+// keeps reports whether a MERGE's WHEN clause needs a column's old value: it is an UPDATE that does not assign the column, or a
+// DELETE with RETURNING.
 func (m *Merge) keeps(c MergeCase, name string) bool {
 	return c.Action == MergeDelete && m.Returning || c.Action == MergeUpdate && c.Set != nil && !slices.ContainsFunc(c.Set, func(a Assignment) bool { return strings.EqualFold(a.Column, name) })
 }
@@ -320,7 +323,7 @@ func (p *parser) brackets() string {
 	return p.text[start:p.in[p.pos-1].end]
 }
 
-// mergeCase reads what follows WHEN.
+// mergeCase parses one WHEN clause of a MERGE statement, after the keyword WHEN.
 func (p *parser) mergeCase() (c MergeCase) {
 	switch {
 	case p.accept("NOT", "MATCHED", "BY", "SOURCE"):
@@ -362,7 +365,7 @@ func (p *parser) mergeCase() (c MergeCase) {
 	return c
 }
 
-// inserted reads [*], [(columns)] VALUES (…) or DEFAULT VALUES, after INSERT.
+// inserted parses the rest of a MERGE's INSERT action: [*], [(columns)] VALUES (…) or DEFAULT VALUES.
 func (p *parser) inserted(c *MergeCase) {
 	p.byName()
 	switch {
@@ -383,7 +386,7 @@ func (p *parser) inserted(c *MergeCase) {
 	}
 }
 
-// byName reads an optional BY NAME, which is the default when no columns are listed.
+// byName parses an optional BY NAME after a MERGE's UPDATE or INSERT, where it is the default. It rejects BY POSITION.
 func (p *parser) byName() {
 	if p.sees("BY", "POSITION") {
 		p.refuseWord("name the columns: UPDATE SET a = s.a, INSERT (a) VALUES (s.a)")

@@ -29,8 +29,8 @@ type Modify struct {
 // Assignment is column = value in UPDATE.
 type Assignment struct{ Column, Value string }
 
-// Query returns the query for the affected rows in table version at. The first column is the row id; the rest are the new
-// column values.
+// Query rewrites an UPDATE or DELETE as a SELECT that returns the affected rows in table version at. The first column is the
+// row id; the rest are the new column values.
 func (m *Modify) Query(at int64, columns []schema.Field) string {
 	values := map[string]string{}
 	for _, a := range m.Set {
@@ -68,7 +68,8 @@ func version(table string, at int64, alias string) string {
 	return fmt.Sprintf("%s AS OF VERSION %d %s AS %s", quote(table), at, wire.ChangedMark, quote(alias))
 }
 
-// kept returns the select item for a column that the statement does not change.
+// kept returns the select list item that carries over a column that an UPDATE or MERGE does not change. A type that DuckDB
+// cannot represent exactly is read from a lossless companion column (see wire.KeptMark).
 func kept(alias string, f schema.Field) string {
 	if isExact(f.Type) {
 		return column(alias, f.Name)
@@ -126,7 +127,7 @@ func (p *parser) update() *Modify {
 	return m
 }
 
-// assignments reads column = value, …, up to one of these words.
+// assignments parses a SET list (column = value, …), up to one of the keywords in until.
 func (p *parser) assignments(until ...string) (all []Assignment) {
 	until = append([]string{","}, until...)
 	for more := true; more && p.err == nil; more = p.accept(",") {
@@ -141,7 +142,7 @@ func (p *parser) assignments(until ...string) (all []Assignment) {
 	return all
 }
 
-// assignedRow reads (columns) = (values).
+// assignedRow parses a multi-column assignment in a SET list: (columns) = (values).
 func (p *parser) assignedRow() []Assignment {
 	columns := p.names()
 	p.expect("=")
@@ -165,7 +166,8 @@ func (p *parser) rowFor(columns []string) (all []Assignment) {
 	return all
 }
 
-// value returns the text of a value up to one of these words. DEFAULT is NULL, because columns have no defaults.
+// value returns an assigned expression's unparsed text, up to one of the tokens in until. DEFAULT becomes NULL, because columns
+// have no defaults.
 func (p *parser) value(until ...string) string {
 	text := p.textUntil(until...)
 	if strings.EqualFold(text, "DEFAULT") {
@@ -202,9 +204,10 @@ func (p *parser) whichRows(m *Modify) {
 	}
 }
 
-// textUntil returns the text up to one of these words, or up to the end of the statement. Words in brackets, in
-// CASE … END and after a dot do not end it, and neither does the FROM of IS DISTINCT FROM. Clauses of a query are an
-// error, because the text becomes a part of one: LIMIT or UNION would choose other rows than the condition.
+// textUntil consumes an UPDATE, DELETE or MERGE fragment, such as a WHERE condition, and returns it unparsed. It ends at one of
+// words or at the end of the statement, but not inside brackets or CASE … END, after a dot, or at the FROM in IS DISTINCT FROM.
+// Query clauses such as LIMIT or UNION are an error, because the text is embedded in a SELECT, where they would change the
+// affected rows.
 func (p *parser) textUntil(words ...string) string {
 	start := p.at(0).start
 	end := start
@@ -239,5 +242,6 @@ func (p *parser) textUntil(words ...string) string {
 	return p.text[start:end]
 }
 
-// queryWords start a clause after WHERE, or another query. They are identifiers only when quoted.
+// queryWords are the keywords that start a clause after WHERE, or a set operation. They are rejected in DML conditions and
+// values unless quoted.
 var queryWords = wordSet("GROUP HAVING WINDOW QUALIFY ORDER LIMIT FETCH UNION INTERSECT EXCEPT")

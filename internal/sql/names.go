@@ -27,7 +27,7 @@ func (p *parser) qualifiedName() (in, name string) {
 // tableName reads the name of a table or view: orders, or shop.orders.
 func (p *parser) tableName() string { return wire.JoinName(p.qualifiedName()) }
 
-// createView reads [OR REPLACE] VIEW [IF NOT EXISTS] name [(columns)] AS query.
+// createView parses the rest of CREATE [OR REPLACE] VIEW [IF NOT EXISTS] name [(columns)] AS query.
 func (p *parser) createView() *Change {
 	v := &wire.CreateView{Replace: p.accept("OR", "REPLACE")}
 	p.expect("VIEW")
@@ -42,7 +42,7 @@ func (p *parser) createView() *Change {
 	return &Change{CreateView: v, Schema: in}
 }
 
-// dropView reads [IF EXISTS] name.
+// dropView parses the rest of DROP VIEW [IF EXISTS] name.
 func (p *parser) dropView() *Change {
 	v := &wire.DropView{IfExists: p.accept("IF", "EXISTS")}
 	v.Name = p.tableName()
@@ -51,7 +51,7 @@ func (p *parser) dropView() *Change {
 	return &Change{DropView: v}
 }
 
-// dependents reads and ignores CASCADE or RESTRICT after a table or view: a view may outlive its tables.
+// dependents parses and ignores CASCADE or RESTRICT in DROP TABLE and DROP VIEW, because a view may outlive its tables.
 func (p *parser) dependents() {
 	if !p.accept("CASCADE") {
 		p.accept("RESTRICT")
@@ -70,7 +70,7 @@ func (p *parser) renameView() *wire.AlterTable {
 	return a
 }
 
-// createSchema reads [IF NOT EXISTS] name.
+// createSchema parses the rest of CREATE SCHEMA [IF NOT EXISTS] name.
 func (p *parser) createSchema() *Change {
 	s := &wire.CreateSchema{IfNotExists: p.accept("IF", "NOT", "EXISTS")}
 	s.Name = p.name()
@@ -78,7 +78,7 @@ func (p *parser) createSchema() *Change {
 	return &Change{CreateSchema: s}
 }
 
-// dropSchema reads [IF EXISTS] name [CASCADE | RESTRICT].
+// dropSchema parses the rest of DROP SCHEMA [IF EXISTS] name [CASCADE | RESTRICT].
 func (p *parser) dropSchema() *Change {
 	s := &wire.DropSchema{IfExists: p.accept("IF", "EXISTS")}
 	s.Name = p.name()

@@ -5,8 +5,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// parser reads tokens from left to right, with one function for each rule of the grammar. After the first
-// error it is at the end of the text, so that all rules return, and only the entry points check err.
+// parser is a recursive-descent SQL parser, with one method per grammar rule. The first error moves it to the end of the input,
+// so that all rules return and only the entry points check err.
 type parser struct {
 	text     string
 	in       []token
@@ -46,7 +46,7 @@ func (p *parser) at(n int) token {
 // ended reports whether all tokens are read.
 func (p *parser) ended() bool { return p.pos >= len(p.in) }
 
-// sees reports whether these keywords and operators come next.
+// sees reports whether the next tokens are the given keywords or operators, without consuming them.
 func (p *parser) sees(texts ...string) bool {
 	for i, text := range texts {
 		if !p.at(i).is(text) {
@@ -62,14 +62,14 @@ func (p *parser) seesWord(set map[string]bool) bool {
 	return t.kind == word && set[upper(t.text)]
 }
 
-// next reads a token.
+// next consumes and returns the current token.
 func (p *parser) next() token {
 	t := p.at(0)
 	p.pos = min(p.pos+1, len(p.in))
 	return t
 }
 
-// accept reads these keywords and operators if they come next.
+// accept consumes the given keywords or operators if they are the next tokens, and reports whether they were.
 func (p *parser) accept(texts ...string) bool {
 	if !p.sees(texts...) {
 		return false

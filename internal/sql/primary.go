@@ -38,7 +38,7 @@ func (p *parser) primary() node {
 // clocks are the SQL functions that are called without parentheses, such as CURRENT_DATE.
 var clocks = wordSet("CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP UTC_DATE UTC_TIME UTC_TIMESTAMP")
 
-// literal reads a literal; nil: none comes next.
+// literal parses a literal value. It returns nil if the next token does not start a literal.
 func (p *parser) literal() *expr.Value {
 	t := p.at(0)
 	lit := &expr.Value{Text: t.text}
@@ -101,7 +101,7 @@ func (p *parser) column() node {
 	return node{e: e}
 }
 
-// choice reads CASE as nested if() calls, the only conditional that the scan supports.
+// choice parses a CASE expression into nested if() calls, the only conditional that Tarn's scan engine supports.
 func (p *parser) choice() node {
 	p.next()
 	var of *node

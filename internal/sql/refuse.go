@@ -111,7 +111,8 @@ func (p *parser) refuseTail() {
 	}
 }
 
-// lacking names the feature of another SQL dialect that the user probably meant where parsing stopped.
+// lacking returns the name of an unsupported SQL feature, such as JOIN or PIVOT, whose keyword is near a syntax error at token
+// index at, or "".
 func (p *parser) lacking(at int) string {
 	for _, t := range p.in[max(0, at-2):min(len(p.in), at+2)] {
 		if t.kind != word {
@@ -124,7 +125,7 @@ func (p *parser) lacking(at int) string {
 	return ""
 }
 
-// foreign maps keywords of other SQL dialects to feature names.
+// foreign maps keywords that this parser does not support to feature names for error messages.
 var foreign = map[string]string{
 	"FULL": "JOIN", "JOIN": "JOIN", "OUTER": "JOIN", "LATERAL": "a subquery",
 	"FILTER": "FILTER", "QUALIFY": "QUALIFY", "PIVOT": "PIVOT", "UNPIVOT": "PIVOT",

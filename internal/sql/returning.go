@@ -23,7 +23,8 @@ type Returned struct {
 	Text   string // as written
 }
 
-// Query returns the query that evaluates the list over from, a relation of the affected rows. * expands to columns.
+// Query returns the SELECT that evaluates the RETURNING list over from, a relation with the affected rows. * expands to
+// columns.
 func (r *Returning) Query(from string, columns []string) string {
 	var list []string
 	for _, item := range r.List {
@@ -55,7 +56,7 @@ func (p *parser) returning(table, alias string) *Returning {
 	return r
 }
 
-// checkReturned rejects expressions that cannot be evaluated on a single row.
+// checkReturned rejects subqueries, window functions and merge_action() calls in a RETURNING item.
 func (p *parser) checkReturned(tokens []token) {
 	for i, t := range tokens {
 		switch {
@@ -69,8 +70,7 @@ func (p *parser) checkReturned(tokens []token) {
 	}
 }
 
-// plainColumn returns the column and output name of a list element that is a plain column reference, or "" for any other
-// expression.
+// plainColumn returns the column name and alias if a RETURNING item is a plain column reference, and otherwise "".
 func plainColumn(tokens []token, alias string) (column, as string) {
 	if len(tokens) > 2 && tokens[1].is(".") && strings.EqualFold(tokens[0].text, alias) {
 		tokens = tokens[2:]
@@ -85,8 +85,8 @@ func plainColumn(tokens []token, alias string) (column, as string) {
 	return "", ""
 }
 
-// OfOthers returns the first column in the list that is qualified with another table, such as news.city, or "". columns lists
-// the target table's columns, because a.b may also be a field of column a.
+// OfOthers returns the first RETURNING column that is qualified with a table other than the target, such as news.city, or "".
+// columns lists the target table's columns, because a.b may also be a field of column a.
 func (r *Returning) OfOthers(columns []string) string {
 	for _, item := range r.List {
 		tokens, err := scan(item.Text)

@@ -42,7 +42,7 @@ func (p *parser) statement() {
 	p.syntaxError()
 }
 
-// end reads the end of a query, which a semicolon may mark.
+// end checks that the statement ends here, apart from semicolons. A second statement is an error.
 func (p *parser) end() {
 	if p.err != nil {
 		return
@@ -60,7 +60,7 @@ func (p *parser) end() {
 	p.finish()
 }
 
-// items reads a select list; a lone * is empty.
+// items parses a select list. For a lone * it returns an empty list, which means all columns.
 func (p *parser) items() []expr.Item {
 	var items []expr.Item
 	all, count := false, 0
@@ -280,9 +280,8 @@ func (p *parser) distinct(q *expr.Query) {
 	}
 }
 
-// groupKey reads a GROUP BY key: the position of an output column, or an
-// expression. A name is sent as it is: it is a column of the table, or of the output
-// if the table has none, and only the node knows the table.
+// groupKey parses a GROUP BY key: an output column's position, or an expression. A name stays unresolved, because only the node
+// knows whether it is a table column or, failing that, an output alias.
 func (p *parser) groupKey(q *expr.Query) *expr.Expr {
 	e := p.expr().e
 	if p.err != nil || e.Op != expr.Literal || e.Lit.Kind != expr.Number {
@@ -296,7 +295,8 @@ func (p *parser) groupKey(q *expr.Query) *expr.Expr {
 	return p.itemKey(q, i-1)
 }
 
-// itemKey returns the GROUP BY key for item i of the select list. A numeric key means a position in that list.
+// itemKey returns the GROUP BY key for select list item i: its expression, or its position if it is a numeric literal, which
+// would be misread as a position.
 func (p *parser) itemKey(q *expr.Query, i int) *expr.Expr {
 	if e := q.Select[i].Expr; e.Op != expr.Literal || e.Lit.Kind != expr.Number {
 		return p.repeat(e)
@@ -304,8 +304,8 @@ func (p *parser) itemKey(q *expr.Query, i int) *expr.Expr {
 	return expr.Num(strconv.Itoa(i + 1))
 }
 
-// repeat returns the expression of an output column that another clause refers to. A short alias can expand to thousands of
-// terms, so the expansions count against a limit.
+// repeat returns a select list expression for reuse in GROUP BY or HAVING, and counts its terms against a limit, because a
+// short alias can expand to thousands of terms.
 func (p *parser) repeat(e *expr.Expr) *expr.Expr {
 	expr.Walk(e, func(*expr.Expr) bool {
 		p.repeated++

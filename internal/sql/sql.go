@@ -95,8 +95,8 @@ func ParseOrder(text string) ([]expr.Order, error) {
 	return keys, p.endList()
 }
 
-// endList refuses what follows a list, such as a clause that a fragment could
-// smuggle in.
+// endList rejects any text after a standalone expression list, so that a flag's value cannot inject a clause such as FROM or
+// WHERE.
 func (p *parser) endList() error {
 	if p.sees("FROM") || p.seesWord(clauseWords) {
 		return notAList(p.text)
@@ -110,7 +110,7 @@ func notAList(text string) error {
 		WithHint("give each clause its own flag, or write the whole statement: tarn query 'SELECT … FROM …'")
 }
 
-// MaxBytes bounds one query's text.
+// MaxBytes is the maximum length of a query's text.
 const MaxBytes = 1 << 20
 
 // upper converts a keyword to upper case.

@@ -34,13 +34,13 @@ func (t token) is(text string) bool {
 // isName reports whether t can be an identifier.
 func (t token) isName() bool { return t.kind == word || t.kind == quoted }
 
-// operators that are longer than a byte, longest first.
+// operators lists the multi-character SQL operators, longest first.
 var operators = []string{"<=>", "->>", "<>", "!=", "<=", ">=", "||", "&&", "::", "<<", ">>", "->", ":="}
 
 // maxDepth bounds how deep brackets nest.
 const maxDepth = 200
 
-// maxTokens bounds a query: the tokens take many times the memory of their text.
+// maxTokens limits a query's token count, because tokens take many times the memory of their text.
 const maxTokens = 4 * expr.MaxNodes
 
 // scanner cuts a query text into tokens.

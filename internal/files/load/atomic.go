@@ -20,7 +20,8 @@ func (l *Loader) loadTogether(ctx context.Context) error {
 	return nil
 }
 
-// allBatches yields the rows of all files, and collects their Source.Noncanonical columns in noncanonical.
+// allBatches yields the rows of all input files. It collects in noncanonical the integer columns that a file spells in a
+// non-canonical form, such as 17850.0.
 func (l *Loader) allBatches(ctx context.Context, noncanonical *[]string) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for _, path := range l.opts.Files {

@@ -56,8 +56,8 @@ func (f *schemaUnion) checkNames(path string, table *schema.Schema) error {
 		WithHint("specify --header or --header=false")
 }
 
-// changes returns the alterations that a table needs to hold the files: missing columns first and, once none is missing, wider
-// types for columns whose values do not fit.
+// changes returns the ALTER TABLE steps that a table needs to hold the input files: missing columns first and, once none is
+// missing, wider types for columns whose values do not fit.
 func (f *schemaUnion) changes(table *schema.Schema, found misfits) (list []wire.AlterTable) {
 	for _, field := range f.fields {
 		if table.Index(field.Name) < 0 && !f.unnamed() {
@@ -106,7 +106,7 @@ func widerType(column, file arrow.DataType) arrow.DataType {
 // for True.
 func losesSpelling(t arrow.DataType) bool { return !arrow.IsInteger(t.ID()) && t.ID() != arrow.DATE32 }
 
-// change applies alterations in order. It stops without an error at a concurrent schema change.
+// change applies ALTER TABLE steps to the target table, in order. It stops without an error at a concurrent schema change.
 func (l *Loader) change(ctx context.Context, path string, changes []wire.AlterTable) error {
 	for _, a := range changes {
 		a.Name = l.opts.Table
@@ -125,7 +125,8 @@ func (l *Loader) change(ctx context.Context, path string, changes []wire.AlterTa
 	return nil
 }
 
-// changedMeanwhile reloads the schema if another client has changed it. Otherwise it returns err.
+// changedMeanwhile handles a failed ALTER TABLE: if another client has changed the schema, it reloads the schema and returns
+// nil. Otherwise it returns err.
 func (l *Loader) changedMeanwhile(ctx context.Context, err error) error {
 	info, failed := l.lake.Table(ctx, l.opts.Table, expr.At{})
 	if failed != nil || info.Schema.ID == l.want.ID {

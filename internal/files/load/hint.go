@@ -32,8 +32,8 @@ func (l *Loader) withHint(err error) error {
 	return e
 }
 
-// workaround suggests how to load a value for which evolution finds no type. It takes the column name from the hint for a new table:
-// --types 'ver=string' ….
+// workaround suggests how to load a value that no automatic widening of its column can hold. It takes the column name from the
+// error's original hint, which has the form --types 'ver=string' ….
 func (l *Loader) workaround(hint string) string {
 	column, _, _ := strings.Cut(strings.TrimPrefix(hint, "--types '"), "=string'")
 	at := l.want.Index(column)

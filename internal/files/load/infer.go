@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// inferSchema samples each file and returns a schema that fits all files. Directory names below roots may add columns. each, if not
-// nil, receives the findings for each file.
+// inferSchema samples each file and returns a schema that fits all files. Hive-style directories (key=value) below roots add
+// columns. each, if not nil, receives each file's inferred properties, such as its delimiter and column types.
 func inferSchema(ctx context.Context, files, roots []string, opts source.Options, each func(path string, found []source.Finding)) (*schemaUnion, error) {
 	fit := &schemaUnion{}
 	for _, path := range files {
@@ -55,7 +55,8 @@ func inferSchema(ctx context.Context, files, roots []string, opts source.Options
 	return fit, fit.replaceMisfits(ctx, roots, opts)
 }
 
-// checkHeaders fails if guessed headers have no name in common, because those rows may be data, as in the parts of a split file.
+// checkHeaders fails if the guessed header rows of two CSV files have no name in common, because those rows may be data, as in
+// the parts of a split file.
 func (f *schemaUnion) checkHeaders() error {
 	for _, file := range f.files {
 		known := func(field schema.Field) bool { return f.files[0].Index(field.Name) >= 0 }
@@ -84,7 +85,7 @@ type fileSchema struct {
 	*schema.Schema
 }
 
-// schema returns the union with types that a table can store.
+// schema returns the combined schema of all input files, with types that a table can store.
 func (f *schemaUnion) schema() *schema.Schema {
 	fields := slices.Clone(f.fields)
 	for i := range fields {
@@ -93,7 +94,7 @@ func (f *schemaUnion) schema() *schema.Schema {
 	return &schema.Schema{ID: 1, Fields: fields}
 }
 
-// storable returns the canonical form of a type, in which arrow.Null becomes string.
+// storable returns the type in which a table stores values of Arrow type t. An all-null column (arrow.Null) becomes string.
 func storable(t arrow.DataType) arrow.DataType {
 	stored, err := schema.Canonical(t)
 	if err != nil { // the node rejects the type, with a reason
@@ -156,7 +157,7 @@ func (f *schemaUnion) tryEach(ctx context.Context, path string, roots []string, 
 	return all, nil
 }
 
-// doubtful returns the columns whose type may not hold all values of a file.
+// doubtful returns the columns whose combined type, chosen for all input files, may not hold every value of this file.
 func (f *schemaUnion) doubtful(file *schema.Schema) (columns []int) {
 	for i, field := range f.fields {
 		at := file.Index(field.Name)
@@ -238,8 +239,8 @@ func (f *schemaUnion) shareNames(fields []schema.Field) []schema.Field {
 	return fields
 }
 
-// fit adds a column of a file, or widens its type. A column without any value so far
-// accepts any type.
+// fit merges one file's column into the combined schema: it adds the column, or widens its type. A column that was all null so
+// far accepts any type.
 func (f *schemaUnion) fit(field schema.Field, from string) error {
 	i := (&schema.Schema{Fields: f.fields}).Index(field.Name)
 	switch {
@@ -284,7 +285,8 @@ type Finding struct {
 	source.Finding
 }
 
-// Explain returns the findings for each file, and the schema that a new table would get. It loads nothing.
+// Explain returns what inference detects in each file (format, CSV dialect, column types), and the schema that a new table
+// would get. It loads nothing.
 func Explain(ctx context.Context, opts Options) ([]Finding, *schema.Schema, error) {
 	opts.detectEscapes(ctx)
 

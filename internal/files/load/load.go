@@ -70,7 +70,7 @@ type Commit struct {
 	Comments     int64  // lines that were skipped as comments
 }
 
-// Result totals a load, also one that failed.
+// Result holds a load's totals: files, rows and bytes. It is also valid after a failure.
 type Result struct {
 	Committed  int          // number of committed files, which are the first of Options.Files
 	Duplicates int          // how many of these files an earlier load committed
@@ -81,7 +81,7 @@ type Result struct {
 	DropErr    error        // why the table that a failed load created could not be dropped
 }
 
-// Loader is one load of files into a table.
+// Loader loads a list of files into a table. It can be run only once.
 type Loader struct {
 	lake    *client.Client
 	opts    Options
@@ -246,7 +246,8 @@ func (l *Loader) limitRejects(opts *source.Options, path string) {
 	}
 }
 
-// changes returns the write mode of a commit.
+// changes returns the client options for one commit: the write mode (append, upsert, delete or replace) and the idempotency
+// key.
 func (o Options) changes(once client.Once) client.Changes {
 	if o.Mode == wire.ModeAppend {
 		return client.Changes{Once: once}

@@ -23,8 +23,8 @@ func Previous(ctx context.Context, lake History, table, key, path string) (befor
 	return lake.Loaded(ctx, table, client.Once{Key: key, Hash: func() (string, error) { return source.HashFile(path) }})
 }
 
-// Once returns the load-once identity of a file: the key, which may be empty, and the content hash.
-// With a key, src must have been opened with source.Options.Hash.
+// Once returns what a node needs to detect a repeated load of a file: the idempotency key, which may be empty, and the content
+// hash. With a key, src must have been opened with source.Options.Hash.
 func Once(key string, src *source.Source) client.Once {
 	if key == "" {
 		return client.Once{Noncanonical: src.Noncanonical}

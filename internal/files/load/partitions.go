@@ -79,8 +79,8 @@ func partitionsOf(t wire.TableInfo, batch arrow.RecordBatch) []string {
 	return keys
 }
 
-// estimateDistinct estimates the distinct values among rows values, from a prefix. It extrapolates the rate of new values in the
-// prefix's second half, which suits sorted files.
+// estimateDistinct estimates a column's distinct count over the given number of rows, from the column's first values. It
+// extrapolates the rate of new values in the sample's second half, which suits sorted files.
 func estimateDistinct[T comparable](first []T, rows int64) int64 {
 	seen := map[T]bool{}
 	half := 0

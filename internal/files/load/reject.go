@@ -68,7 +68,8 @@ func (r *rejectFile) write(fields ...string) error {
 	return errors.Join(err, w.Error())
 }
 
-// before passes batches through, then syncs the reject file. A write error fails the load before its commit, so that no row is lost.
+// before passes batches through, then syncs the file of rejected rows. A write error fails the load before its commit, so that
+// no row is lost.
 func (r *rejectFile) before(batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for b, err := range batches {
@@ -114,7 +115,7 @@ func (r *rejectFile) tooMany(rejected, rows int64) error {
 		WithHint("check the inferred columns and types: --explain\nto load the accepted rows anyway: --allow-mostly-rejected")
 }
 
-// close returns the first error of all writes.
+// close closes the file of rejected rows, and returns any earlier write error.
 func (r *rejectFile) close() error {
 	if r.file != nil {
 		r.err = errors.Join(r.err, r.file.Close())

@@ -12,7 +12,8 @@ import (
 
 const loadTries = 6
 
-// loadWithRetries retries load after transient failures, but only if nothing was committed or a key prevents duplicates.
+// loadWithRetries loads one file. It retries after transient failures, but only if nothing was committed or an idempotency key
+// prevents duplicates.
 func (l *Loader) loadWithRetries(ctx context.Context, path string) error {
 	backoff := retry.Policy{Delay: 250 * time.Millisecond, MaxDelay: time.Minute}
 	unknown := false
@@ -41,7 +42,7 @@ func stillUnknown(err error, unknown bool) error {
 	return fault.Errorf(e.Code, "%s; the outcome of an earlier attempt is unknown: %w", e.Message, client.ErrUnknownOutcome).WithHint("%s", e.Hint)
 }
 
-// repeatable reports whether load may be called again after err.
+// repeatable reports whether a file's load can safely be retried after err.
 func (l *Loader) repeatable(path string, err error) bool {
 	if readOnce(path) || l.opts.MaxRejects > 0 { // a pipe, or rows that are in the reject file already
 		return false

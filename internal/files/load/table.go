@@ -74,7 +74,8 @@ func (l *Loader) undoCreate(ctx context.Context) error {
 	return l.lake.DropTableIf(ctx, *l.created)
 }
 
-// agree checks that the definition matches an existing table, as it does when a load is repeated.
+// agree checks that the options for a new table (partitioning, sort key, types and so on) match the table that already exists,
+// as they do when a load is repeated.
 func (n NewTable) agree(info wire.TableInfo) error {
 	s := info.Schema.Schema()
 	for _, c := range []struct {
@@ -127,8 +128,7 @@ func plainList(parts []string) string {
 	return strings.Join(out, ", ")
 }
 
-// inferAll infers a schema from the beginning of each file. A pipe stays open, and is
-// loaded from there.
+// inferAll infers a schema from the beginning of each input file. A pipe cannot be reopened, so it stays open for the load.
 func (l *Loader) inferAll(ctx context.Context) (*schemaUnion, error) {
 	opts := l.opts.inferOptions()
 	if len(l.opts.Files) == 1 && readOnce(l.opts.Files[0]) {

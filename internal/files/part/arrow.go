@@ -11,9 +11,9 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// arrowFiles is Arrow's IPC file format. A piece is the record batch of a block. The layout gives exact buffer sizes, except
-// for the inner levels of nested columns, where it gives an upper bound; so a body may end with padding. Source: Apache Arrow,
-// "Columnar Format", version 1.5.
+// arrowFiles renders segments in Arrow's IPC file format, one record batch per block. The segment's size statistics give exact
+// buffer sizes, except for the inner levels of nested columns, where they give an upper bound; so a message body may end with
+// padding. Source: Apache Arrow, "Columnar Format", version 1.5.
 type arrowFiles struct {
 	columns *arrow.Schema
 	schema  []byte // the schema message, without its prefix
@@ -93,8 +93,8 @@ func (a *arrowFiles) plan(layout wire.Layout) (*plan, error) {
 	return p, nil
 }
 
-// bufferBytes returns an upper bound on the buffer size of a column in a block. No nesting level has more values than its first
-// leaf has entries.
+// bufferBytes returns an upper bound on a column's Arrow buffer size in one block. No nesting level has more values than its
+// first leaf column has entries.
 func bufferBytes(t arrow.DataType, leaves []wire.LeafSize) (size int) {
 	first := leaves[0]
 	if first.Values < first.Entries {
@@ -134,7 +134,7 @@ func (a *arrowFiles) encode(dst []byte, batches []arrow.RecordBatch, rows, size 
 	return append(dst, endOfStream[:size-end]...), nil
 }
 
-// checkLayout verifies that a layout has the blocks and leaves of these columns.
+// checkLayout verifies that a segment's size statistics (layout) cover every block and every leaf column of the schema.
 func checkLayout(layout wire.Layout, columns *arrow.Schema) error {
 	if len(layout.Columns) != columns.NumFields() {
 		return fmt.Errorf("the layout has %d columns; expected %d", len(layout.Columns), columns.NumFields())

@@ -63,7 +63,7 @@ func splitNulls(runs []run) (out []run, length, nulls int) {
 	return out, length, nulls
 }
 
-// column writes an array of type t with its children.
+// column writes the Arrow IPC buffers for an array of type t and for its child arrays.
 func (w *arrowBody) column(t arrow.DataType, runs []run) {
 	runs, length, nulls := splitNulls(runs)
 	w.nodes = append(w.nodes, [2]int64{int64(length), int64(nulls)})
@@ -91,7 +91,7 @@ func (w *arrowBody) column(t arrow.DataType, runs []run) {
 	}
 }
 
-// buffer records the bytes that write appends as one buffer.
+// buffer calls write, registers the appended bytes as one Arrow IPC buffer, and pads them to the alignment.
 func (w *arrowBody) buffer(write func()) {
 	at := len(w.b)
 	write()
@@ -132,7 +132,7 @@ func (w *arrowBody) fixed(runs []run, width int) {
 	}
 }
 
-// offsetsOf returns the n+1 offsets of the n strings or lists in a non-null run.
+// offsetsOf returns the n+1 Arrow offsets for an array range of n non-null strings or lists.
 func offsetsOf(r run) []int32 {
 	if r.from == r.to {
 		return []int32{0}

@@ -64,7 +64,8 @@ func (w *arrowBody) message(rows, bodyBytes int) []byte {
 	return b
 }
 
-// footer returns the Footer and the end of a file with these record batches. It points into a copy of the schema's message.
+// footer returns the footer and the closing magic string of an Arrow IPC file with these record batches. The footer embeds a
+// copy of the schema message.
 func (a *arrowFiles) footer(batches []piece) []byte {
 	messageAt := 48 + blockBytes*len(batches)
 

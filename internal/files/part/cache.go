@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Cache holds file plans and rendered pieces in memory, and limits concurrent rendering. It serves any number of files and is
-// safe for concurrent use.
+// Cache holds the rendered byte ranges (pieces) of parts and their offset tables (plans) in memory, and limits concurrent
+// rendering. It serves any number of files and is safe for concurrent use.
 type Cache struct {
 	plans, pieces *pool
 	memory        memory.Allocator // for pieces
@@ -21,9 +21,9 @@ type Cache struct {
 	workers chan struct{} // semaphore that limits concurrent scans
 }
 
-// NewCache returns a cache that uses about memory bytes: half for pieces and plans, half for the rows being rendered and for
-// garbage. An oversized piece is rendered only while the cache holds no other piece. Layouts that a node had to compute are
-// stored in the directory layouts, unless it is "".
+// NewCache returns a cache for rendered files that uses about memory bytes: half for cached data, half for the rows being
+// rendered and for garbage. A byte range that exceeds the limit is rendered only while nothing else is cached. Segment size
+// statistics that a node had to compute are stored in the directory layouts, unless it is "".
 func NewCache(memory int64, layouts string) *Cache {
 	const workerBytes = 32 << 20 // of memory
 	workers := min(max(memory/workerBytes, 2), 2*int64(runtime.GOMAXPROCS(0)))
@@ -35,7 +35,8 @@ func NewCache(memory int64, layouts string) *Cache {
 	return c
 }
 
-// NewServerCache is NewCache for a server, whose readers have no kernel page cache. It retains pieces after they are read.
+// NewServerCache is NewCache for a network server, whose readers have no kernel page cache. It retains rendered data after it
+// is read.
 func NewServerCache(memory int64) *Cache {
 	c := NewCache(memory, "")
 	c.memory = format.Unzeroed
@@ -46,7 +47,7 @@ func NewServerCache(memory int64) *Cache {
 // Close cancels all rendering. From then on, reads that need the cluster fail.
 func (c *Cache) Close() { c.stop() }
 
-// Bytes returns the memory used by cached file plans and rendered data.
+// Bytes returns the memory that the cache uses for rendered file data and offset tables.
 func (c *Cache) Bytes() int64 { return c.plans.bytes() + c.pieces.bytes() }
 
 // scanBytes returns the maximum number of file bytes that one scan renders.
@@ -54,8 +55,8 @@ func (c *Cache) scanBytes() int64 { return min(16<<20, c.pieces.limit/int64(2*ca
 
 var errClosed = fault.Errorf(fault.Unavailable, "the file cache is closed")
 
-// get returns a pool entry, which the caller must release. For a new entry it calls make in a new goroutine to fill it.
-// Canceling ctx does not stop make, because other readers may be waiting for the same entry.
+// get returns the cache entry for key, which the caller must release. On a miss it calls make in a new goroutine to fill the
+// entry. Canceling ctx does not stop make, because other readers may be waiting for the same entry.
 func (c *Cache) get(ctx context.Context, from *pool, key pieceKey, bytes int64, make func(context.Context, *entry)) (*entry, error) {
 	e, isNew, err := from.take(ctx, key, bytes)
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// plan is the byte layout of a file:
+// plan is a rendered file's offset table. It locates the header, the footer and each piece (a byte range that is rendered on
+// demand):
 //
 //	head │ piece │ piece │ unused │ piece │ … │ unused │ footer
 type plan struct {
@@ -22,7 +23,8 @@ type plan struct {
 	encode func(dst []byte, piece int, rows []arrow.RecordBatch) ([]byte, error)
 }
 
-// piece is the unit of rendering: one column of a block, or all its columns.
+// piece is a byte range of a file that is rendered and cached as a unit. It encodes one column of a block, or all the block's
+// columns.
 type piece struct {
 	at, size      int64
 	block, column int
@@ -62,7 +64,8 @@ func (f *File) Size() int64 { return f.size }
 // footerAt returns the offset of the footer, which ends the file.
 func (f *file) footerAt() int64 { return f.size - int64(len(f.footer)) }
 
-// extent returns the region that contains an offset: the head, piece i, the footer, or unused bytes.
+// extent returns the end of the file region that contains an offset: the header, rendered byte range i, the footer, or unused
+// padding.
 func (f *file) extent(off int64) (end int64, i int, unused bool) {
 	i = sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].at+f.pieces[i].size > off })
 	switch {
@@ -108,7 +111,8 @@ func (f *File) ReadAt(ctx context.Context, b []byte, off int64) (n int, err erro
 	return n, nil
 }
 
-// BytesAt is like Borrow, but the caller may keep the bytes, which then no longer count against the cache's memory limit.
+// BytesAt returns between 1 and most bytes at a file offset, without copying. Unlike with Borrow, the caller may keep the
+// bytes, which then no longer count against the cache's memory limit.
 func (f *File) BytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
 	l, err := f.Borrow(ctx, off, most)
 	if l.piece != nil {
@@ -126,8 +130,8 @@ type Loan struct {
 	pool  *pool
 }
 
-// Return releases the loan, after which its memory may be reused. Call it exactly once, and promptly, because other readers may
-// be waiting for memory.
+// Return releases the borrowed bytes, after which their memory may be reused. Call it exactly once, and promptly, because other
+// readers may be waiting for memory.
 func (l Loan) Return() {
 	if l.piece != nil {
 		l.pool.release(l.piece, int64(len(l.Bytes)))
@@ -136,9 +140,9 @@ func (l Loan) Return() {
 
 var zeros [256 << 10]byte
 
-// Borrow returns between 1 and most bytes at a non-negative offset, or io.EOF at the end of the file. It passes on cluster
-// errors, and fails with fault.Corrupt if the rows do not match the layout. A caller must return its loan before it borrows
-// again.
+// Borrow returns a zero-copy view of 1 to most bytes at a non-negative file offset, or io.EOF at the end of the file. It passes
+// on cluster errors, and fails with fault.Corrupt if the rows do not match the segment's size statistics. A caller must call
+// Loan.Return before it borrows again.
 func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 	if off >= f.size {
 		return Loan{}, io.EOF
@@ -156,7 +160,7 @@ func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 	return Loan{Bytes: f.footer[off-f.footerAt():][:n]}, nil
 }
 
-// borrowPiece returns a zero-copy view of n bytes in the file's piece i, rendering the piece if necessary.
+// borrowPiece returns a zero-copy view of n bytes within the file's byte range f.pieces[i], which it renders on a cache miss.
 func (f *File) borrowPiece(ctx context.Context, i int, from, n int64) (Loan, error) {
 	e, err := f.cache.get(ctx, f.cache.pieces, f.key(i), f.pieces[i].size, func(ctx context.Context, e *entry) { f.make(ctx, i, e) })
 	if err != nil {
@@ -168,7 +172,7 @@ func (f *File) borrowPiece(ctx context.Context, i int, from, n int64) (Loan, err
 	return Loan{e.value.([]byte)[from:][:n], e, f.cache.pieces}, nil
 }
 
-// makeNext prefetches a piece while the previous piece is being read.
+// makeNext starts rendering the file's byte range f.pieces[i] in the background, as read-ahead.
 func (f *File) makeNext(i int) {
 	if i == len(f.pieces) {
 		return

@@ -32,7 +32,7 @@ func (c *Cache) layout(ctx context.Context, lake Lake, p Part, text bool) (wire.
 	return layout, err
 }
 
-// writeLayout writes a layout as JSON, preceded by its hash.
+// writeLayout caches a segment's size statistics in a local file, as JSON preceded by its hash.
 func writeLayout(path string, layout wire.Layout) {
 	if text, err := json.Marshal(layout); err == nil {
 		_ = os.WriteFile(path, append(binary.LittleEndian.AppendUint64(nil, xxh3.Hash(text)), text...), 0o600)
@@ -48,7 +48,7 @@ func readLayout(path string) (layout wire.Layout, ok bool) {
 	return layout, true
 }
 
-// DropLayouts removes the layouts on disk that have not been used since the given time.
+// DropLayouts removes from the disk cache the segment size statistics (layouts) that have not been used since the given time.
 func (c *Cache) DropLayouts(since time.Time) {
 	files, _ := os.ReadDir(c.layouts) // without a directory there is nothing to remove
 	for _, f := range files {

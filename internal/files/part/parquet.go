@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// parquetFiles renders segments as Parquet. A row group is a block, and a piece holds one column's chunks in that block. Pieces
-// are ordered by column, so that kernel read-ahead fetches the data that a query needs next.
+// parquetFiles renders segments as Parquet, one row group per block. Column chunks are ordered by column, not by row group, so
+// that kernel read-ahead fetches the data that a query needs next.
 type parquetFiles struct {
 	stored *arrow.Schema // columns of the table
 	file   *arrow.Schema // the same columns with Parquet's types
@@ -58,8 +58,8 @@ func (p *parquetFiles) largestGroup() int64 {
 	return int64(len(p.schema.appendFooter(nil, []rowGroup{g})))
 }
 
-// columnGap is the padding after each column of a large file, which covers Linux's read-ahead. Without it, reading one column
-// would also render pieces of both neighboring columns.
+// columnGap is the padding after each column of a large Parquet file, which covers Linux's read-ahead. Without it, reading one
+// column would also render data from both neighboring columns.
 const columnGap = 256 << 10
 
 // gapOf returns the padding between columns for a file with this row count.
@@ -128,7 +128,7 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 	return out, nil
 }
 
-// join merges all columns of a single-block file into one piece, so that one scan renders the file.
+// join makes all columns of a small, single-block Parquet file one unit of rendering, so that one scan produces the whole file.
 func (p *parquetFiles) join(out *plan, chunks [][]chunk) {
 	first := out.pieces[0]
 	out.pieces = []piece{{at: first.at, size: out.end - first.at, block: first.block, column: allColumns}}

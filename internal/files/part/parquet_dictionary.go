@@ -25,8 +25,8 @@ type slot struct {
 	code uint32
 }
 
-// encodeTexts builds the dictionary of a leaf and sets the code of each value. It returns false if there are more than distinct
-// different values.
+// encodeTexts builds the Parquet dictionary for a string column chunk, and stores each value's dictionary code in codes. It
+// returns false if there are more than distinct different values.
 func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *dictionary, ok bool) {
 	width := uint(max(6, 2+bits.Len(uint(distinct))))
 	d = &dictionary{texts: make([][]byte, 0, distinct), slots: make([]slot, 1<<width), shift: 64 - width}
@@ -43,7 +43,7 @@ func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *dictiona
 	return d, true
 }
 
-// recode is encode for a leaf that is already dictionary-encoded. It looks up each dictionary value once.
+// recode sets the Parquet dictionary codes for input that is already dictionary-encoded. It looks up each distinct value once.
 func (d *dictionary) recode(codes []uint32, l schema.Leaf) bool {
 	a := l.Values.(*array.Dictionary)
 	known := make([]uint32, a.Dictionary().Len()) // new code plus 1, indexed by the page's code
@@ -92,7 +92,7 @@ func shortKey(word uint64, n int) uint64 {
 
 func (d *dictionary) home(key uint64) uint64 { return key * 0x9e3779b97f4a7c15 >> (d.shift & 63) }
 
-// codeOf returns the code of a text, and adds the text if it is new. It returns false if the dictionary is full.
+// codeOf returns a string's dictionary code, and adds the string if it is new. It returns false if the dictionary is full.
 func (d *dictionary) codeOf(text []byte) (code uint32, ok bool) {
 	var key uint64
 	if len(text) < 8 {

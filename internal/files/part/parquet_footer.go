@@ -21,7 +21,7 @@ type rowGroup struct {
 	chunks []placed
 }
 
-// appendFooter writes the FileMetaData and the end of a file.
+// appendFooter appends a Parquet footer: the FileMetaData, its length and the magic string.
 func (s *parquetSchema) appendFooter(b []byte, groups []rowGroup) []byte {
 	start := len(b)
 	rows := int64(0)
@@ -70,7 +70,7 @@ func (g *rowGroup) write(c *compact) {
 	c.i64(3, int64(g.rows))
 }
 
-// write writes the ColumnMetaData.
+// write encodes a column chunk's ColumnMetaData for the Parquet footer.
 func (p *placed) write(c *compact) {
 	dictionary, data := p.sizes()
 	c.i32(1, p.leaf.physical)
@@ -100,8 +100,8 @@ func (p *placed) write(c *compact) {
 	})
 }
 
-// plainBound returns a bound in Parquet's plain encoding, given its key (see index.AppendKey); nil: unknown. t is the type of the column in
-// the table, and upper says which bound it is.
+// plainBound converts a zone map's min or max (upper) from its key encoding (see index.AppendKey) to Parquet's plain encoding,
+// for column statistics. It returns nil if the value is unknown. t is the table column's type.
 func (l *leaf) plainBound(t arrow.DataType, key []byte, upper bool) []byte {
 	if len(key) == 0 && l.physical != typeByteArray || key == nil {
 		return nil
@@ -131,7 +131,8 @@ func (l *leaf) plainBound(t arrow.DataType, key []byte, upper bool) []byte {
 	return le.AppendUint64(nil, v)
 }
 
-// floatBound is plainBound for floats. Zero is written as -0 in a lower bound and as +0 in an upper bound.
+// floatBound converts a float column's zone map min or max to Parquet's plain encoding. Zero becomes -0 as a min and +0 as a
+// max.
 func floatBound(t arrow.DataType, key []byte, upper bool) []byte {
 	v := index.FloatOfKey(key)
 	if math.IsNaN(v) {

@@ -19,8 +19,8 @@ const (
 	rleDictionary = 8
 )
 
-// chunk is a column chunk: one leaf of one block, with an optional dictionary page and a data page. Its size follows from the
-// segment's layout, because nothing is compressed, and levels and codes are bit-packed.
+// chunk is a Parquet column chunk: one leaf column of one block, with an optional dictionary page and a data page. Its size
+// follows from the segment's size statistics, because nothing is compressed, and levels and dictionary codes are bit-packed.
 type chunk struct {
 	leaf *leaf
 	wire.LeafSize
@@ -66,7 +66,8 @@ func (l *leaf) plainWidth() int {
 	return l.width
 }
 
-// isFlat reports whether all entries have the same level, because the column is not nested and all or none of its values are null.
+// isFlat reports whether all entries of a Parquet column chunk have the same definition level, because the column is not nested
+// and all or none of its values are null.
 func (c *chunk) isFlat() bool {
 	return c.leaf.maxDef == 1 && c.leaf.maxRep == 0 && (c.Values == 0 || c.Values == c.Entries)
 }
@@ -99,8 +100,8 @@ func pageHeader(dictionary bool, size, n int, encoding int32) []byte {
 	return c.b
 }
 
-// levelBytes returns the encoded size of n levels up to most, including the length prefix: one RLE run if they are all the
-// same, otherwise bit-packed.
+// levelBytes returns the encoded size of n Parquet definition or repetition levels with maximum most, including the length
+// prefix: one RLE run if they are all the same, otherwise bit-packed.
 func levelBytes(most, n int, same bool) int {
 	switch {
 	case most == 0:
@@ -119,7 +120,8 @@ func packedBytes(n, width int) int {
 
 func uvarintBytes(v uint64) int { return max(1, (bits.Len64(v)+6)/7) }
 
-// codeBits returns the width of codes below n. Some readers do not accept a width of 0.
+// codeBits returns the bit width for the codes of an n-entry Parquet dictionary. It is at least 1, because some readers reject
+// 0.
 func codeBits(n int) int { return max(1, bits.Len(uint(n-1))) }
 
 // append encodes the column chunk. parts holds the leaf column's values for one block, in consecutive slices.
@@ -181,7 +183,7 @@ func (c *chunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
 	return appendPacked(b, levels, bits.Len(uint(most)))
 }
 
-// appendPacked writes numbers as one bit-packed run, the lowest bit first.
+// appendPacked writes numbers as one bit-packed run of Parquet's hybrid encoding, lowest bit first.
 func appendPacked[T uint8 | uint32](b []byte, values []T, width int) []byte {
 	groups := (len(values) + 7) / 8
 	b = binary.AppendUvarint(b, uint64(groups)<<1|1)

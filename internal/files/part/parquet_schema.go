@@ -40,7 +40,7 @@ type element struct {
 	logical    func(c *compact) // writes the LogicalType; nil: none
 }
 
-// leaf is a column of a Parquet file.
+// leaf is a primitive (leaf) column of a Parquet schema, with its path and its maximum definition and repetition levels.
 type leaf struct {
 	element
 	path           []string
@@ -53,7 +53,7 @@ type parquetSchema struct {
 	leaves   [][]leaf
 }
 
-// newParquetSchema returns the Parquet schema of columns that sink.ParquetSchema has made.
+// newParquetSchema converts an Arrow schema, which must come from sink.ParquetSchema, to a Parquet schema.
 func newParquetSchema(s *arrow.Schema) (*parquetSchema, error) {
 	out := &parquetSchema{leaves: make([][]leaf, s.NumFields())}
 	for i, f := range s.Fields() {
@@ -66,8 +66,8 @@ func newParquetSchema(s *arrow.Schema) (*parquetSchema, error) {
 	return out, nil
 }
 
-// number assigns field ids to the elements. Repeated groups get none, because they are only Parquet's encoding of lists and
-// maps.
+// number assigns field ids to the Parquet schema elements. Repeated groups get none, because they are only Parquet's encoding
+// of lists and maps.
 func (s *parquetSchema) number(ids []int32) {
 	for i := range s.elements {
 		if s.elements[i].repetition != repeated {
@@ -213,7 +213,8 @@ func (e *element) integer(bits int, signed bool) {
 	}
 }
 
-// decimal stores up to 9 and 18 digits as integers, which readers decode fastest.
+// decimal sets the Parquet type for a decimal column. Up to 9 digits use INT32 and up to 18 INT64, which readers decode
+// fastest.
 func (e *element) decimal(t *arrow.Decimal128Type) {
 	switch {
 	case t.Precision <= 9:
@@ -241,7 +242,7 @@ func DecimalWidth(digits int32) int {
 	return int(math.Ceil(bits / 8))
 }
 
-// time sets the unit of a time (logical type 7) or a timestamp (8).
+// time annotates a Parquet schema element as a time (logical type 7) or a timestamp (8) with the given unit.
 func (e *element) time(logical int16, unit arrow.TimeUnit, utc bool) {
 	id := map[arrow.TimeUnit]int16{arrow.Millisecond: 1, arrow.Microsecond: 2, arrow.Nanosecond: 3}[unit]
 	if utc && unit != arrow.Nanosecond {

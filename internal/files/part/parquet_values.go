@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// appendValues writes the values of a leaf that are not null, in Parquet's plain encoding.
+// appendValues writes a leaf column's non-null values in Parquet's plain encoding.
 func appendValues(b []byte, l *leaf, parts []schema.Leaf) []byte {
 	if l.physical == typeBoolean {
 		return appendBools(b, parts)
@@ -54,7 +54,7 @@ func appendValues(b []byte, l *leaf, parts []schema.Leaf) []byte {
 	return b
 }
 
-// present returns the non-null values of a leaf.
+// present returns a leaf column's non-null values.
 func present[T any](values []T, l schema.Leaf) []T {
 	if l.Rows == nil {
 		return values

@@ -43,7 +43,8 @@ func Formats() []Format { return []Format{Parquet, CSV, NDJSON, Arrow} }
 
 func (f Format) isText() bool { return f == CSV || f == NDJSON }
 
-// Lake is the access to a cluster that parts need; *client.Client implements it. It must be safe for concurrent use.
+// Lake is the cluster API that rendering a segment as a file needs; *client.Client implements it. It must be safe for
+// concurrent use.
 type Lake interface {
 	// Layout returns a segment's row counts and value sizes per block.
 	Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error)
@@ -78,7 +79,7 @@ type Files struct {
 	encoding
 }
 
-// encoding implements one file format.
+// encoding renders segments in one file format: Parquet, Arrow, or text (CSV and NDJSON).
 type encoding interface {
 	// size returns the file size for a segment, if it can be computed from the catalog.
 	size(wire.Segment) (size int64, known bool)
@@ -87,8 +88,8 @@ type encoding interface {
 	plan(wire.Layout) (*plan, error)
 }
 
-// NewFiles returns the Files for a table with schema s. It fails with fault.Unsupported if the format cannot represent a
-// column's type.
+// NewFiles returns a renderer that presents a table's segments as files in one format. It fails with fault.Unsupported if the
+// format cannot represent a column type in schema s.
 func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	f := &Files{format: format, columns: s.Arrow()}
 	var err error
@@ -108,8 +109,8 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 	return f, nil
 }
 
-// NewNumberedFiles returns Parquet Files with field ids at all levels. ids lists the ids of all columns and their nested
-// fields, elements, keys and values, in preorder.
+// NewNumberedFiles returns a Parquet renderer whose files have field ids at all nesting levels, as Iceberg requires. ids lists
+// the ids of all columns and their nested fields, elements, keys and values, in preorder.
 func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
 	columns := s.Arrow()
 	p, err := newParquetFiles(columns, ids)
@@ -124,8 +125,9 @@ func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
 // deleted or columns were dropped or changed type.
 func (f *Files) Size(s wire.Segment) (size int64, known bool) { return f.size(s) }
 
-// Open returns the file of a part. It fetches the segment's layout unless it is cached, and renders a small file at once.
-// Besides the errors of File.Borrow, it fails with fault.Internal if the layout does not match the catalog.
+// Open opens a segment for reading as a file. It fetches the segment's size statistics unless they are cached, and renders a
+// small file at once. Besides the errors of File.Borrow, it fails with fault.Internal if the statistics do not match the
+// catalog.
 func (f *Files) Open(ctx context.Context, lake Lake, p Part, cache *Cache) (*File, error) {
 	const pieceBytes, fileBytes = 400, 1 << 10 // of the plan and the footer; estimates
 	pieces := p.Segment.Blocks

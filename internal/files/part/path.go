@@ -63,7 +63,7 @@ func escapeVisible(s string) string {
 	return escape(s)
 }
 
-// cut shortens a long name to a prefix and a hash of the whole name.
+// cut shortens a file name that exceeds the length limit to a prefix and a hash of the whole name.
 func cut(name string) string {
 	h := xxh3.HashString128(name)
 	tail := fmt.Sprintf("-%016x%016x", h.Hi, h.Lo)
@@ -109,14 +109,12 @@ type partitionKey struct {
 	other string
 }
 
-// partitionKeys chooses the keys in directory names so that readers get the
-// same values with and without support for Hive partitions.
+// partitionKeys chooses the keys for key=value partition directories, so that readers get the same values with and without
+// support for Hive partitions.
 //
-// DuckDB replaces a column by the directory value of the same name, and guesses
-// its type among DATE, TIMESTAMP, BIGINT and VARCHAR. So a key has the name of
-// its column only if the values survive that: integers within BIGINT, dates,
-// and strings (see dir). Other keys are called NAME_text, a column that the
-// file does not have.
+// DuckDB replaces a column by the directory value of the same name, and guesses its type among DATE, TIMESTAMP, BIGINT and
+// VARCHAR. So a key has the name of its column only if the values survive that: integers within BIGINT, dates, and strings (see
+// dir). Other keys are called NAME_text, a column that the file does not have.
 func partitionKeys(s *schema.Schema, by []schema.Transform) []partitionKey {
 	keys := make([]partitionKey, len(by))
 	taken := map[string]bool{}
@@ -171,17 +169,16 @@ func survivesGuess(dt arrow.DataType) bool {
 	return false
 }
 
-// dir returns the directory name of one value:
+// dir returns the key=value directory name for one partition value. A value that some reader would misread gets an alternative
+// key:
 //
-//	country-text=a%2Fb                         ClickHouse does not decode %XX
-//	country-text=%3007                         DuckDB reads 007 as a number
-//	country-text=__HIVE_DEFAULT_PARTITION__    ClickHouse reads this text
+//	country-text=a%2Fb                       ClickHouse does not decode %XX
+//	country-text=%3007                       DuckDB reads 007 as a number
+//	country-text=__HIVE_DEFAULT_PARTITION__  ClickHouse reads this text
 //	country=SE
 //
-// With another key, readers take the value from the file, or fail because the
-// keys differ. ClickHouse looks for partitions in the first path only, so the
-// other key sorts before the column's. A name that is too long gets another key,
-// too.
+// Readers then take the value from the file, or fail because the keys differ. ClickHouse looks for partitions in the first path
+// only, so the alternative key sorts before the column name. A name that is too long gets a different key, too.
 func (k partitionKey) dir(v schema.PartitionValue) string {
 	value := escape(v.Text)
 	switch {

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// pool is a cache with a limit in bytes. It is safe for concurrent use.
+// pool is a reference-counted cache for rendered file data, with a limit in bytes. It is safe for concurrent use.
 //
 // Fully read entries are evicted first. A partly read entry has a grace period even if readers are waiting for memory;
-// otherwise many readers would evict each other's pieces on every read. Waiting readers get memory in FIFO order.
+// otherwise many readers would evict each other's data on every read. Waiting readers get memory in FIFO order.
 type pool struct {
 	limit int64
 	keep  int64           // byte limit for fully read entries
@@ -32,20 +32,21 @@ func newPool(limit, keep int64) *pool {
 	return &pool{limit: limit, keep: keep, freed: make(chan struct{}, 1), turn: make(chan struct{}, 1), all: map[pieceKey]*entry{}}
 }
 
-// grace protects a partly read piece from eviction after a read, unless waiting readers have been blocked for mostBlocked.
+// A partly read cache entry is protected from eviction for grace after each read, unless other readers have waited for memory
+// for mostBlocked.
 const (
 	grace       = 200 * time.Millisecond
 	mostBlocked = time.Second
 )
 
-// pieceKey identifies a piece of a file.
+// pieceKey is the cache key for one rendered byte range of a file.
 type pieceKey struct {
 	part   string
 	format Format
 	piece  int
 }
 
-// entry is a cached piece of a file. value and err are set before ready is closed.
+// entry is a cache entry: a file's rendered byte range, or its offset table. value and err are set before ready is closed.
 type entry struct {
 	key   pieceKey
 	bytes int64
@@ -68,8 +69,8 @@ func (p *pool) bytes() int64 {
 	return p.used
 }
 
-// take returns the entry for a key, waiting for memory if necessary. A new entry has two users: the caller and the goroutine
-// that fills it.
+// take returns the cache entry for a key, or adds an empty entry, waiting for memory if necessary. A new entry has two
+// references: the caller's and that of the goroutine that fills it.
 func (p *pool) take(ctx context.Context, key pieceKey, bytes int64) (e *entry, isNew bool, err error) {
 	if e := p.find(key); e != nil {
 		return e, false, nil
@@ -136,7 +137,8 @@ func (p *pool) takeNew(key pieceKey, bytes int64) *entry {
 	return p.add(key, bytes)
 }
 
-// add evicts pieces until there is room, and adds an entry with one user. It returns nil if there is no room yet.
+// add evicts cache entries until the new entry fits, and adds it with one reference. It returns nil if too little can be
+// evicted yet.
 func (p *pool) add(key pieceKey, bytes int64) *entry {
 	for p.used > 0 && p.used+bytes > p.limit || p.readBytes > p.keep {
 		oldest := p.evictable()
@@ -156,7 +158,7 @@ func (p *pool) add(key pieceKey, bytes int64) *entry {
 	return e
 }
 
-// evictable returns the next entry to evict, or nil.
+// evictable returns the next cache entry to evict, or nil.
 func (p *pool) evictable() *entry {
 	const abandoned = time.Minute
 	unread := p.unread.Front()
@@ -181,7 +183,7 @@ func (p *pool) unlist(e *entry) {
 	e.place = nil
 }
 
-// fill completes an entry with a value or an error. After an error, the next reader tries again.
+// fill stores a value or an error in a pending cache entry, and wakes its readers. After an error, the next reader tries again.
 func (p *pool) fill(e *entry, value any, err error) {
 	p.mu.Lock()
 	e.value = value

@@ -23,7 +23,8 @@ type stream struct {
 	bytes int64 // size of the read-ahead window
 }
 
-// make renders a piece and, in the same scan, the following pieces of its column.
+// make scans the segment to fill cache entry e with the file's byte range f.pieces[first]. The same scan renders the following
+// blocks of that column, as read-ahead.
 func (f *File) make(ctx context.Context, first int, e *entry) {
 	f.cache.workers <- struct{}{}
 	defer func() { <-f.cache.workers }()
@@ -41,7 +42,8 @@ func (f *File) make(ctx context.Context, first int, e *entry) {
 	}
 }
 
-// guarded turns a panic into an error, so that one part with a wrong layout does not crash the process.
+// guarded turns a panic during rendering into an error, so that one segment with wrong size statistics does not crash the
+// process.
 func guarded(p Part, work func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -86,7 +88,7 @@ func (f *File) takeAhead(first int, e *entry) []*entry {
 	return entries
 }
 
-// restOfColumn returns the byte count from piece first to the end of its column.
+// restOfColumn returns the number of file bytes from the start of f.pieces[first] to the end of that column's data.
 func (f *file) restOfColumn(first int) (bytes int64) {
 	for _, p := range f.pieces[first:] {
 		if p.column != f.pieces[first].column {
@@ -97,8 +99,8 @@ func (f *file) restOfColumn(first int) (bytes int64) {
 	return bytes
 }
 
-// render scans the rows of the pieces from first to end-1, and yields the bytes of each. The last piece is held back until the
-// scan ends, to detect surplus rows.
+// render scans the segment rows for the file's byte ranges f.pieces[first:end], and yields each range encoded. The last range
+// is held back until the scan ends, to detect surplus rows.
 func (f *File) render(ctx context.Context, first, end int, yield func([]byte)) error {
 	var rows []arrow.RecordBatch // of the next piece
 	defer func() { release(rows) }()
@@ -166,7 +168,8 @@ func (f *File) checkColumns(batch arrow.RecordBatch, column int) error {
 	return nil
 }
 
-// finish encodes the scanned rows as piece i of the file, and checks its size against the layout.
+// finish encodes one block's scanned rows as the file's byte range f.pieces[i], and checks that the result has the predicted
+// size.
 func (f *File) finish(i int, rows []arrow.RecordBatch, yield func([]byte)) error {
 	const slack = 64 // encoders write whole words
 	size := f.pieces[i].size

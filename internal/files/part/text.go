@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// textFiles renders segments as CSV or NDJSON, in the form that package sink writes. A piece holds one block's lines: the
-// values, whose text length the segment stores, plus the same separators and keys in each line.
+// textFiles renders segments as CSV or NDJSON, block by block, in the form that package sink writes. A block's size is known in
+// advance: the segment stores the values' text length, and every line has the same separators and keys.
 type textFiles struct {
 	head       []byte
 	separators int64 // bytes of a line besides its values

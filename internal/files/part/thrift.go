@@ -9,7 +9,7 @@ type compact struct {
 	last []int16 // id of the last field of each open struct
 }
 
-// Types of fields and elements.
+// Type codes of Thrift's compact protocol.
 const (
 	compactTrue   = 1
 	compactFalse  = 2
@@ -63,7 +63,7 @@ func (c *compact) bytes(id int16, v []byte) {
 
 func (c *compact) text(v []byte) { c.b = append(binary.AppendUvarint(c.b, uint64(len(v))), v...) }
 
-// structure writes a field that is a struct.
+// structure writes a Thrift struct field, whose members the write callback adds.
 func (c *compact) structure(id int16, write func()) {
 	c.field(id, compactStruct)
 	c.begin()
@@ -71,7 +71,7 @@ func (c *compact) structure(id int16, write func()) {
 	c.end()
 }
 
-// list writes the head of a list of n elements, which follow.
+// list writes the header of a Thrift list field. The caller then writes its n elements.
 func (c *compact) list(id int16, kind byte, n int) {
 	c.field(id, compactList)
 	if n < 15 {
@@ -95,7 +95,7 @@ func (c *compact) texts(id int16, values []string) {
 	}
 }
 
-// structures writes a list of structs.
+// structures writes a Thrift field that is a list of n structs.
 func (c *compact) structures(id int16, n int, write func(i int)) {
 	c.list(id, compactStruct, n)
 	for i := range n {

@@ -120,7 +120,7 @@ func (c *lineColumn) appendCell(dst []byte, i int) []byte {
 	return c.text(append(dst, c.prefix...), i)
 }
 
-// forget drops all references to the batch and frees oversized buffers.
+// forget drops the column renderer's references to the last batch, and frees oversized buffers.
 func (c *lineColumn) forget() {
 	const keptBytes = 64 << 10
 	if cap(c.scratch) > keptBytes {

@@ -107,7 +107,8 @@ func (l *Lines) prepare(batch arrow.RecordBatch) (line [][]byte) {
 	return append(line, l.end)
 }
 
-// shortBytes is the longest cell that is copied inline, provided that the source has this much capacity.
+// shortBytes is the longest CSV or JSON cell that is copied with a fixed-size move instead of a memmove call. The cell's slice
+// must have this much capacity.
 const shortBytes = 32
 
 func padded(text string) []byte { return append(make([]byte, 0, len(text)+shortBytes), text...) }
@@ -127,8 +128,9 @@ func join(dst []byte, cells [][]byte) []byte {
 	return dst
 }
 
-// joinShort writes cells from an offset while they are short and there is room. It returns their end and their number. It is a function of
-// its own because a loop without calls keeps its variables in registers.
+// joinShort concatenates cells into room from offset at, until a cell exceeds shortBytes or room is full. It returns the end
+// offset and the number of cells copied. It is a separate function because a loop without calls keeps its variables in
+// registers.
 //
 //go:noinline
 func joinShort(room []byte, at int, cells [][]byte) (end, n int) {

@@ -50,8 +50,9 @@ type Sink interface {
 // Formats returns the names of the formats that New accepts.
 func Formats() []string { return []string{"table", "csv", "ndjson", "json", "arrow", "parquet"} }
 
-// New returns a sink that writes to w in one of Formats. Values are converted to their column's result type (see
-// schema.ResultType); an unsupported type is an error that names the column. Duplicate column names are numbered: a, a_2.
+// New returns a Sink that writes batches to w in the named format (see Formats). Values are converted to the types used in
+// query results (see schema.ResultType); an unsupported type is an error that names the column. Duplicate column names are
+// numbered: a, a_2.
 func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error) {
 	s, err := canonical(s)
 	if err != nil {
@@ -81,7 +82,7 @@ func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error
 	return &canonicalizer{out, s}, nil
 }
 
-// canonical returns the schema with canonical types and unique names.
+// canonical returns the schema with the types used in query results (see schema.ResultType) and with unique column names.
 func canonical(s *arrow.Schema) (*arrow.Schema, error) {
 	fields := slices.Clone(s.Fields())
 	names := make([]string, len(fields))
@@ -100,7 +101,7 @@ func canonical(s *arrow.Schema) (*arrow.Schema, error) {
 	return arrow.NewSchema(fields, nil), nil
 }
 
-// canonicalizer converts batches to canonical types before a sink writes them.
+// canonicalizer wraps a Sink, and converts each batch to the types used in query results (see schema.ResultType).
 type canonicalizer struct {
 	Sink
 	schema *arrow.Schema

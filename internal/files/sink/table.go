@@ -16,9 +16,8 @@ const (
 	maxRecordCell  = 600 // cell limit in record layout, where long text wraps
 )
 
-// tableSink draws a box: names and types on top, the first rows, how many more
-// there are, and a count. A box that is wider than the terminal is replaced by
-// records, which have one column per line.
+// tableSink prints rows as a text table: column names and types, the first rows, and the row count. If the table is wider than
+// the terminal, it prints one column per line instead, like psql's expanded display.
 type tableSink struct {
 	w      io.Writer
 	schema *arrow.Schema

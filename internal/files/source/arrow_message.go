@@ -21,9 +21,8 @@ const (
 
 const fileMagic = "ARROW1"
 
-// ipcMessages reads the messages of an Arrow stream or file. A file is a stream between two marks, with an
-// index at the end that sequential reading does not need. Each message is verified first, so that damaged
-// counts do no harm.
+// ipcMessages reads the messages of an Arrow stream or file. A file is a stream between two magic strings, with an index at the
+// end that sequential reading does not need. Each message is verified first, so that damaged counts do no harm.
 //
 //	file    "ARROW1" 0 0, stream, index, "ARROW1"
 //	message [ffffffff] length of metadata, metadata, body
@@ -76,7 +75,8 @@ func (m *ipcMessages) Message() (*ipc.Message, error) {
 	return ipc.NewMessage(memory.NewBufferBytes(meta), memory.NewBufferBytes(body)), nil
 }
 
-// metadataLength returns 0 at the end of the stream. A stream may also end without a mark; a file may not.
+// metadataLength reads the next Arrow IPC message's metadata length, which is 0 for the end-of-stream marker. A stream may also
+// end without that marker; a file may not.
 func (m *ipcMessages) metadataLength() (uint32, error) {
 	var word [4]byte
 	_, err := io.ReadFull(m.r, word[:])

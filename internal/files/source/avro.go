@@ -122,7 +122,7 @@ func (r *avroReader) next() (arrow.RecordBatch, error) {
 	return r.conform.conform(batch, first)
 }
 
-// row adds a row, and returns its approximate size in bytes.
+// row appends a decoded Avro record to the current batch, and returns its approximate size in bytes.
 func (r *avroReader) row(v any) (int, error) {
 	r.batch.rows++
 	if r.names == nil {
@@ -252,7 +252,7 @@ func avroBytes(add func([]byte) error) avroAppender {
 	}
 }
 
-// avroDecimal reads a big-endian two's complement integer.
+// avroDecimal returns a function that appends an Avro decimal, stored as a big-endian two's complement integer, to b.
 func avroDecimal(b *array.Decimal128Builder) func([]byte) error {
 	precision := b.Type().(*arrow.Decimal128Type).Precision
 	return func(v []byte) error {

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// rawLogical are the logical types whose values are decoded as they are stored, as integers or bytes. These
-// convert to Arrow exactly, unlike time.Time and big.Rat.
+// rawLogical lists the Avro logical types that are decoded as their underlying integers or bytes. These convert to Arrow
+// exactly, unlike time.Time and big.Rat.
 var rawLogical = []string{
 	"date", "time-millis", "time-micros", "timestamp-millis", "timestamp-micros", "timestamp-nanos",
 	"local-timestamp-millis", "local-timestamp-micros", "local-timestamp-nanos", "decimal", "uuid", "duration",
@@ -78,7 +78,7 @@ func fullName(n *avro.SchemaNode) string {
 	return n.Namespace + "." + n.Name
 }
 
-// arrowType returns the Arrow type for the values of n.
+// arrowType returns the Arrow type for an Avro schema node.
 func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
 	if def, ok := t.named[n.Type]; ok && n.Name == "" {
 		n = def
@@ -138,7 +138,7 @@ func (t *avroTypes) structType(n *avro.SchemaNode) (arrow.DataType, error) {
 	return arrow.StructOf(fields...), nil
 }
 
-// union returns the type for a union of null and one other type.
+// union returns the Arrow type for an Avro union, which may have only null and one other type.
 func (t *avroTypes) union(n *avro.SchemaNode) (arrow.DataType, error) {
 	var others []*avro.SchemaNode
 	var names []string

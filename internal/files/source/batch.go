@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// batchBuilder collects rows. A bad row is added as well, with nulls in its remaining columns, and removed
-// when the batch is finished, because Arrow's builders cannot remove values.
+// batchBuilder collects parsed rows into an Arrow batch. A rejected row is added as well, and removed when the batch is
+// finished, because Arrow's builders cannot remove values.
 type batchBuilder struct {
 	schema   *arrow.Schema
 	builders []array.Builder
@@ -23,7 +23,7 @@ func newBatchBuilder(s *schema.Schema) *batchBuilder {
 	return b
 }
 
-// finish returns the good rows, and begins a new batch. Columns without any value are null.
+// finish returns the collected batch without the rejected rows, and begins a new batch. Columns without any value are null.
 func (b *batchBuilder) finish() (arrow.RecordBatch, error) {
 	cols := make([]arrow.Array, len(b.builders))
 	for i, builder := range b.builders {
@@ -56,7 +56,7 @@ func (b *batchBuilder) reserve(builder array.Builder, last arrow.Array) {
 	}
 }
 
-// without returns a without the rows in bad.
+// without returns a copy of an array that omits the row indexes in bad.
 func without(a arrow.Array, bad []int) (arrow.Array, error) {
 	var runs []arrow.Array
 	start := 0

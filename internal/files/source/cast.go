@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// caster converts an array from one canonical type to another, exactly. A value that the other type cannot
-// hold is an error.
+// caster converts an Arrow array from one storable type to another, without loss. A value that the target type cannot hold is
+// an error.
 type caster func(arrow.Array) (arrow.Array, error)
 
 // Convert casts a column to type to by the rules for loading files: a lossy conversion is an error, and so are incompatible
@@ -150,7 +150,7 @@ func unitCaster(from, to arrow.DataType) caster {
 	}
 }
 
-// midnights converts timestamps without a zone to dates. Each must be midnight.
+// midnights returns a cast from timestamps without a zone to dates. The cast fails for any time other than midnight.
 func midnights(from *arrow.TimestampType) caster {
 	if from.TimeZone != "" {
 		return nil

@@ -9,9 +9,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// scalarCaster returns a caster between types of different kinds with equal values, such as the float 3.0 and
-// the integer 3, or a date and its midnight. A float is never converted to a decimal, because its exact value
-// is rarely the one that is printed.
+// scalarCaster returns a lossless cast between type families, such as from the float 3.0 to the integer 3, or from a date to
+// its midnight timestamp. A float is never cast to a decimal, because its exact value is rarely the printed value.
 func scalarCaster(from, to arrow.DataType) caster {
 	number := func(t arrow.DataType) bool { return arrow.IsInteger(t.ID()) || arrow.IsFloating(t.ID()) }
 	clock, isTimestamp := to.(*arrow.TimestampType)
@@ -28,8 +27,8 @@ func scalarCaster(from, to arrow.DataType) caster {
 	return nil
 }
 
-// byText converts by way of text, which is parsed like a CSV cell. This is slow but correct for all types,
-// and rare.
+// byText returns a cast that prints each value and parses it as the target type, like a CSV cell. It is slow, but correct for
+// all types and rarely needed.
 func byText(to arrow.DataType) caster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		var add appender

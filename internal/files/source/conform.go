@@ -68,8 +68,8 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error)
 	return c, nil
 }
 
-// losesText reports whether to contains integers, at any depth, that the file may spell differently, such as the text or
-// decimal 17850.0.
+// losesText reports whether a cast produces integers, at any nesting depth, from values that the file may spell differently,
+// such as the string or decimal 17850.0.
 func losesText(from, to arrow.DataType) bool {
 	if arrow.IsInteger(to.ID()) {
 		d, isDecimal := from.(*arrow.Decimal128Type)
@@ -100,7 +100,7 @@ func childType(from arrow.DataType, i int, name string) arrow.DataType {
 	return from
 }
 
-// tidy returns the file's schema with canonical types and valid column names.
+// tidy returns the file's schema with types that a table can store and with valid, unique column names.
 func (s *Source) tidy(from *arrow.Schema, table *schema.Schema) (*arrow.Schema, error) {
 	if from.NumFields() == 0 {
 		return nil, fault.Errorf(fault.BadInput, "%s: has no columns", s.name)
@@ -124,7 +124,7 @@ func (s *Source) tidy(from *arrow.Schema, table *schema.Schema) (*arrow.Schema, 
 	return arrow.NewSchema(fields, nil), nil
 }
 
-// nullsOf returns a caster to t whose values are all null.
+// nullsOf returns a cast that produces an all-null array of type t.
 func nullsOf(t arrow.DataType) caster {
 	return func(a arrow.Array) (arrow.Array, error) { return array.MakeArrayOfNull(mem, t, a.Len()), nil }
 }
@@ -180,7 +180,8 @@ func sampledType(file, stored arrow.DataType) arrow.DataType {
 	return stored
 }
 
-// conform converts a batch. firstRow is the number of its first row, for messages.
+// conform casts a batch from the file's column types to the output schema. firstRow is its first row's number, for error
+// messages.
 func (c *conformer) conform(batch arrow.RecordBatch, firstRow int64) (arrow.RecordBatch, error) {
 	cols := make([]arrow.Array, len(c.columns))
 	for i, col := range c.columns {

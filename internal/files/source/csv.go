@@ -28,7 +28,7 @@ type csvReader struct {
 	oneByOne bool         // for tests: disables the fast path for plain rows
 }
 
-// csvColumn adds the cells of one column to the batch.
+// csvColumn parses one CSV column's cells and appends them to the Arrow batch.
 type csvColumn struct {
 	name     string
 	add      appender
@@ -112,7 +112,7 @@ func (s *Source) calledInFile(err error) error {
 	return e.WithHint("%s", strings.Join(append(mended[:min(len(mended), 3)], e.Hint), "\n"))
 }
 
-// csvSchema returns the schema of the batches: that of Options, or one inferred from the sample.
+// csvSchema returns the output schema for a CSV file: Options.Want, or else a schema inferred from the file's first rows.
 func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.Schema, error) {
 	if opts.Want != nil {
 		return opts.Want, nil
@@ -144,7 +144,8 @@ func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.
 	return out, nil
 }
 
-// overrides parses Options.Types. names are the file's columns.
+// overrides parses the user's column type overrides (Options.Types), and checks that names, the file's columns, include each
+// column.
 func overrides(file string, types map[string]string, names []string) (map[string]arrow.DataType, error) {
 	out := map[string]arrow.DataType{}
 	for name, text := range types {
@@ -184,7 +185,7 @@ func guessColumns(n int, text csvText) []guess {
 	}
 }
 
-// csvColumns returns how to read each cell of a row.
+// csvColumns matches a CSV file's columns to the target schema, and returns a cell parser for each column.
 func (s *Source) csvColumns(names []string, target *schema.Schema, b *batchBuilder, opts Options, d dialect.Dialect) ([]csvColumn, error) {
 	positions, err := matchColumns(s.name, names, target, d.Header || opts.Want == nil)
 	if err != nil {
@@ -219,8 +220,8 @@ func refuseExtra(text []byte) error {
 	return fmt.Errorf("unexpected value %s after the last column", quoted(text))
 }
 
-// matchColumns returns the field for each column of the file: by name, or by position if byName is false.
-// Fields without a column must be nullable.
+// matchColumns returns the target schema's field index for each file column, matched by name, or by position if byName is
+// false. Fields that the file lacks must be nullable.
 func matchColumns(file string, names []string, target *schema.Schema, byName bool) ([]int, error) {
 	if !byName && len(names) != len(target.Fields) {
 		return nil, fault.Errorf(fault.SchemaMismatch, "%s: has %d columns and no header; the table has %d", file, len(names), len(target.Fields)).
@@ -296,7 +297,7 @@ func (r *csvReader) next() (arrow.RecordBatch, error) {
 	return r.batch.finish()
 }
 
-// row adds a row, or rejects it.
+// row parses a CSV row's fields into the batch. A row with a wrong field count or an invalid value is rejected.
 func (r *csvReader) row(fields []field) error {
 	if len(r.columns) > 1 && dialect.IsBlank(fields) {
 		return nil

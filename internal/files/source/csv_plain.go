@@ -13,7 +13,7 @@ import (
 // plainColumn). The splitter reads all other rows one by one, because it knows all uses of quotes and reports
 // errors.
 
-// span is a field's byte range within a run of plain CSV rows, without its quotes.
+// span is a CSV field's byte range in the fast path's buffer, without its quotes.
 type span struct{ from, to uint32 }
 
 // stretch is a run of plain CSV rows (one line each, with simple quoting), split into fields for the fast path.
@@ -25,7 +25,8 @@ type stretch struct {
 	fields int    // of a row
 }
 
-// Size limits for a run of plain CSV rows, so that its fields stay in the CPU cache until they are parsed.
+// Size limits for the CSV rows that the fast path splits at once, so that their fields stay in the CPU cache until they are
+// parsed.
 const (
 	stretchBytes = 64 << 10
 	stretchRows  = 4096
@@ -33,7 +34,7 @@ const (
 
 func (s *stretch) rows() int { return len(s.ends) }
 
-// start returns a row's byte offset in the data.
+// start returns a CSV row's byte offset in the buffer.
 func (s *stretch) start(row int) int {
 	if row == 0 {
 		return 0
@@ -41,16 +42,17 @@ func (s *stretch) start(row int) int {
 	return s.ends[row-1]
 }
 
-// raw returns a row without its line end.
+// raw returns a CSV row's original text, without its line end.
 func (s *stretch) raw(row int) []byte { return trimEOL(s.data[s.start(row):s.ends[row]]) }
 
-// cell returns a plain row's field in the form that the general CSV splitter produces.
+// cell returns a field from the CSV fast path in the form that the general CSV splitter produces.
 func (s *stretch) cell(row, column int, quote byte) field {
 	at := s.spans[row*s.fields+column]
 	return field{Text: s.data[at.from:at.to], Quoted: at.from > 0 && s.data[at.from-1] == quote}
 }
 
-// cut splits the plain rows at the start of data. It stops after rows rows, or at a row that starts at or after limit.
+// cut splits the simple CSV rows (one line each, no escapes) at the start of data into fields. It stops after rows rows, or at
+// a row that starts at or after limit.
 func (s *stretch) cut(data []byte, delim, quote byte, rows, limit int) {
 	s.data = data
 	s.spans = s.spans[:0]
@@ -63,7 +65,7 @@ func (s *stretch) cut(data []byte, delim, quote byte, rows, limit int) {
 	s.texts = len(s.ends) > 0 && utf8.Valid(data[:s.ends[len(s.ends)-1]])
 }
 
-// plainCutter finds the field boundaries in plain CSV rows, for the fast path.
+// plainCutter finds the field boundaries in simple CSV rows (one line each, no escapes), for the fast path.
 type plainCutter struct {
 	*stretch
 	delim, quote byte
@@ -85,7 +87,7 @@ func equals(w, pattern uint64) uint64 {
 	return (w - lowBits) &^ w & highBits
 }
 
-// run finds delimiters, quotes and line ends, eight bytes at a time.
+// run scans CSV text for delimiters, quotes and line ends, eight bytes at a time, and records the field boundaries.
 func (c *plainCutter) run() {
 	delims := lowBits * uint64(c.delim)
 	quotes := lowBits * uint64(c.quote)
@@ -106,7 +108,7 @@ func (c *plainCutter) run() {
 	}
 }
 
-// see processes a delimiter, a quote or a line end. It returns false at the end of the plain rows.
+// see handles the CSV delimiter, quote or line end at an offset. It returns false when the fast path must stop.
 func (c *plainCutter) see(at int) bool {
 	if at < c.skip {
 		return true
@@ -129,7 +131,7 @@ func (c *plainCutter) see(at int) bool {
 	return true
 }
 
-// endRow ends a row, and reports whether another one may begin at next.
+// endRow completes a CSV row, and reports whether the fast path can continue with the row at offset next.
 func (c *plainCutter) endRow(next int) bool {
 	if len(c.spans)-c.row != c.fields {
 		return false
@@ -140,8 +142,8 @@ func (c *plainCutter) endRow(next int) bool {
 	return len(c.ends) < c.rows && next < c.limit
 }
 
-// quoted reads a field in quotes, with the delimiter or line end after it. A field with quotes or line ends
-// inside is not plain.
+// quoted reads a quoted CSV field and the delimiter or line end after it. It returns false if the field contains quotes or line
+// ends, which the fast path does not handle.
 func (c *plainCutter) quoted(at int) bool {
 	if c.quote == 0 {
 		return false // a zero byte in a file without quotes
@@ -170,8 +172,8 @@ func (c *plainCutter) quoted(at int) bool {
 	return false
 }
 
-// nextPlain adds the next plain CSV rows that begin within limit bytes to the batch. It returns the bytes consumed, or 0 if the
-// next row needs the general splitter.
+// nextPlain is the CSV fast path: it adds to the batch the next single-line rows that begin within limit bytes. It returns the
+// bytes consumed, or 0 if the next row needs the general splitter.
 func (r *csvReader) nextPlain(limit int) (int, error) {
 	s := &r.plain
 	data := r.split.w.rest()
@@ -207,7 +209,8 @@ func (r *csvReader) nextPlain(limit int) (int, error) {
 	return s.ends[rows-1], nil
 }
 
-// plainLimit returns the offset of the first line with a comment or an escape, which plainCutter cannot handle, or limit.
+// plainLimit returns the offset of the first line with a comment or an escape, which the CSV fast path cannot handle, or else
+// limit.
 func (r *csvReader) plainLimit(data []byte, limit int) int {
 	data = data[:min(len(data), limit, stretchBytes)]
 	if r.split.Comment != 0 && len(data) > 0 && data[0] == r.split.Comment {
@@ -234,7 +237,8 @@ type misfitCell struct {
 	why    error
 }
 
-// takeColumn adds the fields of column i to its builder: runs of plain fields in bulk, the rest individually.
+// takeColumn parses CSV column i for the rows that the fast path has split: values in common notations in bulk, the rest
+// individually.
 func (r *csvReader) takeColumn(i int) {
 	c := &r.columns[i]
 	s := &r.plain

@@ -26,8 +26,8 @@ func newSplitter(w *window, d dialect.Dialect) *splitter {
 	return &splitter{Splitter: dialect.Splitter{Dialect: d, Strict: true}, w: w, line: max(1, d.Line)}
 }
 
-// row returns the next row, io.EOF after the last one, or a dialect.Broken. The fields are valid until the
-// next call.
+// row returns the next CSV row's fields, which are valid until the next call. The error is io.EOF at the end, or a
+// dialect.Broken for invalid quoting.
 func (s *splitter) row() ([]field, error) {
 	for {
 		n, err := s.Split(s.w.rest(), s.w.eof)
@@ -53,7 +53,7 @@ func (s *splitter) row() ([]field, error) {
 	}
 }
 
-// take consumes the n bytes of a row.
+// take advances the input past a CSV row of n bytes, and records the row's line number and text for error messages.
 func (s *splitter) take(n int) {
 	used := s.w.rest()[:n]
 	s.start = s.line

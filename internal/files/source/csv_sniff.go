@@ -25,21 +25,21 @@ type CSVOptions struct {
 	Null      []string // texts that mean null; nil: the empty field, and in non-string columns also NULL, null, NA, N/A, #N/A, \N, None and -
 }
 
-// NoCharacter means that a dialect has no quotes or no comments.
+// NoCharacter, as CSVOptions.Quote or CSVOptions.Comment, disables quoting or comments.
 const NoCharacter = dialect.None
 
-// NamesByLook is the Finding.Why of a header that was assumed only because the first row has no number, date or empty cell. The
-// guess may be wrong if all rows are text.
+// NamesByLook is the reason (Finding.Why) reported when a CSV header was assumed only because the first row has no number, date
+// or empty cell. The guess may be wrong if all rows are text.
 const NamesByLook = dialect.ByLook
 
-// csvText is the sample of a CSV file, from its header or first row.
+// csvText is a CSV file's detected dialect and its sampled text, starting at the header or first row.
 type csvText struct {
 	*dialect.Table
 	sample []byte
 	whole  bool // the sample is the rest of the file
 }
 
-// sniffCSV reads the sample and finds the dialect.
+// sniffCSV reads the start of a CSV file and detects its dialect.
 func (s *Source) sniffCSV(format string, opts Options) (csvText, error) {
 	sample, whole, err := s.in.firstBytes()
 	if err != nil {

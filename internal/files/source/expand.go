@@ -95,8 +95,8 @@ func isFile(path string, d fs.DirEntry) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// marker reports whether a file in a directory of data has no data itself, such as _SUCCESS, _delta_log,
-// README or LICENSE.
+// marker reports whether a file name denotes metadata that a directory load skips, such as _SUCCESS, _delta_log, README or
+// LICENSE.
 func marker(path string) bool {
 	name := strings.ToUpper(filepath.Base(path))
 	if strings.HasPrefix(name, "_") || strings.HasSuffix(name, ".MD") {

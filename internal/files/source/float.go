@@ -58,7 +58,8 @@ func mantissaDigits(b []byte) (n int, ok bool) {
 	return n, len(b) > 0
 }
 
-// spells reports whether text is an acceptable spelling of the float v, by the rule at the top of this file.
+// spells reports whether text survives a round trip through the float v: it equals v printed with as many digits, or v's
+// shortest form.
 func spells(v float64, text []byte, bitSize int) bool {
 	var room, room2, room3 [48]byte
 	want, exponent := significand(text, room[:0])
@@ -75,7 +76,7 @@ func spells(v float64, text []byte, bitSize int) bool {
 	return false
 }
 
-// maxFloatDigits is the largest number of digits of a float that is printed exactly.
+// maxFloatDigits is the most significant digits that a float64's exact decimal expansion can have.
 const maxFloatDigits = 767
 
 // significand returns the digits of a number without zeros at both ends, and the position of the decimal

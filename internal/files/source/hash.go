@@ -12,7 +12,7 @@ import (
 // The hash of a file is the XXH3-128 of its bytes on disk, in hexadecimal. It detects a changed file, but
 // does not protect against an attacker.
 
-// hashingReader hashes what is read sequentially, if it has a hasher.
+// hashingReader hashes the bytes that are read through it, unless sum is nil.
 type hashingReader struct {
 	r   io.Reader
 	sum *xxh3.Hasher

@@ -32,8 +32,8 @@ type Part struct {
 // hiveNull is the directory value that means null.
 const hiveNull = "__HIVE_DEFAULT_PARTITION__"
 
-// Roots returns the directories below which directory names are partition columns: a directory itself, the part of a glob
-// before its first wildcard, and the common parent of single files.
+// Roots returns the base directories for input paths; key=value directories below a base are Hive partition columns. The base
+// is a directory itself, a glob's part before the first wildcard, or the common parent of single files.
 func Roots(patterns []string) []string {
 	var roots, dirs []string
 	for _, p := range patterns {
@@ -70,8 +70,8 @@ func below(root, path string) bool {
 	return err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator)) || filepath.Dir(root) == root
 }
 
-// PathParts returns the partition columns in a file's path, outermost first. Columns in the path of the root itself have Maybe
-// set.
+// PathParts returns the Hive partition columns (key=value directories) in a file's path, outermost first. Those at or above the
+// file's base directory in roots are marked as optional (Part.Maybe).
 func PathParts(roots []string, file string) []Part {
 	i := slices.IndexFunc(roots, func(root string) bool { return below(root, file) })
 	if i < 0 || file == "-" {
@@ -104,7 +104,7 @@ func partOf(dir string) (Part, bool) {
 	return Part{Name: unescape(name), Text: unescape(value), Null: value == hiveNull}, ok && name != ""
 }
 
-// unescape decodes percent signs. It returns other text unchanged.
+// unescape decodes the %XX escapes in a Hive partition key or value. Text with an invalid escape is returned unchanged.
 func unescape(s string) string {
 	if text, err := url.PathUnescape(s); err == nil {
 		return text
@@ -200,7 +200,7 @@ func withoutTypes(types map[string]string, parts []Part) map[string]string {
 	return out
 }
 
-// withoutParts returns the schema of a table without the columns in the path.
+// withoutParts returns a table's schema without the Hive partition columns, whose values come from the file's path.
 func withoutParts(path string, want *schema.Schema, parts []Part) (*schema.Schema, error) {
 	if want == nil || len(parts) == 0 {
 		return want, nil
@@ -279,7 +279,7 @@ func (p Part) decide(types map[string]string) (arrow.DataType, string, error) {
 	return arrow.BinaryTypes.String, why, nil
 }
 
-// constant is a column with a single value.
+// constant generates a Hive partition column, which has the same value in every row of a file.
 type constant struct {
 	b     array.Builder
 	add   func() error

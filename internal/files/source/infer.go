@@ -167,7 +167,7 @@ func (g *guess) only(allowed ...kind) bool {
 	return in > 0 && in == all
 }
 
-// typed counts the values that are not null.
+// typed counts a column's sampled non-null values.
 func (g *guess) typed() (n int64) {
 	for k := kindBool; k < kinds; k++ {
 		n += g.seen[k]
@@ -181,8 +181,8 @@ const maxNanoDays = 106_750
 // NoValue is the reason given when a column defaults to string because the sample has no value for it.
 const NoValue = "no value in the sample"
 
-// IsEmpty reports whether a finding is about a column without any value in the sample, or with only empty lists and objects.
-// Another file may then decide its type.
+// IsEmpty reports whether a type inference result says that a column had only nulls, empty lists or empty objects in the
+// sample. Another file may then decide the column's type.
 func IsEmpty(f Finding) bool {
 	why := f.Why
 	for strings.HasPrefix(why, elementsWhy) {
@@ -236,9 +236,8 @@ func (g *guess) unit() arrow.TimeUnit {
 	return arrow.Microsecond
 }
 
-// decideDecimal returns a decimal with spare digits, because later rows may need them: at least three digits
-// after the point, as in SQL's DECIMAL(18,3), two more than in the sample, and all that fit into 64 or 128
-// bits.
+// decideDecimal infers a decimal type for a sampled column, with spare digits for later rows: a scale of at least 3, as in
+// DECIMAL(18,3), at least two more integer digits than sampled, and a precision of 18 or 38.
 func (g *guess) decideDecimal(all string) (arrow.DataType, string) {
 	scale := max(3, g.frac)
 	if g.frac == 0 && g.bigInt {

@@ -45,8 +45,8 @@ func openStdin(ctx context.Context, opts Options) (*Source, error) {
 	return open(ctx, newInput(interruptible(ctx, os.Stdin), opts.Name), "", opts)
 }
 
-// interruptible returns a reader that ends with ctx. Otherwise a read from a pipe would wait for a silent
-// writer. The goroutine may wait longer.
+// interruptible returns a reader whose reads fail when ctx is canceled, even while r is a pipe that blocks. The goroutine that
+// reads r may block longer.
 func interruptible(ctx context.Context, r io.Reader) *io.PipeReader {
 	out, in := io.Pipe()
 	go func() {

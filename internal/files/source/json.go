@@ -27,7 +27,7 @@ import (
 // none of them has a key, or if more than half have a key twice.
 const valueColumn = "value"
 
-// jsonScanner returns the values of a stream.
+// jsonScanner reads one top-level JSON value at a time from NDJSON or from a JSON document.
 type jsonScanner struct {
 	w       *window
 	v       value
@@ -44,7 +44,7 @@ type jsonScanner struct {
 	used    int // bytes of the last value
 }
 
-// errLine is the error of a bad line. The scanner can continue after it.
+// errLine is the error for an NDJSON line that is not valid JSON. Scanning can continue with the next line.
 type errLine struct{ err error }
 
 func (e errLine) Error() string { return e.err.Error() }
@@ -111,7 +111,7 @@ func (s *jsonScanner) parseLine(line []byte) error {
 	return nil
 }
 
-// nextInDocument parses the next value of a document. Its errors have the line, and are final.
+// nextInDocument parses the next value in a multi-line JSON document. Errors include the line number, and end the scan.
 func (s *jsonScanner) nextInDocument() error {
 	line := s.line
 	c, err := s.skipSpace()
@@ -178,7 +178,7 @@ func (s *jsonScanner) closeArray() error {
 	return s.nextInDocument()
 }
 
-// document parses the value at the current position.
+// document parses the JSON value at the current position, which may span lines, and reads more input as needed.
 func (s *jsonScanner) document() error {
 	for {
 		n, err := s.v.parse(s.w.rest(), s.w.eof)
@@ -312,7 +312,7 @@ func sampleShape(sample []byte, whole, lines bool) (root *shape, bad, err error)
 	}
 }
 
-// jsonSchema infers the schema, and the column of each key.
+// jsonSchema infers a schema from a JSON file's first rows. It also returns each object key's column index.
 func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*schema.Schema, map[string]int, error) {
 	root, bad, err := sampleShape(sample, whole, lines)
 	if err != nil {
@@ -369,8 +369,9 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 	return out, byKey, out.Validate()
 }
 
-// wantedKeys returns the column of each key in the sample. Upper and lower case only matter if several columns match. Later
-// keys must match exactly. A key that cannot be the name of a column maps to the name that inference would give it.
+// wantedKeys maps each JSON object key in the sample to a column index in the target table. Case matters only if several
+// columns match; keys that first appear after the sample must match exactly. A key that is not a valid column name is renamed
+// as in schema inference.
 func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schema) (map[string]int, error) {
 	root, _, err := sampleShape(sample, whole, lines)
 	if err != nil {
@@ -404,7 +405,7 @@ func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schem
 	return byKey, nil
 }
 
-// areRows reports whether most values are objects. If so, all other values are rejected.
+// areRows reports whether most sampled JSON values are objects. If so, each object is a row, and all other values are rejected.
 func (s *shape) areRows() bool { return 2*s.seen[nodeObject] > s.typed() }
 
 // haveKeys reports whether the JSON objects' keys can become columns, which requires that most objects have no duplicate key.
@@ -452,7 +453,7 @@ func (r *jsonReader) reject(column string, reason error) error {
 	return r.rejects.add(Reject{Line: r.scan.start, Column: column, Reason: reason.Error(), Text: string(r.scan.raw)})
 }
 
-// row adds the current value, or rejects it.
+// row adds the current JSON value to the batch as a row, or rejects it if it does not fit the schema.
 func (r *jsonReader) row() error {
 	column, err := r.fill(&r.scan.v)
 	r.batch.rows++
@@ -463,8 +464,7 @@ func (r *jsonReader) row() error {
 	return r.reject(column, err)
 }
 
-// fill adds one value to each column and returns the first error with its
-// column.
+// fill appends a JSON row's fields to the column builders, exactly one value each. It returns the first error and its column.
 func (r *jsonReader) fill(v *value) (column string, err error) {
 	isRow := r.byKey == nil || v.nodes[0].kind == nodeObject
 	switch {

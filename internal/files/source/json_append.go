@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// jsonAppender adds the value at node i to its builder. It always adds exactly one value, which has no
-// meaning after an error.
+// jsonAppender appends node i of a parsed JSON value to an Arrow builder. It always appends exactly one value, which is
+// meaningless after an error.
 type jsonAppender func(v *value, i int32) error
 
 func newJSONAppender(b array.Builder, s *spelling) jsonAppender {
@@ -42,7 +42,8 @@ func misfitNode(n node, t arrow.DataType) error {
 	return fmt.Errorf("%s %s is not of type %s", nodeNames[n.kind], quoted(n.raw), schema.TypeText(t))
 }
 
-// scalarAppender reads numbers, booleans, and strings whose text is a value of the type.
+// scalarAppender returns a function that appends JSON numbers, booleans and strings to a scalar column, parsing their text as
+// the column's type.
 func scalarAppender(b array.Builder, s *spelling) jsonAppender {
 	add := newTextAppender(b, s)
 	isBool := b.Type().ID() == arrow.BOOL
@@ -56,7 +57,8 @@ func scalarAppender(b array.Builder, s *spelling) jsonAppender {
 	}
 }
 
-// textValueAppender adds a string unchanged, and any other value as its JSON.
+// textValueAppender returns a function that appends JSON values to a string column: strings unchanged, other values as JSON
+// text.
 func textValueAppender(b *array.StringBuilder) jsonAppender {
 	return func(v *value, i int32) error {
 		b.BinaryBuilder.Append(v.nodes[i].text)
@@ -83,8 +85,8 @@ func listAppender(b *array.ListBuilder, s *spelling) jsonAppender {
 	}
 }
 
-// structAppender adds objects. A key that the type does not have is an error, and so is a duplicate key,
-// because one of its values would be lost.
+// structAppender returns a function that appends JSON objects to a struct column. An unknown or duplicate key is an error,
+// because its value would be lost.
 func structAppender(b *array.StructBuilder, s *spelling) jsonAppender {
 	t := b.Type().(*arrow.StructType)
 	fields := make([]jsonAppender, t.NumFields())
@@ -113,8 +115,8 @@ func structAppender(b *array.StructBuilder, s *spelling) jsonAppender {
 	}
 }
 
-// locate sets at[f] to the node of field f, or to 0 if the object at i does not have it. It returns an error
-// for an unknown or duplicate key.
+// locate matches the JSON object at node i to a struct's fields: it sets at[f] to the node with field f's value, or to 0 if the
+// key is missing. An unknown or duplicate key is an error.
 func locate(v *value, i int32, index map[string]int, at []int32) error {
 	clear(at)
 	var bad error
@@ -129,7 +131,7 @@ func locate(v *value, i int32, index map[string]int, at []int32) error {
 	return bad
 }
 
-// errKey is the error about a key whose value cannot be stored.
+// errKey is the error for a JSON object key that is duplicated, or is not a field of the target type.
 type errKey struct {
 	key   string
 	twice bool // false: the type has no such key
@@ -142,7 +144,8 @@ func (e errKey) Error() string {
 	return fmt.Sprintf("has key %q, which the type does not have", e.key)
 }
 
-// mapAppender adds objects, and arrays of {"key": …, "value": …}, which is the form of maps with non-string keys.
+// mapAppender returns a function that appends to a map column from JSON objects, or from arrays of {"key": …, "value": …}, the
+// form for non-string keys.
 func mapAppender(b *array.MapBuilder, s *spelling) jsonAppender {
 	key := newJSONAppender(b.KeyBuilder(), s)
 	item := newJSONAppender(b.ItemBuilder(), s)
@@ -190,7 +193,7 @@ func entry(v *value, i int32) (key, val int32, err error) {
 	return at[0], at[1], nil
 }
 
-// jsonTextAppender parses the JSON in a text for columns of nested types.
+// jsonTextAppender returns a function that parses a text cell as JSON and appends it to a list, struct or map column.
 func jsonTextAppender(b array.Builder, s *spelling) appender {
 	add := newJSONAppender(b, s)
 	v := &value{}

@@ -26,7 +26,7 @@ const (
 	maxShapedDepth = 24  // what nests deeper is kept as JSON text
 )
 
-// Reasons that IsEmpty recognizes.
+// Type inference reasons for JSON columns. IsEmpty matches them to recognize columns with only empty lists or objects.
 const (
 	elementsWhy = "elements: "
 	noKeysWhy   = "objects without keys: JSON text"
@@ -93,7 +93,7 @@ func (s *shape) seeObject(v *value, i int32, line int64, depth int) {
 	}
 }
 
-// only reports whether all values but nulls are of one kind.
+// only reports whether all sampled non-null values at this JSON path are of kind k, such as number or string.
 func (s *shape) only(k nodeKind) bool { return s.seen[k] > 0 && s.seen[k] == s.typed() }
 
 func (s *shape) typed() (n int64) {
@@ -103,7 +103,8 @@ func (s *shape) typed() (n int64) {
 	return n
 }
 
-// decide returns the type of the values, and the reason. Parts without any value have the type arrow.Null.
+// decide returns the inferred type for the values at one JSON path, and the reason. Nested fields without any value have type
+// arrow.Null.
 func (s *shape) decide(depth int) (arrow.DataType, string) {
 	all := fmt.Sprintf("all %s sampled values", count(s.typed()))
 	switch {

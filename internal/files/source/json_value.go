@@ -53,8 +53,8 @@ func (v *value) parse(data []byte, final bool) (n int, err error) {
 	return p.pos, err
 }
 
-// joins returns the first byte of a value that may directly follow this one, or 0. An object may follow an
-// object, and a string a string.
+// joins returns the first byte of a JSON value that may follow v without a separator, or 0. An object may follow an object, as
+// in {"a":1}{"a":2}, and a string may follow a string.
 func (v *value) joins() byte {
 	switch v.nodes[0].kind {
 	case nodeObject:
@@ -124,7 +124,7 @@ func (p *jsonParser) value(depth int) error {
 	return p.unexpected("a value")
 }
 
-// leaf adds a node for the text from start to the current position.
+// leaf records a JSON number, boolean or null whose text runs from start to the current position.
 func (p *jsonParser) leaf(k nodeKind, start int) {
 	text := p.in[start:p.pos]
 	p.v.nodes = append(p.v.nodes, node{k, int32(len(p.v.nodes) + 1), text, text})

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// columnNames returns the names of the header, or column1, column2 and so on if there is none. Names that a
-// table cannot have are changed, which is a finding.
+// columnNames returns a CSV file's column names: from its header, or else column1, column2 and so on. Invalid or duplicate
+// names are changed, and Source.Explain reports each change.
 func (s *Source) columnNames(first []field, d dialect.Dialect, table *schema.Schema) []string {
 	if d.RowNames {
 		first = slices.Insert(slices.Clone(first), 0, field{Text: []byte("row")})
@@ -66,7 +66,7 @@ func exactFirst(names []string, table *schema.Schema) []int {
 	return append(exact, others...)
 }
 
-// foundName is the finding for a column whose name was changed.
+// foundName marks the entry in Source.Explain that reports a renamed column.
 const foundName = "name"
 
 func mendName(name string, i int) string {

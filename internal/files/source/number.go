@@ -45,7 +45,8 @@ type spelling struct {
 	noncanonical bool
 }
 
-// noting wraps an integer appender to record non-canonical spellings.
+// noting wraps an integer column's parser, to record whether the file spells any value in a non-canonical form, such as 17850.0
+// or -0.
 func (s *spelling) noting(add appender) appender {
 	if s == nil {
 		return add
@@ -92,7 +93,7 @@ func allZero(b []byte) bool {
 	return true
 }
 
-// parseUint reads digits.
+// parseUint parses decimal digits as a uint64. It fails on overflow.
 func parseUint(b []byte) (v uint64, ok bool) {
 	for _, c := range b {
 		d := uint64(c - '0')

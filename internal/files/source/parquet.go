@@ -201,7 +201,7 @@ func (r *parquetReader) next() (arrow.RecordBatch, error) {
 	return r.conform.conform(array.NewRecordBatch(r.schema, cols, rows), first)
 }
 
-// column reads the next rows of one column.
+// column reads one Parquet column's values for the next batch, and validates them.
 func (r *parquetReader) column(c *pqarrow.ColumnReader) (arrow.Array, error) {
 	want := min(r.batch, r.total-r.done)
 	chunks, err := c.NextBatch(want)
@@ -221,7 +221,7 @@ func (r *parquetReader) column(c *pqarrow.ColumnReader) (arrow.Array, error) {
 	return a, array.ValidateFull(schema.WithNullBuffers(a)) // levels of a damaged file may make lists that point nowhere
 }
 
-// verifyAhead verifies the pages of each row group before its first row is read.
+// verifyAhead verifies the page checksums of each Parquet row group before its first row is read.
 func (r *parquetReader) verifyAhead() error {
 	for r.checked < r.file.NumRowGroups() && r.ahead < r.done+r.batch {
 		group := r.file.MetaData().RowGroup(r.checked)

@@ -23,7 +23,8 @@ import (
 // arrow-go rejects some columns, or reads them as the wrong type. So their types are changed before it reads the schema, and
 // the values are converted afterwards. For example, an INT96 is read as 12 bytes, which are then converted to a timestamp.
 
-// remedy is a workaround for one top-level column: its actual type, and the conversion from the type that arrow-go reads.
+// remedy is a workaround for a Parquet column that arrow-go misreads: the column's actual type, and the cast from the type that
+// arrow-go returns.
 type remedy struct {
 	t     arrow.DataType
 	cast  caster // nil: arrow-go is right
@@ -84,7 +85,7 @@ func remedyDurations(meta metadata.KeyValueMetadata, remedies []remedy) error {
 	return nil
 }
 
-// remedied returns s with the actual types of the columns.
+// remedied returns the schema that arrow-go reports for a Parquet file, with the misread column types corrected.
 func remedied(s *arrow.Schema, remedies []remedy) *arrow.Schema {
 	fields := s.Fields()
 	for i, r := range remedies {
@@ -161,8 +162,8 @@ func listToMap(t *arrow.MapType) caster {
 	}
 }
 
-// textNode returns n with strings in place of JSON and ENUM, which arrow-go would read as bytes. Without them
-// it returns n.
+// textNode returns a Parquet schema node with STRING in place of the logical types JSON and ENUM, which arrow-go would read as
+// bytes.
 func textNode(n pqschema.Node) (pqschema.Node, error) {
 	if group, ok := n.(*pqschema.GroupNode); ok {
 		return textGroup(group)
@@ -195,7 +196,7 @@ func textGroup(n *pqschema.GroupNode) (pqschema.Node, error) {
 	return pqschema.NewGroupNodeLogical(n.Name(), n.RepetitionType(), fields, logical, n.FieldID())
 }
 
-// intervalText writes intervals as text. Parquet has months, days and milliseconds.
+// intervalText converts Parquet INTERVAL values (months, days and milliseconds) to strings.
 func intervalText(a arrow.Array) (arrow.Array, error) {
 	return convert(a, arrow.BinaryTypes.String, func(b array.Builder, i int) error {
 		v := a.(*array.FixedSizeBinary).Value(i)
@@ -207,8 +208,8 @@ func intervalText(a arrow.Array) (arrow.Array, error) {
 	})
 }
 
-// clockRemedy corrects times of day outside of a day, because some programs write 20:08:21 in UTC as
-// -03:51:39.
+// clockRemedy returns a cast that wraps Parquet TIME values into the range of one day, because some programs write 20:08:21 UTC
+// as -03:51:39.
 func clockRemedy(unit pqschema.TimeUnitType) remedy {
 	if unit == pqschema.TimeUnitMillis {
 		return remedy{t: arrow.FixedWidthTypes.Time32ms, cast: func(a arrow.Array) (arrow.Array, error) {
@@ -238,7 +239,7 @@ func withinDay[T arrow.Time32 | arrow.Time64](a arrow.Array, values []T, day T) 
 	})
 }
 
-// bytesDecimal reads big-endian decimals of any length. No bytes mean zero.
+// bytesDecimal returns a cast from Parquet's variable-length, big-endian decimals to decimal128. An empty value means zero.
 func bytesDecimal(t *arrow.Decimal128Type) caster {
 	return func(a arrow.Array) (arrow.Array, error) {
 		return convert(a, t, func(b array.Builder, i int) error {
@@ -259,7 +260,8 @@ func bytesDecimal(t *arrow.Decimal128Type) caster {
 	}
 }
 
-// int96Remedy converts INT96, which is a day and the nanoseconds in it.
+// int96Remedy returns a cast from Parquet's INT96 (a Julian day and the nanoseconds within it) to UTC timestamps in the given
+// unit.
 func int96Remedy(unit arrow.TimeUnit) remedy {
 	t := &arrow.TimestampType{Unit: unit, TimeZone: "UTC"}
 	return remedy{t: t, cast: func(a arrow.Array) (arrow.Array, error) {

@@ -12,11 +12,11 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// plainColumn is the fast path for one column. It adds fields from a row on, stops at the first that is null or in an unusual
-// notation, and returns the number added. The column's appender would add the same values.
+// plainColumn is the CSV fast path for one column. It parses and appends fields in bulk, starting at row, until a field is null
+// or in an unusual notation, and returns the number appended. The general parser would produce the same values.
 type plainColumn func(s *stretch, column, row int) int
 
-// newPlainColumn returns nil for types without a faster parser.
+// newPlainColumn returns the fast bulk CSV parser for a column's type, or nil if the type has none.
 func newPlainColumn(b array.Builder) plainColumn {
 	switch b := b.(type) {
 	case *array.StringBuilder:
@@ -109,7 +109,7 @@ func padded(s *stretch, at span) bool {
 	return at.to-at.from > 1 && s.data[at.from] == '0' && s.data[at.from+1] != '.'
 }
 
-// plainUint parses 1 to 16 digits.
+// plainUint parses a CSV field of 1 to 16 digits, without leading zeros, as an unsigned integer.
 func plainUint(s *stretch, at span) (uint64, bool) {
 	if padded(s, at) {
 		return 0, false
@@ -149,7 +149,7 @@ func plainInt[T int8 | int16 | int32 | int64](s *stretch, at span) (T, bool) {
 	return T(v), ok && int64(T(v)) == v
 }
 
-// powers of ten that are uint64.
+// powers holds the powers of ten that fit a uint64.
 var powers = func() (p [20]uint64) {
 	p[0] = 1
 	for i := 1; i < len(p); i++ {
@@ -158,7 +158,8 @@ var powers = func() (p [20]uint64) {
 	return p
 }()
 
-// plainDecimals adds decimals of up to 16 digits, if the column has at least as many digits after the point.
+// plainDecimals returns the CSV fast path for a decimal column. It handles values with up to 16 digits that do not exceed the
+// column's scale.
 func plainDecimals(b *array.Decimal128Builder, t *arrow.Decimal128Type) plainColumn {
 	if t.Scale < 0 || t.Scale > t.Precision {
 		return nil
@@ -182,7 +183,7 @@ func plainDecimals(b *array.Decimal128Builder, t *arrow.Decimal128Type) plainCol
 	})
 }
 
-// plainFixed parses digits with an optional point, and returns the number of digits after it.
+// plainFixed parses a CSV field such as 12.50 into its unscaled integer and the number of digits after the point.
 func plainFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
 	if padded(s, at) {
 		return 0, 0, false
@@ -202,7 +203,8 @@ func plainFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
 	return v, 7 - place/8, ok && n > 1
 }
 
-// longFixed is the slower variant of plainFixed, for long numbers and numbers at the end of the buffer.
+// longFixed parses a number such as 12.50 byte by byte. It is plainFixed's fallback for long numbers and for the end of the
+// buffer.
 func longFixed(s *stretch, at span) (v uint64, behind int, ok bool) {
 	text := s.data[at.from:at.to]
 	if len(text) == 0 || len(text) > 17 {
@@ -268,7 +270,8 @@ func dateOf(b []byte) (arrow.Date32, bool) {
 	return arrow.Date32(int(start) + day - 1), day >= 1 && day <= int(monthStarts[place+1]-start)
 }
 
-// plainStamps parses YYYY-MM-DD HH:MM:SS, for columns whose text needs no offset.
+// plainStamps returns the CSV fast path for timestamps of the form YYYY-MM-DD HH:MM:SS, or nil if the column's time zone
+// requires an offset.
 func plainStamps(b *array.TimestampBuilder, t *arrow.TimestampType) plainColumn {
 	if !readsUTC(t) {
 		return nil

@@ -110,7 +110,7 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s: %s: %s", f.Column, f.Found, f.Why)
 }
 
-// Source is an open file. Batches and Close belong to one goroutine; Progress and Rejects are safe for
+// Source reads an input file as Arrow batches. Only one goroutine may call Batches and Close; Progress and Rejects are safe for
 // concurrent use.
 type Source struct {
 	ctx      context.Context
@@ -127,8 +127,8 @@ type Source struct {
 	noRows   bool
 }
 
-// reader reads one format. next returns a batch with the schema of the source, which the caller owns, or
-// io.EOF. It is not called again after an error.
+// reader decodes one file format. next returns a batch in the output schema, which the caller owns, or io.EOF. It is not called
+// again after an error.
 type reader interface {
 	next() (arrow.RecordBatch, error)
 	close() error
@@ -152,9 +152,9 @@ func Open(ctx context.Context, path string, opts Options) (*Source, error) {
 	return open(ctx, in, path, opts)
 }
 
-// OpenReader reads from a stream, which it does not close. The extension of name decides the format, and name
-// is in messages if Options.Name is empty. Parquet and Arrow files are first copied to a temporary file,
-// because they need random access.
+// OpenReader opens a stream as an input file, and does not close r. name's extension selects the format, and name appears in
+// messages unless Options.Name is set. Parquet and zip input is first copied to a temporary file, because it needs random
+// access.
 func OpenReader(ctx context.Context, r io.Reader, name string, opts Options) (*Source, error) {
 	if opts.Name == "" {
 		opts.Name = name
@@ -253,8 +253,8 @@ func (s *Source) NoRows() bool { return s.noRows }
 // Explain returns what was inferred and why: first for the file, then for each column.
 func (s *Source) Explain() []Finding { return s.findings }
 
-// Batches returns the rows. It can be used once. A batch belongs to the caller. An error is the last element,
-// and is a *fault.Error or that of the context.
+// Batches iterates over the file's rows, and can be used only once. The caller owns each batch. An error ends the iteration; it
+// is a *fault.Error or the context's error.
 func (s *Source) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for {
@@ -333,7 +333,7 @@ func (s *Source) Close() error {
 	return errors.Join(err, s.in.close())
 }
 
-// ended is the reader of a closed source.
+// ended is a reader without rows, for an empty or closed file.
 type ended struct{}
 
 func (ended) next() (arrow.RecordBatch, error) { return nil, io.EOF }
@@ -364,7 +364,8 @@ func (r *rejects) add(x Reject) error {
 	return err
 }
 
-// rejectError returns an error with the place of a bad row, the reason, and the option that helps.
+// rejectError returns the error for a bad row, with its file, line and column, the reason, and a hint that names a helpful
+// flag.
 func rejectError(file string, x Reject) *fault.Error {
 	where := fmt.Sprintf("%s: line %d", file, x.Line)
 	hint := "--max-rejects N skips up to N bad rows"
@@ -389,5 +390,6 @@ func rejectError(file string, x Reject) *fault.Error {
 	return fault.Errorf(fault.BadInput, "%s: %s", where, x.Reason).WithHint("%s", hint)
 }
 
-// maxTitleLine is the last line that is probably a title above the table. It is used for a hint.
+// maxTitleLine is the highest line number at which a one-field CSV row is probably a title, so that the error hint suggests
+// --skip.
 const maxTitleLine = 20

@@ -14,12 +14,12 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// appender parses a text and adds the value to its builder. It always adds exactly one value, which is null
-// if it returns an error. The error does not name the place.
+// appender parses a text cell and appends the value to an Arrow builder. It always appends exactly one value, which is null
+// after an error. The error does not name the line or column.
 type appender func(text []byte) error
 
-// newTextAppender returns the appender for a column of text. The text of nested types is JSON. The appender
-// records the form of integers in s.
+// newTextAppender returns a function that parses text as the builder's type and appends the value. Nested types are parsed as
+// JSON. Non-canonical integers, such as 17850.0, are recorded in s.
 func newTextAppender(b array.Builder, s *spelling) appender {
 	if add := integerAppender(b); add != nil {
 		return s.noting(add)
@@ -83,7 +83,7 @@ func integerAppender(b array.Builder) appender {
 	return nil
 }
 
-// scalar returns an appender that parses text with the given parser.
+// scalar returns a function that parses a text cell and appends the value to b, or a null if parsing fails.
 func scalar[T any](b interface {
 	Append(T)
 	AppendNull()
@@ -228,7 +228,7 @@ func stampAppender(b *array.TimestampBuilder, t *arrow.TimestampType) appender {
 	}
 }
 
-// readsUTC reports whether a time without an offset is a valid value of t.
+// readsUTC reports whether a timestamp type accepts text without a UTC offset, because the type has no zone or its zone is UTC.
 func readsUTC(t *arrow.TimestampType) bool {
 	switch t.TimeZone {
 	case "", "UTC", "Z", "Etc/UTC", "+00:00":

@@ -45,7 +45,7 @@ func (w *window) more() error {
 	return w.fill()
 }
 
-// errTooLong is the error about a row that does not fit into the window.
+// errTooLong is the error for a row that exceeds the read buffer's maximum size.
 type errTooLong struct{ bytes int }
 
 func (e errTooLong) Error() string { return fmt.Sprintf("longer than %d MiB", e.bytes>>20) }

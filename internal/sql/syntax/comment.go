@@ -59,7 +59,7 @@ func commentLength(text string) (n int, closed bool) {
 	return 0, true
 }
 
-// commentEnd returns the length of a comment, which may contain others.
+// commentEnd returns the length of the /* … */ comment at the start of text. Comments may nest.
 func commentEnd(text string) (n int, closed bool) {
 	depth := 0
 	for i := 0; i < len(text); i++ {

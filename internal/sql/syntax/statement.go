@@ -98,7 +98,7 @@ func (s Statement) From(i int) Statement { return Statement{Tokens: s.Tokens[i:]
 // Until returns the statement up to, but not including, token i.
 func (s Statement) Until(i int) Statement { return Statement{Tokens: s.Tokens[:i], text: s.text} }
 
-// Replace puts text in place of n tokens.
+// Replace replaces the statement's n tokens from index i by text, in place.
 func (s Statement) Replace(i, n int, text string) {
 	for k := range n {
 		s.Tokens[i+k].Kind = Symbol
@@ -107,7 +107,7 @@ func (s Statement) Replace(i, n int, text string) {
 	s.Tokens[i].Text = text
 }
 
-// Is reports whether the statement has these words from token i on.
+// Is reports whether the tokens from index i are the given keywords, ignoring case.
 func (s Statement) Is(i int, words ...string) bool {
 	if i < 0 || i+len(words) > len(s.Tokens) {
 		return false

@@ -40,10 +40,10 @@ func (t Token) Start() int { return t.from }
 // End returns the byte offset just past t in the text given to Split.
 func (t Token) End() int { return t.to }
 
-// Is reports whether t is a keyword or an unquoted name, in any case.
+// Is reports whether t is the given keyword or unquoted name, ignoring case.
 func (t Token) Is(word string) bool { return t.Kind == Word && strings.EqualFold(t.Text, word) }
 
-// IsSymbol reports whether t is an operator or a bracket.
+// IsSymbol reports whether t is the given operator or punctuation mark.
 func (t Token) IsSymbol(text string) bool { return t.Kind == Symbol && t.Text == text }
 
 // Name returns t as an identifier by PostgreSQL's rules: unquoted if it is quoted, otherwise in lower case. It is "" for other
@@ -72,7 +72,7 @@ func unquoted(text string) string {
 	return strings.ReplaceAll(strings.TrimSuffix(text[1:], quote), quote+quote, quote)
 }
 
-// Index returns the number of a parameter, from 1, or 0 if it is none.
+// Index returns n for the parameter token $n, and 0 for other tokens.
 func (t Token) Index() int {
 	if t.Kind != Parameter {
 		return 0
@@ -84,7 +84,7 @@ func (t Token) Index() int {
 	return n
 }
 
-// scan returns the token at the beginning of text, which has neither space nor comment there.
+// scan returns the kind and length of the SQL token at the start of text, which must not start with a space or a comment.
 func scan(text string) (Kind, int) {
 	c := text[0]
 	switch {
@@ -109,7 +109,7 @@ func scan(text string) (Kind, int) {
 // operatorBytes are the characters that may form longer operators, such as ::, <= and !~*.
 const operatorBytes = "+-*/<>=~!@#%^&|`?:"
 
-// maxOperator is the length of the longest operator that DuckDB and PostgreSQL know, in bytes.
+// maxOperator is the maximum operator length in bytes. DuckDB and PostgreSQL accept no longer operators.
 const maxOperator = 64
 
 // operatorEnd returns the length of an operator, which ends before a comment. The lookahead is bounded to avoid quadratic time

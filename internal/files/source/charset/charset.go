@@ -22,7 +22,7 @@ const (
 	utf16BE = "utf-16be"
 )
 
-// Names lists examples of encodings for messages.
+// Names lists some supported character encodings, for error hints.
 const Names = "utf-8, utf-16, latin1, windows-1252, windows-1250, iso-8859-15, koi8-r, cp437 and other code pages"
 
 // aliases maps common encoding names to their code page names. Latin-1 is read as Windows-1252, as browsers do, because files

@@ -12,7 +12,7 @@ type decoder func(dst, src []byte, atEnd bool) (out []byte, used int)
 
 const chunkBytes = 32 << 10
 
-// reader decodes one chunk at a time.
+// reader transcodes a stream to UTF-8, one chunk at a time.
 type reader struct {
 	r       io.Reader
 	decode  decoder
@@ -84,7 +84,8 @@ func pair(first rune, rest []byte, unit func([]byte) rune) (rune, int) {
 	return first, 2
 }
 
-// appendRune writes half a surrogate pair as invalid UTF-8, where utf8.AppendRune would write another character.
+// appendRune appends r as UTF-8. An unpaired surrogate becomes an invalid byte, so that the row is rejected; utf8.AppendRune
+// would write U+FFFD.
 func appendRune(dst []byte, r rune) []byte {
 	if utf16.IsSurrogate(r) {
 		return append(dst, 0xff)

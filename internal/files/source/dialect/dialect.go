@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Options are the settings of the caller. Zero fields are detected.
+// Options are the CSV dialect settings that the user has specified. Zero fields are detected.
 type Options struct {
 	Delimiter rune  // one ASCII character; sniffed among , ; tab |
 	Quote     rune  // one ASCII character, or None; sniffed among " ' and None
@@ -64,8 +64,8 @@ func (d Dialect) Columns() int {
 	return d.Fields
 }
 
-// Align returns a row with d.Fields fields. The row may have a trailing delimiter, or lack fields that are
-// null. It may change the array of row.
+// Align adjusts a CSV row to the file's field count: it drops or adds the empty field after a trailing delimiter, and pads a
+// short row with nulls if the dialect allows that. It returns false if the row does not fit. It may modify row's backing array.
 func (d Dialect) Align(row []Field) ([]Field, bool) {
 	n := len(row)
 	switch {
@@ -90,14 +90,15 @@ func endsOpen(row []Field) bool {
 	return len(row) > 1 && len(last.Text) == 0 && !last.Quoted
 }
 
-// IsBlank reports whether a row is a blank line, if there are several columns.
+// IsBlank reports whether a CSV row is a blank line: a single unquoted field with only white space.
 func IsBlank(row []Field) bool {
 	return len(row) == 1 && !row[0].Quoted && len(bytes.TrimSpace(row[0].Text)) == 0
 }
 
 var delimiters = []byte{',', ';', '\t', '|'}
 
-// characters returns a dialect with the characters set in the options. Characters still to be detected are 0.
+// characters validates the delimiter, quote, escape and comment characters in the options, and returns them as a Dialect.
+// Characters still to be detected are 0.
 func (o Options) characters() (d Dialect, err error) {
 	for _, c := range []struct {
 		name  string

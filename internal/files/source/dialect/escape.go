@@ -48,7 +48,7 @@ func (s *Splitter) copyPlain(text []byte, quoted bool) int {
 	return 1
 }
 
-// isSpecial reports whether a character needs an escape to be text.
+// isSpecial reports whether c is a newline, the quote or the delimiter, which must be escaped to be literal.
 func (s *Splitter) isSpecial(c byte) bool {
 	return c == '\n' || s.Quote != 0 && c == s.Quote || s.Delimiter != 0 && c == s.Delimiter
 }
@@ -64,8 +64,8 @@ func (s *Splitter) seeLone(text []byte, at int) {
 	s.Lone++
 }
 
-// loneEscape returns the reject reason for a lone escape in a file that otherwise doubles them, where \\ and \ would be
-// indistinguishable.
+// loneEscape returns the reason for rejecting a row with a single backslash before an ordinary character, in a file that
+// otherwise doubles literal backslashes. There, \\ and \ would be indistinguishable.
 func (s *Splitter) loneEscape() string {
 	return fmt.Sprintf("has a single %c before %q, but earlier rows double a literal %c", s.Escape, rune(s.loneBefore), s.Escape)
 }

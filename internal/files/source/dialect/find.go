@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Table is the result of Find: the dialect, and the beginning of the table.
+// Table is the result of CSV dialect detection: the dialect, and where the header or first row starts after any title lines.
 type Table struct {
 	Dialect
 	Start       int  // of the header or the first row in the sample; its length if there is no row
@@ -25,7 +25,8 @@ const (
 	sniffBytes = 1 << 20
 )
 
-// Find detects the dialect and the beginning of the table in a sample of a file, or in the whole file.
+// Find detects a CSV file's dialect and where its header or first row starts. sample is the start of the file, or all of it if
+// whole is set.
 func Find(sample []byte, whole bool, o Options) (*Table, error) {
 	t := &Table{}
 	if c := excelDelimiter(sample); c != 0 && o.Skip == nil && o.Delimiter == 0 {
@@ -93,9 +94,9 @@ func newSniffer(o Options, asked Dialect, sample []byte, whole bool) *sniffer {
 	return n
 }
 
-// takeEscape makes the backslash the escape if it precedes a quote later in the sample and more rows parse with it. With
-// Options.Parts it is enough that as many rows parse; otherwise C:\
-// ew would keep both backslashes in some files of an export.
+// takeEscape makes the backslash the CSV escape character if it precedes a quote anywhere in the sample and more rows parse
+// with it. If other files of the same export use it (Options.Parts), it is enough that as many rows parse; otherwise C:\\dir
+// would keep both backslashes in some files.
 func (n *sniffer) takeEscape(c *cut, sample []byte, whole bool) {
 	shown := bytes.Contains(sample, []byte{'\\', c.Quote})
 	part := n.opts.Parts && bytes.IndexByte(sample, '\\') >= 0
@@ -125,7 +126,7 @@ func oddRows(sample []byte, whole bool, d Dialect) int {
 	}
 }
 
-// hasLoneEscapes reports whether escapes precede ordinary characters.
+// hasLoneEscapes reports whether a CSV sample has an escape character before an ordinary character, as in C:\dir.
 func hasLoneEscapes(sample []byte, whole bool, d Dialect) bool {
 	if d.Escape == 0 {
 		return false
@@ -139,7 +140,8 @@ func hasLoneEscapes(sample []byte, whole bool, d Dialect) bool {
 	return true
 }
 
-// withCR tries carriage returns as line ends. If that yields more rows than best, it returns the new table and its sniffer.
+// withCR repeats dialect detection with carriage returns as line ends. If more rows parse than in best, it returns the new
+// detector and its result; otherwise nil.
 func (n *sniffer) withCR(best *cut) (other *sniffer, table *cut) {
 	if bytes.Count(n.text, []byte{'\r'}) == bytes.Count(n.text, []byte("\r\n")) {
 		return nil, nil
@@ -161,7 +163,8 @@ func (n *sniffer) withCR(best *cut) (other *sniffer, table *cut) {
 	return other, table
 }
 
-// quotings returns the candidate pairs of quote and escape, within which line ends are literal.
+// quotings returns the candidate pairs of CSV quote and escape characters, for finding out which carriage returns are inside
+// quotes.
 func (n *sniffer) quotings() []Dialect {
 	if n.opts.Quote != 0 {
 		return []Dialect{{Quote: n.asked.Quote, Escape: n.asked.Escape}, {Quote: n.asked.Quote, Escape: '\\'}}

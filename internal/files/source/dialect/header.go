@@ -40,7 +40,7 @@ func (n *sniffer) columnLooks(rows []Row, width int) []Look {
 	return out
 }
 
-// verdict is the decision whether a row is the header.
+// verdict is the decision whether a CSV file's first row is a header, with the reason.
 type verdict struct {
 	header bool
 	sure   bool // a column's values look different from its first cell, or the name is a column of the table
@@ -86,15 +86,16 @@ func (n *sniffer) evaluate(rows []Row, width int) verdict {
 	return verdict{header: true, why: ByLook}
 }
 
-// recurs reports whether a text occurs again in its column, such as unknown among numbers.
+// recurs reports whether a first-row cell occurs again in its column, which makes it a value, such as "unknown" among numbers,
+// and not a column name.
 func recurs(rows []Row, column int, text []byte) bool {
 	return slices.ContainsFunc(rows, func(r Row) bool {
 		return column < len(r.Fields) && bytes.Equal(r.Fields[column].Text, text)
 	})
 }
 
-// ByLook is the Finding.Why of a header that was assumed only because the first row has no number, date or empty cell. The
-// guess may be wrong if all rows are text.
+// ByLook is the reason (Finding.Why) reported when a CSV header was assumed only because the first row has no number, date or
+// empty cell. The guess may be wrong if all rows are text.
 const ByLook = "all cells of the first row look like names"
 
 // knownName returns a first-row cell that names a target table column, provided that at least half of the cells do.
@@ -149,8 +150,8 @@ func parseYear(text []byte) (int, bool) {
 	return n, err == nil && n >= 1800 && n <= 2200
 }
 
-// gap returns the index of the first empty cell that follows a non-empty cell and is above a column with values, or 0. Leading
-// empty cells do not count, because row numbers often have no name.
+// gap looks for evidence that the first row is not a header: it returns the index of an empty cell that follows a non-empty
+// cell and is above a column with values, or 0. Leading empty cells do not count, because row numbers often have no name.
 func gap(first []Field, below []Look) int {
 	named := false
 	for i, f := range first[:min(len(first), len(below))] {

@@ -6,10 +6,11 @@ import (
 	"unicode"
 )
 
-// Look is the rough class of a field, independent of types: 1.234,50 is a number, although no type accepts it.
+// Look is a CSV field's rough class, such as word, number or time, for header detection. It is looser than a type: 1.234,50 is
+// numeric, although no type accepts it.
 type Look int
 
-// The classes of fields.
+// The rough classes of CSV fields, for header detection.
 const (
 	Nothing Look = iota // empty, or a word for null
 	Word
@@ -22,7 +23,8 @@ const (
 
 var lookNames = [looks]string{"nothing", "text", "number", "time", "bool", "figure"}
 
-// LookOfText distinguishes numbers from words.
+// LookOfText classifies a CSV field that parses as no type: Figure if it has digits and no letters, such as $9.99, and
+// otherwise Word.
 func LookOfText(text string) Look {
 	if strings.ContainsAny(text, "0123456789") && !strings.ContainsFunc(text, unicode.IsLetter) && !strings.Contains(text, "_") {
 		return Figure
@@ -30,7 +32,7 @@ func LookOfText(text string) Look {
 	return Word
 }
 
-// alike reports whether a value of class a fits a column of class b.
+// alike reports whether a CSV field of rough class a, such as number or time, could be a value in a column of class b.
 func alike(a, b Look) bool {
 	return a == b || a > Word && b > Word && (a == Figure || b == Figure)
 }

@@ -20,7 +20,8 @@ type Row struct {
 	Broken string // why the row's quoting is invalid, or ""
 }
 
-// NewSample splits text, whose first line has the number d.Line.
+// NewSample returns a row iterator over the start of a CSV file, or over all of it if whole is set. Line numbers start at
+// d.Line.
 func NewSample(text []byte, whole bool, d Dialect) *Sample {
 	return &Sample{Splitter: Splitter{Dialect: d}, text: text, whole: whole, line: max(1, d.Line)}
 }

@@ -22,7 +22,8 @@ type sniffer struct {
 	whole bool // text is the whole file
 }
 
-// goodScore is the score of a candidate dialect that parses half of the sample's rows as a table.
+// goodScore is the minimum score for trusting a candidate CSV delimiter. It is reached when half of the sampled rows have the
+// same field count.
 const goodScore = 0.25
 
 // A cut is the sample as split into rows by one candidate dialect.
@@ -130,7 +131,7 @@ func (n *sniffer) escaping(d Dialect) *cut {
 	return best
 }
 
-// cut splits the sample with a candidate dialect, and finds the table among its rows.
+// cut splits the CSV sample with a candidate dialect, and scores how well the rows form a table.
 func (n *sniffer) cut(d Dialect) *cut {
 	c := &cut{Dialect: d}
 	sample := NewSample(n.text, n.whole, d)
@@ -159,8 +160,8 @@ func (c *cut) add(r Row) {
 	}
 }
 
-// findTable picks the most common row width, and starts the table at the first row with that width. Earlier lines are a
-// preamble or bad rows.
+// findTable picks the CSV sample's most common field count, and starts the table at the first row with that count. Earlier
+// lines are titles or bad rows.
 func (n *sniffer) findTable(c *cut) {
 	c.width = 1
 	first := map[int]int{}
@@ -189,8 +190,8 @@ func (n *sniffer) findTable(c *cut) {
 	c.score *= c.score * (1 + c.tidy()) / 2
 }
 
-// measure scores a candidate table and keeps it if it is the best so far. Short rows count half if the first row is complete,
-// because they may omit empty fields.
+// measure scores the hypothesis that the CSV data has width columns and starts at row from, and records it in c if it is the
+// best so far. Short rows count half if the first row is complete, because they may omit empty fields.
 func (n *sniffer) measure(c *cut, width, from int) {
 	fit := 0
 	short := 0
@@ -226,7 +227,8 @@ func (n *sniffer) measure(c *cut, width, from int) {
 	}
 }
 
-// tidy returns the fraction of fields that do not look like several unsplit fields.
+// tidy returns the fraction of sampled CSV fields that do not contain another likely delimiter. A low value suggests a wrong
+// delimiter.
 func (c *cut) tidy() float64 {
 	all := 0
 	tidy := 0

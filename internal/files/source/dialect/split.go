@@ -51,8 +51,8 @@ func TrimEOL(b []byte) []byte {
 	return b
 }
 
-// Incomplete handles a row that continues past data: it rejects the first line with a Broken error, and returns that line's
-// length. Without a line end it returns ErrMore.
+// Incomplete handles a CSV row that is still unfinished at the end of a full buffer, which suggests an unclosed quote. It
+// returns the first line's length with a Broken error, or ErrMore if data has no line end.
 func (s *Splitter) Incomplete(data []byte) (int, error) {
 	if bytes.IndexByte(data, '\n') < 0 {
 		return 0, ErrMore
@@ -64,9 +64,9 @@ func (s *Splitter) neverCloses() string {
 	return fmt.Sprintf("the quote that opens field %d never closes", len(s.Fields)+1)
 }
 
-// Split parses the first row of data into Fields, and returns its length with the line end. It returns io.EOF
-// if there is no row, a Broken with its length, and ErrComment with the length of a comment. ErrMore means
-// that data ends before the row does; atEnd means that the file ends with data.
+// Split parses the first CSV row in data into s.Fields, and returns its length, including the line end. atEnd means that the
+// file ends with data. The error is io.EOF if there is no row, ErrMore if the row continues past data, or, with the length to
+// skip, Broken for invalid quoting and ErrComment for a comment line.
 func (s *Splitter) Split(data []byte, atEnd bool) (int, error) {
 	s.atEnd = atEnd
 	s.Fields = s.Fields[:0]
@@ -96,7 +96,8 @@ func (s *Splitter) Split(data []byte, atEnd bool) (int, error) {
 	return end + 1, nil
 }
 
-// comment returns ErrComment for a line that begins with the comment character, or a Broken if it may be a row.
+// comment classifies a line that begins with the comment character. It returns ErrComment, or a Broken error if the character
+// was only guessed and the line could also be a data row.
 func (s *Splitter) comment(line []byte) error {
 	spaced := s.SpacedComments && len(line) > 1 && line[1] == ' '
 	if !s.Strict || !s.GuessedComment || s.Dialect.Fields < 2 || spaced {

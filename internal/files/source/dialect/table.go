@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// isComment reports whether a row that does not fit the table is a comment, although no comment character is configured.
+// isComment reports whether a line may be a comment: it begins with #, and the user has configured no comment character.
 func (n *sniffer) isComment(c *cut, r *Row) bool {
 	return n.opts.Comment == 0 && c.Delimiter != 0 && bytes.HasPrefix(r.Raw, []byte{'#'})
 }
@@ -47,7 +47,8 @@ func (n *sniffer) isPreamble(c *cut, from, width int) bool {
 	return prose && width > 2 && rows >= 3 && rows >= titles && !slices.ContainsFunc(c.rows[from:], short)
 }
 
-// hasHeader reports whether rows form a table of their own. Key-value lines such as "From,2024-01-01" do not.
+// hasHeader reports whether the lines above the main CSV data form a separate table with its own header. Key-value lines such
+// as "From,2024-01-01" do not.
 func (n *sniffer) hasHeader(rows []Row) bool {
 	i := slices.IndexFunc(rows, func(r Row) bool { return len(r.Fields) > 1 })
 	if i < 0 {
@@ -57,7 +58,7 @@ func (n *sniffer) hasHeader(rows []Row) bool {
 	return n.evaluate(rows[i:], width).sure && (width > 2 || n.columnLooks(rows[i+1:], width)[0] > Word)
 }
 
-// hasValue reports whether some field is a number, a time or the like.
+// hasValue reports whether a CSV row has a field that looks like data rather than a name: a number, a time or a boolean.
 func (n *sniffer) hasValue(r *Row) bool {
 	return slices.ContainsFunc(r.Fields, func(f Field) bool { return n.opts.Look(f.Text) > Word })
 }
@@ -101,8 +102,8 @@ func (n *sniffer) isShortHeader(c *cut, from, width int) bool {
 	return len(header) == width-1 && !slices.ContainsFunc(header, notWord) && (from == 1 || len(c.rows[from-2].Fields) < width-1)
 }
 
-// takeShortHeader determines which column lacks a name: a mostly empty last column, or a first column of quoted row names as R
-// writes them. Otherwise the header is not used, because wrong names are worse than none.
+// takeShortHeader handles a CSV header with one name too few. The unnamed column is either a mostly empty last column, or a
+// first column of quoted row names as R writes them. Otherwise the header is not used, because wrong names are worse than none.
 func (n *sniffer) takeShortHeader(c *cut) verdict {
 	rows := 0
 	empty := 0

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// noticeAfter is how long an open waits before it calls waiting: a pipe is usually opened
-// by two processes at about the same time.
+// noticeAfter is how long opening a named pipe may block before the user is notified. Usually both ends are opened at about the
+// same time.
 const noticeAfter = time.Second
 
 // Open is os.Open that returns when ctx is canceled. It calls waiting once if path is a named pipe without a writer.
@@ -53,8 +53,8 @@ type result struct {
 	err  error
 }
 
-// open sends the opened file, or closes it if ctx has ended. It blocks until a process
-// opens the other end, also after the end of ctx.
+// open opens a named pipe and sends the result to opened, or closes the file if ctx has been canceled. It blocks until a
+// process opens the other end, even after cancellation.
 func open(ctx context.Context, path string, flag int, mode fs.FileMode, opened chan<- result) {
 	file, err := os.OpenFile(path, flag, mode)
 	select {

@@ -50,8 +50,8 @@ func WithKnownTypes(at io.ReaderAt, size int64) (io.ReaderAt, error) {
 	return &patchedFile{at, start, footer}, nil
 }
 
-// hide gives the logical type at head the next field id, which readers skip because they do
-// not know it. The length of the footer stays the same.
+// hide makes readers skip the Parquet logicalType field whose header is at offset head, by changing its field id to an unknown
+// id. The footer length stays the same.
 func hide(footer []byte, head int) {
 	if footer[head]>>4 != 0 { // the difference to the id before
 		footer[head] += 1 << 4
@@ -83,8 +83,8 @@ func unknownTypes(footer []byte) (heads []int) {
 	return nil // the footer is damaged; arrow-go reports the error
 }
 
-// unknownTypeOf reads one element of the schema, and returns where its logical type begins if
-// that is unknown.
+// unknownTypeOf reads one Parquet SchemaElement, and returns the footer offset of its logical type if arrow-go does not know
+// that type.
 func (t *reader) unknownTypeOf(length int) (head []int) {
 	for id := int16(0); t.err == nil; {
 		at := length - t.left
@@ -103,7 +103,7 @@ func (t *reader) unknownTypeOf(length int) (head []int) {
 	return nil
 }
 
-// isKnownType reads a union with a logical type.
+// isKnownType reads a Parquet LogicalType, and reports whether arrow-go supports it.
 func (t *reader) isKnownType() (known bool) {
 	for id, kind := range t.fields() {
 		known = kind == kindStruct && 0 < id && id <= newestType && id != unusedType
@@ -116,7 +116,7 @@ func (t *reader) isKnownType() (known bool) {
 	return known
 }
 
-// isKnownTime reads the type of a time, and reports whether its unit is known.
+// isKnownTime reads a Parquet TimeType or TimestampType, and reports whether arrow-go supports its unit.
 func (t *reader) isKnownTime() bool {
 	unit := int16(0)
 	for id, kind := range t.fields() {
@@ -129,7 +129,7 @@ func (t *reader) isKnownTime() bool {
 	return 0 < unit && unit <= newestUnit
 }
 
-// member reads a union, and returns the id of its member; 0 if there is none.
+// member reads a Thrift union, and returns the field id that is set, or 0.
 func (t *reader) member() (member int16) {
 	for id, kind := range t.fields() {
 		member = id

@@ -66,7 +66,7 @@ func (t *reader) zigzag() int64 {
 	return int64(v>>1) ^ -int64(v&1)
 }
 
-// field reads the head of the next field, or 0 at the end of the struct.
+// field reads the next Thrift field header: it updates id, and returns the field's type code, or 0 at the end of the struct.
 func (t *reader) field(id *int16) (kind byte) {
 	b := t.byte()
 	if b == 0 {
@@ -122,7 +122,7 @@ func (t *reader) skip(kind byte, depth int) {
 	}
 }
 
-// list reads the head of a list.
+// list reads a Thrift list header, and returns the element count and the element type code.
 func (t *reader) list() (n uint64, kind byte) {
 	b := t.byte()
 	n = uint64(b >> 4)
