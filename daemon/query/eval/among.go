@@ -12,13 +12,14 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// AmongNode tests whether an integer is a member of a key set.
+// AmongNode tests whether an integer is in a set of join keys, given as a bitmap (expr.Keys).
 type AmongNode struct {
 	X    Node
 	Keys *expr.Keys
 }
 
-// among binds a key set test. It adds the range of the keys as a separate condition, so that zone maps can prune blocks.
+// among binds a test for membership in an integer set. It adds the set's range as a separate condition, so that zone maps can
+// prune blocks.
 func (b *Binder) among(e *expr.Expr) (Node, error) {
 	x, err := b.Bind(e.Args[0])
 	if err != nil {
@@ -55,7 +56,8 @@ func (a *AmongNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	return boolVec(x.N, Fill(x.N, func(i int) bool { return a.Keys.Has(x.Ints[i]) }), x.Valid), nil
 }
 
-// Keep clears the bits of rows whose stored value is not in the set. masks has one mask for each vector.
+// Keep filters an encoded integer column: it deselects the rows whose value is not in the key set. masks has one row mask per
+// vector.
 func (a *AmongNode) Keep(masks []kern.Mask, stored *codec.Ints) {
 	values := new([kern.Vector]int64)
 	for k := range masks {
@@ -71,7 +73,7 @@ func (a *AmongNode) Keep(masks []kern.Mask, stored *codec.Ints) {
 	}
 }
 
-// found returns a bit for each value that is in the set.
+// found tests 64 values for membership in the key set, and returns one result bit for each.
 func found(keys *expr.Keys, values *[64]int64) (word uint64) {
 	set := keys.Bits
 	for i, v := range values {

@@ -60,7 +60,8 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	return out, err
 }
 
-// run applies the operator f to x and y, row by row. An overflow in a live row is an error.
+// run applies the arithmetic operator f to x and y, row by row. An overflow is an error, except in null rows and rows outside
+// live.
 func run[T any](a *ArithNode, v *Vec, live Bits, x, y, out []T, xs, ys int, f func(x, y T) (T, bool)) error {
 	for i := range out {
 		r, ok := f(x[i&xs], y[i&ys])
@@ -199,8 +200,7 @@ func (a *ArithNode) evalDecimal(x, y, out *Vec, n int, live Bits) error {
 	return run(a, out, live, xd, yd, out.Decs, x.Step(), y.Step(), f)
 }
 
-// evalNarrow computes in 64 bits if the range of the operands shows that no result can
-// overflow. Otherwise it returns nil.
+// evalNarrow is the 64-bit fast path for decimal arithmetic. It returns nil if the operands' ranges allow an overflow.
 func (a *ArithNode) evalNarrow(x, y *Vec, n int, scale int32) []int64 {
 	xd, xscale := narrowDecimals(x)
 	yd, yscale := narrowDecimals(y)
@@ -275,7 +275,7 @@ var decimalOps = map[expr.Op]decimalOp{
 	},
 }
 
-// aligned wraps op to convert both operands to the same scale first.
+// aligned wraps a decimal operator so that it first converts both operands to the result's scale.
 func aligned(op decimalOp, xscale, yscale, scale int32) decimalOp {
 	if xscale == scale && yscale == scale {
 		return op
@@ -391,7 +391,7 @@ func arithType(op expr.Op, x, y arrow.DataType) arrow.DataType {
 	return decimalArithType(op, asDecimalType(x), asDecimalType(y))
 }
 
-// dateArithType allows date ± days, and the difference of two dates in days.
+// dateArithType returns the result type for date ± days and for date - date (days), or nil for other operations.
 func dateArithType(op expr.Op, x, y arrow.DataType) arrow.DataType {
 	xDate := x.ID() == arrow.DATE32
 	yDate := y.ID() == arrow.DATE32
@@ -413,8 +413,8 @@ func widerFloat(x, y arrow.DataType) arrow.DataType {
 	return arrow.PrimitiveTypes.Float32
 }
 
-// decimalArithType follows PostgreSQL and DuckDB. A sum has one digit more than the larger
-// operand; a product has the digits and the scales of both added up.
+// decimalArithType returns the result type of decimal arithmetic, as in PostgreSQL and DuckDB. A sum has one digit more than
+// the larger operand; a product adds up the operands' precisions and scales.
 func decimalArithType(op expr.Op, x, y *arrow.Decimal128Type) arrow.DataType {
 	if op == expr.Mul {
 		if x.Scale+y.Scale > MaxDigits {

@@ -18,7 +18,8 @@ type Binder struct {
 	Known map[string]*ColNode
 }
 
-// Bind compiles e, folding constant expressions. A literal that is not combined with a column gets its natural type.
+// Bind compiles e, folding constant expressions. A literal that is not combined with a column gets its default type, such as
+// int64.
 func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 	if len(b.Known) > 0 {
 		if col, ok := b.Known[e.String()]; ok {
@@ -51,7 +52,7 @@ func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 	return b.predicate(e)
 }
 
-// bindAs is Bind, except that a literal gets type t.
+// bindAs compiles an expression like Bind, but gives a literal the type t.
 func (b *Binder) bindAs(e *expr.Expr, t arrow.DataType) (Node, error) {
 	lit := literalOf(e)
 	if lit == nil {
@@ -167,8 +168,8 @@ func (b *Binder) operands(op expr.Op, xe, ye *expr.Expr) (x, y Node, err error) 
 	return x, y, err
 }
 
-// literalTypeBeside returns a literal's type when the other operand has type t: t if the literal fits, otherwise the literal's
-// natural type.
+// literalTypeBeside returns a literal's type in arithmetic with an operand of type t: t if the literal fits, otherwise the
+// literal's default type.
 func literalTypeBeside(op expr.Op, lit *expr.Value, t arrow.DataType) (arrow.DataType, error) {
 	switch {
 	case isNull(lit) && (Family(t) == "number" || t.ID() == arrow.DATE32 && op == expr.Sub):

@@ -21,7 +21,7 @@ func allBits(n int) Bits {
 	return b
 }
 
-// trim clears the bits past n.
+// trim clears the unused bits at the end of a bitmap for n rows.
 func (b Bits) trim(n int) {
 	if n%64 != 0 {
 		b[len(b)-1] &= 1<<(n%64) - 1
@@ -31,7 +31,7 @@ func (b Bits) trim(n int) {
 // Has reports whether row i is in the set.
 func (b Bits) Has(i int) bool { return b[i>>6]>>(i&63)&1 == 1 }
 
-// Set adds row i.
+// Set adds row i to the set.
 func (b Bits) Set(i int) { b[i>>6] |= 1 << (i & 63) }
 
 // Count returns the number of rows in the set.
@@ -93,7 +93,7 @@ func minus(a, b Bits, n int) Bits {
 	return out
 }
 
-// Fill returns the rows from 0 to n-1 for which f is true.
+// Fill returns a bitmap of n rows in which bit i is f(i).
 func Fill(n int, f func(i int) bool) Bits {
 	out := NewBits(n)
 	for i := range n {

@@ -17,7 +17,7 @@ import (
 // computes the function; most of these nodes follow below. abs is a negNode, has_token is
 // in token.go.
 
-// call binds a call of a function.
+// call binds a scalar function call.
 func (b *Binder) call(e *expr.Expr) (Node, error) {
 	want, ok := expr.Functions[e.Name]
 	if !ok {
@@ -99,7 +99,8 @@ func bindFunction(e *expr.Expr, x Node) (Node, error) {
 	return &negNode{x: x, onlyNegative: true, e: e}, nil
 }
 
-// wrongArgument returns the error for an argument of type t. The hint suggests a cast to as.
+// wrongArgument returns the error for a function argument that has the wrong type t. The hint suggests a cast to the type named
+// as.
 func wrongArgument(e *expr.Expr, t arrow.DataType, want, as string) error {
 	return fault.Errorf(fault.InvalidArgument, "%s: the argument is of type %s, not %s", e, schema.TypeText(t), want).
 		WithHint("cast the argument, as in CAST(%s AS %s)", e.Args[0], as)
@@ -171,7 +172,8 @@ func (p *datePartNode) of(t time.Time) int64 {
 	return int64(t.Hour())
 }
 
-// daysOf returns x as days since 1970, or nil if days do not determine the date part.
+// daysOf returns dates or timestamps as days since 1970, or nil if the date part also depends on the time of day or the time
+// zone.
 func (p *datePartNode) daysOf(x *Vec) []int64 {
 	switch {
 	case p.name == "hour":
@@ -186,7 +188,8 @@ func (p *datePartNode) daysOf(x *Vec) []int64 {
 	return Convert(x.Ints, func(v int64) int64 { return floorDiv(v, day) })
 }
 
-// ofDays extracts the date part from each day. If there are few distinct days, each is computed once.
+// ofDays extracts the year, month or day of the month from days since 1970. If their range is narrow, each distinct day is
+// computed once.
 func (p *datePartNode) ofDays(days []int64) []int64 {
 	ofDay := func(day int64) int64 { return p.of(time.Unix(day*secondsPerDay, 0).UTC()) }
 	lo, hi := RangeOfInts(days)

@@ -82,7 +82,7 @@ func castError(x *Vec, i int, t arrow.DataType) error {
 	return fault.Errorf(fault.InvalidArgument, "%.80q of type %s cannot be cast to %s", TextOf(x)(i), schema.TypeText(x.Typ), schema.TypeText(t))
 }
 
-// Alloc allocates n zero values in v.
+// Alloc allocates n zero values in the slice for the vector's physical type.
 func (v *Vec) Alloc(n int) {
 	switch PhysicalOf(v.Typ) {
 	case PhysicalInt:
@@ -161,7 +161,7 @@ func fitsWidth(t arrow.DataType, s string) bool {
 	return !ok || len(s) == f.Bytes()
 }
 
-// parseInto parses text as value i of out.
+// parseInto casts a string to out's type and stores it as value i. It reports whether the string is a valid value.
 func parseInto(text string, out *Vec, i int) bool {
 	if PhysicalOf(out.Typ) == PhysicalFloat {
 		f, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
@@ -187,7 +187,8 @@ func parseInto(text string, out *Vec, i int) bool {
 	return putInt(out, i, p.value.Ints[0])
 }
 
-// putNumber stores n, rounded half away from zero to the scale of out.
+// putNumber stores a cast result as value i of out: n, rounded half away from zero to out's scale. It reports whether the value
+// fits.
 func putNumber(out *Vec, i int, n Number) bool {
 	scale := int32(0)
 	if d, ok := out.Typ.(*arrow.Decimal128Type); ok {
@@ -203,7 +204,8 @@ func putNumber(out *Vec, i int, n Number) bool {
 	return ok && putDecimal(out, i, d, scale)
 }
 
-// putDecimal stores a decimal of the given scale as an integer or decimal.
+// putDecimal casts a decimal with the given scale to out's integer or decimal type, as value i. It reports whether the value
+// fits.
 func putDecimal(out *Vec, i int, v decimal128.Num, scale int32) bool {
 	if d, ok := out.Typ.(*arrow.Decimal128Type); ok {
 		v, fits := rescale(v, scale, d.Scale)
@@ -218,7 +220,7 @@ func putDecimal(out *Vec, i int, v decimal128.Num, scale int32) bool {
 	return fitsInt64(v) && putInt(out, i, int64(v.LowBits()))
 }
 
-// putInt stores an integer, and reports whether it fits out's type.
+// putInt stores an integer as value i of out, and reports whether it fits out's type.
 func putInt(out *Vec, i int, v int64) bool {
 	out.Ints[i] = v
 	switch out.Typ.ID() {
@@ -239,7 +241,7 @@ func putInt(out *Vec, i int, v int64) bool {
 	return true
 }
 
-// putFloat stores a float of any width. A finite value must stay finite.
+// putFloat rounds f to out's float type and stores it as value i. It returns false if a finite value overflows.
 func putFloat(out *Vec, i int, f float64) bool {
 	out.Floats[i] = f
 	switch out.Typ.ID() {
@@ -253,7 +255,7 @@ func putFloat(out *Vec, i int, f float64) bool {
 	return !math.IsInf(out.Floats[i], 0) || math.IsInf(f, 0)
 }
 
-// putRounded stores a float as an integer or decimal.
+// putRounded casts a float to out's integer or decimal type, as value i. It reports whether the value fits.
 func putRounded(out *Vec, i int, f float64) bool {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return false
@@ -270,8 +272,8 @@ func putRounded(out *Vec, i int, f float64) bool {
 	return ok && putDecimal(out, i, v, 0)
 }
 
-// convertTime stores a date, time or timestamp in another unit. Microseconds of a timestamp are rounded. Other excess digits
-// are truncated toward the past.
+// convertTime casts value i of x, a date, time or timestamp, to out's time unit. A timestamp in microseconds is rounded; other
+// values are truncated toward the past.
 func convertTime(x, out *Vec, i int) bool {
 	if per := microsecondsPer(x.Typ, out.Typ); per > 1 {
 		return putInt(out, i, roundedQuotient(x.Ints[i], per))

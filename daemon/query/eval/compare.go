@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// CmpNode compares X with Y, whose types belong to the same Family.
+// CmpNode compares the expressions X and Y, whose types must be comparable (see Family).
 type CmpNode struct {
 	Op   expr.Op
 	X, Y Node
@@ -161,8 +161,8 @@ func compareTo(op kern.Op, x []float64, c float64, negated bool) Bits {
 	return out
 }
 
-// comparePhysical compares n values; xs and ys are the steps of x and y, see Vec.Step. The
-// loops build one word of the result at a time and do not branch on values.
+// comparePhysical compares n value pairs and returns the matching rows. xs and ys are index masks, 0 for a constant (see
+// Vec.Step). The loops build one result word at a time and do not branch on values.
 func comparePhysical[T cmp.Ordered](op expr.Op, x, y []T, xs, ys, n int) Bits {
 	out := NewBits(n)
 	for w := range out {

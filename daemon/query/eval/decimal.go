@@ -146,9 +146,8 @@ func asDecimalType(t arrow.DataType) *arrow.Decimal128Type {
 	return DecimalType(digitsOf(t), 0)
 }
 
-// decimals returns an integer or decimal vec as unscaled decimals, with their scale. Times are
-// decimal seconds: milliseconds have scale 3, for example, so that times of two units can be
-// compared.
+// decimals returns an integer or decimal vector as unscaled decimals, with their scale. Times become decimal seconds
+// (milliseconds have scale 3), so that different time units can be compared.
 func decimals(v *Vec) (values []decimal128.Num, scale int32) {
 	switch PhysicalOf(v.Typ) {
 	case PhysicalDec:

@@ -43,7 +43,8 @@ func maskRowsOneByOne(masks []kern.Mask, n int) []int32 {
 	return out
 }
 
-// vectorsOf returns masks with a bit set in each vector that contains one of the rows. A nil rows slice means all n rows.
+// vectorsOf returns row masks that mark which vectors of a block contain any of the rows, and thus need decoding. Nil means all
+// n rows.
 func vectorsOf(rows []int32, n int) []kern.Mask {
 	masks := make([]kern.Mask, kern.MasksFor(n))
 	if rows == nil {
@@ -57,10 +58,10 @@ func vectorsOf(rows []int32, n int) []kern.Mask {
 	return masks
 }
 
-// fewRows is the largest row count for which values are read individually instead of by vector.
+// fewRows is the largest row count for which a column's values are decoded individually instead of in vectors of 1,024.
 const fewRows = 256
 
-// ReadInts returns the values of the given rows, or of all rows if rows is nil.
+// ReadInts decodes the given rows of an encoded integer column, or all rows if rows is nil.
 func ReadInts(x *codec.Ints, rows []int32) []int64 {
 	if rows != nil && len(rows) <= fewRows {
 		out := make([]int64, len(rows))
@@ -85,7 +86,7 @@ func ReadInts(x *codec.Ints, rows []int32) []int64 {
 	return Gather(*scratch, rows)
 }
 
-// readFloats returns the values of the given rows, or of all rows if rows is nil.
+// readFloats decodes the given rows of an encoded float column, or all rows if rows is nil.
 func readFloats(c *Column, rows []int32) []float64 {
 	x := c.Enc.Floats()
 	if rows != nil && len(rows)*kern.Vector < x.Len() { // fewer than one row per vector
@@ -164,7 +165,7 @@ func readText(c *Column, rows []int32) []string {
 	return stringsOf(text.Read(rows))
 }
 
-// valuesOf looks up dictionary codes in s.
+// valuesOf returns the strings that the codes stand for in the dictionary s.
 func valuesOf(s codec.Strings, codes []int64) []string {
 	out := make([]string, len(codes))
 	for i, code := range codes {
@@ -190,7 +191,8 @@ func DictionaryOf(c *Column) (values *Vec, codes *codec.Ints) {
 	return c.values, c.codes
 }
 
-// CodesOf returns a column's dictionary codes without decoding the dictionary. It sets c.Distinct.
+// CodesOf returns a column's dictionary codes, or nil if it has no dictionary. It records the dictionary's size in c.Distinct,
+// but does not decode its values.
 func CodesOf(c *Column) *codec.Ints {
 	if c.codes != nil || c.Enc == nil || c.Enc.Floats() != nil {
 		return c.codes
@@ -245,7 +247,8 @@ func (c *Column) dictionary() *Vec {
 	return v
 }
 
-// SharedValues returns the given entries of a segment dictionary, or all entries if numbers is nil.
+// SharedValues returns entries of the string dictionary that a segment's blocks share: those at the given indexes, or all for
+// nil.
 func SharedValues(t arrow.DataType, d *codec.SharedTexts, numbers []uint32) *Vec {
 	if numbers == nil {
 		return &Vec{Typ: t, N: d.Len(), Strs: d.Texts()}
@@ -254,8 +257,8 @@ func SharedValues(t arrow.DataType, d *codec.SharedTexts, numbers []uint32) *Vec
 	return &Vec{Typ: t, N: len(numbers), Strs: Convert(numbers, func(n uint32) string { return texts[n] })}
 }
 
-// arrayOfVec returns the values of common types as an Arrow array, copied in bulk. It returns
-// nil for other types.
+// arrayOfVec is the fast path for converting a vector to an Arrow array, by a bulk copy. It returns nil for constants and
+// uncommon types.
 func arrayOfVec(v *Vec) arrow.Array {
 	if v.One {
 		return nil
@@ -309,7 +312,7 @@ func copyNarrow[T int8 | int16 | int32](dst []T, src []int64) {
 	}
 }
 
-// arrayOfBuffers returns an array with the type and the nulls of v.
+// arrayOfBuffers builds an Arrow array from data buffers, with v's type and null bitmap.
 func arrayOfBuffers(v *Vec, bufs ...*memory.Buffer) arrow.Array {
 	var validity *memory.Buffer
 	nulls := 0

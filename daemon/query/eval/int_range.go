@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// MagnitudeOf returns the largest |v|.
+// MagnitudeOf returns the largest absolute value in values.
 func MagnitudeOf(values []int64) uint64 {
 	lo, hi := RangeOfInts(values)
 	return max(uint64(max(hi, 0)), -uint64(min(lo, 0)))

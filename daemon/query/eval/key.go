@@ -66,8 +66,8 @@ func VecOfKeys(t arrow.DataType, keys [][]byte) (*Vec, bool) {
 	return v, true
 }
 
-// PrefixOfKey maps a key of type t to its prefix: an integer with the same order. A string's prefix is its leading bytes, so
-// different strings may have equal prefixes. It returns false if the key has the wrong length.
+// PrefixOfKey maps an index key of type t to an abbreviated sort key: an int64 with the same order. A string is abbreviated to
+// its leading bytes, so different strings may tie. It returns false if the key has the wrong length.
 func PrefixOfKey(t arrow.DataType, key []byte) (prefix int64, ok bool) {
 	if width := KeyWidth(t); width >= 0 && len(key) != width {
 		return 0, false
@@ -83,8 +83,7 @@ func PrefixOfKey(t arrow.DataType, key []byte) (prefix int64, ok bool) {
 	return int64(binary.BigEndian.Uint64(key) ^ 1<<63), true // for a float, this is its rank
 }
 
-// floatRankOfKey converts the key of a float to its rank. Both are the ordered bits of the
-// float, the key as an unsigned and the rank as a signed integer.
+// floatRankOfKey converts a float's index key, an order-preserving unsigned integer, to the signed form that Ranks uses.
 func floatRankOfKey(k uint64) uint64 { return k ^ 1<<63 }
 
 // KeyWidth returns the index key width for type t in bytes, or -1 if it varies.
@@ -148,7 +147,7 @@ func appendTerminated(dst []byte, s string) []byte {
 	return append(append(dst, s...), 0, 0)
 }
 
-// PrefixOfDec returns a decimal's sort prefix: its unscaled value, clamped to int64.
+// PrefixOfDec returns a decimal's abbreviated sort key: its unscaled value, clamped to int64.
 func PrefixOfDec(d decimal128.Num) int64 {
 	switch {
 	case fitsInt64(d):

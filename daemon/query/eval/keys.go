@@ -10,8 +10,8 @@ import (
 // a third of the memory of Go's maps, and half the time. Memory limits the number of groups
 // of a query.
 
-// slots is an open-addressing table of key numbers plus one; 0 marks a free slot. At most half
-// of the slots are used.
+// slots is the bucket array of an open-addressing hash table. Each slot holds a key's id plus one, or 0 if it is free. At most
+// half of the slots are used.
 type slots struct {
 	table []uint32
 	shift uint
@@ -19,8 +19,8 @@ type slots struct {
 
 const minSlots = 8
 
-// grow makes space for more than n keys. It reports whether the table is new, so that all keys
-// must be inserted again.
+// grow resizes the hash table for more than n keys. It reports whether it reallocated, in which case all keys must be inserted
+// again.
 func (s *slots) grow(n int) bool {
 	if 2*n < len(s.table) {
 		return false
@@ -34,7 +34,7 @@ func (s *slots) grow(n int) bool {
 	return true
 }
 
-// insert puts number n into the first free slot for a hash.
+// insert stores the key id n in the hash table, by linear probing.
 func (s *slots) insert(hash uint64, n int) {
 	at := hash >> s.shift
 	for s.table[at] != 0 {
@@ -43,8 +43,8 @@ func (s *slots) insert(hash uint64, n int) {
 	s.table[at] = uint32(n + 1)
 }
 
-// IntKeys numbers distinct int64 values from 0. Dense values, such as ids, are looked up in a directly indexed array instead of
-// a hash table. The zero value is an empty table.
+// IntKeys assigns consecutive ids, from 0, to distinct int64 values. Dense values are looked up in a directly indexed array
+// instead of a hash table. The zero value is an empty table.
 type IntKeys struct {
 	slots
 	Keys []int64 // by number
@@ -65,7 +65,7 @@ func hashInt(v int64) uint64 {
 	return (h ^ h>>32) * 0xd6e8feb86659fd93
 }
 
-// Number returns v's sequence number in the table, and whether v was just added.
+// Number returns v's id in the hash table, adding v if it is new, and reports whether it was.
 func (t *IntKeys) Number(v int64) (n int32, fresh bool) {
 	if at := uint64(v) - uint64(t.base); at < uint64(len(t.direct)) {
 		if k := t.direct[at]; k != 0 {
@@ -78,7 +78,8 @@ func (t *IntKeys) Number(v int64) (n int32, fresh bool) {
 	return t.search(v)
 }
 
-// Reserve prepares an empty table for values that will be added, most of them distinct.
+// Reserve presizes an empty hash table for values that will be added: if they are dense, it switches to a directly indexed
+// array.
 func (t *IntKeys) Reserve(values []int64) {
 	if len(t.Keys) > 0 || len(values) < minDirectKeys {
 		return
@@ -89,7 +90,7 @@ func (t *IntKeys) Reserve(values []int64) {
 	}
 }
 
-// NumberAll sets out to each value's sequence number, adding new values.
+// NumberAll sets out to each value's id in the hash table, adding new values.
 func (t *IntKeys) NumberAll(out []int32, values []int64) {
 	t.Reserve(values)
 	for i, v := range values {
@@ -101,7 +102,8 @@ func (t *IntKeys) NumberAll(out []int32, values []int64) {
 	}
 }
 
-// makeDirect switches to a directly indexed array if the keys and v are dense enough, and reports whether it did.
+// makeDirect replaces the hash table with a directly indexed array if its keys and v are dense enough, and reports whether it
+// did.
 func (t *IntKeys) makeDirect(v int64) bool {
 	lo, hi := RangeOfInts(t.Keys)
 	lo = min(lo, v)
@@ -128,7 +130,7 @@ func (t *IntKeys) makeDirect(v int64) bool {
 	return true
 }
 
-// search is Number for a value that the directly indexed array does not cover.
+// search is the slow path of Number: it finds or adds a value outside the directly indexed array, usually by hashing.
 func (t *IntKeys) search(v int64) (n int32, fresh bool) {
 	if n := len(t.Keys); n >= minDirectKeys && (t.direct != nil || 2*(n+1) >= len(t.table)) {
 		if t.makeDirect(v) {
@@ -165,7 +167,7 @@ func (t *IntKeys) Bytes() int64 {
 	return 4*int64(len(t.table)+len(t.direct)) + 8*int64(cap(t.Keys))
 }
 
-// TextKeys numbers distinct strings from 0. It keeps copies of them. The zero value is an
+// TextKeys is a hash table that assigns consecutive ids, from 0, to distinct strings. It copies them. The zero value is an
 // empty table.
 type TextKeys struct {
 	slots
@@ -177,7 +179,7 @@ type TextKeys struct {
 
 const keyChunkBytes = 64 << 10
 
-// Number returns v's sequence number in the table, and whether v was just added.
+// Number returns v's id in the hash table, adding v if it is new, and reports whether it was.
 func (t *TextKeys) Number(v string) (n int32, fresh bool) {
 	if t.grow(len(t.Keys) + 1) {
 		for i, h := range t.hashes {

@@ -13,7 +13,7 @@ import (
 // A backslash escapes the next character.
 type Pattern []PatternPart
 
-// PatternPart is literal text or a wildcard.
+// PatternPart is one element of a LIKE pattern: literal text or a wildcard.
 type PatternPart struct {
 	Text string
 	Wild byte // 0, '%' or '_'
@@ -59,7 +59,8 @@ func (p Pattern) prefix() string {
 	return ""
 }
 
-// matcher returns a function that matches p. Common patterns have fast functions of their own.
+// matcher returns a function that tests strings against the LIKE pattern. Equality, prefix, suffix and substring have fast
+// paths.
 func (p Pattern) matcher() func(string) bool {
 	any := func(i int) bool { return p[i].Wild == '%' }
 	lit := func(i int) bool { return p[i].Wild == 0 }
@@ -81,8 +82,8 @@ func (p Pattern) matcher() func(string) bool {
 	return p.match
 }
 
-// match is the general matcher. It backtracks only to the last %, because an earlier % could not match more, so it takes at
-// most |s|·|p| steps.
+// match tests s against any LIKE pattern. It backtracks only to the last %, because an earlier % could not match more, so it
+// takes at most |s|·|p| steps.
 func (p Pattern) match(s string) bool {
 	i := 0
 	retry := -1
@@ -113,7 +114,7 @@ func (p Pattern) match(s string) bool {
 	return true
 }
 
-// take matches s at the start of text, and returns the remaining text.
+// take matches a LIKE pattern's literal or _ at the start of text, and returns the remaining text.
 func (s PatternPart) take(text string) (rest string, ok bool) {
 	if s.Wild == 0 {
 		return strings.CutPrefix(text, s.Text)

@@ -26,14 +26,14 @@ const (
 	aboveAll                  // above all values of the type
 )
 
-// domainValue is a literal in the domain of a type: the largest value that is not above the
-// literal, and how the literal compares with it. So no literal is rounded silently.
+// domainValue is a literal converted to a column's type for an exact comparison: the type's largest value that is not above the
+// literal, and how the literal relates to that value.
 type domainValue struct {
 	value *Vec // a constant; undefined for belowAll and aboveAll
 	rel   relation
 }
 
-// toDomain converts a literal, which is not null, to the domain of t.
+// toDomain converts a non-null literal to the nearest value of type t that is not above it, and records whether that is exact.
 func toDomain(lit *expr.Value, t arrow.DataType) (domainValue, error) {
 	p := domainValue{value: &Vec{Typ: t, N: 1, One: true}}
 	var err error
@@ -165,7 +165,7 @@ func (p *domainValue) setTime(lit *expr.Value, t arrow.DataType) error {
 	return nil
 }
 
-// setFloor stores q, the largest value that is not above the literal; exact if it is equal.
+// setFloor stores q, the literal rounded down to the target type. exact means that no rounding was needed.
 func (p *domainValue) setFloor(q *big.Int, exact bool) {
 	if !exact {
 		p.rel = justAbove
@@ -264,7 +264,8 @@ func exactValue(lit *expr.Value, t arrow.DataType) (*Vec, error) {
 	return p.value, err
 }
 
-// isStorable reports whether the type of v can hold its value. The physical type may be wider.
+// isStorable reports whether the constant v fits its declared type, such as int8, which may be narrower than its in-memory
+// form.
 func isStorable(v *Vec) bool {
 	if t, ok := v.Typ.(*arrow.Decimal128Type); ok {
 		return v.Decs[0].FitsInPrecision(t.Precision)

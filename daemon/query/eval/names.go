@@ -36,11 +36,11 @@ func (n *Resolver) Repeat(e *expr.Expr) (*expr.Expr, error) {
 	return e, nil
 }
 
-// bytesPerTerm is how many bytes of a name or literal count as a term.
+// bytesPerTerm is how many bytes of a name or literal count as one expression term toward the query size limit.
 const bytesPerTerm = 64
 
-// Resolve returns a copy of e with exact names. The name of an output column is replaced by
-// its expression, unless the table has a column of that name.
+// Resolve returns a copy of e with column names spelled as in the schema. A select list alias is replaced by its expression,
+// unless the table has a column of that name.
 func (n *Resolver) Resolve(e *expr.Expr) (*expr.Expr, error) {
 	if e == nil {
 		return nil, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// Node is an expression that is bound to columns and types. It is immutable.
+// Node is a compiled expression, with its columns and types resolved. It is immutable.
 type Node interface {
 	// Typ returns the type of the values.
 	Typ() arrow.DataType
@@ -65,7 +65,7 @@ func (b *Batch) Array(slot int) arrow.Array {
 	return c.Arr
 }
 
-// Take returns a batch of the given rows of b. Stored columns are not decoded.
+// Take returns a batch with the given rows of b. Encoded columns stay encoded.
 func (b *Batch) Take(rows []int32) *Batch {
 	out := &Batch{N: len(rows), Cols: make([]Column, len(b.Cols)), Rows: rows}
 	if b.Rows != nil {
@@ -168,7 +168,7 @@ func (c *ConstNode) pred() *index.Pred {
 // unknown is the predicate of a condition that indexes cannot evaluate.
 var unknown = &index.Pred{Op: index.Opaque}
 
-// PredOf describes the condition n to indexes and zone maps. It returns nil for a nil node.
+// PredOf translates the condition n into a predicate for pruning by indexes and zone maps. It returns nil for a nil node.
 func PredOf(n Node) *index.Pred {
 	if n == nil {
 		return nil
@@ -197,8 +197,8 @@ func evalPair(x, y Node, b *Batch, live Bits) (*Vec, *Vec, error) {
 	return xv, yv, err
 }
 
-// result returns an empty Vec for an operation on x and y, and how many values it needs: 1 if
-// both are constants. It is null where x or y is null.
+// result returns an empty result vector for a binary operation, and how many values it needs: 1 if both operands are constants.
+// It is null where x or y is null.
 func result(t arrow.DataType, x, y *Vec) (out *Vec, values int) {
 	out = &Vec{Typ: t, N: x.N, One: x.One && y.One}
 	if out.One {
@@ -209,8 +209,8 @@ func result(t arrow.DataType, x, y *Vec) (out *Vec, values int) {
 	return out, x.N
 }
 
-// isLive reports whether value i of v is not null and belongs to a row of live. Otherwise a
-// failed computation is not an error.
+// isLive reports whether an evaluation error in row i matters: the value is not null, and the row is in the selection live
+// (nil: all).
 func isLive(v *Vec, i int, live Bits) bool {
 	if v.Valid != nil && !v.Valid.Has(i) {
 		return false

@@ -62,7 +62,7 @@ func MayFail(n Node) bool {
 	return slices.ContainsFunc(Operands(n), MayFail)
 }
 
-// SlotsOf returns the distinct batch slots (column indexes) that an expression reads.
+// SlotsOf returns the columns that an expression reads, as distinct indexes into Batch.Cols.
 func SlotsOf(n Node) []int {
 	if col, ok := n.(*ColNode); ok {
 		return []int{col.Slot}

@@ -102,8 +102,8 @@ func (b *Binder) comparison(op expr.Op, xe, ye *expr.Expr) (Node, error) {
 	return compareLiteral(op, x, xe, lit)
 }
 
-// compareNodes compares x with an expression that is not a literal. If it was computed to a
-// constant, it is treated like a literal.
+// compareNodes binds a comparison whose right side is not a literal. An operand that folds to a constant is treated like a
+// literal.
 func (b *Binder) compareNodes(op expr.Op, x Node, xe, ye *expr.Expr) (Node, error) {
 	y, err := b.Bind(ye)
 	if err != nil {
@@ -169,8 +169,8 @@ func cannotCompare(x Node, xe *expr.Expr, lit *expr.Value, err error) error {
 	return e
 }
 
-// compareDomainValue returns x op literal. The literal may be between two values of the type
-// of x, or outside of its range.
+// compareDomainValue binds the comparison of x with a literal, which may lie between two values of x's type, or outside its
+// range.
 func compareDomainValue(op expr.Op, x Node, p domainValue) (Node, error) {
 	less := op == expr.Lt || op == expr.Le
 	switch p.rel {

@@ -43,7 +43,7 @@ func (b *Binder) bindHasToken(e *expr.Expr) (Node, error) {
 	return fold(&tokenNode{x, tokens[0]}, x)
 }
 
-// tokenHint suggests a condition for a text that is not one word.
+// tokenHint returns the error hint for a has_token argument that is not exactly one word.
 func tokenHint(x *expr.Expr, tokens []string) string {
 	if len(tokens) == 0 {
 		return "a word consists of letters, combining marks and digits; use LIKE to search for arbitrary text"

@@ -91,7 +91,7 @@ func (v *Vec) Narrow() []int64 {
 	return v.Small
 }
 
-// rowBits expands b, which is v.Valid or v.Bools, to one bit per row if v is a constant.
+// rowBits expands a constant vector's bitmap (v.Valid or v.Bools) to one bit per row. For other vectors it returns b.
 func (v *Vec) rowBits(b Bits) Bits {
 	if b == nil || !v.One {
 		return b
@@ -105,7 +105,7 @@ func (v *Vec) rowBits(b Bits) Bits {
 // Validity returns the rows that are not null; nil means all.
 func (v *Vec) Validity() Bits { return v.rowBits(v.Valid) }
 
-// Truth returns the rows in which a boolean is true.
+// Truth returns the rows in which a boolean vector is true.
 func (v *Vec) Truth() Bits { return v.rowBits(v.Bools) }
 
 // Nulls returns a constant null of type t over n rows.
@@ -363,8 +363,7 @@ func (v *Vec) Take(rows []int32) *Vec {
 	return v.Pick(rows)
 }
 
-// Pick returns the values at the given indexes into the slices of v. Unlike Take, it always
-// returns a value for each row.
+// Pick returns a vector with v's values at the given indexes. Unlike Take, it also expands a constant to one value per row.
 func (v *Vec) Pick(rows []int32) *Vec {
 	out := &Vec{Typ: v.Typ, N: len(rows)}
 	if v.Valid != nil {
@@ -408,9 +407,8 @@ func Gather[T any, R int32 | int64](in []T, rows []R) []T {
 	return out
 }
 
-// Ranks converts floats to integers of the same order. All NaNs are one value above all
-// others, and -0 equals 0. Floats are compared, grouped, counted and sorted by rank, so that
-// no other code must handle NaN.
+// Ranks converts floats to integers with the same order, called ranks. All NaNs share the highest rank, and -0 equals 0. Floats
+// are compared, grouped, counted and sorted by rank, so that no other code must handle NaN.
 func Ranks(floats []float64) []int64 {
 	out := make([]int64, len(floats))
 	for i, f := range floats {

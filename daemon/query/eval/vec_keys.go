@@ -1,7 +1,7 @@
 package eval
 
-// VecKeys numbers the distinct values of a column from 0, in order of first appearance. Null is an ordinary value. The zero
-// value is an empty table. All input vectors must have the same type.
+// VecKeys is a hash table that assigns ids, from 0, to a column's distinct values in order of first appearance. Null is an
+// ordinary value. The zero value is an empty table. All input vectors must have the same type.
 type VecKeys struct {
 	ints  IntKeys
 	texts TextKeys // numbers strings, and the sort keys of other types
@@ -9,8 +9,8 @@ type VecKeys struct {
 	n     int      // values, with null
 }
 
-// Number sets out to the sequence number of each row's value; v must not be a constant. It calls fresh for the first row with
-// each new value, after setting that row's number.
+// Number sets out to the id of each row's value, adding new values; v must not be a constant. It calls fresh for the first row
+// with each new value, after setting that row's id.
 func (t *VecKeys) Number(out []int32, v *Vec, fresh func(row int)) {
 	switch PhysicalOf(v.Typ) {
 	case PhysicalInt:
@@ -29,7 +29,8 @@ func (t *VecKeys) Number(out []int32, v *Vec, fresh func(row int)) {
 	}
 }
 
-// numberValues implements Number for one physical type. Rows not in valid are null. Consecutive equal values need no lookup.
+// numberValues assigns ids to the values of one physical type, for VecKeys.Number. Rows not in valid are null. Consecutive
+// equal values need no lookup.
 func numberValues[K comparable](t *VecKeys, out []int32, number func(K) (int32, bool), values []K, valid Bits, fresh func(int)) {
 	last := int32(-1)
 	for i, v := range values {
@@ -80,7 +81,7 @@ func sortKeys(v *Vec, n int) []string {
 	return out
 }
 
-// Text returns the string with the given number, which must not be the number of null. The table owns its memory.
+// Text returns the string with the given id, which must not be null's id. The hash table owns its memory.
 func (t *VecKeys) Text(number int32) string {
 	if t.null > 0 && number >= t.null {
 		number--

@@ -16,10 +16,10 @@ type Wide struct {
 	Hi      int64
 }
 
-// WideOfInt returns v as a Wide.
+// WideOfInt converts v to a 192-bit integer.
 func WideOfInt(v int64) Wide { return Wide{uint64(v), uint64(v >> 63), v >> 63} }
 
-// WideOfDec returns an unscaled decimal as a Wide.
+// WideOfDec converts an unscaled decimal to a 192-bit integer.
 func WideOfDec(v decimal128.Num) Wide {
 	return Wide{v.LowBits(), uint64(v.HighBits()), v.HighBits() >> 63}
 }
@@ -38,7 +38,7 @@ func (w Wide) Text() string {
 	return ViewString(binary.LittleEndian.AppendUint64(b, uint64(w.Hi)))
 }
 
-// WideOfText is the inverse of Text. The text must have 24 bytes.
+// WideOfText decodes a 192-bit integer from the 24 bytes that Wide.Text returns.
 func WideOfText(s string) Wide {
 	b := []byte(s)
 	return Wide{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]), int64(binary.LittleEndian.Uint64(b[16:]))}
@@ -62,7 +62,7 @@ func (w Wide) Decimal() (decimal128.Num, bool) {
 	return v, w == WideOfDec(v) && fits(v)
 }
 
-// Mean returns w × 10^-scale / count, rounded once.
+// Mean returns the average of count decimals with the given scale whose unscaled sum is w, rounded only once.
 func (w Wide) Mean(scale int32, count int64) float64 {
 	const exact = 1 << 53
 	v, small := w.Int()

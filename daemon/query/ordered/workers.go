@@ -17,7 +17,7 @@ import (
 // Sized is a result that reports its memory use in bytes.
 type Sized interface{ Size() int64 }
 
-// job is a task that has started.
+// job is a started task, with its result once it is done.
 type job[T, R any] struct {
 	task   T
 	done   bool
@@ -88,7 +88,8 @@ func (p *Workers[T, R]) wakeAll() {
 	p.changed.Broadcast()
 }
 
-// consume yields results, and processes tasks while the next result is not ready.
+// consume is the calling goroutine's loop: it yields results in order, and processes tasks itself while the next result is not
+// ready.
 func (p *Workers[T, R]) consume(ctx context.Context, yield func(R, error) bool) {
 	for {
 		j, end := p.waitFirst(ctx)
@@ -144,8 +145,7 @@ func (p *Workers[T, R]) mayBegin() bool {
 	return !p.ended && p.held <= p.HeldBytes && len(p.queue) < 2*p.Budget.Workers()
 }
 
-// mayStillBegin is mayBegin for a caller that has locked pulling, so that no other task starts
-// meanwhile.
+// mayStillBegin rechecks whether another task may start. The caller holds the pulling mutex, so no other task starts meanwhile.
 func (p *Workers[T, R]) mayStillBegin() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -177,7 +177,7 @@ func (p *Workers[T, R]) release(ctx context.Context, j *job[T, R], bytes int64, 
 	}
 }
 
-// startHelpers starts goroutines until the given number is running.
+// startHelpers starts background worker goroutines until the given number is running.
 func (p *Workers[T, R]) startHelpers(ctx context.Context, helpers int) {
 	for ; p.helpers < helpers; p.helpers++ {
 		p.group.Go(func() {
@@ -212,9 +212,8 @@ func (p *Workers[T, R]) admit(ctx context.Context) bool {
 	return err == nil
 }
 
-// begin takes the next task and processes it. The caller has taken a worker from the pool.
-// Tasks start in their order, so that the result that the consumer needs never waits for later
-// ones.
+// begin takes the next task and processes it. The caller has taken a worker from the pool. Tasks start in order, so that the
+// result that the consumer needs never waits for later tasks.
 func (p *Workers[T, R]) begin(ctx context.Context, consumer bool) {
 	start := time.Now()
 	defer func() { p.Budget.Leave(time.Since(start)) }()
@@ -233,8 +232,8 @@ func (p *Workers[T, R]) begin(ctx context.Context, consumer bool) {
 	p.finish(j, err)
 }
 
-// pull adds the next task to the queue. It returns nil if there is none, or if another worker was faster. The consumer peeks at
-// the second task and starts other workers only if it exists, because waking a thread takes as long as a point lookup.
+// pull takes the next task from the iterator and queues its job. It returns nil if no task may start. The consumer peeks at the
+// second task and starts other workers only if it exists, because waking a thread takes as long as a point lookup.
 func (p *Workers[T, R]) pull(ctx context.Context, consumer bool) *job[T, R] {
 	p.pulling.Lock()
 	defer p.pulling.Unlock()
@@ -259,7 +258,7 @@ func (p *Workers[T, R]) pull(ctx context.Context, consumer bool) *job[T, R] {
 	return j
 }
 
-// jobOf returns a job for a task. If the task is an error, the job is done.
+// jobOf returns a new or reused job record for a task. If the task iterator returned an error, the job is already done.
 func (p *Workers[T, R]) jobOf(t pulled[T]) *job[T, R] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -291,7 +290,7 @@ func (p *Workers[T, R]) take() (t pulled[T]) {
 	return t
 }
 
-// append adds a job to the queue. A nil or failed job ends the queue.
+// append adds a job to the ordered result queue. After a nil or failed job, no more tasks start.
 func (p *Workers[T, R]) append(j *job[T, R]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -6,11 +6,11 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// pauseTime is how long a send may block before the query counts as paused.
+// pauseTime is how long sending a result to the client may block before the query counts as paused, and is evicted first.
 const pauseTime = time.Second
 
-// makeRoom evicts other queries until q can take the given bytes. It returns false if that is impossible. Evicted queries
-// release their memory asynchronously. The caller holds the lock.
+// makeRoom cancels other queries until q can reserve the given bytes of memory. It returns false if that is impossible. Evicted
+// queries release their memory asynchronously. The caller holds the lock.
 func (p *Pool) makeRoom(q *Query, bytes int64) bool {
 	missing := bytes - p.free(q)
 	for other := range p.queries {
@@ -32,8 +32,8 @@ func (p *Pool) makeRoom(q *Query, bytes int64) bool {
 	return true
 }
 
-// victim returns the query that q may evict, or nil: the largest paused query, otherwise the largest query of a user who
-// exceeds a fair share.
+// victim returns the query to evict so that q gets memory, or nil: the largest query whose client has stopped reading,
+// otherwise the largest query of a user who exceeds a fair share.
 func (p *Pool) victim(q *Query, bytes int64) (victim *Query) {
 	share := p.limit / int64(len(p.users))
 	fair := q.user.bytes+bytes <= share

@@ -55,13 +55,13 @@ const (
 	maxTaskBytes = 64 << 20
 )
 
-// Extra memory beyond the limit, as limit/N. Ordinary queries cannot use these reserves.
+// Memory reserves on top of the pool's limit, each as a divisor of that limit. Ordinary queries cannot use them.
 const (
 	smallPart   = 16 // for small queries
 	suspectPart = 8  // for suspects
 )
 
-// suspectTaskBytes is TaskBytes for queries that may have crashed a node.
+// suspectTaskBytes is a worker's scratch memory limit for queries that may have crashed a node.
 const suspectTaskBytes = 8 << 20
 
 // NewPool returns a pool with a memory limit in bytes, and the number of tasks that may run at
@@ -84,15 +84,16 @@ func (p *Pool) BorrowFrom(c Lender) {
 	p.suspects.cache = c
 }
 
-// Suspects returns the small, separate pool for suspects: queries that may have crashed a node. Call Alone first.
+// Suspects returns the small, separate pool for queries that may have crashed a node. Call Alone first, so that they run one at
+// a time.
 func (p *Pool) Suspects() *Pool { return p.suspects }
 
-// maxTurn limits how long a suspect runs exclusively. A query that crashes a node does so early, whereas a client may read its
-// result for hours.
+// maxTurn limits how long a query that may have crashed a node keeps other such queries waiting. A crash comes early, whereas a
+// client may read its result for hours.
 const maxTurn = 10 * time.Second
 
-// Alone waits for the exclusive turn among suspects. A turn lasts until leave is called, which the caller must do, or for
-// maxTurn.
+// Alone admits queries that may have crashed a node one at a time. It waits for the caller's turn, which lasts until leave is
+// called, as it must be, or for maxTurn.
 func (p *Pool) Alone(ctx context.Context) (leave func(), err error) {
 	select {
 	case p.alone <- struct{}{}:
@@ -104,20 +105,20 @@ func (p *Pool) Alone(ctx context.Context) (leave func(), err error) {
 	return leave, nil
 }
 
-// TaskBytes returns the unaccounted memory that a worker may use for a block.
+// TaskBytes returns the scratch memory that a worker may use for one block. It does not count toward the pool's limit.
 func (p *Pool) TaskBytes() int64 { return p.taskBytes }
 
 // Limit returns the memory limit for all queries, in bytes.
 func (p *Pool) Limit() int64 { return p.limit }
 
-// Held returns the bytes in use.
+// Held returns the memory that all queries use, in bytes.
 func (p *Pool) Held() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.used
 }
 
-// free returns how much memory q may still take. It is negative if the pool is full. The caller holds the lock.
+// free returns how much memory query q may still reserve. It is negative if the pool is full. The caller holds the lock.
 func (p *Pool) free(q *Query) int64 {
 	free := p.limit - p.used
 	if q.cfg.Small {
@@ -126,8 +127,8 @@ func (p *Pool) free(q *Query) int64 {
 	return free
 }
 
-// mayStart reports whether there is memory for a task of q. Under memory pressure, a paused query starts no tasks, so that it
-// does not take the memory freed by evictions. The caller holds the lock.
+// mayStart reports whether there is memory for a task of q. Under memory pressure, a query whose client has stopped reading
+// starts no tasks, so that it does not take the memory freed by evictions. The caller holds the lock.
 func (p *Pool) mayStart(q *Query) bool {
 	if p.used > p.limit/2 && q.paused(time.Now()) {
 		return false
@@ -135,7 +136,7 @@ func (p *Pool) mayStart(q *Query) bool {
 	return p.free(q) >= 0
 }
 
-// add charges bytes, which may be negative, to q. The caller holds the lock.
+// add charges memory to query q, or releases it if bytes is negative. The caller holds the lock.
 func (p *Pool) add(q *Query, bytes int64) {
 	p.used += bytes
 	q.bytes += bytes
@@ -149,7 +150,7 @@ func (p *Pool) add(q *Query, bytes int64) {
 	}
 }
 
-// lend reports query memory use to the cache.
+// lend shrinks the cache by the bytes that queries have taken, or lets it grow again if bytes is negative.
 func (p *Pool) lend(bytes int64) {
 	if p.cache != nil && bytes != 0 {
 		p.cache.Lend(bytes)

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Config describes a query.
+// Config has a query's user, memory limit and scheduling class.
 type Config struct {
 	User  string // identity for fair sharing of workers and memory; may be empty
 	Limit int64  // memory limit for Take, in bytes
@@ -19,7 +19,7 @@ type Config struct {
 	Evict func(reason error)
 }
 
-// Query tracks one query's use of a pool. It is safe for concurrent use.
+// Query tracks one query's use of the node's shared workers and memory. It is safe for concurrent use.
 type Query struct {
 	pool *Pool
 	cfg  Config
@@ -98,7 +98,7 @@ func (q *Query) Hold(bytes int64) {
 // toward the limits.
 func (q *Query) Borrow(bytes int64) { q.pool.lend(bytes) }
 
-// Crowded reports whether queries use more than half of the memory.
+// Crowded reports whether more than half of the node's query memory is in use.
 func (q *Query) Crowded() bool { return q.pool.Held() > q.pool.limit/2 }
 
 // Take reserves memory before it is allocated, or releases it if bytes is negative. It returns an error if the query's limit or
@@ -119,7 +119,8 @@ func (q *Query) Take(bytes int64, what string) error {
 	}
 }
 
-// tryTake is a non-blocking Take. If evicted queries are about to free the memory, it returns a channel to wait on.
+// tryTake reserves memory without blocking. If evicted queries are about to free the memory, it returns a channel to wait on
+// instead.
 func (q *Query) tryTake(bytes int64, what string) (freed <-chan struct{}, err error) {
 	p := q.pool
 	p.mu.Lock()
@@ -147,7 +148,8 @@ func (q *Query) errLimit(what string) error {
 		WithHint("narrow the filter, group by fewer values, or add a LIMIT to an ORDER BY; or raise the memory limit of the node")
 }
 
-// Send calls a function that sends one result. A query that blocks here, because its client does not read, is evicted first.
+// Send calls one, which sends a result to the client, and tracks how long it blocks. A query whose client does not read is
+// evicted first.
 func (q *Query) Send(one func() bool) bool {
 	q.sending.Store(time.Now().UnixNano())
 	defer q.sending.Store(0)
@@ -171,7 +173,8 @@ func (q *Query) Enter(ctx context.Context, idle func() bool) error {
 	}
 }
 
-// TryEnter is Enter without waiting.
+// TryEnter takes a worker for one task if a worker and memory are free now, and reports whether it did. The caller must then
+// call Leave.
 func (q *Query) TryEnter() bool {
 	p := q.pool
 	p.mu.Lock()

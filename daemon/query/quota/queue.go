@@ -26,7 +26,7 @@ type queue struct {
 	free    []*waiter     // for reuse; their channels are empty
 }
 
-// flow holds one user's tasks. Small and large queries have separate flows.
+// flow is one user's task queue and used worker time, the unit of fair queuing. Small and large queries have separate flows.
 type flow struct {
 	user    string
 	small   bool
@@ -40,10 +40,10 @@ type flow struct {
 // waiter is a task that waits for a worker. ready is signaled when a worker is assigned.
 type waiter struct{ ready chan struct{} }
 
-// guessedTime is the provisional charge for a running task, until its real duration is known.
+// guessedTime is the worker time charged to a user when a task starts, until the real duration is known.
 const guessedTime = 10 * time.Millisecond
 
-// open returns the flow of a new query.
+// open registers a new query with its user's fair-queuing flow, which it creates if necessary.
 func (q *queue) open(user string, small bool) *flow {
 	at := slices.IndexFunc(q.flows, func(f *flow) bool { return f.user == user && f.small == small })
 	if at < 0 {
@@ -55,7 +55,7 @@ func (q *queue) open(user string, small bool) *flow {
 	return f
 }
 
-// close unregisters a query from its flow.
+// close unregisters a query from its user's fair-queuing flow, and removes the flow with its last query.
 func (q *queue) close(f *flow) {
 	f.queries--
 	if f.queries == 0 {
@@ -63,13 +63,13 @@ func (q *queue) close(f *flow) {
 	}
 }
 
-// hasWorker reports whether a task of f may start now.
+// hasWorker reports whether a worker is free for a task in flow f. Large queries cannot use the reserved workers.
 func (q *queue) hasWorker(f *flow) bool {
 	return q.running < q.workers+q.reserved && (f.small || q.large < q.workers)
 }
 
-// tryStart starts a task of f if a worker is free. This never overtakes a waiting task, because end hands workers to waiters
-// first.
+// tryStart assigns a free worker to a task in flow f, if there is any. This never overtakes a waiting task, because end hands
+// workers to waiters first.
 func (q *queue) tryStart(f *flow) bool {
 	if !q.hasWorker(f) {
 		return false
@@ -79,7 +79,8 @@ func (q *queue) tryStart(f *flow) bool {
 	return true
 }
 
-// arrive must be called before each new task of f. It advances an idle flow to the current virtual time.
+// arrive advances an idle fair-queuing flow to the current virtual time, so that idling earns no credit. Call it before each
+// new task.
 func (q *queue) arrive(f *flow) {
 	if f.running == 0 && len(f.waiting) == 0 {
 		f.had = max(f.had, q.now)
@@ -96,7 +97,7 @@ func (q *queue) start(f *flow) {
 	}
 }
 
-// wait enqueues a task of f.
+// wait enqueues a task in its user's flow, to wait for a worker.
 func (q *queue) wait(f *flow) *waiter {
 	q.arrive(f)
 	if len(q.free) == 0 {
@@ -119,7 +120,7 @@ func (q *queue) withdraw(f *flow, w *waiter) bool {
 	return true
 }
 
-// end charges a finished task's duration to f, and hands its worker to the next task.
+// end charges a finished task's duration to its user's flow, and hands its worker to the next waiting task.
 func (q *queue) end(f *flow, took time.Duration) {
 	f.had += took - guessedTime
 	f.running--
@@ -135,7 +136,8 @@ func (q *queue) end(f *flow, took time.Duration) {
 	}
 }
 
-// next returns the flow whose first task may start, or nil.
+// next returns the fair-queuing flow to serve next: the waiting flow with the least used worker time for which a worker is
+// free, or nil.
 func (q *queue) next() (first *flow) {
 	for _, f := range q.flows {
 		if len(f.waiting) > 0 && q.hasWorker(f) && (first == nil || f.had < first.had) {

@@ -39,8 +39,8 @@ type (
 	}
 )
 
-// reusable is an aggregate state that shares no memory with its block, so the next block can reuse it. Vectorized aggregation
-// uses only such states.
+// reusable is an aggregate state that shares no memory with the scanned block, so it can be reset for the next block.
+// Vectorized aggregation uses only such states.
 type reusable interface {
 	aggregate
 	empty() // removes all groups, but keeps the memory
@@ -56,7 +56,7 @@ func floatArray(values []float64) arrow.Array {
 	return (&eval.Vec{Typ: arrow.PrimitiveTypes.Float64, N: len(values), Floats: values}).Array()
 }
 
-// aggSpec is one aggregate of a query.
+// aggSpec describes one aggregate call in a query, such as sum(qty).
 type aggSpec struct {
 	op       expr.Op
 	distinct bool
@@ -150,7 +150,7 @@ func extend[T any](s []T, n int) []T {
 	return s
 }
 
-// groupAt returns the group of row i.
+// groupAt returns row i's GROUP BY group number. A nil groups slice puts all rows in group 0.
 func groupAt(groups []int32, i int) int32 {
 	if groups == nil {
 		return 0
@@ -158,7 +158,7 @@ func groupAt(groups []int32, i int) int32 {
 	return groups[i]
 }
 
-// each calls f for each non-null row of v, with the row's group and value index.
+// each calls f for each non-null row of an aggregate's argument v, with the row's group number and its index into v's values.
 func each(groups []int32, n int, v *eval.Vec, f func(group int32, i int)) {
 	step := v.Step()
 	for i := range n {

@@ -95,7 +95,7 @@ func (d *distinct[T]) grow(n int) {
 	}
 }
 
-// setBytes is the approximate size of an empty set.
+// setBytes is the approximate memory of an empty count(DISTINCT) value set.
 const setBytes = 160
 
 func (d *distinct[T]) Bytes() int64 { return d.held + int64(len(d.sets))*setBytes }
@@ -156,9 +156,8 @@ func (d *distinct[T]) result() (*eval.Vec, error) {
 	return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(counts), Ints: counts}, nil
 }
 
-// codedValues returns the distinct values of each group, for count(DISTINCT) over a column
-// that is stored as a dictionary. Only the codes of the rows are read. Nil values mean that
-// the rows must be evaluated.
+// codedValues returns the distinct (group, value) pairs for count(DISTINCT) over a dictionary-encoded column, reading only the
+// rows' codes. It returns nil if this fast path does not apply.
 func (a *aggSpec) codedValues(s *selection, ids []int32, groups int) ([]int32, *eval.Vec) {
 	col, ok := a.arg.(*eval.ColNode)
 	if !ok || !a.distinct || s.Cols[col.Slot].Enc == nil {
@@ -205,7 +204,7 @@ const (
 	manyKeys    = 1024 // smaller tables are not converted to a bitmap
 )
 
-// dense reports whether a bitmap of the range is smaller than a hash table of n keys.
+// dense reports whether a bitmap for the integers from lo to hi is smaller than a hash table with n keys.
 func dense(lo, hi int64, n int) bool { return uint64(hi)-uint64(lo) < rangePerKey*uint64(n) }
 
 func (s *intSet) put(v int64) {
@@ -245,7 +244,7 @@ func (s *intSet) or(word int, w uint64) {
 	s.words[word] |= w
 }
 
-// gather converts the hash table to a bitmap.
+// gather converts the integer set from a hash table to a bitmap.
 func (s *intSet) gather() {
 	keys := s.table.Keys
 	s.base = s.lo &^ 63
@@ -256,7 +255,7 @@ func (s *intSet) gather() {
 	}
 }
 
-// scatter converts the bitmap to a hash table.
+// scatter converts the integer set from a bitmap to a hash table.
 func (s *intSet) scatter() {
 	keys := s.members()
 	s.lo = keys[0]
@@ -269,8 +268,8 @@ func (s *intSet) scatter() {
 	}
 }
 
-// cover extends the bitmap to [lo, hi], unless a hash table with n more keys would be smaller. It reports whether the bitmap
-// covers the range.
+// cover extends the integer set's bitmap to [lo, hi], unless a hash table with n more keys would be smaller. It reports whether
+// the bitmap covers the range.
 func (s *intSet) cover(lo, hi int64, n int) bool {
 	last := s.base + 64*int64(len(s.words)) - 1
 	from := min(s.base, lo&^63)
@@ -316,7 +315,7 @@ func (s *intSet) merge(from keySet[int64]) {
 	}
 }
 
-// joins prepares s to merge the bitmap of o. It returns false if o must be added value by value.
+// joins prepares the integer set for a bitwise OR with o's bitmap. It returns false if o must be added value by value.
 func (s *intSet) joins(o *intSet) bool {
 	if s.words == nil && len(s.table.Keys) == 0 {
 		s.base = o.base
@@ -328,7 +327,7 @@ func (s *intSet) joins(o *intSet) bool {
 
 func (s *intSet) len() int { return s.ones + len(s.table.Keys) }
 
-// members returns the values. They are in ascending order if the set is a bitmap.
+// members returns the integers in the set. They are in ascending order if the set is a bitmap.
 func (s *intSet) members() []int64 {
 	if s.words == nil {
 		return s.table.Keys

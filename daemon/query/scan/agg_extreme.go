@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// extreme is min or max over values of one physical type.
+// extreme is the aggregate state for min or max: the best value so far in each group.
 type extreme[T any] struct {
 	typ    arrow.DataType
 	sign   int // -1: min, +1: max
@@ -65,7 +65,8 @@ func bestInt(values []int64, sign int) int64 {
 	return hi
 }
 
-// bestFloat returns the rank of the smallest or largest value. NaN is the largest.
+// bestFloat returns the minimum (sign < 0) or maximum float, as an order-preserving integer (see eval.Ranks). NaN is the
+// largest.
 func bestFloat(values []float64, sign int) int64 {
 	least := int64(math.MaxInt64) // a rank
 	most := int64(math.MinInt64)  // a rank
@@ -121,7 +122,7 @@ func (e *extreme[T]) add(groups []int32, n int, v *eval.Vec) {
 	each(groups, n, v, func(g int32, i int) { e.put(g, values[i]) })
 }
 
-// addInts adds a value for each row. For min, the comparison inverts the bits of both values,
+// addInts updates each group's min or max with its rows' integers. For min, the comparison inverts the bits of both values,
 // which reverses their order.
 func (e *extreme[T]) addInts(groups []int32, values []int64) {
 	best := any(e.best).([]int64)
@@ -148,7 +149,7 @@ func (e *extreme[T]) improves(g int32, v T) bool {
 	return !e.has[g] || e.order(v, e.best[g])*e.sign > 0
 }
 
-// merge merges another state, copying strings because they may share memory with a block.
+// merge merges another min or max state, copying strings because they may share memory with a scanned block.
 func (e *extreme[T]) merge(into []int32, from aggregate) {
 	o := from.(*extreme[T])
 	for i, v := range o.best {

@@ -24,14 +24,14 @@ import (
 // Registers are vectors of 64-bit integers that stay in the processor's cache. The range of each column in the block shows that
 // no result can overflow. Rows therefore need no overflow checks, and only the values that later steps need are decoded.
 
-// registers is the list of columns and operations that a set of expressions needs, in the
-// order in which they are computed. Equal expressions share a register.
+// registers is a small program that computes aggregate arguments, 1,024 rows at a time. Each register is an integer vector that
+// holds an input column or an operation's result. Equal expressions share a register.
 type registers struct {
 	slots []int   // batch slots of the input columns
 	ops   []intOp // ops[i] computes register len(slots)+i
 }
 
-// intOp is one operation on registers.
+// intOp is one instruction for computing aggregate arguments: an addition or multiplication of integer vectors (registers).
 type intOp struct {
 	kind     intOpKind
 	x, y     int   // references to operands: i for ops[i], ^i for slots[i]; see index
@@ -46,7 +46,7 @@ const (
 	product
 )
 
-// operand is the result of an expression: unscaled values in a register, or a constant.
+// operand is a compiled subexpression of an aggregate argument: a constant, or the vector register with its unscaled values.
 type operand struct {
 	reg      int // a reference as in intOp
 	constant bool
@@ -54,8 +54,8 @@ type operand struct {
 	scale    int32
 }
 
-// add adds the registers of an expression. It reports false if the expression is not made of
-// integers, decimals, +, - and *.
+// add compiles an aggregate argument into vector instructions. It returns false unless the expression has only integers,
+// decimals, +, - and *.
 func (r *registers) add(n eval.Node) (v operand, ok bool) {
 	switch n := n.(type) {
 	case *eval.ColNode:
@@ -143,7 +143,7 @@ func (r *registers) times(x, y operand) operand {
 	return operand{reg: r.opRegister(op), scale: x.scale + y.scale}
 }
 
-// plus returns x + sign*y, with both converted to scale.
+// plus emits the vector instructions for x + sign*y, with both operands converted to the given decimal scale.
 func (r *registers) plus(x, y operand, sign int64, scale int32) (operand, bool) {
 	fx, okX := tenTo(scale - x.scale)
 	fy, okY := tenTo(scale - y.scale)
@@ -168,7 +168,7 @@ func (r *registers) scaled(reg int, by int64) int {
 	return r.opRegister(intOp{kind: affine, x: reg, by: by})
 }
 
-// opRegister returns the register of an operation, and adds it if it is new.
+// opRegister returns the vector register that holds an operation's result, and adds the operation if it is new.
 func (r *registers) opRegister(op intOp) int {
 	i := slices.Index(r.ops, op)
 	if i < 0 {
@@ -185,7 +185,7 @@ func tenTo(digits int32) (int64, bool) {
 	return int64(eval.Pow10[digits].LowBits()), true
 }
 
-// index converts an operand reference (see intOp) to a register number.
+// index converts an instruction's operand reference (^i for input column i, i for operation i) to a vector register number.
 func (r *registers) index(reg int) int {
 	if reg < 0 {
 		return ^reg
@@ -195,7 +195,7 @@ func (r *registers) index(reg int) int {
 
 func (r *registers) len() int { return len(r.slots) + len(r.ops) }
 
-// bounds appends the range of each register in a block to dst. It reports false if a column is
+// bounds appends each vector register's value range in a block to dst, by interval arithmetic. It returns false if a column is
 // not stored as integers, or if a result may overflow.
 func (r *registers) bounds(dst []valueSpan, b *eval.Batch) (_ []valueSpan, ok bool) {
 	for _, slot := range r.slots {
@@ -250,7 +250,7 @@ func spanProduct(a, b valueSpan) (out valueSpan, ok bool) {
 	return out, true
 }
 
-// magnitude returns the largest |v| in the range.
+// magnitude returns the largest absolute value in the range.
 func (s valueSpan) magnitude() uint64 { return max(absolute(s.lo), absolute(s.hi)) }
 
 func absolute(v int64) uint64 {
@@ -266,7 +266,8 @@ func (s valueSpan) sumsFit(rows int) bool {
 	return hi == 0 && lo < 1<<63
 }
 
-// compute sets all registers to their values in vector k.
+// compute evaluates the aggregate arguments for a block's vector k: it decodes the input columns into regs and runs all
+// operations.
 func (r *registers) compute(regs [][kern.Vector]int64, b *eval.Batch, k int) {
 	for i, slot := range r.slots {
 		b.Cols[slot].Enc.Ints().ReadVector(&regs[i], k)

@@ -40,7 +40,7 @@ func (s *exactSum) Bytes() int64 {
 	return 8*int64(len(s.counts)+len(s.sums)) + 24*int64(len(s.wide))
 }
 
-// plus adds a value to the sum of group g.
+// plus adds a value to the sum of group g, switching to 192-bit sums after an overflow.
 func (s *exactSum) plus(g int32, v int64) {
 	if !s.isWide {
 		old := s.sums[g]
@@ -125,7 +125,7 @@ func (s *exactSum) add(groups []int32, n int, v *eval.Vec) {
 	}
 }
 
-// wholeInts returns the integers of v, or nil if v is a constant, has nulls or is not stored as integers.
+// wholeInts returns v's values as a plain int64 slice, or nil if v is a constant, has nulls or is not stored as integers.
 func wholeInts(v *eval.Vec) []int64 {
 	switch {
 	case v.Valid != nil || v.One:
@@ -170,7 +170,7 @@ func (s *exactSum) merge(into []int32, from aggregate) {
 	}
 }
 
-// wideType is the type of an eval.Wide in a column, see Wide.Text.
+// wideType is the Arrow type in which nodes exchange 192-bit partial sums; see eval.Wide.Text.
 var wideType = &arrow.FixedSizeBinaryType{ByteWidth: 24}
 
 func (s *exactSum) columns() []arrow.DataType {
@@ -263,8 +263,8 @@ func (s *floatSum) add(groups []int32, n int, v *eval.Vec) {
 	})
 }
 
-// addAll adds a value for each row to group 0. It uses four independent sums, which the CPU can update in parallel. Rounding
-// errors are kept as in put, but without a branch (Knuth's two-sum).
+// addAll adds floats to an ungrouped sum. It uses four independent sums, which the CPU can update in parallel. Rounding errors
+// are compensated without a branch (Knuth's two-sum).
 func (s *floatSum) addAll(values []float64) {
 	var sums, errs [4]float64
 	for rest := values; len(rest) >= 4; rest = rest[4:] {

@@ -49,7 +49,7 @@ type vectorAggPlan struct {
 	freePartials sync.Pool // merged partials, for reuse
 }
 
-// vectorAggInput is an expression that is aggregated. All aggregates of the same expression
+// vectorAggInput is an aggregate argument in vectorized aggregation. Aggregates with the same argument, as in min(x), sum(x),
 // share it.
 type vectorAggInput struct {
 	reg                       int   // as in intOp
@@ -58,7 +58,8 @@ type vectorAggInput struct {
 	wantSum, wantMin, wantMax bool  // the results that the aggregates need
 }
 
-// newVectorAggPlan returns nil unless all aggregates are counts or operate on integers and decimals.
+// newVectorAggPlan plans vectorized aggregation. It returns nil unless all GROUP BY keys are plain columns, and all aggregates
+// are counts or operate on integers and decimals.
 func newVectorAggPlan(p *Plan) *vectorAggPlan {
 	if !p.grouped {
 		return nil
@@ -96,7 +97,7 @@ func sortsGroups(p *Plan) bool {
 	return len(sorted) == len(p.keys)
 }
 
-// add adds an aggregate. It reports false if the aggregate cannot be vectorized.
+// add adds an aggregate to the vectorized aggregation plan. It returns false if the aggregate cannot be vectorized.
 func (t *vectorAggPlan) add(a *aggSpec) bool {
 	if a.arg == nil {
 		t.inputOf = append(t.inputOf, -1)
@@ -166,7 +167,8 @@ type vectorAgg struct {
 	scratchMask    kern.Mask // see eachCode
 }
 
-// vectorAggState holds the aggregates of one input expression, indexed by group code.
+// vectorAggState holds one aggregate argument's counts, sums, minima and maxima in a block, indexed by the GROUP BY keys'
+// combined code.
 type vectorAggState struct {
 	hasNulls   bool    // in this block
 	counts     []int64 // rows that are not null; only if hasNulls
@@ -183,13 +185,13 @@ const (
 	maxStates    = 1 << 20 // codes times inputs; up to 32 bytes each
 )
 
-// maxPasses is the largest code count for which one masked pass per code is faster than one addition per row.
+// maxPasses is the largest number of groups for which one masked SIMD pass per group is faster than aggregating row by row.
 const maxPasses = 8
 
 var freeVectorAggs = sync.Pool{New: func() any { return new(vectorAgg) }}
 
-// aggregateVectors aggregates the rows of masks. It returns nil if the columns of the block
-// are not stored in a suitable form.
+// aggregateVectors runs vectorized aggregation over the block's rows that masks select. It returns nil if the columns'
+// encodings do not allow it.
 func aggregateVectors(p *Plan, b *eval.Batch, masks []kern.Mask) *partial {
 	plan := p.vectorAgg
 	if plan == nil {
@@ -213,8 +215,8 @@ func aggregateVectors(p *Plan, b *eval.Batch, masks []kern.Mask) *partial {
 	return t.finish(p, masks)
 }
 
-// begin checks how the columns of the block are stored, and allocates the state. It reports
-// false if the block is not suitable.
+// begin prepares vectorized aggregation for a block. It returns false if the columns' encodings or value ranges do not allow
+// it.
 func (t *vectorAgg) begin(plan *vectorAggPlan, b *eval.Batch) (ok bool) {
 	t.spans, ok = plan.bounds(t.spans[:0], b)
 	if !ok {
@@ -248,8 +250,8 @@ func (t *vectorAgg) begin(plan *vectorAggPlan, b *eval.Batch) (ok bool) {
 	return true
 }
 
-// pickJointInput selects an input whose sum can be computed in the same pass as the row count. This helps if there are too many
-// group codes for masks.
+// pickJointInput selects an aggregate argument whose sum can share one integer, and thus one pass, with the group's row count.
+// This helps if there are too many groups for one masked pass each.
 func (t *vectorAgg) pickJointInput(plan *vectorAggPlan) {
 	t.jointInput = -1
 	for i := range plan.inputs {
@@ -261,7 +263,7 @@ func (t *vectorAgg) pickJointInput(plan *vectorAggPlan) {
 	}
 }
 
-// splitJoint unpacks the combined counts and sums into rowCounts and sums.
+// splitJoint unpacks the integers that hold both a group's row count and its sum into rowCounts and sums.
 func (t *vectorAgg) splitJoint() {
 	if t.jointInput < 0 {
 		return
@@ -273,7 +275,7 @@ func (t *vectorAgg) splitJoint() {
 	}
 }
 
-// span returns the range of an input's values.
+// span returns an aggregate argument's value range in the current block.
 func (t *vectorAgg) span(plan *vectorAggPlan, input int) valueSpan {
 	return t.spans[plan.index(plan.inputs[input].reg)]
 }
@@ -315,7 +317,7 @@ func cleared[T any](s []T, n int) []T {
 	return s
 }
 
-// reset removes all references to the block.
+// reset drops the aggregation state's references to the scanned block, so that the state can be pooled.
 func (t *vectorAgg) reset() {
 	clear(t.keys)
 	for i := range t.rowKeys {
@@ -369,8 +371,8 @@ func (t *vectorAgg) addVector(plan *vectorAggPlan, b *eval.Batch, m *kern.Mask, 
 	}
 }
 
-// addSums adds all rows of vector k to the sums of columns, without reading the values into registers. It reports false,
-// and adds nothing, if a column is not stored in a suitable form.
+// addSums is the fast path for ungrouped sums: it adds up vector k of each column without decoding it. It returns false, and
+// adds nothing, if a column has nulls or an unsuitable encoding.
 func (t *vectorAgg) addSums(plan *vectorAggPlan, b *eval.Batch, k int) bool {
 	t.vectorSums = resized(t.vectorSums, len(plan.inputs))
 	for i := range plan.inputs {
@@ -387,7 +389,7 @@ func (t *vectorAgg) addSums(plan *vectorAggPlan, b *eval.Batch, k int) bool {
 	return true
 }
 
-// makeCodeMasks splits m into one mask per group code, if there are few codes.
+// makeCodeMasks splits the row mask m into one mask per GROUP BY group, if there are few groups.
 func (t *vectorAgg) makeCodeMasks(m *kern.Mask) {
 	t.splitMask = m
 	switch {
@@ -402,7 +404,8 @@ func (t *vectorAgg) makeCodeMasks(m *kern.Mask) {
 	}
 }
 
-// eachCode calls f for each group code with rows in m, which must be a subset of splitMask.
+// eachCode calls f for each GROUP BY group with rows in the mask m, passing the group's code and rows. m must be a subset of
+// splitMask.
 func (t *vectorAgg) eachCode(m *kern.Mask, f func(code int, rows *kern.Mask)) {
 	for c := range t.codeCount {
 		rows := &t.codeMasks[c]
@@ -445,7 +448,7 @@ func (t *vectorAgg) bound(into *vectorAggState, v *[kern.Vector]int64, m *kern.M
 	})
 }
 
-// finish returns the block's partial aggregation: one group per code that has rows.
+// finish returns the block's partial aggregation, with one group for each GROUP BY key combination that has rows.
 func (t *vectorAgg) finish(p *Plan, masks []kern.Mask) *partial {
 	part := p.blockPartial()
 	codes := t.listPresentCodes()
@@ -476,7 +479,7 @@ func (t *vectorAgg) finish(p *Plan, masks []kern.Mask) *partial {
 	return part
 }
 
-// addVectorAgg adds the rows of code c to group g of an aggregate.
+// addVectorAgg transfers a vectorized aggregation's result for key code c to group g of the general aggregate state a.
 func addVectorAgg(a aggregate, g, c int, rows int64, state *vectorAggState, isMax bool) {
 	bound := func() int64 {
 		if isMax {

@@ -11,7 +11,8 @@ import (
 // Keys in vectorized aggregation: GROUP BY columns are converted to codes, and codes to the groups of a block. See the example
 // in agg_vector.go.
 
-// vectorAggKey is one key of GROUP BY in a block, as codes from 0 to size-1.
+// vectorAggKey is one GROUP BY column in a block, as small integer codes from 0 to size-1: dictionary codes, or offsets from
+// the minimum.
 type vectorAggKey struct {
 	column       *eval.Column
 	hasNulls     bool // the code of null is size-1
@@ -21,7 +22,7 @@ type vectorAggKey struct {
 	size         int // number of codes
 }
 
-// vectorAggKeyOf returns a column as codes, if it is stored in a suitable form.
+// vectorAggKeyOf returns a GROUP BY column as small integer codes, if it is dictionary-encoded or has a narrow integer range.
 func vectorAggKeyOf(c *eval.Column) (k vectorAggKey, ok bool) {
 	if c.Enc == nil {
 		return k, false
@@ -52,7 +53,7 @@ func vectorAggKeyOf(c *eval.Column) (k vectorAggKey, ok bool) {
 	return k, k.size <= maxCodes
 }
 
-// read sets dst to the codes of vector n.
+// read sets dst to the GROUP BY column's codes in vector n. Nulls get the highest code.
 func (k *vectorAggKey) read(dst *[kern.Vector]uint16, n int) {
 	k.codes.ReadCodes(dst, n, k.base)
 	if !k.hasNulls {
@@ -67,7 +68,7 @@ func (k *vectorAggKey) read(dst *[kern.Vector]uint16, n int) {
 	}
 }
 
-// readCodes computes each row's group code in vector k.
+// readCodes combines the codes of all GROUP BY columns into one group code for each row in vector k.
 func (t *vectorAgg) readCodes(k int) {
 	t.keys[0].read(&t.rowCodes, k)
 	for i := range t.keys[1:] {
@@ -77,7 +78,7 @@ func (t *vectorAgg) readCodes(k int) {
 	}
 }
 
-// listPresentCodes lists the group codes that have rows, in presentCodes.
+// listPresentCodes returns the codes of the GROUP BY key combinations that occur in the block, in ascending order.
 func (t *vectorAgg) listPresentCodes() []int32 {
 	t.presentCodes = t.presentCodes[:0]
 	for c, n := range t.rowCounts[:t.codeCount] {
@@ -88,7 +89,8 @@ func (t *vectorAgg) listPresentCodes() []int32 {
 	return t.presentCodes
 }
 
-// inFirstSeenOrder sorts the block's group codes by first appearance. It rereads the rows until it has seen every code.
+// inFirstSeenOrder sorts a block's GROUP BY groups, given as key codes, by their first row. It rereads rows until it has seen
+// every group.
 func (t *vectorAgg) inFirstSeenOrder(present []int32, masks []kern.Mask) []int32 {
 	t.notYetSeen = resized(t.notYetSeen, eval.Words(t.codeCount))
 	clear(t.notYetSeen)
@@ -110,7 +112,7 @@ func (t *vectorAgg) inFirstSeenOrder(present []int32, masks []kern.Mask) []int32
 	return t.firstSeenOrder
 }
 
-// noteFirstSeen records the group codes that first appear in the current vector.
+// noteFirstSeen records the GROUP BY groups whose first row is in the current vector.
 func (t *vectorAgg) noteFirstSeen(m *kern.Mask) {
 	found := *m
 	kern.InAnd(&found, t.rowCodes[:], 16, 0, t.notYetSeen)
@@ -125,7 +127,7 @@ func (t *vectorAgg) noteFirstSeen(m *kern.Mask) {
 	}
 }
 
-// setGroups creates one group in g for each code.
+// setGroups creates one group in g for each combined GROUP BY key code, decoding its key values.
 func (t *vectorAgg) setGroups(g *groups, codes []int32) {
 	byKey := t.splitCodes(codes)
 	t.keyValues = extend(t.keyValues, len(t.keys))
@@ -154,7 +156,7 @@ func (t *vectorAgg) setGroups(g *groups, codes []int32) {
 	g.setKeys(columns, len(codes))
 }
 
-// splitCodes splits combined codes into per-key codes. The result is valid until the next call.
+// splitCodes splits combined GROUP BY codes into one code per key column. The result is valid until the next call.
 func (t *vectorAgg) splitCodes(codes []int32) [][]int32 {
 	t.codesByKey = extend(t.codesByKey, len(t.keys)+1)
 	last := len(t.keys)
@@ -172,7 +174,7 @@ func (t *vectorAgg) splitCodes(codes []int32) [][]int32 {
 	return t.codesByKey[:last]
 }
 
-// valuesOf decodes group codes into key values in v.
+// valuesOf decodes a GROUP BY column's codes into its values, in v.
 func (k *vectorAggKey) valuesOf(v *eval.Vec, codes []int32) {
 	ints := v.Ints[:0]
 	*v = eval.Vec{Typ: k.column.Typ, N: len(codes)}

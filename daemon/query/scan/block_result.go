@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// blockResult is the result of a task: output columns and, for ORDER BY, a sort key for each
-// row. In a grouped query it is the groups of the block.
+// blockResult is the result of scanning one block: output columns and, for ORDER BY, a sort key for each row. In a grouped
+// query it is the block's partial aggregation.
 type blockResult struct {
 	n      int
 	nth    int     // index of the segment in Plan.segments
@@ -49,7 +49,7 @@ type partial struct {
 	pool   *sync.Pool  // for reuse after release; nil: not reused
 }
 
-// asResult wraps p as a block result, which is valid until p is released.
+// asResult wraps a partial aggregation as one block's scan result, which is valid until p is released.
 func (p *partial) asResult() *blockResult {
 	p.result = blockResult{part: p, bytes: p.Bytes()}
 	return &p.result
@@ -65,8 +65,8 @@ func (p *Plan) newPartial() *partial {
 	return part
 }
 
-// blockPartial returns an empty partial for a block. Vectorized aggregation reuses merged partials, which never share memory
-// with a block.
+// blockPartial returns an empty partial aggregation for a block. Vectorized aggregation recycles those that were already
+// merged.
 func (p *Plan) blockPartial() *partial {
 	if p.vectorAgg == nil {
 		return p.newPartial()
@@ -79,7 +79,7 @@ func (p *Plan) blockPartial() *partial {
 	return part
 }
 
-// release makes the memory of p, and of its block result, available for another block.
+// release recycles a partial aggregation's memory for another block.
 func (p *partial) release() {
 	if p.pool == nil {
 		return
@@ -101,7 +101,7 @@ func (p *partial) Bytes() int64 {
 	return n
 }
 
-// merge adds the groups of o to p. It retains no memory of o.
+// merge adds the groups and aggregate states of the partial aggregation o to p. It retains no memory of o.
 func (p *partial) merge(o *partial) {
 	into := p.groups.numberGroups(o.groups)
 	for i, a := range p.aggs {
@@ -110,8 +110,8 @@ func (p *partial) merge(o *partial) {
 	}
 }
 
-// work processes a task. It returns nil if no row passes the filter, or if the groups were added to a kept partial. The result
-// may be an undecoded block if accept includes the block's features.
+// work scans one block. It returns nil if no row passes the filter, or if the rows went into a partial aggregation that spans
+// several blocks. The result may stay encoded if accept includes the block's format features.
 func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *keptPartials) (*blockResult, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -252,8 +252,7 @@ func (p *Plan) workGrouped(ctx context.Context, t task, kept *keptPartials) (*bl
 	return kept.put(taken, s.N), nil
 }
 
-// aggregateMasks returns the groups of a block by vectorized aggregation, or nil if that is
-// not possible.
+// aggregateMasks aggregates a block's selected rows on the vectorized fast path. It returns nil if that is not possible.
 func (p *Plan) aggregateMasks(s *selection) *partial {
 	if p.vectorAgg == nil || s.Rows != nil {
 		return nil
@@ -265,7 +264,7 @@ func (p *Plan) aggregateMasks(s *selection) *partial {
 	return aggregateVectors(p, s.Batch, masks)
 }
 
-// groupsOf returns the group of each row of s, and adds groups for new keys. Without keys it returns nil: all rows
+// groupsOf returns each selected row's group number, and adds groups for new keys. Without GROUP BY it returns nil: all rows
 // are in group 0.
 func (p *Plan) groupsOf(part *partial, s *selection) ([]int32, error) {
 	if len(p.keys) == 0 {
@@ -313,8 +312,8 @@ func (p *Plan) answeredBy(seg *catalog.Segment) bool {
 	return ok
 }
 
-// fromZones answers count, min and max by zone maps if all rows of a task pass the filter. It
-// reports whether that was possible.
+// fromZones computes count, min and max for a block or segment from zone maps, if all its rows pass the filter. It reports
+// whether that was possible.
 func (p *Plan) fromZones(t task) (*partial, bool) {
 	if !t.all || !t.whole() || len(p.keys) > 0 || p.opts.NoPrune {
 		return nil, false

@@ -18,7 +18,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// task is one block that may contain result rows. If r is nil, it is a whole segment that the catalog's zone maps can answer.
+// task is a scan's unit of work: one block that may contain result rows. If r is nil, it is a whole segment that the catalog's
+// zone maps can answer.
 type task struct {
 	seg   *catalog.Segment
 	nth   int // index of seg in Plan.segments
@@ -36,7 +37,7 @@ type task struct {
 	groups *partial // set if the indexes of the segment answer the query
 }
 
-// count returns how many rows a worker reads or skips with the task.
+// count returns how many rows a scan task covers, for progress reports.
 func (t *task) count() int64 {
 	if t.whole() {
 		return int64(t.rows)
@@ -44,7 +45,7 @@ func (t *task) count() int64 {
 	return int64(t.to - t.from)
 }
 
-// segmentRows returns the rows of all segments that the plan reads.
+// segmentRows returns the total row count of the segments that the plan reads.
 func (p *Plan) segmentRows() (rows int64) {
 	for _, seg := range p.segments {
 		rows += seg.Rows
@@ -55,8 +56,8 @@ func (p *Plan) segmentRows() (rows int64) {
 // skippedBlocks counts the blocks that zone maps and indexes exclude.
 type skippedBlocks struct{ zone, index int }
 
-// tasks yields the blocks to read, in table order. Blocks with wide rows are split into slices. Segments are opened lazily, as
-// tasks are consumed.
+// tasks yields the blocks to read, in table order. Blocks with wide rows are split into row ranges. Segments are opened lazily,
+// as tasks are consumed.
 func (p *Plan) tasks(ctx context.Context, o Opener, accept format.Features) iter.Seq2[task, error] {
 	return prefetch(p.allTasks(ctx, o, accept), func(t task) { t.prefetch(p) })
 }
@@ -104,7 +105,7 @@ func (t *task) prefetch(p *Plan) {
 	t.r.Expect(t.block, p.fields[upTo])
 }
 
-// allTasks is tasks without prefetching.
+// allTasks yields the blocks to read, in table order, without prefetching them.
 func (p *Plan) allTasks(ctx context.Context, o Opener, accept format.Features) iter.Seq2[task, error] {
 	return func(yield func(task, error) bool) {
 		deleted := &deletion.Files{Open: o.OpenSegment}
@@ -127,7 +128,8 @@ func (p *Plan) allTasks(ctx context.Context, o Opener, accept format.Features) i
 	}
 }
 
-// segmentTasks yields the tasks of one segment. It returns false if yield does.
+// segmentTasks yields one segment's blocks to read, or a single task if metadata answers the query. It returns false if yield
+// does.
 func (p *Plan) segmentTasks(ctx context.Context, o Opener, deleted *deletion.Files, seg *catalog.Segment, yield func(task, error) bool) bool {
 	if p.answeredBy(seg) {
 		return yield(task{seg: seg, rows: int(seg.Rows), all: true}, nil)
@@ -158,8 +160,7 @@ func (p *Plan) segmentTasks(ctx context.Context, o Opener, deleted *deletion.Fil
 	return p.blockTasks(ctx, seg, r, gone, &skippedBlocks{}, yield)
 }
 
-// failure is an error with the index of its segment in the plan. Results of earlier segments
-// are still valid.
+// failure is a scan error with the index of the segment in which it occurred. Results of earlier segments are still valid.
 type failure struct {
 	nth int
 	err error
@@ -223,7 +224,7 @@ func (p *Plan) blockTasks(ctx context.Context, seg *catalog.Segment, r *format.R
 	return true
 }
 
-// removeDeleted excludes deleted rows from a task's index mask. It reports whether any row remains.
+// removeDeleted excludes deleted rows from a block's candidate rows. It reports whether any row remains.
 func (t *task) removeDeleted(deleted index.RowNumbers) (some bool, err error) {
 	if deleted == nil {
 		return true, nil
@@ -257,7 +258,7 @@ func (t *task) removeDeleted(deleted index.RowNumbers) (some bool, err error) {
 	return false, nil
 }
 
-// indexes looks up rows in the indexes of a segment, which it opens lazily.
+// indexes finds a filter's candidate rows in a segment's indexes, which it opens lazily.
 type indexes struct {
 	pred *index.Pred
 	r    *format.Reader
@@ -265,7 +266,7 @@ type indexes struct {
 	mask *index.Mask // for the next block
 }
 
-// lookup sets t.found and t.mask, and t.all if every row passes.
+// lookup queries the segment's indexes for a block, and records in t which rows may pass the filter.
 func (x *indexes) lookup(ctx context.Context, t *task) (err error) {
 	if t.all {
 		return nil
@@ -302,7 +303,7 @@ func (x *indexes) lookup(ctx context.Context, t *task) (err error) {
 	return nil
 }
 
-// freeIndexMasks holds masks for reuse, see candidates.
+// freeIndexMasks pools the bitmaps in which index lookups return a block's candidate rows.
 var freeIndexMasks = sync.Pool{New: func() any { return new(index.Mask) }}
 
 // blockZones reads the zone maps of a segment, one block at a time.
@@ -329,12 +330,14 @@ func (z *blockZones) of(field int32) (index.Zone, bool) {
 	return z.older.zone(field, zone), err == nil
 }
 
-// read reads the missing columns that the query needs up to the given step.
+// read reads the block's columns that the query needs up to a stage (filter, sort keys or output), unless they were read
+// before.
 func (p *Plan) read(ctx context.Context, t task, s *selection, upTo step) error {
 	return p.readSlots(ctx, t, s, func(slot int) bool { return p.inputs[slot].step <= upTo })
 }
 
-// readSlots reads the wanted columns that were not read yet.
+// readSlots reads the block's wanted columns into the selection's batch, unless they were read before. A slot is a batch column
+// index.
 func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(slot int) bool) error {
 	m := s.scratch
 	slots := m.slots[:0]
@@ -374,8 +377,8 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 	return nil
 }
 
-// setColumn stores a column in its slot: still encoded if eval supports the encoding, otherwise as an array of the remaining
-// rows.
+// setColumn stores a column in the selection's batch: still encoded if eval supports the encoding, otherwise as an Arrow array
+// of the selected rows.
 func (p *Plan) setColumn(t task, s *selection, slot int, c *format.Column) error {
 	f := p.inputs[slot].field
 	if c.Rows() != t.rows {

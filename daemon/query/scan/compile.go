@@ -12,8 +12,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// compiler fills a Plan from a query: it resolves names, binds expressions, and notes which
-// columns are read for which step.
+// compiler fills a Plan from a query: it resolves names, binds expressions, and notes which stage (filter, sort or output)
+// first needs each column.
 type compiler struct {
 	p     *Plan
 	names eval.Resolver
@@ -73,8 +73,7 @@ func hasAggregate(e *expr.Expr) bool {
 	return found
 }
 
-// input returns the binder for columns of the table. Columns that are not read yet are added
-// to the given step.
+// input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query stage s.
 func (c *compiler) input(s step) *eval.Binder {
 	return &eval.Binder{Column: func(name string) (*eval.ColNode, error) {
 		f := rowIDField
@@ -133,7 +132,7 @@ func (c *compiler) selectList(q *expr.Query) error {
 	return nil
 }
 
-// everyColumn makes all columns of the table the output.
+// everyColumn expands SELECT * to all columns of the table.
 func (c *compiler) everyColumn() {
 	fields := c.p.snap.Schema.Fields
 	c.items = make([]*expr.Expr, len(fields))
@@ -299,7 +298,7 @@ func aggregatesIn(all []*expr.Expr) []*expr.Expr {
 	return out
 }
 
-// orderKeys binds the keys of ORDER BY, each with its own binder.
+// orderKeys binds the ORDER BY expressions. binderOf returns the binder for expression i.
 func (c *compiler) orderKeys(order []*expr.Expr, binderOf func(i int) *eval.Binder) error {
 	for i, e := range order {
 		n, err := binderOf(i).Bind(e)

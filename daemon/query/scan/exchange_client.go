@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// remoteFragment fetches the result of one fragment, failing over to other nodes if necessary. Groups are delivered once all
+// remoteFragment fetches one node's share of a distributed scan (a fragment), with failover. Aggregates are delivered once all
 // have arrived; rows are streamed. After a failure, another node restarts at the interrupted segment. It must send the same
 // rows, and rows that were already delivered are skipped.
 type remoteFragment struct {
@@ -39,7 +39,8 @@ type remoteFragment struct {
 	kept []chunk // groups, buffered until all have arrived
 }
 
-// maxWaiting is the maximum number of buffered chunks. Usually maxHeld is reached first.
+// maxWaiting limits the result batches buffered from one node in a distributed scan. Usually the byte limit maxHeld is reached
+// first.
 const maxWaiting = 64
 
 func newRemoteFragment(p *Plan, part assignment, o Opener, accept format.Features, s Exchange, g *gather) *remoteFragment {
@@ -47,15 +48,15 @@ func newRemoteFragment(p *Plan, part assignment, o Opener, accept format.Feature
 		waiting: make(chan chunk, maxWaiting), taken: make(chan struct{}, 1)}
 }
 
-// delivered records the progress of a fragment: all segments before nth are delivered, plus the given rows of segment nth.
-// Sorted rows are counted across all segments.
+// delivered records how much of a node's scan result was passed on, for failover: all segments before nth, plus the given rows
+// of segment nth. Sorted rows are counted across all segments.
 type delivered struct {
 	nth  int
 	rows rowHash
 }
 
-// run delivers chunks until the fragment is complete. If it fails, the last chunk is the
-// error.
+// run fetches a scan fragment's result and queues it for the gather step, failing over to other nodes. If that fails, the last
+// queued item is the error.
 func (c *remoteFragment) run(ctx context.Context) {
 	defer close(c.waiting)
 	var failed []string
@@ -81,15 +82,15 @@ func (c *remoteFragment) run(ctx context.Context) {
 	}
 }
 
-// suspectTurn is a query's exclusive use of the pool for suspects (see quota.Pool.Suspects). All lost fragments of the query
-// share it, because one fragment may have to wait for the rows of another.
+// suspectTurn is a query's exclusive use of the pool for queries that may have crashed a node (quota.Pool.Suspects). All scan
+// fragments that the query reruns there share it, because one fragment may have to wait for the rows of another.
 type suspectTurn struct {
 	pool  *Pool
 	mu    sync.Mutex
 	leave func() // nil until the turn is acquired
 }
 
-// wait blocks until the query has exclusive use of the pool for suspects.
+// wait blocks until the query has exclusive use of the pool for queries that may have crashed a node.
 func (t *suspectTurn) wait(ctx context.Context) (err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -115,7 +116,7 @@ func asSuspect(p *Plan) *Plan {
 	return &s
 }
 
-// placeOf returns the segment index recorded in an error, or 0.
+// placeOf returns the index of the segment in which a scan error occurred, or 0 if it is unknown.
 func placeOf(err error) int {
 	if f, ok := err.(*failure); ok {
 		return f.nth
@@ -136,7 +137,7 @@ func canRetryElsewhere(err error) bool {
 	return true
 }
 
-// attempt fetches the fragment's remaining result from the current node.
+// attempt makes one try to fetch the rest of a scan fragment's result, from the node that is now assigned to it.
 func (c *remoteFragment) attempt(ctx context.Context) error {
 	base := c.done.nth
 	again := &replay{want: &c.done.rows, left: c.done.rows.rows}
@@ -164,7 +165,7 @@ func (c *remoteFragment) attempt(ctx context.Context) error {
 	return c.deliverGroups(ctx)
 }
 
-// shifted adds base to the segment index of an error, so that the index refers to the whole fragment.
+// shifted adds base to a scan error's segment index, because a failover node numbers only the remaining segments.
 func shifted(err error, base int) error {
 	if f, ok := err.(*failure); ok {
 		return &failure{f.nth + base, f.err}
@@ -172,8 +173,8 @@ func shifted(err error, base int) error {
 	return err
 }
 
-// chunks yields the result of a plan, from a remote node or the local node. Scan errors have the type failure; other errors
-// come from the node or the connection.
+// chunks runs a scan fragment on its assigned node, remote or local, and yields the result batches. Scan errors have the type
+// failure; other errors come from the node or the connection.
 func (c *remoteFragment) chunks(ctx context.Context, part *Plan) iter.Seq2[chunk, error] {
 	if c.node == "" {
 		return c.localChunks(ctx, part)
@@ -224,7 +225,8 @@ func (c *remoteFragment) localChunks(ctx context.Context, part *Plan) iter.Seq2[
 	}
 }
 
-// deliver forwards a chunk. It buffers groups until the fragment is complete.
+// deliver queues a scan fragment's result batch for the gather step, and blocks while the queue is full. Partial aggregates are
+// held back until the fragment is complete.
 func (c *remoteFragment) deliver(ctx context.Context, it chunk) error {
 	if c.part.grouped && it.err == nil {
 		c.kept = append(c.kept, it)
@@ -261,7 +263,7 @@ func (d *delivered) add(it *chunk, bySegment bool) {
 	d.rows.add(it, it.rows())
 }
 
-// discardGroups drops the groups buffered from a failed node.
+// discardGroups drops the partial aggregates received from a node that failed during its scan.
 func (c *remoteFragment) discardGroups() {
 	for _, it := range c.kept {
 		c.budget.Take(-it.weight, forGroups)
@@ -269,7 +271,7 @@ func (c *remoteFragment) discardGroups() {
 	c.kept = nil
 }
 
-// deliverGroups forwards the buffered groups of a complete fragment.
+// deliverGroups queues a scan fragment's partial aggregates for the gather step, once all have arrived.
 func (c *remoteFragment) deliverGroups(ctx context.Context) error {
 	for i, it := range c.kept {
 		c.kept[i] = chunk{}
@@ -280,8 +282,8 @@ func (c *remoteFragment) deliverGroups(ctx context.Context) error {
 	return nil
 }
 
-// full reports whether the buffer is at its limit. One fragment's buffered rows must not use the memory that another fragment
-// needs to make progress.
+// full reports whether a scan fragment's receive buffer is at its limit. One fragment's buffered rows must not use the memory
+// that another fragment needs to make progress.
 func (c *remoteFragment) full() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -295,10 +297,10 @@ func (c *remoteFragment) hold(bytes int64) {
 	c.mu.Unlock()
 }
 
-// release frees the memory of unconsumed chunks.
+// release returns the memory of a scan fragment's unconsumed result batches to the query's budget.
 func (c *remoteFragment) release() { c.hold(-c.held) }
 
-// peek returns the next chunk without consuming it, or nil at the end.
+// peek returns a scan fragment's next result batch without consuming it, or nil at the end.
 func (c *remoteFragment) peek(ctx context.Context) (*chunk, error) {
 	if c.next != nil {
 		return c.next, nil
@@ -317,7 +319,7 @@ func (c *remoteFragment) peek(ctx context.Context) (*chunk, error) {
 	}
 }
 
-// take removes the chunk that peek returned.
+// take consumes the result batch that peek returned, and releases its memory.
 func (c *remoteFragment) take() {
 	if c.part.grouped {
 		c.budget.Take(-c.next.weight, forGroups)
@@ -331,7 +333,7 @@ func (c *remoteFragment) take() {
 	c.next = nil
 }
 
-// replay skips the rows that another node has already delivered, and verifies that they are
+// replay handles a scan's failover: it skips the rows that the failed node has already delivered, and verifies that they are
 // the same.
 type replay struct {
 	want *rowHash // must not change before left is 0
@@ -339,7 +341,7 @@ type replay struct {
 	left int64
 }
 
-// cut removes already delivered rows from a chunk.
+// cut removes from a failover node's result batch the rows that the failed node has already delivered.
 func (r *replay) cut(it *chunk) error {
 	if r.left == 0 {
 		return nil

@@ -25,7 +25,8 @@ type Fragment struct {
 	request []byte // the bytes of the request
 }
 
-// Yield is a scan fragment's result kind.
+// Yield says what a node returns for its share of a distributed scan: rows, sorted rows, top-N candidates or partial
+// aggregates.
 type Yield string
 
 // Result kinds. Their values are part of the protocol between nodes and must not change.
@@ -38,10 +39,10 @@ const (
 
 const fragmentFormat = 1
 
-// MaxFragment is the maximum size of a request in bytes, enough for about a million segments.
+// MaxFragment is the maximum size of a scan request to another node, in bytes: enough for about a million segments.
 const MaxFragment = 32 << 20
 
-// yieldOf returns the kind of result of p's fragments.
+// yieldOf returns what other nodes send back for a plan: rows, sorted rows, top-N candidates or partial aggregates.
 func yieldOf(p *Plan) Yield {
 	switch {
 	case p.grouped:
@@ -54,7 +55,7 @@ func yieldOf(p *Plan) Yield {
 	return YieldRows
 }
 
-// newFragment returns the request for the segments of p.
+// newFragment returns the request that asks another node to scan p's segments.
 func newFragment(p *Plan, index uint64, accept format.Features) *Fragment {
 	q := *p.q
 	q.At = expr.At{Version: int64(p.snap.Version)}
@@ -83,7 +84,7 @@ func (s *Fragment) Bytes() ([]byte, error) {
 	return b, err
 }
 
-// ParseFragment parses an untrusted request from another node. It checks the syntax; Serve checks the request against the
+// ParseFragment parses an untrusted scan request from another node. It checks the syntax; Serve checks the request against the
 // catalog.
 func ParseFragment(request []byte) (*Fragment, error) {
 	s := &Fragment{request: request}
@@ -121,7 +122,7 @@ func badFragment(format string, args ...any) error {
 		WithHint("run the same version of tarn on all nodes")
 }
 
-// plan binds the request to the catalog of this node.
+// plan compiles another node's scan request against the local catalog.
 func (s *Fragment) plan(ctx context.Context, view *catalog.State, opts Options) (*Plan, error) {
 	if view.Index() < s.Index {
 		return nil, fault.Errorf(fault.Unavailable, "the catalog of this node is behind: it is at entry %d, and the query needs entry %d", view.Index(), s.Index)

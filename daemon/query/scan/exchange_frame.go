@@ -57,7 +57,7 @@ const (
 	maxFailure = 64 << 10 // bytes of an error
 )
 
-// newFrame returns the header of a frame, with capacity for size more bytes.
+// newFrame returns the header of a scan result frame, with capacity for size more bytes.
 func newFrame(kind frameKind, number uint32, nth, agg int, size int64) []byte {
 	b := make([]byte, 4, frameHeader+size)
 	b[0] = byte(kind)
@@ -66,7 +66,7 @@ func newFrame(kind frameKind, number uint32, nth, agg int, size int64) []byte {
 	return binary.LittleEndian.AppendUint32(b, uint32(agg))
 }
 
-// frameWriter sends frames.
+// frameWriter sends a scan fragment's result to the requesting node, as numbered frames.
 type frameWriter struct {
 	send   func([]byte) error
 	failed error // first error of send
@@ -114,7 +114,7 @@ func (w *frameWriter) begin(request []byte, v catalog.Version) error {
 	return w.frame(frameBegin, 0, 0, binary.LittleEndian.AppendUint64(b, uint64(v)))
 }
 
-// chunk sends a chunk, as several frames if it is large.
+// chunk sends one batch or encoded block of a scan result. A large batch becomes several frames.
 func (w *frameWriter) chunk(it chunk) error {
 	w.rows += it.rows()
 	if it.block != nil {
@@ -147,7 +147,7 @@ func (w *frameWriter) end(err error) error {
 	return w.frame(frameFailed, nth, 0, text)
 }
 
-// clipped truncates s so that an error stays far below maxFailure, even with JSON escapes.
+// clipped truncates an error message or hint, so that the error frame stays far below its size limit, even with JSON escapes.
 func clipped(s string) string { return s[:min(len(s), maxFailure/16)] }
 
 // blockFrame returns the body of a frame with a stored block: the number of rows, of pages and
@@ -169,8 +169,8 @@ func blockFrame(b *Part) [][]byte {
 	return append([][]byte{prefix}, parts...)
 }
 
-// frameReader reads the frames of one result. The sender may run another version, be damaged
-// or be hostile, so everything that does not match the request is an error.
+// frameReader decodes the frames of another node's scan result. The sender may run another version, be damaged or be hostile,
+// so everything that does not match the request is an error.
 type frameReader struct {
 	p       *Plan // with the segments of the fragment
 	request []byte
@@ -200,8 +200,8 @@ func badFrame(format string, args ...any) error {
 		WithHint("run the same version of tarn on all nodes")
 }
 
-// chunk reads the next frame. any is false for a frame without a chunk. The chunk shares the
-// memory of the frame.
+// chunk decodes and validates the next frame of a scan result. any is false for a control frame, which has no data. The data
+// shares the frame's memory.
 func (r *frameReader) chunk(frame []byte) (it chunk, any bool, err error) {
 	defer func() {
 		if v := recover(); v != nil { // Arrow panics on some damaged input
@@ -240,7 +240,7 @@ func (r *frameReader) read(frame []byte) (it chunk, any bool, err error) {
 	return it, true, r.content(&it, body)
 }
 
-// content decodes a frame body into a chunk.
+// content decodes a data frame's body, an Arrow batch or an encoded block, into it.
 func (r *frameReader) content(it *chunk, body []byte) (err error) {
 	if it.nth < r.nth {
 		return badFrame("segment %d after segment %d", it.nth, r.nth)
@@ -332,7 +332,7 @@ func (r *frameReader) block(body []byte) (*Part, error) {
 	return b, nil
 }
 
-// batch reads the batch of a chunk, which must have the expected schema.
+// batch decodes a frame's Arrow batch, and checks that it has the schema that the frame kind requires.
 func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 	want := r.shapes[it.kind]
 	if it.kind == frameMembers && r.p.grouped && it.agg < len(r.p.aggs) {
@@ -362,7 +362,7 @@ func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 	return batch, nil
 }
 
-// inOrder checks the sort keys and the segments of sorted rows.
+// inOrder verifies that rows received from another node are sorted and have valid segment indexes.
 func (r *frameReader) inOrder(batch arrow.RecordBatch) error {
 	rows := sortedRowsOf(batch)
 	for i := range rows.n {

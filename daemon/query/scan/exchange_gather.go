@@ -37,8 +37,8 @@ type Nodes interface {
 	Scan(ctx context.Context, node string, fragment []byte) iter.Seq2[[]byte, error]
 }
 
-// ErrNodeLost means that a fragment may have crashed its node. The fragment is not retried on another node: the local node
-// scans the remainder in the small pool for suspects (see quota.Pool.Suspects).
+// ErrNodeLost means that a node died or hung during a scan, which may have caused that. The work is not retried on another
+// node: the local node scans the remainder in a small, separate memory pool (see quota.Pool.Suspects).
 var ErrNodeLost = errors.New("a node was lost during a scan")
 
 // Exchange describes the nodes that run a plan. The zero value runs the plan locally.
@@ -47,7 +47,7 @@ type Exchange struct {
 	Index uint64 // catalog log index at planning time
 }
 
-// assignment is the part of a plan that one node scans.
+// assignment lists the segments that one node scans in a distributed query.
 type assignment struct {
 	node     string
 	segments []*catalog.Segment
@@ -84,7 +84,7 @@ func (p *Plan) assignments(s Exchange) (all []assignment, of []int) {
 	return all, of
 }
 
-// isLocal reports whether this node scans everything.
+// isLocal reports whether all of a query's segments are assigned to the local node.
 func isLocal(all []assignment) bool { return len(all) == 0 || len(all) == 1 && all[0].node == "" }
 
 // RunExchange is the distributed form of RunStored: each node scans its own segments, and o opens the local segments. It
@@ -123,7 +123,7 @@ func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features
 	})
 }
 
-// gather combines the results of all fragments.
+// gather combines the results from all nodes of a distributed scan.
 type gather struct {
 	p          *Plan
 	fragmentOf []int // by segment of p: its fragment
@@ -157,7 +157,7 @@ func (g *gather) run(ctx context.Context, w *writer) error {
 	return nil
 }
 
-// inOrder yields the results of all fragments in the order of the table.
+// inOrder yields the results from all nodes of a distributed scan, in table order.
 func (g *gather) inOrder(ctx context.Context) iter.Seq2[*blockResult, error] {
 	return func(yield func(*blockResult, error) bool) {
 		for i := range g.p.segments {
@@ -192,8 +192,8 @@ func (g *gather) resultOf(it *chunk) *blockResult {
 	return &blockResult{n: int(it.batch.NumRows()), arrays: it.batch.Columns()}
 }
 
-// sortPlace orders rows from several fragments: by sort key, then by segment. All rows of a segment come from one fragment,
-// which sends them in order.
+// sortPlace is a row's position in a distributed ORDER BY: its sort key, then its segment index. All rows of a segment come
+// from one node, which sends them in order.
 type sortPlace struct {
 	key []byte
 	nth int32
@@ -204,7 +204,7 @@ func (a sortPlace) before(b sortPlace) bool {
 	return c < 0 || c == 0 && a.nth < b.nth
 }
 
-// sortedRows are rows of a fragment with their sort keys.
+// sortedRows is a batch of sorted rows from one node in a distributed scan, with their sort keys.
 type sortedRows struct {
 	n      int
 	arrays []arrow.Array // without the sort columns
@@ -218,10 +218,10 @@ func sortedRowsOf(batch arrow.RecordBatch) sortedRows {
 	return sortedRows{int(batch.NumRows()), columns[:own], columns[own].(*array.Binary), columns[own+1].(*array.Int32)}
 }
 
-// place returns the order of a row within its fragment.
+// place returns row i's sort key and segment index, which determine its position in the ORDER BY result.
 func (r sortedRows) place(i int) sortPlace { return sortPlace{r.keys.Value(i), r.nths.Value(i)} }
 
-// mergeInput is a cursor over one fragment's sorted rows.
+// mergeInput is a cursor over one node's sorted rows in a distributed ORDER BY.
 type mergeInput struct {
 	from   *remoteFragment
 	rows   sortedRows
@@ -243,7 +243,7 @@ func (h *mergeHeap) Pop() any {
 	return last
 }
 
-// merge is a k-way merge of the sorted fragments.
+// merge is the k-way merge of all nodes' sorted rows in a distributed ORDER BY.
 type merge struct {
 	g      *gather
 	inputs mergeHeap
@@ -254,8 +254,8 @@ type merge struct {
 	w      *writer
 }
 
-// mergeSorted merges sorted fragments. It applies OFFSET itself, because the output of skipped
-// rows need not be computed.
+// mergeSorted merges all nodes' sorted rows into the query result. It applies OFFSET itself, because the output of skipped rows
+// need not be computed.
 func (g *gather) mergeSorted(ctx context.Context, w *writer) error {
 	m := &merge{g: g, skip: w.skip, left: g.p.limit, w: w}
 	w.skip = 0
@@ -280,7 +280,7 @@ func (g *gather) mergeSorted(ctx context.Context, w *writer) error {
 	return m.flush()
 }
 
-// next takes the smallest row among all inputs.
+// next advances the k-way merge by one row: the smallest among all nodes' next rows.
 func (m *merge) next(ctx context.Context) error {
 	h := m.inputs[0]
 	if m.skip > 0 {
@@ -313,7 +313,7 @@ func (m *merge) next(ctx context.Context) error {
 	return nil
 }
 
-// advance goes to the next row of an input, and reports whether there is one.
+// advance moves a k-way merge cursor to its node's next row, and reports whether there is any.
 func (m *merge) advance(ctx context.Context, h *mergeInput) (more bool, err error) {
 	h.row++
 	if h.row == h.rows.n {
@@ -323,13 +323,13 @@ func (m *merge) advance(ctx context.Context, h *mergeInput) (more bool, err erro
 	return true, nil
 }
 
-// locate computes the sort position of an input's next row.
+// locate sets a k-way merge cursor's sort position from its current row, with the segment index translated to the whole plan.
 func (m *merge) locate(h *mergeInput) {
 	h.at = h.rows.place(h.row)
 	h.at.nth = int32(h.from.places[h.at.nth])
 }
 
-// fill gets the next rows of an input, and reports whether there are any.
+// fill loads a node's next sorted batch into its k-way merge cursor, and reports whether there was any.
 func (m *merge) fill(ctx context.Context, h *mergeInput) (more bool, err error) {
 	it, err := h.from.peek(ctx)
 	if it == nil || err != nil {
@@ -351,7 +351,7 @@ func (m *merge) add(h *mergeInput) {
 	m.rows.results = append(m.rows.results, &blockResult{n: h.rows.n, arrays: h.rows.arrays})
 }
 
-// flush writes the merged rows.
+// flush writes the rows that the k-way merge has ordered so far to the query result.
 func (m *merge) flush() error {
 	n := len(m.refs)
 	if n == 0 {
@@ -368,7 +368,7 @@ func (m *merge) flush() error {
 	return m.w.write(arrays, n)
 }
 
-// dropPast releases the rows that were written.
+// dropPast releases the batches that the k-way merge has consumed, keeping each node's current batch.
 func (m *merge) dropPast() {
 	m.refs = m.refs[:0]
 	m.rows.results = nil
@@ -377,7 +377,7 @@ func (m *merge) dropPast() {
 	}
 }
 
-// text describes which nodes scan the segments. It is empty if only this node does.
+// text returns the EXPLAIN line that says which nodes scan the segments. It is empty for a purely local scan.
 func (s Exchange) text(p *Plan) string {
 	if s.Nodes == nil {
 		return ""

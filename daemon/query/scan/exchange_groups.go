@@ -16,7 +16,7 @@ import (
 // there are states (country, sum, number of values), and members (country, day) with one row for each distinct day. They are
 // sent by the segment of a group's first row, so that the receiver can order the groups of all fragments like the table.
 
-// stateRows is the maximum number of groups, or count(DISTINCT) values, in a chunk.
+// stateRows is the maximum number of groups, or count(DISTINCT) values, in one batch sent between nodes.
 const stateRows = 8 << 10
 
 // keyFields returns the Arrow fields for the GROUP BY keys.
@@ -46,7 +46,7 @@ func memberSchema(p *Plan, agg int) *arrow.Schema {
 	return arrow.NewSchema(append(keyFields(p), arrow.Field{Name: "member", Type: p.aggs[agg].arg.Typ()}), nil)
 }
 
-// sendGroups sends the groups of a fragment.
+// sendGroups aggregates this node's share of a distributed scan, and sends the groups with their partial aggregate states.
 func sendGroups(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
 	ends := make([]int, len(p.segments)) // how many groups there were after each segment
 	total, err := p.mergeGroups(p.blockResults(ctx, o, 0, b), b, func(total *partial, result *blockResult) { ends[result.nth] = total.groups.n })
@@ -77,7 +77,7 @@ func sendGroups(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func
 	return nil
 }
 
-// groupSender sends groups with the states of their aggregates.
+// groupSender sends GROUP BY groups with their partial aggregate states to the node that coordinates the query.
 type groupSender struct {
 	p     *Plan
 	total *partial
@@ -85,7 +85,7 @@ type groupSender struct {
 	put   func(chunk) error
 }
 
-// groups sends the groups [from, to), whose first rows are in segment nth.
+// groups sends the keys and aggregate states of the groups [from, to), whose first rows are in segment nth.
 func (s *groupSender) groups(nth, from, to int) error {
 	schema := stateSchema(s.p)
 	for begin := from; begin < to; begin += stateRows {
@@ -151,7 +151,7 @@ func (s *groupSender) members(nth, agg int, a setState, from, to int) (err error
 	return err
 }
 
-// partialOfChunk converts a received chunk to a partial aggregation.
+// partialOfChunk converts aggregate states or count(DISTINCT) values received from another node to a partial aggregation.
 func partialOfChunk(p *Plan, it *chunk) *partial {
 	part := p.newPartial()
 	n := int(it.batch.NumRows())

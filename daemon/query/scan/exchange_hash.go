@@ -10,15 +10,15 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// rowHash is a hash of rows. It does not depend on the size of batches, nor on the values
-// under nulls. So two runs of one fragment have the same hash.
+// rowHash hashes a scan's result rows, to verify that a failover node repeats the same rows. It depends neither on batch sizes
+// nor on the values under nulls.
 type rowHash struct {
 	columns []columnHash
 	blocks  xxh3.Hasher // hashes blocks in their stored form
 	rows    int64
 }
 
-// add hashes the first n rows of a chunk. A stored block is always hashed as a whole.
+// add hashes the first n rows of a result batch. An encoded block is always hashed as a whole.
 func (h *rowHash) add(it *chunk, n int64) {
 	h.rows += n
 	if it.block != nil {

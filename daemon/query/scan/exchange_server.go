@@ -11,7 +11,8 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// chunk is a part of a fragment's result.
+// chunk is one message of a node's result in a distributed scan: a batch of rows or partial aggregates, an encoded block, or an
+// error.
 type chunk struct {
 	kind   frameKind         // rows, a block, states or members
 	nth    int               // index of the segment with the rows, or with the first row of the groups
@@ -48,9 +49,8 @@ func blockChunk(nth int, part Part) chunk {
 	return it
 }
 
-// runFragment scans the segments of a fragment and calls put for each chunk. The order is
-// always the same: rows by segment, or by sort key and segment; groups by the segment of their
-// first row.
+// runFragment executes one node's share of a distributed scan, and calls put for each result batch. The order is deterministic:
+// rows by segment, or by sort key and segment; groups by the segment of their first row.
 func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features, put func(chunk) error) error {
 	b := openQuery(ctx, p)
 	defer b.Close()
@@ -71,7 +71,7 @@ func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features,
 	return sendRows(ctx, p, o, accept, b, put)
 }
 
-// sendRows sends rows in the order of the table.
+// sendRows sends this node's rows for a distributed scan without ORDER BY or aggregates, in table order.
 func sendRows(ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, put func(chunk) error) error {
 	left := p.window()
 	var shared dictionaries
@@ -102,8 +102,7 @@ func sendRows(ctx context.Context, p *Plan, o Opener, accept format.Features, b 
 	return nil
 }
 
-// Sorted rows have two more columns, the sort key and the index of the segment. Together
-// they order the rows of all fragments.
+// sortColumns is the number of extra columns in sorted rows sent between nodes: the sort key and the segment index.
 const sortColumns = 2
 
 func withSortColumns(fields []arrow.Field) *arrow.Schema {
@@ -112,7 +111,7 @@ func withSortColumns(fields []arrow.Field) *arrow.Schema {
 		arrow.Field{Name: "segment", Type: arrow.PrimitiveTypes.Int32}), nil)
 }
 
-// rowSchema returns the schema of the rows that fragments send.
+// rowSchema returns the schema in which nodes send their rows in a distributed scan.
 func rowSchema(p *Plan) *arrow.Schema {
 	switch yieldOf(p) {
 	case YieldSorted:
@@ -128,7 +127,7 @@ func rowSchema(p *Plan) *arrow.Schema {
 	return p.schema
 }
 
-// shownSlots returns the batch slots that the select list reads.
+// shownSlots returns the indexes of the input columns that the select list reads.
 func shownSlots(p *Plan) (slots []int) {
 	for slot := range p.inputs {
 		if p.shown(slot) {
@@ -138,7 +137,7 @@ func shownSlots(p *Plan) (slots []int) {
 	return slots
 }
 
-// sendSorted sends a fragment's rows in ORDER BY order.
+// sendSorted sends this node's rows for a distributed scan, sorted by ORDER BY.
 func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
 	s, err := p.collectSorted(p.blockResults(ctx, o, 0, b), b)
 	if err != nil {
@@ -173,8 +172,8 @@ func sortedChunk(s *arrow.Schema, arrays []arrow.Array, keys []string, nths []in
 	return batchChunk(frameRows, 0, s, append(slices.Clone(arrays), key.Array(), nth.Array()), n)
 }
 
-// sendTop sends the input columns of the select list, not the computed output, because an expression may only raise errors for
-// rows of the final result.
+// sendTop sends this node's candidate rows for a distributed ORDER BY with LIMIT. It sends the select list's input columns, not
+// the computed output, because an expression may only raise errors for rows of the final result.
 func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
 	rows, err := findTopRows(ctx, p, o, b)
 	if len(rows) == 0 || err != nil {
@@ -191,7 +190,7 @@ func sendTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(ch
 	return put(sortedChunk(rowSchema(p), arrays, keys, nths))
 }
 
-// projectShown computes the output from the columns that sendTop has sent.
+// projectShown evaluates the select list on the input columns that nodes have sent for a distributed ORDER BY with LIMIT.
 func projectShown(p *Plan, columns []arrow.Array, n int) ([]arrow.Array, error) {
 	b := &eval.Batch{N: n, Cols: make([]eval.Column, len(p.inputs))}
 	for i, slot := range shownSlots(p) {

@@ -51,7 +51,7 @@ type unread struct {
 	opened           int // blocks in segments that were opened and answered by their indexes
 }
 
-// text describes this step of the plan. Blocks of wholly answered segments are not listed separately.
+// text returns the EXPLAIN line for the segments and blocks that are answered without reading rows.
 func (u unread) text() string {
 	var parts []string
 	if u.segments > 0 {

@@ -39,8 +39,8 @@ func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64
 	return s.atMost(limit), nil
 }
 
-// candidates returns masks of the rows in the task's slice that may match: the index hits, or all rows. It releases t.mask, so
-// call it only once.
+// candidates returns row masks for the task's rows that may pass the filter: the index hits, or all rows. It releases t.mask,
+// so call it only once.
 func (t *task) candidates(s *selection) []kern.Mask {
 	masks := s.scratch.allMasks(t.rows)
 	if t.mask != nil {
@@ -59,9 +59,9 @@ func (t *task) candidates(s *selection) []kern.Mask {
 	return masks
 }
 
-// filterRows reduces masks to the rows that pass the filter. Conditions on stored columns cannot fail, so they run first,
-// cheapest first. The remaining conditions run in query order, because an earlier condition may exclude rows for which a later
-// condition raises an error.
+// filterRows reduces masks to the rows that pass the filter. Conditions that work on encoded columns cannot fail, so they run
+// first, cheapest first. The remaining conditions run in query order, because an earlier condition may exclude rows for which a
+// later condition raises an error.
 func filterRows(p *Plan, s *selection, masks []kern.Mask) error {
 	left := kern.CountMasks(masks)
 	done := s.scratch.doneOf(len(p.conjuncts))
@@ -139,8 +139,8 @@ func (r *passRate) share() float64 {
 	return (float64(r.passed.Load()) + 1) / (float64(r.tried.Load()) + 3)
 }
 
-// cost returns the nanoseconds per row. The estimate has the weight of one measured vector, so that conditions can be ordered
-// for the first block.
+// cost returns a filter condition's average nanoseconds per row. The initial guess counts as 1,024 measured rows, so that
+// conditions can be ordered for the first block.
 func (r *passRate) cost(guess float64) float64 {
 	return (float64(r.nanos.Load()) + guess*kern.Vector) / float64(r.tried.Load()+kern.Vector)
 }
@@ -179,7 +179,7 @@ type priced struct {
 // price returns the condition's cost per eliminated row, in nanoseconds.
 func (c *conjunct) price() float64 { return c.stats.cost(c.guess()) / (1 - c.stats.share()) }
 
-// guess estimates the nanoseconds per row before any measurement.
+// guess estimates a filter condition's nanoseconds per row before any measurement.
 func (c *conjunct) guess() float64 {
 	switch {
 	case c.span != nil:

@@ -21,11 +21,11 @@ type triedTexts struct {
 	ok     bool // false: evaluation failed for a string, so rows must be evaluated
 }
 
-// valueSpan is a range of integers, lo ≤ x ≤ hi. For floats it is a range of their ranks.
+// valueSpan is an inclusive integer range. Floats are first mapped to order-preserving integers (see eval.Ranks).
 type valueSpan struct{ lo, hi int64 }
 
-// spanOf returns the range of a comparison between a column and a constant, or nil. Both must
-// be integers of one unit, decimals of one scale, or floats.
+// spanOf converts a comparison between a column and a constant to the range of matching values, or nil. Both must be integers
+// of one unit, decimals of one scale, or floats.
 func spanOf(n eval.Node) *valueSpan {
 	c, ok := n.(*eval.CmpNode)
 	if !ok {
@@ -77,8 +77,8 @@ func rangeOf(op expr.Op, v int64) *valueSpan {
 	return nil
 }
 
-// tryStored clears the bits of rows that do not pass, and reports whether the stored column
-// was enough to decide. It never fails for values that evaluation row by row would accept.
+// tryStored evaluates a single-column condition directly on the encoded column, and deselects the failing rows in masks. It
+// returns false if the condition must be evaluated on decoded rows instead.
 func (c *conjunct) tryStored(b *eval.Batch, masks []kern.Mask) bool {
 	if len(c.slots) != 1 {
 		return false
@@ -135,7 +135,7 @@ func amongOf(n eval.Node) *eval.AmongNode {
 	return nil
 }
 
-// textFind clears the bits of rows whose text does not match.
+// textFind is a string search on an encoded column. It deselects the rows that do not match.
 type textFind func(t kern.Text, found []kern.Mask)
 
 // findOf returns a fast search for conditions on a text column: equality, prefix, suffix or substring. It returns nil for other
@@ -188,7 +188,7 @@ func findPattern(p eval.Pattern) textFind {
 	return nil
 }
 
-// findPlain runs the text search on a column that has no dictionary.
+// findPlain evaluates a string condition on a column without a dictionary, and reports whether the encoding allowed that.
 func (c *conjunct) findPlain(col *format.Column, masks []kern.Mask) bool {
 	text, ok := col.Text().Search()
 	if !ok {
@@ -199,8 +199,8 @@ func (c *conjunct) findPlain(col *format.Column, masks []kern.Mask) bool {
 	return true
 }
 
-// passing returns the values of a column's dictionary that pass. A dictionary shared by all
-// blocks of a segment is evaluated once, unless this block has few of its values.
+// passing returns the dictionary codes whose values satisfy the condition. A dictionary shared by all blocks of a segment is
+// evaluated once, unless this block has few of its values.
 func (c *conjunct) passing(b *eval.Batch, col *eval.Column) (eval.Bits, bool) {
 	const few = 16 // fewer than 1/16 of the values
 	if col.Shared == nil || col.Distinct < col.Shared.Len()/few {
@@ -219,8 +219,8 @@ func (c *conjunct) passing(b *eval.Batch, col *eval.Column) (eval.Bits, bool) {
 	return eval.Fill(len(col.Numbers), func(i int) bool { return known.passes.Has(int(col.Numbers[i])) }), true
 }
 
-// tryAll returns the values that pass the condition. It returns false if evaluation fails. The caller must then evaluate the
-// rows, because an earlier condition may exclude the failing value.
+// tryAll evaluates a single-column condition on dictionary values, and returns those that pass. It returns false if evaluation
+// fails. The caller must then evaluate the rows, because an earlier condition may exclude the failing value.
 func (c *conjunct) tryAll(b *eval.Batch, values *eval.Vec) (eval.Bits, bool) {
 	one := &eval.Batch{N: values.N, Cols: make([]eval.Column, len(b.Cols))}
 	one.Cols[c.slots[0]].Vec = values
@@ -236,8 +236,7 @@ func (c *conjunct) tryNull(b *eval.Batch, t arrow.DataType) (passes, ok bool) {
 	return ok && set.Has(0), ok
 }
 
-// keepCodes clears the bits of rows whose codes are not in set, and those of nulls unless they
-// pass.
+// keepCodes deselects the rows whose dictionary code is not in set. Null rows stay selected only if nullPasses is set.
 func keepCodes(masks []kern.Mask, col *format.Column, codes *codec.Ints, set eval.Bits, nullPasses bool) {
 	if !nullPasses {
 		codes.In(masks, set)
@@ -253,7 +252,7 @@ func keepCodes(masks []kern.Mask, col *format.Column, codes *codec.Ints, set eva
 	kern.OrMasks(masks, before)
 }
 
-// dropNulls clears the bits of nulls.
+// dropNulls deselects the rows in which the column is null.
 func dropNulls(masks []kern.Mask, col *format.Column) {
 	if _, nulls := col.Validity(); nulls > 0 {
 		for k := range masks {
@@ -262,7 +261,7 @@ func dropNulls(masks []kern.Mask, col *format.Column) {
 	}
 }
 
-// dropNullsOf clears the bits of nulls in m, the mask of vector k.
+// dropNullsOf deselects the rows in which the column is null, in the row mask m for vector k.
 func dropNullsOf(col *format.Column, m *kern.Mask, k int) {
 	if valid, nulls := col.Validity(); nulls > 0 {
 		own := maskOf(valid, k)
@@ -270,7 +269,7 @@ func dropNullsOf(col *format.Column, m *kern.Mask, k int) {
 	}
 }
 
-// onlyNulls clears the bits of all rows except nulls in m, the mask of vector k.
+// onlyNulls deselects the rows in which the column is not null, in the row mask m for vector k.
 func onlyNulls(col *format.Column, m *kern.Mask, k int) {
 	valid, _ := col.Validity()
 	own := maskOf(valid, k)

@@ -29,7 +29,7 @@ func newGroups(p *Plan) *groups {
 	return g
 }
 
-// empty removes all groups. It keeps the memory of the packed keys.
+// empty removes all GROUP BY groups, but keeps their key buffer for reuse.
 func (g *groups) empty() {
 	g.packed = eval.IntKeys{Keys: g.packed.Keys[:0]}
 	g.layout = nil
@@ -49,8 +49,8 @@ func (g *groups) size() int64 {
 	return n
 }
 
-// number returns the group of each of n rows, and adds groups for new keys. It returns nil if there
-// are too many combinations.
+// number returns each row's GROUP BY group number, and adds groups for new keys. It returns nil if the key combinations are too
+// many to be packed into one integer.
 func (g *groups) number(keys []rowKey, n int) []int32 {
 	if g.wide != nil {
 		return nil
@@ -72,7 +72,8 @@ func (g *groups) numberPacked(out []int32, packed []int64) []int32 {
 	return out
 }
 
-// numberColumns is like number, but takes columns and handles any number of combinations. Without keys it returns nil.
+// numberColumns returns each row's group number for any GROUP BY key columns, and adds groups for new keys. Without keys it
+// returns nil.
 func (g *groups) numberColumns(keys []*eval.Vec, n int) []int32 {
 	if len(keys) == 0 {
 		return nil
@@ -95,7 +96,8 @@ func (g *groups) numberWide(keys []*eval.Vec, n int) []int32 {
 	return out
 }
 
-// makeWide converts the existing groups to wide groups. keys supplies the key types.
+// makeWide switches GROUP BY from keys packed into one integer to a hash table per key column (wideGroups). keys supplies the
+// key types.
 func (g *groups) makeWide(keys []*eval.Vec) {
 	wide := newWideGroups(keys)
 	if g.n > 0 {
@@ -106,14 +108,16 @@ func (g *groups) makeWide(keys []*eval.Vec) {
 	g.layout = nil
 }
 
-// setPacked replaces the groups with distinct packed keys. It retains the slice.
+// setPacked replaces the GROUP BY groups with one group per element of packed, a row's keys as one integer. It retains the
+// slice.
 func (g *groups) setPacked(packed []int64, layout *packedLayout) {
 	g.packed = eval.IntKeys{Keys: packed}
 	g.layout = layout
 	g.n = len(packed)
 }
 
-// setKeys replaces the groups with n distinct keys. It retains the slice. No group can be added afterwards.
+// setKeys replaces the GROUP BY groups with n groups, given as key columns. It retains the slice. No group can be added
+// afterwards.
 func (g *groups) setKeys(keys []*eval.Vec, n int) {
 	g.columns = keys
 	g.n = n
@@ -136,7 +140,7 @@ func (g *groups) numberGroups(o *groups) []int32 {
 	return g.numberWide(o.keyVecs(), o.n)
 }
 
-// asPacked returns the packed keys of all groups, or a nil layout if they have none.
+// asPacked returns each group's GROUP BY keys packed into one integer, or a nil layout if they do not fit.
 func (g *groups) asPacked() ([]int64, *packedLayout) {
 	if g.layout != nil || g.wide != nil || !g.shared.fits() {
 		return g.packed.Keys, g.layout
@@ -144,8 +148,8 @@ func (g *groups) asPacked() ([]int64, *packedLayout) {
 	return g.shared.pack(nil, eval.Convert(g.columns, keyOfVec), g.n)
 }
 
-// sameLayout repacks the given keys or the keys of g, so that both have the same layout. It returns a nil layout if that is
-// impossible.
+// sameLayout re-encodes the given packed GROUP BY keys, or those of g, until both use the same packing and can be compared. It
+// returns a nil layout if the keys no longer fit into one integer.
 func (g *groups) sameLayout(packed []int64, layout *packedLayout) ([]int64, *packedLayout) {
 	if g.n == 0 {
 		g.layout = layout
@@ -168,7 +172,7 @@ func (g *groups) sameLayout(packed []int64, layout *packedLayout) ([]int64, *pac
 	return packed, layout
 }
 
-// keyVecs returns the keys of all groups.
+// keyVecs returns the GROUP BY keys of all groups, one vector per key column.
 func (g *groups) keyVecs() []*eval.Vec {
 	switch {
 	case g.layout != nil:
@@ -193,7 +197,7 @@ func (g *groups) keysAt(rows []int32) []*eval.Vec {
 	return keys
 }
 
-// bytesOfKeys returns the approximate memory use of keys.
+// bytesOfKeys returns the approximate memory use of GROUP BY key columns.
 func bytesOfKeys(keys []*eval.Vec) (n int64) {
 	for _, k := range keys {
 		n += int64(16 * k.N)
@@ -204,8 +208,8 @@ func bytesOfKeys(keys []*eval.Vec) (n int64) {
 	return n
 }
 
-// wideGroups numbers keys that have too many combinations to be packed: first the values of each
-// key, and then pairs of numbers.
+// wideGroups assigns group numbers if the GROUP BY keys cannot be packed into one integer. It gives each column's values ids,
+// and then combines the ids pairwise through hash tables.
 type wideGroups struct {
 	keys []*eval.ColumnBuilder
 	n    int
@@ -251,7 +255,7 @@ func (g *wideGroups) number(out []int32, keys []*eval.Vec) []int32 {
 	return out
 }
 
-// numberPairs replaces a[i] with the number of the pair (a[i], b[i]).
+// numberPairs combines two GROUP BY columns: it replaces a[i] with the hash table's id for the pair (a[i], b[i]).
 func numberPairs(pairs *eval.IntKeys, a, b []int32) {
 	last := int64(-1)
 	id := int32(0)
@@ -265,7 +269,7 @@ func numberPairs(pairs *eval.IntKeys, a, b []int32) {
 	}
 }
 
-// add adds a group with a row's keys. Strings share the hash tables' memory.
+// add adds a group with a row's GROUP BY keys. Strings share the hash tables' memory.
 func (g *wideGroups) add(keys []*eval.Vec, row int) {
 	for i, k := range keys {
 		if eval.PhysicalOf(k.Typ) == eval.PhysicalStr && !k.Null(row) {

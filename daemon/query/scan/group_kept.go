@@ -25,15 +25,15 @@ type keptPartials struct {
 	pointless bool // most rows form a separate group
 }
 
-// keptPartial is a partial aggregation with its size, which is already charged to the query.
+// keptPartial is a partial aggregation that is reused across blocks, with the memory already charged to the query for it.
 type keptPartial struct {
 	part *partial
 	size int64
 	rows int
 }
 
-// maxKeptSize approximates one worker's share of the CPU cache. Keeping a larger partial is no faster than using a new partial
-// per block.
+// maxKeptSize limits a partial aggregation that is reused across blocks to about one worker's share of the CPU cache. Beyond
+// that, reuse is no faster than starting anew for each block.
 const maxKeptSize = 32 << 20
 
 func newKeptPartials(p *Plan, b *quota.Query) *keptPartials {
@@ -59,8 +59,8 @@ func (k *keptPartials) take() keptPartial {
 	return kept
 }
 
-// put keeps a partial for the next block; rows is the number of rows just added. If the partial is too large, put returns it as
-// the result of this block instead.
+// put keeps a partial aggregation for the next block; rows is the number of rows just added. If it is too large, put returns it
+// as this block's result instead.
 func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
 	kept.rows += rows
 	size := kept.part.Bytes()
@@ -78,8 +78,8 @@ func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
 	return nil
 }
 
-// evaluate decides whether subsequent blocks are pre-aggregated before the merge. Float sums always are, because they depend on
-// the order of additions.
+// evaluate turns off per-block pre-aggregation if at least half of the rows formed their own group. Float sums keep it, because
+// they depend on the order of additions.
 func (k *keptPartials) evaluate(kept keptPartial) {
 	if k.p.vectorAgg == nil || kept.rows < format.BlockRows/2 || 2*kept.part.groups.n < kept.rows {
 		return

@@ -9,12 +9,11 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-// rowKey is one key of GROUP BY for some rows: integers, or codes. For
+// rowKey is one GROUP BY column for some rows: integers, or dictionary codes. For
 //
 //	country   FR  DE  FR  null
 //
-// the codes are 1, 0, 1, 2 with a dictionary of DE and FR. The code after the last stands for
-// null.
+// the codes are 1, 0, 1, 2 with a dictionary of DE and FR. The code after the last stands for null.
 type rowKey struct {
 	ints   []int64 // by row
 	valid  eval.Bits
@@ -99,7 +98,7 @@ func codesOfVec(v *eval.Vec) rowKey {
 	return k
 }
 
-// distinct converts an integer key to dictionary codes.
+// distinct dictionary-encodes an integer GROUP BY column.
 func (k *rowKey) distinct() rowKey {
 	return codesOfVec(&eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(k.ints), Ints: k.ints, Valid: k.valid})
 }
@@ -121,7 +120,7 @@ func rangeOfValid(ints []int64, valid eval.Bits) (lo, hi int64) {
 	return lo, hi
 }
 
-// addDigits adds this GROUP BY key to each row's packed key; see keyPacker.
+// addDigits appends this GROUP BY column as one more digit to each row's combined key, a mixed-radix integer; see keyPacker.
 func (k *rowKey) addDigits(packed []int64, d packedDigit) {
 	size := int64(d.size)
 	switch {
@@ -148,7 +147,7 @@ func (k *rowKey) addDigits(packed []int64, d packedDigit) {
 	}
 }
 
-// keyNumbers assigns query-wide numbers to the distinct values of one key.
+// keyNumbers is the query-wide dictionary for one GROUP BY column: it gives each distinct value the same id in all blocks.
 type keyNumbers struct {
 	values eval.VecKeys
 	column *eval.ColumnBuilder            // by number
@@ -169,7 +168,7 @@ func (n *keyNumbers) bytes() int64 {
 	return total
 }
 
-// number assigns query-wide numbers to the codes that occur in the rows of k.
+// number maps a GROUP BY column's block-local dictionary codes to query-wide ids, in k.numbers.
 func (n *keyNumbers) number(k *rowKey) {
 	switch {
 	case k.shared != nil:
@@ -179,7 +178,8 @@ func (n *keyNumbers) number(k *rowKey) {
 	}
 }
 
-// numberValues numbers all distinct values of a block. Either every value occurs in a row, or there are few values.
+// numberValues maps all entries of a block's own dictionary to query-wide ids. Either every entry occurs in a row, or there are
+// few.
 func (n *keyNumbers) numberValues(k *rowKey) {
 	v := k.values
 	null := int32(v.N)
@@ -198,8 +198,8 @@ func withNull(v *eval.Vec) *eval.Vec {
 	return &eval.Vec{Typ: v.Typ, N: v.N + 1, Strs: append(slices.Clone(v.Strs), ""), Valid: eval.Fill(v.N+1, func(i int) bool { return i < v.N })}
 }
 
-// numberShared numbers the entries of a segment dictionary. It adds only strings that occur in rows, because a filter may leave
-// few out of thousands.
+// numberShared maps the entries of a segment-wide dictionary to query-wide ids. It adds only strings that occur in rows,
+// because a filter may leave few out of thousands.
 func (n *keyNumbers) numberShared(k *rowKey) {
 	texts := k.shared.Texts()
 	known := n.shared[k.shared]
@@ -235,7 +235,7 @@ func (n *keyNumbers) numberShared(k *rowKey) {
 	}
 }
 
-// addText returns the number of texts[place]. The position after the last text means null.
+// addText returns the query-wide id of the GROUP BY value texts[place], adding it if it is new. len(texts) stands for null.
 func (n *keyNumbers) addText(texts []string, place int) int32 {
 	v := &eval.Vec{Typ: n.column.V.Typ, N: 1, Strs: []string{""}}
 	if place < len(texts) {
@@ -248,7 +248,7 @@ func (n *keyNumbers) addText(texts []string, place int) int32 {
 	return number[0]
 }
 
-// add sets out to the query-wide numbers of v's values, copying new values.
+// add sets out to the query-wide ids of the GROUP BY values in v, copying new values into the dictionary.
 func (n *keyNumbers) add(out []int32, v *eval.Vec) {
 	if v.Small != nil {
 		v = &eval.Vec{Typ: v.Typ, N: v.N, Valid: v.Valid, Decs: v.Decimals()}

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
-// keyPacker packs the keys of a row into one integer, the same in all blocks of a query. Groups are thus found and merged
+// keyPacker packs a row's GROUP BY keys into one integer, the same in all blocks of a query. Groups are thus found and merged
 // without comparing values. For
 //
 //	GROUP BY country, qty
@@ -52,7 +52,7 @@ const (
 	maxPackedKeys = 8
 )
 
-// newKeyPacker returns nil for a plan without keys.
+// newKeyPacker returns the packer that combines a row's GROUP BY keys into one integer, or nil for a query without GROUP BY.
 func newKeyPacker(p *Plan) *keyPacker {
 	if len(p.keys) == 0 {
 		return nil
@@ -65,14 +65,14 @@ func newKeyPacker(p *Plan) *keyPacker {
 	return packer
 }
 
-// fits reports whether all key combinations so far fit into a packed key.
+// fits reports whether all GROUP BY key combinations so far fit into one integer.
 func (p *keyPacker) fits() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !p.full
 }
 
-// pack returns the packed keys of n rows, in the memory of dst if that is large enough. The layout is nil if
+// pack combines each row's GROUP BY keys into one integer, in the memory of dst if that is large enough. The layout is nil if
 // there are too many combinations.
 func (p *keyPacker) pack(dst []int64, keys []rowKey, n int) ([]int64, *packedLayout) {
 	layout := p.fit(keys)
@@ -96,7 +96,7 @@ func (p *keyPacker) pack(dst []int64, keys []rowKey, n int) ([]int64, *packedLay
 	return packed, layout
 }
 
-// matches reports whether each key has the encoding that the layout expects.
+// matches reports whether each GROUP BY column has the form that the key packing expects: plain integers or dictionary codes.
 func (l *packedLayout) matches(keys []rowKey) bool {
 	for i, d := range l.digits {
 		if d.ranged != (keys[i].ints != nil) {
@@ -106,7 +106,7 @@ func (l *packedLayout) matches(keys []rowKey) bool {
 	return true
 }
 
-// fit numbers the keys' values, and returns a layout that can pack them, or nil.
+// fit assigns query-wide ids to new GROUP BY values, and returns a layout that packs all keys so far into one integer, or nil.
 func (p *keyPacker) fit(keys []rowKey) *packedLayout {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -140,7 +140,8 @@ func (p *keyPacker) fit(keys []rowKey) *packedLayout {
 	return p.layout
 }
 
-// digitsFit reports whether a packed key has space for all combinations.
+// digitsFit reports whether the product of the GROUP BY columns' value counts is small enough to pack their keys into one
+// integer.
 func digitsFit(digits []packedDigit) bool {
 	product := uint64(1)
 	for _, d := range digits {
@@ -153,8 +154,8 @@ func digitsFit(digits []packedDigit) bool {
 	return true
 }
 
-// widestRange returns the index of the largest range-encoded digit, or -1. Dictionary-encoding that key instead is slower, but
-// needs fewer bits.
+// widestRange returns the index of the GROUP BY column with the widest integer range in the packed key, or -1.
+// Dictionary-encoding that column instead is slower, but needs fewer bits.
 func widestRange(digits []packedDigit) int {
 	widest := -1
 	for i, d := range digits {
@@ -165,8 +166,8 @@ func widestRange(digits []packedDigit) int {
 	return widest
 }
 
-// coverRange extends the digit's range to include the integers of a key. An existing range is doubled, because the next block
-// often continues in the same direction.
+// coverRange extends the integer range that the packed key reserves for a GROUP BY column, to include k's values. An existing
+// range is doubled, because the next block often continues in the same direction.
 func (d *packedDigit) coverRange(k *rowKey) {
 	lo := k.lo
 	hi := k.hi
@@ -198,7 +199,7 @@ func (d *packedDigit) coverRange(k *rowKey) {
 	d.size += 2
 }
 
-// coverNumbers grows a key's digit (see keyPacker) to hold count distinct values.
+// coverNumbers grows the space that the packed key reserves for a GROUP BY column, to hold count distinct values.
 func (d *packedDigit) coverNumbers(count int) {
 	switch {
 	case uint64(count) <= d.size:
@@ -209,7 +210,7 @@ func (d *packedDigit) coverNumbers(count int) {
 	}
 }
 
-// repack converts packed keys to the newest layout.
+// repack re-encodes packed GROUP BY keys in the newest layout, after the columns' value ranges have grown.
 func (p *keyPacker) repack(packed []int64, from *packedLayout) ([]int64, *packedLayout) {
 	return p.pack(nil, from.unpack(packed), len(packed))
 }
@@ -252,7 +253,7 @@ func (d *packedDigit) keyOf(digits []int64) rowKey {
 	return k
 }
 
-// values returns packed keys as columns.
+// values decodes packed GROUP BY keys into one vector per key column.
 func (p *keyPacker) values(packed []int64, from *packedLayout) []*eval.Vec {
 	keys := from.unpack(packed)
 	p.mu.Lock()
@@ -268,7 +269,7 @@ func (p *keyPacker) values(packed []int64, from *packedLayout) []*eval.Vec {
 	return out
 }
 
-// noKeys returns empty key columns.
+// noKeys returns the GROUP BY key columns for a result without groups.
 func (p *keyPacker) noKeys() []*eval.Vec {
 	out := make([]*eval.Vec, len(p.keys))
 	for i := range p.keys {
@@ -277,7 +278,7 @@ func (p *keyPacker) noKeys() []*eval.Vec {
 	return out
 }
 
-// Bytes returns the approximate memory use of the key dictionaries.
+// Bytes returns the approximate memory use of the GROUP BY columns' query-wide dictionaries.
 func (p *keyPacker) Bytes() (n int64) {
 	if p == nil {
 		return 0

@@ -8,8 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 )
 
-// mergeGroups merges the groups of all blocks. It calls each, which may be nil, after each
-// block.
+// mergeGroups merges all blocks' partial aggregations into one. It calls each, which may be nil, after every block.
 func (p *Plan) mergeGroups(results iter.Seq2[*blockResult, error], b *quota.Query, each func(*partial, *blockResult)) (*partial, error) {
 	total := p.newPartial()
 	held := int64(0)
@@ -47,7 +46,7 @@ func valuesBytes(p *Plan, groups int) (n int64) {
 	return n
 }
 
-// keyBytes estimates the memory of the group keys: as columns, as digits, and packed.
+// keyBytes estimates the memory for decoding the groups' GROUP BY keys from packed integers to columns.
 func keyBytes(p *Plan, groups int) (n int64) {
 	const packed = 8
 	const digit = 8 + 4 // the raw digit and its value number
@@ -57,8 +56,8 @@ func keyBytes(p *Plan, groups int) (n int64) {
 	return n + packed*int64(groups)
 }
 
-// runGrouped merges the groups of all blocks. Then they are processed like rows, with a column
-// for each key and each aggregate.
+// runGrouped finishes a grouped query: it merges all blocks' partial aggregations, applies HAVING and ORDER BY, and writes the
+// result.
 func (p *Plan) runGrouped(results iter.Seq2[*blockResult, error], w *writer) error {
 	total, err := p.mergeGroups(results, w.budget, nil)
 	if err != nil {

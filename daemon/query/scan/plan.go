@@ -124,7 +124,7 @@ type Plan struct {
 	places map[*catalog.Segment]int // position in the snapshot, for row ids
 }
 
-// input is a column that the query reads, and the first step that needs it.
+// input is a table column that the query reads, and the first stage (filter, sort or output) that needs it.
 type input struct {
 	field schema.Field
 	step  step
@@ -203,7 +203,7 @@ func Check(q *expr.Query) error {
 // Schema returns the schema of the result.
 func (p *Plan) Schema() *arrow.Schema { return p.schema }
 
-// shown reports whether the select list uses the column in a slot.
+// shown reports whether the select list uses the input column with the given index.
 func (p *Plan) shown(slot int) bool {
 	return slices.ContainsFunc(p.items, func(n eval.Node) bool { return slices.Contains(eval.SlotsOf(n), slot) })
 }
@@ -224,7 +224,7 @@ func (p *Plan) markShown() {
 	}
 }
 
-// listFields lists the columns that each query step reads.
+// listFields records in p.fields the column ids that are needed up to each query stage: filter, sort and output.
 func (p *Plan) listFields() {
 	for _, in := range p.inputs {
 		for s := in.step; s <= forOutput && in.field.ID != 0; s++ {
@@ -249,5 +249,5 @@ func (p *Plan) window() int64 {
 	return p.limit + p.offset
 }
 
-// isTop reports whether ORDER BY has a LIMIT small enough for topn.go.
+// isTop reports whether an ungrouped query has ORDER BY with a LIMIT small enough for the top-N algorithm.
 func (p *Plan) isTop() bool { return !p.grouped && len(p.order) > 0 && p.window() <= maxTop }

@@ -128,7 +128,7 @@ func (p *Plan) requestedSegments() ([]*catalog.Segment, error) {
 	return p.snap.Named(p.q.Segments)
 }
 
-// zones returns the zone map of a field, and whether it is known.
+// zones looks up a column's zone map by field id, and reports whether it is known.
 type zones func(field int32) (index.Zone, bool)
 
 // pruneBy returns whether no row, some rows or all rows of a segment may match, by zone maps
@@ -164,8 +164,8 @@ func (p *Plan) partitionZones(seg *catalog.Segment) zones {
 	}
 }
 
-// inBuckets returns pred without the values that are in another hash bucket than the rows of
-// seg. The result has the same meaning for these rows.
+// inBuckets specializes a filter for a segment of a hash-partitioned table: it drops the = and IN values that hash to other
+// partitions. The result has the same meaning for the segment's rows.
 func (p *Plan) inBuckets(pred *index.Pred, seg *catalog.Segment) *index.Pred {
 	if pred == nil || len(seg.Partition) != len(p.snap.PartitionBy) {
 		return pred
@@ -184,7 +184,7 @@ func (p *Plan) inBuckets(pred *index.Pred, seg *catalog.Segment) *index.Pred {
 	return &c
 }
 
-// inBucket prunes a single comparison by the segment's hash bucket; see inBuckets.
+// inBucket drops the values from an = or IN predicate that hash to another partition than the segment's.
 func (p *Plan) inBucket(leaf *index.Pred, seg *catalog.Segment) *index.Pred {
 	for i, t := range p.snap.PartitionBy {
 		if t.Kind != schema.Bucket || t.FieldID != leaf.Field {
@@ -199,7 +199,7 @@ func (p *Plan) inBucket(leaf *index.Pred, seg *catalog.Segment) *index.Pred {
 	return leaf
 }
 
-// bucketOf returns the hash bucket for an index key.
+// bucketOf returns the hash partition for a column value, given as an index key.
 func (p *Plan) bucketOf(t schema.Transform, key []byte) (schema.PartitionValue, bool) {
 	i := p.snap.Schema.ByID(t.FieldID)
 	if i < 0 {
@@ -263,7 +263,7 @@ func hasOtherKeys(types []arrow.DataType, now arrow.DataType) bool {
 	return len(types) > 0 && (types[0].ID() == arrow.FLOAT16 || !schema.Widens(types[0], now) && len(types) > 1)
 }
 
-// zone returns the zone map of a column under its current type.
+// zone converts an older segment's zone map to the column's current type.
 func (o olderTypes) zone(field int32, z index.Zone) index.Zone {
 	types, ok := o[field]
 	if !ok {
@@ -273,7 +273,8 @@ func (o olderTypes) zone(field int32, z index.Zone) index.Zone {
 	return converted
 }
 
-// indexed returns the part of a filter that the indexes of the segment can answer.
+// indexed returns the filter without its conditions on columns whose type has changed, because the segment's indexes cannot
+// answer them.
 func (o olderTypes) indexed(pred *index.Pred) *index.Pred {
 	if len(o) == 0 {
 		return pred

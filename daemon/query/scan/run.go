@@ -52,7 +52,7 @@ func wrapError(err error) error {
 // errEnough ends a scan early, because LIMIT is reached or the consumer has stopped.
 var errEnough = errors.New("enough rows")
 
-// openQuery registers one run of p with the pool.
+// openQuery registers one execution of the plan with the node's pool of query workers and memory.
 func openQuery(ctx context.Context, p *Plan) *quota.Query {
 	return p.opts.Pool.Open(ctx, quota.Config{User: p.opts.User, Limit: p.opts.MemoryBytes, Small: isSmall(p), Evict: p.opts.Evict})
 }
@@ -94,7 +94,8 @@ func heldBytes(p *Plan) int64 {
 	return p.opts.MemoryBytes / 4
 }
 
-// taskBytes returns how many bytes a task of a query with wide rows needs, or 0 for other queries, whose blocks are small.
+// taskBytes returns the scratch memory to borrow from the cache for each running task. It is 0 unless the query's rows are so
+// wide that blocks are split.
 func taskBytes(p *Plan) int64 {
 	if p.opts.SliceRows >= format.BlockRows {
 		return 0
@@ -131,8 +132,7 @@ func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *wri
 	return nil
 }
 
-// blockResults processes the tasks in parallel and yields their results in the order of the
-// table.
+// blockResults scans the plan's blocks in parallel and yields their results in table order.
 func (p *Plan) blockResults(ctx context.Context, o Opener, accept format.Features, b *quota.Query) iter.Seq2[*blockResult, error] {
 	kept := newKeptPartials(p, b)
 	workers := &ordered.Workers[task, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: func(ctx context.Context, t task) (*blockResult, error) {
@@ -167,7 +167,7 @@ func (p *Plan) runSorted(results iter.Seq2[*blockResult, error], w *writer) erro
 	return s.emit(w)
 }
 
-// collectSorted collects all rows that may be within LIMIT + OFFSET.
+// collectSorted buffers the rows for an ORDER BY in a sorter, which drops rows that cannot be within LIMIT + OFFSET.
 func (p *Plan) collectSorted(results iter.Seq2[*blockResult, error], b *quota.Query) (*sorter, error) {
 	s := &sorter{window: p.window(), budget: b}
 	for result, err := range results {
@@ -195,7 +195,7 @@ type writer struct {
 	shared    dictionaries
 }
 
-// writeBlockResult writes the rows of a result, whether decoded or stored.
+// writeBlockResult adds one block's result rows, decoded or still encoded, to the query result.
 func (w *writer) writeBlockResult(out *blockResult) error {
 	switch {
 	case out.stored != nil:
@@ -207,7 +207,7 @@ func (w *writer) writeBlockResult(out *blockResult) error {
 	return w.write(out.arrays, out.n)
 }
 
-// write adds rows. It returns errEnough when LIMIT is reached.
+// write adds rows to the query result, applying OFFSET and LIMIT. It returns errEnough when LIMIT is reached.
 func (w *writer) write(arrays []arrow.Array, n int) error {
 	from := min(w.skip, int64(n))
 	w.skip -= from

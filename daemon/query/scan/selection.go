@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// selection is the rows of a block that passed the filter so far, with the columns that were
-// read. Rows are either a batch, or a batch and masks that have yet to be applied.
+// selection holds a block's rows that have passed the filter so far, with the columns read so far. The rows are either all rows
+// of the batch, or those that the row masks select.
 type selection struct {
 	*eval.Batch
 
@@ -48,7 +48,7 @@ func (s *selection) materialize() {
 	}
 }
 
-// mask returns the remaining rows of a block, or nil if all rows remain.
+// mask returns a bitmap of the block's rows that passed the filter, or nil if all did.
 func (s *selection) mask(rows int) schema.Mask {
 	mask := make(schema.Mask, (rows+7)/8)
 	switch {
@@ -103,7 +103,7 @@ const blockVectors = format.BlockRows / kern.Vector
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// newSelection returns all rows of a block, without any column. The caller must release it.
+// newSelection returns a selection of all rows in a block, with no columns read yet. The caller must release it.
 func newSelection(p *Plan, t task) *selection {
 	m := scratches.Get().(*scratch)
 	m.cols = resized(m.cols, len(p.inputs))
@@ -124,7 +124,7 @@ func (s *selection) release() {
 	scratches.Put(m)
 }
 
-// fillMasks sets the bits of n rows, and clears those after them.
+// fillMasks sets the row masks to select exactly the first n rows.
 func fillMasks(masks []kern.Mask, n int) {
 	for k := range masks {
 		masks[k].First(min(kern.Vector, n-k*kern.Vector))
@@ -138,7 +138,7 @@ func (m *scratch) allMasks(n int) []kern.Mask {
 	return masks
 }
 
-// masksOf converts b to masks. They are valid until the next call of allMasks or masksOf.
+// masksOf converts a row bitmap to one row mask per vector. The masks are valid until the next call of allMasks or masksOf.
 func (m *scratch) masksOf(b eval.Bits, n int) []kern.Mask {
 	masks := m.masks[:kern.MasksFor(n)]
 	for k := range masks {
@@ -147,7 +147,7 @@ func (m *scratch) masksOf(b eval.Bits, n int) []kern.Mask {
 	return masks
 }
 
-// doneOf returns n cleared flags from scratch memory.
+// doneOf returns n cleared flags from scratch memory, to track which filter conditions have been evaluated.
 func (m *scratch) doneOf(n int) []bool {
 	m.done = cleared(m.done, n)
 	return m.done
@@ -166,7 +166,7 @@ func resized[T any](s []T, n int) []T {
 // rowIDField stands for the row id among the columns that a query reads. No column has the id 0.
 var rowIDField = schema.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64}
 
-// numberSegments records each segment's position if the query reads row ids.
+// numberSegments records each segment's position in the snapshot if the query reads row ids, which contain that position.
 func numberSegments(p *Plan) {
 	for _, in := range p.inputs {
 		if in.field.ID != 0 {
@@ -179,7 +179,7 @@ func numberSegments(p *Plan) {
 	}
 }
 
-// rowIDs returns the ids of the rows that are left in a block.
+// rowIDs returns the row ids of a block's rows that passed the filter.
 func rowIDs(p *Plan, t task, s *selection) arrow.Array {
 	first := deletion.RowID(p.places[t.seg], uint32(t.block)*format.BlockRows)
 	b := array.NewInt64Builder(eval.Mem)

@@ -39,7 +39,7 @@ const (
 	keySteps = 256
 )
 
-// codeBytes is the per-row memory of a key's codes and their lookup table.
+// codeBytes estimates the per-row memory for dictionary-encoding one GROUP BY column, including its hash table.
 const codeBytes = 48
 
 // workOf estimates the bytes and operations needed per row of a block, and per group of the result.
@@ -124,10 +124,11 @@ func stepsOf(n eval.Node) int64 {
 	return steps
 }
 
-// whole reports whether a task has all rows of its block.
+// whole reports whether a scan task covers its entire block rather than a row range.
 func (t *task) whole() bool { return t.to == 0 }
 
-// inSlices yields a task, split into slices if necessary. It returns false if yield does.
+// inSlices yields a block's scan task, split into row ranges if the whole block needs too much memory. It returns false if
+// yield does.
 func inSlices(ctx context.Context, p *Plan, t task, accept format.Features, yield func(task, error) bool) bool {
 	if t.r == nil || t.groups != nil || t.rows <= p.opts.SliceRows || needsNoRows(ctx, p, t, accept) {
 		return yield(t, nil)
@@ -151,7 +152,7 @@ func inSlices(ctx context.Context, p *Plan, t task, accept format.Features, yiel
 	return true
 }
 
-// needsNoRows reports whether a block is answered by its zone maps, or sent as it is stored.
+// needsNoRows reports whether a block needs no decoding, because its zone maps answer the query or it is sent still encoded.
 func needsNoRows(ctx context.Context, p *Plan, t task, accept format.Features) bool {
 	if p.grouped {
 		part, ok := p.fromZones(t)

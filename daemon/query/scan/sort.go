@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 )
 
-// sortKeys returns a key for each row of b. The keys sort like ORDER BY.
+// sortKeys encodes each row's ORDER BY values as one byte string, so that byte order is the requested order.
 func sortKeys(p *Plan, b *eval.Batch) ([][]byte, error) {
 	vecs := make([]*eval.Vec, len(p.order))
 	for i, o := range p.order {
@@ -42,8 +42,7 @@ func sortKeys(p *Plan, b *eval.Batch) ([][]byte, error) {
 	return keys, nil
 }
 
-// smallest returns the rows of the n smallest keys, in ascending order of rows. Of equal keys,
-// the earlier row counts as smaller.
+// smallest returns the rows with the n smallest sort keys, in row order. Among equal keys, the earlier row counts as smaller.
 func smallest(keys [][]byte, n int) []int32 {
 	if n == 0 {
 		return nil
@@ -85,7 +84,7 @@ func (h *topHeap) Pop() any {
 	return last
 }
 
-// sorter collects block results and returns their rows in order. It retains up to about twice the window (LIMIT + OFFSET).
+// sorter is the in-memory sort for ORDER BY: it buffers the blocks' result rows, up to about twice LIMIT + OFFSET.
 type sorter struct {
 	window int64
 	budget *quota.Query
@@ -185,7 +184,7 @@ func (s *sorter) emit(w *writer) error {
 	return nil
 }
 
-// gather returns the columns of the given rows, in the order of refs.
+// gather copies the referenced rows from the sorter's buffers into new columns, in the order of refs.
 func (s *sorter) gather(refs []ref) ([]arrow.Array, error) {
 	rows := make([][]int32, len(s.results)) // by result: the rows to take
 	for _, r := range refs {

@@ -12,7 +12,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Part is a portion of a query result: a batch or, if the caller can decode it, a whole block in its stored form.
+// Part is a portion of a query result: an Arrow batch or, if the caller can decode it, a block's encoded pages as they are on
+// disk.
 type Part struct {
 	Batch arrow.RecordBatch // nil: a block
 	Rows  int               // in the batch or the pages
@@ -51,7 +52,8 @@ func (p *Plan) RunStored(ctx context.Context, o Opener, accept format.Features) 
 	return p.result(ctx, func(w *writer) error { return p.run(ctx, o, accept, w) })
 }
 
-// result calls run with a writer, and yields the parts written.
+// result registers the query with the node's pool, calls run with a result writer, and yields the batches and blocks that it
+// writes.
 func (p *Plan) result(ctx context.Context, run func(*writer) error) iter.Seq2[Part, error] {
 	return func(yield func(Part, error) bool) {
 		b := openQuery(ctx, p)
@@ -71,8 +73,8 @@ func (p *Plan) result(ctx context.Context, run func(*writer) error) iter.Seq2[Pa
 	}
 }
 
-// passesThrough reports whether the result only has unchanged columns of the table, in the
-// order of the table.
+// passesThrough reports whether the query only selects plain columns, without aggregates, ORDER BY, LIMIT or OFFSET. Its blocks
+// can then be sent without decoding.
 func (p *Plan) passesThrough() bool {
 	if p.grouped || len(p.order) > 0 || p.limit != math.MaxInt64 || p.offset != 0 {
 		return false
@@ -85,7 +87,7 @@ func (p *Plan) passesThrough() bool {
 	return true
 }
 
-// storedBlock is a block that is sent in its stored form.
+// storedBlock is a block whose pages are sent to the client still encoded, as they are on disk.
 type storedBlock struct {
 	task
 	mask             schema.Mask
@@ -94,7 +96,7 @@ type storedBlock struct {
 	usesDictionaries bool // a page refers to a dictionary of the segment
 }
 
-// storedBlockOf returns a block that can be sent in its stored form, without its pages, or nil.
+// storedBlockOf describes a block that can be sent to the client still encoded, or returns nil. It does not read the pages.
 func (p *Plan) storedBlockOf(ctx context.Context, t task, accept format.Features) (*storedBlock, error) {
 	if accept == 0 || !t.whole() || t.rows < minStoredRows {
 		return nil, nil
@@ -112,8 +114,8 @@ func (p *Plan) storedBlockOf(ctx context.Context, t task, accept format.Features
 	return b, nil
 }
 
-// storedResult returns a block in its stored form, or nil if it cannot be sent that way. mask has the
-// rows that belong to the result; nil: all.
+// storedResult reads a block's pages to send them still encoded, or returns nil if that is impossible. mask selects the result
+// rows; nil: all.
 func (p *Plan) storedResult(ctx context.Context, t task, accept format.Features, mask schema.Mask) (*blockResult, error) {
 	b, err := p.storedBlockOf(ctx, t, accept)
 	if b == nil || err != nil {
@@ -137,8 +139,8 @@ func (p *Plan) storedResult(ctx context.Context, t task, accept format.Features,
 	return out, nil
 }
 
-// filteredResult returns a filtered block in its stored form if most rows passed, or nil. Letting the receiver drop the other
-// rows is cheaper than decoding the block and sending values.
+// filteredResult returns a filtered block as encoded pages plus a row mask if most rows passed, or nil. Letting the receiver
+// drop the other rows is cheaper than decoding the block and sending values.
 func (p *Plan) filteredResult(ctx context.Context, t task, s *selection, accept format.Features) (*blockResult, error) {
 	if accept&format.Masks == 0 || !t.whole() {
 		return nil, nil
@@ -153,8 +155,8 @@ func (p *Plan) filteredResult(ctx context.Context, t task, s *selection, accept 
 	return p.storedResult(ctx, t, accept, s.mask(t.rows))
 }
 
-// canSendStored reports whether the columns of a block exist, have the types of the result,
-// and are within the limits. It sets usesDictionaries.
+// canSendStored reports whether a block can be sent without decoding: its columns exist, have the result's types, and are
+// within the size limits. It sets usesDictionaries.
 func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.Features) (bool, error) {
 	var stored, dictionaries, decoded int64
 	for i, id := range b.fields {
@@ -178,10 +180,11 @@ func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.
 	return fit && stored <= maxStoredBytes && decoded <= maxDecodedBytes, nil
 }
 
-// dictionaries remembers the segment whose dictionaries were sent last.
+// dictionaries remembers the segment whose string dictionaries were last sent with its encoded blocks, so that they are sent
+// only once.
 type dictionaries struct{ of *format.Reader }
 
-// part returns a block to send, including its segment's dictionaries unless they were already sent.
+// part converts an encoded block to a result Part, including its segment's dictionaries unless they were already sent.
 func (d *dictionaries) part(ctx context.Context, b *storedBlock) (Part, error) {
 	part := Part{Rows: b.rows, Pages: b.pages, Mask: b.mask}
 	if b.usesDictionaries && d.of != b.r {
@@ -203,7 +206,7 @@ func (w *writer) writeStored(b *storedBlock) error {
 	return w.writeBlock(part)
 }
 
-// writeBlock yields a block in its stored form.
+// writeBlock flushes the buffered result rows, and then yields a block that is still encoded.
 func (w *writer) writeBlock(part Part) error {
 	if err := w.flush(); err != nil {
 		return err

@@ -22,7 +22,7 @@ import (
 // the highest prices. Once 10 rows are known, blocks with lower prices are skipped (see
 // topBound). readTopRows then reads the other columns of these 10 rows.
 
-// rowPlace is a row of a block, and the position of the block in the table.
+// rowPlace locates a top-N candidate row by block and row number, so that its other columns can be read later.
 type rowPlace struct {
 	position int // position of the task in table order
 	row      int32
@@ -32,21 +32,21 @@ type rowPlace struct {
 	cachedRow int32          // index of the row in cached
 }
 
-// cachedColumns are columns of a block that were read to find its best rows and that the
-// output needs, too. They are not read again.
+// cachedColumns keeps the columns that were read to find a block's top-N candidates and that the output also needs, to avoid a
+// second read.
 type cachedColumns struct {
 	cols  []arrow.Array // by slot; nil: not read
 	bytes int64         // size per row
 }
 
-// Limits for cachedColumns. A single row in the result keeps the columns of its whole
-// block in memory.
+// Limits on LIMIT + OFFSET and on bytes for keeping a block's columns between the two top-N steps. A single result row keeps
+// the columns of all its block's candidates in memory.
 const (
 	maxCachedWindow = 100
 	maxCachedBytes  = 16 << 10
 )
 
-// cacheColumns returns the columns of s that the output needs, or nil if they are too large.
+// cacheColumns copies the already read output columns of a block's top-N candidates, or returns nil if they are too large.
 func cacheColumns(p *Plan, s *selection) *cachedColumns {
 	if p.window() > maxCachedWindow {
 		return nil
@@ -65,7 +65,7 @@ func cacheColumns(p *Plan, s *selection) *cachedColumns {
 	return seen
 }
 
-// restoreCached sets the cached columns of the rows in s, which belong to one block.
+// restoreCached fills in the columns that the top-N search has already read for the selected rows, which belong to one block.
 func restoreCached(s *selection, places []rowPlace) {
 	seen := places[0].cached
 	if seen == nil {
@@ -79,7 +79,7 @@ func restoreCached(s *selection, places []rowPlace) {
 	}
 }
 
-// topRow is a row that may be in the result.
+// topRow is a candidate row for ORDER BY with LIMIT, with its sort key.
 type topRow struct {
 	key []byte
 	rowPlace
@@ -93,7 +93,7 @@ func compareTopRows(a, b topRow) int {
 	return cmp.Or(cmp.Compare(a.position, b.position), cmp.Compare(a.row, b.row))
 }
 
-// runTop finds the rows of the result, and then reads their columns.
+// runTop executes ORDER BY with a small LIMIT: it finds the top rows by their sort keys, and then reads their other columns.
 func runTop(ctx context.Context, p *Plan, o Opener, b *quota.Query, w *writer) error {
 	best, err := findTopRows(ctx, p, o, b)
 	if err != nil {
@@ -139,7 +139,7 @@ func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topR
 	return best.rows, nil
 }
 
-// topResult holds a block's candidate rows for the result.
+// topResult holds a block's candidate rows for ORDER BY with LIMIT.
 type topResult struct{ rows []topRow }
 
 func (p *topResult) Size() int64 {
@@ -162,7 +162,7 @@ func topBytes(rows []topRow) (n int64) {
 // topRowBytes is the approximate size of a topRow without its key.
 const topRowBytes = 128
 
-// findTopInBlock returns the rows of a block that may be in the result.
+// findTopInBlock filters a block and returns its candidate rows for ORDER BY with LIMIT.
 func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound) (*topResult, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 	return out, nil
 }
 
-// cutToTop removes the rows of a block that cannot be in the result, because enough other rows sort before them. It returns the
+// cutToTop drops a block's rows that cannot be in the top-N result, because enough other rows sort before them. It returns the
 // sort keys of the remaining rows.
 func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBound) ([][]byte, error) {
 	if p.topKey != nil {
@@ -224,8 +224,8 @@ func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBoun
 	return eval.Gather(keys, best), nil
 }
 
-// cut removes the rows that sort after the top-N bound or after the block's first LIMIT + OFFSET rows. It reports whether any
-// row is left.
+// cut drops the rows whose first ORDER BY key sorts after the current top-N cutoff, or after the block's first LIMIT + OFFSET
+// rows. It reports whether any row is left.
 func (k *topKey) cut(s *selection, bound *topBound) (some bool, err error) {
 	if k.col != nil && s.Rows == nil && s.Cols[k.col.Slot].Vec == nil {
 		if s.masks == nil {
@@ -253,7 +253,7 @@ func (k *topKey) cut(s *selection, bound *topBound) (some bool, err error) {
 	return s.N > 0, nil
 }
 
-// topRows keeps the best rows of all blocks so far, up to about twice the window (LIMIT + OFFSET).
+// topRows collects all blocks' candidate rows for ORDER BY with LIMIT, up to about twice LIMIT + OFFSET.
 type topRows struct {
 	window int
 	budget *quota.Query
@@ -361,8 +361,8 @@ func readPlaces(ctx context.Context, p *Plan, places []rowPlace, output func(*ev
 	return out, err
 }
 
-// rankedTask is a task with its position in the table, and the best sort key that its rows may
-// have, as in topKey.ordered.
+// rankedTask is a block to scan for ORDER BY with LIMIT, with its position in the table and the best sort key that its zone map
+// allows.
 type rankedTask struct {
 	task
 	position int
@@ -370,8 +370,8 @@ type rankedTask struct {
 	attained bool // a row that passes the filter has this key
 }
 
-// bestFirst yields the tasks with the best sort keys first, so that later tasks can be skipped. If enough blocks are known to
-// contain a row with their best key, the worst of these keys is the initial bound.
+// bestFirst orders the blocks of a top-N query so that those with the best sort keys come first, and later blocks can be
+// skipped. If enough blocks certainly contain their best key, the worst of these keys is the initial cutoff.
 func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2[rankedTask, error] {
 	key := p.topKey
 	return func(yield func(rankedTask, error) bool) {
@@ -408,7 +408,7 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 	}
 }
 
-// sortedTasks is how many tasks are sorted at a time.
+// sortedTasks is how many blocks a top-N query reorders at a time by their zone maps.
 const sortedTasks = 4096
 
 // best returns the best sort key that a block's zone map allows, and whether a row certainly has that key.

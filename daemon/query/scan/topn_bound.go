@@ -10,10 +10,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// topBound is the sort key of the last row that can be in the result of ORDER BY with LIMIT.
-// All blocks of a run share it: once enough rows are known to fill the window, rows and blocks
-// after the last of them are skipped. Its values are prefixes of the first key, in an order in
-// which smaller comes first. It is safe for concurrent use.
+// topBound is the cutoff for ORDER BY with LIMIT, shared by all workers: once LIMIT + OFFSET rows are known, rows and blocks
+// that sort after the last of them are skipped. It compares the first sort key, abbreviated to an int64 for which smaller comes
+// first. It is safe for concurrent use.
 type topBound struct {
 	bound  atomic.Int64
 	window int
@@ -28,7 +27,7 @@ func newTopBound(window int) *topBound {
 	return t
 }
 
-// add offers the sort key prefixes of candidate rows. Each row must be added only once.
+// add tightens the top-N cutoff with the abbreviated sort keys of candidate rows. Each row must be added only once.
 func (t *topBound) add(rows []eval.RowValue) {
 	if t.window == 0 {
 		return
@@ -59,7 +58,7 @@ func (t *topBound) lowerTo(blocks []rankedTask) {
 	}
 }
 
-// excludes reports whether no row of a block can be in the result.
+// excludes reports whether a block's zone map shows that all its rows sort after the top-N cutoff.
 func (t *topBound) excludes(b rankedTask) bool { return b.best > t.bound.Load() }
 
 // lower sets the top-N bound to v if v is smaller.
@@ -81,11 +80,12 @@ type topKey struct {
 	alone            bool // it is the only key
 }
 
-// minPrefix is the smallest possible sort key prefix.
+// minPrefix is the smallest abbreviated sort key. It also stands for an unknown zone map bound, so that the block is not
+// skipped.
 const minPrefix = math.MinInt64
 
-// newTopKey returns the key by which rows can be excluded early, or nil. The other keys must be plain columns, because an
-// expression may fail, and the rows that it is evaluated for would depend on block order.
+// newTopKey returns the first ORDER BY key if a top-N query can drop rows by it early, or nil. The other keys must be plain
+// columns, because an expression may fail, and the rows that it is evaluated for would depend on block order.
 func newTopKey(p *Plan) *topKey {
 	if len(p.order) == 0 || p.window() > maxTop {
 		return nil
@@ -103,7 +103,7 @@ func newTopKey(p *Plan) *topKey {
 // maxTop is the largest LIMIT + OFFSET for which the top-N algorithm is used.
 const maxTop = 10_000
 
-// ordered maps a sort key prefix so that smaller values sort first. It is its own inverse.
+// ordered inverts an abbreviated sort key for DESC, so that smaller values always sort first. It is its own inverse.
 func (k *topKey) ordered(v int64) int64 {
 	if k.desc {
 		return ^v
@@ -111,8 +111,8 @@ func (k *topKey) ordered(v int64) int64 {
 	return v
 }
 
-// prefixesIn returns each row's sort key prefix, valid until the next call. exact means that rows with equal prefixes tie in
-// ORDER BY.
+// prefixesIn returns each selected row's first ORDER BY key, abbreviated to an int64, valid until the next call. exact means
+// that rows with equal abbreviations tie in ORDER BY.
 func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err error) {
 	if text := k.plainText(s); text != nil {
 		s.scratch.prefixes = resized(s.scratch.prefixes, s.N)
@@ -127,8 +127,8 @@ func (k *topKey) prefixesIn(s *selection) (prefixes []int64, exact bool, err err
 	return prefixes, exact, nil
 }
 
-// plainText returns the key as stored text if it has neither dictionary nor nulls, for a whole
-// block. Prefixes can be read from it without decoding.
+// plainText returns the first ORDER BY key's encoded string column if it has neither dictionary nor nulls and the whole block
+// is selected, or nil. Its leading bytes can be read without decoding.
 func (k *topKey) plainText(s *selection) *codec.Text {
 	if k.col == nil || s.Rows != nil {
 		return nil
@@ -144,7 +144,7 @@ func (k *topKey) plainText(s *selection) *codec.Text {
 	return c.Enc.Text()
 }
 
-// prefixes returns the sort key prefixes of v; see prefixesIn.
+// prefixes abbreviates the ORDER BY values in v to order-preserving int64s. exact means that rows with equal abbreviations tie.
 func (k *topKey) prefixes(m *scratch, v *eval.Vec) (prefixes []int64, exact bool) {
 	if ints := wholeInts(v); ints != nil {
 		return ints, k.alone
@@ -172,7 +172,7 @@ func (k *topKey) prefixes(m *scratch, v *eval.Vec) (prefixes []int64, exact bool
 	return prefixes, false
 }
 
-// prefixesOf computes each value's sort key prefix. The prefix of a null is arbitrary.
+// prefixesOf abbreviates each value to an order-preserving int64. The result for a null is arbitrary.
 func prefixesOf(prefixes []int64, v *eval.Vec) {
 	switch eval.PhysicalOf(v.Typ) {
 	case eval.PhysicalInt:
@@ -227,8 +227,8 @@ func (k *topKey) dropPast(t *topBound, c *eval.Column, masks []kern.Mask) {
 	}
 }
 
-// top returns a block's candidate rows in ascending order: the window with the best prefixes, plus rows that tie with the last
-// prefix unless exact is set. It lowers the bound.
+// top returns a block's top-N candidate rows in row order: the LIMIT + OFFSET rows with the best abbreviated sort keys, plus
+// ties unless exact is set. It tightens the shared cutoff.
 func (k *topKey) top(t *topBound, prefixes []int64, exact bool) []int32 {
 	h, bound := k.bestOf(t, prefixes)
 	t.add(h.Values)
@@ -244,8 +244,8 @@ func (k *topKey) top(t *topBound, prefixes []int64, exact bool) []int32 {
 	return rows
 }
 
-// bestOf returns the best prefixes, at most one window, and the largest prefix that may be in the result. Rows are often sorted
-// by this key, so it scans from the better end, which minimizes heap updates.
+// bestOf returns a block's best LIMIT + OFFSET abbreviated sort keys, and the resulting top-N cutoff. Rows are often sorted by
+// this key, so it scans from the better end, which minimizes heap updates.
 func (k *topKey) bestOf(t *topBound, prefixes []int64) (best *eval.IntHeap, bound int64) {
 	best = &eval.IntHeap{}
 	bound = t.bound.Load()

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// check rejects a batch with inconsistent buffers, with fault.BadInput.
+// check validates a client's Arrow batch: too many rows are fault.LimitExceeded, and inconsistent buffers are fault.BadInput.
 func check(batch arrow.RecordBatch) error {
 	if n := batch.NumRows(); n > maxBatchRows {
 		return fault.Errorf(fault.LimitExceeded, "a batch has %d rows; the limit is %d", n, maxBatchRows).WithHint("send smaller batches")

@@ -42,8 +42,8 @@ func (l *Load) Delete(ids []int64) error {
 	return nil
 }
 
-// enter switches to another segment and compresses the previous bitmap. The error is fault.LimitExceeded if the other bitmaps
-// exceed limit bytes.
+// enter makes a segment's deletion bitmap the current one for adding rows, and compresses the previous bitmap. The error is
+// fault.LimitExceeded if the other segments' bitmaps exceed limit bytes.
 func (d *deletedRows) enter(segment int, limit int64) error {
 	if d.by == nil {
 		d.by = map[int]*roaring.Bitmap{}
@@ -66,7 +66,7 @@ func (d *deletedRows) enter(segment int, limit int64) error {
 	return nil
 }
 
-// rows returns how many live rows of t are deleted.
+// rows returns how many live rows the load deletes from table version t.
 func (d *deletedRows) rows(t *catalog.Snapshot) (n int64) {
 	for at, rows := range d.by {
 		if rows == nil {

@@ -67,7 +67,8 @@ func (g *Ingester) Change(ctx context.Context, put wire.Put, batch arrow.RecordB
 	return r, err
 }
 
-// change is Change, but may return while the batch is in use. inUse, if not nil, is closed when that use ends.
+// change applies a batch like Change, but may return after a cancellation while the group commit still reads the batch. inUse,
+// if not nil, is closed when that use ends.
 func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (_ wire.Receipt, inUse <-chan struct{}, err error) {
 	if replica.TransactionOf(ctx) != nil {
 		r, err := g.changeAlone(ctx, put, batch, sent)
@@ -125,8 +126,8 @@ func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordB
 // clockSlack is the allowed difference between the clocks of two nodes.
 const clockSlack = time.Minute
 
-// checkNotForgotten rejects a batch if the catalog may have forgotten that it is
-// committed.
+// checkNotForgotten rejects a retried batch if the catalog may have evicted its producer's deduplication record since the first
+// attempt.
 func (g *Ingester) checkNotForgotten(ctx context.Context, t *catalog.Snapshot, id wire.BatchID, waited time.Duration) error {
 	view, err := g.Catalog.Read(ctx)
 	if err != nil {
@@ -152,7 +153,7 @@ func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, e
 	return access.Resolve(ctx, view, table, expr.At{}, access.Write)
 }
 
-// group returns a table's group committer, which keeps running until joined is called.
+// group returns a table's group committer, starting it if necessary. It cannot stop for idleness until the caller calls joined.
 func (g *Ingester) group(t *catalog.Snapshot) (*group, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -189,7 +190,8 @@ func (gr *group) endIfIdle() bool {
 // groupIdleTimeout is the idle time after which a table's group committer stops.
 const groupIdleTimeout = 10 * time.Minute
 
-// join queues a request, or returns the pending request of an earlier attempt with the same batch.
+// join queues an append for the next group commit. For a retry of a batch that is still pending, it returns the first attempt's
+// request.
 func (gr *group) join(ctx context.Context, r *request) (*request, error) {
 	r.callers.Store(1)
 	if r.id.Producer != "" {
@@ -218,7 +220,7 @@ func (gr *group) join(ctx context.Context, r *request) (*request, error) {
 	}
 }
 
-// refuse fails a request unless its rows are already being written.
+// refuse fails a queued append with err, unless its rows are already being written.
 func (gr *group) refuse(r *request, err error) {
 	if r.begin() {
 		r.batch = nil // the request may still be in the queue
@@ -267,7 +269,7 @@ func (gr *group) drain() {
 	}
 }
 
-// collect gathers requests for groupDelay, or until they have groupBytes.
+// collect gathers queued appends for one group commit, until the flush interval ends or they have groupBytes.
 func (gr *group) collect(first *request) []*request {
 	all := []*request{first}
 	bytes := first.bytes
@@ -288,9 +290,9 @@ func (gr *group) collect(first *request) []*request {
 	return all
 }
 
-// groupDelay returns how long a new group accepts requests: until one interval after the
-// last write began, which limits the number of versions, but at least minGroupDelay, so
-// that clients that got their receipts together share the next commit, too.
+// groupDelay returns how long a group commit waits for more appends: until one flush interval after the last write began, which
+// limits the number of versions, but at least minGroupDelay, so that clients that got their receipts together share the next
+// commit, too.
 func groupDelay(interval, sinceLast time.Duration) time.Duration {
 	return max(min(minGroupDelay, interval), interval-sinceLast)
 }
@@ -308,8 +310,8 @@ func (gr *group) interval() time.Duration {
 	return backlogInterval(asked, gr.g.backlog(gr.table))
 }
 
-// flush commits the requests and answers each of them. They become one version, unless they
-// have too many partitions for that.
+// flush commits the collected appends and replies to each. They become one table version, unless they have too many partitions
+// for that.
 func (gr *group) flush(all []*request) {
 	all = slices.DeleteFunc(all, func(r *request) bool { return !r.begin() })
 	for len(all) > 0 {
@@ -317,7 +319,7 @@ func (gr *group) flush(all []*request) {
 	}
 }
 
-// flushFirst commits as many requests as fit into one commit, and returns the remaining requests.
+// flushFirst writes and commits as many appends as fit into one group commit, and returns the remaining appends.
 func (gr *group) flushFirst(all []*request) (rest []*request) {
 	defer gr.g.lockKeys(gr.table)()
 	view, err := gr.g.Catalog.Read(gr.g.ctx)
@@ -371,8 +373,8 @@ type buffered struct {
 	batches []arrow.RecordBatch
 }
 
-// prepare answers the requests that are duplicates or do not match the schema, and returns the valid requests. rest is deferred
-// to a later commit, because this commit has too many partitions.
+// prepare converts a group commit's appends to the table's schema, and replies at once to duplicate, empty and invalid appends.
+// rest is deferred to a later commit, because this commit has too many partitions.
 func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*request) (fit []fitting, rest []*request) {
 	partitions := map[string]bool{}
 	for i, r := range all {
@@ -413,7 +415,7 @@ type plannedCommit struct {
 	isKeyed  bool
 }
 
-// plan rejects the requests with duplicate primary keys, and returns the commit for the remaining requests.
+// plan rejects the appends with duplicate primary keys, and returns the group commit for the remaining appends.
 func (gr *group) plan(t *catalog.Snapshot, all []fitting) (*plannedCommit, error) {
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: "append"}
 	columns := keys.Of(t)
@@ -560,7 +562,7 @@ func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*
 	return segments, nil
 }
 
-// callersOf returns the requests' distinct clients.
+// callersOf returns the distinct clients behind a group commit's appends, for the audit log.
 func callersOf(all []*request) (by []audit.Caller) {
 	for _, r := range all {
 		for _, c := range r.by {
@@ -572,8 +574,8 @@ func callersOf(all []*request) (by []audit.Caller) {
 	return by
 }
 
-// commit commits the segments and answers the requests. It returns the requests to retry after a write conflict with another
-// node.
+// commit commits a group commit's segments and replies to its appends. It returns the appends to retry after a write conflict
+// with another node.
 func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*request) {
 	fresh := next.requests
 	by := callersOf(fresh)

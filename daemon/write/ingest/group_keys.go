@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// groupKeys are the primary keys of the requests in a group. For example, if the table has the key 1:
+// groupKeys enforces the primary key across the requests in a group commit. For example, if the table has the key 1:
 //
 //	request   keys    outcome
 //	upsert    1, 2    replaces the row of the table with the key 1
@@ -35,7 +35,8 @@ type fitting struct {
 	keys  []arrow.Array // the key columns of all rows; nil if the table has no key
 }
 
-// outcome is the result of applying a group's requests in order to one table version.
+// outcome says what a group commit's appends, upserts and deletes do when applied in order to one table version: which row owns
+// each primary key, which requests fail, and which existing rows are deleted.
 type outcome struct {
 	owners   []int32 // by the number of a key, see below
 	receipts []wire.Receipt
@@ -43,7 +44,8 @@ type outcome struct {
 	deleted  map[int]*roaring.Bitmap // rows of the table, by the position of their segment
 }
 
-// Special values in outcome.owners. Higher values are 1 + the number of the row that holds the key.
+// Special owners of a primary key in a group commit: an existing table row, or no row. Higher values are 1 + the number of a
+// new row.
 const (
 	ownerTable int32 = -1
 	ownerNone  int32 = 0
@@ -76,7 +78,7 @@ func newGroupKeys(g *Ingester, t *catalog.Snapshot, columns *keys.Columns, all [
 	return k
 }
 
-// resolve looks up the group's primary keys in a table version, and applies the requests.
+// resolve looks up a group commit's primary keys in a table version, and computes the effect of its requests, in order.
 func (k *groupKeys) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, error) {
 	found, err := k.search.In(ctx, t)
 	if err != nil {
@@ -195,7 +197,8 @@ func (k *groupKeys) lasting(o *outcome, request int) ([]part, error) {
 	return parts, nil
 }
 
-// prepare returns a function that builds a group commit. o is the outcome for the first table version tried.
+// prepare returns a function that builds a group commit's command, and repeats the primary key lookup after a write conflict. o
+// is the lookup's result for the first table version tried.
 func (k *groupKeys) prepare(o *outcome, cmd catalog.CommitSegments) prepareCommit {
 	first := true
 	return func(ctx context.Context) (catalog.CommitSegments, catalog.Version, error) {
@@ -238,7 +241,7 @@ func (k *groupKeys) operation(o *outcome) string {
 	return "append"
 }
 
-// mayTryAgain reports whether requests that failed with err may succeed now.
+// mayTryAgain reports whether err is a write conflict after which the appends have retries left. It counts the attempt.
 func mayTryAgain(all []*request, err error) bool {
 	if !fault.IsCode(err, fault.Conflict) {
 		return false

@@ -53,7 +53,7 @@ func (h *Hold) renew(ctx context.Context) {
 	}
 }
 
-// Release unblocks merges. committed means that a commit has already ended the hold.
+// Release unblocks the table's merges. committed means that the statement's commit has already done so in the catalog.
 func (h *Hold) Release(committed bool) {
 	if h == nil {
 		return

@@ -103,7 +103,7 @@ func (g *Ingester) Close() {
 	g.wg.Wait()
 }
 
-// NewSegmentID returns an unused segment id in the node's current epoch.
+// NewSegmentID returns an unused segment id. The id contains the epoch, a number that is unique to this node and this start.
 func (g *Ingester) NewSegmentID() (catalog.SegmentID, error) {
 	n := g.lastID.Add(1)
 	if n == 0 {

@@ -35,7 +35,7 @@ func (g *Ingester) lockKeys(id catalog.TableID) (unlock func()) {
 	return func() { <-lock }
 }
 
-// newestOf returns the newest version of a table whose columns and key have not changed since t.
+// newestOf returns the newest version of table t. The error is fault.Conflict if its schema has changed since t.
 func (g *Ingester) newestOf(ctx context.Context, t *catalog.Snapshot) (*catalog.Snapshot, error) {
 	view, err := g.Catalog.Read(ctx)
 	if err != nil {

@@ -64,7 +64,7 @@ func (g *Ingester) NewLoad(ctx context.Context, table, key string) (*Load, *wire
 	return g.NewChange(ctx, wire.Put{Table: table, Key: key})
 }
 
-// NewChange is NewLoad with a mode, such as upsert, delete or replace.
+// NewChange begins a load like NewLoad, in the write mode that put names, such as upsert, delete or replace.
 func (g *Ingester) NewChange(ctx context.Context, put wire.Put) (*Load, *wire.Receipt, error) {
 	view, t, err := g.tableNamed(ctx, put.Table)
 	if err != nil {
@@ -108,7 +108,7 @@ func (g *Ingester) tableNamed(ctx context.Context, name string) (*catalog.State,
 	return view, t, err
 }
 
-// begin returns a load into t.
+// begin starts a load into table t, once the merge backlog and the limit on concurrent loads allow it.
 func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string) (*Load, error) {
 	if err := g.checkBacklog(t.ID, t.Name); err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func (l *Load) Write(ctx context.Context, batch arrow.RecordBatch, message int64
 	return nil
 }
 
-// take adds a batch of bounded size.
+// take converts a size-limited slice of a batch to the table's schema, and buffers its rows for the load.
 func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64) error {
 	release, err := l.g.slices.reserve(ctx, plainBytes(l.table.Schema, batch, maxRowBytes))
 	if err != nil {
@@ -184,7 +184,8 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 	return l.split(ctx)
 }
 
-// conform converts a batch to the segments' schema.
+// conform converts a batch to the table's schema. If the last row with a primary key wins, it adds a hidden column with each
+// row's input position.
 func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) {
 	if l.mode == wire.ModeDelete {
 		cols, err = l.onlyKeys(batch)
@@ -236,7 +237,7 @@ func (l *Load) split(ctx context.Context) error {
 	return nil
 }
 
-// add records a segment that is durable.
+// add records a finished, durable segment for the load's commit.
 func (l *Load) add(s *newSegment) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -258,10 +259,11 @@ func (l *Load) checkCommand(s *newSegment) error {
 	return err
 }
 
-// commandOverhead is space in a command for everything other than segments, in bytes.
+// commandOverhead is the space that a load's commit command reserves for everything other than segments, in bytes.
 const commandOverhead = 64 << 10
 
-// HoldMerges blocks merges of the load's base version until the load ends. See Ingester.HoldMerges.
+// HoldMerges blocks merges of the segments that the table had when the load began, until the load ends. See
+// Ingester.HoldMerges.
 func (l *Load) HoldMerges(ctx context.Context) (err error) {
 	if replica.TransactionOf(ctx) != nil { // the transaction does it
 		return nil
@@ -297,7 +299,8 @@ func (l *Load) content() string {
 	return l.Content
 }
 
-// noncanonical returns the ids of the columns in Noncanonical.
+// noncanonical returns the field ids of the integer columns that the loaded file wrote in a non-canonical form, such as
+// 17850.0.
 func (l *Load) noncanonical() (ids []int32) {
 	for _, name := range l.Noncanonical {
 		if i := l.table.Schema.Index(name); i >= 0 {

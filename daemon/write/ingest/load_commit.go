@@ -51,7 +51,7 @@ func (l *Load) Commit() (wire.Receipt, error) {
 	return l.receipt(r, err)
 }
 
-// receipt returns the receipt for the result of the commit.
+// receipt converts the catalog's response to a load's commit into the client's receipt.
 func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
 	if err == nil && len(r.Duplicates) > 0 {
 		table := l.table.ID
@@ -155,7 +155,8 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 	return cmd, t.Version, l.g.deleteRows(ctx, &cmd, t, deleted.by, lost)
 }
 
-// allRows returns all rows of a load in delete mode. They are committed only as tombstones with their sequence values.
+// allRows returns all rows that a delete-mode load has written, so that its commit marks them deleted. They remain only as
+// tombstones with their sequence values. It returns nil without a sequence column.
 func (l *Load) allRows() map[catalog.SegmentID]*roaring.Bitmap {
 	if l.sequence == nil {
 		return nil
@@ -198,7 +199,8 @@ func (l *Load) Replace(find func(at catalog.Version, found func(ids []int64) err
 	l.checkRows = check
 }
 
-// replacedIn returns the rows of a version that the load replaces.
+// replacedIn returns the rows of a table version that a replace-mode load deletes: those that its filter selects, or else all
+// rows in the partitions that it has written.
 func (l *Load) replacedIn(t *catalog.Snapshot) (*deletedRows, error) {
 	if l.replaced != nil {
 		all := &Load{g: l.g, table: t}

@@ -18,8 +18,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// loadKeys looks up the primary keys of a load, reading them from the load's durable segments. If the keys exceed the load's
-// memory, it processes them in several parts.
+// loadKeys looks up a load's primary keys in the table, reading them from the load's durable segments. If the keys exceed the
+// load's memory, it takes several passes, one per hash partition.
 type loadKeys struct {
 	l       *Load
 	columns *keys.Columns
@@ -40,7 +40,7 @@ type keyPart struct {
 	newest *keys.Newest // nil: each key is there once
 }
 
-// newLoadKeys opens the segments of a load. End it with close.
+// newLoadKeys opens a load's new segments for the primary key lookup. The caller must call close.
 func (l *Load) newLoadKeys(ctx context.Context) (*loadKeys, error) {
 	columns := keys.Of(l.table)
 	columns.Sequence = l.sequence
@@ -61,7 +61,8 @@ func (l *Load) newLoadKeys(ctx context.Context) (*loadKeys, error) {
 	return k, nil
 }
 
-// addFilter builds the filter over the load's primary keys.
+// addFilter summarizes the load's primary keys as exact values or ranges, so that the lookup can prune the table's segments and
+// blocks.
 func (k *loadKeys) addFilter(ctx context.Context) error {
 	for i, s := range k.l.written {
 		if k.rows > keys.FewKeys {
@@ -107,8 +108,8 @@ func (k *loadKeys) close() {
 	}
 }
 
-// find looks up the keys in a table version. In upsert and delete mode it adds the matching rows to deleted. Otherwise a match
-// that is not already deleted is fault.KeyExists.
+// find looks up a load's primary keys in a table version. In upsert and delete mode it adds the matching rows to deleted.
+// Otherwise a match that is not already deleted is fault.KeyExists.
 func (k *loadKeys) find(ctx context.Context, t *catalog.Snapshot, deleted *deletedRows) error {
 	memory := k.l.g.loadMemory() / 2
 	parts := int(keys.NewestBytes(k.rows)/memory) + 1
@@ -141,7 +142,8 @@ func (k *loadKeys) find(ctx context.Context, t *catalog.Snapshot, deleted *delet
 	return nil
 }
 
-// take deletes the rows of a segment that match the load's keys, or reports the duplicate key.
+// take handles an existing segment's rows that have one of the load's primary keys. Upserts and deletes add them to deleted;
+// other modes return a duplicate key error, unless the rows are deleted anyway.
 func (k *loadKeys) take(ctx context.Context, t *catalog.Snapshot, segment int, rows []keys.Match, deleted *deletedRows, memory int64) error {
 	if k.l.lastWins() && k.l.mode != wire.ModeReplace {
 		if err := deleted.enter(segment, memory); err != nil {
@@ -167,7 +169,7 @@ func (k *loadKeys) take(ctx context.Context, t *catalog.Snapshot, segment int, r
 	return nil
 }
 
-// part collects one subset of the load's primary keys, and finds the superseded rows.
+// part collects one hash partition of the load's primary keys, and finds the rows that later rows with the same key supersede.
 func (k *loadKeys) part(ctx context.Context, part keys.Part) (*keyPart, error) {
 	if k.whole != nil {
 		return k.whole, nil
@@ -214,7 +216,8 @@ func (k *loadKeys) keepLost(lost []*roaring.Bitmap) {
 	}
 }
 
-// notAdded returns the rows of the load that are not part of the table after its commit.
+// notAdded returns the load's rows that never become visible, because a later row or a higher sequence value supersedes their
+// primary key.
 func (k *loadKeys) notAdded() map[catalog.SegmentID]*roaring.Bitmap {
 	all := maps.Clone(k.lost)
 	for id, rows := range k.late {
@@ -227,7 +230,8 @@ func (k *loadKeys) notAdded() map[catalog.SegmentID]*roaring.Bitmap {
 	return all
 }
 
-// staged returns the table definition with which a load's segments are written.
+// staged returns t with the schema for the segments of an upsert or delete load: it adds a hidden column with each row's input
+// position, and for deletes makes the non-key columns nullable.
 func staged(t *catalog.Snapshot, mode string) *catalog.Snapshot {
 	fields := slices.Clone(t.Schema.Fields)
 	if mode == wire.ModeDelete { // its rows only have a key

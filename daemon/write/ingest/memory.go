@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Rows may take much more memory in the columns of a table than in their message, because
-// dictionaries, runs and missing columns expand. So the size is known before rows are
-// converted, and they wait until there is memory for it:
+// workMemory limits the memory for converting rows. Rows may take much more memory in the columns of a table than in their
+// message, because dictionaries, runs and missing columns expand. So the size is known before rows are converted, and they wait
+// until there is memory for it:
 //
 //	an append  holds its memory until it has its receipt
 //	a load     holds it while it converts a slice; then the rows count as memory of the load
@@ -25,8 +25,8 @@ type workMemory struct {
 
 func newWorkMemory(limit int64) workMemory { return workMemory{limit, semaphore.NewWeighted(limit)} }
 
-// reserve waits for the memory to hold and copy rows of the given size. A request above the limit waits until it is the only
-// user.
+// reserve waits for the memory to hold and copy rows of the given size. A reservation above the limit waits until all memory is
+// free.
 func (m workMemory) reserve(ctx context.Context, bytes int64) (release func(), err error) {
 	bytes = min(2*bytes, m.limit)
 	if err := m.free.Acquire(ctx, bytes); err != nil {
@@ -54,7 +54,7 @@ func (g *Ingester) loadMemory() int64 { return max(g.Memory/max(g.loads.Load(), 
 // minLoadMemory is the minimum memory per load, in bytes. It limits the number of concurrent loads.
 const minLoadMemory = 1 << 20
 
-// maxLoadWait is how long a load waits for a slot when too many loads are running.
+// maxLoadWait is how long a load waits to start when the node runs its maximum number of loads.
 const maxLoadWait = 30 * time.Second
 
 // enterLoad waits until the number of running loads is below the limit.

@@ -19,7 +19,7 @@ func newMixedRows(t *catalog.Snapshot) *mixedRows {
 	return &mixedRows{partitioner: *newPartitioner(t.Schema, t.PartitionBy), batches: make([][]arrow.Array, len(t.Schema.Fields))}
 }
 
-// add buffers a batch, given as table columns, until divide is called.
+// add buffers a batch, given as table columns, and computes each row's partition for the later split (divide).
 func (m *mixedRows) add(cols []arrow.Array) error {
 	before := len(m.parts)
 	codes, err := m.codes(cols)
@@ -35,7 +35,7 @@ func (m *mixedRows) add(cols []arrow.Array) error {
 	return nil
 }
 
-// divide returns the rows of each partition, in the order of parts, and forgets the batches.
+// divide splits the buffered rows into one batch per partition, in order of first appearance, and releases the buffer.
 func (m *mixedRows) divide(as *arrow.Schema) ([]arrow.RecordBatch, error) {
 	d := schema.NewDivision(m.to, len(m.parts))
 	columns := make([][]arrow.Array, len(m.batches))

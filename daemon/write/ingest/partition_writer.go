@@ -62,7 +62,7 @@ type partitionWriter struct {
 	ctx   context.Context // of tasks: ends when one fails
 }
 
-// openPartition is a partition with gathered rows or an open segment.
+// openPartition is a load's state for one partition: its buffered rows and its unfinished segment.
 type openPartition struct {
 	values  []schema.PartitionValue
 	batches []arrow.RecordBatch // gathered
@@ -74,15 +74,14 @@ type openPartition struct {
 	written progress
 }
 
-// progress is the state of a segment after a task.
+// progress is an unfinished segment's memory use, file size and row count after a background write.
 type progress struct {
 	held int64 // bytes of memory
 	size int64 // bytes written
 	rows int64 // written or waiting for their block
 }
 
-// task writes gathered rows to the segment of a partition, and closes the segment if end
-// is set.
+// task is a background write of buffered rows to a partition's segment. It also closes the segment if end is set.
 type task struct {
 	part    *openPartition
 	batches []arrow.RecordBatch
@@ -99,7 +98,7 @@ func newPartitionWriter(ctx context.Context, g *Ingester, t *catalog.Snapshot, w
 	return f
 }
 
-// failed returns the error of the first task that failed, or nil.
+// failed returns the first error from the load's background segment writes, or nil.
 func (f *partitionWriter) failed() error {
 	if f.ctx.Err() == nil {
 		return nil
@@ -110,7 +109,7 @@ func (f *partitionWriter) failed() error {
 	return f.ctx.Err()
 }
 
-// add gathers rows of a partition. It blocks while there is not enough memory.
+// add buffers a load's rows for one partition. It blocks while there is not enough memory.
 func (f *partitionWriter) add(key string, values []schema.PartitionValue, batch arrow.RecordBatch) error {
 	if batch.NumRows() == 0 {
 		return nil
@@ -146,8 +145,8 @@ func (f *partitionWriter) writeFull(key string, p *openPartition) error {
 	return nil
 }
 
-// isFull reports whether the segment of p is large enough, including running tasks and
-// gathered rows. With more than MaxLookupRows it would have no index of its lookup keys.
+// isFull reports whether a partition's open segment should be closed: it has reached the target size or, with the rows still
+// pending, approaches the row limit for lookup indexes.
 func (f *partitionWriter) isFull(p *openPartition) bool {
 	const block = 2 * format.BlockRows // and a batch that goes past it
 	return p.written.size >= maxSegmentBytes || p.written.rows+int64(p.rows)+smallTasks*block > index.MaxLookupRows
@@ -163,8 +162,8 @@ func (f *partitionWriter) memoryShare() int64 {
 	return share
 }
 
-// limitMemory keeps the load within its memory. A quarter is for running tasks, so that
-// rows can be gathered meanwhile.
+// limitMemory closes segments and waits for background writes until the load is within its memory and open file limits. A
+// quarter of the memory is for running writes, so that rows can be buffered meanwhile.
 func (f *partitionWriter) limitMemory() error {
 	for f.held > f.memoryShare()*3/4 {
 		if err := f.end(f.nextLargest()); err != nil {
@@ -213,10 +212,10 @@ func (f *partitionWriter) compareHeld(a, b string) int {
 	return cmp.Or(cmp.Compare(f.parts[a].held(), f.parts[b].held()), cmp.Compare(b, a))
 }
 
-// held returns the memory of a partition in bytes, without running tasks.
+// held returns the memory of a partition's buffered rows and open segment, in bytes, excluding running background writes.
 func (p *openPartition) held() int64 { return p.bytes + p.written.held }
 
-// end starts the task that closes a partition's segment.
+// end starts a background write that flushes a partition's buffered rows and closes its segment.
 func (f *partitionWriter) end(key string) error {
 	p := f.parts[key]
 	for p.tasks > 0 { // its memory is known then
@@ -229,14 +228,14 @@ func (f *partitionWriter) end(key string) error {
 	return f.startTask(p, true)
 }
 
-// isBusy reports whether a task of this size has to wait for a running task.
+// isBusy reports whether a background segment write of this size must wait, because too many writes are running.
 func (f *partitionWriter) isBusy(size int64) bool {
 	running := len(f.tasks)
 	return running >= smallTasks || running >= tasksPerLoad && f.taskBytes+size > smallTaskBytes
 }
 
-// startTask starts a task with the gathered rows. It waits for the oldest tasks if too many
-// are running.
+// startTask starts a background write of a partition's buffered rows. It first waits for the oldest writes if too many are
+// running.
 func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
 	for f.isBusy(p.bytes) {
 		f.awaitOldest()
@@ -277,7 +276,8 @@ func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
 	return nil
 }
 
-// run executes a task.
+// run performs one background write to a partition's segment, after the previous write to it. The last write makes the segment
+// durable.
 func (f *partitionWriter) run(t *task) error {
 	s := t.part.segment
 	if t.end {
@@ -309,7 +309,7 @@ func (f *partitionWriter) run(t *task) error {
 	return f.written(segment)
 }
 
-// encode writes the rows of a task.
+// encode encodes a background write's rows into its segment, and adds the footer after the last rows.
 func (f *partitionWriter) encode(t *task) error {
 	if err := t.part.segment.write(f.ctx, t.batches); err != nil {
 		return err
@@ -322,7 +322,7 @@ func (f *partitionWriter) encode(t *task) error {
 	return nil
 }
 
-// awaitOldest waits for the oldest task and updates the memory counts.
+// awaitOldest waits for the oldest background segment write, and updates the load's memory accounting.
 func (f *partitionWriter) awaitOldest() {
 	t := f.tasks[0]
 	f.tasks = f.tasks[1:]

@@ -15,8 +15,8 @@ type partitioner struct {
 	parts   []part // without rows
 }
 
-// partitionColumn numbers the partition values of one expression. pairs numbers the combinations with
-// the expressions before it.
+// partitionColumn assigns ids to the values of one partition expression, and in pairs to their combinations with the preceding
+// expressions.
 type partitionColumn struct {
 	by     schema.Transform
 	values *schema.Numbering
@@ -31,7 +31,7 @@ func newPartitioner(s *schema.Schema, by []schema.Transform) *partitioner {
 	return p
 }
 
-// codes returns each row's partition as an index into parts. cols are the table's columns.
+// codes returns each row's partition as an index into p.parts, adding new partitions. cols are the table's columns.
 func (p *partitioner) codes(cols []arrow.Array) ([]uint32, error) {
 	var all []uint32
 	each := make([][]uint32, len(p.columns))
@@ -49,7 +49,8 @@ func (p *partitioner) codes(cols []arrow.Array) ([]uint32, error) {
 	return all, p.learn(all, each)
 }
 
-// combine numbers the distinct pairs (a[i], b[i]) in order of first appearance. It may return b.
+// combine merges two partition expressions' value ids: it numbers the distinct pairs (a[i], b[i]) in order of first appearance.
+// It may return b.
 func (c partitionColumn) combine(a, b []uint32) []uint32 {
 	if a == nil {
 		return b

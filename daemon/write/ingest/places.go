@@ -29,8 +29,8 @@ func (g *Ingester) newPlaces(t *catalog.Snapshot) *places {
 	return p
 }
 
-// add locates rows of the segment entry old. It returns false if another commit has deleted any of them, or if their position
-// after a merge is unknown.
+// add finds rows of the older snapshot's segment old in the newest table version, and records them for deletion. It returns
+// false if another commit has deleted any of them, or if their position after a merge is unknown.
 func (p *places) add(old *catalog.Segment, rows *roaring.Bitmap) (free bool, err error) {
 	before, err := p.deleted(p.g.ctx, old)
 	if err != nil {
@@ -89,7 +89,8 @@ func (p *places) deleted(ctx context.Context, seg *catalog.Segment) (*roaring.Bi
 	return rows.Bitmap()
 }
 
-// deletedSince returns the rows that were deleted between two entries of a segment.
+// deletedSince returns a segment's rows that were deleted between two table versions. old and now are its catalog entries in
+// them.
 func (p *places) deletedSince(ctx context.Context, old, now *catalog.Segment) (*roaring.Bitmap, error) {
 	if now.DeletedFile() == old.DeletedFile() {
 		return roaring.New(), nil

@@ -28,7 +28,7 @@ type request struct {
 	err     error
 }
 
-// begin claims the request for writing. It returns false if the request was already claimed.
+// begin claims a queued append, either to write it or to fail it. It returns false if the append was already claimed.
 func (r *request) begin() bool { return r.begun.CompareAndSwap(false, true) }
 
 func (r *request) finish(receipt wire.Receipt, err error) {
@@ -40,10 +40,10 @@ func (r *request) finish(receipt wire.Receipt, err error) {
 }
 
 // errGone is the error for an append whose client disconnected before the commit. It is Unavailable, not Canceled, so that a
-// retry that has just joined tries again.
+// retry that was waiting for the same queued append is sent again.
 var errGone = fault.Errorf(fault.Unavailable, "the client disconnected before the append was committed")
 
-// isWanted reports whether a client still waits for one of the requests.
+// isWanted reports whether a client still waits for any of the queued appends.
 func isWanted(all []*request) bool {
 	return slices.ContainsFunc(all, func(r *request) bool { return r.callers.Load() > 0 })
 }

@@ -89,8 +89,8 @@ func (g *Ingester) openSegment(t *catalog.Snapshot, values []schema.PartitionVal
 	return s, nil
 }
 
-// create begins the file of a segment. If the cluster has just got its second node,
-// create waits until the placement group has a slot there.
+// create creates a new segment's file, with copies on a placement group's disks. If the cluster has just got its second node,
+// create waits until the placement group includes a disk there.
 func (g *Ingester) create(id catalog.SegmentID) (*shards.Writer, error) {
 	file, err := g.Shards.Create(g.Catalog.View(), id)
 	if !errors.Is(err, shards.ErrNoSecondNode) {
@@ -160,8 +160,8 @@ func storageOf(t *catalog.Snapshot) string {
 	return fmt.Sprintf("%s lookup=%v text=%v sort=%v", cmp.Or(t.Options.Profile, "default"), fieldIDs(t.Schema, lookedUp(t)), fieldIDs(t.Schema, t.Options.Text), t.SortBy)
 }
 
-// lookedUp returns the columns that get a lookup index: those in the table options, and primary key columns with unordered
-// values such as UUIDs. Zone maps suffice for other key columns.
+// lookedUp returns the columns that get a point lookup index: those in the table options, and primary key columns with
+// unordered values such as UUIDs. Zone maps suffice for other key columns.
 func lookedUp(t *catalog.Snapshot) []string {
 	names := t.Options.Lookup
 	for _, name := range t.Options.PrimaryKey {
@@ -181,7 +181,7 @@ func (s *openSegment) abort() {
 	}
 }
 
-// write adds rows. They are sorted among themselves by the table's sort key.
+// write sorts the batches' rows by the table's sort key, and appends them to the segment.
 func (s *openSegment) write(ctx context.Context, batches []arrow.RecordBatch) (err error) {
 	defer s.recover(&err)
 	batches, err = sortRows(s.table, batches)
@@ -262,8 +262,8 @@ func fieldIDs(s *schema.Schema, names []string) []int32 {
 	return ids
 }
 
-// segmentProperties returns the origin of a segment, from which a lost catalog can be
-// rebuilt, and readable names of table and partition.
+// segmentProperties returns the key-value metadata for a segment file: what is needed to rebuild a lost catalog from it, and
+// the readable table and partition names.
 func segmentProperties(t *catalog.Snapshot, from catalog.Origin) map[string]string {
 	p := map[string]string{"table_name": t.Name, catalog.OriginProperty: from.String(), storageProperty: storageOf(t)}
 	for i, v := range from.Partition {

@@ -34,7 +34,8 @@ func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
 	return &t.Schema.Fields[t.Schema.Index(name)], nil
 }
 
-// changeAlone is Change for a table with a sequence column, and in a transaction. Each batch is a commit of its own.
+// changeAlone applies a batch as its own load, bypassing the group commit. That is needed in transactions and with a sequence
+// column.
 func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (wire.Receipt, error) {
 	view, t, err := g.tableNamed(ctx, put.Table)
 	if err != nil {

@@ -67,8 +67,8 @@ func cut(s *schema.Schema, batch arrow.RecordBatch, yield func(arrow.RecordBatch
 	return false
 }
 
-// detach copies columns if the message that they are part of is much larger than they are. Only the bytes of the columns
-// are counted, and a client may send 60 MB with each row.
+// detach copies columns out of a network message that is much larger than they are, so that the message can be freed. Memory
+// accounting counts only the columns, and a client may send 60 MB with each row.
 func detach(cols []arrow.Array, message int64) (err error) {
 	size := int64(len(cols)) * arrayBytes
 	for _, col := range cols {

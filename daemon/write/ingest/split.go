@@ -70,7 +70,7 @@ var errManyPartitions = fault.Errorf(fault.LimitExceeded, "the rows have too man
 // arrayBytes is the fixed memory overhead per Arrow array. It matters if many partitions have few rows each.
 const arrayBytes = 256
 
-// take copies the rows of the partition to cols.
+// take copies one partition's rows out of their batch, into p.cols.
 func (p *part) take() error {
 	if p.at == nil {
 		p.cols = p.all

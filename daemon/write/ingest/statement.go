@@ -13,7 +13,7 @@ import (
 // A SQL statement is a load that counts as one batch, with the statement id as its producer. So the catalog recognizes a
 // retried statement.
 
-// NewStatement begins the load of a statement. If the table has already committed the statement,
+// NewStatement begins the load that writes a SQL statement's changes. If the table has already committed the statement,
 // NewStatement returns the receipt of that commit and no Load.
 func (g *Ingester) NewStatement(ctx context.Context, table string, sent wire.Sent) (*Load, *wire.Receipt, error) {
 	view, t, err := g.tableNamed(ctx, table)
@@ -34,7 +34,7 @@ func (g *Ingester) NewStatement(ctx context.Context, table string, sent wire.Sen
 	return l, nil, nil
 }
 
-// NewTable is NewStatement for CREATE TABLE … AS. One commit creates the table and adds its rows.
+// NewTable begins the load for CREATE TABLE … AS, like NewStatement. One commit creates the table and adds its rows.
 func (g *Ingester) NewTable(ctx context.Context, create wire.CreateTable, sent wire.Sent) (*Load, *wire.Receipt, error) {
 	if g.ctx.Err() != nil {
 		return nil, nil, errStopping

@@ -26,7 +26,7 @@ import (
 // Concurrent deletions of other rows of S are kept. If the same row was deleted concurrently, the commit fails with
 // fault.Conflict.
 
-// within returns the Ingester's context, carrying the transaction from ctx.
+// within returns a context that carries the transaction from ctx, if any, but is canceled only when the Ingester closes.
 func (g *Ingester) within(ctx context.Context) context.Context {
 	if t := replica.TransactionOf(ctx); t != nil {
 		return t.In(g.ctx)
@@ -34,8 +34,8 @@ func (g *Ingester) within(ctx context.Context) context.Context {
 	return g.ctx
 }
 
-// deleteWithin prepares the deletion of rows of version t in a transaction. It does nothing for other loads. The error is
-// fault.Conflict if any of the rows was deleted concurrently.
+// deleteWithin locks the rows that a load deletes in a transaction, and blocks the table's merges. It does nothing outside
+// transactions. The error is fault.Conflict if any of the rows was deleted concurrently.
 func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
 	tx := replica.TransactionOf(l.ctx)
 	if tx == nil || len(deleted.by) == 0 {
@@ -74,7 +74,8 @@ func (l *Load) holdWithin(tx *replica.Transaction, table catalog.TableID) error 
 	})
 }
 
-// claim reports a write conflict if the rows were deleted by a concurrent commit or by another open transaction on this node.
+// claim locks the rows that a transaction deletes. It reports a write conflict if a concurrent commit, or another open
+// transaction on this node, has deleted any of them.
 func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted *deletedRows) error {
 	before := segmentsByID(base)
 	current, _ := l.g.Catalog.View().TableByID(t.ID) // nil if the table was dropped
@@ -238,7 +239,8 @@ func withoutRows(change catalog.Command) (catalog.Command, bool) {
 	return catalog.Command{Change: &catalog.CreateTable{CreateTable: *rows.Create, Reserved: rows.Table}}, true
 }
 
-// noteNames records which tables the names in a change referred to before the transaction.
+// noteNames records the table id that each name in a DDL change had when the transaction began, so that the catalog can detect
+// conflicts.
 func (c *transactionCommit) noteNames(names map[string]catalog.TableID, change catalog.Command) {
 	for _, name := range change.TableNames() {
 		names[name] = 0
@@ -298,7 +300,7 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 	return c.withLoadKeys(t, all), nil
 }
 
-// newCommit returns a commit without rows.
+// newCommit returns an empty commit command for one table and schema version, as part of a transaction.
 func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.CommitSegments {
 	return &catalog.CommitSegments{Txn: c.g.newTxn(), Epoch: c.g.Epoch, Table: t.ID, SchemaID: schema, Operation: "append", Detail: "in a transaction"}
 }

@@ -14,7 +14,8 @@ type transactionDeletions struct {
 	places *places                               // of all other rows
 }
 
-// add adds the deleted rows of a segment. old is its entry before the transaction, or nil; seg is its entry at the end.
+// add collects the rows that the transaction deleted from a segment. old and seg are the segment's catalog entries at the
+// transaction's start and end; old is nil for a new segment.
 func (d *transactionDeletions) add(old, seg *catalog.Segment) error {
 	if seg.Deleted == nil || old != nil && old.DeletedFile() == seg.DeletedFile() {
 		return nil
@@ -32,7 +33,7 @@ func (d *transactionDeletions) add(old, seg *catalog.Segment) error {
 	return d.addOlder(old, rows)
 }
 
-// addRemoved adds the segments that the transaction has removed as a whole.
+// addRemoved collects the live rows of the segments that the transaction has removed entirely.
 func (d *transactionDeletions) addRemoved(removed map[catalog.SegmentID]*catalog.Segment) error {
 	for _, old := range removed {
 		rows, err := d.places.deleted(d.c.g.ctx, old)
@@ -56,7 +57,7 @@ func (d *transactionDeletions) addOlder(old *catalog.Segment, rows *roaring.Bitm
 	return err
 }
 
-// commit adds the deletions to a commit, and writes the deletion file.
+// commit adds the transaction's row deletions to a table's commit command, and writes the deletion file.
 func (d *transactionDeletions) commit(to *catalog.CommitSegments) error {
 	if len(d.places.found) > 0 {
 		to.Operation = "delete"

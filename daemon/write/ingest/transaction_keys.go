@@ -34,7 +34,8 @@ func (c *transactionCommit) keepKeys(base, t *catalog.Snapshot, commits []*catal
 	return nil
 }
 
-// findKeys returns fault.Conflict if concurrently added rows have a key of the transaction, or may have a newer sequence value.
+// findKeys returns fault.Conflict if concurrently added rows share a primary key with the transaction's new rows, or may have a
+// newer sequence value.
 func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places) error {
 	if base == nil || deleted.table == nil || t.Schema.ID != base.Schema.ID || deleted.table.Schema.ID != base.Schema.ID || t.Options.SequenceBy != "" {
 		return c.keysConflict(t)

@@ -29,7 +29,8 @@ type Source struct {
 	Deleted index.RowNumbers
 }
 
-// Collect adds the sources' keys that belong to a part to the set. A duplicate or null key is fault.KeyExists.
+// Collect adds the primary keys from the source segments to a set, restricted to one hash partition. A duplicate or null key is
+// fault.KeyExists.
 func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source) error {
 	var keys []Key
 	for _, s := range from {
@@ -96,7 +97,7 @@ func (s *Segment) Exists(ctx context.Context, row uint32) error {
 	return s.explain(ctx, int(row/format.BlockRows), int(row%format.BlockRows), s.columns.ExistsError)
 }
 
-// Sources opens all segments in a table version.
+// Sources opens all segments in a table version for reading their primary keys, and loads their deletion bitmaps.
 func (c *Columns) Sources(ctx context.Context, open Opener, t *catalog.Snapshot) ([]Source, error) {
 	files := deletion.Files{Open: open}
 	var all []Source

@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// FewKeys is the maximum number of rows for which a Filter keeps the exact values.
+// FewKeys is the largest key count for which a primary key lookup prunes by exact values; beyond it, the lookup prunes by
+// range.
 const FewKeys = 1000
 
 // Filter summarizes the searched keys for pruning by zone maps and indexes: the exact values of each key column for up to
@@ -20,7 +21,7 @@ type Filter struct {
 	zones   []index.Zone      // by key column
 }
 
-// NewFilter returns an empty filter.
+// NewFilter returns an empty summary of the primary keys to look up, for pruning segments and blocks.
 func (c *Columns) NewFilter() *Filter {
 	f := &Filter{columns: c, zones: make([]index.Zone, len(c.fields))}
 	for range c.fields {
@@ -29,7 +30,7 @@ func (c *Columns) NewFilter() *Filter {
 	return f
 }
 
-// Add adds the keys of some rows, given as the key columns.
+// Add adds some rows' primary keys, given as the key columns, to the pruning filter.
 func (f *Filter) Add(cols []arrow.Array) {
 	f.rows += cols[0].Len()
 	for i, col := range cols {

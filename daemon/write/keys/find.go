@@ -19,7 +19,7 @@ import (
 // Opener opens segments. It is safe for concurrent use.
 type Opener func(context.Context, *catalog.Segment) (*format.Reader, error)
 
-// Match is a segment row whose key is in the searched set, with the key's number.
+// Match is a segment row that has one of the searched primary keys. Key is that key's index in the Set.
 type Match struct {
 	Row, Key uint32
 	Sequence int64 // value in the sequence column
@@ -67,7 +67,8 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 	return live, nil
 }
 
-// Highest returns each key's highest sequence value in the given segments, including deleted rows.
+// Highest returns each searched primary key's highest value in the sequence (row version) column of the segments, including
+// deleted rows.
 func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, segments []*catalog.Segment) ([]int64, error) {
 	if err := s.searchNew(ctx, t.WithSegments(segments)); err != nil {
 		return nil, err
@@ -113,7 +114,7 @@ func withoutDeleted(all []Match, gone index.RowNumbers) ([]Match, error) {
 // blocksAtOnce is the number of blocks in one unit of parallel work.
 const blocksAtOnce = 4
 
-// searchNew searches the segments that were not searched yet.
+// searchNew looks for the primary keys in a table version's segments that have no cached result yet, in parallel.
 func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
 	if s.found == nil {
 		s.found = map[catalog.SegmentID][]Match{}
@@ -162,14 +163,14 @@ func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
 	return nil
 }
 
-// searched is an open segment with its pruning result for the keys.
+// searched is a segment opened for a primary key lookup, with the predicate and index hits that prune its blocks.
 type searched struct {
 	*Segment
 	pred *index.Pred
 	rows *index.Rows // for a few keys; nil: pred is compared with zone maps only
 }
 
-// open opens a segment, or returns nil if its zone maps in the catalog show that it has none of the keys.
+// open opens a segment for a primary key lookup, or returns nil if its zone maps in the catalog rule out all the keys.
 func (s *Search) open(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, pred *index.Pred) (*searched, error) {
 	for _, types := range s.Columns.typesIn(t, seg) {
 		if len(types) > 1 { // the values of the segment have another type
@@ -245,7 +246,7 @@ func (s *Search) search(ctx context.Context, in *searched, from, end int) (rows 
 	return rows, nil
 }
 
-// some checks a block's candidate rows, and appends those with a searched key.
+// some reads only the candidate rows that an index found in a block, and appends those with a searched primary key to rows.
 func (s *Search) some(ctx context.Context, in *Segment, b int, candidates []int32, rows []Match) ([]Match, error) {
 	cols, err := in.readRows(ctx, b, candidates)
 	if err != nil {

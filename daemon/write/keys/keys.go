@@ -44,7 +44,7 @@ func Of(t *catalog.Snapshot) *Columns {
 	return New(t, t.Options.PrimaryKey)
 }
 
-// New returns the named columns as a key. They must exist in the table.
+// New returns the named columns as a primary key, which need not be the table's current key. The columns must exist.
 func New(t *catalog.Snapshot, names []string) *Columns {
 	c := &Columns{table: t.Name}
 	only := &schema.Schema{}
@@ -80,7 +80,7 @@ func (c *Columns) From(cols []arrow.Array) []arrow.Array {
 	return out
 }
 
-// Keys appends each row's Key to dst. cols are the key columns.
+// Keys appends each row's primary key to dst, as an integer or a 128-bit hash. cols are the key columns.
 func (c *Columns) Keys(dst []Key, cols []arrow.Array) []Key {
 	rows := cols[0].Len()
 	dst = slices.Grow(dst, rows)

@@ -8,7 +8,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Newest finds the last-arrived row of each key in new segments, whose rows are not in arrival order.
+// Newest deduplicates a load's new segments by primary key: the row with the highest sequence value wins, and then the last row
+// in input order. The segments need not be in input order.
 type Newest struct {
 	Set  *Set
 	Lost []*roaring.Bitmap // by source: superseded rows; nil: none
@@ -18,15 +19,16 @@ type Newest struct {
 	order   []int64  // that row's sequence value
 }
 
-// NewestBytes returns the memory that a Newest needs for n keys.
+// NewestBytes returns the memory needed to deduplicate n primary keys with a Newest.
 func NewestBytes(n int64) int64 { return SetBytes(n) + 24*n }
 
-// NewNewest returns a Newest for at most n keys and the given number of sources.
+// NewNewest returns an empty deduplication table for at most n primary keys, read from the given number of segments.
 func (c *Columns) NewNewest(n, sources int) *Newest {
 	return &Newest{Set: c.NewSet(n), Lost: make([]*roaring.Bitmap, sources), places: make([]uint64, 0, n), arrived: make([]int64, 0, n)}
 }
 
-// Collect adds the sources' rows whose keys belong to a part. arrival is the id of the field with the arrival order.
+// Collect deduplicates the source segments' rows whose primary keys are in one hash partition. arrival is the field id of the
+// hidden column with each row's input position.
 func (w *Newest) Collect(ctx context.Context, part Part, from []Source, arrival int32) error {
 	var keys []Key
 	for n, s := range from {
@@ -82,8 +84,8 @@ func (w *Newest) add(k Key, place uint64, arrived, sequence int64) {
 	}
 }
 
-// Late finds the keys whose newest row has a lower sequence value than the table's row. It returns a flag for each key number,
-// and the late rows by source.
+// Late finds out-of-order changes: primary keys whose newest loaded row has a lower sequence value than the table has
+// (highest). It returns a flag for each key, and the outdated rows by source segment.
 func (w *Newest) Late(highest []int64) (keys []bool, rows map[int]*roaring.Bitmap) {
 	keys = make([]bool, len(highest))
 	rows = map[int]*roaring.Bitmap{}

@@ -26,8 +26,8 @@ type Segment struct {
 	since   []arrow.DataType   // the same for the sequence column
 }
 
-// Open opens a segment of a table. It returns nil if the segment is older than one of the columns, because then
-// all its rows are deleted or have no key.
+// Open opens a segment for reading its primary keys. It returns nil if the segment predates a key column, because then all its
+// rows are deleted or have no key.
 func (c *Columns) Open(ctx context.Context, open Opener, t *catalog.Snapshot, seg *catalog.Segment) (*Segment, error) {
 	r, err := open(ctx, seg)
 	if err != nil {
@@ -116,8 +116,8 @@ func (s *Segment) Read(ctx context.Context, block int) ([]arrow.Array, error) {
 	return cols, nil
 }
 
-// readRows returns the key columns for the given rows in a block, decoding only their strings. The columns must already have
-// their current types.
+// readRows returns the primary key columns for some rows in a block, without decoding the other rows if possible. The columns
+// must already have their current types.
 func (s *Segment) readRows(ctx context.Context, block int, rows []int32) ([]arrow.Array, error) {
 	columns, err := s.r.ReadColumns(ctx, block, s.ids)
 	if err != nil {
@@ -142,7 +142,7 @@ func (s *Segment) readRows(ctx context.Context, block int, rows []int32) ([]arro
 	return cols, nil
 }
 
-// explain returns an error that names the key of a row.
+// explain reads a row's primary key, and returns the duplicate key error that the function as builds for it.
 func (s *Segment) explain(ctx context.Context, block, row int, as func(cols []arrow.Array, row int) *fault.Error) error {
 	cols, err := s.Read(ctx, block)
 	if err != nil {
@@ -151,7 +151,7 @@ func (s *Segment) explain(ctx context.Context, block, row int, as func(cols []ar
 	return as(cols, row)
 }
 
-// addSequence fills in the sequence values for a block's matches.
+// addSequence reads the sequence (row version) column for a block's rows that matched a primary key lookup.
 func (s *Segment) addSequence(ctx context.Context, block int, rows []Match) error {
 	values, err := s.sequence(ctx, block)
 	for i, m := range rows {
@@ -162,7 +162,8 @@ func (s *Segment) addSequence(ctx context.Context, block int, rows []Match) erro
 	return err
 }
 
-// sequence returns a block's sequence column values. Null is the lowest value.
+// sequence reads a block's values in the sequence column, which orders changes to the same primary key. Null is the lowest
+// value.
 func (s *Segment) sequence(ctx context.Context, block int) ([]int64, error) {
 	values := make([]int64, s.r.BlockRows(block))
 	for i := range values {

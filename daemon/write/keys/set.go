@@ -20,10 +20,10 @@ type Set struct {
 	wide   bool
 }
 
-// filterBits is the number of filter bits per slot.
+// filterBits sizes the one-hash Bloom filter in front of a key set, in bits per hash table slot.
 const filterBits = 8
 
-// NewSet returns a set for at most n keys.
+// NewSet returns an empty hash set for at most n primary keys.
 func (c *Columns) NewSet(n int) *Set {
 	width := bits.Len(uint(max(n, 32)*4/3 - 1))
 	s := &Set{slots: make([]uint32, 1<<width), filter: make([]uint64, filterBits<<width/64), shift: 64 - width, wide: !c.ints, lo: make([]uint64, 0, n)}

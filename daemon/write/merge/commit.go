@@ -25,8 +25,8 @@ const (
 	maxCarries = 5
 )
 
-// commit replaces the inputs by the outputs in the table. If rows of the inputs were deleted since the merge has read them,
-// they are deleted from the outputs, too. The outputs of a rejected commit are left to output.abort.
+// commit replaces a merge's input segments with its output segments in the table. Rows that were deleted from the inputs since
+// the merge read them are deleted from the outputs, too. After a rejection, the caller discards the outputs (output.abort).
 func (m *Merger) commit(ctx context.Context, out *output) (Result, error) {
 	cmd := out.command()
 	for try := 0; ; try++ {
@@ -95,8 +95,8 @@ func (o *output) result(version catalog.Version) Result {
 	return done
 }
 
-// carryOver locks the inputs and rebuilds the merge's commit, so that rows deleted from the inputs are also deleted from the
-// outputs. again is false if the outputs are obsolete.
+// carryOver locks a merge's input segments and rebuilds its commit, so that rows deleted from the inputs meanwhile are also
+// deleted from the outputs. again is false if the outputs are obsolete.
 func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.CommitSegments, again bool, err error) {
 	if out.sources.tooMany || len(out.segments) == 0 {
 		return cmd, false, nil
@@ -127,8 +127,8 @@ func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.Commit
 	return cmd, err == nil, err
 }
 
-// holdInputs locks the inputs against changes. If a statement holds them, it waits at most as long as the merge has taken so
-// far.
+// holdInputs locks a merge's input segments against changes. If a SQL statement has locked them, it waits at most as long as
+// the merge has taken so far.
 func (m *Merger) holdInputs(ctx context.Context, out *output) (held bool, err error) {
 	worked := time.Since(out.began)
 	for waited := time.Duration(0); ; waited += holdPause {
@@ -155,9 +155,9 @@ func (m *Merger) hold(ctx context.Context, out *output, d time.Duration) (catalo
 
 func (o *output) holdID() string { return "merge " + o.segments[0].ID.String() }
 
-// lostRows returns the rows of each input that were deleted since the merge read it, as positions among the rows read. It adds
-// the remaining inputs to the commit. ok is false if the outputs are obsolete: another merge replaced an input, or a rollback
-// restored some of its rows.
+// lostRows returns the rows that were deleted from each input segment since the merge read it, as positions among the rows
+// read. It adds the remaining inputs to the commit. ok is false if the outputs are obsolete: another merge replaced an input,
+// or a rollback restored some of its rows.
 func (m *Merger) lostRows(ctx context.Context, view *catalog.State, out *output, cmd *catalog.CommitSegments) (lost []*roaring.Bitmap, ok bool, err error) {
 	files := deletion.Files{Open: m.Open}
 	for _, in := range out.inputs {
@@ -187,7 +187,8 @@ func (m *Merger) lostRows(ctx context.Context, view *catalog.State, out *output,
 	return lost, len(cmd.Remove) > 0, nil
 }
 
-// deleteFromOutputs applies deletions to a merge's outputs. lost has the row positions in each input.
+// deleteFromOutputs marks the rows in a merge's output segments that were deleted from its inputs. lost has their positions in
+// each input.
 func (m *Merger) deleteFromOutputs(ctx context.Context, out *output, lost []*roaring.Bitmap, cmd *catalog.CommitSegments) error {
 	rows, err := placesOf(out.sources, out.segments, lost)
 	if err != nil {

@@ -41,7 +41,7 @@ func (e *InputError) Error() string { return fmt.Sprintf("segment %s: %v", e.Seg
 // Unwrap returns the reason.
 func (e *InputError) Unwrap() error { return e.Err }
 
-// block returns the columns of the next block, or io.EOF.
+// block returns the live rows of the input segment's next block as columns, or io.EOF.
 func (in *input) block(ctx context.Context) ([]arrow.Array, error) {
 	if in.next == in.reader.Blocks() {
 		return nil, io.EOF
@@ -61,7 +61,7 @@ func (in *input) block(ctx context.Context) ([]arrow.Array, error) {
 	return cols, nil
 }
 
-// live returns the columns of the next block without deleted rows.
+// live removes the deleted rows from the columns of the block that was just read.
 func (in *input) live(cols []arrow.Array) ([]arrow.Array, error) {
 	if in.deleted == nil {
 		return cols, nil

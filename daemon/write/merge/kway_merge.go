@@ -15,7 +15,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// concatenated yields the rows of the inputs, one input after the other, and records in sources where they came from.
+// concatenated yields the input segments' rows one segment after the other, for a table without a sort key. It records each
+// row's input in sources.
 func concatenated(ctx context.Context, as *arrow.Schema, inputs []*input, sources *rowSources) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for _, in := range inputs {
@@ -51,7 +52,7 @@ type cursor struct {
 	at     int // next row
 }
 
-// load reads the next block. It is io.EOF at the end of the input.
+// load reads the input segment's next block and computes its sort keys. It returns io.EOF after the last block.
 func (c *cursor) load(ctx context.Context, o index.Order) (err error) {
 	c.from = 0
 	c.at = 0
@@ -117,7 +118,7 @@ func newKWayMerge(ctx context.Context, as *arrow.Schema, o index.Order, inputs [
 	return s, len(inputs), nil
 }
 
-// rows yields the rows in order.
+// rows yields the input segments' rows in batches, merged by sort key.
 func (s *kWayMerge) rows(ctx context.Context) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for len(s.heap) > 0 {
@@ -138,8 +139,8 @@ func (s *kWayMerge) rows(ctx context.Context) iter.Seq2[arrow.RecordBatch, error
 	}
 }
 
-// pick chooses the rows of the next batch. It stops when the batch is full, or when the
-// block of an input ends; that input is then the first of the heap.
+// pick advances the k-way merge to choose the next batch's rows. It stops when the batch is full, or when an input's current
+// block is exhausted; that input is then at the top of the heap.
 func (s *kWayMerge) pick() (ended bool) {
 	s.picks = s.picks[:0]
 	for len(s.picks) < format.BlockRows {
@@ -154,7 +155,8 @@ func (s *kWayMerge) pick() (ended bool) {
 	return false
 }
 
-// record stores the input of each picked row in sources.
+// record notes which input segment each row of the next batch comes from, so that concurrent deletions can be applied to the
+// output.
 func (s *kWayMerge) record() {
 	inputs := make([]byte, len(s.picks))
 	for i, c := range s.picks {
@@ -163,8 +165,8 @@ func (s *kWayMerge) record() {
 	s.sources.add(inputs)
 }
 
-// take returns the picked rows as a batch. It concatenates the rows of each input, and
-// then sorts all of them by position.
+// take builds the k-way merge's next batch: it concatenates the rows chosen from each input segment, and permutes them into
+// sort order.
 func (s *kWayMerge) take() (arrow.RecordBatch, error) {
 	starts := map[*cursor]int32{}
 	var runs []*cursor
@@ -196,7 +198,7 @@ func (s *kWayMerge) take() (arrow.RecordBatch, error) {
 	return s.gather(runs, positions)
 }
 
-// run returns the current block's rows that were picked for the next batch.
+// run returns the rows that this input segment's current block contributes to the k-way merge's next batch.
 func (c *cursor) run() []arrow.Array {
 	cols := make([]arrow.Array, len(c.cols))
 	for i, col := range c.cols {

@@ -111,9 +111,8 @@ func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 	return m.commit(ctx, out)
 }
 
-// currentClass returns the current storage class for the segments of a job. If a disk is
-// unreachable the segments are stored as copies and move into a stripe later. If the tier
-// is too full, segments that will be merged again go to another tier.
+// currentClass returns the storage tier and scheme for a merge's output segments. If a disk is unreachable, they are stored as
+// copies and move into a stripe later. If the tier is too full, segments that will be merged again go to another tier.
 func (m *Merger) currentClass(view *catalog.State, job *Job) shards.StorageClass {
 	class := m.StorageClassOf(view, job.Table)
 	if job.Tier < FinalLevel {
@@ -183,8 +182,8 @@ func (m *Merger) writePart(ctx context.Context, job *Job, out *output, part Part
 	})
 }
 
-// movesTo reports whether a merge moves a partition's inputs to another storage tier. Fresh rows do not count, because ingest
-// waits for their merges.
+// movesTo reports whether a merge moves a partition's segments to another storage tier, and must be throttled. Merges with
+// level 0 inputs never count, because a backlog of them slows down ingest.
 func (m *Merger) movesTo(tier string, p Part) bool {
 	view := m.View()
 	return !slices.ContainsFunc(p.Inputs, func(s *catalog.Segment) bool { return s.Level == 0 }) &&
@@ -194,8 +193,8 @@ func (m *Merger) movesTo(tier string, p Part) bool {
 		})
 }
 
-// rows opens one partition's input segments and registers them in out. It returns the part, cut to the inputs that fit into
-// memory, with their origins and rows.
+// rows opens one partition's input segments and registers them in out. It returns p reduced to the inputs that fit into memory,
+// their merge lineage, and an iterator over the merged rows.
 func (m *Merger) rows(ctx context.Context, out *output, p Part) (Part, []catalog.Input, iter.Seq2[arrow.RecordBatch, error], error) {
 	t := out.table
 	as := t.Schema.Arrow()
@@ -230,7 +229,7 @@ func (m *Merger) rows(ctx context.Context, out *output, p Part) (Part, []catalog
 	return Part{p.Values, p.Inputs[:n]}, from[:n], s.rows(ctx), nil
 }
 
-// open opens an input segment and reads its origin.
+// open opens an input segment and reads the table, partition and merge lineage from its file metadata (catalog.Origin).
 func (m *Merger) open(ctx context.Context, t *catalog.Snapshot, s *catalog.Segment) (*input, catalog.Origin, error) {
 	r, err := m.Open(ctx, s)
 	if err != nil {

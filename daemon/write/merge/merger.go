@@ -78,8 +78,7 @@ func (m *Merger) Close() {
 	m.wg.Wait()
 }
 
-// Backlog returns how many fresh segments of a table wait for a merge, as of the last
-// poll.
+// Backlog returns how many level 0 segments of a table wait for a merge, as of the last poll.
 func (m *Merger) Backlog(t catalog.TableID) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -93,7 +92,7 @@ func (m *Merger) Totals() Totals {
 	return m.totals
 }
 
-// watch updates the backlog of each table, also while merges run.
+// watch periodically recounts each table's level 0 segments that wait for a merge, independently of running merges.
 func (m *Merger) watch() {
 	m.eachView(pollInterval, func(view *catalog.State) {
 		backlog := map[catalog.TableID]int{}
@@ -106,7 +105,7 @@ func (m *Merger) watch() {
 	})
 }
 
-// work runs the merges for size tiers [from, to), one at a time.
+// work is a merge worker's loop: it polls the catalog and runs the merges for segment size tiers [from, to), one at a time.
 func (m *Merger) work(every time.Duration, from, to int) {
 	m.eachView(every, func(*catalog.State) {
 		for busy := true; busy && m.ctx.Err() == nil; {
@@ -186,7 +185,7 @@ func (m *Merger) lessSafe(view *catalog.State, class shards.StorageClass) func(t
 	}
 }
 
-// hasRoomToMove reports whether all disks in a storage tier have enough free space.
+// hasRoomToMove reports whether all disks in a storage tier have enough free space to rewrite stripes with a safer scheme.
 func (m *Merger) hasRoomToMove(view *catalog.State, tier string) bool {
 	return !slices.ContainsFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
 		return d.Tier == tier && d.State != catalog.DiskLost && m.Shards.Fill(d.ID) >= tiering.FillNoGroups
@@ -240,8 +239,8 @@ func ownerOf(up []string, t catalog.TableID, partition string) string {
 	return best
 }
 
-// waitedLongEnough reports whether a fresh, misplaced segment has waited for maxFreshWait
-// since this Merger first saw it.
+// waitedLongEnough reports whether a level 0 segment that needs a rewrite, for example to another storage tier, has waited
+// maxFreshWait for more segments to merge with. The first call starts the clock.
 func (m *Merger) waitedLongEnough(id catalog.SegmentID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

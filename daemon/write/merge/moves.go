@@ -107,7 +107,8 @@ func (m *Merger) Moved(id catalog.SegmentID, rows index.RowNumbers) (map[catalog
 	return to, nil
 }
 
-// positionsOf returns the positions of rows among the live rows. ok is false if any of them is deleted.
+// positionsOf converts a segment's row numbers to positions among its non-deleted rows. ok is false if any of the rows is
+// deleted.
 func positionsOf(rows, deleted index.RowNumbers) (positions *roaring.Bitmap, ok bool, err error) {
 	more, err := rows.Bitmap()
 	if err != nil {

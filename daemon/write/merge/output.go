@@ -16,13 +16,12 @@ import (
 
 // output writes the rows of a merge as segments, and groups the segments into stripes.
 //
-// Example: a part of 1.1 GB with a target of 256 MiB becomes four segments. With the
-// scheme 4+2 they form one stripe with two parity shards; a fifth segment would make two
-// stripes of three and two.
+// Example: a partition with 1.1 GB of input with a target of 256 MiB becomes four segments. With the scheme 4+2 they form one
+// stripe with two parity shards; a fifth segment would make two stripes of three and two.
 //
-// The number of rows of each segment follows from the size of its part. Which segments
-// share a stripe is decided when the stripe begins, from the segments that are still to
-// come: two or more form a stripe with parity, and a single one is stored as copies.
+// The number of rows of each segment follows from its partition's input size. Which segments share a stripe is decided when the
+// stripe begins, from the segments that are still to come: two or more form a stripe with parity, and a single one is stored as
+// copies.
 type output struct {
 	m       *Merger
 	table   *catalog.Snapshot
@@ -48,13 +47,13 @@ type output struct {
 	stripes  []catalog.NewStripe
 }
 
-// inputRows is an input segment with the rows that were deleted when it was read.
+// inputRows is a merge's input segment, with the rows that were already deleted when the merge read it.
 type inputRows struct {
 	*catalog.Segment
 	deleted index.RowNumbers
 }
 
-// took records a partition's input segments and their deleted rows.
+// took records a partition's input segments and their deleted rows, for the merge's commit.
 func (o *output) took(inputs []*input) {
 	for _, in := range inputs {
 		o.inputs = append(o.inputs, inputRows{in.segment, in.deleted})
@@ -69,7 +68,8 @@ type outputSegment struct {
 	copy *shards.Writer // nil if it is a data shard of output.stripe
 }
 
-// split returns the rows per output segment and the segment count for one partition.
+// split divides one partition's merge input into output segments of about target bytes. It returns the rows per segment and
+// their count.
 func split(p Part, target int64) (perFile, files int64) {
 	rows := p.rows()
 	if rows == 0 {
@@ -128,7 +128,7 @@ func (o *output) open() error {
 	return err
 }
 
-// newFile begins the file of the next segment.
+// newFile allocates an id and creates the file for the merge's next output segment.
 func (o *output) newFile() (*outputSegment, io.Writer, error) {
 	id, err := o.m.Ingest.NewSegmentID()
 	if err != nil {
@@ -161,8 +161,8 @@ func (o *output) createFile(f *outputSegment) (io.Writer, error) {
 	return f.copy, err
 }
 
-// beginStripe begins a stripe with parity if at least two segments are to come. There may
-// be more segments than expected, because a segment can end early, but never fewer.
+// beginStripe begins a stripe with parity if the merge will write at least two more segments. There may be more segments than
+// expected, because a segment can end early, but never fewer.
 func (o *output) beginStripe(id catalog.SegmentID) (err error) {
 	coming := ceil(o.rows, o.perFile) + o.laterSegments
 	if o.class.Scheme.Copies() || coming < 2 {
@@ -173,7 +173,7 @@ func (o *output) beginStripe(id catalog.SegmentID) (err error) {
 	return err
 }
 
-// end makes the segment durable, and seals its stripe if that is full.
+// end closes the current output segment and makes it durable. If that fills its stripe, it writes the parity.
 func (o *output) end(ctx context.Context) error {
 	summary, err := o.file.rows.Close()
 	if err != nil {
@@ -236,7 +236,7 @@ func (o *output) finishPart(ctx context.Context, from int, level func(segments i
 	return nil
 }
 
-// finish seals the last stripe.
+// finish completes the merge's last stripe by writing its parity.
 func (o *output) finish(ctx context.Context) error {
 	if o.stripe == nil {
 		return nil
@@ -244,7 +244,7 @@ func (o *output) finish(ctx context.Context) error {
 	return o.seal(ctx)
 }
 
-// abort discards everything that is not committed.
+// abort discards the merge's output files, unless they were committed.
 func (o *output) abort() error {
 	var errs []error
 	if o.file != nil && o.file.copy != nil {

@@ -37,7 +37,7 @@ type Job struct {
 	Tier  int // the inputs' size tier; FinalLevel: the inputs are only moved into stripes
 }
 
-// Part is the input segments of one partition.
+// Part lists a merge's input segments from one partition.
 type Part struct {
 	Values []schema.PartitionValue
 	Inputs []*catalog.Segment // rows with equal sort keys keep this order
@@ -83,7 +83,7 @@ type Policy struct {
 	WaitedLongEnough func(catalog.SegmentID) bool
 }
 
-// Placement says whether a merged segment's tier and scheme match its table.
+// Placement says whether a segment is stored with its table's storage tier and redundancy scheme.
 type Placement uint8
 
 // Placements of a segment.
@@ -93,12 +93,11 @@ const (
 	Misplaced                  // on the wrong tier or in a stripe of another scheme; moves even if it is alone
 )
 
-// full returns the minimum size of a final segment, in bytes.
+// full returns the size in bytes from which a segment is no longer merged with other segments: 3/4 of the target size.
 func (p Policy) full() int64 { return p.Target * 3 / 4 }
 
-// tier returns the tier of a segment: segments of the same tier are merged with each
-// other. It is never below the segment's level, so each merge moves its rows to a higher
-// tier.
+// tier returns a segment's size tier for size-tiered merging, not its storage tier. It is never below the segment's
+// level, so each merge moves its rows to a higher size tier.
 func (p Policy) tier(s *catalog.Segment) int {
 	if s.Level >= FinalLevel || s.Bytes >= p.full() {
 		return FinalLevel
@@ -118,7 +117,7 @@ func (p Policy) levelOf(tier, segments int, bytes int64) int {
 	return min(tier+1, FinalLevel-1)
 }
 
-// tierBucket is the segments of one partition and tier, which are merged with each other.
+// tierBucket identifies a partition and a size tier. Segments in the same bucket are merged with each other.
 type tierBucket struct {
 	partition string
 	tier      int
@@ -140,7 +139,7 @@ func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]
 	return all
 }
 
-// Next returns the next merge for size tiers [from, to), or nil. The bucket with the most segments goes first.
+// Next returns the next merge for size tiers [from, to), or nil. The partition and size tier with the most segments goes first.
 func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 	var best tierBucket
 	most := fanIn - 1
@@ -164,8 +163,8 @@ func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 	return p.stripeJob(t, all)
 }
 
-// moveMisplaced returns a merge of misplaced segments in a bucket that is too small for a
-// regular merge. Fresh segments wait for a while, because more of them may come.
+// moveMisplaced returns a merge for small segments that are too few for a regular merge, but have the wrong storage tier or
+// scheme, or many deleted rows. Level 0 segments wait for a while, because more of them may come.
 func (p Policy) moveMisplaced(t *catalog.Snapshot, all map[tierBucket][]*catalog.Segment) *Job {
 	if p.Width == 0 {
 		return nil
@@ -203,8 +202,9 @@ func (p Policy) cut(segments []*catalog.Segment) []*catalog.Segment {
 	return segments[:n]
 }
 
-// stripeJob returns a job that moves final segments into a stripe unchanged. It groups the largest segments, because parity is
-// as long as the longest segment of its stripe.
+// stripeJob returns a job that rewrites full-size segments that are stored as copies, have the wrong storage tier or scheme, or
+// have many deleted rows. It puts the largest segments into one stripe, because parity is as long as the stripe's longest
+// segment.
 func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Segment) *Job {
 	var unstriped []*catalog.Segment
 	enough := p.Width
@@ -240,7 +240,7 @@ func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Seg
 	return job
 }
 
-// Backlog returns how many fresh segments of a table wait for merges that are due.
+// Backlog counts a table's level 0 segments in the partitions that have enough segments for a merge.
 func (p Policy) Backlog(t *catalog.Snapshot) (waiting int) {
 	for _, segments := range p.tierBuckets(t, 0, FinalLevel) {
 		if len(segments) < fanIn {

@@ -23,7 +23,7 @@ type rowSources struct {
 	coder   *zstd.Encoder
 }
 
-// sourceRows is how many rows are compressed together.
+// sourceRows is the chunk size, in rows, for compressing the record of each output row's input segment.
 const sourceRows = 1 << 16
 
 func newRowSources(limit int64) (*rowSources, error) {
@@ -57,7 +57,7 @@ func (s *rowSources) pack() {
 	}
 }
 
-// find maps row positions in the inputs to row numbers in the concatenated outputs.
+// find maps row positions in a merge's input segments to row numbers in its concatenated output segments.
 func (s *rowSources) find(positions []*roaring.Bitmap) iter.Seq2[int64, error] {
 	return func(yield func(int64, error) bool) {
 		next := make([]positionIterator, len(positions))
