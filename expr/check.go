@@ -64,7 +64,7 @@ func (c *checker) fail(format string, args ...any) {
 	}
 }
 
-// count records an error if n exceeds the limit.
+// count records a TooLarge error if a query clause has n items and n exceeds the limit most.
 func (c *checker) count(what string, n, most int) {
 	if n > most && c.err == nil {
 		c.err = &TooLarge{fmt.Sprintf(what, n), most}

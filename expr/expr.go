@@ -67,7 +67,7 @@ type Expr struct {
 	Keys     *Keys   `json:"keys,omitempty"`
 }
 
-// Kind is the syntactic form of a literal. The literal's type is inferred from the column that it is used with.
+// Kind is the syntactic form of a literal. The literal's type is inferred from the column that the literal is used with.
 type Kind string
 
 // Literal kinds (part of the wire format).
@@ -87,8 +87,8 @@ type Value struct {
 	Text string `json:"text,omitempty"`
 }
 
-// Functions maps the scalar functions of the scan to their argument counts. Date parts of a timestamp with a time zone are
-// computed in that zone.
+// Functions maps the names of the scalar functions that a table scan supports to their argument counts. Date parts of a timestamp
+// with a time zone are computed in that zone.
 var Functions = map[string]int{
 	"year": 1, "month": 1, "day": 1, "hour": 1, // parts of a date or timestamp, as int64
 	"date":  1,                          // the day of a timestamp, as date

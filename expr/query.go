@@ -44,9 +44,8 @@ type Item struct {
 	As   string `json:"as,omitempty"`
 }
 
-// Order is one ORDER BY key. It may name an output column, give its 1-based
-// position as a number literal, or be any expression over the input. Nulls
-// come last unless NullsFirst.
+// Order is one ORDER BY key. Its expression may name an output column, give its 1-based position as a number literal, or be any
+// expression over the input. Nulls come last unless NullsFirst.
 type Order struct {
 	Expr       *Expr `json:"expr"`
 	Desc       bool  `json:"desc,omitempty"`

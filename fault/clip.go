@@ -16,7 +16,7 @@ const (
 	maxSentHint    = 1000
 )
 
-// clipArguments returns args with long strings truncated.
+// clipArguments returns an error message's format arguments, with strings longer than maxArgument truncated.
 func clipArguments(args []any) []any {
 	clipped := args
 	for i, arg := range args {
@@ -32,7 +32,7 @@ func clipArguments(args []any) []any {
 	return clipped
 }
 
-// clip truncates text to the given number of bytes, as counted by sentBytes, and marks the truncation.
+// clip truncates an error message or hint to the given size in a gRPC header (see sentBytes), and marks the cut with an ellipsis.
 func clip(text string, most int) string {
 	size := 0
 	for i, r := range text {

@@ -52,7 +52,7 @@ const (
 	Internal         Code = "INTERNAL" // a bug in Tarn
 )
 
-// kinds maps each code to a gRPC code and an exit status, and records whether it is retryable.
+// kinds maps each error code to a gRPC status code and a process exit status, and records whether it is retryable.
 var kinds = map[Code]struct {
 	grpc  codes.Code
 	exit  int
@@ -163,7 +163,8 @@ func FromError(err error) *Error {
 	return &Error{Code: Internal, Message: err.Error(), cause: err}
 }
 
-// ofMachine classifies resource exhaustion errors of the operating system. It returns nil for other errors.
+// ofMachine maps the operating system's "disk full" and "too many open files" errors to DiskFull and Unavailable. It returns nil
+// for other errors.
 func ofMachine(err error) *Error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
@@ -174,7 +175,7 @@ func ofMachine(err error) *Error {
 	return nil
 }
 
-// IsCode reports whether err has the code. It is false for nil.
+// IsCode reports whether err has the given error code. It is false for nil.
 func IsCode(err error, code Code) bool { return err != nil && FromError(err).Code == code }
 
 // GRPCStatus returns e as a gRPC status. Its message ends with a marker and the JSON of e, so that other clients still show

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// Cache keeps parts of segments in memory, up to a limit in bytes: pages as they are stored, and opened indexes. Cached parts
-// have been verified and never change, so callers may keep using them after they were evicted. All readers of a process share
-// one cache. A nil Cache stores nothing. Safe for concurrent use.
+// Cache keeps segment parts (encoded pages and parsed indexes) in memory, up to a limit in bytes. Cached parts have been verified
+// and never change, so callers may keep using them after they were evicted. All readers of a process share one cache. A nil Cache
+// stores nothing. Safe for concurrent use.
 //
 // The eviction policy is S3-FIFO: new parts enter a small queue, and only parts that are used again while they are there move
 // to the main queue. A scan of a table larger than the cache therefore displaces only a tenth of it. A hit moves nothing and
@@ -40,7 +40,7 @@ const (
 // partKey identifies a cached page or index by its segment number and file offset.
 type partKey struct{ segment, off uint64 }
 
-// kept is a cache entry.
+// kept is a cache entry: one segment page or index, with its size and hit count.
 type kept struct {
 	key   partKey
 	value any // []byte, or a pointer to a page or an index
@@ -63,8 +63,8 @@ func NewCache(limit int64) *Cache {
 	return c
 }
 
-// Lend reduces the capacity by the given bytes, because queries use that memory. A negative number restores capacity. At least
-// a quarter of the capacity always remains.
+// Lend reduces the cache capacity by the given bytes, so that queries can use that memory. A negative number restores capacity.
+// At least a quarter of the capacity always remains.
 func (c *Cache) Lend(bytes int64) {
 	c.lent.Add(bytes)
 	if bytes > 0 {
@@ -74,10 +74,11 @@ func (c *Cache) Lend(bytes int64) {
 	}
 }
 
-// limit returns the current capacity in bytes.
+// limit returns the cache's current capacity in bytes, excluding the memory lent to queries.
 func (c *Cache) limit() int64 { return max(c.most-c.lent.Load(), c.most*keptShare/100) }
 
-// Open is like the package-level Open, but the reader caches parts of the segment. The segment number must be unique.
+// Open opens a segment file like the package-level Open, but the reader keeps pages and indexes in this cache. The segment number
+// is part of the cache key and must be unique.
 func (c *Cache) Open(segment uint64, r io.ReaderAt, size int64) (*Reader, error) {
 	return openIn(cachedSegment{c, segment}, r, size)
 }
@@ -85,7 +86,7 @@ func (c *Cache) Open(segment uint64, r io.ReaderAt, size int64) (*Reader, error)
 // CacheStats counts the hits and misses of a cache. Bytes is its current size.
 type CacheStats struct{ Hits, Misses, Bytes int64 }
 
-// Stats returns the counters since the cache was created.
+// Stats returns the cache's size, and its hits and misses since it was created.
 func (c *Cache) Stats() CacheStats {
 	if c == nil {
 		return CacheStats{}
@@ -95,7 +96,7 @@ func (c *Cache) Stats() CacheStats {
 	return CacheStats{c.hits.Load(), c.misses.Load(), c.held}
 }
 
-// Drop removes all parts of a segment, because the segment was deleted.
+// Drop removes a deleted segment's pages and indexes from the cache.
 func (c *Cache) Drop(segment uint64) {
 	if c == nil {
 		return
@@ -189,7 +190,7 @@ func (c *Cache) shrink() {
 	}
 }
 
-// enter inserts cache entry k into its shard, unless the key exists.
+// enter inserts cache entry k into the cache's sharded hash map. It returns false if the key already exists.
 func (c *Cache) enter(k *kept) bool {
 	s := c.shard(k.key)
 	s.Lock()
@@ -201,7 +202,7 @@ func (c *Cache) enter(k *kept) bool {
 	return true
 }
 
-// forget removes cache entry k from its shard and subtracts its size. The entry stays in its queue.
+// forget removes cache entry k from the sharded hash map and subtracts its size. The entry stays in its eviction queue.
 func (c *Cache) forget(k *kept) {
 	s := c.shard(k.key)
 	s.Lock()
@@ -243,8 +244,7 @@ func (c *Cache) leaveMain() {
 	c.forget(k)
 }
 
-// cachedSegment gives access to the cached parts of one segment. The zero value
-// caches nothing.
+// cachedSegment gives access to one segment's cached pages and indexes. The zero value caches nothing.
 type cachedSegment struct {
 	cache   *Cache
 	segment uint64
@@ -311,7 +311,7 @@ func (q *fifo[T]) pop() (v T) {
 	return v
 }
 
-// filter removes the elements for which the predicate is false, preserving order.
+// filter removes the queue elements for which the predicate is false, preserving order.
 func (q *fifo[T]) filter(stays func(T) bool) {
 	n := 0
 	for _, v := range q.items[q.first:] {

@@ -10,9 +10,8 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-// Column is one column of a block for a scan: its checksum is verified, and
-// values are decoded only as far as they are used. After Open it is safe for
-// concurrent use.
+// Column is one column of one block, as a scan reads it: the page checksum is verified, and values are decoded only on demand.
+// After Open it is safe for concurrent use.
 type Column struct {
 	opened
 	typ   arrow.DataType
@@ -24,7 +23,7 @@ type Column struct {
 	shared *codec.SharedTexts // the column's dictionary, if the page needs it
 }
 
-// opened is a page's parsed structure, as set by Open.
+// opened is a column page's parsed structure, as set by Column.Open: its validity bitmap and a searchable view of its encoded values.
 type opened struct {
 	valid []byte // bitmap; nil: no nulls
 	nulls int
@@ -43,7 +42,7 @@ type keptPage struct {
 // Rows returns the number of rows.
 func (c *Column) Rows() int { return int(c.at.zone.Rows) }
 
-// Type returns the type of the values.
+// Type returns the column's Arrow type.
 func (c *Column) Type() arrow.DataType { return c.typ }
 
 // Validity returns the bitmap of rows that are not null, least significant bit
@@ -72,7 +71,7 @@ func (c *Column) openAnd(check func(*codec.Text) error) error {
 	return nil
 }
 
-// look parses the page into c.opened.
+// look parses the column's page into c.opened, or reuses the parsed structure from the cache.
 func (c *Column) look() error {
 	if c.kept != nil {
 		if known := c.kept.opened.Load(); known != nil {
@@ -98,14 +97,14 @@ func (c *Column) look() error {
 	return nil
 }
 
-// The opened form of a page is cached if it takes at most openedSpare bytes more than the page itself. Its accounted size is
-// its buffers plus openedOverhead.
+// A page's parsed structure is cached if it takes at most openedSpare bytes more than the page itself. Its accounted size is its
+// buffers plus openedOverhead.
 const (
 	openedSpare    = 16 << 10
 	openedOverhead = 1 << 10
 )
 
-// keep stores the result of Open with the cached page, for the next reader.
+// keep stores a page's parsed structure, which took spent bytes, in the page's cache entry, so that later readers skip parsing.
 func (c *Column) keep(spent int64) {
 	if c.kept == nil || spent > int64(len(c.bytes))+openedSpare {
 		return
@@ -116,16 +115,14 @@ func (c *Column) keep(spent int64) {
 	}
 }
 
-// Ints returns the values of integers, dates, times and timestamps, and the
-// unscaled values of decimals that fit 64 bits. It returns nil for other types.
-// The value of a null row is undefined.
+// Ints returns a searchable view of an integer, date, time or timestamp column, or of unscaled decimals that fit 64 bits. It
+// returns nil for other types. The value of a null row is undefined.
 func (c *Column) Ints() *codec.Ints { return c.ints }
 
-// Floats returns the values of a float64 column, and nil for other types. The
-// value of a null row is undefined.
+// Floats returns a searchable view of a float64 column, and nil for other types. The value of a null row is undefined.
 func (c *Column) Floats() *codec.Floats { return c.floats }
 
-// Text returns the values of strings and bytes, and nil for other types.
+// Text returns a searchable view of a string or binary column, and nil for other types.
 func (c *Column) Text() *codec.Text { return c.text }
 
 // Array decodes the column into an array allocated from mem. The caller releases the array.
@@ -154,9 +151,9 @@ func newColumns(n int) []*Column {
 	return columns
 }
 
-// ReadInto is like ReadColumns, but reuses the caller's columns, one per field. Values that were read from their earlier
-// contents stay valid. It allocates nothing if all pages are in the cache and no page needs a dictionary that has to be opened.
-// After an error the columns may only be passed to ReadInto again.
+// ReadInto is like ReadColumns, which reads a block's pages, but reuses the caller's Column structs, one per field. Values that
+// were read from their earlier contents stay valid. It allocates nothing if all pages are in the cache and no page needs a
+// dictionary that has to be opened. After an error the columns may only be passed to ReadInto again.
 func (r *Reader) ReadInto(ctx context.Context, columns []*Column, block int, fieldIDs []int32) error {
 	if err := r.readInto(ctx, columns, block, fieldIDs); err != nil {
 		return err
@@ -164,7 +161,7 @@ func (r *Reader) ReadInto(ctx context.Context, columns []*Column, block int, fie
 	return r.shareDictionaries(ctx, columns)
 }
 
-// readInto is like ReadInto, but does not load column dictionaries.
+// readInto fetches a block's pages into the caller's columns like ReadInto, but does not load the shared column dictionaries.
 func (r *Reader) readInto(ctx context.Context, columns []*Column, block int, fieldIDs []int32) error {
 	if err := r.loadAll(ctx, block, fieldIDs); err != nil {
 		return err
@@ -183,7 +180,7 @@ func (r *Reader) readInto(ctx context.Context, columns []*Column, block int, fie
 	return r.fill(ctx, columns, missing)
 }
 
-// loadAll reads the fields' column metadata. It returns an error if the block does not exist.
+// loadAll reads the page index (meta) of each given field, unless it is in memory. It returns an error if the block does not exist.
 func (r *Reader) loadAll(ctx context.Context, block int, fieldIDs []int32) error {
 	there := block >= 0 && block < r.Blocks()
 	for _, id := range fieldIDs {
@@ -200,7 +197,7 @@ func (r *Reader) loadAll(ctx context.Context, block int, fieldIDs []int32) error
 	return err
 }
 
-// setColumn initializes c for a page, including the page's bytes if they are cached.
+// setColumn initializes column c for one page of the segment, including the page's bytes if they are cached.
 func (r *Reader) setColumn(c *Column, at pageAt) {
 	*c = Column{r: r, at: at}
 	c.typ, _ = r.typeOf(at.place)
@@ -210,7 +207,7 @@ func (r *Reader) setColumn(c *Column, at pageAt) {
 	}
 }
 
-// fill reads, verifies and caches the columns' uncached pages.
+// fill reads, verifies and caches the pages of the columns listed in missing, which were cache misses.
 func (r *Reader) fill(ctx context.Context, columns []*Column, missing []int) error {
 	spans := make([]span, len(missing))
 	for k, i := range missing {
@@ -237,8 +234,8 @@ func (r *Reader) fill(ctx context.Context, columns []*Column, missing []int) err
 	return nil
 }
 
-// fetchPages returns the given byte ranges. Cached pages get separate allocations, so that one cached page does not keep the
-// buffer of a coalesced read alive.
+// fetchPages reads pages from the segment file. With a cache, each page gets a separate allocation, so that one cached page does
+// not keep the buffer of a coalesced read alive.
 func (r *Reader) fetchPages(ctx context.Context, spans []span) ([][]byte, error) {
 	if r.cache.cache == nil {
 		return fetch(ctx, r.file, spans)
@@ -255,8 +252,8 @@ func (r *Reader) fetchPages(ctx context.Context, spans []span) ([][]byte, error)
 
 func (c *Column) lazy() bool { return c.ints != nil || c.floats != nil || c.text != nil }
 
-// view parses the validity bitmap and values, for types that can be searched without decoding. It returns the encodings used
-// and the bytes allocated.
+// view parses a page's validity bitmap and encoded values, for types that can be searched without decoding. It returns the
+// encodings used and the bytes allocated.
 func (c *Column) view(b []byte, budget int64) (used codec.Set, spent int64, err error) {
 	d, err := codec.NewDecoder(b, budget)
 	if err != nil {

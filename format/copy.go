@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// Copy writes a copy of a segment to w, with a different Info. It verifies all checksums but decodes no values, so it is
-// I/O-bound. The copy has the same rows, encodings and indexes. The Summary is the same as a Writer would return.
+// Copy writes a copy of a segment to w, with a different Info (segment id, table id and properties). It verifies all checksums but decodes
+// no values, so it is I/O-bound. The copy has the same rows, encodings and indexes. It returns the same Summary as a Writer would.
 func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, error) {
 	metas, err := r.load(ctx, r.all())
 	if err != nil {
@@ -44,7 +44,7 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 	return s, errors.Join(err, out.err)
 }
 
-// copySections copies the footer's sections, including unknown sections, and replaces the Info.
+// copySections copies a segment's file-level sections, including unknown ones, and replaces the info section. It returns the new footer.
 func (r *Reader) copySections(ctx context.Context, out *output, info Info) (footer, error) {
 	foot := footer{rows: r.footer.rows, columns: r.footer.columns}
 	for _, s := range r.footer.sections {
@@ -64,10 +64,11 @@ func (r *Reader) copySections(ctx context.Context, out *output, info Info) (foot
 	return foot, nil
 }
 
-// copyBytes is the approximate size of one read.
+// copyBytes is the approximate size of one read while a segment is copied.
 const copyBytes = 4 << 20
 
-// copyParts copies the first n file parts in one read. Parts keep their offsets, because other parts refer to them.
+// copyParts copies as many leading file parts (pages, indexes, column metadata) as fit in one read, and returns their count.
+// Parts keep their offsets, because other parts refer to them.
 func (r *Reader) copyParts(ctx context.Context, out *output, parts []part) (n int, err error) {
 	var spans []span
 	for n < len(parts) && (n == 0 || parts[n].end()-parts[0].off <= copyBytes) {

@@ -52,10 +52,10 @@ func (c *cursor) u64() uint64 {
 	return 0
 }
 
-// text reads a u32 length and that many bytes.
+// text reads a string with a u32 length prefix.
 func (c *cursor) text() string { return string(c.bytes(uint64(c.u32()))) }
 
-// zero reads n bytes that must be zero.
+// zero skips n reserved bytes, and records an error unless all are zero.
 func (c *cursor) zero(n int) {
 	for _, b := range c.bytes(uint64(n)) {
 		if b != 0 && c.err == nil {
@@ -64,7 +64,7 @@ func (c *cursor) zero(n int) {
 	}
 }
 
-// done returns the first error, or an error if unread bytes remain.
+// done returns the cursor's first parse error, or an error if unread bytes remain.
 func (c *cursor) done() error {
 	if c.err == nil && len(c.b) != 0 {
 		c.err = fmt.Errorf("%d unexpected bytes after the last field", len(c.b))

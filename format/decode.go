@@ -12,8 +12,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// columnReader decodes the columns of a page, in the order in which putColumn
-// wrote them.
+// columnReader decodes a page into Arrow arrays. It reads nested child columns in the order in which putColumn wrote them.
 type columnReader struct {
 	*codec.Decoder
 	mem memory.Allocator
@@ -25,10 +24,10 @@ func decodePage(mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arr
 	return readColumn(columnReader.column).page(mem, b, shared, t, rows, budget)
 }
 
-// readColumn reads n values of type t.
+// readColumn is a function that decodes n values of type t from a page into Arrow array data.
 type readColumn func(c columnReader, t arrow.DataType, n int) (*array.Data, error)
 
-// page is decodePage with a custom column reader.
+// page decodes a page into an Arrow array like decodePage, but with a custom decoding function.
 func (read readColumn) page(mem memory.Allocator, b []byte, shared *codec.SharedTexts, t arrow.DataType, rows int, budget int64) (arrow.Array, *codec.Decoder, error) {
 	d, err := codec.NewDecoder(b, budget)
 	if err != nil {
@@ -46,7 +45,7 @@ func (read readColumn) page(mem memory.Allocator, b []byte, shared *codec.Shared
 	return array.MakeFromData(data), d, nil
 }
 
-// column reads n values of type t.
+// column decodes a column's validity bitmap and its n values of type t into Arrow array data.
 func (c columnReader) column(t arrow.DataType, n int) (*array.Data, error) {
 	validity, nulls, err := c.validity(n)
 	if err != nil {
@@ -55,7 +54,7 @@ func (c columnReader) column(t arrow.DataType, n int) (*array.Data, error) {
 	return c.values(t, n, validity, nulls)
 }
 
-// values reads the part of a column that follows its validity bitmap.
+// values decodes a column's n values, which follow its validity bitmap in the page, into Arrow array data.
 func (c columnReader) values(t arrow.DataType, n int, validity *memory.Buffer, nulls int) (_ *array.Data, err error) {
 	bufs := []*memory.Buffer{validity}
 	var children []arrow.ArrayData
@@ -108,7 +107,7 @@ func (c columnReader) buffer(n int) (*memory.Buffer, error) {
 	return c.paid(n), nil
 }
 
-// paid allocates n bytes that were already charged to the memory budget.
+// paid allocates an Arrow buffer of n bytes that were already charged to the page's memory budget.
 func (c columnReader) paid(n int) *memory.Buffer {
 	b := memory.NewResizableBuffer(c.mem)
 	b.Resize(n)
@@ -194,7 +193,7 @@ func (c columnReader) strings(bufs []*memory.Buffer, n int) ([]*memory.Buffer, e
 	return append(bufs, offsets, data), err
 }
 
-// fixed reads strings and verifies that all have the same width.
+// fixed decodes n fixed-size binary or UUID values, which are stored as strings, and verifies their width.
 func (c columnReader) fixed(bufs []*memory.Buffer, width, n int) ([]*memory.Buffer, error) {
 	bufs, err := c.strings(bufs, n)
 	if err != nil {
@@ -221,7 +220,7 @@ func (c columnReader) children(t *arrow.StructType, n int) ([]arrow.ArrayData, e
 	return children, nil
 }
 
-// offsets reads the lengths of n lists. It also returns the number of elements.
+// offsets decodes the lengths of n lists or maps into an Arrow offset buffer. It also returns the total element count.
 func (c columnReader) offsets(bufs []*memory.Buffer, n int) ([]*memory.Buffer, int, error) {
 	b, err := c.buffer((n + 1) * 4)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // dictionaryRoom limits the total memory of all column dictionaries while a segment is written, in bytes.
 const dictionaryRoom = 128 << 20
 
-// newDictionaries returns a builder for each column that may have a dictionary.
+// newDictionaries returns a shared dictionary builder for each string or binary column, and nil for other columns.
 func newDictionaries(s *schema.Schema) []*codec.SharedBuilder {
 	out := make([]*codec.SharedBuilder, len(s.Fields))
 	texts := 0
@@ -57,8 +57,7 @@ func (w *Writer) putDictionaries() {
 	}
 }
 
-// dictionarySpan returns the position of the column's dictionary, and false if
-// it has none.
+// dictionarySpan returns the file range of the column's dictionary, and false if it has none.
 func (m *meta) dictionarySpan() (span, bool) {
 	at := slices.IndexFunc(m.sections, func(s section) bool { return s.id == sectionDictionary })
 	if at < 0 {
@@ -67,7 +66,7 @@ func (m *meta) dictionarySpan() (span, bool) {
 	return m.sections[at].span, true
 }
 
-// dictionaryAt returns the dictionary of the column at a directory position, or nil if it has none.
+// dictionaryAt returns the dictionary of the column at a position in the column directory, or nil if it has none.
 func (r *Reader) dictionaryAt(place int, m *meta) (*codec.SharedTexts, error) {
 	s, ok := m.dictionarySpan()
 	if !ok {
@@ -83,8 +82,8 @@ func (r *Reader) dictionaryAt(place int, m *meta) (*codec.SharedTexts, error) {
 	return r.openDictionary(place, s, b)
 }
 
-// knownDictionary returns a dictionary that is in the cache or still in use, so
-// that it is never in memory twice.
+// knownDictionary returns a column's shared dictionary if it is cached or still in use, and otherwise nil. This keeps a
+// dictionary from being in memory twice.
 func (r *Reader) knownDictionary(place int, s span) *codec.SharedTexts {
 	if d, ok := r.cache.get(s.off).(*codec.SharedTexts); ok {
 		return d
@@ -117,7 +116,7 @@ func (r *Reader) openDictionary(place int, s span, b []byte) (*codec.SharedTexts
 	return d, nil
 }
 
-// dictionaryOf returns the dictionary that a page needs, or nil. The column metadata must be loaded.
+// dictionaryOf returns the shared column dictionary that a page refers to, or nil. The column metadata must be loaded.
 func (r *Reader) dictionaryOf(p pageAt) (*codec.SharedTexts, error) {
 	if !p.encodings.Has(codec.Shared) {
 		return nil, nil
@@ -167,7 +166,7 @@ func (r *Reader) shareDictionaries(ctx context.Context, columns []*Column) error
 	return nil
 }
 
-// keysOf returns a column's dictionary as keys for its value directory, or nil if there is no dictionary.
+// keysOf returns a column's shared dictionary, or nil, as the key list for the column's distinct-value index (index.Values).
 func (r *Reader) keysOf(place int, m *meta) (index.Keys, error) {
 	d, err := r.dictionaryAt(place, m)
 	if d == nil {

@@ -56,7 +56,7 @@ func (d *dumper) or(err error) error {
 	return err
 }
 
-// open writes a heading and loads the n bytes at offset at for dumping.
+// open starts the hex dump of a file structure: it writes a heading and loads the n bytes at offset at.
 func (d *dumper) open(at int64, n int, heading string, args ...any) {
 	d.at = at
 	d.b = make([]byte, n)
@@ -72,11 +72,10 @@ func (d *dumper) printf(text string, args ...any) {
 	}
 }
 
-// maxHex is how many bytes of a long field are shown.
+// maxHex is how many bytes of a long field the hex dump shows.
 const maxHex = 16
 
-// field writes the next n bytes and their meaning: text, or the little-endian
-// number if text is empty.
+// field dumps the next n bytes in hex, with their name and meaning: text, or the little-endian number if text is empty.
 func (d *dumper) field(n int, name, text string) {
 	n = min(n, len(d.b))
 	if text == "" {
@@ -153,7 +152,7 @@ func (d *dumper) page(s *Reader, p part) {
 	d.pageBody()
 }
 
-// pageBody dumps a page's nodes and buffers.
+// pageBody dumps a page's header, encoding nodes and data buffers.
 func (d *dumper) pageBody() {
 	start := d.at
 	layout, err := codec.LayoutOf(d.b)
@@ -336,7 +335,7 @@ func (d *dumper) info(s *Reader) {
 	}
 }
 
-// sizes dumps the section with a column's export sizes.
+// sizes dumps the section with a column's sizes in the export formats (CSV, JSON, Parquet, Arrow).
 func (d *dumper) sizes(blocks, leaves int) {
 	d.field(4, "leaves", "")
 	d.field(4, "reserved", "zero")

@@ -24,7 +24,7 @@ import (
 //	list            lengths (Word32), then the elements, a column
 //	map             lengths, then the keys, a column, and the values, a column
 
-// putColumn encodes a, which has a canonical type and may have any offset.
+// putColumn encodes Arrow array a into the current page. The array must have one of Tarn's column types and may be a slice.
 func putColumn(e *codec.Encoder, a arrow.Array) error {
 	if err := putValidity(e, a); err != nil {
 		return err
@@ -65,7 +65,7 @@ func putValidity(e *codec.Encoder, a arrow.Array) error {
 	return e.PutBits(bitmapOf(a.NullBitmapBytes(), a), a.Len())
 }
 
-// ones returns n set bits.
+// ones returns a bitmap with n set bits.
 func ones(n int) []byte {
 	b := make([]byte, (n+7)/8)
 	for i := range b {
@@ -74,7 +74,7 @@ func ones(n int) []byte {
 	return b
 }
 
-// bitmapOf copies the bits for a's rows into a bitmap without an offset.
+// bitmapOf copies the bits of array a's rows from an Arrow bitmap into a new bitmap that starts at bit 0.
 func bitmapOf(bits []byte, a arrow.Array) []byte {
 	out := make([]byte, (a.Len()+7)/8)
 	if len(out) > 0 {
@@ -83,7 +83,7 @@ func bitmapOf(bits []byte, a arrow.Array) []byte {
 	return out
 }
 
-// putBools encodes nulls as false, or as true if all other values are true.
+// putBools encodes a boolean array. Null rows are stored as false, or as true if all other values are true.
 func putBools(e *codec.Encoder, a *array.Boolean) error {
 	if a.Len() == 0 {
 		return e.PutBits(nil, 0)
@@ -125,9 +125,8 @@ func putWords(e *codec.Encoder, a arrow.Array) error {
 	return codec.PutInts(e, filled[uint64](a), signed)
 }
 
-// filled returns the values of a. A null repeats the value before it, and
-// leading nulls take the first value, so that nulls cost nothing. The result
-// may share the memory of a.
+// filled returns a fixed-width array's values with the nulls filled in. A null repeats the previous value, and leading nulls take
+// the first value, so that nulls compress well. The result may share the memory of a.
 func filled[T kern.Uint](a arrow.Array) []T {
 	v := rowsIn[T](a, 1)
 	if a.NullN() == 0 {
@@ -150,7 +149,7 @@ func filled[T kern.Uint](a arrow.Array) []T {
 	return v
 }
 
-// rowsIn returns a's value buffer as a slice of T, with per elements for each row.
+// rowsIn returns Arrow array a's value buffer as a slice of T; per is the number of elements in each row.
 func rowsIn[T kern.Uint](a arrow.Array, per int) []T {
 	if a.Len() == 0 {
 		return nil
@@ -198,7 +197,7 @@ func filledWide(a *array.Decimal128) []uint64 {
 	return v
 }
 
-// stringsOf returns the strings of a. data starts at offsets[0].
+// stringsOf returns a string or binary array in the form that the encoder takes. data starts at offsets[0].
 func stringsOf(a arrow.Array, offsets []int32, data []byte) codec.Strings {
 	if a.Len() == 0 {
 		return codec.Strings{Offsets: []int32{0}}
@@ -210,7 +209,7 @@ func stringsOf(a arrow.Array, offsets []int32, data []byte) codec.Strings {
 	return s
 }
 
-// rebased returns offsets that start at 0.
+// rebased shifts a sliced Arrow array's offsets so that they start at 0.
 func rebased(offsets []int32) []int32 {
 	if offsets[0] == 0 {
 		return offsets

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/format/codec"
 )
 
-// Nearby spans are coalesced into one read, because an extra read costs more than the bytes between them.
+// Nearby byte ranges are coalesced into one read, because an extra read costs more than the bytes between them.
 const (
 	fetchGap = 64 << 10 // largest gap between two spans of one read, in bytes
 	fetchMax = 16 << 20 // largest coalesced read, in bytes
@@ -18,11 +18,9 @@ const (
 // expecter is a file that supports prefetching.
 type expecter interface{ WillNeed(off, n int64) }
 
-// Expect announces that the columns of a block will be read soon. If the
-// reader's file has a method WillNeed(off, n int64), Expect calls it for the
-// pages that are not in the cache; the method should start to read and return
-// without waiting. Expect itself reads nothing, so it skips columns whose metas
-// have not been read yet. It allocates no page.
+// Expect prefetches the given columns of a block. If the reader's file has a method WillNeed(off, n int64), Expect calls it for
+// the uncached pages; the method should start to read and return without waiting. Expect itself reads nothing and allocates no
+// page, so it skips columns whose metadata is not loaded yet.
 func (r *Reader) Expect(block int, fieldIDs []int32) {
 	file, ok := r.file.(expecter)
 	if !ok || block < 0 || block >= r.Blocks() {
@@ -56,8 +54,8 @@ func announce(file expecter, spans []span) {
 	}
 }
 
-// fetchApart is like fetch, for a file that supports prefetching: each span gets a separate allocation, while prefetching still
-// coalesces the disk reads.
+// fetchApart reads byte ranges like fetch, from a file that supports prefetching. Each range gets a separate allocation, while
+// prefetching still coalesces the disk reads.
 func fetchApart(ctx context.Context, file io.ReaderAt, ahead expecter, spans []span) ([][]byte, error) {
 	if len(spans) > 1 {
 		announce(ahead, spans)

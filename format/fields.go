@@ -13,10 +13,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// fields is the schema in its stored form. Opening a file verifies all of it,
-// but decodes a field only when it is used, and the whole schema only when
-// Schema is called, because wide files have thousands of fields and queries
-// read few of them.
+// fields is a segment's schema in serialized form. Opening a file verifies all of it, but decodes a field only when it is used,
+// and the whole schema only when Schema is called, because wide files have thousands of fields and queries read few of them.
 type fields struct {
 	id     int
 	b      []byte
@@ -65,8 +63,7 @@ func parseFields(b []byte) (*fields, error) {
 	return f, nil
 }
 
-// fieldAt verifies one field, with the rules of schema.Validate, and returns
-// where it ends.
+// fieldAt verifies the serialized schema field at an offset, with the rules of schema.Validate, and returns its name, type and end offset.
 func fieldAt(b []byte, at int) (name, typ []byte, end int, err error) {
 	if len(b)-at < fieldFixed {
 		return nil, nil, 0, fmt.Errorf("truncated field: only %d bytes left", len(b)-at)
@@ -91,8 +88,7 @@ func fieldAt(b []byte, at int) (name, typ []byte, end int, err error) {
 	return name, typ, at, nil
 }
 
-// textAt returns the string at an offset and its end. After an error the end is
-// -1, and textAt(b, -1) returns -1 too.
+// textAt returns the length-prefixed string at an offset of b, and its end offset. The end is -1 after an error, or if at is -1.
 func textAt(b []byte, at int) (text []byte, end int) {
 	if at < 0 || len(b)-at < 4 {
 		return nil, -1
@@ -105,7 +101,7 @@ func textAt(b []byte, at int) (text []byte, end int) {
 	return b[at : at+n], at + n
 }
 
-// learn parses and caches a type's text form.
+// learn parses and validates a column type from its text form, and caches the result for other schema fields.
 func (f *fields) learn(text []byte) error {
 	if f.types[string(text)] != nil {
 		return nil
@@ -124,10 +120,10 @@ func (f *fields) learn(text []byte) error {
 
 func (f *fields) len() int { return len(f.starts) }
 
-// idOf returns the id of the i-th field.
+// idOf returns the id of the i-th schema field.
 func (f *fields) idOf(i uint32) int32 { return int32(le.Uint32(f.b[f.starts[i]:])) }
 
-// at returns the i-th field.
+// at decodes the i-th schema field.
 func (f *fields) at(i uint32) schema.Field {
 	b := f.b
 	at := int(f.starts[i])
@@ -139,7 +135,7 @@ func (f *fields) at(i uint32) schema.Field {
 	return schema.Field{ID: id, Name: string(name), Type: f.types[string(typ)], Nullable: nullable, Doc: string(doc)}
 }
 
-// typeOf returns the type of the i-th field, and whether it may be null.
+// typeOf returns the type of the i-th schema field, and whether it may be null.
 func (f *fields) typeOf(i uint32) (t arrow.DataType, nullable bool) {
 	at := int(f.starts[i])
 	_, end := textAt(f.b, at+8)
@@ -147,7 +143,7 @@ func (f *fields) typeOf(i uint32) (t arrow.DataType, nullable bool) {
 	return f.types[string(typ)], f.b[at+4] == 1
 }
 
-// schema returns the whole schema.
+// schema returns the segment's whole schema, which it decodes on first use.
 func (f *fields) schema() *schema.Schema {
 	f.once.Do(func() {
 		f.whole = &schema.Schema{ID: f.id, Fields: make([]schema.Field, len(f.starts))}
@@ -158,12 +154,12 @@ func (f *fields) schema() *schema.Schema {
 	return f.whole
 }
 
-// nameSet detects names that are equal except for case, by their hashes.
+// nameSet is a hash set that detects duplicate column names, ignoring case.
 type nameSet struct{ slots []uint64 } // length is a power of two; 0 is a free slot
 
 func newNameSet(n int) nameSet { return nameSet{make([]uint64, 2<<bits.Len(uint(n)*3/4))} }
 
-// add adds a name and reports whether it is certainly new.
+// add inserts a column name's hash. It returns false if the name may be a duplicate.
 func (s nameSet) add(name []byte) bool {
 	var lower [schema.MaxNameBytes]byte
 	ascii := true
@@ -206,7 +202,7 @@ func (d directory) at(i int) column {
 	return column{int32(le.Uint32(b)), le.Uint32(b[4:]), span{le.Uint64(b[8:]), le.Uint64(b[16:]), le.Uint64(b[24:])}}
 }
 
-// parseDirectory verifies the column directory against the schema fields. All column metadata must end before offset limit.
+// parseDirectory verifies a segment's column directory against the schema fields. All column metadata must end before offset limit.
 func parseDirectory(b []byte, f *fields, limit uint64) (directory, error) {
 	d := directory(b)
 	if len(b) != f.len()*columnSize {

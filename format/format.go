@@ -54,12 +54,11 @@ const (
 	Minor = 1
 )
 
-// Features is the set of features that a reader needs for a file. Bit n below
-// 48 means that pages use codec encoding n. Higher bits are assigned one by
-// one; none is in use yet.
+// Features is a bit set of the format features that a reader needs for a segment file. Bit n below 48 means that pages use
+// encoding number n. Higher bits are assigned one by one; none is in use yet.
 type Features uint64
 
-// known is the set of features that this reader supports.
+// known is the set of segment format features that this reader supports.
 const known = Features(codec.Known)
 
 // Info identifies the table of a segment, so that a lost catalog can be rebuilt from the segments alone. This package does not

@@ -15,21 +15,20 @@ import (
 // Indexes are sections of a column's metadata. Package index builds and reads their contents; this file stores, finds and
 // verifies them. A reader skips indexes of unknown kinds.
 
-// minIndexRows is the smallest number of rows for an index, because scanning
-// one page of fewer rows is as fast as reading an index.
+// minIndexRows is the default minimum row count for a segment to get indexes. Scanning fewer rows is as fast as reading an index.
 const minIndexRows = 4096
 
-// Size limits of a value directory, relative to its column's page bytes.
+// Size limits of a value directory (a column's distinct-value index), relative to its column's page bytes.
 const (
 	listedShare    = 2       // percent, for all row lists
 	directoryShare = 25      // percent, for everything else
 	directoryFloor = 4 << 10 // bytes always allowed for everything else
 )
 
-// directoryBytes returns a value directory's size limit, excluding row lists; pages is the column's total page size.
+// directoryBytes returns the size limit of a column's distinct-value index, excluding row bitmaps; pages is the column's total page size.
 func directoryBytes(pages int64) int64 { return max(pages*directoryShare/100, directoryFloor) }
 
-// check rejects indexes on columns that do not exist or cannot have them.
+// check rejects lookup and text index options for columns that do not exist or have an unsuitable type.
 func (o Options) check(s *schema.Schema) error {
 	for _, id := range o.Lookup {
 		if i := s.ByID(id); i < 0 || !index.Bounded(s.Fields[i].Type) {
@@ -96,11 +95,11 @@ func (w *Writer) index(s *index.Scratch, i int, col arrow.Array) index.Zone {
 	return index.ZoneOf(col)
 }
 
-// maxValuesHeld limits the memory of all value directories while a segment is
-// written, in bytes. A column that would exceed it gets no directory.
+// maxValuesHeld limits the total memory for building distinct-value indexes (index.Values) while a segment is written, in bytes.
+// A column that would exceed the limit gets no such index.
 const maxValuesHeld = 256 << 20
 
-// bytesHeld returns the memory use of the indexes.
+// bytesHeld returns the memory use of a column's index builders, in bytes.
 func (c *columnIndexes) bytesHeld() (n int64) {
 	if c == nil {
 		return 0
@@ -115,8 +114,8 @@ func (c *columnIndexes) bytesHeld() (n int64) {
 	return n
 }
 
-// boundValues drops a column's value directory if maxValuesHeld is exceeded. It is called in column order, so that the outcome
-// does not depend on goroutine scheduling.
+// boundValues stops building a column's distinct-value index if these indexes together exceed the memory limit maxValuesHeld. It
+// is called in column order, so that the outcome does not depend on goroutine scheduling.
 func (w *Writer) boundValues(c *columnIndexes) {
 	w.valuesHeld -= c.held
 	c.held = 0
@@ -141,13 +140,13 @@ func (c *columnIndexes) addValues(s *index.Scratch, col arrow.Array, m meta) {
 	}
 }
 
-// hopeless reports whether a column's value directory, extrapolated from one full block, would exceed twice its size limit.
+// hopeless reports whether a column's distinct-value index, extrapolated from one full block, would exceed twice its size limit.
 // This is true of most key and amount columns.
 func hopeless(values *index.ValuesBuilder, rows int, page int64) bool {
 	return rows == BlockRows && values.Growth(rows) > 2*directoryBytes(page)
 }
 
-// bytes returns the size of all pages.
+// bytes returns the total size of a column's pages.
 func (m meta) bytes() (n int64) {
 	for _, p := range m.pages {
 		n += int64(p.len)
@@ -210,8 +209,8 @@ func (w *Writer) putSections(i int, made []sectionBytes) error {
 	return w.out.err
 }
 
-// indexOf returns an index of the column at a directory position, or nil if there is no such index. On a cache miss it calls
-// parse, which also returns the index's memory use in bytes.
+// indexOf returns an index of the column at a position in the column directory, or nil if there is no such index. On a cache miss
+// it calls parse, which also returns the index's memory use in bytes.
 func indexOf[T any](ctx context.Context, r *Reader, place int, id sectionID, parse func(*meta, indexBytes) (x *T, bytes int, err error)) (*T, error) {
 	metas, err := r.load(ctx, []int{place})
 	if err != nil {
@@ -253,18 +252,18 @@ func (r *Reader) badIndex(place int, id sectionID, err error) error {
 	return fmt.Errorf("%w: %s%s of column %q: %w", ErrCorrupt, id, kind, f.Name, err)
 }
 
-// readError is an I/O error, as opposed to an error in the contents.
+// readError is an I/O error, as opposed to corrupt index data.
 type readError struct{ error }
 
 func (e *readError) Unwrap() error { return e.error }
 
-// indexBytes reads an index section.
+// indexBytes reads one index's bytes from a segment file.
 type indexBytes struct {
 	r *Reader
 	section
 }
 
-// all returns the whole section after verifying its checksum.
+// all returns the whole index section after verifying its checksum.
 func (b indexBytes) all() ([]byte, error) {
 	out := make([]byte, b.len)
 	if err := readFull(b.r.index, out, int64(b.off)); err != nil {
@@ -273,8 +272,7 @@ func (b indexBytes) all() ([]byte, error) {
 	return out, b.check(b.r.file, b.id.String(), out)
 }
 
-// read returns n bytes of the section and verifies them with check. Verified
-// bytes are cached; without a check they are not.
+// read returns n bytes of an index section and verifies them with check. Verified bytes are cached; without a check they are not.
 func (b indexBytes) read(off, n uint64, check func([]byte) error) ([]byte, error) {
 	if off > b.len || n > b.len-off {
 		return nil, fmt.Errorf("%d bytes at offset %d exceed the section of %d bytes", n, off, b.len)
@@ -302,8 +300,8 @@ func (b indexBytes) read(off, n uint64, check func([]byte) error) ([]byte, error
 	return out, nil
 }
 
-// Values returns the value directory of a column, or nil if it has none.
-// Callers should not retain it, because it may be large.
+// Values returns a column's value directory, an index of its distinct values with their row counts and locations, or nil if it
+// has none. Callers should not retain it, because it may be large.
 func (r *Reader) Values(ctx context.Context, fieldID int32) (*index.Values, error) {
 	places, err := r.places([]int32{fieldID})
 	if err != nil {
@@ -346,7 +344,8 @@ func (r *Reader) FindRows(ctx context.Context, p *index.Pred) (*index.Rows, erro
 	return index.FindRows(ctx, p, r)
 }
 
-// Probes returns a probe for each index of a column that can evaluate the comparison. It implements index.Source.
+// Probes returns an evaluator (index.Probe) for each of the segment's indexes that can evaluate a filter's comparison. It
+// implements index.Source.
 func (r *Reader) Probes(ctx context.Context, leaf *index.Pred) ([]index.Probe, error) {
 	places, err := r.places([]int32{leaf.Field})
 	if err != nil {
@@ -365,7 +364,7 @@ func (r *Reader) Probes(ctx context.Context, leaf *index.Pred) ([]index.Probe, e
 	return out, nil
 }
 
-// sectionProbe wraps an index probe and adds the section name to its errors.
+// sectionProbe wraps an index.Probe and adds the index and column names to its errors.
 type sectionProbe struct {
 	index.Probe
 	r     *Reader

@@ -22,8 +22,7 @@ type indexCheck struct {
 	scratch index.Scratch
 }
 
-// newIndexCheck reads and verifies the indexes of a column. It returns nil if
-// there are none.
+// newIndexCheck reads a column's indexes, verifies their structure, and returns a checker that compares them with the column's rows.
 func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexCheck, error) {
 	f := r.field(place)
 	c := &indexCheck{columns: m.sections}
@@ -84,9 +83,8 @@ func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexC
 	return c, nil
 }
 
-// add checks the next block. The check ends without an error if the blocks are
-// not stored in order, which the format allows, because the indexes can only be
-// rebuilt in order.
+// add checks a column's next block against its indexes and stored export sizes. The check ends without an error if the blocks are
+// not stored in order, which the format allows, because the indexes can only be rebuilt in order.
 func (c *indexCheck) add(block int, a arrow.Array) error {
 	if c.sizes != nil {
 		if err := checkSizes(a, c.sizes[block]); err != nil {
@@ -113,7 +111,7 @@ func (c *indexCheck) add(block int, a arrow.Array) error {
 	return c.values.Add(a)
 }
 
-// finish compares the rebuilt indexes with the stored ones.
+// finish compares the indexes that were rebuilt from a column's rows with the stored indexes.
 func (c *indexCheck) finish(r *Reader, place int) error {
 	if c.values != nil {
 		if err := c.values.Finish(); err != nil {

@@ -89,7 +89,7 @@ func (l *line) work(p Profile, do making) {
 	}
 }
 
-// enter waits until column i may be written. It returns false if an earlier
+// enter waits until all earlier columns are in the segment file, so that column i may be written. It returns false if an earlier
 // column has failed.
 func (l *line) enter(i int) bool {
 	l.mu.Lock()
@@ -102,7 +102,7 @@ func (l *line) enter(i int) bool {
 
 func (l *line) failed() bool { return l.err != nil || l.panicked != nil }
 
-// leave ends a column's turn to write, and wakes the writer of column next.
+// leave records the result of writing a column to the segment file, and wakes the goroutine that waits to write column next.
 func (l *line) leave(next int, err error, panicked any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

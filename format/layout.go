@@ -24,7 +24,7 @@ const (
 
 func alignUp(n int64, align int64) int64 { return (n + align - 1) &^ (align - 1) }
 
-// appendHead appends the head, which identifies the file type to tools such as file(1).
+// appendHead appends a segment file's 64-byte header, which identifies the file type to tools such as file(1).
 //
 //	0  4  "TARN"
 //	4  2  major version      6  2  minor version
@@ -62,7 +62,8 @@ func checkHead(b []byte) error {
 	return nil
 }
 
-// trailer is the end of the file. Its size, its last 16 bytes and the position of its checksum are the same in all versions.
+// trailer is the last 64 bytes of a segment file, which locate the footer. Its size, its last 16 bytes and the position of its
+// checksum are the same in all versions.
 //
 //	0  8  footer offset      8  8  footer length      16  8  footer xxh3
 //	24 8  file size         32  8  required features  40  8  optional features
@@ -75,7 +76,7 @@ type trailer struct {
 	minor              uint16
 }
 
-// span is a byte range of the file with its checksum.
+// span is a byte range of a segment file with its checksum.
 type span struct {
 	off, len uint64
 	sum      uint64
@@ -83,7 +84,7 @@ type span struct {
 
 func (s span) end() uint64 { return s.off + s.len }
 
-// inside checks that a span lies within the first limit bytes.
+// inside checks that a byte range lies within the file's first limit bytes.
 func (s span) inside(limit uint64) error {
 	if s.off > limit || s.len > limit-s.off {
 		return fmt.Errorf("the range of %d bytes at offset %d extends past byte %d", s.len, s.off, limit)
@@ -137,7 +138,7 @@ func parseTrailer(b []byte, size int64) (t trailer, err error) {
 	return t, nil
 }
 
-// footer lists the sections of the file.
+// footer holds a segment file's row and column counts, and lists its file-level sections: schema, column directory and info.
 //
 //	0  8  rows      8  4  columns     12  4  sections     16  32 × n  sections
 type footer struct {
@@ -146,7 +147,8 @@ type footer struct {
 	sections []section
 }
 
-// section is a named byte range. A reader skips unknown sections, unless the flag mustKnow is set.
+// section is a named byte range of a segment file, such as the schema or an index. A reader skips unknown sections, unless the
+// flag mustKnow is set.
 //
 //	0  2  id     2  2  flags     4  4  zero
 //	8  8  offset     16  8  length     24  8  xxh3
@@ -237,7 +239,7 @@ func parseFooter(b []byte, at span) (f footer, err error) {
 	return f, nil
 }
 
-// sections reads n sections, all of which must end before limit.
+// sections reads n section entries from a footer or from column metadata. Each section must end before offset limit.
 func (c *cursor) sections(n uint32, limit uint64) []section {
 	if c.err == nil && n > maxSections {
 		c.err = fmt.Errorf("too many sections: %d; the limit is %d", n, maxSections)

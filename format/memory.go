@@ -15,9 +15,8 @@ import (
 // must not use it, because they expect zeros. Safe for concurrent use.
 var Unzeroed memory.Allocator = unzeroed{memory.NewGoAllocator()}
 
-// zeroedBelow is the size in bytes from which Go aligns an allocation to a
-// page, which satisfies the alignment that Arrow needs. Smaller buffers come
-// from Arrow's allocator.
+// zeroedBelow is the size in bytes below which buffers come zeroed from Arrow's allocator. Go aligns larger allocations to a
+// memory page, which satisfies Arrow's alignment.
 const zeroedBelow = 64 << 10
 
 type unzeroed struct{ *memory.GoAllocator }
@@ -45,11 +44,12 @@ func (u unzeroed) Reallocate(size int, old []byte) []byte {
 	return b
 }
 
-// Recycled is like Unzeroed, for a program that releases its arrays. It reuses freed buffers, which are still in the CPU cache
-// and cause no page faults. A buffer must not be used after it is freed. It is safe for concurrent use.
+// Recycled is an Arrow allocator that does not zero large buffers (see Unzeroed), for a program that releases its arrays. It
+// reuses freed buffers, which are still in the CPU cache and cause no page faults. A buffer must not be used after it is freed.
+// It is safe for concurrent use.
 var Recycled memory.Allocator = new(recycled)
 
-// recycled has a pool for each size class. The garbage collector empties idle pools.
+// recycled is an Arrow allocator with a buffer pool for each size class. The garbage collector empties idle pools.
 type recycled struct {
 	classes [bits.UintSize * classesPerDoubling]sync.Pool // of *byte
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// meta is the page index of one column: offsets, null counts and bounds.
+// meta is one column's page index in a segment: each page's offset, null count and min/max bounds.
 //
 //	0  4  pages     4  4  sections     8  4  bytes of bounds     12  4  zero
 //	…  40 × pages      entries
@@ -154,7 +154,7 @@ func (c *cursor) page(p *page) (lens [2]uint8) {
 	return lens
 }
 
-// bound reads a min/max bound of n bytes. It returns nil if the page has no such bound.
+// bound reads a page's min/max bound of n bytes. It returns nil if the page has no such bound.
 func (c *cursor) bound(has []byte, n uint8) []byte {
 	switch b := c.bytes(uint64(n)); {
 	case c.err != nil:

@@ -7,8 +7,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Mirrored is a file with several copies. When a checksum does not match, a Reader continues with another copy and reports the
-// damaged copy. The methods are safe for concurrent use.
+// Mirrored is a segment file with several replicas (copies). When a checksum does not match, a Reader continues with another copy
+// and reports the damaged copy. The methods are safe for concurrent use.
 type Mirrored interface {
 	io.ReaderAt // reads from any copy
 
@@ -23,7 +23,7 @@ type Mirrored interface {
 	Damaged(n int, err error)
 }
 
-// oneCopy reads one copy of a file.
+// oneCopy is an io.ReaderAt for a single replica of a replicated segment file.
 type oneCopy struct {
 	Mirrored
 	n int
@@ -70,8 +70,8 @@ func reread(file io.ReaderAt, b []byte, off int64, wrong error, right func([]byt
 
 func (s span) right(b []byte) bool { return xxh3.Hash(b) == s.sum }
 
-// check verifies the checksum of bytes that were read from the span. If the
-// file has other copies, it replaces wrong bytes in b.
+// check verifies the checksum of bytes that were read from byte range s. On a mismatch it refills b from an intact replica, if
+// the file has one.
 func (s span) check(file io.ReaderAt, part string, b []byte) error {
 	if s.right(b) {
 		return nil

@@ -16,15 +16,15 @@ import (
 // They are not necessarily damaged.
 var ErrTooLarge = codec.ErrTooLarge
 
-// PageAbilities is the set of encodings that DecodePages supports. Their pages can be decoded with only the column's
-// dictionary; check that before adding an encoding.
+// PageAbilities is the set of encodings that a client can decode with DecodePages when it receives encoded pages. Such a page
+// must need nothing but its column's dictionary; check that before adding an encoding.
 const PageAbilities = known & (1<<(codec.Prefixed+1) - 1)
 
-// Masks is a protocol feature, not a file feature. A receiver that accepts it can take a block together with a schema.Mask that
-// selects some of its rows.
+// Masks is a protocol feature bit, never stored in files. A receiver of encoded pages that sets it accepts a whole block together
+// with a row selection bitmap (schema.Mask).
 const Masks Features = 1 << 63
 
-// Stored describes an encoded page, according to the column metadata.
+// Stored describes an encoded page's type, size and decoding requirements, as recorded in the column metadata.
 type Stored struct {
 	Type       arrow.DataType // type of the values
 	Bytes      int64          // encoded size
@@ -59,10 +59,8 @@ func (r *Reader) Stored(ctx context.Context, fieldID int32, block int) (Stored, 
 	return out, nil
 }
 
-// Pages returns the columns of a block as they are stored, so that another
-// process can decode them with DecodePages. Checksums are verified, but nothing
-// is decoded. The bytes are shared with the cache; callers must not change
-// them.
+// Pages returns a block's encoded pages, one for each given field, so that another process can decode them with DecodePages.
+// Checksums are verified, but nothing is decoded. The bytes are shared with the cache; callers must not change them.
 func (r *Reader) Pages(ctx context.Context, block int, fieldIDs []int32) ([][]byte, error) {
 	columns := newColumns(len(fieldIDs))
 	if err := r.readInto(ctx, columns, block, fieldIDs); err != nil {
@@ -203,7 +201,8 @@ func decodePages(read readColumn, mem memory.Allocator, s *arrow.Schema, rows in
 	return array.NewRecordBatch(withTypesOf(columns, s), columns, int64(rows)), nil
 }
 
-// withTypesOf returns schema s, or a copy with the arrays' actual types if any array is still in compact form.
+// withTypesOf returns schema s, or a copy with the arrays' actual types if DecodeUnexpanded left an array dictionary-encoded or
+// as 64-bit decimals.
 func withTypesOf(columns []arrow.Array, s *arrow.Schema) *arrow.Schema {
 	if !slices.ContainsFunc(columns, func(a arrow.Array) bool { return Expanded(a.DataType()).ID() != a.DataType().ID() }) {
 		return s

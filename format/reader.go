@@ -34,8 +34,8 @@ type Reader struct {
 	dictionaries []atomic.Pointer[weak.Pointer[codec.SharedTexts]] // by directory position, while in use
 }
 
-// tailSize is the number of bytes that Open reads at once. It is enough for
-// files with few columns.
+// tailSize is the number of bytes that Open reads at once from the end of a segment file. With few columns, that covers the
+// footer and schema.
 const tailSize = 64 << 10
 
 // Open reads the end of a segment file of size bytes and verifies trailer,
@@ -111,7 +111,7 @@ func (r *Reader) open(t tail) (err error) {
 	return r.openSections(t)
 }
 
-// tail is the end of the file in memory.
+// tail holds the last bytes of a segment file, which Open reads at once to get the footer and schema.
 type tail struct {
 	file  io.ReaderAt
 	size  int64
@@ -119,7 +119,7 @@ type tail struct {
 	bytes []byte
 }
 
-// read returns the verified bytes of a span, from memory if possible.
+// read returns a byte range of the segment file after verifying its checksum, from the buffered file tail if possible.
 func (t tail) read(part string, s span) ([]byte, error) {
 	b := []byte(nil)
 	if int64(s.off) >= t.at {
@@ -182,8 +182,7 @@ func (r *Reader) parseSection(id sectionID, b []byte) (err error) {
 	return err
 }
 
-// Info returns the table and partition of the segment. Callers must not change
-// its map.
+// Info returns the segment's id, table id and properties, such as partition values. Callers must not change the map.
 func (r *Reader) Info() Info { return r.info }
 
 // Schema returns the schema with which the segment was written.
@@ -217,10 +216,10 @@ func (r *Reader) Zone(fieldID int32, block int) (index.Zone, error) {
 	return metas[0].pages[block].zone, nil
 }
 
-// field returns the field at a position in the column directory.
+// field returns the schema field at a position in the segment's column directory.
 func (r *Reader) field(place int) schema.Field { return r.fields.at(r.columns.at(place).position) }
 
-// typeOf returns the type and nullability of the column at a directory position.
+// typeOf returns the type and nullability of the column at a position in the column directory.
 func (r *Reader) typeOf(place int) (t arrow.DataType, nullable bool) {
 	return r.fields.typeOf(r.columns.at(place).position)
 }
@@ -233,7 +232,7 @@ func (r *Reader) find(fieldIDs []int32, block int) ([]int, error) {
 	return r.places(fieldIDs)
 }
 
-// places returns the fields' positions in the column directory.
+// places returns the fields' positions in the segment's column directory, which is sorted by field id.
 func (r *Reader) places(fieldIDs []int32) ([]int, error) {
 	places := make([]int, len(fieldIDs))
 	for i, id := range fieldIDs {
@@ -246,7 +245,7 @@ func (r *Reader) places(fieldIDs []int32) ([]int, error) {
 	return places, nil
 }
 
-// load returns the metadata of the columns at the given directory positions.
+// load returns the page indexes of the columns at the given positions in the column directory, and reads them on first use.
 func (r *Reader) load(ctx context.Context, places []int) ([]*meta, error) {
 	metas := make([]*meta, len(places))
 	var missing []int

@@ -66,7 +66,7 @@ func parseInfo(b []byte) (Info, error) {
 	return info, c.done()
 }
 
-// column is one entry of the column directory.
+// column is one entry of a segment's column directory, which locates each column's metadata.
 //
 //	0  4  field id     4  4  position in the schema
 //	8  8  meta offset     16  8  meta length     24  8  meta xxh3

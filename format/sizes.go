@@ -11,13 +11,13 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Sizes gives one column block's size in each export format, so that export sizes are known in advance.
+// Sizes gives one column block's size in each export format (CSV, JSON, Parquet, Arrow), so that export sizes are known in advance.
 type Sizes struct {
 	Text   schema.TextSize
 	Leaves []LeafSize // nil unless schema.HasLeaves
 }
 
-// LeafSize gives the uncompressed size of a leaf column (see schema.Leaves).
+// LeafSize gives the uncompressed size of a leaf column, a primitive column after Parquet-style flattening (see schema.Leaves).
 type LeafSize struct {
 	Entries int
 	Values  int // entries that are not null
@@ -30,8 +30,8 @@ type LeafSize struct {
 // headerRoom is an upper bound on the headers and padding of one nesting level of a column in one block, in any export format.
 const headerRoom = 192
 
-// bounds returns the maximum exported size of a leaf over the given number of blocks. A Parquet page has a dictionary if the
-// segment's page has one.
+// bounds returns a leaf column's maximum size in Parquet and Arrow exports, over the given number of blocks. A Parquet page has a
+// dictionary if the segment's page has one.
 func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds {
 	levelBits := 1
 	if depth > 1 {
@@ -53,8 +53,8 @@ func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds 
 	return schema.FileBounds{Parquet: int64(inParquet), Arrow: int64(inArrow + l.Bytes)}
 }
 
-// BoundsOf returns the maximum exported size of a text or nested column, if each leaf column has the total size l across all
-// blocks.
+// BoundsOf returns a text or nested column's maximum size in Parquet and Arrow exports, if each leaf column has the total size l
+// across all blocks.
 func BoundsOf(t arrow.DataType, l LeafSize, blocks int) (sum schema.FileBounds) {
 	schema.EachLeaf(t, func(leaf arrow.DataType, depth int) { sum = sum.Plus(l.bounds(leaf, depth, blocks)) })
 	return sum
@@ -84,7 +84,8 @@ func sizesOf(a arrow.Array, distinct codec.Distinct) Sizes {
 	return s
 }
 
-// LeafSizesOf returns the sizes of an array's leaf columns, assuming no dictionary. It returns nil unless schema.HasLeaves.
+// LeafSizesOf returns the sizes of an array's leaf columns, assuming no dictionary. It returns nil unless the type is text or
+// nested (schema.HasLeaves).
 func LeafSizesOf(a arrow.Array) []LeafSize {
 	switch {
 	case !schema.HasLeaves(a.DataType()):
@@ -104,7 +105,7 @@ func LeafSizesOf(a arrow.Array) []LeafSize {
 	return out
 }
 
-// textBytes returns the total value length of the given rows, or of all non-null rows if rows is nil.
+// textBytes returns the total byte length of the given rows of a string or binary array, or of all non-null rows if rows is nil.
 func textBytes(a arrow.Array, rows []int32) (n int) {
 	text := a.(interface{ ValueOffsets() []int32 }).ValueOffsets()
 	if rows == nil && a.NullN() == 0 && a.Len() > 0 {
@@ -124,7 +125,7 @@ func textBytes(a arrow.Array, rows []int32) (n int) {
 	return n
 }
 
-// appendSizes writes a column's export size section:
+// appendSizes writes the section with a column's sizes in the export formats:
 //
 //	u32 leaves, u32 zero
 //	for each block: u64 bytes in CSV, u64 bytes in JSON, and five u32 for each leaf
@@ -143,7 +144,7 @@ func appendSizes(b []byte, blocks []Sizes) []byte {
 	return b
 }
 
-// storedLeaves returns the number of leaf columns whose sizes are stored for type t.
+// storedLeaves returns the number of leaf columns whose export sizes a segment stores for a column of type t.
 func storedLeaves(t arrow.DataType) int {
 	if !schema.HasLeaves(t) {
 		return 0
@@ -171,7 +172,7 @@ func parseSizes(b []byte, blocks, leaves int) ([]Sizes, error) {
 	return out, c.done()
 }
 
-// putSizes writes each column's export size section.
+// putSizes writes each column's section with its sizes in the export formats (CSV, JSON, Parquet, Arrow).
 func (w *Writer) putSizes() {
 	for i, blocks := range w.sizes {
 		if len(blocks) > 0 {
@@ -180,8 +181,8 @@ func (w *Writer) putSizes() {
 	}
 }
 
-// Sizes returns a column's export sizes by block, or nil if the segment lacks this optional section. The caller must not modify
-// the result.
+// Sizes returns a column's size in each export format, block by block, or nil if the segment lacks this optional section. The
+// caller must not modify the result.
 func (r *Reader) Sizes(ctx context.Context, fieldID int32) ([]Sizes, error) {
 	places, err := r.places([]int32{fieldID})
 	if err != nil {
@@ -205,7 +206,8 @@ func (r *Reader) sizes(ctx context.Context, place int) ([]Sizes, error) {
 	return *all, nil
 }
 
-// FileSizes returns the export sizes of the segment, equal to the Summary.Sizes that its Writer returned.
+// FileSizes returns the segment's size in each export format (CSV, JSON, Parquet, Arrow), equal to the Summary.Sizes that its
+// Writer returned.
 func (r *Reader) FileSizes(ctx context.Context) (sum schema.FileSizes, err error) {
 	for place := range r.columns.len() {
 		blocks, err := r.sizes(ctx, place)
@@ -217,7 +219,8 @@ func (r *Reader) FileSizes(ctx context.Context) (sum schema.FileSizes, err error
 	return sum, nil
 }
 
-// checkSizes compares the stored sizes of a block with its values. The dictionary size is checked during export instead.
+// checkSizes compares a column block's stored export sizes with the sizes computed from its values. The dictionary size is
+// checked during export instead.
 func checkSizes(a arrow.Array, stored Sizes) error {
 	distinct := codec.Distinct{}
 	if stored.Leaves != nil {

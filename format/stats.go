@@ -73,8 +73,7 @@ func (r *Reader) indexStats(place int, m *meta) (out []IndexStats, err error) {
 	return out, nil
 }
 
-// holds describes the contents of an index; the text is empty for an unknown
-// kind.
+// holds returns a human-readable summary of an index's contents, such as "120 tokens", or "" for an unknown index kind.
 func (r *Reader) holds(place int, id sectionID) (string, error) {
 	ctx := context.Background()
 	switch id {
@@ -108,7 +107,7 @@ func (r *Reader) holds(place int, id sectionID) (string, error) {
 	return "", nil
 }
 
-// all returns the directory positions of all columns.
+// all returns the position of every column in the segment's column directory: 0 to n-1.
 func (r *Reader) all() []int {
 	places := make([]int, r.columns.len())
 	for i := range places {

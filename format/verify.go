@@ -65,7 +65,7 @@ func (r *Reader) Verify(ctx context.Context) error {
 	return nil
 }
 
-// part is one byte range of the file. For a page, it includes the page's entry.
+// part is one checksummed byte range of a segment file: a page, a section, a column's metadata or the footer.
 type part struct {
 	span
 	name  string
@@ -76,7 +76,7 @@ type part struct {
 	block int
 }
 
-// parts lists everything between head and trailer, in the order of the file.
+// parts lists a segment's pages, sections, column metadata and footer, in file order.
 func (r *Reader) parts(metas []*meta) []part {
 	parts := []part{{span: r.trailer.footer, name: "footer", align: partAlign}}
 	for _, s := range r.footer.sections {
@@ -103,8 +103,8 @@ func (r *Reader) verifyHead() error {
 	return checkHead(b)
 }
 
-// verifyGaps verifies that each part starts at the first offset that its
-// alignment allows, and that the padding is zero.
+// verifyGaps verifies that each page, section or other part of a segment file starts at the first offset that its alignment
+// allows, and that the padding is zero.
 func (r *Reader) verifyGaps(parts []part) error {
 	end := int64(headSize)
 	for _, p := range append(parts, part{span: span{off: uint64(r.size - trailerSize)}, name: "trailer", align: partAlign}) {

@@ -17,14 +17,14 @@ import (
 // Profile sets the trade-off between write speed and file size.
 type Profile = codec.Profile
 
-// Encoding profiles; see codec.Profile.
+// Encoding profiles, which trade write time against scan time and size; see codec.Profile.
 const (
 	ProfileDefault = codec.Default
 	ProfileFast    = codec.Fast
 	ProfileCompact = codec.Compact
 )
 
-// Options of a Writer. The zero value is the default.
+// Options sets a segment Writer's encoding profile, indexes and parallelism. The zero value is the default.
 type Options struct {
 	// Profile sets the trade-off between write time, scan time and size.
 	Profile Profile
@@ -49,8 +49,8 @@ type Options struct {
 	Choices Choices
 }
 
-// Choices records the encodings that a Writer chose for its columns, and the columns whose value directory was too large. The
-// zero value is empty. Choices are immutable, so any number of Writers may share them.
+// Choices records the encodings that a Writer chose for its columns, and the columns whose distinct-value index was too large.
+// The zero value is empty. Choices are immutable, so any number of Writers may share them.
 type Choices struct {
 	columns  []codec.Memory
 	unlisted []bool
@@ -59,10 +59,10 @@ type Choices struct {
 // Choices returns a closed Writer's encoding choices, for other Writers with the same schema.
 func (w *Writer) Choices() Choices { return Choices{w.memory, w.unlisted} }
 
-// listed reports whether building a value directory for a column is worth trying.
+// listed reports whether a column's distinct-value index is worth building: false if the earlier Writer found it too large.
 func (c Choices) listed(column int) bool { return column >= len(c.unlisted) || !c.unlisted[column] }
 
-// clone returns a copy that a Writer may change.
+// clone returns a copy of each column's encoding choices, which a new Writer may change.
 func (c Choices) clone(columns int) []codec.Memory {
 	out := make([]codec.Memory, columns)
 	for i := range min(columns, len(c.columns)) {
@@ -111,7 +111,7 @@ type Writer struct {
 	sizes        [][]Sizes              // by column and block
 }
 
-// output counts bytes and keeps the first error, so that offsets stay correct.
+// output wraps a segment's io.Writer. It tracks the file offset and keeps the first write error.
 type output struct {
 	w   io.Writer
 	at  int64
@@ -127,10 +127,10 @@ func (o *output) write(b []byte) {
 	o.err = err
 }
 
-// align writes zeros up to a multiple of n.
+// align pads the segment file with zeros up to a multiple of n bytes.
 func (o *output) align(n int64) { o.write(make([]byte, alignUp(o.at, n)-o.at)) }
 
-// put writes b at the next multiple of align and returns its position.
+// put writes b to the segment file at the next multiple of align, and returns its byte range and checksum.
 func (o *output) put(b []byte, align int64) span {
 	o.align(align)
 	s := span{uint64(o.at), uint64(len(b)), xxh3.Hash(b)}
@@ -138,9 +138,8 @@ func (o *output) put(b []byte, align int64) span {
 	return s
 }
 
-// NewWriter starts a segment with the columns of s, which must not change while
-// the Writer is in use. It writes the head to w immediately. The Writer never
-// closes w.
+// NewWriter starts a segment with the columns of s, which must not change while the Writer is in use. It writes the file header
+// to w immediately. The Writer never closes w.
 func NewWriter(w io.Writer, s *schema.Schema, info Info, opts Options) (*Writer, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
@@ -261,7 +260,7 @@ func (w *Writer) Held() int64 {
 	return held
 }
 
-// makePage encodes column i's page in m, fills its page index entry except for the offset, and adds its values to the indexes.
+// makePage encodes column i's page into m's buffer, fills its page index entry except for the offset, and adds its values to the indexes.
 func (w *Writer) makePage(m *maker, i int) error {
 	col, err := joined(w.pending[i])
 	if err != nil {
@@ -313,9 +312,8 @@ func release(arrays []arrow.Array) {
 	}
 }
 
-// Close writes the rest of the file: the last block, metas, sections, footer
-// and trailer. A file without them is not a valid segment. Close neither closes
-// nor syncs the io.Writer.
+// Close writes the rest of the file: the last block, column metadata, sections, footer and trailer. A file without them is not a
+// valid segment. Close neither closes nor syncs the io.Writer.
 func (w *Writer) Close() (Summary, error) {
 	if w.err == nil && w.waiting > 0 {
 		w.err = w.writeBlock()
@@ -369,7 +367,8 @@ func (w *Writer) summary() Summary {
 	return s
 }
 
-// summaryOf summarises a segment. pagesOf returns the pages of the column at a position in the schema.
+// summaryOf returns a segment's row count and size, and each column's zone map and size. pagesOf returns the pages of the column
+// at a position in the schema.
 func summaryOf(columns *schema.Schema, rows, bytes int64, pagesOf func(i int) []page) Summary {
 	s := Summary{Rows: rows, Bytes: bytes}
 	for i, f := range columns.Fields {

@@ -23,10 +23,10 @@ const (
 	bloomMiss       = 0.01 // rate of false positives
 )
 
-// bloomSalt is defined by Parquet.
+// bloomSalt holds the multipliers of Parquet's split-block Bloom filter, one for each word of a filter block.
 var bloomSalt = [bloomWords]uint32{0x47b6137b, 0x44974d91, 0x8824ad5b, 0xa2b7289d, 0x705495c7, 0x2df1424b, 0x9efc4947, 0x5c6bfb31}
 
-// bloomBlocks returns how many blocks n keys need.
+// bloomBlocks returns how many 32-byte Bloom filter blocks n keys need for a false positive rate of 1 %.
 func bloomBlocks(n int) uint64 {
 	bits := -8 * float64(n) / math.Log(1-math.Pow(bloomMiss, 1.0/8))
 	return max(1, uint64(math.Ceil(bits/(8*bloomBlockBytes))))
@@ -34,22 +34,22 @@ func bloomBlocks(n int) uint64 {
 
 func bloomBlock(hash, blocks uint64) uint64 { return hash >> 32 * blocks >> 32 }
 
-// bloomBit returns the bit that a hash sets in word i of its filter block.
+// bloomBit returns the bit that a hash sets in word i of its Bloom filter block.
 func bloomBit(hash uint64, i int) uint32 { return 1 << (uint32(hash) * bloomSalt[i] >> 27) }
 
-// bloomFilter is a filter under construction: its blocks one after another.
+// bloomFilter is a split-block Bloom filter under construction.
 type bloomFilter struct {
 	blocks uint64
 	bits   []byte
 }
 
-// newBloomFilter returns an empty filter sized for the given number of distinct keys.
+// newBloomFilter returns an empty Bloom filter sized for the given number of distinct keys.
 func newBloomFilter(distinct int) *bloomFilter {
 	blocks := bloomBlocks(distinct)
 	return &bloomFilter{blocks, make([]byte, blocks*bloomBlockBytes)}
 }
 
-// add inserts keys by their hashes, in any order. Repeated keys are allowed.
+// add inserts keys into the Bloom filter by their hashes, in any order. Repeated keys are allowed.
 func (f *bloomFilter) add(hashes []uint64) {
 	last := uint64(0)
 	for i, h := range hashes {
@@ -64,15 +64,14 @@ func (f *bloomFilter) add(hashes []uint64) {
 	}
 }
 
-// section returns the serialized filter.
+// section returns the serialized Bloom filter, for storage in a segment file.
 func (f *bloomFilter) section() []byte {
 	fields := le.AppendUint32(nil, uint32(f.blocks))
 	fields = le.AppendUint32(fields, 0)
 	return pagesOf(fields, slices.Collect(slices.Chunk(f.bits, bloomPageBlocks*bloomBlockBytes)))
 }
 
-// OpenBloom opens the filter in a section of size bytes. It returns nil for an
-// unknown version.
+// OpenBloom opens the Bloom filter in a segment file section of size bytes. It returns nil for an unknown version.
 func OpenBloom(read ReadFunc, size uint64) (*Bloom, error) {
 	p, c, err := openPages(read, size)
 	if p == nil || err != nil {
@@ -89,7 +88,7 @@ func OpenBloom(read ReadFunc, size uint64) (*Bloom, error) {
 	return f, nil
 }
 
-// Held returns the filter's memory use in bytes, excluding cached pages.
+// Held returns the Bloom filter's memory use in bytes, excluding cached pages.
 func (f *Bloom) Held() int {
 	if f == nil {
 		return 0
@@ -116,7 +115,7 @@ func (f *Bloom) MayHold(hash uint64) (bool, error) {
 	return true, nil
 }
 
-// Check reads and verifies every page.
+// Check reads every page of the Bloom filter and verifies its checksum.
 func (f *Bloom) Check() error { return f.pages.checkAll() }
 
 func (p *pages) checkAll() error {

@@ -2,8 +2,7 @@ package index
 
 import "fmt"
 
-// cursor reads consecutive fields. It keeps the first error, so callers check
-// once, at the end.
+// cursor reads consecutive little-endian fields of a serialized index. It keeps the first error, so callers check once, at the end.
 type cursor struct {
 	b   []byte
 	err error
@@ -69,7 +68,7 @@ func (c *cursor) packed(n int, width uint) packedUints {
 	return packedUints{c.bytes(uint64(packedBytes(n, width))), width}
 }
 
-// zero reads n bytes that must be zero.
+// zero skips n reserved bytes, and records an error unless all are zero.
 func (c *cursor) zero(n uint64) {
 	for _, b := range c.bytes(n) {
 		if b != 0 {
@@ -78,7 +77,7 @@ func (c *cursor) zero(n uint64) {
 	}
 }
 
-// done returns the first error, or an error if unread bytes remain.
+// done returns the cursor's first parse error, or an error if unread bytes remain.
 func (c *cursor) done() error {
 	if len(c.b) != 0 {
 		c.fail("%d unexpected bytes after the last index field", len(c.b))

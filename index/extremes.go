@@ -10,9 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 )
 
-// extremes returns one row with the smallest and one with the largest key of
-// arr, which must have at least one value. It compares values instead of keys
-// because it runs for every column that is written.
+// extremes returns the rows with the minimum and maximum value of arr, which must have a non-null value. It compares values
+// instead of encoded keys because it runs for every column that is written.
 func extremes(arr arrow.Array) (lo, hi int) {
 	switch a := arr.(type) {
 	case *array.Int8:
@@ -103,7 +102,7 @@ func ofFloats[T float32 | float64](arr arrow.Array, v []T) (lo, hi int) {
 	return lo, hi
 }
 
-// floatOrder maps floats to integers in the order of their keys.
+// floatOrder maps floats to unsigned integers with the same order; NaN is the largest, and -0 equals 0.
 func floatOrder(v float64) uint64 {
 	switch {
 	case v != v:
@@ -177,7 +176,7 @@ func ofDecimals(a *array.Decimal128) (lo, hi int) {
 	return lo, hi
 }
 
-// ofKeys returns the rows with the minimum and maximum value of any type, by comparing keys.
+// ofKeys returns the rows with the minimum and maximum value of any type, by comparing their byte-comparable keys.
 func ofKeys(arr arrow.Array) (lo, hi int) {
 	lo = -1
 	hi = -1
@@ -215,7 +214,7 @@ func validity(arr arrow.Array) rowBits {
 
 func (r rowBits) at(i int) bool { return r.bits == nil || bitutil.BitIsSet(r.bits, r.offset+i) }
 
-// first returns the first valid row, which must exist.
+// first returns the first non-null row, which must exist.
 func (r rowBits) first() int {
 	i := 0
 	for !r.at(i) {

@@ -13,9 +13,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// appendWords appends the keys of all values as numbers, for types whose keys
-// have at most 8 bytes. The number of a null is undefined. ok is false for
-// other types.
+// appendWords appends the order-preserving index keys of all values as uint64, for types whose keys have at most 8 bytes. The
+// number of a null is undefined. ok is false for other types.
 func appendWords(dst []uint64, arr arrow.Array) (words []uint64, ok bool) {
 	switch a := arr.(type) {
 	case *array.Boolean:
@@ -81,7 +80,7 @@ func floatWords[T float32 | float64](dst []uint64, values []T) []uint64 {
 	return dst
 }
 
-// appendWordKey appends the byte form of a key that appendWords returned as a number.
+// appendWordKey appends the byte-comparable form of a numeric index key, which appendWords returned as a uint64.
 func appendWordKey(dst []byte, word uint64, t arrow.DataType) []byte {
 	if t.ID() == arrow.BOOL {
 		return append(dst, byte(word))
@@ -89,7 +88,7 @@ func appendWordKey(dst []byte, word uint64, t arrow.DataType) []byte {
 	return binary.BigEndian.AppendUint64(dst, word)
 }
 
-// keyAt returns the key of value i. The result aliases the array if the value is its own key, and scratch otherwise.
+// keyAt returns the byte-comparable index key of value i. The result aliases the array if the value is its own key, and scratch otherwise.
 func keyAt(scratch []byte, arr arrow.Array, i int) []byte {
 	switch a := arr.(type) {
 	case *array.String:
@@ -105,8 +104,8 @@ func keyAt(scratch []byte, arr arrow.Array, i int) []byte {
 	return AppendKey(scratch[:0], arr, i)
 }
 
-// keysOf returns a key accessor for arr, whose type must be neither numeric nor decimal. Keys alias the array and must not be
-// changed.
+// keysOf returns a function that gives each row's index key in arr, whose type must be neither numeric nor decimal. Keys alias
+// the array and must not be changed.
 func keysOf(arr arrow.Array) func(i int) []byte {
 	switch a := arr.(type) {
 	case *array.String:
@@ -121,7 +120,7 @@ func keysOf(arr arrow.Array) func(i int) []byte {
 	panic("BUG: index keys of type " + arr.DataType().String() + " are not bytes")
 }
 
-// textsOf returns an accessor for strings; data starts at the first offset.
+// textsOf returns a function that gives string i of an Arrow array's buffers; data starts at the first offset.
 func textsOf(offsets []int32, data []byte) func(i int) []byte {
 	first := int32(0)
 	if len(offsets) > 0 {
@@ -130,11 +129,11 @@ func textsOf(offsets []int32, data []byte) func(i int) []byte {
 	return func(i int) []byte { return data[offsets[i]-first : offsets[i+1]-first] }
 }
 
-// HashKey returns the hash of a key in Bloom and Locator: xxh64 without a seed.
+// HashKey returns the hash that Bloom filters and lookup indexes use for a key: xxh64 without a seed.
 func HashKey(key []byte) uint64 { return xxhash.Sum64(key) }
 
-// Scratch is reusable memory for builders while they add a block. No data is
-// carried over to the next block. It is not safe for concurrent use.
+// Scratch is reusable memory for index builders while they add a block. No data is carried over to the next block. It is not safe
+// for concurrent use.
 type Scratch struct {
 	codes []uint32
 	words []uint64
@@ -143,8 +142,7 @@ type Scratch struct {
 	rows  []uint32
 }
 
-// coder assigns codes to distinct values, nulls included, in the order of their
-// first appearance.
+// coder is a hash table that assigns dictionary codes to distinct values, nulls included, in the order of their first appearance.
 type coder struct {
 	slots []uint32 // code + 1, found by hash; a power of two
 	words []uint64 // by code: the key as a number, the low half of a decimal, or the hash of a key
@@ -157,8 +155,8 @@ type coder struct {
 	recent *[recentKeys]recentKey // for keys that are bytes; nil before the first
 }
 
-// recentKey is a recently seen key, identified by its first and last bytes. It
-// saves most lookups, because text columns with few values repeat them often.
+// recentKey is an entry in a small cache from string keys to dictionary codes, identified by its first and last bytes. It saves
+// most hash table lookups, because text columns with few values repeat them often.
 type recentKey struct {
 	first, last uint64
 	len         int
@@ -184,12 +182,12 @@ func newCoder() *coder { return &coder{slots: make([]uint32, 64), null: -1} }
 
 func (c *coder) len() int { return len(c.words) }
 
-// bytes returns the coder's memory use.
+// bytes returns the memory use of the dictionary's hash table and keys.
 func (c *coder) bytes() int64 {
 	return c.held + int64(4*cap(c.slots)+8*cap(c.words)+8*cap(c.highs)+24*cap(c.keys))
 }
 
-// nullCode returns the code of null.
+// nullCode returns the dictionary code of null, which it assigns on first use.
 func (c *coder) nullCode() uint32 {
 	if c.null < 0 {
 		c.null = c.len() // null has no entry in the table
@@ -260,7 +258,7 @@ func (c *coder) ofHashed(key []byte) uint32 {
 	}
 }
 
-// keep copies a key into the coder's own memory.
+// keep copies a key into the dictionary's own arena, so that the key outlives its Arrow array.
 func (c *coder) keep(key []byte) []byte {
 	if len(key) > cap(c.arena)-len(c.arena) {
 		c.arena = make([]byte, 0, max(1<<8, len(key), min(2*cap(c.arena), 1<<20)))
@@ -271,8 +269,7 @@ func (c *coder) keep(key []byte) []byte {
 	return c.arena[from:len(c.arena):len(c.arena)]
 }
 
-// enter assigns a code to a new value and adds it to the table, which is at
-// most half full.
+// enter assigns a dictionary code to a new value and adds it to the hash table, which is at most half full.
 func (c *coder) enter(at, word uint64) (code uint32) {
 	c.words = append(c.words, word)
 	c.slots[at] = uint32(len(c.words))
@@ -297,7 +294,7 @@ func (c *coder) grow() {
 	}
 }
 
-// sorted returns the codes and keys of all non-null values, in key order.
+// sorted returns the dictionary codes and keys of all non-null values, in key order.
 func (c *coder) sorted(t arrow.DataType) (codes []uint32, keys [][]byte) {
 	codes = make([]uint32, 0, c.len())
 	for code := range c.len() {
@@ -319,7 +316,7 @@ func (c *coder) sorted(t arrow.DataType) (codes []uint32, keys [][]byte) {
 	return codes, keys
 }
 
-// order returns two functions: compare orders two codes by their keys, and appendKey appends a code's key.
+// order returns two functions: compare orders two dictionary codes by their keys, and appendKey appends a code's key.
 func (c *coder) order(t arrow.DataType) (compare func(a, b uint32) int, appendKey func([]byte, uint32) []byte) {
 	switch {
 	case t.ID() == arrow.DECIMAL128:
@@ -336,7 +333,7 @@ func (c *coder) order(t arrow.DataType) (compare func(a, b uint32) int, appendKe
 		func(b []byte, code uint32) []byte { return append(b, c.keys[code]...) }
 }
 
-// isWord reports whether appendWords supports type t.
+// isWord reports whether the index keys of type t fit in a uint64 (see appendWords).
 func isWord(t arrow.DataType) bool {
 	switch t.ID() {
 	case arrow.STRING, arrow.BINARY, arrow.FIXED_SIZE_BINARY, arrow.EXTENSION, arrow.DECIMAL128:

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Locator maps a lookup key to its rows. It returns every row with the key, and for about one key in a thousand also a row
-// without it, so callers compare the values again. It is safe for concurrent use.
+// Locator is a segment's lookup index, a hash index that maps a key to its rows. It returns every row with the key, and for about
+// one key in a thousand also a row without it, so callers compare the values again. It is safe for concurrent use.
 //
 // The rows are sorted by the hashes of their keys. The first bits of a hash select the page, the next four the part of the
 // page, and the next 16 are stored. A page has the 16 ends of its parts (u32), the stored bits of all rows (u16), and the
@@ -33,14 +33,13 @@ const (
 
 func topBits(hash uint64, n uint) uint64 { return hash >> (64 - n) } // returns 0 for n = 0
 
-// partOf returns a hash's bucket within its locator page, and the 16 hash bits that are stored.
+// partOf returns a hash's bucket within its lookup index page, and the 16 hash bits that are stored.
 func partOf(hash uint64, pageBits uint) (part int, kept uint16) {
 	rest := hash << pageBits
 	return int(topBits(rest, locatorPartBits)), uint16(topBits(rest<<locatorPartBits, locatorKept))
 }
 
-// OpenLocator opens a locator section of size bytes, for a segment with the given row count. It returns nil for an unknown
-// version.
+// OpenLocator opens a serialized lookup index of size bytes, for a segment with the given row count. It returns nil for an unknown version.
 func OpenLocator(read ReadFunc, size uint64, rows int64) (*Locator, error) {
 	p, c, err := openPages(read, size)
 	if p == nil || err != nil {
@@ -57,7 +56,7 @@ func OpenLocator(read ReadFunc, size uint64, rows int64) (*Locator, error) {
 	return l, nil
 }
 
-// Held returns the locator's memory use in bytes, excluding cached pages.
+// Held returns the lookup index's memory use in bytes, excluding cached pages.
 func (l *Locator) Held() int {
 	if l == nil {
 		return 0
@@ -108,7 +107,7 @@ func (l *Locator) page(i int) (p locatorPart, err error) {
 
 func (p locatorPart) end(part int) int { return int(le.Uint32(p.ends[4*part:])) }
 
-// Append appends the rows whose key may have the given hash.
+// Append searches the lookup index and appends the rows whose key may have the given hash.
 func (l *Locator) Append(rows []uint32, hash uint64) ([]uint32, error) {
 	p, err := l.page(int(topBits(hash, l.bits)))
 	if err != nil || p.n == 0 {
@@ -135,7 +134,7 @@ func (l *Locator) Append(rows []uint32, hash uint64) ([]uint32, error) {
 	return rows, nil
 }
 
-// Check reads every page and verifies that no row occurs twice.
+// Check reads every lookup index page and verifies that no row occurs twice.
 func (l *Locator) Check() error {
 	seen := make([]uint64, l.rows/64+1)
 	n := uint64(0)
@@ -160,12 +159,12 @@ func (l *Locator) Check() error {
 	return nil
 }
 
-// maxLookupKeys is the largest number of keys in one comparison for which the
-// index is used. With more keys a scan is faster.
+// maxLookupKeys is the largest number of keys in one comparison (an IN list) for which the lookup index is used. With more keys a
+// scan is faster.
 const maxLookupKeys = 1024
 
-// ProbeLookup evaluates a comparison with a Bloom filter, which may be nil, and a locator. It returns nil if they cannot
-// evaluate the comparison.
+// ProbeLookup evaluates an equality or IN comparison with a Bloom filter, which may be nil, and a lookup index. It returns nil if
+// they cannot evaluate the comparison.
 func ProbeLookup(leaf *Pred, filter *Bloom, locator *Locator) (Probe, error) {
 	if leaf.Op != Eq && leaf.Op != In || len(leaf.Keys) > maxLookupKeys {
 		return nil, nil
@@ -193,7 +192,7 @@ func ProbeLookup(leaf *Pred, filter *Bloom, locator *Locator) (Probe, error) {
 	return someRows(rows), nil
 }
 
-// someRows is an ascending list of candidate rows. No other row matches.
+// someRows is an ascending list of the rows that may match a comparison, according to an index. No other row matches.
 type someRows []uint32
 
 func (s someRows) Block(block int, m *Mask) (Match, error) {

@@ -8,8 +8,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// LookupBuilder builds the Bloom filter and the locator of a column from its
-// blocks, which are added in order. It is not safe for concurrent use.
+// LookupBuilder builds the Bloom filter and the lookup index (Locator) of a column from its blocks, which are added in order. It
+// is not safe for concurrent use.
 //
 // It stores the hash of each key that is not null as an entry, in the order of
 // rows. Until the first null, the number of an entry is its row.
@@ -20,14 +20,13 @@ type LookupBuilder struct {
 	rows    uint64
 }
 
-// chunkEntries is the number of entries in one allocation. Chunks avoid copying
-// when more entries are added.
+// chunkEntries is the number of lookup index entries in one allocation. Chunks avoid copying when more entries are added.
 const (
 	chunkBits    = 16
 	chunkEntries = 1 << chunkBits
 )
 
-// NewLookupBuilder returns a builder for a column of a Bounded type.
+// NewLookupBuilder returns a builder for a column's Bloom filter and lookup index. The column type must not be nested (see Bounded).
 func NewLookupBuilder() *LookupBuilder { return new(LookupBuilder) }
 
 // Held returns the builder's approximate memory use between blocks in bytes, including the allocations of Finish.
@@ -36,9 +35,8 @@ func (l *LookupBuilder) Held() int64 {
 	return chunkEntries * int64((8+finish)*len(l.hashes)+4*len(l.rowsOf))
 }
 
-// Add adds the next block. It returns false if the column will have no index,
-// because the segment has more than MaxLookupRows rows; then further calls are
-// useless.
+// Add adds the column's next block to the lookup index. It returns false if the column will have no index, because the segment
+// has more than MaxLookupRows rows; then further calls are useless.
 func (l *LookupBuilder) Add(s *Scratch, arr arrow.Array) bool {
 	if l.rows+uint64(arr.Len()) > MaxLookupRows {
 		l.hashes = nil
@@ -63,8 +61,7 @@ func (l *LookupBuilder) Add(s *Scratch, arr arrow.Array) bool {
 	return true
 }
 
-// addWords adds keys that are numbers. It reuses the hash of equal adjacent
-// keys.
+// addWords adds a block's numeric keys to the lookup index. It reuses the hash of equal adjacent keys.
 func (l *LookupBuilder) addWords(words []uint64, valid rowBits) {
 	if len(words) == 0 {
 		return
@@ -91,7 +88,7 @@ func (l *LookupBuilder) addKeys(s *Scratch, arr arrow.Array, valid rowBits) {
 	}
 }
 
-// add adds the hash of row i of the block.
+// add adds a lookup index entry with the key hash of the current block's row i.
 func (l *LookupBuilder) add(hash uint64, i int) {
 	chunk := l.entries >> chunkBits
 	if chunk == len(l.hashes) {
@@ -107,7 +104,7 @@ func (l *LookupBuilder) add(hash uint64, i int) {
 	l.entries++
 }
 
-// numberRows records the row number of each entry so far. After the first null, entry numbers no longer equal row numbers.
+// numberRows records the row number of each lookup index entry so far. After the first null, entry numbers no longer equal row numbers.
 func (l *LookupBuilder) numberRows() {
 	l.rowsOf = make([][]uint32, 0, len(l.hashes)+1)
 	for entry := range l.entries {
@@ -130,8 +127,7 @@ func (l *LookupBuilder) row(entry uint32) uint32 {
 	return l.rowsOf[entry>>chunkBits][entry&(chunkEntries-1)]
 }
 
-// Finish returns the sections of the Bloom filter and the locator. The builder
-// must not be used afterwards.
+// Finish returns the serialized Bloom filter and lookup index. The builder must not be used afterwards.
 func (l *LookupBuilder) Finish() (bloom, locator []byte) {
 	if l.rows == 0 {
 		return nil, nil
@@ -163,7 +159,7 @@ type located struct {
 	entry uint32
 }
 
-// pageBitsFor returns how many hash bits select the page, for n entries.
+// pageBitsFor returns how many hash bits select the page in a lookup index with n entries.
 func pageBitsFor(n int) (bits uint) {
 	for n>>bits > locatorPageMost {
 		bits++
@@ -181,7 +177,7 @@ func newLocatorWriter(l *LookupBuilder) *locatorWriter {
 	return w
 }
 
-// writePages sorts the entries by page and writes each page.
+// writePages sorts the lookup index entries by page and writes each page.
 func (w *locatorWriter) writePages() {
 	order, starts := w.byPage()
 	for i, start := range starts[:len(starts)-1] {
@@ -190,7 +186,7 @@ func (w *locatorWriter) writePages() {
 	}
 }
 
-// byPage returns the entries grouped by page, and the page boundaries.
+// byPage returns the lookup index entries grouped by page, and the page boundaries.
 func (w *locatorWriter) byPage() (order []uint32, starts []int) {
 	starts = make([]int, 1<<w.pageBits+1)
 	for _, chunk := range w.from.hashes {
@@ -246,8 +242,8 @@ func (w *locatorWriter) writePage(found []located) {
 	w.pages.b = appendPacked(b, w.rows, w.width)
 }
 
-// pageSorter sorts the entries of a page by hash and then by row. Hashes are evenly distributed, so the bits after the page
-// number put nearly every entry in its final position.
+// pageSorter sorts the entries of a lookup index page by hash and then by row. Hashes are evenly distributed, so the bits after
+// the page number put nearly every entry in its final position.
 type pageSorter struct {
 	ends [1<<sortBits + 1]uint32
 	out  []located
@@ -255,7 +251,7 @@ type pageSorter struct {
 
 const sortBits = 10
 
-// sort returns the sorted entries, which are valid until the next call.
+// sort returns one lookup index page's entries, sorted by hash and row. They are valid until the next call.
 func (s *pageSorter) sort(l *LookupBuilder, entries []uint32, pageBits uint) []located {
 	s.out = slices.Grow(s.out[:0], 2*len(entries))[:2*len(entries)]
 	in := s.out[len(entries):]

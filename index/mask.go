@@ -22,7 +22,7 @@ func (m *Mask) Count() int {
 
 func (m *Mask) set(i int) { m[i>>6] |= 1 << (i & 63) }
 
-// setRange adds the rows [lo, hi).
+// setRange adds the rows [lo, hi) to the block's row bitmap.
 func (m *Mask) setRange(lo, hi int) {
 	if lo >= hi {
 		return
@@ -45,7 +45,7 @@ func (m *Mask) setRange(lo, hi int) {
 	m[last] |= high
 }
 
-// invert complements the set within a block of the given row count.
+// invert complements the row bitmap within a block of the given row count.
 func (m *Mask) invert(rows int) {
 	for i := range m {
 		m[i] = ^m[i]

@@ -62,8 +62,7 @@ func (o Order) AppendKey(dst []byte, cols []arrow.Array, row int) []byte {
 	return dst
 }
 
-// appendOrdered appends a key that is not a prefix of any other key of the
-// column.
+// appendOrdered appends one column value to a sort key. Strings get a terminator, so that no value is a prefix of another.
 func appendOrdered(dst []byte, col arrow.Array, row int) []byte {
 	from := len(dst)
 	dst = AppendKey(dst, col, row)
@@ -74,8 +73,7 @@ func appendOrdered(dst []byte, col arrow.Array, row int) []byte {
 	return dst
 }
 
-// endText terminates a string with two zeros. A zero within the string becomes
-// 0x00 0xff, which sorts after the terminator.
+// endText terminates a string in a sort key with two zeros. A zero within the string becomes 0x00 0xff, which sorts after the terminator.
 func endText(dst []byte, from int) []byte {
 	if bytes.IndexByte(dst[from:], 0) >= 0 {
 		text := bytes.ReplaceAll(dst[from:], []byte{0}, []byte{0, 0xff})
@@ -103,7 +101,7 @@ type RowKeys struct {
 	ends  []int
 }
 
-// Keys returns the keys of all rows of cols, which are in the order of the schema.
+// Keys returns the byte-comparable sort keys of all rows of cols, which are in the order of the schema.
 func (o Order) Keys(cols []arrow.Array, rows int) RowKeys {
 	k := RowKeys{ends: make([]int, rows)}
 	for i := range rows {
@@ -116,10 +114,10 @@ func (o Order) Keys(cols []arrow.Array, rows int) RowKeys {
 // Len returns the number of rows.
 func (k RowKeys) Len() int { return len(k.ends) }
 
-// Bytes returns the memory use of the keys.
+// Bytes returns the memory use of the sort keys.
 func (k RowKeys) Bytes() int64 { return int64(len(k.bytes) + 8*len(k.ends)) }
 
-// At returns the key of a row.
+// At returns a row's byte-comparable sort key.
 func (k RowKeys) At(row int) []byte {
 	if row == 0 {
 		return k.bytes[:k.ends[0]]
@@ -127,7 +125,7 @@ func (k RowKeys) At(row int) []byte {
 	return k.bytes[k.ends[row-1]:k.ends[row]]
 }
 
-// Sorted returns the row numbers in order. The sort is stable.
+// Sorted returns the row numbers in sort key order. The sort is stable.
 func (k RowKeys) Sorted() []int32 {
 	refs := make([]rowRef, k.Len())
 	for i := range refs {
@@ -147,15 +145,14 @@ func (k RowKeys) Sorted() []int32 {
 	return rows
 }
 
-// rowRef is a row with a prefix of its key, which decides most comparisons.
+// rowRef is a row with a prefix of its sort key, which decides most comparisons.
 type rowRef struct {
 	prefix uint64
 	row    int32
 }
 
-// prefixOf returns 8 bytes of a key as a number with the same order. The first
-// byte of a key only says whether there is a value, so it is combined with the
-// bytes that follow.
+// prefixOf returns 8 bytes of a sort key as a number with the same order. The first byte of a key only says whether there is a
+// value, so it is combined with the bytes that follow.
 func prefixOf(key []byte) uint64 {
 	var first [9]byte
 	copy(first[:], key)

@@ -14,8 +14,7 @@ type packedUints struct {
 	width uint
 }
 
-// maxWidth is the largest width for which a number can be read with one 64-bit
-// load at any bit offset.
+// maxWidth is the largest bit width for which a bit-packed integer can be read with one 64-bit load at any bit offset.
 const maxWidth = 56
 
 func widthOf(most uint64) uint { return uint(bits.Len64(most)) }
@@ -42,7 +41,7 @@ func appendPacked(b []byte, values []uint64, width uint) []byte {
 	return le.AppendUint64(b, word)[:len(b)+int(have+7)/8]
 }
 
-// at returns number i, which must exist.
+// at returns the i-th bit-packed integer, which must exist.
 func (p packedUints) at(i int) uint64 {
 	bit := i * int(p.width)
 	from := p.b[bit>>3:]

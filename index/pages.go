@@ -22,12 +22,11 @@ const (
 	firstRead = 16 << 10
 )
 
-// ReadFunc reads n bytes at an offset of a section, and verifies them with check. It may cache verified bytes and return them
-// without checking again. If check is nil, the bytes are neither verified nor cached. Callers must not modify the result.
+// ReadFunc reads n bytes at an offset of a serialized index, and verifies them with check. It may cache verified bytes and return
+// them without checking again. If check is nil, the bytes are neither verified nor cached. Callers must not modify the result.
 type ReadFunc func(off, n uint64, check func([]byte) error) ([]byte, error)
 
-// pagesWriter builds a section of pages in place: append a page to b and call
-// endPage, n times, then call finish.
+// pagesWriter builds a serialized index that consists of checksummed pages: append a page to b and call endPage, n times, then call finish.
 type pagesWriter struct {
 	b    []byte
 	head int // bytes
@@ -47,12 +46,12 @@ func newPagesWriter(fields []byte, n, room int) *pagesWriter {
 	return &pagesWriter{b: append(b, fields...)[:head], head: head}
 }
 
-// table returns the page table.
+// table returns the index header's page table, which has each page's end offset and checksum.
 func (w *pagesWriter) table() []byte {
 	return w.b[pagesFixed+le.Uint32(w.b[12:]) : w.head-8]
 }
 
-// endPage ends the page that has been appended to b.
+// endPage records the end offset and checksum of the index page that was just appended to w.b.
 func (w *pagesWriter) endPage() {
 	start := w.head
 	table := w.table()
@@ -64,7 +63,7 @@ func (w *pagesWriter) endPage() {
 	w.n++
 }
 
-// finish returns the section.
+// finish writes the header checksum and returns the serialized index.
 func (w *pagesWriter) finish() []byte {
 	le.PutUint64(w.b[w.head-8:], xxh3.Hash(w.b[:w.head-8]))
 	return w.b
@@ -80,7 +79,7 @@ func pagesOf(fields []byte, pages [][]byte) []byte {
 	return w.finish()
 }
 
-// pages reads a paged index section. It is safe for concurrent use if read is.
+// pages reads a serialized index page by page, verifying each page's checksum. It is safe for concurrent use if its ReadFunc is.
 type pages struct {
 	read  ReadFunc
 	head  uint64 // bytes
@@ -132,7 +131,7 @@ func openPages(read ReadFunc, size uint64) (*pages, *cursor, error) {
 	return p, &cursor{b: b[pagesFixed : pagesFixed+fields]}, p.check(size - p.head)
 }
 
-// check verifies that the pages fill the rest of the section exactly.
+// check verifies that an index's pages exactly fill the bytes after its header.
 func (p *pages) check(rest uint64) error {
 	last := uint64(0)
 	for i := range p.n {
@@ -149,7 +148,7 @@ func (p *pages) check(rest uint64) error {
 
 func (p *pages) end(i int) uint64 { return le.Uint64(p.table[pageEntry*i:]) }
 
-// page returns page i after verifying its checksum.
+// page returns index page i after verifying its checksum.
 func (p *pages) page(i int) ([]byte, error) {
 	from := uint64(0)
 	if i > 0 {

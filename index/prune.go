@@ -39,7 +39,7 @@ const (
 // Verdict is the result of a filter for all rows of a zone map together.
 type Verdict uint8
 
-// None and All are definite; Some means that the rows must be read.
+// Results of zone map pruning. None and All are definite; Some means that the rows must be read.
 const (
 	Some Verdict = iota
 	None         // no row makes the predicate true
@@ -61,8 +61,8 @@ func Prune(p *Pred, zone func(field int32) (Zone, bool)) Verdict {
 	return Some
 }
 
-// outcomes is the set of possible results of a predicate for some rows. It may
-// contain results that do not occur, but never misses one.
+// outcomes is the set of a predicate's possible results (true, false, null) for some rows. It may contain results that do not
+// occur, but never misses one.
 type outcomes uint8
 
 const (
@@ -210,15 +210,14 @@ func constant(z Zone) bool {
 	return z.MinExact && z.MaxExact && z.Min != nil && bytes.Equal(z.Min, z.Max)
 }
 
-// below reports whether z may hold a value less than k.
+// below reports whether zone map z may hold a value less than k.
 func below(z Zone, k []byte) bool { return z.Min == nil || bytes.Compare(z.Min, k) < 0 }
 
-// above reports whether z may hold a value greater than k.
+// above reports whether zone map z may hold a value greater than k.
 func above(z Zone, k []byte) bool { return z.Max == nil || bytes.Compare(z.Max, k) > 0 }
 
-// reaches reports whether z may contain the value k. Inexact bounds count as
-// possible values, because a merged zone map can mark the bound of a real value
-// as inexact.
+// reaches reports whether zone map z may contain the value k. Inexact bounds count as possible values, because a merged zone map
+// can mark the bound of a real value as inexact.
 func reaches(z Zone, k []byte) bool {
 	return (z.Min == nil || bytes.Compare(z.Min, k) <= 0) && (z.Max == nil || bytes.Compare(k, z.Max) <= 0)
 }

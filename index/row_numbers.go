@@ -22,7 +22,7 @@ func NewRowNumbers(before RowNumbers, more *roaring.Bitmap) (RowNumbers, error) 
 	return all.ToBytes()
 }
 
-// Check verifies that the set is well-formed, has cardinality card, and contains only numbers below rows.
+// Check verifies that the serialized row bitmap is well-formed, has cardinality card, and contains only numbers below rows.
 func (s RowNumbers) Check(card, rows int64) error {
 	got, err := checkRows(s, rows)
 	if err == nil && got != card {
@@ -31,7 +31,7 @@ func (s RowNumbers) Check(card, rows int64) error {
 	return err
 }
 
-// Count verifies the whole set and returns how many rows it has.
+// Count verifies the whole serialized row bitmap and returns how many rows it has.
 func (s RowNumbers) Count() (int64, error) { return checkRows(s, 1<<32) }
 
 // Since returns the rows that are in s but not in before, as positions among the rows outside before. For example, if row 1 was
@@ -81,7 +81,7 @@ func (s RowNumbers) Without(others RowNumbers, rows int64) (RowNumbers, error) {
 	return left.ToBytes()
 }
 
-// Bitmap returns the set as a new bitmap, which the caller may modify.
+// Bitmap returns the row set as a new roaring bitmap, which the caller may modify.
 func (s RowNumbers) Bitmap() (*roaring.Bitmap, error) {
 	rows := roaring.New()
 	if s == nil {

@@ -28,7 +28,7 @@ type container struct {
 	data  []byte // without the leading number of runs
 }
 
-// containerWalk reads the containers of a bitmap in order.
+// containerWalk reads the containers of a serialized roaring bitmap in order.
 type containerWalk struct {
 	keys, starts, rest []byte
 	runBits            []byte
@@ -62,8 +62,8 @@ func walkContainers(b []byte) (*containerWalk, error) {
 	return w, c.err
 }
 
-// next returns the next container after verifying its size, but not its values.
-// ok is false at the end, where no bytes may be left.
+// next returns the next roaring bitmap container after verifying its size, but not its values. ok is false at the end, where no
+// bytes may be left.
 func (w *containerWalk) next() (k container, ok bool, err error) {
 	if w.i == w.n {
 		if len(w.rest) != 0 {
@@ -91,7 +91,7 @@ func (w *containerWalk) next() (k container, ok bool, err error) {
 	return k, c.err == nil, c.err
 }
 
-// bytes returns the container's data size. For a run container it first reads the run count.
+// bytes returns a roaring bitmap container's data size. For a run container it first reads the run count.
 func (k container) bytes(c *cursor) uint64 {
 	switch {
 	case k.runs:
@@ -102,7 +102,7 @@ func (k container) bytes(c *cursor) uint64 {
 	return 2 * uint64(k.card)
 }
 
-// addTo adds the container's rows to m and verifies their order and count.
+// addTo adds a roaring bitmap container's rows to m and verifies their order and count.
 func (k container) addTo(m *Mask) error {
 	n := 0
 	switch {
@@ -137,7 +137,7 @@ func (k container) addArray(m *Mask) (n int) {
 	return n
 }
 
-// addRuns adds the runs to m and returns their row count, or -1 if runs overlap, touch or exceed the block.
+// addRuns adds a roaring run container's rows to m and returns their row count, or -1 if runs overlap, touch or exceed the block.
 func (k container) addRuns(m *Mask) (n int) {
 	end := -1 // end of the previous run
 	for i := 0; i < len(k.data); i += 4 {

@@ -9,7 +9,7 @@ import (
 // Match says which rows of a block pass a filter or one of its comparisons.
 type Match uint8
 
-// The kinds of matches. The numbers are never stored.
+// The possible results of evaluating a filter on a block with indexes. The numbers are never stored.
 const (
 	Unknown    Match = iota // any row may pass
 	NoRow                   // no row passes
@@ -50,7 +50,7 @@ type Rows struct {
 	source Source
 }
 
-// freeMasks holds reusable *masks for Block.
+// freeMasks pools the scratch row bitmaps that Rows.Block needs to evaluate a filter.
 var freeMasks = sync.Pool{New: func() any { return new(masks) }}
 
 type rowsNode struct {
@@ -60,9 +60,8 @@ type rowsNode struct {
 	absent bool // the column of the leaf was added after the segment was written
 }
 
-// FindRows evaluates every leaf of p with the indexes of a segment and reads
-// the parts of them that it needs. Errors come from source. A nil p matches
-// every row.
+// FindRows binds filter p to a segment's indexes, and reads the index pages that its comparisons need. Errors come from source. A
+// nil p matches every row.
 func FindRows(ctx context.Context, p *Pred, source Source) (*Rows, error) {
 	if p == nil {
 		p = &Pred{Op: Always}
@@ -127,8 +126,7 @@ func atOrAfter(key []byte, after bool) []byte {
 	return key
 }
 
-// Indexed reports whether any index was used. If not, Block uses zone maps
-// alone.
+// Indexed reports whether an index can evaluate any of the filter's comparisons. If not, only zone maps prune blocks.
 func (r *Rows) Indexed() bool { return r.root.indexed() }
 
 func (n *rowsNode) indexed() bool {
@@ -174,7 +172,7 @@ func (r *Rows) Block(block int, m *Mask) (Match, error) {
 // and null.
 type results struct{ yes, no, null rowset }
 
-// blockRows evaluates predicates in one block.
+// blockRows evaluates a filter on one block, with zone maps and indexes.
 type blockRows struct {
 	source Source
 	block  int
@@ -195,7 +193,7 @@ func (b *blockRows) of(n *rowsNode) (results, error) {
 	return b.leaf(n)
 }
 
-// every evaluates the AND of args, after transforming each result with turned.
+// every evaluates the AND of the predicates args on a block. It first applies turned to each result, which lets OR use De Morgan's law.
 func (b *blockRows) every(args []*rowsNode, turned func(results) results) (results, error) {
 	out := results{yes: rowset{kind: all}}
 	for _, a := range args {
@@ -247,7 +245,7 @@ func wholeIf(o outcomes) rowset {
 	return rowset{}
 }
 
-// narrow refines the possible results r with an index probe's result.
+// narrow refines r, the rows for which a comparison may be true, false or null, with an index's answer for the block.
 func (b *blockRows) narrow(r results, found Match, m *Mask) results {
 	switch found {
 	case NoRow:
@@ -264,7 +262,7 @@ func (b *blockRows) narrow(r results, found Match, m *Mask) results {
 	return r
 }
 
-// fromZone returns the results that the zone map allows for a leaf.
+// fromZone returns the results (true, false, null) that the block's zone map allows for a comparison.
 func (b *blockRows) fromZone(n *rowsNode) (got outcomes, err error) {
 	got = outcomesOf(n.pred, func(field int32) (z Zone, ok bool) {
 		if n.absent {

@@ -14,7 +14,7 @@ const (
 	some
 )
 
-// masks allocates masks that are all released together at the end of a block.
+// masks is an arena of row bitmaps for evaluating a filter on one block. They are all released together.
 type masks struct {
 	rows int // row count of the block
 	all  []*Mask
@@ -59,7 +59,7 @@ func (s *masks) union(a, b rowset) rowset {
 	return rowset{some, m}
 }
 
-// others returns the complement of a within the block.
+// others returns the complement of row set a within the block.
 func (s *masks) others(a rowset) rowset {
 	switch a.kind {
 	case none:

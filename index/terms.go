@@ -48,7 +48,7 @@ func commonPrefix(a, b []byte) int {
 	return n
 }
 
-// terms decodes the output of appendTerms.
+// terms is a sorted, front-coded list of byte strings, such as an index's keys or tokens, as written by appendTerms.
 type terms struct {
 	n      int
 	starts []byte
@@ -65,7 +65,7 @@ func (c *cursor) terms() terms {
 	return terms{int(n), c.bytes(4 * runs), c.bytes(uint64(size))}
 }
 
-// check reads all terms and verifies that they ascend and leave no gaps.
+// check reads all front-coded index terms and verifies that they ascend and leave no gaps.
 func (t terms) check() error {
 	w := termWalk{rest: t.data}
 	var last []byte
@@ -90,7 +90,7 @@ func (t terms) check() error {
 
 func (t terms) start(run int) int { return int(le.Uint32(t.starts[4*run:])) }
 
-// walk returns an iterator that starts at the first term of a front-coded run.
+// walk returns an iterator that starts at the given restart point of a front-coded term list; every 16th term is one.
 func (t terms) walk(run int) (termWalk, error) {
 	at := t.start(run)
 	if at > len(t.data) {
@@ -99,8 +99,7 @@ func (t terms) walk(run int) (termWalk, error) {
 	return termWalk{rest: t.data[at:]}, nil
 }
 
-// search returns the position of the first term that is not below key, and
-// whether it equals key.
+// search returns the position of the first index term that is not below key, and whether it equals key.
 func (t terms) search(key []byte) (place int, found bool, err error) {
 	runs := len(t.starts) / 4
 	run := sort.Search(runs, func(r int) bool { // the first run that starts above key
@@ -134,7 +133,7 @@ func (t terms) search(key []byte) (place int, found bool, err error) {
 	return min(t.n, (run+1)*termRun), false, nil
 }
 
-// each calls f for all terms in order. The bytes are valid until f returns.
+// each calls f for all index terms in order. The bytes are valid until f returns.
 func (t terms) each(f func(i int, term []byte)) error {
 	w := termWalk{rest: t.data}
 	for i := range t.n {
@@ -146,13 +145,13 @@ func (t terms) each(f func(i int, term []byte)) error {
 	return nil
 }
 
-// termWalk reads terms one after another.
+// termWalk is an iterator over a front-coded list of index terms.
 type termWalk struct {
 	rest []byte
 	term []byte
 }
 
-// next decodes the next term. If whole is set, the term must share no prefix with the previous term.
+// next decodes the next front-coded term. If whole is set, the term must share no prefix with the previous term.
 func (w *termWalk) next(whole bool) error {
 	shared, n := binary.Uvarint(w.rest)
 	size, m := binary.Uvarint(w.rest[max(n, 0):])

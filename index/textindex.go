@@ -40,8 +40,8 @@ const (
 	inBitmap termPlace = 2 // a roaring bitmap of row ids
 )
 
-// OpenTextIndex opens an index section of size bytes, for a segment with the given row count. It returns nil if the index was
-// built with another tokenizer or another version of Unicode.
+// OpenTextIndex opens a serialized inverted index of size bytes, for a segment with the given row count. It returns nil if the
+// index was built with another tokenizer or another version of Unicode.
 func OpenTextIndex(read ReadFunc, size uint64, rows int64) (*TextIndex, error) {
 	p, c, err := openPages(read, size)
 	if p == nil || err != nil {
@@ -82,7 +82,7 @@ func (x *TextIndex) Held() int {
 // Terms returns the number of distinct tokens.
 func (x *TextIndex) Terms() int64 { return int64(x.terms) }
 
-// textPage is a decoded page.
+// textPage is a decoded page of an inverted index: its terms and their posting lists.
 type textPage struct {
 	terms        terms
 	places       packedUints
@@ -150,7 +150,7 @@ func (x *TextIndex) list(t posting) (someRows, error) {
 	return out, nil
 }
 
-// Probe returns the rows that match a comparison, or nil if the index cannot evaluate it.
+// Probe returns the rows that match a token search (HasToken), or nil if the inverted index cannot evaluate it.
 func (x *TextIndex) Probe(leaf *Pred) (Probe, error) {
 	if leaf.Op != HasToken || len(leaf.Keys[0]) > MaxTokenBytes {
 		return nil, nil
@@ -174,7 +174,7 @@ func (x *TextIndex) Probe(leaf *Pred) (Probe, error) {
 	return nil, nil
 }
 
-// find returns the rows of a token. The count is 0 if no row has it.
+// find returns a token's posting list. The count is 0 if no row has it.
 func (x *TextIndex) find(token []byte) (posting, error) {
 	page, found, err := x.firsts.search(token)
 	if !found {
@@ -220,8 +220,7 @@ func (r bitmapRows) Block(block int, m *Mask) (Match, error) {
 	return Exact, err
 }
 
-// Check reads every page and verifies that terms ascend, and that each has the
-// stated number of existing rows.
+// Check reads every page of the inverted index, and verifies the term order and each posting list's rows and count.
 func (x *TextIndex) Check() error {
 	var last []byte
 	n := uint64(0)

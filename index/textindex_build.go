@@ -10,8 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// TextIndexBuilder builds the TextIndex of a column from its blocks, which are added in order. A token's posting list is
-// dropped if, after any block, the token occurs in more than a quarter of the rows, because a scan is then as fast. The output
+// TextIndexBuilder builds a column's inverted index (TextIndex) from its blocks, which are added in order. A token's posting list
+// is dropped if, after any block, the token occurs in more than a quarter of the rows, because a scan is then as fast. The output
 // is deterministic. It is not safe for concurrent use.
 type TextIndexBuilder struct {
 	coder *coder
@@ -34,10 +34,10 @@ const (
 	maxHeld     = 512 << 20 // bytes; a segment that needs more has no index
 )
 
-// NewTextIndexBuilder returns a builder for a column of strings.
+// NewTextIndexBuilder returns a builder for a string column's inverted index.
 func NewTextIndexBuilder() *TextIndexBuilder { return &TextIndexBuilder{coder: newCoder()} }
 
-// Add adds the next block. It returns false if the column will have no index,
+// Add adds the tokens of the column's next block to the inverted index. It returns false if the column will have no index,
 // because it would take too much memory; then further calls are useless.
 func (x *TextIndexBuilder) Add(arr *array.String) bool {
 	var scratch [64]byte
@@ -94,7 +94,7 @@ func (x *TextIndexBuilder) add(token []byte, row uint32) {
 // Held returns the builder's approximate memory use between blocks, in bytes.
 func (x *TextIndexBuilder) Held() int64 { return int64(x.bytes) }
 
-// rowsOf returns the rows of a term.
+// rowsOf decodes a term's delta-encoded posting list into row numbers.
 func (t *gathered) rowsOf() []uint32 {
 	out := make([]uint32, 0, t.count)
 	row := uint32(0)
@@ -107,7 +107,7 @@ func (t *gathered) rowsOf() []uint32 {
 	return out
 }
 
-// Finish returns the serialized index.
+// Finish returns the serialized inverted index.
 func (x *TextIndexBuilder) Finish() ([]byte, error) {
 	if x.rows == 0 {
 		return nil, nil

@@ -40,7 +40,7 @@ func EachToken(text string, scratch []byte, f func(token []byte) bool) {
 // inToken reports whether r can be part of a token. It is false for utf8.RuneError, which is a symbol.
 func inToken(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r) }
 
-// asciiToken maps a byte to its lower case, or to 0 if it is in no token.
+// asciiToken maps an ASCII letter or digit to its lower case, and any other ASCII byte, which separates tokens, to 0.
 var asciiToken = func() (t [utf8.RuneSelf]byte) {
 	for c := range rune(utf8.RuneSelf) {
 		if inToken(c) {
@@ -50,7 +50,7 @@ var asciiToken = func() (t [utf8.RuneSelf]byte) {
 	return t
 }()
 
-// Tokens returns the tokens of a text in order.
+// Tokens returns a text's lower-cased words in order (see EachToken).
 func Tokens(text string) []string {
 	var out []string
 	EachToken(text, nil, func(token []byte) bool {
@@ -60,8 +60,7 @@ func Tokens(text string) []string {
 	return out
 }
 
-// TokenIn reports whether text has the token, which must be in the form that
-// EachToken returns.
+// TokenIn reports whether text contains the word token, which must be lower-cased as by EachToken.
 func TokenIn(text, token string) bool {
 	var room [64]byte
 	found := false

@@ -6,9 +6,8 @@ import (
 	"slices"
 )
 
-// Values is the value directory of a column: its distinct values in a segment,
-// the number of rows of each, and their place: all blocks, a set of blocks, or
-// a list of rows. It is safe for concurrent use.
+// Values is a column's value directory: an index of its distinct values in a segment, with each value's row count and location:
+// all blocks, a set of blocks, or a list of rows. It is safe for concurrent use.
 //
 //	0  2  version, 1     2  2  zero     4  4  values
 //	8  8  rows          16  8  nulls
@@ -50,9 +49,9 @@ const (
 	inRows     valuePlace = 3 // a roaring bitmap of the rows
 )
 
-// ParseValues opens the value directory of a column with the given row and null counts. It retains b. Row bitmaps are verified
-// only when they are used. It returns nil for an unknown version. shared is the dictionary of the column, or nil; a directory
-// can use the keys of the dictionary instead of its own.
+// ParseValues opens the distinct-value index (value directory) of a column with the given row and null counts. It retains b. Row
+// bitmaps are verified only when they are used. It returns nil for an unknown version. shared is the dictionary of the column, or
+// nil; a directory can use the keys of the dictionary instead of its own.
 func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 	c := cursor{b: b}
 	version := c.u16()
@@ -111,7 +110,7 @@ func ParseValues(b []byte, rows, nulls int64, shared Keys) (*Values, error) {
 	return v, v.check()
 }
 
-// check verifies everything except the row bitmaps.
+// check verifies a distinct-value index's counts, ranks, offsets and block bitmaps, but not its row bitmaps.
 func (v *Values) check() error {
 	total := v.nulls
 	end := uint64(0)
@@ -174,7 +173,7 @@ func (v *Values) checkBlocks(b []byte) error {
 	return nil
 }
 
-// Check verifies that the row bitmaps are well-formed and have the recorded row counts.
+// Check verifies that a distinct-value index's row bitmaps are well-formed and have the recorded row counts.
 func (v *Values) Check() error {
 	for i := range v.Len() + 1 {
 		if v.place(i) != inRows {
@@ -202,16 +201,17 @@ func (v *Values) Len() int { return v.keys.len() }
 // Nulls returns the number of nulls.
 func (v *Values) Nulls() int64 { return v.nulls }
 
-// Count returns the number of rows with value i, in the order of the keys.
+// Count returns the number of rows that hold the column's i-th smallest distinct value.
 func (v *Values) Count(i int) int64 { return int64(v.counts.at(i)) }
 
-// Rank returns the position of value i in order of first appearance in the segment, including null. i = Len() denotes null.
+// Rank returns the position of the i-th smallest distinct value in order of first appearance in the segment, counting null. i =
+// Len() denotes null.
 func (v *Values) Rank(i int) int { return v.keys.rank(i) }
 
-// Each calls f for the values in ascending order. key is valid until f returns.
+// Each calls f for the column's distinct values in ascending order. key is valid until f returns.
 func (v *Values) Each(f func(i int, key []byte)) error { return v.keys.each(f) }
 
-// Listed returns how many values have a row bitmap, and the total size of these bitmaps in bytes.
+// Listed returns how many distinct values have a row bitmap, and the total size of these bitmaps in bytes.
 func (v *Values) Listed() (values, bytes int) {
 	for i := range v.Len() + 1 {
 		if v.place(i) == inRows {
@@ -224,7 +224,7 @@ func (v *Values) Listed() (values, bytes int) {
 
 func (v *Values) place(i int) valuePlace { return valuePlace(v.places.at(i)) }
 
-// of returns the stored block bitmap or row bitmap of value i.
+// of returns the stored block bitmap or row bitmap that locates the column's i-th distinct value.
 func (v *Values) of(i int) []byte {
 	from := uint64(0)
 	if i > 0 {
@@ -233,7 +233,7 @@ func (v *Values) of(i int) []byte {
 	return v.data[from:v.ends.at(i)]
 }
 
-// Probe returns the rows that match a comparison on the column, or nil if the value directory cannot evaluate it.
+// Probe returns the rows that match a comparison on the column, or nil if the distinct-value index cannot evaluate it.
 func (v *Values) Probe(leaf *Pred) (Probe, error) {
 	in, err := v.matching(leaf)
 	if err != nil || in == nil {
@@ -252,7 +252,7 @@ func (v *Values) Probe(leaf *Pred) (Probe, error) {
 	return p, err
 }
 
-// span is the range [lo, hi) of value positions.
+// span is the range [lo, hi) of positions in a column's sorted distinct values.
 type span struct{ lo, hi int }
 
 func count(runs []span) (n int) {
@@ -262,7 +262,7 @@ func count(runs []span) (n int) {
 	return n
 }
 
-// matching returns the values that match a comparison, as ascending disjoint ranges, or nil if the value directory cannot
+// matching returns the distinct values that match a comparison, as ascending disjoint position ranges, or nil if the index cannot
 // evaluate it.
 func (v *Values) matching(leaf *Pred) ([]span, error) {
 	n := v.Len()
@@ -316,7 +316,7 @@ func (v *Values) among(keys [][]byte) ([]span, error) {
 	return slices.Compact(out), nil
 }
 
-// otherValues returns the values, without null, that are not in s.
+// otherValues returns the position ranges of a column's distinct non-null values that are outside the ranges s.
 func (v *Values) otherValues(s []span) []span {
 	out := []span{}
 	from := 0
@@ -329,7 +329,7 @@ func (v *Values) otherValues(s []span) []span {
 	return out
 }
 
-// others returns the values that are not in s. Null belongs to neither set,
+// others returns the distinct values that fail a comparison, given the values s that match it. Null belongs to neither set,
 // except for IS NULL.
 func (v *Values) others(s []span) []span {
 	if len(s) == 1 && s[0].lo == v.Len() {
@@ -338,15 +338,15 @@ func (v *Values) others(s []span) []span {
 	return v.otherValues(s)
 }
 
-// side holds the blocks and row bitmaps of the values that match a comparison, or of the values that do not.
+// side locates one side of a comparison: the blocks and row bitmaps of the distinct values that match it, or of those that do not.
 type side struct {
 	listed  []int    // values that have a row bitmap
 	present []uint64 // blocks that have a value of the set
 	dense   []uint64 // blocks that contain a value without a row bitmap
 }
 
-// maxSide is the largest number of values examined for a comparison. A larger set is treated as if it were in every block,
-// because with some hundred values that is nearly always true, and zone maps are as precise.
+// maxSide is the largest number of distinct values whose locations are looked up for a comparison. A larger set is treated as if
+// it were in every block, because with some hundred values that is nearly always true, and zone maps are as precise.
 const maxSide = 512
 
 func (v *Values) side(runs []span) (side, error) {
@@ -393,7 +393,7 @@ func (v *Values) addTo(s *side, i int) error {
 	return nil
 }
 
-// markBlocks sets the bits of the blocks that occur in value i's row bitmap.
+// markBlocks sets the bits of the blocks that occur in the row bitmap of the i-th distinct value.
 func (v *Values) markBlocks(i int, blocks []uint64) error {
 	w, err := walkContainers(v.of(i))
 	if err != nil {
@@ -411,8 +411,8 @@ func (v *Values) markBlocks(i int, blocks []uint64) error {
 	}
 }
 
-// valuesProbe evaluates a comparison with a value directory: it is true for the values in p.in and false for the values in
-// p.out.
+// valuesProbe evaluates a comparison with a column's distinct-value index: it is true for the values in p.in and false for the
+// values in p.out.
 type valuesProbe struct {
 	v       *Values
 	in, out side

@@ -11,9 +11,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 )
 
-// ValuesBuilder builds the Values of a column from its blocks, which are added in order. A column with too many distinct values
-// gets no directory. The rarest values get row bitmaps ("listed rows"), within the given space. The output is deterministic. It
-// is not safe for concurrent use.
+// ValuesBuilder builds a column's distinct-value index (value directory) from its blocks, which are added in order. A column with
+// too many distinct values gets no directory. The rarest values get row bitmaps ("listed rows"), within the given space. The
+// output is deterministic. It is not safe for concurrent use.
 type ValuesBuilder struct {
 	t           arrow.DataType
 	coder       *coder
@@ -38,13 +38,13 @@ type occurrence struct {
 	more   []uint64        // bitmap of the later blocks
 }
 
-// inBlock describes a value in the current block.
+// inBlock counts one distinct value's rows and runs in the block that is being indexed.
 type inBlock struct {
 	count, runs uint32
 	end         uint32 // end of the value's rows in the gathered row list
 }
 
-// see records that the value occurs in a block.
+// see records that the distinct value occurs in a block.
 func (t *occurrence) see(block int) {
 	if block < 64 {
 		t.first |= 1 << block
@@ -79,8 +79,7 @@ const (
 	maxValueBytes = 1 << 12
 )
 
-// NewValuesBuilder returns a builder for a column of type t, which must be
-// Bounded.
+// NewValuesBuilder returns a builder for the distinct-value index of a column of type t, which must not be nested (see Bounded).
 func NewValuesBuilder(t arrow.DataType) *ValuesBuilder {
 	return &ValuesBuilder{t: t, coder: newCoder()}
 }
@@ -93,12 +92,12 @@ func (v *ValuesBuilder) Held() int64 {
 	return v.coder.bytes() + occurrenceBytes*int64(cap(v.occurrences)) + 2*v.spent
 }
 
-// occurrenceBytes is the memory use of one occurrence, including its block bitmap.
+// occurrenceBytes is the memory in bytes for tracking one distinct value during an index build, including its block bitmap.
 const occurrenceBytes = 64
 
-// Add adds the next block; only the last block may have fewer than BlockRows rows. room limits the total size of the row
-// bitmaps, and most limits the rest of the finished section, in bytes. Add returns false if the column will have no directory;
-// further calls are then useless.
+// Add adds the column's next block to its distinct-value index; only the last block may have fewer than BlockRows rows. room
+// limits the total size of the row bitmaps, and most limits the rest of the finished section, in bytes. Add returns false if the
+// column will have no such index; further calls are then useless.
 func (v *ValuesBuilder) Add(s *Scratch, arr arrow.Array, room, most int64) bool {
 	if v.gone {
 		return false
@@ -125,8 +124,8 @@ func (v *ValuesBuilder) Add(s *Scratch, arr arrow.Array, room, most int64) bool 
 	return true
 }
 
-// bound finds the smallest and the largest value of the block if it has few
-// distinct values. With many, scanning the rows is faster.
+// bound finds the smallest and the largest value of the block, for its zone map, if it has few distinct values. With many,
+// scanning the rows is faster.
 func (v *ValuesBuilder) bound(here []uint32) {
 	v.least = -1
 	v.most = -1
@@ -148,8 +147,7 @@ func (v *ValuesBuilder) bound(here []uint32) {
 	}
 }
 
-// boundRows is the number of rows that can be scanned in the time of comparing
-// one value.
+// boundRows is the cost of comparing one distinct value, in scanned rows. It decides how a block's min and max are found.
 const boundRows = 16
 
 // Zone returns the zone map of arr, which must be the last block added.
@@ -161,14 +159,14 @@ func (v *ValuesBuilder) Zone(arr arrow.Array) Zone {
 	return zoneBetween(arr, appendKey(nil, uint32(v.least)), appendKey(nil, uint32(v.most)))
 }
 
-// Growth estimates the minimum number of bytes that more rows would add to the value directory, excluding row bitmaps. It
+// Growth estimates the minimum number of bytes that more rows would add to the distinct-value index, excluding row bitmaps. It
 // extrapolates from the end of the last block, which must be full.
 func (v *ValuesBuilder) Growth(rows int) int64 {
 	const leastBytes = 4 // two lengths and a byte of the key, and a rank
 	return int64(v.late) * leastBytes * int64(rows) / tryRows
 }
 
-// leastBytes is a lower bound on the value directory's size without row bitmaps. Each value takes two bits for its storage
+// leastBytes is a lower bound on the distinct-value index's size without row bitmaps. Each value takes two bits for its storage
 // form, one for its count and, unless the column's dictionary has the keys, at least three bytes for its key and rank.
 func (v *ValuesBuilder) leastBytes() int64 {
 	values := int64(v.coder.len())
@@ -182,8 +180,8 @@ func (v *ValuesBuilder) leastBytes() int64 {
 // hasDictionary reports whether a column of type t may have a dictionary in its segment.
 func hasDictionary(t arrow.DataType) bool { return t.ID() == arrow.STRING || t.ID() == arrow.BINARY }
 
-// code assigns a code to every row of a block. It returns false if there are
-// too many values, or if the section would take more than most bytes.
+// code assigns a dictionary code to every row of a block. It returns false if there are too many distinct values, or if the index
+// would take more than most bytes.
 func (v *ValuesBuilder) code(arr arrow.Array, most int64) bool {
 	n := arr.Len()
 	valid := validity(arr)
@@ -202,8 +200,8 @@ func (v *ValuesBuilder) code(arr arrow.Array, most int64) bool {
 	return true
 }
 
-// coderOf returns a function that assigns codes to the rows [from, to) of arr.
-// It returns false if a value cannot have a code.
+// coderOf returns a function that assigns dictionary codes to the rows [from, to) of arr. That function returns false if a value
+// is too long to index.
 func (v *ValuesBuilder) coderOf(arr arrow.Array) func(valid rowBits, from, to int) bool {
 	if a, ok := arr.(*array.Decimal128); ok {
 		return func(valid rowBits, from, to int) bool { return v.codeDecimals(a.Values(), valid, from, to) }
@@ -263,7 +261,7 @@ func (v *ValuesBuilder) codeKeys(arr arrow.Array, valid rowBits, from, to int) b
 	return true
 }
 
-// countCodes counts the rows of each code in the block, and returns the codes that occur.
+// countCodes counts the rows of each dictionary code in the block, and returns the codes that occur.
 func (v *ValuesBuilder) countCodes() (here []uint32) {
 	v.occurrences = append(v.occurrences, make([]occurrence, v.coder.len()-len(v.occurrences))...)
 	v.here = append(v.here, make([]inBlock, max(0, v.coder.len()-len(v.here)))...)
@@ -289,11 +287,11 @@ func (v *ValuesBuilder) countCodes() (here []uint32) {
 	return here
 }
 
-// bytes returns the size of the value's rows in a block, as an array or run container, whichever is smaller.
+// bytes returns the size of a distinct value's row bitmap for one block, as a roaring array or run container, whichever is smaller.
 func (b inBlock) bytes() int64 { return min(2*int64(b.count), 4*int64(b.runs)+2) }
 
-// choose selects the values that keep their row bitmaps: the rarest first while there is space, and none that is common in this
-// block.
+// choose drops the row bitmaps of distinct values that are frequent in this block, and then those of the most frequent values
+// until all bitmaps fit in room bytes.
 func (v *ValuesBuilder) choose(here []uint32, room int64) {
 	for _, c := range here {
 		t := &v.occurrences[c]
@@ -319,7 +317,7 @@ func (v *ValuesBuilder) choose(here []uint32, room int64) {
 	}
 }
 
-// bytesWith returns the estimated size of the value's row bitmap entry for the current block.
+// bytesWith returns the estimated bytes that the current block adds to a distinct value's row bitmap.
 func (t *occurrence) bytesWith(h inBlock) (n int64) {
 	if h.count > 0 {
 		n = h.bytes() + listedContainer
@@ -330,7 +328,7 @@ func (t *occurrence) bytesWith(h inBlock) (n int64) {
 	return n
 }
 
-// drop permanently discards a value's row bitmap.
+// drop permanently discards a distinct value's row bitmap, so that the index records only its blocks.
 func (v *ValuesBuilder) drop(t *occurrence) {
 	if t.rows != nil {
 		v.spent -= listedBytes(t.rows)
@@ -341,7 +339,7 @@ func (v *ValuesBuilder) drop(t *occurrence) {
 
 func listedBytes(rows *roaring.Bitmap) int64 { return int64(rows.GetSerializedSizeInBytes()) }
 
-// byCount returns the codes of the values that have row bitmaps, the most common first.
+// byCount returns the dictionary codes of the values that have row bitmaps, the most common first.
 func (v *ValuesBuilder) byCount() []uint32 {
 	const codeBits = 17
 	const maxRows = 1 << 32 // bounds both the codes and the rows of a segment
@@ -359,7 +357,7 @@ func (v *ValuesBuilder) byCount() []uint32 {
 	return out
 }
 
-// list adds the block's rows to the remaining row bitmaps.
+// list adds the block's rows to the row bitmaps of the distinct values that still have one.
 func (v *ValuesBuilder) list(here []uint32) {
 	wanted := uint32(0)
 	for _, c := range here {
@@ -409,11 +407,11 @@ func (v *ValuesBuilder) append(t *occurrence, h inBlock, rows []uint32) {
 	v.spent += listedBytes(t.rows)
 }
 
-// ShareKeys declares that the column's dictionary has exactly the values that were added, so that the value directory need not
-// store keys.
+// ShareKeys declares that the column's dictionary has exactly the values that were added, so that the distinct-value index need
+// not store keys.
 func (v *ValuesBuilder) ShareKeys() { v.shared = true }
 
-// Finish returns the serialized value directory, or nil if the column has too many values or the directory without row bitmaps
+// Finish returns the serialized distinct-value index, or nil if the column has too many values or the index without row bitmaps
 // would exceed most bytes.
 func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
 	if v.gone || v.rows == 0 {
@@ -431,7 +429,7 @@ func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
 	return b, nil
 }
 
-// valuesWriter serializes a value directory.
+// valuesWriter serializes a column's distinct-value index (see Values).
 type valuesWriter struct {
 	b      *ValuesBuilder
 	order  []uint32 // codes
@@ -459,7 +457,7 @@ func (w *valuesWriter) entries() error {
 	return w.entry(&occurrence{}, uint64(len(w.order)))
 }
 
-// entry writes the location of a value's rows.
+// entry writes where a distinct value occurs: in a row bitmap, in a block bitmap, in every block, or nowhere.
 func (w *valuesWriter) entry(t *occurrence, rank uint64) error {
 	place := inBlocks
 	switch {

@@ -15,7 +15,7 @@ type Keys interface {
 	Number(place int) int
 }
 
-// valueKeys holds a value directory's keys and their order of first appearance.
+// valueKeys holds a distinct-value index's sorted keys and their order of first appearance.
 type valueKeys interface {
 	len() int
 	// search returns the position of the first key that is not below key, and
@@ -28,7 +28,7 @@ type valueKeys interface {
 	rank(i int) int
 }
 
-// ownKeys are keys stored in the value directory itself.
+// ownKeys are sorted keys that a distinct-value index stores itself, because it cannot use a column dictionary.
 type ownKeys struct {
 	terms
 	ranks packedUints
@@ -37,7 +37,7 @@ type ownKeys struct {
 func (k *ownKeys) len() int       { return k.terms.n }
 func (k *ownKeys) rank(i int) int { return int(k.ranks.at(i)) }
 
-// sharedKeys are value directory keys that come from the column's dictionary.
+// sharedKeys are the keys of a distinct-value index that reuses the column's dictionary instead of storing them.
 type sharedKeys struct {
 	Keys
 	null int // rank of null
@@ -68,7 +68,7 @@ func (k sharedKeys) each(f func(i int, key []byte)) error {
 	return nil
 }
 
-// sameKeys verifies that two directories have the same keys.
+// sameKeys verifies that a stored and a rebuilt distinct-value index have the same keys.
 func sameKeys(v, want *Values) error {
 	if v.Len() != want.Len() {
 		return fmt.Errorf("the value directory has %d distinct values; the rows have %d", v.Len(), want.Len())

@@ -9,8 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// ValuesCheck compares a value directory with the rows of its column. Blocks
-// must be added in order.
+// ValuesCheck compares a distinct-value index (Values) with the rows of its column. Blocks must be added in order.
 type ValuesCheck struct {
 	v     *Values
 	count *ValuesBuilder // recounts the values, without row bitmaps
@@ -20,7 +19,7 @@ type ValuesCheck struct {
 	scratch Scratch
 }
 
-// NewValuesCheck returns a check of v for a column of type t.
+// NewValuesCheck returns a checker that compares distinct-value index v with the rows of its column, of type t.
 func NewValuesCheck(v *Values, t arrow.DataType) (*ValuesCheck, error) {
 	c := &ValuesCheck{v: v, count: NewValuesBuilder(t), keys: make([][]byte, v.Len())}
 	err := v.Each(func(i int, key []byte) {
@@ -34,7 +33,7 @@ func NewValuesCheck(v *Values, t arrow.DataType) (*ValuesCheck, error) {
 	return c, v.Check()
 }
 
-// Add verifies the value directory's row bitmaps against the next block.
+// Add verifies the distinct-value index's row bitmaps against the column's next block.
 func (c *ValuesCheck) Add(arr arrow.Array) error {
 	var m Mask
 	for i := range c.v.Len() + 1 {
@@ -57,7 +56,7 @@ func (c *ValuesCheck) Add(arr arrow.Array) error {
 	return nil
 }
 
-// listed verifies that every row in mask m holds value i.
+// listed verifies that every row in mask m holds the i-th distinct value, as the index claims.
 func (c *ValuesCheck) listed(i int, arr arrow.Array, m *Mask) error {
 	var key []byte
 	wantNull := i == c.v.Len()
@@ -76,7 +75,7 @@ func (c *ValuesCheck) listed(i int, arr arrow.Array, m *Mask) error {
 	return nil
 }
 
-// Finish verifies counts, ranks and blocks. Call it after the last block.
+// Finish compares the stored distinct-value index with an index rebuilt from the rows. Call it after the last block.
 func (c *ValuesCheck) Finish() error {
 	b, err := c.count.Finish(1 << 62)
 	if err != nil || b == nil { // nil: written with higher limits than the current ones
@@ -100,7 +99,7 @@ func (c *ValuesCheck) Finish() error {
 	return nil
 }
 
-// same compares value i with the rebuilt directory.
+// same compares the i-th distinct value's row count, first-appearance rank and blocks with the rebuilt index want.
 func (c *ValuesCheck) same(want *Values, i int) error {
 	if i < want.Len() && want.Count(i) != c.v.Count(i) {
 		return fmt.Errorf("the recorded row count is %d, expected %d", c.v.Count(i), want.Count(i))

@@ -99,8 +99,7 @@ func pick(a, b Zone, bound func(Zone) ([]byte, bool), sign int) ([]byte, bool) {
 	return ak, aExact && bExact
 }
 
-// cutLow shortens a lower bound to MaxBoundBytes. A prefix never sorts after
-// the key.
+// cutLow shortens a zone map's lower bound to MaxBoundBytes. A prefix never sorts after the key.
 func cutLow(key []byte) ([]byte, bool) {
 	if len(key) <= MaxBoundBytes {
 		return append([]byte{}, key...), true
@@ -108,9 +107,8 @@ func cutLow(key []byte) ([]byte, bool) {
 	return append([]byte{}, key[:MaxBoundBytes]...), false
 }
 
-// cutHigh shortens an upper bound to a prefix and increments it, so that it
-// sorts after the key. A prefix of 0xff bytes cannot be incremented, and there
-// is no bound.
+// cutHigh shortens a zone map's upper bound to a prefix and increments it, so that it sorts after the key. A prefix of 0xff bytes
+// cannot be incremented, and there is no bound.
 func cutHigh(key []byte) ([]byte, bool) {
 	if len(key) <= MaxBoundBytes {
 		return append([]byte{}, key...), true
@@ -125,8 +123,8 @@ func cutHigh(key []byte) ([]byte, bool) {
 	return nil, false
 }
 
-// IsOrdinal reports whether values of the canonical type t are signed integers of at most 64 bits, or days and times, which
-// are stored as such.
+// IsOrdinal reports whether values of column type t are integers that fit in int64, or dates, times and durations, which are
+// stored as such.
 func IsOrdinal(t arrow.DataType) bool {
 	switch t.ID() {
 	case arrow.DATE32, arrow.TIME32, arrow.TIME64, arrow.TIMESTAMP, arrow.DURATION:
@@ -135,8 +133,7 @@ func IsOrdinal(t arrow.DataType) bool {
 	return arrow.IsInteger(t.ID()) && t.ID() != arrow.UINT64
 }
 
-// Bounded reports whether values of the canonical type t have an order, so that
-// zone maps can have bounds and other indexes can be built.
+// Bounded reports whether values of column type t have an order, so that zone maps can have bounds and other indexes can be built.
 func Bounded(t arrow.DataType) bool {
 	switch t.ID() {
 	case arrow.LIST, arrow.STRUCT, arrow.MAP:
@@ -145,8 +142,8 @@ func Bounded(t arrow.DataType) bool {
 	return true
 }
 
-// AppendKey appends the key of value i of arr to dst. bytes.Compare orders keys
-// like their values. The value must not be null, and its type must be Bounded.
+// AppendKey appends the byte-comparable index key of value i of arr to dst. bytes.Compare orders keys like their values. The
+// value must not be null, and its type must be Bounded.
 //
 //	integers, times  8 bytes; unsigned for uint64
 //	floats           8 bytes, as float64; NaN is the largest, and -0 equals 0
@@ -213,18 +210,18 @@ func AppendKey(dst []byte, arr arrow.Array, i int) []byte {
 	panic("BUG: no index key for type " + arr.DataType().String())
 }
 
-// IntKey appends the key of an integer, date or time. A uint64 column uses a different encoding (unsigned, 8 bytes) and is
-// never widened.
+// IntKey appends the byte-comparable index key of an integer, date or time. A uint64 column uses a different encoding (unsigned,
+// 8 bytes) and is never widened.
 func IntKey(dst []byte, v int64) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(v)^1<<63)
 }
 
-// FloatKey appends the key of a float of any width.
+// FloatKey appends the byte-comparable index key of a float of any width.
 func FloatKey(dst []byte, v float64) []byte {
 	return binary.BigEndian.AppendUint64(dst, floatOrder(v))
 }
 
-// FloatOfKey is the inverse of FloatKey.
+// FloatOfKey decodes a float from its byte-comparable index key (see FloatKey).
 func FloatOfKey(key []byte) float64 {
 	order := binary.BigEndian.Uint64(key)
 	if order>>63 == 1 {

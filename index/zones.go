@@ -100,7 +100,7 @@ func (z *Zones) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// parseZones parses the output of MarshalJSON.
+// parseZones is the fast parser for zone maps in exactly the JSON form that MarshalJSON writes. It returns false for other input.
 func parseZones(b []byte) (Zones, bool) {
 	p := zoneParser{b: b}
 	all := make(Zones, 0, bytes.Count(b, []byte(`"rows":`)))
@@ -128,13 +128,13 @@ func parseZones(b []byte) (Zones, bool) {
 	return all, !p.failed && len(p.b) == 0
 }
 
-// zoneParser parses JSON without spaces and escapes. Once failed is set, its methods do nothing.
+// zoneParser parses zone maps from JSON without spaces and escapes. Once failed is set, its methods do nothing.
 type zoneParser struct {
 	b      []byte
 	failed bool
 }
 
-// next consumes c if it is the next byte.
+// next consumes c if it is the next byte of the JSON input, and reports whether it was.
 func (p *zoneParser) next(c byte) bool {
 	if p.failed || len(p.b) == 0 || p.b[0] != c {
 		return false
@@ -177,7 +177,7 @@ func (p *zoneParser) bytes() []byte {
 	return out[:n:n]
 }
 
-// zone reads a zone map, whose fields have a fixed order.
+// zone reads a zone map's JSON object, whose fields must have a fixed order.
 func (p *zoneParser) zone(z *Zone) {
 	if !p.word(`{"rows":`) {
 		p.failed = true

@@ -19,8 +19,7 @@ import (
 // node of the same shape, the integers (signed). The integer of an exception is
 // that of the value before it.
 
-// power is the exponent and factor with which a vector converts values to
-// integers.
+// power is the exponent and factor (both powers of ten) with which ALP converts a vector's floats to integers.
 type power struct{ e, f uint8 }
 
 // alpColumn is a float column converted to ALP integers.
@@ -30,8 +29,8 @@ type alpColumn[T kern.Uint] struct {
 	exceptions[T]
 }
 
-// planFloats estimates the size with ALP and Decimal from a sample. It encodes the column with the smaller encoding if that
-// should be smaller than the best plan so far.
+// planFloats estimates a float column's size in the ALP and Decimal encodings from a sample. It encodes the column with the
+// smaller encoding if that should be smaller than the best plan so far.
 func planFloats[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limits) {
 	switch wordBytes[T]() {
 	case 8:
@@ -55,7 +54,7 @@ func planReals[F real, T kern.Uint](e *Encoder, plan *intPlan[T], v []T, r limit
 	}
 }
 
-// thinned returns every fourth value of a sample.
+// thinned returns every fourth value of a sample, to shorten the ALP parameter search. Small samples are returned whole.
 func thinned[T kern.Uint](s []T) []T {
 	if len(s) < 256 {
 		return s
@@ -172,8 +171,8 @@ func alpOf[F real, T kern.Uint](v []T, combos []power) *alpColumn[T] {
 	return c
 }
 
-// fillFirst gives a vector's leading exceptions the integer of its first regular value, so that they do not increase the bit
-// width.
+// fillFirst gives each vector's leading ALP exceptions (unencodable floats) the integer of its first encodable value, so that
+// they do not increase the bit width.
 func (c *alpColumn[T]) fillFirst() {
 	places := c.places
 	for k, n := range c.counts {
@@ -260,7 +259,7 @@ func getALPOf[T uint32 | uint64](d *Decoder, n node, dst []T, most, depth int) e
 	return x.restore(dst)
 }
 
-// alpPowers reads exponent and factor of each vector of n values.
+// alpPowers reads and validates the ALP exponent and factor of each vector in a column of n values.
 func alpPowers(d *Decoder, n, most int) (exponents, factors []uint8, err error) {
 	exponents, err = d.buffer(vectors(n))
 	if err != nil {

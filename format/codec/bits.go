@@ -7,7 +7,8 @@ import (
 
 // Bits: booleans and validity, one bit per value, least significant first. Encodings: Constant (parameter 0 or 1), Raw, Runs.
 
-// PutBits appends n bits. Bits after the n-th in the last byte are ignored.
+// PutBits encodes a bitmap of n bits, such as booleans or validity, into the current page. Bits after the n-th in the last byte
+// are ignored.
 func (e *Encoder) PutBits(b []byte, n int) error {
 	if n > MaxElements {
 		return ErrTooLarge
@@ -57,7 +58,7 @@ func bitRuns(b []byte, n, limit int) []uint32 {
 	return lengths
 }
 
-// nextChange returns the first position after at whose bit differs, or n.
+// nextChange returns the first position after at where bitmap b changes its value, or n.
 func nextChange(b []byte, at, n int) int {
 	flip := -(b[at/8] >> (at % 8) & 1) // all ones if the run is of ones
 	x := (b[at/8] ^ flip) >> (at % 8)
@@ -84,16 +85,15 @@ func CountOnes(b []byte, n int) int {
 	return ones
 }
 
-// clearTail clears the bits past n in the last byte.
+// clearTail clears the bits past the first n in a bitmap's last byte.
 func clearTail(b []byte, n int) {
 	if n%8 != 0 {
 		b[n/8] &= 1<<(n%8) - 1
 	}
 }
 
-// GetConstantBits reports whether the next n bits are all equal, and their
-// value. If they are, they have been read; otherwise the caller must call
-// GetBits.
+// GetConstantBits reports whether the page's next n bits are all equal, and their value. If they are, they have been read;
+// otherwise the caller must call GetBits.
 func (d *Decoder) GetConstantBits(n int) (value, constant bool, err error) {
 	return d.constantBits(n, 1)
 }
@@ -113,7 +113,7 @@ func (d *Decoder) constantBits(n, depth int) (value, constant bool, err error) {
 	return next.param == 1, true, nil
 }
 
-// GetBits reads the next n bits into dst, which must have (n+7)/8 zeroed bytes.
+// GetBits decodes the page's next bitmap, of n bits, into dst, which must have (n+7)/8 zeroed bytes.
 func (d *Decoder) GetBits(dst []byte, n int) error { return getBits(d, dst, n, 1) }
 
 func getBits(d *Decoder, dst []byte, n, depth int) error {
@@ -177,7 +177,7 @@ func getBitRuns(d *Decoder, n node, dst []byte, depth int) error {
 	return nil
 }
 
-// setBits sets the bits [start, end).
+// setBits sets the bits [start, end) of bitmap b.
 func setBits(b []byte, start, end int) {
 	for ; start < end && start%8 != 0; start++ {
 		b[start/8] |= 1 << (start % 8)

@@ -104,10 +104,10 @@ func (s Set) List() []Encoding {
 	return out
 }
 
-// Shape is the kind of values in a node. Files contain these numbers.
+// Shape is the physical value type of an encoding node, such as bits, 32-bit words or byte strings. Files contain these numbers.
 type Shape uint8
 
-// The shapes of format 1.0.
+// The physical value types of format 1.0.
 const (
 	Bits   Shape = 1 // one bit per value: booleans, validity
 	Word8  Shape = 2 // integers, times and floats of 8, 16, 32 and 64 bits
@@ -124,7 +124,7 @@ var shapeNames = [...]string{
 	Wide: "wide", Bytes: "bytes", Blob: "blob",
 }
 
-// String returns the name of the shape, or its number if unknown.
+// String returns the name of the physical value type, or its number if unknown.
 func (s Shape) String() string {
 	if int(s) < len(shapeNames) && shapeNames[s] != "" {
 		return shapeNames[s]
@@ -153,8 +153,8 @@ const (
 	nodeSize   = 16
 )
 
-// alignUp rounds the offset of a buffer of n bytes up to its alignment. Large buffers start on a cache line; for small buffers
-// that would waste space.
+// alignUp rounds the offset of a page buffer of n bytes up to its alignment. Large buffers start on a cache line; for small
+// buffers that would waste space.
 func alignUp(offset, n int) int {
 	align := 8
 	if n >= 256 {

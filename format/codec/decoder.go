@@ -7,11 +7,10 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Decoder reads one page. Get the values in the order in which they were put
-// (Bits, Ints, Wide, Strings), then call Done. The page need not be trusted: an
-// invalid page gives an error, never a panic, and a decoder allocates no more
-// than its budget. A Decoder is not safe for concurrent use. It does not retain
-// the page after the last call, but views do.
+// Decoder decodes one page (one column of one block). Get the values in the order in which they were put (Bits, Ints, Wide,
+// Strings), then call Done. The page need not be trusted: an invalid page gives an error, never a panic, and a decoder allocates
+// no more than its budget. A Decoder is not safe for concurrent use. It does not retain the page after the last call, but the
+// views that it returns (Ints, Floats, Text) do.
 type Decoder struct {
 	page   []byte
 	nodes  []byte // unread nodes
@@ -63,8 +62,8 @@ func (d *Decoder) Spend(n int64) error {
 	return err
 }
 
-// afford returns an error unless n bytes are left in the budget, but does not subtract them. It is for memory that may be
-// allocated later.
+// afford returns an error unless n bytes are left in the decoder's memory budget. It charges nothing, because the memory may
+// never be allocated.
 func (d *Decoder) afford(n int64) error {
 	if n > d.budget {
 		return fmt.Errorf("page decodes to more than its memory budget: %w", ErrTooLarge)
@@ -82,7 +81,7 @@ type node struct {
 	param uint64
 }
 
-// node reads the next node and checks its shape and count.
+// node reads the page's next encoding node and checks its value type, value count and nesting depth.
 func (d *Decoder) node(shape Shape, count, depth int) (node, error) {
 	n, err := d.anyNode()
 	switch {
@@ -98,7 +97,7 @@ func (d *Decoder) node(shape Shape, count, depth int) (node, error) {
 	return n, nil
 }
 
-// anyNode reads the next node.
+// anyNode reads the page's next encoding node, without checking its value type or count.
 func (d *Decoder) anyNode() (node, error) {
 	n, err := d.peek()
 	if err == nil {
@@ -108,7 +107,7 @@ func (d *Decoder) anyNode() (node, error) {
 	return n, err
 }
 
-// peek returns the next node without moving past it.
+// peek returns the page's next encoding node without consuming it.
 func (d *Decoder) peek() (node, error) {
 	if len(d.nodes) == 0 {
 		return node{}, fmt.Errorf("page has too few encoding nodes for its column")
@@ -124,7 +123,7 @@ func (d *Decoder) peek() (node, error) {
 	return n, nil
 }
 
-// buffer reads the next buffer, which must have exactly n bytes.
+// buffer reads the page's next data buffer, which must have exactly n bytes.
 func (d *Decoder) buffer(n int) ([]byte, error) {
 	b, err := d.anyBuffer()
 	if err == nil && len(b) != n {
@@ -133,8 +132,7 @@ func (d *Decoder) buffer(n int) ([]byte, error) {
 	return b, err
 }
 
-// anyBuffer reads the next buffer and verifies that the padding before it is
-// zero.
+// anyBuffer reads the page's next data buffer, of any length, and verifies that the padding before it is zero.
 func (d *Decoder) anyBuffer() ([]byte, error) {
 	if len(d.lens) == 0 {
 		return nil, fmt.Errorf("page has too few buffers")
@@ -161,7 +159,7 @@ func (d *Decoder) anyBuffer() ([]byte, error) {
 	return d.page[start:d.at:d.at], nil
 }
 
-// words reads the next buffer as n words.
+// words reads the page's next data buffer as n integers of type T.
 func words[T kern.Uint](d *Decoder, n int) ([]T, error) {
 	b, err := d.buffer(n * wordBytes[T]())
 	return wordsOf[T](b), err

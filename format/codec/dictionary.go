@@ -13,8 +13,8 @@ import (
 // nodes: the values (of the node's own shape) and the codes (Word8, Word16 or Word32, the narrowest that the number of values
 // allows). Because the values are sorted, codes compare like values.
 
-// planDictionary tries dictionary encoding. It stops as soon as there are too many distinct values to beat the best plan so
-// far.
+// planDictionary adds dictionary encoding as a candidate for an integer column. It stops as soon as there are too many distinct
+// values to beat the best candidate so far.
 func planDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	limit := dictionaryLimit(plan.cost, len(v))
 	if limit < 2 || !e.words.build(len(v), limit, func(t *wordTable) bool { return addWords(t, v) }) {
@@ -45,8 +45,7 @@ func priceDictionary[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStat
 	})
 }
 
-// dictionaryLimit returns the largest number of distinct values for which a
-// dictionary with n codes can still be smaller than cost.
+// dictionaryLimit returns the largest number of distinct values for which a dictionary with n codes can still be smaller than cost bytes.
 func dictionaryLimit(cost, n int) int {
 	limit := min(n/4, 1<<14, cost)
 	for limit >= 2 && packedCodes(n, limit) > cost { // the codes alone exceed the cost
@@ -88,7 +87,7 @@ func ranks(n int, compare func(a, b uint32) int) (order, rank []uint32) {
 	return order, rank
 }
 
-// codePlan is a plan for storing codes of any width, with its size.
+// codePlan is a chosen encoding for dictionary codes of any integer width: its size and a function that writes it.
 type codePlan struct {
 	cost  int
 	write func()
@@ -162,7 +161,7 @@ func lookup[C, T kern.Uint](d *Decoder, dst []T, distinct, depth int) error {
 	return nil
 }
 
-// getCodes reads n codes and verifies that all are below distinct.
+// getCodes reads n dictionary codes and verifies that all are below distinct, the dictionary size.
 func getCodes[C kern.Uint](d *Decoder, n, distinct, depth int) ([]C, error) {
 	if err := d.Spend(int64(n) * int64(wordBytes[C]())); err != nil {
 		return nil, err

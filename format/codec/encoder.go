@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Encoder builds one page after another. Put the values of a column in order (Bits, Ints, Wide, Strings), then call Page. The
-// output is deterministic: it depends only on the values. An Encoder is not safe for concurrent use.
+// Encoder encodes columns into pages, one page at a time. Put the values of a column in order (Bits, Ints, Wide, Strings), then
+// call Page. The output is deterministic: it depends only on the values. An Encoder is not safe for concurrent use.
 type Encoder struct {
 	profile Profile
 	nodes   []byte
@@ -32,8 +32,8 @@ type Distinct struct {
 	Bytes  int // total size of the values
 }
 
-// Distinct describes the dictionary of the strings that were put last, counting only values that occur in a row. It is zero if
-// no dictionary was used.
+// Distinct returns the dictionary size of the last PutStrings call, counting only values that occur in a row. It is zero if no
+// dictionary was used.
 func (e *Encoder) Distinct() Distinct { return e.texts }
 
 // span locates a page buffer in the encoder's arena.
@@ -42,9 +42,8 @@ type span struct{ off, n int }
 // NewEncoder returns an encoder that chooses encodings according to profile.
 func NewEncoder(profile Profile) *Encoder { return &Encoder{profile: profile} }
 
-// Page encodes everything put since the last call, appends the page to dst, and
-// returns it with the set of encodings used. In its file the page must start at
-// a multiple of 64.
+// Page finishes the page with all values encoded since the last call, appends it to dst, and returns it with the set of encodings
+// used. In its file the page must start at a multiple of 64.
 func (e *Encoder) Page(dst []byte) ([]byte, Set) {
 	start := len(dst)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(e.nodes)/nodeSize))
@@ -83,14 +82,14 @@ func (e *Encoder) node(enc Encoding, shape Shape, count int, param uint64) {
 	e.nodes = binary.LittleEndian.AppendUint64(e.nodes, param)
 }
 
-// buffer adds a buffer with the bytes of b.
+// buffer adds a copy of b to the current page as a data buffer.
 func (e *Encoder) buffer(b []byte) { copy(e.grow(len(b)), b) }
 
-// maxSpare limits the spare capacity added when the arena grows, in bytes, because most pages have only a few large buffers.
+// maxSpare limits the spare capacity added when the encoder's buffer arena grows, in bytes, because most pages have only a few
+// large buffers.
 const maxSpare = 1 << 20
 
-// grow adds a zeroed buffer of n bytes and returns it. It is valid until the
-// next buffer is added.
+// grow adds a zeroed data buffer of n bytes to the current page and returns it. It is valid until the next buffer is added.
 func (e *Encoder) grow(n int) []byte {
 	off := (len(e.arena) + 7) &^ 7
 	if need := off + n; need > cap(e.arena) {
@@ -109,8 +108,7 @@ func bytesOf[T kern.Uint](v []T) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(v))), len(v)*kern.Bits[T]()/8)
 }
 
-// wordsOf returns b as words, without trailing bytes that do not fill a word.
-// Words need no alignment on the supported processors.
+// wordsOf reinterprets b as integers of type T, dropping incomplete trailing bytes. Integers need no alignment on the supported processors.
 func wordsOf[T kern.Uint](b []byte) []T {
 	return unsafe.Slice((*T)(unsafe.Pointer(unsafe.SliceData(b))), len(b)*8/kern.Bits[T]())
 }

@@ -15,7 +15,7 @@ import (
 // One buffer: the kinds of the parts (u8 each); then the columns of the parts, in order: Word64 for digits and letters, Bytes
 // for the rest. Like the halves of a wide value, the parts count their depth from one again. A part cannot use Fields itself.
 
-// partKind is the storage form of a part. Files contain these numbers.
+// partKind is the storage form of a text pattern's component in the Fields encoding: text, number or letters. Files contain these numbers.
 type partKind uint8
 
 const (
@@ -65,8 +65,8 @@ func run(v []byte, class partKind) int {
 	return len(v)
 }
 
-// patternOf returns empty parts for the pattern of v, with capacity for the given rows. It returns nil if there are too many
-// parts, or only a single text part.
+// patternOf splits v into runs of digits, letters and other bytes, and returns an empty column with the given capacity for each
+// run. It returns nil if there are too many runs, or no digits or letters.
 func patternOf(v []byte, rows int) (parts []part) {
 	numbers := false
 	for len(v) > 0 {
@@ -90,8 +90,8 @@ func patternOf(v []byte, rows int) (parts []part) {
 	return parts
 }
 
-// split divides all values of s into the parts of the first value. It returns
-// nil if a value has another pattern. A null row repeats the row before it.
+// split divides all strings into columns along the first string's pattern of digit, letter and other runs, for the Fields
+// encoding. It returns nil if a string has another pattern. A null row repeats the previous row.
 func split(s Strings) []part {
 	var v []byte
 	first := 0
@@ -123,8 +123,8 @@ func split(s Strings) []part {
 	return parts
 }
 
-// take parses the start of v as the pattern part of row i, and returns the bytes consumed. It returns 0 if the character class
-// differs or the part is too long.
+// take parses the start of v as row i's value for one component of a text pattern, and returns the bytes consumed. It returns 0
+// if the character class differs or the component is too long.
 func (p *part) take(v []byte, i int) (n int) {
 	x := uint64(0)
 	switch p.class {
@@ -157,7 +157,7 @@ func (p *part) take(v []byte, i int) (n int) {
 	return n
 }
 
-// kind returns the pattern part's storage form, or false if its zero padding is inconsistent.
+// kind returns the storage form of a text pattern's component, or false if its numbers have inconsistent zero padding.
 func (p *part) kind() (partKind, bool) {
 	switch {
 	case p.class != partNumber || !p.zeroes:
@@ -168,7 +168,8 @@ func (p *part) kind() (partKind, bool) {
 	return 0, false
 }
 
-// planFields returns a function that writes s in the Fields encoding, and its cost; nil if the strings have no common pattern.
+// planFields returns a function that writes s in the Fields encoding (one column per component of a common text pattern), and its
+// cost; nil if the strings have no common pattern.
 func planFields(e *Encoder, c *choice, s Strings) (write func(), cost int) {
 	parts := split(s)
 	if parts == nil {
@@ -203,8 +204,7 @@ func planFields(e *Encoder, c *choice, s Strings) (write func(), cost int) {
 	}, cost * costFields / 100
 }
 
-// textGuess estimates the size of the punctuation between numbers: nothing if
-// it is always the same, otherwise a dictionary.
+// textGuess estimates the encoded size of a text pattern's separator column: a constant if all rows are equal, otherwise a dictionary.
 func textGuess(s Strings) int {
 	for i := range s.rows() {
 		if string(s.value(i)) != string(s.value(0)) {
@@ -226,14 +226,14 @@ func getFields(d *Decoder, n node, offsets []int32, alloc func(int) []byte) erro
 	return err
 }
 
-// fieldsText is text in the Fields encoding. It has been verified: each value has all pattern parts, none is empty, and
-// adjacent parts have different character classes.
+// fieldsText is a string column in the Fields encoding, which stores each component of a pattern like "order-0815" as a separate
+// column. It has been verified: no component is empty, and adjacent components have different character classes.
 type fieldsText struct {
 	rows  int
 	parts []partColumn
 }
 
-// partColumn holds one decoded pattern part for all rows.
+// partColumn holds one decoded component of a text pattern, such as the number in "order-0815", for all rows.
 type partColumn struct {
 	kind    partKind
 	numbers []uint64 // with capacity for whole vectors
@@ -267,7 +267,7 @@ func readFields(d *Decoder, n node) (*fieldsText, error) {
 	return f, nil
 }
 
-// get decodes one pattern part for n rows.
+// get decodes and validates one component column of a text pattern, for n rows.
 func (c *partColumn) get(d *Decoder, kind partKind, n int) (err error) {
 	c.kind = kind
 	switch {
@@ -302,7 +302,7 @@ func (c *partColumn) get(d *Decoder, kind partKind, n int) (err error) {
 	return nil
 }
 
-// checkText rejects a text part that is empty or contains digits or lower-case letters.
+// checkText rejects a text pattern's separator that is empty or contains digits or lower-case letters.
 func (c *partColumn) checkText() error {
 	for i := range c.text.rows() {
 		if c.text.Offsets[i] == c.text.Offsets[i+1] {
@@ -315,7 +315,7 @@ func (c *partColumn) checkText() error {
 	return nil
 }
 
-// digitsAndLetters lists the bytes that a pattern's text parts cannot contain.
+// digitsAndLetters lists the bytes that a text pattern's separators cannot contain.
 var digitsAndLetters = func() (set byteSet) {
 	for b := range 256 {
 		if classOf(byte(b)) != partText {
@@ -325,7 +325,7 @@ var digitsAndLetters = func() (set byteSet) {
 	return set
 }()
 
-// class returns the pattern part's character class.
+// class returns the character class of a text pattern's component: digits, lower-case letters or other bytes.
 func (c *partColumn) class() partKind {
 	if c.kind > partPadded {
 		return partNumber
@@ -333,7 +333,7 @@ func (c *partColumn) class() partKind {
 	return c.kind
 }
 
-// size returns the length of all values together, in bytes.
+// size returns the total decoded length of all strings in a Fields-encoded column, in bytes.
 func (f *fieldsText) size() (total int64) {
 	for i := range f.parts {
 		p := &f.parts[i]
@@ -355,7 +355,7 @@ func (f *fieldsText) size() (total int64) {
 	return total
 }
 
-// atMost returns an upper bound for the length of a value, in bytes.
+// atMost returns an upper bound on the length of any string in a Fields-encoded column, in bytes.
 func (f *fieldsText) atMost() (bytes int) {
 	for i := range f.parts {
 		if p := &f.parts[i]; p.kind == partText {
@@ -375,7 +375,7 @@ func longest(s Strings) (n int) {
 	return n
 }
 
-// upTo[n] is the largest number that n letters can represent.
+// upTo[n] is the largest number that n letters can represent, counted like spreadsheet columns (a is 1, aa is 27).
 var upTo = func() (t [14]uint64) {
 	for n := range len(t) - 1 {
 		t[n+1] = (t[n] + 1) * 26
@@ -392,7 +392,7 @@ var tens = func() (t [20]uint64) {
 	return t
 }()
 
-// width returns the length of x in text form, in bytes.
+// width returns the length in bytes of number x when it is rendered as this text pattern component's digits or letters.
 func (c *partColumn) width(x uint64) int {
 	switch c.kind {
 	case partNumber:
@@ -415,7 +415,7 @@ func digitsOf(x uint64) int {
 	return max(n, 1)
 }
 
-// partWriter renders one pattern part as text, row by row.
+// partWriter renders one component of a Fields-encoded string column as text, row by row.
 type partWriter struct {
 	*partColumn
 	last     uint64 // the last number rendered
@@ -432,8 +432,7 @@ func (f *fieldsText) writers() []partWriter {
 	return out
 }
 
-// write writes all values to dst, which must be large enough, and sets offsets
-// to their positions.
+// write decodes all strings of a Fields-encoded column to dst, which must be large enough, and sets offsets to their positions.
 func (f *fieldsText) write(dst []byte, offsets []int32, writers []partWriter) {
 	at := 0
 	for i := range f.rows {
@@ -443,7 +442,7 @@ func (f *fieldsText) write(dst []byte, offsets []int32, writers []partWriter) {
 	offsets[f.rows] = int32(at)
 }
 
-// writeRow writes the value of a row and returns its length.
+// writeRow rebuilds one row's string in dst from its text pattern components, and returns its length.
 func writeRow(dst []byte, writers []partWriter, row int) (at int) {
 	for k := range writers {
 		at += writers[k].write(dst[at:], row)
@@ -451,7 +450,7 @@ func writeRow(dst []byte, writers []partWriter, row int) (at int) {
 	return at
 }
 
-// write renders the pattern part of row i at the start of dst and returns its length.
+// write renders row i's text pattern component at the start of dst and returns its length.
 func (w *partWriter) write(dst []byte, i int) int {
 	if w.kind == partText {
 		return copy(dst, w.text.value(i))
@@ -466,8 +465,7 @@ func (w *partWriter) write(dst []byte, i int) int {
 	return copy(dst, w.rendered[:w.length])
 }
 
-// render converts x to text and keeps it, because equal numbers often follow
-// each other.
+// render converts number x to a text pattern's digits or letters and caches the result, because equal numbers often follow each other.
 func (w *partWriter) render(x uint64) {
 	w.last = x
 	w.length = w.width(x)

@@ -15,7 +15,7 @@ import (
 // Rows returns the number of rows.
 func (f *fieldsText) Rows() int { return f.rows }
 
-// Equal keeps the rows that equal s.
+// Equal clears the mask bits of the rows that differ from s.
 func (f *fieldsText) Equal(m []kern.Mask, s []byte) {
 	runs := classRuns(s)
 	if len(runs) != len(f.parts) {
@@ -25,12 +25,12 @@ func (f *fieldsText) Equal(m []kern.Mask, s []byte) {
 	f.keep(m, runs, 0, 0, false, false)
 }
 
-// HasPrefix keeps the rows that begin with s.
+// HasPrefix clears the mask bits of the rows that do not begin with s.
 func (f *fieldsText) HasPrefix(m []kern.Mask, s []byte) {
 	f.keep(m, classRuns(s), 0, 0, false, true)
 }
 
-// HasSuffix keeps the rows that end with s.
+// HasSuffix clears the mask bits of the rows that do not end with s.
 func (f *fieldsText) HasSuffix(m []kern.Mask, s []byte) {
 	runs := classRuns(s)
 	last := len(f.parts) - len(runs)
@@ -41,13 +41,13 @@ func (f *fieldsText) HasSuffix(m []kern.Mask, s []byte) {
 	f.keep(m, runs, last, last, true, false)
 }
 
-// Contains keeps the rows that contain s.
+// Contains clears the mask bits of the rows that do not contain s.
 func (f *fieldsText) Contains(m []kern.Mask, s []byte) {
 	runs := classRuns(s)
 	f.keep(m, runs, 0, len(f.parts)-len(runs), true, true)
 }
 
-// classRuns splits s into maximal runs of one character class.
+// classRuns splits s into maximal runs of digits, of lower-case letters, and of other bytes.
 func classRuns(s []byte) (runs [][]byte) {
 	for len(s) > 0 {
 		n := run(s, classOf(s[0]))
@@ -57,8 +57,8 @@ func classRuns(s []byte) (runs [][]byte) {
 	return runs
 }
 
-// keep keeps the rows whose adjacent pattern parts match runs, starting at a part from first to last. openLeft allows other
-// bytes before the first run, openRight after the last run.
+// keep searches Fields-encoded text. It clears a row's mask bit unless consecutive pattern components, starting at a component from first
+// to last, match the search string's runs. openLeft allows other bytes before the first run, openRight after the last run.
 func (f *fieldsText) keep(m []kern.Mask, runs [][]byte, first, last int, openLeft, openRight bool) {
 	if len(runs) == 0 {
 		return // every row matches
@@ -82,7 +82,7 @@ func (f *fieldsText) keep(m []kern.Mask, runs [][]byte, first, last int, openLef
 	}
 }
 
-// keep deselects the rows of vector k whose pattern part is not s. openLeft allows other bytes before s, openRight after s.
+// keep deselects the rows of vector k whose text pattern component is not s. openLeft allows other bytes before s, openRight after s.
 func (w *partWriter) keep(m *kern.Mask, k int, s []byte, openLeft, openRight bool) {
 	test := bytes.Equal
 	switch {
@@ -109,7 +109,7 @@ func (w *partWriter) keep(m *kern.Mask, k int, s []byte, openLeft, openRight boo
 	}
 }
 
-// keepLong deselects the rows whose number has a text form shorter than n bytes.
+// keepLong clears the mask bits of the rows whose text pattern component, a number, renders to fewer than n bytes.
 func (w *partWriter) keepLong(m *kern.Mask, from, n int) {
 	least, ok := w.leastOf(n)
 	if !ok || least > w.top {
@@ -121,8 +121,7 @@ func (w *partWriter) keepLong(m *kern.Mask, from, n int) {
 	m.And(&long)
 }
 
-// try tests the text form of x. It reuses the last result, because adjacent
-// values are often equal.
+// try renders number x as text and compares it with search string s. It reuses the last result, because adjacent values are often equal.
 func (w *partWriter) try(x uint64, s []byte, test func(v, s []byte) bool) bool {
 	if x != w.last || w.length == 0 {
 		w.render(x)
@@ -143,8 +142,8 @@ func keepRows(m *kern.Mask, test func(i int) bool) {
 	}
 }
 
-// leastOf returns the smallest number whose text form has at least n bytes; ok
-// is false if there is none.
+// leastOf returns the smallest number whose text form, as a component of a text pattern, has at least n bytes; ok is false if
+// there is none.
 func (c *partColumn) leastOf(n int) (x uint64, ok bool) {
 	switch {
 	case c.kind > partPadded:

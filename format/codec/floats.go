@@ -17,7 +17,7 @@ import (
 
 type real interface{ float32 | float64 }
 
-// powers are the powers of ten from 10^0 that are exact, and their inverses.
+// The powers of ten from 10^0 that floats represent exactly, and their inverses.
 var (
 	powers64 = powersOf[float64](22)
 	powers32 = powersOf[float32](10)
@@ -35,7 +35,7 @@ func powersOf[F real](n int) []F {
 	return p
 }
 
-// powers returns the powers of ten from 10^0 that F represents exactly.
+// powers returns the powers of ten from 10^0 that float type F represents exactly.
 func powers[F real]() []F {
 	var f F
 	if unsafe.Sizeof(f) == 8 {
@@ -53,7 +53,7 @@ func unders[F real]() []F {
 	return any(under32[:]).([]F)
 }
 
-// wholeLimit returns the limit below which F represents all integers exactly.
+// wholeLimit returns the limit below which float type F represents all integers exactly.
 func wholeLimit[F real]() float64 {
 	var f F
 	if unsafe.Sizeof(f) == 8 {
@@ -62,18 +62,18 @@ func wholeLimit[F real]() float64 {
 	return 1 << 24
 }
 
-// floatsOf reinterprets words as floats; F must have the size of T.
+// floatsOf reinterprets unsigned integers as floats; F must have the size of T.
 func floatsOf[F real, T kern.Uint](v []T) []F {
 	return unsafe.Slice((*F)(unsafe.Pointer(unsafe.SliceData(v))), len(v))
 }
 
-// same reports whether back, which was computed from the integer m, equals v
-// bit by bit. NaN and -0 cannot be computed from an integer.
+// same reports whether float v survives encoding as the integer m: the decoded float back must equal v bit by bit. NaN and -0
+// cannot be computed from an integer.
 func same[F real](v, back F, m int64) bool {
 	return v == back && (m != 0 || !math.Signbit(float64(v)))
 }
 
-// exceptions collects the values that an encoding stores unchanged.
+// exceptions collects the floats that ALP or Decimal cannot convert to integers, and that are stored unencoded.
 type exceptions[T kern.Uint] struct {
 	counts []uint16 // by vector
 	places []uint16
@@ -90,7 +90,7 @@ func (x *exceptions[T]) add(i int, v T) {
 	x.values = append(x.values, v)
 }
 
-// bytes returns the size of the buffers.
+// bytes returns the stored size of a float column's exceptions (unencoded values), including their positions.
 func (x *exceptions[T]) bytes() int {
 	return 2*len(x.counts) + len(x.places)*(2+wordBytes[T]()) + 24
 }
@@ -119,7 +119,7 @@ func getExceptions[T kern.Uint](d *Decoder, n int) (x exceptions[T], err error) 
 	return x, err
 }
 
-// restore writes the exceptions to their positions.
+// restore writes a float column's exceptions (unencoded values) to their rows in dst.
 func (x *exceptions[T]) restore(dst []T) error {
 	places := x.places
 	values := x.values

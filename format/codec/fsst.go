@@ -50,8 +50,7 @@ func appendSymbols(b []byte, symbols []symbol) []byte {
 	return b
 }
 
-// readSymbols verifies and decodes a symbol table. It also returns the number
-// of symbols.
+// readSymbols verifies and decodes an FSST symbol table. It also returns the number of symbols.
 func readSymbols(b []byte) (*kern.Symbols, int, error) {
 	if len(b) == 0 || len(b) < 1+int(b[0]) {
 		return nil, 0, fmt.Errorf("invalid symbol table of %d bytes", len(b))
@@ -119,7 +118,7 @@ func readSymbolText(d *Decoder, n node, rows func() (*textRows, error)) (*symbol
 	return newSymbolText(table, codes, r, int(n.param))
 }
 
-// newSymbolText verifies the symbol table, but no codes.
+// newSymbolText returns a view of FSST-compressed text. It verifies the symbol table, but not the codes.
 func newSymbolText(table, codes []byte, rows *textRows, size int) (*symbolText, error) {
 	symbols, known, err := readSymbols(table)
 	if err != nil {
@@ -128,7 +127,7 @@ func newSymbolText(table, codes []byte, rows *textRows, size int) (*symbolText, 
 	return &symbolText{symbols: symbols, known: known, codes: codes, rows: rows, size: size}, nil
 }
 
-// check verifies all codes, once.
+// check verifies all FSST codes of the text on the first call, and returns the same result afterwards.
 func (t *symbolText) check() error {
 	t.once.Do(func() {
 		t.wrong = t.checkAll()
@@ -148,8 +147,7 @@ func (t *symbolText) checkAll() error {
 	return nil
 }
 
-// checkRows verifies the codes of the given rows, unless all codes were
-// verified.
+// checkRows verifies the FSST codes of the given rows, unless all codes were verified.
 func (t *symbolText) checkRows(rows []int32) error {
 	if t.checked.Load() {
 		return nil
@@ -164,9 +162,8 @@ func (t *symbolText) checkRows(rows []int32) error {
 	return nil
 }
 
-// firstWrong returns the position of the first invalid code of a row: one
-// without a symbol, or an escape without a byte. It returns -1 if all are
-// valid.
+// firstWrong returns the position of the first invalid FSST code of a row: a code without a symbol, or an escape without a byte.
+// It returns -1 if all are valid.
 func (t *symbolText) firstWrong(codes []byte) int {
 	for i := 0; i < len(codes); i++ {
 		switch code := codes[i]; {
@@ -180,7 +177,7 @@ func (t *symbolText) firstWrong(codes []byte) int {
 	return -1
 }
 
-// findEscapes verifies that every code has a symbol, and that every escape is followed by its literal byte within the same
+// findEscapes verifies that every FSST code has a symbol, and that every escape is followed by its literal byte within the same
 // string. It returns the correction to the summed symbol lengths, which is needed because literal bytes look like codes.
 func (t *symbolText) findEscapes() (literals int, err error) {
 	var others byteSet
@@ -231,9 +228,9 @@ func getFSST(d *Decoder, n node, offsets []int32, alloc func(int) []byte, depth 
 // stretch is the number of FSST codes that are decoded in one batch.
 const stretch = 2048
 
-// decode writes the text of the rows given by offsets to dst, and converts offsets from positions in the codes to positions in
-// dst. dst must have room for the text; bytes after the text may be overwritten. Codes are decoded in long stretches, ignoring
-// row boundaries, which are looked up afterwards from the end position of each code.
+// decode decompresses the FSST text of the rows given by offsets to dst, and converts offsets from positions in the codes to
+// positions in dst. dst must have room for the text; bytes after the text may be overwritten. Codes are decoded in large batches,
+// ignoring row boundaries, which are looked up afterwards from the end position of each code.
 func (t *symbolText) decode(dst []byte, offsets []int32) {
 	var ends [stretch]int32
 	at := int(offsets[0])
@@ -260,9 +257,8 @@ func (t *symbolText) decode(dst []byte, offsets []int32) {
 	}
 }
 
-// decodeStretch writes the text of codes to dst from out on, and the end of
-// each code's text to ends. It returns the number of decoded codes and the end
-// of their text. It decodes all codes, except for an escape at the end.
+// decodeStretch decompresses a batch of FSST codes into dst from offset out, and writes each code's end offset to ends. It
+// returns the number of decoded codes and the end of their text. It decodes all codes, except for an escape at the end.
 func (t *symbolText) decodeStretch(dst, codes []byte, out int, ends *[stretch]int32) (int, int) {
 	i := 0
 	for i < len(codes) {
@@ -288,8 +284,7 @@ func (t *symbolText) decodeStretch(dst, codes []byte, out int, ends *[stretch]in
 	return i, out
 }
 
-// putSymbol writes a symbol to dst, which must have space for maxSymbol bytes,
-// and returns its length.
+// putSymbol writes an FSST code's symbol to dst, and returns its length. It may overwrite up to maxSymbol bytes.
 func putSymbol(dst []byte, t *kern.Symbols, code byte) int {
 	n := int(t.Lens[code])
 	if len(dst) >= maxSymbol {

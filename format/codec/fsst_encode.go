@@ -7,9 +7,8 @@ import (
 	"slices"
 )
 
-// symbolFinder finds the longest symbol at the start of a text. Symbols of
-// three bytes and more are in a hash table by their first three bytes. If two
-// symbols have the same slot, the one that saves more is used.
+// symbolFinder finds the longest FSST symbol at the start of a text. Symbols of three bytes and more are in a hash table by their
+// first three bytes. If two symbols have the same hash slot, the one that saves more is used.
 type symbolFinder struct {
 	symbols []symbol // by code
 	long    [longSlots]longSymbol
@@ -32,7 +31,7 @@ func longSlot(word uint64) uint64 {
 	return (word & 0xffffff * 0x9e3779b97f4a7c15) >> (64 - 11)
 }
 
-// set fills the finder with the first 255 symbols that do not collide in its hash table.
+// set fills the symbol lookup tables with the first 255 FSST symbols that do not collide in the hash table.
 func (f *symbolFinder) set(symbols []symbol) {
 	f.symbols = f.symbols[:0]
 	clear(f.long[:])
@@ -73,8 +72,8 @@ func (f *symbolFinder) set(symbols []symbol) {
 	}
 }
 
-// encode encodes the first n bytes of padded into dst, and returns the number of codes. padded needs eight bytes of padding,
-// and dst room for 2n bytes.
+// encode FSST-compresses the first n bytes of padded into dst, and returns the number of codes. padded needs eight bytes of
+// padding, and dst room for 2n bytes.
 func (f *symbolFinder) encode(dst, padded []byte, n int) (codes int) {
 	for at := 0; at < n; {
 		word := binary.LittleEndian.Uint64(padded[at:])
@@ -103,10 +102,8 @@ func (f *symbolFinder) encode(dst, padded []byte, n int) (codes int) {
 	return codes
 }
 
-// Training computes the symbols in several generations. Each generation encodes
-// a sample with the current table, and counts codes and pairs of adjacent
-// codes. The next table has the symbols and joined pairs that save the most
-// bytes.
+// Training computes the FSST symbols in several generations. Each generation encodes a sample with the current table, and counts
+// codes and pairs of adjacent codes. The next table has the symbols and joined pairs that save the most bytes.
 
 const (
 	generations = 5
@@ -127,7 +124,7 @@ type trainer struct {
 	codes  []byte // scratch of encodeAll
 }
 
-// take samples strings evenly from s, truncating long strings.
+// take samples strings evenly from s for FSST training, truncating long strings.
 func (t *trainer) take(s Strings) {
 	t.sample = t.sample[:0]
 	t.ends = t.ends[:0]
@@ -155,9 +152,8 @@ func (t *trainer) train() {
 	}
 }
 
-// bytes returns the bytes of the sample, the most frequent first. They fill
-// unused places in the symbol table, because a byte without a symbol needs an
-// escape.
+// bytes returns the training sample's bytes as one-byte FSST symbols, the most frequent first. They fill unused entries in the
+// symbol table, because a byte without a symbol needs an escape.
 func (t *trainer) bytes() []symbol {
 	var counts [256]int
 	for _, b := range t.sample[:len(t.sample)-maxSymbol] {
@@ -173,7 +169,7 @@ func (t *trainer) bytes() []symbol {
 	return out
 }
 
-// coded returns the size of the encoded sample in bytes.
+// coded returns the training sample's size in bytes after compression with the current FSST symbol table.
 func (t *trainer) coded() int {
 	n := 0
 	start := 0
@@ -185,12 +181,12 @@ func (t *trainer) coded() int {
 	return n
 }
 
-// ratio returns the size of the encoded sample, relative to the original.
+// ratio returns the training sample's FSST-compressed size divided by its original size, at most 1.
 func (t *trainer) ratio() float64 {
 	return min(1, float64(t.coded())/float64(max(1, len(t.sample)-maxSymbol)))
 }
 
-// count encodes the sample, and counts codes and pairs. Codes from 256 on are bytes without a symbol.
+// count compresses the training sample, and counts FSST codes and adjacent code pairs. Codes from 256 on are bytes without a symbol.
 func (t *trainer) count() {
 	clear(t.ones[:])
 	t.pairs.reset()
@@ -211,8 +207,8 @@ func (t *trainer) count() {
 	}
 }
 
-// next returns the code at the beginning of a text of n bytes (256 and more:
-// a byte without a symbol), and how many bytes it stands for.
+// next returns the FSST code at the beginning of a text of n bytes (256 and more: a byte without a symbol), and how many bytes it
+// stands for.
 func (f *symbolFinder) next(padded []byte, n int) (code, length int) {
 	word := binary.LittleEndian.Uint64(padded)
 	if s := &f.long[longSlot(word)]; s.len != 0 && word&s.mask == s.bytes && int(s.len) <= n {
@@ -228,7 +224,7 @@ func (f *symbolFinder) next(padded []byte, n int) (code, length int) {
 	return int(short & 0xff), 1 + int(short>>8)
 }
 
-// symbolOf returns the symbol of a code returned by next.
+// symbolOf returns an FSST code's symbol. Codes from 256 on stand for single bytes without a symbol.
 func (f *symbolFinder) symbolOf(code uint32) symbol {
 	if code >= 256 {
 		return symbol{uint64(code - 256), 1}
@@ -236,7 +232,7 @@ func (f *symbolFinder) symbolOf(code uint32) symbol {
 	return f.symbols[code]
 }
 
-// propose adds the used codes and adjacent code pairs as candidate symbols for the next generation.
+// propose adds the used codes and adjacent code pairs as candidate FSST symbols for the next training round.
 func (t *trainer) propose() {
 	t.wanted.reset()
 	for code, n := range t.ones {
@@ -261,7 +257,7 @@ func (t *trainer) propose() {
 	}
 }
 
-// pairCounts counts pairs of codes in an open-addressing table.
+// pairCounts counts pairs of adjacent FSST codes in an open-addressing hash table, to train the symbol table.
 type pairCounts struct {
 	slots [maxPairs]uint16 // place in used plus one
 	used  []pairCount
@@ -293,7 +289,7 @@ func (c *pairCounts) add(key uint32) {
 	}
 }
 
-// candidates totals the savings of each symbol, because several pairs can produce the same symbol.
+// candidates totals the bytes that each candidate FSST symbol would save, because several code pairs can produce the same symbol.
 type candidates struct {
 	slots [2 * maxPairs]uint16 // place in list plus one
 	list  []candidate
@@ -324,8 +320,8 @@ func (c *candidates) add(s symbol, gain int) {
 	}
 }
 
-// promising prefilters candidate symbols: it keeps each candidate whose gain has at least the bit length of the n-th best gain,
-// and thus the best n.
+// promising prefilters candidate FSST symbols before sorting: it keeps each candidate whose gain (bytes saved) has at least the
+// bit length of the n-th best gain, and thus the best n.
 func (c *candidates) promising(n int) []candidate {
 	var sizes [65]int
 	for _, s := range c.list {
@@ -338,7 +334,7 @@ func (c *candidates) promising(n int) []candidate {
 	return slices.DeleteFunc(c.list, func(s candidate) bool { return bits.Len(uint(s.gain)) < least })
 }
 
-// best returns the n symbols with the largest gain, best first.
+// best returns the n candidate FSST symbols that save the most bytes, best first.
 func (c *candidates) best(n int) []symbol {
 	c.list = c.promising(n)
 	slices.SortFunc(c.list, func(a, b candidate) int {
@@ -351,8 +347,7 @@ func (c *candidates) best(n int) []symbol {
 	return out
 }
 
-// encodeAll returns the codes of all strings of s, and the number of codes of
-// each. They are valid until the next call.
+// encodeAll FSST-compresses all strings of s, and returns the codes and each string's code count. The codes are valid until the next call.
 func (t *trainer) encodeAll(s Strings) (codes []byte, lengths []uint32) {
 	lengths = make([]uint32, s.rows())
 	total := 0

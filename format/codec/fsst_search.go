@@ -13,7 +13,7 @@ import (
 // Rows returns the number of rows.
 func (t *symbolText) Rows() int { return t.rows.n }
 
-// Equal keeps the rows that equal s.
+// Equal clears the mask bits of the rows that differ from s.
 func (t *symbolText) Equal(m []kern.Mask, s []byte) {
 	if len(s) == 0 {
 		plainText{t.rows, t.codes}.Equal(m, nil)
@@ -23,13 +23,13 @@ func (t *symbolText) Equal(m []kern.Mask, s []byte) {
 	t.keepByEnd(m, s, &first, false, bytes.Equal)
 }
 
-// HasPrefix keeps the rows that begin with s.
+// HasPrefix clears the mask bits of the rows that do not begin with s.
 func (t *symbolText) HasPrefix(m []kern.Mask, s []byte) {
 	first := t.codesThat(func(symbol []byte) bool { return bytes.HasPrefix(s, symbol) || bytes.HasPrefix(symbol, s) })
 	t.keepByEnd(m, s, &first, false, bytes.HasPrefix)
 }
 
-// HasSuffix keeps the rows that end with s.
+// HasSuffix clears the mask bits of the rows that do not end with s.
 func (t *symbolText) HasSuffix(m []kern.Mask, s []byte) {
 	last := t.codesThat(func(symbol []byte) bool { return bytes.HasSuffix(s, symbol) || bytes.HasSuffix(symbol, s) })
 	t.keepByEnd(m, s, &last, true, bytes.HasSuffix)
@@ -48,8 +48,8 @@ func (t *symbolText) codesThat(fit func(symbol []byte) bool) (set byteSet) {
 	return set
 }
 
-// keepByEnd keeps the rows for which test(row, s) is true. It decodes only rows whose first FSST code (or last code, if last is
-// set) is in ends. s may be empty only if every row matches.
+// keepByEnd clears the mask bits of the rows for which test(row, s) is false. It decodes only rows whose first FSST code (or last
+// code, if last is set) is in ends. s may be empty only if every row matches.
 func (t *symbolText) keepByEnd(m []kern.Mask, s []byte, ends *byteSet, last bool, test func(row, s []byte) bool) {
 	if len(s) == 0 {
 		return
@@ -70,7 +70,7 @@ func (t *symbolText) keepByEnd(m []kern.Mask, s []byte, ends *byteSet, last bool
 	})
 }
 
-// eachRow clears the bits of rows whose codes do not pass the test.
+// eachRow clears the mask bits of the rows whose FSST codes do not pass the test.
 func (t *symbolText) eachRow(m []kern.Mask, scratch *textScratch, test func(codes []byte) bool) {
 	for k := range m {
 		if m[k].Any() {
@@ -80,7 +80,7 @@ func (t *symbolText) eachRow(m []kern.Mask, scratch *textScratch, test func(code
 	}
 }
 
-// Contains keeps the rows that contain s.
+// Contains clears the mask bits of the rows that do not contain s.
 func (t *symbolText) Contains(m []kern.Mask, s []byte) {
 	if len(s) == 0 {
 		return
@@ -116,7 +116,7 @@ func (t *symbolText) Contains(m []kern.Mask, s []byte) {
 	keeper.Keep(t.Rows())
 }
 
-// eachVector decodes each vector that has a selected row in m, and passes its text and mask to search.
+// eachVector decompresses the FSST text of each vector that has a selected row in m, and passes its text and mask to search.
 func (t *symbolText) eachVector(m []kern.Mask, scratch *textScratch, search func(text kern.Strings, one []kern.Mask)) {
 	for k := range m {
 		if !m[k].Any() {
@@ -136,7 +136,7 @@ const (
 	sampleCodes = 1 << 12
 )
 
-// escapesOther reports whether the escaped literal byte at position at differs from b.
+// escapesOther reports whether the FSST code at position at is an escape for a literal byte other than b.
 func (t *symbolText) escapesOther(at int, b byte) bool {
 	return t.codes[at] == escape && b != escape && at+1 < len(t.codes) && t.codes[at+1] != b
 }
@@ -181,7 +181,7 @@ func (t *symbolText) rarest(s []byte) (set byteSet, place byte, share float64) {
 	return sets[best], s[best], float64(costs[best]) / float64(max(1, total))
 }
 
-// sampleCounts counts codes and escaped bytes in a sample.
+// sampleCounts counts FSST codes and escaped bytes in a sample of the compressed text, so that a search can look for rare codes.
 func (t *symbolText) sampleCounts() (counts, literals [256]int, total int) {
 	const pieces = 4
 	piece := min(len(t.codes), sampleCodes) / pieces

@@ -23,7 +23,7 @@ func sizeOfCodes[C kern.Uint](codes []C, values Strings) (total int64) {
 	return total
 }
 
-// SizeOf returns the total size of the values that codes refer to, in bytes. All codes must be valid.
+// SizeOf returns the total size of the dictionary values that codes refer to, in bytes. All codes must be valid.
 func (s Strings) SizeOf(codes []uint16) int64 { return sizeOfCodes(codes, s) }
 
 // sizeOfBytes is a fast path of sizeOfCodes for one-byte codes and value lengths, which reuses the FSST size kernel. The
@@ -36,7 +36,7 @@ func sizeOfBytes(codes []uint8, values Strings) int64 {
 	return int64(t.Size(codes))
 }
 
-// padded returns the bytes of all values, followed by a chunk of padding.
+// padded returns the bytes of all strings, followed by 32 bytes (chunk) of padding for fixed-width copies.
 func (s Strings) padded() []byte {
 	if n := len(s.Data) + chunk; n <= cap(s.Data) {
 		return s.Data[:n]
@@ -44,7 +44,7 @@ func (s Strings) padded() []byte {
 	return append(slices.Clone(s.Data), make([]byte, chunk)...)
 }
 
-// longest returns the length of the longest value.
+// longest returns the length of the longest string.
 func (s Strings) longest() (n int32) {
 	for i, from := range s.Offsets[:s.rows()] {
 		n = max(n, s.Offsets[i+1]-from)
@@ -52,9 +52,8 @@ func (s Strings) longest() (n int32) {
 	return n
 }
 
-// gather writes the values of codes to dst, which they fill exactly, and their
-// positions to offsets. Each value is copied with a fixed number of bytes that
-// is enough for most; the next value overwrites the surplus. values needs a
+// gather decodes dictionary codes: it writes their strings to dst, which they fill exactly, and their positions to offsets. Each
+// value is copied with a fixed number of bytes that is enough for most; the next value overwrites the surplus. values needs a
 // chunk of padding, and all codes must be valid.
 func gather[C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings) {
 	if len(dst) == 0 { // the values may have no memory at all
@@ -73,8 +72,8 @@ func gather[C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings)
 	}
 }
 
-// gatherBy is gather with a fixed copy width. The rest of a longer value is copied separately. Near the end of dst, values are
-// copied byte by byte.
+// gatherBy copies each dictionary code's string to dst (see gather), with a fixed copy width. The rest of a longer value is
+// copied separately. Near the end of dst, values are copied byte by byte.
 func gatherBy[W [8]byte | [16]byte | [chunk]byte, C kern.Uint](dst []byte, offsets []int32, codes []C, values Strings) {
 	room := int(unsafe.Sizeof(*new(W)))
 	from := unsafe.Pointer(unsafe.SliceData(values.Data))

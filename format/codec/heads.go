@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// headSize is the number of bytes in a key prefix.
+// headSize is the byte length of a string's order-preserving integer prefix (see Head).
 const headSize = 8
 
 // Head returns the first eight bytes of a string as an order-preserving integer: a smaller string never has a greater head.

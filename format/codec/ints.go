@@ -46,8 +46,8 @@ func flipOf[T kern.Uint](k kind) T {
 	return 0
 }
 
-// PutInts appends the values of v. The value of a null row should repeat the previous value, because that costs nothing in any
-// encoding.
+// PutInts encodes integers into the current page. The value of a null row should repeat the previous value, because that costs
+// nothing in any encoding.
 func PutInts[T kern.Uint](e *Encoder, v []T, isSigned bool) error {
 	if len(v) > MaxElements {
 		return ErrTooLarge
@@ -60,9 +60,8 @@ func PutInts[T kern.Uint](e *Encoder, v []T, isSigned bool) error {
 	return nil
 }
 
-// PutFloats appends floats, given by their bits, under the same rule for nulls
-// as PutInts. Decoding returns identical bits, including the payloads of NaNs
-// and the sign of zero.
+// PutFloats encodes floats, given by their bits, into the current page. A null row should repeat the previous value. Decoding
+// returns identical bits, including the payloads of NaNs and the sign of zero.
 func PutFloats[T uint32 | uint64](e *Encoder, v []T) error {
 	if len(v) > MaxElements {
 		return ErrTooLarge
@@ -76,7 +75,8 @@ func planRoot[T kern.Uint](e *Encoder, c *choice, v []T, k kind) intPlan[T] {
 	return planKnown(e, c, v, k, e.root())
 }
 
-// planKnown chooses an encoding for v within the limits r. It tries the previous block's choice c first.
+// planKnown chooses an encoding for integers v among the encodings that r allows. It first tries c, the choice for the column's
+// previous block.
 func planKnown[T kern.Uint](e *Encoder, c *choice, v []T, k kind, r limits) intPlan[T] {
 	if c.trusted() {
 		plan := planInts(e, v, k, limits{r.may & c.used, r.depth, c.top})
@@ -94,16 +94,15 @@ func planKnown[T kern.Uint](e *Encoder, c *choice, v []T, k kind, r limits) intP
 	return plan
 }
 
-// limits says which encodings with child nodes a node may use, and how many
-// levels of nodes are left. It keeps chains within MaxDepth, and the search
-// short.
+// limits restricts the encoding search: it lists the cascading encodings (encodings whose output is encoded again) that are
+// allowed, and the remaining nesting depth. It keeps cascades within MaxDepth, and the search short.
 type limits struct {
 	may   Set
 	depth int
 	top   Encoding // if not 0, the only encoding with child nodes allowed for this node
 }
 
-// root returns the encoding limits of a top-level node.
+// root returns the encodings and nesting depth that the encoder's profile allows at the top of a column's encoding cascade.
 func (e *Encoder) root() limits {
 	may := Set(1<<Runs | 1<<Dictionary | 1<<Sparse | 1<<Patched)
 	if e.profile != Fast {
@@ -112,15 +111,15 @@ func (e *Encoder) root() limits {
 	return limits{may: may, depth: MaxDepth}
 }
 
-// has reports whether a node may use enc with child nodes.
+// has reports whether the cascading encoding enc is allowed at this level of an encoding cascade.
 func (r limits) has(enc Encoding) bool {
 	return r.depth > 1 && r.may.Has(enc) && (r.top == 0 || r.top == enc)
 }
 
-// without returns the limits with one encoding disallowed.
+// without returns a copy of the allowed encodings that excludes enc.
 func (r limits) without(enc Encoding) limits { r.may &^= 1 << enc; return r }
 
-// below returns the encoding limits for a node's children; list has the encodings that they may use.
+// below returns the limits for the next level of an encoding cascade: one level less, and only the allowed encodings that are in list.
 func (r limits) below(list ...Encoding) limits {
 	may := Set(0)
 	for _, enc := range list {
@@ -129,7 +128,7 @@ func (r limits) below(list ...Encoding) limits {
 	return limits{may: r.may & may, depth: r.depth - 1}
 }
 
-// intPlan is one way to store integers, with its cost.
+// intPlan is the cheapest encoding found so far for an integer column: its weighted size and a function that writes it.
 type intPlan[T kern.Uint] struct {
 	cost  int
 	write func()
@@ -145,9 +144,8 @@ func (p *intPlan[T]) offer(size, percent int, write func()) {
 
 func putInts[T kern.Uint](e *Encoder, v []T, k kind, r limits) { planInts(e, v, k, r).write() }
 
-// planInts finds the cheapest way to store v. If two plans have the same cost,
-// the first one wins. Later candidates compare with the best cost so far, and
-// stop early if they cannot beat it.
+// planInts finds the cheapest encoding for integers v. If two candidates have the same cost, the first one wins. Later candidates
+// compare with the best cost so far, and stop early if they cannot beat it.
 func planInts[T kern.Uint](e *Encoder, v []T, k kind, r limits) (plan intPlan[T]) {
 	s := scanInts(v, k, r.may.Has(Patched) && (r.top == 0 || r.top == Patched))
 	plan.runs = s.runs
@@ -224,8 +222,8 @@ func scanInts[T kern.Uint](v []T, k kind, patches bool) intStats[T] {
 	return s
 }
 
-// sample returns 16 ranges of 64 values from all parts of v, or v if it is
-// short. It uses ranges because adjacent values are often similar.
+// sample returns 16 ranges of 64 values spread evenly over v, or v if it is short. It uses ranges because adjacent values are
+// often similar.
 func sample[T kern.Uint](v []T) []T {
 	if len(v) <= sampleRuns*sampleRun {
 		return v
@@ -241,7 +239,7 @@ func sample[T kern.Uint](v []T) []T {
 const sampleRuns = 16
 const sampleRun = 64
 
-// GetInts reads the next len(dst) integers into dst.
+// GetInts decodes the page's next len(dst) integers into dst.
 func GetInts[T kern.Uint](d *Decoder, dst []T) error { return getInts(d, dst, 1) }
 
 func getInts[T kern.Uint](d *Decoder, dst []T, depth int) error {

@@ -1,13 +1,13 @@
 package codec
 
-// Layout describes the structure of a page, for dumps.
+// Layout describes a page's encoding nodes and data buffers, for hex dumps.
 type Layout struct {
 	Nodes   []NodeLayout
 	Lengths int // offset of the buffer lengths
 	Buffers []BufferLayout
 }
 
-// NodeLayout is one node of a page, at an offset in it.
+// NodeLayout describes one encoding step of a page for a hex dump: its offset, encoding, value type, value count and parameter.
 type NodeLayout struct {
 	Offset   int
 	Encoding Encoding
@@ -16,11 +16,11 @@ type NodeLayout struct {
 	Param    uint64
 }
 
-// BufferLayout is one buffer of a page.
+// BufferLayout is the offset and size of one data buffer within a page.
 type BufferLayout struct{ Offset, Bytes int }
 
-// LayoutOf returns the structure of a page. If the page is damaged, it returns
-// the structure up to the damage, and an error.
+// LayoutOf returns a page's encoding nodes and data buffers. If the page is damaged, it returns the structure up to the damage,
+// and an error.
 func LayoutOf(page []byte) (Layout, error) {
 	d, err := NewDecoder(page, 0)
 	if err != nil {

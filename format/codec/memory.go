@@ -8,9 +8,8 @@ type Memory struct {
 	choices []*choice
 }
 
-// Clone returns a copy for another column with similar values, such as the same column of
-// another segment. Its first block tries the choices of m. Calls may be concurrent while no
-// block is encoded with m.
+// Clone copies the remembered encoding choices for another column with similar values, such as the same column of another
+// segment. Its first block tries the choices of m. Calls may be concurrent while no block is encoded with m.
 func (m *Memory) Clone() Memory { return Memory{cloneChoices(m.choices)} }
 
 func cloneChoices(all []*choice) []*choice {
@@ -24,7 +23,7 @@ func cloneChoices(all []*choice) []*choice {
 	return out
 }
 
-// choice records the encodings chosen for one Put call of a page.
+// choice records the encodings chosen for one value stream (one Put call) of a column's page, so that the next block can reuse them.
 type choice struct {
 	used    Set      // encodings of the tree; 0 if nothing was chosen yet
 	top     Encoding // its root
@@ -47,15 +46,14 @@ const (
 	maxAge = 16
 )
 
-// Remember declares that the values put next, up to Page, belong to the column
-// of m, and updates m. Pages then depend on the earlier pages of the column,
-// but on nothing else.
+// Remember makes the current page reuse and update m, the encoding choices from the column's earlier blocks. A page then depends
+// on the column's earlier pages, but on nothing else.
 func (e *Encoder) Remember(m *Memory) {
 	e.memory = m
 	e.puts = 0
 }
 
-// recall returns the remembered encoding choice for the next Put call.
+// recall returns the encoding that the column's previous block chose for the page's next value stream (Put call).
 func (e *Encoder) recall() *choice {
 	if e.memory == nil {
 		return new(choice)
@@ -64,7 +62,7 @@ func (e *Encoder) recall() *choice {
 	return nth(&e.memory.choices, e.puts-1)
 }
 
-// nth returns the i-th element of choices, which is created if necessary.
+// nth returns the i-th remembered encoding choice of a list, and extends the list if necessary.
 func nth(choices *[]*choice, i int) *choice {
 	for len(*choices) <= i {
 		*choices = append(*choices, new(choice))
@@ -72,17 +70,17 @@ func nth(choices *[]*choice, i int) *choice {
 	return (*choices)[i]
 }
 
-// holds reports whether cost for n values differs from the remembered cost by
-// no more than the fraction drift.
+// holds reports whether a remembered encoding choice is still good: the encoded size per value (cost/n) differs from the
+// remembered size by at most the fraction drift.
 func (c *choice) holds(cost, n int, drift float64) bool {
 	return math.Abs(float64(cost)/float64(n)-c.cost) <= drift*c.cost
 }
 
-// trusted reports whether the remembered choice should be tried first. Raw
-// values always cost the same, so a choice of Raw gives no information.
+// trusted reports whether the previous block's encoding choice should be tried before a full search. Raw values always cost the
+// same, so a choice of Raw gives no information.
 func (c *choice) trusted() bool { return c.used != 0 && c.top != Raw && c.age < maxAge }
 
-// learn calls write and records the encodings and their cost.
+// learn calls write to encode n values, and remembers the encodings used and their cost for the column's next block.
 func (c *choice) learn(e *Encoder, cost, n int, write func()) {
 	before := e.used
 	root := len(e.nodes)

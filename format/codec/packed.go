@@ -17,8 +17,7 @@ import (
 
 func vectors(n int) int { return (n + kern.Vector - 1) / kern.Vector }
 
-// packedVector returns the total size of a vector that is packed at width, in
-// bytes.
+// packedVector returns the total size of a bit-packed vector with the given bit width, in bytes.
 func packedVector[T kern.Uint](width int) int {
 	return width*kern.VectorBytes + 1 + wordBytes[T]()
 }
@@ -45,7 +44,7 @@ func putPacked[T kern.Uint](e *Encoder, v []T, flip T) {
 	}
 }
 
-// wholeVector returns the first vector of v, padded with base if v is shorter.
+// wholeVector returns the first 1,024 values of v, padded with base if v is shorter.
 func wholeVector[T kern.Uint](v []T, base T) *[kern.Vector]T {
 	if len(v) >= kern.Vector {
 		return (*[kern.Vector]T)(v)
@@ -64,7 +63,7 @@ func getPacked[T kern.Uint](d *Decoder, n node, dst []T) error {
 	return nil
 }
 
-// getFrames reads all buffers of packed values.
+// getFrames reads a frame-of-reference (Packed) node: each vector's bit width and base, and the bit-packed data.
 func getFrames[T kern.Uint](d *Decoder, n node) (widths []uint8, bases, packed []T, err error) {
 	err = n.noParam()
 	if err != nil {
@@ -78,7 +77,7 @@ func getFrames[T kern.Uint](d *Decoder, n node) (widths []uint8, bases, packed [
 	return widths, bases, packed, err
 }
 
-// frames reads the widths and bases of the vectors of n values.
+// frames reads each vector's bit width and base for n frame-of-reference encoded values.
 func frames[T kern.Uint](d *Decoder, n int) (widths []uint8, bases []T, err error) {
 	widths, err = d.buffer(vectors(n))
 	if err != nil {
@@ -93,7 +92,7 @@ func frames[T kern.Uint](d *Decoder, n int) (widths []uint8, bases []T, err erro
 	return widths, bases, err
 }
 
-// packedVectors reads the packed words of vectors with these widths.
+// packedVectors reads the bit-packed data of vectors with the given bit widths.
 func packedVectors[T kern.Uint](d *Decoder, widths []uint8) ([]T, error) {
 	total := 0
 	for _, w := range widths {
@@ -122,5 +121,5 @@ func vectorAt[T kern.Uint](v []T, k int, last *[kern.Vector]T) *[kern.Vector]T {
 	return last
 }
 
-// tail returns the rest of v after its whole vectors.
+// tail returns the values after the last full 1,024-value vector of v.
 func tail[T kern.Uint](v []T) []T { return v[len(v)/kern.Vector*kern.Vector:] }

@@ -32,7 +32,7 @@ const (
 	patchedBuffers = 32
 )
 
-// widthHistogram counts the differences of a vector by the bits they need.
+// widthHistogram counts a vector's values by the bit width of their difference from the frame-of-reference base.
 type widthHistogram [65]uint16
 
 func histogramOf[T kern.Uint](vec []T, base T) (h widthHistogram) {
@@ -42,12 +42,12 @@ func histogramOf[T kern.Uint](vec []T, base T) (h widthHistogram) {
 	return h
 }
 
-// extraBytes returns the bytes that a patch needs beyond its 16 bits, if the exception's high part has n bits including the
-// sign.
+// extraBytes returns the bytes that a bit-packing exception (patch) needs beyond its 16 bits, if its high part has n bits
+// including the sign.
 func extraBytes(n int) int { return max(0, n-6+7) / 8 }
 
-// best returns the bit width that minimizes a vector's size, including patches. The largest of its n differences has full bits.
-// below is the number of negative differences, which need a patch of belowBits at any width.
+// best returns the bit width that minimizes a bit-packed vector's size, including patches for values that do not fit. The largest
+// of its n differences has full bits. below is the number of negative differences, which need a patch of belowBits at any width.
 func (h *widthHistogram) best(full, n, below, belowBits int) (p frame) {
 	p.width = full
 	p.bits = math.MaxInt
@@ -71,21 +71,20 @@ func (h *widthHistogram) best(full, n, below, belowBits int) (p frame) {
 	return p
 }
 
-// frame is the layout of a packed vector.
+// frame is a bit-packed vector's layout: bit width, number of exceptions (patches), extra bytes per exception, and total size.
 type frame struct {
 	width, patches, extra int
 	bits                  int // total size
 }
 
-// patchedVector is the layout of a packed vector with patches.
+// patchedVector is a vector's layout in patched frame-of-reference (PFOR) encoding: its base, bit width and exceptions.
 type patchedVector[T kern.Uint] struct {
 	base T
 	frame
 }
 
-// planPatchedVector finds the base and width with the smallest size. It tries
-// the smallest value as the base and, if a few low values are far from the
-// others, a value above them.
+// planPatchedVector finds the base and bit width that minimize a vector's size in patched frame-of-reference encoding. It tries
+// the smallest value as the base and, if a few low values are far from the others, a value above them.
 func planPatchedVector[T kern.Uint](vec []T, lo, hi T) patchedVector[T] {
 	full := bits.Len64(uint64(hi - lo))
 	p := patchedVector[T]{lo, frame{width: full, bits: full * kern.Vector}}
@@ -102,8 +101,7 @@ func planPatchedVector[T kern.Uint](vec []T, lo, hi T) patchedVector[T] {
 	return p
 }
 
-// trimmedBase returns a base above the lowest outliers, if most of vec then
-// needs less than width bits.
+// trimmedBase returns a frame-of-reference base above the lowest outliers, if most of vec then needs less than width bits.
 func trimmedBase[T kern.Uint](vec []T, lo T, width int) (T, bool) {
 	const looks = 64
 	const skip = 1
@@ -120,7 +118,7 @@ func trimmedBase[T kern.Uint](vec []T, lo T, width int) (T, bool) {
 	return lo + low, low > 0 && bits.Len64(uint64(high-low)) < width
 }
 
-// planAbove returns the best patched layout for a base that exceeds some of the values.
+// planAbove returns a vector's best patched frame-of-reference layout for a base above its minimum; smaller values become exceptions.
 func planAbove[T kern.Uint](vec []T, base, lo, hi T) patchedVector[T] {
 	var h widthHistogram
 	below := 0
@@ -134,7 +132,7 @@ func planAbove[T kern.Uint](vec []T, base, lo, hi T) patchedVector[T] {
 	return patchedVector[T]{base, h.best(bits.Len64(uint64(hi-base)), len(vec), below, bits.Len64(uint64(base-lo)))}
 }
 
-// bytes returns the total size of the vector.
+// bytes returns the bit-packed vector's stored size, including its exceptions.
 func (p patchedVector[T]) bytes() int {
 	return p.width*kern.VectorBytes + p.patches*(2+p.extra) + 3 + wordBytes[T]()
 }
@@ -177,8 +175,8 @@ func putPatched[T kern.Uint](e *Encoder, v []T, vecs []patchedVector[T]) {
 	e.buffer(extras)
 }
 
-// countPatches returns the actual number of patches of vec. It can be less than
-// planned, if a negative difference wraps into the width.
+// countPatches returns the actual number of bit-packing exceptions (patches) in vec. It can be less than planned, if a negative
+// difference wraps into the width.
 func countPatches[T kern.Uint](vec *[kern.Vector]T, p patchedVector[T]) (n int) {
 	for _, x := range vec {
 		if (x-p.base)>>p.width != 0 {
@@ -188,8 +186,7 @@ func countPatches[T kern.Uint](vec *[kern.Vector]T, p patchedVector[T]) (n int) 
 	return n
 }
 
-// splitPatches sets low to the low bits of vec that fit in the width, and
-// appends the rest as patches.
+// splitPatches sets low to the low bits of vec that fit in the bit width, and appends the remaining high bits as exceptions (patches).
 func splitPatches[T kern.Uint](low, vec *[kern.Vector]T, p patchedVector[T], places []uint16, extras []byte) ([]uint16, []byte) {
 	mask := T(1)<<p.width - 1
 	for i, x := range vec {
@@ -246,7 +243,7 @@ func getPatched[T kern.Uint](d *Decoder, n node, dst []T) error {
 	return nil
 }
 
-// patchBuffers reads the positions and extra bytes of all patches.
+// patchBuffers reads the positions and extra bytes of all bit-packing exceptions (patches).
 func patchBuffers[T kern.Uint](d *Decoder, patches []uint16) (places []uint16, extras []byte, err error) {
 	count := 0
 	bytes := 0
@@ -265,7 +262,7 @@ func patchBuffers[T kern.Uint](d *Decoder, patches []uint16) (places []uint16, e
 	return places, extras, err
 }
 
-// patch adds the patches to a vector that was unpacked at width.
+// patch adds the high bits of the bit-packing exceptions to a vector that was unpacked with the given bit width.
 func patch[T kern.Uint](vec []T, width uint, places []uint16, extras []byte, extra int) error {
 	var b [8]byte
 	for i, place := range places {

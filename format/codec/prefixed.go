@@ -10,7 +10,7 @@ import (
 // Two nodes: the prefix lengths and the stored suffix lengths (both Word32). Two buffers: the FSST symbol table (empty if
 // unused), and all suffixes. Only dictionaries use this encoding, because they are always read as a whole.
 
-// putValues writes the values of a dictionary.
+// putValues encodes a dictionary's sorted strings, with front coding if that saves at least a quarter of their size.
 func (e *Encoder) putValues(c *choice, values Strings, r limits) {
 	const overhead = 4 * nodeSize
 	if e.profile != Default {
@@ -65,7 +65,7 @@ func (e *Encoder) restOf(c *choice, rest Strings) (table, codes []byte, lengths 
 	return nil, rest.Data, lengths
 }
 
-// getDistinct reads the values of a dictionary.
+// getDistinct decodes a string dictionary's values, which may be front-coded.
 func getDistinct(d *Decoder, distinct, depth int) (Strings, error) {
 	next, err := d.peek()
 	if err != nil || next.enc != Prefixed {

@@ -12,8 +12,8 @@ import (
 // of the parameter is the first value, and its other bits are the number of
 // runs. No run is empty, and the sum of the lengths is the count of the node.
 
-// planRuns computes the size of run-length encoding from the sizes of its parts. If runs are short, it does so only if the
-// saved values are likely to outweigh the lengths.
+// planRuns computes an integer column's run-length encoded size from the sizes of its run values and run lengths. If runs are
+// short, it does so only if the saved values are likely to outweigh the lengths.
 func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	if guess := int(float64(plan.cost)*float64(s.runs)/float64(len(v))) + s.runs/4; s.runs > len(v)/4 && guess > plan.cost*15/16 {
 		return
@@ -28,8 +28,8 @@ func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r
 	})
 }
 
-// extraOfRuns is the decoding penalty of runs, in bytes. Copying a run takes as long as unpacking a dozen values, so each run
-// must save one extra byte.
+// extraOfRuns is the decoding penalty of run-length encoding, in bytes. Copying a run takes as long as unpacking a dozen values,
+// so each run must save one extra byte.
 func (e *Encoder) extraOfRuns(runs int) int {
 	if e.profile == Compact {
 		return 0
@@ -83,8 +83,7 @@ func getRuns[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 	return nil
 }
 
-// runs verifies the number of runs and subtracts the scratch memory for
-// decoding from the budget.
+// runs verifies a run-length node's run count and charges the scratch memory for decoding to the memory budget.
 func (n node) runs(d *Decoder, runs uint64, valueBytes int64) (int, error) {
 	if runs == 0 || runs > uint64(n.count) {
 		return 0, fmt.Errorf("invalid run count: %d values in %d runs", n.count, runs)
@@ -92,7 +91,7 @@ func (n node) runs(d *Decoder, runs uint64, valueBytes int64) (int, error) {
 	return int(runs), d.Spend(int64(runs) * (valueBytes + 4))
 }
 
-// getLengths reads the lengths of runs, whose sum must be total.
+// getLengths reads the run lengths of a run-length encoding, whose sum must be total.
 func getLengths(d *Decoder, runs, total, depth int) ([]uint32, error) {
 	lengths := make([]uint32, runs)
 	if err := getInts(d, lengths, depth); err != nil {

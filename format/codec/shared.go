@@ -31,8 +31,7 @@ const (
 	maxSharedPage = 2*MaxSharedBytes + 64*MaxShared
 )
 
-// OpenSharedTexts reads the output of AppendShared, and returns the encodings
-// used. It does not retain b.
+// OpenSharedTexts decodes a column's shared dictionary, as written by AppendShared, and returns the encodings used. It does not retain b.
 func OpenSharedTexts(b []byte) (*SharedTexts, Set, error) {
 	if len(b) < sharedHeader {
 		return nil, 0, fmt.Errorf("%d bytes are too few for a dictionary", len(b))
@@ -65,7 +64,7 @@ func OpenSharedTexts(b []byte) (*SharedTexts, Set, error) {
 	return s, d.Used(), s.arrange(sorted)
 }
 
-// arrange reorders the sorted dictionary values by value number.
+// arrange reorders the sorted dictionary values by dictionary code (order of first appearance).
 func (s *SharedTexts) arrange(sorted Strings) error {
 	n := len(s.order)
 	if sorted.size() > MaxSharedBytes {
@@ -98,7 +97,7 @@ func (s *SharedTexts) arrange(sorted Strings) error {
 	return nil
 }
 
-// Len returns the number of values.
+// Len returns the number of dictionary values.
 func (s *SharedTexts) Len() int { return len(s.list) }
 
 // Texts returns the dictionary values, indexed by code. Callers must not change the slice.
@@ -113,7 +112,7 @@ func (s *SharedTexts) Number(place int) int { return int(s.order[place]) }
 // Bytes returns the memory use of the dictionary.
 func (s *SharedTexts) Bytes() int { return len(s.texts.Data) + 24*len(s.list) }
 
-// TextBytes returns the total length of all values in bytes.
+// TextBytes returns the total length of all dictionary values in bytes.
 func (s *SharedTexts) TextBytes() int { return s.texts.size() }
 
 // pick returns the dictionary values with the given codes.
@@ -126,10 +125,10 @@ func (s *SharedTexts) pick(numbers []uint32) Strings {
 	return out
 }
 
-// Share sets the dictionary of the page's column, or nil if it has none.
+// Share gives the decoder the dictionary that all pages of the column share, or nil if the column has none.
 func (d *Decoder) Share(s *SharedTexts) { d.shared = s }
 
-// sharedNumbers validates and returns a Shared node's upper bound on dictionary codes.
+// sharedNumbers validates and returns the upper bound on the codes with which a page refers to its column's shared dictionary.
 func (d *Decoder) sharedNumbers(n node) (int, error) {
 	if d.shared == nil {
 		return 0, fmt.Errorf("page refers to a dictionary that the column does not have")

@@ -7,9 +7,9 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// SharedBuilder collects the values that the pages of one column share. Each value has a number, in the order of first
-// appearance. For each block it decides whether sharing is cheaper than a dictionary in the page. The output is deterministic.
-// It is not safe for concurrent use.
+// SharedBuilder builds the string dictionary that all pages of one column share. Each value has a number, in the order of first
+// appearance. For each block it decides whether sharing is cheaper than a dictionary in the page. The output is deterministic. It
+// is not safe for concurrent use.
 type SharedBuilder struct {
 	slots
 	keys  []stringKey // by number; copied once a page uses them
@@ -35,14 +35,13 @@ const (
 // lateRows is the number of trailing rows of a block that are used to estimate how many new values the next block will have.
 const lateRows = 1 << 13
 
-// NewSharedBuilder returns a builder that uses approximately room bytes at
-// most.
+// NewSharedBuilder returns a builder for a column's shared dictionary, with a memory limit of about room bytes.
 func NewSharedBuilder(room int) *SharedBuilder { return &SharedBuilder{room: room} }
 
 // Held returns the builder's approximate memory use in bytes.
 func (b *SharedBuilder) Held() int64 { return int64(b.bytes + len(b.keys)*keyBytes) }
 
-// Complete reports whether the dictionary is in use and contains every value of the column.
+// Complete reports whether a page uses the column's shared dictionary, and that dictionary contains every value of the column.
 func (b *SharedBuilder) Complete() bool { return b.pages > 0 && b.whole == b.block }
 
 // Share lets the strings of the current page use the column's shared dictionary, which b builds. more means that this block is
@@ -149,7 +148,7 @@ func firstValue(s Strings) []byte {
 	return nil
 }
 
-// add counts a distinct value that first occurs in row i of the block.
+// add counts a distinct string that first occurs in row i of the block. fresh means that it is new to the shared dictionary too.
 func (v *blockValues) add(i, size int, fresh bool) {
 	v.distinct++
 	v.text += size
@@ -163,13 +162,13 @@ func (v *blockValues) add(i, size int, fresh bool) {
 
 // The estimates below count text at half its size, its approximate size after FSST.
 
-// codes estimates the size of the row codes, packed or as runs, for the given number of distinct values.
+// codes estimates the size of a block's dictionary codes, bit-packed or run-length encoded, for the given number of distinct values.
 func (v *blockValues) codes(distinct int) int {
 	return min(packedCodes(v.rows, distinct), packedCodes(v.runs, distinct)+v.runs)
 }
 
-// numbers estimates the size of the row codes for a shared dictionary of the given size: either shared codes directly, or local
-// codes into a list of the block's shared codes.
+// numbers estimates the size of a block's dictionary codes for a shared dictionary of the given size: either shared codes
+// directly, or local codes into a list of the block's shared codes.
 func (v *blockValues) numbers(all int) int {
 	return min(v.codes(all), v.codes(v.distinct)+packedCodes(v.distinct, all))
 }
@@ -217,7 +216,7 @@ func (b *SharedBuilder) add(x []byte) (uint32, bool) {
 	return uint32(len(b.keys) - 1), true
 }
 
-// find returns the slot of a value, or the free slot for it.
+// find returns a string's slot in the shared dictionary's hash table, or the free slot for inserting it.
 func (b *SharedBuilder) find(hash uint64, x []byte) (at uint64, found bool) {
 	for at = hash >> b.shift; b.table[at] != 0; at = (at + 1) & uint64(len(b.table)-1) {
 		if key := &b.keys[b.table[at]-1]; key.hash == hash && bytes.Equal(key.value, x) {
@@ -227,7 +226,7 @@ func (b *SharedBuilder) find(hash uint64, x []byte) (at uint64, found bool) {
 	return at, false
 }
 
-// refill grows the hash table to hold limit values.
+// refill grows the shared dictionary's hash table to hold limit values.
 func (b *SharedBuilder) refill(limit int) {
 	b.slots.reset(limit)
 	for i, key := range b.keys {
@@ -239,7 +238,7 @@ func (b *SharedBuilder) refill(limit int) {
 	}
 }
 
-// keep adds the new values of a block to the dictionary.
+// keep commits a block's new strings to the shared dictionary, by copying them into the builder's own memory.
 func (b *SharedBuilder) keep(v blockValues) {
 	for i := range b.keys[v.from:] {
 		key := &b.keys[v.from+i]
@@ -254,8 +253,7 @@ func (b *SharedBuilder) keep(v blockValues) {
 	b.whole++
 }
 
-// forget removes the new values of a block in reverse order, so that the table
-// stays consistent.
+// forget rolls back a block's additions to the shared dictionary, in reverse order so that the hash table stays consistent.
 func (b *SharedBuilder) forget(v blockValues) {
 	for i := len(b.keys) - 1; i >= v.from; i-- {
 		at, _ := b.find(b.keys[i].hash, b.keys[i].value)
@@ -322,9 +320,8 @@ func (e *Encoder) putNumbers(b *SharedBuilder, c *choice, v blockValues) {
 	direct.write()
 }
 
-// AppendShared appends the dictionary of all shared values, in the form that
-// OpenSharedTexts reads, and returns the encodings used. It appends nothing if
-// there are no shared values.
+// AppendShared appends a column's serialized shared dictionary, in the form that OpenSharedTexts reads, and returns the encodings
+// used. It appends nothing if there are no shared values.
 func (e *Encoder) AppendShared(dst []byte, b *SharedBuilder) ([]byte, Set) {
 	if b.pages == 0 {
 		return dst, 0

@@ -11,8 +11,8 @@ import (
 // Two nodes: bits, set for rows with another value, and those other values, in
 // order (a node without values if there are none).
 
-// planSparse finds the most frequent value in a sample and counts it. It
-// continues if omitting the value saves more than one bit for each row.
+// planSparse adds the Sparse encoding (one common value plus exceptions) as a candidate for an integer column, if omitting the
+// most frequent value saves more than one bit per row.
 func planSparse[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	top, ok := commonest(v)
 	if !ok {
@@ -41,8 +41,7 @@ func planSparse[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T],
 	})
 }
 
-// commonest returns the most frequent value of a sample, if at least a quarter
-// of the sample has it.
+// commonest returns the most frequent value in a sample of v, if at least a quarter of the sample has it.
 func commonest[T kern.Uint](v []T) (top T, ok bool) {
 	const pieces = 128
 	if len(v) < 2*pieces {
@@ -106,8 +105,8 @@ func getSparse[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 	return nil
 }
 
-// scatter moves the exceptions in rest, which aliases the end of dst, to the marked rows. The other rows get the common value
-// top.
+// scatter expands a sparse column: it moves the exceptions in rest, which aliases the end of dst, to the marked rows. The other
+// rows get the common value top.
 func scatter[T kern.Uint](dst []T, marked []uint64, rest []T, top T) {
 	for ; len(dst) >= kern.Vector; dst, marked = dst[kern.Vector:], marked[kern.MaskWords:] {
 		rest = rest[kern.Expand((*[kern.Vector]T)(dst), rest, (*kern.Mask)(marked), top):]

@@ -18,7 +18,8 @@ import (
 // one node of the same shape, x (signed); one buffer, the bases (a word for
 // each vector). A writer sets x[0] to x[1], so that it costs nothing.
 
-// planSteps tries the Scaled and Delta encodings, which both need the values' common divisor.
+// planSteps adds the Scaled (divide by a common divisor) and Delta encodings as candidates for an integer column. Both need the
+// values' common divisor.
 func planSteps[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r limits) {
 	if s.kind == float || s.hi-s.lo < 2 || wordBytes[T]() < 2 {
 		return
@@ -35,7 +36,7 @@ func planSteps[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], 
 	}
 }
 
-// divisor returns the greatest common divisor of all differences to lo.
+// divisor returns the greatest common divisor of the differences between the values and their minimum lo.
 func divisor[T kern.Uint](v []T, lo T) T {
 	var g, last T
 	for _, x := range v {
@@ -97,8 +98,7 @@ func unitOf[T kern.Uint](n node) (T, error) {
 	return T(n.param), nil
 }
 
-// planDelta tries Delta if, in a sample, differences are a fifth smaller than
-// the best plan so far.
+// planDelta adds delta encoding as a candidate for an integer column, if a sample shows it to be a fifth smaller than the best so far.
 func planDelta[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, unit T, r limits) {
 	if len(v) < 4 || sampleDeltas(v, unit)*len(v)/(8*kern.Vector)+vectors(len(v))*(3+2*wordBytes[T]()) > plan.cost*4/5 {
 		return
@@ -112,8 +112,7 @@ func planDelta[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, unit T, r limit
 	})
 }
 
-// sampleDeltas estimates from a sample the size of a vector of differences, in
-// bits.
+// sampleDeltas estimates from a sample the size of one delta-encoded vector, in bits.
 func sampleDeltas[T kern.Uint](v []T, unit T) int {
 	s := sample(v)
 	x := make([]T, 0, len(s))
@@ -127,7 +126,7 @@ func sampleDeltas[T kern.Uint](v []T, unit T) int {
 	return p.width*kern.Vector + p.patches*(2+p.extra)*8*kern.Vector/len(x)
 }
 
-// deltas returns the differences of v in units, and the bases of its vectors.
+// deltas delta-encodes v: it returns the differences between adjacent values, divided by unit, and each vector's start value.
 func deltas[T kern.Uint](v []T, unit T) (x, bases []T) {
 	x = make([]T, len(v))
 	for at := 0; at < len(v); at += kern.Vector {
@@ -168,7 +167,7 @@ func getDelta[T kern.Uint](d *Decoder, n node, dst []T, depth int) error {
 	return nil
 }
 
-// sumUp converts the differences of a vector to values, in place.
+// sumUp decodes a delta-encoded vector in place, with a prefix sum.
 func sumUp[T kern.Uint](vec []T, sum, unit T) {
 	if unit == 1 && len(vec) == kern.Vector {
 		switch vec := any(vec).(type) {

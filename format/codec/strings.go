@@ -44,8 +44,8 @@ func (s Strings) withoutGarbage() Strings {
 	return out
 }
 
-// PutStrings appends byte strings. In a dictionary, a null row repeats the code
-// of the row before it; otherwise it is empty.
+// PutStrings encodes byte strings into the current page. In a dictionary, a null row repeats the code of the row before it;
+// otherwise it is empty.
 func (e *Encoder) PutStrings(s Strings) error {
 	e.texts = Distinct{}
 	if s.rows() > MaxElements {
@@ -92,8 +92,8 @@ func (e *Encoder) putStrings(c *choice, s Strings, r limits) {
 	e.putText(c, s, r)
 }
 
-// putRemembered writes s as Fields or FSST, if the previous block did and the cost is unchanged. Other encodings need a pass
-// over all values anyway.
+// putRemembered writes s in the Fields (text pattern) or FSST encoding, if the column's previous block used it and the cost is
+// unchanged. Other encodings need a pass over all values anyway.
 func (e *Encoder) putRemembered(c *choice, s Strings, r limits) bool {
 	switch {
 	case c.used.Has(Fields) && r.has(Fields):
@@ -115,8 +115,8 @@ func (e *Encoder) putRemembered(c *choice, s Strings, r limits) bool {
 	return true
 }
 
-// fill assigns codes to the values of s. It returns false as soon as a
-// dictionary would probably have more values than a third of the rows.
+// fill assigns dictionary codes to the strings of s. It returns false as soon as a dictionary would probably have more values
+// than a third of the rows.
 func (t *stringTable) fill(s Strings) bool {
 	n := s.rows()
 	t.reset(n, most(n))
@@ -228,7 +228,7 @@ func (e *Encoder) putDictionaryStrings(c *choice, rows int) {
 	e.texts = Distinct{len(t.keys), len(values.Data)}
 }
 
-// putText writes strings with many distinct values as Fields, FSST or Raw.
+// putText writes strings with many distinct values in the cheapest of three encodings: Fields (text pattern), FSST or Raw.
 func (e *Encoder) putText(c *choice, s Strings, r limits) {
 	plain := (s.size()+s.rows()*3/4)*costRaw/100 + nodeSize
 	if s.size() < minFSST || !r.has(FSST) {
@@ -251,13 +251,13 @@ func (e *Encoder) putText(c *choice, s Strings, r limits) {
 	c.learn(e, symbols, s.rows(), func() { e.putSymbols(c, s, r) })
 }
 
-// symbolsCost estimates the cost of s with FSST.
+// symbolsCost estimates the FSST-compressed size of s, weighted by decoding cost.
 func (e *Encoder) symbolsCost(s Strings, ratio float64) int {
 	const table = 1 << 10
 	return (int(float64(s.size())*ratio)+s.rows()*3/4+table)*costFSST/100 + nodeSize
 }
 
-// putSymbols writes s as FSST with the symbols in e.trainer.
+// putSymbols writes s FSST-compressed, with the symbol table that the encoder trained last.
 func (e *Encoder) putSymbols(c *choice, s Strings, r limits) {
 	codes, lengths := e.trainer.encodeAll(s)
 	e.node(FSST, Bytes, s.rows(), uint64(s.size()))
@@ -269,14 +269,14 @@ func (e *Encoder) putSymbols(c *choice, s Strings, r limits) {
 	e.putLengths(nth(&c.parts, 2), lengths, r)
 }
 
-// maxKeptCodes is the largest code buffer that is retained for the next page.
+// maxKeptCodes is the size in bytes of the largest FSST output buffer that the encoder retains for the next page.
 const maxKeptCodes = 8 << 20
 
 func (e *Encoder) putLengths(c *choice, lengths []uint32, r limits) {
 	planKnown(e, c, lengths, unsigned, r.below(Runs, Sparse, Patched, Delta)).write()
 }
 
-// putPlainStrings writes lengths and all bytes in one blob.
+// putPlainStrings writes strings without a dictionary or FSST: their lengths, then their concatenated bytes.
 func (e *Encoder) putPlainStrings(c *choice, s Strings, r limits) {
 	e.node(Raw, Bytes, s.rows(), 0)
 	lengths := make([]uint32, s.rows())
@@ -301,9 +301,8 @@ func (e *Encoder) putBlob(b []byte) {
 	e.buffer(b)
 }
 
-// GetStrings reads the next len(offsets)-1 byte strings. It fills offsets,
-// starting from 0, and the memory for all bytes, which it gets from one call of
-// alloc at most.
+// GetStrings decodes the page's next len(offsets)-1 byte strings. It fills offsets, starting from 0, and a data buffer, which it
+// gets from at most one call of alloc.
 func (d *Decoder) GetStrings(offsets []int32, alloc func(int) []byte) error {
 	return getStrings(d, offsets, alloc, 1)
 }
@@ -332,7 +331,7 @@ func getStrings(d *Decoder, offsets []int32, alloc func(int) []byte, depth int) 
 	return n.unknown()
 }
 
-// allocBytes allocates n bytes of values, within the budget.
+// allocBytes allocates n bytes for decoded strings and charges them to the decoder's memory budget.
 func (d *Decoder) allocBytes(n int64, alloc func(int) []byte) ([]byte, error) {
 	if n > math.MaxInt32 {
 		return nil, fmt.Errorf("%d bytes of strings: %w", n, ErrTooLarge)
@@ -358,8 +357,7 @@ func getPlainStrings(d *Decoder, n node, offsets []int32, alloc func(int) []byte
 	return getBlob(d, data, depth+1)
 }
 
-// getOffsets reads lengths and converts them to offsets. It returns the total
-// length.
+// getOffsets decodes string or list lengths and converts them to Arrow offsets. It returns the total length.
 func getOffsets(d *Decoder, offsets []int32, depth int) (int64, error) {
 	lengths := wordsOf[uint32](bytesOfOffsets(offsets[1:]))
 	if err := getInts(d, lengths, depth); err != nil {
@@ -403,8 +401,8 @@ func getDictionaryStrings(d *Decoder, n node, offsets []int32, alloc func(int) [
 	return lookupStrings(d, offsets, alloc, distinct, depth+1, values)
 }
 
-// lookupStrings reads codes below distinct, then the values of the dictionary,
-// and copies the value of each row.
+// lookupStrings decodes dictionary-encoded strings: it reads the codes, which must be below distinct, then the dictionary, and
+// copies each row's value.
 func lookupStrings(d *Decoder, offsets []int32, alloc func(int) []byte, distinct, depth int, values func() (Strings, error)) error {
 	switch {
 	case distinct <= 1<<8:
@@ -431,7 +429,7 @@ func lookupCodes[C kern.Uint](d *Decoder, offsets []int32, alloc func(int) []byt
 	return err
 }
 
-// getValues reads the values of a dictionary.
+// getValues decodes the given number of strings, such as a dictionary's values, into newly allocated memory.
 func getValues(d *Decoder, distinct, depth int) (Strings, error) {
 	if err := d.Spend(int64(distinct) * 4); err != nil {
 		return Strings{}, err
@@ -444,9 +442,8 @@ func getValues(d *Decoder, distinct, depth int) (Strings, error) {
 	return values, err
 }
 
-// GetOffsets reads len(offsets)-1 lengths, which were put as unsigned 32-bit
-// integers, and converts them to offsets from 0. It returns the total length,
-// which is at most 2^31-1.
+// GetOffsets reads len(offsets)-1 list lengths, which were encoded as unsigned 32-bit integers, and converts them to Arrow
+// offsets from 0. It returns the total length, which is at most 2^31-1.
 func (d *Decoder) GetOffsets(offsets []int32) (int, error) {
 	total, err := getOffsets(d, offsets, 1)
 	return int(total), err

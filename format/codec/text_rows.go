@@ -9,11 +9,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// textRows has the positions of rows in their concatenated bytes. It keeps the
-// lengths in their stored form and the start of each vector, and computes
-// offsets only for the vectors that are read. So opening a page for a few rows
-// takes almost no memory. All lengths have been verified, so no method can
-// fail. It is safe for concurrent use.
+// textRows locates each row of a string column in the column's concatenated bytes. It keeps the lengths in their stored form and
+// the start of each vector, and computes offsets only for the vectors that are read. So opening a page for a few rows takes
+// almost no memory. All lengths have been verified, so no method can fail. It is safe for concurrent use.
 type textRows struct {
 	n       int
 	starts  []int32 // start of each vector, and the end of the last
@@ -21,7 +19,7 @@ type textRows struct {
 	offsets []int32 // offsets of all rows, used instead of lengths unless nil
 }
 
-// viewRows reads the lengths of n rows.
+// viewRows reads the encoded lengths of n strings, and returns a map from rows to byte offsets.
 func viewRows(d *Decoder, n, depth int) (*textRows, error) {
 	lengths, err := viewInts[uint32](d, n, false, depth)
 	if err != nil {
@@ -34,7 +32,8 @@ func viewRows(d *Decoder, n, depth int) (*textRows, error) {
 	return r, r.findStarts()
 }
 
-// findStarts sums the lengths. The sum could overflow 64 bits only with more than 2^31 rows, which no page has.
+// findStarts sums the string lengths to find each vector's start offset. The sum could overflow 64 bits only with more than 2^31
+// rows, which no page has.
 func (r *textRows) findStarts() error {
 	scratch := takeScratch()
 	defer scratch.release()
@@ -53,7 +52,7 @@ func (r *textRows) findStarts() error {
 	return nil
 }
 
-// rowsAt wraps offsets that have already been verified.
+// rowsAt returns a map from rows to byte offsets (textRows) for string offsets that are already decoded and verified.
 func rowsAt(offsets []int32) *textRows {
 	r := &textRows{n: max(len(offsets)-1, 0), offsets: offsets}
 	for at := 0; at < r.n; at += kern.Vector {
@@ -65,7 +64,7 @@ func rowsAt(offsets []int32) *textRows {
 	return r
 }
 
-// total returns the length of all rows in bytes.
+// total returns the total stored length of all strings in bytes.
 func (r *textRows) total() int {
 	if r.n == 0 {
 		return 0
@@ -76,7 +75,7 @@ func (r *textRows) total() int {
 // inVector returns the number of rows in vector k.
 func (r *textRows) inVector(k int) int { return min(kern.Vector, r.n-k*kern.Vector) }
 
-// vector writes the row offsets of vector k, plus an end offset, to dst and returns the filled part.
+// vector writes the byte offsets of vector k's strings, plus an end offset, to dst and returns the filled part.
 func (r *textRows) vector(dst *[kern.Vector + 1]int32, k int) []int32 {
 	out := dst[:r.inVector(k)+1]
 	if r.offsets != nil {
@@ -90,7 +89,7 @@ func (r *textRows) vector(dst *[kern.Vector + 1]int32, k int) []int32 {
 	return out
 }
 
-// wordsAfter returns all but the first offset as words.
+// wordsAfter reinterprets a vector's string offsets, except the first, as uint32, so that lengths can be decoded into them.
 func wordsAfter(offsets *[kern.Vector + 1]int32) *[kern.Vector]uint32 {
 	return (*[kern.Vector]uint32)(unsafe.Pointer(&offsets[1]))
 }
@@ -118,7 +117,7 @@ func (x *Ints) words(dst *[kern.Vector]uint32, k int) {
 	}
 }
 
-// all writes all row offsets, plus an end offset, to dst.
+// all writes the byte offsets of all strings, plus an end offset, to dst.
 func (r *textRows) all(dst []int32) []int32 {
 	if r.offsets != nil {
 		copy(dst, r.offsets)
@@ -137,16 +136,16 @@ func (r *textRows) all(dst []int32) []int32 {
 	return dst
 }
 
-// allIn returns the offsets of all rows, using scratch for memory.
+// allIn returns the byte offsets of all strings, using scratch for memory.
 func (r *textRows) allIn(scratch *textScratch) []int32 {
 	scratch.all = slices.Grow(scratch.all[:0], r.n+1)
 	return r.all(scratch.all[:r.n+1])
 }
 
-// rowSpan is a row's byte range.
+// rowSpan is one string's byte range in a column's concatenated bytes.
 type rowSpan struct{ from, to int32 }
 
-// spans returns the byte ranges of ascending rows, allocated from scratch.
+// spans returns the byte ranges of the given rows' strings, in scratch memory. It is fastest for ascending rows.
 func (r *textRows) spans(rows []int32, scratch *textScratch) []rowSpan {
 	scratch.spans = slices.Grow(scratch.spans[:0], len(rows))
 	if len(rows) > vectors(r.n) && !slices.IsSorted(rows) {
@@ -165,7 +164,7 @@ func (r *textRows) spans(rows []int32, scratch *textScratch) []rowSpan {
 	return scratch.spans
 }
 
-// spansAnywhere returns the byte ranges of rows in any order.
+// spansAnywhere returns the byte ranges of the given rows' strings, for unsorted rows. It computes all offsets first.
 func (r *textRows) spansAnywhere(rows []int32, scratch *textScratch) []rowSpan {
 	offsets := r.allIn(scratch)
 	for _, row := range rows {
@@ -174,7 +173,7 @@ func (r *textRows) spansAnywhere(rows []int32, scratch *textScratch) []rowSpan {
 	return scratch.spans
 }
 
-// rowFinder maps ascending byte positions to the rows that contain them.
+// rowFinder maps ascending byte positions in a column's concatenated strings to the rows that contain them.
 type rowFinder struct {
 	rows    *textRows
 	scratch *textScratch
@@ -201,7 +200,7 @@ func (f *rowFinder) find(at int) (row, end int) {
 	return f.k*kern.Vector + f.row, int(ends[f.row])
 }
 
-// start returns the start offset of the row that find returned last.
+// start returns the start offset of the string that rowFinder.find located last.
 func (f *rowFinder) start() int { return int(f.offsets[f.row]) }
 
 // firstAbove returns the index of the first element of ends that is above at.

@@ -16,8 +16,8 @@ type Ints struct {
 	v intView
 }
 
-// intView is the implementation of Ints for one encoding. Rows come in vectors,
-// of which the last may be short.
+// intView filters and decodes an integer column in one specific encoding, on behalf of Ints. Rows come in vectors, of which the
+// last may be short.
 type intView interface {
 	// within clears the bits of values outside lo to hi. Bits after the last
 	// value are undefined.
@@ -50,13 +50,12 @@ func (x *Ints) Within(masks []kern.Mask, lo, hi int64) {
 	x.v.within(masks, lo, hi)
 }
 
-// In clears the bits of rows whose values are not in set: bit v%64 of set[v/64]
-// is for value v. masks has one mask for each vector. All values must be from 0
-// to 64*len(set)-1, like the codes of a dictionary.
+// In clears the mask bits of rows whose values are not in set: bit v%64 of set[v/64] is for value v. masks has one mask for each
+// vector. All values must be from 0 to 64*len(set)-1, like the codes of a dictionary.
 func (x *Ints) In(masks []kern.Mask, set []uint64) { x.v.in(masks, set) }
 
-// Read decodes the vectors that have a bit in masks into dst, and leaves the
-// rest of dst unchanged. dst must have space for whole vectors.
+// Read decodes the vectors that have a selected row in masks into dst, and leaves the rest of dst unchanged. dst must have space
+// for whole vectors.
 func (x *Ints) Read(dst []int64, masks []kern.Mask) {
 	for k := range masks {
 		if masks[k].Any() {
@@ -73,8 +72,8 @@ func vectorOf[T any](values []T, k int) *[kern.Vector]T {
 // ReadVector decodes vector k into dst. Elements after the last value are arbitrary, but within Bounds.
 func (x *Ints) ReadVector(dst *[kern.Vector]int64, k int) { x.v.vector(dst, k) }
 
-// SumVector returns the sum of vector k, which must be a full vector. ok is false if the encoding has no faster way than
-// ReadVector.
+// SumVector returns the sum of vector k, which must be a full vector. ok is false if the encoding has no faster way than decoding
+// the vector with ReadVector.
 func (x *Ints) SumVector(k int) (sum int64, ok bool) {
 	v, ok := x.v.(*packedView[uint32])
 	if !ok {
@@ -102,12 +101,11 @@ func (x *Ints) ReadCodes(dst *[kern.Vector]uint16, k int, base int64) {
 	kern.Codes(dst, (*[kern.Vector]uint64)(unsafe.Pointer(values)), uint64(base))
 }
 
-// Bounds returns a range that includes all values. It may be larger than
-// necessary.
+// Bounds returns a lower and an upper bound on the column's values, which need not be tight.
 func (x *Ints) Bounds() (lo, hi int64) { return x.v.bounds() }
 
-// BoundsWithin is like Bounds, for a caller that needs hi-lo < limit. If the estimate of Bounds is too wide, it decodes the
-// values to find their exact range. ok is false if that range is still too wide.
+// BoundsWithin returns bounds on the column's values, for a caller that needs hi-lo < limit. If the estimate of Bounds is too
+// wide, it decodes the values to find their exact range. ok is false if that range is still too wide.
 func (x *Ints) BoundsWithin(limit uint64) (lo, hi int64, ok bool) {
 	lo, hi = x.v.bounds()
 	if uint64(hi)-uint64(lo) < limit {
@@ -133,7 +131,7 @@ func (x *Ints) Codes() (values []int64, codes *Ints, ok bool) {
 	return nil, nil, false
 }
 
-// ViewInts reads the next n integers of type T as a view.
+// ViewInts returns a view of the page's next n integers of type T, which can be filtered without decoding them all.
 func ViewInts[T kern.Uint](d *Decoder, n int, signed bool) (*Ints, error) {
 	return viewInts[T](d, n, signed, 1)
 }
@@ -183,7 +181,7 @@ func viewInts[T kern.Uint](d *Decoder, n int, signed bool, depth int) (*Ints, er
 	return &Ints{n, v}, err
 }
 
-// widened converts a stored word to int64, with sign extension if signed is set.
+// widened converts a stored integer to int64, with sign extension if signed is set.
 func widened[T kern.Uint](v T, signed bool) int64 {
 	if shift := 64 - kern.Bits[T](); signed {
 		return int64(uint64(v)<<shift) >> shift
@@ -200,7 +198,7 @@ func extent[T kern.Uint](signed bool) (lo, hi int64) {
 	return widened(top>>1+1, true), widened(top>>1, true)
 }
 
-// constantView is one value for all rows.
+// constantView is a view of an integer column with the same value in every row.
 type constantView int64
 
 func viewConstant[T kern.Uint](n node, signed bool) (intView, error) {
@@ -382,8 +380,7 @@ func dictionaryAt[T kern.Uint](d *Decoder, n node, depth int) (words []T, codes 
 	return words, codes, getInts(d, words, depth+1)
 }
 
-// viewCodes reads the n codes of a node, and checks that they are below
-// distinct.
+// viewCodes reads n dictionary codes as a view, and checks that they are below distinct, the dictionary size.
 func viewCodes(d *Decoder, n, distinct, depth int) (codes *Ints, err error) {
 	switch {
 	case distinct <= 1<<8:
@@ -399,7 +396,7 @@ func viewCodes(d *Decoder, n, distinct, depth int) (codes *Ints, err error) {
 	return codes, err
 }
 
-// exceeds reports whether a value is above top or below 0.
+// exceeds reports whether any value of the column is above top or below 0.
 func (x *Ints) exceeds(top int64) bool {
 	if lo, hi := x.Bounds(); lo >= 0 && hi <= top {
 		return false
@@ -460,7 +457,7 @@ func (c *codedView) vector(dst *[kern.Vector]int64, k int) {
 	kern.Lookup((*[kern.Vector]uint64)(unsafe.Pointer(dst)), codes, values)
 }
 
-// wordsView is a view of decoded values, for Raw and for encodings without a specialized view.
+// wordsView is a view of plain integers, for the Raw encoding and for encodings without a specialized view.
 type wordsView[T kern.Uint] struct {
 	signed bool
 	n      int
@@ -469,7 +466,7 @@ type wordsView[T kern.Uint] struct {
 	lo, hi int64 // set by once
 }
 
-// viewRaw uses the words in the page directly, except for a short last vector.
+// viewRaw returns a view of unencoded integers. It aliases the page, unless the last vector is short and needs padding.
 func viewRaw[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) {
 	if err := n.noParam(); err != nil {
 		return nil, err
@@ -491,7 +488,7 @@ func viewRaw[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) {
 	return &wordsView[T]{signed: signed, n: n.count, words: raw}, nil
 }
 
-// pad fills the words after the first n, n >= 1, with a value within their bounds.
+// pad fills the last vector after the first n values, n >= 1, with the first value, so that the padding does not widen min/max bounds.
 func pad[T kern.Uint](words []T, n int) {
 	for i := n; i < len(words); i++ {
 		words[i] = words[0]
@@ -549,8 +546,8 @@ func (w *wordsView[T]) codes(dst *[kern.Vector]uint16, k int, base int64) {
 	kern.Codes(dst, vectorOf(w.words, k), T(base))
 }
 
-// ViewNarrow reads the next n 128-bit integers as a view if all of them fit 64
-// bits. Otherwise it returns nil, and the page must be read with GetWide.
+// ViewNarrow reads the page's next n 128-bit integers as a view if all of them fit 64 bits. Otherwise it returns nil, and the
+// page must be read with GetWide.
 func (d *Decoder) ViewNarrow(n int) (*Ints, error) {
 	next, err := d.peek()
 	if err != nil || next.enc != Narrow {

@@ -10,15 +10,15 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// Floats is a view of encoded float64 values that a scan can search without decoding them all. Searches use ranks (see
-// kern.Rank): a range of floats becomes a range of the stored integers. The view refers to the bytes of the page. It is safe
-// for concurrent use.
+// Floats is a view of encoded float64 values that a scan can search without decoding them all. Searches use ranks
+// (order-preserving integers, see kern.Rank): a range of floats becomes a range of the stored integers. The view refers to the
+// bytes of the page. It is safe for concurrent use.
 type Floats struct {
 	n int
 	v floatView
 }
 
-// floatView is the implementation of Floats for one encoding, like intView.
+// floatView filters and decodes a float column in one specific encoding, on behalf of Floats.
 type floatView interface {
 	// within clears the bits of values whose ranks are outside lo to hi. Bits
 	// after the last value are undefined.
@@ -34,7 +34,8 @@ type wholeView interface{ all(dst []float64) }
 // Len returns the number of values.
 func (x *Floats) Len() int { return x.n }
 
-// Within clears the bits of rows whose values have ranks outside [lo, hi]. masks has one mask for each vector.
+// Within clears the mask bits of rows whose floats have ranks (order-preserving integers, see kern.Rank) outside [lo, hi]. masks
+// has one mask for each vector.
 func (x *Floats) Within(masks []kern.Mask, lo, hi int64) {
 	lo = max(lo, kern.BottomRank)
 	if hi < math.MaxInt64 {
@@ -82,7 +83,7 @@ func (x *Floats) Gather(dst []float64, rows []int32) {
 	}
 }
 
-// asFloats and asBits reinterpret the memory of a vector.
+// asFloats and asBits reinterpret a vector of int64 as float64, and the reverse.
 func asFloats(v *[kern.Vector]int64) *[kern.Vector]float64 {
 	return (*[kern.Vector]float64)(unsafe.Pointer(v))
 }
@@ -91,7 +92,7 @@ func asBits(v *[kern.Vector]float64) *[kern.Vector]int64 {
 	return (*[kern.Vector]int64)(unsafe.Pointer(v))
 }
 
-// ViewFloats reads the next n float64 as a view.
+// ViewFloats returns a view of the page's next n float64 values, which can be filtered without decoding them all.
 func ViewFloats(d *Decoder, n int) (*Floats, error) { return viewFloats(d, n, 1) }
 
 func viewFloats(d *Decoder, n, depth int) (*Floats, error) {
@@ -121,7 +122,7 @@ func viewFloats(d *Decoder, n, depth int) (*Floats, error) {
 	return &Floats{n, v}, err
 }
 
-// codedFloats is a view of a dictionary, whose values are sorted by their bits.
+// codedFloats is a view of dictionary-encoded floats. The dictionary is sorted by their bits.
 type codedFloats struct {
 	values []uint64
 	codes  *Ints
@@ -170,8 +171,7 @@ func (v bitsView) within(masks []kern.Mask, lo, hi int64) {
 	}
 }
 
-// sparseFloats is a view of Sparse: one value for most rows, and exceptions in
-// order.
+// sparseFloats is a view of floats in the Sparse encoding: one common value, plus the other rows' values in row order.
 type sparseFloats struct {
 	top float64
 	sparseMarks
@@ -195,8 +195,8 @@ func (v *sparseFloats) vector(dst *[kern.Vector]float64, k int) {
 	v.spread(asBits(dst), k, int64(math.Float64bits(v.top)), func(to *[kern.Vector]int64, k int) { v.rest.v.vector(asFloats(to), k) })
 }
 
-// all decodes the whole column. It decodes each vector of exceptions once, while vector-by-vector access would decode most
-// twice.
+// all decodes a whole sparse float column. It decodes each vector of exceptions once, while vector-by-vector access would decode
+// most twice.
 func (v *sparseFloats) all(dst []float64) {
 	room := floatPool.Get().(*[]float64)
 	defer floatPool.Put(room)
@@ -230,8 +230,7 @@ func (v *sparseFloats) within(masks []kern.Mask, lo, hi int64) {
 	}
 }
 
-// digitsView is a view of ALP and Decimal: scaled integers, and exceptions that
-// no integer represents.
+// digitsView is a view of floats in the ALP or Decimal encoding: scaled integers, plus exceptions that no integer represents.
 type digitsView struct {
 	digits *Ints
 	scale  scaling
@@ -239,7 +238,7 @@ type digitsView struct {
 	first []int32 // index of each vector's first exception, plus an end entry
 }
 
-// scaling converts integers to floats.
+// scaling converts the integers of the ALP or Decimal encoding back to floats.
 type scaling interface {
 	// alike calls f once for each set of values with the same scale, passing the monotonic function that converts an integer to
 	// its float. f clears bits in part, which covers all vectors.
@@ -327,8 +326,7 @@ func firstDigits(value func(int64) float64, r int64) (first int64, some bool) {
 	return lo, kern.Rank(value(lo)) >= r
 }
 
-// alpScale multiplies by two powers of ten, which are the same for a whole
-// vector.
+// alpScale converts ALP integers to floats: it multiplies by two powers of ten, which are the same for a whole vector.
 type alpScale struct {
 	of    []power // by vector
 	kinds []power // the distinct powers
@@ -404,8 +402,8 @@ func (p power) value(m int64) float64 {
 	return up * under64[p.e]
 }
 
-// decimalScale divides each value by its own power of ten. The exponents are unpacked when the view is opened, because they
-// need only one byte per value, compared with six or seven for the digits.
+// decimalScale converts Decimal-encoded integers to floats: it divides each value by its own power of ten. The exponents are
+// unpacked when the view is opened, because they need only one byte per value, compared with six or seven for the digits.
 type decimalScale struct {
 	places *wordsView[uint8]
 	most   uint8
@@ -477,7 +475,7 @@ func (decimalScale) value(places uint8) func(int64) float64 {
 	return func(m int64) float64 { return float64(m) / by }
 }
 
-// takeMasks returns a copy of masks, which the caller returns to maskPool.
+// takeMasks returns a pooled copy of row selection masks, which the caller returns to maskPool.
 func takeMasks(masks []kern.Mask) *[]kern.Mask {
 	m := maskPool.Get().(*[]kern.Mask)
 	*m = append((*m)[:0], masks...)

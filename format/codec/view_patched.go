@@ -6,8 +6,8 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// patchedView is a view of Patched. Kernels process the packed words as if
-// there were no exceptions, which are few and corrected afterwards.
+// patchedView is a view of integers in patched frame-of-reference (PFOR) encoding. Kernels process the packed words as if there
+// were no exceptions, which are few and corrected afterwards.
 type patchedView[T kern.Uint] struct {
 	packedView[T]
 	first  []int32  // index of each vector's first patch, plus an end entry
@@ -61,7 +61,7 @@ func viewPatched[T kern.Uint](d *Decoder, n node, signed bool) (intView, error) 
 	return v, nil
 }
 
-// addPatches computes the values of the patches of vector k, which has n rows.
+// addPatches computes the full values of the bit-packing exceptions (patches) in vector k, which has n rows.
 func (v *patchedView[T]) addPatches(k, n int, places []uint16, extras []byte, extra int) error {
 	width := int(v.widths[k])
 	for i, place := range places {
@@ -84,7 +84,7 @@ func (v *patchedView[T]) addPatches(k, n int, places []uint16, extras []byte, ex
 	return nil
 }
 
-// packedAt returns the i-th value of a packed vector, without its base.
+// packedAt returns the i-th value of a bit-packed vector, without adding the frame-of-reference base.
 func packedAt[T kern.Uint](src []T, width, i int) T {
 	if width == 0 {
 		return 0
@@ -102,7 +102,7 @@ func packedAt[T kern.Uint](src []T, width, i int) T {
 	return v & (^T(0) >> (bits - width))
 }
 
-// patchesOf returns the patches of vector k.
+// patchesOf returns the positions and values of vector k's bit-packing exceptions.
 func (v *patchedView[T]) patchesOf(k int) (places []uint16, values []int64) {
 	from := v.first[k]
 	to := v.first[k+1]
@@ -156,7 +156,7 @@ func (v *patchedView[T]) vector(dst *[kern.Vector]int64, k int) {
 	}
 }
 
-// codes decodes vector k as 16-bit codes relative to base, with the patches applied.
+// codes decodes vector k as 16-bit codes relative to base, with the bit-packing exceptions applied.
 func (v *patchedView[T]) codes(dst *[kern.Vector]uint16, k int, base int64) {
 	v.packedView.codes(dst, k, base)
 	places, values := v.patchesOf(k)

@@ -18,8 +18,7 @@ type runsView struct {
 	starts  []runStart // position at the start of each vector
 }
 
-// runStart is a position in the runs: the run, and the number of its values
-// before the position.
+// runStart locates a row in run-length encoded data: the index of its run, and its offset within that run.
 type runStart struct{ run, past int32 }
 
 func viewRuns[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView, error) {
@@ -108,8 +107,7 @@ func (v *runsView) vector(dst *[kern.Vector]int64, k int) {
 	}
 }
 
-// sparseView is a view of Sparse: one value for most rows, and exceptions in
-// order.
+// sparseView is a view of integers in the Sparse encoding: one common value, plus the other rows' values in row order.
 type sparseView struct {
 	top int64
 	sparseMarks
@@ -148,7 +146,7 @@ type sparseMarks struct {
 	before []int32     // number of exceptions before each vector
 }
 
-// getSparseMarks reads the exception bitmap of n values and counts the exceptions.
+// getSparseMarks reads the bitmap of the rows that differ from a sparse column's common value, and counts these rows.
 func getSparseMarks(d *Decoder, n, depth int) (s sparseMarks, others int, err error) {
 	if err := d.Spend(int64(vectors(n)) * (kern.VectorBytes + 4)); err != nil {
 		return s, 0, err
@@ -164,8 +162,7 @@ func getSparseMarks(d *Decoder, n, depth int) (s sparseMarks, others int, err er
 	return s, others, nil
 }
 
-// spread decodes vector k: the common value top, except at marked rows, which
-// take the next exceptions from read.
+// spread decodes vector k of a sparse column: the common value top, except at marked rows, which take the next exceptions from read.
 func (s *sparseMarks) spread(dst *[kern.Vector]int64, k int, top int64, read func(*[kern.Vector]int64, int)) {
 	var rest []uint64
 	if n := s.marks[k].Count(); n > 0 {
@@ -183,8 +180,8 @@ func (s *sparseMarks) spread(dst *[kern.Vector]int64, k int, top int64, read fun
 
 var pairPool = sync.Pool{New: func() any { return new([2 * kern.Vector]int64) }}
 
-// deposit returns the mask of the rows in vector k that pass a filter. top is the filter's result for the common value; passed
-// has its results for the exceptions.
+// deposit returns the mask of the rows in a sparse column's vector k that pass a filter. top is the filter's result for the
+// common value; passed has its results for the exceptions.
 func (s *sparseMarks) deposit(passed []kern.Mask, k int, top bool) (m kern.Mask) {
 	next := int(s.before[k])
 	for w, marks := range s.marks[k] {

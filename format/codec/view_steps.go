@@ -47,7 +47,7 @@ func asWords(vec *[kern.Vector]int64) []uint64 {
 	return (*[kern.Vector]uint64)(unsafe.Pointer(vec))[:]
 }
 
-// scaledView is a view of Scaled: a base plus multiples of a unit.
+// scaledView is a view of integers in the Scaled encoding: each value is a base plus a multiple of a common divisor.
 type scaledView[T kern.Uint] struct {
 	x          *Ints
 	base, unit T
@@ -117,8 +117,7 @@ func (v *scaledView[T]) vector(dst *[kern.Vector]int64, k int) {
 	}
 }
 
-// deltaView is a view of Delta: sums of differences, which start again in each
-// vector.
+// deltaView is a view of delta-encoded integers. The running sum restarts in each vector.
 type deltaView[T kern.Uint] struct {
 	x          *Ints
 	bases      []T
@@ -162,7 +161,7 @@ func viewDelta[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView
 	return v, nil
 }
 
-// reach computes how far values can be from their base: the vector length times the largest step.
+// reach computes how far delta-encoded values can be from their vector's base: the vector length times the largest step.
 func (v *deltaView[T]) reach() {
 	lo, hi := v.x.Bounds()
 	most := int64(1 << 50 / uint64(v.unit))
@@ -176,8 +175,8 @@ func (v *deltaView[T]) reach() {
 	v.up = max(hi, hi*kern.Vector)
 }
 
-// vectorRange returns a range that includes all values of vector k. wraps
-// reports whether a sum may wrap; the range is then that of T.
+// vectorRange returns a range that includes all delta-encoded values of vector k. wraps reports whether a sum may wrap; the range
+// is then that of T.
 func (v *deltaView[T]) vectorRange(k int) (lo, hi int64, wraps bool) {
 	from, to := extent[T](v.signed)
 	base := widened(v.bases[k], v.signed)
@@ -191,8 +190,7 @@ func (v *deltaView[T]) vectorRange(k int) (lo, hi int64, wraps bool) {
 
 func (v *deltaView[T]) bounds() (lo, hi int64) { return v.least, v.top }
 
-// decodedBounds implements Ints.BoundsWithin. It stops at the first vector with
-// which the range is too large.
+// decodedBounds decodes a delta-encoded column to find its exact min and max. It returns false as soon as hi-lo reaches limit.
 func (v *deltaView[T]) decodedBounds(limit uint64) (lo, hi int64, ok bool) {
 	var all kern.Mask
 	all.Fill(true)

@@ -31,13 +31,13 @@ type textView interface {
 	heads(dst []int64)
 }
 
-// uncheckedText is a textView whose rows are verified only on request.
+// uncheckedText is a view of compressed text whose codes are checked for corruption only on request.
 type uncheckedText interface {
 	check() error
 	checkRows(rows []int32) error
 }
 
-// Check verifies all values. The first call takes about a tenth of the decoding time; later calls are free.
+// Check verifies that all strings can be decoded. The first call takes about a tenth of the decoding time; later calls are free.
 func (t *Text) Check() error {
 	if u, ok := t.plain.(uncheckedText); ok {
 		return u.check()
@@ -45,7 +45,7 @@ func (t *Text) Check() error {
 	return nil
 }
 
-// CheckRows verifies only the given rows. Other rows must then not be read, and the view must not be searched.
+// CheckRows verifies that the given rows' strings can be decoded. Other rows must then not be read, and the view must not be searched.
 func (t *Text) CheckRows(rows []int32) error {
 	if u, ok := t.plain.(uncheckedText); ok {
 		return u.checkRows(rows)
@@ -65,8 +65,8 @@ func (t *Text) Codes() (values Strings, codes *Ints, ok bool) {
 	return t.values, t.codes, t.codes != nil
 }
 
-// Shared returns the column's shared dictionary, the dictionary number of each code (nil if codes equal numbers), and each
-// row's code. The dictionary is nil if the page has a local dictionary.
+// Shared returns the column's shared dictionary, the shared code for each page-local code (nil if they are equal), and each row's
+// code. The dictionary is nil if the page has a local dictionary.
 func (t *Text) Shared() (dictionary *SharedTexts, numbers []uint32, codes *Ints) {
 	return t.shared, t.numbers, t.codes
 }
@@ -85,14 +85,13 @@ func (t *Text) Read(rows []int32) Strings {
 	return t.plain.read(rows)
 }
 
-// NextHasCodes reports whether the next node holds byte strings whose view has dictionary codes.
+// NextHasCodes reports whether the page's next strings are dictionary-encoded or constant, so that their view has codes.
 func (d *Decoder) NextHasCodes() bool {
 	next, err := d.peek()
 	return err == nil && (next.enc == Constant || next.enc == Dictionary || next.enc == Shared)
 }
 
-// ViewStrings reads the next n byte strings as a view. Before values are read,
-// Check or CheckRows must succeed.
+// ViewStrings returns a searchable view of the page's next n byte strings. Before values are read, Check or CheckRows must succeed.
 func (d *Decoder) ViewStrings(n int) (*Text, error) {
 	next, err := d.peek()
 	if err != nil {
@@ -144,7 +143,7 @@ func (d *Decoder) viewSymbols(n node) (textView, error) {
 	return t, d.afford(int64(n.count+1)*4 + int64(t.size))
 }
 
-// viewPlainStrings returns a view of Raw strings. It aliases the page, unless the bytes are compressed.
+// viewPlainStrings returns a view of strings without dictionary or FSST encoding. It aliases the page, unless the bytes are compressed.
 func (d *Decoder) viewPlainStrings(n node) (textView, error) {
 	if err := n.noParam(); err != nil {
 		return nil, err
@@ -160,7 +159,7 @@ func (d *Decoder) viewPlainStrings(n node) (textView, error) {
 	return plainText{rows, data}, err
 }
 
-// viewBlob returns n bytes in the page, or decompressed if necessary.
+// viewBlob returns the page's next n bytes of string data. They alias the page, unless they need zstd decompression.
 func (d *Decoder) viewBlob(n, depth int) ([]byte, error) {
 	blob, err := d.peek()
 	if err != nil {
@@ -185,8 +184,8 @@ func (d *Decoder) viewBlob(n, depth int) ([]byte, error) {
 	return d.buffer(n)
 }
 
-// viewFields returns a view of Fields text. It charges the decoded size to the memory budget: an upper bound or, if that does
-// not fit, the exact size.
+// viewFields returns a view of strings in the Fields (text pattern) encoding. It charges the decoded size to the memory budget:
+// an upper bound or, if that does not fit, the exact size.
 func (d *Decoder) viewFields(n int) (*Text, error) {
 	next, err := d.node(Bytes, n, 1)
 	if err != nil {
@@ -218,17 +217,17 @@ type plainText struct {
 // Rows returns the number of rows.
 func (t plainText) Rows() int { return t.rows.n }
 
-// Equal keeps the rows that equal s.
+// Equal clears the mask bits of the rows that differ from s.
 func (t plainText) Equal(m []kern.Mask, s []byte) { t.search(m, s, kern.Strings.Equal) }
 
-// HasPrefix keeps the rows that begin with s.
+// HasPrefix clears the mask bits of the rows that do not begin with s.
 func (t plainText) HasPrefix(m []kern.Mask, s []byte) { t.search(m, s, kern.Strings.HasPrefix) }
 
-// HasSuffix keeps the rows that end with s.
+// HasSuffix clears the mask bits of the rows that do not end with s.
 func (t plainText) HasSuffix(m []kern.Mask, s []byte) { t.search(m, s, kern.Strings.HasSuffix) }
 
-// Contains keeps the rows that contain s. If at least half of the rows are selected, it searches all text at once, because that
-// is faster.
+// Contains clears the mask bits of the rows that do not contain s. If at least half of the rows are selected, it searches all
+// text at once, because that is faster.
 func (t plainText) Contains(m []kern.Mask, s []byte) {
 	if kern.CountMasks(m) < t.Rows()/2 {
 		t.search(m, s, kern.Strings.Contains)
@@ -239,7 +238,7 @@ func (t plainText) Contains(m []kern.Mask, s []byte) {
 	kern.Strings{Offsets: t.rows.allIn(scratch), Data: t.data}.Contains(m, s)
 }
 
-// search looks for s in the vectors that have a bit in m.
+// search applies the string filter keep, with search string s, to each vector that has a selected row in m.
 func (t plainText) search(m []kern.Mask, s []byte, keep func(text kern.Strings, m []kern.Mask, s []byte)) {
 	scratch := takeScratch()
 	defer scratch.release()
@@ -281,7 +280,7 @@ type textScratch struct {
 	all     []int32   // offsets of all rows
 }
 
-// maxScratch is the largest buffer that is retained for the next search, in bytes.
+// maxScratch is the largest text decoding buffer that is retained for the next search, in bytes.
 const maxScratch = 1 << 20
 
 var textScratches = sync.Pool{New: func() any { return new(textScratch) }}
@@ -294,12 +293,12 @@ func (s *textScratch) release() {
 	}
 }
 
-// room returns a padded buffer for the decoded text of the given number of codes.
+// room returns a padded buffer for the decoded text of the given number of FSST codes.
 func (s *textScratch) room(t *symbolText, codes int) []byte {
 	return s.bytes(min(codes*maxSymbol, t.size) + 2*maxSymbol)
 }
 
-// bytes returns memory for at least n bytes.
+// bytes returns a reusable text buffer of at least n bytes.
 func (s *textScratch) bytes(n int) []byte {
 	if n > len(s.data) {
 		s.data = make([]byte, max(n, 2*len(s.data)))

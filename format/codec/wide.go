@@ -4,7 +4,7 @@ package codec
 // node of signed Word64 where all values fit; Split, two nodes of Word64, the
 // low words and the (signed) high words.
 
-// PutWide appends 128-bit integers, with two words for each: low, high.
+// PutWide encodes 128-bit integers into the current page. v has two words for each: low, high.
 func (e *Encoder) PutWide(v []uint64) error {
 	n := len(v) / 2
 	if n > MaxElements {
@@ -30,10 +30,10 @@ func (e *Encoder) PutWide(v []uint64) error {
 	return nil
 }
 
-// signOf returns the high word of a signed 64-bit value.
+// signOf returns the high 64 bits of lo when it is sign-extended to 128 bits.
 func signOf(lo uint64) uint64 { return uint64(int64(lo) >> 63) }
 
-// GetWide reads the next len(dst)/2 128-bit integers into dst.
+// GetWide decodes the page's next len(dst)/2 128-bit integers into dst.
 func (d *Decoder) GetWide(dst []uint64) error {
 	n, err := d.node(Wide, len(dst)/2, 1)
 	if err != nil {
@@ -51,8 +51,8 @@ func (d *Decoder) GetWide(dst []uint64) error {
 	return n.unknown()
 }
 
-// getNarrow decodes into the upper half of dst and then widens from the front,
-// so that no value is overwritten before it is read.
+// getNarrow decodes 128-bit integers that are stored in 64 bits. It decodes into the upper half of dst and then widens from the
+// front, so that no value is overwritten before it is read.
 func getNarrow(d *Decoder, dst []uint64) error {
 	lo := dst[len(dst)/2:]
 	if err := getInts(d, lo, 1); err != nil {
@@ -81,13 +81,13 @@ func getSplit(d *Decoder, dst []uint64) error {
 	return nil
 }
 
-// NextIsNarrow reports whether the next node holds 128-bit integers that all fit 64 bits.
+// NextIsNarrow reports whether the page's next values are 128-bit integers that all fit 64 bits.
 func (d *Decoder) NextIsNarrow() bool {
 	next, err := d.peek()
 	return err == nil && next.enc == Narrow
 }
 
-// GetNarrow reads the low words of the next len(dst) 128-bit integers. NextIsNarrow must be true.
+// GetNarrow reads the low 64 bits of the page's next len(dst) 128-bit integers. NextIsNarrow must be true.
 func (d *Decoder) GetNarrow(dst []uint64) error {
 	n, err := d.node(Wide, len(dst), 1)
 	if err != nil {

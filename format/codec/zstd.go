@@ -14,7 +14,7 @@ import (
 // minZstd is the minimum input size in bytes for trying zstd.
 const minZstd = 256
 
-// saves reports whether a frame of n bytes is at least a sixth smaller than raw, which justifies the cost of decompression.
+// saves reports whether a zstd frame of n bytes is at least a sixth smaller than the raw size, which justifies the cost of decompression.
 func saves(n, raw int) bool { return n <= raw-raw/6 }
 
 // Encoders and decoders are reused, because each takes megabytes to create.
@@ -34,7 +34,7 @@ func newZstd(level zstd.EncoderLevel) *zstd.Encoder {
 	return w
 }
 
-// newUnzstd returns a decoder that never writes beyond the given capacity.
+// newUnzstd returns a zstd decoder that never writes beyond its output buffer's capacity.
 func newUnzstd() *zstd.Decoder {
 	r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true),
 		zstd.WithDecoderMaxMemory(MaxPageValues))
@@ -55,7 +55,7 @@ func (e *Encoder) compress(b []byte) []byte {
 	return w.EncodeAll(b, make([]byte, 0, len(b)/2+64))
 }
 
-// planZstd compresses v to find the size of the frame.
+// planZstd compresses integers v with zstd, and adds the result as a candidate encoding if it is a sixth smaller than the best so far.
 func planZstd[T kern.Uint](e *Encoder, plan *intPlan[T], v []T) {
 	frame := e.compress(bytesOf(v))
 	if !saves(len(frame), plan.cost) {
@@ -67,7 +67,7 @@ func planZstd[T kern.Uint](e *Encoder, plan *intPlan[T], v []T) {
 	})
 }
 
-// getZstd decompresses the frame in the next buffer into dst.
+// getZstd decompresses the zstd frame in the page's next buffer into dst.
 func getZstd(d *Decoder, n node, dst []byte) error {
 	if err := n.noParam(); err != nil {
 		return err

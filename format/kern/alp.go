@@ -17,7 +17,7 @@ var (
 	inverse32 = [...]float32{1e-0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10}
 )
 
-// DecodeALP unpacks src like Unpack, and scales the values like ScaleALP.
+// DecodeALP decodes a vector of ALP floats: it unpacks the bit-packed integers in src (see Unpack) and scales them (see ScaleALP).
 func DecodeALP[T uint32 | uint64](dst *[Vector]T, src []T, base T, width, exponent, factor int) {
 	if width == 0 || !alpFast(dst, src[:Words[T](width)], base, width, exponent, factor) {
 		Unpack(dst, src, base, width)

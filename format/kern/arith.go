@@ -29,8 +29,7 @@ func Mul(dst, a, b *[Vector]int64) {
 	}
 }
 
-// Widen sets dst[i] to src[i]. If signed is set, the highest bit of a word is
-// its sign.
+// Widen converts a vector of integers to int64, with sign extension if signed is set.
 func Widen[T Uint](dst *[Vector]int64, src *[Vector]T, signed bool) {
 	switch {
 	case Bits[T]() == 64:
@@ -48,7 +47,7 @@ func Widen[T Uint](dst *[Vector]int64, src *[Vector]T, signed bool) {
 	}
 }
 
-// Codes sets dst[i] to the low 16 bits of src[i]-base, in wrapping arithmetic.
+// Codes turns values into 16-bit group codes: it sets dst[i] to the low 16 bits of src[i]-base, in wrapping arithmetic.
 func Codes[T Uint](dst *[Vector]uint16, src *[Vector]T, base T) {
 	if !codesFast(dst, src, base) {
 		for i, v := range src {
@@ -57,7 +56,7 @@ func Codes[T Uint](dst *[Vector]uint16, src *[Vector]T, base T) {
 	}
 }
 
-// Combine sets codes[i] to the low 16 bits of codes[i]*by + more[i].
+// Combine merges two columns' group codes: it sets codes[i] to the low 16 bits of codes[i]*by + more[i].
 func Combine(codes, more *[Vector]uint16, by uint16) {
 	if !combineCodesFast(codes, more, by) {
 		for i, v := range more {

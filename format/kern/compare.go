@@ -2,7 +2,7 @@ package kern
 
 import "unsafe"
 
-// Number is the type constraint for unpacked values.
+// Number is the type constraint for the integers and floats that the kernels compare and aggregate.
 type Number interface {
 	Uint | int8 | int16 | int32 | int64 | Float
 }
@@ -10,7 +10,7 @@ type Number interface {
 // Float is the set of floating-point types.
 type Float interface{ float32 | float64 }
 
-// Op is a comparison.
+// Op is a comparison operator, such as = or <.
 type Op int
 
 // The comparisons. Floats are compared according to IEEE 754: if either side is

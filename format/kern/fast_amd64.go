@@ -8,10 +8,9 @@ import (
 	"github.com/tarnlake/tarn/format/kern/packed"
 )
 
-// The hooks of the SIMD build. Each calls the kernel of the current tier, or
-// returns false if there is none. The calls are static instead of through
-// function tables, so that escape analysis can see that no argument is
-// retained, and buffers of callers stay on the stack.
+// The fast paths of the SIMD build. Each calls the kernel for the active instruction set, or returns false if there is none. The
+// calls are static instead of through function tables, so that escape analysis can see that no argument is retained, and buffers
+// of callers stay on the stack.
 
 func unpackFast[T Uint](dst *[Vector]T, src []T, base T, width int) bool {
 	d := unsafe.Pointer(dst)
@@ -46,8 +45,8 @@ func unpackFast[T Uint](dst *[Vector]T, src []T, base T, width int) bool {
 	return true
 }
 
-// withinFast is the SIMD path of Within. It expects lo and span as clip returns them, and shifts them to the top bits, where
-// the kernels compare.
+// withinFast is the SIMD path of Within, the range filter on bit-packed values. It expects lo and span as clip returns them, and
+// shifts them to the top bits, where the kernels compare.
 func withinFast[T Uint](m *Mask, src []T, width int, lo, span T) bool {
 	d := unsafe.Pointer(m)
 	s := unsafe.Pointer(unsafe.SliceData(src))
@@ -125,8 +124,7 @@ func rowsFast[R uint16 | uint32 | int32](dst *[Vector]R, m *Mask, first R) (int,
 	return 0, false
 }
 
-// sparse is the number of set bits, per byte of value width, below which moving single values is faster than moving whole
-// registers.
+// sparse is the number of selected rows, per byte of value width, below which Compress is faster value by value than with SIMD.
 const sparse = 16
 
 func compressFast[T Uint](dst, src *[Vector]T, m *Mask) (int, bool) {
@@ -156,7 +154,8 @@ func compressFast[T Uint](dst, src *[Vector]T, m *Mask) (int, bool) {
 	return 0, false
 }
 
-// expandFast is the SIMD path of Expand. It reads whole registers, so src needs padding after the values that are consumed.
+// expandFast is the SIMD path of Expand, which scatters values to a mask's set bits. It reads whole registers, so src needs
+// padding after the values that are consumed.
 func expandFast[T Uint](dst *[Vector]T, src []T, m *Mask, other T, taken int) bool {
 	size := int(unsafe.Sizeof(other))
 	if now != avx512 || len(src) < taken+64/size {
@@ -180,7 +179,7 @@ func expandFast[T Uint](dst *[Vector]T, src []T, m *Mask, other T, taken int) bo
 	return true
 }
 
-// inFast is the SIMD path of In, for sets that fit in registers.
+// inFast is the SIMD path of In, the set membership test, for sets that fit in registers.
 func inFast[T Uint](m *Mask, v *[Vector]T, set []uint64) bool {
 	var x T
 	size := unsafe.Sizeof(x)
@@ -241,8 +240,7 @@ func prefixFast[T uint32 | uint64](dst, src *[Vector]T, start T) bool {
 	return true
 }
 
-// alpFast unpacks and scales in one pass. The integers must fit in the
-// mantissa.
+// alpFast is the SIMD path of DecodeALP: it unpacks integers and scales them to floats in one pass. The integers must fit in the mantissa.
 func alpFast[T uint32 | uint64](dst *[Vector]T, src []T, base T, width, exponent, factor int) bool {
 	less := 1<<52 - int64(base)
 	if now != avx512 || Bits[T]() != 64 || width > 51 || less < 1<<51 || less > 3<<51 {
@@ -278,8 +276,8 @@ func decimalFast(v *[Vector]uint64, places *[Vector]uint8) bool {
 	return true
 }
 
-// lookupFast supports only dictionaries that fit in registers, because archsimd
-// has no gather instruction.
+// lookupFast is the SIMD path of dictionary decoding. It supports only dictionaries that fit in registers, because archsimd has
+// no gather instruction.
 func lookupFast[C uint8 | uint16 | uint32, T uint32 | uint64](dst *[Vector]T, codes *[Vector]C, dict []T) bool {
 	size := unsafe.Sizeof(dst[0])
 	if now != avx512 || unsafe.Sizeof(codes[0]) != 1 || len(dict) > 128/int(size) {
@@ -307,8 +305,7 @@ func compareFast(m *Mask, op Op, a, b operand, k kind) bool {
 	return true
 }
 
-// sumFast adds signed values as unsigned ones with inverted sign bits, and
-// corrects the sum afterwards.
+// sumFast is the SIMD path of Sum. It adds signed values as unsigned ones with inverted sign bits, and corrects the sum afterwards.
 func sumFast(v unsafe.Pointer, m *Mask, k kind) (Total, bool) {
 	if now == scalar {
 		return Total{}, false
@@ -348,8 +345,8 @@ func sumHalves(v, m unsafe.Pointer, bits int, flip uint64) (even, odd uint64) {
 	return sum64y(v, m, flip)
 }
 
-// minMaxFast compares signed integers. It inverts the sign bits of unsigned
-// values, and all other bits of negative floats.
+// minMaxFast is the SIMD path of MinMaxOf. Its kernels compare signed integers, so it inverts the sign bits of unsigned values,
+// and all other bits of negative floats.
 func minMaxFast(v unsafe.Pointer, m *Mask, k kind) (lo, hi int64, ok bool) {
 	if now == scalar {
 		return 0, 0, false
@@ -418,7 +415,7 @@ func sumSmallFast(v *[Vector]uint32) (uint32, bool) {
 	return 0, false
 }
 
-// countPasses is the largest group count for which one pass per group is faster than one addition per row.
+// countPasses is the largest group count for which GroupCount with one SIMD pass per group is faster than with one addition per row.
 const countPasses = 24
 
 func groupCountFast[C Code](counts []int64, codes *[Vector]C, m *Mask) bool {
@@ -446,7 +443,7 @@ func lengthsFast(m *Mask, offsets []int32, words int, low, high int32) bool {
 	return true
 }
 
-// pairFast sets bit b of hits[k] if p[64*k+b] == x and q[64*k+b] == y.
+// pairFast finds candidates for a substring search with SIMD: it sets bit b of hits[k] if p[64*k+b] == x and q[64*k+b] == y.
 func pairFast(hits *[pairChunks]uint64, p, q unsafe.Pointer, chunks int, x, y byte) {
 	if now == avx512 {
 		pairz(unsafe.Pointer(hits), p, q, chunks, x, y)
@@ -484,7 +481,7 @@ func mulFast(dst, a, b *[Vector]int64) bool {
 	return now == avx512
 }
 
-// widenFast is the SIMD path of Widen, for words of up to 32 bits.
+// widenFast is the SIMD path of Widen, which converts integers of up to 32 bits to int64.
 func widenFast[T Uint](dst *[Vector]int64, src *[Vector]T, isSigned bool) bool {
 	if now == scalar {
 		return false
@@ -564,8 +561,7 @@ func combineCodesFast(codes, more *[Vector]uint16, by uint16) bool {
 	return now != scalar
 }
 
-// sizeFast adds up the lengths of symbols in chunks of 64 codes. It also
-// returns the number of codes processed.
+// sizeFast adds up FSST symbol lengths with SIMD, in chunks of 64 codes. It also returns the number of codes processed.
 func sizeFast(codes []byte, lens *[256]uint8) (size, done int) {
 	if now != avx512 || len(codes) < 64 {
 		return 0, 0

@@ -25,7 +25,7 @@ func InAnd[T Uint](m *Mask, src []T, width int, base T, set []uint64) {
 	m.And(&found)
 }
 
-// InBytes is like In, for bytes that are not packed. set has four words.
+// InBytes sets bit i of m to whether byte v[i] is in set, a bitmap of 256 bits.
 func InBytes(m *Mask, v *[Vector]uint8, set *[4]uint64) {
 	if !inFast(m, v, set[:]) {
 		inScalar(m, v, set[:])

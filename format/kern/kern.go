@@ -34,11 +34,10 @@ import "unsafe"
 // Vector is the number of values that one call packs or unpacks.
 const Vector = 1024
 
-// VectorBytes is the size of a packed vector per bit of width.
+// VectorBytes is the size of a bit-packed vector in bytes, per bit of width.
 const VectorBytes = Vector / 8
 
-// Uint is the set of word types. Signed values are passed as unsigned values
-// with the same bits.
+// Uint is the set of unsigned integer types that hold bit-packed data. Signed values are passed as unsigned values with the same bits.
 type Uint interface {
 	uint8 | uint16 | uint32 | uint64
 }
@@ -49,5 +48,5 @@ func Bits[T Uint]() int {
 	return int(unsafe.Sizeof(v)) * 8
 }
 
-// Words returns the number of words of T in a vector that is packed at width.
+// Words returns how many elements of type T a vector takes when it is bit-packed with the given width.
 func Words[T Uint](width int) int { return width * Vector / Bits[T]() }

@@ -13,7 +13,7 @@ const MaskWords = Vector / 64
 // container of a roaring bitmap.
 type Mask [MaskWords]uint64
 
-// Fill sets all bits, or clears them.
+// Fill sets all bits of the mask if ones is true, and otherwise clears them.
 func (m *Mask) Fill(ones bool) {
 	word := -bit(ones)
 	for k := range m {
@@ -60,7 +60,7 @@ func (m *Mask) Not() {
 	}
 }
 
-// Any reports whether a bit is set.
+// Any reports whether any bit of the mask is set.
 func (m *Mask) Any() bool {
 	or := uint64(0)
 	for _, w := range m {
@@ -69,7 +69,7 @@ func (m *Mask) Any() bool {
 	return or != 0
 }
 
-// All reports whether all bits are set.
+// All reports whether all bits of the mask are set.
 func (m *Mask) All() bool {
 	and := ^uint64(0)
 	for _, w := range m {
@@ -78,7 +78,7 @@ func (m *Mask) All() bool {
 	return and == ^uint64(0)
 }
 
-// Count returns the number of bits that are set.
+// Count returns the number of set bits in the mask.
 func (m *Mask) Count() int {
 	n := 0
 	for _, w := range m {
@@ -87,7 +87,7 @@ func (m *Mask) Count() int {
 	return n
 }
 
-// MaskWordsOf returns the words of masks without copying them.
+// MaskWordsOf reinterprets consecutive masks as one bitmap of uint64, without copying.
 func MaskWordsOf(m []Mask) []uint64 {
 	return unsafe.Slice((*uint64)(unsafe.Pointer(unsafe.SliceData(m))), len(m)*MaskWords)
 }

@@ -23,8 +23,7 @@ func MinMaxOf[T Number](v *[Vector]T, m *Mask) (lo, hi T, ok bool) {
 	return *(*T)(unsafe.Pointer(&a)), *(*T)(unsafe.Pointer(&b)), true
 }
 
-// minMaxKeys returns the bits of the smallest and the largest value of kind k,
-// in the low bits.
+// minMaxKeys returns the bit patterns of the minimum and maximum value that m selects in vector v, whose element type is k.
 func minMaxKeys(v unsafe.Pointer, m *Mask, k kind) (lo, hi int64) {
 	var ok bool
 	lo, hi, ok = minMaxFast(v, m, k)

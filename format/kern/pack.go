@@ -2,9 +2,8 @@ package kern
 
 import "unsafe"
 
-// Pack writes the low width bits of src[i]-base, for every i, to dst in the
-// packed layout. dst must have Words[T](width) words; 0 <= width <= Bits[T]().
-// The caller must ensure that no difference needs more bits.
+// Pack bit-packs a vector: it writes the low width bits of src[i]-base, for every i, to dst in the interleaved layout. dst must
+// have Words[T](width) words; 0 <= width <= Bits[T](). The caller must ensure that no difference needs more bits.
 func Pack[T Uint](dst []T, src *[Vector]T, base T, width int) {
 	bits := int(unsafe.Sizeof(base)) * 8
 	lanes := Vector / bits
@@ -44,9 +43,8 @@ func Pack[T Uint](dst []T, src *[Vector]T, base T, width int) {
 	}
 }
 
-// Unpack is the inverse of Pack: it sets dst[i] to base plus the i-th packed
-// value, with wrapping addition. src must have at least Words[T](width) words;
-// 0 <= width <= Bits[T]().
+// Unpack decodes a bit-packed vector: it sets dst[i] to base plus the i-th packed value, with wrapping addition. src must have at
+// least Words[T](width) words; 0 <= width <= Bits[T]().
 func Unpack[T Uint](dst *[Vector]T, src []T, base T, width int) {
 	if width == 0 {
 		Fill(dst[:], base)
@@ -58,7 +56,7 @@ func Unpack[T Uint](dst *[Vector]T, src []T, base T, width int) {
 	}
 }
 
-// unpackScalar is the scalar reference implementation of Unpack.
+// unpackScalar is the scalar reference implementation of Unpack, which decodes a bit-packed vector.
 func unpackScalar[T Uint](dst *[Vector]T, src []T, base T, width int) {
 	bits := int(unsafe.Sizeof(base)) * 8
 	lanes := Vector / bits

@@ -24,13 +24,13 @@ func (t *Total) Add(o Total) {
 	t.Hi += o.Hi + int64(carry)
 }
 
-// Int64 returns t and whether it fits.
+// Int64 returns the 128-bit sum as an int64, and whether it fits.
 func (t Total) Int64() (int64, bool) { return int64(t.Lo), t.Hi == int64(t.Lo)>>63 }
 
-// Uint64 returns t and whether it fits.
+// Uint64 returns the 128-bit sum as a uint64, and whether it fits.
 func (t Total) Uint64() (uint64, bool) { return t.Lo, t.Hi == 0 }
 
-// totalOf returns low + high*2^32.
+// totalOf returns low + high*2^32 as a 128-bit sum.
 func totalOf(low uint64, high int64) Total {
 	lo, carry := bits.Add64(low, uint64(high)<<32, 0)
 	return Total{high>>32 + int64(carry), lo}
@@ -44,7 +44,7 @@ func Sum[T Integer](v *[Vector]T, m *Mask) Total {
 	return sumScalar(v, m)
 }
 
-// sumScalar adds the high and the low half of each value separately.
+// sumScalar is Sum without SIMD. It adds the high and low 32 bits of the selected values separately, to avoid overflow.
 func sumScalar[T Integer](v *[Vector]T, m *Mask) Total {
 	var low uint64
 	var high int64

@@ -32,11 +32,9 @@ const (
 	highBits  = 0x8080808080808080
 )
 
-// Expand writes the symbols of codes to dst from out on, and the end of each
-// symbol to ends, which is as long as codes. It stops up to seven codes before
-// an escape, and when fewer than eight codes or less than 64 bytes of dst are
-// left. It returns the number of decoded codes and the end of their text. Up to
-// seven bytes of dst after the text may be overwritten.
+// Expand decompresses FSST codes into dst from offset out, and writes each symbol's end offset to ends, which is as long as
+// codes. It stops up to seven codes before an escape, and when fewer than eight codes or less than 64 bytes of dst are left. It
+// returns the number of decoded codes and the end of their text. Up to seven bytes of dst after the text may be overwritten.
 func (t *Symbols) Expand(dst []byte, out int, codes []byte, ends []int32) (done, end int) {
 	if len(ends) < len(codes) {
 		panic("BUG: kern: the ends slice is shorter than codes")
@@ -73,7 +71,7 @@ func (t *Symbols) Expand(dst []byte, out int, codes []byte, ends []int32) (done,
 	return done, out
 }
 
-// put stores a code's symbol at offset out with one eight-byte write, and returns the symbol's end offset.
+// put stores an FSST code's symbol at offset out with one eight-byte write, and returns the symbol's end offset.
 func (t *Symbols) put(dst unsafe.Pointer, out int, code uint8) int {
 	*(*uint64)(unsafe.Add(dst, out)) = t.Bytes[code]
 	return out + int(t.Lens[code])

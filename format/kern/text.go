@@ -33,22 +33,22 @@ type Strings struct {
 // Rows returns the number of rows.
 func (t Strings) Rows() int { return max(len(t.Offsets)-1, 0) }
 
-// MasksFor returns the number of masks for n rows.
+// MasksFor returns how many 1,024-bit masks cover n rows.
 func MasksFor(n int) int { return (n + Vector - 1) / Vector }
 
-// Equal keeps the rows that equal s.
+// Equal clears the mask bits of the rows that differ from s.
 func (t Strings) Equal(m []Mask, s []byte) {
 	t.lengths(m, len(s), len(s))
 	t.keep(m, s, t.Offsets, 0)
 }
 
-// HasPrefix keeps the rows that begin with s.
+// HasPrefix clears the mask bits of the rows that do not begin with s.
 func (t Strings) HasPrefix(m []Mask, s []byte) {
 	t.lengths(m, len(s), maxLength)
 	t.keep(m, s, t.Offsets, 0)
 }
 
-// HasSuffix keeps the rows that end with s.
+// HasSuffix clears the mask bits of the rows that do not end with s.
 func (t Strings) HasSuffix(m []Mask, s []byte) {
 	t.lengths(m, len(s), maxLength)
 	t.keep(m, s, t.Offsets[min(1, len(t.Offsets)):], len(s))
@@ -56,7 +56,7 @@ func (t Strings) HasSuffix(m []Mask, s []byte) {
 
 const maxLength = 1<<31 - 1
 
-// lengths keeps the rows with a length from low to high.
+// lengths clears the mask bits of the strings whose length is outside [low, high].
 func (t Strings) lengths(m []Mask, low, high int) {
 	if low == 0 && high == maxLength {
 		return
@@ -124,7 +124,7 @@ func (h *head) at(data []byte, at int) bool {
 	return len(h.s) <= 8 || bytes.Equal(data[at+8:at+len(h.s)], h.s[8:])
 }
 
-// Contains keeps the rows that contain s.
+// Contains clears the mask bits of the rows that do not contain s.
 func (t Strings) Contains(m []Mask, s []byte) {
 	switch {
 	case len(s) == 0 || t.Rows() == 0:
@@ -148,9 +148,8 @@ func (t Strings) containsScalar(m []Mask, s []byte) {
 	}
 }
 
-// containsFast searches the bytes of all rows at once. It finds the places that
-// have two rare bytes of s at the right distance, then compares the whole of s,
-// and then finds the row.
+// containsFast is the SIMD substring search, over the bytes of all rows at once. It finds the positions that have two rare bytes
+// of s at the right distance, then compares the whole of s, and then finds the row.
 func (t Strings) containsFast(m []Mask, s []byte) {
 	f := finder{text: t, keeper: Keeper{Masks: m}, head: headOf(s), end: int(t.Offsets[t.Rows()])}
 	i, j := rareBytes(s)
@@ -180,12 +179,11 @@ func (t Strings) containsFast(m []Mask, s []byte) {
 	f.keeper.Keep(t.Rows())
 }
 
-// pairChunks is the number of 64-byte chunks that pairFast compares in one
-// call: enough to make the overhead of the call small, and few enough for the
-// L1 cache.
+// pairChunks is the number of 64-byte chunks that the SIMD substring search (pairFast) compares in one call: enough to make the
+// overhead of the call small, and few enough for the L1 cache.
 const pairChunks = 64
 
-// finder maps ascending positions to rows.
+// finder verifies a substring search's candidate byte positions, which must ascend, and maps the matches to rows.
 type finder struct {
 	text   Strings
 	keeper Keeper
@@ -194,7 +192,7 @@ type finder struct {
 	end    int
 }
 
-// try keeps the row in which the search string occurs at this position, unless the match crosses a row boundary.
+// try checks a candidate byte position of a substring search. A match that lies within one row keeps that row selected.
 func (f *finder) try(at int) {
 	next := f.text.Offsets[1:]
 	if f.row >= len(next) || at+len(f.head.s) > f.end || at < int(f.text.Offsets[f.row]) || !f.head.at(f.text.Data, at) {
@@ -216,8 +214,7 @@ type Keeper struct {
 	next  int // row after the last one kept
 }
 
-// Keep leaves the bit of a row unchanged, and clears the bits since the previous kept row. To finish, call it with the row
-// count.
+// Keep leaves a row's mask bit unchanged, and clears the bits since the previous kept row. To finish, call it with the row count.
 func (k *Keeper) Keep(row int) {
 	first := k.next >> 6
 	last := row >> 6
@@ -247,7 +244,7 @@ func (k *Keeper) clear(word int, bits uint64) { k.Masks[word/MaskWords][word%Mas
 // common lists bytes in descending order of frequency in text.
 const common = " etaoinsrhldcumfpgwybvk,.0123456789-TSAIC"
 
-// rareBytes returns the positions of two bytes of s that are probably rare.
+// rareBytes returns the positions of two bytes of search string s that are probably rare in text, to prefilter a substring search.
 func rareBytes(s []byte) (int, int) {
 	i := 0
 	j := len(s) - 1

@@ -20,10 +20,10 @@ const (
 
 var tierNames = [...]string{scalar: "scalar", avx2: "avx2", avx512: "avx512"}
 
-// now is the active SIMD tier. Only init and SetTier modify it.
+// now is the active SIMD instruction set. Only init and SetTier modify it.
 var now tier
 
-// errTier is the reason why the tier in TARN_KERN is not used.
+// errTier is the reason why the instruction set named in the environment variable TARN_KERN is not used.
 var errTier error
 
 func init() {
@@ -38,11 +38,10 @@ func init() {
 
 func best() tier { return slices.Max(available()) }
 
-// Tier returns the name of the active SIMD tier: scalar, avx2 or avx512.
+// Tier returns the name of the active SIMD instruction set: scalar, avx2 or avx512.
 func Tier() string { return tierNames[now] }
 
-// Tiers returns the names of the tiers that this build and this CPU support,
-// slowest first. The first is always scalar.
+// Tiers returns the names of the SIMD instruction sets that this build and this CPU support, slowest first. The first is always scalar.
 func Tiers() []string {
 	var names []string
 	for _, t := range available() {
@@ -51,13 +50,12 @@ func Tiers() []string {
 	return names
 }
 
-// TierError returns an error if the environment variable TARN_KERN, which is
-// read once at start, names a tier that cannot be used. The best tier is then
-// used instead; a program that prefers to stop can check this error.
+// TierError returns an error if the environment variable TARN_KERN, which is read once at start, names a SIMD instruction set
+// that cannot be used. The best available one is then used instead; a program that prefers to stop can check this error.
 func TierError() error { return errTier }
 
-// SetTier selects the SIMD tier for all kernels. It must not be called while kernels run; it is for the start of a program and
-// for tests. For an unknown or unsupported name it returns an error and changes nothing.
+// SetTier selects the SIMD instruction set for all kernels. It must not be called while kernels run; it is for the start of a
+// program and for tests. For an unknown or unsupported name it returns an error and changes nothing.
 func SetTier(name string) error {
 	t := slices.Index(tierNames[:], name)
 	if t < 0 {

@@ -2,8 +2,8 @@
 
 package kern
 
-// missing is the reason why faster tiers are unavailable.
+// missing is the reason why faster SIMD instruction sets are unavailable.
 const missing = "built without GOEXPERIMENT=simd"
 
-// available returns the tiers of the plain build, in ascending order.
+// available returns the instruction sets that a build without SIMD supports: only scalar.
 func available() []tier { return []tier{scalar} }

@@ -4,10 +4,10 @@ package kern
 
 import "simd/archsimd"
 
-// missing is the reason why faster tiers are unavailable.
+// missing is the reason why faster SIMD instruction sets are unavailable.
 const missing = "the CPU lacks the required instructions"
 
-// available returns the tiers that the CPU supports, in ascending order.
+// available returns the SIMD instruction sets that the CPU supports, slowest first.
 func available() []tier {
 	tiers := []tier{scalar}
 	cpu := archsimd.X86

@@ -1,11 +1,9 @@
 package kern
 
-// Within sets bit i of m to whether p-lo <= span, in unsigned wrapping
-// arithmetic of T, where p is the i-th packed value without its base. To search
-// for lo <= v <= hi among values with a base, pass lo-base and hi-lo, for
-// signed and unsigned values. src must have at least Words[T](width) words; 0
-// <= width <= Bits[T](). Values that are not packed can be passed with the full
-// width.
+// Within is a range filter on bit-packed values. It sets bit i of m to whether p-lo <= span, in unsigned wrapping arithmetic of
+// T, where p is the i-th packed value without its base. To search for lo <= v <= hi among values with a base, pass lo-base and
+// hi-lo, for signed and unsigned values. src must have at least Words[T](width) words; 0 <= width <= Bits[T](). Values that are
+// not packed can be passed with the full width.
 func Within[T Uint](m *Mask, src []T, width int, lo, span T) {
 	first, most, verdict := clip(lo, span, width)
 	if verdict != some {
@@ -28,7 +26,7 @@ func WithinAnd[T Uint](m *Mask, src []T, width int, lo, span T) {
 	m.And(&found)
 }
 
-// withinScalar is the scalar reference implementation of Within.
+// withinScalar is the scalar reference implementation of Within, the range filter on bit-packed values.
 func withinScalar[T Uint](m *Mask, src []T, width int, lo, span T) {
 	var v [Vector]T
 	unpackScalar(&v, src, 0, width)

@@ -18,7 +18,7 @@ import (
 //go:embed kernels.tmpl
 var text string
 
-// tier is a set of CPU features and its names in generated code.
+// tier is a SIMD instruction set (AVX2 or AVX-512), with its register size and its names in generated code.
 type tier struct {
 	Name   string // used in file names and comments
 	Suffix string // function name suffix: z for ZMM, y for YMM registers
@@ -41,7 +41,7 @@ func main() {
 	}
 }
 
-// generate writes all files into dir.
+// generate writes the SIMD kernel source files for every instruction set into dir.
 func generate(dir string) error {
 	t, err := template.New("kernels").Funcs(functions).Parse(text)
 	if err != nil {
@@ -98,10 +98,10 @@ func dict(pairs ...any) map[string]any {
 	return m
 }
 
-// Feature returns the tier's name as used in exported function names.
+// Feature returns the instruction set's name, such as AVX2, as used in exported function names.
 func (t tier) Feature() string { return strings.ToUpper(t.Name) }
 
-// Words returns the bit sizes of packed words.
+// Words returns the integer sizes in bits for which bit-packing kernels are generated.
 func (tier) Words() []int { return []int{8, 16, 32, 64} }
 
 // Kernels returns one kernel for each packed bit width, for words of the given size.
@@ -113,13 +113,14 @@ func (t tier) Kernels(bits int) []kernel {
 	return ks
 }
 
-// ALPKernels returns the kernels whose bit width fits a float64 mantissa, with room for the base.
+// ALPKernels returns the ALP float decoding kernels to generate: one for each bit width that fits a float64 mantissa, with room
+// for the base.
 func (t tier) ALPKernels() []kernel { return t.Kernels(64)[:51] }
 
 // Lanes returns how many values of the given bit size fit in a register.
 func (t tier) Lanes(bits int) int { return t.Bytes * 8 / bits }
 
-// Vec returns the register type for a kind (Int, Uint, Float) and bit size.
+// Vec returns the name of the SIMD register type for a kind (Int, Uint, Float) and bit size.
 func (t tier) Vec(kind string, bits int) string {
 	return fmt.Sprintf("%s%dx%d", kind, bits, t.Lanes(bits))
 }
@@ -129,25 +130,25 @@ func (t tier) Array(kind string, bits int) string {
 	return fmt.Sprintf("[%d]%s%d", t.Lanes(bits), kind, bits)
 }
 
-// Load returns an expression that loads a register from byte offset at of p.
+// Load returns Go source that loads a SIMD register from byte offset at of p.
 func (t tier) Load(kind string, bits int, p, at string) string {
 	array := t.Array(lower[kind], bits)
 	return fmt.Sprintf("archsimd.Load%s((*%s)(unsafe.Add(%s, %s)))", t.Vec(kind, bits), array, p, at)
 }
 
-// Ptr returns an expression for the store address at byte offset at of p.
+// Ptr returns Go source for a SIMD register's store address at byte offset at of p.
 func (t tier) Ptr(kind string, bits int, p, at string) string {
 	return fmt.Sprintf("(*%s)(unsafe.Add(%s, %s))", t.Array(lower[kind], bits), p, at)
 }
 
 var lower = map[string]string{"Int": "int", "Uint": "uint", "Float": "float"}
 
-// Broadcast returns an expression that fills a register with x.
+// Broadcast returns Go source that fills every lane of a SIMD register with x.
 func (t tier) Broadcast(kind string, bits int, x string) string {
 	return fmt.Sprintf("archsimd.Broadcast%s(%s)", t.Vec(kind, bits), x)
 }
 
-// Select returns an expression that keeps the lanes of x selected by the mask at m, and zeroes the other lanes.
+// Select returns Go source that keeps the SIMD lanes of x selected by the mask at m, and zeroes the other lanes.
 func (t tier) Select(kind string, bits int, x, m, at string) string {
 	word := fmt.Sprintf("*(*uint%d)(unsafe.Add(%s, %s))", max(t.Lanes(bits), 8), m, at)
 	if t.Funnel {
@@ -163,7 +164,7 @@ func (t tier) as(kind string, bits int) string {
 	return ".As" + t.Vec(kind, bits) + "()"
 }
 
-// Types returns the kinds and sizes of unpacked values.
+// Types returns the integer and float types for which comparison kernels are generated.
 func (tier) Types() []numbers {
 	var all []numbers
 	for _, kind := range []struct{ vec, name string }{{"Uint", "unsigned"}, {"Int", "signed"}, {"Float", "floating"}} {
@@ -179,7 +180,7 @@ func (tier) Types() []numbers {
 	return all
 }
 
-// numbers describes an unpacked value type; Name is its name in package kern.
+// numbers describes an integer or float type for the kernel template; Name is its kind constant in package kern.
 type numbers struct {
 	Kind string
 	Bits int

@@ -18,8 +18,8 @@ type kernel struct {
 	Bits, Width int
 }
 
-// Period is the number of rows after which the shifts repeat, at least 8 to
-// make the loop around them cheap.
+// Period returns how many 128-byte rows a kernel's loop body unrolls: the bit shifts repeat after that many. It is at least 8, to
+// make the loop cheap.
 func (k kernel) Period() int {
 	p := k.Bits
 	if k.Funnel { // the kernels are bound by vector ports, so every loop has a cost
@@ -34,7 +34,7 @@ func (k kernel) Period() int {
 // Repeat returns how often the kernel's unrolled loop body runs per vector.
 func (k kernel) Repeat() int { return k.Bits / k.Period() }
 
-// Halves returns the number of passes, each over a subset of the lanes, that the kernel makes.
+// Halves returns the number of passes, each over a subset of the SIMD lanes, that a generated kernel makes: 1 for AVX-512, 2 for AVX2.
 func (k kernel) Halves() int { return rowBytes / k.span() }
 
 func (k kernel) span() int {
@@ -44,22 +44,22 @@ func (k kernel) span() int {
 	return halfBytes
 }
 
-// Source returns the packed bytes that one loop iteration reads.
+// Source returns how many bit-packed bytes one loop iteration of a generated kernel reads.
 func (k kernel) Source() int { return k.Period() * k.Width / k.Bits * rowBytes }
 
-// Dest returns the unpacked bytes that one loop iteration writes.
+// Dest returns how many unpacked bytes one loop iteration of a generated kernel writes.
 func (k kernel) Dest() int { return k.Period() * rowBytes }
 
-// MaskStep returns the mask bytes per loop iteration.
+// MaskStep returns how many result bitmap bytes one loop iteration of a generated filter kernel writes.
 func (k kernel) MaskStep() int { return k.Period() * k.MaskBytes() }
 
-// MaskHalf returns the mask bytes for half of a 128-byte row.
+// MaskHalf returns how many result bitmap bytes a filter kernel writes for 64 bytes of unpacked values.
 func (k kernel) MaskHalf() int { return k.MaskBytes() / 2 }
 
-// MaskBytes returns the mask bytes for a 128-byte row.
+// MaskBytes returns how many result bitmap bytes a filter kernel writes for 128 bytes of unpacked values.
 func (k kernel) MaskBytes() int { return rowBytes * 8 / k.Bits / 8 }
 
-// field is the position of a row's bits: from bit From of word Lo to bit To (exclusive) of word Hi.
+// field locates one bit-packed value within its SIMD lane: from bit From of word Lo to bit To (exclusive) of word Hi.
 type field struct{ Lo, Hi, From, To int }
 
 func (k kernel) field(row int) field {
@@ -85,7 +85,7 @@ func (k kernel) Unpack() string {
 	return b.String()
 }
 
-// value generates an expression with a row's values in the low bits of their words.
+// value generates a Go expression that extracts one register of bit-packed values into the low bits of its lanes.
 func (k kernel) value(f field, part int) string {
 	lo := k.load(f.Lo, part)
 	hi := k.load(f.Hi, part)
@@ -106,8 +106,8 @@ func (k kernel) value(f field, part int) string {
 	return fmt.Sprintf("%s.Or(%s).And(m)", k.right(lo, f.From), left(hi, k.Bits-f.From))
 }
 
-// ALP generates the ALP decoding loop body, with one line of Go per register: it shifts the field to the top, then down into
-// the mantissa of 2^52.
+// ALP generates the ALP decoding loop body, with one line of Go per register: it shifts each packed value to the top, then down
+// into the mantissa of 2^52.
 func (k kernel) ALP() string {
 	var b strings.Builder
 	for row := range k.Bits {
@@ -144,7 +144,7 @@ func (k kernel) compare(parts []string) string {
 	return fmt.Sprintf("Bits%d(over.Greater(%s%s), over.Greater(%s%s))", k.Bits, parts[0], signed, parts[1], signed)
 }
 
-// top generates an expression with a row's values in the high bits of their words.
+// top generates a Go expression that shifts one register of bit-packed values into the high bits of its lanes.
 func (k kernel) top(f field, part int) string {
 	lo := k.load(f.Lo, part)
 	hi := k.load(f.Hi, part)
@@ -164,8 +164,8 @@ func (k kernel) top(f field, part int) string {
 
 func (k kernel) asBytes() string { return fmt.Sprintf(".AsUint8x%d()", k.Bytes) }
 
-// Loops wraps the code of one period in the loops for a whole vector. dest is the destination stride per period, and half the
-// stride per half of the lanes.
+// Loops wraps a kernel's unrolled body in the loops that cover a whole vector. dest is the destination stride per iteration, and
+// half the stride per half of the lanes.
 func (k kernel) Loops(code string, dest, half int) string {
 	if n := k.Repeat(); n > 1 {
 		code = fmt.Sprintf("for i := range %d {\nif i > 0 {\nd, s = unsafe.Add(d, %d), unsafe.Add(s, %d)\n}\n%s}\n",
@@ -179,8 +179,7 @@ func (k kernel) Loops(code string, dest, half int) string {
 	return code
 }
 
-// Masks returns the variables for the byte masks that a kernel of 8-bit words
-// needs.
+// Masks returns Go declarations for the byte masks that the generated code of an 8-bit kernel uses.
 func (k kernel) Masks(code string) string {
 	var b strings.Builder
 	for m := range 256 {
