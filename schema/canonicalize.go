@@ -3,6 +3,7 @@ package schema
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -103,7 +104,10 @@ func expandDictionary(mem memory.Allocator, a *array.Dictionary, want arrow.Data
 // null.
 func gather(mem memory.Allocator, values arrow.Array, rows []int32) (arrow.Array, error) {
 	if values.Len() == 0 {
-		return array.MakeArrayOfNull(mem, values.DataType(), len(rows)), nil
+		// MakeArrayOfNull with all rows would also allocate a list element for each row.
+		null := array.MakeArrayOfNull(mem, values.DataType(), 1)
+		defer null.Release()
+		return Take(mem, null, slices.Repeat([]int32{none}, len(rows)))
 	}
 	if values.Len() > math.MaxInt32 {
 		return nil, fmt.Errorf("a dictionary or list has %d values; the limit is 2^31", values.Len())

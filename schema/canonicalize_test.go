@@ -30,6 +30,15 @@ func TestCanonicalizeUndoesDisguise(t *testing.T) {
 	})
 }
 
+// TestNullDictionaryRowsAreSmall checks that null rows are not counted with the size of the first dictionary value.
+func TestNullDictionaryRowsAreSmall(t *testing.T) {
+	typ := &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: arrow.BinaryTypes.String}
+	b := array.NewStringBuilder(mem)
+	b.Append(strings.Repeat("x", 1000))
+	nulls := array.NewDictionaryArray(typ, array.MakeArrayOfNull(mem, typ.IndexType, 100), b.NewArray())
+	checkCanonical(t, nulls, array.MakeArrayOfNull(mem, typ.ValueType, 100))
+}
+
 func checkCanonical(t fataler, in, want arrow.Array) {
 	if err := array.ValidateFull(in); err != nil {
 		t.Fatalf("the test made a bad array of %s: %v", in.DataType(), err)
@@ -50,7 +59,7 @@ func checkCanonical(t fataler, in, want arrow.Array) {
 	said := schema.PlainBytes(in, math.MaxInt64)
 	is := schema.Bytes(got)
 	if 2*said+64 < is || said > 4*is+64*int64(got.Len())+64 {
-		t.Fatalf("%s: PlainBytes says %d; it is %d", in.DataType(), said, is)
+		t.Fatalf("%s: PlainBytes says %d; it is %d for %v", in.DataType(), said, is, got)
 	}
 	if again := array.MakeFromData(got.Data()); !array.Equal(again, got) {
 		t.Fatalf("%s: Go type %T of the result is not that of its data", in.DataType(), got)

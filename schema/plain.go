@@ -64,12 +64,17 @@ func NullBytes(t arrow.DataType, n int64) int64 {
 
 func dictionaryBytes(a *array.Dictionary, limit int64) int64 {
 	size := sizeOfEach(a.Dictionary(), limit)
+	null := int64(8)
+	if want, err := Canonical(a.DataType()); err == nil {
+		null = max(1, NullBytes(want, 8)/8)
+	}
+
 	total := int64(a.Len()+7) / 8
 	for i := 0; i < a.Len() && total <= limit; i++ {
 		if p := a.GetValueIndex(i); a.IsValid(i) && p >= 0 && p < a.Dictionary().Len() {
 			total += size(p)
 		} else {
-			total += size(0)
+			total += null
 		}
 	}
 	return total

@@ -230,7 +230,7 @@ func (t *taker) lists(a array.ListLike) error {
 	ends[0] = 0
 	var elements []int32
 	for i, row := range t.rows {
-		if row >= 0 {
+		if row >= 0 && a.IsValid(int(row)) { // a null list may span elements, which PlainBytes does not count
 			start, end := a.ValueOffsets(int(row))
 			if int64(len(elements))+end-start > math.MaxInt32 {
 				return tooManyBytes(len(t.rows))
