@@ -51,8 +51,7 @@ func (t AccessToken) check() error {
 	return err
 }
 
-// WithToken returns s with a new token. Names of valid tokens are unique, so that a token can be
-// revoked by name.
+// WithToken returns s with a new access token. Names of unexpired tokens are unique, so that a token can be revoked by name.
 func (s State) WithToken(now time.Time, t AccessToken) (State, error) {
 	if err := t.check(); err != nil {
 		return s, err
@@ -70,7 +69,7 @@ func (s State) WithToken(now time.Time, t AccessToken) (State, error) {
 	return s, nil
 }
 
-// WithoutToken returns s without the tokens that have this id or name.
+// WithoutToken returns s without the access tokens that have this id or name.
 func (s State) WithoutToken(idOrName string) (State, error) {
 	before := len(s.Tokens)
 	s.Tokens = without(s.Tokens, func(t AccessToken) bool { return t.ID == idOrName || t.Name == idOrName })
@@ -80,7 +79,7 @@ func (s State) WithoutToken(idOrName string) (State, error) {
 	return s, nil
 }
 
-// AccessTokens returns the tokens ordered by name, including those that expired in the last month.
+// AccessTokens returns the access tokens ordered by name, including those that expired in the last month.
 func (s State) AccessTokens() []AccessToken {
 	return sorted(s.Tokens, func(a, b AccessToken) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID))

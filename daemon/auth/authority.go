@@ -31,7 +31,7 @@ type CA struct {
 	Key         []byte `json:"key"`         // PKCS #8, DER
 }
 
-// newCA creates the authority of a new cluster.
+// newCA creates a cluster's certificate authority: a private key and a self-signed certificate.
 func newCA(cluster string, now time.Time) (CA, error) {
 	key, err := NewKey()
 	if err != nil {
@@ -60,7 +60,7 @@ func newCA(cluster string, now time.Time) (CA, error) {
 	return CA{Certificate: cert, Key: der}, err
 }
 
-// parse returns the certificate and the key, and checks that they belong together.
+// parse decodes the certificate authority's certificate and private key, and checks that they match.
 func (ca CA) parse() (*x509.Certificate, crypto.Signer, error) {
 	cert, err := x509.ParseCertificate(ca.Certificate)
 	if err != nil {
@@ -77,8 +77,8 @@ func (ca CA) parse() (*x509.Certificate, crypto.Signer, error) {
 	return cert, signer, nil
 }
 
-// sign issues a certificate for the public key of a request that readCSR accepted. The returned
-// chain, in DER, ends with the authority's own certificate, so that a joining node can verify it.
+// sign issues a certificate for the public key of a validated certificate signing request. The returned chain, in DER, ends with the
+// authority's own certificate, so that a joining node can verify it.
 func (ca CA) sign(now time.Time, pub *ecdsa.PublicKey, id Identity, life time.Duration) ([][]byte, error) {
 	if err := id.Check(); err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (ca CA) sign(now time.Time, pub *ecdsa.PublicKey, id Identity, life time.Du
 	return [][]byte{cert, ca.Certificate}, nil
 }
 
-// commonName returns a certificate's common name, which is for display only. X.509 limits it to 64 bytes.
+// commonName returns the common name for an identity's certificate. It is for display only. X.509 limits it to 64 bytes.
 func commonName(id Identity) string {
 	name := "Tarn " + string(id.Role) + " " + id.Name
 	return name[:min(len(name), 64)]
@@ -132,7 +132,7 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-// maxCSR is the limit for a certificate request; requests for P-256 keys have a few hundred bytes.
+// maxCSR is the size limit for a certificate signing request, in bytes. Requests for P-256 keys have a few hundred.
 const maxCSR = 8 << 10
 
 // readCSR returns the public key of a certificate request, after checking that the sender has the

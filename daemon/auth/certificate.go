@@ -23,8 +23,8 @@ type Certificate struct {
 	Authority string `json:"authority,omitempty"`
 }
 
-// SignClient issues a certificate to a client for the key of its request. Hand out the chain, in
-// DER, after WithCertificate has accepted the record. A zero life means ClientLife.
+// SignClient issues a client certificate for a certificate signing request. Send the DER chain to the client only after WithCertificate
+// has stored the returned record. A zero life means ClientLife.
 func (s State) SignClient(now time.Time, csr []byte, name string, role Role, life time.Duration) (chain [][]byte, c Certificate, err error) {
 	if role == Node {
 		return nil, c, fault.Errorf(fault.InvalidArgument, "a client cannot have the role node")
@@ -94,8 +94,8 @@ func (s State) ClientCertificates() []Certificate {
 	})
 }
 
-// Recognize returns the principal of a verified peer. A client certificate must also be recorded in
-// the state; the signature of the authority is not enough.
+// Recognize returns the principal (name and role) for a TLS peer with a verified certificate. A client certificate must also be recorded
+// in the state and not revoked; the certificate authority's signature is not enough.
 func (s State) Recognize(p Peer) (Principal, error) {
 	who := Principal{Name: p.Name, Role: p.Role, Via: ViaCertificate, ID: p.Serial}
 	if p.Role == Node {

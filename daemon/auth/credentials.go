@@ -9,14 +9,14 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// Credentials returns gRPC server credentials for connections of a Splitter, whose TLS handshake is
-// already done. They reject other connections. Guard gets the identity of the peer from them.
+// Credentials returns gRPC server credentials for connections whose TLS handshake the node's listener (Splitter) has already done. They
+// reject other connections, and pass the peer's identity on to the gRPC interceptors (Guard).
 func Credentials() credentials.TransportCredentials { return handshakeDone{} }
 
 // handshakeDone are gRPC transport credentials for connections whose TLS handshake is already complete.
 type handshakeDone struct{}
 
-// connInfo is the gRPC AuthInfo through which a call reaches its connection.
+// connInfo is the gRPC AuthInfo that gives a call access to its TLS connection and the peer's identity.
 type connInfo struct {
 	credentials.CommonAuthInfo
 	conn *Conn
@@ -48,7 +48,7 @@ func (s handshakeDone) Clone() credentials.TransportCredentials { return s }
 
 func (handshakeDone) OverrideServerName(string) error { return nil }
 
-// connOf returns the connection of a call, or nil if it did not come through a Splitter.
+// connOf returns a gRPC call's TLS connection, or nil if the call did not come through the node's TLS listener (Splitter).
 func connOf(ctx context.Context) *Conn {
 	p, ok := peer.FromContext(ctx)
 	if !ok {

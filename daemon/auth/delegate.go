@@ -17,7 +17,7 @@ type Delegates struct {
 	byID map[string]Principal
 }
 
-// Begin returns a delegation id for a caller, and a function that invalidates the id.
+// Begin returns a random delegation id with which tarn-sqld acts as the principal p, and a function that invalidates the id.
 func (d *Delegates) Begin(p Principal) (id string, end func()) {
 	id = rand.Text()
 	d.mu.Lock()
@@ -33,7 +33,7 @@ func (d *Delegates) Begin(p Principal) (id string, end func()) {
 	}
 }
 
-// caller returns the principal for the delegation id of a call.
+// caller returns the principal on whose behalf tarn-sqld makes a gRPC call, from the call's delegation id header.
 func (d *Delegates) caller(ctx context.Context) (Principal, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/tap"
 )
 
-// Guard authenticates and authorizes gRPC calls. Tap checks a call before gRPC allocates anything
-// for it. The interceptors check what Tap cannot see: the name of an action, and a revocation
-// during a long stream. Without Tap they check everything. It is safe for concurrent use.
+// Guard authenticates and authorizes gRPC calls. Its tap handle (Tap) checks a call before gRPC allocates anything for it. Its
+// interceptors check the Flight action name and revocations during long streams, and everything if Tap did not run. It is safe for
+// concurrent use.
 type Guard struct {
 	State    func() State
 	Ready    func() bool // whether State is up to date; nil: always
@@ -34,7 +34,7 @@ type Guard struct {
 	Own *Principal
 }
 
-// Limits for one connection.
+// Limits for one gRPC connection.
 const (
 	maxHeaderBytes = 64 << 10
 	maxStreams     = 1024
@@ -42,9 +42,9 @@ const (
 	pingPause      = 10 * time.Second // the minimum between two keepalive pings
 )
 
-// ServerOptions returns the options that protect a gRPC server. It then accepts only connections of
-// a Splitter. Interceptors that are added before these see the calls that the interceptors reject,
-// but not those that Tap rejects; Refusals counts both.
+// ServerOptions returns the gRPC server options for authentication, authorization and connection limits. The server then accepts only
+// connections from the node's TLS listener (Splitter). Interceptors added before these options do not see calls that Tap rejects;
+// Refusals counts all rejections.
 func (g *Guard) ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(Credentials()),
@@ -61,19 +61,18 @@ func (g *Guard) ServerOptions() []grpc.ServerOption {
 type principalKey struct{}
 type guardKey struct{}
 
-// PrincipalOf returns the caller of the call with this context. ok is false if no Guard has
-// accepted the call.
+// PrincipalOf returns a gRPC call's authenticated caller. ok is false if the call did not pass authentication (Guard).
 func PrincipalOf(ctx context.Context) (Principal, bool) {
 	p, ok := ctx.Value(principalKey{}).(Principal)
 	return p, ok
 }
 
-// Tap implements tap.ServerInHandle. gRPC calls it before it creates a stream.
+// Tap authenticates and authorizes a call before gRPC creates its stream. It implements tap.ServerInHandle.
 func (g *Guard) Tap(ctx context.Context, info *tap.Info) (context.Context, error) {
 	return g.authorize(ctx, info.FullMethodName)
 }
 
-// Unary implements grpc.UnaryServerInterceptor.
+// Unary is the gRPC interceptor that authenticates and authorizes unary calls.
 func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	ctx, err := g.authorize(ctx, info.FullMethod)
 	if err != nil {
@@ -82,7 +81,7 @@ func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 	return handle(ctx, req)
 }
 
-// Stream implements grpc.StreamServerInterceptor.
+// Stream is the gRPC interceptor that authenticates and authorizes streaming calls.
 func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	ctx, err := g.authorize(stream.Context(), info.FullMethod)
 	if err != nil {
@@ -189,8 +188,8 @@ type guarded struct {
 
 func (s *guarded) Context() context.Context { return s.ctx }
 
-// SendMsg ends a query if its caller was revoked. Other responses are still sent, because their
-// work is done.
+// SendMsg sends a message, but ends a query (DoGet) whose caller's credentials were revoked. Other responses are still sent, because
+// their work is done.
 func (s *guarded) SendMsg(m any) error {
 	if s.method == doGet {
 		if err := s.guard.State().recheck(s.guard.Now(), s.who); err != nil {
@@ -215,7 +214,7 @@ func (s *guarded) RecvMsg(m any) error {
 	return nil
 }
 
-// action checks the role for the action in a DoAction message.
+// action rejects a Flight DoAction message if the caller lacks the role that the action requires. It returns the action's name.
 func (s *guarded) action(m any) (string, error) {
 	named, ok := m.(interface{ GetType() string })
 	if !ok {
@@ -224,7 +223,7 @@ func (s *guarded) action(m any) (string, error) {
 	return named.GetType(), allow(s.who, wire.ActionNamed(named.GetType()).Role, named.GetType())
 }
 
-// recheck rejects a principal that was accepted earlier and is no longer valid.
+// recheck rejects an authenticated caller whose token or certificate has since been revoked, or whose token has expired.
 func (s State) recheck(now time.Time, p Principal) error {
 	switch {
 	case p.Role == Node:

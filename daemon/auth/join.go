@@ -38,8 +38,7 @@ func (f NodeFacts) check() error {
 	return nil
 }
 
-// JoinRequest asks to add a node to the cluster. Send it only to a server that Joiner.TLS has
-// verified.
+// JoinRequest asks to add a node to the cluster. It has the secret join token, so send it only to a server that Joiner.TLS has verified.
 type JoinRequest struct {
 	Token string    `json:"token"`
 	CSR   []byte    `json:"csr"`
@@ -54,8 +53,8 @@ type JoinAnswer struct {
 	GossipKeys [][]byte `json:"gossip_keys"`
 }
 
-// Admission is the result of a valid join request. First commit Use with State.WithUse, together with the node's catalog entry;
-// then send Answer.
+// Admission is the result of a valid join request. First commit the join token's use (State.WithUse) together with the new node's catalog
+// entry; then send Answer to the node.
 type Admission struct {
 	Join   string // the token's id
 	Use    Use
@@ -63,7 +62,7 @@ type Admission struct {
 	Answer JoinAnswer
 }
 
-// Admit validates a join request. The catalog checks that the UUID is not in use when it adds the node.
+// Admit validates a join request and signs the new node's certificate. The catalog checks later that the node's UUID is unused.
 func (s State) Admit(now time.Time, r JoinRequest) (Admission, error) {
 	t, err := ParseJoinToken(r.Token)
 	if err != nil {
@@ -129,15 +128,15 @@ func cloned(b [][]byte) [][]byte {
 	return out
 }
 
-// Joiner is the client side of a join: a machine with a join token.
+// Joiner is the client side of the join protocol: a machine that adds itself to a cluster with a join token.
 type Joiner struct {
 	token JoinToken
 	facts NodeFacts
 	key   *ecdsa.PrivateKey
 }
 
-// NewJoiner parses a token, which must not have expired. Store the key before calling it, so that
-// the machine can repeat the join after a crash with the same key.
+// NewJoiner returns the join client for an unexpired join token. Store the node's private key first, so that the machine can repeat the
+// join with the same key after a crash.
 func NewJoiner(now time.Time, token string, facts NodeFacts, key *ecdsa.PrivateKey) (*Joiner, error) {
 	t, err := ParseJoinToken(token)
 	if err != nil {
@@ -153,8 +152,7 @@ func NewJoiner(now time.Time, token string, facts NodeFacts, key *ecdsa.PrivateK
 	return &Joiner{token: t, facts: facts, key: key}, nil
 }
 
-// TLS returns the configuration for the connection. It accepts only a node with a certificate of
-// the authority that the token names.
+// TLS returns the TLS configuration for joining a cluster. It accepts only a node whose certificate authority the join token pins.
 func (j *Joiner) TLS(now func() time.Time) *tls.Config {
 	return credential.Dialing(ProtocolJoin, now, func(chain []*x509.Certificate) error { return j.verify(now(), chain) })
 }
@@ -198,7 +196,8 @@ type Joined struct {
 	GossipKeys  [][]byte
 }
 
-// Accept verifies a join response: the certificate must be for this node and its key, and signed by the token's authority.
+// Accept verifies a join response: the certificate must be for this node and its key, and signed by the certificate authority that the
+// join token pins.
 func (j *Joiner) Accept(now time.Time, a JoinAnswer) (Joined, error) {
 	cert, err := NewCertificate(j.key, a.Chain)
 	if err != nil {

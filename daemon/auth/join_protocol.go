@@ -18,7 +18,7 @@ import (
 // The tarn-join protocol: the joiner sends one frame with a JoinRequest, and the node answers with
 // one joinReply. A frame is four bytes of length (big-endian) and JSON.
 
-// maxFrame is the limit for a frame. Joiners are not authenticated yet, so it must be small.
+// maxFrame is the size limit for a join protocol message, in bytes. It is small, because joining nodes are not authenticated yet.
 const maxFrame = 64 << 10
 
 // joinReply is the response to a join request: either an answer or an error.
@@ -61,9 +61,8 @@ func readFrame(r io.Reader, v any) error {
 	return nil
 }
 
-// Ask joins the cluster over raw, a connection to a node's port, which it closes. The token is sent
-// only after the server has proved to have the authority that the token names. Repeating the call
-// is harmless, because it counts as the same use of the token.
+// Ask joins the cluster over raw, a connection to a node's port, which it closes. The join token is sent only after the server's
+// certificate matches the certificate authority that the token pins. A repeated call counts as the same use of the token.
 func (j *Joiner) Ask(ctx context.Context, raw net.Conn, now func() time.Time) (Joined, error) {
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
@@ -117,9 +116,8 @@ const (
 	joinsAtOnce = 64
 )
 
-// ServeJoins answers joining nodes on l, the tarn-join listener of a Splitter, until l is closed or
-// ctx ends. admit validates and commits a request; it is called concurrently. Idle connections
-// cannot block others.
+// ServeJoins answers join requests from new nodes on l until l is closed or ctx ends. admit validates and commits a request; it is called
+// concurrently. Idle connections cannot block other joins.
 func ServeJoins(ctx context.Context, l net.Listener, refusals *Refusals, admit func(context.Context, JoinRequest) (JoinAnswer, error)) {
 	ctx, stop := context.WithCancel(ctx)
 	waiting := Limiter{Limit: joinsAtOnce}

@@ -25,8 +25,8 @@ const (
 
 var joinKind = tokenKind{name: "a join token", prefix: JoinPrefix, size: 1 + joinFieldsSize + checksumSize}
 
-// JoinToken lets a machine join a cluster. It has the cluster's id, the fingerprint of its authority, and a secret. Keep it as
-// safe as its text.
+// JoinToken lets a machine join a cluster. It has the cluster's id, the fingerprint of its certificate authority, and a secret. Keep it
+// as safe as its text.
 type JoinToken struct {
 	Cluster string
 	CA      [sha256.Size]byte // SHA-256 of the authority's SPKI
@@ -35,7 +35,7 @@ type JoinToken struct {
 	text    string
 }
 
-// ParseJoinToken parses the text of a token. It does not check whether the token has expired.
+// ParseJoinToken parses a join token's text. It does not check whether the token has expired.
 func ParseJoinToken(text string) (JoinToken, error) {
 	fields, err := joinKind.read(text)
 	if err != nil {
@@ -67,8 +67,7 @@ type JoinSecret struct {
 	Used    []Use     `json:"used,omitempty"`
 }
 
-// Use records a node that joined with a token. Repeated requests of the same node with the same key
-// are the same use.
+// Use records that a node has joined with a join token. Repeated requests from the same node with the same key count as one use.
 type Use struct {
 	Node string    `json:"node"`
 	Key  []byte    `json:"key"` // SHA-256 of the SPKI of its first key
@@ -84,8 +83,8 @@ const (
 	MaxJoinUses     = 1000
 )
 
-// NewJoinToken creates a token for a number of nodes. It returns the text, to be shown once and
-// stored nowhere, and the record for State.WithJoin. Zeros mean one node and DefaultJoinLife.
+// NewJoinToken creates a join token for the given number of nodes. It returns the text, to be shown once and stored nowhere, and the
+// record for State.WithJoin. Zeros mean one node and DefaultJoinLife.
 func (s State) NewJoinToken(now time.Time, random io.Reader, uses int, life time.Duration) (text string, j JoinSecret, err error) {
 	uses = cmp.Or(uses, 1)
 	life = cmp.Or(life, DefaultJoinLife)
@@ -154,8 +153,8 @@ func (s State) WithoutJoin(id string) (State, error) {
 	return s, nil
 }
 
-// WithUse returns s with one more use of a token. It returns an error if the token was revoked, has
-// expired or is used up, or if the node has joined with another key. A repeated use counts once.
+// WithUse returns s with the record that a node has joined with the join token id. It fails if the token was revoked, has expired or is
+// used up, or if the node has joined with another key. A repeated use counts once.
 func (s State) WithUse(now time.Time, id string, u Use) (State, error) {
 	j, ok := s.Joins[id]
 	if !ok {

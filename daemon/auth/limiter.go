@@ -15,8 +15,8 @@ type Limiter struct {
 	evict list.List // functions that close a connection, the oldest first
 }
 
-// Enter registers an unauthenticated connection. evict must close it; evict is called at most once, by another connection's
-// Enter, and never after leave.
+// Enter registers an unauthenticated connection until leave is called. If it is the oldest when the limit is exceeded, evict is called
+// once and must close it.
 func (c *Limiter) Enter(evict func()) (leave func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -31,7 +31,7 @@ const (
 	Gateway = credential.Gateway
 )
 
-// Functions of client/credential.
+// Key and certificate functions that clients use as well, re-exported from client/credential.
 var (
 	NewRoots       = credential.NewRoots
 	NewKey         = credential.NewKey

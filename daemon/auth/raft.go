@@ -19,16 +19,15 @@ type RaftLayer struct {
 
 var _ raft.StreamLayer = (*RaftLayer)(nil)
 
-// NewRaftLayer returns a layer over the tarn-raft listener of a Splitter. locate returns the
-// host:port of a server in Raft's configuration, and the UUID that its certificate must have,
-// because the address may belong to another node by now. dial is that of a net.Dialer or of a
-// simulated network.
+// NewRaftLayer returns a Raft stream layer with mutual TLS that accepts connections on l. locate returns a Raft server's host:port, and
+// the node UUID that its certificate must have, because the address may belong to another node by now. dial opens a real or simulated TCP
+// connection.
 func NewRaftLayer(l net.Listener, side Side, locate func(raft.ServerAddress) (addr, node string, err error),
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)) *RaftLayer {
 	return &RaftLayer{Listener: l, side: side, locate: locate, dial: dial}
 }
 
-// Dial connects to a server, including the TLS handshake, within timeout.
+// Dial connects to a Raft server, including the TLS handshake, within timeout.
 func (r *RaftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	addr, node, err := r.locate(address)
 	if err != nil {

@@ -28,19 +28,19 @@ const (
 	refusalEvery = time.Second
 )
 
-// NewRefusals returns a Refusals that writes to log.
+// NewRefusals returns a rate-limited logger for rejected connections and calls.
 func NewRefusals(log *slog.Logger, now func() time.Time) *Refusals {
 	return &Refusals{log: log, now: now}
 }
 
-// Total returns the number of rejections, logged or not.
+// Total returns the number of rejected connections and calls, logged or not.
 func (r *Refusals) Total() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.total
 }
 
-// Note logs one rejection: the operation, the remote address, the reason, and the caller if it is known.
+// Note logs a rejected connection or call: the operation, the remote address, the reason, and the caller if it is known.
 func (r *Refusals) Note(what, from string, err error, who string) {
 	leftOut, ok := r.take()
 	if !ok {
@@ -65,7 +65,7 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// take counts a rejection. It reports whether to log it, and how many were omitted before.
+// take counts a rejected connection or call. It reports whether the rate limit allows a log line, and how many lines were omitted before.
 func (r *Refusals) take() (leftOut int, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

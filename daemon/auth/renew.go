@@ -20,7 +20,7 @@ type Renewer struct {
 	wake    chan struct{}
 }
 
-// RenewerConfig configures a Renewer.
+// RenewerConfig has the dependencies of the automatic certificate renewal (Renewer).
 type RenewerConfig struct {
 	Now    func() time.Time
 	Logger *slog.Logger
@@ -37,7 +37,7 @@ type RenewerConfig struct {
 	Keep func(*tls.Certificate) error
 }
 
-// NewRenewer starts with cert, which may have expired.
+// NewRenewer returns a certificate renewer that starts with cert, which may have expired.
 func NewRenewer(cert *tls.Certificate, cfg RenewerConfig) *Renewer {
 	if cfg.Outdated == nil {
 		cfg.Outdated = func(*x509.Certificate) bool { return false }
@@ -47,7 +47,7 @@ func NewRenewer(cert *tls.Certificate, cfg RenewerConfig) *Renewer {
 	return r
 }
 
-// Certificate returns the newest certificate, for Side. Do not change it.
+// Certificate returns this machine's newest TLS certificate. Do not change it.
 func (r *Renewer) Certificate() *tls.Certificate { return r.current.Load() }
 
 // GetCertificate implements tls.Config.GetCertificate with the newest certificate.
@@ -95,10 +95,10 @@ func (r *Renewer) Step(ctx context.Context) (wait time.Duration, err error) {
 // ahead.
 func (r *Renewer) early(now time.Time) bool { return now.Before(r.current.Load().Leaf.NotBefore) }
 
-// outdated reports whether the cluster has a new authority.
+// outdated reports whether the certificate must be renewed early, because the cluster has a new certificate authority.
 func (r *Renewer) outdated() bool { return r.cfg.Outdated(r.current.Load().Leaf) }
 
-// Wake makes Run call Step now, for example because the cluster has a new authority.
+// Wake triggers a certificate renewal check now, for example because the cluster has a new certificate authority.
 func (r *Renewer) Wake() {
 	select {
 	case r.wake <- struct{}{}:
@@ -132,7 +132,7 @@ func (r *Renewer) renew(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// check verifies that next can replace the current certificate.
+// check verifies that a renewed certificate is valid, has the same identity and, unless the renewal was forced, expires later.
 func (r *Renewer) check(now time.Time, next *tls.Certificate) error {
 	old := r.current.Load().Leaf
 	want, err := credential.IdentityOf(old)

@@ -34,7 +34,7 @@ const (
 	RotateNodes   Rotation = "nodes"
 )
 
-// NewAuthority creates the next authority of the cluster.
+// NewAuthority creates the certificate authority that replaces the cluster's current authority in a rotation.
 func (s State) NewAuthority(now time.Time) (CA, error) { return newCA(s.Cluster, now) }
 
 // WithRotation advances the certificate authority rotation. next is the new authority for RotateClients, and otherwise nil. The
@@ -77,7 +77,7 @@ func (s State) withoutOldAuthorities(now time.Time) State {
 	return s
 }
 
-// OutdatedClients returns the certificates that stop working at the end of the rotation.
+// OutdatedClients returns the client certificates that stop working when the certificate authority rotation ends.
 func (s State) OutdatedClients(now time.Time) (old []Certificate) {
 	newest := s.CAs[0].name()
 	for _, c := range s.ClientCertificates() {
@@ -88,7 +88,7 @@ func (s State) OutdatedClients(now time.Time) (old []Certificate) {
 	return old
 }
 
-// name identifies an authority in certificate records.
+// name returns a certificate authority's short fingerprint, by which client certificate records refer to their signer.
 func (ca CA) name() string {
 	cert, err := x509.ParseCertificate(ca.Certificate)
 	if err != nil {
@@ -98,7 +98,7 @@ func (ca CA) name() string {
 	return hex.EncodeToString(print[:8])
 }
 
-// authorityFor returns the authority that signs certificates with a role.
+// authorityFor returns the certificate authority that signs certificates for a role. During a rotation, nodes and clients may differ.
 func (s State) authorityFor(r Role) (CA, error) {
 	if len(s.CAs) == 0 {
 		return CA{}, fault.Errorf(fault.Unavailable, "the cluster has no certificate authority yet").
@@ -120,8 +120,8 @@ func (s State) NodeIsOutdated(leaf *x509.Certificate) bool {
 	return err == nil && !bytes.Equal(leaf.AuthorityKeyId, signer.SubjectKeyId)
 }
 
-// otherAuthorities returns the certificates of all authorities except the signer. They are added to a new certificate's chain,
-// so that its owner trusts them all.
+// otherAuthorities returns the certificates of all certificate authorities except the signer, but. They are added to a new certificate's
+// chain, so that its owner trusts them all.
 func (s State) otherAuthorities(but CA) (others [][]byte) {
 	for _, ca := range s.CAs {
 		if !bytes.Equal(ca.Certificate, but.Certificate) {

@@ -14,8 +14,8 @@ const (
 	peerService   = "/tarn.peer.v1.Peer/"
 )
 
-// calls is the minimum role for each gRPC method. Other methods are rejected. For DoAction it is
-// the lowest role of any action; see wire.ActionInfo.
+// calls has the minimum role for each gRPC method; unlisted methods are rejected. Each Flight action also has its own role
+// (wire.ActionInfo).
 var calls = map[string]Role{
 	flightService + "Handshake":      Reader,
 	flightService + "ListFlights":    Reader,
@@ -44,8 +44,8 @@ var calls = map[string]Role{
 	peerService + "MovedRows":   Node,
 }
 
-// CheckRole rejects a caller who lacks the role least, or whose credentials were revoked during the call. operation
-// is named in the error. Calls without a guard pass, because they come from the node's own machine.
+// CheckRole rejects a caller who lacks the minimum role (least) for an operation, or whose credentials were revoked during the call.
+// Calls that bypass authentication (Guard) pass, because they come from the node's own machine.
 func CheckRole(ctx context.Context, least Role, operation string) error {
 	g, guarded := ctx.Value(guardKey{}).(*Guard)
 	if !guarded {
@@ -58,7 +58,7 @@ func CheckRole(ctx context.Context, least Role, operation string) error {
 	return allow(p, least, operation)
 }
 
-// allow checks p against the minimum role of an operation. Without a role the operation is unknown, and rejected.
+// allow rejects a principal who lacks an operation's minimum role. An empty role means an unknown operation, which is rejected too.
 func allow(p Principal, least Role, operation string) error {
 	if least == "" {
 		return fault.Errorf(fault.PermissionDenied, "there is no permission for %s", credential.Quote(operation))

@@ -35,7 +35,7 @@ const (
 	scopeAfter  = time.Hour
 )
 
-// NewS3Root returns a random State.S3Root.
+// NewS3Root returns a random root secret, from which all S3 keys are derived (State.S3Root).
 func NewS3Root(random io.Reader) ([]byte, error) { return randomBytes(random, s3RootSize) }
 
 // WithS3Root returns s with the root secret for S3 keys. An existing root stays, so that concurrent proposals agree.
@@ -65,8 +65,8 @@ func (s State) derive(purpose, text string) string {
 
 func keyID(token string) string { return keyPrefix + strings.ToUpper(token) }
 
-// AccessKey returns the S3 key of a valid token, by its id or name. s must have an S3Root. It fails with fault.PermissionDenied unless the
-// caller owns the token or is an admin.
+// AccessKey returns the S3 access key of a valid access token, found by id or name. It fails with fault.PermissionDenied unless the
+// caller owns the token or is an admin. s.S3Root must be set.
 func (s State) AccessKey(now time.Time, caller Principal, idOrName string) (wire.AccessKey, error) {
 	own := caller.Via == ViaToken && (idOrName == "" || idOrName == caller.ID || idOrName == caller.Name)
 	switch {
@@ -93,7 +93,8 @@ func (s State) AccessKey(now time.Time, caller Principal, idOrName string) (wire
 	return wire.AccessKey{}, fault.Errorf(fault.InvalidArgument, "access token %s does not exist, or has expired", credential.Quote(idOrName)).WithHint("tarn token list")
 }
 
-// NewSession returns temporary credentials. s must have an S3Root. It fails with fault.Unauthenticated if the user's token is not valid.
+// NewSession returns temporary credentials for a gateway's user: a session token and, if it is limited to one table, an S3 key. It fails
+// with fault.Unauthenticated if the user's access token is invalid. s.S3Root must be set.
 func (s State) NewSession(now time.Time, req wire.NewSession) (wire.Session, error) {
 	user := s.user(now, req.User)
 	if req.Table == "" {
@@ -115,8 +116,8 @@ func (s State) NewSession(now time.Time, req wire.NewSession) (wire.Session, err
 	return out, nil
 }
 
-// Identify returns the user of an S3 key, session token or bearer token, or a refusal that contains no secret. s must have an
-// S3Root.
+// Identify authenticates the user of an S3 key, session token or bearer token. A failure is in the result's Refusal, which contains no
+// secret. s.S3Root must be set.
 func (s State) Identify(now time.Time, c wire.Claim) wire.User {
 	if c.Bearer != "" {
 		return s.bearer(now, c.Bearer)
@@ -146,8 +147,8 @@ func (s State) Identify(now time.Time, c wire.Claim) wire.User {
 	return user
 }
 
-// bearer returns the owner of an access token or of a session for all tables. The token of a session for one table proves nothing,
-// because presigned URLs show it.
+// bearer authenticates a bearer token: an access token, or a session token for all tables. A session token for one table is rejected,
+// because presigned URLs reveal it.
 func (s State) bearer(now time.Time, text string) wire.User {
 	if strings.HasPrefix(text, sessionPrefix) {
 		user := s.session(now, text)
@@ -213,7 +214,8 @@ func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Sco
 	return user
 }
 
-// actFor returns the principal of a call that a gateway makes for the owner of a token. It is a reader, because gateways do not write.
+// actFor returns the principal for a call that a gateway makes on behalf of an access token's owner. Its role is reader, because gateways
+// do not write.
 func (s State) actFor(now time.Time, gateway Principal, token string) (Principal, error) {
 	const what = "a call for another user"
 	if err := allow(gateway, Gateway, what); err != nil {

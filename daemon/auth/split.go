@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// SplitConfig limits connections that are not authenticated. Zeros mean the defaults.
+// SplitConfig limits TLS handshakes and unauthenticated connections on a node's port. Zeros mean the defaults.
 type SplitConfig struct {
 	Handshake       time.Duration // time for a handshake and for Accept; default 10 seconds
 	Handshakes      int           // concurrent handshakes; default 256
@@ -59,7 +59,7 @@ type Splitter struct {
 	work sync.WaitGroup
 }
 
-// NewSplitter returns a Splitter for l, which it closes in the end. Call Serve to start it.
+// NewSplitter returns a TLS listener that serves gRPC, Raft and joins on l. Serve starts it, and Close closes l.
 func NewSplitter(l net.Listener, side Side, refusals *Refusals, cfg SplitConfig) *Splitter {
 	s := &Splitter{side: side, cfg: cfg.withDefaults(), tls: side.Server(), refusals: refusals, raw: l,
 		listeners: map[string]*listener{}, known: map[*Conn]struct{}{}, rejected: map[*Conn]struct{}{}}
@@ -72,8 +72,8 @@ func NewSplitter(l net.Listener, side Side, refusals *Refusals, cfg SplitConfig)
 	return s
 }
 
-// Listener returns the listener of a protocol. Its connections are of type *Conn. Connections that
-// are not accepted in time are closed.
+// Listener returns the listener for an ALPN protocol. Its connections are of type *Conn. Connections that are not accepted in time are
+// closed.
 func (s *Splitter) Listener(protocol string) net.Listener {
 	l, ok := s.listeners[protocol]
 	if !ok {
@@ -123,8 +123,7 @@ var (
 	errEvicted = errors.New("too many concurrent TLS handshakes: the oldest was closed")
 )
 
-// receive starts the handshake of a connection. Connections enter the limiter in the order of
-// arrival.
+// receive starts a new connection's TLS handshake in a goroutine. Beyond the handshake limit, the oldest handshake is aborted.
 func (s *Splitter) receive(raw net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -196,7 +195,7 @@ func shakeError(ctx context.Context, err error) error {
 	return err
 }
 
-// recognize identifies the peer. A connection without a valid certificate counts as unauthenticated
+// recognize identifies a connection's peer by its TLS certificate. A connection without a valid certificate counts as unauthenticated
 // until a call has a valid token.
 func (s *Splitter) recognize(c *Conn, state tls.ConnectionState) {
 	if len(state.PeerCertificates) > 0 {
@@ -213,8 +212,8 @@ func (s *Splitter) recognize(c *Conn, state tls.ConnectionState) {
 	}
 }
 
-// watchRejected tracks a connection whose valid certificate Side.Check has rejected. The rejection may be wrong, because this
-// node's catalog may be behind; see Recheck.
+// watchRejected tracks a connection whose certificate is valid but whose peer was rejected, for example as a removed node. This node's
+// catalog may be behind, so Recheck decides again later.
 func (s *Splitter) watchRejected(c *Conn, leave func()) (forget func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -242,10 +241,9 @@ func (s *Splitter) watchKnown(c *Conn) (forget func()) {
 	}
 }
 
-// Recheck checks the peers of all connections again and closes those with a different result. This
-// is necessary because the result applies to the whole life of a connection, and gRPC keeps
-// connections open. Call it when nodes or authorities may have been added or removed. The signatures
-// of certificates are verified again only after a change of the authorities.
+// Recheck authenticates the peers of all open connections again, and closes connections whose result has changed, because gRPC keeps
+// connections open for long. Call it when nodes or certificate authorities may have been added or removed. Certificate signatures are
+// verified again only if the authorities have changed.
 func (s *Splitter) Recheck() {
 	recheck := s.recheckPeer
 	if s.rootsChanged() {
@@ -278,7 +276,7 @@ func (s *Splitter) recheckCertificate(c *Conn) error {
 	return err
 }
 
-// rootsChanged reports whether the authorities have changed since the last call.
+// rootsChanged reports whether the trusted certificate authorities have changed since the last call.
 func (s *Splitter) rootsChanged() bool {
 	now := string(s.side.Roots().PEM())
 	s.mu.Lock()
@@ -304,10 +302,10 @@ type Conn struct {
 	leave   func() // removes the connection from the splitter's lists
 }
 
-// Peer returns the verified peer. ok is false without a valid certificate.
+// Peer returns the identity in the peer's TLS certificate. ok is false without a valid certificate.
 func (c *Conn) Peer() (Peer, bool) { return c.peer, c.known }
 
-// markAuthenticated is called after a call with a valid token.
+// markAuthenticated exempts a connection from the limit on unauthenticated connections, after a call with a valid token.
 func (c *Conn) markAuthenticated() {
 	if !c.known {
 		c.leave()

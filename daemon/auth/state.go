@@ -11,9 +11,9 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// State is the trust data of a cluster. It is plain, immutable data: methods return a changed copy
-// that shares the unchanged parts. They are pure functions; now is the time of the command, the
-// same on every node. A State contains secrets: anyone who can read it can impersonate every node.
+// State has a cluster's certificate authorities, keys, tokens and client certificates. It is immutable: methods are pure functions that
+// return a changed copy. Their argument now is the catalog command's time, the same on every node. A State contains secrets: anyone who
+// can read it can impersonate every node.
 type State struct {
 	Cluster      string                 `json:"cluster"`
 	CAs          []CA                   `json:"cas"`                // the newest first; all are trusted
@@ -34,8 +34,8 @@ const (
 
 const gossipKeySize = 32
 
-// NewState creates the trust data of a new cluster: an authority and a gossip key. Only the first
-// node calls it; the other nodes get the state through the catalog.
+// NewState creates a new cluster's certificate authority and gossip key. Only the first node calls it; the other nodes get the state
+// through the catalog.
 func NewState(cluster string, now time.Time, random io.Reader) (State, error) {
 	if !credential.IsUUID(cluster) {
 		return State{}, fault.Errorf(fault.InvalidArgument, "%s is not a cluster's UUID", credential.Quote(cluster))
@@ -51,7 +51,7 @@ func NewState(cluster string, now time.Time, random io.Reader) (State, error) {
 	return State{Cluster: cluster, CAs: []CA{ca}, GossipKeys: [][]byte{key}}, nil
 }
 
-// NewGossipKey returns a random key for gossip.
+// NewGossipKey returns a random AES-256 key for encrypting gossip.
 func NewGossipKey(random io.Reader) ([]byte, error) { return randomBytes(random, gossipKeySize) }
 
 // WithGossipKeys returns s with one or two new gossip keys. It returns fault.Conflict if the current keys differ from the
@@ -80,8 +80,8 @@ func (s State) Roots() (*Roots, error) {
 	return r, err
 }
 
-// WithoutKeys returns s without its secret keys: the authority keys, the gossip keys and the S3 root. The rest, certificates
-// and token hashes, is safe to store on data disks.
+// WithoutKeys returns s without its secrets: the certificate authorities' private keys, the gossip keys and the S3 root secret. The
+// remaining certificates and token hashes are safe to store on data disks.
 func (s State) WithoutKeys() State {
 	public := make([]CA, len(s.CAs))
 	for i, ca := range s.CAs {
@@ -93,12 +93,12 @@ func (s State) WithoutKeys() State {
 	return s
 }
 
-// HasKeys reports whether s can sign certificates.
+// HasKeys reports whether s has the certificate authority's private key and a gossip key, which checkpoints on data disks omit.
 func (s State) HasKeys() bool {
 	return len(s.CAs) > 0 && len(s.CAs[0].Key) > 0 && len(s.GossipKeys) > 0
 }
 
-// WithKeysOf returns s with the authorities and the keys of other.
+// WithKeysOf returns s with other's certificate authorities, gossip keys and S3 root secret.
 func (s State) WithKeysOf(other State) State {
 	s.CAs = other.CAs
 	s.Rotation = other.Rotation
@@ -107,9 +107,8 @@ func (s State) WithKeysOf(other State) State {
 	return s
 }
 
-// SignNode issues a certificate to a node for the key of its request, and returns the chain in DER.
-// The caller must have verified that the request comes from this node: with Admit, or by its
-// current certificate.
+// SignNode issues a node certificate for a certificate signing request, and returns the chain in DER. The caller must have verified that
+// the request comes from this node, by a join token (Admit) or by its current certificate.
 func (s State) SignNode(now time.Time, csr []byte, node string) ([][]byte, error) {
 	return s.sign(now, csr, Identity{Cluster: s.Cluster, Role: Node, Name: node}, NodeLife)
 }
@@ -130,8 +129,8 @@ func (s State) sign(now time.Time, csr []byte, id Identity, life time.Duration) 
 	return append(chain, s.otherAuthorities(ca)...), nil
 }
 
-// Pruned returns s without entries that expired more than a month before now. Until then, lists and
-// error messages can show them.
+// Pruned returns s without tokens and client certificates that expired more than a month before now. Until then, lists and error messages
+// can show them.
 func (s State) Pruned(now time.Time) State {
 	old := func(expires time.Time) bool {
 		return !expires.IsZero() && now.Sub(expires) > keepExpired
@@ -154,8 +153,7 @@ func with[V any](m map[string]V, key string, v V) map[string]V {
 	return m
 }
 
-// without returns a copy of m without the values for which drop holds. If there are none, it
-// returns m itself.
+// without returns a copy of m without the values for which drop is true, or m itself if there are none.
 func without[V any](m map[string]V, drop func(V) bool) map[string]V {
 	for _, v := range m {
 		if drop(v) {

@@ -13,9 +13,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// tokenKind is the text format of a kind of token: a prefix, and the base32 of a version byte, the
-// fields, and a CRC-32C over the prefix and all of these. So a double click selects the whole
-// token, scanners for leaked secrets can recognize it, and typing errors are detected.
+// tokenKind is the text format of access tokens or join tokens: a prefix, then the base32 of a version byte, the fields and a CRC-32C. So
+// a double click selects the whole token, secret scanners recognize it, and typing errors are detected.
 type tokenKind struct {
 	name   string // for messages, with an article
 	prefix string
@@ -29,8 +28,7 @@ const (
 	checksumSize = 4
 )
 
-// letters is base32 of RFC 4648 in lower case. It avoids the digits 0, 1, 8 and 9, which look like
-// letters.
+// letters is the encoding of tokens: lower-case base32 (RFC 4648). It avoids the digits 0, 1, 8 and 9, which look like letters.
 var letters = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -39,7 +37,7 @@ func (k tokenKind) checksum(payload []byte) uint32 {
 	return crc32.Update(crc32.Checksum([]byte(k.prefix), castagnoli), castagnoli, payload)
 }
 
-// write returns the text of a token with these fields.
+// write encodes a token's binary fields as text, with prefix, version and checksum.
 func (k tokenKind) write(fields []byte) string {
 	payload := append([]byte{tokenVersion}, fields...)
 	payload = binary.BigEndian.AppendUint32(payload, k.checksum(payload))
@@ -49,8 +47,7 @@ func (k tokenKind) write(fields []byte) string {
 	return k.prefix + letters.EncodeToString(payload)
 }
 
-// read returns the fields of a token's text. Errors never repeat the text, because it may be almost
-// correct.
+// read validates a token's text and returns its binary fields. Errors never quote the text, because it may be almost a valid secret.
 func (k tokenKind) read(text string) ([]byte, error) {
 	body, ok := strings.CutPrefix(text, k.prefix)
 	if !ok {
@@ -112,8 +109,8 @@ func randomBytes(random io.Reader, n int) ([]byte, error) {
 	return b, nil
 }
 
-// hashText returns the hash that the state keeps of a token. A plain hash is enough, because the
-// secret is random and too long to guess.
+// hashText returns the SHA-256 hash that is stored instead of a token's text. A plain hash is enough, because the secret is random and
+// too long to guess.
 func hashText(text string) []byte {
 	sum := sha256.Sum256([]byte(text))
 	return sum[:]

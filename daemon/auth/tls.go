@@ -29,9 +29,8 @@ type Side struct {
 	Check func(Peer) error
 }
 
-// Server returns the configuration for a node's port. With tarn-raft the handshake accepts only
-// nodes. With h2 it accepts everyone, because Splitter checks the certificate and the first call
-// reports the result.
+// Server returns the TLS configuration for a node's port. For Raft the handshake accepts only nodes. For gRPC it accepts everyone: the
+// certificate is checked after the handshake (Splitter), so that the first call can report the reason for a rejection.
 func (s Side) Server() *tls.Config {
 	c := &tls.Config{
 		MinVersion:             tls.VersionTLS13,
@@ -82,9 +81,8 @@ func (s Side) onlyNodes(chain []*x509.Certificate) error {
 	return err
 }
 
-// Client returns the configuration for connections to a node with one protocol. node is the UUID
-// that the server must have; empty means any node of the cluster. Host names and addresses are not
-// checked.
+// Client returns the TLS configuration for connecting to a node with an ALPN protocol. node is the UUID that the server's certificate
+// must have; empty means any node of the cluster. Host names and addresses are not checked.
 func (s Side) Client(protocol, node string) *tls.Config {
 	c := credential.Dialing(protocol, s.Now, func(chain []*x509.Certificate) error {
 		return s.Roots().VerifyServer(s.Now(), chain, node)

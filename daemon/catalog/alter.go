@@ -113,8 +113,8 @@ func changes(a wire.AlterTable) int {
 	return n
 }
 
-// alterSchema adds the next schema to t, which must be a copy. It returns a description of the
-// change for the history.
+// alterSchema applies an ALTER TABLE column change to t, an unpublished copy, as a new schema. It returns a description for the table's
+// history.
 func (t *table) alterSchema(a wire.AlterTable) (string, error) {
 	current := t.newest.Schema
 	next := &schema.Schema{ID: current.ID + 1, Fields: slices.Clone(current.Fields)}

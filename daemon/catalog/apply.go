@@ -7,12 +7,10 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Apply returns the state after a command, and the result. It is a pure function: the same state,
-// command and index give the same result on every node. A rejected command (Result.Err) changes
-// only the index, the time and the remembered proposals.
+// Apply returns the catalog state after a command at a Raft log index, and the command's result. It is a pure function, so every node
+// gets the same result. A rejected command (Result.Err) changes only the index, the time and the proposal ids kept for deduplication.
 //
-// Only one goroutine at a time may apply commands to states with a common history. Readers need no
-// lock.
+// Only one goroutine at a time may apply commands to states that derive from each other. Readers need no lock.
 func (s *State) Apply(cmd Command, index uint64) (*State, Result) {
 	now := s.tick(cmd, index)
 	if err := now.admitProposal(cmd.Proposal); err != nil {
@@ -21,7 +19,7 @@ func (s *State) Apply(cmd Command, index uint64) (*State, Result) {
 	return now.execute(cmd)
 }
 
-// execute applies a command at the index and time of s. It returns s if the command is rejected or repeated.
+// execute returns the state after a catalog command, without advancing Raft index or time. It returns s for a rejection or a retry.
 func (s *State) execute(cmd Command) (*State, Result) {
 	if cmd.Change == nil {
 		return s, Result{Index: s.index, Err: fault.Errorf(fault.InvalidArgument, "the catalog command has no change")}

@@ -34,7 +34,7 @@ type Archived struct {
 	DeletedRows int64 `json:"deleted_rows,omitempty"`
 }
 
-// FileHash is a file with its hash.
+// FileHash identifies a segment file or deletion file in a vault, with its content hash.
 type FileHash struct {
 	File SegmentID `json:"file"`
 	Hash string    `json:"hash"`
@@ -112,7 +112,7 @@ func (c *WantSegments) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// IsCopied reports whether the vaults still have the same rows as a segment that was restored.
+// IsCopied reports whether a segment that was restored from vaults still matches its copy there: no rows were deleted since.
 func (s *Segment) IsCopied() bool {
 	deleted := int64(0)
 	if s.Archived != nil && s.Archived.Deleted != nil {
@@ -169,8 +169,8 @@ func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 	return t.WithSegments(segments)
 }
 
-// noteOrigins records whether a vault still has the files from which segments were restored. If not, the segments must be
-// copied again before they are archived again. It also records a vault that received the files of archived segments.
+// noteOrigins records whether a vault still has the files from which segments were restored. If not, the segments must be copied before
+// they are archived again. For a segment that is still archived, it adds the vault to the segment's vaults.
 func (c *NoteCopies) noteOrigins(s *State) {
 	for _, id := range c.Segments {
 		seg, _, ok := s.TableStore.SegmentOf(id)
@@ -192,7 +192,7 @@ func (c *NoteCopies) noteOrigins(s *State) {
 	}
 }
 
-// editArchived changes Segment.Archived in all tables that have the segment.
+// editArchived changes a segment's vault locations or restore status (Segment.Archived) in all tables that share the segment.
 func (ts *TableStore) editArchived(seg *Segment, change func(*Archived)) {
 	for _, id := range ts.tablesOf(seg.ID) {
 		old, ok := ts.tables.Get(id)
@@ -213,7 +213,7 @@ func (ts *TableStore) editArchived(seg *Segment, change func(*Archived)) {
 	}
 }
 
-// replaceEntry replaces a live entry in place, without a new version.
+// replaceEntry replaces a live segment's catalog entry in place, without a new table version.
 func (t *table) replaceEntry(old, next *Segment) {
 	t.all = t.all.Without(old).With(next)
 	t.live = t.live.Without(old).With(next)
@@ -250,7 +250,7 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[Segm
 	return nil
 }
 
-// checkKnown rejects a version with archived rows whose vaults were removed since.
+// checkKnown rejects a table version with archived rows whose vaults were all removed since.
 func (vs *Vaults) checkKnown(t *Snapshot) error {
 	for _, seg := range t.Segments() {
 		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, func(name string) bool { _, err := vs.Named(name); return err == nil }) {

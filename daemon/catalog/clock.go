@@ -77,7 +77,7 @@ func (s *State) advance(at time.Time) {
 // encodable reports whether a time can be encoded as JSON.
 func encodable(t time.Time) bool { return 0 < t.Year() && t.Year() <= 9999 }
 
-// proposedAt returns the current proposer's clock if it is far behind cluster time; otherwise zero.
+// proposedAt returns the clock of the node that proposed the current command, if it is far behind cluster time; otherwise zero.
 func (s *State) proposedAt() time.Time {
 	if s.time.Sub(s.clock) <= ClockLag || !encodable(s.clock) {
 		return time.Time{}
@@ -85,7 +85,7 @@ func (s *State) proposedAt() time.Time {
 	return s.clock
 }
 
-// withClock returns a copy of t without timestamps after now.
+// withClock returns a copy of the table t in which commit times after now are corrected, for setting cluster time backwards.
 func (t *table) withClock(now time.Time) *table {
 	right := *t
 	right.commits = collections.ListOf(correctTimes(t.commits.View(), now))
@@ -95,8 +95,8 @@ func (t *table) withClock(now time.Time) *table {
 	return right.publish()
 }
 
-// correctTimes returns the versions without timestamps after now. A version from the future gets its proposer's clock, if
-// known, but never a time after the next version's.
+// correctTimes returns a table's versions with commit times after now corrected. Such a version gets the clock time of the node that
+// proposed it, if known, but never a time after the next version's.
 func correctTimes(versions []Commit, now time.Time) []Commit {
 	first := sort.Search(len(versions), func(i int) bool { return versions[i].Time.After(now) })
 	earliest := time.Time{}

@@ -32,8 +32,8 @@ func (*CloneTable) audit(_ *State, r Result) audit.Entry {
 	return audit.Entry{Change: "table clone", Object: r.Table.Name, Detail: r.Table.Commit.Detail}
 }
 
-// apply copies the segment entries of a version. The clone continues the source's version numbers, so that the entries keep
-// their order and their commits.
+// apply creates the clone from the segment entries of the source table's version. The clone continues the source's version numbers, so
+// that the entries keep their order and their commits.
 func (c *CloneTable) apply(s *State) (Result, error) {
 	if err := checkTableName(c.As); err != nil {
 		return Result{}, err
@@ -83,8 +83,8 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	}), nil
 }
 
-// branch returns a table without versions, with the columns and options of t at a version. It inherits the idempotency keys up
-// to that version, because it has their rows, but no producers, because batches are numbered per table.
+// branch returns the start of a table clone: t's columns and options at a version, without history. It inherits the idempotency keys up
+// to that version, because it gets their rows, but no producer sequence numbers, which are per table.
 func (t *table) branch(at *Snapshot) *table {
 	next := *t
 	next.schemas = maps.Clone(t.schemas)
@@ -105,7 +105,7 @@ func (t *table) branch(at *Snapshot) *table {
 	return &next
 }
 
-// optionsFor returns the options of t for one of its older schemas, in which columns may have other names.
+// optionsFor returns the table's options for one of its older schemas, in which columns may have other names.
 func (t *table) optionsFor(older *schema.Schema) wire.TableOptions {
 	named := func(option string, names []string) []string {
 		var there []string

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Command is one entry of the Raft log: a Change with its envelope. The JSON names are part of the disk format. Do not
-// modify a command after proposing it.
+// Command is one entry of the Raft log: a catalog change with its time, author and deduplication ids. The JSON names are part of the disk
+// format. Do not modify a command after proposing it.
 type Command struct {
 	// Time is the proposer's clock. Catalog.Propose of package replica sets Time, Proposal and By.
 	Time time.Time `json:"time,omitzero"`
@@ -34,8 +34,8 @@ type Command struct {
 	Change Change `json:"change"`
 }
 
-// Change is a transition of the state, such as *DropTable. The file that declares a change also passes it to register.
-// See docs/decisions/0161-catalog-commands-and-parts.md.
+// Change is a transition of the catalog state, such as *DropTable. Each type must be passed to register, so that it can be decoded. See
+// docs/decisions/0161-catalog-commands-and-parts.md.
 type Change interface {
 	kind() kind
 
@@ -78,10 +78,10 @@ func (c Command) TableNames() []string {
 	return nil
 }
 
-// changeTypes has the registered changes by name. It is constant after initialization.
+// changeTypes maps each catalog command's name in the Raft log to its Go type. It is constant after initialization.
 var changeTypes = map[string]reflect.Type{}
 
-// register makes changes known to DecodeCommand.
+// register records the types of catalog commands by name, so that Raft log entries can be decoded.
 func register(changes ...Change) {
 	for _, c := range changes {
 		name := c.kind().name
@@ -92,7 +92,7 @@ func register(changes ...Change) {
 	}
 }
 
-// Result is the outcome of a command.
+// Result is the outcome of a catalog command.
 type Result struct {
 	Index      uint64       // of the log entry with the effect
 	Err        *fault.Error // why the command was rejected; nil: success
@@ -105,7 +105,7 @@ type Result struct {
 	Duplicates []Duplicate  // batches for which CommitSegments was rejected
 }
 
-// Duplicate is a batch that was committed before.
+// Duplicate identifies a producer's batch that was already committed, so that a retried append adds no rows twice.
 type Duplicate struct {
 	wire.BatchID
 	Version Version // see TableStore.CommittedBatch

@@ -25,7 +25,7 @@ const (
 	commandHeadSize = 9
 )
 
-// Encode returns the command's Raft log entry. If the command is too large, the error is fault.LimitExceeded; use Parts then.
+// Encode returns the command's Raft log entry. If it is too large, the error is fault.LimitExceeded; then split it with Command.Parts.
 func (c Command) Encode() ([]byte, error) { return c.encode(MaxCommandBytes) }
 
 func (c Command) encode(limit int) ([]byte, error) {
@@ -100,8 +100,8 @@ func (c *Command) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// DecodeCommand reads the bytes of Command.Encode. A field that this build does not know is an
-// error, because ignoring it would make the states of the nodes differ.
+// DecodeCommand decodes a catalog command from a Raft log entry. A field that this build does not know is an error, because ignoring it
+// would make the states of the nodes differ.
 func DecodeCommand(b []byte) (Command, error) { return decodeCommand(b, MaxCommandBytes) }
 
 func decodeCommand(b []byte, limit int) (Command, error) {

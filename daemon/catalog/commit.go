@@ -15,14 +15,13 @@ import (
 
 func init() { register(&CommitSegments{}) }
 
-// CommitSegments makes one version of a table, atomically. There are three outcomes:
+// CommitSegments is the catalog command that atomically adds and removes segments as a new table version. There are three outcomes:
 //
-//   - Committed: Result.Err is nil and Duplicate is false. That is also the result of a retry with
-//     the same Txn.
-//   - Duplicate: Key was committed before, so this commit adds nothing.
+//   - Committed: Result.Err is nil and Duplicate is false. A retry with the same transaction id (Txn) gets this result too.
+//   - Duplicate: the idempotency key (Key) was committed before, so this commit adds nothing.
 //   - Rejected: Result.Err is set. The rejection is final unless the caller changes the commit.
 //
-// In the last two cases no version refers to the segments. Only then may their files be deleted.
+// In the last two cases no version refers to the new segments. Only then may their files be deleted.
 type CommitSegments struct {
 	Txn      string    `json:"txn"`   // the same for all retries of the commit; unique within the epoch
 	Epoch    Epoch     `json:"epoch"` // that allocated the segment ids; must be open
@@ -142,14 +141,14 @@ func (c *CommitSegments) newFields() []schema.Field {
 	return c.Create.Fields
 }
 
-// NewStripe is a stripe being committed. Placed lists, by slot, the disk on which the shard is durable. An empty string, or a
-// slot beyond the end, means none.
+// NewStripe is a stripe being committed. Placed lists, by shard position, the disk on which the shard is durable; an empty or missing
+// element means none.
 type NewStripe struct {
 	Stripe
 	Placed []string `json:"placed"`
 }
 
-// changesRows has the commit operations that clients request, unlike merges.
+// changesRows has the commit operations that the audit log records as row changes: append, delete and update, but not merges.
 var changesRows = map[string]bool{"append": true, "delete": true, "update": true}
 
 // OperationMerge is the CommitSegments.Operation of a merge, which leaves the table's rows unchanged.
@@ -162,7 +161,7 @@ const (
 	keyWindow      = 10000 // newest idempotency keys of a table; keys of retained versions always stay
 )
 
-// check validates the commit without looking at the state.
+// check validates the commit without looking at the catalog state.
 func (c *CommitSegments) check() error {
 	if err := CheckText("transaction id", c.Txn, MaxIDBytes); err != nil {
 		return err
@@ -207,8 +206,8 @@ func (c *CommitSegments) check() error {
 	return c.checkStripes()
 }
 
-// committed finds the result of an earlier attempt, by its transaction id or by its segments, which
-// are remembered longer than the epoch. Perhaps only a clone of the table still has them.
+// committed returns the result of an earlier, successful attempt of this commit. It finds it by transaction id or, after the node has
+// restarted, by the commit's segments, even if only a clone of the table still has them.
 func (c *CommitSegments) committed(s *State) (Result, bool) {
 	if e, ok := s.Epochs.open.Get(c.Epoch); ok {
 		if x, ok := e.txns.Get(c.Txn); ok {
@@ -241,7 +240,7 @@ func (ts *TableStore) outcome(x txn) Result {
 	return r
 }
 
-// admit validates the commit against the state and returns its table.
+// admit validates the commit against the catalog state and returns its table.
 func (c *CommitSegments) admit(s *State) (*table, error) {
 	t, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
@@ -297,7 +296,7 @@ func (ts *TableStore) duplicates(table TableID, batches []wire.BatchID) []Duplic
 	return dups
 }
 
-// commit adds a version to t, a copy of the table.
+// commit applies the commit's new segments, removals and deletions to t, a copy of the table, as a new version.
 func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	version := t.newest.Version + 1
 	changes, err := c.changes(version)
@@ -371,7 +370,7 @@ func (c *CommitSegments) newSegments(version Version) []Segment {
 	return all
 }
 
-// add appends segments to t, ordered by id.
+// add adds new segments to the table t at a version, and returns their entries ordered by id.
 func (ts *TableStore) add(t *table, segments []Segment, version Version) []*Segment {
 	if len(segments) == 0 {
 		return nil
@@ -390,7 +389,7 @@ func (ts *TableStore) add(t *table, segments []Segment, version Version) []*Segm
 	return added
 }
 
-// remember records a commit's producer batches and idempotency key, and drops the oldest records.
+// remember records a commit's producer sequence numbers and idempotency key, to detect duplicates, and drops the oldest records.
 func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
 	if len(c.Producers) > 0 {
 		t.producers = t.producers.Edit()

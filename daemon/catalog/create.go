@@ -93,8 +93,8 @@ func (s *State) createAs(c wire.CreateTable, id TableID) (Result, error) {
 	return s.commitTo(t, Commit{Operation: "create", SchemaID: 1}), nil
 }
 
-// createFor creates the commit's table. An existing table gives a duplicate result or an error. For a retried commit, the
-// result lists its batches in Duplicates.
+// createFor creates the table for a commit that both creates and loads it. If the table exists, that is a duplicate result (IF NOT
+// EXISTS), a replacement or an error. For a retried commit, the result lists the batches that were already committed.
 func (c *CommitSegments) createFor(s *State) (Result, error) {
 	if err := checkTableName(c.Create.Name); err != nil {
 		return Result{}, err
@@ -134,8 +134,8 @@ func ExistsError(name string) error {
 	return fault.Errorf(fault.TableExists, "table %q already exists", name).WithHint("tarn table describe %s", name)
 }
 
-// FutureTable returns the first version of a table that does not exist yet, so that segments can be
-// written for it. id is reserved.
+// FutureTable returns the first version of a table that does not exist yet, so that segments can be written for it. id comes from
+// ReserveTable.
 func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 	if err := checkTableName(c.Name); err != nil {
 		return nil, err
@@ -267,8 +267,7 @@ func parsePartition(s *schema.Schema, texts []string) ([]schema.Transform, error
 	return transforms, checkPartitionNames(s, transforms)
 }
 
-// checkPartitionNames rejects two expressions with the same name, because the name is a directory
-// level of the mount.
+// checkPartitionNames rejects two partition expressions with the same name, because each name is a directory level in the mount.
 func checkPartitionNames(s *schema.Schema, transforms []schema.Transform) error {
 	seen := map[string]string{}
 	for _, t := range transforms {

@@ -13,8 +13,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// DecodeState reads a state that State.Encode wrote. Damaged or inconsistent data is an error.
-// Memory use is limited by the size of the records.
+// DecodeState reads a catalog state from a Raft snapshot (see State.Encode). Damaged or inconsistent data is an error. Memory use is
+// limited by the size of the records.
 func DecodeState(r io.Reader) (*State, error) {
 	magic := make([]byte, len(stateMagic))
 	if _, err := io.ReadFull(r, magic); err != nil {
@@ -34,7 +34,7 @@ func DecodeState(r io.Reader) (*State, error) {
 	return decodeRecords(z)
 }
 
-// decodeRecords reads the records of a snapshot, one line each.
+// decodeRecords builds a catalog state from a Raft snapshot's JSON records, one per line.
 func decodeRecords(r io.Reader) (*State, error) {
 	d := &decoder{s: NewState(), hash: xxh3.New(), archived: map[SegmentID]bool{}}
 	if err := d.read(r); err != nil {
@@ -46,7 +46,7 @@ func decodeRecords(r io.Reader) (*State, error) {
 // maxWindowBytes limits the zstd window size; Encode uses less.
 const maxWindowBytes = 64 << 20
 
-// decoder builds a state from the records of a Raft snapshot.
+// decoder builds a catalog state from the records of a Raft snapshot.
 type decoder struct {
 	s       *State
 	hash    *xxh3.Hasher
@@ -134,7 +134,7 @@ func (d *decoder) take(r record) error {
 	return d.takePart(r)
 }
 
-// takePart reads a record that belongs to the current table.
+// takePart decodes a Raft snapshot record about the current table: a commit, segment, producer or idempotency key.
 func (d *decoder) takePart(r record) error {
 	switch {
 	case r.Commit != nil:
@@ -267,7 +267,7 @@ func (d *decoder) takeSegment(s *Segment) error {
 	return nil
 }
 
-// finishTable adds the current table, which is complete, to the state.
+// finishTable adds the table being decoded to the catalog state, once all its Raft snapshot records were read.
 func (d *decoder) finishTable() error {
 	t := d.table
 	if t == nil {
@@ -296,7 +296,7 @@ func (d *decoder) finishTable() error {
 	return nil
 }
 
-// checkFieldsOf checks that a schema has the fields of the partition expressions and sort key.
+// checkFieldsOf checks that a schema has all columns of the table's partition expressions and sort key.
 func (t *table) checkFieldsOf(s *schema.Schema) error {
 	var ids []int32
 	for _, p := range t.partition {
@@ -341,7 +341,7 @@ func (d *decoder) takeVault(r record) error {
 	return nil
 }
 
-// takeNames reads a view, schema or statement record.
+// takeNames decodes a Raft snapshot record for a view, a schema, or a DDL statement id kept to detect retries.
 func (d *decoder) takeNames(r record) error {
 	if err := d.finishTable(); err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 )
 
-// takeStorage reads a record about nodes, disks, groups or stripes.
+// takeStorage decodes a Raft snapshot record for a node, disk, placement group or stripe.
 func (d *decoder) takeStorage(r record) error {
 	if err := d.finishTable(); err != nil {
 		return err
@@ -111,7 +111,7 @@ func (d *decoder) takeStripe(r stripeRecord) error {
 	return nil
 }
 
-// groupOf returns the group of a stripe, and records the stripe's data shards.
+// groupOf validates a decoded stripe, maps its segments to it, and returns its placement group.
 func (d *decoder) groupOf(st Stripe) (*group, error) {
 	g, ok := d.s.Topology.groups.Get(st.Group)
 	if !ok || len(st.Data) == 0 || st.Data[0].Segment != st.ID || len(st.Data) > g.Scheme.Data {
@@ -145,7 +145,7 @@ func (d *decoder) takeGarbage(r garbageRecord) error {
 	return nil
 }
 
-// checkShards checks that every segment is in a stripe.
+// checkShards checks that every decoded segment is in a stripe or archived.
 func (d *decoder) checkShards() error {
 	var err error
 	d.s.TableStore.segments.Scan(func(id SegmentID, _ segmentRef) bool {

@@ -66,7 +66,7 @@ func (d TableDefinition) table() (*table, error) {
 	return t, errors.Join(checkTableName(d.Name), checkOptions(d.Options))
 }
 
-// restored returns the table of a backup, with one version and without rows.
+// restored builds an empty table from a backup's table definition, and returns it with the commit for its first version.
 func (d TableDefinition) restored(id TableID) (*table, Commit, error) {
 	if len(d.Schemas) == 0 {
 		return nil, Commit{}, fault.Errorf(fault.InvalidArgument, "table %q has no columns", d.Name)
@@ -87,7 +87,8 @@ func (d TableDefinition) restored(id TableID) (*table, Commit, error) {
 	return t, Commit{Operation: "create", SchemaID: newest.ID}, nil
 }
 
-// RestoredTable returns the first version of a table that a commit will restore, so that its segments can be written. id is reserved.
+// RestoredTable returns the first version of a table that is about to be restored from a backup, so that its segments can be written. id
+// comes from ReserveTable.
 func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
 	t, created, err := d.restored(id)
 	if err != nil {

@@ -126,7 +126,8 @@ func (t *table) replace(old, next []*Segment, version Version) {
 	t.live = t.live.Without(old...).With(next...)
 }
 
-// changed returns a live segment's entry after a deletion, or nil if the whole segment is removed.
+// changed returns a live segment's entry after a commit deletes rows, or nil if the whole segment is removed. A concurrent deletion is a
+// write conflict.
 func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
 	if change.seen != seg.DeletedFile() {
 		return nil, fault.Errorf(fault.Conflict, "write conflict: rows in segment %s of table %q were deleted concurrently", seg.ID, t.name)
@@ -144,7 +145,7 @@ func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
 	return &next, nil
 }
 
-// files returns the ids of the commit's segments and of its deletion file.
+// files returns the ids of the commit's segments and of its deletion bitmap file.
 func (c *CommitSegments) files() []SegmentID {
 	ids := make([]SegmentID, 0, len(c.Segments)+1)
 	for _, seg := range c.Segments {
@@ -156,7 +157,7 @@ func (c *CommitSegments) files() []SegmentID {
 	return ids
 }
 
-// checkDelete validates the commit's deletions without looking at the state.
+// checkDelete validates the commit's row deletions without looking at the catalog state.
 func (c *CommitSegments) checkDelete() error {
 	if c.Seen != nil && len(c.Seen) != len(c.Remove) {
 		return fault.Errorf(fault.InvalidArgument, "the commit removes %d segments but lists %d deletion files", len(c.Remove), len(c.Seen))
@@ -176,7 +177,7 @@ func (c *CommitSegments) checkDelete() error {
 	return nil
 }
 
-// unreferenced returns the files that the dropped segment entries (gone) refer to and no kept entry does.
+// unreferenced returns the segment and deletion files that only dropped segment entries (gone) refer to, and no kept entry.
 func unreferenced(gone []*Segment, kept iter.Seq[*Segment]) (files []SegmentID) {
 	only := map[SegmentID]bool{}
 	for _, seg := range gone {

@@ -15,7 +15,7 @@ import (
 
 func init() { register(&AddDisk{}, &RemoveDisk{}, &SetDiskState{}, &DescribeDisk{}) }
 
-// DiskFacts is a node's report about one of its disks.
+// DiskFacts is a disk's id, tier and size, as its node reports them.
 type DiskFacts struct {
 	ID    string `json:"id"` // UUID in the disk's header
 	Tier  string `json:"tier"`
@@ -48,7 +48,7 @@ func (c *AddDisk) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// RemoveDisk removes a disk that is in no group.
+// RemoveDisk removes a disk that no placement group uses.
 type RemoveDisk struct {
 	Disk string `json:"disk"`
 }
@@ -71,7 +71,7 @@ func (c *RemoveDisk) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// SetDiskState changes the state of a disk.
+// SetDiskState marks a disk as up, suspect, down, draining or lost.
 type SetDiskState struct {
 	Disk   string    `json:"disk"`
 	State  DiskState `json:"state"`
@@ -117,7 +117,7 @@ func (c *SetDiskState) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// diskChanges has the audit log name for a change to each state.
+// diskChanges has the audit log's name for each disk state change, such as "disk drain".
 var diskChanges = map[DiskState]string{DiskUp: "disk use", DiskDraining: "disk drain", DiskLost: "disk evict"}
 
 // DescribeDisk changes the tier of a disk, its price, or both.
@@ -174,7 +174,7 @@ func (top *Topology) CheckAttach(node, disk string) error {
 	return nil
 }
 
-// attachDisk records a disk of a node.
+// attachDisk adds a disk to a node, or updates a known disk that the node has found again, which is then no longer down.
 func (top *Topology) attachDisk(now time.Time, node string, facts DiskFacts) {
 	d, known := top.disks.Get(facts.ID)
 	if !known {
@@ -249,7 +249,7 @@ func (top *Topology) disksOf(node string) []*Disk {
 	return slices.DeleteFunc(top.Disks(), func(d *Disk) bool { return d.Node != node })
 }
 
-// diskHolds reports whether a disk exists and is not lost, so that its shards count.
+// diskHolds reports whether a disk exists and is not lost, so that its shards count as durable.
 func (top *Topology) diskHolds(id string) bool {
 	d, ok := top.disks.Get(id)
 	return ok && (d.State != DiskLost || failpoint.On(failpoint.CountLostDisk))

@@ -14,9 +14,9 @@ import (
 
 func init() { register(&DropTable{}, &UndropTable{}, &PurgeDropped{}) }
 
-// DropTable drops a table with all its versions. It can be undropped for KeepDropped. If ID and IfVersion are set, the table is
-// dropped only if they match its id and newest version, and is purged immediately. A failed load uses that to remove the table
-// that it created.
+// DropTable drops a table with all its versions. It can be undropped for seven days (KeepDropped). If ID and IfVersion are set, the table
+// is dropped only if they match its id and newest version, and is purged immediately. A failed load uses that to remove the table that it
+// created.
 type DropTable struct {
 	Name      string  `json:"name"`
 	ID        TableID `json:"id,omitempty"`
@@ -92,7 +92,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	return s.commitTo(&t, Commit{Operation: "undrop", SchemaID: t.lastCommit().SchemaID}), nil
 }
 
-// PurgeDropped deletes dropped tables before KeepDropped has passed, because a disk is nearly full.
+// PurgeDropped permanently deletes dropped tables before their undrop period (KeepDropped) ends, because a disk is nearly full.
 type PurgeDropped struct{}
 
 func (*PurgeDropped) kind() kind { return kind{"purge_dropped", onFollower | onFullDisk} }
@@ -203,7 +203,7 @@ func (s *State) droppedNamed(name string) (*droppedTable, error) {
 		WithHint("tarn table list --dropped")
 }
 
-// outdated returns the oldest dropped table if it is past KeepDropped, or nil.
+// outdated returns the oldest dropped table if its undrop period (KeepDropped) has ended, or nil.
 func (ts *TableStore) outdated(now time.Time) *droppedTable {
 	all := ts.droppedByAge()
 	if len(all) == 0 || now.Sub(all[0].at) < KeepDropped {

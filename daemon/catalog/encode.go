@@ -15,8 +15,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A state on disk (a Raft snapshot) is the eight bytes stateMagic and one zstd stream of JSON
-// records, one per line, in this order:
+// A state on disk (a Raft snapshot) is the eight bytes stateMagic and one zstd stream of JSON records, one per line, in this order:
 //
 //	meta
 //	{proposal}
@@ -27,21 +26,20 @@ import (
 //	{table {commit} {segment} {producer} {key}}, and the same again for dropped tables
 //	{schema} {view} {statement}
 //	{stripe} {garbage}
-//	{vault} {copies}
+//	{vault} {copies} {part}
 //	end
 //
-// Windows are ordered from the oldest entry to the newest, everything else by id. The same state
-// always has the same bytes. The end record has the number and the hash of all other records, so
-// that truncation and damage are detected.
+// Proposals, txns, producers, keys and statements are ordered by age, everything else by id. The same state always has the same bytes.
+// The end record has the number and the hash of all other records, so that truncation and damage are detected.
 
-// stateMagic ends with the version of the format.
+// stateMagic begins the catalog's Raft snapshots. Its last byte is the format version.
 const stateMagic = "TARNCAT\x02"
 
-// maxRecordBytes is the limit for one record. Most records are part of a command, which is limited
-// by MaxCommandBytes. But a table record has all schemas that the table ever had.
+// maxRecordBytes is the size limit for a Raft snapshot record. Most records are smaller than a command (MaxCommandBytes), but a table
+// record has all schemas that the table ever had.
 const maxRecordBytes = 512 << 20
 
-// record is one line of a snapshot. Exactly one pointer is set. The JSON names are part of the disk format.
+// record is one JSON line of the catalog's Raft snapshot. Exactly one pointer is set. The JSON names are part of the disk format.
 type record struct {
 	Meta     *metaRecord     `json:"meta,omitempty"`
 	Proposal *proposalRecord `json:"proposal,omitempty"`
@@ -84,7 +82,7 @@ type metaRecord struct {
 	Follow    *Follow   `json:"follow,omitempty"`
 }
 
-// partRecord is a part of a large command. The parts of one command are in order.
+// partRecord is the Raft snapshot record for one chunk of a large command whose last chunk has not arrived. Chunks are stored in order.
 type partRecord struct {
 	Of    string    `json:"of"`
 	Since time.Time `json:"since"`
@@ -159,7 +157,7 @@ type garbageRecord struct {
 	Replaced bool  `json:"replaced,omitempty"`
 }
 
-// copiesRecord is a segment with copies in vaults, or an archived segment that is to be restored.
+// copiesRecord is the Raft snapshot record for a segment's copies in vaults, or for a request to restore an archived segment.
 type copiesRecord struct {
 	Segment SegmentID `json:"segment"`
 	Vaults  []string  `json:"vaults,omitempty"`
@@ -171,8 +169,7 @@ type endRecord struct {
 	Hash    string `json:"hash"` // xxh3-128 of the lines before it, in hexadecimal
 }
 
-// Encode writes the state for DecodeState. It may run while later commands are applied, because s
-// never changes.
+// Encode writes the catalog state as a Raft snapshot. It may run while later commands are applied, because s never changes.
 func (s *State) Encode(w io.Writer) error {
 	if _, err := io.WriteString(w, stateMagic); err != nil {
 		return err
@@ -187,7 +184,7 @@ func (s *State) Encode(w io.Writer) error {
 	return errors.Join(e.err, z.Close())
 }
 
-// encoder writes records and keeps the first error.
+// encoder writes the records of the catalog's Raft snapshot, and keeps the first error.
 type encoder struct {
 	out     *bufio.Writer
 	hash    *xxh3.Hasher
@@ -218,7 +215,7 @@ func (e *encoder) line(b []byte) {
 	}
 }
 
-// end writes the end record.
+// end writes the Raft snapshot's last record, with the count and hash of all others, and flushes the output.
 func (e *encoder) end() {
 	e.put(record{End: &endRecord{e.records, hashText(e.hash)}})
 	if e.err == nil {

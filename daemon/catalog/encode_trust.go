@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// trustRecord is the part of auth.State in a snapshot that has no records of its own.
+// trustRecord is the Raft snapshot record for the cluster id, the certificate authorities, the gossip keys and the S3 root secret.
 type trustRecord struct {
 	Cluster    string    `json:"cluster"`
 	CAs        []auth.CA `json:"cas"`
@@ -40,7 +40,7 @@ func (e *encoder) trust(t auth.State) {
 	}
 }
 
-// takeTrust reads a record about tokens, certificates and keys.
+// takeTrust decodes a Raft snapshot record for the cluster's keys, a token or a client certificate.
 func (d *decoder) takeTrust(r record) error {
 	t := &d.s.trust
 	if (t.Cluster == "") != (r.Trust != nil) {
@@ -60,7 +60,7 @@ func (d *decoder) takeTrust(r record) error {
 
 var errTrust = fault.Errorf(fault.Corrupt, "the trust record is missing or a duplicate")
 
-// takeNew adds an entry to a map, and creates the map if necessary.
+// takeNew adds a decoded token or certificate to a map, which it creates if necessary. It rejects empty and duplicate keys.
 func takeNew[V any](m *map[string]V, key string, v V) error {
 	if _, there := (*m)[key]; there || key == "" {
 		return fault.Errorf(fault.Corrupt, "entry %q of the cluster's tokens and certificates is empty or a duplicate", key)

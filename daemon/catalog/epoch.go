@@ -8,7 +8,8 @@ import (
 
 func init() { register(&OpenEpoch{}) }
 
-// OpenEpoch starts a new epoch of a node and closes the node's previous epoch.
+// OpenEpoch starts a new epoch (incarnation) of a node, in which it allocates segment ids. Files of its previous epoch can then no longer
+// be committed.
 type OpenEpoch struct {
 	Node string `json:"node"`
 }
@@ -34,13 +35,13 @@ func (c *OpenEpoch) apply(s *State) (Result, error) {
 	return Result{Epoch: s.Epochs.last}, nil
 }
 
-// Epochs has the open epoch of each node. All other epochs up to the last are closed.
+// Epochs tracks each node's open epoch: its current incarnation, from start to stop. Only files of an open epoch can be committed.
 type Epochs struct {
 	last Epoch
 	open collections.Map[Epoch, *epoch]
 }
 
-// epoch is a node's open epoch, with the results of its recent commits.
+// epoch is a node's current incarnation, with the results of its recent commits, for recognizing retries.
 type epoch struct {
 	node string
 	txns collections.Window[txn] // its newest commits, by transaction id
@@ -53,7 +54,7 @@ type txn struct {
 	version Version
 }
 
-// Of returns a node's open epoch, or 0.
+// Of returns the number of a node's current incarnation (its open epoch), or 0.
 func (es *Epochs) Of(node string) Epoch {
 	var open Epoch
 	es.open.Scan(func(e Epoch, o *epoch) bool {
@@ -65,16 +66,16 @@ func (es *Epochs) Of(node string) Epoch {
 	return open
 }
 
-// close closes a node's epoch, so that its files can no longer be committed.
+// close ends a node's current incarnation (epoch), so that its files can no longer be committed.
 func (es *Epochs) close(node string) {
 	for e := es.Of(node); e != 0; e = es.Of(node) {
 		edit(&es.open).Delete(e)
 	}
 }
 
-// Last returns the newest epoch, or 0 if none was opened.
+// Last returns the highest epoch (node incarnation number) that the catalog has assigned, or 0.
 func (es *Epochs) Last() Epoch { return es.last }
 
-// Misses reports whether epoch e began after this state, which is then an outdated copy. Much higher epochs belong to an
-// abandoned recovery and do not count.
+// Misses reports whether the node incarnation (epoch) e began after this catalog state, which is then an outdated copy. Much higher
+// epochs belong to an abandoned recovery and do not count.
 func (es *Epochs) Misses(e Epoch) bool { return e > es.last && e-es.last < reservedEpochs/2 }

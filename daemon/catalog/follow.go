@@ -73,11 +73,11 @@ func (c *SetFollow) apply(s *State) (Result, error) {
 // Following returns the replication state of a second site, or nil. Do not change it, because it is shared.
 func (s *State) Following() *Follow { return s.follow }
 
-// Detail returns the Commit.Detail of the commits that apply the backup Next.
+// Detail returns the history text (Commit.Detail) for the commits that replicate the current backup to a second site.
 func (f Follow) Detail() string { return "backup " + f.Next }
 
-// promote stops following and atomically sets the primary's legal holds. The caller checks afterwards which holds could not be
-// set.
+// promote makes a second site writable and atomically sets the primary cluster's legal holds. The caller checks afterwards which holds
+// could not be set.
 func (s *State) promote() {
 	if s.follow == nil {
 		return
@@ -107,14 +107,14 @@ func (s *State) checkFollowing(cmd Command) error {
 		WithHint("write to the primary cluster, or promote this cluster: tarn backup promote")
 }
 
-// Source identifies the upstream segment from which a segment was copied.
+// Source identifies the primary cluster's segment from which a second site's segment was copied.
 type Source struct {
 	File    SegmentID `json:"file"`
 	Hash    string    `json:"hash"`
 	Deleted SegmentID `json:"deleted,omitempty"` // its deletion file; 0: none
 }
 
-// checkStep rejects a commit from an outdated replication run.
+// checkStep rejects a replicated commit on a second site if it is not for the backup being applied, or the site is being promoted.
 func (f Follow) checkStep(c *CommitSegments) error {
 	if f.Promoting || c.Detail != f.Detail() {
 		return fault.Errorf(fault.Conflict, "another replication run is applying a newer backup or promoting the cluster")
@@ -122,7 +122,7 @@ func (f Follow) checkStep(c *CommitSegments) error {
 	return nil
 }
 
-// checkCopiedOnce rejects segments that a concurrent run has already copied.
+// checkCopiedOnce rejects segments that a concurrent replication run has already copied from the primary cluster.
 func (t *table) checkCopiedOnce(c *CommitSegments) error {
 	removed := map[SegmentID]bool{}
 	for _, id := range c.Remove {
@@ -142,8 +142,8 @@ func (t *table) checkCopiedOnce(c *CommitSegments) error {
 	return nil
 }
 
-// Continues reports whether d describes the table with this id, now or at a later version, and not a different table with the
-// same name.
+// Continues reports whether a backup's definition d describes the table with this id, now or at a later version, and not a different
+// table with the same name.
 func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 	t, ok := ts.tables.Get(id)
 	if !ok || len(d.Schemas) == 0 {
@@ -158,7 +158,7 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 	return newest >= t.newest.Schema.ID && reflect.DeepEqual(t.partition, d.PartitionBy)
 }
 
-// has reports whether t matches a definition, ignoring old schemas that the primary no longer needs.
+// has reports whether the table matches a backup's definition, ignoring old schemas that the primary cluster no longer needs.
 func (t *table) has(d TableDefinition) bool {
 	now := t.definition()
 	now.Schemas = slices.DeleteFunc(now.Schemas, func(s wire.SchemaInfo) bool {

@@ -8,7 +8,7 @@ import (
 
 func init() { register(&ForgetShards{}) }
 
-// ForgetShards removes shards from the garbage list, after their files were moved to the trash.
+// ForgetShards removes shards from the catalog's list of files to delete, after they were moved to the disk's trash.
 type ForgetShards struct {
 	Shards []GarbageShards `json:"shards"`
 }
@@ -17,8 +17,7 @@ func (*ForgetShards) kind() kind { return kind{"forget_shards", onFollower | onF
 
 func (*ForgetShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
-// apply removes trashed files from the garbage list. Unknown ids are ignored, because an
-// interrupted sweep is repeated.
+// apply removes trashed shards from the list of files to delete. Unknown ids are ignored, because an interrupted sweep is repeated.
 func (c *ForgetShards) apply(s *State) (Result, error) {
 	for _, m := range c.Shards {
 		s.Topology.forget(m.Stripe, m.Slots)
@@ -65,7 +64,7 @@ func (top *Topology) release(id SegmentID, replaced bool) {
 	top.forget(at, top.lostSlots(g))
 }
 
-// lostSlots returns the slots of a group on lost disks, where no file needs to be deleted.
+// lostSlots returns a placement group's slots (shard positions) on lost disks, where no file needs to be deleted.
 func (top *Topology) lostSlots(g *group) Slots {
 	var lost Slots
 	for i, slot := range g.Slots {
@@ -93,7 +92,7 @@ func (top *Topology) forget(id SegmentID, slots Slots) {
 	}
 }
 
-// dropGarbageOn removes a lost disk's shards from the garbage list.
+// dropGarbageOn removes a lost disk's shards from the list of files to delete.
 func (top *Topology) dropGarbageOn(disk string) {
 	for _, d := range top.garbage.Values() {
 		g, ok := top.groups.Get(d.Group)
@@ -108,12 +107,12 @@ func (top *Topology) dropGarbageOn(disk string) {
 	}
 }
 
-// HasGarbage reports whether files of deleted stripes may still be on the disks of a group.
+// HasGarbage reports whether files of deleted stripes may still be on a placement group's disks.
 func (top *Topology) HasGarbage(id GroupID) bool {
 	return slices.ContainsFunc(top.garbage.Values(), func(d *garbageStripe) bool { return d.Group == id })
 }
 
-// GarbageStripe is a stripe that no version refers to, with the slots whose files may still exist.
+// GarbageStripe is a stripe that no table version refers to, with the slots (shard positions) whose files may still exist.
 type GarbageStripe struct {
 	*Stripe
 	Group    Group
@@ -121,8 +120,7 @@ type GarbageStripe struct {
 	Replaced bool // its rows are in newer segments, because retention has dropped old versions
 }
 
-// Garbage returns the stripes that no version refers to and whose files may still exist, ordered by
-// id.
+// Garbage returns the stripes that no table version refers to and whose files may still exist, ordered by id.
 func (top *Topology) Garbage() []GarbageStripe {
 	all := make([]GarbageStripe, 0, top.garbage.Len())
 	for _, d := range top.garbage.Values() {

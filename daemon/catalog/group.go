@@ -12,8 +12,8 @@ import (
 
 func init() { register(&SetGroup{}, &RemoveGroup{}) }
 
-// SetGroup creates a placement group (IfIndex 0), or changes the disks of the group that was last
-// changed at IfIndex. A group of copies may also get more slots.
+// SetGroup creates a placement group (IfIndex 0), or changes its disks if its last change was at the Raft index IfIndex. A replicated
+// group may also get more copies.
 type SetGroup struct {
 	ID      GroupID        `json:"id"`
 	IfIndex uint64         `json:"if_index,omitempty"`
@@ -26,8 +26,7 @@ func (*SetGroup) kind() kind { return kind{"set_group", onFollower} }
 
 func (*SetGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
-// apply creates a placement group, or changes its disks. A shard on the old disk of a slot is
-// missing on the new disk until it is placed there.
+// apply creates a placement group, or changes its disks. Shards count as missing on a new disk until they were copied there.
 func (c *SetGroup) apply(s *State) (Result, error) {
 	old, there := s.Topology.groups.Get(c.ID)
 	if err := c.check(s, old); err != nil {
@@ -62,7 +61,7 @@ func (c *SetGroup) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// RemoveGroup removes a placement group without stripes that was last changed at IfIndex.
+// RemoveGroup removes a placement group without stripes, if its last change was at the Raft index IfIndex.
 type RemoveGroup struct {
 	ID      GroupID `json:"id"`
 	IfIndex uint64  `json:"if_index"`
@@ -72,7 +71,7 @@ func (*RemoveGroup) kind() kind { return kind{"remove_group", onFollower} }
 
 func (*RemoveGroup) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
-// apply removes an empty group. A commit that has already chosen the group is rejected.
+// apply removes an empty placement group. A later commit that has already chosen this group is rejected.
 func (c *RemoveGroup) apply(s *State) (Result, error) {
 	g, ok := s.Topology.groups.Get(c.ID)
 	if !ok || g.Index != c.IfIndex {
@@ -128,8 +127,7 @@ func (c *SetGroup) checkSlots(s *State, old *group) error {
 	return nil
 }
 
-// grows reports whether a group can change its scheme in place: only the number of copies can
-// increase.
+// grows reports whether a placement group can change its scheme in place: only the number of copies can increase.
 func grows(from, to tiering.Scheme) bool {
 	return from == to || from.Data == 1 && to.Data == 1 && to.Parity > from.Parity
 }
@@ -141,8 +139,7 @@ func checkScheme(sc tiering.Scheme) error {
 	return nil
 }
 
-// moveSlot moves a slot to another disk. The old disk keeps its shards until all of them have
-// moved.
+// moveSlot assigns a placement group's slot (shard position) to another disk. The old disk keeps its shards until all have moved.
 func (top *Topology) moveSlot(g *group, i int, disk string) {
 	old := g.Slots[i].Disk
 	g.Slots[i] = Slot{Disk: disk}
@@ -158,7 +155,7 @@ func (top *Topology) moveSlot(g *group, i int, disk string) {
 	top.finishMove(g, i)
 }
 
-// revertSlot cancels a move: the old disk gets the slot back.
+// revertSlot cancels the move of a placement group's slot (shard position), and assigns it to its old disk again.
 func (top *Topology) revertSlot(g *group, i int) {
 	g.Slots[i] = Slot{Disk: g.Slots[i].From}
 	top.eachStripe(g, i, func(st *stripe) {
@@ -167,25 +164,25 @@ func (top *Topology) revertSlot(g *group, i int) {
 	})
 }
 
-// markSlotMissing marks the slot's shard of every stripe as missing.
+// markSlotMissing marks shard i of every stripe in a placement group as missing.
 func (top *Topology) markSlotMissing(g *group, i int) {
 	top.eachStripe(g, i, func(st *stripe) { st.missing |= slotBit(i) })
 }
 
-// endMove ends a slot's move to another disk, because the old disk is no longer needed or is lost.
+// endMove forgets the old disk of a placement group's moving slot (shard position), because that disk is lost or no longer needed.
 func (top *Topology) endMove(g *group, i int) {
 	g.Slots[i].From = ""
 	top.eachStripe(g, i, func(st *stripe) { st.gone &^= slotBit(i) })
 }
 
-// finishMove ends the move of a slot if no shard is missing any more.
+// finishMove completes the move of a placement group's slot (shard position) if the new disk has all its shards.
 func (top *Topology) finishMove(g *group, i int) {
 	if g.missing[i] == 0 && g.Slots[i].From != "" {
 		top.endMove(g, i)
 	}
 }
 
-// eachStripe changes every stripe of the group that uses the slot.
+// eachStripe applies change to every stripe of a placement group that has a shard at the position slot.
 func (top *Topology) eachStripe(g *group, slot int, change func(*stripe)) {
 	g.stripes.Scan(func(id SegmentID, _ struct{}) bool {
 		if st, _ := top.stripes.Get(id); st.used(g.Scheme).Has(slot) {
@@ -195,8 +192,7 @@ func (top *Topology) eachStripe(g *group, slot int, change func(*stripe)) {
 	})
 }
 
-// markDiskMissing marks all shards of a lost disk as missing. A slot that was moving to it returns
-// to its old disk.
+// markDiskMissing marks all shards on a lost disk as missing. Moves of shards to that disk are canceled.
 func (top *Topology) markDiskMissing(id string) {
 	if failpoint.On(failpoint.KeepLostDisk) {
 		return
@@ -219,7 +215,7 @@ func (top *Topology) markDiskMissing(id string) {
 	top.dropGarbageOn(id)
 }
 
-// groupsOn returns the groups with a slot on the disk, or moving away from it.
+// groupsOn returns the placement groups that use a disk, or are still moving shards off it.
 func (top *Topology) groupsOn(disk string) []*group {
 	var on []*group
 	for _, g := range top.groups.Values() {
@@ -230,7 +226,7 @@ func (top *Topology) groupsOn(disk string) []*group {
 	return on
 }
 
-// Groups returns all placement groups, ordered by id. Do not change their slots, which are shared.
+// Groups returns all placement groups, ordered by id. Do not change their disk lists (Slots), which are shared.
 func (top *Topology) Groups() []Group {
 	all := make([]Group, 0, top.groups.Len())
 	for _, g := range top.groups.Values() {
@@ -239,7 +235,7 @@ func (top *Topology) Groups() []Group {
 	return all
 }
 
-// Group returns a placement group. Do not change its slots, which are shared.
+// Group returns a placement group. Do not change its disk list (Slots), which is shared.
 func (top *Topology) Group(id GroupID) (Group, bool) {
 	g, ok := top.groups.Get(id)
 	if !ok {
@@ -248,7 +244,7 @@ func (top *Topology) Group(id GroupID) (Group, bool) {
 	return g.Group, true
 }
 
-// GroupLoad returns a group's stripe count, the bytes on each slot's disk, and the number of missing shards per slot.
+// GroupLoad returns a placement group's stripe count, its bytes per disk, and the number of missing shards at each shard position.
 func (top *Topology) GroupLoad(id GroupID) (stripes int, bytes int64, missing []int) {
 	g, ok := top.groups.Get(id)
 	if !ok {
@@ -257,14 +253,14 @@ func (top *Topology) GroupLoad(id GroupID) (stripes int, bytes int64, missing []
 	return g.stripes.Len(), g.bytes, slices.Clone(g.missing)
 }
 
-// add enters a stripe in an unpublished group, and counts its bytes.
+// add enters a stripe in an unpublished copy of a placement group, and counts its bytes.
 func (g *group) add(st *stripe) {
 	g.stripes.Set(st.ID, struct{}{})
 	g.bytes += st.slotBytes()
 	g.data += st.dataBytes()
 }
 
-// GroupData returns the bytes of all segments in a group, without copies and parity.
+// GroupData returns the bytes of all segments in a placement group, without copies and parity.
 func (top *Topology) GroupData(id GroupID) int64 {
 	g, ok := top.groups.Get(id)
 	if !ok {

@@ -45,7 +45,7 @@ type history struct {
 	read     map[Version]bool // versions that queries read
 }
 
-// replacedSegment is a segment that only old versions contain: the versions at positions first to end-1.
+// replacedSegment is a segment that only old table versions contain: those at the indexes first to end-1 of the table's history.
 type replacedSegment struct {
 	first, end int
 	space      int64
@@ -70,7 +70,7 @@ func newHistory(t *table, versions collections.List[Commit], read map[Version]bo
 	return h
 }
 
-// affordable returns the table versions that fit into the space budget.
+// affordable returns the table versions that fit into the disk space budget for old versions.
 func (h *history) affordable(now time.Time) collections.List[Commit] {
 	secure := h.secure(now)
 	full, between := h.byBoundary(min(h.outdated(now), secure), secure, now)
@@ -102,7 +102,7 @@ func (h *history) affordable(now time.Time) collections.List[Commit] {
 	return collections.ListOf(stay)
 }
 
-// with returns a copy of the flags kept, with the versions at the positions in more marked too.
+// with returns a copy of kept, which flags the table versions to retain, with the indexes in more also set.
 func with(kept []bool, more []int) []bool {
 	kept = slices.Clone(kept)
 	for _, i := range more {
@@ -111,9 +111,9 @@ func with(kept []bool, more []int) []bool {
 	return kept
 }
 
-// secure returns the position from which versions are kept regardless of the space budget: versions that a query may have begun
-// to read, and versions that the table options require. A short RetainFor requires nothing, because its purpose is to save
-// space.
+// secure returns the index in a table's history from which versions are kept regardless of the disk space budget: versions that a query
+// may have begun to read, and versions that the table options require. A RetainFor up to the default requires nothing, because its
+// purpose is to save space.
 func (h *history) secure(now time.Time) int {
 	o := h.table.options // zero where unset
 	keepFor := readersKeep
@@ -123,13 +123,13 @@ func (h *history) secure(now time.Time) int {
 	return max(0, min(h.replacedSince(now.Add(-keepFor)), len(h.versions)-int(min(o.RetainVersions, 1<<31))))
 }
 
-// replacedSince returns the position of the version that was current at the given time.
+// replacedSince returns the index, in a table's history, of the version that was current at the given time.
 func (h *history) replacedSince(at time.Time) int {
 	return sort.Search(len(h.versions)-1, func(i int) bool { return !h.versions[i+1].Time.Before(at) })
 }
 
-// outdated returns the position of the first version that stays although it was replaced before
-// RetainFor. It takes no space of its own.
+// outdated returns the index in a table's history before which versions must expire, because they contain segments that were replaced
+// more than the retention period (RetainFor) ago.
 func (h *history) outdated(now time.Time) (first int) {
 	old := h.replacedSince(now.Add(-h.table.newest.Options.RetainFor))
 	for _, s := range h.replaced {
@@ -140,8 +140,8 @@ func (h *history) outdated(now time.Time) (first int) {
 	return first
 }
 
-// byBoundary splits the positions from first to end-1, newest first, into the versions that were current at a full minute or
-// hour, which get space first, and the rest.
+// byBoundary splits the table versions at the indexes first to end-1, newest first, into versions that were current at a full minute or
+// hour, which retention prefers, and the rest.
 func (h *history) byBoundary(first, end int, now time.Time) (full, between []int) {
 	for i := end - 1; i >= first; i-- {
 		c := h.versions[i]
@@ -154,7 +154,7 @@ func (h *history) byBoundary(first, end int, now time.Time) (full, between []int
 	return full, between
 }
 
-// space returns the disk space of the replaced segments that the kept versions still need.
+// space returns the disk space of the segments that only old table versions need, if the versions flagged in kept are retained.
 func (h *history) space(kept []bool) (total int64) {
 	before := make([]int, len(kept)+1) // how many kept versions come before a position
 	for i, k := range kept {
@@ -178,7 +178,8 @@ func (s *State) Entries(name, id string) (*Snapshot, []Commit, collections.Sorte
 	return t.newest, t.commits.View(), t.all, nil
 }
 
-// EntriesOf returns the entries of one segment in a table, oldest first. It fails with fault.VersionNotFound if there are none.
+// EntriesOf returns a segment's catalog entries in a table, oldest first: each row deletion or rollback adds an entry. It fails with
+// fault.VersionNotFound if there are none.
 func (ts *TableStore) EntriesOf(table *Snapshot, segment string) (found []*Segment, _ error) {
 	id, _ := ParseSegmentID(segment) // no segment has id 0
 	ref, onDisk := ts.segments.Get(id)
@@ -198,8 +199,8 @@ func (ts *TableStore) EntriesOf(table *Snapshot, segment string) (found []*Segme
 	return found, nil
 }
 
-// Stored returns a snapshot with the given schema and all stored rows of the given segments, including deleted rows. Its
-// version is the newest that contains the last segment. The table is found as in Entries. See expr.Query.Stored.
+// Stored returns a table snapshot with the given schema and all rows of the given segments, including deleted rows. Its version is the
+// newest that contains the last segment. The table is found by id, or by name if the id is "". See expr.Query.Stored.
 func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snapshot, error) {
 	t, err := s.tableOf(name, id)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// resolveIndexes returns o with the indexed columns spelled as in s. It rejects columns that do not
-// exist, are listed twice, or have a type that the index does not support.
+// resolveIndexes returns the table options with their column names spelled as in the schema s. It rejects index and key columns that do
+// not exist, are listed twice, or have an unsupported type.
 func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions, err error) {
 	o.Lookup, err = indexedColumns(s, "lookup", o.Lookup)
 	if err != nil {
@@ -83,7 +83,7 @@ func checkIndexed(option string, f schema.Field) error {
 	return nil
 }
 
-// renameIndexed returns o with a renamed column. If to is "", the column is removed.
+// renameIndexed renames a column in a table's options: indexes, primary key and storage policy. If to is "", the column is removed.
 func renameIndexed(o wire.TableOptions, from, to string) wire.TableOptions {
 	rename := func(names []string) []string {
 		var out []string

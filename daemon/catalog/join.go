@@ -54,7 +54,7 @@ func (c *AdmitNode) apply(s *State) (Result, error) {
 	return s.changeTrust(func(auth.State) (auth.State, error) { return c.admit(s) })
 }
 
-// admit adds a node. If the same node with the same key asks again, it succeeds without a
+// admit registers a joining node and records the use of its join token. A retry by the same node with the same key succeeds without a
 // change. Another node with the same UUID is rejected.
 func (c *AdmitNode) admit(s *State) (auth.State, error) {
 	if c.Use.Node != c.Node.Node || len(c.Node.Disks) > 0 {

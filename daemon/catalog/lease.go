@@ -63,7 +63,7 @@ const (
 	maxHolds = 1000 // per table
 )
 
-// hold is a lease on segments. Its JSON is part of the disk format.
+// hold is a short lease that protects segments from concurrent merges or changes. Its JSON is part of the disk format.
 type hold struct {
 	ID       string      `json:"id"`
 	Until    time.Time   `json:"until"`
@@ -89,7 +89,7 @@ func (t *table) holdsBeside(id string, now time.Time) (others []hold) {
 	return others
 }
 
-// check rejects a lease if the table has too many, or its segments are already merged or leased. t has the other leases.
+// check rejects a segment lease if the table has too many, or the segments are already merged or leased. t has the other leases.
 func (c *HoldSegments) check(s *State, t *table) error {
 	if len(t.holds) >= maxHolds {
 		return fault.Errorf(fault.LimitExceeded, "too many concurrent statements and merges (%d) hold segments of table %q", len(t.holds), t.name)
@@ -135,8 +135,8 @@ func (ts *TableStore) MergedSince(table TableID, v Version) bool {
 	return ok && t.mergedSince(v)
 }
 
-// HeldVersion returns the newest version of a table whose segments are held against merges, or 0. now is the caller's clock,
-// because cluster time advances only with commands.
+// HeldVersion returns a table's newest version whose segments a statement has leased to keep merges away, or 0. now is the caller's
+// clock, because cluster time advances only with commands.
 func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
 	t, ok := s.TableStore.tables.Get(table)
 	if !ok {

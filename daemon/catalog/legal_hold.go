@@ -66,7 +66,7 @@ func (c *SetHold) apply(s *State) (Result, error) {
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
-// check validates the request without looking at the state.
+// check validates a request for a legal hold without looking at the catalog state.
 func (c *SetHold) check() error {
 	switch {
 	case len(c.Reason) > maxKeyBytes:
@@ -119,7 +119,7 @@ func (c *SetHold) end(now time.Time) time.Time {
 	return c.Until.UTC().Round(0)
 }
 
-// ReleaseHold ends a legal hold now. ExpireVersions later removes the hold, and the segments that only its version needed.
+// ReleaseHold ends a legal hold now. Version expiry later removes the hold, and the segments that only the held version needed.
 type ReleaseHold wire.ReleaseHold
 
 func (*ReleaseHold) kind() kind { return kind{"release_hold", onFollower} }
@@ -173,7 +173,7 @@ func (t *table) partitionNamed(text string) (found []schema.PartitionValue, err 
 	return nil, fault.Errorf(fault.InvalidArgument, "table %q has no partition %q%s", t.name, text, near).WithHint("tarn segment list %s lists the partitions", t.name)
 }
 
-// putLegalHold stores a hold in t, a copy of its table, replacing the active hold with the same name.
+// putLegalHold stores a legal hold in t, a copy of its table, replacing the active hold with the same name.
 func (t *table) putLegalHold(h legalHold, now time.Time) {
 	t.legal = slices.Clone(t.legal)
 	i := slices.IndexFunc(t.legal, func(old legalHold) bool { return old.Name == h.Name && old.Active(now) })
@@ -184,7 +184,7 @@ func (t *table) putLegalHold(h legalHold, now time.Time) {
 	t.legal[i] = h
 }
 
-// legalHoldNamed finds a hold that has not ended. The table is nil if there is none.
+// legalHoldNamed finds an active legal hold by name, and its table. The table is nil if there is none.
 func (ts *TableStore) legalHoldNamed(now time.Time, name string) (in *table, found legalHold) {
 	ts.tables.Scan(func(_ TableID, t *table) bool {
 		i := slices.IndexFunc(t.legal, func(h legalHold) bool { return h.Name == name && h.Active(now) })
@@ -215,7 +215,7 @@ func (s *State) LegalHolds() []wire.Hold {
 	return all
 }
 
-// checkHolds rejects a change to t if against is true for any of its active legal holds.
+// checkHolds rejects a change to a table if an active legal hold forbids it, as the function against decides.
 func (t *table) checkHolds(now time.Time, change string, against func(legalHold) bool) error {
 	for _, h := range t.legal {
 		if h.Active(now) && against(h) {
@@ -256,7 +256,8 @@ func (h legalHold) rows(of []*Segment) (n int64) {
 	return n
 }
 
-// checkHeldRows rejects a commit that removes held rows. A merge may replace their segments if the row count stays the same.
+// checkHeldRows rejects a commit that removes rows under a legal hold. A merge may replace their segments if the row count stays the
+// same.
 func (c *CommitSegments) checkHeldRows(s *State, t *table, changes map[SegmentID]segmentChange) error {
 	if len(t.legal) == 0 {
 		return nil
@@ -284,10 +285,11 @@ func (c *CommitSegments) checkHeldRows(s *State, t *table, changes map[SegmentID
 
 func (t *table) removal() string { return fmt.Sprintf("rows of table %q cannot be removed", t.name) }
 
-// checkHeldRollback rejects a rollback that removes held rows. ended and again are the entries that it ends and adds.
+// checkHeldRollback rejects a rollback that removes rows under a legal hold. ended and again are the segment entries that it removes and
+// adds.
 //
-// Since a hold was set, held rows were only added. So a version from that period with the same row count has the same rows,
-// even after merges. An older version may have different rows.
+// Since a hold was set, held rows were only added. So a version from that period with the same row count has the same rows, even after
+// merges. An older version may have different rows.
 func (t *table) checkHeldRollback(now time.Time, to Version, ended, again []*Segment) error {
 	return t.checkHolds(now, t.removal(), func(h legalHold) bool {
 		lost := h.rows(ended)

@@ -15,10 +15,10 @@ type ShardFile struct {
 	Parity int // parity shard number, from 0; -1: the file is the segment itself
 }
 
-// SegmentFile returns the file of a segment.
+// SegmentFile returns the shard file that holds a segment itself, as opposed to parity.
 func SegmentFile(id SegmentID) ShardFile { return ShardFile{id, -1} }
 
-// FileOf returns the file in a slot, for a group with the given scheme.
+// FileOf returns the stripe's file at a shard position (slot), for a placement group with the given scheme.
 func (s *Stripe) FileOf(scheme tiering.Scheme, slot int) ShardFile {
 	switch {
 	case scheme.Copies():
@@ -66,7 +66,7 @@ type Location struct {
 	Quarantined []Quarantined
 }
 
-// Lost returns the slots whose shard is on no disk.
+// Lost returns the stripe's slots (shard positions) whose shard is on no disk.
 func (l *Location) Lost() Slots {
 	lost := l.Missing
 	for i, slot := range l.Group.Slots {
@@ -77,7 +77,7 @@ func (l *Location) Lost() Slots {
 	return lost
 }
 
-// DisksOf returns the disks with the shard of a slot, in order of preference. It is empty if the shard is lost.
+// DisksOf returns the disks that have the stripe's shard at a position (slot), in order of preference. It is empty if the shard is lost.
 func (l *Location) DisksOf(slot int) []string {
 	var disks []string
 	s := l.Group.Slots[slot]
@@ -90,7 +90,7 @@ func (l *Location) DisksOf(slot int) []string {
 	return disks
 }
 
-// Unread returns the slots whose shard is on no readable disk.
+// Unread returns the stripe's slots (shard positions) whose shard is on no readable disk.
 func (l *Location) Unread(readable func(disk string) bool) (slots Slots) {
 	used := l.used(l.Group.Scheme)
 	for i := range l.Group.Slots {
@@ -101,7 +101,7 @@ func (l *Location) Unread(readable func(disk string) bool) (slots Slots) {
 	return slots
 }
 
-// DataIndex returns the index of the requested segment in Stripe.Data.
+// DataIndex returns the index, among the stripe's data shards, of the segment that was passed to Locate.
 func (l *Location) DataIndex() int {
 	if l.Group.Scheme.Copies() {
 		return 0
@@ -109,7 +109,7 @@ func (l *Location) DataIndex() int {
 	return l.Slot
 }
 
-// DataCopies returns the locations of all copies of the requested segment.
+// DataCopies returns the disk locations of all copies of the segment that was passed to Locate.
 func (l *Location) DataCopies() []ShardAt {
 	slots := []int{l.Slot}
 	if l.Group.Scheme.Copies() {
@@ -156,8 +156,7 @@ func (top *Topology) Incomplete(f func(Location) bool) {
 	})
 }
 
-// Stripes calls f for every stripe of a group, ordered by id and starting at from, until f returns
-// false.
+// Stripes calls f for every stripe of a placement group, ordered by id and starting at from, until f returns false.
 func (top *Topology) Stripes(id GroupID, from SegmentID, f func(Location) bool) {
 	g, ok := top.groups.Get(id)
 	if !ok {
@@ -173,7 +172,7 @@ func (top *Topology) Stripes(id GroupID, from SegmentID, f func(Location) bool) 
 // Verdict tells a node whether to keep or delete a file on a disk.
 type Verdict int
 
-// The verdicts of State.Verdict.
+// Garbage collection decisions for a shard file on a disk; see State.Verdict.
 const (
 	Keep  Verdict = iota // the shard is needed on this disk
 	Trash                // the shard is not needed and never will be
@@ -200,18 +199,17 @@ func (s *State) Verdict(disk string, f ShardFile) Verdict {
 	return Trash
 }
 
-// OwnedBy reports whether a file is uncommitted and was created by a node in its current epoch e. Only that node may then trash
-// the file, by declaring that it will never commit it.
+// OwnedBy reports whether a file is uncommitted and was created by a node in its current incarnation (epoch e). Only that node may then
+// trash the file, by declaring that it will never commit it.
 func (s *State) OwnedBy(node string, e Epoch, f ShardFile) bool {
 	epoch, open := s.Epochs.open.Get(e)
 	_, committed := s.Topology.shards.Get(f.ID)
 	return open && epoch.node == node && f.ID.Epoch() == e && !committed
 }
 
-// belongs returns the verdict for a shard of a stripe that is in use. A shard on the wrong disk may
-// still be needed. For example, an evicted disk can return with shards that were not rebuilt yet,
-// or a recovery may have lost the move of a slot. So the shard stays until the stripe is complete
-// on readable disks, and until all nodes had time to report missing shards after a recovery.
+// belongs decides whether to keep a shard file of a stripe that is in use. A shard on the wrong disk may still be needed: an evicted disk
+// can return with shards that were not rebuilt yet, or a catalog recovery may have lost a move between disks. So the file stays until the
+// stripe is complete on readable disks, and until all nodes had time to report missing shards after a recovery.
 func (top *Topology) belongs(disk string, st *stripe, f ShardFile, recovering bool) Verdict {
 	g, _ := top.groups.Get(st.Group)
 	for i, slot := range g.Slots {

@@ -111,7 +111,7 @@ func notATable(name string) error {
 	return fault.Errorf(fault.Unsupported, "%q is a view, not a table", name).WithHint("tarn table describe %s shows its query", name)
 }
 
-// renameTable gives t, a copy of a table, another name. It returns a description of the change.
+// renameTable gives t, a copy of a table, another name. It returns a description for the table's history.
 func (ns *Namespace) renameTable(t *table, to string) (string, error) {
 	if err := checkTableName(to); err != nil {
 		return "", err

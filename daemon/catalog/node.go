@@ -85,8 +85,7 @@ func (c *RegisterNode) check(s *State) error {
 	return nil
 }
 
-// SetNodeState changes the state of a node. If Epoch is set, the command applies only while that is
-// the node's epoch.
+// SetNodeState marks a node as up, down or lost. If Epoch is set, the command is rejected if the node has restarted since that epoch.
 type SetNodeState struct {
 	Node   string    `json:"node"`
 	State  NodeState `json:"state"`

@@ -23,7 +23,8 @@ func (t *table) checkNoncanonical(c *CommitSegments) error {
 	return nil
 }
 
-// noteNoncanonical adds columns to the Noncanonical table option. t must be a copy.
+// noteNoncanonical records in the table options that loaded files had integers such as 17850.0 in these columns, which prevents their
+// automatic conversion to text. t must be a copy.
 func (t *table) noteNoncanonical(ids []int32) {
 	for _, id := range ids {
 		i := t.newest.Schema.ByID(id)

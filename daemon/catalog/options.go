@@ -62,8 +62,7 @@ func withDefaults(o wire.TableOptions) wire.TableOptions {
 	}, o)
 }
 
-// MergeOptions returns old with the options that are set in changed. The value wire.Auto resets an
-// option.
+// MergeOptions returns the table options old, overridden by those set in changed. The value wire.Auto resets an option.
 func MergeOptions(old, changed wire.TableOptions) wire.TableOptions {
 	if changed.FlushInterval != 0 {
 		old.FlushInterval = changed.FlushInterval
@@ -96,7 +95,7 @@ func MergeOptions(old, changed wire.TableOptions) wire.TableOptions {
 	return old
 }
 
-// override returns changed, or old if changed is empty. wire.Auto becomes "".
+// override returns a table option's new value: changed, or old if changed is empty. wire.Auto resets the option to "".
 func override(old, changed string) string {
 	switch changed {
 	case "":

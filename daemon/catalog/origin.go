@@ -22,7 +22,7 @@ type Origin struct {
 	Merged      *Merged                 `json:"merged,omitempty"` // nil: not the output of a merge
 }
 
-// replaces returns the inputs of the merge that wrote the segment.
+// replaces returns the input segments of the merge that wrote this segment, or nil.
 func (o Origin) replaces() []SegmentID {
 	if o.Merged == nil {
 		return nil
@@ -30,11 +30,11 @@ func (o Origin) replaces() []SegmentID {
 	return o.Merged.Replaces
 }
 
-// OriginProperty names the segment file property that stores the Origin.
+// OriginProperty names the segment file property with the table metadata (Origin) from which a lost catalog can be rebuilt.
 const OriginProperty = "origin"
 
-// Origin returns the origin for a new segment of the partition with these values. merged is nil for
-// an append or a load.
+// Origin returns the table metadata to store in a new segment file of a partition, for catalog recovery. merged is nil for an append or a
+// load.
 func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin {
 	options := t.Options
 	if t.declared != nil {
@@ -46,7 +46,7 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 	}
 }
 
-// String returns the JSON for ParseOrigin.
+// String returns the JSON that is stored in a segment file for catalog recovery; see ParseOrigin.
 func (o Origin) String() string {
 	b, err := json.Marshal(o)
 	if err != nil {
@@ -55,7 +55,7 @@ func (o Origin) String() string {
 	return string(b)
 }
 
-// ParseOrigin parses and validates the text of Origin.String.
+// ParseOrigin parses and validates the table metadata that a segment file stores for catalog recovery.
 func ParseOrigin(text string) (o Origin, err error) {
 	err = strictJSON([]byte(text), &o)
 	if err == nil {
@@ -83,9 +83,9 @@ func (o Origin) check() error {
 // maxVersion is the highest table version accepted from a segment file. It leaves room for later versions.
 const maxVersion = 1 << 48
 
-// Merged is the history of a merge, stored in each of its output segments. The outputs of one part
-// together have the rows of the segments in Replaces, and so of everything that these were merged
-// from. A recovery may find any of these generations on a disk and must count the rows only once.
+// Merged lists a merge's direct and indirect input segments, and is stored in each output segment. A catalog recovery may find inputs and
+// outputs on a disk, and must count their rows only once. A merge part is a set of outputs that together have exactly the rows of the
+// segments in Replaces.
 type Merged struct {
 	Part     SegmentID   `json:"part"` // identifies the merge part by its first output segment
 	Rows     int64       `json:"rows"` // total over the part's output segments
@@ -98,15 +98,14 @@ type Merged struct {
 	Cut   SegmentID `json:"cut,omitempty"`
 }
 
-// Input is an input segment of a merge, with the history in its file. Merged is nil if the segment
-// was not merged before.
+// Input is a merge's input segment, with the list of earlier merge inputs from its file. Merged is nil if no merge wrote the segment.
 type Input struct {
 	ID     SegmentID
 	Merged *Merged
 }
 
-// NewMerged returns the history for the output segments of a part, if they get all rows of the
-// inputs. part is the id of the first output, rows the number of rows of all outputs.
+// NewMerged returns the list of direct and indirect inputs to store in a merge's output segments, which together get all rows of the
+// inputs. part is the first output's id, and rows the outputs' total row count.
 func NewMerged(part SegmentID, rows int64, inputs []Input) (*Merged, error) {
 	m := &Merged{Part: part, Rows: rows}
 	var older, parts []idset.Run[SegmentID]
@@ -148,6 +147,6 @@ func (m *Merged) check() error {
 	return errors.Join(m.Older.Check(maxSetBytes), m.Parts.Check(maxSetBytes))
 }
 
-// maxSetBytes limits an id set to about 16,000 scattered ids, or any number of consecutive ids. The highest ids are kept, which
-// are each node's newest.
+// maxSetBytes limits the list of earlier merge inputs in a segment file to about 16,000 scattered ids, or any number of consecutive ids.
+// The highest ids are kept, which are each node's newest.
 const maxSetBytes = 32 << 10

@@ -56,8 +56,8 @@ const (
 	keepParts     = time.Hour // then the proposer is assumed to have crashed
 )
 
-// Parts splits a large command into CommandPart commands. Propose them in order, each after the previous result. The last
-// result is the result of c.
+// Parts splits a command that is too large for one Raft log entry into chunks (CommandPart). Propose them in order, each after the
+// previous result. The last result is the result of c.
 func (c Command) Parts(of string) (all []Command, err error) {
 	whole, err := c.encode(maxWholeBytes)
 	if err != nil {
@@ -72,13 +72,13 @@ func (c Command) Parts(of string) (all []Command, err error) {
 	return all, nil
 }
 
-// parts are the received parts of an incomplete command.
+// parts has the chunks applied so far of a command that is too large for one Raft log entry.
 type parts struct {
 	since time.Time
 	bytes [][]byte
 }
 
-// forgetParts drops incomplete commands that are older than keepParts.
+// forgetParts drops the chunks of large commands that have been incomplete for an hour (keepParts), because their proposer has crashed.
 func (s *State) forgetParts() {
 	for _, id := range s.parts.Keys() {
 		if p, _ := s.parts.Get(id); s.time.Sub(p.since) > keepParts {

@@ -33,7 +33,8 @@ func WithoutArrival(s *schema.Schema) *schema.Schema {
 	return &schema.Schema{ID: s.ID, Fields: slices.Delete(slices.Clone(s.Fields), at, at+1)}
 }
 
-// KeysKept is the CommitSegments.KeysAt value for a commit whose new rows have the same primary keys as its deleted rows.
+// KeysKept is the CommitSegments.KeysAt value that skips the uniqueness check: the commit's new rows have the same primary keys as its
+// deleted rows.
 const KeysKept Version = -1
 
 // requireValues makes columns of s NOT NULL.
@@ -43,7 +44,7 @@ func requireValues(s *schema.Schema, columns []string) {
 	}
 }
 
-// checkKeysAt rejects new rows whose keys were not checked against all current rows of the table.
+// checkKeysAt rejects new rows whose primary keys were not checked against all current rows of the table.
 func (t *table) checkKeysAt(c *CommitSegments) error {
 	if len(t.options.PrimaryKey) == 0 && c.KeysAt == 0 || len(c.Segments) == 0 || c.Operation == OperationMerge || c.KeysAt == KeysKept {
 		return nil
@@ -54,7 +55,7 @@ func (t *table) checkKeysAt(c *CommitSegments) error {
 	return fault.Errorf(fault.Conflict, "write conflict in table %q: concurrently added rows may have the same primary keys", t.name).WithHint("try again")
 }
 
-// mayHaveNewKeys reports whether a version after v may have added rows. If a version has expired, it may have.
+// mayHaveNewKeys reports whether a table version after v may have added rows, and so primary keys. An expired version counts as yes.
 func (t *table) mayHaveNewKeys(v Version) bool {
 	commits := t.commits.View()
 	next := t.newest.Version
@@ -75,8 +76,8 @@ func (ts *TableStore) MayHaveNewKeys(id TableID, v Version) bool {
 
 func (c *Commit) addsKeys() bool { return c.Segments > 0 && c.Operation != OperationMerge }
 
-// alterKey gives t, which must be a copy, the primary key of its new options. at is the version for which a node has
-// found that its values are unique and not null.
+// alterKey applies a changed primary key to t, a copy of the table, and makes the key columns NOT NULL. at is the table version in which
+// a node has verified that the keys are unique and not null.
 func (t *table) alterKey(at Version) error {
 	if len(t.options.PrimaryKey) == 0 {
 		return nil
@@ -106,7 +107,7 @@ func (t *table) checkRollback(to *Snapshot) error {
 		WithHint("first remove the key: tarn table alter %s set primary-key=", t.name)
 }
 
-// CheckSequence rejects a column that cannot be wire.TableOptions.SequenceBy.
+// CheckSequence rejects a column that cannot be a table's sequence column (SequenceBy), which orders rows with the same primary key.
 func CheckSequence(t *Snapshot, column string) error {
 	_, err := resolveIndexes(t.Schema, wire.TableOptions{PrimaryKey: t.Options.PrimaryKey, SequenceBy: column})
 	return err

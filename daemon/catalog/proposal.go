@@ -5,34 +5,33 @@ import (
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// Proposal identifies one attempt to change the catalog. Its entry takes effect once even if it is in the log several times,
-// because a node without an answer sends the same entry to the next leader.
+// Proposal identifies one attempt to change the catalog. It takes effect once even if it is in the Raft log several times, which happens
+// when a node without an answer sends the same entry to the next leader.
 //
-// Two limits keep the memory for that small. An entry only counts if its index is at most ProposalWindow above After, and the
-// state remembers the proposals of the last ProposalWindow indexes. So two valid entries of one proposal are never further
-// apart than the state remembers.
+// The memory for this deduplication is bounded: an entry counts only if its index is at most ProposalWindow above After, and the state
+// remembers the proposals of the last ProposalWindow indexes.
 type Proposal struct {
 	ID    string `json:"id"`    // unique forever
 	After uint64 `json:"after"` // index of an entry that was committed before the proposal was created
 }
 
-// ProposalWindow is how many entries the log may grow by before a proposal is applied. A later proposal is rejected with
-// ErrLate, and the proposer retries with a new id.
+// ProposalWindow is how many entries the Raft log may grow by before a proposal is applied. A later proposal is rejected with ErrLate,
+// and the proposer retries with a new id.
 const ProposalWindow = 1 << 14
 
-// Errors for log entries that had no effect. Compare them by identity. They occur only in Result.Err of State.Apply.
+// Errors for Raft log entries that had no effect: duplicates and expired proposals. Compare them with ==. They occur only in Result.Err.
 var (
 	ErrAgain = fault.Errorf(fault.Conflict, "the catalog proposal was already applied")
 	ErrLate  = fault.Errorf(fault.Conflict, "the catalog proposal expired before it reached the Raft log")
 )
 
-// CheckProposal rejects an invalid proposal id.
+// CheckProposal rejects a Raft proposal whose deduplication id is empty or too long.
 func CheckProposal(p Proposal) error {
 	return CheckText("proposal id", p.ID, MaxIDBytes)
 }
 
-// admitProposal records a proposal before its command is applied, so that a rejected command is not
-// applied later either. Commands without a proposal are not protected.
+// admitProposal deduplicates Raft log entries: it rejects a repeated or expired proposal, and records a new proposal's id. So even a
+// rejected command is not applied later. Commands without a proposal id are not checked.
 func (s *State) admitProposal(p Proposal) error {
 	if p == (Proposal{}) {
 		return nil
@@ -55,7 +54,7 @@ func (s *State) admitProposal(p Proposal) error {
 	return nil
 }
 
-// forgetProposals drops the proposals that are older than ProposalWindow.
+// forgetProposals drops the deduplication ids of proposals that are more than ProposalWindow Raft log entries old.
 func (s *State) forgetProposals() {
 	inWindow := func(at uint64) bool { return s.index-at < ProposalWindow }
 	if at, ok := s.Proposals.Oldest(); ok && !inWindow(at) {
@@ -64,8 +63,7 @@ func (s *State) forgetProposals() {
 	}
 }
 
-// Decided reports whether no further entry of the proposal can have an effect: one was applied, or
-// it is too late.
+// Decided reports whether a proposal's outcome is final: its Raft log entry was applied, or would now be rejected as expired.
 func (s *State) Decided(p Proposal) bool {
 	_, applied := s.Proposals.Get(p.ID)
 	return applied || s.index >= p.After+ProposalWindow

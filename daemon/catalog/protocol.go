@@ -14,24 +14,24 @@ func init() { register(&UpgradeProtocol{}) }
 // downgrades.
 type Protocol uint32
 
-// The protocols that this build supports. Each build also supports the protocol before its newest,
-// so that nodes can be upgraded one by one.
+// The cluster protocol versions that this build supports. Each build also supports the version before its newest, so that nodes can be
+// upgraded one by one.
 const (
 	OldestProtocol Protocol = 1
 	NewestProtocol Protocol = 1
 )
 
-// ProtocolRange is the protocols that a node supports. The zero value means only the first.
+// ProtocolRange is the range of cluster protocol versions that a node supports. The zero value means only version 1.
 type ProtocolRange struct {
 	Oldest Protocol `json:"oldest,omitempty"`
 	Newest Protocol `json:"newest,omitempty"`
 }
 
-// simulateNext makes a build claim support for the protocol after NewestProtocol. Only the test of
-// rolling upgrades sets it, with the linker's -X.
+// simulateNext makes a build claim support for the next cluster protocol version. Only the rolling upgrade test sets it, with -ldflags
+// -X.
 var simulateNext string
 
-// BuildProtocols returns the protocols that this build supports.
+// BuildProtocols returns the cluster protocol versions that this build supports.
 func BuildProtocols() ProtocolRange {
 	if simulateNext != "" {
 		return ProtocolRange{NewestProtocol, NewestProtocol + 1}
@@ -39,17 +39,17 @@ func BuildProtocols() ProtocolRange {
 	return ProtocolRange{OldestProtocol, NewestProtocol}
 }
 
-// Known returns the protocol range with unset bounds replaced by the first protocol, 1.
+// Known returns the range of protocol versions with unset bounds replaced by 1.
 func (s ProtocolRange) Known() ProtocolRange {
 	return ProtocolRange{max(s.Oldest, 1), max(s.Newest, 1)}
 }
 
-// String returns the range as in "1-2".
+// String returns the range of protocol versions, as in "1-2".
 func (s ProtocolRange) String() string {
 	return fmt.Sprintf("%d-%d", s.Known().Oldest, s.Known().Newest)
 }
 
-// ParseProtocolRange parses the text of ProtocolRange.String.
+// ParseProtocolRange parses a range of protocol versions, such as "1-2".
 func ParseProtocolRange(text string) (s ProtocolRange, err error) {
 	if _, err := fmt.Sscanf(text, "%d-%d", &s.Oldest, &s.Newest); err != nil || s.String() != text || s.Oldest > s.Newest {
 		return ProtocolRange{}, fmt.Errorf("protocols %.40q: want oldest-newest, as in 1-2", text)
@@ -57,8 +57,7 @@ func ParseProtocolRange(text string) (s ProtocolRange, err error) {
 	return s, nil
 }
 
-// Check returns fault.Unsupported if a node with this range cannot be in a cluster that uses the
-// given protocol.
+// Check returns fault.Unsupported if a node's range of supported protocol versions lacks the version that the cluster uses.
 func (s ProtocolRange) Check(node string, cluster Protocol) error {
 	s = s.Known()
 	switch {
@@ -72,7 +71,7 @@ func (s ProtocolRange) Check(node string, cluster Protocol) error {
 	return nil
 }
 
-// Understands returns fault.Unsupported if the cluster's protocol is newer than the range.
+// Understands returns fault.Unsupported if the cluster uses a newer protocol version than this range supports.
 func (s ProtocolRange) Understands(state *State) error {
 	if newest := s.Known().Newest; state.Protocol() > newest {
 		return fault.Errorf(fault.Unsupported, "the catalog belongs to a cluster that uses protocol %d; this build supports up to %d", state.Protocol(), newest).
@@ -81,12 +80,11 @@ func (s ProtocolRange) Understands(state *State) error {
 	return nil
 }
 
-// Protocol returns the protocol that the cluster uses. Features of newer protocols must not be
-// used.
+// Protocol returns the protocol version that the cluster uses. Features of newer versions must not be used.
 func (s *State) Protocol() Protocol { return max(s.protocol, 1) }
 
-// NewestCommonProtocol returns the newest protocol that all nodes support. Nodes that are down
-// count, because they return with the same build; lost nodes do not count.
+// NewestCommonProtocol returns the newest protocol version that all nodes support. Nodes that are down count, because they return with
+// the same build; lost nodes do not count.
 func (s *State) NewestCommonProtocol() Protocol {
 	newest := Protocol(0)
 	for _, n := range s.Topology.Nodes() {
@@ -97,7 +95,7 @@ func (s *State) NewestCommonProtocol() Protocol {
 	return max(newest, s.Protocol())
 }
 
-// CheckNeeds returns fault.Unsupported for a command that some node of the cluster may not know.
+// CheckNeeds returns fault.Unsupported for a command that needs a newer protocol version than the cluster uses.
 func (s *State) CheckNeeds(c Command) error {
 	if c.Needs <= s.Protocol() {
 		return nil

@@ -15,7 +15,7 @@ type segmentRef struct {
 	added Version // the same in all tables, because a clone keeps the numbers of versions
 }
 
-// refer records that a table references a file. The maps segments and shared must be unpublished copies.
+// refer records that a table references a segment or deletion file. The maps ts.segments and ts.shared must be unpublished copies.
 func (ts *TableStore) refer(id SegmentID, table TableID, added Version) {
 	all := ts.tablesOf(id)
 	at, known := slices.BinarySearch(all, table)
@@ -28,7 +28,7 @@ func (ts *TableStore) refer(id SegmentID, table TableID, added Version) {
 	}
 }
 
-// tablesOf returns the tables that reference a file, ordered by id. Do not change the slice, because it is shared.
+// tablesOf returns the tables that reference a segment or deletion file, ordered by id. Do not change the slice, because it is shared.
 func (ts *TableStore) tablesOf(id SegmentID) []TableID {
 	if all, ok := ts.shared.Get(id); ok {
 		return all
@@ -39,7 +39,7 @@ func (ts *TableStore) tablesOf(id SegmentID) []TableID {
 	return nil
 }
 
-// isLiveIn reports whether the newest version of another table has a segment.
+// isLiveIn reports whether a segment is in the newest version of any table except beside.
 func (ts *TableStore) isLiveIn(id SegmentID, beside TableID) bool {
 	return slices.ContainsFunc(ts.tablesOf(id), func(other TableID) bool {
 		t, ok := ts.tables.Get(other)
@@ -54,8 +54,8 @@ func (ts *TableStore) cameFrom(id SegmentID, table TableID) bool {
 	})
 }
 
-// discard removes a table's references to files. Files without other references become garbage. replaced says whether their
-// rows are in newer segments.
+// discard removes a table's references to segment and deletion files. Files without other references become garbage. replaced says
+// whether their rows are in newer segments.
 func (s *State) discard(table TableID, ids []SegmentID, replaced bool) {
 	refs := edit(&s.TableStore.segments)
 	shared := edit(&s.TableStore.shared)

@@ -15,14 +15,14 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Found is the content of disks, collected from their files without a current catalog.
+// Found lists the segments, stripes and deletion files that a catalog recovery has found by reading the disks.
 type Found struct {
 	Segments []FoundSegment // intact or decodable segments; for segments in the catalog only their metadata counts
 	Stripes  []FoundStripe  // stripes of these segments, and perhaps of other segments
 	Deleted  []FoundDeletion
 }
 
-// FoundSegment is a segment as its file describes it.
+// FoundSegment is a segment that a catalog recovery has found on a disk, with the table metadata from its file.
 type FoundSegment struct {
 	Segment // without Added and Removed
 	Table   TableID
@@ -30,14 +30,14 @@ type FoundSegment struct {
 	Origin  Origin
 }
 
-// FoundStripe is a stripe with the disk of each slot; "" if no shard was found for the slot.
+// FoundStripe is a stripe that a catalog recovery has found, with the disk at each shard position; "" if that shard was not found.
 type FoundStripe struct {
 	Stripe // without a group
 	Scheme tiering.Scheme
 	Disks  []string
 }
 
-// Restored reports which segments Restore recovered and which it skipped.
+// Restored reports which segments a catalog recovery from disks has restored, and which it has skipped.
 type Restored struct {
 	Tables     []RestoredTable
 	Superseded int              // segments skipped because other segments have their rows
@@ -46,7 +46,7 @@ type Restored struct {
 	Conflicts  []ConflictNotice // restored segments whose rows may be duplicated
 }
 
-// RestoredTable is a table with restored segments.
+// RestoredTable counts the segments and rows that a catalog recovery has restored to one table.
 type RestoredTable struct {
 	Name     string
 	New      bool // the table was not in the catalog
@@ -55,27 +55,26 @@ type RestoredTable struct {
 	Removed  int // live segments that restored merges have replaced
 }
 
-// RefusedNotice says why a recovery skipped a segment.
+// RefusedNotice says why a catalog recovery skipped a segment.
 type RefusedNotice struct {
 	Segment SegmentID
 	Reason  string
 }
 
-// ConflictNotice counts the rows of a table that may be duplicated. That happens if a merge has more inputs than its file can
-// list.
+// ConflictNotice counts a table's rows that may be duplicated after a catalog recovery. That happens if a merged segment's file could not
+// list all its inputs.
 type ConflictNotice struct {
 	Table    string
 	Segments int
 	Rows     int64
 }
 
-// reservedVersions is how many version numbers a recovery skips, because lost commits may have used them.
+// reservedVersions is how many table version numbers a catalog recovery skips, because lost commits may have used them.
 const reservedVersions = 1000
 
-// Restore adds the segments found on the disks of a node to a recovered state (see Recovered), as
-// one new version of each table. Segments that the state does not know are taken if a lost commit
-// may have contained them. So rows may return that were never acknowledged, or were deleted later.
-// Invalid segments are listed in Restored; the error is about the node itself.
+// Restore adds the segments found on a node's disks to a recovered catalog state (see Recovered), as one new version of each table.
+// Unknown segments are added if a lost commit may have contained them. So rows may return that were never acknowledged, or were deleted
+// later. Invalid segments are only reported; an error means that the node cannot be registered.
 func Restore(s *State, node RegisterNode, found Found) (*State, Restored, error) {
 	next := *s
 	if _, err := node.apply(&next); err != nil {
@@ -99,7 +98,7 @@ func Restore(s *State, node RegisterNode, found Found) (*State, Restored, error)
 	return &next, a.report, nil
 }
 
-// restoration is the working state of one Restore call.
+// restoration is the working state of a catalog recovery from segment files (Restore).
 type restoration struct {
 	s       *State // the result, not published yet
 	stripes map[SegmentID]FoundStripe
@@ -109,7 +108,7 @@ type restoration struct {
 	report  Restored
 }
 
-// tableSegment identifies a segment within one of the tables that share it.
+// tableSegment identifies a segment within one of the cloned tables that share it.
 type tableSegment struct {
 	table TableID
 	id    SegmentID
@@ -128,8 +127,8 @@ func (a *restoration) tableOf(id TableID) *restoredTable {
 	return a.tables[id]
 }
 
-// selectSegments chooses the segments to restore, by table. A merge replaces its inputs only in its own table, because
-// a clone may still have them.
+// selectSegments chooses, for each table, which segments found on disk a catalog recovery restores. A merge replaces its inputs only in
+// its own table, because a clone may still have them.
 func (a *restoration) selectSegments(found []FoundSegment) {
 	fresh := map[TableID][]FoundSegment{}
 	known := map[TableID][]FoundSegment{}
@@ -157,14 +156,14 @@ func (a *restoration) selectSegments(found []FoundSegment) {
 	}
 }
 
-// in returns a copy of the found segment, assigned to a clone that shares it.
+// in returns a copy of a segment that a catalog recovery has found, assigned to a table clone that shares it.
 func (f FoundSegment) in(table TableID) FoundSegment {
 	f.Table = table
 	return f
 }
 
-// selectOf chooses the segments to restore in one table. known are the segments in the catalog, and exists has the restorable
-// segments of all tables.
+// selectOf chooses which of one table's segments a catalog recovery restores, skipping those whose rows other segments have. fresh are
+// missing from the catalog, known are in it, and exists has the restorable segments of all tables.
 func (a *restoration) selectOf(table TableID, fresh, known []FoundSegment, exists map[SegmentID]bool) {
 	live := map[SegmentID]bool{}
 	rows := map[SegmentID]int64{}
@@ -205,7 +204,7 @@ func (a *restoration) knows(id SegmentID) bool {
 	return known
 }
 
-// table commits the restored segments to a table, which it creates if necessary.
+// table commits the segments that a catalog recovery restores to a table, which it creates if necessary.
 func (a *restoration) table(id TableID, with *restoredTable) {
 	slices.SortFunc(with.segments, newestOrigin)
 	t, restored := a.base(id, with.segments)
@@ -229,14 +228,13 @@ func (a *restoration) table(id TableID, with *restoredTable) {
 	a.commit(t, taken, with.removed, restored)
 }
 
-// newestOrigin orders segments so that the newest description of a table comes first.
+// newestOrigin orders segments found on disk so that the file with the newest table metadata comes first.
 func newestOrigin(a, b FoundSegment) int {
 	return cmp.Or(cmp.Compare(b.SchemaID, a.SchemaID), cmp.Compare(b.Origin.Version, a.Origin.Version), cmp.Compare(b.ID, a.ID))
 }
 
-// base returns a copy of an existing table, or a new table as its newest segment describes it. It
-// returns nil if no description is valid. A dropped table comes back, because it may have been
-// undropped by a lost commit.
+// base returns the table to which a catalog recovery adds segments: a copy of the existing table, or a new table from the newest valid
+// metadata in the segment files, or nil. A dropped table comes back, because a lost commit may have undropped it.
 func (a *restoration) base(id TableID, segments []FoundSegment) (*table, RestoredTable) {
 	if old := a.s.TableStore.tableEvenDropped(id); old != nil {
 		t := *old
@@ -292,8 +290,7 @@ func checkOrder(f FoundSegment) error {
 	return err
 }
 
-// freeName returns the name of a table. If another table has the name, the id is appended, as in
-// "orders.table7".
+// freeName returns an unused name for a recovered table. If its name is taken, the id is appended, as in "orders.table7".
 func (a *restoration) freeName(name string, id TableID) string {
 	if a.s.Namespace.kindOf(name) == "" {
 		return name
@@ -302,7 +299,7 @@ func (a *restoration) freeName(name string, id TableID) string {
 	return strings.TrimSuffix(name[:min(len(name), schema.MaxNameBytes-len(tail))], ".") + tail
 }
 
-// accept checks that a segment matches the table and counts it.
+// accept checks that a segment found by a catalog recovery matches its table, and counts it as live in its stripe.
 func (a *restoration) accept(t *table, f FoundSegment) error {
 	st, ok := a.stripes[f.ID]
 	if !ok {
@@ -328,7 +325,7 @@ func (a *restoration) reject(id SegmentID, err error) {
 	a.report.Rejected = append(a.report.Rejected, RefusedNotice{id, err.Error()})
 }
 
-// commit adds a version with the accepted segments and stores the table.
+// commit adds the table version in which a catalog recovery restores segments and row deletions.
 func (a *restoration) commit(t *table, taken []Segment, removed map[SegmentID]bool, restored RestoredTable) {
 	version := a.version(t)
 	changes := map[SegmentID]segmentChange{}
@@ -381,7 +378,8 @@ func (a *restoration) commit(t *table, taken []Segment, removed map[SegmentID]bo
 	a.report.Tables = append(a.report.Tables, restored)
 }
 
-// version returns the next version number, or for a new table a number that was never used.
+// version returns the number for a recovered table version: the next number or, for a table missing from the catalog, a number that lost
+// commits cannot have used.
 func (a *restoration) version(t *table) Version {
 	if t.commits.Len() > 0 {
 		return t.lastCommit().Version + 1

@@ -1,13 +1,13 @@
 package catalog
 
-// FoundDeletion is a deletion file that a recovery has found.
+// FoundDeletion is a deletion bitmap file that a catalog recovery has found on a disk.
 type FoundDeletion struct {
 	File  SegmentID
 	Table TableID             // whose rows are deleted; clones still have them
 	Rows  map[SegmentID]int64 // how many, by segment
 }
 
-// selectDeletions chooses the newest deletion file of each segment, which has the most rows. As with segments, it is unknown
+// selectDeletions chooses each segment's deletion bitmap file in a catalog recovery: the newest, which has the most rows. It is unknown
 // whether the file was committed.
 func (a *restoration) selectDeletions(found []FoundDeletion) {
 	for _, d := range found {
@@ -34,7 +34,7 @@ func (a *restoration) selectDeletions(found []FoundDeletion) {
 	})
 }
 
-// deletionOf returns the found deletion for a segment, or nil if it is not newer than the deletion in the segment's entry.
+// deletionOf returns the row deletion that a catalog recovery has found for a segment, or nil if the catalog's own is as new.
 func (a *restoration) deletionOf(table TableID, seg *Segment, version Version) *Deleted {
 	d := a.deleted[tableSegment{table, seg.ID}]
 	if d.Rows <= seg.Rows-seg.LiveRows() || d.Rows > seg.Rows {

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// checkFound validates a stripe, because file contents cannot be trusted.
+// checkFound validates a stripe that a catalog recovery has found, because file contents cannot be trusted.
 func (a *restoration) checkFound(f FoundStripe) error {
 	if err := checkScheme(f.Scheme); err != nil {
 		return err
@@ -40,7 +40,7 @@ func (a *restoration) checkFound(f FoundStripe) error {
 	return nil
 }
 
-// store adds the stripes of the restored segments. Stripes with the most shards come first, so that stripes found on fewer
+// store adds the stripes of recovered segments to the catalog. Stripes with the most shards come first, so that stripes found on fewer
 // disks join their placement groups.
 func (a *restoration) store(stripes []FoundStripe) {
 	needed := slices.DeleteFunc(slices.Clone(stripes), func(f FoundStripe) bool { return a.live[f.ID] == 0 })
@@ -52,7 +52,7 @@ func (a *restoration) store(stripes []FoundStripe) {
 	}
 }
 
-// found counts the disks on which a shard of the stripe was found.
+// found counts the disks on which a catalog recovery found a shard of the stripe.
 func (f FoundStripe) found() int {
 	return len(f.Disks) - len(slices.DeleteFunc(slices.Clone(f.Disks), func(disk string) bool { return disk != "" }))
 }
@@ -74,8 +74,7 @@ func (a *restoration) storeFound(f FoundStripe, live int) {
 	}
 }
 
-// on reports whether the shard of a slot was found on a disk. All slots of a group of copies have
-// the same file.
+// on reports whether a catalog recovery found the stripe's shard at a position (slot) on a disk. For replicated stripes any copy counts.
 func (f FoundStripe) on(slot int, disk string) bool {
 	if f.Scheme.Copies() {
 		return slices.Contains(f.Disks, disk)
@@ -83,7 +82,7 @@ func (f FoundStripe) on(slot int, disk string) bool {
 	return f.Disks[slot] == disk
 }
 
-// groupFor returns a placement group with the disks of the stripe. It creates one if necessary.
+// groupFor returns a placement group with the disks of a recovered stripe. It creates the group if necessary.
 func (a *restoration) groupFor(f FoundStripe) GroupID {
 	last := GroupID(0)
 	for _, g := range a.s.Topology.groups.Values() {
@@ -105,7 +104,7 @@ func (a *restoration) groupFor(f FoundStripe) GroupID {
 	return g.ID
 }
 
-// takes reports whether a found stripe fits the placement group: each found shard is on its slot's disk.
+// takes reports whether a recovered stripe fits the placement group: each shard was found on the group's disk for its position.
 func (g *group) takes(f FoundStripe) bool {
 	if g.Scheme != f.Scheme && !(g.Scheme.Copies() && f.Scheme.Copies()) {
 		return false
@@ -128,8 +127,7 @@ func (a *restoration) tierOf(f FoundStripe) string {
 	return ""
 }
 
-// lostNode is an artificial node for disks that were not found. Its disks are lost, so placement
-// moves their slots to other disks.
+// lostNode is a placeholder node for disks that a catalog recovery did not find. Its disks count as lost, so their shards are rebuilt.
 const lostNode = "lost"
 
 func (a *restoration) lostDisk(slot int, tier string) string {

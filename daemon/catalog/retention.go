@@ -11,8 +11,7 @@ import (
 
 func init() { register(&ExpireVersions{}) }
 
-// ExpireVersions drops the versions of all tables that are past their retention at the time of the
-// command, and tables that were dropped KeepDropped ago.
+// ExpireVersions drops all table versions that are past their retention, and purges dropped tables whose undrop period has ended.
 type ExpireVersions struct {
 	InUse []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
 }
@@ -63,7 +62,7 @@ const (
 	hourlyAfter = 6 * time.Hour
 )
 
-// spacing returns the time between retained versions of a given age above thinAfter.
+// spacing returns the interval to which old table versions of a given age are thinned out: a minute, or later an hour.
 func spacing(age time.Duration) time.Duration {
 	if age > hourlyAfter {
 		return time.Hour
@@ -71,8 +70,7 @@ func spacing(age time.Duration) time.Duration {
 	return time.Minute
 }
 
-// Expirable reports whether ExpireVersions would drop a version or a dropped table at that time. The versions in use
-// stay.
+// Expirable reports whether any table version or dropped table is due to expire at that time, except the versions that queries read.
 func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	if now.Before(s.time) {
 		now = s.time
@@ -109,8 +107,8 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) collecti
 	return newHistory(t, kept, read).affordable(now)
 }
 
-// thinned returns the newest RetainVersions versions, and those younger than RetainFor, thinned.
-// Versions that are read stay.
+// thinned returns the table versions that retention keeps: the newest RetainVersions, and those younger than RetainFor, of which older
+// ones are reduced to one per minute or hour. Versions that queries read survive this reduction.
 func (t *table) thinned(now time.Time, read map[Version]bool) collections.List[Commit] {
 	o := t.newest.Options
 	all := t.commits.View()
@@ -140,8 +138,7 @@ func (t *table) thinned(now time.Time, read map[Version]bool) collections.List[C
 	return collections.ListOf(slices.Concat(kept, all[old:]))
 }
 
-// newestAtBoundary reports whether c was the newest version at a full minute or hour. next is the
-// version after c.
+// newestAtBoundary reports whether c was its table's current version at a full minute or hour. next is the version after c.
 func (c Commit) newestAtBoundary(next Commit, period time.Duration) bool {
 	full := next.Time.Add(-1).Truncate(period) // the last boundary before next
 	return !full.Before(c.Time)

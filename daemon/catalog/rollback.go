@@ -23,8 +23,8 @@ func (*RollbackTable) audit(_ *State, r Result) audit.Entry {
 	return audit.Entry{Change: "table rollback", Object: r.Table.Name, Detail: r.Table.Commit.Detail}
 }
 
-// apply ends the entries that the earlier version does not have, and gives its other segments new
-// entries. Nothing is written again, because the kept versions refer to all these segments.
+// apply removes the segments that the earlier table version lacks, and adds its other segments back. No data is rewritten, because
+// retention has kept these segments.
 func (c *RollbackTable) apply(s *State) (Result, error) {
 	before, err := s.Snapshot(c.Name, expr.At{Version: int64(c.To)})
 	if err != nil {
@@ -75,10 +75,10 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	return s.commitTo(&t, entry), nil
 }
 
-// rollbackDetail is the Commit.Detail of a rollback, which wire.Commit.RolledBackTo reads.
+// rollbackDetail is the format of a rollback's text in the table history (Commit.Detail). wire.Commit.RolledBackTo parses it.
 const rollbackDetail = "to version %d"
 
-// sameRows reports whether two entries of a segment have the same rows. Other may be nil.
+// sameRows reports whether two catalog entries of a segment have the same deleted rows. other may be nil.
 func (s *Segment) sameRows(other *Segment) bool {
 	return other != nil && s.DeletedFile() == other.DeletedFile()
 }

@@ -10,14 +10,14 @@ import (
 
 func init() { register(&PlaceShards{}, &MissShards{}, &QuarantineShard{}, &ReadmitShards{}) }
 
-// ShardAt is a shard of a stripe on a disk.
+// ShardAt identifies a shard by its stripe and position, and names the disk that has it.
 type ShardAt struct {
 	Stripe SegmentID `json:"stripe"`
 	Slot   int       `json:"slot"`
 	Disk   string    `json:"disk"`
 }
 
-// PlaceShards records shards that are durable on the disk of their slot and were read back.
+// PlaceShards records that rebuilt or moved shards are durable on their assigned disks, and were read back.
 type PlaceShards struct {
 	Shards []ShardAt `json:"shards"`
 }
@@ -26,8 +26,7 @@ func (*PlaceShards) kind() kind { return kind{"place_shards", onFollower} }
 
 func (*PlaceShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
-// apply records shards that are now on the disk of their slot. Outdated entries are ignored:
-// the slot has moved, or the stripe is gone.
+// apply marks shards as present on their assigned disks. It ignores shards whose disk has changed since, or whose stripe is gone.
 func (c *PlaceShards) apply(s *State) (Result, error) {
 	for _, m := range c.Shards {
 		st, g := s.Topology.shardAt(m)
@@ -97,7 +96,7 @@ func (c *QuarantineShard) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// ReadmitShards ends the quarantine of all shards, so that they are rebuilt again.
+// ReadmitShards ends the quarantine of all shards whose rebuild has failed, so that it is tried again.
 type ReadmitShards struct{}
 
 func (*ReadmitShards) kind() kind { return kind{"readmit_shards", onFollower} }
@@ -109,7 +108,7 @@ func (*ReadmitShards) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// shardAt returns the stripe and the group of a shard, or nil if it does not exist.
+// shardAt returns a shard's stripe and placement group, or nil if it does not exist.
 func (top *Topology) shardAt(m ShardAt) (*stripe, *group) {
 	st, ok := top.stripes.Get(m.Stripe)
 	if !ok || m.Slot < 0 || m.Slot >= maxWidth || m.Disk == "" {
@@ -122,7 +121,7 @@ func (top *Topology) shardAt(m ShardAt) (*stripe, *group) {
 	return st, g
 }
 
-// readmit ends the quarantine of all shards of a group.
+// readmit ends the quarantine of a placement group's shards whose rebuild has failed, so that it is tried again.
 func (top *Topology) readmit(g *group) {
 	g.stripes.Scan(func(id SegmentID, _ struct{}) bool {
 		if st, _ := top.stripes.Get(id); len(st.quarantined) > 0 {
@@ -134,7 +133,7 @@ func (top *Topology) readmit(g *group) {
 	})
 }
 
-// readmitIncomplete ends the quarantine of all shards. Only missing shards can be in quarantine.
+// readmitIncomplete ends the quarantine of all shards whose rebuild has failed. It visits only stripes with missing shards.
 func (top *Topology) readmitIncomplete() {
 	top.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
 		if st, _ := top.stripes.Get(id); len(st.quarantined) > 0 {

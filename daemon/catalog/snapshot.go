@@ -29,8 +29,8 @@ type Snapshot struct {
 	declared   *wire.TableOptions // the table's own options, if On has overridden Options
 }
 
-// Segments returns the version's segments, ordered by Added, then ID. The first call takes linear time. Do not change the
-// slice, because it is shared.
+// Segments returns the table version's segments, ordered by the version that added them, then by id. The first call takes linear time. Do
+// not change the slice, because it is shared.
 func (t *Snapshot) Segments() []*Segment {
 	if t.segments == nil {
 		return nil
@@ -115,8 +115,8 @@ func (t *Snapshot) PartitionText(values []schema.PartitionValue) string {
 	return strings.Join(parts, "/")
 }
 
-// Except returns the snapshot without the rows that another version has in the same segments. The result has the newer of the
-// two schemas.
+// Except returns the difference of two table versions: the snapshot without the rows that other has in the same segments. The result has
+// the newer of the two schemas.
 func (t *Snapshot) Except(other *Snapshot) *Snapshot {
 	there := map[SegmentID]*Segment{}
 	for _, seg := range other.Segments() {
@@ -141,7 +141,8 @@ func (t *Snapshot) Except(other *Snapshot) *Snapshot {
 	return next
 }
 
-// Queried returns the version of a table that a query reads, as Snapshot does.
+// Queried returns the table snapshot that a query reads: one version, the difference of two versions, or given segments with their
+// deleted rows.
 func (s *State) Queried(name string, q *expr.Query) (*Snapshot, error) {
 	if q.Stored != 0 {
 		return s.Stored(name, q.At.Table, q.Stored, q.Segments)

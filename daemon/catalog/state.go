@@ -13,10 +13,10 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// State is everything that the cluster has agreed on at one index of the Raft log. It is immutable: Apply returns a new
-// State that shares all unchanged data. So a State can be kept for any time, and concurrent reads are safe.
+// State is everything that the cluster has agreed on at one index of the Raft log. It is immutable: Apply returns a new State that shares
+// all unchanged data. So a State can be kept for any time, and concurrent reads are safe.
 //
-// Each part owns its data and knows no other part. Rules that span parts are methods of State or of a Change.
+// Its components, such as Topology and TableStore, do not know each other. Rules that span them are methods of State or of a Change.
 type State struct {
 	Topology   Topology
 	TableStore TableStore
@@ -121,8 +121,7 @@ func (s *State) Tables() []*Snapshot {
 	return all
 }
 
-// History returns the commits that retention has kept, oldest first. Do not change the slice,
-// because it is shared.
+// History returns a table's commits that retention has kept, oldest first. Do not change the slice, because it is shared.
 func (s *State) History(name string) ([]Commit, error) {
 	t, err := s.tableNamed(name)
 	if err != nil {
@@ -176,7 +175,7 @@ func notKept(name string, at expr.At, commits []Commit) *fault.Error {
 	return fault.Errorf(fault.VersionNotFound, "table %q has no version %d; versions %d to %d are kept", name, at.Version, first.Version, last.Version)
 }
 
-// edit replaces *m with a copy that may be changed until it is published.
+// edit replaces *m with a copy-on-write clone and returns it. The clone may be changed until readers can see the new catalog state.
 func edit[K cmp.Ordered, V any](m *collections.Map[K, V]) collections.Map[K, V] {
 	*m = (*m).Clone()
 	return *m

@@ -9,7 +9,7 @@ import (
 // remembers the ids of the statements that changed it, stored as producers with one batch. The state remembers the statements
 // that changed the namespace, and transactions.
 
-// repeatedStatement returns the result of a command whose statement was applied before.
+// repeatedStatement returns the result for a retried DDL statement that was already applied, and false for any other command.
 func (s *State) repeatedStatement(cmd Command) (Result, bool) {
 	if id, ok := s.statements.Get(cmd.Statement); ok && cmd.has(namespaceStatement) {
 		return s.repeatedNames(cmd, id), true
@@ -37,7 +37,7 @@ func (s *State) repeatedStatement(cmd Command) (Result, bool) {
 	return Result{}, false
 }
 
-// repeatedNames returns the result of a retried namespace change. renamed is the table that it renamed, or 0.
+// repeatedNames returns the result for a retried rename, view or schema statement, or transaction. renamed is the renamed table, or 0.
 func (s *State) repeatedNames(cmd Command, renamed TableID) Result {
 	r := Result{Index: s.index, Duplicate: true}
 	alter, ok := cmd.Change.(*AlterTable)
@@ -54,7 +54,7 @@ func (s *State) repeatedNames(cmd Command, renamed TableID) Result {
 	return r
 }
 
-// rememberStatement notes the statement of a command that was just applied.
+// rememberStatement records the id of a DDL statement that was just applied, so that a retry has no second effect.
 func (s *State) rememberStatement(cmd Command) {
 	if cmd.Statement != "" && cmd.has(namespaceStatement) {
 		var renamed TableID
@@ -91,7 +91,7 @@ func (s *State) HasCommitted(id string) bool {
 	return ok && id != ""
 }
 
-// statementTable returns the table that the command's statement changes, or "".
+// statementTable returns the table that the command's DDL statement changes, or "".
 func (c Command) statementTable() string {
 	names := c.TableNames()
 	if c.Statement == "" || len(names) == 0 {

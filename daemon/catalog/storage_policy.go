@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/policy"
 )
 
-// PolicyOf returns the storage policy of a table with these options, or nil. By is always set. An invalid stored policy counts
+// PolicyOf returns the storage policy in a table's options, or nil. Its time column (By) is always set. An invalid stored policy counts
 // as no policy, so that it cannot crash a node.
 func PolicyOf(o wire.TableOptions) *policy.Policy {
 	if o.StoragePolicy == "" || o.StoragePolicy == wire.Auto {
@@ -68,7 +68,8 @@ func isDateOrTimestamp(t arrow.DataType) bool {
 	return t.ID() == arrow.DATE32 || t.ID() == arrow.TIMESTAMP
 }
 
-// policyIn returns the storage policy for an older schema, or "" if that schema lacks the policy's time column.
+// policyIn returns the table's storage policy with the column names of an older schema, or "" if that schema lacks the policy's time
+// column.
 func (t *table) policyIn(older *schema.Schema) string {
 	p := PolicyOf(t.options)
 	if p == nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-// checkStripes checks that the stripes contain exactly the commit's segments.
+// checkStripes checks that a commit's stripes contain exactly its new segments and its deletion file.
 func (c *CommitSegments) checkStripes() error {
 	segments := map[SegmentID]Segment{}
 	for _, seg := range c.Segments {
@@ -46,7 +46,7 @@ func (c *CommitSegments) checkStripes() error {
 	return nil
 }
 
-// admitStripes rejects stripes that do not match their group, or that are durable on too few disks.
+// admitStripes rejects new stripes that do not match their placement group's scheme, or that are durable on too few disks.
 func (top *Topology) admitStripes(stripes []NewStripe) error {
 	for _, st := range stripes {
 		g, ok := top.groups.Get(st.Group)
@@ -69,8 +69,8 @@ func (top *Topology) admitStripes(stripes []NewStripe) error {
 	return nil
 }
 
-// checkDurable requires two copies on two nodes, or fewer if the group has fewer disks that are not
-// lost. Of a stripe with parity it requires every shard, because the merged inputs are dropped.
+// checkDurable rejects a new stripe that is on too few disks. A replicated stripe needs two copies on two nodes, or fewer if its
+// placement group has no more. An erasure-coded stripe needs every shard, because the merge inputs are dropped.
 func (top *Topology) checkDurable(g *group, st NewStripe) error {
 	durable, nodes := top.durable(g, st)
 	want := st.used(g.Scheme).Len()
@@ -93,13 +93,13 @@ func (top *Topology) checkDurable(g *group, st NewStripe) error {
 	return nil
 }
 
-// IsDurable reports whether a stripe is on enough disks of its group to be committed.
+// IsDurable reports whether a stripe is on enough disks of its placement group to be committed.
 func (top *Topology) IsDurable(st NewStripe) bool {
 	g, ok := top.groups.Get(st.Group)
 	return ok && top.checkDurable(g, st) == nil
 }
 
-// CopiesNeeded returns how many durable copies, 1 or 2, a segment in a replicated group needs before its commit.
+// CopiesNeeded returns how many durable copies, 1 or 2, a segment in a replicated placement group needs before its commit.
 func (top *Topology) CopiesNeeded(id GroupID) int {
 	g, ok := top.groups.Get(id)
 	if !ok {
@@ -109,7 +109,7 @@ func (top *Topology) CopiesNeeded(id GroupID) int {
 	return min(2, max(1, disks))
 }
 
-// durable returns the slots whose shard is on the slot's disk, and how many nodes these disks span.
+// durable returns the slots (shard positions) at which a new stripe's shard is on its assigned disk, and how many nodes these disks span.
 func (top *Topology) durable(g *group, st NewStripe) (slots Slots, nodes int) {
 	on := map[string]bool{}
 	used := st.used(g.Scheme)
@@ -136,8 +136,7 @@ func (top *Topology) holding(g *group) (disks, nodes int) {
 	return disks, len(on)
 }
 
-// addStripes adds the stripes of a commit. Shards that are not on their slot's disk are missing
-// from the start.
+// addStripes adds a commit's stripes. Shards that did not reach their assigned disks are marked as missing.
 func (top *Topology) addStripes(stripes []NewStripe) {
 	for _, ns := range stripes {
 		g := top.editGroup(ns.Group)
@@ -166,8 +165,7 @@ func (ns NewStripe) placedOn(slot int, disk string) bool {
 	return slot < len(ns.Placed) && ns.Placed[slot] == disk
 }
 
-// change replaces a stripe of g with a changed copy and updates the counts of missing shards. g
-// must be a copy that is not published.
+// change replaces a stripe with a changed copy, and updates the missing shard counts of its placement group g, an unpublished copy.
 func (top *Topology) change(g *group, st *stripe, change func(*stripe)) {
 	next := *st
 	change(&next)
@@ -197,7 +195,7 @@ func btoi(b bool) int {
 	return 0
 }
 
-// editGroup replaces a group with a copy that may be changed until the state is published.
+// editGroup replaces a placement group with a copy that may be changed until readers can see the new catalog state.
 func (top *Topology) editGroup(id GroupID) *group {
 	g, _ := top.groups.Get(id)
 	next := *g

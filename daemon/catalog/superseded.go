@@ -18,7 +18,8 @@ import (
 // No file records whether it was committed itself. But each lists all segments that it was merged
 // from, and these were committed once.
 
-// mergedPart holds the output segments that a recovery found for one part of a merge.
+// mergedPart describes a merge whose output segments a catalog recovery has found on disk. Together, all its outputs have exactly the
+// rows of its inputs; a large merge has several such parts.
 type mergedPart struct {
 	Merged
 	version   Version // table version when the merge began, after its inputs were committed
@@ -31,13 +32,13 @@ type mergedPart struct {
 	decided   bool
 }
 
-// whole reports whether all output segments of the merge part were found.
+// whole reports whether a catalog recovery has found all output segments of a merge.
 func (p *mergedPart) whole() bool { return p.rows == p.Rows }
 
-// committed reports whether the merge part was certainly committed.
+// committed reports whether a merge whose outputs a catalog recovery has found was certainly committed.
 func (p *mergedPart) committed() bool { return p.whole() && (p.proven || p.gap) }
 
-// merges decides for each merge part whether a recovery restores its output or its input segments.
+// merges decides for each merge whether a catalog recovery restores its output or its input segments.
 type merges struct {
 	rows map[SegmentID]int64       // row counts of the restorable segments
 	ids  []SegmentID               // the keys of rows, sorted
@@ -46,8 +47,8 @@ type merges struct {
 	gone map[SegmentID]bool        // superseded segments
 }
 
-// superseded returns the segments whose rows are also in other segments. known are the segments that the catalog knows to be
-// committed. rows has the row counts of the restorable segments.
+// superseded returns the segments that a catalog recovery must skip, because merges have put their rows into other segments too. known
+// are the segments that are certainly committed. rows has the row counts of the restorable segments.
 func superseded(found, known []FoundSegment, rows map[SegmentID]int64) map[SegmentID]bool {
 	m := &merges{
 		rows: rows, ids: slices.Sorted(maps.Keys(rows)),
@@ -81,13 +82,14 @@ func (m *merges) markSuperseded(ids []SegmentID) {
 	}
 }
 
-// keepInputs chooses a merge part's inputs for the restore, and marks its outputs as superseded.
+// keepInputs makes a catalog recovery restore a merge's input segments and skip its outputs.
 func (m *merges) keepInputs(p *mergedPart) {
 	p.decided = true
 	m.markSuperseded(p.outputs)
 }
 
-// dropUncommitted drops merge parts that cannot have been committed, because another merge used one of their inputs directly.
+// dropUncommitted makes a catalog recovery skip the outputs of merges that cannot have been committed, because another merge used one of
+// their inputs.
 func (m *merges) dropUncommitted(all []*mergedPart) {
 	replacing := map[SegmentID][]*mergedPart{}
 	for _, p := range all {
@@ -108,8 +110,8 @@ func (m *merges) dropUncommitted(all []*mergedPart) {
 	}
 }
 
-// prefersOutputs reports whether the outputs of a part are restored instead of its inputs. They are
-// not if a restored part has replaced one of the inputs, because then this part was not committed.
+// prefersOutputs reports whether a catalog recovery restores a merge's outputs instead of its inputs. It does not if another restored
+// merge has replaced one of the inputs, because then this merge was not committed.
 func (m *merges) prefersOutputs(p *mergedPart) bool {
 	if slices.ContainsFunc(p.Replaces, func(id SegmentID) bool { return m.gone[id] }) {
 		return false
@@ -117,7 +119,7 @@ func (m *merges) prefersOutputs(p *mergedPart) bool {
 	return p.whole() || p.rows > m.inputRows(p)
 }
 
-// inputRows counts the rows in a merge part's available input segments.
+// inputRows counts the rows that a catalog recovery could restore from a merge's input segments.
 func (m *merges) inputRows(p *mergedPart) (rows int64) {
 	covered := map[SegmentID]bool{}
 	below := slices.Concat(p.Replaces, p.older)
@@ -140,7 +142,7 @@ func (m *merges) inputRows(p *mergedPart) (rows int64) {
 	return rows
 }
 
-// keepOutputs chooses a merge part's outputs for the restore. Its inputs were committed, and so were its ancestors.
+// keepOutputs makes a catalog recovery restore a merge's output segments and skip its direct and indirect inputs.
 func (m *merges) keepOutputs(p *mergedPart) {
 	if p.decided {
 		return
@@ -153,9 +155,9 @@ func (m *merges) keepOutputs(p *mergedPart) {
 	}
 }
 
-// parts returns the parts in the order of decision. Parts that were certainly committed come first,
-// because they are ancestors or their inputs were deleted. Then later merges come before earlier
-// ones: of several merges with the same input only the last can have been committed.
+// parts returns the merges that a catalog recovery has found, in the order in which it decides on them. Certainly committed merges come
+// first: their outputs were merged again, or their inputs were deleted. Then later merges come before earlier merges, because of several
+// merges with the same input only the last can have been committed.
 func (m *merges) parts(found []FoundSegment) []*mergedPart {
 	m.collect(found)
 	names := slices.Sorted(maps.Keys(m.part))
@@ -196,7 +198,7 @@ func (m *merges) collect(found []FoundSegment) {
 	}
 }
 
-// findAncestors finds the earlier merge parts whose outputs went into p. names are the sorted ids of all parts.
+// findAncestors finds the earlier merges whose outputs went into the merge p. names are the sorted ids of all merges found on disk.
 func (m *merges) findAncestors(p *mergedPart, names []SegmentID) {
 	p.older = idset.Among(p.Older, m.ids)
 	for _, name := range slices.Concat(idset.Among(p.Older, names), idset.Among(p.Parts, names)) {
@@ -210,8 +212,8 @@ func (m *merges) findAncestors(p *mergedPart, names []SegmentID) {
 	}
 }
 
-// addAncestor records that the outputs of q went into p. A part that claims itself as its input,
-// which Tarn never writes, is ignored.
+// addAncestor records that the outputs of merge q went into merge p, which proves that q was committed. It ignores a merge that lists
+// itself as its input.
 func (m *merges) addAncestor(p, q *mergedPart) {
 	if q != nil && q != p {
 		p.ancestors = append(p.ancestors, q)
@@ -244,8 +246,8 @@ func (f FoundSegment) mayCover(other FoundSegment) bool {
 	return f.ID != other.ID && other.ID < m.Cut && (o == nil || o.Part != m.Part)
 }
 
-// findConflicts counts the restored segments whose rows a restored merge may also contain. Two
-// segments that are both live in the catalog cannot conflict.
+// findConflicts reports the segments whose rows may be duplicated after a catalog recovery, because a merged segment with an incomplete
+// input list may contain them too. Two segments that are both live in the catalog cannot overlap.
 func (a *restoration) findConflicts(fresh, live []FoundSegment, gone map[SegmentID]bool) {
 	tables := map[TableID]*ConflictNotice{}
 	count := func(segments, merges []FoundSegment) {
@@ -270,7 +272,7 @@ func (a *restoration) findConflicts(fresh, live []FoundSegment, gone map[Segment
 	}
 }
 
-// shortOf returns the merges with an incomplete list of inputs, by partition.
+// shortOf returns the merged segments whose files have an incomplete list of merge inputs, by partition.
 func shortOf(all []FoundSegment, gone map[SegmentID]bool) map[partitionOf][]FoundSegment {
 	short := map[partitionOf][]FoundSegment{}
 	for _, f := range all {

@@ -59,8 +59,7 @@ func (t *table) setSegments(all []*Segment) {
 	t.live = sortedSegments(live)
 }
 
-// publish creates the snapshot of the newest version. Its cost does not depend on the size of the
-// table.
+// publish creates the snapshot of the table's newest version, after a change. Its cost does not depend on the table size.
 func (t *table) publish() *table {
 	live := t.live.View
 	t.newest = t.snapshot(t.lastCommit(), live)
@@ -77,7 +76,7 @@ func (t *table) snapshot(c Commit, segments func() []*Segment) *Snapshot {
 	}
 }
 
-// at returns the snapshot of a kept version, with the current options.
+// at returns the snapshot of a retained table version, with the current options.
 func (t *table) at(c Commit) *Snapshot {
 	if c.Version == t.newest.Version {
 		return t.newest
@@ -100,7 +99,7 @@ func findVersion(commits []Commit, v Version) (i int, found bool) {
 	return slices.BinarySearchFunc(commits, v, func(c Commit, v Version) int { return cmp.Compare(c.Version, v) })
 }
 
-// lastEntry returns the newest entry of a segment that was added by a version, or nil.
+// lastEntry returns a segment's newest catalog entry in the table, or nil. added is the table version that added the segment.
 func (t *table) lastEntry(id SegmentID, added Version) (last *Segment) {
 	for seg := range t.all.From(&Segment{ID: id, Added: added}) {
 		if seg.ID != id {
@@ -111,7 +110,7 @@ func (t *table) lastEntry(id SegmentID, added Version) (last *Segment) {
 	return last
 }
 
-// lastEntries returns the newest entry of each segment.
+// lastEntries returns the newest catalog entry of each segment in the table. A segment gets a new entry when rows are deleted from it.
 func (t *table) lastEntries() iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		var last *Segment

@@ -27,7 +27,7 @@ func newTableStore() TableStore {
 	}
 }
 
-// set replaces a table.
+// set stores a table under its id, replacing its previous state.
 func (ts *TableStore) set(t *table) { edit(&ts.tables).Set(t.id, t) }
 
 // tableEvenDropped returns a table, even if it is dropped but not yet purged, or nil.
@@ -75,8 +75,8 @@ func (ts *TableStore) liveEntry(t *table, id SegmentID) *Segment {
 	return nil
 }
 
-// SegmentOf returns the newest entry of a referenced segment, and the newest snapshot of its table. Of several tables it
-// prefers the first in which the segment is live. Do not change the results, because they are shared.
+// SegmentOf returns a segment's newest catalog entry, and its table's newest snapshot. If clones share the segment, it prefers the first
+// in which the segment is live. Do not change the results, because they are shared.
 func (ts *TableStore) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bool) {
 	ref, _ := ts.segments.Get(id)
 	for _, table := range ts.tablesOf(id) {
@@ -126,8 +126,8 @@ func (ts *TableStore) CommittedBatch(id TableID, batch wire.BatchID) (Version, b
 	return p.version, true
 }
 
-// MayHaveForgotten reports whether a batch that CommittedBatch does not know may have been
-// committed anyway, because its producer may have been dropped since the batch was first sent.
+// MayHaveForgotten reports whether a batch may have been committed although the table has no record of it: the table has evicted
+// producers from its deduplication window since the batch was first sent.
 func (ts *TableStore) MayHaveForgotten(id TableID, sent time.Time) bool {
 	t, ok := ts.tables.Get(id)
 	return ok && !t.forgot.IsZero() && !t.forgot.Before(sent)

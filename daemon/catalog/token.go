@@ -69,7 +69,7 @@ func (c *RevokeCertificate) apply(s *State) (Result, error) {
 	return s.changeTrust(keepingAdmin(s.time, c.Force, func(t auth.State) (auth.State, error) { return t.WithoutCertificate(c.Certificate) }))
 }
 
-// keepingAdmin returns a revocation that fails if no admin is left after it, unless force is set.
+// keepingAdmin wraps the revocation of a token or certificate, so that it fails if no admin is left, unless force is set.
 func keepingAdmin(now time.Time, force bool, revoke func(auth.State) (auth.State, error)) func(auth.State) (auth.State, error) {
 	return func(t auth.State) (auth.State, error) {
 		next, err := revoke(t)

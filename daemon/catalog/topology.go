@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Topology is the physical layout of the cluster: nodes have disks, disks fill the slots of placement groups, stripes
-// belong to groups, and the shards of stripes are segments or parity. See docs/decisions/0100-cluster.md.
+// Topology is the cluster's physical layout: nodes have disks, placement groups are lists of disks, stripes belong to placement groups,
+// and a stripe's shards are segments or parity. See docs/decisions/0100-cluster.md.
 type Topology struct {
 	nodes      collections.Map[string, *Node]
 	disks      collections.Map[string, *Disk]
@@ -32,8 +32,7 @@ func newTopology() Topology {
 	}
 }
 
-// Node is one machine of the cluster. Its identity is its UUID and epoch, never its name or
-// address.
+// Node is one machine of the cluster. Its identity is its UUID and incarnation (epoch), never its name or address.
 type Node struct {
 	ID        string        `json:"id"`   // UUID
 	Name      string        `json:"name"` // for display
@@ -55,8 +54,8 @@ func (n *Node) LockedOut() bool { return n.State == NodeLost && n.Reason == Oper
 // NodeState is the state of a node in the catalog.
 type NodeState string
 
-// Node states. Reads and writes avoid a node that is down, and it returns unchanged. A lost node
-// was evicted: its epoch is closed, and the shards on its disks are missing.
+// Node states. Reads and writes avoid a node that is down, and it returns unchanged. A lost node was evicted: it can commit no files, and
+// the shards on its disks are missing.
 const (
 	NodeUp   NodeState = "up"
 	NodeDown NodeState = "down"
@@ -90,7 +89,7 @@ type Disk struct {
 // Leaves reports whether the disk is being drained or replaced. That stays true if the disk fails or is down for a while.
 func (d *Disk) Leaves() bool { return d.State == DiskDraining || d.Drains || d.ReplacedBy != "" }
 
-// Reasons for an eviction: automatic, or by an operator.
+// Reasons for evicting a disk or node: automatically, or by an operator.
 const (
 	StayedDown   = "down for too long"
 	OperatorSaid = "requested by an operator"
@@ -119,8 +118,7 @@ const (
 // GroupID identifies a placement group, from 1.
 type GroupID uint32
 
-// Group is a placement group: an ordered list of different disks. Shard i of each stripe of the
-// group is on the disk of slot i.
+// Group is a placement group: an ordered list of different disks. Shard i of each of its stripes is on disk i.
 type Group struct {
 	ID     GroupID        `json:"id"`
 	Tier   string         `json:"tier"`
@@ -129,7 +127,7 @@ type Group struct {
 	Index  uint64         `json:"index"` // Raft index of the last command that changed its disks
 }
 
-// Slot is one position in a placement group.
+// Slot is one shard position in a placement group, with the disk that holds the shards at this position.
 type Slot struct {
 	Disk string `json:"disk"`           // holds the slot's shards
 	From string `json:"from,omitempty"` // the old disk while the slot moves, which keeps its shards until all have moved
@@ -137,9 +135,9 @@ type Slot struct {
 
 // Stripe is the unit of redundancy: data shards, each a whole segment, and parity. Its id is the id of its first segment.
 //
-// With one data shard (k = 1) every slot has the same file, a copy of the segment. Otherwise data shard i is in slot i, and
-// parity shard i in slot k+i. For example, a 4+2 stripe with three segments uses the slots 0, 1, 2, 4 and 5, and leaves slot 3
-// empty.
+// With one data shard (k = 1) every slot (position in the placement group) has the same file, a copy of the segment. Otherwise data shard
+// i is in slot i, and parity shard i in slot k+i. For example, a 4+2 stripe with three segments uses the slots 0, 1, 2, 4 and 5, and
+// leaves slot 3 empty.
 type Stripe struct {
 	ID     SegmentID `json:"id"`
 	Group  GroupID   `json:"group"`
@@ -154,21 +152,21 @@ type Shard struct {
 	Hash    string    `json:"hash"` // xxh3-128 of the file in hexadecimal, computed by the node that wrote it to its disk
 }
 
-// Slots is a set of slots; slot i is bit i.
+// Slots is a bit set of slots, the shard positions in a stripe or placement group; slot i is bit i.
 type Slots uint64
 
-// Has reports whether the slot is in the set.
+// Has reports whether a shard position is in the set.
 func (s Slots) Has(slot int) bool { return s>>slot&1 != 0 }
 
-// Len returns the number of slots in the set.
+// Len returns the number of shard positions in the set.
 func (s Slots) Len() int { return bits.OnesCount64(uint64(s)) }
 
 func slotBit(slot int) Slots { return 1 << slot }
 
-// maxWidth is the maximum number of slots of a group.
+// maxWidth is the maximum number of disks in a placement group, and so of shards in a stripe.
 const maxWidth = 64
 
-// used returns the slots that the stripe fills in a group with this scheme.
+// used returns the slots (shard positions) that the stripe fills in a placement group with this scheme.
 func (s *Stripe) used(scheme tiering.Scheme) Slots {
 	if scheme.Copies() {
 		return slotBit(scheme.Width()) - 1
@@ -176,8 +174,7 @@ func (s *Stripe) used(scheme tiering.Scheme) Slots {
 	return slotBit(len(s.Data)) - 1 | (slotBit(scheme.Parity)-1)<<scheme.Data
 }
 
-// Shard returns the file in a slot of a group with this scheme. ok is false for a slot that the
-// stripe leaves empty.
+// Shard returns the stripe's shard at a position (slot) in a placement group with this scheme. ok is false if the position is unused.
 func (s *Stripe) Shard(scheme tiering.Scheme, slot int) (Shard, bool) {
 	switch {
 	case scheme.Copies():
@@ -190,8 +187,7 @@ func (s *Stripe) Shard(scheme tiering.Scheme, slot int) (Shard, bool) {
 	return Shard{}, false
 }
 
-// slotBytes returns the space that the stripe counts for in each slot: the longest data shard's size, which is also the parity
-// size.
+// slotBytes returns the space that the stripe is charged on each disk: the longest data shard's size, which is also the parity size.
 func (s *Stripe) slotBytes() int64 {
 	longest := int64(0)
 	for _, m := range s.Data {
@@ -208,7 +204,7 @@ func (s *Stripe) dataBytes() (bytes int64) {
 	return bytes
 }
 
-// slotOf returns the slot of a segment, or -1. For copies it is the first slot.
+// slotOf returns a segment's shard position in the stripe, or -1. In a replicated stripe it is 0.
 func (s *Stripe) slotOf(id SegmentID) int {
 	for i, m := range s.Data {
 		if m.Segment == id {
@@ -218,8 +214,7 @@ func (s *Stripe) slotOf(id SegmentID) int {
 	return -1
 }
 
-// Quarantined is a shard that could not be rebuilt. No attempt is made again until an operator asks
-// for it or the disks of the group change.
+// Quarantined is a shard that could not be rebuilt. It is not tried again until an operator asks or its placement group's disks change.
 type Quarantined struct {
 	Slot   int       `json:"slot"`
 	Reason string    `json:"reason"`
@@ -244,7 +239,7 @@ type group struct {
 	data    int64 // bytes of all segments
 }
 
-// garbageStripe is a stripe that no version refers to, with the slots whose files may still exist.
+// garbageStripe is a stripe that no table version refers to, with the slots (shard positions) whose files may still exist.
 type garbageStripe struct {
 	Stripe
 	slots    Slots

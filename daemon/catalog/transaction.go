@@ -10,7 +10,7 @@ import (
 
 func init() { register(&Transaction{}) }
 
-// Transaction applies several changes atomically.
+// Transaction applies several catalog changes atomically.
 //
 // An open transaction exists only on its node: see replica.Transaction.
 type Transaction struct {

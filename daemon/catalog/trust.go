@@ -98,12 +98,12 @@ func (s *State) changeTrust(change func(auth.State) (auth.State, error)) (Result
 	return Result{}, nil
 }
 
-// Trust returns the authority, tokens and certificates of the cluster, or the zero State before
-// InitTrust. It contains secrets. Do not change it, because it is shared.
+// Trust returns the certificate authority, tokens and certificates of the cluster, or the zero State before InitTrust. It contains
+// secrets. Do not change it, because it is shared.
 func (s *State) Trust() auth.State { return s.trust }
 
-// ForDisks returns the state for checkpoints on data disks. It has no secret keys, because disks are lost, sold and sent in for
-// repair. KeysFrom restores the keys.
+// ForDisks returns the catalog state to store in checkpoints on data disks. It has no secret keys, because disks are lost, sold and sent
+// in for repair. KeysFrom restores the keys.
 func (s *State) ForDisks() *State {
 	next := *s
 	next.parts = collections.NewMap[string, parts]() // a recovery cannot complete them
@@ -120,8 +120,8 @@ func (s *State) ForDisks() *State {
 	return &next
 }
 
-// KeysFrom returns the state of a checkpoint with the keys that a node has kept elsewhere. If there
-// are none, the result has no authority, tokens and certificates, and needs InitTrust.
+// KeysFrom returns a checkpoint's catalog state with the secret keys that a node has stored elsewhere. Without such keys, the result has
+// no certificate authority, tokens or certificates, and needs InitTrust.
 func (s *State) KeysFrom(kept auth.State) *State {
 	if s.trust.Cluster == "" || s.trust.HasKeys() {
 		return s

@@ -39,20 +39,20 @@ type TableID int64
 // Version numbers the commits of one table. Creating the table is version 1.
 type Version int64
 
-// SegmentID identifies a segment in the cluster forever. The high 32 bits are the epoch that allocated the id, the low 32 bits
-// count within the epoch.
+// SegmentID identifies a segment in the cluster forever. The high 32 bits are the epoch (node incarnation) that allocated the id, the low
+// 32 bits count within the epoch.
 type SegmentID uint64
 
-// NewSegmentID returns the n-th id of an epoch.
+// NewSegmentID returns the n-th segment id of an epoch (node incarnation).
 func NewSegmentID(epoch Epoch, n uint32) SegmentID { return SegmentID(epoch)<<32 | SegmentID(n) }
 
-// Epoch returns the epoch that allocated the id.
+// Epoch returns the epoch (node incarnation) that allocated the segment id.
 func (id SegmentID) Epoch() Epoch { return Epoch(id >> 32) }
 
-// String returns the id as in file names: "0000000a-0000002f".
+// String returns the segment id as in file names: "0000000a-0000002f".
 func (id SegmentID) String() string { return wire.SegmentID(uint64(id)) }
 
-// ParseSegmentID parses the text of SegmentID.String.
+// ParseSegmentID parses a segment id such as "0000000a-0000002f".
 func ParseSegmentID(s string) (SegmentID, error) {
 	hi, lo, ok := strings.Cut(s, "-")
 	h, err1 := strconv.ParseUint(hi, 16, 32)
@@ -116,18 +116,18 @@ func (s *Segment) DeletedFile() SegmentID {
 	return s.Deleted.File
 }
 
-// IsWhole reports whether none of the segment's rows are deleted or excluded.
+// IsWhole reports whether a scan reads all of the segment's rows: none are deleted, or excluded by a difference of versions.
 func (s *Segment) IsWhole() bool { return s.Deleted == nil && s.Except == nil }
 
 // Since returns the first table version that contains this segment entry.
 func (s *Segment) Since() Version { return max(s.From, s.Added) }
 
-// compareSegments orders a table's segment entries.
+// compareSegments orders a table's segment entries by the version that added the segment, then by id, then by age.
 func compareSegments(a, b *Segment) int {
 	return cmp.Or(cmp.Compare(a.Added, b.Added), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Since(), b.Since()))
 }
 
-// sortedSegments returns the entries as an immutable sorted set.
+// sortedSegments returns segment entries as an immutable sorted set.
 func sortedSegments(all []*Segment) collections.Sorted[*Segment] {
 	return collections.NewSorted(func(a, b *Segment) bool { return compareSegments(a, b) < 0 }, all)
 }

@@ -132,7 +132,7 @@ func (vs *Vaults) Named(name string) (Vault, error) {
 	return v, nil
 }
 
-// CopiesOf returns the vaults with a copy of a segment that is still on disk. Do not change the slice, because it is shared.
+// CopiesOf returns the vaults that already have a copy of a segment awaiting archiving. Do not change the slice, because it is shared.
 func (vs *Vaults) CopiesOf(id SegmentID) []string {
 	names, _ := vs.copies.Get(id)
 	return names
@@ -202,7 +202,7 @@ func (vs *Vaults) checkRowsIn(t *table, vault string) error {
 	return nil
 }
 
-// forgetVault removes a vault from all live segments, because its name may be reused.
+// forgetVault removes a vault from the archive locations of all live segments, because its name may be reused.
 func (ts *TableStore) forgetVault(vault string) {
 	var in []*Segment
 	ts.tables.Scan(func(_ TableID, t *table) bool {
@@ -245,7 +245,7 @@ func (vs *Vaults) checkSafe(names []string) error {
 	return nil
 }
 
-// forget removes the copies and the restore request of a segment that no table references.
+// forget removes the vault copy records and the restore request of a segment that no table references.
 func (vs *Vaults) forget(id SegmentID) {
 	edit(&vs.copies).Delete(id)
 	edit(&vs.wanted).Delete(id)

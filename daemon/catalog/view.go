@@ -141,8 +141,8 @@ func (ns *Namespace) ViewsBehind(query string) string {
 	return fmt.Sprintf("%016x", h.Sum64())
 }
 
-// wordsOf returns the runs of letters, digits and _, with ASCII in lower case. All nodes must find the same words,
-// whatever letters their builds know, so every other character counts as a letter.
+// wordsOf splits a view's query or name into words of letters, digits and _, with ASCII in lower case. All non-ASCII characters count as
+// letters, so that nodes with different Unicode tables find the same words.
 func wordsOf(text string) []string {
 	lower := strings.Map(func(r rune) rune {
 		switch {

@@ -100,7 +100,7 @@ func zoneOf(seg *Segment, field int32) index.Zone {
 	return index.Zone{Rows: seg.Rows}
 }
 
-// roomyType returns a variant of the type to that is wide enough for all values of the type from.
+// roomyType returns a type to suggest after a rejected conversion: a decimal with to's scale that holds all values of from, or string.
 func roomyType(from, to arrow.DataType) arrow.DataType {
 	scale := int32(0)
 	if d, ok := to.(*arrow.Decimal128Type); ok {

@@ -191,7 +191,7 @@ func Open(cfg Config) (*Engine, error) {
 	return e, nil
 }
 
-// Epoch returns the epoch of this process, or 0 before Register.
+// Epoch returns the incarnation number that the catalog has given this node's process, or 0 before Register.
 func (e *Engine) Epoch() catalog.Epoch { return catalog.Epoch(e.epoch.Load()) }
 
 // Ingester returns the node's ingester, or nil before Begin.
@@ -206,8 +206,8 @@ func (e *Engine) Must(ctx context.Context, cmd catalog.Command) error {
 // ErrOldCopy is wrapped by the error of Register if the catalog is stale: the disks contain commits that it lacks.
 var ErrOldCopy = errors.New("the catalog of this node is an older copy, and rows that were acknowledged since are not in it")
 
-// Register catches up with the cluster, registers the node and its disks, and opens an epoch. It may be called again after an
-// error.
+// Register catches up with the cluster, registers the node and its disks, and opens an epoch (a new incarnation of the node). It may be
+// called again after an error.
 func (e *Engine) Register(ctx context.Context) error {
 	if err := e.Catalog.Ready(ctx); err != nil {
 		return err
@@ -234,7 +234,7 @@ func (e *Engine) votesAlone() bool {
 	return true
 }
 
-// register registers the node and opens its epoch. If the cluster evicts the node between these steps, it registers again.
+// register registers the node and opens its epoch (incarnation). If the cluster evicts the node between these steps, it registers again.
 func (e *Engine) register(ctx context.Context) (catalog.Epoch, error) {
 	for tries := 3; ; tries-- {
 		reg, err := e.cfg.Registration()
@@ -272,7 +272,7 @@ func (e *Engine) Begin(ctx context.Context) error {
 	return nil
 }
 
-// Run starts the background work, which ends with ctx: Close waits for it.
+// Run starts placement, rebuilds, scrubs and version expiry in the background. They end with ctx, and Close waits for them.
 func (e *Engine) Run(ctx context.Context) {
 	e.Jobs.Start(ctx, e.placementJob(), e.rebuildJob(), e.maintenanceJob())
 	e.wg.Go(func() { e.checkDamaged(ctx) })
@@ -282,7 +282,7 @@ func (e *Engine) Run(ctx context.Context) {
 	})
 }
 
-// StopMerging ends merges.
+// StopMerging stops this node's background segment merges.
 func (e *Engine) StopMerging() {
 	if m := e.merger.Load(); m != nil {
 		m.Close()

@@ -34,7 +34,7 @@ type versionUse struct {
 	until   time.Time // end of the grace period for returning readers
 }
 
-// Begin pins a version until end is called. again extends the pin for a reader that may return.
+// Begin pins a table version against expiry until end is called. end(true) keeps it a minute longer, for a reader that may return.
 func (u *VersionsInUse) Begin(v catalog.TableVersion) (end func(again bool)) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -53,7 +53,7 @@ func (u *VersionsInUse) Begin(v catalog.TableVersion) (end func(again bool)) {
 	return func(again bool) { u.end(v, use, again) }
 }
 
-// Keep pins the version of every table in a catalog state until release is called.
+// Keep pins the version of every table in a catalog state against expiry, until release is called.
 func (u *VersionsInUse) Keep(s *catalog.State) (release func()) {
 	var ends []func(bool)
 	for _, t := range s.Tables() {
@@ -78,7 +78,7 @@ func (u *VersionsInUse) end(v catalog.TableVersion, use *versionUse, again bool)
 	}
 }
 
-// List returns the pinned versions, except those of short queries. If there are more than maxInUse, it returns the oldest.
+// List returns the table versions that queries have pinned, except for short queries. Of more than maxInUse it returns the oldest.
 func (u *VersionsInUse) List() []catalog.TableVersion {
 	u.mu.Lock()
 	defer u.mu.Unlock()

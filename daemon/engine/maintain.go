@@ -43,7 +43,7 @@ func (e *Engine) Relieve() {
 	}
 }
 
-// groupsByDisk lists for each disk the placement groups that have a slot on it, or are moving a slot off it.
+// groupsByDisk lists for each disk the placement groups that use it, or are still moving shards off it.
 type groupsByDisk map[string]map[catalog.GroupID]bool
 
 func groupsByDiskOf(view *catalog.State) groupsByDisk {
@@ -61,7 +61,7 @@ func groupsByDiskOf(view *catalog.State) groupsByDisk {
 	return now
 }
 
-// left reports whether any group has left a disk since before.
+// left reports whether any placement group that used a disk in the earlier state, before, no longer uses it.
 func (h groupsByDisk) left(disk string, before groupsByDisk) bool {
 	for g := range before[disk] {
 		if !h[disk][g] {
@@ -102,7 +102,7 @@ func (c trashClock) olderThan(age time.Duration) func(index uint64) bool {
 	}
 }
 
-// Expire drops old versions, unless this node's clock is wrong, and trashes their segments. If a disk is nearly full, it also
+// Expire drops old table versions, unless this node's clock is wrong, and trashes their segments. If a disk is nearly full, it also
 // purges dropped tables.
 func (e *Engine) Expire(ctx context.Context) {
 	inUse, known := e.versionsInUse()
@@ -124,7 +124,7 @@ func (e *Engine) Expire(ctx context.Context) {
 	e.Sweeper.Sweep(ctx, e.Catalog.View())
 }
 
-// versionsInUse returns the versions that queries of all nodes read; false: not known yet.
+// versionsInUse returns the table versions that queries on any node read, and false if the other nodes' versions are not known yet.
 func (e *Engine) versionsInUse() ([]catalog.TableVersion, bool) {
 	own := e.InUse.List()
 	if e.cfg.VersionsInUse == nil {
@@ -134,7 +134,7 @@ func (e *Engine) versionsInUse() ([]catalog.TableVersion, bool) {
 	return append(own, others...), known
 }
 
-// clockRight reports whether versions may expire by the clocks of this node and the catalog.
+// clockRight reports whether this node's clock and the cluster time are trustworthy enough to expire table versions.
 func (e *Engine) clockRight() bool {
 	if e.cfg.ClockRight != nil && !e.cfg.ClockRight() {
 		return false
@@ -150,7 +150,7 @@ const (
 	leapWait = time.Hour
 )
 
-// doubtLeap delays version expiry if the last command was long ago, because the clock may have jumped ahead.
+// doubtLeap delays table version expiry if the last catalog command was long ago, because the clock may have jumped ahead.
 func (e *Engine) doubtLeap() {
 	last := e.Catalog.View().Time()
 	if !last.IsZero() && e.Catalog.Now().Sub(last) > maxLeap {

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// startMerging starts the merger, unless NoMerge is set.
+// startMerging starts the background segment merger, unless NoMerge is set.
 func (e *Engine) startMerging(g *ingest.Ingester) {
 	if e.cfg.NoMerge || e.merger.Load() != nil {
 		return
@@ -21,7 +21,7 @@ func (e *Engine) startMerging(g *ingest.Ingester) {
 	e.merger.Store(m)
 }
 
-// MergeConfig returns the merger configuration for an ingester.
+// MergeConfig returns the configuration for this node's segment merger, which commits through the ingester g.
 func (e *Engine) MergeConfig(g *ingest.Ingester) merge.Config {
 	cfg := merge.Config{
 		Node: e.cfg.Replica.Node, View: e.Catalog.View, Ingest: g, Shards: e.Shards, Open: e.Readers.OpenSegment,
@@ -64,7 +64,7 @@ func (e *Engine) movedAnywhere(ctx context.Context, id catalog.SegmentID, rows i
 	return nil, nil
 }
 
-// Backlog returns how many fresh segments of a table wait for a merge.
+// Backlog returns how many level 0 segments of a table wait for a merge.
 func (e *Engine) Backlog(t catalog.TableID) int {
 	m := e.merger.Load()
 	if m == nil {
@@ -73,7 +73,7 @@ func (e *Engine) Backlog(t catalog.TableID) int {
 	return m.Backlog(t)
 }
 
-// BacklogOfAll returns how many fresh segments of all tables wait for a merge.
+// BacklogOfAll returns how many level 0 segments of all tables wait for a merge.
 func (e *Engine) BacklogOfAll() (waiting int) {
 	for _, t := range e.Catalog.View().Tables() {
 		waiting += e.Backlog(t.ID)
@@ -81,7 +81,7 @@ func (e *Engine) BacklogOfAll() (waiting int) {
 	return waiting
 }
 
-// Merges returns the merge statistics since Begin.
+// Merges returns this node's segment merge statistics since the engine started.
 func (e *Engine) Merges() merge.Totals {
 	m := e.merger.Load()
 	if m == nil {

@@ -51,7 +51,8 @@ type openReader struct {
 	reader *format.Reader
 }
 
-// NewReaders returns a reader cache for a shard store. report receives damaged shards; cache holds parts of segments.
+// NewReaders returns a cache of open segment readers for a shard store. report receives damaged shards; cache holds data read from
+// segments.
 func NewReaders(m *shards.Store, view func() *catalog.State, report shards.Report, cache *format.Cache) *Readers {
 	return &Readers{shards: m, view: view, report: report, cache: cache, open: map[catalog.SegmentID]*list.Element{}, recent: list.New()}
 }
@@ -93,7 +94,7 @@ func (rs *Readers) viewOf(ctx context.Context) *catalog.State {
 	return rs.view()
 }
 
-// letGo closes the files of all readers that no scan uses.
+// letGo empties the segment reader cache and runs the garbage collector, to free the file descriptors that no scan uses.
 func (rs *Readers) letGo() {
 	rs.mu.Lock()
 	clear(rs.open)
@@ -130,7 +131,7 @@ func (rs *Readers) blocksOf(view *catalog.State, id catalog.SegmentID, f *shards
 	return f
 }
 
-// cachedSegment is a segment behind a block cache. The cache acts as its first copy (see format.Mirrored).
+// cachedSegment is a segment behind a block cache. Reads try the cache first, and the disks if its data is damaged (see format.Mirrored).
 type cachedSegment struct {
 	*blockcache.File
 	on     *shards.Segment
@@ -161,7 +162,7 @@ func segmentError(s *catalog.Segment, err error) error {
 	return err
 }
 
-// lookup returns an open reader for these shard locations, or nil.
+// lookup returns a segment's cached reader, or nil if there is none or the segment has moved to other disks since it was opened.
 func (rs *Readers) lookup(id catalog.SegmentID, copies []catalog.ShardAt) *format.Reader {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()

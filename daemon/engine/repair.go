@@ -12,7 +12,7 @@ import (
 // repairEvery is how often the node checks placement groups and missing shards.
 const repairEvery = 2 * time.Second
 
-// Place updates the disks of the placement groups, if this node is the leader.
+// Place creates placement groups and reassigns their disks as needed, if this node is the Raft leader.
 func (e *Engine) Place(ctx context.Context) error {
 	if !e.Catalog.Leads() {
 		return nil
@@ -20,7 +20,8 @@ func (e *Engine) Place(ctx context.Context) error {
 	return repair.UpdatePlacement(ctx, e.Catalog.View(), e.Shards.Fill, e.Must)
 }
 
-// placementJob updates the placement groups on the leader. On every node it then wakes rebuildJob.
+// placementJob returns the periodic job that updates the placement groups on the Raft leader, and then triggers shard rebuilds on every
+// node.
 func (e *Engine) placementJob() job.Job {
 	return job.Job{Name: "placement", Every: repairEvery, Wake: e.placeNow, Run: func(ctx context.Context) error {
 		defer e.rebuildNow.Send()

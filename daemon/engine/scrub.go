@@ -61,7 +61,7 @@ func (e *Engine) Detach(disk string) {
 
 var errDetached = errors.New("the disk is no longer at its path")
 
-// damagedFound handles a damaged shard found by a scrub.
+// damagedFound reports a damaged shard that a scrub has found, and returns whether it can be rebuilt. If not, it is retried later.
 func (e *Engine) damagedFound(ctx context.Context, at catalog.ShardAt, why error) (rebuilt bool) {
 	defer e.WakeRepair()
 	if e.cfg.Damaged != nil {
@@ -74,7 +74,7 @@ func (e *Engine) damagedFound(ctx context.Context, at catalog.ShardAt, why error
 	return rebuilt
 }
 
-// yieldToRepair waits until no shard is being rebuilt on this node.
+// yieldToRepair pauses a scrub until no shard is being rebuilt on this node.
 func (e *Engine) yieldToRepair(ctx context.Context) error {
 	for e.repairing.Load() {
 		if retry.Sleep(ctx, yieldFor) != nil {

@@ -17,7 +17,7 @@ import (
 // Privilege is an access right on a table or view. Its text appears in errors.
 type Privilege string
 
-// Privileges.
+// Privileges on tables and views.
 const (
 	Read  Privilege = "reading"  // rows, statistics, history and definition
 	Write Privilege = "writing"  // insert, update, delete, roll back and restore rows
@@ -35,7 +35,7 @@ func Authorize(ctx context.Context, name string, p Privilege) error {
 // Allowed reports whether the caller may read a table or view. Listings leave out the rest.
 func Allowed(ctx context.Context, name string) bool { return Authorize(ctx, name, Read) == nil }
 
-// Resolve returns a version of a table, if the caller has a privilege on it. The zero At is the newest version.
+// Resolve returns a version of a table, if the caller has a privilege on it. A zero at means the newest version.
 func Resolve(ctx context.Context, view *catalog.State, name string, at expr.At, p Privilege) (*catalog.Snapshot, error) {
 	t, err := view.Snapshot(name, at)
 	if err != nil {
@@ -47,7 +47,7 @@ func Resolve(ctx context.Context, view *catalog.State, name string, at expr.At, 
 	return t, nil
 }
 
-// Query is Resolve for the snapshot that a query reads, which may be a difference of versions or a set of stored segments.
+// Query returns the table snapshot that a query reads, if the caller may read the table. See catalog.State.Queried.
 func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Snapshot, error) {
 	if _, err := Resolve(ctx, view, q.Table, expr.At{Table: q.At.Table}, Read); err != nil {
 		return nil, err

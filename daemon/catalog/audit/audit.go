@@ -27,13 +27,13 @@ type Caller struct {
 
 type callersKey struct{}
 
-// WithCallers returns a context for a change that several clients asked for together.
+// WithCallers returns a context that attributes a catalog change to several clients, such as appends that share a commit.
 func WithCallers(ctx context.Context, all []Caller) context.Context {
 	return context.WithValue(ctx, callersKey{}, all)
 }
 
-// CallersOf returns the callers set by WithCallers, or else the authenticated caller of the context. It is empty for an
-// anonymous call.
+// CallersOf returns the clients to record in the audit log for a call: those set by WithCallers, or else the authenticated caller. It is
+// empty for an anonymous call.
 func CallersOf(ctx context.Context) []Caller {
 	if all, ok := ctx.Value(callersKey{}).([]Caller); ok {
 		return all
@@ -49,7 +49,7 @@ func CallersOf(ctx context.Context) []Caller {
 	return []Caller{{Name: name, Via: p.Via + " " + p.ID}}
 }
 
-// nodePrefix has a space, so no client has such a name.
+// nodePrefix marks a caller name in the audit log as a node. It has a space, so no client has such a name.
 const nodePrefix = "node "
 
 // Named returns the callers with node ids replaced by node names.
@@ -81,7 +81,7 @@ func Names(all []Caller) string {
 
 const maxNames = 4
 
-// Entry is one change, or several appends of a client to a table within an hour.
+// Entry is an audit log entry: one change, or a client's repeated writes to a table within an hour.
 type Entry struct {
 	Number uint64    `json:"number"`         // greater is newer
 	Time   time.Time `json:"time"`           // of the first change
@@ -102,7 +102,7 @@ func (e Entry) key() string {
 	return strings.Join([]string{e.Change, e.Object, e.Detail, e.By.Name, e.By.Via}, "\x00")
 }
 
-// Limits of the log.
+// Limits of the audit log.
 const (
 	maxEntries = 10_000 // for table changes, and separately for all other changes
 	joinWithin = time.Hour
@@ -115,21 +115,21 @@ type Log struct {
 	cluster entries
 }
 
-// entries is a part of the audit log with its own size limit, keyed by entry number. repeated has, for each key, the newest
-// entry into which further changes may be combined.
+// entries holds either the table changes or all other changes of the audit log, by entry number, with a size limit. repeated finds the
+// entry into which a client's repeated writes are combined.
 type entries struct {
 	byNumber collections.Map[uint64, Entry]
 	repeated collections.Map[string, uint64]
 }
 
-// NewLog returns an empty log.
+// NewLog returns an empty audit log.
 func NewLog() Log { return Log{tables: newEntries(), cluster: newEntries()} }
 
 func newEntries() entries {
 	return entries{collections.NewMap[uint64, Entry](), collections.NewMap[string, uint64]()}
 }
 
-// With returns the log with one more entry, and assigns the entry's number.
+// With returns the audit log with e added: as a new, numbered entry, or combined with a recent entry for the same kind of write.
 func (l Log) With(e Entry) Log {
 	of := l.entriesOf(e)
 	*of = entries{of.byNumber.Clone(), of.repeated.Clone()}
@@ -150,7 +150,7 @@ func (l *Log) entriesOf(e Entry) *entries {
 	return &l.cluster
 }
 
-// join counts a repeated change in the existing entry, unless that entry is too old.
+// join counts a client's repeated write in the existing audit entry, unless that entry is an hour old. It reports whether it did.
 func (of entries) join(e Entry) bool {
 	if !e.repeats() {
 		return false
@@ -183,7 +183,7 @@ func (of entries) add(e Entry) {
 	}
 }
 
-// Restore appends a saved entry to a log that is not shared yet. Entries must come in the order of All.
+// Restore appends an entry from a Raft snapshot to an audit log that is not shared yet. Entries must come oldest first.
 func (l *Log) Restore(e Entry) error {
 	if e.Number <= l.last || e.Change == "" || e.Times < 0 {
 		return fmt.Errorf("audit entry %d after %d is invalid", e.Number, l.last)
@@ -193,7 +193,7 @@ func (l *Log) Restore(e Entry) error {
 	return nil
 }
 
-// All returns the entries, oldest first.
+// All returns the audit entries, oldest first.
 func (l Log) All() []Entry {
 	all := append(l.tables.byNumber.Values(), l.cluster.byNumber.Values()...)
 	slices.SortFunc(all, func(a, b Entry) int {

@@ -16,7 +16,7 @@ type Sorted[T any] struct {
 	flat *atomic.Pointer[List[T]] // nil inside: View was not called yet
 }
 
-// sortedTree hides the B-tree from the compiler of importing packages, as in [Map].
+// sortedTree is the B-tree behind a sorted set. As an interface, it keeps importing packages from compiling the generic tree again.
 type sortedTree[T any] interface {
 	Load(T) (T, bool)
 	Delete(T) (T, bool)

@@ -2,8 +2,8 @@
 // readers need no lock. Only one goroutine at a time may change collections with a common history.
 package collections
 
-// Window is a map that knows the age of its entries, so that the oldest can be dropped. Change only
-// a copy from Edit, before it is published. Copies share their trees (copy on write).
+// Window is a map that knows the age of its entries, so that the oldest can be dropped. Change only a copy-on-write clone from Edit,
+// before readers can see it.
 type Window[V any] struct {
 	byKey Map[string, aged[V]]
 	byAge Map[uint64, string]
@@ -14,12 +14,12 @@ type aged[V any] struct {
 	value V
 }
 
-// NewWindow returns an empty window.
+// NewWindow returns an empty map that tracks the age of its entries.
 func NewWindow[V any]() Window[V] {
 	return Window[V]{NewMap[string, aged[V]](), NewMap[uint64, string]()}
 }
 
-// Edit returns a copy that may be changed.
+// Edit returns a copy-on-write clone that may be changed.
 func (w Window[V]) Edit() Window[V] { return Window[V]{w.byKey.Clone(), w.byAge.Clone()} }
 
 // Get returns the value of a key.
@@ -47,7 +47,7 @@ func (w Window[V]) Put(key string, value V) {
 	w.byAge.Set(newest+1, key)
 }
 
-// Trim drops the oldest entries until keep are left, or until mustStay holds for the oldest.
+// Trim drops the oldest entries until keep entries are left, or until mustStay is true for the oldest.
 func (w Window[V]) Trim(keep int, mustStay func(V) bool) {
 	for w.byAge.Len() > keep {
 		age := w.byAge.Min()

@@ -18,8 +18,8 @@ type Set []byte
 // Run is a range of ids, including both ends.
 type Run[ID ~uint64] struct{ First, Last ID }
 
-// Pack packs as many ids as fit, from the highest down. If some were left out, they are all
-// below cut; otherwise cut is 0.
+// Pack encodes id ranges as a compressed set of limited size (most bytes), highest ids first. Ids that do not fit are all below cut; if
+// all fit, cut is 0.
 func Pack[ID ~uint64](runs []Run[ID], most int) (set Set, cut ID) {
 	above := ID(0) // the lowest id so far
 	for i, r := range joined(runs) {
@@ -55,7 +55,7 @@ func joined[ID ~uint64](runs []Run[ID]) (all []Run[ID]) {
 	return all
 }
 
-// Runs unpacks and validates a set.
+// Runs decodes and validates a compressed id set, and returns its ranges, highest first.
 func Runs[ID ~uint64](s Set) (all []Run[ID], err error) {
 	for b := []byte(s); len(b) > 0; {
 		gap, n := binary.Uvarint(b)
@@ -77,7 +77,7 @@ func Runs[ID ~uint64](s Set) (all []Run[ID], err error) {
 	return all, nil
 }
 
-// Check rejects a malformed set, or a set too large for Pack with this size limit.
+// Check rejects a compressed id set that is malformed or exceeds the size limit most, in bytes.
 func (s Set) Check(most int) error {
 	if len(s) > most {
 		return errors.New("a set of ids is too large")

@@ -16,7 +16,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// maxYears limits the duration of a hold, because the date of a locked hold cannot be corrected.
+// maxYears limits the duration of a legal hold, because the date of a locked hold cannot be corrected.
 const maxYears = 100
 
 // Hold is a legal hold on a table. Its JSON is part of the disk format.
@@ -37,15 +37,15 @@ type Hold struct {
 	By     string    `json:"by,omitempty"` // who set it
 }
 
-// Active reports whether the hold has not ended.
+// Active reports whether the legal hold has not ended.
 func (h Hold) Active(now time.Time) bool { return h.Until.IsZero() || now.Before(h.Until) }
 
-// Covers reports whether the hold keeps the rows of a partition in the newest version of its table.
+// Covers reports whether the legal hold protects a partition's current rows. A hold on a table version does not.
 func (h Hold) Covers(partition []schema.PartitionValue) bool {
 	return h.Version == 0 && len(h.Partition) <= len(partition) && slices.Equal(h.Partition, partition[:len(h.Partition)])
 }
 
-// Check rejects a new hold with an invalid end date.
+// Check rejects a new legal hold with an invalid end date.
 func (h Hold) Check(now time.Time) error {
 	switch {
 	case h.Locked && h.Until.IsZero():
@@ -58,7 +58,7 @@ func (h Hold) Check(now time.Time) error {
 	return nil
 }
 
-// Extend returns the hold with the end date of by, a new hold with the same name. The end date cannot move earlier.
+// Extend returns the legal hold with the end date of by, a new hold with the same name. The end date cannot move earlier.
 func (h Hold) Extend(by Hold) (Hold, error) {
 	if !slices.Equal(h.Partition, by.Partition) || h.Version != by.Version {
 		return h, fault.Errorf(fault.InvalidArgument, "hold %q already exists for other rows of the table", h.Name).WithHint("choose another name; tarn hold list shows the holds")
@@ -75,7 +75,7 @@ func (h Hold) Extend(by Hold) (Hold, error) {
 	return h, nil
 }
 
-// endsAfter reports whether h ends after another hold.
+// endsAfter reports whether the legal hold h ends after another hold.
 func (h Hold) endsAfter(other Hold) bool {
 	if h.Until.IsZero() {
 		return !other.Until.IsZero()
@@ -83,7 +83,7 @@ func (h Hold) endsAfter(other Hold) bool {
 	return !other.Until.IsZero() && other.Until.Before(h.Until)
 }
 
-// Release returns the hold with its end date set to now. A locked hold cannot be released.
+// Release returns the legal hold with its end date set to now. A locked hold cannot be released.
 func (h Hold) Release(now time.Time) (Hold, error) {
 	if h.Locked {
 		return h, fault.Errorf(fault.Held, "hold %q is locked %s, and cannot be released earlier", h.Name, h.end()).WithHint("tarn hold list")
@@ -92,7 +92,7 @@ func (h Hold) Release(now time.Time) (Hold, error) {
 	return h, nil
 }
 
-// Refusal returns the error for a change that the hold forbids, such as "table orders cannot be dropped".
+// Refusal returns the error for a change that the legal hold forbids, such as "table orders cannot be dropped".
 func (h Hold) Refusal(change string) error {
 	var details []string
 	if h.Reason != "" {
@@ -105,7 +105,7 @@ func (h Hold) Refusal(change string) error {
 	return fault.Errorf(fault.Held, "%s because of the hold %q (%s)", change, h.Name, strings.Join(details, "; ")).WithHint("tarn hold list")
 }
 
-// end describes when the hold ends: "until 2033-01-01" or "until it is released".
+// end describes when the legal hold ends: "until 2033-01-01" or "until it is released".
 func (h Hold) end() string {
 	if h.Until.IsZero() {
 		return "until it is released"
@@ -113,7 +113,7 @@ func (h Hold) end() string {
 	return "until " + date(h.Until)
 }
 
-// String describes the hold's end date, lock and reason for the audit log.
+// String describes the legal hold's end date, lock and reason for the audit log.
 func (h Hold) String() string {
 	text := h.end()
 	if h.Locked {

@@ -23,7 +23,7 @@ const (
 
 func ballastPath(dir string) string { return filepath.Join(dir, "ballast") }
 
-// checkSpace rejects a command whose log entry may not fit on the disk.
+// checkSpace rejects a catalog command whose Raft log entry may not fit on the disk.
 func (c *Catalog) checkSpace(cmd catalog.Command) error {
 	free, err := c.cfg.free(c.cfg.Dir)
 	if err != nil || free >= lowSpace {
@@ -42,7 +42,8 @@ func (c *Catalog) checkSpace(cmd catalog.Command) error {
 		WithHint("free space on the disk that holds %s; reads still work", c.cfg.Dir)
 }
 
-// KeepBallast creates the ballast again if the disk has enough free space.
+// KeepBallast recreates the ballast file, which reserves disk space so that deletes can be committed on a full disk. It does nothing
+// while space is short.
 func (c *Catalog) KeepBallast() error {
 	path := ballastPath(c.cfg.Dir)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {

@@ -19,7 +19,7 @@ const (
 	boltMagic    = 0xED0CDAED
 )
 
-// checkMetas rejects a log file unless both meta pages are intact. It returns the page size.
+// checkMetas rejects the Raft log's bbolt file unless both meta pages are intact. It returns the page size.
 func checkMetas(f io.ReaderAt) (size int64, err error) {
 	size, err = boltPageSize(f)
 	if err != nil {
@@ -38,7 +38,7 @@ func damagedLog(path string, err error) error {
 		WithHint("delete nothing, because it may hold acknowledged commits. If the other voters have a majority, let this node join again with an empty directory. If no other node votes: tarn recover --from-disks --dir DIR")
 }
 
-// boltPageSize reads the page size from the first meta page.
+// boltPageSize reads a bbolt file's page size from its first meta page.
 func boltPageSize(f io.ReaderAt) (int64, error) {
 	if checkMeta(f, 0) == nil {
 		var b [4]byte

@@ -37,8 +37,8 @@ const (
 
 var le = binary.LittleEndian
 
-// checkLog rejects a log that is damaged, or that another process writes (fault.Conflict). A
-// missing file is no error, because bbolt creates it.
+// checkLog rejects a Raft log file that is damaged, or that another process writes (fault.Conflict). A missing file is no error, because
+// bbolt creates it.
 func checkLog(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -104,8 +104,7 @@ func newestMeta(f io.ReaderAt, pageSize int64) ([]byte, error) {
 	return metas[0][:], nil
 }
 
-// root checks that the two buckets of Raft's store exist, because bbolt would silently replace a missing bucket with an empty
-// bucket.
+// root validates a bbolt file from its root page. Raft's two buckets must exist, because bbolt would silently recreate them empty.
 func (w *boltPages) root(id uint64) error {
 	buckets := map[string]bool{}
 	err := w.tree(id, nil, nil, 0, func(key, _ []byte, bucket bool) error {
@@ -118,7 +117,7 @@ func (w *boltPages) root(id uint64) error {
 	return err
 }
 
-// page reads a page with its overflow pages, and marks them as reached.
+// page reads a bbolt page with its overflow pages, and rejects pages that were already visited.
 func (w *boltPages) page(id uint64) ([]byte, error) {
 	if id < 2 || id >= w.pages {
 		return nil, fmt.Errorf("bbolt page %d does not exist", id)
@@ -146,8 +145,8 @@ func (w *boltPages) page(id uint64) ([]byte, error) {
 	return b, err
 }
 
-// tree checks a page and all pages below it. Its keys must be at least low, and less than high
-// unless high is nil. each is called with every element of the leaves.
+// tree validates a bbolt B-tree page and all pages below it. Its keys must be at least low, and less than high unless high is nil. each
+// is called for every leaf element.
 func (w *boltPages) tree(id uint64, low, high []byte, depth int, each func(key, value []byte, bucket bool) error) error {
 	b, err := w.page(id)
 	if err != nil {
@@ -180,7 +179,7 @@ func element(b []byte, i int, at, n uint64) ([]byte, error) {
 	return b[from : from+n : from+n], nil
 }
 
-// elements returns the element headers of a page, 16 bytes each.
+// elements returns the element headers of a bbolt page, 16 bytes each.
 func elements(b []byte) ([][]byte, error) {
 	all := make([][]byte, le.Uint16(b[10:]))
 	for i := range all {
@@ -259,8 +258,7 @@ func (w *boltPages) leaf(b, low, high []byte, each func(key, value []byte, bucke
 	return ordered(keys, low, high)
 }
 
-// bucket checks the value of a bucket element: the root page of the bucket, or its whole content if
-// it is small. Buckets are not nested.
+// bucket validates a bbolt bucket's value: its root page or, for a small bucket, its inline content. Buckets must not be nested.
 func (w *boltPages) bucket(b []byte) error {
 	if len(b) < boltBucketHead {
 		return errors.New("a bbolt bucket is truncated")

@@ -13,16 +13,17 @@ import (
 // and acknowledged commits would be lost. So an empty replica neither votes nor stands for election
 // until it has caught up.
 
-// keyCatchUp is set in a store until it has caught up. It is part of the disk format.
+// keyCatchUp is the stable store key that marks a replica which started empty, and must not vote until it has caught up with the leader.
+// It is part of the disk format.
 var keyCatchUp = []byte("tarn.catching_up")
 
-// catchUp records whether this replica is still catching up.
+// catchUp records whether this replica started empty and must not vote yet, because it has not caught up with the Raft leader.
 type catchUp struct {
 	active atomic.Bool
 	store  raft.StableStore
 }
 
-// read loads the catching-up flag from the store.
+// read loads from Raft's stable store whether this replica is still catching up with the leader.
 func (f *catchUp) read(from raft.StableStore) error {
 	f.store = from
 	mark, err := from.Get(keyCatchUp)
@@ -33,7 +34,7 @@ func (f *catchUp) read(from raft.StableStore) error {
 	return err
 }
 
-// end clears the catching-up flag when the replica has caught up.
+// end records durably that the replica has caught up with the Raft leader, so that it may vote.
 func (f *catchUp) end() error {
 	if !f.active.Load() {
 		return nil
@@ -45,10 +46,10 @@ func (f *catchUp) end() error {
 	return nil
 }
 
-// errCatchUp is the error for a vote request of this node while it catches up.
+// errCatchUp stops this node from requesting Raft votes until it has caught up with the leader.
 var errCatchUp = errors.New("this node started with an empty catalog and is still catching up: it cannot lead")
 
-// RequestVote requests a vote, unless this node is catching up.
+// RequestVote requests a Raft vote, unless this node started empty and is still catching up.
 func (l *link) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	if l.catchUp.active.Load() {
 		return errCatchUp
@@ -56,7 +57,7 @@ func (l *link) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.Re
 	return l.Transport.RequestVote(id, at, req, resp)
 }
 
-// RequestPreVote asks whether an election could succeed, unless this node is catching up.
+// RequestPreVote asks whether a Raft election could succeed, unless this node started empty and is still catching up.
 func (l *link) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if l.catchUp.active.Load() {
 		return errCatchUp
@@ -64,7 +65,7 @@ func (l *link) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft
 	return l.Transport.RequestPreVote(id, at, req, resp)
 }
 
-// noVote returns a negative response to a vote request, or nil for other commands.
+// noVote returns a negative response to a Raft vote or pre-vote request, or nil for other requests.
 func noVote(command any) any {
 	switch command.(type) {
 	case *raft.RequestVoteRequest:

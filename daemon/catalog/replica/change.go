@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// Change proposes a command as Propose does, and returns its rejection as an error, too.
+// Change commits a catalog command through Raft. Unlike Propose, it also returns a rejection (Result.Err) as the error.
 func (c *Catalog) Change(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	r, err := c.Propose(ctx, cmd)
 	if err == nil && r.Err != nil { // a nil *fault.Error would be an error
@@ -17,7 +17,7 @@ func (c *Catalog) Change(ctx context.Context, cmd catalog.Command) (catalog.Resu
 	return r, err
 }
 
-// Exit returns a Config.Fatal that logs the reason and ends the process with status 1.
+// Exit returns a handler for fatal catalog errors (Config.Fatal) that logs the reason and ends the process with status 1.
 func Exit(log *slog.Logger) func(error) {
 	return func(err error) {
 		log.Error("FATAL: the node stops to prevent data loss", "error", err)

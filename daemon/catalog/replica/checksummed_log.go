@@ -13,19 +13,18 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// checksummedLog is a backend whose log entries and values have checksums. The checksum of an entry
-// is the xxh3-64 of index, term, type and data (little-endian, 8 bytes), stored in Raft's
-// extensions field. The leader computes it, it travels with the entry, and each read verifies it.
-// So a bit that flips on one disk does not spread to another.
+// checksummedLog adds checksums to Raft's log entries and stable store values. The checksum of an entry is the xxh3-64 of index, term,
+// type and data (little-endian, 8 bytes), stored in Raft's extensions field. The leader computes it, it travels with the entry, and each
+// read verifies it. So a bit that flips on one disk does not spread to another.
 type checksummedLog struct{ backend }
 
-// errInvalidEntry is the reason for a rejected append. No entry of the append was written.
+// errInvalidEntry rejects an append to the Raft log that has a damaged or undecodable entry. None of its entries was written.
 var errInvalidEntry = errors.New("invalid Raft log entry")
 
-// StoreLog appends an entry.
+// StoreLog appends a Raft log entry with its checksum.
 func (s checksummedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends new entries, or verified entries of a leader.
+// StoreLogs appends Raft log entries, after adding checksums to new entries and verifying those from the leader.
 func (s checksummedLog) StoreLogs(logs []*raft.Log) error {
 	if err := addChecksums(logs); err != nil {
 		return err
@@ -33,7 +32,7 @@ func (s checksummedLog) StoreLogs(logs []*raft.Log) error {
 	return s.backend.StoreLogs(logs)
 }
 
-// addChecksums adds checksums to new entries, and verifies the checksums of replicated entries.
+// addChecksums adds checksums to new Raft log entries, and verifies the checksums of replicated entries.
 func addChecksums(logs []*raft.Log) error {
 	for _, l := range logs {
 		if len(l.Extensions) == 0 {
@@ -48,8 +47,8 @@ func addChecksums(logs []*raft.Log) error {
 	return nil
 }
 
-// checkKind rejects entries that would crash the node at every start, because they would be in its log: commands that do not
-// decode, unreadable configurations, and entry types from before Raft had configurations.
+// checkKind rejects Raft log entries that would crash the node at every start: commands that do not decode, unreadable configurations,
+// and entry types from before Raft had configurations.
 func checkKind(l *raft.Log) (err error) {
 	switch l.Type {
 	case raft.LogNoop, raft.LogBarrier:
@@ -76,7 +75,7 @@ func checkConfiguration(b []byte) (err error) {
 	return nil
 }
 
-// GetLog reads an entry. A damaged entry is fault.Corrupt.
+// GetLog reads a Raft log entry and verifies its checksum. A damaged entry is fault.Corrupt.
 func (s checksummedLog) GetLog(index uint64, l *raft.Log) error {
 	if err := s.backend.GetLog(index, l); err != nil {
 		return err
@@ -88,12 +87,12 @@ func (s checksummedLog) GetLog(index uint64, l *raft.Log) error {
 	return nil
 }
 
-// Set stores a value with its checksum.
+// Set writes a value with its checksum to Raft's stable store.
 func (s checksummedLog) Set(key, value []byte) error {
 	return s.backend.Set(key, binary.LittleEndian.AppendUint64(bytes.Clone(value), valueSum(key, value)))
 }
 
-// Get reads a value that Set stored. A damaged value is fault.Corrupt.
+// Get reads a value from Raft's stable store and verifies its checksum. A damaged value is fault.Corrupt.
 func (s checksummedLog) Get(key []byte) ([]byte, error) {
 	b, err := s.backend.Get(key)
 	if err != nil {
@@ -106,12 +105,12 @@ func (s checksummedLog) Get(key []byte) ([]byte, error) {
 	return b[:n], nil
 }
 
-// SetUint64 stores a number.
+// SetUint64 writes a number with its checksum to Raft's stable store.
 func (s checksummedLog) SetUint64(key []byte, v uint64) error {
 	return s.Set(key, binary.BigEndian.AppendUint64(nil, v))
 }
 
-// GetUint64 reads a number that SetUint64 stored.
+// GetUint64 reads a number from Raft's stable store and verifies its checksum.
 func (s checksummedLog) GetUint64(key []byte) (uint64, error) {
 	b, err := s.Get(key)
 	if err == nil && len(b) != 8 {
@@ -123,8 +122,8 @@ func (s checksummedLog) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// rejoinHint is the advice for a damaged log. An older copy of a voter's log is no remedy: the node
-// could vote twice in one term, and forget entries that it has confirmed.
+// rejoinHint is the advice for a damaged Raft log. An older copy of a voter's log is no remedy: the node could vote twice in one term,
+// and forget entries that it has confirmed.
 const rejoinHint = "let this node join again with an empty catalog; if it is the only voter: tarn recover --from-disks --dir DIR"
 
 func damagedValue(key []byte) error {
@@ -140,7 +139,7 @@ func valueSum(key, value []byte) uint64 {
 	return h.Sum64()
 }
 
-// Raft's own keys: its term, and its last vote.
+// Raft's stable store keys for its current term and its last vote.
 var (
 	keyTerm  = []byte("CurrentTerm")
 	keyVotes = [][]byte{keyTerm, []byte("LastVoteTerm"), []byte("LastVoteCand")}
@@ -156,7 +155,7 @@ func (s checksummedLog) verifyVotes() error {
 	return nil
 }
 
-// verify verifies the checksums of all log entries, the term and the vote.
+// verify verifies the checksums of all Raft log entries, the term and the vote.
 func (s checksummedLog) verify() error {
 	if err := s.verifyVotes(); err != nil {
 		return err

@@ -15,7 +15,7 @@ type countdown struct {
 	timer *time.Timer
 }
 
-// countdownSteps is the number of steps per countdown, so a pause uses up at most a tenth of its time.
+// countdownSteps is the number of ticks in a countdown timer, so that a process freeze uses up at most a tenth of its time.
 const countdownSteps = 10
 
 func newCountdown(d time.Duration, end func()) *countdown {
@@ -26,7 +26,7 @@ func newCountdown(d time.Duration, end func()) *countdown {
 	return c
 }
 
-// next advances the countdown by one step.
+// next advances the countdown timer by one tick, and runs its callback after the last.
 func (c *countdown) next() {
 	c.mu.Lock()
 	if c.left > 0 {
@@ -42,7 +42,7 @@ func (c *countdown) next() {
 	}
 }
 
-// stop ends the countdown. It reports whether the function has not been called.
+// stop cancels the countdown timer. It returns false if the timer has already expired.
 func (c *countdown) stop() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

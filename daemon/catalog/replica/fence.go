@@ -22,10 +22,10 @@ type Hello struct {
 	Protocol  catalog.Protocol // the cluster's protocol, as the node knows it
 }
 
-// String returns the text form: lineage, protocol range and protocol, separated by spaces.
+// String formats the node handshake: the catalog's recovery id, the supported protocol versions and the cluster's, separated by spaces.
 func (h Hello) String() string { return fmt.Sprintf("%s %s %d", h.Lineage, h.Protocols, h.Protocol) }
 
-// ParseHello reads the text of Hello.String.
+// ParseHello parses the handshake that nodes exchange before catalog messages; see Hello.String.
 func ParseHello(text string) (h Hello, err error) {
 	parts := strings.Split(text, " ")
 	if len(parts) != 3 || len(text) > maxHello {
@@ -62,13 +62,12 @@ func (h Hello) CheckPeer(other Hello) error {
 	return nil
 }
 
-// maxHello limits an encoded Hello, in bytes.
+// maxHello is the size limit for the handshake between nodes (Hello), in bytes.
 const maxHello = 200
 
-// FencedStreams restricts Raft's streams to nodes of the same cluster and recovery. Each stream
-// begins with one byte of length and the text of the opener's Hello; the receiver closes it if
-// CheckPeer rejects that. So a voter that a recovery left behind neither gets nor gives votes. own
-// returns this node's Hello, or an error while it is unknown.
+// FencedStreams restricts Raft's streams to nodes whose catalogs stem from the same recovery and whose protocol versions are compatible.
+// So a voter that missed a recovery neither gets nor gives votes. Each stream begins with a length byte and the dialer's handshake
+// (Hello). own returns this node's handshake, or an error while it is unknown.
 func FencedStreams(streams raft.StreamLayer, own func() (Hello, error)) raft.StreamLayer {
 	return &fencedStreams{streams, own}
 }
@@ -78,7 +77,7 @@ type fencedStreams struct {
 	own func() (Hello, error)
 }
 
-// Dial opens a stream and sends this node's Hello.
+// Dial opens a Raft stream and sends this node's handshake (Hello).
 func (f *fencedStreams) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	own, err := f.own()
 	if err != nil {
@@ -101,7 +100,7 @@ func (f *fencedStreams) Dial(to raft.ServerAddress, timeout time.Duration) (net.
 	return conn, nil
 }
 
-// Accept returns a stream that verifies its opener's Hello at the first read.
+// Accept returns an incoming Raft stream that verifies the dialer's handshake (Hello) at the first read.
 func (f *fencedStreams) Accept() (net.Conn, error) {
 	conn, err := f.StreamLayer.Accept()
 	if err != nil {
@@ -144,7 +143,7 @@ type fencedConn struct {
 	admit func() error
 }
 
-// Read returns the bytes after the Hello.
+// Read verifies the dialer's handshake once, and then reads from the Raft stream.
 func (c *fencedConn) Read(b []byte) (int, error) {
 	if err := c.admit(); err != nil {
 		return 0, err
@@ -152,8 +151,8 @@ func (c *fencedConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// Lineage returns the lineage of this replica's state, or "" for an empty replica, which accepts
-// any. It is known from Open on, because a recovery is always in a snapshot, never in the log.
+// Lineage identifies the catalog recovery from which this replica stems, or is "" for an empty replica, which accepts any. It is known
+// from Open on, because a recovery is always in a Raft snapshot, never in the log.
 func (c *Catalog) Lineage() string {
 	if c.raft.LastIndex() == 0 {
 		return ""
@@ -161,5 +160,5 @@ func (c *Catalog) Lineage() string {
 	return c.View().Lineage()
 }
 
-// Hello returns this node's handshake message.
+// Hello returns the handshake that this node sends before catalog messages: its catalog's recovery id and its protocol versions.
 func (c *Catalog) Hello() Hello { return Hello{c.Lineage(), c.cfg.Protocols, c.View().Protocol()} }

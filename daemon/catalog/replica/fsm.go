@@ -25,8 +25,7 @@ type fsm struct {
 
 var _ raft.BatchingFSM = (*fsm)(nil)
 
-// published is a state and its position in the log. Each channel is closed when its value is
-// replaced.
+// published is the catalog state that readers see, with its Raft log position. Each channel is closed when its value is replaced.
 type published struct {
 	state   *catalog.State
 	changed chan struct{}
@@ -55,7 +54,7 @@ func (f *fsm) publish(s *catalog.State, at position) {
 	close(old.moved)
 }
 
-// await blocks until the applied state satisfies ok, and returns it.
+// await blocks until the applied catalog state satisfies ok, and returns it.
 func (f *fsm) await(ctx context.Context, ok func(*published) bool) (*catalog.State, error) {
 	for {
 		p := f.now.Load()
@@ -73,8 +72,7 @@ func (f *fsm) await(ctx context.Context, ok func(*published) bool) (*catalog.Sta
 // Apply applies one Raft log entry.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies entries in order. Readers see the last state before any of the entries is
-// acknowledged.
+// ApplyBatch applies Raft log entries in order. Readers see the resulting catalog state before any of the entries is acknowledged.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.applying.Lock()
 	defer f.applying.Unlock()
@@ -104,8 +102,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return make([]any, len(logs)) // not used: see waiters
 }
 
-// largeEntry is a large command that this node proposes. The proposing goroutine decodes it, because decoding in the state
-// machine would block all reads. Only one is in flight at a time, to limit memory.
+// largeEntry caches the decoded form of a large catalog command that this node proposes, because decoding in the Raft state machine would
+// block all reads. Only one is in flight at a time, to limit memory.
 type largeEntry struct {
 	turn chan struct{} // semaphore with one slot
 
@@ -114,10 +112,10 @@ type largeEntry struct {
 	cmd   catalog.Command
 }
 
-// largeBytes is the minimum size of a large entry. It takes about 10 ms to decode.
+// largeBytes is the size from which a Raft log entry is decoded in advance, outside the state machine. Decoding it takes about 10 ms.
 const largeBytes = 256 << 10
 
-// prepare decodes an entry of this node before it is applied. The caller calls done when that has happened.
+// prepare decodes a large Raft log entry that this node proposes, so that the state machine need not. Call done once it is applied.
 func (e *largeEntry) prepare(ctx context.Context, entry []byte) (done func(), err error) {
 	if len(entry) < largeBytes {
 		return func() {}, nil
@@ -146,7 +144,7 @@ func (e *largeEntry) set(entry []byte, cmd catalog.Command) {
 	e.cmd = cmd
 }
 
-// decode returns the command of an entry.
+// decode returns the catalog command in a Raft log entry, from the cache if it was decoded in advance.
 func (e *largeEntry) decode(entry []byte) (catalog.Command, error) {
 	e.mu.Lock()
 	known := e.entry
@@ -158,7 +156,7 @@ func (e *largeEntry) decode(entry []byte) (catalog.Command, error) {
 	return catalog.DecodeCommand(entry)
 }
 
-// dryRun returns the newest state, and the state and result after cmd, without publishing them.
+// dryRun returns the newest catalog state, and the state and result that cmd would give, without changing anything.
 func (f *fsm) dryRun(cmd catalog.Command) (now, then *catalog.State, r catalog.Result) {
 	f.applying.Lock()
 	defer f.applying.Unlock()
@@ -167,18 +165,17 @@ func (f *fsm) dryRun(cmd catalog.Command) (now, then *catalog.State, r catalog.R
 	return now, then, r
 }
 
-// barrier is the content of an entry without a command. When it is applied, all earlier entries
-// have been applied.
+// barrier is the content of an empty Raft log entry. When it is applied, all earlier entries have been applied.
 var barrier []byte
 
 func isBarrier(data []byte) bool { return len(data) == 0 }
 
-// Snapshot returns the current state. It costs nothing, because states are immutable.
+// Snapshot captures the current catalog state for a Raft snapshot. It costs nothing, because states are immutable.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return &snapshot{f.now.Load().state, f.failStop}, nil
 }
 
-// Restore replaces the state with a snapshot.
+// Restore replaces the catalog state with a Raft snapshot.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	s, err := f.read(r)
@@ -190,7 +187,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// read decodes a snapshot and checks that this node supports its protocol.
+// read decodes a Raft snapshot and checks that this node supports its cluster protocol version.
 func (f *fsm) read(r io.Reader) (*catalog.State, error) {
 	s, err := catalog.DecodeState(r)
 	if err == nil {
@@ -205,14 +202,13 @@ func (f *fsm) check(r io.Reader) error {
 	return err
 }
 
-// snapshot is a state that is written to disk while later commands are applied.
+// snapshot is a catalog state that is written to disk as a Raft snapshot, while later commands are applied.
 type snapshot struct {
 	state    *catalog.State
 	failStop *failStop
 }
 
-// Persist writes the state. A failed write only loses this snapshot; a failed fsync, in Close,
-// stops the node.
+// Persist writes the Raft snapshot. A failed write only loses this snapshot; a failed fsync, in Close, stops the node.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	if own, ok := sink.(*checkedSink); ok {
 		own.skipCheck()
@@ -227,5 +223,5 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
-// Release does nothing, because the garbage collector frees the state.
+// Release implements raft.FSMSnapshot. It does nothing, because the garbage collector frees the catalog state.
 func (s *snapshot) Release() {}

@@ -14,7 +14,7 @@ type heartbeats struct {
 	closed bool
 }
 
-// wrap returns a handler that calls the handler of Raft, and refuses heartbeats after close.
+// wrap wraps Raft's heartbeat handler, so that heartbeats are refused once the replica has closed.
 func (h *heartbeats) wrap(handle func(raft.RPC)) func(raft.RPC) {
 	return func(rpc raft.RPC) {
 		h.mu.RLock()
@@ -27,7 +27,7 @@ func (h *heartbeats) wrap(handle func(raft.RPC)) func(raft.RPC) {
 	}
 }
 
-// close returns when no heartbeat is being handled.
+// close refuses further Raft heartbeats, and waits for those being handled.
 func (h *heartbeats) close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -16,7 +16,7 @@ type inbox struct {
 	end     <-chan struct{}
 }
 
-// newInbox returns an inbox that forwards until end is closed.
+// newInbox starts filtering and forwarding incoming Raft requests, until end is closed.
 func newInbox(from <-chan raft.RPC, f *catchUp, end <-chan struct{}) *inbox {
 	b := &inbox{from: from, to: make(chan raft.RPC), catchUp: f, end: end}
 	go b.run()
@@ -46,7 +46,7 @@ func (b *inbox) run() {
 	}
 }
 
-// checkSnapshot rejects a snapshot whose configuration cannot be decoded.
+// checkSnapshot rejects a Raft InstallSnapshot request with an old format or an undecodable membership configuration.
 func checkSnapshot(command any) error {
 	req, ok := command.(*raft.InstallSnapshotRequest)
 	if !ok {
@@ -58,7 +58,7 @@ func checkSnapshot(command any) error {
 	return checkConfiguration(req.Configuration)
 }
 
-// refuse answers a request with an error, after reading its bytes from the stream.
+// refuse answers a Raft request with an error, after draining its snapshot bytes from the stream.
 func refuse(rpc raft.RPC, why error) {
 	if rpc.Reader != nil {
 		_, _ = io.Copy(io.Discard, rpc.Reader) // after an error the stream is closed anyway

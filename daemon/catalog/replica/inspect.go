@@ -23,7 +23,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// Contents describes the replica of a stopped node.
+// Contents describes a stopped node's catalog replica: its Raft log, snapshot, membership and damage.
 type Contents struct {
 	Node, Cluster string // UUIDs that the store records
 
@@ -74,7 +74,7 @@ func Inspect(dir string) (*Contents, error) {
 	return x.r, nil
 }
 
-// LastEntry returns the index of the last entry of a stopped replica, or 0 if none can be read.
+// LastEntry returns the last Raft log index of a stopped node's catalog replica, or 0 if none can be read.
 func LastEntry(dir string) (last uint64) {
 	entries, _ := os.ReadDir(filepath.Join(storeDir(dir), "snapshots"))
 	for _, e := range entries {
@@ -107,8 +107,8 @@ func openReadOnly(log string) (*raftboltdb.BoltStore, error) {
 	return raftboltdb.New(raftboltdb.Options{Path: log, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: lockWait}})
 }
 
-// catchDamage calls f and turns panics and memory faults into errors about a damaged log. Raft's
-// decoders do not validate their input.
+// catchDamage calls f and turns panics and memory faults into errors about a damaged Raft log. Raft's decoders do not validate their
+// input.
 func catchDamage(at string, f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -122,7 +122,7 @@ func catchDamage(at string, f func() error) (err error) {
 	return f()
 }
 
-// inspection is the state of one Inspect call.
+// inspection is the working state while Inspect reads a stopped node's Raft snapshots and log.
 type inspection struct {
 	dir    string
 	r      *Contents
@@ -144,7 +144,7 @@ func (x *inspection) conclude() {
 	}
 }
 
-// snapshots checks all snapshots and loads the newest intact snapshot.
+// snapshots checks all Raft snapshots of a stopped node, and loads the newest that is intact.
 func (x *inspection) snapshots() error {
 	at := filepath.Join(storeDir(x.dir), "snapshots")
 	entries, err := os.ReadDir(at)
@@ -172,7 +172,7 @@ func (x *inspection) snapshots() error {
 	return nil
 }
 
-// maxMetaBytes is the limit for meta.json.
+// maxMetaBytes is the size limit for a Raft snapshot's meta.json file.
 const maxMetaBytes = 1 << 20
 
 // readSnapshot reads a snapshot in Raft's layout: state.bin, and meta.json with its CRC-64.
@@ -259,7 +259,7 @@ func (x *inspection) log(at string) error {
 	return x.entries(log)
 }
 
-// entries verifies the whole log and applies the entries after the snapshot.
+// entries verifies a stopped node's whole Raft log, and applies the entries after the snapshot.
 func (x *inspection) entries(log checksummedLog) error {
 	first, err1 := log.FirstIndex()
 	last, err2 := log.LastIndex()

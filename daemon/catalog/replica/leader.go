@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// leadership signals changes of the leader.
+// leadership signals changes of the Raft leader, and tracks how long there has been none.
 type leadership struct {
 	mu              sync.Mutex
 	now             context.Context // canceled by the next change
@@ -25,7 +25,7 @@ func newLeadership() *leadership {
 	return l
 }
 
-// current returns a context that the next leader change cancels.
+// current returns a context that the next Raft leader change cancels.
 func (l *leadership) current() context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,8 +39,8 @@ func (l *leadership) changed() {
 	l.now, l.change = context.WithCancel(context.Background())
 }
 
-// observer returns an observer that reports changes. It works in the filter function, which Raft
-// calls synchronously, so no change is missed.
+// observer returns a Raft observer that signals leader changes. It works in the filter function, which Raft calls synchronously, so no
+// change is missed.
 func (l *leadership) observer() *raft.Observer {
 	return raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		switch seen := o.Data.(type) {
@@ -64,8 +64,8 @@ func (l *leadership) setLeader(known bool) {
 	}
 }
 
-// timeLeft returns how long a call should still wait for a leader: the limit most, less the time without a leader so far, but
-// at least a second, because a leader may be elected at any moment.
+// timeLeft returns how long a call should still wait for a Raft leader: the timeout (most) minus the time already spent without a leader,
+// but at least a second, because an election may end at any moment.
 func (l *leadership) timeLeft(most time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,22 +75,20 @@ func (l *leadership) timeLeft(most time.Duration) time.Duration {
 	return max(most-time.Since(l.leaderlessSince), min(most, time.Second))
 }
 
-// Leader returns the leading node as this node knows it, or "".
+// Leader returns the Raft leader's node id as this node knows it, or "".
 func (c *Catalog) Leader() string {
 	_, id := c.raft.LeaderWithID()
 	return string(id)
 }
 
-// Leads reports whether this node believes that it is the leader; another leader may already have been elected. Use it only for
-// work that is safe to do twice.
+// Leads reports whether this node believes that it is the Raft leader; another leader may already have been elected. Use it only for work
+// that is safe to do twice.
 func (c *Catalog) Leads() bool { return c.raft.State() == raft.Leader && c.ended() == nil }
 
-// LeaderChanged returns a channel that is closed at the next change of Leader or Leads. To miss no
-// change, take the channel first.
+// LeaderChanged returns a channel that is closed when the Raft leader changes. To miss no change, get it before checking the leader.
 func (c *Catalog) LeaderChanged() <-chan struct{} { return c.lead.current().Done() }
 
-// logLeaders logs each new leader, and when there has been none for a while, until the catalog is
-// closed.
+// logLeaders logs each new Raft leader, and long periods without a leader, until the catalog is closed.
 func (c *Catalog) logLeaders() {
 	logged := ""
 	for {
@@ -113,16 +111,15 @@ func (c *Catalog) logLeaders() {
 
 func (c *Catalog) notLeader() error { return &NotLeader{c.cfg.Node, c.Leader()} }
 
-// Pauses between two attempts of callLeader.
+// Backoff limits between attempts to call the Raft leader.
 const (
 	minPause = 10 * time.Millisecond
 	maxPause = 500 * time.Millisecond
 )
 
-// callLeader calls ask with the leading node until the call succeeds or is rejected. It repeats the
-// call when the leader changes, and after a pause when the call failed. A change of the leader
-// cancels the call's context. callLeader returns the last error when ctx ends, or when there has
-// been no leader for the time leaderless.
+// callLeader calls ask with the Raft leader's node id until the call succeeds or is rejected. It retries after a leader change, which
+// cancels the running call, and with backoff after a failure. It returns the last error when ctx ends, or when there has been no leader
+// for the duration leaderless.
 func (c *Catalog) callLeader(ctx context.Context, leaderless time.Duration, ask func(ctx context.Context, leader string) error) error {
 	last := c.noLeader()
 	hint := ""
@@ -163,7 +160,7 @@ func during(ctx, other context.Context, f func(context.Context) error) error {
 	return f(ctx)
 }
 
-// waitFor blocks until change or ctx ends, or the pause has passed. It reports whether ctx is still valid.
+// waitFor sleeps for pause, or until the context change or ctx ends. It reports whether ctx is still valid.
 func waitFor(ctx, change context.Context, pause time.Duration) bool {
 	t := time.NewTimer(pause)
 	defer t.Stop()

@@ -33,7 +33,7 @@ type link struct {
 // Consumer returns the channel of incoming Raft requests.
 func (l *link) Consumer() <-chan raft.RPC { return l.inbox.to }
 
-// SetHeartbeatHandler gives the transport the function that handles heartbeats.
+// SetHeartbeatHandler gives the transport Raft's heartbeat handler, wrapped so that it is not called after the replica has closed.
 func (l *link) SetHeartbeatHandler(handle func(raft.RPC)) {
 	l.Transport.SetHeartbeatHandler(l.heartbeats.wrap(handle))
 }
@@ -44,7 +44,7 @@ func (l *link) LocalAddr() raft.ServerAddress { return raft.ServerAddress(l.node
 // errStalled stops the heartbeats of a leader whose disk hangs.
 var errStalled = errors.New("the catalog's disk hangs: this node steps down as leader")
 
-// AppendEntries sends entries or a heartbeat. If the log's disk hangs it sends nothing, so that the other voters elect another
+// AppendEntries sends Raft log entries or a heartbeat. If the log's disk hangs it sends nothing, so that the other voters elect another
 // leader.
 func (l *link) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if l.stalled() {
@@ -69,7 +69,7 @@ func (l *link) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.Ap
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// InstallSnapshot sends a snapshot. It also counts as a heartbeat.
+// InstallSnapshot sends a Raft snapshot, unless the log's disk hangs: followers would count it as a heartbeat.
 func (l *link) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if l.stalled() {
 		return errStalled
@@ -77,12 +77,12 @@ func (l *link) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raf
 	return l.Transport.InstallSnapshot(id, at, req, resp, data)
 }
 
-// ack confirms that the leader of a term still led when a probe was sent: a voter has answered a
-// request that was sent after the probe began. raft.VerifyLeader is not enough, because it also
-// counts answers to heartbeats that were sent before the call. These may be arbitrarily old.
+// ack is a voter's confirmation of Raft leadership for a linearizable read: it has answered a request sent in this term after the
+// leadership check numbered probe began. raft.VerifyLeader is not enough, because it also counts answers to heartbeats that were sent
+// before the call, which may be arbitrarily old.
 type ack struct{ term, probe uint64 }
 
-// acks holds the newest ack of each voter.
+// acks holds each Raft voter's newest confirmation of this node's leadership, for linearizable reads.
 type acks struct {
 	mu        sync.Mutex
 	lastProbe uint64
@@ -90,7 +90,7 @@ type acks struct {
 	news      chan struct{} // closed by the next ack; nil if no goroutine waits
 }
 
-// newProbe starts a leadership check and returns its number.
+// newProbe starts a Raft leadership check for linearizable reads, and returns its number.
 func (p *acks) newProbe() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,7 +98,7 @@ func (p *acks) newProbe() uint64 {
 	return p.lastProbe
 }
 
-// probe returns the number of the newest leadership check.
+// probe returns the number of the newest Raft leadership check for linearizable reads.
 func (p *acks) probe() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,8 +121,8 @@ func (p *acks) record(voter string, a ack) {
 	}
 }
 
-// count returns how many voters, including this node, have confirmed the leadership check a or a later check in its term. The
-// next ack closes the channel.
+// count returns how many Raft voters, including this node, have confirmed its leadership in a's term since a's leadership check began.
+// The next confirmation closes the channel.
 func (p *acks) count(self string, voters []string, a ack) (n int, news <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

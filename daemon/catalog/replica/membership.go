@@ -17,8 +17,8 @@ type Server struct {
 	Voter bool   // counts in elections and for commits; other servers only follow
 }
 
-// Servers returns the servers of the newest configuration that this node knows, in the order in
-// which they were added. It is empty on a joining node that was not added yet.
+// Servers returns the members of the newest Raft configuration that this node knows, in the order in which they were added. It is empty
+// on a joining node that was not added yet.
 func (c *Catalog) Servers() []Server {
 	f := c.raft.GetConfiguration()
 	if f.Error() != nil {
@@ -45,7 +45,7 @@ func (c *Catalog) AddNode(ctx context.Context, node string) error {
 	})
 }
 
-// Promote makes a server a voter. The server should have caught up (see Voters), because otherwise commits may wait for it.
+// Promote makes a non-voting replica a Raft voter. It should have caught up (see Voters), because otherwise commits may wait for it.
 func (c *Catalog) Promote(ctx context.Context, node string) error {
 	if err := c.checkServer(node); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (c *Catalog) Promote(ctx context.Context, node string) error {
 	})
 }
 
-// Demote makes a voter a non-voting replica. The last voter cannot be demoted. A leader that demotes itself steps down.
+// Demote makes a Raft voter a non-voting replica. The last voter cannot be demoted. A leader that demotes itself steps down.
 func (c *Catalog) Demote(ctx context.Context, node string) error {
 	if err := c.checkServer(node); err != nil {
 		return err
@@ -63,13 +63,12 @@ func (c *Catalog) Demote(ctx context.Context, node string) error {
 	return c.configure(ctx, func() raft.IndexFuture { return c.raft.DemoteVoter(raft.ServerID(node), 0, 0) })
 }
 
-// Remove removes a node's replica from the cluster. AddNode adds it again. The last voter cannot be
-// removed.
+// Remove removes a node from the Raft configuration. AddNode adds it again. The last voter cannot be removed.
 func (c *Catalog) Remove(ctx context.Context, node string) error {
 	return c.configure(ctx, func() raft.IndexFuture { return c.raft.RemoveServer(raft.ServerID(node), 0, 0) })
 }
 
-// checkServer rejects a node without a replica.
+// checkServer rejects a node that is not in the Raft configuration.
 func (c *Catalog) checkServer(node string) error {
 	for _, s := range c.Servers() {
 		if s.Node == node {
@@ -108,9 +107,8 @@ func (c *Catalog) configured(err error) error {
 	return fault.Errorf(fault.InvalidArgument, "the catalog's Raft membership cannot be changed: %w", err)
 }
 
-// TransferLeadership makes another voter lead, and returns when this node no longer leads.
-// Proposals wait meanwhile. to is the UUID of the node; if it is empty, the voter that has caught
-// up best is chosen.
+// TransferLeadership makes another voter the Raft leader, and returns when this node no longer leads. Proposals wait meanwhile. to is the
+// new leader's UUID; if it is empty, the most up-to-date voter is chosen.
 func (c *Catalog) TransferLeadership(ctx context.Context, to string) error {
 	if !c.Leads() {
 		return c.notLeader()
@@ -139,9 +137,8 @@ func (c *Catalog) TransferLeadership(ctx context.Context, to string) error {
 	}
 }
 
-// untilTransferEnds repeats proposals while Raft may still reject them after a failed transfer.
-// Raft reports the failure before it accepts proposals again, up to ten seconds earlier. An entry
-// that was accepted anyway has its effect only once.
+// untilTransferEnds resends pending proposals a few times after a failed leadership transfer, because Raft may reject them for up to ten
+// more seconds. An entry that was accepted anyway takes effect only once.
 func (c *Catalog) untilTransferEnds() {
 	for _, wait := range []time.Duration{50 * time.Millisecond, time.Second, 10 * time.Second} {
 		if retry.Sleep(c.open, wait) != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Peers calls the catalogs of other nodes. Both calls return when ctx ends.
+// Peers forwards proposals and read index requests to the Raft leader on another node. Both calls return when ctx ends.
 type Peers interface {
 	// Propose sends an entry to a node, which calls Catalog.ApplyEntry. It returns the errors of
 	// that call, and fault.Unavailable if there is no answer.
@@ -33,10 +33,10 @@ func (e *NotLeader) Error() string {
 	return fmt.Sprintf("node %s is not the catalog leader; node %s is", e.Node, e.Leader)
 }
 
-// Unwrap returns e as fault.Unavailable.
+// Unwrap returns the not-leader error as fault.Unavailable.
 func (e *NotLeader) Unwrap() error { return fault.Errorf(fault.Unavailable, "%s", e.Error()) }
 
-// noPeers is the Peers of a node without a network.
+// noPeers stands in for the connections to other nodes (Peers) on a node without a network. Every call fails.
 type noPeers struct{}
 
 func (noPeers) Propose(_ context.Context, node string, _ []byte) (uint64, error) {
@@ -49,7 +49,7 @@ func unreachable(node string) error {
 	return fault.Errorf(fault.Unavailable, "node %s leads the catalog and cannot be reached: this node was started without a network", node)
 }
 
-// rejected reports whether err is a final rejection: the entry is not in the log and will not be.
+// rejected reports whether err is a final rejection: the proposed entry is not in the Raft log and will not be.
 func rejected(err error) bool {
 	switch fault.FromError(err).Code {
 	case fault.Unavailable, fault.Canceled, fault.DeadlineExceeded, fault.Internal:
@@ -58,7 +58,7 @@ func rejected(err error) bool {
 	return true
 }
 
-// leaderIn returns the leader that a *NotLeader names, or "".
+// leaderIn returns the Raft leader that a follower's NotLeader error points to, or "".
 func leaderIn(err error) string {
 	var e *NotLeader
 	if errors.As(err, &e) && e.Leader != e.Node {

@@ -11,8 +11,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// callTimeout is how long a proposal or a read is retried. A cluster with a majority of its voters
-// elects a leader much sooner.
+// callTimeout is how long a Raft proposal or a linearizable read is retried. A cluster with a majority of its voters elects a leader much
+// sooner.
 const callTimeout = 30 * time.Second
 
 // Propose sends a command through Raft, whichever node leads, and returns when it is durable and applied on this node. A
@@ -39,7 +39,7 @@ func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 	return r, err
 }
 
-// proposeParts proposes a command that is too large for one entry of the log.
+// proposeParts proposes a catalog command in chunks, because it is too large for one Raft log entry.
 func (c *Catalog) proposeParts(ctx context.Context, cmd catalog.Command) (r catalog.Result, err error) {
 	parts, err := cmd.Parts(c.newProposal().ID)
 	for _, p := range parts {
@@ -73,7 +73,7 @@ func (c *Catalog) proposeWhole(ctx context.Context, cmd catalog.Command) (catalo
 	}
 }
 
-// proposeOnce makes one entry and sends it to leaders until this node's own replica has its result.
+// proposeOnce encodes a command as one Raft log entry, and sends it to the current leader until the local replica has applied it.
 func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	cmd.Proposal = c.newProposal()
 	entry, err := cmd.Encode()
@@ -101,13 +101,13 @@ func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog
 	return w.result, nil
 }
 
-// newProposal returns a unique proposal of this process.
+// newProposal returns a unique id by which the catalog deduplicates a command's Raft log entries.
 func (c *Catalog) newProposal() catalog.Proposal {
 	return catalog.Proposal{ID: c.runID + "-" + strconv.FormatUint(c.proposals.Add(1), 36), After: c.raft.AppliedIndex()}
 }
 
-// submit sends an entry to the leader, and to the next leader if it gets lost, until w has its
-// result. The entry may then be in the log more than once, but has its effect once.
+// submit sends a log entry to the Raft leader, and again to the next leader if it gets lost, until it is applied locally and w has the
+// result. The entry may then be in the log more than once, but takes effect once.
 func (c *Catalog) submit(ctx context.Context, entry []byte, w *waiter) error {
 	ctx, cancel := c.whileOpen(ctx)
 	defer cancel()
@@ -129,7 +129,7 @@ func (c *Catalog) submit(ctx context.Context, entry []byte, w *waiter) error {
 	return unknownOutcome(err)
 }
 
-// sendTo sends an entry to one node, and returns when w has its result.
+// sendTo sends a log entry to the presumed Raft leader, and returns when it is applied locally and w has the result.
 func (c *Catalog) sendTo(ctx context.Context, leader string, entry []byte, w *waiter) error {
 	failed := make(chan error, 1)
 	if leader == c.cfg.Node {
@@ -152,10 +152,9 @@ func (c *Catalog) sendTo(ctx context.Context, leader string, entry []byte, w *wa
 	}
 }
 
-// ApplyEntry puts the entry of another node's proposal through Raft, for Peers.Propose. It returns
-// the entry's index when it is applied on this node. If this node does not lead, it does nothing
-// and returns *NotLeader. An entry that does not decode is fault.InvalidArgument and never reaches
-// the log. After fault.Unavailable the entry may be in the log.
+// ApplyEntry commits a Raft log entry that another node has forwarded, and returns its index once it is applied here. If this node does
+// not lead, it does nothing and returns *NotLeader. An entry that does not decode is fault.InvalidArgument and never reaches the log.
+// After fault.Unavailable the entry may be in the log.
 func (c *Catalog) ApplyEntry(ctx context.Context, entry []byte) (index uint64, err error) {
 	cmd, err := checkEntry(entry)
 	if err != nil {
@@ -205,8 +204,8 @@ func (c *Catalog) withLeaderTime(cmd catalog.Command, entry []byte) ([]byte, err
 	return cmd.Encode()
 }
 
-// checkEntry rejects entries that no proposer makes. Every entry of the log must be valid, because
-// a node that cannot read an entry stops.
+// checkEntry decodes and validates a Raft log entry from another node before it is appended, because an unreadable entry would stop every
+// node.
 func checkEntry(entry []byte) (catalog.Command, error) {
 	cmd, err := catalog.DecodeCommand(entry)
 	if err != nil {

@@ -61,8 +61,8 @@ func (q *quiet) delay(to raft.ServerID, req *raft.AppendEntriesRequest) {
 	}
 }
 
-// nothingNew reports whether the follower has confirmed all that a request says, and no newer entry
-// is in the log. The channel is closed by the next write.
+// nothingNew reports whether an AppendEntries request is redundant: the follower has confirmed its term, last index and commit index, and
+// the log has no newer entry. The next log write closes the channel.
 func (q *quiet) nothingNew(to raft.ServerID, req *raft.AppendEntriesRequest) (written <-chan struct{}, same bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -93,7 +93,7 @@ func (q *quiet) answered(by raft.ServerID, req *raft.AppendEntriesRequest, ok bo
 	q.known[by] = newsIn(req)
 }
 
-// writes releases all delayed requests, because log entries up to last are being written.
+// writes releases all delayed AppendEntries requests, because Raft log entries up to last are being written.
 func (q *quiet) writes(last uint64) {
 	if q == nil {
 		return

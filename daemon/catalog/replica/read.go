@@ -47,9 +47,9 @@ func (c *Catalog) Read(ctx context.Context) (*catalog.State, error) {
 	return s, nil
 }
 
-// readAlone returns the newest state if this node is the only server of the catalog, or nil. Only this node acknowledges
-// commands then, and only after it has applied them. So no other node is contacted, and a short query does not wait while a
-// large command is applied.
+// readAlone is the fast path for linearizable reads: it returns the newest state if this node is the catalog's only replica, or nil. Only
+// this node acknowledges commands then, and only after it has applied them. So no other node is contacted, and a short query does not
+// wait while a large command is applied.
 func (c *Catalog) readAlone() *catalog.State {
 	if !c.Leads() || !c.soleVoter() {
 		return nil
@@ -68,8 +68,8 @@ func (c *Catalog) readAlone() *catalog.State {
 
 var errBehind = errors.New("the local catalog replica is behind the leader and did not catch up within " + callTimeout.String())
 
-// StateAt waits until this node has applied an index and returns the state. If ctx ends first, it
-// returns the newest state and the reason.
+// StateAt waits until this node has applied a Raft log index and returns the catalog state. If ctx ends first, it returns the newest
+// state and the reason.
 func (c *Catalog) StateAt(ctx context.Context, index uint64) (*catalog.State, error) {
 	s, err := c.fsm.await(ctx, func(p *published) bool { return p.state.Index() >= index })
 	if err != nil {
@@ -92,12 +92,11 @@ func noAnswer(err error) error {
 	return fault.Errorf(fault.Unavailable, "this node cannot read the newest state of the catalog: %w", err).WithHint("tarn status shows which nodes are down: start them")
 }
 
-// leaderlessTimeout is how long a read waits if there is no leader. Elections take less time. A
-// node that is cut off from the voters then returns an error, so that its client can try another
-// node.
+// leaderlessTimeout is how long a catalog read waits if there is no Raft leader. Elections take less time. A node that is cut off from
+// the voters then returns an error, so that its client can try another node.
 const leaderlessTimeout = 5 * time.Second
 
-// askIndex gets the read index from the leader.
+// askIndex gets the read index for a linearizable read from the Raft leader.
 func (c *Catalog) askIndex() (index uint64, err error) {
 	ctx, cancel := context.WithTimeout(c.open, callTimeout)
 	defer cancel()
@@ -112,9 +111,9 @@ func (c *Catalog) askIndex() (index uint64, err error) {
 	return index, err
 }
 
-// ReadIndex returns an index that covers all commands acknowledged before the call: a node that has
-// applied it may answer the read. Only the leader answers, after a majority of the voters has
-// confirmed its leadership; other nodes return *NotLeader. Concurrent calls share one confirmation.
+// ReadIndex returns a Raft log index that covers all commands acknowledged before the call: a node that has applied it may answer the
+// read. Only the leader answers, after a majority of the voters has confirmed its leadership; other nodes return *NotLeader. Concurrent
+// calls share one confirmation.
 func (c *Catalog) ReadIndex(ctx context.Context) (uint64, error) {
 	if !c.Leads() {
 		return 0, c.notLeader()
@@ -122,8 +121,8 @@ func (c *Catalog) ReadIndex(ctx context.Context) (uint64, error) {
 	return c.verified.wait(ctx)
 }
 
-// verifyIndex computes the result of ReadIndex. All acknowledged entries are in the log of the
-// current leader. So they are in this log if a majority confirms from now on that this node leads.
+// verifyIndex returns the read index for linearizable reads, after a majority of the voters has confirmed that this node still leads. The
+// current Raft leader's log has all acknowledged entries.
 func (c *Catalog) verifyIndex() (uint64, error) {
 	now := c.lead.current()
 	if !c.Leads() {
@@ -162,8 +161,8 @@ func (c *Catalog) confirm(ctx context.Context, term uint64) (uint64, error) {
 	return s.Index(), nil
 }
 
-// applyEarlier waits until all entries of earlier terms are applied here. From then on the state
-// machine sees every log entry, so its position can be compared with the commit index.
+// applyEarlier waits until all Raft log entries of earlier terms are applied here. From then on the state machine sees every log entry,
+// so its position can be compared with the commit index.
 func (c *Catalog) applyEarlier(ctx context.Context, term uint64) error {
 	caughtUp := func(p *published) bool { return p.applied.term >= term }
 	if !caughtUp(c.fsm.now.Load()) {
@@ -195,7 +194,7 @@ func (c *Catalog) majority(ctx context.Context, term, probe uint64) error {
 	}
 }
 
-// voters returns the UUIDs of the voters in the newest configuration.
+// voters returns the UUIDs of the voters in the newest Raft configuration.
 func (c *Catalog) voters() ([]string, error) {
 	f := c.raft.GetConfiguration()
 	if err := f.Error(); err != nil {

@@ -13,10 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Rebuild creates a store in cfg.Dir with cfg.Node as its only voter and s as its state, in a
-// snapshot of the given term. An existing store is kept under another name, which is returned;
-// before is "" if there was none. The two stores are swapped atomically, so a crash leaves one of
-// them in place, and neither is ever removed.
+// Rebuild creates a new Raft store in cfg.Dir for a catalog recovery, with cfg.Node as its only voter and s as a snapshot of the given
+// term. An existing store is kept under another name, which is returned as before. The two stores are swapped atomically, so a crash
+// leaves one of them in place, and neither is ever removed.
 func Rebuild(cfg Config, s *catalog.State, term uint64) (before string, err error) {
 	cfg = cfg.withDefaults()
 	if cfg.Node == "" || cfg.Cluster == "" || term == 0 || s.Index() == 0 {
@@ -67,7 +66,7 @@ func putSnapshot(cfg Config, d *storage, s *catalog.State, term uint64) error {
 	return sink.Close()
 }
 
-// install renames the old store and moves the new store into place. After a crash both still exist.
+// install renames the old Raft store directory and moves the rebuilt store into place. After a crash both still exist.
 func install(dir, tmp, id string) (before string, err error) {
 	at := storeDir(dir)
 	if _, err := os.Stat(at); errors.Is(err, fs.ErrNotExist) {

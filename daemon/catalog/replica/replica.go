@@ -34,7 +34,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Config describes a node's replica. Zero values of optional fields mean the defaults.
+// Config describes a node's catalog replica. Zero values of optional fields mean the defaults.
 type Config struct {
 	Dir       string // the catalog's own directory; made where needed
 	Node      string // UUID of the node
@@ -165,7 +165,7 @@ func Open(cfg Config) (*Catalog, error) {
 	return c, nil
 }
 
-// open opens the storage and starts Raft on it.
+// open opens the catalog's log and snapshots, and starts Raft on them.
 func open(cfg Config) (*Catalog, error) {
 	disk, err := openStorage(cfg, storeDir(cfg.Dir))
 	if err != nil {
@@ -274,9 +274,9 @@ func (c *Catalog) electSole() {
 	_ = c.raft.ReloadConfig(rc)
 }
 
-// Ready returns when all commands that were acknowledged before the call are applied here. A single
-// voter must lead for that. A node of a larger cluster must know a leader and have caught up with
-// it, and a joining node must have been added. If ctx ends first, Ready returns the reason.
+// Ready returns when all catalog commands that were acknowledged before the call are applied here. A single voter must lead for that. A
+// node of a larger cluster must know a leader and have caught up with it, and a joining node must have been added. If ctx ends first,
+// Ready returns the reason.
 func (c *Catalog) Ready(ctx context.Context) error {
 	for {
 		_, err := c.Read(ctx)
@@ -295,8 +295,7 @@ func (c *Catalog) soleVoter() bool {
 	return len(s) == 1 && s[0].Node == c.cfg.Node && s[0].Voter
 }
 
-// checkVoter rejects a configuration in which this node is not the only voter, because it would
-// wait forever to be elected.
+// checkVoter rejects, for a node without a network, a Raft configuration in which it is not the only voter: it could never be elected.
 func (c *Catalog) checkVoter() error {
 	if c.soleVoter() {
 		return nil
@@ -304,11 +303,10 @@ func (c *Catalog) checkVoter() error {
 	return damagedLog(c.cfg.Dir, fmt.Errorf("the Raft configuration has the servers %v; want only the voter %s", c.Servers(), c.cfg.Node))
 }
 
-// View returns the newest state that was applied here. It takes no lock and may be behind the
-// leader.
+// View returns the newest catalog state that this node has applied. It takes no lock and may be behind the leader.
 func (c *Catalog) View() *catalog.State { return c.fsm.now.Load().state }
 
-// ViewIn returns the state of the transaction of a call, or View if it has none.
+// ViewIn returns the private catalog state of the transaction in ctx or, outside a transaction, this node's newest state.
 func (c *Catalog) ViewIn(ctx context.Context) *catalog.State {
 	if t := TransactionOf(ctx); t != nil {
 		return t.State()
@@ -319,14 +317,13 @@ func (c *Catalog) ViewIn(ctx context.Context) *catalog.State {
 // Now returns this node's clock, which timestamps its proposals.
 func (c *Catalog) Now() time.Time { return c.cfg.Now() }
 
-// DryRun returns the newest state that was applied here, and the state and result that cmd would
-// give. Nothing is proposed. No command is applied while it runs.
+// DryRun returns this node's newest catalog state, and the state and result that cmd would give. Nothing is proposed. No command is
+// applied while it runs.
 func (c *Catalog) DryRun(cmd catalog.Command) (now, then *catalog.State, r catalog.Result) {
 	return c.fsm.dryRun(cmd)
 }
 
-// Changed returns a channel that is closed at the next change of the state. To miss no change, take
-// the channel before the View.
+// Changed returns a channel that is closed when the catalog state changes. To miss no change, get it before reading the state (View).
 func (c *Catalog) Changed() <-chan struct{} { return c.fsm.now.Load().changed }
 
 // Close stops the replica and closes its files. Waiting proposals get fault.Unavailable. A second

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// rounds lets concurrent calls share one request. A call never joins a request that has started, because that may not see the
-// caller's last write. For example, A starts a request; B and C arrive and share the next request.
+// rounds lets concurrent linearizable reads share one read index request. A read never joins a request that has started, because that may
+// miss the caller's last write. For example, A starts a request; B and C arrive and share the next request.
 type rounds struct {
 	ask func() (uint64, error)
 
@@ -22,7 +22,7 @@ type round struct {
 	err   error
 }
 
-// wait returns the result of the next shared request, or ctx's error.
+// wait returns the result of the next shared read index request, or ctx's error.
 func (r *rounds) wait(ctx context.Context) (uint64, error) {
 	one := r.join()
 	select {
@@ -46,7 +46,7 @@ func (r *rounds) join() *round {
 	return r.next
 }
 
-// take returns the next shared request to run, or nil if no call is waiting.
+// take returns the next shared read index request to run, or nil if no call is waiting.
 func (r *rounds) take() *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// receivedSnapshots validates snapshots from other nodes before they are kept. Only the two newest snapshots are retained, so
-// two invalid snapshots would displace all valid ones.
+// receivedSnapshots validates Raft snapshots from other nodes before they are kept. Only the two newest snapshots are retained, so two
+// invalid snapshots would displace all valid ones.
 type receivedSnapshots struct {
 	raft.SnapshotStore
 	check func(io.Reader) error // reads to the end, or returns an error
@@ -23,7 +23,7 @@ func (s receivedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c 
 	return &checkedSink{SnapshotSink: sink, check: s.check}, nil
 }
 
-// checkedSink validates a snapshot while it is written.
+// checkedSink validates a received Raft snapshot while it is written.
 type checkedSink struct {
 	raft.SnapshotSink
 	check func(io.Reader) error // nil: no check
@@ -31,7 +31,7 @@ type checkedSink struct {
 	found chan error
 }
 
-// skipCheck turns validation off, for snapshots that this node takes itself.
+// skipCheck turns validation off, for Raft snapshots that this node takes itself.
 func (s *checkedSink) skipCheck() { s.check = nil }
 
 func (s *checkedSink) Write(b []byte) (int, error) {
@@ -57,7 +57,7 @@ func (s *checkedSink) begin() {
 	}()
 }
 
-// Close keeps the snapshot if it is valid.
+// Close keeps the Raft snapshot if it is valid.
 func (s *checkedSink) Close() error {
 	if err := s.end(nil); err != nil {
 		return errors.Join(err, s.SnapshotSink.Cancel())
@@ -65,13 +65,13 @@ func (s *checkedSink) Close() error {
 	return s.SnapshotSink.Close()
 }
 
-// Cancel removes the snapshot.
+// Cancel discards the unfinished Raft snapshot.
 func (s *checkedSink) Cancel() error {
 	_ = s.end(errors.New("the snapshot was canceled"))
 	return s.SnapshotSink.Cancel()
 }
 
-// end returns the result of the snapshot's validation. why is nil if the snapshot was written completely.
+// end waits for a received Raft snapshot's validation and returns the result. why is nil if the snapshot was written completely.
 func (s *checkedSink) end(why error) error {
 	if s.to == nil {
 		return nil

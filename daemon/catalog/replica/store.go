@@ -16,7 +16,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// storeDir returns the store in the catalog's directory:
+// storeDir returns the path of the Raft store. The catalog's directory has:
 //
 //	store/log.db      bbolt: the Raft log, votes, terms, and the ids of node and cluster
 //	store/snapshots/  the two newest snapshots
@@ -24,11 +24,10 @@ import (
 //	ballast           reserved space, see KeepBallast
 func storeDir(dir string) string { return filepath.Join(dir, "store") }
 
-// dirMode denies access to other users, because log and snapshots hold the cluster's keys.
+// dirMode denies access to other users, because the Raft log and snapshots hold the cluster's keys.
 const dirMode fs.FileMode = 0o700
 
-// prepareDir makes sure that there is a store. It creates one only if cfg says so and the directory
-// is empty.
+// prepareDir makes sure that the catalog's directory has a Raft store. It creates one only in an empty directory, to bootstrap or join.
 func prepareDir(cfg Config) error {
 	if cfg.Volume != nil {
 		return prepareVolume(cfg)
@@ -59,8 +58,8 @@ func prepareDir(cfg Config) error {
 	return makeStore(cfg)
 }
 
-// makeStore creates an empty store, or the store of a new cluster with this node as its only voter.
-// It is renamed when it is complete, so a crash leaves all of it or nothing.
+// makeStore creates an empty Raft store, or the store of a new cluster with this node as its only voter. It is renamed when it is
+// complete, so a crash leaves all of it or nothing.
 func makeStore(cfg Config) error {
 	tmp := storeDir(cfg.Dir) + ".tmp"
 	if err := os.RemoveAll(tmp); err != nil {
@@ -90,7 +89,7 @@ func fill(cfg Config, dir string) error {
 	return errors.Join(d.begin(cfg), d.Close())
 }
 
-// begin initializes an empty store for this node.
+// begin writes the node and cluster ids to an empty Raft store, and prepares it to bootstrap or join a cluster.
 func (d *storage) begin(cfg Config) error {
 	err := errors.Join(d.bolt.Set(keyNode, []byte(cfg.Node)), d.bolt.Set(keyCluster, []byte(cfg.Cluster)))
 	if cfg.Bootstrap {
@@ -99,7 +98,7 @@ func (d *storage) begin(cfg Config) error {
 	return errors.Join(err, d.bolt.Set(keyCatchUp, []byte{1}))
 }
 
-// bootstrap makes this node the only voter of a new cluster. Its address is its id.
+// bootstrap makes this node the only Raft voter of a new cluster. Its Raft address is its node id.
 func bootstrap(cfg Config, d *storage) error {
 	voters := raft.Configuration{Servers: []raft.Server{{
 		ID: raft.ServerID(cfg.Node), Address: raft.ServerAddress(cfg.Node), Suffrage: raft.Voter,
@@ -115,21 +114,21 @@ func syncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// Tarn's own keys in the stable store. They are part of the disk format.
+// The keys for the node and cluster ids in Raft's stable store. They are part of the disk format.
 var (
 	keyNode    = []byte("tarn.node")
 	keyCluster = []byte("tarn.cluster")
 )
 
-// storage is an open store directory or Volume.
+// storage is an open Raft log and snapshot store, in files or in a Volume.
 type storage struct {
 	bolt      checksummedLog
 	snapshots raft.SnapshotStore
 	close     func() error
 }
 
-// Volume replaces the files in Config.Dir as the storage for log, votes and snapshots. Every completed write must survive a
-// crash of the node. A new volume is empty.
+// Volume is an alternative to files for Raft's log, votes and snapshots, as in a simulation. Every completed write must survive a crash
+// of the node. A new volume is empty.
 type Volume struct {
 	Log interface {
 		raft.LogStore
@@ -142,7 +141,7 @@ func (v *Volume) storage() *storage {
 	return &storage{bolt: checksummedLog{v.Log}, snapshots: v.Snapshots, close: func() error { return nil }}
 }
 
-// prepareVolume initializes an empty volume if cfg says so.
+// prepareVolume initializes an empty Volume, the alternative to Raft's files, if the node is to bootstrap or join a cluster.
 func prepareVolume(cfg Config) error {
 	d := cfg.Volume.storage()
 	_, err := d.bolt.Get(keyNode)
@@ -155,7 +154,7 @@ func prepareVolume(cfg Config) error {
 	return d.begin(cfg)
 }
 
-// lockWait is how long a second process waits for the lock of the first.
+// lockWait is how long opening the Raft log waits for another process's file lock.
 const lockWait = time.Second
 
 func openStorage(cfg Config, dir string) (*storage, error) {
@@ -192,7 +191,7 @@ func openStorage(cfg Config, dir string) (*storage, error) {
 
 func (d *storage) Close() error { return d.close() }
 
-// checkIdentity rejects the store of another node or cluster.
+// checkIdentity rejects the Raft store of another node or cluster.
 func (d *storage) checkIdentity(cfg Config) error {
 	for _, want := range []struct {
 		what string
@@ -212,8 +211,8 @@ func (d *storage) checkIdentity(cfg Config) error {
 	return nil
 }
 
-// failStop stops the node after the first failure of the Raft volume. The state of the disk is then unknown, so no write may be
-// retried and no request answered, not even a vote.
+// failStop stops the node after the first failure of Raft's storage. The state of the disk is then unknown, so no write may be retried
+// and no request answered, not even a vote.
 type failStop struct {
 	call  func(error)
 	once  sync.Once
@@ -260,10 +259,10 @@ type store struct {
 	close    func() error
 }
 
-// write runs an operation that writes to the disk.
+// write runs a Raft log or vote write under the watchdog for hanging disks, and stops the node if it fails.
 func (s *store) write(op string, do func() error) error { return s.check(op, s.watch.during(op, do)) }
 
-// check stops the node for all errors except missing entries, missing keys and rejected appends.
+// check stops the node for all Raft storage errors except missing entries, missing keys and rejected appends.
 func (s *store) check(op string, err error) error {
 	if err == nil || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, errInvalidEntry) || errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return err
@@ -272,28 +271,27 @@ func (s *store) check(op string, err error) error {
 	return err
 }
 
-// FirstIndex returns the index of the oldest entry.
+// FirstIndex returns the index of the oldest Raft log entry.
 func (s *store) FirstIndex() (uint64, error) {
 	i, err := s.backend.FirstIndex()
 	return i, s.check("read", err)
 }
 
-// LastIndex returns the index of the newest entry.
+// LastIndex returns the index of the newest Raft log entry.
 func (s *store) LastIndex() (uint64, error) {
 	i, err := s.backend.LastIndex()
 	return i, s.check("read", err)
 }
 
-// GetLog reads an entry.
+// GetLog reads a Raft log entry.
 func (s *store) GetLog(index uint64, l *raft.Log) error {
 	return s.check("read", s.checksummedLog.GetLog(index, l))
 }
 
-// StoreLog appends an entry.
+// StoreLog appends a Raft log entry.
 func (s *store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends entries with one fsync. The watchdog does not count the time for checksums and
-// validation.
+// StoreLogs appends Raft log entries with one fsync. The watchdog for hanging disks does not count the time for validation.
 func (s *store) StoreLogs(logs []*raft.Log) error {
 	if err := addChecksums(logs); err != nil {
 		return s.check("append", err)
@@ -304,28 +302,28 @@ func (s *store) StoreLogs(logs []*raft.Log) error {
 	return s.write("append", func() error { return s.backend.StoreLogs(logs) })
 }
 
-// DeleteRange deletes entries.
+// DeleteRange deletes the Raft log entries from first to last.
 func (s *store) DeleteRange(first, last uint64) error {
 	return s.write("truncate", func() error { return s.backend.DeleteRange(first, last) })
 }
 
-// Set stores a vote.
+// Set writes a value, such as a vote, to Raft's stable store.
 func (s *store) Set(key, value []byte) error {
 	return s.write("vote", func() error { return s.checksummedLog.Set(key, value) })
 }
 
-// Get reads a value that Set stored.
+// Get reads a value from Raft's stable store.
 func (s *store) Get(key []byte) ([]byte, error) {
 	v, err := s.checksummedLog.Get(key)
 	return v, s.check("read", err)
 }
 
-// SetUint64 stores a term.
+// SetUint64 writes a number, such as the term, to Raft's stable store.
 func (s *store) SetUint64(key []byte, v uint64) error {
 	return s.write("term", func() error { return s.checksummedLog.SetUint64(key, v) })
 }
 
-// GetUint64 reads a number that SetUint64 stored.
+// GetUint64 reads a number from Raft's stable store.
 func (s *store) GetUint64(key []byte) (uint64, error) {
 	v, err := s.checksummedLog.GetUint64(key)
 	return v, s.check("read", err)

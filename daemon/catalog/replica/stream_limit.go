@@ -23,7 +23,7 @@ const (
 // boundedStreams limits the size of messages on Raft's streams.
 type boundedStreams struct{ raft.StreamLayer }
 
-// Accept returns an incoming stream whose requests are limited in size.
+// Accept returns an incoming Raft stream whose requests are limited in size.
 func (b boundedStreams) Accept() (net.Conn, error) {
 	c, err := b.StreamLayer.Accept()
 	if err != nil {
@@ -32,7 +32,7 @@ func (b boundedStreams) Accept() (net.Conn, error) {
 	return &boundedConn{Conn: c, in: scanner{requests: true, maxBytes: maxRequestBytes}}, nil
 }
 
-// Dial opens a stream whose responses are limited in size.
+// Dial opens a Raft stream whose responses are limited in size.
 func (b boundedStreams) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	c, err := b.StreamLayer.Dial(to, timeout)
 	if err != nil {
@@ -47,9 +47,8 @@ type boundedConn struct {
 	hurried bool // a read deadline is set
 }
 
-// Read returns no bytes of a message that is invalid or too large. Once a request has begun, its
-// next bytes must arrive soon, because a node that receives a snapshot handles no other request and
-// gives no vote meanwhile.
+// Read reads from a Raft stream, and fails on a message that is invalid or too large. Once a request has begun, its next bytes must
+// arrive soon, because a node that receives a snapshot handles no other request and gives no vote meanwhile.
 func (c *boundedConn) Read(p []byte) (int, error) {
 	if c.in.requests {
 		if err := c.hurry(c.in.within || c.in.raw > 0); err != nil {
@@ -75,8 +74,7 @@ func (c *boundedConn) hurry(now bool) error {
 	return nil
 }
 
-// installSnapshot is the type of the request that is followed by raw bytes, as many as its field
-// Size says. They go to the disk.
+// installSnapshot is the type byte of Raft's InstallSnapshot request, which is followed by Size bytes of raw snapshot data.
 const installSnapshot = 2
 
 // scanner finds the ends of Raft's messages in a stream. A message is one value in MessagePack
@@ -167,9 +165,8 @@ func (s *scanner) item() error {
 	return nil
 }
 
-// field finds Size among the fields of an InstallSnapshot request. If Size is there twice, the last
-// one counts, as in Raft, because the following bytes are read as the snapshot or as the next
-// message.
+// field finds the Size field in a Raft InstallSnapshot request, which says how many snapshot bytes follow. If it occurs twice, the last
+// counts, as in Raft's decoder.
 func (s *scanner) field(items int64) error {
 	switch b := s.head[0]; {
 	case s.seen == 0 && (b>>4 == 8 || b >= 0xde && b <= 0xdf): // the map of fields

@@ -35,7 +35,7 @@ type Savepoint struct {
 	changes int
 }
 
-// Begin returns a transaction that sees the newest state.
+// Begin returns a transaction that sees the newest catalog state.
 func (c *Catalog) Begin(ctx context.Context) (*Transaction, error) {
 	s, err := c.Read(ctx)
 	return &Transaction{catalog: c, base: s, state: s}, err
@@ -57,7 +57,7 @@ func TransactionOf(ctx context.Context) *Transaction {
 // Base returns the catalog state at the transaction's start.
 func (t *Transaction) Base() *catalog.State { return t.base }
 
-// State returns the state with all changes so far.
+// State returns the transaction's private catalog state, with its uncommitted changes.
 func (t *Transaction) State() *catalog.State {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,7 +71,8 @@ func (t *Transaction) Changes() []catalog.Command {
 	return slices.Clip(t.changes)
 }
 
-// Hold calls begin the first time that the transaction changes rows of a table. End calls the returned release function.
+// Hold calls begin to protect a table's segments from merges, the first time that the transaction changes its rows. The transaction's End
+// calls the returned release function.
 func (t *Transaction) Hold(table catalog.TableID, begin func() (release func(), err error)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,7 +90,7 @@ func (t *Transaction) Hold(table catalog.TableID, begin func() (release func(), 
 	return nil
 }
 
-// End releases the transaction's holds and claims. Call it once, after the last use.
+// End releases the transaction's segment leases and its locks on deleted rows. Call it once, after the last use.
 func (t *Transaction) End() {
 	t.catalog.claims.release(t)
 	for _, release := range t.held {
@@ -184,14 +185,15 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 	return r, nil
 }
 
-// apply takes the state machine's lock, because the private state shares memory with the cluster's state; see State.Apply.
+// apply applies a command to the transaction's private catalog state. It takes the Raft state machine's lock, because that state shares
+// memory with the cluster's; see State.Apply.
 func (t *Transaction) apply(cmd catalog.Command) (*catalog.State, catalog.Result) {
 	t.catalog.fsm.applying.Lock()
 	defer t.catalog.fsm.applying.Unlock()
 	return t.state.Apply(cmd, t.state.Index()+1)
 }
 
-// reserve gets an unused id for a table from the cluster.
+// reserve gets an unused table id from the cluster, outside the transaction.
 func (t *Transaction) reserve(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	r, err := t.catalog.Propose(context.WithValue(ctx, transactionKey{}, nil), cmd)
 	if err == nil && r.Err == nil {

@@ -13,8 +13,7 @@ const (
 	streamTimeout = 10 * time.Second // for a message, and for each 256 KiB of a snapshot
 )
 
-// NewTransport returns a Transport over streams between nodes. It logs Raft's warnings and errors
-// to log.
+// NewTransport returns a Raft transport over streams between nodes. It logs Raft's warnings and errors to log.
 func NewTransport(streams raft.StreamLayer, log *slog.Logger) Transport {
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: boundedStreams{streams}, MaxPool: streamsKept, Timeout: streamTimeout, Logger: newRaftLogger(log),

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Candidate describes a node for the voter selection in Voters.
+// Candidate describes a node's zone and health, for choosing the Raft voters.
 type Candidate struct {
 	Node     string
 	Zone     string // failure domain; empty: the node alone
@@ -21,10 +21,10 @@ type Change struct {
 	Node string
 }
 
-// ChangeKind is the kind of a Change.
+// ChangeKind is the kind of a Raft membership change: add, promote, demote or remove.
 type ChangeKind string
 
-// The kinds of changes: AddNode, Promote, Demote and Remove of Catalog.
+// The kinds of Raft membership changes, made by AddNode, Promote, Demote and Remove of Catalog.
 const (
 	AddServer     ChangeKind = "add"
 	PromoteServer ChangeKind = "promote"
@@ -47,7 +47,7 @@ func Voters(servers []Server, nodes []Candidate) []Change {
 	return slices.Concat(changes, p.removals())
 }
 
-// votersFor returns the number of voters for a number of nodes.
+// votersFor returns the target number of Raft voters for a cluster size: 1, 3 or 5.
 func votersFor(nodes int) int {
 	switch {
 	case nodes >= 5:
@@ -90,7 +90,7 @@ func newPlan(servers []Server, nodes []Candidate) *plan {
 	return p
 }
 
-// pick returns the voter candidates that satisfy ok, in id order.
+// pick returns the nodes that satisfy ok, in id order. ok is told whether the node is a Raft member and a voter in the plan so far.
 func (p *plan) pick(ok func(c Candidate, server, voter bool) bool) []Candidate {
 	var picked []Candidate
 	for _, id := range p.order {
@@ -124,7 +124,8 @@ func (p *plan) current() []Candidate {
 	return p.pick(func(_ Candidate, _, voter bool) bool { return voter })
 }
 
-// bestCandidate returns the next server to promote: a server in the zone with the fewest voters among besides.
+// bestCandidate returns the next replica to promote to Raft voter: an up-to-date replica in the zone with the fewest of the voters in
+// besides.
 func (p *plan) bestCandidate(besides []Candidate) (best Candidate, ok bool) {
 	fit := p.pick(func(c Candidate, server, voter bool) bool { return server && !voter && !c.Gone && c.Up && c.CaughtUp })
 	if len(fit) == 0 {
@@ -133,7 +134,7 @@ func (p *plan) bestCandidate(besides []Candidate) (best Candidate, ok bool) {
 	return slices.MinFunc(fit, func(a, b Candidate) int { return cmp.Compare(inZone(besides, a), inZone(besides, b)) }), true
 }
 
-// inZone counts the candidates in the zone of c, without c itself.
+// inZone counts the nodes of a list that are in c's zone (failure domain), without c itself.
 func inZone(those []Candidate, c Candidate) (n int) {
 	for _, other := range those {
 		if other.Node != c.Node && c.Zone != "" && other.Zone == c.Zone {
@@ -143,9 +144,8 @@ func inZone(those []Candidate, c Candidate) (n int) {
 	return n
 }
 
-// replacements moves the votes of nodes that are gone to other nodes, one for one. The new voter is
-// promoted first. If no node can take the vote, it stays, unless there are more voters than the
-// target.
+// replacements plans to move the Raft votes of lost or removed nodes to other nodes, one for one. The new voter is promoted first. If no
+// node can take a vote, it stays, unless there are more voters than the target.
 func (p *plan) replacements() (changes []Change) {
 	for _, old := range p.current() {
 		if !old.Gone {
@@ -160,12 +160,12 @@ func (p *plan) replacements() (changes []Change) {
 	return changes
 }
 
-// staying returns the voters that are not gone.
+// staying returns the Raft voters whose nodes are neither lost nor removed.
 func (p *plan) staying() []Candidate {
 	return slices.DeleteFunc(p.current(), func(c Candidate) bool { return c.Gone })
 }
 
-// growth plans promotions to voter, two at a time, so that the voter count stays odd.
+// growth plans promotions to Raft voter, two at a time, so that the voter count stays odd.
 func (p *plan) growth() (changes []Change) {
 	for len(p.current()) < p.target {
 		was := len(p.current())
@@ -186,15 +186,15 @@ func (p *plan) growth() (changes []Change) {
 	return changes
 }
 
-// undo reverts planned promotions to voter.
+// undo reverts planned promotions to Raft voter.
 func (p *plan) undo(promotions []Change) {
 	for _, c := range promotions {
 		p.voters[c.Node] = false
 	}
 }
 
-// shrinking demotes surplus voters, first from the fullest zones and from nodes that are down. It also demotes one of an even
-// number of voters if no other node could make it odd, because that voter only adds a possible failure. Then it balances zones.
+// shrinking plans to demote surplus Raft voters, first those that are down or in the fullest zones. It also demotes one of an even number
+// of voters if no other node could make it odd, because that voter only adds a possible failure. Then it balances zones.
 func (p *plan) shrinking() (changes []Change) {
 	for n := len(p.current()); n > p.target || n > 0 && n%2 == 0 && !p.mayGrow(); n-- {
 		changes = append(changes, p.change(DemoteServer, p.leastNeeded()))
@@ -202,12 +202,12 @@ func (p *plan) shrinking() (changes []Change) {
 	return append(changes, p.balanceZones()...)
 }
 
-// mayGrow reports whether any remaining non-voter could be promoted.
+// mayGrow reports whether any node that is neither lost nor removed could still become a Raft voter.
 func (p *plan) mayGrow() bool {
 	return len(p.pick(func(c Candidate, _, voter bool) bool { return !voter && !c.Gone })) > 0
 }
 
-// leastNeeded returns the voter that should lose its vote first.
+// leastNeeded returns the Raft voter that should lose its vote first.
 func (p *plan) leastNeeded() Candidate {
 	voters := p.current()
 	return slices.MaxFunc(voters, func(a, b Candidate) int {
@@ -226,7 +226,7 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-// balanceZones moves one vote out of a zone that has two more voters than another.
+// balanceZones plans to move one Raft vote out of a zone that has two more voters than another.
 func (p *plan) balanceZones() []Change {
 	voters := p.current()
 	if len(voters)%2 == 0 || len(voters) < 3 {
@@ -241,7 +241,7 @@ func (p *plan) balanceZones() []Change {
 	return []Change{p.change(PromoteServer, successor), p.change(DemoteServer, crowded)}
 }
 
-// removals removes the replicas of nodes that are gone and have no vote.
+// removals plans to remove lost or removed nodes from the Raft configuration, once they are no longer voters.
 func (p *plan) removals() (changes []Change) {
 	for _, c := range p.pick(func(c Candidate, server, voter bool) bool { return server && !voter && c.Gone }) {
 		changes = append(changes, p.change(RemoveServer, c))

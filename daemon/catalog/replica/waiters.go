@@ -7,27 +7,27 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// waiters delivers the results of proposals. The results come from this node's own replica when the
-// state contains them. So no answer of a leader can get lost.
+// waiters delivers the results of Raft proposals to the goroutines that wait for them. Results come from the local replica when it
+// applies the entry, so a lost response from the leader does not matter.
 type waiters struct {
 	mu sync.Mutex
 	by map[string][]*waiter // proposal id
 }
 
-// waiter waits for one proposal.
+// waiter waits for the result of one Raft proposal.
 type waiter struct {
 	proposal catalog.Proposal
 	done     chan struct{} // closed when result is set
 	result   catalog.Result
 }
 
-// answer is the result of a proposal.
+// answer is a Raft proposal's id and result.
 type answer struct {
 	id     string
 	result catalog.Result
 }
 
-// add registers a waiter. Each waiter must be removed in the end.
+// add registers a waiter for a Raft proposal's result. The caller must remove it afterwards.
 func (w *waiters) add(p catalog.Proposal) *waiter {
 	one := &waiter{proposal: p, done: make(chan struct{})}
 	w.mu.Lock()
@@ -58,7 +58,7 @@ func (w *waiters) answer(answers []answer) {
 	}
 }
 
-// resolve delivers a result to all waiters of a proposal.
+// resolve delivers a Raft proposal's result to all goroutines that wait for it.
 func (w *waiters) resolve(id string, r catalog.Result) {
 	for _, one := range w.by[id] {
 		one.result = r
@@ -67,8 +67,7 @@ func (w *waiters) resolve(id string, r catalog.Result) {
 	delete(w.by, id)
 }
 
-// skipTo ends waiters whose result will never come, because a snapshot with the state s has
-// replaced their log entries.
+// skipTo fails the pending proposals whose results will never come, because a Raft snapshot with the state s has replaced their entries.
 func (w *waiters) skipTo(s *catalog.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Time limits for a log write. A disk that hangs blocks all of Raft on its node, so the node cannot even transfer leadership.
-// After slowDisk the node stops its heartbeats (see link), and the other voters elect another leader. After deadDisk the
-// process ends without touching the disk again. Time in which the process was frozen does not count.
+// Time limits for a Raft log write. A disk that hangs blocks all of Raft on its node, so the node cannot even transfer leadership. After
+// slowDisk the node stops its heartbeats (see link), and the other voters elect another leader. After deadDisk the process ends without
+// touching the disk again. Time in which the process was frozen does not count.
 const (
 	slowDisk = 3 * time.Second
 	deadDisk = 10 * time.Second
@@ -22,11 +22,10 @@ type watchdog struct {
 	failStop   *failStop
 }
 
-// stalled reports whether the disk hangs.
+// stalled reports whether a Raft log write is taking so long that the disk seems to hang.
 func (w *watchdog) stalled() bool { return w.hanging.Load() > 0 }
 
-// LogLatency returns the average duration of a log write on this node, over about a dozen writes.
-// It is 0 if there is no other voter.
+// LogLatency returns this node's Raft log write latency, averaged over about a dozen writes. It is 0 on a node without a network.
 func (c *Catalog) LogLatency() time.Duration {
 	if w := c.store.watch; w != nil {
 		return time.Duration(w.latency.Load())
@@ -34,7 +33,7 @@ func (c *Catalog) LogLatency() time.Duration {
 	return 0
 }
 
-// during runs and times a log write. If the write exceeds the fatal time limit, during never returns, because the failure was
+// during runs and times a Raft log write. If the write exceeds the fatal time limit, during never returns, because the failure was
 // already reported.
 func (w *watchdog) during(op string, write func() error) error {
 	if w == nil {

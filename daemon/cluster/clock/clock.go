@@ -26,19 +26,19 @@ const (
 	observationLife = 10 * time.Second
 )
 
-// Config has the clocks of a Guard, which calls both functions while it is locked.
+// Config has the wall clock and the monotonic clock that a Guard compares. It calls both while it is locked.
 type Config struct {
 	Wall    func() time.Time     // the wall clock, which may jump
 	Elapsed func() time.Duration // a monotonic clock
 }
 
-// System returns the clocks of the machine.
+// System returns the machine's wall clock and monotonic clock.
 func System() Config {
 	began := time.Now()
 	return Config{Wall: time.Now, Elapsed: func() time.Duration { return time.Since(began) }}
 }
 
-// Guard watches the clock of one node. It is safe for concurrent use.
+// Guard detects jumps and skew of a node's wall clock, and provides a corrected time. It is safe for concurrent use.
 type Guard struct {
 	cfg Config
 
@@ -53,13 +53,13 @@ type Guard struct {
 	last     time.Time     // last result of Now
 }
 
-// New returns a guard that accepts the current wall time.
+// New returns a detector for wall clock errors (Guard), which starts by trusting the current time.
 func New(cfg Config) *Guard {
 	return &Guard{cfg: cfg, base: cfg.Wall().Round(0), baseAt: cfg.Elapsed()}
 }
 
-// update compares the wall clock with the elapsed time. Small differences, as from a clock that is
-// being adjusted, move the base at once; a jump does only when it has lasted for JumpTimeout.
+// update detects wall clock jumps by comparing it with the monotonic clock. Small differences, as from NTP adjustments, are accepted at
+// once; a jump only when it has lasted for JumpTimeout.
 func (g *Guard) update() (wall time.Time, at time.Duration) {
 	wall = g.cfg.Wall().Round(0)
 	at = g.cfg.Elapsed()
@@ -138,8 +138,7 @@ func (g *Guard) Accept() time.Time {
 	return g.base
 }
 
-// Wall returns the wall clock, corrected if it differs from the other nodes. Unlike Now it follows
-// each jump.
+// Wall returns the wall clock, corrected if it differs from the other nodes' clocks. Unlike Now, it does not hide clock jumps.
 func (g *Guard) Wall() time.Time {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 // State is a node's liveness according to gossip.
 type State string
 
-// Node states.
+// A node's states according to gossip.
 const (
 	Alive State = "alive"
 	Dead  State = "dead" // silent for a while
@@ -31,8 +31,7 @@ type Member struct {
 	Since time.Time // when this node noticed the state
 }
 
-// maxMembers is the number of nodes that are remembered. Beyond it, the node that has been dead for
-// longest is dropped.
+// maxMembers limits the gossip member list. Beyond it, the node that has been dead for longest is dropped.
 const maxMembers = 10_000
 
 // directory is the gossip member list. memberlist calls its methods while holding its own locks, so they must not call
@@ -54,7 +53,7 @@ func newDirectory(own Meta) (*directory, error) {
 	return b, b.setOwn(own)
 }
 
-// setOwn changes this node's metadata.
+// setOwn changes the metadata that this node gossips about itself.
 func (b *directory) setOwn(own Meta) error {
 	text, err := own.encode()
 	if err != nil {
@@ -83,8 +82,7 @@ func (b *directory) Members() []Member {
 	return slices.SortedFunc(maps.Values(b.members), func(x, y Member) int { return cmp.Compare(x.Node, y.Node) })
 }
 
-// Changes returns a channel that gets a value after Members has changed. Several changes may give
-// only one value.
+// Changes returns a channel that gets a value after the member list has changed. Several changes may give only one value.
 func (b *directory) Changes() <-chan struct{} { return b.changes }
 
 func (b *directory) changed() {
@@ -112,7 +110,7 @@ func (b *directory) NotifyAlive(n *memberlist.Node) error {
 	return err
 }
 
-// forgetOldest drops the node that has been dead for longest if there is no space for a new one.
+// forgetOldest drops the node that has been dead for longest if the member list has no space for a new node.
 func (b *directory) forgetOldest(node string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -135,14 +133,13 @@ func (b *directory) forgetOldest(node string) error {
 	return nil
 }
 
-// NotifyJoin implements memberlist.EventDelegate.
+// NotifyJoin marks a node as alive. It implements memberlist.EventDelegate.
 func (b *directory) NotifyJoin(n *memberlist.Node) { b.note(n, Alive) }
 
-// NotifyUpdate implements memberlist.EventDelegate.
+// NotifyUpdate records a node's new metadata. It implements memberlist.EventDelegate.
 func (b *directory) NotifyUpdate(n *memberlist.Node) { b.note(n, Alive) }
 
-// NotifyLeave implements memberlist.EventDelegate. It is called for nodes that left and for dead
-// ones; Meta.Leaving tells them apart.
+// NotifyLeave marks a node as dead, or as left if it has announced that (Meta.Leaving). It implements memberlist.EventDelegate.
 func (b *directory) NotifyLeave(n *memberlist.Node) { b.note(n, Dead) }
 
 func (b *directory) note(n *memberlist.Node, state State) {
@@ -221,7 +218,7 @@ func (b *directory) Copies() map[string]string {
 	return all
 }
 
-// NodeMeta implements memberlist.Delegate.
+// NodeMeta returns this node's encoded gossip metadata. It implements memberlist.Delegate.
 func (b *directory) NodeMeta(int) []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -17,14 +17,13 @@ var levels = map[string]slog.Level{
 	"DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo, "WARN": slog.LevelWarn, "ERR": slog.LevelError, "ERROR": slog.LevelError,
 }
 
-// notEncrypted is a warning of memberlist for public addresses. It is wrong, because the transport
-// encrypts.
+// notEncrypted is memberlist's warning for public addresses. It is not logged, because this package encrypts gossip itself.
 const notEncrypted = "Binding to public address without encryption"
 
-// tooShort is a warning of memberlist for empty packets, which anybody can send.
+// tooShort is memberlist's warning for empty packets. It is not logged, because anybody can send them.
 const tooShort = "UDP packet too short"
 
-// Write logs one line.
+// Write passes one line of memberlist's log to the node's logger, at the line's level.
 func (l logLines) Write(line []byte) (int, error) {
 	text := string(bytes.TrimSpace(line))
 	level := slog.LevelInfo

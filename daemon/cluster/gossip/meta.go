@@ -36,8 +36,7 @@ const (
 	flagLeaving = 1 << 0
 )
 
-// encode returns the bytes of m. Valid metadata is never longer than 512 bytes, the limit of
-// memberlist.
+// encode returns a node's gossip metadata as bytes. Valid metadata never exceeds memberlist's limit of 512 bytes.
 func (m Meta) encode() ([]byte, error) {
 	id, err := m.check()
 	if err != nil {
@@ -72,7 +71,7 @@ func (m Meta) check() (uuid.UUID, error) {
 	return id, nil
 }
 
-// decodeMeta is the inverse of Meta.encode. The error is fault.Corrupt.
+// decodeMeta decodes a node's gossip metadata. The error is fault.Corrupt.
 func decodeMeta(b []byte) (Meta, error) {
 	r := reader{rest: b}
 	if v := r.byte(); v != metaVersion {
@@ -91,7 +90,7 @@ func decodeMeta(b []byte) (Meta, error) {
 	return m, nil
 }
 
-// reader reads fields from bytes. After the first missing field it returns zeros, and bad is set.
+// reader reads the fields of encoded gossip metadata. After the first missing field it returns zeros, and bad is set.
 type reader struct {
 	rest []byte
 	bad  bool

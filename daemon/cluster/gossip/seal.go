@@ -25,15 +25,14 @@ const (
 	keySize      = 32
 )
 
-// Reasons to reject a message.
+// Reasons to reject a gossip message.
 var (
 	errGarbage = errors.New("not a gossip message")
 	errForeign = errors.New("the message comes from another cluster")
 	errKey     = errors.New("the message is encrypted with an unknown key")
 )
 
-// sealer encrypts and decrypts the messages of one cluster. keys is called for each message: the
-// first key encrypts, all decrypt.
+// sealer encrypts and decrypts the gossip messages of one cluster. keys is called for each message: the first key encrypts, all decrypt.
 type sealer struct {
 	cluster uuid.UUID
 	keys    func() [][]byte
@@ -53,7 +52,7 @@ func (b *sealer) checkHead(kind byte, head []byte) error {
 	return nil
 }
 
-// seal appends the encrypted message to head, which is authenticated with it.
+// seal encrypts a gossip message and appends it to the plain header, head, which is authenticated with it.
 func (b *sealer) seal(head, message []byte) ([]byte, error) {
 	keys := b.keys()
 	if len(keys) == 0 {
@@ -66,7 +65,7 @@ func (b *sealer) seal(head, message []byte) ([]byte, error) {
 	return aead.Seal(head, nil, message, head), nil
 }
 
-// open decrypts the message that follows head.
+// open decrypts a gossip message with any of the cluster's keys, and authenticates its plain header, head.
 func (b *sealer) open(head, sealed []byte) ([]byte, error) {
 	for _, key := range b.keys() {
 		aead, err := newAEAD(key)

@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 )
 
-// Limits for connections that may not belong to the cluster.
+// Limits for gossip connections, whose peers are not authenticated yet.
 const (
 	maxFrame      = 4 << 20         // a message on a stream; enough for the metadata of 5,000 nodes
 	streamsAtOnce = 32              // streams without a valid first message
@@ -50,13 +50,13 @@ func newSealedTransport(below memberlist.Transport, b *sealer, refusals *auth.Re
 	return t
 }
 
-// PacketCh implements memberlist.Transport.
+// PacketCh returns the channel of decrypted gossip packets. It implements memberlist.Transport.
 func (t *sealedTransport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
-// StreamCh implements memberlist.Transport.
+// StreamCh returns the channel of authenticated gossip streams. It implements memberlist.Transport.
 func (t *sealedTransport) StreamCh() <-chan net.Conn { return t.streams }
 
-// WriteTo implements memberlist.Transport.
+// WriteTo encrypts and sends a gossip packet. It implements memberlist.Transport.
 func (t *sealedTransport) WriteTo(message []byte, addr string) (time.Time, error) {
 	packet, err := t.box.seal(t.box.head(kindPacket), message)
 	if err != nil {
@@ -65,7 +65,7 @@ func (t *sealedTransport) WriteTo(message []byte, addr string) (time.Time, error
 	return t.Transport.WriteTo(packet, addr)
 }
 
-// DialTimeout implements memberlist.Transport.
+// DialTimeout opens an encrypted gossip stream. It implements memberlist.Transport.
 func (t *sealedTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	conn, err := t.Transport.DialTimeout(addr, timeout)
 	if err != nil {
@@ -74,8 +74,7 @@ func (t *sealedTransport) DialTimeout(addr string, timeout time.Duration) (net.C
 	return &sealedConn{Conn: conn, box: t.box}, nil
 }
 
-// Shutdown implements memberlist.Transport. The lower transport may wait until its last packets are
-// read, so they are read and dropped.
+// Shutdown stops the gossip transport. Remaining packets are read and dropped, because the wrapped transport may wait for that.
 func (t *sealedTransport) Shutdown() error {
 	t.stop()
 	err := t.Transport.Shutdown()
@@ -126,8 +125,7 @@ func (t *sealedTransport) takeStreams() {
 	}
 }
 
-// takeStream delivers a stream after its first message has proved that the sender belongs to the
-// cluster.
+// takeStream passes an incoming gossip stream to memberlist, once its first message has proved that the sender belongs to the cluster.
 func (t *sealedTransport) takeStream(raw net.Conn, leave func()) {
 	defer context.AfterFunc(t.ctx, func() { raw.Close() })()
 	conn := &sealedConn{Conn: raw, box: t.box}
@@ -170,7 +168,7 @@ type sealedConn struct {
 
 const streamHead = packetHead + 4
 
-// Write sends one message.
+// Write encrypts and sends one gossip message.
 func (c *sealedConn) Write(message []byte) (int, error) {
 	size := len(message) + sealOverhead
 	if size > maxFrame {
@@ -200,8 +198,7 @@ func (c *sealedConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// fill reads the next message. It allocates memory for received bytes, not for the announced
-// length.
+// fill reads and decrypts the stream's next gossip message. It allocates memory for received bytes, not for the announced length.
 func (c *sealedConn) fill() error {
 	var head [streamHead]byte
 	if _, err := io.ReadFull(c.Conn, head[:]); err != nil {

@@ -32,7 +32,7 @@ type Facts struct {
 	Rotating  bool              // a certificate authority rotation is in progress
 }
 
-// Report has the facts that only a node itself knows. Nodes exchange it as JSON.
+// Report is a node's own health data, such as disk usage, rebuild rate and clock errors. Nodes exchange it as JSON.
 type Report struct {
 	Node      string            `json:"node"`
 	Rate      int64             `json:"rate"`              // speed of rebuilds over the last minute, in bytes per second
@@ -74,7 +74,7 @@ type DiskReport struct {
 	Speed *tiering.Speed `json:"speed,omitempty"` // nil: never measured
 }
 
-// Of computes the cluster's health from the facts.
+// Of computes the cluster's health from the catalog and the nodes' reports.
 func Of(f Facts) wire.Health {
 	h := wire.Health{
 		Summary: f.Shards.String(), NextLoss: nextLoss(f.Shards),
@@ -95,7 +95,7 @@ func Of(f Facts) wire.Health {
 	return h
 }
 
-// level returns the level of the worst problem.
+// level returns the cluster's overall status: the worst problem's severity, busy while shards move, or else ok.
 func level(h wire.Health) string {
 	switch {
 	case len(h.Problems) > 0:
@@ -115,7 +115,7 @@ func moves(work []wire.Work) bool {
 	return false
 }
 
-// votes counts the voters and finds the leader.
+// votes counts the Raft voters, in total and up, and finds the leader.
 func (f Facts) votes() (v wire.Votes) {
 	for _, n := range f.Nodes {
 		switch f.Votes[n.ID] {
@@ -132,7 +132,7 @@ func (f Facts) votes() (v wire.Votes) {
 	return v
 }
 
-// votersAway returns the names of voters that are down or do not answer.
+// votersAway returns the names of Raft voters that are down or do not answer.
 func (f Facts) votersAway() (names []string) {
 	for _, n := range f.Nodes {
 		if n.LockedOut() { // it cannot return; its vote goes to another node within seconds

@@ -53,14 +53,14 @@ const (
 	manyFreshSegments = 1024
 )
 
-// problems returns all problems, the worst first.
+// problems returns all health problems of the cluster, the worst first.
 func (f Facts) problems() []wire.Problem {
 	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.clock(), f.authority())
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
 	return all
 }
 
-// authority returns a problem while a certificate authority rotation is unfinished.
+// authority returns a health warning while a certificate authority rotation is unfinished.
 func (f Facts) authority() []wire.Problem {
 	if !f.Rotating {
 		return nil
@@ -77,13 +77,13 @@ func rank(level string) int {
 	return 1
 }
 
-// consequences are the codes of problems that another problem causes, and that end when it is fixed.
+// consequences are the codes of health problems that are symptoms of another problem, and end when that is fixed.
 var consequences = []string{RowsOutOfReach, RowsAtRisk, VotesShort, ShardsQuarantined}
 
-// causes are the codes of the problems that usually cause other problems, the most urgent first.
+// causes are the codes of health problems that are usually the root cause of others, the most urgent first.
 var causes = []string{NodeDown, NodeSilent, NodeHeld, NodeLost, DiskDown, DiskSuspect, NodeUnready}
 
-// next returns the first command for the operator. It addresses the cause of the worst problem.
+// next returns the command that the operator should run first. It addresses the cause of the worst health problem.
 func next(problems []wire.Problem) string {
 	if len(problems) == 0 {
 		return ""
@@ -103,8 +103,8 @@ func next(problems []wire.Problem) string {
 // stopsWriting reports whether a problem is a lost Raft quorum. That problem names all nodes to start.
 func stopsWriting(p wire.Problem) bool { return p.Code == VotesShort && p.Level == wire.LevelDanger }
 
-// rows returns a problem if rows cannot be read, or will be lost with the next disk
-// although there is redundancy. Older versions of tables are no reason for alarm.
+// rows returns health problems for rows that cannot be read, or that one more disk failure would destroy although the cluster has
+// redundant disks. Unreadable old table versions are only a warning.
 func (f Facts) rows() (all []wire.Problem) {
 	for _, c := range f.Shards.Classes {
 		switch {
@@ -125,8 +125,7 @@ func (f Facts) rows() (all []wire.Problem) {
 	return all
 }
 
-// redundant reports whether there are enough disks to survive the loss of one. With a
-// single disk on each tier there is nothing to repair.
+// redundant reports whether any tier has two disks, so that rows could survive a disk failure. Otherwise there is nothing to repair.
 func (f Facts) redundant() bool {
 	disks := map[string]int{}
 	for _, d := range f.Disks {
@@ -144,7 +143,7 @@ func amount(c repair.Class) string {
 	return fmt.Sprintf("%s (%s in %s)", count(c.Rows, "row", "rows"), Bytes(c.Bytes), count(int64(c.Stripes), "stripe", "stripes"))
 }
 
-// losesRows reports whether rows of the newest versions cannot be read.
+// losesRows reports whether rows of current table versions cannot be read.
 func (f Facts) losesRows() bool {
 	return slices.ContainsFunc(f.Shards.Classes, func(c repair.Class) bool { return c.Spare < 0 && c.Rows > 0 })
 }
@@ -175,8 +174,8 @@ func (f Facts) agreement() (all []wire.Problem) {
 	return all
 }
 
-// nodes returns the problems of nodes. Only catalog states have a start time; a silent node is still up in the catalog, so it
-// has none.
+// nodes returns the health problems of nodes that are down, evicted, unresponsive or not ready. Only down and evicted nodes have a start
+// time for their problem.
 func (f Facts) nodes() (all []wire.Problem) {
 	for _, n := range f.Nodes {
 		p := wire.Problem{Level: wire.LevelWarning, Node: n.Name}
@@ -244,8 +243,8 @@ func (f Facts) lockedOut(n *catalog.Node, p *wire.Problem) {
 	}
 }
 
-// copied returns a problem for each node with a duplicate process. The duplicate waits while the original has the connections,
-// and takes over when the original stops.
+// copied returns a health problem for each node whose identity a second process uses, as after copying its directory. That process takes
+// over when the original stops.
 func (f Facts) copied() (all []wire.Problem) {
 	for _, n := range f.Nodes {
 		at := ""
@@ -261,7 +260,7 @@ func (f Facts) copied() (all []wire.Problem) {
 	return all
 }
 
-// restart returns the advice for bringing a node back. A node that missed a recovery has an outdated catalog, and must rejoin.
+// restart returns the advice for bringing a node back. A node that missed a catalog recovery has an outdated catalog, and must rejoin.
 func (f Facts) restart(n *catalog.Node) string {
 	again := fmt.Sprintf("start node %s again", n.Name)
 	if !f.Recovered.IsZero() && !n.Since.After(f.Recovered) {
@@ -296,7 +295,7 @@ func (f Facts) report(d *catalog.Disk) (DiskReport, bool) {
 	return DiskReport{}, false
 }
 
-// stateOf returns the problem that a disk's state implies, if any.
+// stateOf returns the health problem for a disk that is slow, failed, down, evicted or drained, if any.
 func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 	why := because(cmp.Or(report.Reason, d.Reason))
 	switch unplaceable := f.Shards.Unplaceable[d.ID]; {
@@ -322,7 +321,7 @@ func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 	return wire.Problem{}
 }
 
-// noPlace returns the problem for a disk that cannot be emptied, because no other disk can take its slots.
+// noPlace returns the health problem for a disk that cannot be emptied, because its placement groups have no other disk to use.
 func (f Facts) noPlace(d *catalog.Disk, slots int) wire.Problem {
 	ofTier := ""
 	withTier := ""
@@ -356,8 +355,7 @@ func (f Facts) evicted(d *catalog.Disk) wire.Problem {
 	return p
 }
 
-// leaving returns the problem of a disk that fails while it is drained or replaced. The operator
-// has given the right command already.
+// leaving returns the health problem for a disk that fails while it is drained or replaced. The operator only needs to wait.
 func leaving(d *catalog.Disk, why string) wire.Problem {
 	p := wire.Problem{Since: d.Since, Text: "is down" + why + ": its shards are rebuilt on " + destination(d),
 		Next: "wait until it is empty; then: tarn disk remove " + d.ID}
@@ -397,7 +395,7 @@ func (f Facts) evictionOf(disk string) string {
 	return ""
 }
 
-// takeBack returns the advice for keeping a disk that was to be removed.
+// takeBack returns the advice for reusing a drained or evicted disk whose shards have no other disk to go to.
 func (f Facts) takeBack(d *catalog.Disk) string {
 	if slices.ContainsFunc(f.Nodes, func(n *catalog.Node) bool { return n.ID == d.Node && n.LockedOut() }) {
 		return "; the disk itself may go into another node"

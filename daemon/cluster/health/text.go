@@ -61,8 +61,7 @@ func (f Facts) isFull() bool {
 	return full > 0
 }
 
-// ownLog returns a warning for clusters of one node: the rows are on several disks, but the
-// catalog's log is on one only.
+// ownLog returns a warning for a single-node cluster: its rows survive a disk failure, but the catalog's Raft log is on one disk only.
 func (f Facts) ownLog() string {
 	if f.Shards.Stripes == 0 || f.Shards.Spare.Disks == 0 {
 		return ""

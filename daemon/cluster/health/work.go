@@ -24,8 +24,8 @@ func (f Facts) work() (all []wire.Work) {
 	return all
 }
 
-// pendingWork sums up the pending shards of one kind. Each node writes the shards for its
-// own disks, all kinds in one queue, so the slowest node determines the remaining time.
+// pendingWork sums up the shards waiting for one kind of repair: rebuild, replace, drain or rebalance. Each node writes the shards for
+// its own disks, all kinds in one queue, so the slowest node determines the remaining time.
 func (f Facts) pendingWork(kind repair.Kind) wire.Work {
 	w := wire.Work{Kind: string(kind)}
 	nodes := map[string]bool{}
@@ -59,7 +59,7 @@ func (f Facts) pendingWork(kind repair.Kind) wire.Work {
 	return w
 }
 
-// accepts reports whether a disk accepts shards now.
+// accepts reports whether rebuilt or moved shards can be written to a disk now: it is up or draining, and its node is up.
 func (f Facts) accepts(disk string) bool {
 	d := f.disk(disk)
 	if d == nil || d.State != catalog.DiskUp && d.State != catalog.DiskDraining {
@@ -79,7 +79,7 @@ func (f Facts) leftOn(node string) (bytes int64) {
 	return bytes
 }
 
-// seconds returns the transfer time for bytes at a rate, at least 1.
+// seconds returns the seconds needed to transfer bytes at a rate in bytes per second, at least 1.
 func seconds(bytes, rate int64) int64 {
 	return max(1, (bytes+rate-1)/rate)
 }
@@ -106,8 +106,7 @@ func (f Facts) scrub() wire.Work {
 	return w
 }
 
-// backlog returns how many fresh segments wait for a merge. Every node reports the total,
-// so the largest number counts.
+// backlog returns how many level 0 segments wait for a merge. Every node reports the total, so the largest number counts.
 func (f Facts) backlog() (most int) {
 	for _, r := range f.Reports {
 		most = max(most, r.Backlog)

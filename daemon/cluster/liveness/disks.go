@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// DiskConfig has the timeouts of a DiskDetector. Zeros mean the defaults.
+// DiskConfig has the timeouts and rate limit for declaring disks lost (DiskDetector). Zeros mean the defaults.
 type DiskConfig struct {
 	LostAfter time.Duration // until a disk that is down is lost; default 15 minutes
 
@@ -27,14 +27,14 @@ func (c DiskConfig) withDefaults() DiskConfig {
 	return c
 }
 
-// After maxPause without a round a DiskDetector starts again, because its node may have been
-// suspended. A change that was held back or had no effect is tried again after retryAfter.
+// After a pause of maxPause the disk failure detector restarts its timeouts, because its node may have been suspended. An eviction that
+// was postponed or had no effect is tried again after retryAfter.
 const (
 	maxPause   = time.Minute
 	retryAfter = time.Minute
 )
 
-// DiskSign is the observed state of one disk in a round.
+// DiskSign is a disk's observed state in one run of the disk failure detector.
 type DiskSign struct {
 	Disk  string
 	Epoch catalog.Epoch // its node's epoch; a new epoch restarts the timeout, because an operator may be at work
@@ -48,8 +48,8 @@ type PendingLoss struct {
 	Held string        // why the loss is postponed after the timeout; for display
 }
 
-// DiskDetector declares a disk lost if it stays down while its node is up. Like Detector it is pure, and belongs to one leader.
-// It is not safe for concurrent use.
+// DiskDetector declares a disk lost if it stays down while its node is up. It has no clock or I/O, and runs on the Raft leader. It is not
+// safe for concurrent use.
 type DiskDetector struct {
 	cfg   DiskConfig
 	last  time.Duration // time of the last round; -1 before the first
@@ -58,7 +58,7 @@ type DiskDetector struct {
 	next  time.Duration // earliest time for the next lost disk
 }
 
-// diskRecord is the history of a disk in one epoch of its node.
+// diskRecord tracks how long a disk has been down since its node last started, and why its eviction was postponed.
 type diskRecord struct {
 	epoch catalog.Epoch
 	down  span
@@ -66,13 +66,13 @@ type diskRecord struct {
 	held  string        // why it was not lost at the last evaluation
 }
 
-// NewDiskDetector returns a DiskDetector without any history.
+// NewDiskDetector returns a disk failure detector without any observations.
 func NewDiskDetector(cfg DiskConfig) *DiskDetector {
 	return &DiskDetector{cfg: cfg.withDefaults(), last: -1}
 }
 
-// Round processes the signs of all disks in the catalog, including lost disks, at a monotonic time. It returns the disk that
-// becomes lost now, or "", and the pending losses of the other down disks. keep returns why a disk must not become lost, or "".
+// Round runs the disk failure detector on the observed states of all disks, including lost disks, at a monotonic time. It returns the
+// disk to declare lost now, or "", and the pending evictions of all down disks. keep returns why a disk must not become lost, or "".
 // Because keep uses the catalog, only one disk becomes lost at a time; the next disk waits until the catalog shows the change.
 func (j *DiskDetector) Round(now time.Duration, disks []DiskSign, keep func(disk string) string) (lost string, pending []PendingLoss) {
 	if j.last < 0 || now-j.last > maxPause {

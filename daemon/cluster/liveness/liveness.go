@@ -26,7 +26,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// Config has the timeouts of a Detector. Zeros mean the defaults.
+// Config has the timeouts and rate limit of the node failure detector. Zeros mean the defaults.
 type Config struct {
 	Silence   time.Duration // without any sign until a node is down; default 10 seconds
 	Steady    time.Duration // with both signs until a node is up again; default 5 seconds
@@ -55,7 +55,7 @@ type Round struct {
 	Nodes []Sign        // all nodes of the catalog, including lost ones
 }
 
-// Sign is the observed state of one node in a round.
+// Sign is a node's catalog state and its gossip and ping results, in one round of failure detection.
 type Sign struct {
 	Node   string
 	State  catalog.NodeState // in the catalog
@@ -70,15 +70,15 @@ type Verdict struct {
 	Held     []Held                 // changes that a limit prevents
 }
 
-// Held is a state change that a safety limit has postponed.
+// Held is a node's change to down or lost that the failure detector has postponed because of a safety limit.
 type Held struct {
 	Node   string
 	State  catalog.NodeState // that the node would get
 	Reason string            // for display
 }
 
-// Detector is the failure detector for nodes. A new leader creates a new Detector, and so waits for the full timeouts. It is
-// not safe for concurrent use.
+// Detector is the failure detector for nodes. A new Raft leader creates a new Detector, and so waits for the full timeouts. It is not
+// safe for concurrent use.
 type Detector struct {
 	cfg   Config
 	last  time.Duration // time of the last round; -1 before the first
@@ -87,10 +87,10 @@ type Detector struct {
 	lost  allowance
 }
 
-// New returns a Detector without any history.
+// New returns a node failure detector without any observations.
 func New(cfg Config) *Detector { return &Detector{cfg: cfg.withDefaults(), last: -1} }
 
-// record is a node's liveness history in one epoch.
+// record tracks how long a node has been silent or responsive since it last started, and any state change proposed for it.
 type record struct {
 	epoch  catalog.Epoch
 	silent span // no sign of either kind
@@ -127,8 +127,8 @@ func (j *Detector) Round(r Round) Verdict {
 	return v
 }
 
-// withSelf returns all nodes' liveness signs, with the leader itself marked as alive. Its predecessor may have marked it as
-// down, and no other node corrects that.
+// withSelf returns all nodes' gossip and ping results, with the Raft leader itself marked as alive. The previous leader may have marked
+// it as down, and no other node corrects that.
 func withSelf(r Round) []Sign {
 	nodes := slices.Clone(r.Nodes)
 	for i := range nodes {
@@ -148,7 +148,7 @@ func (j *Detector) advance(now time.Duration) time.Duration {
 	return j.last
 }
 
-// observe records each node's gossip and ping results. A node in a new epoch starts without a history.
+// observe records each node's gossip and ping results. A node that has restarted begins without a history.
 func (j *Detector) observe(now time.Duration, nodes []Sign) {
 	before := j.nodes
 	j.nodes = make(map[string]*record, len(nodes))
@@ -163,7 +163,7 @@ func (j *Detector) observe(now time.Duration, nodes []Sign) {
 	}
 }
 
-// suspect is a node whose state may have to change.
+// suspect is a node that the failure detector evaluates, with its current observations and their history.
 type suspect struct {
 	Sign
 	*record
@@ -194,8 +194,8 @@ func (j *Detector) newEvaluation(now time.Duration, nodes []Sign) *evaluation {
 	return h
 }
 
-// effective returns the state of a node, or the state in a pending command. A command without
-// effect after Config.Silence has failed.
+// effective returns the state proposed for a node if the catalog does not show it yet, or else its catalog state. A proposal that has no
+// effect within Config.Silence counts as failed.
 func (j *Detector) effective(now time.Duration, state catalog.NodeState, rec *record) catalog.NodeState {
 	if state == rec.proposed || state == catalog.NodeLost || now-rec.proposedAt >= j.cfg.Silence {
 		rec.proposed = ""

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// ClientConfig has the dependencies and options of a Client.
+// ClientConfig has the dependencies and options of the gRPC client for calls to other nodes.
 type ClientConfig struct {
 	Cluster, Node string // UUIDs
 	Epoch         func() catalog.Epoch
@@ -46,9 +46,8 @@ type ClientConfig struct {
 	RetryDelay time.Duration
 }
 
-// Client calls other nodes, over one connection to each. It is safe for concurrent use.
-// Errors have a code of package fault; errors of disks also wrap the errors that
-// shards.Disk describes.
+// Client calls other nodes over gRPC, with one connection to each. It is safe for concurrent use. Errors have a fault code; disk errors
+// also wrap the errors that shards.Disk describes.
 type Client struct {
 	cfg ClientConfig
 
@@ -64,7 +63,7 @@ type connection struct {
 	*grpc.ClientConn
 }
 
-// NewClient returns a client without connections. Close it when done.
+// NewClient returns a client for calls to other nodes, which connects on demand. Close it when done.
 func NewClient(cfg ClientConfig) *Client {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -118,20 +117,19 @@ func (c *Client) Redial() {
 	clear(c.conns)
 }
 
-// Ping returns a node's state. If known is set, the call also tells that node its clock offset from the other nodes.
+// Ping returns another node's build, clock and catalog progress. If known is set, it also tells that node how far its clock is ahead.
 func (c *Client) Ping(ctx context.Context, node string, ahead time.Duration, known bool) (Pong, error) {
 	return call[Pong](ctx, c, node, ping, pingHeader{known, int64(ahead)}, nil)
 }
 
-// Propose makes the leader node append an encoded catalog command to the log, and returns
-// the index at which it was applied there. After the end of ctx the outcome is unknown.
+// Propose makes the Raft leader append an encoded catalog command to its log, and returns the index at which it was applied there. After
+// the end of ctx the outcome is unknown.
 func (c *Client) Propose(ctx context.Context, node string, entry []byte) (index uint64, err error) {
 	a, err := call[indexHeader](ctx, c, node, propose, empty{}, entry)
 	return a.Index, err
 }
 
-// ReadIndex returns a catalog index that includes everything acknowledged before the
-// call. node must be the leader.
+// ReadIndex asks the Raft leader, node, for a log index that covers all commands acknowledged before the call, for a linearizable read.
 func (c *Client) ReadIndex(ctx context.Context, node string) (uint64, error) {
 	a, err := call[indexHeader](ctx, c, node, readIndex, empty{}, nil)
 	return a.Index, err
@@ -167,7 +165,7 @@ func callWithBody[A any](ctx context.Context, c *Client, node, name string, head
 	return a, out.DataBody, err
 }
 
-// withCaller adds this node as the caller to the metadata of a call.
+// withCaller adds this node's identity and protocol versions, and the receiver's id, to a call's gRPC metadata.
 func (c *Client) withCaller(ctx context.Context, node string) context.Context {
 	hello := replica.Hello{Protocols: catalog.BuildProtocols()}
 	if c.cfg.Hello != nil {
@@ -261,7 +259,7 @@ func (c *Client) nodeOf(disk string) (string, error) {
 	return d.Node, nil
 }
 
-// readTime returns the time limit for a read.
+// readTime returns the timeout for reading this many bytes from a remote disk.
 func (c *Client) readTime(bytes int64) time.Duration {
 	return c.cfg.Stall + time.Duration(bytes>>22)*time.Second
 }

@@ -35,8 +35,8 @@ func (d *disk) node() (string, error) {
 	return d.client.nodeOf(d.id)
 }
 
-// checkError converts an RPC error to a shards.Disk error, and sets retryAt if the disk did not answer. If the caller's ctx has
-// ended, the disk is not to blame, unless the caller ended it because of the disk.
+// checkError converts an RPC error to a shards.Disk error. If the remote disk did not answer, further calls to it fail fast for a while.
+// A canceled ctx does not count against the disk, unless it was canceled because of the disk.
 func (d *disk) checkError(ctx context.Context, err error) error {
 	err = decodeError(err)
 	if !errors.Is(err, shards.ErrUnreachable) {
@@ -70,7 +70,7 @@ func (d *disk) Open(ctx context.Context, file catalog.ShardFile) (shards.File, e
 	return &remoteFile{disk: d, file: file, size: a.Size}, nil
 }
 
-// hashTime is enough to hash the largest shard on a slow disk.
+// hashTime is the timeout for hashing a remote shard. It is enough for the largest shard on a slow disk.
 const hashTime = time.Hour
 
 func (d *disk) Hash(ctx context.Context, file catalog.ShardFile) (tiering.Receipt, error) {
@@ -94,7 +94,7 @@ type remoteFile struct {
 func (f *remoteFile) Size() int64  { return f.size }
 func (f *remoteFile) Close() error { return nil }
 
-// ReadAt reads a byte range, in several calls if it is large.
+// ReadAt reads a byte range of a remote shard, in several calls if it is large.
 func (f *remoteFile) ReadAt(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, errors.New("read at a negative offset")
@@ -126,7 +126,7 @@ func (f *remoteFile) read(p []byte, off int64) (int, error) {
 	return n, f.disk.checkError(context.Background(), err)
 }
 
-// readRange fills p with a range of a shard.
+// readRange fills p with a byte range of a shard on another node.
 func (c *Client) readRange(ctx context.Context, node string, h rangeHeader, p []byte) (int, error) {
 	stream, err := c.stream(ctx, node, &grpc.StreamDesc{ServerStreams: true}, readShard)
 	if err != nil {
@@ -182,8 +182,8 @@ func (c *Client) stream(ctx context.Context, node string, desc *grpc.StreamDesc,
 	return stream, nil
 }
 
-// Create begins a shard. Each step is limited by ClientConfig.Stall; Commit, which waits
-// for the disk, has three times as long.
+// Create starts writing a shard to a remote disk. Each send has the timeout ClientConfig.Stall; Commit, which waits for fsync, has three
+// times as long.
 func (d *disk) Create(ctx context.Context, file catalog.ShardFile) (shards.NewShard, error) {
 	node, err := d.node()
 	if err != nil {
@@ -215,7 +215,7 @@ type remoteWriter struct {
 	size      int64
 }
 
-// step runs a part of the transfer with a time limit, and ends the stream if it fails.
+// step runs one operation of a shard upload with a timeout, and ends the gRPC stream if it fails.
 func (w *remoteWriter) step(limit time.Duration, do func() error) error {
 	if w.streaming.Err() != nil { // a send could be buffered, and seem to succeed
 		return w.disk.checkError(w.asked, fault.Errorf(fault.Canceled, "the write of the shard was canceled"))
@@ -240,7 +240,7 @@ func (w *remoteWriter) send(header any, body []byte) error {
 	return sent(w.stream, w.stream.SendMsg(f))
 }
 
-// Write sends bytes in chunks. Writing no bytes sends an empty chunk as a heartbeat.
+// Write sends a shard's bytes to the remote disk in chunks. Writing no bytes sends an empty chunk as a heartbeat.
 func (w *remoteWriter) Write(p []byte) (int, error) {
 	done := 0
 	err := w.step(w.disk.client.cfg.Stall, func() error {

@@ -11,8 +11,8 @@ import (
 
 const movedRows = "MovedRows"
 
-// maxRowNumbers limits the encoded row numbers of one call, in bytes. The worst case of 4 billion rows would take 512 MiB, but
-// a segment has only a few million.
+// maxRowNumbers limits the encoded row numbers in a call that asks where a merge has moved rows, in bytes. The worst case of 4 billion
+// rows would take 512 MiB, but a segment has only a few million.
 const maxRowNumbers = 16 << 20
 
 type segmentHeader struct {

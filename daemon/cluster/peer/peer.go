@@ -61,7 +61,7 @@ const (
 // frame is a gRPC message between nodes: a JSON header and a raw body.
 type frame = flight.FlightData
 
-// Headers. They are part of the wire format: names may be added, but never changed.
+// Headers of the gRPC messages between nodes, encoded as JSON. Field names may be added, but never changed.
 type (
 	empty struct{}
 
@@ -113,7 +113,7 @@ type Pong struct {
 	Keys uint64 `json:"keys,omitempty"`
 }
 
-// newFrame returns a message with a header, which may be nil, and a body.
+// newFrame returns a gRPC message for another node with a JSON header, which may be nil, and a body.
 func newFrame(header any, body []byte) (*frame, error) {
 	f := &frame{DataBody: body}
 	if header == nil {
@@ -124,7 +124,7 @@ func newFrame(header any, body []byte) (*frame, error) {
 	return f, err
 }
 
-// decode reads the header of a message. The body may have up to maxBody bytes.
+// decode decodes the JSON header of a message from another node, and rejects a body of more than maxBody bytes.
 func decode[H any](f *frame, maxBody int) (h H, err error) {
 	switch {
 	case len(f.DataHeader) > maxHeader:
@@ -142,7 +142,7 @@ func decode[H any](f *frame, maxBody int) (h H, err error) {
 	return h, nil
 }
 
-// shard parses the file name.
+// shard parses the shard file name in a request header.
 func (h shardHeader) shard() (catalog.ShardFile, error) {
 	file, err := catalog.ParseShardFile(h.File)
 	if err != nil {
@@ -175,13 +175,13 @@ type caller struct {
 	epoch             catalog.Epoch
 }
 
-// addTo adds the caller to the metadata of a call.
+// addTo adds the sender's and receiver's identities to an outgoing call's gRPC metadata.
 func (c caller) addTo(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, keyCluster, c.cluster, keyNode, c.node, keyTo, c.to, keyHello, c.hello.String(),
 		keyEpoch, strconv.FormatUint(uint64(c.epoch), 10))
 }
 
-// callerOf reads the caller from the metadata of a call.
+// callerOf reads the sender's and receiver's identities from an incoming call's gRPC metadata.
 func callerOf(ctx context.Context) (c caller, err error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	var epoch, hello string

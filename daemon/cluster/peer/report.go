@@ -17,7 +17,7 @@ const (
 // maxReport limits the size of a health report.
 const maxReport = maxChunk
 
-// raw is a response body without a JSON header.
+// raw is an RPC response that is sent as the message body instead of being encoded into the JSON header.
 type raw []byte
 
 // Report returns the health report of a node, encoded by the daemon.
@@ -58,8 +58,7 @@ type AttachDisk struct {
 	Needs   int64  `json:"needs,omitempty"`   // bytes of free space that it must have
 }
 
-// AttachDisk makes a node format a directory as one of its disks, and returns the facts
-// for the catalog.
+// AttachDisk makes a node format a directory as one of its disks, and returns its id, tier and size for the catalog.
 func (c *Client) AttachDisk(ctx context.Context, node string, p AttachDisk) (catalog.DiskFacts, error) {
 	return call[catalog.DiskFacts](ctx, c, node, attachDisk, p, nil)
 }

@@ -26,16 +26,14 @@ const heartbeatInterval = 500 * time.Millisecond
 // ErrLost is wrapped by the error of a call whose node disconnected or stopped responding during the call.
 var ErrLost = errors.New("the connection to the node was lost during the call")
 
-// Scan makes a node execute a fragment of a scan, and yields the frames of its result,
-// which belong to the caller. The last element may be an error of the node or of the
-// connection. A node that sends nothing for ClientConfig.Stall has failed. The meter, which may
-// be nil, gets the rows that the node reads.
+// Scan makes a node execute its share of a distributed scan, and yields the encoded result messages, which the caller may keep. The last
+// element may be an error. A node that sends nothing for ClientConfig.Stall has failed. meter, which may be nil, counts the rows that the
+// node reads.
 func (c *Client) Scan(ctx context.Context, node string, share []byte, meter *progress.Meter) iter.Seq2[[]byte, error] {
 	return c.work(ctx, node, scanFragment, share, meter)
 }
 
-// Statement makes a node run a statement in its tarn-sqld, and yields the frames of its result as Scan
-// does.
+// Statement makes a node run an SQL statement in its tarn-sqld, and yields the encoded result messages as Scan does.
 func (c *Client) Statement(ctx context.Context, node string, request []byte, meter *progress.Meter) iter.Seq2[[]byte, error] {
 	return c.work(ctx, node, runStatement, request, meter)
 }
@@ -79,13 +77,13 @@ func (c *Client) work(ctx context.Context, node, name string, request []byte, me
 	}
 }
 
-// remoteProgress adds the progress of another node to a meter.
+// remoteProgress adds the row counts that another node reports for a scan or statement to the local progress meter.
 type remoteProgress struct {
 	meter *progress.Meter
 	last  workHeader
 }
 
-// read reads the progress in the header of a message.
+// read updates the progress meter with the row counts in a result message's header.
 func (p *remoteProgress) read(f *frame) {
 	if p.meter == nil || len(f.DataHeader) == 0 {
 		return
@@ -123,7 +121,7 @@ func (c *Client) askWork(ctx context.Context, node, name string, request []byte)
 	return stream, stream.CloseSend()
 }
 
-// scan executes a fragment for another node.
+// scan executes this node's share of another node's distributed scan.
 func (s *Server) scan(stream grpc.ServerStream) error {
 	if s.cfg.Scan == nil {
 		return fault.Errorf(fault.Unavailable, "node %s does not scan for other nodes", s.cfg.Node)
@@ -131,7 +129,7 @@ func (s *Server) scan(stream grpc.ServerStream) error {
 	return answerWork(stream, s.cfg.Scan)
 }
 
-// statement runs a statement for another node.
+// statement runs an SQL statement for another node.
 func (s *Server) statement(stream grpc.ServerStream) error {
 	if s.cfg.Statement == nil {
 		return fault.Errorf(fault.Unsupported, "node %s does not run SQL statements", s.cfg.Node)

@@ -45,7 +45,7 @@ func (s *Server) createShard(stream grpc.ServerStream) error {
 	}
 }
 
-// receive writes the shard to the disk. It calls alive for each message.
+// receive writes a shard that another node streams to a local disk. It calls alive for each message, to reset the idle timeout.
 func (s *Server) receive(stream grpc.ServerStream, alive func()) (err error) {
 	first := new(frame)
 	if err := stream.RecvMsg(first); err != nil {
@@ -85,7 +85,7 @@ func (s *Server) receive(stream grpc.ServerStream, alive func()) (err error) {
 	return stream.SendMsg(a)
 }
 
-// copyChunks writes chunks until the end message, and returns their total size.
+// copyChunks writes an incoming shard's chunks to its file until the end message, and returns their total size.
 func copyChunks(stream grpc.ServerStream, to shards.NewShard, alive func()) (int64, error) {
 	size := int64(0)
 	for {

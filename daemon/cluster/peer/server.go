@@ -27,7 +27,7 @@ type Catalog interface {
 	ReadIndex(ctx context.Context) (index uint64, err error)
 }
 
-// ServerConfig has the dependencies and options of a Server.
+// ServerConfig has the dependencies and options of the gRPC service that answers other nodes.
 type ServerConfig struct {
 	Cluster, Node string               // UUIDs
 	Version       string               // build version
@@ -78,7 +78,7 @@ type ServerConfig struct {
 // must use wire.Codec.
 type Server struct{ cfg ServerConfig }
 
-// Register adds a Server to a gRPC server.
+// Register adds the service for calls from other nodes to a gRPC server.
 func Register(to grpc.ServiceRegistrar, cfg ServerConfig) {
 	if cfg.Hello == nil {
 		cfg.Hello = func() replica.Hello { return replica.Hello{Protocols: catalog.BuildProtocols()} }
@@ -165,7 +165,7 @@ func streamed(serve func(*Server, grpc.ServerStream) error) grpc.StreamHandler {
 	}
 }
 
-// beforeEpoch has the calls that a node needs before it can begin an epoch.
+// beforeEpoch lists the RPCs that a starting node may make before the catalog has given it an epoch (incarnation number).
 var beforeEpoch = map[string]bool{ping: true, propose: true, readIndex: true}
 
 // admit rejects calls that are not from an active node of the cluster, or not for this
@@ -199,8 +199,8 @@ func (s *Server) admit(ctx context.Context, lifeless bool) error {
 	return nil
 }
 
-// isClosed reports whether the catalog has closed an epoch, because the node has restarted or was evicted. It checks the
-// verdict on segment 0, which is never used: every uncommitted file of a closed epoch is garbage.
+// isClosed reports whether a node's epoch (incarnation) has ended, because the node has restarted or was evicted. It asks whether the
+// epoch's never-used segment id 0 is garbage, as every uncommitted file of a closed epoch is.
 func isClosed(view *catalog.State, epoch catalog.Epoch) bool {
 	return view.Verdict("", catalog.SegmentFile(catalog.NewSegmentID(epoch, 0))) == catalog.Trash
 }
@@ -208,7 +208,7 @@ func isClosed(view *catalog.State, epoch catalog.Epoch) bool {
 // maxCall is the longest deadline for any call except a shard write.
 const maxCall = 2 * time.Hour
 
-// bounded rejects calls without a deadline.
+// bounded rejects calls without a deadline, or with a deadline beyond maxCall.
 func bounded(ctx context.Context) error {
 	if d, ok := ctx.Deadline(); !ok || time.Until(d) > maxCall {
 		return fault.Errorf(fault.InvalidArgument, "the call has no deadline within %v", maxCall)
@@ -284,8 +284,8 @@ func (s *Server) hashShard(ctx context.Context, h shardHeader, _ []byte) (receip
 	return receiptHeader{got.Size, got.Hash}, err
 }
 
-// trashShard moves a shard to the trash if it is garbage according to this node's catalog. If the catalog cannot decide yet,
-// the caller may still trash the files of its own current epoch.
+// trashShard moves a shard to the trash if it is garbage according to this node's catalog. The calling node may also trash uncommitted
+// files that it has created since it last started.
 func (s *Server) trashShard(ctx context.Context, h trashHeader, _ []byte) (empty, error) {
 	disk, file, err := s.find(h.shardHeader)
 	if err != nil {
