@@ -80,7 +80,7 @@ func (c *AddVault) apply(s *State) (Result, error) {
 		v.Encrypted = old.Encrypted
 	}
 	v.Added = s.time
-	v.Durable = v.Durable || old.Durable
+	v.Durable = v.Durable || isSame && old.Durable
 	v.Encrypted = v.Encrypted || v.Key != ""
 	edit(&s.Vaults.byName).Set(v.Name, v)
 	return Result{}, nil
