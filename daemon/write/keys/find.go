@@ -135,7 +135,8 @@ func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
 		s.found[seg.ID] = nil
 		in, err := s.open(ctx, t, seg, pred)
 		if err != nil {
-			return err
+			g.Go(func() error { return err }) // cancels the running searches
+			break
 		}
 		if in == nil {
 			continue
