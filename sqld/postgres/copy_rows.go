@@ -195,14 +195,15 @@ func (r *copyRows) next() error {
 		if err == io.EOF {
 			return err
 		}
-		r.row++
+		line := dialect.TrimEOL(r.rest[:n])
 		r.rest = r.rest[n:]
+		if string(line) == `\.` { // psql's end marker; a quoted or escaped \. is a value
+			return io.EOF
+		}
+
+		r.row++
 		if err != nil {
 			return fault.Errorf(fault.BadInput, "row %d: %w", r.row, err)
-		}
-		if len(r.cells) == 1 && !r.cells[0].isNull && string(r.cells[0].text) == `\.` { // psql sends it at the end
-			r.row--
-			return io.EOF
 		}
 		if len(r.cells) != len(r.fields) {
 			return fault.Errorf(fault.BadInput, "row %d has %s; expected %d: %w", r.row, fault.Count(len(r.cells), "value"), len(r.fields), errWidth)
@@ -253,10 +254,6 @@ func (r *copyRows) splitText() (int, error) {
 	}
 
 	line := dialect.TrimEOL(r.rest[:end+1])
-	if string(line) == `\.` {
-		r.cells = append(r.cells, copyCell{text: line})
-		return end + 1, nil
-	}
 	for {
 		n := fieldEnd(line, r.format.delimiter[0])
 		cell := copyCell{isNull: string(line[:n]) == r.format.null}
