@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/api/layout"
-	"github.com/tarnlake/tarn/daemon/api/ledger"
+	"github.com/tarnlake/tarn/daemon/api/filesizes"
+	"github.com/tarnlake/tarn/daemon/api/history"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine"
@@ -29,7 +29,7 @@ func (s *segments) register(h handlers) {
 	handle(h, wire.ActionLayout, s.layout)
 	handle(h, wire.ActionKeep, s.keepVersions)
 
-	ledgers := ledger.Service{Cluster: s.cluster, Read: s.engine.Catalog.Read, Open: s.engine.Readers.OpenSegment}
+	ledgers := history.Service{Cluster: s.cluster, Read: s.engine.Catalog.Read, Open: s.engine.Readers.OpenSegment}
 	handle(h, wire.ActionLedger, ledgers.Ledger)
 	handle(h, wire.ActionStored, ledgers.Stored)
 	handle(h, wire.ActionDeleted, ledgers.Deleted)
@@ -53,7 +53,7 @@ func (s *segments) segments(ctx context.Context, req wire.GetTable) (wire.Segmen
 
 	list := wire.SegmentList{Version: int64(t.Version)}
 	for _, seg := range t.Segments() {
-		one := layout.Describe(t, seg)
+		one := filesizes.Describe(t, seg)
 		one.Committed = committed(commits, seg.Since())
 		one.Path = s.engine.Shards.Path(view, seg.ID)
 		list.Segments = append(list.Segments, one)
@@ -88,7 +88,7 @@ func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout,
 	}
 
 	s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true) // the rows are read next
-	source := layout.Source{Open: s.engine.Readers.OpenSegment, Rows: s.queries.rows}
+	source := filesizes.Source{Open: s.engine.Readers.OpenSegment, Rows: s.queries.rows}
 	if req.Text {
 		return source.Text(ctx, t, segments[0])
 	}

@@ -1,4 +1,4 @@
-package layout
+package filesizes
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"

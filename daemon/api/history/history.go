@@ -1,6 +1,6 @@
-// Package ledger gives gateways the facts from which they build Iceberg metadata: the segments of each retained table version,
+// Package history gives gateways the facts from which they build Iceberg metadata: the segments of each retained table version,
 // their zone maps, and their deleted rows.
-package ledger
+package history
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/api/layout"
+	"github.com/tarnlake/tarn/daemon/api/filesizes"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -118,7 +118,7 @@ func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.Stor
 	}
 
 	for _, seg := range t.Segments() {
-		stored := wire.Stored{Segment: layout.Describe(t, seg)}
+		stored := wire.Stored{Segment: filesizes.Describe(t, seg)}
 		for _, f := range t.Schema.Fields {
 			stored.Zones = append(stored.Zones, zoneOf(t, seg, f))
 		}

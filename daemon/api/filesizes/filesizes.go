@@ -1,8 +1,8 @@
-// Package layout computes the uncompressed size of each block of a segment in other file formats, such as Parquet and CSV.
+// Package filesizes computes the uncompressed size of each block of a segment in other file formats, such as Parquet and CSV.
 //
 // Segments store these sizes when they are written (format.Sizes), and the catalog has their sums. Sizes are measured by
 // reading rows only for blocks with deleted rows, columns whose type has changed, and segments without stored sizes.
-package layout
+package filesizes
 
 import (
 	"context"
