@@ -21,8 +21,9 @@ override GOFLAGS += -trimpath -buildvcs=false -vet=off -tags=$(TAGS) '-toolexec=
   $(if $(DEBUG),,-gcflags=all=-dwarf=false '-gcflags=$(KERNELS)=-dwarf=false -l')
 export GOFLAGS
 
-# One package more than there are cores, because tests of clusters mostly wait.
-GOTEST := $(GO) test -p $(shell echo $$(($$(nproc) + 1))) -timeout 60m
+# One job more than there are cores, because tests of clusters mostly wait.
+JOBS   := $(shell echo $$(($$(nproc) + 1)))
+GOTEST := $(GO) test -p $(JOBS) -timeout 60m
 
 # The race detector runs on the plain build, so two sets of flags cover all three builds.
 GORACE := GOEXPERIMENT= CGO_ENABLED=1 $(GOTEST) -race -short
@@ -88,7 +89,7 @@ failpoints: ## faults built in on purpose, and that the simulation catches each 
 
 e2e: sql ## the real binaries on real data, answers compared with DuckDB
 	cd sqld && CGO_ENABLED=1 $(GO) test ./...
-	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 60m -count=1 $(SHORT) $(E2EFLAGS) ./...
+	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 60m -count=1 -parallel $(JOBS) $(SHORT) $(E2EFLAGS) ./...
 
 fuzz-node: build ## random requests of every kind to a node with little memory, for ten minutes; SEED=n sends the same ones again
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_FUZZ_FOR=$(or $(FOR),10m) TARN_FUZZ_SEED='$(SEED)' $(GO) test -timeout 60m -count=1 -v -run TestFuzzNode ./...

@@ -141,7 +141,7 @@ func (v *Values) checkValue(i int, from uint64, ranks []uint64) error {
 		return fmt.Errorf("invalid byte range of a value's row set: bytes %d to %d of %d", from, to, len(v.data))
 	}
 	if rank > v.Len() || ranks[rank/64]>>(rank%64)&1 == 1 {
-		return fmt.Errorf("first-appearance rank %d is duplicate or out of range", rank)
+		return fmt.Errorf("a value's rank %d (its order of first appearance) is repeated or out of range", rank)
 	}
 
 	ranks[rank/64] |= 1 << (rank % 64)

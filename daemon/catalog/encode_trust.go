@@ -58,7 +58,7 @@ func (d *decoder) takeTrust(r record) error {
 	return takeNew(&t.Certificates, r.Certificate.Serial, *r.Certificate)
 }
 
-var errTrust = fault.Errorf(fault.Corrupt, "the trust record is missing or a duplicate")
+var errTrust = fault.Errorf(fault.Corrupt, "the record with the cluster's CAs and keys is missing or repeated")
 
 // takeNew adds a decoded token or certificate to a map, which it creates if necessary. It rejects empty and duplicate keys.
 func takeNew[V any](m *map[string]V, key string, v V) error {

@@ -18,8 +18,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 )
 
-// killRounds is how often the node is killed: the full 200 take about a
-// minute and a half.
+// killRounds is how often the node is killed. The full 200 rounds take about a minute.
 func killRounds(t *testing.T) int {
 	if s := os.Getenv("TARN_KILL_ROUNDS"); s != "" {
 		n, err := strconv.Atoi(s)
@@ -27,6 +26,9 @@ func killRounds(t *testing.T) int {
 			t.Fatal(err)
 		}
 		return n
+	}
+	if testing.Short() {
+		return 40
 	}
 	return 200
 }
@@ -36,6 +38,7 @@ func killRounds(t *testing.T) int {
 // the one append that the kill cut off may be there or not, but all of its
 // batch or none, and never twice.
 func TestKill(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	n := startNode(t, dir)
 	n.tarn("table", "create", "log", "--schema", "batch int64, line int64", "--partition-by", "bucket(2, line)", "--flush-interval", "5ms")
