@@ -34,9 +34,9 @@ NODES := ./daemon ./daemon/sim
 # Under the race detector, make test runs all tests of CONCURRENT, and the tests of MIXED that match CONCURRENT_TESTS.
 CONCURRENT := ./daemon/catalog/replica ./daemon/catalog/collections ./daemon/api/... ./daemon/auth ./daemon/cluster/... ./daemon/jobs/... \
   ./daemon/query/ordered ./daemon/query/quota ./daemon/statement/... ./daemon/storage/... ./daemon/write/... ./fuse/... ./gateway \
-  ./tiering/... ./internal/job ./internal/progress ./internal/files/source/pipe ./format/kern
-MIXED := ./daemon ./daemon/query/scan ./client ./format ./internal/files/part ./internal/files/source
-CONCURRENT_TESTS := Concurrent|Goroutines|InOrder|Cache|Piece|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
+  ./tiering/blockcache ./tiering/vault/... ./internal/job ./internal/progress ./internal/files/source/pipe ./format/kern
+MIXED := ./daemon ./daemon/query/scan ./client ./format ./tiering ./internal/files/part ./internal/files/source
+CONCURRENT_TESTS := Concurrent|InOrder|Stall|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode)$$
 
 .PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e fuzz-node kill test-sql test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
@@ -304,8 +304,9 @@ bin/jars/%.installed: test/engines/jars/%/pom.xml test/engines/jars/pom.xml
 	mvn --batch-mode --quiet -f test/engines/jars -pl $* -Dto=$(CURDIR)/bin/jars validate
 	touch $@
 
+# A dependency of iceberg-go does not compile with the tag arrow_json_stdlib.
 bin/iceberg-go: $(wildcard test/engines/iceberg-go/*)
-	cd test/engines/iceberg-go && $(GO) build -o $(CURDIR)/$@ .
+	cd test/engines/iceberg-go && $(GO) build -tags netgo,osusergo -o $(CURDIR)/$@ .
 
 clean: ## what builds and demos leave
 	rm -rf bin demo-lake
