@@ -36,7 +36,7 @@ CONCURRENT := ./daemon/catalog/replica ./daemon/catalog/collections ./daemon/api
   ./daemon/query/ordered ./daemon/query/quota ./daemon/statement/... ./daemon/storage/... ./daemon/write/... ./fuse/... ./gateway \
   ./tiering/blockcache ./tiering/vault/... ./internal/job ./internal/progress ./internal/files/source/pipe ./format/kern
 MIXED := ./daemon ./daemon/query/scan ./client ./format ./tiering ./internal/files/part ./internal/files/source
-CONCURRENT_TESTS := Concurrent|InOrder|Stall|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
+CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode)$$
 
 .PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e fuzz-node kill test-sql test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help

@@ -13,6 +13,7 @@ import (
 // TestReplacedNode loses a machine, and puts a new one in its place under the
 // same name and address.
 func TestReplacedNode(t *testing.T) {
+	t.Parallel()
 	long(t)
 	c := newCluster(t, 4)
 	w := newWorkload(c, "log")
@@ -91,6 +92,7 @@ func (c *cluster) untilEmpty(node string) {
 // TestAddAndDrain adds a node and drains another one, which is then removed,
 // while rows are appended and read.
 func TestAddAndDrain(t *testing.T) {
+	t.Parallel()
 	long(t)
 	c := newCluster(t, 3)
 	w := newWorkload(c, "log")
@@ -123,6 +125,7 @@ func TestAddAndDrain(t *testing.T) {
 // more, and loses the first one with all that it had, once the cluster says
 // that it can.
 func TestGrowsFromOne(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	w := newWorkload(c, "log")
 	for range 10 {

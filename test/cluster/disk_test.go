@@ -105,6 +105,7 @@ func (n *node) fill(disk int) (file string) {
 // TestWipedDisk wipes a disk under a node that runs: nobody notices. Then the
 // operator gives it up and puts in another one.
 func TestWipedDisk(t *testing.T) {
+	t.Parallel()
 	long(t)
 	c := newClusterOf(t, 3, 2)
 	w := newWorkload(c, "log")
@@ -150,6 +151,7 @@ func (c *cluster) diskAt(n *node, path string) wire.Disk {
 // TestDamagedFiles flips a bit in one copy of every segment, on other nodes in
 // turn: reads are right all the same, and repair mends the files.
 func TestDamagedFiles(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	w := newWorkload(c, "log")
 	cl := c.dial()
@@ -228,6 +230,7 @@ func (c *cluster) damaged(table string, sound map[string][]byte) string {
 // TestFullDisks fills the disk of one node, and then all: then writing stops
 // with a clear error, reading and dropping do not, and room lets it go on.
 func TestFullDisks(t *testing.T) {
+	t.Parallel()
 	c := newSmallCluster(t, 3)
 	w, other := newWorkload(c, "log"), newWorkload(c, "other")
 	cl := c.dial()
@@ -276,6 +279,7 @@ func newSmallCluster(t *testing.T, n int) *cluster {
 // TestReadOnlyDisk makes the disk of one node read-only, as kernels do after
 // an error: the others go on, and it catches up when it is sound again.
 func TestReadOnlyDisk(t *testing.T) {
+	t.Parallel()
 	c := newSmallCluster(t, 3)
 	w := newWorkload(c, "log")
 	w.run(3, 2)

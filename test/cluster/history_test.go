@@ -195,6 +195,7 @@ func (h *history) checkVersions(t *testing.T) {
 // while the leader is killed, unplugged and frozen, and has porcupine find an
 // order of all calls that explains what each was answered.
 func TestHistories(t *testing.T) {
+	t.Parallel()
 	const tables = 3
 	c := newCluster(t, 3)
 	h := &history{c: c, began: time.Now(), next: make([]int64, tables)}

@@ -9,6 +9,7 @@ import (
 // TestKills kills one node, the one that leads, and all, while rows are
 // appended and read.
 func TestKills(t *testing.T) {
+	t.Parallel()
 	c := newClusterOf(t, 3, 2)
 	w := newWorkload(c, "log")
 	w.run(3, 2)
@@ -41,6 +42,7 @@ func TestKills(t *testing.T) {
 // TestKillsAgainAndAgain kills nodes at moments of no choice, one after
 // another, two of five at a time.
 func TestKillsAgainAndAgain(t *testing.T) {
+	t.Parallel()
 	long(t)
 	c := newCluster(t, 5)
 	w := newWorkload(c, "log")
@@ -68,6 +70,7 @@ func TestKillsAgainAndAgain(t *testing.T) {
 // TestFrozenLeader stops the process of the leader as a machine that hangs
 // would: others take over, and when it goes on it has nothing to say.
 func TestFrozenLeader(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	w := newWorkload(c, "log")
 	w.run(3, 2)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -17,8 +18,14 @@ type network struct {
 	cuts   map[[2]int]bool
 }
 
+// choosingSubnet keeps parallel tests from choosing the same subnet.
+var choosingSubnet sync.Mutex
+
 func newNetwork(t testing.TB, name string) *network {
 	t.Helper()
+	choosingSubnet.Lock()
+	defer choosingSubnet.Unlock()
+
 	n := &network{t: t, name: name, subnet: freeSubnet(t), cuts: map[[2]int]bool{}}
 	n.ip("link", "add", name, "type", "bridge")
 	n.ip("addr", "add", n.subnet+"254/24", "dev", name)

@@ -4,6 +4,7 @@ import "testing"
 
 // TestIsolation unplugs the node that leads, and plugs it in again.
 func TestIsolation(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	w := newWorkload(c, "log")
 	w.run(3, 2)
@@ -24,6 +25,7 @@ func TestIsolation(t *testing.T) {
 // TestSplit cuts the leader and another node from the other three; clients
 // still reach all five.
 func TestSplit(t *testing.T) {
+	t.Parallel()
 	long(t)
 	c := newCluster(t, 5)
 	w := newWorkload(c, "log")
@@ -52,6 +54,7 @@ func TestSplit(t *testing.T) {
 // TestOneWay drops what the leader sends to the others, and then what they
 // send to it; what goes the other way arrives.
 func TestOneWay(t *testing.T) {
+	t.Parallel()
 	long(t)
 	c := newCluster(t, 3)
 	w := newWorkload(c, "log")

@@ -22,6 +22,7 @@ const nextBuild = "-X main.version=next -X github.com/tarnlake/tarn/daemon/catal
 // appended and read. Halfway one node goes back to the old build. The cluster
 // changes its protocol only after the last node.
 func TestUpgrade(t *testing.T) {
+	t.Parallel()
 	long(t)
 	next := filepath.Join(t.TempDir(), "tarn")
 	if err := buildTo(next, nextBuild); err != nil {
