@@ -236,7 +236,6 @@ func (r *testNode) answerWith(mode, query string) string {
 
 // TestBucketVault: rows are backed up to an encrypted bucket, archived there and restored, while some requests fail.
 func TestBucketVault(t *testing.T) {
-	t.Parallel()
 	server := s3test.Start(t)
 	var requests atomic.Int64
 	server.Fail(func(*http.Request) s3test.Fault {
