@@ -77,7 +77,6 @@ var sqlSuites = []sqlSuite{
 // TARN_SQL_SCALE=1, as in "make test-sql", sets the scale factor. Then the queries also run on three nodes and
 // in psql.
 func TestSQLSuites(t *testing.T) {
-	t.Parallel()
 	scale, err := strconv.ParseFloat(cmp.Or(os.Getenv("TARN_SQL_SCALE"), "0.1"), 64)
 	if err != nil {
 		t.Fatalf("TARN_SQL_SCALE: %v", err)
