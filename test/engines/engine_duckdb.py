@@ -31,18 +31,23 @@ class DuckDB(Engine):
     def __init__(self, directory):
         super().__init__(directory)
         self.database = new_database()
+        self.url = None
 
     def connect(self, url, token):
-        self.attach(f"ENDPOINT '{url}', TOKEN '{token}'")
+        self.attach(url, f"TOKEN '{token}'")
 
     def connect_with_oauth(self, url, client_id, secret):
-        self.attach(f"ENDPOINT '{url}', CLIENT_ID '{client_id}', CLIENT_SECRET '{secret}'")
+        self.attach(url, f"CLIENT_ID '{client_id}', CLIENT_SECRET '{secret}'")
 
-    def attach(self, options: str, settings: str = "") -> None:
+    def attach(self, url: str, options: str, settings: str = "") -> None:
+        if self.url not in (None, url):  # DuckDB may send the request over an open connection to the previous gateway
+            self.database.close()
+            self.database = new_database()
+        self.url = url
         self.database.execute("DETACH DATABASE IF EXISTS lake; SET enable_external_file_cache = false; SET enable_external_file_cache = true")
         for [secret] in self.database.sql("SELECT name FROM duckdb_secrets()").fetchall():
             self.database.execute(f'DROP SECRET "{secret}"')
-        self.database.execute(f"{settings} ATTACH 'lake' AS lake (TYPE iceberg, {options})")
+        self.database.execute(f"{settings} ATTACH 'lake' AS lake (TYPE iceberg, ENDPOINT '{url}', {options})")
 
     def close(self):
         self.database.close()

@@ -68,6 +68,6 @@ def test_vended_key(engine, lake: Lake) -> None:
 def test_catalog_with_tls(engine, lake: Lake, tmp_path: Path) -> None:
     certificate = new_certificate(tmp_path)
     gateway = lake.start_gateway("--tls-cert", tmp_path / "cert.pem", "--tls-key", tmp_path / "key.pem")
-    engine.attach(f"ENDPOINT '{gateway.url}', TOKEN '{lake.reader}'", f"SET ca_cert_file = '{certificate}';")
+    engine.attach(gateway.url, f"TOKEN '{lake.reader}'", f"SET ca_cert_file = '{certificate}';")
     compare(engine, lake, samples.table(lake, "deleted"))
     gateway.process.stop()
