@@ -140,7 +140,7 @@ scale: ## the tables of docs/internals/scale.md: placement, repair, nines, metad
 	$(GO) run ./tools/scale -write docs/internals/scale.md
 
 lint: ## gofmt, vet, staticcheck, import order, documented exports, vocabulary
-	@test -z "$$(gofmt -l . | tee /dev/stderr)" || { echo 'run: gofmt -w .'; exit 1; }
+	@! gofmt -l . | grep . || { echo 'run: gofmt -w .'; exit 1; }
 	$(GO) vet ./...
 	GOGC=200 $(GO) run $(STATICCHECK) -checks all,-ST1000,-ST1003,-ST1005,-ST1016,-ST1020,-ST1021,-ST1022 ./...
 	$(GO) test -run 'TestImportOrder|TestExportedDocs' .
