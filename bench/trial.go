@@ -136,8 +136,12 @@ func storedTrial(data string) func(context.Context, *side) (*trial, error) {
 		if err != nil {
 			return nil, err
 		}
+		dirs, _ := filepath.Glob(filepath.Join(p.place.Lake, "*", "0", "data")) // each commit may name the folder of its disks differently
+		if len(dirs) != 1 {
+			return nil, fmt.Errorf("%s has %d folders of segments; expected 1", p.place.Lake, len(dirs))
+		}
 		once := func(int) (measured, error) {
-			n, err := bytesBelow(engine.Tarn.Files(p.place)[0])
+			n, err := bytesBelow(dirs[0])
 			return measured{value: float64(n) / 1e6}, err
 		}
 		return &trial{unit: "MB", rounds: 1, once: once, close: nothing}, nil
