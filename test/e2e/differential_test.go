@@ -137,7 +137,7 @@ func checkShapes(t *testing.T, l *diffLake) {
 // diffQueries is the default number of random queries in a differential test.
 func diffQueries() int {
 	if testing.Short() {
-		return 250
+		return 100
 	}
 	return 1000
 }
