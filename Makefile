@@ -15,11 +15,14 @@ export GOEXPERIMENT ?= simd
 
 # All programs, tests and checkouts share one set of flags, and so compile each package once.
 # docs/decisions/0160-build-time.md has the gain of each flag. DEBUG=1 keeps DWARF, for a debugger.
-TAGS    := netgo,osusergo,arrow_json_stdlib,duckdb_arrow
-KERNELS := github.com/apache/arrow-go/v18/arrow/compute/internal/kernels
+TAGS := netgo,osusergo,arrow_json_stdlib,duckdb_arrow
+# Packages without hot loops of Tarn are compiled without inlining.
+COLD := apache/arrow-go/v18/arrow/compute apache/arrow-go/v18/arrow/scalar miekg/dns minio/minio-go/v7 tinylib/msgp prometheus/procfs \
+  reeflective pelletier spf13 jedib0t vbauerster tarnlake/tarn/internal/cli tarnlake/tarn/daemon/storage/offline tarnlake/tarn/daemon/cluster/health
 override GOFLAGS += -trimpath -buildvcs=false -vet=off -tags=$(TAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=2GiB' \
-  $(if $(DEBUG),,-gcflags=all=-dwarf=false '-gcflags=$(KERNELS)=-dwarf=false -l')
+  $(if $(DEBUG),,-gcflags=all=-dwarf=false $(foreach p,$(COLD),'-gcflags=github.com/$(p)/...=-dwarf=false -l'))
 export GOFLAGS
+export CGO_CFLAGS ?= -O2 $(if $(DEBUG),-g)
 
 # One job more than there are cores, because tests of clusters mostly wait.
 JOBS   := $(shell echo $$(($$(nproc) + 1)))
@@ -48,7 +51,7 @@ sql: deps build ## bin/tarn-sqld, for joins and all other SQL; installs a C comp
 	cd sqld && CGO_ENABLED=1 $(GO) build -ldflags '$(if $(DEBUG),,-s -w)' -o ../bin/tarn-sqld .
 
 env: ## the build settings, for your own go commands: eval "$(make env)"
-	@echo "export CGO_ENABLED=$$CGO_ENABLED GOEXPERIMENT=$$GOEXPERIMENT GOFLAGS=\"$$GOFLAGS\""
+	@echo "export CGO_ENABLED=$$CGO_ENABLED CGO_CFLAGS=\"$$CGO_CFLAGS\" GOEXPERIMENT=$$GOEXPERIMENT GOFLAGS=\"$$GOFLAGS\""
 
 test: deps ## a short form of every kind of test; prints the time of each stage
 	@SHORT=-short tools/stages.sh sql lint unit kernel-tiers race e2e test-python engines-short cluster-short test-s3
