@@ -62,13 +62,18 @@ func NullBytes(t arrow.DataType, n int64) int64 {
 	return total
 }
 
+// nullRowBytes returns the size of one null after Canonicalize, or 8 for an unsupported type.
+func nullRowBytes(t arrow.DataType) int64 {
+	want, err := Canonical(t)
+	if err != nil {
+		return 8
+	}
+	return max(1, NullBytes(want, 8)/8)
+}
+
 func dictionaryBytes(a *array.Dictionary, limit int64) int64 {
 	size := sizeOfEach(a.Dictionary(), limit)
-	null := int64(8)
-	if want, err := Canonical(a.DataType()); err == nil {
-		null = max(1, NullBytes(want, 8)/8)
-	}
-
+	null := nullRowBytes(a.DataType())
 	total := int64(a.Len()+7) / 8
 	for i := 0; i < a.Len() && total <= limit; i++ {
 		if p := a.GetValueIndex(i); a.IsValid(i) && p >= 0 && p < a.Dictionary().Len() {
@@ -146,7 +151,7 @@ func sizeOfEach(a arrow.Array, limit int64) func(i int) int64 {
 		return func(int) int64 { return 8 }
 	}
 
-	null := max(1, NullBytes(want, 8)/8)
+	null := nullRowBytes(want)
 	switch a := a.(type) {
 	case *array.String:
 		return func(i int) int64 { return null + int64(a.ValueLen(i)) }
