@@ -16,7 +16,7 @@ export GOEXPERIMENT ?= simd
 # All programs, tests and checkouts share one set of flags, and so compile each package once.
 # docs/decisions/0160-build-time.md has the gain of each flag. DEBUG=1 keeps DWARF, for a debugger.
 TAGS := netgo,osusergo,arrow_json_stdlib,duckdb_arrow
-# Packages without hot loops of Tarn are compiled without inlining.
+# Packages outside Tarn's hot paths are compiled without inlining.
 COLD := apache/arrow-go/v18/arrow/compute apache/arrow-go/v18/arrow/scalar miekg/dns minio/minio-go/v7 tinylib/msgp prometheus/procfs \
   reeflective pelletier spf13 jedib0t vbauerster tarnlake/tarn/internal/cli tarnlake/tarn/daemon/storage/offline tarnlake/tarn/daemon/cluster/health
 override GOFLAGS += -trimpath -buildvcs=false -vet=off -tags=$(TAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=2GiB' \
@@ -24,14 +24,14 @@ override GOFLAGS += -trimpath -buildvcs=false -vet=off -tags=$(TAGS) '-toolexec=
 export GOFLAGS
 export CGO_CFLAGS ?= -O2 $(if $(DEBUG),-g)
 
-# One job more than there are cores, because tests of clusters mostly wait.
+# One job more than the core count, because cluster tests mostly wait.
 JOBS   := $(shell echo $$(($$(nproc) + 1)))
 GOTEST := $(GO) test -p $(JOBS) -timeout 60m
 
 # The race detector runs on the plain build, so two sets of flags cover all three builds.
 GORACE := GOEXPERIMENT= CGO_ENABLED=1 $(GOTEST) -race -short
 
-# Tests of whole nodes and clusters. They are the slowest, and start first.
+# Node integration tests and the simulation. They are the slowest, and start first.
 NODES := ./daemon ./daemon/sim
 
 # Under the race detector, make test runs all tests of CONCURRENT, and the tests of MIXED that match CONCURRENT_TESTS.
@@ -59,7 +59,7 @@ test: deps ## a short form of every kind of test; prints the time of each stage
 long: deps ## random tests with all their rounds, the race detector on all packages, the plain build; prints the time of each stage
 	@tools/stages.sh sql unit kernel-tiers plain race-all e2e test-s3
 
-quick: ## vet and the short tests of the main module, except those of whole nodes and clusters
+quick: ## vet and the main module's short tests, without the node integration tests and the simulation
 	$(GO) vet ./...
 	$(GOTEST) -short $$($(GO) list ./... | grep -vxF "$$($(GO) list $(NODES))")
 

@@ -41,7 +41,7 @@ var (
 	secondPass = pass{11, compare.Summary.Slower, "SLOWER"} // only for what the first one has picked
 )
 
-// compare fails if the current binary is more than 10% slower than that of another commit on any workload.
+// compare benchmarks the current build against a baseline commit, and fails if any workload regresses by more than 10%.
 func (b *bench) compare(revision, only string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

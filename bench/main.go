@@ -4,8 +4,7 @@
 //
 // It writes one JSON file per workload (a work); ./report generates docs/internals/benchmarks.md from these files.
 //
-// With -base COMMIT it compares the current tarn binary with that of the commit, and fails if a workload has become more than
-// 10% slower.
+// With -base COMMIT it benchmarks the current build against that baseline, and fails if any workload regresses by more than 10%.
 package main
 
 import (

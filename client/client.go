@@ -9,10 +9,9 @@
 // also finds context.Canceled or context.DeadlineExceeded. A Client is safe for concurrent use. [Call] and [Do] run
 // administrative actions.
 //
-// If a node stops, or cannot answer because it is cut off from its cluster, the client continues with another one of its
-// addresses:
+// If a node is down or partitioned from its cluster, the client fails over to the next address:
 //
-//   - Reads are repeated there, unless rows were already returned. If the node stopped during
+//   - Reads are retried there, unless rows were already returned. If the node stopped during
 //     the read, it is repeated only once, because it may be the reason.
 //   - [Client.Append] continues, because its batches are numbered and never added twice.
 //   - Other calls fail with fault.Unavailable.

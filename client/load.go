@@ -106,8 +106,7 @@ func IsUndone(history []wire.Commit, version int64) bool {
 	return at < version
 }
 
-// compare fails with ErrOtherContent if the content hash differs from that of the earlier load with the same idempotency key. A
-// missing hash matches any hash.
+// compare returns ErrOtherContent if an idempotency key is reused with a different content hash. A missing hash matches any hash.
 func (o Once) compare(before wire.Receipt) error {
 	if o.Hash == nil || before.Content == "" {
 		return nil

@@ -12,9 +12,9 @@ import (
 
 func init() { register(&SetClock{}) }
 
-// Cluster time is the time of the newest command, and never runs backwards by itself. So a single command from a node whose
-// clock is a year ahead freezes cluster time for a year: all versions get the same time, and none expires. SetClock repairs
-// that.
+// Cluster time is monotonic: it is the latest timestamp of any command. A single command from a node whose clock is a year
+// ahead therefore freezes cluster time for a year: all new versions get the same timestamp, and no version expires. Only
+// SetClock can move cluster time backwards.
 //
 // While time is frozen, each version also records its proposer's clock, from which SetClock corrects the version's time.
 // Versions are always ordered by number.
