@@ -22,18 +22,39 @@ type Column struct {
 // Columns returns the statement's result columns. DuckDB delivers UUIDs, and values that need a cast (see Column.Cast), as
 // text.
 func (s *Statement) Columns() ([]Column, error) {
+	if s.kind == pivotKind {
+		return s.pivotColumns()
+	}
+	return s.conn.columns(duckdb.PreparedStatementColumnCount(s.prepared), func(i duckdb.IdxT) (string, duckdb.LogicalType) {
+		return duckdb.PreparedStatementColumnName(s.prepared, i), duckdb.PreparedStatementColumnLogicalType(s.prepared, i)
+	})
+}
+
+// pivotColumns reads the values that become the columns of a PIVOT.
+func (s *Statement) pivotColumns() ([]Column, error) {
+	var result duckdb.Result
+	defer duckdb.DestroyResult(&result)
+	if duckdb.Query(s.conn.conn, "FROM ("+strings.TrimRight(s.text, "; \t\r\n")+") LIMIT 0", &result) == duckdb.StateError {
+		return nil, parseError(duckdb.ResultError(&result))
+	}
+	return s.conn.columns(duckdb.ColumnCount(&result), func(i duckdb.IdxT) (string, duckdb.LogicalType) {
+		return duckdb.ColumnName(&result, i), duckdb.ColumnLogicalType(&result, i)
+	})
+}
+
+func (c *Conn) columns(count duckdb.IdxT, column func(duckdb.IdxT) (string, duckdb.LogicalType)) ([]Column, error) {
 	var options duckdb.ArrowOptions
-	duckdb.ConnectionGetArrowOptions(s.conn.conn, &options)
+	duckdb.ConnectionGetArrowOptions(c.conn, &options)
 	defer duckdb.DestroyArrowOptions(&options)
 
-	columns := make([]Column, duckdb.PreparedStatementColumnCount(s.prepared))
-	for i := range columns {
-		at := duckdb.IdxT(i)
-		f, err := formOf(options, duckdb.PreparedStatementColumnLogicalType(s.prepared, at))
+	columns := make([]Column, count)
+	for i := range count {
+		name, logical := column(i)
+		f, err := formOf(options, logical)
 		if err != nil {
 			return nil, err
 		}
-		columns[i] = Column{Name: duckdb.PreparedStatementColumnName(s.prepared, at), Type: f.result}
+		columns[i] = Column{Name: name, Type: f.result}
 		if f.cast {
 			columns[i].Cast = f.name
 		}
@@ -151,15 +172,41 @@ func structForm(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error)
 
 // plainForm describes a DuckDB type that is sent as Arrow without a cast.
 func plainForm(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) {
-	name := plainNames[duckdb.GetTypeId(t)]
-	if duckdb.GetTypeId(t) == duckdb.TypeDecimal {
-		name = fmt.Sprintf("DECIMAL(%d, %d)", duckdb.DecimalWidth(t), duckdb.DecimalScale(t))
-	}
+	name := typeName(t)
 	found, err := arrowSchema(options, []duckdb.LogicalType{t}, []string{""})
 	if err != nil {
 		return form{}, err
 	}
 	return form{name: name, result: found.Field(0).Type}, nil
+}
+
+// typeName returns the SQL name of a DuckDB type, or "" if it is unknown.
+func typeName(t duckdb.LogicalType) string {
+	if alias := duckdb.LogicalTypeGetAlias(t); alias != "" {
+		return alias
+	}
+
+	child := func(t duckdb.LogicalType) string {
+		defer duckdb.DestroyLogicalType(&t)
+		return typeName(t)
+	}
+	switch duckdb.GetTypeId(t) {
+	case duckdb.TypeDecimal:
+		return fmt.Sprintf("DECIMAL(%d, %d)", duckdb.DecimalWidth(t), duckdb.DecimalScale(t))
+	case duckdb.TypeList:
+		return child(duckdb.ListTypeChildType(t)) + "[]"
+	case duckdb.TypeArray:
+		return fmt.Sprintf("%s[%d]", child(duckdb.ArrayTypeChildType(t)), duckdb.ArrayTypeArraySize(t))
+	case duckdb.TypeMap:
+		return "MAP(" + child(duckdb.MapTypeKeyType(t)) + ", " + child(duckdb.MapTypeValueType(t)) + ")"
+	case duckdb.TypeStruct:
+		var fields []string
+		for i := range duckdb.StructTypeChildCount(t) {
+			fields = append(fields, quoteName(duckdb.StructTypeChildName(t, i))+" "+child(duckdb.StructTypeChildType(t, i)))
+		}
+		return "STRUCT(" + strings.Join(fields, ", ") + ")"
+	}
+	return plainNames[duckdb.GetTypeId(t)]
 }
 
 // plainNames maps DuckDB types to SQL names. ENUM becomes text inside a value that needs a cast.
@@ -170,4 +217,5 @@ var plainNames = map[duckdb.Type]string{
 	duckdb.TypeVarchar: "VARCHAR", duckdb.TypeEnum: "VARCHAR", duckdb.TypeBlob: "BLOB", duckdb.TypeGeometry: "GEOMETRY", duckdb.TypeSQLNull: "VARCHAR",
 	duckdb.TypeDate: "DATE", duckdb.TypeTime: "TIME", duckdb.TypeTimeNS: "TIME_NS", duckdb.TypeTimestamp: "TIMESTAMP", duckdb.TypeTimestampS: "TIMESTAMP_S",
 	duckdb.TypeTimestampMS: "TIMESTAMP_MS", duckdb.TypeTimestampNS: "TIMESTAMP_NS", duckdb.TypeTimestampTZ: "TIMESTAMP WITH TIME ZONE",
+	duckdb.TypeTimestampTZNS: "TIMESTAMPTZ_NS", duckdb.TypeUUID: "UUID", duckdb.TypeInterval: "INTERVAL",
 }

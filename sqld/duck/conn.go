@@ -14,9 +14,9 @@ import (
 type Conn struct {
 	db      *DB
 	conn    duckdb.Connection
-	numbers []int64 // of its tables
-	inOrder bool    // see JoinInOrder
-	checked string  // the text that check last accepted
+	views   []*tableView
+	inOrder bool   // see JoinInOrder
+	checked string // the text that check last accepted
 }
 
 // Connect returns a connection without tables.
@@ -31,8 +31,8 @@ func (d *DB) Connect() (*Conn, error) {
 // Close drops the tables of the connection. Its statements must be closed.
 func (c *Conn) Close() {
 	duckdb.Disconnect(&c.conn)
-	for _, number := range c.numbers {
-		c.db.tables.remove(number)
+	for _, v := range c.views {
+		c.db.tables.remove(v.number)
 	}
 }
 
@@ -43,9 +43,14 @@ func (c *Conn) AddTable(name string, t Table) (number int64, err error) {
 		return 0, err
 	}
 
-	number = c.db.tables.add(s)
-	c.numbers = append(c.numbers, number)
-	return number, c.Define(fmt.Sprintf("CREATE TEMP VIEW %s AS FROM %s(%d)", quoteName(name), scanName, number))
+	v := &tableView{name: name, number: c.db.tables.add(s), source: s}
+	if err := c.Define("CREATE TEMP VIEW " + quoteName(name) + " AS " + v.scanQuery()); err != nil {
+		c.db.tables.remove(v.number)
+		return 0, err
+	}
+
+	c.views = append(c.views, v)
+	return v.number, nil
 }
 
 // Define runs a trusted definition, such as CREATE TEMP VIEW. User statements must go through Prepare.
@@ -57,61 +62,22 @@ func (c *Conn) Define(text string) error {
 // Begin starts a transaction that lasts until the connection closes. Within it, now() is constant.
 func (c *Conn) Begin() error { return run(c.conn, "BEGIN TRANSACTION READ ONLY") }
 
-// JoinInOrder sets whether later statements join tables in the order written. DuckDB's own order is usually better.
-func (c *Conn) JoinInOrder(inOrder bool) { c.inOrder = inOrder }
-
-const joinOrder = "join_order" // an optimizer
-
-// Plan returns the optimized plan of a SELECT as JSON, or "" if it is unavailable. The format may change with any DuckDB
-// version.
-func (c *Conn) Plan(text string) string {
-	text, err := withoutComments(text)
-	if err != nil || c.check(text) != nil {
-		return ""
-	}
-
-	optimizers := "column_lifetime"
-	if c.inOrder {
-		optimizers += "," + joinOrder
-	}
-	done := c.db.planning.without(optimizers)
-	plan := c.serialized(text, "true")
-	if !done() {
-		return ""
-	}
-	return plan
-}
-
-// BoundPlan returns the unoptimized plan of a SELECT, or "" if it is unavailable. Unlike Plan, it does not depend on concurrent
-// statements.
-func (c *Conn) BoundPlan(text string) string {
-	text, err := withoutComments(text)
-	if err != nil || c.check(text) != nil {
-		return ""
-	}
-	return c.serialized(text, "false")
-}
-
-func (c *Conn) serialized(text, optimize string) string {
-	plan := c.text("SELECT json_serialize_plan(" + quoteText(text) + ", optimize := " + optimize + ")")
-	if plan == "" {
-		_ = run(c.conn, "ROLLBACK") // an error has ended the transaction
-		_ = c.Begin()
-	}
-	return plan
-}
-
 // Statement is a prepared statement.
 type Statement struct {
 	conn     *Conn
 	prepared duckdb.PreparedStatement
 	kind     duckdb.StatementType
+	text     string
 }
 
 // Prepare validates and prepares a statement, which must be read-only.
 func (c *Conn) Prepare(text string) (*Statement, error) {
 	text, err := withoutComments(text)
 	if err != nil {
+		return nil, err
+	}
+
+	if err := c.useScans(); err != nil {
 		return nil, err
 	}
 
@@ -122,58 +88,34 @@ func (c *Conn) Prepare(text string) (*Statement, error) {
 		return nil, err
 	}
 
-	if n > 1 && !pivot.MatchString(text) {
+	if n > 1 {
 		return nil, &Error{Kind: "Not implemented", Message: fmt.Sprintf("found %d statements; send them one by one", n)}
 	}
 
-	for i := range n - 1 {
-		if err := c.prepareColumns(parsed, duckdb.IdxT(i)); err != nil {
-			return nil, err
-		}
-	}
-
-	s, err := c.prepare(parsed, duckdb.IdxT(n-1))
+	s, err := c.prepare(parsed)
 	if err != nil {
 		return nil, err
 	}
 
-	if s.kind != duckdb.StatementTypeSelect && s.kind != duckdb.StatementTypeExplain { // check has validated the explained statement
+	s.text = text
+	if s.kind != duckdb.StatementTypeSelect && s.kind != duckdb.StatementTypeExplain && s.kind != pivotKind { // check has validated their parts
 		s.Close()
 		return nil, ErrOnlyReads
 	}
 	return s, nil
 }
 
-// prepareColumns runs the statements that DuckDB generates ahead of a PIVOT: they create temporary types with the values that
-// become columns.
-func (c *Conn) prepareColumns(parsed duckdb.ExtractedStatements, i duckdb.IdxT) error {
-	s, err := c.prepare(parsed, i)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
+// pivotKind is the type of a PIVOT that takes its columns from the data, which DuckDB expands into several statements.
+const pivotKind = duckdb.StatementTypeMulti
 
-	if s.kind != duckdb.StatementTypeCreate {
-		return &Error{Kind: "Not implemented", Message: "only one statement at a time is supported"}
-	}
-
-	rows, err := s.Run(context.Background())
-	if err != nil {
-		return err
-	}
-
-	rows.Close()
-	return nil
-}
-
-func (c *Conn) prepare(parsed duckdb.ExtractedStatements, i duckdb.IdxT) (*Statement, error) {
+func (c *Conn) prepare(parsed duckdb.ExtractedStatements) (*Statement, error) {
 	if c.inOrder {
 		defer c.db.planning.without(joinOrder)()
 	} else {
 		defer c.db.planning.prepare()()
 	}
 	s := &Statement{conn: c}
-	if duckdb.PrepareExtractedStatement(c.conn, parsed, i, &s.prepared) == duckdb.StateError {
+	if duckdb.PrepareExtractedStatement(c.conn, parsed, 0, &s.prepared) == duckdb.StateError {
 		defer s.Close()
 		return nil, parseError(duckdb.PrepareError(s.prepared))
 	}

@@ -109,7 +109,7 @@ func (d *DB) Close() {
 	duckdb.Close(&d.db)
 }
 
-// Version returns the version of DuckDB, such as v1.5.5.
+// Version returns the version of DuckDB, such as v2.0.0.
 func Version() string { return duckdb.LibraryVersion() }
 
 // Error is an error reported by DuckDB.

@@ -142,6 +142,13 @@ func TestRefused(t *testing.T) {
 		{"SELECT * FROM glob('/*')", "Permission"},
 		{"COPY (SELECT 1) TO '/tmp/never'", "Not implemented"},
 		{"COPY (PIVOT (SELECT 1 AS a) ON a USING count(*)) TO '/tmp/never'", "Not implemented"},
+		{"WITH c AS (COPY (SELECT 1) TO '/tmp/never') FROM c", "Not implemented"},
+		{"WITH c AS (COPY (SELECT 1 AS a) TO '/tmp/never') PIVOT c ON a", "Not implemented"},
+		{"WITH d AS (DELETE FROM t RETURNING *) FROM d", "Not implemented"},
+		{"FROM (WITH d AS (INSERT INTO t VALUES (1) RETURNING *) FROM d)", "Not implemented"},
+		{"WITH d AS (UPDATE t SET a = 1 RETURNING *) FROM d", "Not implemented"},
+		{"EXPLAIN (ANALYZE, FORMAT 'json') SET GLOBAL disabled_optimizers = 'join_order'", "Not implemented"},
+		{"CONNECT 'postgres://localhost'", "Not implemented"},
 		{"IMPORT DATABASE '/tmp/never'", "Not implemented"},
 		{"PRAGMA version", "Not implemented"},
 		{"ATTACH '/tmp/never'", "Not implemented"},
@@ -221,12 +228,13 @@ func TestSpillDir(t *testing.T) {
 
 // TestKnownFunctions fails if a new version of DuckDB has table functions that nobody has looked at: they may read files.
 func TestKnownFunctions(t *testing.T) {
-	harmless := strings.Fields(`check_peg_parser duckdb_approx_database_count duckdb_columns duckdb_connection_count duckdb_constraints duckdb_coordinate_systems
+	harmless := strings.Fields(`duckdb_approx_database_count duckdb_columns duckdb_connection_count duckdb_constraints duckdb_coordinate_systems
 		duckdb_databases duckdb_dependencies duckdb_functions duckdb_indexes duckdb_keywords duckdb_memory duckdb_optimizers duckdb_prepared_statements duckdb_schemas
 		duckdb_secret_types duckdb_sequences duckdb_table_sample duckdb_tables duckdb_types duckdb_variables duckdb_views generate_series icu_calendar_names json_each
 		json_tree pg_timezone_names pragma_collations pragma_database_size pragma_metadata_info pragma_platform pragma_show pragma_storage_info pragma_table_info
 		pragma_user_agent pragma_version query_table range repeat repeat_row seq_scan summary tarn_scan test_all_types test_vector_types unnest
-		duckdb_profiling_settings histogram histogram_values`)
+		duckdb_profiling_settings histogram histogram_values duckdb_available_metrics duckdb_dialects duckdb_eviction_queues duckdb_external_resource_types
+		duckdb_grammar_extensions duckdb_secret_type_parameters duckdb_triggers check_peg_parser sql_tokenize tpcds_answers tpcds_queries tpch_answers tpch_queries`)
 	c := open(t, Options{MemoryBytes: 64 << 20})
 	got, err := query(t.Context(), c, "SELECT DISTINCT function_name FROM duckdb_functions() WHERE function_type IN ('table', 'table_macro') ORDER BY 1")
 	if err != nil {
@@ -365,12 +373,12 @@ func TestColumns(t *testing.T) {
 	for value, want := range map[string][2]string{ // the type in results, and Cast
 		"'101'::BIT": {"string", "VARCHAR"}, "7::BIGNUM": {"string", "VARCHAR"}, "'10:00:00+02'::TIMETZ": {"string", "VARCHAR"}, "7::VARIANT": {"string", "VARCHAR"},
 		"7::UHUGEINT": {"decimal(39,0)", "VARCHAR"}, "INTERVAL 1 DAY": {"interval", "VARCHAR"}, "uuid()": {"uuid", ""}, "[uuid()]": {"list<uuid>", ""},
-		"7::HUGEINT": {"decimal(38,0)", ""}, "'10:00:00'::TIME": {"time[us]", ""}, "'a'::BLOB": {"binary", ""}, "NULL": {"int32", ""}, "'1'::JSON": {"string", ""},
+		"7::HUGEINT": {"decimal(38,0)", ""}, "'10:00:00'::TIME": {"time[us]", ""}, "'a'::BLOB": {"binary", ""}, "NULL": {"string", ""}, "'1'::JSON": {"string", ""},
 		"'a'::ENUM('a')": {"string", ""}, "row(1, 2)": {"string", "VARCHAR"}, "union_value(a := 1)": {"string", "VARCHAR"}, "[row(1, 2)]": {"list<string>", "VARCHAR[]"},
 		"[INTERVAL 1 DAY]::INTERVAL[1]": {"list<interval>", "VARCHAR[1]"},
 		"MAP {INTERVAL 1 DAY: 1.5}":     {"map<interval, decimal(2,1)>", "MAP(VARCHAR, DECIMAL(2, 1))"},
-		`{'a "b': 7::VARIANT, 'c': [now()], 'd': NULL}`: {`struct<"a \"b": string, c: list<timestamp[us, UTC]>, d: int32>`,
-			`STRUCT("a ""b" VARCHAR, "c" TIMESTAMP WITH TIME ZONE[], "d" INTEGER)`},
+		`{'a "b': 7::VARIANT, 'c': [now()], 'd': NULL}`: {`struct<"a \"b": string, c: list<timestamp[us, UTC]>, d: string>`,
+			`STRUCT("a ""b" VARCHAR, "c" TIMESTAMP WITH TIME ZONE[], "d" VARCHAR)`},
 	} {
 		s, err := conn.Prepare("SELECT " + value)
 		if err != nil {

@@ -22,15 +22,18 @@ var fileFunctions = []string{
 	"glob", "parquet_bloom_probe", "parquet_file_metadata", "parquet_full_metadata", "parquet_kv_metadata", "parquet_metadata",
 	"parquet_scan", "parquet_schema", "read_blob", "read_csv", "read_csv_auto", "read_duckdb", "read_json", "read_json_auto", "read_json_objects",
 	"read_json_objects_auto", "read_ndjson", "read_ndjson_auto", "read_ndjson_objects", "read_parquet", "read_text", "sniff_csv", "sql_auto_complete",
+	"read_single_csv_file", "read_single_json_file", "read_single_parquet_file",
 }
 
 // systemFunctions are forbidden table functions: they change DuckDB for all connections, expose other users' activity (the
 // query log), take a memory address, or execute a string that could conceal other forbidden functions.
 var systemFunctions = []string{
 	"enable_logging", "disable_logging", "truncate_duckdb_logs", "duckdb_logs", "duckdb_logs_parsed", "duckdb_log_contexts",
-	"enable_profiling", "disable_profiling", "enable_peg_parser", "disable_peg_parser", "checkpoint", "force_checkpoint",
+	"enable_profiling", "disable_profiling", "checkpoint", "force_checkpoint",
 	"query", "json_execute_serialized_sql", "arrow_scan", "arrow_scan_dumb",
 	"duckdb_settings", "duckdb_temporary_files", "duckdb_external_file_cache", "duckdb_secrets", "which_secret", "duckdb_extensions",
+	"duckdb_extension_repositories", "duckdb_external_resources", "create_external_resource", "destroy_external_resource",
+	"register_external_resource", "register_external_resource_type", "deregister_external_resource", "dbgen", "dsdgen",
 }
 
 // scalarFunctions are the scalar DuckDB functions that statements may not call.
@@ -87,7 +90,7 @@ func (c *Conn) checkParsed(text string) error {
 	}
 	err := json.Unmarshal([]byte(tree), &problem)
 	switch n := len(syntax.Split(text)); {
-	case err == nil && problem.Kind == "parser":
+	case err == nil && problem.Kind == "parser" && (explained == text || !c.db.Parses(text)):
 		return nil
 	case n > 1:
 		return &Error{Kind: "Not implemented", Message: fmt.Sprintf("found %d statements; send them one by one", n)}
@@ -106,6 +109,9 @@ func isTree(text string) bool { return strings.HasPrefix(text, `{"error":false`)
 var calledFunction = regexp.MustCompile(`"function_name":"([^"]*)"`)
 
 func checkTree(tree string) error {
+	if strings.Contains(tree, `_QUERY_NODE","modifiers":`) { // INSERT, UPDATE, DELETE, MERGE or COPY in a WITH clause
+		return ErrOnlyReads
+	}
 	for _, found := range calledFunction.FindAllStringSubmatch(tree, -1) {
 		name := strings.ToLower(found[1])
 		if err := refused(name); err != nil {
@@ -131,7 +137,7 @@ func settingsShown(tree string) bool {
 		case []any:
 			return !slices.ContainsFunc(node, func(n any) bool { return !shown(n) })
 		case map[string]any:
-			if node["function_name"] == "current_setting" && !isShown(node["children"]) {
+			if node["function_name"] == "current_setting" && !isShown(node["arguments"]) {
 				return false
 			}
 			for _, n := range node {
@@ -151,9 +157,11 @@ func isShown(arguments any) bool {
 	if len(list) == 0 {
 		return true // DuckDB reports the error
 	}
-	constant, _ := list[0].(map[string]any)
-	value, _ := constant["value"].(map[string]any)
-	name, isText := value["value"].(string)
+	argument, _ := list[0].(map[string]any)
+	constant, _ := argument["expression"].(map[string]any)
+	literal, _ := constant["literal"].(map[string]any)
+	name, isText := literal["text"].(string)
+	isText = isText && literal["kind"] == "STRING"
 	return isText && !strings.Contains(strings.ToLower(name), "director")
 }
 
@@ -163,7 +171,7 @@ var (
 	pivot       = regexp.MustCompile(`(?i)\bpivot`)
 	pivotStarts = regexp.MustCompile(`(?i)^[\s(]*(?:pivot|pivot_wider|select|from|with|describe|summarize)\b`)
 	notInPivot  = regexp.MustCompile(`(?is)\b(` + strings.Join(slices.Concat(fileFunctions, systemFunctions, scalarFunctions, []string{"current_setting"}), "|") +
-		`)"?[\s\pZ\pC]*\(|\b(?:ex|im)port\b.*\bdatabase\b|\bpragma\b|\bu&["']`)
+		`)"?[\s\pZ\pC]*\(|\b(?:ex|im)port\b.*\bdatabase\b|\([\s\pZ\pC]*(?:insert|update|delete|merge|copy|truncate)\b|\)[\s\pZ\pC]*(?:insert|update|delete|merge|copy)\b|\bpragma\b|\bu&["']`)
 )
 
 func checkPivot(text string) error {

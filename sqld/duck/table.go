@@ -34,6 +34,7 @@ type column struct {
 	schema    *arrow.Schema // of this column alone, because each column owns its memory in DuckDB
 	converted duckdb.ArrowConvertedSchema
 	logical   duckdb.LogicalType
+	typeName  string // in SQL
 	write     writer // nil: toChunk converts
 }
 
@@ -117,6 +118,7 @@ func (d *DB) newColumn(f arrow.Field) (c column, err error) {
 
 	defer duckdb.DestroyDataChunk(&chunk)
 	c.logical = duckdb.VectorGetColumnType(duckdb.DataChunkGetVector(chunk, 0))
+	c.typeName = typeName(c.logical)
 	c.write = writerFor(f.Type, c.logical)
 	return c, nil
 }

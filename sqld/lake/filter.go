@@ -94,9 +94,9 @@ func join(op expr.Op, parts []*expr.Expr) *expr.Expr {
 // unsupported.
 func (c *condition) translate(e *planExpr) *expr.Expr {
 	switch {
-	case e.Class == "BOUND_COMPARISON" && e.Left != nil && e.Right != nil:
-		return c.comparison(e)
-	case e.Class == "BOUND_BETWEEN" && e.Input != nil && e.Lower != nil && e.Upper != nil:
+	case comparisons[e.Type] != [2]expr.Op{} && len(e.Children) == 2:
+		return c.comparison(e.Type, &e.Children[0], &e.Children[1])
+	case e.Type == "COMPARE_BETWEEN" && len(e.Children) == 3:
 		return c.between(e)
 	case e.Type == "CONJUNCTION_AND":
 		return c.all(e.Children)
@@ -104,7 +104,7 @@ func (c *condition) translate(e *planExpr) *expr.Expr {
 		return c.any(e.Children)
 	case e.Type == "COMPARE_IN" && len(e.Children) > 1:
 		return c.in(e.Children[0], e.Children[1:])
-	case e.Class == "BOUND_FUNCTION" && len(e.Children) == 2:
+	case e.Type == "BOUND_FUNCTION" && len(e.Children) == 2:
 		return c.like(e)
 	}
 	return nil
@@ -120,7 +120,7 @@ func (c *condition) like(e *planExpr) *expr.Expr {
 	}
 
 	text := value.Lit.Text
-	switch e.Name {
+	switch e.Function.name() {
 	case "contains":
 		text = "%" + wildcards.Replace(text) + "%"
 	case "prefix":
@@ -182,21 +182,15 @@ var comparisons = map[string][2]expr.Op{
 	"COMPARE_GREATERTHANOREQUALTO": {expr.Ge, expr.Le},
 }
 
-func (c *condition) comparison(e *planExpr) *expr.Expr {
-	ops, ok := comparisons[e.Type]
-	if !ok {
-		return nil
+func (c *condition) comparison(kind string, left, right *planExpr) *expr.Expr {
+	ops := comparisons[kind]
+	switch {
+	case left.Class == "BOUND_CONSTANT":
+		return c.compare(ops[1], right, left)
+	case right.Class == "BOUND_REF":
+		return c.compareColumns(ops[0], left, right)
 	}
-
-	if e.Left.Class == "BOUND_CONSTANT" {
-		return c.compare(ops[1], e.Right, e.Left)
-	}
-
-	if e.Right.Class == "BOUND_REF" {
-		return c.compareColumns(ops[0], e.Left, e.Right)
-	}
-
-	return c.compare(ops[0], e.Left, e.Right)
+	return c.compare(ops[0], left, right)
 }
 
 func (c *condition) compare(op expr.Op, column, value *planExpr) *expr.Expr {
@@ -220,13 +214,21 @@ func (c *condition) compareColumns(op expr.Op, x, y *planExpr) *expr.Expr {
 
 // between translates a BETWEEN for pushdown, omitting a bound that is unsupported.
 func (c *condition) between(e *planExpr) *expr.Expr {
-	lower := planExpr{Class: "BOUND_COMPARISON", Type: "COMPARE_GREATERTHAN", Left: e.Input, Right: e.Lower}
-	if e.LowerInclusive {
+	var inclusive struct {
+		Lower bool `json:"lower_inclusive"`
+		Upper bool `json:"upper_inclusive"`
+	}
+	if json.Unmarshal(e.Data, &inclusive) != nil {
+		return nil
+	}
+
+	lower := planExpr{Type: "COMPARE_GREATERTHAN", Children: []planExpr{e.Children[0], e.Children[1]}}
+	if inclusive.Lower {
 		lower.Type = "COMPARE_GREATERTHANOREQUALTO"
 	}
 
-	upper := planExpr{Class: "BOUND_COMPARISON", Type: "COMPARE_LESSTHAN", Left: e.Input, Right: e.Upper}
-	if e.UpperInclusive {
+	upper := planExpr{Type: "COMPARE_LESSTHAN", Children: []planExpr{e.Children[0], e.Children[2]}}
+	if inclusive.Upper {
 		upper.Type = "COMPARE_LESSTHANOREQUALTO"
 	}
 

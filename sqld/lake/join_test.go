@@ -41,7 +41,7 @@ func TestMatches(t *testing.T) {
 		{"SELECT * FROM (SELECT a FROM a ORDER BY id LIMIT 5) x JOIN b ON x.a = b.id", "b.id<a.a"},
 		{"SELECT * FROM (SELECT a FROM a UNION ALL SELECT b FROM c) x JOIN b ON x.a = b.id", ""},
 		{"SELECT * FROM a JOIN b ON a.id = b.a JOIN b c2 ON a.id = c2.id", ""},
-		{"SELECT * FROM a, b WHERE a.id = b.a AND a.b < (SELECT avg(c.b) FROM c WHERE c.id = a.id)", "a.id<b.a b.a<a.id c.id<a.id"},
+		{"SELECT * FROM a, b WHERE a.id = b.a AND a.b < (SELECT avg(c.b) FROM c WHERE c.id = a.id)", "a.id<b.a a.id<c.id b.a<a.id c.id<a.id"},
 		{"SELECT * FROM a LEFT JOIN b ON a.id = b.a JOIN c ON b.id IS NOT DISTINCT FROM c.id", "b.a<a.id"},
 	} {
 		conn, err := db.Connect()

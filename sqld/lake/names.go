@@ -45,7 +45,7 @@ func flatten(conn *duck.Conn, text string, all []wire.TableInfo) string {
 var leadingWords = regexp.MustCompile(`(?i)^\s*(explain\s+analyze|explain|describe|desc|show|summarize)\s+`)
 
 // tableWord matches the TABLE keyword before a table name: the query TABLE shop.orders accepts no alias.
-var tableWord = regexp.MustCompile(`(?i)\btable\s+$`)
+var tableWord = regexp.MustCompile(`(?i)\b(?:table|describe|desc|show|summarize)\s+$`)
 
 type flattener struct {
 	text    string
@@ -93,15 +93,33 @@ type edit struct {
 func (f *flattener) read(tree string) bool {
 	statements := parseTree(tree)
 	eachNode(statements, func(node map[string]any) {
-		place, _ := node["query_location"].(float64)
 		switch {
 		case node["type"] == "BASE_TABLE":
-			f.table(int(place), node)
+			f.table(f.locate(node), node)
 		case node["class"] == "COLUMN_REF":
-			f.column(int(place), node)
+			f.column(f.locate(node), node)
 		}
 	})
 	return statements != nil
+}
+
+// locate returns the offset of a syntax tree node in the text, or the text's length if it is unknown. DuckDB gives none for the
+// table in TABLE t, DESCRIBE t and SUMMARIZE t.
+func (f *flattener) locate(node map[string]any) int {
+	if place, _ := node["query_location"].(float64); place < float64(len(f.text)) {
+		return int(place)
+	}
+
+	in, _ := node["schema_name"].(string)
+	table, _ := node["table_name"].(string)
+	written := `"?` + regexp.QuoteMeta(table) + `\b`
+	if in != "" {
+		written = `"?` + regexp.QuoteMeta(in) + `"?\s*\.\s*` + written
+	}
+	if found := regexp.MustCompile(`(?i)\b(?:table|describe|desc|show|summarize)\s+(` + written + `)`).FindStringSubmatchIndex(f.text); found != nil && table != "" {
+		return found[2]
+	}
+	return len(f.text)
 }
 
 // parseTree returns the statements of a syntax tree in JSON, or nil if there is no tree.

@@ -97,7 +97,7 @@ func (s *separator) find(node map[string]any) {
 	place, _ := node["query_location"].(float64)
 	called, _ := node["table_name"].(string)
 	name, ours := s.tables[strings.ToLower(called)]
-	if !ours || int(place) >= len(s.text) {
+	if !ours || place >= float64(len(s.text)) {
 		return
 	}
 	written := simpleName.FindString(s.text[int(place):])

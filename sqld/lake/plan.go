@@ -3,11 +3,13 @@ package lake
 import (
 	"encoding/json"
 	"slices"
+
+	"github.com/tarnlake/tarn/sqld/duck"
 )
 
 // DuckDB's JSON plan shows which rows of its tables a statement needs:
 //
-//	{"type": "LOGICAL_FILTER", "expressions": […], "children": [{"type": "LOGICAL_GET", "name": "tarn_scan", …}]}
+//	{"type": "LOGICAL_FILTER", "expressions": […], "children": [{"type": "LOGICAL_GET", "qname": …, …}]}
 //
 // filter.go reads conditions on a single table, and join.go those of joins. The JSON is not a stable interface: anything
 // unexpected is ignored, and then DuckDB gets all rows.
@@ -15,7 +17,7 @@ import (
 // planNode is an operator in DuckDB's JSON query plan.
 type planNode struct {
 	Type        string     `json:"type"`
-	Name        string     `json:"name"` // of the table function
+	Function    planName   `json:"qname"` // of a LOGICAL_GET
 	Children    []planNode `json:"children"`
 	Expressions []planExpr `json:"expressions"`
 	Parameters  []struct {
@@ -53,21 +55,21 @@ type joinCondition struct {
 type planExpr struct {
 	Class    string     `json:"expression_class"`
 	Type     string     `json:"type"`
-	Name     string     `json:"name"`  // BOUND_FUNCTION
+	Function planName   `json:"qname"` // BOUND_FUNCTION, which includes comparisons and casts
 	Index    int        `json:"index"` // BOUND_REF
 	Returns  planType   `json:"return_type"`
-	Left     *planExpr  `json:"left"`
-	Right    *planExpr  `json:"right"`
 	Children []planExpr `json:"children"`
 	Value    planValue  `json:"value"` // BOUND_CONSTANT
 
-	// BOUND_BETWEEN
-	Input          *planExpr `json:"input"`
-	Lower          *planExpr `json:"lower"`
-	Upper          *planExpr `json:"upper"`
-	LowerInclusive bool      `json:"lower_inclusive"`
-	UpperInclusive bool      `json:"upper_inclusive"`
+	Data json.RawMessage `json:"function_data"` // its form depends on the function
 }
+
+// planName is a qualified function name, such as system.main.contains.
+type planName struct {
+	Path []string `json:"path"`
+}
+
+func (n planName) name() string { return at(n.Path, len(n.Path)-1) }
 
 type planType struct {
 	ID   string `json:"id"`
@@ -95,10 +97,10 @@ func parsePlan(text string) []planNode {
 
 // table returns the number under which the scanned table is registered in DuckDB, if the plan operator is a Tarn table scan.
 func (n *planNode) table() (number int64, ok bool) {
-	if n.Type != "LOGICAL_GET" || n.Name != "tarn_scan" || len(n.Parameters) != 1 {
+	if n.Type != "LOGICAL_GET" || n.Function.name() != duck.StandIn || len(n.Parameters) == 0 {
 		return 0, false
 	}
-	err := json.Unmarshal(n.Parameters[0].Value, &number)
+	err := json.Unmarshal(n.Parameters[len(n.Parameters)-1].Value, &number)
 	return number, err == nil
 }
 

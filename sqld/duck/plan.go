@@ -1,0 +1,108 @@
+package duck
+
+import (
+	"fmt"
+	"strings"
+)
+
+// DuckDB cannot serialize the scan of a table function that is registered through its C API. So while a plan is made, each
+// table's view reads a built-in function with the same column types and row count. Its last argument is the table's number:
+//
+//	CREATE TEMP VIEW orders AS FROM tarn_scan(42)
+//	CREATE TEMP VIEW orders AS SELECT #1 AS id FROM repeat_row(NULL::BIGINT, 42, num_rows := 1000)
+
+// StandIn is the table function that represents a table's scan in a plan.
+const StandIn = "repeat_row"
+
+const joinOrder = "join_order" // an optimizer
+
+// JoinInOrder sets whether later statements join tables in the order written. DuckDB's own order is usually better.
+func (c *Conn) JoinInOrder(inOrder bool) { c.inOrder = inOrder }
+
+// Plan returns the optimized plan of a SELECT as JSON, or "" if it is unavailable. The format may change with any DuckDB
+// version.
+func (c *Conn) Plan(text string) string {
+	text, err := withoutComments(text)
+	if err != nil || c.check(text) != nil || c.useStandIns() != nil {
+		return ""
+	}
+
+	optimizers := "column_lifetime"
+	if c.inOrder {
+		optimizers += "," + joinOrder
+	}
+	done := c.db.planning.without(optimizers)
+	plan := c.serialized(text, "true")
+	if !done() {
+		return ""
+	}
+	return plan
+}
+
+// BoundPlan returns the unoptimized plan of a SELECT, or "" if it is unavailable. Unlike Plan, it does not depend on concurrent
+// statements.
+func (c *Conn) BoundPlan(text string) string {
+	text, err := withoutComments(text)
+	if err != nil || c.check(text) != nil || c.useStandIns() != nil {
+		return ""
+	}
+	return c.serialized(text, "false")
+}
+
+func (c *Conn) serialized(text, optimize string) string {
+	plan := c.text("SELECT json_serialize_plan(" + quoteText(text) + ", optimize := " + optimize + ")")
+	if plan == "" {
+		_ = run(c.conn, "ROLLBACK") // an error has ended the transaction
+		_ = c.Begin()
+	}
+	return plan
+}
+
+// tableView is the temporary view through which a connection reads a table.
+type tableView struct {
+	name    string
+	number  int64
+	source  *source
+	standIn string // the view's query while it does not scan the table
+}
+
+func (v *tableView) scanQuery() string { return fmt.Sprintf("FROM %s(%d)", scanName, v.number) }
+
+func (v *tableView) standInQuery() string {
+	var items, nulls []string
+	for i, f := range v.source.Schema.Fields() {
+		items = append(items, fmt.Sprintf("#%d AS %s", i+1, quoteName(f.Name)))
+		nulls = append(nulls, "NULL::"+v.source.columns[i].typeName)
+	}
+	return fmt.Sprintf("SELECT %s FROM %s(%s, %d, num_rows := %d)", strings.Join(items, ", "), StandIn, strings.Join(nulls, ", "), v.number, v.source.Rows())
+}
+
+// useStandIns points the views at stand-ins with the tables' current row counts.
+func (c *Conn) useStandIns() error {
+	for _, v := range c.views {
+		if query := v.standInQuery(); query != v.standIn {
+			v.standIn = query
+			if err := c.redefine(v.name, query); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// useScans points the views at their tables again.
+func (c *Conn) useScans() error {
+	for _, v := range c.views {
+		if v.standIn != "" {
+			if err := c.redefine(v.name, v.scanQuery()); err != nil {
+				return err
+			}
+			v.standIn = ""
+		}
+	}
+	return nil
+}
+
+func (c *Conn) redefine(view, query string) error {
+	return run(c.conn, "CREATE OR REPLACE TEMP VIEW "+quoteName(view)+" AS "+query)
+}
