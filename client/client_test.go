@@ -85,11 +85,11 @@ func TestSchema(t *testing.T) {
 	t.Parallel()
 	c := dial(t, startNode(t, t.TempDir(), "127.0.0.1:0").Addr())
 	createLog(t, c)
-	s, err := c.Schema(t.Context(), "SELECT id, count(*) AS n FROM log GROUP BY id")
+	s, err := c.Schema(t.Context(), wire.Statement{SQL: "SELECT id, count(*) AS n FROM log GROUP BY id"})
 	if err != nil || s.NumFields() != 2 || s.Field(1).Name != "n" || s.Field(1).Type.ID() != arrow.INT64 {
 		t.Errorf("got %v, %v; want the columns id and n", s, err)
 	}
-	if _, err := c.Schema(t.Context(), "SELECT id FROM nowhere"); !fault.IsCode(err, fault.TableNotFound) {
+	if _, err := c.Schema(t.Context(), wire.Statement{SQL: "SELECT id FROM nowhere"}); !fault.IsCode(err, fault.TableNotFound) {
 		t.Errorf("of an unknown table: got %v", err)
 	}
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -18,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -25,15 +28,14 @@ import (
 type Result struct {
 	c       *Client
 	ctx     context.Context
-	query   expr.Query // with the fixed version
-	text    *string    // SQL instead of query
+	query   expr.Query      // with the fixed version
+	sql     *wire.Statement // instead of query
 	schema  *arrow.Schema
 	version int64
 	suspect suspicion
 
-	statement string      // statement id; see wire.StatementHeader
-	began     time.Time   // when text was first sent
-	sent      atomic.Bool // the statement was sent at least once
+	began time.Time   // when the statement was first sent
+	sent  atomic.Bool // the statement was sent at least once
 
 	first  atomic.Pointer[rows] // for the first range over Batches, which sets it to nil
 	forget runtime.Cleanup      // cancels first if nobody ranges
@@ -48,24 +50,34 @@ func (c *Client) Query(ctx context.Context, q *expr.Query) (*Result, error) {
 	return c.start(ctx, &Result{c: c, ctx: ctx, query: *q})
 }
 
-// SQL runs a SQL statement, like Query. The node parses the text. values replace the parameters ? or $1, $2 and so on; see
-// wire.Bind.
+// SQL runs a SQL statement, like Query:
+//
+//	result, err := c.SQL(ctx, "SELECT * FROM orders WHERE id = ANY($1) AND at > $2", []int64{7, 9}, since)
+//
+// values are the parameters ? or $1, $2 and so on. They are sent as typed values, never as SQL text. A value is nil, a bool, a
+// number, a string, a []byte, a time.Time (TIMESTAMPTZ), a time.Duration (INTERVAL), a uuid.UUID, a slice of or pointer to these
+// types, or an arrow.Array with one element.
 //
 // A statement that changes tables is committed when SQL returns. The result has the rows of RETURNING, or one column, count:
 // the number of rows written. If the node dies during the statement, it is retried on another node, and takes effect only once.
 // If no node responds, the error is ErrUnknownOutcome.
 func (c *Client) SQL(ctx context.Context, text string, values ...any) (*Result, error) {
-	if len(values) > 0 {
-		var err error
-		text, err = wire.Bind(text, values...)
-		if err != nil {
-			return nil, err
-		}
+	parameters, err := parametersOf(values)
+	if err != nil {
+		return nil, err
 	}
+	return c.Execute(ctx, wire.Statement{SQL: text, Parameters: parameters})
+}
 
-	s := &Result{c: c, ctx: ctx, text: &text, statement: uuid.NewString(), began: time.Now()}
+// Execute is like SQL, for a statement whose parameters are already typed. It assigns an id if the statement has none.
+func (c *Client) Execute(ctx context.Context, statement wire.Statement) (*Result, error) {
+	if !utf8.ValidString(statement.SQL) { // which JSON would replace silently
+		return nil, fault.Errorf(fault.InvalidArgument, "the query is not valid UTF-8")
+	}
+	statement.ID = cmp.Or(statement.ID, uuid.NewString())
+	s := &Result{c: c, ctx: ctx, sql: &statement, began: time.Now()}
 	r, err := c.start(ctx, s)
-	if err != nil && wire.IsChange(text) {
+	if err != nil && syntax.First(statement.SQL).IsWrite() {
 		return nil, s.outcome(err)
 	}
 	return r, err
@@ -118,6 +130,13 @@ func (r *Result) resolve(ctx context.Context) (*rows, int64, error) {
 
 // Schema returns the schema of the result's batches.
 func (r *Result) Schema() *arrow.Schema { return r.schema }
+
+// Command returns a write's verb, such as DELETE, and whether the result is the affected row count. verb is "" for a query.
+func (r *Result) Command() (verb string, isCount bool) {
+	verb, _ = r.schema.Metadata().GetValue(wire.CommandKey)
+	_, isCount = r.schema.Metadata().GetValue(wire.RowCountKey)
+	return verb, isCount
+}
 
 // Version returns the table version that the query reads.
 func (r *Result) Version() int64 { return r.version }
@@ -195,7 +214,7 @@ func (r *Result) run(ctx context.Context, accept format.Features) (_ *rows, err 
 	if accept != 0 {
 		ctx = metadata.AppendToOutgoingContext(ctx, wire.PagesHeader, wire.PagesAccepted(uint64(accept)))
 	}
-	if r.text != nil {
+	if r.sql != nil {
 		ctx = r.identify(ctx)
 	}
 	stream, err := r.c.flight.DoGet(ctx, &flight.Ticket{Ticket: ticket})
@@ -214,9 +233,17 @@ func DryRun(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, wire.DryRunHeader, "1")
 }
 
+// WithTimeZone returns a context whose statements run in an IANA time zone, such as Europe/Berlin, instead of UTC.
+func WithTimeZone(ctx context.Context, zone string) context.Context {
+	headers, _ := metadata.FromOutgoingContext(ctx)
+	headers = headers.Copy()
+	headers.Set(wire.TimeZoneHeader, zone)
+	return metadata.NewOutgoingContext(ctx, headers)
+}
+
 // identify adds the statement id to a call's headers, so that a retried statement takes effect only once.
 func (r *Result) identify(ctx context.Context) context.Context {
-	ctx = metadata.AppendToOutgoingContext(ctx, wire.StatementHeader, r.statement)
+	ctx = metadata.AppendToOutgoingContext(ctx, wire.StatementHeader, r.sql.ID)
 	if r.sent.Swap(true) {
 		ctx = metadata.AppendToOutgoingContext(ctx, wire.WaitedHeader, wire.Waited(time.Since(r.began)))
 	}
@@ -226,11 +253,11 @@ func (r *Result) identify(ctx context.Context) context.Context {
 // ticket returns the ticket for DoGet: a query or SQL text. If the version is fixed, the
 // node first parses SQL into a query, which is then run on that version.
 func (r *Result) ticket() ([]byte, error) {
-	if r.text != nil && r.version == 0 {
-		return []byte(*r.text), nil
+	if r.sql != nil && r.version == 0 {
+		return json.Marshal(r.sql)
 	}
 	q := r.query
-	if r.text != nil {
+	if r.sql != nil {
 		parsed, err := r.parse()
 		if err != nil {
 			return nil, err
@@ -247,7 +274,7 @@ func (r *Result) ticket() ([]byte, error) {
 
 // parse sends the SQL text to the node and returns the parsed query.
 func (r *Result) parse() (expr.Query, error) {
-	command, err := json.Marshal(wire.Descriptor{SQL: *r.text, At: r.query.At})
+	command, err := json.Marshal(wire.Descriptor{Statement: *r.sql, At: r.query.At})
 	if err != nil {
 		return expr.Query{}, err
 	}
@@ -326,9 +353,9 @@ func (c *Client) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Record
 	}
 }
 
-// Schema returns the schema of the rows that SQL would return, without running it.
-func (c *Client) Schema(ctx context.Context, text string) (found *arrow.Schema, err error) {
-	command, err := json.Marshal(wire.Descriptor{SQL: text})
+// Schema returns the schema of the rows that Execute would return, without running it.
+func (c *Client) Schema(ctx context.Context, statement wire.Statement) (found *arrow.Schema, err error) {
+	command, err := json.Marshal(wire.Descriptor{Statement: statement})
 	if err != nil {
 		return nil, err
 	}

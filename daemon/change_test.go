@@ -7,7 +7,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc"
@@ -133,9 +132,8 @@ func TestRepeatedStatements(t *testing.T) {
 		{"ALTER TABLE t RENAME TO old", ""},
 		{"ALTER TABLE old RENAME TO t", ""},
 	} {
-		marked := wire.MarkStatement(string(rune('a'+i)), s.text)
 		for range 2 {
-			if got := strings.Join(rows(t, c, marked), " "); got != s.count {
+			if got := strings.Join(rowsWithID(t, c, string(rune('a'+i)), s.text), " "); got != s.count {
 				t.Errorf("%s: count %q; want %q", s.text, got, s.count)
 			}
 		}
@@ -143,7 +141,7 @@ func TestRepeatedStatements(t *testing.T) {
 	wantRows(t, c, "SELECT * FROM t ORDER BY id", "1|(null)", "2|(null)", "3|(null)", "4|(null)")
 
 	rows(t, c, "CREATE TABLE u (a INT)") // somebody else's
-	rows(t, c, wire.MarkStatement("g", "DROP TABLE u"))
+	rowsWithID(t, c, "g", "DROP TABLE u")
 	wantRows(t, c, "SELECT count(*) FROM u", "0")
 }
 

@@ -115,7 +115,13 @@ func seq(batches ...arrow.RecordBatch) iter.Seq2[arrow.RecordBatch, error] {
 // rows runs SQL and returns each row as text.
 func rows(t *testing.T, c *client.Client, sql string) []string {
 	t.Helper()
-	r, err := c.SQL(t.Context(), sql)
+	return rowsWithID(t, c, "", sql)
+}
+
+// rowsWithID is like rows, for a statement with a given id.
+func rowsWithID(t *testing.T, c *client.Client, id, sql string) []string {
+	t.Helper()
+	r, err := c.Execute(t.Context(), wire.Statement{SQL: sql, ID: id})
 	if err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}

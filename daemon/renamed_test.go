@@ -22,20 +22,20 @@ func TestRenamedMeanwhile(t *testing.T) {
 	var before func() // the next query
 	node := n.api.Statements(t.Context())
 	query := node.Query
-	node.Query = func(text string, refusal error, out flight.FlightService_DoGetServer) error {
+	node.Query = func(request wire.Forwarded, out flight.FlightService_DoGetServer) error {
 		if f := before; f != nil {
 			before = nil
 			f()
 		}
-		return query(text, refusal, out)
+		return query(request, out)
 	}
 	run := func(text string) *wire.Receipt {
 		t.Helper()
-		c, err := sql.ParseChange(text)
+		parsed, err := sql.ParseStatement(wire.Statement{SQL: text})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := node.Run(t.Context(), c, wire.Sent{})
+		r, err := node.Run(t.Context(), parsed.Change, wire.Sent{})
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}

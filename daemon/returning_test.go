@@ -47,16 +47,15 @@ func TestReturningAgain(t *testing.T) {
 	_, c := start(t, t.TempDir())
 	rows(t, c, "CREATE TABLE t (id BIGINT)")
 
-	insert := wire.MarkStatement("a", "INSERT INTO t VALUES (1), (2) RETURNING *")
 	for range 2 {
-		if got := strings.Join(rows(t, c, insert), ", "); got != "1, 2" {
+		if got := strings.Join(rowsWithID(t, c, "a", "INSERT INTO t VALUES (1), (2) RETURNING *"), ", "); got != "1, 2" {
 			t.Errorf("INSERT returns %s; want 1, 2", got)
 		}
 	}
 
-	update := wire.MarkStatement("b", "UPDATE t SET id = id + 1 RETURNING id")
-	rows(t, c, update)
-	_, err := c.SQL(t.Context(), update)
+	update := wire.Statement{ID: "b", SQL: "UPDATE t SET id = id + 1 RETURNING id"}
+	rowsWithID(t, c, update.ID, update.SQL)
+	_, err := c.Execute(t.Context(), update)
 	if !fault.IsCode(err, fault.VersionNotFound) || !strings.Contains(err.Error(), "committed, as version 3") {
 		t.Errorf("UPDATE again: %v; want its version", err)
 	}

@@ -8,7 +8,7 @@ type Op string
 // Operators of leaf nodes, which have no operands.
 const (
 	Column  Op = "col"  // Name is the column
-	Literal Op = "lit"  // Lit is the value
+	Literal Op = "lit"  // Lit is the value; a parameter also has its Name, such as $1
 	Star    Op = "star" // the argument of count(*), and nothing else
 )
 
@@ -79,12 +79,14 @@ const (
 	Date      Kind = "date"      // Text is 2006-01-02
 	Timestamp Kind = "timestamp" // Text is 2006-01-02 15:04:05[.fraction][zone]
 	Bytes     Kind = "bytes"     // Text is hexadecimal
+	Typed     Kind = "typed"     // a parameter value: Type is its type, and Text its lossless text (schema.TextOf)
 )
 
 // Value is a literal as text, so that a decimal never passes through a float.
 type Value struct {
 	Kind Kind   `json:"kind"`
 	Text string `json:"text,omitempty"`
+	Type string `json:"type,omitempty"` // of a parameter value, which may be Null; see schema.ParseType
 }
 
 // Functions maps the names of the scalar functions that a table scan supports to their argument counts. Date parts of a timestamp

@@ -15,6 +15,9 @@ type Query struct {
 	Limit   *int64  `json:"limit,omitempty"`
 	Offset  int64   `json:"offset,omitempty"`
 
+	// TimeZone is the session's IANA time zone, which decides days and hours; "": UTC.
+	TimeZone string `json:"time_zone,omitempty"`
+
 	// Except, if set, is another version of the same table. Rows that both versions store at the same position of the same
 	// segment are excluded. The remaining rows were added, deleted or moved by a merge between the two versions.
 	Except At `json:"except,omitzero"`

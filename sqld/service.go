@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// service is the Flight service that the parent node calls. Tickets and commands are a wire.Statement in JSON.
+// service is the Flight service that the parent node calls. Tickets and commands are a wire.Forwarded in JSON.
 type service struct {
 	flight.BaseFlightServer
 	engine *lake.Engine
@@ -86,7 +86,7 @@ func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*f
 	return &flight.SchemaResult{Schema: flight.SerializeSchema(found, memory.DefaultAllocator)}, nil
 }
 
-func parse(request []byte) (s wire.Statement, err error) {
+func parse(request []byte) (s wire.Forwarded, err error) {
 	if err := json.Unmarshal(request, &s); err != nil {
 		return s, fault.Errorf(fault.Internal, "cannot decode the statement from the node: %w", err)
 	}

@@ -5,15 +5,15 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // Descriptor is the command of a FlightDescriptor. Exactly one of Query, SQL and Put is set.
 // Other Flight clients may also send plain SQL as the command, or the name of a table as the
 // path, to read the whole table or to load rows.
 type Descriptor struct {
+	Statement // GetFlightInfo, GetSchema; also a DoGet ticket
+
 	Query *expr.Query `json:"query,omitempty"` // GetFlightInfo, GetSchema
-	SQL   string      `json:"sql,omitempty"`   // GetFlightInfo, GetSchema
 	At    expr.At     `json:"at,omitzero"`     // with SQL: the version to read; it overrides AS OF in the text
 	Put   *Put        `json:"put,omitempty"`   // DoPut
 }
@@ -70,14 +70,6 @@ const DelegateHeader = "tarn-delegate"
 // ProgressHeader has an id that a client assigns to a DoGet, so that ActionProgress can find it. tarn-sqld passes the header on
 // with the scans of a statement.
 const ProgressHeader = "tarn-progress"
-
-// Statement is a node's SQL request to tarn-sqld, sent as a Flight ticket or command.
-type Statement struct {
-	SQL     string       `json:"sql"`
-	Refusal *fault.Error `json:"refusal"`        // error of the node's engine; it is reported if DuckDB rejects the statement too
-	View    *View        `json:"view,omitempty"` // a view that is being created, and that the statement can already read
-	Rows    []byte       `json:"rows,omitempty"` // an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
-}
 
 // Write modes, which set how a DoPut stream is committed.
 const (

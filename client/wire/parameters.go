@@ -1,123 +1,134 @@
 package wire
 
 import (
-	"encoding/hex"
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
 	"fmt"
-	"iter"
-	"math"
-	"regexp"
 	"strconv"
-	"strings"
-	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
 )
 
-// sqlParts matches the parameters ? and $1, and the tokens that can hide them: strings, quoted names, comments and words.
-var sqlParts = regexp.MustCompile(`(?s)[eE]'(?:[^'\\]|''|\\.)*'|'(?:[^']|'')*'|"(?:[^"]|"")*"|--[^\n]*|/\*.*?\*/|\$\$.*?\$\$|[\pL_][\pL_0-9$]*|\?|\$[0-9]+`)
+// Parameters are the typed values of $1, $2 and so on, each an array with one element in garbage-collected memory. As in
+// DuckDB, a string is coerced like a string literal, and all other values keep their types.
+//
+// In JSON they are an uncompressed Arrow IPC stream with one row, in base64.
+type Parameters []arrow.Array
 
-// parts yields a SQL statement's words, strings, quoted names, parameters, brackets and commas. It skips comments.
-func parts(text string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for text != "" {
-			at := partsAndBrackets.FindStringIndex(text)
-			if at == nil {
-				return
-			}
-			part := text[at[0]:at[1]]
-			text = text[at[1]:]
-			if !strings.HasPrefix(part, "--") && !strings.HasPrefix(part, "/*") && !yield(part) {
-				return
-			}
-		}
+// MaxParameters is the maximum number of parameters in a statement, as in PostgreSQL.
+const MaxParameters = 65535
+
+// maxParameterBytes limits the decoded size of a statement's parameters.
+const maxParameterBytes = 64 << 20
+
+// MarshalJSON implements json.Marshaler.
+func (p Parameters) MarshalJSON() ([]byte, error) {
+	fields := make([]arrow.Field, len(p))
+	for i, value := range p {
+		fields[i] = arrow.Field{Name: strconv.Itoa(i + 1), Type: value.DataType(), Nullable: true}
 	}
+	row := array.NewRecordBatch(arrow.NewSchema(fields, nil), p, 1)
+
+	var stream bytes.Buffer
+	w := ipc.NewWriter(&stream, ipc.WithSchema(row.Schema()))
+	if err := errors.Join(w.Write(row), w.Close()); err != nil {
+		return nil, err
+	}
+	return json.Marshal(stream.Bytes())
 }
 
-var partsAndBrackets = regexp.MustCompile(sqlParts.String() + `|[(),]`)
-
-// Bind replaces the parameters of a statement with values. Parameters are either ? or $1, $2 and so on:
-//
-//	Bind("SELECT * FROM t WHERE a = ? AND b < ?", "it's", 5)   // … a = 'it''s' AND b < 5
-//
-// A value is nil, a bool, a number, a string, a []byte or a time.Time. Each one must be used.
-func Bind(statement string, values ...any) (string, error) {
-	literals := make([]string, len(values))
-	for i, v := range values {
-		var err error
-		literals[i], err = literalOf(v)
+// UnmarshalJSON implements json.Unmarshaler. The input may be hostile. Values get Tarn's types; see schema.ResultType.
+func (p *Parameters) UnmarshalJSON(text []byte) (err error) {
+	var stream []byte
+	if err := json.Unmarshal(text, &stream); err != nil || len(stream) == 0 {
+		return err
+	}
+	defer func() {
+		if v := recover(); v != nil { // Arrow's reader and Budget panic on malformed input
+			err = fmt.Errorf("%v", v)
+		}
 		if err != nil {
-			return "", fault.Errorf(fault.InvalidArgument, "value %d: %w", i+1, err)
+			err = fault.Errorf(fault.InvalidArgument, "invalid parameters: %w", err)
 		}
-	}
+	}()
 
-	used := make([]bool, len(values))
-	next := 0
-	missing := ""
-	bound := sqlParts.ReplaceAllStringFunc(statement, func(part string) string {
-		n := next
-		switch {
-		case part == "?":
-			next++
-		case part[0] == '$' && part != "$$" && part[1] != '$':
-			n, _ = strconv.Atoi(part[1:])
-			n--
-		default:
-			return part
-		}
-		if n < 0 || n >= len(values) {
-			missing = part
-			return part
-		}
-		used[n] = true
-		return literals[n]
-	})
-
-	for i := range used {
-		if !used[i] {
-			return "", fault.Errorf(fault.InvalidArgument, "the statement has no parameter for value %d", i+1).WithHint("write ? or $%d in its place", i+1)
-		}
+	row, err := onlyRow(stream)
+	if err != nil {
+		return err
 	}
-	if missing != "" {
-		return "", fault.Errorf(fault.InvalidArgument, "parameter %s has no value: %s given", missing, fault.Count(len(values), "value"))
-	}
-	return bound, nil
+	*p, err = ParametersOf(row, 0)
+	return err
 }
 
-// literalOf returns a value as SQL that means the same to Tarn's engine and to DuckDB. Negative numbers are
-// in brackets, because a second minus before them would begin a comment.
-func literalOf(v any) (string, error) {
-	switch v := v.(type) {
-	case nil:
-		return "NULL", nil
-	case bool:
-		return strings.ToUpper(strconv.FormatBool(v)), nil
-	case int, int8, int16, int32, int64, uint, uint8, uint16, uint32, uint64:
-		return bracketed(fmt.Sprint(v)), nil
-	case float32:
-		return floatLiteral(float64(v), 32), nil
-	case float64:
-		return floatLiteral(v, 64), nil
-	case string:
-		return "'" + strings.ReplaceAll(v, "'", "''") + "'", nil
-	case []byte:
-		return "from_hex('" + hex.EncodeToString(v) + "')", nil
-	case time.Time:
-		return "TIMESTAMP '" + v.UTC().Format("2006-01-02 15:04:05.999999999") + "'", nil
+// ParametersOf returns a row of a batch, which may be hostile, as parameter values. They may share the batch's memory.
+func ParametersOf(batch arrow.RecordBatch, row int) (Parameters, error) {
+	if batch.NumCols() > MaxParameters {
+		return nil, fmt.Errorf("%d values; the limit is %d", batch.NumCols(), MaxParameters)
 	}
-	return "", fmt.Errorf("a %T cannot be a parameter; convert it to a number, a string, a []byte or a time.Time", v)
+	values := make(Parameters, batch.NumCols())
+	left := int64(maxParameterBytes)
+	for i, column := range batch.Columns() {
+		value := array.NewSlice(schema.WithNullBuffers(column), int64(row), int64(row)+1)
+		err := array.ValidateFull(value)
+		if err == nil {
+			left -= schema.PlainBytes(value, left)
+		}
+		if left < 0 {
+			return nil, fmt.Errorf("the values have more than %d bytes", maxParameterBytes)
+		}
+		if err == nil {
+			values[i], err = schema.ResultValues(memory.DefaultAllocator, value)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("$%d: %w", i+1, err)
+		}
+	}
+	return values, nil
 }
 
-func bracketed(number string) string {
-	if strings.HasPrefix(number, "-") {
-		return "(" + number + ")"
+// onlyRow decodes an Arrow IPC stream that has exactly one row.
+func onlyRow(stream []byte) (arrow.RecordBatch, error) {
+	if err := verifyStream(stream); err != nil {
+		return nil, err
 	}
-	return number
+	schema.RegisterTypes()
+	r, err := ipc.NewReader(bytes.NewReader(stream), ipc.WithAllocator(NewBudget(maxParameterBytes)))
+	if err != nil {
+		return nil, err
+	}
+	if !r.Next() || r.RecordBatch().NumRows() != 1 {
+		return nil, errors.Join(errors.New("expected one row"), r.Err())
+	}
+	return r.RecordBatch(), nil
 }
 
-// floatLiteral formats v as a SQL literal. It always has an exponent, so that SQL reads it as a float and not as a decimal.
-func floatLiteral(v float64, bits int) string {
-	if math.IsNaN(v) || math.IsInf(v, 0) {
-		return fmt.Sprintf("CAST('%v' AS DOUBLE)", v)
+// verifyStream checks the framing and metadata of each message in an Arrow IPC stream.
+func verifyStream(stream []byte) error {
+	const prefix = 8 // the continuation marker and the metadata length
+	for len(stream) > prefix {
+		size := int64(binary.LittleEndian.Uint32(stream[4:]))
+		if binary.LittleEndian.Uint32(stream) != 0xffffffff || size > int64(len(stream)-prefix) {
+			return errFlat
+		}
+		m, err := VerifyMessage(stream[prefix:][:size])
+		if err != nil {
+			return err
+		}
+		stream = stream[prefix+size:]
+		if m.BodyBytes < 0 || m.BodyBytes > int64(len(stream)) {
+			return errFlat
+		}
+		stream = stream[m.BodyBytes:]
 	}
-	return bracketed(strconv.FormatFloat(v, 'e', -1, bits))
+	if len(stream) > 0 && string(stream) != "\xff\xff\xff\xff\x00\x00\x00\x00" { // the end-of-stream marker
+		return errFlat
+	}
+	return nil
 }

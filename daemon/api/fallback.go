@@ -23,8 +23,8 @@ type fallback struct {
 }
 
 // query runs a statement in tarn-sqld (DuckDB) after the built-in engine has rejected it, and streams the result.
-func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, text string, refusal error, stream flight.FlightService_DoGetServer) error {
-	statement, node, err := s.beyondEngine(ctx, text, refusal)
+func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, request wire.Forwarded, refusal error, stream flight.FlightService_DoGetServer) error {
+	statement, node, err := s.beyondEngine(ctx, request, refusal)
 	if err != nil {
 		return err
 	}
@@ -40,56 +40,42 @@ func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, text 
 	})
 }
 
-// compute retries a statement in tarn-sqld after the built-in engine failed on a value, such as a sum beyond 64 bits. If
-// tarn-sqld fails too, compute returns the engine's original error.
-func (s *fallback) compute(ctx context.Context, end context.CancelCauseFunc, text string, failure error, stream flight.FlightService_DoGetServer) error {
-	if err := s.query(ctx, end, text, failure, stream); err != nil {
-		return failure
-	}
-	return nil
-}
-
-// computeRows runs a query in tarn-sqld over an Arrow stream of rows instead of a table.
-func (s *fallback) computeRows(text string, rows []byte, stream flight.FlightService_DoGetServer) error {
-	refusal := fault.Errorf(fault.Unsupported, "expressions in RETURNING and DO UPDATE SET need tarn-sqld").WithHint("use only plain column names in these clauses")
-	statement, node, err := s.beyondEngine(stream.Context(), text, refusal)
+// schema returns the serialized result schema of a statement that the built-in engine has rejected.
+func (s *fallback) schema(ctx context.Context, request wire.Forwarded, refusal error) ([]byte, error) {
+	request, node, err := s.beyondEngine(ctx, request, refusal)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	statement.Rows = rows
-	return s.relay.Query(stream.Context(), node, statement, stream.Send)
+	return s.relay.Schema(ctx, node, request)
 }
 
 // viewSchema returns the schema of a view, which may not be in the catalog yet.
 func (s *fallback) viewSchema(ctx context.Context, v *wire.View) ([]byte, error) {
-	refusal := fault.Errorf(fault.Unsupported, "view %q needs tarn-sqld", v.Name).WithHint("query its tables")
-	statement, node, err := s.beyondEngine(ctx, sql.Format(&expr.Query{Table: v.Name}), refusal)
-	if err != nil {
-		return nil, err
-	}
-	statement.View = v
-	return s.relay.Schema(ctx, node, statement)
+	request := wire.Forward(sql.Format(&expr.Query{Table: v.Name}))
+	request.View = v
+	return s.schema(ctx, request, fault.Errorf(fault.Unsupported, "view %q needs tarn-sqld", v.Name).WithHint("query its tables"))
 }
 
 // beyondEngine builds the tarn-sqld request for a statement that the built-in engine has rejected, and finds a node with
 // tarn-sqld. If the rejection has another cause than unsupported SQL, such as a lack of memory, it returns that error.
-func (s *fallback) beyondEngine(ctx context.Context, text string, refusal error) (_ wire.Statement, node string, _ error) {
+func (s *fallback) beyondEngine(ctx context.Context, request wire.Forwarded, refusal error) (_ wire.Forwarded, node string, _ error) {
 	e := fault.FromError(refusal)
 	known := e.Code == fault.InvalidArgument || e.Code == fault.Unsupported || e.Code == fault.TableNotFound || e.Code == fault.ColumnNotFound
-	if text == "" || !known || s.relay == nil {
-		return wire.Statement{}, "", refusal
+	if request.SQL == "" || !known || s.relay == nil {
+		return wire.Forwarded{}, "", refusal
 	}
 	if node, ok := s.relay.Find(ctx); ok {
 		if node != "" && !mayAskOthers(ctx) {
-			return wire.Statement{}, "", fault.Errorf(fault.Unsupported, "this statement needs tarn-sqld on the node of its transaction, because other nodes cannot see uncommitted changes").
+			return wire.Forwarded{}, "", fault.Errorf(fault.Unsupported, "this statement needs tarn-sqld on the node of its transaction, because other nodes cannot see uncommitted changes").
 				WithHint("connect to node %s, which has tarn-sqld, or COMMIT first", node)
 		}
-		return wire.Statement{SQL: text, Refusal: e}, node, nil
+		request.Refusal = e
+		return request, node, nil
 	}
 	if e.Code == fault.Unsupported {
-		return wire.Statement{}, "", e.WithHint("make sql, which builds tarn-sqld for all of SQL; without it: %s", cmp.Or(e.Hint, "use other functions"))
+		return wire.Forwarded{}, "", e.WithHint("make sql, which builds tarn-sqld for all of SQL; without it: %s", cmp.Or(e.Hint, "use other functions"))
 	}
-	return wire.Statement{}, "", refusal
+	return wire.Forwarded{}, "", refusal
 }
 
 // answerStatement runs a statement for a node that has no tarn-sqld. meter counts the rows read.

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 
@@ -10,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc"
 )
 
@@ -28,19 +30,21 @@ type service struct {
 // GetFlightInfo plans a query and returns the ticket for its rows. There is always one
 // endpoint without a location, because many clients read only one.
 func (s *service) GetFlightInfo(ctx context.Context, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
-	p, q, err := s.queries.planRequest(ctx, len(d.GetCmd()), func() (*expr.Query, error) { return queryOf(d) }, nil)
+	p, err := s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return describedBy(ctx, d) }, nil)
 	if err != nil {
-		return s.relayInfo(ctx, d, err)
+		return nil, err
 	}
-
-	s.queries.engine.InUse.Begin(p.Version())(true)
-	ticket, err := json.Marshal(wire.Ticket{Query: *q})
+	found, err := s.schemaOf(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	ticket, err := s.ticketFor(p)
 	if err != nil {
 		return nil, err
 	}
 
 	return &flight.FlightInfo{
-		Schema:           flight.SerializeSchema(p.Schema(), memory.DefaultAllocator),
+		Schema:           found,
 		FlightDescriptor: d,
 		Endpoint:         []*flight.FlightEndpoint{{Ticket: &flight.Ticket{Ticket: ticket}}},
 		TotalRecords:     -1,
@@ -49,42 +53,36 @@ func (s *service) GetFlightInfo(ctx context.Context, d *flight.FlightDescriptor)
 	}, nil
 }
 
-// GetSchema returns the schema of the rows of a query.
-func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*flight.SchemaResult, error) {
-	p, _, err := s.queries.planRequest(ctx, len(d.GetCmd()), func() (*expr.Query, error) { return queryOf(d) }, nil)
-	if err != nil {
-		info, err := s.relayInfo(ctx, d, err)
-		return &flight.SchemaResult{Schema: info.GetSchema()}, err
+// ticketFor returns a ticket for a statement. The ticket of a write has a new statement id, so the write takes effect only
+// once, however often the ticket is used.
+func (s *service) ticketFor(p prepared) ([]byte, error) {
+	if p.Change == nil && p.Refusal == nil {
+		s.queries.engine.InUse.Begin(p.plan.Version())(true)
+		return json.Marshal(wire.Ticket{Query: *p.pinned})
 	}
-	return &flight.SchemaResult{Schema: flight.SerializeSchema(p.Schema(), memory.DefaultAllocator)}, nil
+	p.Source.ID = cmp.Or(p.Source.ID, rand.Text())
+	return json.Marshal(p.Source)
 }
 
-// relayInfo answers GetFlightInfo for a statement that the built-in engine has rejected: a write, or a query for tarn-sqld. The
-// ticket is the SQL text.
-func (s *service) relayInfo(ctx context.Context, d *flight.FlightDescriptor, refusal error) (*flight.FlightInfo, error) {
-	text := statementIn(d.GetCmd())
-	if wire.IsChange(text) {
-		return s.statements.changeInfo(ctx, d, text)
-	}
-
-	statement, node, err := s.queries.fallback.beyondEngine(ctx, text, refusal)
+// GetSchema returns the result schema of a query or statement.
+func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*flight.SchemaResult, error) {
+	p, err := s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return describedBy(ctx, d) }, nil)
 	if err != nil {
 		return nil, err
 	}
+	found, err := s.schemaOf(ctx, p)
+	return &flight.SchemaResult{Schema: found}, err
+}
 
-	found, err := s.queries.fallback.relay.Schema(ctx, node, statement)
-	if err != nil {
-		return nil, err
+// schemaOf returns a statement's serialized result schema, without running the statement.
+func (s *service) schemaOf(ctx context.Context, p prepared) ([]byte, error) {
+	switch {
+	case p.Change != nil:
+		return s.statements.schema(ctx, p.Statement)
+	case p.Refusal != nil:
+		return s.queries.fallback.schema(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
 	}
-
-	return &flight.FlightInfo{
-		Schema:           found,
-		FlightDescriptor: d,
-		Endpoint:         []*flight.FlightEndpoint{{Ticket: &flight.Ticket{Ticket: []byte(statement.SQL)}}},
-		TotalRecords:     -1,
-		TotalBytes:       -1,
-		Ordered:          true,
-	}, nil
+	return flight.SerializeSchema(p.plan.Schema(), memory.DefaultAllocator), nil
 }
 
 // DoGet runs the query or SQL statement in a ticket.
@@ -93,11 +91,20 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 	defer end()
 	ctx, leave := s.queries.running.enter(stream.Context())
 	defer leave()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	stream = &grpc.GenericServerStream[flight.Ticket, flight.FlightData]{ServerStream: &contextStream{stream, ctx}}
-	if text := string(t.GetTicket()); wire.IsChange(text) {
-		return s.statements.change(text, stream)
+
+	p, err := s.queries.prepare(ctx, len(t.GetTicket()), func() (*sql.Statement, error) { return parseRequest(ctx, t.GetTicket()) }, cancel)
+	switch {
+	case err != nil:
+		return err
+	case p.Change != nil:
+		return s.statements.change(p.Statement, stream)
+	case p.Refusal != nil:
+		return s.queries.fallback.query(ctx, cancel, wire.Forwarded{Statement: p.Source}, p.Refusal, stream)
 	}
-	return s.queries.read(t, stream)
+	return s.queries.run(ctx, cancel, p, stream)
 }
 
 // DoPut receives rows, as appends or as a load; see wire.Put.

@@ -49,36 +49,34 @@ func (s *queries) register(h handlers) {
 	}
 }
 
-// query runs a statement's query and sends its rows. refusal is why the built-in engine cannot run the query; nil: try the
-// engine.
-func (s *queries) query(text string, refusal error, stream flight.FlightService_DoGetServer) error {
-	if refusal == nil {
-		return s.read(&flight.Ticket{Ticket: []byte(text)}, stream)
-	}
+// query runs a query that a statement has generated, and sends its rows. The node's engine is tried first, unless the request
+// has a refusal.
+func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGetServer) error {
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)
-	return s.fallback.query(ctx, end, text, refusal, stream)
+	if request.Refusal != nil {
+		return s.fallback.query(ctx, end, request, request.Refusal, stream)
+	}
+
+	p, err := s.prepare(ctx, len(request.SQL), func() (*sql.Statement, error) { return sql.ParseGenerated(request.Statement) }, end)
+	switch {
+	case err != nil:
+		return err
+	case p.Change != nil:
+		return fault.Errorf(fault.InvalidArgument, "expected a query, but found %s", p.Verb)
+	case p.Refusal != nil:
+		return s.fallback.query(ctx, end, request, p.Refusal, stream)
+	}
+	return s.run(ctx, end, p, stream)
 }
 
-// read runs the query in a Flight ticket and streams its rows. If the built-in engine cannot run it, tarn-sqld does.
-func (s *queries) read(t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
-	ctx, end := context.WithCancelCause(stream.Context())
-	defer end(nil)
-	again := false
-	parse := func() (*expr.Query, error) {
-		q, err := ticketQuery(t)
-		again = err == nil && q.At != (expr.At{}) // a pinned version may be read again
-		return q, err
-	}
-	p, q, err := s.planRequest(ctx, len(t.GetTicket()), parse, end)
-	if err != nil {
-		return s.fallback.query(ctx, end, statementIn(t.GetTicket()), err, stream)
-	}
-
-	defer s.engine.InUse.Begin(p.Version())(again)
+// run streams the rows of a query that the node's engine has planned. end cancels ctx.
+func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query prepared, stream flight.FlightService_DoGetServer) error {
+	p := query.plan
+	defer s.engine.InUse.Begin(p.Version())(query.Query.At != (expr.At{})) // a pinned version may be read again
 	s.metrics.scans.Inc()
-	answer := &versioned{stream: stream, version: q.At.Version}
-	err = sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
+	answer := &versioned{stream: stream, version: query.pinned.At.Version}
+	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
 		w := wire.NewBatchWriter(answer, p.Schema(), true)
 		for part, err := range p.RunExchange(ctx, s.engine.Readers, acceptedPages(ctx), s.exchange(ctx)) {
 			if err != nil {
@@ -91,10 +89,6 @@ func (s *queries) read(t *flight.Ticket, stream flight.FlightService_DoGetServer
 		}
 		return out.send(w.Close) // sends the schema if there was no batch
 	})
-	if fault.IsCode(err, fault.InvalidArgument) && !answer.begun.Load() {
-		return s.fallback.compute(ctx, end, statementIn(t.GetTicket()), err, stream)
-	}
-	return err
 }
 
 // rows runs an internal query within the caller's quota.

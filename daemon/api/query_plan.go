@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // plan plans a query. The returned query is pinned to the version that it reads. evict cancels the call if other queries need
@@ -92,17 +93,24 @@ func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err
 	}
 }
 
-// planRequest parses and plans a request. size is its length in bytes.
-func (s *queries) planRequest(ctx context.Context, size int, parse func() (*expr.Query, error), evict func(error)) (*scan.Plan, *expr.Query, error) {
+// prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change or Refusal is set.
+type prepared struct {
+	*sql.Statement
+	plan   *scan.Plan
+	pinned *expr.Query // Query at the version that plan reads
+}
+
+// prepare parses and plans a request. size is its length in bytes.
+func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Statement, error), evict func(error)) (p prepared, err error) {
 	done, err := s.awaitPlanning(ctx, size)
 	if err != nil {
-		return nil, nil, err
+		return p, err
 	}
 	defer done()
 
-	q, err := parse()
-	if err != nil {
-		return nil, nil, err
+	p.Statement, err = parse()
+	if err == nil && p.Query != nil {
+		p.plan, p.pinned, p.Refusal = s.plan(ctx, p.Query, evict)
 	}
-	return s.plan(ctx, q, evict)
+	return p, err
 }

@@ -2,8 +2,10 @@ package api
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
-	"strings"
+	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
@@ -34,8 +36,8 @@ func checkSize(request []byte) error {
 	return nil
 }
 
-// queryOf returns the query in a descriptor.
-func queryOf(d *flight.FlightDescriptor) (*expr.Query, error) {
+// describedBy parses the query or statement in a descriptor.
+func describedBy(ctx context.Context, d *flight.FlightDescriptor) (*sql.Statement, error) {
 	if d == nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "the call has no flight descriptor").WithHint("give a table as path, or SQL as command")
 	}
@@ -43,72 +45,48 @@ func queryOf(d *flight.FlightDescriptor) (*expr.Query, error) {
 		if len(d.Path) != 1 {
 			return nil, fault.Errorf(fault.InvalidArgument, "the descriptor path has %d elements; want only the table name", len(d.Path))
 		}
-		return &expr.Query{Table: d.Path[0]}, nil
+		return &sql.Statement{Query: &expr.Query{Table: d.Path[0]}}, nil
 	}
-	return parseCommand(d.Cmd)
+	return parseRequest(ctx, d.Cmd)
 }
 
-// parseCommand parses a wire.Descriptor in JSON, or SQL.
-func parseCommand(cmd []byte) (*expr.Query, error) {
-	text := strings.TrimSpace(string(cmd))
-	if !strings.HasPrefix(text, "{") {
-		return sql.Parse(text)
-	}
-
-	if err := checkSize(cmd); err != nil {
+// parseRequest parses a ticket or command: plain SQL, or a wire.Descriptor in JSON. The result has no Source if tarn-sqld must
+// not run it.
+func parseRequest(ctx context.Context, request []byte) (*sql.Statement, error) {
+	d, err := descriptorOf(request)
+	if err != nil {
 		return nil, err
 	}
-
-	var d wire.Descriptor
-	if err := json.Unmarshal(cmd, &d); err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "the command is neither SQL nor a query in JSON: %w", err)
+	if d.Query != nil {
+		return &sql.Statement{Query: d.Query}, nil
 	}
 
+	d.TimeZone = cmp.Or(d.TimeZone, headerOf(ctx, wire.TimeZoneHeader))
+	d.ID = cmp.Or(d.ID, headerOf(ctx, wire.StatementHeader))
+	s, err := sql.ParseStatement(d.Statement)
 	switch {
-	case d.Query != nil:
-		return d.Query, nil
-	case d.SQL != "":
-		return parseAt(d.SQL, d.At)
+	case err != nil || d.At == (expr.At{}):
+		return s, err
+	case s.Query == nil:
+		return nil, cmp.Or(s.Refusal, error(fault.Errorf(fault.InvalidArgument, "%s cannot run at an old version", s.Verb)))
 	}
-
-	return nil, fault.Errorf(fault.InvalidArgument, "the command holds neither a query nor SQL")
+	s.Query.At = d.At
+	return &sql.Statement{Query: s.Query}, nil
 }
 
-// parseAt parses SQL. A non-zero at overrides AS OF in the text.
-func parseAt(text string, at expr.At) (*expr.Query, error) {
-	q, err := sql.Parse(text)
-	if err == nil && at != (expr.At{}) {
-		q.At = at
+func descriptorOf(request []byte) (d wire.Descriptor, err error) {
+	if !bytes.HasPrefix(bytes.TrimSpace(request), []byte("{")) {
+		d.SQL = string(request)
+		return d, nil
 	}
-	return q, err
-}
-
-// statementIn returns the SQL of a ticket or command, or "" if it has none or names a version.
-func statementIn(request []byte) string {
-	text := strings.TrimSpace(string(request))
-	if !strings.HasPrefix(text, "{") {
-		return text
+	if err := checkSize(request); err != nil {
+		return d, err
 	}
-
-	var d wire.Descriptor
-	if err := json.Unmarshal(request, &d); err != nil || d.At != (expr.At{}) {
-		return ""
+	if !utf8.Valid(request) { // which JSON would replace silently
+		return d, fault.Errorf(fault.InvalidArgument, "the query is not valid UTF-8")
 	}
-
-	return d.SQL
-}
-
-func ticketQuery(t *flight.Ticket) (*expr.Query, error) {
-	var ticket wire.Ticket
-	text := strings.TrimSpace(string(t.GetTicket()))
-	if !strings.HasPrefix(text, "{") {
-		return sql.Parse(text)
+	if err := json.Unmarshal(request, &d); err != nil {
+		return d, fault.Errorf(fault.InvalidArgument, "the request is neither SQL nor a query in JSON: %w", err).WithHint("get a ticket with GetFlightInfo")
 	}
-	if err := checkSize(t.GetTicket()); err != nil {
-		return nil, err
-	}
-	if err := json.Unmarshal([]byte(text), &ticket); err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "the ticket is not valid: %w", err).WithHint("get a ticket with GetFlightInfo")
-	}
-	return &ticket.Query, nil
+	return d, nil
 }

@@ -24,7 +24,7 @@ func TestLargeRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if q, err := parseCommand(long); err != nil || expr.Check(q) != nil {
+	if q, err := parseRequest(t.Context(), long); err != nil || expr.Check(q.Query) != nil {
 		t.Errorf("a list of %d: %v", len(in.Args)-1, err)
 	}
 	for name, cmd := range map[string]string{
@@ -33,7 +33,7 @@ func TestLargeRequests(t *testing.T) {
 		"bytes": `{"sql":"` + strings.Repeat(" ", maxRequest) + `"}`,
 		"signs": "SELECT " + strings.Repeat("~", 5*expr.MaxNodes) + "1",
 	} {
-		if _, err := parseCommand([]byte(cmd)); !fault.IsCode(err, fault.LimitExceeded) {
+		if _, err := parseRequest(t.Context(), []byte(cmd)); !fault.IsCode(err, fault.LimitExceeded) {
 			t.Errorf("%s: %.200v; want %s", name, err, fault.LimitExceeded)
 		}
 	}

@@ -3,11 +3,10 @@ package api
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
@@ -37,15 +36,12 @@ type statements struct {
 }
 
 // change runs a SQL statement that changes tables, and sends its row count or its RETURNING rows.
-func (s *statements) change(text string, stream flight.FlightService_DoGetServer) error {
-	ctx, sent, err := statementOf(stream.Context(), text)
+func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_DoGetServer) error {
+	ctx, sent, err := sentAs(stream.Context(), parsed.Source.ID)
 	if err != nil {
 		return err
 	}
-	c, err := sql.ParseChange(text)
-	if err != nil {
-		return err
-	}
+	c := parsed.Change
 
 	kept := int64(0)
 	defer func() { s.memory.messages.Unkeep(kept) }()
@@ -54,6 +50,7 @@ func (s *statements) change(text string, stream flight.FlightService_DoGetServer
 		ctx = withArchived(ctx, wire.ArchivedFail)
 	}
 	node := s.runner(ctx)
+	node.Source = parsed.Source
 	node.Keep = func(bytes int64) bool {
 		ok := s.memory.messages.Keep(bytes)
 		if ok {
@@ -92,7 +89,7 @@ func (s *statements) change(text string, stream flight.FlightService_DoGetServer
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
-		w := wire.NewBatchWriter(stream, found, true)
+		w := wire.NewBatchWriter(stream, withCommand(found, parsed), true)
 		for _, batch := range batches {
 			for part := range wire.Slices(batch, maxSend) {
 				if err := out.send(func() error { return w.Write(part, nil) }); err != nil {
@@ -107,7 +104,7 @@ func (s *statements) change(text string, stream flight.FlightService_DoGetServer
 // runner returns the executor for a call's SQL statement.
 func (s *statements) runner(ctx context.Context) *statement.Node {
 	return &statement.Node{
-		Ingester: s.engine.Ingester(), Query: s.queries.query, Compute: s.queries.fallback.computeRows,
+		Ingester: s.engine.Ingester(), Query: s.queries.query,
 		Create: s.tables.createTable, CheckCreate: s.tables.checkCreate, Alter: s.tables.alterTable, Drop: s.tables.dropTable,
 		CheckView: s.tables.checkView,
 		Propose: func(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
@@ -134,10 +131,8 @@ func (s *statements) orHeld(ctx context.Context, table string, err error) error 
 	return cmp.Or(view.CheckHeld(t.ID, needed.Segments), error(fault.FromError(err).WithHint("restore the archived rows: tarn tier restore %s --for 7d; or: --archived=restore", table)))
 }
 
-// statementOf returns the statement id that the client has sent in the text or in a header. The returned context always has the
-// id as a header.
-func statementOf(ctx context.Context, text string) (context.Context, wire.Sent, error) {
-	id := cmp.Or(wire.MarkedStatement(text), headerOf(ctx, wire.StatementHeader))
+// sentAs identifies a statement by the id that the client has assigned. The returned context has the id as a header.
+func sentAs(ctx context.Context, id string) (context.Context, wire.Sent, error) {
 	if id == "" { // the client will not send the statement again
 		return ctx, wire.Sent{}, nil
 	}
@@ -152,30 +147,29 @@ func statementOf(ctx context.Context, text string) (context.Context, wire.Sent, 
 	return metadata.NewIncomingContext(ctx, md), wire.Sent{BatchID: wire.BatchID{Producer: id, Seq: 1}, Waited: waited}, nil
 }
 
-// changeInfo answers GetFlightInfo for a statement that changes tables, without running it. The ticket carries a new statement
-// id, so the statement takes effect only once, however often the ticket is used.
-func (s *statements) changeInfo(ctx context.Context, d *flight.FlightDescriptor, text string) (*flight.FlightInfo, error) {
-	c, err := sql.ParseChange(text)
+// schema returns the serialized result schema of a statement that changes tables, without running it.
+func (s *statements) schema(ctx context.Context, parsed *sql.Statement) ([]byte, error) {
+	node := s.runner(ctx)
+	node.Source = parsed.Source
+	found, err := node.Schema(ctx, parsed.Change)
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.runner(ctx).Schema(ctx, c)
-	if err != nil {
-		return nil, err
+	return flight.SerializeSchema(withCommand(found, parsed), memory.DefaultAllocator), nil
+}
+
+// withCommand labels a write's result schema, so that clients need not read SQL.
+func withCommand(result *arrow.Schema, parsed *sql.Statement) *arrow.Schema {
+	labels := map[string]string{wire.CommandKey: parsed.Verb}
+	if parsed.Change.Returning == nil {
+		labels[wire.RowCountKey] = "true"
 	}
-	ticket := wire.MarkStatement(rand.Text(), text)
-	return &flight.FlightInfo{
-		Schema:           flight.SerializeSchema(found, memory.DefaultAllocator),
-		FlightDescriptor: d,
-		Endpoint:         []*flight.FlightEndpoint{{Ticket: &flight.Ticket{Ticket: []byte(ticket)}}},
-		TotalRecords:     -1,
-		TotalBytes:       -1,
-	}, nil
+	return arrow.NewSchema(result.Fields(), new(arrow.MetadataFrom(labels)))
 }
 
 // queryUnheld runs a query over the segments that are not under a legal hold.
-func (s *statements) queryUnheld(text string, _ error, out flight.FlightService_DoGetServer) error {
-	q, err := sql.Parse(text)
+func (s *statements) queryUnheld(request wire.Forwarded, out flight.FlightService_DoGetServer) error {
+	q, err := sql.Parse(request.SQL)
 	if err != nil {
 		return err
 	}
@@ -193,9 +187,13 @@ func (s *statements) queryUnheld(text string, _ error, out flight.FlightService_
 	if len(q.Segments) == 0 { // an empty list would mean all segments
 		q.Limit = new(int64)
 	}
-	ticket, err := json.Marshal(wire.Ticket{Query: *q})
+
+	ctx, end := context.WithCancelCause(out.Context())
+	defer end(nil)
+	p := prepared{Statement: &sql.Statement{Query: q}}
+	p.plan, p.pinned, err = s.queries.plan(ctx, q, end)
 	if err != nil {
 		return err
 	}
-	return s.queries.read(&flight.Ticket{Ticket: ticket}, out)
+	return s.queries.run(ctx, end, p, out)
 }

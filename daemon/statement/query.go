@@ -20,12 +20,21 @@ type query struct {
 
 // run starts a query, with the rights of the statement's caller.
 func (n *Node) run(ctx context.Context, text string, refusal error) (*query, error) {
-	return start(ctx, func(out *stream) error {
-		if n.given != nil {
-			return n.Compute(text, n.given, out)
-		}
-		return n.Query(text, refusal, out)
-	})
+	return start(ctx, func(out *stream) error { return n.Query(n.request(text, refusal, n.given), out) })
+}
+
+// request returns the request for a query of the statement. rows is an Arrow IPC stream that the query reads as
+// sql.ReturnedRows, or nil.
+func (n *Node) request(text string, refusal error, rows []byte) wire.Forwarded {
+	r := wire.Forwarded{Statement: n.Source, Rows: rows}
+	r.SQL = text
+	if rows != nil {
+		refusal = fault.Errorf(fault.Unsupported, "expressions in RETURNING and DO UPDATE SET need tarn-sqld").WithHint("use only plain column names in these clauses")
+	}
+	if refusal != nil {
+		r.Refusal = fault.FromError(refusal)
+	}
+	return r
 }
 
 // start runs a query function in a goroutine, and returns a reader for the rows that it streams.

@@ -223,7 +223,7 @@ func (n *Node) compute(ctx context.Context, query string, rows arrow.RecordBatch
 	if err != nil {
 		return nil, nil, err
 	}
-	results, err := start(ctx, func(out *stream) error { return n.Compute(query, content, out) })
+	results, err := start(ctx, func(out *stream) error { return n.Query(n.request(query, nil, content), out) })
 	if err != nil {
 		return nil, nil, withoutPlace(err)
 	}

@@ -1,7 +1,7 @@
 // Package statement executes SQL statements that change tables (DML and DDL):
 //
-//	change, err := sql.ParseChange("INSERT INTO t SELECT …")
-//	receipt, err := node.Run(ctx, change, sent)
+//	parsed, err := sql.ParseStatement(wire.Statement{SQL: "INSERT INTO t SELECT …"})
+//	receipt, err := node.Run(ctx, parsed.Change, sent)
 //
 // A statement's query runs like a client query, but its rows go into the table without leaving the node. Each statement is one
 // commit, and is idempotent under its id; see wire.Sent.
@@ -49,11 +49,11 @@ type Node struct {
 	Propose   func(context.Context, catalog.Command) (catalog.Result, error)
 	CheckView func(context.Context, wire.CreateView) error
 
-	// Query sends the rows of a query to out. refusal is why the built-in engine cannot run it, or nil if unknown.
-	Query func(text string, refusal error, out flight.FlightService_DoGetServer) error
+	// Source is the client's statement. Its parameters and time zone apply to all queries that the statement runs.
+	Source wire.Statement
 
-	// Compute runs a query over sql.ReturnedRows in tarn-sqld. rows is their Arrow IPC stream.
-	Compute func(text string, rows []byte, out flight.FlightService_DoGetServer) error
+	// Query runs a query and sends its rows to out. With a refusal, it runs in tarn-sqld.
+	Query func(query wire.Forwarded, out flight.FlightService_DoGetServer) error
 
 	// Keep reserves memory until the statement ends; a negative size releases memory. It returns false if the budget is
 	// exhausted.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
@@ -16,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/shell"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 func queryCommand(conn *connection, out *output) *cobra.Command {
@@ -55,48 +58,50 @@ flag does the same for queries that the built-in engine runs.`,
 		if out.chart && explain {
 			return fault.Errorf(fault.InvalidArgument, "--chart and --explain cannot be combined").WithHint("omit one of the two flags")
 		}
-		if err := bind(&args[0], values); err != nil {
-			return err
-		}
+		s := parseLocally(args[0], values)
 		if dryRun {
-			return runDry(c, conn, out.terminal, args[0])
+			return runDry(c, conn, out.terminal, s)
 		}
-		q, err := sql.Parse(args[0])
 		if at == "" {
-			return runStatement(c, conn, out, &statement{args[0], q, err}, explain)
+			return runStatement(c, conn, out, s, explain)
 		}
-		if fault.IsCode(err, fault.Unsupported) {
-			return fault.FromError(err).WithHint("--at works only with the built-in engine; write the version after the table name instead: FROM orders AS OF VERSION 42")
+		if fault.IsCode(s.refusal, fault.Unsupported) {
+			return fault.FromError(s.refusal).WithHint("--at works only with the built-in engine; write the version after the table name instead: FROM orders AS OF VERSION 42")
 		}
-		if err != nil {
-			return err
+		if s.query == nil {
+			return cmp.Or(s.refusal, error(fault.Errorf(fault.InvalidArgument, "--at applies only to queries").WithHint("omit --at")))
 		}
-		if at != "" && q.At != (expr.At{}) {
+		if s.query.At != (expr.At{}) {
 			return fault.Errorf(fault.InvalidArgument, "the version is given twice, by --at and by AS OF")
 		}
-		return runQuery(c, conn, out, q, at, explain)
+		return runQuery(c, conn, out, s.query, at, explain)
 	}
 	return conn.addFlags(out.formatFlag(archivedFlag(c)))
 }
 
-// bind substitutes the --param values into a query, as strings that SQL casts implicitly.
-func bind(query *string, values []string) (err error) {
-	if len(values) == 0 {
-		return nil
-	}
-	texts := make([]any, len(values))
-	for i, v := range values {
-		texts[i] = v
-	}
-	*query, err = wire.Bind(*query, texts...)
-	return err
+// statement is a statement with the result of parsing it locally. The node may support more syntax than the local parser.
+type statement struct {
+	wire.Statement
+	query   *expr.Query // nil unless the local parser accepted the statement as a query
+	refusal error       // the local parser's error
 }
 
-// statement is SQL text with the result of parsing it locally. The node may support more syntax than the local parser.
-type statement struct {
-	text    string
-	query   *expr.Query // nil if the local parser rejected text
-	refusal error       // the local parser's error
+// parseLocally parses a statement. The --param values are strings, which SQL coerces like string literals.
+func parseLocally(text string, values []string) *statement {
+	s := &statement{Statement: wire.Statement{SQL: text}}
+	b := array.NewStringBuilder(memory.DefaultAllocator)
+	for _, v := range values {
+		b.Append(v)
+		s.Parameters = append(s.Parameters, b.NewArray())
+	}
+
+	parsed, err := sql.ParseStatement(s.Statement)
+	s.refusal = err
+	if err == nil {
+		s.query = parsed.Query
+		s.refusal = parsed.Refusal
+	}
+	return s
 }
 
 // runStatement runs or explains a statement. If no node is reachable, it prefers a local syntax error to the connection error.
@@ -114,14 +119,14 @@ func runStatement(c *cobra.Command, conn *connection, out *output, s *statement,
 
 		started := time.Now()
 		ctx, stop := shell.ShowProgress(c.Context(), n, out.progressWriter())
-		result, err := n.SQL(ctx, s.text) // waits for the first rows
+		result, err := n.Execute(ctx, s.Statement) // waits for the first rows
 		stop()
 		if err != nil {
 			return err
 		}
 
-		if wire.IsChange(s.text) && !wire.ReturnsRows(s.text) && out.format == "table" {
-			return printChange(out.terminal, result, wire.RowsAre(s.text), started)
+		if _, isCount := result.Command(); isCount && out.format == "table" {
+			return printChange(out.terminal, result, "", started)
 		}
 
 		most := 0
@@ -138,29 +143,28 @@ func runStatement(c *cobra.Command, conn *connection, out *output, s *statement,
 }
 
 // runDry prints how many rows a statement would change.
-func runDry(c *cobra.Command, conn *connection, term *terminal, text string) error {
-	if !wire.IsChange(text) {
+func runDry(c *cobra.Command, conn *connection, term *terminal, s *statement) error {
+	if !syntax.First(s.SQL).IsWrite() {
 		return fault.Errorf(fault.InvalidArgument, "--dry-run applies only to UPDATE, DELETE, MERGE and TRUNCATE").WithHint("omit --dry-run")
 	}
 	return conn.withClient(c.Context(), func(n *client.Client) error {
 		started := time.Now()
-		result, err := n.SQL(client.DryRun(c.Context()), text)
+		result, err := n.Execute(client.DryRun(c.Context()), s.Statement)
 		if err != nil {
 			return err
 		}
-		return printChange(term, result, "would be "+wire.RowsAre(text), started)
+		return printChange(term, result, "would be ", started)
 	})
 }
 
 // printChange prints the number of rows that a statement wrote, updated or deleted, if the result has one.
-func printChange(term *terminal, result *client.Result, rowsAre string, started time.Time) error {
-	for batch, err := range result.Batches() {
-		if err != nil {
-			return err
-		}
-		if counts, ok := batch.Column(0).(*array.Int64); ok && counts.Len() == 1 {
-			fmt.Fprintln(term.stdout, fault.Count(counts.Value(0), "row"), rowsAre)
-		}
+func printChange(term *terminal, result *client.Result, prefix string, started time.Time) error {
+	count, participle, err := shell.RowCount(result)
+	if err != nil {
+		return err
+	}
+	if count != "" {
+		fmt.Fprintln(term.stdout, count, prefix+participle)
 	}
 
 	term.note("done in %s", time.Since(started).Round(time.Millisecond))
@@ -169,7 +173,7 @@ func printChange(term *terminal, result *client.Result, rowsAre string, started 
 
 // explainStatement prints the plan of the built-in engine, or else DuckDB's plan.
 func explainStatement(c *cobra.Command, out *output, n *client.Client, s *statement) error {
-	if wire.IsChange(s.text) {
+	if syntax.First(s.SQL).IsWrite() {
 		return fault.Errorf(fault.Unsupported, "--explain applies only to read-only statements").WithHint("explain only the statement's SELECT: tarn query --explain 'SELECT …'")
 	}
 
@@ -182,7 +186,7 @@ func explainStatement(c *cobra.Command, out *output, n *client.Client, s *statem
 		return refusal
 	}
 
-	result, err := n.SQL(c.Context(), "EXPLAIN "+s.text)
+	result, err := n.Execute(c.Context(), wire.Statement{SQL: "EXPLAIN " + s.SQL, Parameters: s.Parameters})
 	if fault.IsCode(err, fault.Unsupported) {
 		return refusal // the node has no DuckDB
 	}

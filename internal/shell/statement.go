@@ -1,18 +1,19 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -36,8 +37,8 @@ func (s *Shell) execute(ctx context.Context, text string) error {
 	}
 
 	out := s.output(p)
-	if wire.IsChange(text) && !wire.ReturnsRows(text) {
-		err = s.printWritten(out, rows, text)
+	if _, isCount := rows.Command(); isCount {
+		err = s.printWritten(out, rows)
 	} else {
 		err = s.printRows(out, rows)
 	}
@@ -71,27 +72,30 @@ func (s *Shell) printRows(out io.Writer, rows *client.Result) error {
 }
 
 // printWritten prints a statement's affected row count, unless the output is a data file.
-func (s *Shell) printWritten(out io.Writer, rows *client.Result, text string) error {
-	written := int64(0)
-	for batch, err := range rows.Batches() {
-		if err != nil {
-			return err
-		}
-		if counts, ok := batch.Column(0).(*array.Int64); ok && counts.Len() > 0 {
-			written += counts.Value(0)
-		}
+func (s *Shell) printWritten(out io.Writer, rows *client.Result) error {
+	count, done, err := RowCount(rows)
+	if err != nil || s.Printer.Format != "table" {
+		return err
 	}
-
-	if s.Printer.Format != "table" {
-		return nil
-	}
-	done := "done"
-	if written > 0 {
-		done = fault.Count(written, "row") + " " + wire.RowsAre(text)
-	}
-	_, err := fmt.Fprintln(out, done)
+	_, err = fmt.Fprintln(out, strings.TrimSpace(count+" "+done))
 	return err
 }
+
+// RowCount describes the result of a write without RETURNING: "3 rows" and "deleted", or "" and "done" for DDL.
+func RowCount(result *client.Result) (count, participle string, err error) {
+	verb, _ := result.Command()
+	for batch, err := range result.Batches() {
+		if err != nil {
+			return "", "", err
+		}
+		if counts, ok := batch.Column(0).(*array.Int64); ok && counts.Len() > 0 {
+			return fault.Count(counts.Value(0), "row"), cmp.Or(participles[verb], "written"), nil
+		}
+	}
+	return "", "done", nil
+}
+
+var participles = map[string]string{"DELETE": "deleted", "TRUNCATE": "deleted", "UPDATE": "changed", "MERGE": "changed"}
 
 // result holds the first rows of the last query result, so that \chart can draw them.
 type result struct {

@@ -67,35 +67,9 @@ type Drop struct {
 	IfExists bool
 }
 
-// ParseChange reads a statement that changes tables. It returns nil for all other text. For example:
-//
-//	CREATE TABLE t (id BIGINT NOT NULL, at TIMESTAMP) WITH (partition_by = 'month(at)')
-//	INSERT INTO t (id) VALUES (1), (2)
-//
-// A query inside the statement is not checked, because it may use syntax that only DuckDB supports.
-func ParseChange(text string) (*Change, error) {
-	if !wire.IsChange(text) {
-		return nil, nil
-	}
-
-	tokens, err := scan(text)
-	p := &parser{text: text, in: tokens, ofTable: map[*expr.Expr]bool{}}
-	c := p.change()
-	switch {
-	case err != nil && !p.unread: // otherwise the error is inside a query that DuckDB may accept
-		return nil, err
-	case p.err != nil:
-		return nil, p.err
-	case err != nil && c.Insert != nil && c.Insert.Refusal != nil:
-		c.Insert.Refusal = err // the scan error cut the rows short
-	}
-	return c, nil
-}
-
-// change parses a whole DDL, DML or transaction control statement.
+// change parses a whole DDL, DML or transaction control statement. A query inside the statement is not checked, because it may
+// use syntax that only DuckDB supports.
 func (p *parser) change() *Change {
-	for p.accept(";") {
-	}
 	with := p.with()
 	switch {
 	case p.sees("INSERT") || p.sees("DELETE") || p.sees("UPDATE") || p.sees("MERGE"):
@@ -115,7 +89,7 @@ func (p *parser) change() *Change {
 		drop := &Drop{IfExists: p.accept("IF", "EXISTS")}
 		drop.Table = p.tableName()
 		p.dependents()
-		p.end()
+		p.finish()
 		return &Change{Drop: drop}
 	case p.accept("DROP", "VIEW"):
 		return p.dropView()
@@ -160,7 +134,7 @@ func (p *parser) changeRows(with string) *Change {
 	}
 
 	c.Returning = p.returning(table, alias)
-	p.end()
+	p.finish()
 	return c
 }
 
@@ -195,7 +169,7 @@ func (p *parser) transaction() string {
 	for !p.ended() && !p.sees(";") {
 		p.next()
 	}
-	p.end()
+	p.finish()
 	return word
 }
 
@@ -274,7 +248,7 @@ func (p *parser) rows() [][]*expr.Value {
 		rows = append(rows, p.row())
 	}
 	if !p.sees("RETURNING") && !p.seesConflict(0) {
-		p.end()
+		p.finish()
 	}
 	return rows
 }
@@ -318,7 +292,6 @@ func (p *parser) rest() string {
 	}
 	text := p.text[p.at(0).start:]
 	p.pos = len(p.in)
-	p.unread = true
 	return strings.TrimRight(text, "; \t\r\n")
 }
 

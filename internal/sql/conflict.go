@@ -91,8 +91,8 @@ func (i *Insert) KeepsNothing(key, given, all []string) bool {
 
 	changed := slices.Clone(key)
 	for _, a := range c.Set {
-		tokens, err := scan(a.Value)
-		if err != nil || len(tokens) != 3 || !tokens[0].is("excluded") || !tokens[1].is(".") || !strings.EqualFold(tokens[2].text, a.Column) {
+		tokens := tokensOf(a.Value)
+		if len(tokens) != 3 || !tokens[0].is("excluded") || !tokens[1].is(".") || !strings.EqualFold(tokens[2].text, a.Column) {
 			return false
 		}
 		changed = append(changed, a.Column)

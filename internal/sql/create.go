@@ -46,7 +46,7 @@ func (p *parser) create() *Change {
 	case p.sees("AS"):
 		p.fail(unsupported("a list of columns before AS").WithHint("name them in the query: CREATE TABLE t AS SELECT x AS a, CAST(y AS int64) AS b …"))
 	default:
-		p.end()
+		p.finish()
 	}
 	return &Change{Create: c, Schema: in}
 }
@@ -179,7 +179,7 @@ func (p *parser) alter() *wire.AlterTable {
 	if p.sees(",") {
 		p.fail(fault.Errorf(fault.Unsupported, "ALTER TABLE supports only one change per statement").WithHint("write a statement for each change"))
 	}
-	p.end()
+	p.finish()
 	return a
 }
 

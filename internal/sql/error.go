@@ -77,8 +77,6 @@ func (p *parser) misplaced(at int) string {
 	switch t := p.in[at]; {
 	case at == 0 && !p.fragment && !t.is("SELECT"):
 		return "a query begins with SELECT"
-	case t.is("=") && was(1, "="):
-		return "the equality operator is a single ="
 	case t.is("*") && was(1, "(") && at > 1 && p.in[at-2].kind == word:
 		return "only count takes *"
 	case t.is("-") && (was(1, "LIMIT") || was(1, "OFFSET")):

@@ -97,7 +97,7 @@ func (p *parser) not() node {
 	return p.comparison()
 }
 
-var comparisons = map[string]expr.Op{"=": expr.Eq, "!=": expr.Ne, "<>": expr.Ne, "<": expr.Lt, "<=": expr.Le, ">": expr.Gt, ">=": expr.Ge}
+var comparisons = map[string]expr.Op{"=": expr.Eq, "==": expr.Eq, "!=": expr.Ne, "<>": expr.Ne, "<": expr.Lt, "<=": expr.Le, ">": expr.Gt, ">=": expr.Ge}
 
 func (p *parser) comparison() node {
 	left := p.predicate()

@@ -24,7 +24,7 @@ func (p *parser) createIndex() *Change {
 		p.next()
 	}
 	i.Columns = p.indexedColumns()
-	p.end()
+	p.finish()
 	return &Change{Index: i}
 }
 
@@ -52,6 +52,6 @@ func (p *parser) dropIndex() *Change {
 		p.fail(unsupported("DROP INDEX").WithHint("indexes are set by a table option: tarn table alter t set lookup=id,email"))
 	}
 	p.qualifiedName()
-	p.end()
+	p.finish()
 	return &Change{Index: &Index{}}
 }

@@ -124,7 +124,7 @@ func (m *Merge) Checks(at int64) (queries []string) {
 
 // hasOnly reports whether every name in an expression is a column qualified with alias.
 func hasOnly(value, alias string) bool {
-	tokens, err := scan(value)
+	tokens := tokensOf(value)
 	for i, t := range tokens {
 		isColumn := i >= 2 && tokens[i-1].is(".") && strings.EqualFold(tokens[i-2].text, alias)
 		isAlias := i+1 < len(tokens) && tokens[i+1].is(".") && strings.EqualFold(t.text, alias)
@@ -133,7 +133,7 @@ func hasOnly(value, alias string) bool {
 			return false
 		}
 	}
-	return err == nil
+	return true
 }
 
 // Query rewrites a MERGE as a SELECT that returns the affected rows in table version at. Its columns are the action, the table

@@ -181,7 +181,7 @@ func (p *parser) truncate() *Modify {
 	p.accept("TABLE")
 	in, name := p.qualifiedName()
 	m := &Modify{Table: wire.JoinName(in, name), Alias: name}
-	p.end()
+	p.finish()
 	return m
 }
 

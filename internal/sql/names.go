@@ -47,7 +47,7 @@ func (p *parser) dropView() *Change {
 	v := &wire.DropView{IfExists: p.accept("IF", "EXISTS")}
 	v.Name = p.tableName()
 	p.dependents()
-	p.end()
+	p.finish()
 	return &Change{DropView: v}
 }
 
@@ -66,7 +66,7 @@ func (p *parser) renameView() *wire.AlterTable {
 		p.refuseWord("ALTER VIEW only supports RENAME; to change the query: CREATE OR REPLACE VIEW " + a.Name + " AS …")
 	}
 	a.RenameTo = wire.JoinName(in, p.name()) // it stays in its schema
-	p.end()
+	p.finish()
 	return a
 }
 
@@ -74,7 +74,7 @@ func (p *parser) renameView() *wire.AlterTable {
 func (p *parser) createSchema() *Change {
 	s := &wire.CreateSchema{IfNotExists: p.accept("IF", "NOT", "EXISTS")}
 	s.Name = p.name()
-	p.end()
+	p.finish()
 	return &Change{CreateSchema: s}
 }
 
@@ -84,6 +84,6 @@ func (p *parser) dropSchema() *Change {
 	s.Name = p.name()
 	s.Cascade = p.accept("CASCADE")
 	p.accept("RESTRICT")
-	p.end()
+	p.finish()
 	return &Change{DropSchema: s}
 }

@@ -1,21 +1,24 @@
 package sql
 
 import (
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // parser is a recursive-descent SQL parser, with one method per grammar rule. The first error moves it to the end of the input,
 // so that all rules return and only the entry points check err.
 type parser struct {
 	text     string
+	values   wire.Parameters
 	in       []token
+	outline  syntax.Statement // the same tokens, as written
 	pos      int
 	err      error
 	fragment bool // a list without SELECT before it
 	depth    int  // current recursion depth
 	repeated int  // terms duplicated so far; see repeat
-	unread   bool // the text ends with a query that is passed on unparsed
 
 	qualifiers []qualifier         // table qualifiers seen on columns
 	ofTable    map[*expr.Expr]bool // columns that have a qualifier
@@ -25,14 +28,20 @@ type parser struct {
 type qualifier struct{ schema, table string }
 
 func newParser(text string) (*parser, error) {
-	tokens, err := scan(text)
+	text, tokens, err := scan(text)
 	if err != nil {
 		return nil, err
 	}
 	if len(tokens) == 0 {
 		return nil, fault.Errorf(fault.InvalidArgument, "the SQL text is empty")
 	}
-	return &parser{text: text, in: tokens, ofTable: map[*expr.Expr]bool{}}, nil
+
+	p := &parser{text: text, in: make([]token, len(tokens)), ofTable: map[*expr.Expr]bool{}}
+	for i, t := range tokens {
+		p.in[i] = decode(t)
+	}
+	p.outline = syntax.Join(text, tokens)
+	return p, nil
 }
 
 // at returns the n-th token from the current one. After the end it returns an empty token.

@@ -13,6 +13,8 @@ func (p *parser) primary() node {
 	}
 	t := p.at(0)
 	switch {
+	case t.kind == parameter:
+		return p.parameter()
 	case t.is("("):
 		return p.bracketed()
 	case t.is("CASE"):

@@ -89,8 +89,8 @@ func plainColumn(tokens []token, alias string) (column, as string) {
 // columns lists the target table's columns, because a.b may also be a field of column a.
 func (r *Returning) OfOthers(columns []string) string {
 	for _, item := range r.List {
-		tokens, err := scan(item.Text)
-		for i := 0; err == nil && i+2 < len(tokens); i++ {
+		tokens := tokensOf(item.Text)
+		for i := 0; i+2 < len(tokens); i++ {
 			first := tokens[i]
 			begins := first.isName() && tokens[i+1].is(".") && (i == 0 || !tokens[i-1].is("."))
 			if begins && !strings.EqualFold(first.text, r.Alias) && !containsName(columns, first.text) {

@@ -26,7 +26,7 @@ func (p *parser) query() *expr.Query {
 	q.OrderBy = p.orderBy()
 	p.limit(q)
 	p.refuseTail()
-	p.end()
+	p.finish()
 	return q
 }
 
@@ -40,24 +40,6 @@ func (p *parser) statement() {
 		return
 	}
 	p.syntaxError()
-}
-
-// end checks that the statement ends here, apart from semicolons. A second statement is an error.
-func (p *parser) end() {
-	if p.err != nil {
-		return
-	}
-	more := 0
-	for i, t := range p.in[p.pos:] {
-		if i > 0 && p.in[p.pos+i-1].is(";") && !t.is(";") {
-			more++
-		}
-	}
-	if p.sees(";") && more > 0 {
-		p.fail(fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", 1+more))
-		return
-	}
-	p.finish()
 }
 
 // items parses a select list. For a lone * it returns an empty list, which means all columns.

@@ -1,12 +1,9 @@
-// Package sql parses SQL: a SELECT over one table into an expr.Query (and back), and DDL and DML into a Change. It knows no
-// schema; column names and types are checked where the query runs.
+// Package sql parses the statements that a node runs itself: a SELECT over one table into an expr.Query (and back), and DDL and
+// DML into a Change. It knows no schema; column names and types are checked where the query runs.
 //
-// It is a scanner and a recursive-descent parser. Features of other engines that Tarn lacks are rejected with an error that
-// names the feature.
-//
-// Double quotes or backticks delimit identifiers, and single quotes delimit strings, in which a backslash is not an escape. All
-// functions are safe for concurrent use. Every error is a *fault.Error: fault.InvalidArgument for invalid SQL,
-// fault.Unsupported for unsupported SQL.
+// It is a recursive-descent parser over the tokens of package syntax. The dialect is a subset of DuckDB's; other queries are
+// refused, and run in tarn-sqld. All functions are safe for concurrent use. Every error is a *fault.Error: fault.InvalidArgument
+// for invalid SQL, fault.Unsupported for unsupported SQL.
 package sql
 
 import (
@@ -25,6 +22,9 @@ import (
 func Parse(query string) (*expr.Query, error) {
 	p, err := newParser(query)
 	if err != nil {
+		return nil, err
+	}
+	if err := p.checkSingle(); err != nil {
 		return nil, err
 	}
 	q := p.query()

@@ -203,7 +203,6 @@ func TestRefused(t *testing.T) {
 		{"SELECT a FROM t PARTITION (p)", fault.Unsupported, "PARTITION"},
 		{"SELECT a FROM t TABLESAMPLE SYSTEM (10)", fault.Unsupported, "TABLESAMPLE"},
 		{"SELECT a FROM t USE INDEX (x)", fault.Unsupported, "index hint"},
-		{"SELECT E'x' FROM t", fault.Unsupported, "E'…'"},
 		{"SELECT a, count(*) FROM t GROUP BY a WITH ROLLUP", fault.Unsupported, "ROLLUP"},
 		{"SELECT extract(second FROM ts) FROM t", fault.Unsupported, "SECOND"},
 
@@ -270,11 +269,6 @@ syntax error at "größt"
 syntax error: unexpected end of input
   SELECT a FROM t WHERE
                        ^`},
-		{"SELECT a FROM t WHERE b == 1", `
-syntax error at "="
-  SELECT a FROM t WHERE b == 1
-                           ^
-  try: the equality operator is a single =`},
 		{"SELECT max(order) FROM t", `
 syntax error at "order"
   SELECT max(order) FROM t
@@ -311,7 +305,7 @@ syntax error at "ALL"
                                      ^^^
   try: list the columns by name or position: GROUP BY 1, 2`},
 		{"SELECT a FROM t WHERE b = 'x", `
-the quoted text has no closing '
+unterminated quoted string or identifier
   SELECT a FROM t WHERE b = 'x
                             ^^`},
 		{"SELECT (a FROM t", `

@@ -6,24 +6,24 @@ import (
 
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// token is a lexical token of a query. Comments and white space are not tokens.
+// token is a syntax.Token with its decoded value.
 type token struct {
-	kind       tokenKind
+	kind       syntax.Kind
 	text       string // a name or string without its quotes, else as written
 	start, end int    // bytes of the query text
 }
 
-type tokenKind byte
-
 const (
-	word   tokenKind = iota // SELECT, orders
-	quoted                  // "a name"
-	str                     // 'text'
-	hex                     // X'00ff'
-	number                  // 12.50e3
-	punct                   // an operator, a bracket, a comma
+	word      = syntax.Word
+	quoted    = syntax.Quoted
+	str       = syntax.Text
+	hex       = syntax.Hex
+	number    = syntax.Number
+	parameter = syntax.Parameter
+	punct     = syntax.Symbol
 )
 
 // is reports whether t is that keyword or operator.
@@ -34,8 +34,33 @@ func (t token) is(text string) bool {
 // isName reports whether t can be an identifier.
 func (t token) isName() bool { return t.kind == word || t.kind == quoted }
 
-// operators lists the multi-character SQL operators, longest first.
-var operators = []string{"<=>", "->>", "<>", "!=", "<=", ">=", "||", "&&", "::", "<<", ">>", "->", ":="}
+// decode returns a token with its value. A literal that only DuckDB can read, or reject, becomes a symbol that no rule accepts.
+func decode(t syntax.Token) token {
+	d := token{kind: t.Kind, text: t.Value(), start: t.Start(), end: t.End()}
+	badEscape := t.Kind == str && (!utf8.ValidString(d.text) || strings.Count(d.text, "\x00") != strings.Count(t.Text, "\x00"))
+	if badEscape || t.Kind == number && !isPlainNumber(t.Text) {
+		d.kind = punct
+		d.text = t.Text
+	}
+	return d
+}
+
+// isPlainNumber reports whether a number token has the form digits[.digits][e[sign]digits].
+func isPlainNumber(text string) bool {
+	mantissa, exponent, scientific := strings.Cut(strings.ToLower(text), "e")
+	exponent = strings.TrimLeft(exponent, "+-")
+	return isDigits(strings.Replace(mantissa, ".", "", 1)) && (!scientific || isDigits(exponent))
+}
+
+func isDigits(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
+
+// tokensOf returns the tokens of a fragment that was already checked.
+func tokensOf(text string) (tokens []token) {
+	for t := range syntax.Scan(text) {
+		tokens = append(tokens, decode(t))
+	}
+	return tokens
+}
 
 // maxDepth bounds how deep brackets nest.
 const maxDepth = 200
@@ -43,208 +68,80 @@ const maxDepth = 200
 // maxTokens limits a query's token count, because tokens take many times the memory of their text.
 const maxTokens = 4 * expr.MaxNodes
 
-// scanner cuts a query text into tokens.
-type scanner struct {
-	in     string
-	pos    int
-	open   []token // brackets not yet closed
-	tokens []token
-}
+// scan tokenizes text without its leading semicolons, and rejects lexical errors. In the returned text each ? is numbered, so
+// that its fragments can be reordered.
+func scan(text string) (_ string, tokens []syntax.Token, err error) {
+	if err := checkText(text); err != nil {
+		return "", nil, err
+	}
 
-// scan tokenizes text. On error, it returns the tokens before the error.
-func scan(text string) ([]token, error) {
-	if len(text) > MaxBytes {
-		return nil, fault.Errorf(fault.LimitExceeded, "the query is %d bytes long; the limit is %d", len(text), MaxBytes)
-	}
-	if !utf8.ValidString(text) {
-		return nil, fault.Errorf(fault.InvalidArgument, "the query is not valid UTF-8")
-	}
-	s := scanner{in: text}
-	for s.skip(); s.pos < len(s.in); s.skip() {
-		if err := s.next(); err != nil {
-			return s.tokens, err
+	numbered := true
+	for t := range syntax.Scan(text) {
+		if len(tokens) == maxTokens {
+			return "", nil, fault.Errorf(fault.LimitExceeded, "the query has more than %d tokens", maxTokens).WithHint("split the query")
 		}
-		if len(s.tokens) > maxTokens {
-			return s.tokens, fault.Errorf(fault.LimitExceeded, "the query has more than %d tokens", maxTokens).WithHint("split the query")
+		if err := checkToken(text, t); err != nil {
+			return "", nil, err
 		}
-	}
-	if n := len(s.open); n > 0 {
-		return s.tokens, errorAt(text, s.open[n-1].start, s.open[n-1].end, "%q is never closed", s.open[n-1].text)
-	}
-	return s.tokens, nil
-}
-
-// skip passes over white space and comments: -- to the end of the line, and
-// /* … */. An open comment runs to the end of the text.
-func (s *scanner) skip() {
-	for s.pos < len(s.in) {
-		rest := s.in[s.pos:]
-		switch {
-		case strings.IndexByte(" \t\r\n\f\v", rest[0]) >= 0:
-			s.pos++
-		case strings.HasPrefix(rest, "--"):
-			s.pos += lengthTo(rest, "\n")
-		case strings.HasPrefix(rest, "/*"):
-			s.pos += 2 + lengthTo(rest[2:], "*/")
-		default:
-			return
+		if len(tokens) > 0 || !t.IsSymbol(";") {
+			tokens = append(tokens, t)
 		}
+		numbered = numbered && text[t.Start()] != '?'
 	}
+
+	if err := checkBrackets(text, tokens); err != nil || numbered {
+		return text, tokens, err
+	}
+	return scan(syntax.Join(text, tokens).String())
 }
 
-// lengthTo returns the length of s up to and including the first end.
-func lengthTo(s, end string) int {
-	if i := strings.Index(s, end); i >= 0 {
-		return i + len(end)
-	}
-	return len(s)
-}
-
-func (s *scanner) next() error {
-	c := s.in[s.pos]
-	following := byte(0)
-	if s.pos+1 < len(s.in) {
-		following = s.in[s.pos+1]
-	}
+func checkText(text string) error {
 	switch {
-	case following == '\'' && (c == 'x' || c == 'X'):
-		s.pos++
-		return s.quoted(hex, s.pos-1)
-	case following == '\'' && strings.IndexByte("bBeEnNrRuU", c) >= 0:
-		return fault.Errorf(fault.Unsupported, "strings of the form %c'…' are not supported", c).
-			WithHint("use a plain '…' string, or X'…' for bytes in hexadecimal")
-	case c == '\'':
-		return s.quoted(str, s.pos)
-	case c == '"' || c == '`':
-		return s.quoted(quoted, s.pos)
-	case isLetter(c):
-		return s.add(word, s.pos+lengthOf(s.in[s.pos:], isWordByte))
-	case isDigit(c) || c == '.' && isDigit(following):
-		return s.number()
+	case len(text) > MaxBytes:
+		return fault.Errorf(fault.LimitExceeded, "the query is %d bytes long; the limit is %d", len(text), MaxBytes)
+	case !utf8.ValidString(text):
+		return fault.Errorf(fault.InvalidArgument, "the query is not valid UTF-8")
 	}
-	return s.operator()
-}
-
-func (s *scanner) add(kind tokenKind, end int) error {
-	s.tokens = append(s.tokens, token{kind: kind, text: s.in[s.pos:end], start: s.pos, end: end})
-	s.pos = end
-	return nil
-}
-
-// quoted reads a quoted token whose opening quote stands at s.pos; a quote
-// within is doubled.
-func (s *scanner) quoted(kind tokenKind, start int) error {
-	quote := s.in[s.pos : s.pos+1]
-	var text strings.Builder
-	for at := s.pos + 1; ; {
-		n := strings.Index(s.in[at:], quote)
-		if n < 0 {
-			return errorAt(s.in, start, len(s.in), "the quoted text has no closing %s", quote)
-		}
-		text.WriteString(s.in[at : at+n])
-		at += n + 1
-		if !strings.HasPrefix(s.in[at:], quote) {
-			s.tokens = append(s.tokens, token{kind, text.String(), start, at})
-			s.pos = at
-			break
-		}
-		text.WriteString(quote)
-		at++
-	}
-	return s.checkQuoted(s.tokens[len(s.tokens)-1])
-}
-
-func (s *scanner) checkQuoted(t token) error {
-	switch {
-	case t.kind == hex && (len(t.text)%2 != 0 || lengthOf(t.text, isHexDigit) != len(t.text)):
-		return errorAt(s.in, t.start, t.end, "X'…' requires an even number of hexadecimal digits")
-	case t.kind == quoted && t.text == "":
-		return errorAt(s.in, t.start, t.end, "empty identifier").WithHint("use single quotes for strings: ''")
-	case t.kind == quoted && strings.ContainsRune(t.text, 0):
-		return errorAt(s.in, t.start, t.end, "identifier contains a NUL byte")
+	if _, err := syntax.WithoutComments(text); err != nil {
+		return fault.Errorf(fault.InvalidArgument, "%w", err)
 	}
 	return nil
 }
 
-// number reads digits [. digits] [e [sign] digits].
-func (s *scanner) number() error {
-	end := s.pos + lengthOf(s.in[s.pos:], isDigit)
-	if strings.HasPrefix(s.in[end:], ".") {
-		end += 1 + lengthOf(s.in[end+1:], isDigit)
+func checkToken(text string, t syntax.Token) error {
+	switch {
+	case t.IsUnterminated():
+		return errorAt(text, t.Start(), t.End(), "unterminated quoted string or identifier")
+	case t.Kind == hex && (len(t.Value())%2 != 0 || strings.Trim(t.Value(), "0123456789abcdefABCDEF") != ""):
+		return errorAt(text, t.Start(), t.End(), "X'…' requires an even number of hexadecimal digits")
+	case t.Kind == quoted && t.Value() == "":
+		return errorAt(text, t.Start(), t.End(), "empty identifier").WithHint("use single quotes for strings: ''")
+	case t.Kind != str && strings.ContainsRune(t.Text, 0):
+		return errorAt(text, t.Start(), t.End(), "NUL byte outside a string literal")
+	case t.Kind == parameter && t.Index() == 0 || t.IsSymbol("$"):
+		return errorAt(text, t.Start(), t.End(), "invalid parameter").WithHint("parameters are ?, or $1, $2 and so on")
 	}
-	if rest := s.in[end:]; rest != "" && (rest[0] == 'e' || rest[0] == 'E') {
-		sign := 1
-		if len(rest) > 1 && (rest[1] == '+' || rest[1] == '-') {
-			sign = 2
-		}
-		if digits := lengthOf(rest[sign:], isDigit); digits > 0 {
-			end += sign + digits
-		}
-	}
-	if end < len(s.in) && isWordByte(s.in[end]) {
-		bad := end + lengthOf(s.in[end:], isWordByte)
-		return errorAt(s.in, s.pos, bad, "%q is neither a number nor a name", s.in[s.pos:bad]).
-			WithHint("a name that starts with a digit needs double quotes: \"%s\"", s.in[s.pos:bad])
-	}
-	return s.add(number, end)
+	return nil
 }
 
-func (s *scanner) operator() error {
-	for _, op := range operators {
-		if strings.HasPrefix(s.in[s.pos:], op) {
-			return s.add(punct, s.pos+len(op))
-		}
-	}
-	c := s.in[s.pos]
-	if strings.IndexByte("+-*/%=<>!(),.;[]:|&^~", c) < 0 {
-		return s.unexpected()
-	}
-	if err := s.add(punct, s.pos+1); err != nil {
-		return err
-	}
-	return s.bracket(s.tokens[len(s.tokens)-1])
-}
-
-func (s *scanner) unexpected() error {
-	r, size := utf8.DecodeRuneInString(s.in[s.pos:])
-	err := errorAt(s.in, s.pos, s.pos+size, "unexpected character %q", r)
-	switch r {
-	case '?', '@', '$':
-		return err.WithHint("a parameter needs a value: tarn query --param VALUE …, or client.SQL(ctx, statement, value)")
-	case '#':
-		return err.WithHint("comments are -- to the end of the line, or /* … */")
-	}
-	return err
-}
-
-// bracket checks that round and square brackets are balanced.
-func (s *scanner) bracket(t token) error {
-	n := len(s.open)
-	switch t.text {
-	case "(", "[":
-		if n == maxDepth {
+// checkBrackets rejects unbalanced brackets, so that every fragment of a statement is self-contained.
+func checkBrackets(text string, tokens []syntax.Token) error {
+	closing := map[string]string{"(": ")", "[": "]", "{": "}"}
+	var open []syntax.Token
+	for _, t := range tokens {
+		switch last := len(open) - 1; {
+		case t.Nesting() > 0 && len(open) == maxDepth:
 			return fault.Errorf(fault.LimitExceeded, "brackets are nested more than %d levels deep", maxDepth)
+		case t.Nesting() > 0:
+			open = append(open, t)
+		case t.Nesting() < 0 && (last < 0 || closing[open[last].Text] != t.Text):
+			return errorAt(text, t.Start(), t.End(), "unmatched %q", t.Text)
+		case t.Nesting() < 0:
+			open = open[:last]
 		}
-		s.open = append(s.open, t)
-	case ")", "]":
-		if n == 0 || (s.open[n-1].text == "(") != (t.text == ")") {
-			return errorAt(s.in, t.start, t.end, "unmatched %q", t.text)
-		}
-		s.open = s.open[:n-1]
+	}
+	if last := len(open) - 1; last >= 0 {
+		return errorAt(text, open[last].Start(), open[last].End(), "%q is never closed", open[last].Text)
 	}
 	return nil
 }
-
-func lengthOf(s string, is func(byte) bool) int {
-	for i := range len(s) {
-		if !is(s[i]) {
-			return i
-		}
-	}
-	return len(s)
-}
-
-func isDigit(c byte) bool    { return '0' <= c && c <= '9' }
-func isHexDigit(c byte) bool { return isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'f' }
-func isLetter(c byte) bool   { return 'a' <= c|0x20 && c|0x20 <= 'z' || c == '_' || c >= utf8.RuneSelf }
-func isWordByte(c byte) bool { return isLetter(c) || isDigit(c) || c == '$' }

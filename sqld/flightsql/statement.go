@@ -12,38 +12,36 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // GetFlightInfoStatement returns a ticket for a statement's result.
 func (s *service) GetFlightInfoStatement(ctx context.Context, q flightsql.StatementQuery, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
-	return s.start(ctx, q.GetQuery(), q.GetTransactionId(), d)
+	return s.start(ctx, wire.Statement{SQL: q.GetQuery()}, q.GetTransactionId(), d)
 }
 
 // ticket holds either a query that runs when the ticket is redeemed, or the row count of a write that has already run.
 type ticket struct {
-	Query       string `json:"query,omitempty"`
-	Transaction []byte `json:"transaction,omitempty"` // of the query
-	Count       *int64 `json:"count,omitempty"`
+	Query       wire.Statement `json:"query,omitzero"`
+	Transaction []byte         `json:"transaction,omitempty"` // of the query
+	Count       *int64         `json:"count,omitempty"`
 }
 
 var countSchema = arrow.NewSchema([]arrow.Field{{Name: "count", Type: arrow.PrimitiveTypes.Int64}}, nil)
 
 // start returns a ticket for a statement's result. A write runs immediately, because clients that ignore its result may never
 // redeem the ticket, or may cancel it. A write with RETURNING is deferred like a query.
-func (s *service) start(ctx context.Context, text string, transaction []byte, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
+func (s *service) start(ctx context.Context, statement wire.Statement, transaction []byte, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
 	ctx = within(ctx, transaction)
-	t := ticket{Query: text, Transaction: transaction}
+	t := ticket{Query: statement, Transaction: transaction}
 	found := countSchema
 	var err error
-	switch {
-	case !wire.IsChange(text):
-		found, err = s.schemaOf(ctx, text)
-	case wire.ReturnsRows(text):
-		found, err = s.schemaOf(ctx, text)
-		t.Query = wire.MarkStatement(rand.Text(), text) // makes a second use of the ticket a no-op
-	default:
+	if syntax.First(statement.SQL).ReturnsRows() {
+		found, err = s.schemaOf(ctx, statement)
+		t.Query.ID = rand.Text() // makes a second use of a write's ticket a no-op
+	} else {
 		var rows int64
-		rows, err = s.update(ctx, text)
+		rows, err = s.update(ctx, statement)
 		t = ticket{Count: &rows}
 	}
 	if err != nil {
@@ -63,7 +61,7 @@ func (s *service) start(ctx context.Context, text string, transaction []byte, d 
 
 // GetSchemaStatement returns a statement's columns without running it.
 func (s *service) GetSchemaStatement(ctx context.Context, q flightsql.StatementQuery, _ *flight.FlightDescriptor) (*flight.SchemaResult, error) {
-	found, err := s.schemaOf(within(ctx, q.GetTransactionId()), q.GetQuery())
+	found, err := s.schemaOf(within(ctx, q.GetTransactionId()), wire.Statement{SQL: q.GetQuery()})
 	if err != nil {
 		return nil, err
 	}
@@ -84,16 +82,16 @@ func (s *service) DoGetStatement(ctx context.Context, q flightsql.StatementQuery
 
 // DoPutCommandStatementUpdate runs a statement, and returns how many rows it has written.
 func (s *service) DoPutCommandStatementUpdate(ctx context.Context, u flightsql.StatementUpdate) (int64, error) {
-	return s.update(within(ctx, u.GetTransactionId()), u.GetQuery())
+	return s.update(within(ctx, u.GetTransactionId()), wire.Statement{SQL: u.GetQuery()})
 }
 
-func (s *service) schemaOf(ctx context.Context, text string) (*arrow.Schema, error) {
+func (s *service) schemaOf(ctx context.Context, statement wire.Statement) (*arrow.Schema, error) {
 	node, release, err := s.node(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	return node.Schema(ctx, text)
+	return node.Schema(ctx, statement)
 }
 
 // info returns the FlightInfo for a result with a single endpoint.
@@ -106,12 +104,12 @@ func (s *service) info(found *arrow.Schema, d *flight.FlightDescriptor, ticket [
 }
 
 // run streams a statement's rows to a channel, which is closed at the end or after an error.
-func (s *service) run(ctx context.Context, text string) (*arrow.Schema, <-chan flight.StreamChunk, error) {
+func (s *service) run(ctx context.Context, statement wire.Statement) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	node, release, err := s.node(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	result, err := node.SQL(ctx, text)
+	result, err := node.Execute(ctx, statement)
 	if err != nil {
 		release()
 		return nil, nil, err
@@ -149,33 +147,30 @@ func sendBatches(ctx context.Context, result *client.Result, to chan<- flight.St
 const unknownCount = -1
 
 // update runs a statement, and returns the number of rows that it has written.
-func (s *service) update(ctx context.Context, text string) (int64, error) {
+func (s *service) update(ctx context.Context, statement wire.Statement) (int64, error) {
 	node, release, err := s.node(ctx)
 	if err != nil {
 		return 0, err
 	}
 	defer release()
-	result, err := node.SQL(ctx, text)
+	result, err := node.Execute(ctx, statement)
 	if err != nil {
 		return 0, err
 	}
 
-	rows := int64(unknownCount)
-	returns := wire.ReturnsRows(text)
-	if returns {
-		rows = 0
+	verb, isCount := result.Command()
+	rows := int64(0)
+	if verb == "" || isCount {
+		rows = unknownCount
 	}
 	for batch, err := range result.Batches() {
-		if err != nil {
+		switch {
+		case err != nil:
 			return 0, err
-		}
-		if returns {
+		case isCount && batch.NumRows() == 1:
+			rows = batch.Column(0).(*array.Int64).Value(0)
+		case verb != "":
 			rows += batch.NumRows()
-			continue
-		}
-		count, ok := batch.Column(0).(*array.Int64)
-		if ok && batch.NumCols() == 1 && batch.ColumnName(0) == "count" && batch.NumRows() == 1 {
-			rows = count.Value(0)
 		}
 	}
 	return rows, nil

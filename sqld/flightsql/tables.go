@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql/schema_ref"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Clients list tables by catalog, schema and type. There is one catalog.
@@ -112,7 +113,7 @@ func (s *service) columnsOf(ctx context.Context, node *client.Client, t wire.Tab
 	found := t.Schema.Schema().Arrow()
 	if kind == view {
 		var err error
-		found, err = node.Schema(ctx, `SELECT * FROM "`+strings.ReplaceAll(t.Name, `"`, `""`)+`"`)
+		found, err = node.Schema(ctx, wire.Statement{SQL: "SELECT * FROM " + syntax.QuoteName(t.Name)})
 		if err != nil {
 			found = arrow.NewSchema(nil, nil)
 		}

@@ -20,7 +20,7 @@ func (e *Engine) ViewColumns(ctx context.Context, views []wire.TableInfo) (map[s
 	}
 	a := &Answer{cancel: func() {}}
 	defer a.Close()
-	all, _, err := e.connect(ctx, a, wire.Statement{SQL: "SELECT 1 FROM " + strings.Join(names, ", ")})
+	all, _, err := e.connect(ctx, a, wire.Forward("SELECT 1 FROM "+strings.Join(names, ", ")))
 	if err != nil {
 		return nil, err
 	}

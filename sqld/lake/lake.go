@@ -54,7 +54,7 @@ type Answer struct {
 
 // Query starts a statement, reading each table at its latest version. Scans use ctx, whose metadata identifies the caller. The
 // caller must close the answer.
-func (e *Engine) Query(ctx context.Context, s wire.Statement) (_ *Answer, err error) {
+func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (_ *Answer, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	a := &Answer{cancel: cancel}
 	defer func() {
@@ -73,7 +73,7 @@ func (e *Engine) Query(ctx context.Context, s wire.Statement) (_ *Answer, err er
 }
 
 // Schema returns the result schema of a statement without running it.
-func (e *Engine) Schema(ctx context.Context, s wire.Statement) (*arrow.Schema, error) {
+func (e *Engine) Schema(ctx context.Context, s wire.Forwarded) (*arrow.Schema, error) {
 	a := &Answer{cancel: func() {}}
 	defer a.Close()
 	if err := e.prepare(ctx, a, s); err != nil {
@@ -83,7 +83,7 @@ func (e *Engine) Schema(ctx context.Context, s wire.Statement) (*arrow.Schema, e
 }
 
 // Parameters returns the parameter types of a statement by number, as far as DuckDB can infer them.
-func (e *Engine) Parameters(ctx context.Context, s wire.Statement) map[int]arrow.DataType {
+func (e *Engine) Parameters(ctx context.Context, s wire.Forwarded) map[int]arrow.DataType {
 	a := &Answer{cancel: func() {}}
 	defer a.Close()
 	if _, _, err := e.connect(ctx, a, s); err != nil {
@@ -109,7 +109,7 @@ func (e *Engine) Parameters(ctx context.Context, s wire.Statement) map[int]arrow
 
 // connect opens a connection with the tables and views that a statement may read. all lists every table and view in the
 // cluster.
-func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Statement) (all []wire.TableInfo, read map[int64]*table, err error) {
+func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded) (all []wire.TableInfo, read map[int64]*table, err error) {
 	if i := strings.IndexByte(s.SQL, 0); i >= 0 { // DuckDB would not see what follows
 		return nil, nil, fault.Errorf(fault.InvalidArgument, "the statement has a NUL byte at offset %d", i)
 	}
@@ -196,7 +196,7 @@ func (e *Engine) addTables(ctx context.Context, a *Answer, found []wire.TableInf
 }
 
 // prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema.
-func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Statement) error {
+func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded) error {
 	a.nanos = nanosecondsOf(s.SQL)
 	all, read, err := e.connect(ctx, a, s)
 	if err == nil && a.nanos == exact && (s.Rows != nil || anyCut(read)) {
@@ -336,7 +336,7 @@ func (a *Answer) scanError(err error) error {
 }
 
 // explain picks the most helpful error for a statement that failed to prepare.
-func (a *Answer) explain(s wire.Statement, err error) error {
+func (a *Answer) explain(s wire.Forwarded, err error) error {
 	isOther := !isQuery.MatchString(s.SQL)
 	if s.Refusal != nil && (isSyntax(err) && (s.Refusal.Code != fault.Unsupported || isOther) || errors.Is(err, duck.ErrOnlyReads) && isOther) {
 		return s.Refusal // the node's parser recognizes common mistakes

@@ -56,7 +56,7 @@ func (s *session) plan(st syntax.Statement) (job, error) {
 	case "INSERT", "UPDATE", "DELETE", "MERGE", "TRUNCATE", "ALTER", "DROP":
 		return s.change(st), nil
 	case "WITH":
-		if wire.IsChange(st.String()) {
+		if st.IsWrite() {
 			return s.change(st), nil
 		}
 	}
@@ -77,7 +77,7 @@ func (s *session) planQuery(st syntax.Statement) job {
 	text := catalog.ForNode(st, s.settings.database).String()
 	return job{
 		verb:   "SELECT",
-		schema: func(ctx context.Context) (*arrow.Schema, error) { return s.node.Schema(ctx, text) },
+		schema: func(ctx context.Context) (*arrow.Schema, error) { return s.node.Schema(ctx, wire.Statement{SQL: text}) },
 		open:   func(ctx context.Context) (source, error) { return queryNode(ctx, s.node, text) },
 	}
 }
@@ -156,7 +156,7 @@ func (s *session) discard(st syntax.Statement) job {
 // change plans a write statement, which a node runs. Its result is the affected row count, or the RETURNING rows.
 func (s *session) change(st syntax.Statement) job {
 	text := catalog.ForNode(st, s.settings.database).String()
-	if wire.ReturnsRows(text) {
+	if syntax.First(text).ReturnsRows() {
 		return s.changeReturning(text)
 	}
 	return job{changes: changed(st), do: func(ctx context.Context) (string, error) {
@@ -180,15 +180,15 @@ func (s *session) change(st syntax.Statement) job {
 
 // changeReturning plans a write statement with a RETURNING clause.
 func (s *session) changeReturning(text string) job {
-	verb := wire.Verb(text)
+	verb := syntax.First(text).Verb()
 	if verb == "INSERT" {
 		verb = "INSERT 0"
 	}
 	return job{
 		verb:    verb,
 		writes:  true,
-		changes: wire.Verb(text),
-		schema:  func(ctx context.Context) (*arrow.Schema, error) { return s.node.Schema(ctx, text) },
+		changes: syntax.First(text).Verb(),
+		schema:  func(ctx context.Context) (*arrow.Schema, error) { return s.node.Schema(ctx, wire.Statement{SQL: text}) },
 		open:    func(ctx context.Context) (source, error) { return queryNode(ctx, s.node, text) },
 	}
 }
@@ -207,7 +207,7 @@ func changeTag(st syntax.Statement, count string) string {
 
 // changed returns the command name of a statement, such as DELETE or CREATE TABLE.
 func changed(st syntax.Statement) string {
-	switch word := wire.Verb(st.String()); word {
+	switch word := st.Verb(); word {
 	case "INSERT", "UPDATE", "DELETE", "MERGE":
 		return word
 	case "TRUNCATE":

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/postgres/catalog"
 	"github.com/tarnlake/tarn/sqld/postgres/value"
@@ -72,7 +73,7 @@ func (s *session) insertTypes(ctx context.Context, st syntax.Statement) map[int]
 	if len(query) != 1 {
 		return nil
 	}
-	found, err := s.node.Schema(ctx, catalog.ForNode(query[0], s.settings.database).String())
+	found, err := s.node.Schema(ctx, wire.Statement{SQL: catalog.ForNode(query[0], s.settings.database).String()})
 	if err != nil {
 		return nil // executing the statement reports the error
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
 )
 
 // sampleTable is a table for the tests of files. sampleRows says what the names of its columns mean.
@@ -149,7 +150,7 @@ func (s sampleTable) change(n *node, change string) {
 
 func (s sampleTable) load(t *testing.T, c *client.Client, first, rows int) {
 	t.Helper()
-	columns, err := c.Schema(t.Context(), "SELECT * FROM "+s.name)
+	columns, err := c.Schema(t.Context(), wire.Statement{SQL: "SELECT * FROM " + s.name})
 	if err != nil {
 		t.Fatal(err)
 	}

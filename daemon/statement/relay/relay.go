@@ -33,7 +33,7 @@ type Relay struct {
 
 // request is the message with which a node asks another node to run a statement in its tarn-sqld.
 type request struct {
-	Statement wire.Statement `json:"statement"`
+	Statement wire.Forwarded `json:"statement"`
 	Caller    auth.Principal `json:"caller"`           // the statement uses this caller's rights and memory quota
 	Schema    bool           `json:"schema,omitempty"` // returns only the result schema
 	Probe     bool           `json:"probe,omitempty"`  // only checks that tarn-sqld is installed
@@ -73,7 +73,7 @@ func (r *Relay) has(ctx context.Context, node string) bool {
 
 // Query runs a statement in the tarn-sqld of the given node (see Find), with the calling user's rights, and sends the rows to
 // out.
-func (r *Relay) Query(ctx context.Context, node string, statement wire.Statement, out func(*flight.FlightData) error) error {
+func (r *Relay) Query(ctx context.Context, node string, statement wire.Forwarded, out func(*flight.FlightData) error) error {
 	caller, _ := auth.PrincipalOf(ctx)
 	if node == "" {
 		return r.query(ctx, caller, statement, out)
@@ -95,7 +95,7 @@ func (r *Relay) Query(ctx context.Context, node string, statement wire.Statement
 }
 
 // Schema returns the result schema of a statement, as GetSchema does.
-func (r *Relay) Schema(ctx context.Context, node string, statement wire.Statement) ([]byte, error) {
+func (r *Relay) Schema(ctx context.Context, node string, statement wire.Forwarded) ([]byte, error) {
 	caller, _ := auth.PrincipalOf(ctx)
 	if node == "" {
 		return r.schema(ctx, caller, statement)
@@ -148,7 +148,7 @@ func (r *Relay) Answer(ctx context.Context, text []byte, send func([]byte) error
 }
 
 // query runs a statement in the tarn-sqld of this node.
-func (r *Relay) query(ctx context.Context, caller auth.Principal, statement wire.Statement, out func(*flight.FlightData) error) error {
+func (r *Relay) query(ctx context.Context, caller auth.Principal, statement wire.Forwarded, out func(*flight.FlightData) error) error {
 	id, done := r.Delegates.Begin(caller)
 	defer done()
 	return r.Own.Query(forOwn(ctx, id), statement, out)
@@ -165,7 +165,7 @@ func forOwn(ctx context.Context, delegate string) context.Context {
 	return out
 }
 
-func (r *Relay) schema(ctx context.Context, caller auth.Principal, statement wire.Statement) ([]byte, error) {
+func (r *Relay) schema(ctx context.Context, caller auth.Principal, statement wire.Forwarded) ([]byte, error) {
 	id, done := r.Delegates.Begin(caller)
 	defer done()
 	return r.Own.Schema(forOwn(ctx, id), statement)

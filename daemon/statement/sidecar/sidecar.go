@@ -3,7 +3,7 @@
 //
 //	s := sidecar.New(sidecar.Config{Path: "/usr/bin/tarn-sqld", SpillDir: dir, MemoryBytes: 1 << 30, Serve: serve})
 //	defer s.Close()
-//	err := s.Query(ctx, wire.Statement{SQL: "SELECT …"}, stream)
+//	err := s.Query(ctx, wire.Forward("SELECT …"), stream)
 package sidecar
 
 import (
@@ -88,7 +88,7 @@ func (s *Sidecar) running() (*process, error) {
 }
 
 // Query runs a statement in tarn-sqld, and sends the rows to out. The gRPC metadata in ctx is passed on.
-func (s *Sidecar) Query(ctx context.Context, statement wire.Statement, out func(*flight.FlightData) error) error {
+func (s *Sidecar) Query(ctx context.Context, statement wire.Forwarded, out func(*flight.FlightData) error) error {
 	p, request, err := s.begin(statement)
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (s *Sidecar) Query(ctx context.Context, statement wire.Statement, out func(
 }
 
 // Schema returns the result schema of a statement, as GetSchema does.
-func (s *Sidecar) Schema(ctx context.Context, statement wire.Statement) ([]byte, error) {
+func (s *Sidecar) Schema(ctx context.Context, statement wire.Forwarded) ([]byte, error) {
 	p, request, err := s.begin(statement)
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (s *Sidecar) Schema(ctx context.Context, statement wire.Statement) ([]byte,
 	return found.GetSchema(), nil
 }
 
-func (s *Sidecar) begin(statement wire.Statement) (*process, []byte, error) {
+func (s *Sidecar) begin(statement wire.Forwarded) (*process, []byte, error) {
 	request, err := json.Marshal(statement)
 	if err != nil {
 		return nil, nil, err

@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 type echo struct{ flight.BaseFlightServer }
 
 func (*echo) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
-	var s wire.Statement
+	var s wire.Forwarded
 	if err := json.Unmarshal(t.Ticket, &s); err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func newSidecar(t *testing.T) *Sidecar {
 }
 
 func ask(ctx context.Context, s *Sidecar, statement string) (answer string, err error) {
-	err = s.Query(ctx, wire.Statement{SQL: statement}, func(m *flight.FlightData) error {
+	err = s.Query(ctx, wire.Forward(statement), func(m *flight.FlightData) error {
 		answer += string(m.DataBody)
 		return nil
 	})

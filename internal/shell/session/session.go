@@ -9,7 +9,6 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -67,8 +66,8 @@ func (s *Session) Transact(ctx context.Context, text string) (done bool, err err
 	case "RELEASE":
 		return true, s.inside(func(tx *client.Transaction) error { return tx.Release(ctx, name) })
 	}
-	if s.Open() && s.readOnly && wire.IsChange(text) {
-		return false, fault.Errorf(fault.InvalidArgument, "cannot execute %s in a read-only transaction", wire.Verb(text)).WithHint("ROLLBACK, and BEGIN without READ ONLY")
+	if s.Open() && s.readOnly && syntax.First(text).IsWrite() {
+		return false, fault.Errorf(fault.InvalidArgument, "cannot execute %s in a read-only transaction", syntax.First(text).Verb()).WithHint("ROLLBACK, and BEGIN without READ ONLY")
 	}
 	return false, nil
 }

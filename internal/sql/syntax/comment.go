@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// WithoutComments replaces the comments in text by spaces, so that all offsets and line numbers are preserved.
+// WithoutComments replaces the comments and special white space in text by spaces, so that all offsets and line numbers are preserved.
 //
 // It rejects input that would keep the parsers of DuckDB and PostgreSQL busy for minutes: unterminated comments, and overlong
 // runs of operator characters.
@@ -24,14 +24,15 @@ func WithoutComments(text string) (string, error) {
 		switch {
 		case n > 0:
 			blank(out[at : at+n])
-		case isSpace(rest[0]):
-			n = 1
+		case spaceLength(rest) > 0:
+			n = spaceLength(rest)
+			blank(out[at : at+n])
 		default:
 			kind, n = scan(rest)
 		}
 		at += n
 
-		if kind != Symbol || strings.IndexByte(operatorBytes, rest[0]) < 0 {
+		if kind != Symbol || !isOperator(rest[0]) {
 			operators = 0
 			continue
 		}

@@ -12,10 +12,7 @@ type Statement struct {
 func Split(text string) []Statement {
 	var all []Statement
 	s := Statement{text: text}
-	for at := skip(text, 0); at < len(text); at = skip(text, at) {
-		kind, n := scan(text[at:])
-		t := Token{Kind: kind, Text: text[at : at+n], from: at, to: at + n}
-		at += n
+	for t := range Scan(text) {
 		if !t.IsSymbol(";") {
 			s.Tokens = append(s.Tokens, t)
 			continue
@@ -24,6 +21,17 @@ func Split(text string) []Statement {
 		s = Statement{text: text}
 	}
 	return appendStatement(all, s)
+}
+
+// Join returns the statement that consists of tokens, which Scan has found in text.
+func Join(text string, tokens []Token) Statement { return Statement{Tokens: tokens, text: text} }
+
+// First returns the first statement in text. It has no tokens if there is none.
+func First(text string) Statement {
+	if all := Split(text); len(all) > 0 {
+		return all[0]
+	}
+	return Statement{}
 }
 
 // IsComplete reports whether text ends with a semicolon, apart from spaces and comments, or has no statement.
@@ -40,24 +48,6 @@ func appendStatement(all []Statement, s Statement) []Statement {
 	}
 	return append(all, s)
 }
-
-// skip returns the offset of the next token after spaces and comments.
-func skip(text string, at int) int {
-	for at < len(text) {
-		n, _ := commentLength(text[at:])
-		switch {
-		case n > 0:
-			at += n
-		case isSpace(text[at]):
-			at++
-		default:
-			return at
-		}
-	}
-	return at
-}
-
-func isSpace(c byte) bool { return strings.IndexByte(" \t\r\n\f\v", c) >= 0 }
 
 // String returns the statement with the current text of its tokens. It separates words that would otherwise merge, as in
 // id=ANY(x) after =ANY is replaced by IN.
@@ -78,8 +68,6 @@ func (s Statement) String() string {
 	}
 	return b.String()
 }
-
-func isWordByte(c byte) bool { return isLetter(c) || isDigit(c) || c == '$' }
 
 // lastByte returns the last byte of text, or the fallback before if text is empty.
 func lastByte(text string, before byte) byte {
@@ -120,6 +108,11 @@ func (s Statement) Is(i int, words ...string) bool {
 	return true
 }
 
+// IsSymbol reports whether token i exists and is the given operator or punctuation mark.
+func (s Statement) IsSymbol(i int, text string) bool {
+	return i >= 0 && i < len(s.Tokens) && s.Tokens[i].IsSymbol(text)
+}
+
 // AccessMode returns READ ONLY or READ WRITE if the statement has these words, as BEGIN and SET TRANSACTION may, or "".
 func (s Statement) AccessMode() string {
 	for i := range s.Tokens {
@@ -136,15 +129,6 @@ func (s Statement) Word(i int) string {
 		return strings.ToUpper(s.Tokens[i].Text)
 	}
 	return ""
-}
-
-// Parameters returns the highest parameter number: 2 for $2.
-func (s Statement) Parameters() int {
-	most := 0
-	for _, t := range s.Tokens {
-		most = max(most, t.Index())
-	}
-	return most
 }
 
 // Bind returns the statement with literals in place of the parameters.

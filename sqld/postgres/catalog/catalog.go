@@ -57,8 +57,8 @@ func (c *Catalog) Parameters(ctx context.Context, st syntax.Statement) map[int]a
 	return c.engine.Parameters(ctx, c.translate(st))
 }
 
-func (c *Catalog) translate(st syntax.Statement) wire.Statement {
-	return wire.Statement{SQL: translate(st, c.session)}
+func (c *Catalog) translate(st syntax.Statement) wire.Forwarded {
+	return wire.Forward(translate(st, c.session))
 }
 
 // Extend implements lake.Extension: it adds the views and functions that a statement names.

@@ -1,0 +1,39 @@
+package wire
+
+import "github.com/tarnlake/tarn/fault"
+
+// Statement is a SQL statement with its parameter values and session settings. In JSON it is a Flight ticket or command:
+//
+//	{"sql": "SELECT * FROM orders WHERE id = $1", "parameters": "/////3AAAAAQ…", "time_zone": "Europe/Berlin"}
+//
+// A statement without parameters may also be sent as plain SQL.
+type Statement struct {
+	SQL        string     `json:"sql,omitempty"`
+	Parameters Parameters `json:"parameters,omitempty"`
+
+	// TimeZone is the session's IANA time zone. It defaults to TimeZoneHeader, and then to UTC.
+	TimeZone string `json:"time_zone,omitempty"`
+
+	// ID makes a write take effect only once, however often it is sent. It defaults to StatementHeader.
+	ID string `json:"id,omitempty"`
+}
+
+// TimeZoneHeader has the session's time zone, for clients that send plain SQL.
+const TimeZoneHeader = "tarn-time-zone"
+
+// Keys in the schema metadata of a write's result.
+const (
+	CommandKey  = "tarn.command"   // the statement's verb, such as DELETE
+	RowCountKey = "tarn.row_count" // present if the result is the affected row count, not the rows of RETURNING
+)
+
+// Forwarded is a node's request to tarn-sqld, sent as a Flight ticket or command. Clients cannot send it.
+type Forwarded struct {
+	Statement
+	Refusal *fault.Error `json:"refusal"`        // error of the node's engine; it is reported if DuckDB rejects the statement too
+	View    *View        `json:"view,omitempty"` // a view that is being created, and that the statement can already read
+	Rows    []byte       `json:"rows,omitempty"` // an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
+}
+
+// Forward returns the request to tarn-sqld for a statement without parameters, in UTC.
+func Forward(text string) Forwarded { return Forwarded{Statement: Statement{SQL: text}} }

@@ -1,0 +1,118 @@
+package sql
+
+import (
+	"strconv"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Statement is a parsed statement. Exactly one of Query, Change and Refusal is set.
+type Statement struct {
+	Source wire.Statement // with numbered parameters, and the time zone's canonical name
+	Verb   string         // such as SELECT or DELETE
+
+	Query   *expr.Query // a query that the node's engine may be able to run
+	Change  *Change
+	Refusal error // why the statement is not in the engine's grammar; tarn-sqld may still run it
+}
+
+// ParseStatement parses a client's statement. It returns an error only if neither engine can run the statement.
+func ParseStatement(source wire.Statement) (*Statement, error) {
+	p, err := newParser(source.SQL)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkSingle(); err != nil {
+		return nil, err
+	}
+	if wanted := p.outline.Parameters(); wanted != len(source.Parameters) {
+		return nil, fault.Errorf(fault.InvalidArgument, "the statement has %s, but got %s", fault.Count(wanted, "parameter"), fault.Count(len(source.Parameters), "value")).
+			WithHint("pass one value for each ? or $n: tarn query --param VALUE …, or client.SQL(ctx, statement, value)")
+	}
+	return p.statementOf(source)
+}
+
+// ParseGenerated parses a query that was derived from a client's statement, and may use only some of its parameters.
+func ParseGenerated(source wire.Statement) (*Statement, error) {
+	p, err := newParser(source.SQL)
+	if err != nil {
+		return nil, err
+	}
+	return p.statementOf(source)
+}
+
+func (p *parser) statementOf(source wire.Statement) (*Statement, error) {
+	zone, err := schema.LoadZone(source.TimeZone)
+	if err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("use an IANA name, such as Europe/Berlin or UTC")
+	}
+	source.SQL = p.text
+	source.TimeZone = zone.String()
+	p.values = source.Parameters
+
+	s := &Statement{Source: source, Verb: p.outline.Verb()}
+	if p.outline.IsWrite() {
+		s.Change = p.change()
+		return s, p.err
+	}
+
+	q := p.query()
+	q.TimeZone = source.TimeZone
+	s.Refusal = p.err
+	if p.err == nil {
+		s.Query = q
+	}
+	return s, nil
+}
+
+// checkSingle rejects a text with several statements.
+func (p *parser) checkSingle() error {
+	count := 1
+	for i, t := range p.in[1:] {
+		if p.in[i].is(";") && !t.is(";") {
+			count++
+		}
+	}
+	if count > 1 {
+		return fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", count).WithHint("run a script with tarn sql -f FILE")
+	}
+	return nil
+}
+
+// parameter parses $n into a literal with the parameter's value and type.
+func (p *parser) parameter() node {
+	t := p.next()
+	n, _ := strconv.Atoi(t.text[1:])
+	if n > len(p.values) {
+		p.fail(errorAt(p.text, t.start, t.end, "parameter %s has no value", t.text))
+		return p.nothing()
+	}
+
+	value := valueOf(p.values[n-1])
+	if value == nil {
+		p.fail(refuse("a parameter of type " + schema.TypeText(p.values[n-1].DataType())))
+		return p.nothing()
+	}
+	return node{e: &expr.Expr{Op: expr.Literal, Name: "$" + strconv.Itoa(n), Lit: value}}
+}
+
+// valueOf returns a parameter's value as a constant of the engine, or nil for a nested type.
+func valueOf(a arrow.Array) *expr.Value {
+	if a.DataType().ID() == arrow.NULL {
+		return &expr.Value{Kind: expr.Null}
+	}
+	text := schema.TextOf(a)
+	switch {
+	case text == nil:
+		return nil
+	case a.IsNull(0):
+		return &expr.Value{Kind: expr.Null, Type: schema.TypeText(a.DataType())}
+	case a.DataType().ID() == arrow.STRING:
+		return &expr.Value{Kind: expr.String, Text: string(text(nil, 0))}
+	}
+	return &expr.Value{Kind: expr.Typed, Type: schema.TypeText(a.DataType()), Text: string(text(nil, 0))}
+}

@@ -1,0 +1,71 @@
+package syntax
+
+import "slices"
+
+// writes has the verbs of statements that change the lake or control a transaction.
+var writes = map[string]bool{
+	"ALTER": true, "CREATE": true, "DELETE": true, "DROP": true, "INSERT": true, "MERGE": true, "TRUNCATE": true, "UPDATE": true,
+	"ABORT": true, "BEGIN": true, "COMMIT": true, "END": true, "ROLLBACK": true, "START": true,
+}
+
+// Verb returns the statement's main keyword in upper case: DELETE for WITH x AS (…) DELETE FROM …. It is "" if the statement
+// does not start with a keyword.
+func (s Statement) Verb() string {
+	if !s.Is(0, "with") {
+		return s.Word(0)
+	}
+	for i := 1; i < len(s.Tokens); i++ {
+		if !s.Tokens[i].IsSymbol("(") {
+			continue
+		}
+		i = s.Closing(i)
+		if !s.Is(i+1, "as") && !s.Is(i+1, "using") && !s.IsSymbol(i+1, ",") {
+			return s.Word(i + 1)
+		}
+	}
+	return "WITH"
+}
+
+// IsWrite reports whether the statement changes the lake or controls a transaction.
+func (s Statement) IsWrite() bool { return writes[s.Verb()] }
+
+// ReturnsRows reports whether the result has rows, and not an affected row count: the statement only reads, or has RETURNING.
+func (s Statement) ReturnsRows() bool {
+	for i := range s.Tokens {
+		if s.Is(i, "returning") && !s.IsSymbol(i-1, ".") && !s.Is(i-1, "as") {
+			return true
+		}
+	}
+	return !s.IsWrite()
+}
+
+// Parameters returns the highest parameter number: 2 for $2.
+func (s Statement) Parameters() int {
+	most := 0
+	for _, t := range s.Tokens {
+		most = max(most, t.Index())
+	}
+	return most
+}
+
+// Closing returns the index of the bracket that closes the bracket at index i, or len(s.Tokens) if there is none.
+func (s Statement) Closing(i int) int {
+	for depth := 0; i < len(s.Tokens); i++ {
+		depth += s.Tokens[i].Nesting()
+		if depth == 0 {
+			break
+		}
+	}
+	return i
+}
+
+// Nesting returns 1 for an opening bracket, -1 for a closing bracket, and 0 for all other tokens.
+func (t Token) Nesting() int {
+	switch {
+	case slices.ContainsFunc([]string{"(", "[", "{"}, t.IsSymbol):
+		return 1
+	case slices.ContainsFunc([]string{")", "]", "}"}, t.IsSymbol):
+		return -1
+	}
+	return 0
+}
