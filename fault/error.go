@@ -33,14 +33,16 @@ const (
 	TableNotFound    Code = "TABLE_NOT_FOUND"
 	TableExists      Code = "TABLE_EXISTS"
 	ColumnNotFound   Code = "COLUMN_NOT_FOUND"
-	SchemaMismatch   Code = "SCHEMA_MISMATCH"   // rows do not match the table's schema
-	KeyExists        Code = "KEY_EXISTS"        // duplicate primary key
-	BadInput         Code = "BAD_INPUT"         // a file or a row that cannot be read
-	VersionNotFound  Code = "VERSION_NOT_FOUND" // the version never existed or has expired
-	ShardNotFound    Code = "SHARD_NOT_FOUND"   // between nodes: the shard file is not on the disk
-	Conflict         Code = "CONFLICT"          // a concurrent change committed first
-	Held             Code = "HELD"              // the rows are under a legal hold
-	LimitExceeded    Code = "LIMIT_EXCEEDED"    // memory or size limit; the message names the option
+	SchemaMismatch   Code = "SCHEMA_MISMATCH"    // rows do not match the table's schema
+	KeyExists        Code = "KEY_EXISTS"         // duplicate primary key
+	NotNullViolation Code = "NOT_NULL_VIOLATION" // a null in a NOT NULL column
+	CheckViolation   Code = "CHECK_VIOLATION"    // a row violates a CHECK constraint
+	BadInput         Code = "BAD_INPUT"          // a file or a row that cannot be read
+	VersionNotFound  Code = "VERSION_NOT_FOUND"  // the version never existed or has expired
+	ShardNotFound    Code = "SHARD_NOT_FOUND"    // between nodes: the shard file is not on the disk
+	Conflict         Code = "CONFLICT"           // a concurrent change committed first
+	Held             Code = "HELD"               // the rows are under a legal hold
+	LimitExceeded    Code = "LIMIT_EXCEEDED"     // memory or size limit; the message names the option
 	DiskFull         Code = "DISK_FULL"
 	Corrupt          Code = "CORRUPT"           // checksum mismatch or invalid structure on disk
 	Unavailable      Code = "UNAVAILABLE"       // the node cannot be reached or is stopping; try again
@@ -65,6 +67,8 @@ var kinds = map[Code]struct {
 	ColumnNotFound:   {codes.NotFound, 4, false},
 	SchemaMismatch:   {codes.FailedPrecondition, 6, false},
 	KeyExists:        {codes.AlreadyExists, 6, false},
+	NotNullViolation: {codes.FailedPrecondition, 6, false},
+	CheckViolation:   {codes.FailedPrecondition, 6, false},
 	BadInput:         {codes.InvalidArgument, 7, false},
 	VersionNotFound:  {codes.NotFound, 4, false},
 	ShardNotFound:    {codes.NotFound, 4, false},

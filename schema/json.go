@@ -6,16 +6,17 @@ import "encoding/json"
 // in messages. Names may be added, but never changed, because files contain
 // them.
 type fieldJSON struct {
-	ID       int32  `json:"id"`
-	Name     string `json:"name"`
-	Type     string `json:"type"`
-	Nullable bool   `json:"nullable"`
-	Doc      string `json:"doc,omitempty"`
+	ID       int32   `json:"id"`
+	Name     string  `json:"name"`
+	Type     string  `json:"type"`
+	Nullable bool    `json:"nullable"`
+	Doc      string  `json:"doc,omitempty"`
+	Default  Default `json:"default,omitzero"`
 }
 
 // MarshalJSON writes the type in its text form (see TypeText).
 func (f Field) MarshalJSON() ([]byte, error) {
-	return json.Marshal(fieldJSON{f.ID, f.Name, TypeText(f.Type), f.Nullable, f.Doc})
+	return json.Marshal(fieldJSON{f.ID, f.Name, TypeText(f.Type), f.Nullable, f.Doc, f.Default})
 }
 
 // UnmarshalJSON reads the output of MarshalJSON. It fails if the text of the
@@ -29,6 +30,6 @@ func (f *Field) UnmarshalJSON(b []byte) error {
 	if err != nil {
 		return err
 	}
-	*f = Field{j.ID, j.Name, t, j.Nullable, j.Doc}
+	*f = Field{j.ID, j.Name, t, j.Nullable, j.Doc, j.Default}
 	return nil
 }

@@ -31,7 +31,8 @@ type Field struct {
 	Name     string
 	Type     arrow.DataType // a canonical type: see Canonical
 	Nullable bool
-	Doc      string
+	Doc      string // the comment
+	Default  Default
 }
 
 // Schema is an ordered list of fields. ID numbers the schemas of one table from

@@ -11,6 +11,7 @@ type View struct {
 	Name    string    `json:"name"`
 	Columns []string  `json:"columns,omitempty"` // column names; nil: the query's own names
 	Query   string    `json:"query"`
+	Comment string    `json:"comment,omitempty"`
 	Created time.Time `json:"created"`
 	By      string    `json:"by,omitempty"` // clients that created it
 }

@@ -71,6 +71,13 @@ type TableOptions struct {
 	// means no change, and an empty list removes the key.
 	PrimaryKey []string `json:"primary_key,omitzero"`
 
+	// PrimaryKeyName is the primary key's constraint name, if it was given one; see TableInfo.PrimaryKeyName.
+	PrimaryKeyName string `json:"primary_key_name,omitempty"`
+
+	// Checks and Comment are ignored in AlterTable.Options, because AlterTable has fields for them.
+	Checks  []Check `json:"checks,omitempty"`
+	Comment string  `json:"comment,omitempty"`
+
 	// SequenceBy names an integer or time column. Among rows with the same primary key, the row with the highest value wins,
 	// regardless of arrival order. The value Auto removes the option.
 	SequenceBy string `json:"sequence_by,omitempty"`
@@ -78,6 +85,11 @@ type TableOptions struct {
 	// Noncanonical lists the integer columns that a loaded file wrote in a non-canonical form, such as 17850.0. Loads add to
 	// it. See Widen.Exact.
 	Noncanonical []string `json:"noncanonical,omitempty"`
+}
+
+// DefaultTableOptions returns the options whose defaults are not zero values.
+func DefaultTableOptions() TableOptions {
+	return TableOptions{FlushInterval: 20 * time.Millisecond, RetainVersions: 1000, RetainFor: 7 * 24 * time.Hour, Profile: "default"}
 }
 
 // GetTable identifies a table and one of its versions.
@@ -230,15 +242,20 @@ type History struct {
 // fields after Name is set.
 type AlterTable struct {
 	Name     string        `json:"name"`
-	Add      *schema.Field `json:"add,omitempty"` // nullable; old rows read as null
+	Add      *schema.Field `json:"add,omitempty"` // existing rows read as null, so it needs an empty table for NOT NULL or a default
 	Drop     string        `json:"drop,omitempty"`
 	Rename   *Rename       `json:"rename,omitempty"`
 	Widen    *Widen        `json:"widen,omitempty"`
 	Options  *TableOptions `json:"options,omitempty"`
 	RenameTo string        `json:"rename_to,omitempty"` // new name of the table
 
-	// KeysAt is the version of the table for which the node has checked a new primary key. Clients leave it out.
-	KeysAt int64 `json:"keys_at,omitempty"`
+	Column         *AlterColumn `json:"column,omitempty"`
+	AddCheck       *Check       `json:"add_check,omitempty"`       // existing rows must satisfy it
+	DropConstraint string       `json:"drop_constraint,omitempty"` // name of a check or of the primary key
+	Comment        *string      `json:"comment,omitempty"`         // on the table or view
+
+	// ValidatedAt is the table version whose rows the node has validated against a new constraint. Clients leave it out.
+	ValidatedAt int64 `json:"validated_at,omitempty"`
 }
 
 // Rename renames a column.

@@ -116,9 +116,9 @@ func (s *tables) proposeAlter(ctx context.Context, req wire.AlterTable) (catalog
 	}
 }
 
-// checkNewKey checks that a new primary key is unique, and sets KeysAt. It reports whether the request sets a new key.
+// checkNewKey checks that a new primary key is unique, and sets ValidatedAt. It reports whether the request sets a new key.
 func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) (bool, error) {
-	req.KeysAt = 0
+	req.ValidatedAt = 0
 	if req.Options == nil || len(req.Options.PrimaryKey) == 0 {
 		return false, nil
 	}
@@ -131,7 +131,7 @@ func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) (bool, e
 			return false, nil // likewise
 		}
 	}
-	req.KeysAt = int64(t.Version)
+	req.ValidatedAt = int64(t.Version)
 	if slices.ContainsFunc(t.Segments(), func(seg *catalog.Segment) bool { return seg.IsArchived() }) {
 		return false, fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
 	}

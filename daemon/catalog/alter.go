@@ -95,7 +95,7 @@ func (t *table) alterOptions(a wire.AlterTable) (err error) {
 		return err
 	}
 	if !slices.Equal(before, t.options.PrimaryKey) {
-		if err := t.alterKey(Version(a.KeysAt)); err != nil {
+		if err := t.alterKey(Version(a.ValidatedAt)); err != nil {
 			return err
 		}
 	}

@@ -40,6 +40,8 @@ var codes = map[fault.Code]string{
 	fault.ColumnNotFound:   "42703",
 	fault.SchemaMismatch:   "42804",
 	fault.KeyExists:        "23505",
+	fault.NotNullViolation: "23502",
+	fault.CheckViolation:   "23514",
 	fault.BadInput:         "22P02",
 	fault.VersionNotFound:  unknownSetting,
 	fault.ShardNotFound:    "58P01",

@@ -81,6 +81,8 @@ _classes: dict[str, type[Error]] = {
     "VERSION_NOT_FOUND": ProgrammingError,
     "SCHEMA_MISMATCH": IntegrityError,
     "KEY_EXISTS": IntegrityError,
+    "NOT_NULL_VIOLATION": IntegrityError,
+    "CHECK_VIOLATION": IntegrityError,
     "HELD": IntegrityError,
     "BAD_INPUT": DataError,
     "CORRUPT": InternalError,
