@@ -40,11 +40,11 @@ var dataSets = map[string]dataSet{
 	"flights": {name: "flights", files: fetchFlights, times: 1, rows: 3_000_000},
 	"cremona": {name: "cremona", files: fetchCremona, times: 1, rows: 3_064_705,
 		// sha looks like an integer column for the first 300,000 rows.
-		types: []column{{"om", "float64"}, {"reg", "float64"}, {"sha", "float64"}}},
+		types: []column{{"om", "DOUBLE"}, {"reg", "DOUBLE"}, {"sha", "DOUBLE"}}},
 	"numbers": numbers,
 	"retail": {name: "retail", files: retailFiles, times: 20, rows: 541_909, types: []column{
-		{"InvoiceNo", "string"}, {"StockCode", "string"}, {"Description", "string"}, {"Quantity", "int64"},
-		{"InvoiceDate", "timestamp[us]"}, {"UnitPrice", "decimal(12,3)"}, {"CustomerID", "decimal(8,1)"}, {"Country", "string"},
+		{"InvoiceNo", "VARCHAR"}, {"StockCode", "VARCHAR"}, {"Description", "VARCHAR"}, {"Quantity", "BIGINT"},
+		{"InvoiceDate", "TIMESTAMP"}, {"UnitPrice", "DECIMAL(12,3)"}, {"CustomerID", "DECIMAL(8,1)"}, {"Country", "VARCHAR"},
 	}},
 }
 
@@ -238,10 +238,7 @@ func (d dataSet) duckSource(files []string) string {
 	}
 	var types []string
 	for _, c := range d.types {
-		types = append(types, fmt.Sprintf("'%s': '%s'", c.name, duckTypes.Replace(c.typ)))
+		types = append(types, fmt.Sprintf("'%s': '%s'", c.name, c.typ))
 	}
 	return fmt.Sprintf("FROM read_csv(%s, header = true, types = {%s})", names, strings.Join(types, ", "))
 }
-
-var duckTypes = strings.NewReplacer("float64", "DOUBLE", "int64", "BIGINT", "int32", "INTEGER", "string", "VARCHAR",
-	"timestamp[us]", "TIMESTAMP", "date", "DATE")

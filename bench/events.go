@@ -29,8 +29,8 @@ func events(sorted bool) dataSet {
 		name: "events", times: 1, partitionBy: "month(at)",
 		files: func(b *bench, rows int64) ([]string, error) { return eventsCSV(b, rows, sorted) },
 		types: []column{
-			{"id", "int64"}, {"at", "timestamp[us]"}, {"customer", "int64"}, {"country", "string"},
-			{"device", "string"}, {"page", "string"}, {"amount", "decimal(12,2)"},
+			{"id", "BIGINT"}, {"at", "TIMESTAMP"}, {"customer", "BIGINT"}, {"country", "VARCHAR"},
+			{"device", "VARCHAR"}, {"page", "VARCHAR"}, {"amount", "DECIMAL(12,2)"},
 		},
 	}
 }

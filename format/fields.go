@@ -106,7 +106,7 @@ func (f *fields) learn(text []byte) error {
 	if f.types[string(text)] != nil {
 		return nil
 	}
-	t, err := schema.ParseType(string(text))
+	t, err := schema.ParseArrowText(string(text))
 	if err != nil {
 		return err
 	}

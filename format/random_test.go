@@ -18,7 +18,7 @@ import (
 // everyType has each canonical type, nested ones to some depth. The golden files
 // have these columns.
 var everyType = []string{
-	"bool", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64",
+	"bool", "tinyint", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64",
 	"float16", "float32", "float64", "string", "binary", "fixed[3]", "fixed[16]", "date",
 	"time[s]", "time[ms]", "time[us]", "time[ns]", "duration[ms]",
 	"timestamp[us]", "timestamp[ns, Europe/Berlin]", "decimal(10,2)", "decimal(38,-3)",

@@ -28,7 +28,7 @@ func appendSchema(b []byte, s *schema.Schema) []byte {
 		b = le.AppendUint32(b, uint32(f.ID))
 		b = append(b, nullable, 0, 0, 0)
 		b = appendText(b, f.Name)
-		b = appendText(b, schema.TypeText(f.Type))
+		b = appendText(b, schema.ArrowText(f.Type))
 		b = appendText(b, f.Doc)
 	}
 	return b

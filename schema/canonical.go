@@ -88,22 +88,22 @@ func canonical(t arrow.DataType, inResult bool, depth int) (arrow.DataType, erro
 	return nil, fmt.Errorf("type %s is not supported", t)
 }
 
-// MaxFixedWidth is the largest width of fixed[n], in bytes.
+// MaxFixedWidth is the largest width of BINARY(n), in bytes.
 const MaxFixedWidth = 1 << 20
 
 func checkParameters(t arrow.DataType) error {
 	switch t := t.(type) {
 	case *arrow.Decimal128Type:
 		if t.Precision < 1 || t.Precision > 38 || t.Scale < -38 || t.Scale > t.Precision {
-			return fmt.Errorf("decimal(%d,%d): precision must be 1 to 38, and scale -38 to precision", t.Precision, t.Scale)
+			return fmt.Errorf("DECIMAL(%d,%d): precision must be 1 to 38, and scale -38 to precision", t.Precision, t.Scale)
 		}
 	case *arrow.Decimal256Type:
 		if t.Precision < 1 || t.Precision > 76 || t.Scale < 0 || t.Scale > t.Precision {
-			return fmt.Errorf("decimal(%d,%d): precision must be 1 to 76, and scale 0 to precision", t.Precision, t.Scale)
+			return fmt.Errorf("DECIMAL(%d,%d): precision must be 1 to 76, and scale 0 to precision", t.Precision, t.Scale)
 		}
 	case *arrow.FixedSizeBinaryType:
 		if t.ByteWidth < 1 || t.ByteWidth > MaxFixedWidth {
-			return fmt.Errorf("fixed[%d]: width must be 1 to %d bytes", t.ByteWidth, MaxFixedWidth)
+			return fmt.Errorf("BINARY(%d): width must be 1 to %d bytes", t.ByteWidth, MaxFixedWidth)
 		}
 	case *arrow.Time32Type:
 		if t.Unit > arrow.Millisecond {

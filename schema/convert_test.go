@@ -48,7 +48,7 @@ func TestConvert(t *testing.T) {
 		{"struct<a: int32>", `[{"a": 1}, null, {"a": null}]`, "struct<b: date, a: int64>", `[{"b": null, "a": 1}, null, {"b": null, "a": null}]`},
 		{"list<int64>", `[[1, 2], null, [], [3]]`, "list<decimal(22,3)>", `[["1", "2"], null, [], ["3"]]`},
 		{"map<string, int32>", `[[{"key": "x", "value": 1}]]`, "map<string, string>", `[[{"key": "x", "value": "1"}]]`},
-		{"list<struct<a: int8>>", `[[{"a": 1}], [{"a": 2}]]`, "list<struct<a: string, b: bool>>", `[[{"a": "1", "b": null}], [{"a": "2", "b": null}]]`},
+		{"list<struct<a: tinyint>>", `[[{"a": 1}], [{"a": 2}]]`, "list<struct<a: string, b: bool>>", `[[{"a": "1", "b": null}], [{"a": "2", "b": null}]]`},
 	} {
 		what := fmt.Sprintf("%s of %s to %s", c.values, c.from, c.to)
 		a := fromJSON(t, typeOf(t, c.from), c.values)
@@ -79,7 +79,7 @@ func TestConvert(t *testing.T) {
 func TestNothingConvertsBack(t *testing.T) {
 	types := append([]arrow.DataType{
 		typeOf(t, "decimal(9,2)"), typeOf(t, "decimal(18,2)"), typeOf(t, "decimal(18,4)"), typeOf(t, "decimal(19,0)"),
-		typeOf(t, "struct<a: int8>"), typeOf(t, "struct<a: int8, b: int8>"), typeOf(t, "list<int8>"),
+		typeOf(t, "struct<a: tinyint>"), typeOf(t, "struct<a: tinyint, b: tinyint>"), typeOf(t, "list<tinyint>"),
 	}, leafTypes...)
 	for _, from := range types {
 		for _, to := range types {

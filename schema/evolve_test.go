@@ -17,10 +17,10 @@ import (
 
 // widens lists every allowed widening among leafTypes, by hand.
 var widens = map[string]string{
-	"int8": "int16 int32 int64", "int16": "int32 int64", "int32": "int64",
-	"uint8":  "int16 int32 int64 uint16 uint32",
-	"uint16": "int32 int64 uint32", "uint32": "int64",
-	"float16": "float32 float64", "float32": "float64", "fixed[16]": "uuid",
+	"TINYINT": "SMALLINT INTEGER BIGINT", "SMALLINT": "INTEGER BIGINT", "INTEGER": "BIGINT",
+	"UTINYINT":  "SMALLINT INTEGER BIGINT USMALLINT UINTEGER",
+	"USMALLINT": "INTEGER BIGINT UINTEGER", "UINTEGER": "BIGINT",
+	"FLOAT16": "FLOAT DOUBLE", "FLOAT": "DOUBLE", "BINARY(16)": "UUID",
 }
 
 func TestWidensPairs(t *testing.T) {

@@ -36,12 +36,12 @@ func TestResultsKeepTypes(t *testing.T) {
 		result, text string // types
 		values       string // as text
 	}{
-		{arrow.FixedWidthTypes.MonthInterval, `[{"months": 14}, null]`, "interval", "string", `["1 year 2 months" (null)]`},
-		{arrow.FixedWidthTypes.DayTimeInterval, `[{"days": 2, "milliseconds": -1500}]`, "interval", "string", `["2 days -00:00:01.5"]`},
-		{schema.Interval, `[{"months": 1, "days": 0, "nanoseconds": 0}]`, "interval", "string", `["1 month"]`},
-		{wide, `["1234567890123456789012345678901234567.89", "-0.05", null]`, "decimal(39,2)", "string", `["1234567890123456789012345678901234567.89" "-0.05" (null)]`},
-		{arrow.ListOf(schema.Interval), `[[{"months": 1, "days": 0, "nanoseconds": 0}], null]`, "list<interval>", "list<string>", `[["1 month"] (null)]`},
-		{arrow.MapOf(arrow.BinaryTypes.String, wide), `[[{"key": "a", "value": "5.00"}]]`, "map<string, decimal(39,2)>", "map<string, string>", ""},
+		{arrow.FixedWidthTypes.MonthInterval, `[{"months": 14}, null]`, "INTERVAL", "VARCHAR", `["1 year 2 months" (null)]`},
+		{arrow.FixedWidthTypes.DayTimeInterval, `[{"days": 2, "milliseconds": -1500}]`, "INTERVAL", "VARCHAR", `["2 days -00:00:01.5"]`},
+		{schema.Interval, `[{"months": 1, "days": 0, "nanoseconds": 0}]`, "INTERVAL", "VARCHAR", `["1 month"]`},
+		{wide, `["1234567890123456789012345678901234567.89", "-0.05", null]`, "DECIMAL(39,2)", "VARCHAR", `["1234567890123456789012345678901234567.89" "-0.05" (null)]`},
+		{arrow.ListOf(schema.Interval), `[[{"months": 1, "days": 0, "nanoseconds": 0}], null]`, "INTERVAL[]", "VARCHAR[]", `[["1 month"] (null)]`},
+		{arrow.MapOf(arrow.BinaryTypes.String, wide), `[[{"key": "a", "value": "5.00"}]]`, "MAP(VARCHAR, DECIMAL(39,2))", "MAP(VARCHAR, VARCHAR)", ""},
 	} {
 		in := fromJSON(t, c.typ, c.json)
 		result, err := schema.ResultValues(mem, in)

@@ -1,8 +1,8 @@
 // Package schema defines columns, their types, and partitions. All other
 // packages use it.
 //
-// For example, a table has the fields ts timestamp[us], country string and
-// amount int64. The transforms day(ts) and country divide its rows into
+// For example, a table has the fields ts TIMESTAMP, country VARCHAR and
+// amount BIGINT. The transforms day(ts) and country divide its rows into
 // partitions, such as ts_day=2026-03-01, country=DE.
 //
 //	Field      one column; its id never changes, its name and position may
@@ -117,7 +117,7 @@ func (s *Schema) Validate() error {
 			return fmt.Errorf("column %q: %w", f.Name, err)
 		} else if !arrow.TypeEqual(t, f.Type) {
 			return fmt.Errorf("column %q: type %s is stored as %s; use that type", f.Name, f.Type, TypeText(t))
-		} else if n := len(TypeText(t)); n > MaxTypeText {
+		} else if n := max(len(TypeText(t)), len(ArrowText(t))); n > MaxTypeText {
 			return fmt.Errorf("column %q: type definition has %d bytes; the limit is %d", f.Name, n, MaxTypeText)
 		}
 		names[strings.ToLower(f.Name)] = true

@@ -36,9 +36,9 @@ func TestValidate(t *testing.T) {
 		"id 0":            {[]schema.Field{field(0, "a", i8)}, "not positive"},
 		"refused type":    {[]schema.Field{field(1, "a", arrow.DenseUnionOf(nil, nil))}, "not supported"},
 		"no type":         {[]schema.Field{field(1, "a", nil)}, "not supported"},
-		"other spelling":  {[]schema.Field{field(1, "a", arrow.BinaryTypes.LargeString)}, "stored as string"},
+		"other spelling":  {[]schema.Field{field(1, "a", arrow.BinaryTypes.LargeString)}, "stored as VARCHAR"},
 		"text too long":   {[]schema.Field{field(1, "a", arrow.StructOf(wide...))}, "type definition has"},
-		"strict elements": {[]schema.Field{field(1, "a", arrow.ListOfNonNullable(i8))}, "stored as list<int8>"},
+		"strict elements": {[]schema.Field{field(1, "a", arrow.ListOfNonNullable(i8))}, "stored as TINYINT[]"},
 	} {
 		err := (&schema.Schema{ID: 1, Fields: c.fields}).Validate()
 		if c.want == "" && err != nil {
@@ -96,7 +96,7 @@ func TestFromArrow(t *testing.T) {
 	s, err := schema.FromArrow(arrow.NewSchema([]arrow.Field{
 		{Name: "a", Type: arrow.BinaryTypes.LargeString}, {Name: "b", Type: arrow.Null},
 	}, nil))
-	if err != nil || s.ID != 1 || schema.TypeText(s.Fields[0].Type) != "string" || s.Fields[1].ID != 2 {
+	if err != nil || s.ID != 1 || schema.TypeText(s.Fields[0].Type) != "VARCHAR" || s.Fields[1].ID != 2 {
 		t.Errorf("got %v, %v; want two strings with ids 1 and 2", s, err)
 	}
 	_, err = schema.FromArrow(arrow.NewSchema([]arrow.Field{{Name: "either", Type: arrow.DenseUnionOf(nil, nil)}}, nil))

@@ -88,7 +88,7 @@ func TestQuoteCell(t *testing.T) {
 func TestTextSize(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	for _, name := range []string{
-		"bool", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float32", "float64", "decimal(38,0)", "decimal(38,2)",
+		"bool", "tinyint", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float32", "float64", "decimal(38,0)", "decimal(38,2)",
 		"decimal(38,30)", "decimal(30,-3)", "date", "timestamp[s]", "timestamp[ms]", "timestamp[us, UTC]", "timestamp[ns]", "string", "binary", "uuid",
 	} {
 		typ, err := ParseType(name)

@@ -9,34 +9,34 @@ import (
 // TestUnion wants a type that holds the values of both types, in either order.
 func TestUnion(t *testing.T) {
 	for _, c := range []struct{ a, b, want string }{
-		{"int64", "int64", "int64"},
-		{"int32", "int64", "int64"},
-		{"int64", "uint32", "int64"},
-		{"int8", "uint8", "int64"},
-		{"int64", "uint64", "decimal(20,0)"},
-		{"int64", "decimal(18,3)", "decimal(22,3)"},
-		{"decimal(18,3)", "decimal(18,5)", "decimal(20,5)"},
-		{"decimal(38,0)", "decimal(38,38)", "string"},
-		{"int64", "float64", "float64"},
-		{"decimal(18,3)", "float64", "float64"},
-		{"decimal(20,3)", "float64", "string"},
-		{"float32", "float64", "float64"},
-		{"int64", "string", "string"},
-		{"bool", "int64", "string"},
-		{"date", "timestamp[us]", "timestamp[us]"},
-		{"timestamp[s]", "timestamp[ns]", "timestamp[ns]"},
-		{"timestamp[us]", "timestamp[us, UTC]", "string"},
-		{"date", "int64", "string"},
-		{"list<int64>", "list<int64>", "list<int64>"},
-		{"list<int64>", "list<decimal(18,3)>", "list<decimal(22,3)>"},
-		{"list<int64>", "list<string>", "list<string>"},
-		{"list<binary>", "list<string>", ""},
-		{"list<int64>", "int64", ""},
-		{"struct<a: int64>", "struct<a: int64, b: int64>", "struct<a: int64, b: int64>"},
-		{"struct<a: int64, c: date>", "struct<a: float64, c: date>", "struct<a: float64, c: date>"},
-		{"struct<a: binary>", "struct<a: int64>", ""},
-		{"map<string, int32>", "map<string, int64>", "map<string, int64>"},
-		{"binary", "string", ""},
+		{"BIGINT", "BIGINT", "BIGINT"},
+		{"INTEGER", "BIGINT", "BIGINT"},
+		{"BIGINT", "UINTEGER", "BIGINT"},
+		{"TINYINT", "UTINYINT", "BIGINT"},
+		{"BIGINT", "UBIGINT", "DECIMAL(20,0)"},
+		{"BIGINT", "DECIMAL(18,3)", "DECIMAL(22,3)"},
+		{"DECIMAL(18,3)", "DECIMAL(18,5)", "DECIMAL(20,5)"},
+		{"DECIMAL(38,0)", "DECIMAL(38,38)", "VARCHAR"},
+		{"BIGINT", "DOUBLE", "DOUBLE"},
+		{"DECIMAL(18,3)", "DOUBLE", "DOUBLE"},
+		{"DECIMAL(20,3)", "DOUBLE", "VARCHAR"},
+		{"FLOAT", "DOUBLE", "DOUBLE"},
+		{"BIGINT", "VARCHAR", "VARCHAR"},
+		{"BOOLEAN", "BIGINT", "VARCHAR"},
+		{"DATE", "TIMESTAMP", "TIMESTAMP"},
+		{"TIMESTAMP_S", "TIMESTAMP_NS", "TIMESTAMP_NS"},
+		{"TIMESTAMP", "TIMESTAMP WITH TIME ZONE", "VARCHAR"},
+		{"DATE", "BIGINT", "VARCHAR"},
+		{"BIGINT[]", "BIGINT[]", "BIGINT[]"},
+		{"BIGINT[]", "DECIMAL(18,3)[]", "DECIMAL(22,3)[]"},
+		{"BIGINT[]", "VARCHAR[]", "VARCHAR[]"},
+		{"BLOB[]", "VARCHAR[]", ""},
+		{"BIGINT[]", "BIGINT", ""},
+		{"STRUCT(a BIGINT)", "STRUCT(a BIGINT, b BIGINT)", "STRUCT(a BIGINT, b BIGINT)"},
+		{"STRUCT(a BIGINT, c DATE)", "STRUCT(a DOUBLE, c DATE)", "STRUCT(a DOUBLE, c DATE)"},
+		{"STRUCT(a BLOB)", "STRUCT(a BIGINT)", ""},
+		{"MAP(VARCHAR, INTEGER)", "MAP(VARCHAR, BIGINT)", "MAP(VARCHAR, BIGINT)"},
+		{"BLOB", "VARCHAR", ""},
 	} {
 		for _, pair := range [][2]string{{c.a, c.b}, {c.b, c.a}} {
 			got := ""
@@ -48,9 +48,9 @@ func TestUnion(t *testing.T) {
 			}
 		}
 	}
-	a := typeOf(t, "struct<a: int64, b: date>")
-	b := typeOf(t, "struct<c: bool, b: date>")
-	if got := schema.TypeText(schema.Union(a, b)); got != "struct<a: int64, b: date, c: bool>" {
+	a := typeOf(t, "STRUCT(a BIGINT, b DATE)")
+	b := typeOf(t, "STRUCT(c BOOLEAN, b DATE)")
+	if got := schema.TypeText(schema.Union(a, b)); got != "STRUCT(a BIGINT, b DATE, c BOOLEAN)" {
 		t.Errorf("new fields come last; got %s", got)
 	}
 }

@@ -80,7 +80,7 @@ func checkZones(fields ...schema.Field) error {
 	for _, f := range fields {
 		if err := schema.CheckZones(f.Type); err != nil {
 			return fault.Errorf(fault.InvalidArgument, "column %q: %w", f.Name, err).
-				WithHint("name a zone as in timestamp[us, Europe/Rome], timestamp[us, +02:00] or timestamp[us, UTC]")
+				WithHint("name a zone as in TIMESTAMPTZ('Europe/Rome'), TIMESTAMPTZ('+02:00') or TIMESTAMPTZ for UTC")
 		}
 	}
 	return nil

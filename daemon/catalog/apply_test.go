@@ -435,7 +435,7 @@ func TestAlterTable(t *testing.T) {
 		t.Errorf("rename: got %+v", f)
 	}
 	wide := w.must(alter(wire.AlterTable{Widen: &wire.Widen{Column: "amount", Type: "bigint"}})).Table
-	if f := wide.Schema.Fields[1]; f.Type.ID() != arrow.INT64 || wide.Commit.Detail != "widen amount to int64" {
+	if f := wide.Schema.Fields[1]; f.Type.ID() != arrow.INT64 || wide.Commit.Detail != "widen amount to BIGINT" {
 		t.Errorf("widen: got %+v, %q", f, wide.Commit.Detail)
 	}
 	options := w.must(alter(wire.AlterTable{Options: &wire.TableOptions{RetainVersions: 5}})).Table
@@ -474,10 +474,10 @@ func TestAlterTableRefuses(t *testing.T) {
 		"rename to nothing": {wire.AlterTable{Rename: &wire.Rename{From: "price"}}, fault.InvalidArgument},
 		"rename to itself":  {wire.AlterTable{Rename: &wire.Rename{From: "price", To: "price"}}, fault.InvalidArgument},
 		"rename partition":  {wire.AlterTable{Rename: &wire.Rename{From: "price", To: "day_day"}}, fault.InvalidArgument},
-		"narrow":            {wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "int32"}}, fault.InvalidArgument},
-		"widen to itself":   {wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "int64"}}, fault.InvalidArgument},
+		"narrow":            {wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "INTEGER"}}, fault.InvalidArgument},
+		"widen to itself":   {wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "BIGINT"}}, fault.InvalidArgument},
 		"widen to nonsense": {wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "huge"}}, fault.InvalidArgument},
-		"widen unknown":     {wire.AlterTable{Widen: &wire.Widen{Column: "nix", Type: "int64"}}, fault.ColumnNotFound},
+		"widen unknown":     {wire.AlterTable{Widen: &wire.Widen{Column: "nix", Type: "BIGINT"}}, fault.ColumnNotFound},
 		"options":           {wire.AlterTable{Options: &wire.TableOptions{FlushInterval: time.Hour}}, fault.InvalidArgument},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -773,21 +773,21 @@ func TestWidenToOtherKeys(t *testing.T) {
 	w.must(zoned(1, -5, 1<<53))
 
 	w.must(zoned(2, 0, 1<<53+1))
-	r := w.refuse(widen("id", "float64"), fault.InvalidArgument)
-	if want := "tarn table alter t widen id 'decimal(19,0)'"; r.Err.Hint != want {
+	r := w.refuse(widen("id", "DOUBLE"), fault.InvalidArgument)
+	if want := "tarn table alter t widen id \"DECIMAL(19,0)\""; r.Err.Hint != want {
 		t.Errorf("hint %q; want %q", r.Err.Hint, want)
 	}
-	w.refuse(widen("id", "decimal(17,2)"), fault.InvalidArgument)
-	w.must(widen("id", "decimal(18,2)"))
-	w.refuse(widen("id", "int64"), fault.InvalidArgument)
+	w.refuse(widen("id", "DECIMAL(17,2)"), fault.InvalidArgument)
+	w.must(widen("id", "DECIMAL(18,2)"))
+	w.refuse(widen("id", "BIGINT"), fault.InvalidArgument)
 
 	w.refuse(zoned(3, 0, 1e16), fault.SchemaMismatch) // its writer did not know the new type
 	w.must(zoned(4, 0, 1e16-1))
 	w.refuse(commitOf(e, table, 5), fault.SchemaMismatch) // without zone maps
-	w.must(widen("id", "string"))
+	w.must(widen("id", "VARCHAR"))
 	got := w.must(zoned(6, 0, 1)).Table.TypesSince(1, 1)
-	if len(got) != 3 || schema.TypeText(got[1]) != "decimal(18,2)" || got[2].ID() != arrow.STRING {
-		t.Errorf("types since schema 1: %v; want int64, decimal(18,2) and string", got)
+	if len(got) != 3 || schema.TypeText(got[1]) != "DECIMAL(18,2)" || got[2].ID() != arrow.STRING {
+		t.Errorf("types since schema 1: %v; want BIGINT, DECIMAL(18,2) and string", got)
 	}
 }
 
@@ -798,10 +798,10 @@ func TestWidenKeepsPartitionsAndOrder(t *testing.T) {
 	cmd.Change.(*CreateTable).PartitionBy = []string{"price"}
 	cmd.Change.(*CreateTable).SortBy = []string{"id"}
 	w.must(cmd)
-	w.refuse(alter(wire.AlterTable{Widen: &wire.Widen{Column: "price", Type: "decimal(12,2)"}}), fault.InvalidArgument)
-	w.refuse(alter(wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "string"}}), fault.InvalidArgument) // "10" is before "9"
-	w.must(alter(wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "decimal(20,0)"}}))
-	w.must(alter(wire.AlterTable{Widen: &wire.Widen{Column: "price", Type: "int64"}}))
+	w.refuse(alter(wire.AlterTable{Widen: &wire.Widen{Column: "price", Type: "DECIMAL(12,2)"}}), fault.InvalidArgument)
+	w.refuse(alter(wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "VARCHAR"}}), fault.InvalidArgument) // "10" is before "9"
+	w.must(alter(wire.AlterTable{Widen: &wire.Widen{Column: "id", Type: "DECIMAL(20,0)"}}))
+	w.must(alter(wire.AlterTable{Widen: &wire.Widen{Column: "price", Type: "BIGINT"}}))
 }
 
 func BenchmarkCommit(b *testing.B) {

@@ -30,7 +30,7 @@ func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
 	f := &next.Fields[i]
 	if w.Exact && slices.Contains(t.options.Noncanonical, f.Name) && schema.BecomesText(f.Type, to, func(arrow.DataType) bool { return true }) {
 		return "", fault.Errorf(fault.SchemaMismatch, "table %q: column %q is not converted to text automatically, because a loaded file had integers such as 17850.0, which would become 17850", t.name, f.Name).
-			WithHint("to convert it anyway: tarn table alter %s widen %s '%s'", t.name, f.Name, schema.TypeText(to))
+			WithHint("to convert it anyway: tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(to))
 	}
 	if err := t.checkWiden(next, *f, to); err != nil {
 		return "", err
@@ -56,7 +56,7 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 		return reject(fault.InvalidArgument, "it already has this type")
 	case schema.Converts(f.Type, to) == schema.NoValues:
 		return reject(fault.InvalidArgument, "some values would change").
-			WithHint("numbers can get more digits, times a finer unit, structs more fields, and every scalar can become a string")
+			WithHint("numbers can get more digits, times a finer unit, structs more fields, and every scalar can become VARCHAR")
 	case partitioned:
 		return reject(fault.InvalidArgument, t.useOf(s, f.ID)).WithHint("integers can get more bits, and decimals more digits at the same scale")
 	case sorted && !schema.KeepsOrder(f.Type, to):
@@ -64,7 +64,7 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 	}
 
 	if err := t.proveFit(f, to); err != nil {
-		return reject(fault.InvalidArgument, err.Error()).WithHint("tarn table alter %s widen %s '%s'", t.name, f.Name, schema.TypeText(roomyType(f.Type, to)))
+		return reject(fault.InvalidArgument, err.Error()).WithHint("tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(roomyType(f.Type, to)))
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func boundsOf(a arrow.Array) (lower, upper []byte) {
 func TestBounds(t *testing.T) {
 	for _, c := range []struct{ typ, values, want string }{
 		{"bool", "false, true", "00 01"},
-		{"int8", "-2, 1", "feffffff 01000000"},
+		{"tinyint", "-2, 1", "feffffff 01000000"},
 		{"uint32", "0, 4294967295", "0000000000000000 ffffffff00000000"},
 		{"uint64", `0, "18446744073709551615"`, "00 00ffffffffffffffff"},
 		{"decimal(9,2)", `"-1.28", "1.28"`, "80 0080"},
@@ -63,7 +63,7 @@ func TestBounds(t *testing.T) {
 
 func TestNestedValues(t *testing.T) {
 	const values = `null, {"l": [4294967295, null], "m": [{"key": -1, "value": 7}]}, {"l": [], "m": null}`
-	stored := arrayFrom("struct<l: list<uint32>, m: map<int8, duration[s]>>", values)
+	stored := arrayFrom("struct<l: list<uint32>, m: map<tinyint, duration[s]>>", values)
 	want := arrayFrom("struct<l: list<int64>, m: map<int32, int64>>", values)
 	if got := must(ToFile(array.NewSlice(stored, 1, 3))); !array.Equal(got, array.NewSlice(want, 1, 3)) {
 		t.Errorf("%s: %v", got.DataType(), got)
@@ -98,7 +98,7 @@ func TestPartitionValues(t *testing.T) {
 		{"timestamp[ms, +02:00]", "a", "-1", "identity -1000"},
 		{"timestamp[us]", "hour(a)", "9223372036854775807", "hour 2147483647"},
 		{"timestamp[ns]", "a", "1234567891", "identity 1234567891"},
-		{"int8", "truncate(10, a)", "-128", "truncate[10] -130"},
+		{"tinyint", "truncate(10, a)", "-128", "truncate[10] -130"},
 		{"int32", "truncate(10, a)", "-2147483648", "truncate[10] -2147483648"},
 		{"decimal(9,2)", "truncate(5, a)", `"-0.01"`, "truncate[500] -500"},
 		{"uint64", "a", `"18446744073709551615"`, "identity 18446744073709551615"},

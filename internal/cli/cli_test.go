@@ -233,14 +233,14 @@ func TestTables(t *testing.T) {
 		id,column,type,nullable,doc
 		1,id,int64,false,
 		2,country,string,true,
-		3,unit price,"decimal(10,2)",true,
+		3,unit price,"DECIMAL(10,2)",true,
 		4,at,timestamp[us],true,`)
-	c.run("table", "alter", "orders", "add", "note", "string").ok("table orders is at version 2")
+	c.run("table", "alter", "orders", "add", "note", "VARCHAR").ok("table orders is at version 2")
 	c.run("table", "alter", "orders", "rename", "note", "remark").ok("table orders is at version 3")
-	c.run("table", "alter", "orders", "widen", "unit price", "decimal(12,2)").ok("table orders is at version 4")
+	c.run("table", "alter", "orders", "widen", "unit price", "DECIMAL(12,2)").ok("table orders is at version 4")
 	c.run("table", "alter", "orders", "set", "retain-versions=7", "flush-interval=50ms").ok("table orders is at version 5")
 	c.run("table", "alter", "orders", "drop", "remark").ok("table orders is at version 6")
-	c.run("table", "describe", "orders", "--at", "4").matches(`^3,unit price,"decimal\(12,2\)"`, `^5,remark,string`)
+	c.run("table", "describe", "orders", "--at", "4").matches(`^3,unit price,"decimal\(12,2\)"`, `^5,remark,VARCHAR`)
 	c.run("table", "describe", "orders", "--output", "table").matches(`partition by +country, day\(at\), bucket\(4, id\)`, `flush interval +50ms`, `7 versions.*30d`)
 	c.run("table", "history", "orders").matches(`^1,.*,create,`, `^6,.*,alter,`)
 	c.run("table", "alter", "orders", "set", "lookup=id,unit price", "text=country").ok("table orders is at version 7")
@@ -323,7 +323,7 @@ func TestSegments(t *testing.T) {
 	id, _, _ := strings.Cut(strings.Split(list.out, "\n")[1], ",")
 	c.run("segment", "verify", "orders").matches(`^2 segments of orders, .*: intact`)
 	c.run("segment", "verify", "orders", id).matches(`^1 segment of orders`)
-	c.run("segment", "stats", id).matches(`^id,column,type,rows,nulls,pages,bytes,encodings`, `^1,id,int64,1,0,1,`)
+	c.run("segment", "stats", id).matches(`^id,column,type,rows,nulls,pages,bytes,encodings`, `^1,id,BIGINT,1,0,1,`)
 	c.run("segment", "dump", id).matches(`TARN`)
 	c.run("segment", "stats", "0000ffff-00000001").fails(2, "neither a file nor the id")
 	c.write("bad.seg", "not a segment")
@@ -397,13 +397,13 @@ func TestTypesFitAllFiles(t *testing.T) {
 	c.write("in/1.csv", "a,b,c,d\n1,1,,2024-01-01\n")
 	c.write("in/2.csv", "a,b,c,d,e\n2.5,x,7,2024-01-01 10:00:00,true\n")
 	c.run("ingest", "t", "@in", "--create", "--explain").matches(
-		`^@in/1.csv,a,int64,`, `^\(table\),a,"decimal\(22,3\)",`, `^\(table\),b,string,`, `^\(table\),c,int64,`, `^\(table\),d,timestamp\[us\],`, `^\(table\),e,bool,`)
+		`^@in/1.csv,a,BIGINT,`, `^\(table\),a,"decimal\(22,3\)",`, `^\(table\),b,VARCHAR,`, `^\(table\),c,BIGINT,`, `^\(table\),d,timestamp\[us\],`, `^\(table\),e,BOOLEAN,`)
 	c.run("table", "describe", "t").fails(4)
 	c.run("ingest", "t", "@in", "--create").matches("^t: 2 rows from 2 files")
 	c.run("query", "SELECT * FROM t ORDER BY b").matches(`^1.000,1,,2024-01-01`, `^2.500,x,7,2024-01-01 10:00:00.*,true$`)
 
 	c.run("ingest", "u", "@in", "--create", "--types", "a=string,b=string,d=string").matches("^u: 2 rows")
-	c.run("table", "describe", "u").matches(`^1,a,string`, `^4,d,string`)
+	c.run("table", "describe", "u").matches(`^1,a,VARCHAR`, `^4,d,VARCHAR`)
 	c.run("ingest", "v", "@in", "--create", "--types", "a").fails(2, "COLUMN=TYPE")
 
 	c.write("big/1.csv", "v\n99999999999999999999\n")
@@ -515,7 +515,7 @@ func TestFailedCreate(t *testing.T) {
 	c.write("1.csv", "a,b\n1,x\n2,y\n")
 	again := []string{"ingest", "t", "@1.csv", "--create", "--types", "a=string", "--partition-by", "b", "--sort-by", "a DESC", "--key", "k"}
 	c.run(again...).matches("^t: 2 rows")
-	c.run("table", "describe", "t").matches("^1,a,string")
+	c.run("table", "describe", "t").matches("^1,a,VARCHAR")
 	c.run(again...).matches("loaded before")
 	c.run("ingest", "t", "@1.csv", "--create", "--types", "a=int64").fails(6, "a=string", "only for a new table")
 	c.run("ingest", "t", "@1.csv", "--create", "--partition-by", "a").fails(6, "has b")
@@ -559,7 +559,7 @@ func TestCommonMistakes(t *testing.T) {
 	t.Parallel()
 	c := newCLI(t)
 	c.run("table", "create", "t", "--schema", `"q""q" string, "a, b" int64, "c\d" date`, "--partition-by", `"q""q"`).matches("3 columns")
-	c.run("table", "describe", "t").matches(`"q""q",string`, `"a, b",int64`, `c\\d,date`)
+	c.run("table", "describe", "t").matches(`"q""q",VARCHAR`, `"a, b",BIGINT`, `c\\d,DATE`)
 	c.run("table", "create", "u", "--schema", `"q""q string`).fails(2, "closing quote is missing")
 	c.run("table", "create", "u", "--schema", "at timestamp[us, Mars/X]").fails(2, `column "at"`, `time zone "Mars/X" is unknown on this machine`)
 	c.run("table", "create", "u", "--schema", "at list<timestamp[us, Mars/X]>").fails(2, "Mars/X")
@@ -582,11 +582,11 @@ func TestHiveDirectories(t *testing.T) {
 	c := newCLI(t)
 	c.write("d/p=1/day=2024-05-06/x.csv", "a\n1\n2\n")
 	c.write("d/p=2/day=__HIVE_DEFAULT_PARTITION__/x.ndjson", "{\"a\":3}\n")
-	c.run("ingest", "t", "@d", "--explain").matches(`x.csv,p,int64,p=1 in the path`, `table\),day,date`)
+	c.run("ingest", "t", "@d", "--explain").matches(`x.csv,p,BIGINT,p=1 in the path`, `table\),day,DATE`)
 	c.run("ingest", "t", "@d", "--create", "--partition-by", "p", "--key", "k").matches("^t: 3 rows")
 	c.run("query", "SELECT a, p, day FROM t ORDER BY a").ok("a,p,day\n1,1,2024-05-06\n2,1,2024-05-06\n3,2,")
 	c.write("d/p=x/day=2024-05-07/y.csv", "a\n4\n")
-	c.run("ingest", "t", "@d", "--key", "k").fails(7, `p= in the path: "x" is not of type int64`)
+	c.run("ingest", "t", "@d", "--key", "k").fails(7, `p= in the path: "x" is not of type BIGINT`)
 	c.run("ingest", "u", "@d", "--create").matches("^u: 4 rows")
 	c.run("query", "SELECT a, p FROM u ORDER BY a").ok("a,p\n1,1\n2,1\n3,2\n4,x")
 	c.run("ingest", "v", "@d", "--create", "--hive=false").matches("^v: 4 rows")

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// parseColumns parses "id int64 not null, name string, ts timestamp[us]".
+// parseColumns parses "id BIGINT NOT NULL, name VARCHAR, ts TIMESTAMP".
 func parseColumns(text string) ([]schema.Field, error) {
 	var fields []schema.Field
 	for _, part := range sql.SplitList(text) {
@@ -39,7 +39,7 @@ func parseColumn(text string) (schema.Field, error) {
 	f.Type, err = schema.ParseType(strings.TrimSpace(rest))
 	if err != nil {
 		return f, fault.Errorf(fault.InvalidArgument, "column %q: %w", name, err).
-			WithHint(`define each column as NAME TYPE, such as "id int64 not null, price decimal(10,2), at timestamp[us]"`)
+			WithHint(`define each column as NAME TYPE, such as "id BIGINT NOT NULL, price DECIMAL(10,2), at TIMESTAMP"`)
 	}
 	return f, nil
 }
@@ -59,7 +59,7 @@ func columnName(text string) (name, rest string, err error) {
 	name, rest, ok := strings.Cut(text, " ")
 	if !ok || name == "" {
 		return "", "", fault.Errorf(fault.InvalidArgument, "column %q has no type", text).
-			WithHint(`define each column as NAME TYPE, such as "id int64 not null, price decimal(10,2), at timestamp[us]"`)
+			WithHint(`define each column as NAME TYPE, such as "id BIGINT NOT NULL, price DECIMAL(10,2), at TIMESTAMP"`)
 	}
 	return name, rest, nil
 }

@@ -23,13 +23,13 @@ func TestEvolve(t *testing.T) {
 	c.write("3.csv", "p,zip\nabc,1\n")
 	c.run("ingest", "t", "@1.csv", "--create").matches("1 row")
 	c.run("ingest", "t", "@2.csv").fails(6, "note")
-	c.run("ingest", "t", "@2.csv", "--evolve").matches("column zip is string now", "1 row from 1 file")
+	c.run("ingest", "t", "@2.csv", "--evolve").matches("column zip is VARCHAR now", "1 row from 1 file")
 	c.run("query", "SELECT * FROM t ORDER BY p").ok(`
 		p,zip,note
 		1.000,12345,
 		1.500,12A,x`)
-	c.run("ingest", "t", "@3.csv", "--evolve").fails(7, `"abc" is not of type decimal`, "tarn table alter t widen p string")
-	c.run("table", "alter", "t", "widen", "p", "string").matches("t")
+	c.run("ingest", "t", "@3.csv", "--evolve").fails(7, `"abc" is not of type decimal`, "tarn table alter t widen p VARCHAR")
+	c.run("table", "alter", "t", "widen", "p", "VARCHAR").matches("t")
 	c.run("ingest", "t", "@3.csv").matches("1 row from 1 file")
 	c.run("query", "SELECT count(*) FROM t WHERE p = '1.000' OR p = 'abc'").ok("count(*)\n2")
 	c.run("query", "SELECT p, zip FROM t AS OF VERSION 2").ok("p,zip\n1,12345")
@@ -47,10 +47,10 @@ func TestEvolveKeepsTexts(t *testing.T) {
 	c.write("text.csv", "a,b,c\n1,2,x\n")
 	c.run("ingest", "t", "@ints.csv", "--create").matches("1 row")
 	c.run("ingest", "t", "@floats.csv").matches("1 row")
-	c.run("ingest", "t", "@texts.json", "--evolve").fails(6, "@texts.json", `column "a"`, "17850.0", "tarn table alter t widen a 'string'")
+	c.run("ingest", "t", "@texts.json", "--evolve").fails(6, "@texts.json", `column "a"`, "17850.0", "tarn table alter t widen a \"VARCHAR\"")
 	c.run("ingest", "t", "@texts2.json", "--evolve").fails(6, `column "b"`)
-	c.run("ingest", "t", "@text.csv", "--evolve").matches("column c is string now")
-	c.run("table", "alter", "t", "widen", "a", "string").matches("t")
+	c.run("ingest", "t", "@text.csv", "--evolve").matches("column c is VARCHAR now")
+	c.run("table", "alter", "t", "widen", "a", "VARCHAR").matches("t")
 	c.run("query", "SELECT a, b, c FROM t ORDER BY c, b").ok(`
 		a,b,c
 		1,0,3
@@ -96,7 +96,7 @@ func TestParquetOfIntegersAndFloats(t *testing.T) {
 		c.write(name+".parquet", c.run("query", "SELECT * FROM "+name, "--output", "parquet").out)
 	}
 	c.run("ingest", "t", "@floats.parquet", "@ints.parquet", "--create").matches("2 rows from 2 files")
-	c.run("table", "describe", "t").matches("^1,a,float64", "^2,b,string") // no float64 is 9007199254740993
+	c.run("table", "describe", "t").matches("^1,a,DOUBLE", "^2,b,VARCHAR") // no float64 is 9007199254740993
 	c.run("query", "SELECT * FROM t ORDER BY a").matches("^2.5,0.5$", "^7(.0)?,9007199254740993$")
 }
 
@@ -107,7 +107,7 @@ func TestEvolveKeepsSpelling(t *testing.T) {
 	c.write("a.csv", "app,ver\nx,1.10\ny,1.9\n")
 	c.write("b.csv", "app,ver\nz,1.10.2\n")
 	c.run("ingest", "t", "@a.csv", "--create").matches("2 rows")
-	c.run("ingest", "t", "@b.csv", "--evolve").fails(7, `column "ver": "1.10.2" is not of type decimal`, "tarn table alter t widen ver string")
+	c.run("ingest", "t", "@b.csv", "--evolve").fails(7, `column "ver": "1.10.2" is not of type decimal`, "tarn table alter t widen ver VARCHAR")
 	c.run("table", "describe", "t").matches(`^2,ver,"decimal`)
 }
 
@@ -122,7 +122,7 @@ func TestEvolveAsksForHeader(t *testing.T) {
 	c.run("ingest", "t", "@b.csv", "--evolve", "--header=false").matches("2 rows")
 
 	c.write("c.csv", "a,b,c\nx,y,1\nx,y\n")
-	c.run("ingest", "t", "@c.csv", "--evolve").fails(7, "line 3: has 2 fields", "schema changes committed by --evolve: new column c int64")
+	c.run("ingest", "t", "@c.csv", "--evolve").fails(7, "line 3: has 2 fields", "schema changes committed by --evolve: new column c BIGINT")
 	c.run("query", "SELECT b FROM t ORDER BY b").ok("b\nc\nd\ny")
 }
 
@@ -172,5 +172,5 @@ func TestHintsOfEvolveWork(t *testing.T) {
 	c.write("text.json", `{"x y":"x"}`)
 	c.run("ingest", "t", "@a.json", "--create").matches("1 row")
 	c.run("ingest", "t", "@nested.json", "--evolve").fails(7, `column "p"`, "ingest it into another table")
-	c.run("ingest", "t", "@text.json", "--evolve").fails(7, "tarn table alter t widen 'x y' string")
+	c.run("ingest", "t", "@text.json", "--evolve").fails(7, "tarn table alter t widen 'x y' VARCHAR")
 }

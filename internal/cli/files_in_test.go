@@ -13,10 +13,10 @@ func TestValuesStay(t *testing.T) {
 	t.Parallel()
 	c := newCLI(t)
 	for name, f := range map[string]struct{ first, later, text string }{
-		"zero":  {"zip\n12345\n", "zip\n01234\n", `line 2, column "zip": "01234" is not of type int64`},
-		"plus":  {"zip\n12345\n", "zip\n+1234\n", `line 2, column "zip": "+1234" is not of type int64`},
-		"float": {"x\n0.5\n1e0\n", "x\n9007199254740993\n", `line 2, column "x": "9007199254740993" is not of type float64`},
-		"bool":  {"b\ntrue\nfalse\n", "b\n1\n", `line 2, column "b": "1" is not of type bool`},
+		"zero":    {"zip\n12345\n", "zip\n01234\n", `line 2, column "zip": "01234" is not of type BIGINT`},
+		"plus":    {"zip\n12345\n", "zip\n+1234\n", `line 2, column "zip": "+1234" is not of type BIGINT`},
+		"float":   {"x\n0.5\n1e0\n", "x\n9007199254740993\n", `line 2, column "x": "9007199254740993" is not of type DOUBLE`},
+		"BOOLEAN": {"b\ntrue\nfalse\n", "b\n1\n", `line 2, column "b": "1" is not of type BOOLEAN`},
 	} {
 		c.write("first.csv", f.first)
 		c.write("later.csv", f.later)
@@ -68,7 +68,7 @@ func TestMostlyRejected(t *testing.T) {
 	c := newCLI(t)
 	c.write("1.csv", "a,b\n1,x\np,y\nq,z\n")
 	c.run("ingest", "t", "@1.csv", "--create", "--types", "a=int64", "--max-rejects", "9", "--reject-file", "@bad.csv").
-		fails(7, "@1.csv: 2 rows rejected and only 1 accepted", `line 3, column "a": "p" is not of type int64`, `line 4, column "a"`, "--explain", "--allow-mostly-rejected", "nothing was committed")
+		fails(7, "@1.csv: 2 rows rejected and only 1 accepted", `line 3, column "a": "p" is not of type BIGINT`, `line 4, column "a"`, "--explain", "--allow-mostly-rejected", "nothing was committed")
 	c.run("table", "describe", "t").fails(4)
 	c.run("ingest", "t", "@1.csv", "--create", "--max-rejects", "9", "--reject-file", "@bad.csv", "--types", "a=int64", "--allow-mostly-rejected").matches("^t: 1 row")
 	c.run("ingest", "t", "@1.csv", "--allow-mostly-rejected").fails(2, "--max-rejects")
@@ -81,7 +81,7 @@ func TestEmptyAmongFiles(t *testing.T) {
 	c.write("in/0.csv", "")
 	c.write("in/1.csv", "a,b\n1,x\n")
 	c.write("in/2.json", "[]")
-	c.run("ingest", "t", "@in", "--create", "--explain").matches(`^@in/0.csv,,empty,no rows$`, `^\(table\),a,int64,`)
+	c.run("ingest", "t", "@in", "--create", "--explain").matches(`^@in/0.csv,,empty,no rows$`, `^\(table\),a,BIGINT,`)
 	c.run("ingest", "t", "@in", "--create").matches("^@in/0.csv: 0 rows, nothing to commit$", "^@in/2.json: 0 rows", "^t: 1 row from 3 files")
 	c.run("query", "SELECT * FROM t").ok("a,b\n1,x")
 	c.write("none/1.csv", "")

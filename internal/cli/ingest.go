@@ -65,7 +65,7 @@ rows go to a reject file instead, but a file with more bad rows than good rows s
 fails. With --evolve, columns are first added or widened to fit the files.`,
 		Example: `  tarn ingest orders 'data/*.csv' --create --partition-by 'month(at)' --sort-by at
   tarn ingest orders new.parquet --key 2024-05-06
-  tarn ingest orders export.csv --max-rejects 100 --types 'zip=string,price=decimal(10,2)' --create
+  tarn ingest orders export.csv --max-rejects 100 --types 'zip=VARCHAR,price=DECIMAL(10,2)' --create
   tarn ingest customers changes.csv --mode upsert
   tarn ingest orders may.csv --mode replace --replace-where "at >= '2024-05-01' AND at < '2024-06-01'"
   zcat log.json.gz | tarn ingest clicks - --format ndjson

@@ -44,7 +44,7 @@ func TestSQLScriptErrors(t *testing.T) {
 	c := newCLI(t)
 	c.write("bad.sql", "CREATE TABLE a (id BIGINT);\n\nSELECT id\nFROM a WHERE id = = 1;\nDROP TABLE a;")
 	c.run("sql", "@bad.sql").fails(1, "bad.sql:3: syntax error", "line 4: FROM a WHERE id = = 1", "^")
-	c.run("sql", "-c", `\d a`).matches("id,int64")
+	c.run("sql", "-c", `\d a`).matches("id,BIGINT")
 	c.run("sql", "-c", "SELECT 1 FROM a;\nSELECT * FROM b").fails(1, `--command:2: table "b" does not exist`)
 
 	c.in = "\n\\nope"

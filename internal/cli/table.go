@@ -32,15 +32,15 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "create NAME --schema COLUMNS",
 		Short: "Create a table",
-		Example: `  tarn table create orders --schema "id int64 not null, country string, price decimal(10,2), at timestamp[us]" \
+		Example: `  tarn table create orders --schema "id BIGINT NOT NULL, country VARCHAR, price DECIMAL(10,2), at TIMESTAMP" \
       --partition-by "country, day(at)" --sort-by at`,
 		Args: args(cobra.ExactArgs(1)),
 	}
 	f := c.Flags()
-	f.StringVar(&columns, "schema", "", "`COLUMNS` column names and types, such as 'id int64 not null, name string'")
+	f.StringVar(&columns, "schema", "", "`COLUMNS` column names and types, such as 'id BIGINT NOT NULL, name VARCHAR'")
 	f.StringArrayVar(&partitionBy, "partition-by", nil, "`EXPR,…` partition key: COL, year(COL), month(COL), day(COL), hour(COL), bucket(N, COL) or truncate(N, COL)")
 	f.StringArrayVar(&sortBy, "sort-by", nil, "`COL,…` sort key; add desc after a column for descending order")
-	f.StringArrayVar(&key, "primary-key", nil, "`COL,…` primary key: unique and not null")
+	f.StringArrayVar(&key, "primary-key", nil, "`COL,…` primary key: unique and NOT NULL")
 	f.StringVar(&req.Options.SequenceBy, "sequence-by", "", "`COL` sequence column: for each primary key, the row with the highest value wins, regardless of arrival order")
 	f.StringArrayVar(&lookup, "lookup", nil, "`COL,…` columns that get a point lookup index")
 	f.StringArrayVar(&text, "text", nil, "`COL,…` columns that get a full-text index, for has_token")
@@ -58,7 +58,7 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 		req.Options.PrimaryKey = splitLists(key)
 		if columns == "" {
 			return fault.Errorf(fault.InvalidArgument, "a table needs columns").
-				WithHint("--schema \"id int64 not null, name string\", or infer the columns from files: tarn ingest %s FILE… --create", req.Name)
+				WithHint("--schema \"id BIGINT NOT NULL, name VARCHAR\", or infer the columns from files: tarn ingest %s FILE… --create", req.Name)
 		}
 		req.Fields, err = parseColumns(columns)
 		if err != nil {

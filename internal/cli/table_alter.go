@@ -27,7 +27,7 @@ column are converted on read.
   drop COLUMN               drop a column
   rename COLUMN TO          rename a column
   widen COLUMN TYPE         change the type without loss: more digits, a finer
-                            time unit, more struct fields, or string
+                            time unit, more struct fields, or VARCHAR
   set OPTION=VALUE…         change options
 
 Options that apply to all rows:
@@ -48,9 +48,9 @@ Options that apply to new rows:
   profile=PROFILE           compression profile: default, fast or compact
   sequence-by=COL           sequence column: for each primary key, the row with
                             the highest value wins, regardless of arrival order`,
-		Example: `  tarn table alter orders add "note string"
+		Example: `  tarn table alter orders add "note VARCHAR"
   tarn table alter orders rename price unit_price
-  tarn table alter orders widen quantity 'decimal(12,2)'
+  tarn table alter orders widen quantity 'DECIMAL(12,2)'
   tarn table alter orders set retain-for=30d flush-interval=100ms
   tarn table alter orders set lookup=id,email text=note`,
 		Args:              args(cobra.MinimumNArgs(3)),
@@ -81,7 +81,7 @@ func alteration(ctx context.Context, n *client.Client, table, verb string, args 
 	req := wire.AlterTable{Name: table}
 	var err error
 	switch {
-	case verb == "add" && len(args) <= 2: // "note string", or note string
+	case verb == "add" && len(args) <= 2: // "note VARCHAR", or note VARCHAR
 		field, ferr := parseColumn(strings.Join(args, " "))
 		req.Add = &field
 		err = ferr

@@ -35,12 +35,12 @@ func TestParseAt(t *testing.T) {
 
 func TestSplitList(t *testing.T) {
 	for text, want := range map[string][]string{
-		"":                                 nil,
-		"a":                                {"a"},
-		"a, b":                             {"a", "b"},
-		"country, bucket(16, id),day(at)":  {"country", "bucket(16, id)", "day(at)"},
-		`"a,b" int64, m map<string, int8>`: {`"a,b" int64`, "m map<string, int8>"},
-		"a,":                               {"a", ""},
+		"":                                    nil,
+		"a":                                   {"a"},
+		"a, b":                                {"a", "b"},
+		"country, bucket(16, id),day(at)":     {"country", "bucket(16, id)", "day(at)"},
+		`"a,b" int64, m map<string, tinyint>`: {`"a,b" int64`, "m map<string, tinyint>"},
+		"a,":                                  {"a", ""},
 	} {
 		if got := sql.SplitList(text); !slices.Equal(got, want) {
 			t.Errorf("sql.SplitList(%q) = %q; want %q", text, got, want)

@@ -16,7 +16,7 @@ func TestUUID(t *testing.T) {
 	const id = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
 	c.write("old.csv", "n,u\n1,a0eebc999c0b4ef8bb6d6bb9bd380a11\n2,00000000000000000000000000000001\n")
 	c.run("ingest", "old", "@old.csv", "--create", "--types", "u=fixed[16]").matches("2 rows")
-	c.run("table", "alter", "old", "widen", "u", "uuid").matches("version 3")
+	c.run("table", "alter", "old", "widen", "u", "UUID").matches("version 3")
 
 	file := c.run("query", "SELECT * FROM old", "--output", "parquet")
 	if err := os.WriteFile(filepath.Join(c.dir, "new.parquet"), []byte(file.out), 0o600); err != nil {

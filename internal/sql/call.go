@@ -132,26 +132,7 @@ var extracts = wordSet(`YEAR MONTH DAY HOUR`)
 func (p *parser) castCall() node {
 	n := p.expr()
 	p.expect("AS")
-	length, depth := 0, 0
-	for t := p.at(0); p.pos+length < len(p.in) && (depth > 0 || !t.is(")")); t = p.at(length) {
-		depth += nesting(t)
-		length++
-	}
-	if length == 0 {
-		p.syntaxError()
-		return n
-	}
-	n = p.castTo(n, length)
+	n = p.castTo(n)
 	p.expect(")")
 	return n
-}
-
-func nesting(t token) int {
-	switch {
-	case t.is("("):
-		return 1
-	case t.is(")"):
-		return -1
-	}
-	return 0
 }

@@ -44,7 +44,7 @@ func (p *parser) create() *Change {
 		p.expect("AS")
 		c.Query = p.rest()
 	case p.sees("AS"):
-		p.fail(unsupported("a list of columns before AS").WithHint("name them in the query: CREATE TABLE t AS SELECT x AS a, CAST(y AS int64) AS b …"))
+		p.fail(unsupported("a list of columns before AS").WithHint("name them in the query: CREATE TABLE t AS SELECT x AS a, CAST(y AS BIGINT) AS b …"))
 	default:
 		p.finish()
 	}
@@ -188,7 +188,7 @@ func (p *parser) newType() *wire.Widen {
 	p.accept("COLUMN")
 	w := &wire.Widen{Column: p.name()}
 	if !p.accept("SET", "DATA", "TYPE") && !p.accept("SET", "TYPE") && !p.accept("TYPE") {
-		p.refuseWord("only the type of a column can be altered: ALTER COLUMN a TYPE int64")
+		p.refuseWord("only the type of a column can be altered: ALTER COLUMN a TYPE BIGINT")
 		return w
 	}
 	if t := p.columnType(); t != nil {

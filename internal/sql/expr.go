@@ -282,23 +282,20 @@ func (p *parser) cast() node {
 	n := p.primary()
 	for p.sees("::") {
 		colons := p.next()
-		length := typeLength(p.in[min(p.pos, len(p.in)):])
-		if length == 0 {
+		if !p.at(0).isName() {
 			p.fail(errorAt(p.text, colons.start, colons.end, `"::" must follow a column, literal, call or parenthesized expression and be followed by a type`))
 			return n
 		}
-		n = p.castTo(n, length)
+		n = p.castTo(n)
 	}
 	return n
 }
 
-// castTo casts n to the type spelled by the next length tokens.
-func (p *parser) castTo(n node, length int) node {
-	name, err := p.typeOf(p.in[p.pos : p.pos+length])
-	if err != nil {
-		p.fail(err)
+// castTo reads a type and casts n to it.
+func (p *parser) castTo(n node) node {
+	name := p.castType()
+	if p.err != nil {
 		return n
 	}
-	p.pos += length
 	return p.wrap(&expr.Expr{Op: expr.Cast, Name: name}, n)
 }

@@ -163,7 +163,7 @@ func draw(t *rapid.T, depth int, sub func() *expr.Expr) *expr.Expr {
 		list := args(func() *expr.Expr { return drawLiteral(t) }, rapid.IntRange(1, 3).Draw(t, "list"))
 		return expr.New(op, append([]*expr.Expr{sub()}, list...)...)
 	case expr.Cast:
-		to := rapid.SampledFrom([]string{"int64", "decimal(10,2)", "string", "timestamp[us, Europe/Rome]", "date", "list<struct<a: int64, \"b c\": string>>", "time[ms]", "fixed[16]"}).Draw(t, "type")
+		to := rapid.SampledFrom([]string{"BIGINT", "DECIMAL(10,2)", "VARCHAR", "TIMESTAMP WITH TIME ZONE", "DATE", `STRUCT(a BIGINT, "b c" VARCHAR)[]`, "TIME_NS"}).Draw(t, "type")
 		return &expr.Expr{Op: op, Name: to, Args: args(sub, 1)}
 	case expr.Call:
 		f := rapid.SampledFrom(slices.Sorted(maps.Keys(expr.Functions))).Draw(t, "function")

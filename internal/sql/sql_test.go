@@ -48,13 +48,13 @@ func TestParse(t *testing.T) {
 		{`SELECT a FROM t WHERE a LIKE 'x\_%' AND b NOT LIKE 'y' AND c ILIKE 'Z' AND d LIKE 'w' ESCAPE '\'`, `SELECT a FROM t WHERE (a LIKE 'x\_%') AND (b NOT LIKE 'y') AND (c ILIKE 'Z') AND (d LIKE 'w')`},
 
 		// Casts take the type texts of Tarn and of SQL.
-		{"SELECT CAST(a AS BIGINT), CAST(a AS SIGNED), CAST(a AS varchar(20)), CAST(a AS CHAR)", "SELECT CAST(a AS int64), CAST(a AS int64), CAST(a AS string), CAST(a AS string)"},
-		{"SELECT CAST(a AS DECIMAL(10,2)), CAST(a AS numeric(5)), CAST(a AS DOUBLE PRECISION)", "SELECT CAST(a AS decimal(10,2)), CAST(a AS decimal(5,0)), CAST(a AS float64)"},
-		{"SELECT CAST(a AS DATE), CAST(a AS DATETIME), CAST(a AS timestamp with time zone)", "SELECT CAST(a AS date), CAST(a AS timestamp[us]), CAST(a AS timestamp[us, UTC])"},
-		{"SELECT CAST(a AS timestamp[ns, Europe/Rome]), CAST(CAST(a AS int8) AS list<string>)", "SELECT CAST(a AS timestamp[ns, Europe/Rome]), CAST(CAST(a AS int8) AS list<string>)"},
-		{"SELECT a::int, t.a::varchar::double, (a + 1)::decimal(4,1), abs(a)::int, '1'::bigint, 2::text FROM t", "SELECT CAST(a AS int32), CAST(CAST(a AS string) AS float64), CAST(a + 1 AS decimal(4,1)), CAST(abs(a) AS int32), CAST('1' AS int64), CAST(2 AS string) FROM t"},
-		{"SELECT a FROM t WHERE a::int < 5 AND (b::int) IN (1)", "SELECT a FROM t WHERE (CAST(a AS int32) < 5) AND (CAST(b AS int32) IN (1))"},
-		{"SELECT ((a::int + 1))::text, -a::int, a::list<map<string, int>>", "SELECT CAST(CAST(a AS int32) + 1 AS string), -CAST(a AS int32), CAST(a AS list<map<string, int32>>)"},
+		{"SELECT CAST(a AS BIGINT), CAST(a AS SIGNED), CAST(a AS varchar(20)), CAST(a AS CHAR)", "SELECT CAST(a AS BIGINT), CAST(a AS INTEGER), CAST(a AS VARCHAR), CAST(a AS VARCHAR)"},
+		{"SELECT CAST(a AS DECIMAL(10,2)), CAST(a AS numeric(5)), CAST(a AS DOUBLE PRECISION)", "SELECT CAST(a AS DECIMAL(10,2)), CAST(a AS DECIMAL(5,0)), CAST(a AS DOUBLE)"},
+		{"SELECT CAST(a AS DATE), CAST(a AS DATETIME), CAST(a AS timestamp with time zone)", "SELECT CAST(a AS DATE), CAST(a AS TIMESTAMP), CAST(a AS TIMESTAMP WITH TIME ZONE)"},
+		{"SELECT CAST(a AS TIMESTAMPTZ_NS), CAST(CAST(a AS TINYINT) AS VARCHAR[])", "SELECT CAST(a AS TIMESTAMPTZ_NS), CAST(CAST(a AS TINYINT) AS VARCHAR[])"},
+		{"SELECT a::int, t.a::varchar::double, (a + 1)::DECIMAL(4,1), abs(a)::int, '1'::bigint, 2::text FROM t", "SELECT CAST(a AS INTEGER), CAST(CAST(a AS VARCHAR) AS DOUBLE), CAST(a + 1 AS DECIMAL(4,1)), CAST(abs(a) AS INTEGER), CAST('1' AS BIGINT), CAST(2 AS VARCHAR) FROM t"},
+		{"SELECT a FROM t WHERE a::int < 5 AND (b::int) IN (1)", "SELECT a FROM t WHERE (CAST(a AS INTEGER) < 5) AND (CAST(b AS INTEGER) IN (1))"},
+		{"SELECT ((a::int + 1))::text, -a::int, a::map(string, /* v */ int)[]", "SELECT CAST(CAST(a AS INTEGER) + 1 AS VARCHAR), -CAST(a AS INTEGER), CAST(a AS MAP(VARCHAR, INTEGER)[])"},
 
 		// Functions and aggregates.
 		{"SELECT YEAR(ts), lower(a), coalesce(a, b, 0), extract(month FROM ts)", "SELECT year(ts), lower(a), coalesce(a, coalesce(b, 0)), month(ts)"},
@@ -313,9 +313,9 @@ unterminated quoted string or identifier
   SELECT (a FROM t
          ^`},
 		{"SELECT CAST(a AS nimber(3)) FROM t", `
-type "nimber(3)": at byte 6: unknown type "nimber"; known: bool, int8…int64, uint8…uint64, float16…float64, decimal(p,s), string, binary, fixed[n], uuid, date, time[unit], timestamp[unit, zone], duration[unit], list<…>, map<…>, struct<…>
+unknown type "NIMBER"; common types are BOOLEAN, INTEGER, BIGINT, DOUBLE, DECIMAL(p,s), VARCHAR, BLOB, UUID, JSON, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, INTEGER[], STRUCT(a INTEGER) and MAP(VARCHAR, INTEGER)
   SELECT CAST(a AS nimber(3)) FROM t
-                   ^^^^^^^^^`},
+                   ^^^^^^`},
 		{"SELECT a FROM t WHERE " + strings.Repeat("b = 1 AND ", 300) + "= 2 AND " + strings.Repeat("c = 1 AND ", 300) + "d", `
 syntax error at "="
   1 AND b = 1 AND b = 1 AND b = 1 AND = 2 AND c = 1 AND c = 1 AND c = 1 AN

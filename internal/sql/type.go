@@ -1,75 +1,84 @@
 package sql
 
 import (
+	"errors"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
-// typeLength returns the token count of the type at the start of in: a name, and its bracketed arguments if it takes any.
-func typeLength(in []token) int {
-	if len(in) == 0 || in[0].kind != word {
-		return 0
+// columnType reads the type of a table's column. It returns nil after an error.
+func (p *parser) columnType() arrow.DataType { return p.typeName().Type }
+
+// castType reads the target of a cast, and returns its name. DuckDB decides about spellings that it does not share with Tarn.
+func (p *parser) castType() string {
+	t := p.typeName()
+	if p.err != nil {
+		return ""
 	}
-	n := 1
-	if len(in) > 1 && in[0].is("DOUBLE") && in[1].is("PRECISION") {
-		n = 2
+	if !t.InDuckDB {
+		p.fail(unsupported("this spelling of " + schema.TypeText(t.Type) + " in a cast").WithHint("casts take DuckDB's types, such as BIGINT, FLOAT and TIMESTAMPTZ"))
 	}
-	if n == len(in) {
-		return n
-	}
-	closing := map[string]string{"(": ")", "[": "]", "<": ">"}[in[n].text]
-	nested := in[0].is("LIST") || in[0].is("MAP") || in[0].is("STRUCT")
-	if closing == "" || in[n].text == "<" && !nested {
-		return n
-	}
-	opening := in[n].text
-	for depth := 0; n < len(in); n++ {
-		switch {
-		case in[n].is(opening):
-			depth++
-		case in[n].is(closing):
-			depth--
-		case in[n].is(">>") && closing == ">":
-			depth -= 2
-		}
-		if depth <= 0 {
-			return n + 1
-		}
-	}
-	return n
+	return schema.TypeText(t.Type)
 }
 
-// typeOf returns the canonical spelling of a type in the query.
-func (p *parser) typeOf(tokens []token) (string, error) {
-	start, end := tokens[0].start, tokens[len(tokens)-1].end
-	t, err := schema.ParseType(typeText(p.text[start:end]))
+// typeName reads a type with the grammar of schema.ParseType.
+func (p *parser) typeName() schema.ParsedType {
+	if p.err != nil || !p.at(0).isName() {
+		p.syntaxError()
+		return schema.ParsedType{}
+	}
+
+	first := p.at(0)
+	text, ends := p.typeText()
+	t, err := schema.CutType(text)
 	if err != nil {
-		return "", errorAt(p.text, start, end, "%v", err)
+		refusal := errorAt(p.text, first.start, first.end, "%v", err)
+		if errors.Is(err, schema.ErrTypeNotStored) {
+			refusal.Code = fault.Unsupported
+		}
+		p.fail(refusal)
 	}
-	return schema.TypeText(t), nil
+
+	for _, end := range ends {
+		if end <= t.Length {
+			p.next()
+		}
+	}
+	return t
 }
 
-// typeText translates SQL type names into spellings that schema.ParseType accepts.
-func typeText(sql string) string {
-	name, args, _ := strings.Cut(strings.Join(strings.Fields(sql), " "), "(")
-	if as, ok := sqlTypes[upper(strings.TrimSpace(name))]; ok {
-		return as
+// typeText returns the words and bracketed groups at the current position without comments, and the end of each token in that text.
+func (p *parser) typeText() (string, []int) {
+	var text strings.Builder
+	var ends []int
+	depth := 0
+	for i, t := range p.in[p.pos:] {
+		if i > 0 && t.start > p.at(i-1).end {
+			text.WriteByte(' ')
+		}
+		step := bracketStep(t, i > 0 && (p.at(i-1).is("LIST") || p.at(i-1).is("MAP") || p.at(i-1).is("STRUCT")))
+		if depth == 0 && step <= 0 && !t.isName() {
+			break
+		}
+		depth = max(0, depth+step)
+		text.WriteString(p.text[t.start:t.end])
+		ends = append(ends, text.Len())
 	}
-	if args == "" {
-		return name
-	}
-	return name + "(" + args
+	return text.String(), ends
 }
 
-// sqlTypes maps SQL type names to Tarn types. Lengths are omitted, because Tarn's strings are unbounded.
-var sqlTypes = map[string]string{
-	"SIGNED": "int64", "SIGNED INTEGER": "int64", "UNSIGNED": "uint64", "UNSIGNED INTEGER": "uint64",
-	"INT": "int32", "HUGEINT": "decimal(38,0)", "LONG": "int64",
-	"CHAR": "string", "CHARACTER": "string", "CHARACTER VARYING": "string", "VARCHAR": "string", "TEXT": "string",
-	"DOUBLE PRECISION": "float64", "BYTEA": "binary", "VARBINARY": "binary",
-	"UTINYINT": "uint8", "USMALLINT": "uint16", "UINTEGER": "uint32", "UBIGINT": "uint64", "FLOAT4": "float32", "FLOAT8": "float64",
-	"TIMESTAMP_S": "timestamp[s]", "TIMESTAMP_MS": "timestamp[ms]", "TIMESTAMP_NS": "timestamp[ns]",
-	"DATETIME": "timestamp[us]", "TIMESTAMP": "timestamp[us]", "TIMESTAMP WITHOUT TIME ZONE": "timestamp[us]",
-	"TIMESTAMPTZ": "timestamp[us, UTC]", "TIMESTAMP WITH TIME ZONE": "timestamp[us, UTC]", "TIME": "time[us]",
+// bracketStep returns how t changes the nesting of brackets in a type. "<" is a bracket only after LIST, MAP or STRUCT.
+func bracketStep(t token, afterNested bool) int {
+	switch {
+	case t.is("(") || t.is("[") || t.is("<") && afterNested:
+		return 1
+	case t.is(")") || t.is("]") || t.is(">"):
+		return -1
+	case t.is(">>"):
+		return -2
+	}
+	return 0
 }

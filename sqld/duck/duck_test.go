@@ -371,13 +371,13 @@ func TestColumns(t *testing.T) {
 	defer conn.Close()
 
 	for value, want := range map[string][2]string{ // the type in results, and Cast
-		"'101'::BIT": {"string", "VARCHAR"}, "7::BIGNUM": {"string", "VARCHAR"}, "'10:00:00+02'::TIMETZ": {"string", "VARCHAR"}, "7::VARIANT": {"string", "VARCHAR"},
-		"7::UHUGEINT": {"decimal(39,0)", "VARCHAR"}, "INTERVAL 1 DAY": {"interval", "VARCHAR"}, "uuid()": {"uuid", ""}, "[uuid()]": {"list<uuid>", ""},
-		"7::HUGEINT": {"decimal(38,0)", ""}, "'10:00:00'::TIME": {"time[us]", ""}, "'a'::BLOB": {"binary", ""}, "NULL": {"string", ""}, "'1'::JSON": {"string", ""},
-		"'a'::ENUM('a')": {"string", ""}, "row(1, 2)": {"string", "VARCHAR"}, "union_value(a := 1)": {"string", "VARCHAR"}, "[row(1, 2)]": {"list<string>", "VARCHAR[]"},
-		"[INTERVAL 1 DAY]::INTERVAL[1]": {"list<interval>", "VARCHAR[1]"},
-		"MAP {INTERVAL 1 DAY: 1.5}":     {"map<interval, decimal(2,1)>", "MAP(VARCHAR, DECIMAL(2, 1))"},
-		`{'a "b': 7::VARIANT, 'c': [now()], 'd': NULL}`: {`struct<"a \"b": string, c: list<timestamp[us, UTC]>, d: string>`,
+		"'101'::BIT": {"VARCHAR", "VARCHAR"}, "7::BIGNUM": {"VARCHAR", "VARCHAR"}, "'10:00:00+02'::TIMETZ": {"VARCHAR", "VARCHAR"}, "7::VARIANT": {"VARCHAR", "VARCHAR"},
+		"7::UHUGEINT": {"DECIMAL(39,0)", "VARCHAR"}, "INTERVAL 1 DAY": {"INTERVAL", "VARCHAR"}, "uuid()": {"UUID", ""}, "[uuid()]": {"UUID[]", ""},
+		"7::HUGEINT": {"DECIMAL(38,0)", ""}, "'10:00:00'::TIME": {"TIME", ""}, "'a'::BLOB": {"BLOB", ""}, "NULL": {"VARCHAR", ""}, "'1'::JSON": {"VARCHAR", ""},
+		"'a'::ENUM('a')": {"VARCHAR", ""}, "row(1, 2)": {"VARCHAR", "VARCHAR"}, "union_value(a := 1)": {"VARCHAR", "VARCHAR"}, "[row(1, 2)]": {"VARCHAR[]", "VARCHAR[]"},
+		"[INTERVAL 1 DAY]::INTERVAL[1]": {"INTERVAL[]", "VARCHAR[1]"},
+		"MAP {INTERVAL 1 DAY: 1.5}":     {"MAP(INTERVAL, DECIMAL(2,1))", "MAP(VARCHAR, DECIMAL(2, 1))"},
+		`{'a "b': 7::VARIANT, 'c': [now()], 'd': NULL}`: {`STRUCT("a ""b" VARCHAR, c TIMESTAMP WITH TIME ZONE[], d VARCHAR)`,
 			`STRUCT("a ""b" VARCHAR, "c" TIMESTAMP WITH TIME ZONE[], "d" VARCHAR)`},
 	} {
 		s, err := conn.Prepare("SELECT " + value)

@@ -118,7 +118,7 @@ func placeOf(message string) string {
 //	No function matches the given name and argument types 'sum(VARCHAR)'. You might need to add explicit type casts.
 var (
 	noFunction = regexp.MustCompile(`^No function matches the given name and argument types '(.+?)\((.*)\)'\. `)
-	typeNames  = strings.NewReplacer("VARCHAR", "string", "STRING_LITERAL", "string", "INTEGER_LITERAL", "integer")
+	typeNames  = strings.NewReplacer("STRING_LITERAL", "VARCHAR", "INTEGER_LITERAL", "INTEGER")
 )
 
 // textArgument returns the error for a function that does not accept strings, such as sum over numbers that were loaded as
@@ -128,7 +128,7 @@ func textArgument(message string) error {
 	if found == nil || !slices.Contains(strings.Split(found[2], ", "), "VARCHAR") {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "there is no %s(%s)%s", found[1], strings.ToLower(typeNames.Replace(found[2])), placeOf(message)).
+	return fault.Errorf(fault.InvalidArgument, "there is no %s(%s)%s", found[1], typeNames.Replace(found[2]), placeOf(message)).
 		WithHint("%s", `convert the text: CAST(replace(x, ',', '') AS DECIMAL(18, 2)) for 1,234.50, strptime(x, '%d.%m.%Y') for 31.12.2024`)
 }
 

@@ -51,9 +51,9 @@ func TestTextArgument(t *testing.T) {
 		after  = "'. You might need to add explicit type casts.\n\tCandidate functions:\n\tsum(DECIMAL) -> DECIMAL\n\n\nLINE 1: SELECT"
 	)
 	for call, want := range map[string]string{
-		"sum(VARCHAR)":                        "there is no sum(string)\nLINE 1: SELECT",
-		"*(VARCHAR, INTEGER_LITERAL)":         "there is no *(string, integer)\nLINE 1: SELECT",
-		"date_trunc(STRING_LITERAL, VARCHAR)": "there is no date_trunc(string, string)\nLINE 1: SELECT",
+		"sum(VARCHAR)":                        "there is no sum(VARCHAR)\nLINE 1: SELECT",
+		"*(VARCHAR, INTEGER_LITERAL)":         "there is no *(VARCHAR, INTEGER)\nLINE 1: SELECT",
+		"date_trunc(STRING_LITERAL, VARCHAR)": "there is no date_trunc(VARCHAR, VARCHAR)\nLINE 1: SELECT",
 		"sum(DATE)":                           before + "sum(DATE)" + after, // with the types that it takes
 	} {
 		e := fault.FromError(faultOf(&duck.Error{Kind: "Binder", Message: before + call + after}))

@@ -20,7 +20,7 @@ var knownDifferences = []struct {
 	duck *regexp.Regexp
 	only *regexp.Regexp // what the query looks like; nil: anything
 }{
-	{name: "sums of integers are int64 or uint64, of decimals 38 digits", tarn: regexp.MustCompile(`sum\(.*\) overflows (int64|uint64|decimal)`)},
+	{name: "sums of integers are BIGINT or UBIGINT, of decimals 38 digits", tarn: regexp.MustCompile(`sum\(.*\) overflows (BIGINT|UBIGINT|decimal)`)},
 	{name: "a row that LIMIT cuts off may still fail", tarn: regexp.MustCompile(`overflows|cannot be cast`), only: regexp.MustCompile(`LIMIT`)},
 	{name: "a row that LIMIT cuts off may still fail", duck: regexp.MustCompile(`Overflow|out of range`), only: regexp.MustCompile(`LIMIT`)},
 	{name: "a literal is put into the column's type", duck: regexp.MustCompile(`to type DECIMAL\(38,\d+\) failed: value is out of range|Could not convert string '-?\d+' to U?INT\d+`)},
@@ -59,13 +59,13 @@ func TestKnownDifferences(t *testing.T) {
 		{"SELECT abs(i8) FROM t WHERE id = 2", "128", "!Overflow on abs(-128)"},
 		{"SELECT u8 - 6 FROM t WHERE id = 1", "-1", "!Overflow in subtraction of UINT8"},
 		{"SELECT -(u8), -(u64) FROM t WHERE id = 1", "-5 -18446744073709551615", "251 1"},
-		{"SELECT u64 * i64 FROM t WHERE id = 1", "!u64 * i64 overflows decimal(38,0)", "170141183460469231704017187605319778305"},
-		{"SELECT sum(u64) FROM t", "!sum(u64) overflows uint64", "36893488147419103230"},
-		{"SELECT sum(i64) FROM t", "!sum(i64) overflows int64", "18446744073709551614"},
+		{"SELECT u64 * i64 FROM t WHERE id = 1", "!u64 * i64 overflows DECIMAL(38,0)", "170141183460469231704017187605319778305"},
+		{"SELECT sum(u64) FROM t", "!sum(u64) overflows UBIGINT", "36893488147419103230"},
+		{"SELECT sum(i64) FROM t", "!sum(i64) overflows BIGINT", "18446744073709551614"},
 		{"SELECT sum(CAST(i64 AS DECIMAL(38,0))) FROM t", "18446744073709551614", "18446744073709551614"},
 		{"SELECT avg(d38) FROM t", "1e+32", "!Overflow in HUGEINT addition"},
 		{"SELECT d10 * d10 FROM t WHERE id = 2", "1182816460556803.4161", "!Overflow in multiplication of DECIMAL(18)"},
-		{"SELECT sum(b) FROM t", "!sum does not accept arguments of type bool", "1"},
+		{"SELECT sum(b) FROM t", "!sum does not accept arguments of type BOOLEAN", "1"},
 		{"SELECT CAST(d10 AS REAL) FROM t WHERE id = 2", "-34392100", "-34392096"},
 
 		// Literals.
@@ -78,8 +78,8 @@ func TestKnownDifferences(t *testing.T) {
 		{"SELECT count(*) FROM t WHERE d38 < 99999999999999999999999999999999.9999999", "2", "0"},
 		{"SELECT count(*) FROM t WHERE e IN (CAST('1.5' AS DOUBLE))", "!which is not a literal", "1"},
 		{"SELECT TIMESTAMP '2020-01-01T00:00:00+02:00' FROM t WHERE id = 1", "2019-12-31 22:00:00", "2020-01-01 00:00:00"},
-		{"SELECT count(*) FROM t WHERE b = 1", "!not a value of type bool", "1"},
-		{"SELECT i8 + '1' FROM t WHERE id = 1", "!+ is not defined for int8 and string", "101"},
+		{"SELECT count(*) FROM t WHERE b = 1", "!not a value of type BOOLEAN", "1"},
+		{"SELECT i8 + '1' FROM t WHERE id = 1", "!+ is not defined for TINYINT and VARCHAR", "101"},
 
 		{"SELECT 15000000000000000000000000000000000000000 FROM t WHERE id = 1", "!maximum decimal precision of 38 digits", "1.5e+40"},
 

@@ -46,7 +46,7 @@ var shapes = []shape{
 
 	// Numbers of so many bits.
 	{"code int32", func(m *shapeMaker) any { return m.Int64N(1000) }},
-	{"w8 int8", func(m *shapeMaker) any { return m.Int64N(256) - 128 }},
+	{"w8 tinyint", func(m *shapeMaker) any { return m.Int64N(256) - 128 }},
 	{"u8 uint8", func(m *shapeMaker) any { return m.seldom(5000, m.Int64N(256)) }},
 	{"i16 int16", func(m *shapeMaker) any { return int64(int16(m.Uint32())) }},
 	{"u16 uint16", func(m *shapeMaker) any { return m.Int64N(6) * 10_000 }},

@@ -21,7 +21,7 @@ import (
 // values of a column is said in rowMaker.
 var diffColumns = []string{
 	"id int64", "seq int32", "p string", "k int32", "c int16", "z string", "b bool",
-	"i8 int8", "i16 int16", "i32 int32", "i64 int64", "u8 uint8", "u16 uint16", "u32 uint32", "u64 uint64", "n int64",
+	"i8 tinyint", "i16 int16", "i32 int32", "i64 int64", "u8 uint8", "u16 uint16", "u32 uint32", "u64 uint64", "n int64",
 	"f32 float32", "f64 float64", "e float64", "g float64", "d10 decimal(10,2)", "d38 decimal(38,6)",
 	"s string", "w string", "x binary", "dt date", "ts timestamp[us]", "tz timestamp[us, UTC]", "tm time[us]",
 }

@@ -21,7 +21,7 @@ type sampleTable struct {
 
 // typeTables have every type. Types that some reader rejects have a table of their own, because it rejects the whole file.
 var typeTables = []sampleTable{
-	{name: "numbers", columns: `b bool, i8 int8, i16 int16, i32 int32, i64 int64, u8 uint8, u16 uint16, u32 uint32, u64 uint64,
+	{name: "numbers", columns: `b bool, i8 tinyint, i16 int16, i32 int32, i64 int64, u8 uint8, u16 uint16, u32 uint32, u64 uint64,
 		f32 float32, f64 float64, full_b bool not null, full_i32 int32 not null, full_f64 float64 not null, none_i64 int64, none_b bool,
 		few_i64 int64, one_i32 int32 not null, few_f64 float64`, changes: []string{"load"}},
 	{name: "halves", columns: "f16 float16, l list<float16>"},
@@ -42,7 +42,7 @@ var typeTables = []sampleTable{
 	{name: "durations", columns: "s duration[s], ms duration[ms], us duration[us], ns duration[ns]"},
 	{name: "lists", columns: `i list<int32>, s list<string>, few_s list<string>, b list<bool>, full_f list<float64> not null, none_l list<string>,
 		ll list<list<int64>>, d list<decimal(20,2)>, t list<timestamp[s]>, ls list<struct<a: int16, s: string>>`},
-	{name: "structs", columns: `s struct<a: int64, s: string, b: bool>, full_s struct<a: uint32> not null, none_s struct<a: int8, s: string>,
+	{name: "structs", columns: `s struct<a: int64, s: string, b: bool>, full_s struct<a: uint32> not null, none_s struct<a: tinyint, s: string>,
 		deep struct<l: list<struct<x: binary, l: list<date>>>, s: struct<d: decimal(5,1), f: float32>>`},
 	{name: "maps", columns: "s map<string, int64>, i map<int32, string>, l map<string, list<string>>, m map<string, map<int64, struct<a: float64>>>"},
 	{name: "one_row", columns: "s string, few_s string, l list<int32>", rows: 1},
@@ -56,9 +56,9 @@ var changedTables = []sampleTable{
 		"add|i int32", "add|few_s string", "load", "add|l list<string>", "add|st struct<a: int64, s: string>", "add|b bool", "add|d decimal(20,2)", "load", "add|last string"}},
 	{name: "dropped", columns: "a string, l list<int32>, b int64, c string", changes: []string{"drop|a", "load", "drop|l", "drop|b", "add|b string", "load"}},
 	{name: "renamed", columns: "a string, b int32, l list<string>", changes: []string{"rename|a|x", "rename|b|a", "load", "rename|x|b", "rename|l|größe m"}},
-	widened("wider_numbers", "int8>int16", "int8>int64", "int16>int32", "int32>int64", "uint8>uint16", "uint8>int16", "uint16>uint32", "uint32>int64",
+	widened("wider_numbers", "tinyint>int16", "tinyint>int64", "int16>int32", "int32>int64", "uint8>uint16", "uint8>int16", "uint16>uint32", "uint32>int64",
 		"uint32>uint64", "float16>float32", "float16>float64", "float32>float64", "int16>float32", "int32>float64", "small int64>float64",
-		"int8>int32>decimal(12,2)>string"),
+		"tinyint>int32>decimal(12,2)>string"),
 	widened("wider_decimals", "decimal(5,2)>decimal(9,2)", "decimal(9,2)>decimal(18,2)", "decimal(18,2)>decimal(38,2)", "decimal(9,2)>decimal(20,6)",
 		"int32>decimal(12,2)", "uint64>decimal(20,0)", "small int64>decimal(9,2)", "decimal(9,0)>float64"),
 	widened("wider_hundreds", "decimal(5,-2)>decimal(12,-2)"),

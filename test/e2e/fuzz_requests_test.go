@@ -402,7 +402,7 @@ func (f *fuzzer) changeTables(ctx context.Context) {
 	case 1:
 		fields := make([]string, 1+f.pick(12_000))
 		for i := range fields {
-			fields[i] = fmt.Sprintf(`{"name":"c%d","type":%q}`, i, one(f, "int64", "string", "list<int64>", "decimal(99,1)", strings.Repeat("list<", i%40)+"int8"+strings.Repeat(">", i%40)))
+			fields[i] = fmt.Sprintf(`{"name":"c%d","type":%q}`, i, one(f, "int64", "string", "list<int64>", "decimal(99,1)", strings.Repeat("list<", i%40)+"tinyint"+strings.Repeat(">", i%40)))
 		}
 		f.do(ctx, wire.ActionCreateTable.Name, []byte(`{"name":"wide","fields":[`+strings.Join(fields, ",")+`]}`))
 		_ = f.tarn.DropTable(ctx, "wide")

@@ -140,7 +140,7 @@ func TestShellEditing(t *testing.T) {
 	x.waitFor(`table "slaes" does not exist`, "try:", "tarn>")
 	x.write("SELECT nothing")
 	x.press("C-c", `\d sales`, "Enter") // at once, as people type who know it
-	x.waitFor("country", "string", "3 rows", "tarn>")
+	x.waitFor("country", "VARCHAR", "3 rows", "tarn>")
 	x.enter("quit")
 
 	info, err := os.Stat(filepath.Join(home, ".tarn_history"))

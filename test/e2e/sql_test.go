@@ -434,7 +434,7 @@ func TestUncomputable(t *testing.T) {
 	n.tarn("query", "INSERT INTO large VALUES (9223372036854775807, '1_000'), (9223372036854775807, 'x')")
 	n.wantQuery("SELECT sum(i) FROM large", "18446744073709551614")
 	n.wantQuery("SELECT CAST(t AS BIGINT) FROM large WHERE t <> 'x'", "1000")
-	if r := n.try("query", "SELECT CAST(t AS BIGINT) FROM large"); r.status == 0 || !strings.Contains(r.err, `"1_000" of type string cannot be cast`) {
+	if r := n.try("query", "SELECT CAST(t AS BIGINT) FROM large"); r.status == 0 || !strings.Contains(r.err, `"1_000" of type VARCHAR cannot be cast`) {
 		t.Errorf("a text without a number: status %d, %s", r.status, r.err)
 	}
 }

@@ -37,7 +37,7 @@ def widened(*sequences: str) -> Sample:
 
 # Types that some engine rejects have a table of their own, because it rejects the whole table.
 TYPES = {
-    "numbers": Sample("""b bool, i8 int8, i16 int16, i32 int32, i64 int64, u8 uint8, u16 uint16, u32 uint32, u64 uint64, f16 float16, f32 float32,
+    "numbers": Sample("""b bool, i8 tinyint, i16 int16, i32 int32, i64 int64, u8 uint8, u16 uint16, u32 uint32, u64 uint64, f16 float16, f32 float32,
         f64 float64, full_b bool not null, full_f64 float64 not null, none_i64 int64, few_i64 int64, few_u32 uint32, few_u64 uint64""", ["load", "load"]),
     "decimals": Sample("""d1 decimal(1,0), d9 decimal(9,2), d10 decimal(10,10), d18 decimal(18,3), d19 decimal(19,0), d28 decimal(28,9),
         d38 decimal(38,0), d38_38 decimal(38,38), few_d decimal(30,4), none_d decimal(12,2), hundreds decimal(5,-2), many decimal(17,-2)"""),
@@ -52,7 +52,7 @@ TYPES = {
     "durations": Sample("s duration[s], ms duration[ms], us duration[us], ns duration[ns], time_ns time[ns]"),
     "lists": Sample("""i list<int32>, s list<string>, b list<bool>, full_f list<float64> not null, none_l list<string>, ll list<list<int64>>,
         d list<decimal(20,2)>, t list<timestamp[s]>, ls list<struct<a: int16, s: string>>, u list<uint64>, h list<float16>"""),
-    "structs": Sample("""s struct<a: int64, s: string, b: bool>, full_s struct<a: uint32> not null, none_s struct<a: int8, s: string>,
+    "structs": Sample("""s struct<a: int64, s: string, b: bool>, full_s struct<a: uint32> not null, none_s struct<a: tinyint, s: string>,
         deep struct<l: list<struct<x: binary, l: list<date>>>, s: struct<d: decimal(5,1), f: float32>>"""),
     "maps": Sample("s map<string, int64>, i map<int32, string>, l map<string, list<string>>, m map<string, map<int64, struct<a: float64>>>"),
     "empty": Sample("s string", []),
@@ -75,13 +75,13 @@ CHANGES = {
     "renamed": Sample("a string, b int32, l list<string>", ["load", "rename|a|x", "rename|b|a", "load", "rename|x|b", "rename|l|größe m"]),
     "renamed_partition": Sample("country string, i int32", ["load", "rename|country|country_code", "load"], "country"),
     # Iceberg allows these changes of type.
-    "promoted": widened("int8>int16", "int8>int64", "int32>int64", "uint8>int16", "uint16>uint32", "uint32>int64", "float16>float32", "float32>float64",
+    "promoted": widened("tinyint>int16", "tinyint>int64", "int32>int64", "uint8>int16", "uint16>uint32", "uint32>int64", "float16>float32", "float32>float64",
                         "decimal(5,2)>decimal(9,2)", "decimal(9,2)>decimal(18,2)", "decimal(18,2)>decimal(38,2)", "uint64>decimal(22,0)",
                         "timestamp[s]>timestamp[ms]", "timestamp[ms, UTC]>timestamp[us, UTC]"),
     # It does not allow these.
     "converted": widened("int32>string", "date>timestamp[us]", "uint32>uint64", "int16>float32", "int32>float64", "int32>decimal(12,2)",
                          "decimal(9,2)>decimal(20,6)", "small int64>decimal(9,2)", "duration[s]>duration[ms]", "bool>string", "float64>string",
-                         "uuid>string", "int8>int32>decimal(12,2)>string"),
+                         "uuid>string", "tinyint>int32>decimal(12,2)>string"),
     "converted_nanos": widened("timestamp[us]>timestamp[ns]"),
     "converted_deleted": Sample("i int32", ["load", "DELETE FROM {} WHERE id % 3 = 0", "widen|i|string", "load", "DELETE FROM {} WHERE id % 4 = 0"]),
     "more_fields": Sample("s struct<a: int32, s: string>, ls list<struct<a: date>>", [
@@ -114,7 +114,7 @@ def partitioned(partition_by: str, columns: str) -> Sample:
 
 PARTITIONS = {
     "by_text": partitioned("s", "s string"),
-    "by_numbers": partitioned("b, i8, i64, u32", "b bool, i8 int8, i64 int64, u32 uint32"),
+    "by_numbers": partitioned("b, i8, i64, u32", "b bool, i8 tinyint, i64 int64, u32 uint32"),
     "by_decimals": partitioned("d, u64", "d decimal(9,2), u64 uint64"),
     "by_date": partitioned("d", "d date"),
     "by_timestamp": partitioned("t, utc", "t timestamp[ms], utc timestamp[us, UTC]"),

@@ -46,7 +46,7 @@ def run_program(program: str, arguments: Sequence[str], environment: Mapping[str
 
 
 def flags(options: Mapping[str, object]) -> list[str]:
-    """Returns options as flags: sort_by=["at", "id"] is --sort-by at,id, and types={"zip": "string"} is --types zip=string."""
+    """Returns options as flags: sort_by=["at", "id"] is --sort-by at,id, and types={"zip": "VARCHAR"} is --types zip=VARCHAR."""
     found = []
     for name, value in options.items():
         if value is None:

@@ -2,49 +2,53 @@
 
 from __future__ import annotations
 
-import json
-import re
-
 import pyarrow as pa
 import pyarrow.compute as pc
 
 from .error import error
 
-_names = {"double": "float64", "float": "float32", "halffloat": "float16", "date32[day]": "date", "date64[ms]": "date", "null": "string", "month_day_nano_interval": "string"}
+_names = {
+    "bool": "BOOLEAN", "int8": "TINYINT", "int16": "SMALLINT", "int32": "INTEGER", "int64": "BIGINT",
+    "uint8": "UTINYINT", "uint16": "USMALLINT", "uint32": "UINTEGER", "uint64": "UBIGINT", "halffloat": "FLOAT16", "float": "FLOAT", "double": "DOUBLE",
+    "string": "VARCHAR", "large_string": "VARCHAR", "string_view": "VARCHAR", "null": "VARCHAR", "binary": "BLOB", "large_binary": "BLOB", "binary_view": "BLOB",
+    "date32[day]": "DATE", "date64[ms]": "DATE", "month_day_nano_interval": "INTERVAL",
+}  # fmt: skip
+_extensions = {"arrow.uuid": "UUID", "arrow.json": "JSON"}
+_units = {"s": "_S", "ms": "_MS", "us": "", "ns": "_NS"}
 
 
 def type_text(kind: pa.DataType) -> str:
-    """Returns the name of the type in which Tarn stores values of an Arrow type."""
+    """Returns the SQL name of the type in which Tarn stores values of an Arrow type."""
     t = pa.types
     if isinstance(kind, pa.BaseExtensionType):
-        return "uuid" if kind.extension_name == "arrow.uuid" else type_text(kind.storage_type)
+        return _extensions.get(kind.extension_name) or type_text(kind.storage_type)
     if t.is_dictionary(kind) or t.is_run_end_encoded(kind):
         return type_text(kind.value_type)
-    if t.is_string(kind) or t.is_large_string(kind) or t.is_string_view(kind):
-        return "string"
     if t.is_fixed_size_binary(kind):
-        return f"fixed[{kind.byte_width}]"
-    if t.is_binary(kind) or t.is_large_binary(kind) or t.is_binary_view(kind):
-        return "binary"
+        return f"BINARY({kind.byte_width})"
     if t.is_decimal256(kind):
-        return "string"
+        return "VARCHAR"
     if t.is_decimal(kind):
-        return f"decimal({kind.precision},{kind.scale})"
+        return f"DECIMAL({kind.precision},{kind.scale})"
+    if t.is_timestamp(kind) and kind.tz:
+        return "TIMESTAMPTZ" + _units[kind.unit] + ("" if kind.tz == "UTC" else f"('{kind.tz}')")
     if t.is_timestamp(kind):
-        return f"timestamp[{kind.unit}, {kind.tz}]" if kind.tz else f"timestamp[{kind.unit}]"
+        return "TIMESTAMP" + _units[kind.unit]
     if t.is_time(kind):
-        return re.sub(r"time\d+", "time", str(kind))
+        return "TIME" + _units[kind.unit]
+    if t.is_duration(kind):
+        return "DURATION" + _units[kind.unit]
     if t.is_map(kind):
-        return f"map<{type_text(kind.key_type)}, {type_text(kind.item_type)}>"
+        return f"MAP({type_text(kind.key_type)}, {type_text(kind.item_type)})"
     if t.is_struct(kind):
-        return "struct<" + ", ".join(f"{_field_name(f.name)}: {type_text(f.type)}" for f in kind.fields) + ">"
+        return "STRUCT(" + ", ".join(f"{_quoted(f.name)} {type_text(f.type)}" for f in kind.fields) + ")"
     if t.is_nested(kind) and hasattr(kind, "value_type"):
-        return f"list<{type_text(kind.value_type)}>"
+        return type_text(kind.value_type) + "[]"
     return _names.get(str(kind), str(kind))
 
 
-def _field_name(name: str) -> str:
-    return name if re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name) else json.dumps(name, ensure_ascii=False)
+def _quoted(name: str) -> str:
+    return '"' + name.replace('"', '""') + '"'
 
 
 def conform(rows: pa.Table, schema: pa.Schema) -> pa.Table:
@@ -59,7 +63,7 @@ def conform(rows: pa.Table, schema: pa.Schema) -> pa.Table:
             rows = rows.set_column(i, field.name, pa.nulls(len(column), to))
         elif _family(field.type) == _family(to) != "":
             rows = rows.set_column(i, field.name, _exact(field.name, column, to))
-        elif type_text(field.type) == "string" and (pa.types.is_date(to) or pa.types.is_timestamp(to)):
+        elif type_text(field.type) == "VARCHAR" and (pa.types.is_date(to) or pa.types.is_timestamp(to)):
             raise error(
                 "SCHEMA_MISMATCH",
                 f'column "{field.name}" is {type_text(to)} in the table, and text in the rows',

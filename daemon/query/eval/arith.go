@@ -86,9 +86,9 @@ func inDays(f func(x, y int64) (int64, bool)) func(x, y int64) (int64, bool) {
 func Overflow(text string, t arrow.DataType) error {
 	err := fault.Errorf(fault.InvalidArgument, "%s overflows %s", text, schema.TypeText(t))
 	if PhysicalOf(t) == PhysicalDec {
-		return err.WithHint("cast an operand to fewer digits, as in CAST(x AS decimal(18,2)), or to float64")
+		return err.WithHint("cast an operand to fewer digits, as in CAST(x AS DECIMAL(18,2)), or to DOUBLE")
 	}
-	return err.WithHint("cast an operand to decimal(38,0) or float64")
+	return err.WithHint("cast an operand to DECIMAL(38,0) or DOUBLE")
 }
 
 var intOps = map[expr.Op]func(x, y int64) (int64, bool){

@@ -129,7 +129,7 @@ func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
 	t := arithType(e.Op, x.Typ(), y.Typ())
 	if t == nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s is not defined for %s and %s", e, e.Op, schema.TypeText(x.Typ()), schema.TypeText(y.Typ())).
-			WithHint("cast the operands, as in CAST(x AS int64)")
+			WithHint("cast the operands, as in CAST(x AS BIGINT)")
 	}
 	return fold(&ArithNode{e.Op, x, y, t, e}, x, y)
 }

@@ -71,7 +71,7 @@ func bindFunction(e *expr.Expr, x Node) (Node, error) {
 	switch e.Name {
 	case "year", "month", "day", "hour", "date":
 		if t.ID() != arrow.DATE32 && t.ID() != arrow.TIMESTAMP {
-			return nil, wrongArgument(e, t, "a date or timestamp", "date")
+			return nil, wrongArgument(e, t, "a date or timestamp", "DATE")
 		}
 		if err := checkZone(t); err != nil {
 			return nil, err
@@ -83,13 +83,13 @@ func bindFunction(e *expr.Expr, x Node) (Node, error) {
 		return &datePartNode{x, e.Name, zone}, nil
 	case "lower", "upper", "length":
 		if t.ID() != arrow.STRING {
-			return nil, wrongArgument(e, t, "a string", "string")
+			return nil, wrongArgument(e, t, "a string", "VARCHAR")
 		}
 		return &textNode{x, e.Name}, nil
 	}
 
 	if Family(t) != "number" {
-		return nil, wrongArgument(e, t, "a number", "float64")
+		return nil, wrongArgument(e, t, "a number", "DOUBLE")
 	}
 
 	if PhysicalOf(t) == PhysicalInt {

@@ -118,7 +118,7 @@ func (p *domainValue) setFloat(lit *expr.Value, t arrow.DataType) error {
 	}
 	f, err := strconv.ParseFloat(strings.TrimSpace(lit.Text), 64)
 	if err != nil {
-		return fmt.Errorf("%s is not a valid float64", lit)
+		return fmt.Errorf("%s is not a valid DOUBLE", lit)
 	}
 	near := []float64{f}
 	roundTo(t, near)
@@ -238,7 +238,7 @@ func numberType(lit *expr.Value) (arrow.DataType, error) {
 // errLongNumber returns the error for a number literal with too many digits for a decimal.
 func errLongNumber(text string) error {
 	return fault.Errorf(fault.InvalidArgument, "%.60s exceeds the maximum decimal precision of %d digits", text, MaxDigits).
-		WithHint("write it with an exponent, such as 1.5e40, to mean a float64")
+		WithHint("write it with an exponent, such as 1.5e40, to mean a DOUBLE")
 }
 
 func timestampTypeOf(lit *expr.Value) (arrow.DataType, error) {

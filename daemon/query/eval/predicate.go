@@ -164,7 +164,7 @@ func compareLiteral(op expr.Op, x Node, xe *expr.Expr, lit *expr.Value) (Node, e
 func cannotCompare(x Node, xe *expr.Expr, lit *expr.Value, err error) error {
 	e := fault.Errorf(fault.InvalidArgument, "%s (%s) cannot be compared with %s: %w", xe, schema.TypeText(x.Typ()), lit, err)
 	if PhysicalOf(x.Typ()) == PhysicalStr && lit.Kind == expr.Number {
-		return e.WithHint("write '%s', or CAST(%s AS int64)", lit.Text, xe)
+		return e.WithHint("write '%s', or CAST(%s AS BIGINT)", lit.Text, xe)
 	}
 	return e
 }
@@ -237,7 +237,7 @@ func (b *Binder) like(e *expr.Expr) (Node, error) {
 	switch {
 	case x.Typ().ID() != arrow.STRING:
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s is a %s, but LIKE needs a string", e, e.Args[0], schema.TypeText(x.Typ())).
-			WithHint("CAST(%s AS string) LIKE …", e.Args[0])
+			WithHint("CAST(%s AS VARCHAR) LIKE …", e.Args[0])
 	case lit != nil && lit.Kind == expr.Null:
 		return &ConstNode{Nulls(arrow.FixedWidthTypes.Boolean, 1)}, nil
 	case lit == nil || lit.Kind != expr.String:

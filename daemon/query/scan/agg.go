@@ -86,7 +86,7 @@ func bindAggregate(e *expr.Expr, b *eval.Binder) (*aggSpec, error) {
 	if s.out == nil {
 		err := fault.Errorf(fault.InvalidArgument, "%s: %s does not accept arguments of type %s", e, e.Op, schema.TypeText(s.arg.Typ()))
 		if eval.Family(s.arg.Typ()) != "" {
-			err = err.WithHint("cast the argument, as in %s(CAST(x AS int64))", e.Op)
+			err = err.WithHint("cast the argument, as in %s(CAST(x AS BIGINT))", e.Op)
 		}
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 // vectorAggLake returns two blocks with columns in many encodings: runs, dictionaries, packed
 // words with and without nulls, decimals, wide integers.
 func vectorAggLake(t testing.TB, rng *rand.Rand, n int) *lake {
-	l := newLake(t, "runs int16", "tiny int8", "some int32", "day date", "price decimal(12,2)", "rate decimal(4,2)", "wide int64", "huge int64", "word string", "flag string", "f float64")
+	l := newLake(t, "runs int16", "tiny tinyint", "some int32", "day date", "price decimal(12,2)", "rate decimal(4,2)", "wide int64", "huge int64", "word string", "flag string", "f float64")
 	b := array.NewRecordBuilder(eval.Mem, l.snap.Schema.Arrow())
 	at := func(i int) array.Builder { return b.Field(i) }
 	orNull := func(f array.Builder, rare int, add func()) {

@@ -24,7 +24,7 @@ import (
 // far makes a lake of several segments, of which some blocks leave as they are
 // stored, with and without dictionaries.
 func far(t testing.TB, first int) *lake {
-	l := newLake(t, "id int64", "s string")
+	l := newLake(t, "id BIGINT", "s string")
 	for i, rows := range []int{500, 80_000, 9_000, 20, 10_000, 700} { // the second has two blocks
 		l.addPlain(t, texts(first+i*100_000, rows))
 	}
@@ -46,7 +46,7 @@ var farQueries = []string{
 	`SELECT id FROM t ORDER BY id % 7, id LIMIT 9 OFFSET 60000`,
 	`SELECT s, id * 2 FROM t ORDER BY s, id DESC LIMIT 9000 OFFSET 7`,
 	`SELECT id % 9000, count(*), sum(id), avg(id), min(s), max(id), count(DISTINCT s) FROM t GROUP BY id % 9000`,
-	`SELECT s, count(DISTINCT id) AS ids, sum(CAST(id AS float64)) FROM t GROUP BY s HAVING ids > 2 ORDER BY ids DESC LIMIT 50`,
+	`SELECT s, count(DISTINCT id) AS ids, sum(CAST(id AS DOUBLE)) FROM t GROUP BY s HAVING ids > 2 ORDER BY ids DESC LIMIT 50`,
 	`SELECT count(DISTINCT id), count(DISTINCT s), sum(id), min(s) FROM t WHERE id % 5 = 0`,
 }
 
@@ -181,7 +181,7 @@ func TestExchangeOtherRows(t *testing.T) {
 // TestExchangeQueryFails checks that an error of the query itself is returned at once, unless
 // the rows before it are enough.
 func TestExchangeQueryFails(t *testing.T) {
-	l := newLake(t, "id int64", "s string")
+	l := newLake(t, "id BIGINT", "s string")
 	l.addJSON(t, `[{"id": 1, "s": "7"}, {"id": 2, "s": "8"}]`)
 	l.addJSON(t, `[{"id": 3, "s": "no number"}]`)
 	l.addJSON(t, `[{"id": 4, "s": "9"}]`)
@@ -189,13 +189,13 @@ func TestExchangeQueryFails(t *testing.T) {
 		query string
 		want  string // rows, or the error's text
 	}{
-		{`SELECT CAST(s AS int64) FROM t LIMIT 2`, `7 8`},
-		{`SELECT CAST(s AS int64) FROM t LIMIT 3`, `"no number" of type string cannot be cast`},
-		{`SELECT CAST(s AS int64) FROM t ORDER BY id LIMIT 2`, `7 8`},
-		{`SELECT CAST(s AS int64) FROM t ORDER BY id DESC LIMIT 1`, `9`},
-		{`SELECT CAST(s AS int64) FROM t ORDER BY id DESC LIMIT 1 OFFSET 2`, `8`},
-		{`SELECT CAST(s AS int64) FROM t ORDER BY id LIMIT 1 OFFSET 2`, `"no number" of type string cannot be cast`},
-		{`SELECT sum(CAST(s AS int64)) FROM t`, `"no number" of type string cannot be cast`},
+		{`SELECT CAST(s AS BIGINT) FROM t LIMIT 2`, `7 8`},
+		{`SELECT CAST(s AS BIGINT) FROM t LIMIT 3`, `"no number" of type VARCHAR cannot be cast`},
+		{`SELECT CAST(s AS BIGINT) FROM t ORDER BY id LIMIT 2`, `7 8`},
+		{`SELECT CAST(s AS BIGINT) FROM t ORDER BY id DESC LIMIT 1`, `9`},
+		{`SELECT CAST(s AS BIGINT) FROM t ORDER BY id DESC LIMIT 1 OFFSET 2`, `8`},
+		{`SELECT CAST(s AS BIGINT) FROM t ORDER BY id LIMIT 1 OFFSET 2`, `"no number" of type VARCHAR cannot be cast`},
+		{`SELECT sum(CAST(s AS BIGINT)) FROM t`, `"no number" of type VARCHAR cannot be cast`},
 		{`SELECT sum(id + 9223372036854775000 + id * 700) FROM t`, `overflows`},
 		{`SELECT sum(9223372036854775807 - id) FROM t`, `overflows`},
 	}
@@ -282,7 +282,7 @@ func TestExchangeCanceled(t *testing.T) {
 // TestExchangeLimitsBytes checks that nodes send at most one frame beyond the limit while the
 // rows of another one are not taken.
 func TestExchangeLimitsBytes(t *testing.T) {
-	l := newLake(t, "id int64", "s string")
+	l := newLake(t, "id BIGINT", "s string")
 	for i := range 40 {
 		l.addPlain(t, texts(i*10_000, 2000))
 	}
@@ -327,7 +327,7 @@ func TestExchangeLocal(t *testing.T) {
 // division among nodes, and equal for the same division.
 func TestExchangeFloats(t *testing.T) {
 	rng := rand.New(rand.NewPCG(107, 1))
-	l := newLake(t, "g int64", "f float64")
+	l := newLake(t, "g BIGINT", "f DOUBLE")
 	exact := make([]*big.Float, 3)
 	for i := range exact {
 		exact[i] = new(big.Float).SetPrec(2000)

@@ -51,7 +51,7 @@ func catalogOf(t testing.TB, l *lake) *catalog.State {
 
 // TestFragmentServe runs fragments on a catalog, and rejects those that do not match it.
 func TestFragmentServe(t *testing.T) {
-	l := newLake(t, "id int64", "s string")
+	l := newLake(t, "id BIGINT", "s VARCHAR")
 	for i := range 3 {
 		l.addPlain(t, texts(10*i, 10))
 	}
@@ -132,7 +132,7 @@ func served(t *testing.T, fragment *Fragment, view *catalog.State, l *lake) (row
 
 // TestFragmentErrors parses requests that no node of this version sends.
 func TestFragmentErrors(t *testing.T) {
-	l := newLake(t, "id int64")
+	l := newLake(t, "id BIGINT")
 	l.addPlain(t, idRows(1))
 	good, err := newFragment(mustPlan(t, l, `SELECT id FROM t WHERE id >= 0`, Options{}), 5, 0).Bytes()
 	if err != nil {
@@ -176,16 +176,16 @@ func idRows(n int) arrow.RecordBatch {
 // answers returns plans of each kind of share, with a request and the frames
 // that answer it.
 func answers(t testing.TB) (all []answer) {
-	l := newLake(t, "id int64", "s string", "tags list<string>", "d decimal(9,2)")
+	l := newLake(t, "id BIGINT", "s VARCHAR", "tags VARCHAR[]", "d DECIMAL(9,2)")
 	l.addJSON(t, `[{"id": 1, "s": "a", "tags": ["x", null], "d": "1.25"}, {"id": 2, "s": null, "tags": null, "d": null}]`)
 	l.addJSON(t, `[{"id": 3, "s": "b", "tags": [], "d": "-7.00"}]`)
-	stored := newLake(t, "id int64", "s string")
+	stored := newLake(t, "id BIGINT", "s VARCHAR")
 	stored.addPlain(t, texts(0, 8200))
 	for _, query := range []string{
 		`SELECT * FROM t`,
 		`SELECT s, tags FROM t ORDER BY d`,
 		`SELECT tags, id + 1 FROM t ORDER BY id DESC LIMIT 2`,
-		`SELECT s, count(*), sum(d), avg(id), sum(CAST(id AS float64)), min(s), max(d), count(DISTINCT d) FROM t GROUP BY s`,
+		`SELECT s, count(*), sum(d), avg(id), sum(CAST(id AS DOUBLE)), min(s), max(d), count(DISTINCT d) FROM t GROUP BY s`,
 		`SELECT count(DISTINCT s) FROM t`,
 	} {
 		all = append(all, answerOf(t, l, query, 0))
@@ -282,7 +282,7 @@ func FuzzFragment(f *testing.F) {
 	for _, a := range answers(f) {
 		f.Add(a.request)
 	}
-	l := newLake(f, "id int64", "s string", "tags list<string>", "d decimal(9,2)")
+	l := newLake(f, "id BIGINT", "s VARCHAR", "tags VARCHAR[]", "d DECIMAL(9,2)")
 	f.Fuzz(func(t *testing.T, request []byte) {
 		fragment, err := ParseFragment(request)
 		if err != nil {
@@ -333,7 +333,7 @@ func FuzzFrames(f *testing.F) {
 // TestFailedFrame checks that an error keeps its code, hint and segment, and is never too long
 // for a frame.
 func TestFailedFrame(t *testing.T) {
-	l := newLake(t, "id int64")
+	l := newLake(t, "id BIGINT")
 	l.addPlain(t, idRows(1))
 	l.addPlain(t, idRows(1))
 	p := mustPlan(t, l, `SELECT id FROM t`, Options{})
@@ -357,7 +357,7 @@ func TestFailedFrame(t *testing.T) {
 
 // TestRowHash checks that the hash depends on nothing but the rows.
 func TestRowHash(t *testing.T) {
-	s, err := schema.ParseType("struct<a: list<string>, b: int16>")
+	s, err := schema.ParseType("STRUCT(a VARCHAR[], b SMALLINT)")
 	if err != nil {
 		t.Fatal(err)
 	}

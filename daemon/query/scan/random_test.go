@@ -76,32 +76,32 @@ type generator struct {
 }
 
 var randomColumns = []string{
-	"a int8", "b int32", "c int64", "d uint64", "e float64", "f float32", "g decimal(12,3)", "h string", "i bool", "j date",
-	"k timestamp[us]", "l timestamp[s, UTC]", "m binary", "n time[ms]", "o uint16", "p decimal(38,10)", "q fixed[2]", "r duration[ms]", "s list<int32>", "t uuid",
+	"a TINYINT", "b INTEGER", "c BIGINT", "d UBIGINT", "e DOUBLE", "f FLOAT", "g DECIMAL(12,3)", "h VARCHAR", "i BOOLEAN", "j DATE",
+	"k TIMESTAMP", "l TIMESTAMPTZ_S", "m BLOB", "n TIME_MS", "o USMALLINT", "p DECIMAL(38,10)", "q BINARY(2)", "r DURATION_MS", "s INTEGER[]", "t UUID",
 }
 
 // earlier has types that columns may have had before, from the oldest on. "" means that the
 // column did not exist. The index keys of most are others than those of the current type.
 var earlier = map[string][][2]string{
-	"a": {{"", "int8"}},
-	"b": {{"int16", "int16"}, {"uint8", "int16"}},
-	"d": {{"uint8", "uint32"}, {"uint32", "uint32"}},
-	"e": {{"float32", "float32"}, {"int16", "int32"}, {"uint8", "decimal(9,0)"}},
-	"f": {{"int16", "int16"}, {"", "float32"}},
-	"g": {{"", ""}, {"int32", "int32"}, {"int32", "decimal(11,1)"}, {"decimal(7,2)", "decimal(9,2)"}},
-	"h": {{"", ""}, {"int32", "decimal(12,2)"}, {"decimal(9,1)", "decimal(12,2)"}, {"date", "timestamp[s]"}, {"bool", "string"}, {"float32", "float64"}},
-	"k": {{"date", "timestamp[s]"}, {"timestamp[s]", "timestamp[ms]"}},
-	"l": {{"timestamp[s, UTC]", ""}},
-	"n": {{"time[s]", "time[s]"}},
-	"o": {{"uint8", "uint8"}},
-	"p": {{"decimal(20,10)", "decimal(20,10)"}, {"int64", "int64"}, {"uint64", "decimal(24,4)"}},
-	"r": {{"duration[s]", "duration[ms]"}},
-	"s": {{"", ""}, {"list<int8>", "list<int16>"}},
-	"t": {{"fixed[16]", "fixed[16]"}, {"fixed[16]", "uuid"}},
+	"a": {{"", "TINYINT"}},
+	"b": {{"SMALLINT", "SMALLINT"}, {"UTINYINT", "SMALLINT"}},
+	"d": {{"UTINYINT", "UINTEGER"}, {"UINTEGER", "UINTEGER"}},
+	"e": {{"FLOAT", "FLOAT"}, {"SMALLINT", "INTEGER"}, {"UTINYINT", "DECIMAL(9,0)"}},
+	"f": {{"SMALLINT", "SMALLINT"}, {"", "FLOAT"}},
+	"g": {{"", ""}, {"INTEGER", "INTEGER"}, {"INTEGER", "DECIMAL(11,1)"}, {"DECIMAL(7,2)", "DECIMAL(9,2)"}},
+	"h": {{"", ""}, {"INTEGER", "DECIMAL(12,2)"}, {"DECIMAL(9,1)", "DECIMAL(12,2)"}, {"DATE", "TIMESTAMP_S"}, {"BOOLEAN", "VARCHAR"}, {"FLOAT", "DOUBLE"}},
+	"k": {{"DATE", "TIMESTAMP_S"}, {"TIMESTAMP_S", "TIMESTAMP_MS"}},
+	"l": {{"TIMESTAMPTZ_S", ""}},
+	"n": {{"TIME_S", "TIME_S"}},
+	"o": {{"UTINYINT", "UTINYINT"}},
+	"p": {{"DECIMAL(20,10)", "DECIMAL(20,10)"}, {"BIGINT", "BIGINT"}, {"UBIGINT", "DECIMAL(24,4)"}},
+	"r": {{"DURATION_S", "DURATION_MS"}},
+	"s": {{"", ""}, {"TINYINT[]", "SMALLINT[]"}},
+	"t": {{"BINARY(16)", "BINARY(16)"}, {"BINARY(16)", "UUID"}},
 }
 
 // sameKeys has earlier types for the columns of a partition expression.
-var sameKeys = map[string][][2]string{"c": {{"int8", "uint32"}, {"uint32", "uint32"}}, "h": {{"", ""}}}
+var sameKeys = map[string][][2]string{"c": {{"TINYINT", "UINTEGER"}, {"UINTEGER", "UINTEGER"}}, "h": {{"", ""}}}
 
 // makeLake makes a table whose columns have changed their types twice, with segments of all
 // three schemas.

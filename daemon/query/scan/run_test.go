@@ -253,7 +253,7 @@ func TestSegmentsOfQuery(t *testing.T) {
 }
 
 func TestSchemaEvolution(t *testing.T) {
-	l := newLake(t, "id int32", "old string", "gone int8")
+	l := newLake(t, "id int32", "old string", "gone tinyint")
 	l.addJSON(t, `[{"id":1,"old":"a","gone":9},{"id":2,"old":"b","gone":9}]`)
 	wide, _ := schema.ParseType("int64")
 	text, _ := schema.ParseType("string")

@@ -12,8 +12,8 @@ import (
 
 // shop is the table of most tests here: three segments.
 func shop(t testing.TB) *lake {
-	l := newLake(t, "id int64", "country string", "qty int32", "price decimal(10,2)", "ts timestamp[us]", "day date",
-		"small int8", "big uint64", "f float64", "ok bool", "raw binary", "g float32", "tags list<string>", "at time[ms]", "zoned timestamp[ms, Europe/Berlin]")
+	l := newLake(t, "id BIGINT", "country VARCHAR", "qty INTEGER", "price DECIMAL(10,2)", "ts TIMESTAMP", "day DATE",
+		"small TINYINT", "big UBIGINT", "f DOUBLE", "ok BOOLEAN", "raw BLOB", "g FLOAT", "tags VARCHAR[]", "at TIME_MS", "zoned TIMESTAMPTZ_MS('Europe/Berlin')")
 	l.addJSON(t, `[
 	 {"id":1,"country":"DE","qty":5,"price":"1.25","ts":"2020-01-01 10:00:00","day":"2020-01-01","small":1,"big":1,"f":1.5,"ok":true,"raw":"AP8=","g":0.1,"tags":["a","b"],"at":"08:30:00","zoned":"2020-06-30T22:30:00Z"},
 	 {"id":2,"country":"FR","qty":-3,"price":"10.00","ts":"2020-01-02 10:00:00.5","day":"2020-01-02","small":-128,"big":18446744073709551615,"f":-2.5,"ok":false,"raw":"AQ==","g":0.2,"tags":[],"at":"23:59:59.999","zoned":"2020-12-31T23:30:00Z"}]`)
@@ -92,8 +92,8 @@ func TestQuery(t *testing.T) {
 		{`SELECT year(ts), month(ts), day(ts), hour(ts), date(ts) FROM t WHERE id = 5`, "1969|12|31|23|1969-12-31"},
 		{`SELECT hour(day), date(day) FROM t WHERE id = 1`, "0|2020-01-01"},
 		{`SELECT year(zoned), month(zoned), day(zoned), hour(zoned), date(zoned) FROM t WHERE id <= 2`, "2020|7|1|0|2020-07-01, 2021|1|1|0|2021-01-01"},
-		{`SELECT zoned, CAST(zoned AS string) FROM t WHERE id = 1`, "2020-07-01 00:30:00+02|2020-07-01 00:30:00+02"},
-		{`SELECT CAST('a\x01\xfF' AS binary) = x'6101ff' AS same, CAST(x'61015c22' AS string) AS shown FROM t WHERE id = 1`, `true|a\x01\x5C\x22`},
+		{`SELECT zoned, CAST(zoned AS VARCHAR) FROM t WHERE id = 1`, "2020-07-01 00:30:00+02|2020-07-01 00:30:00+02"},
+		{`SELECT CAST('a\x01\xfF' AS BLOB) = x'6101ff' AS same, CAST(x'61015c22' AS VARCHAR) AS shown FROM t WHERE id = 1`, `true|a\x01\x5C\x22`},
 		{`SELECT day + 31, day - 1, day - DATE '2020-01-01' FROM t WHERE id = 3`, "2020-03-03|2020-01-31|31"},
 
 		// Logic with nulls, IN, BETWEEN, LIKE.
@@ -123,28 +123,28 @@ func TestQuery(t *testing.T) {
 		{`SELECT price / 3, price + 1, price - 0.5, price * 1.5, price * f FROM t WHERE id = 1`, "0.4166666666666667|2.25|0.75|1.875|1.875"},
 		{`SELECT big + 1, big - 5, big * 2, big % 4 FROM t WHERE id = 3`, "8|2|14|3"},
 		{`SELECT g + g, qty * 1.5, qty + NULL FROM t WHERE id = 1`, "0.2|7.5|∅"},
-		{`SELECT (id + 16777216) - CAST(16777216 AS float32) FROM t WHERE id = 1`, "0.0"}, // 16777217 is no float32
+		{`SELECT (id + 16777216) - CAST(16777216 AS FLOAT) FROM t WHERE id = 1`, "0.0"}, // 16777217 is no float32
 		{`SELECT big + qty, -big FROM t WHERE id = 3`, "14|-7"},
 
 		// Casts and functions.
-		{`SELECT CAST(price AS int64), CAST(f AS int32), CAST(qty AS string), CAST('12' AS int16), CAST(f AS string) FROM t WHERE id = 1`, "1|2|5|12|1.5"},
-		{`SELECT CAST(2.5 AS int64), CAST(-2.5 AS int64), CAST(CAST(2.5 AS float64) AS int64), CAST('2.5' AS int64) FROM t WHERE id = 1`, "3|-3|2|3"},
-		{`SELECT CAST(price AS decimal(5,1)), CAST(0.125 AS decimal(4,2)), CAST(ok AS int8), CAST(2 AS bool), CAST('t' AS bool) FROM t WHERE id = 1`, "1.3|0.13|1|true|true"},
-		{`SELECT CAST(TIMESTAMP '2024-05-10 11:06:33.5' AS timestamp[s]), CAST(TIMESTAMP '1969-12-31 23:59:58.4995' AS timestamp[ms]) FROM t WHERE id = 5`, "2024-05-10 11:06:34|1969-12-31 23:59:58.499"},
-		{`SELECT CAST(ts AS date), CAST(day AS timestamp[ms]), CAST('2021-03-04' AS date), CAST(day AS string) FROM t WHERE id = 5`, "1969-12-31|1969-12-31 00:00:00|2021-03-04|1969-12-31"},
+		{`SELECT CAST(price AS BIGINT), CAST(f AS INTEGER), CAST(qty AS VARCHAR), CAST('12' AS SMALLINT), CAST(f AS VARCHAR) FROM t WHERE id = 1`, "1|2|5|12|1.5"},
+		{`SELECT CAST(2.5 AS BIGINT), CAST(-2.5 AS BIGINT), CAST(CAST(2.5 AS DOUBLE) AS BIGINT), CAST('2.5' AS BIGINT) FROM t WHERE id = 1`, "3|-3|2|3"},
+		{`SELECT CAST(price AS DECIMAL(5,1)), CAST(0.125 AS DECIMAL(4,2)), CAST(ok AS TINYINT), CAST(2 AS BOOLEAN), CAST('t' AS BOOLEAN) FROM t WHERE id = 1`, "1.3|0.13|1|true|true"},
+		{`SELECT CAST(TIMESTAMP '2024-05-10 11:06:33.5' AS TIMESTAMP_S), CAST(TIMESTAMP '1969-12-31 23:59:58.4995' AS TIMESTAMP_MS) FROM t WHERE id = 5`, "2024-05-10 11:06:34|1969-12-31 23:59:58.499"},
+		{`SELECT CAST(ts AS DATE), CAST(day AS TIMESTAMP_MS), CAST('2021-03-04' AS DATE), CAST(day AS VARCHAR) FROM t WHERE id = 5`, "1969-12-31|1969-12-31 00:00:00|2021-03-04|1969-12-31"},
 		{`SELECT lower(country), upper(country), length(country) FROM t WHERE id = 5`, "grüß_50%\\x|GRÜß_50%\\X|10"},
 		{`SELECT CASE WHEN qty > 4 THEN 'many' WHEN qty < 0 THEN 'back' END, if(qty > 4, price, 0) FROM t WHERE id <= 4`, "many|1.25, back|0.00, many|0.99, ∅|0.00"},
 		{`SELECT CASE WHEN id > 1 THEN NULL ELSE 1 END, CASE WHEN id > 1 THEN 2 WHEN id > 5 THEN NULL END FROM t WHERE id < 3`, "1|∅, ∅|2"},
 		{`SELECT id FROM t WHERE id = coalesce(NULL, 2)`, "2"},
 		{`SELECT sum(CASE country WHEN 'DE' THEN 1 ELSE 0 END), count(*) FROM t`, "2|5"},
-		{`SELECT id FROM t WHERE CASE WHEN id > 4 THEN CAST(country AS int64) > 0 ELSE id = 2 END AND id < 5`, "2"},
+		{`SELECT id FROM t WHERE CASE WHEN id > 4 THEN CAST(country AS BIGINT) > 0 ELSE id = 2 END AND id < 5`, "2"},
 		{`SELECT coalesce(country, '?'), coalesce(qty, price), coalesce(NULL, qty) FROM t WHERE id >= 3 AND id < 5`, "DE|7.00|7, ?|∅|∅"},
 
 		// A value that cannot be computed is an error only in rows that are asked about.
 		{`SELECT id FROM t WHERE id = 1 AND id * 9223372036854775807 > 0`, "1"},
 		{`SELECT id FROM t WHERE id > 1 OR id * 9223372036854775807 > 0`, "1, 2, 3, 4, 5"},
-		{`SELECT id FROM t WHERE country = '7' AND CAST(country AS int64) = 7`, ""},
-		{`SELECT coalesce(qty, CAST(country AS int64)) FROM t WHERE id = 1`, "5"},
+		{`SELECT id FROM t WHERE country = '7' AND CAST(country AS BIGINT) = 7`, ""},
+		{`SELECT coalesce(qty, CAST(country AS BIGINT)) FROM t WHERE id = 1`, "5"},
 
 		// Aggregates.
 		{`SELECT count(*), count(qty), count(DISTINCT country), sum(qty), avg(qty), min(qty), max(qty) FROM t`, "5|4|3|9|2.25|-3|7"},
@@ -189,7 +189,7 @@ func TestQuery(t *testing.T) {
 		// A literal has the type of what it stands beside only where that holds it.
 		{`SELECT coalesce(qty, 5000000000) FROM t`, "5, -3, 7, 5000000000, 0"},
 		{`SELECT CASE WHEN id = 1 THEN 0.5 ELSE 100 END FROM t LIMIT 2`, "0.5, 100.0"},
-		{`SELECT CAST(1.005e0 AS decimal(5,2)) FROM t LIMIT 1`, "1.00"},
+		{`SELECT CAST(1.005e0 AS DECIMAL(5,2)) FROM t LIMIT 1`, "1.00"},
 		{`SELECT DISTINCT 5 FROM t`, "5"},
 	}
 	l := shop(t)
@@ -215,38 +215,38 @@ func TestQueryErrors(t *testing.T) {
 	}{
 		{`SELECT nosuch FROM t`, `no column "nosuch" in table t`, fault.ColumnNotFound},
 		{`SELECT contry FROM t`, `did you mean "country"`, fault.ColumnNotFound},
-		{`SELECT id FROM t WHERE country = 5`, `country (string) cannot be compared with 5`, fault.InvalidArgument},
+		{`SELECT id FROM t WHERE country = 5`, `country (VARCHAR) cannot be compared with 5`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE country > qty`, `cannot be compared`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE day = 'soon'`, `"soon" is not a date or timestamp`, fault.InvalidArgument},
-		{`SELECT id FROM t WHERE qty = 'many'`, `'many' is a string, not a value of type int32`, fault.InvalidArgument},
+		{`SELECT id FROM t WHERE qty = 'many'`, `'many' is a string, not a value of type INTEGER`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE qty`, `not a condition`, fault.InvalidArgument},
-		{`SELECT day + 3000000000 FROM t`, `overflows date`, fault.InvalidArgument},
-		{`SELECT max(day + 2147480000) FROM t`, `overflows date`, fault.InvalidArgument},
+		{`SELECT day + 3000000000 FROM t`, `overflows DATE`, fault.InvalidArgument},
+		{`SELECT max(day + 2147480000) FROM t`, `overflows DATE`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE tags = 'a'`, `lists, structs and maps cannot be compared`, fault.Unsupported},
 		{`SELECT tags FROM t GROUP BY tags`, `cannot be compared`, fault.Unsupported},
 		{`SELECT id FROM t ORDER BY tags`, `cannot be compared`, fault.Unsupported},
-		{`SELECT min(tags) FROM t`, `min does not accept arguments of type list<string>`, fault.InvalidArgument},
+		{`SELECT min(tags) FROM t`, `min does not accept arguments of type VARCHAR[]`, fault.InvalidArgument},
 		{`SELECT 12345678901234567890123456789012345678901234567890 FROM t`, `maximum decimal precision of 38 digits`, fault.InvalidArgument},
-		{`SELECT id + 1234567890123456789012345678901234567890 FROM t`, `to mean a float64`, fault.InvalidArgument},
+		{`SELECT id + 1234567890123456789012345678901234567890 FROM t`, `to mean a DOUBLE`, fault.InvalidArgument},
 		{`SELECT -0.0000000000000000000000000000000000000001 FROM t`, `maximum decimal precision`, fault.InvalidArgument},
-		{`SELECT year('2020-01-01') FROM t`, `CAST('2020-01-01' AS date)`, fault.InvalidArgument},
+		{`SELECT year('2020-01-01') FROM t`, `CAST('2020-01-01' AS DATE)`, fault.InvalidArgument},
 		{`SELECT DATE '2020-02-30' FROM t`, `"2020-02-30" is not a valid date or time: day out of range`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE country = "France"`, `'France'`, fault.ColumnNotFound},
-		{`SELECT sum(country) FROM t`, `sum does not accept arguments of type string`, fault.InvalidArgument},
+		{`SELECT sum(country) FROM t`, `sum does not accept arguments of type VARCHAR`, fault.InvalidArgument},
 		{`SELECT id, count(*) FROM t`, `column id is neither in GROUP BY nor inside an aggregate`, fault.InvalidArgument},
-		{`SELECT country + 1 FROM t`, `+ is not defined for string and int64`, fault.InvalidArgument},
-		{`SELECT lower(qty) FROM t`, `the argument is of type int32, not a string`, fault.InvalidArgument},
+		{`SELECT country + 1 FROM t`, `+ is not defined for VARCHAR and BIGINT`, fault.InvalidArgument},
+		{`SELECT lower(qty) FROM t`, `the argument is of type INTEGER, not a string`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE qty LIKE '1%'`, `LIKE needs a string`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE country LIKE 'a\'`, `ends with an escape character`, fault.InvalidArgument},
-		{`SELECT id * 9223372036854775807 FROM t`, `id * 9223372036854775807 overflows int64`, fault.InvalidArgument},
-		{`SELECT big - 100 FROM t`, `big - 100 overflows uint64`, fault.InvalidArgument},
-		{`SELECT sum(big * 1), sum(big + 0) FROM t WHERE id < 4`, `sum(big * 1) overflows uint64`, fault.InvalidArgument},
-		{`SELECT CAST(country AS int64) FROM t`, `"DE" of type string cannot be cast to int64`, fault.InvalidArgument},
-		{`SELECT CAST(qty AS uint8) FROM t`, `"-3" of type int32 cannot be cast to uint8`, fault.InvalidArgument},
-		{`SELECT CAST(price AS decimal(2,2)) FROM t`, `cannot be cast to decimal(2,2)`, fault.InvalidArgument},
-		{`SELECT CAST(f AS float32) FROM t`, `cannot be cast to float32`, fault.InvalidArgument},
-		{`SELECT CAST(price AS decimal(38,20)) * CAST(price AS decimal(38,20)) FROM t`, `* is not defined for decimal(38,20) and decimal(38,20)`, fault.InvalidArgument},
-		{`SELECT CAST(price AS decimal(38,19)) * CAST(1000000000000000000 AS decimal(38,19)) FROM t`, `overflows decimal(38,38)`, fault.InvalidArgument},
+		{`SELECT id * 9223372036854775807 FROM t`, `id * 9223372036854775807 overflows BIGINT`, fault.InvalidArgument},
+		{`SELECT big - 100 FROM t`, `big - 100 overflows UBIGINT`, fault.InvalidArgument},
+		{`SELECT sum(big * 1), sum(big + 0) FROM t WHERE id < 4`, `sum(big * 1) overflows UBIGINT`, fault.InvalidArgument},
+		{`SELECT CAST(country AS BIGINT) FROM t`, `"DE" of type VARCHAR cannot be cast to BIGINT`, fault.InvalidArgument},
+		{`SELECT CAST(qty AS UTINYINT) FROM t`, `"-3" of type INTEGER cannot be cast to UTINYINT`, fault.InvalidArgument},
+		{`SELECT CAST(price AS DECIMAL(2,2)) FROM t`, `cannot be cast to DECIMAL(2,2)`, fault.InvalidArgument},
+		{`SELECT CAST(f AS FLOAT) FROM t`, `cannot be cast to FLOAT`, fault.InvalidArgument},
+		{`SELECT CAST(price AS DECIMAL(38,20)) * CAST(price AS DECIMAL(38,20)) FROM t`, `* is not defined for DECIMAL(38,20) and DECIMAL(38,20)`, fault.InvalidArgument},
+		{`SELECT CAST(price AS DECIMAL(38,19)) * CAST(1000000000000000000 AS DECIMAL(38,19)) FROM t`, `overflows DECIMAL(38,38)`, fault.InvalidArgument},
 	}
 	l := shop(t)
 	for _, test := range tests {

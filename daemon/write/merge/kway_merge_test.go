@@ -32,14 +32,14 @@ type world struct {
 
 // columnTypes are those of random columns; the first ones have an order.
 var columnTypes = []string{
-	"int64", "string", "float64", "decimal(12,2)", "bool", "int16", "uint64", "float32", "float16", "date", "binary", "fixed[3]", "uuid",
-	"timestamp[us]", "decimal(38,0)", "list<int32>", "struct<a: string, b: list<float64>>", "map<string, int64>",
+	"BIGINT", "VARCHAR", "DOUBLE", "DECIMAL(12,2)", "BOOLEAN", "SMALLINT", "UBIGINT", "FLOAT", "FLOAT16", "DATE", "BLOB", "BINARY(3)", "UUID",
+	"TIMESTAMP", "DECIMAL(38,0)", "INTEGER[]", "STRUCT(a VARCHAR, b DOUBLE[])", "MAP(VARCHAR, BIGINT)",
 }
 
 const withOrder = 14
 
 // widened are types that a column may have had before.
-var widened = map[string]string{"int64": "int8", "float64": "float32", "decimal(12,2)": "decimal(5,2)", "int16": "int8", "float32": "float16"}
+var widened = map[string]string{"BIGINT": "TINYINT", "DOUBLE": "FLOAT", "DECIMAL(12,2)": "DECIMAL(5,2)", "SMALLINT": "TINYINT", "FLOAT": "FLOAT16"}
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 6)), now: &schema.Schema{ID: 3}}
@@ -77,7 +77,7 @@ func (w *world) before(t *testing.T) *schema.Schema {
 		old.Fields[i].Name = fmt.Sprint("was", i)
 	}
 	old.Fields = slices.DeleteFunc(old.Fields, func(schema.Field) bool { return w.IntN(5) == 0 })
-	old.Fields = append(old.Fields, columnOf(t, 90, "string"))
+	old.Fields = append(old.Fields, columnOf(t, 90, "VARCHAR"))
 	w.Shuffle(len(old.Fields), func(i, j int) { old.Fields[i], old.Fields[j] = old.Fields[j], old.Fields[i] })
 	return old
 }
@@ -300,7 +300,7 @@ func TestRowsAgainstSort(t *testing.T) {
 // TestRowsOfManyBlocks: inputs of several blocks, of which only parts are in
 // memory.
 func TestRowsOfManyBlocks(t *testing.T) {
-	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "int64"), columnOf(t, 1, "string")}}}
+	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "BIGINT"), columnOf(t, 1, "VARCHAR")}}}
 	w.sortBy = []schema.SortKey{{FieldID: 1}}
 	var inputs []*input
 	var want []int64
@@ -332,7 +332,7 @@ func TestRowsOfManyBlocks(t *testing.T) {
 
 // TestBudget expects as many inputs as fit into memory, but at least two.
 func TestBudget(t *testing.T) {
-	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "int64")}}}
+	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "BIGINT")}}}
 	w.sortBy = []schema.SortKey{{FieldID: 1}}
 	for _, c := range []struct {
 		budget int64
@@ -354,9 +354,9 @@ func TestBudget(t *testing.T) {
 
 // TestDamagedInput: the error names the segment that cannot be read.
 func TestDamagedInput(t *testing.T) {
-	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "string")}}}
+	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "VARCHAR")}}}
 	r := segmentOf(t, w.now, w.batch(w.now, 10))
-	in := &input{segment: &catalog.Segment{ID: 7}, reader: r, table: &schema.Schema{ID: 2, Fields: []schema.Field{columnOf(t, 0, "int64")}}}
+	in := &input{segment: &catalog.Segment{ID: 7}, reader: r, table: &schema.Schema{ID: 2, Fields: []schema.Field{columnOf(t, 0, "BIGINT")}}}
 	var bad *InputError
 	for _, err := range concatenated(t.Context(), in.table.Arrow(), []*input{in}, nil) {
 		if !errors.As(err, &bad) || bad.Segment != 7 {

@@ -111,8 +111,8 @@ func (l *Loader) change(ctx context.Context, path string, changes []wire.AlterTa
 	for _, a := range changes {
 		a.Name = l.opts.Table
 		info, err := l.lake.AlterTable(ctx, a)
-		if fault.IsCode(err, fault.InvalidArgument) && a.Widen != nil && a.Widen.Type != "string" { // stored values may not fit a float64
-			a.Widen.Type = "string"
+		if fault.IsCode(err, fault.InvalidArgument) && a.Widen != nil && a.Widen.Type != "VARCHAR" { // stored values may not fit a float64
+			a.Widen.Type = "VARCHAR"
 			info, err = l.lake.AlterTable(ctx, a)
 		}
 		if err != nil {

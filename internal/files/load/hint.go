@@ -33,9 +33,9 @@ func (l *Loader) withHint(err error) error {
 }
 
 // workaround suggests how to load a value that no automatic widening of its column can hold. It takes the column name from the
-// error's original hint, which has the form --types 'ver=string' ….
+// error's original hint, which has the form --types 'ver=VARCHAR' ….
 func (l *Loader) workaround(hint string) string {
-	column, _, _ := strings.Cut(strings.TrimPrefix(hint, "--types '"), "=string'")
+	column, _, _ := strings.Cut(strings.TrimPrefix(hint, "--types '"), "=VARCHAR'")
 	at := l.want.Index(column)
 	if at >= 0 && arrow.IsNested(l.want.Fields[at].Type.ID()) { // nested types cannot be widened to string
 		return "ingest it into another table: tarn ingest TABLE FILE --create"
@@ -43,5 +43,5 @@ func (l *Loader) workaround(hint string) string {
 	if strings.ContainsAny(column, " '\"$`\\;&|<>()*?#~") {
 		column = "'" + strings.ReplaceAll(column, "'", `'\''`) + "'"
 	}
-	return fmt.Sprintf("convert the column to string, formatted as in query results: tarn table alter %s widen %s string", l.opts.Table, column)
+	return fmt.Sprintf("convert the column to VARCHAR, formatted as in query results: tarn table alter %s widen %s VARCHAR", l.opts.Table, column)
 }

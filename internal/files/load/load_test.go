@@ -36,10 +36,10 @@ func inferred(t *testing.T, texts ...string) *schema.Schema {
 
 func TestInference(t *testing.T) {
 	for want, texts := range map[string][]string{
-		"a int64, b bool": {"a\n1\n", "", "a,b\n2,true\n"},
-		"a string":        {"a\n1\n2\n", "a\n3\nx\n"},
-		"a int64, b date": {"a,b\n1,\n", "a,b\n2,2024-01-01\n"},
-		"a timestamp[us]": {"a\n2024-01-01\n", "a\n2024-01-01 10:00:00\n"},
+		"a BIGINT, b BOOLEAN": {"a\n1\n", "", "a,b\n2,true\n"},
+		"a VARCHAR":           {"a\n1\n2\n", "a\n3\nx\n"},
+		"a BIGINT, b DATE":    {"a,b\n1,\n", "a,b\n2,2024-01-01\n"},
+		"a TIMESTAMP":         {"a\n2024-01-01\n", "a\n2024-01-01 10:00:00\n"},
 	} {
 		var got []string
 		for _, f := range inferred(t, texts...).Fields {
@@ -55,8 +55,8 @@ func TestEvolution(t *testing.T) {
 	table := inferred(t, "id,price\n1,1.10\n")
 	for text, want := range map[string][]string{
 		"id,price\n2,2.5\n":         nil,
-		"id,price,ok\n2,2.5,true\n": {"new column ok bool"},
-		"id,price\nx,2.5\n":         {"column id is string now"},
+		"id,price,ok\n2,2.5,true\n": {"new column ok BOOLEAN"},
+		"id,price\nx,2.5\n":         {"column id is VARCHAR now"},
 		"id,price\n2,free\n":        nil, // as text, 1.10 would lose its spelling
 	} {
 		files := csvFiles(t, text)

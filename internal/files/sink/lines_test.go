@@ -23,7 +23,7 @@ func TestLinesRemember(t *testing.T) {
 		typ   string
 		value func() string
 	}{
-		{"int8", number(200)}, {"int16", number(20_000)}, {"int32", number(9000)}, {"int64", number(1 << 60)},
+		{"tinyint", number(200)}, {"int16", number(20_000)}, {"int32", number(9000)}, {"int64", number(1 << 60)},
 		{"bool", oneOf("true", "false")}, {"float64", oneOf("0", "-0", "NaN", "1.5", "-1.2345678901234567e-300")},
 		{"decimal(12,2)", number(500)}, {"decimal(38,0)", oneOf("1", "18446744073709551617")}, {"date", oneOf("1970-01-01", "2026-02-28")},
 		{"timestamp[us]", oneOf("1970-01-01 00:00:00", "2026-02-28 01:02:03.000004")},

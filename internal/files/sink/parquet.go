@@ -97,7 +97,7 @@ func parquetType(t arrow.DataType) (arrow.DataType, error) {
 		return arrow.BinaryTypes.String, nil
 	case *arrow.Decimal128Type:
 		if t.Scale < 0 && t.Precision-t.Scale > 38 {
-			return nil, fmt.Errorf("decimal(%d,%d) cannot be written to Parquet, which does not support a negative scale", t.Precision, t.Scale)
+			return nil, fmt.Errorf("DECIMAL(%d,%d) cannot be written to Parquet, which does not support a negative scale", t.Precision, t.Scale)
 		}
 		if t.Scale < 0 {
 			return &arrow.Decimal128Type{Precision: t.Precision - t.Scale}, nil

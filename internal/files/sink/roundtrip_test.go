@@ -23,7 +23,7 @@ var mem = memory.NewGoAllocator()
 
 // allTypes is one of each canonical type, and nested ones.
 var allTypes = []string{
-	"bool", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float16", "float32", "float64",
+	"bool", "tinyint", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float16", "float32", "float64",
 	"decimal(9,2)", "decimal(18,0)", "decimal(38,38)", "decimal(38,10)", "decimal(5,-2)", "string", "binary", "fixed[3]", "uuid", "date",
 	"time[s]", "time[ms]", "time[us]", "time[ns]", "timestamp[s]", "timestamp[ms]", "timestamp[us]", "timestamp[ns]",
 	"timestamp[us, UTC]", "timestamp[s, Europe/Berlin]", "duration[s]", "duration[ns]",

@@ -95,7 +95,7 @@ func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
 	}
 	if n.LogicalType == "decimal" && (n.Type == "bytes" || n.Type == "fixed") {
 		if n.Precision > 38 {
-			return nil, fmt.Errorf("decimal(%d,%d) has more than 38 digits", n.Precision, n.Scale)
+			return nil, fmt.Errorf("DECIMAL(%d,%d) has more than 38 digits", n.Precision, n.Scale)
 		}
 		return &arrow.Decimal128Type{Precision: int32(n.Precision), Scale: int32(n.Scale)}, nil
 	}

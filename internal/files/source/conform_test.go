@@ -47,8 +47,8 @@ func arrowFile(t *testing.T, typ arrow.DataType, values string) []byte {
 func TestCasts(t *testing.T) {
 	for _, c := range []struct{ from, values, to, want string }{
 		{"int32", `[1, null, -3]`, "int64", "1|∅|-3"},
-		{"int64", `[1, 127]`, "int8", "1|127"},
-		{"int64", `[128]`, "int8", "error"},
+		{"int64", `[1, 127]`, "tinyint", "1|127"},
+		{"int64", `[128]`, "tinyint", "error"},
 		{"uint64", `[18446744073709551615]`, "decimal(20,0)", "18446744073709551615"},
 		{"decimal(9,2)", `["1.50"]`, "decimal(9,1)", "1.5"},
 		{"decimal(9,2)", `["1.55"]`, "decimal(9,1)", "error"},

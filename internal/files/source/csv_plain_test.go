@@ -15,8 +15,8 @@ import (
 )
 
 // plainTypes are read in plain rows, but for the last.
-var plainTypes = []string{"string", "int8", "int16", "int32", "int64", "float64", "decimal(5,2)", "decimal(18,0)", "decimal(38,20)", "date",
-	"timestamp[s]", "timestamp[ns]", "timestamp[us, UTC]", "timestamp[ms, Europe/Berlin]", "bool"}
+var plainTypes = []string{"VARCHAR", "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "DOUBLE", "DECIMAL(5,2)", "DECIMAL(18,0)", "DECIMAL(38,20)", "DATE",
+	"TIMESTAMP_S", "TIMESTAMP_NS", "TIMESTAMP WITH TIME ZONE", "TIMESTAMPTZ_MS('Europe/Berlin')", "BOOLEAN"}
 
 // cells are values of those types, and what is like them.
 var cells = strings.Split("|NULL|-|\\N|0|-0|+7|7|007|-12|127|128|-128|-129|32768|2147483647|2147483648|-2147483648|12345678|123456789|"+
@@ -143,7 +143,7 @@ func randomCSV(r *rand.Rand, fits [][]string, rows, oddity int) []byte {
 // TestPlainStretches: rows longer than a stretch, and a window that ends
 // within one.
 func TestPlainStretches(t *testing.T) {
-	want := schemaOfTypes(t, "int64", "string", "string")
+	want := schemaOfTypes(t, "BIGINT", "VARCHAR", "VARCHAR")
 	var b bytes.Buffer
 	for i := range 3000 {
 		fmt.Fprintf(&b, "%d,%s,\"%s\"\n", i, strings.Repeat("x", i%1500), strings.Repeat("y", i%7*(i%13)*(i%1009)))

@@ -83,7 +83,7 @@ func TestCSVDialects(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			opts := Options{}
 			if name == "quoted empty is text" {
-				opts.Types = map[string]string{"a": "string"}
+				opts.Types = map[string]string{"a": "VARCHAR"}
 			}
 			_, batches, err := readText(t, "x.csv", c.text, opts)
 			if err != nil {
@@ -108,39 +108,39 @@ func TestCSVBrokenFirstRow(t *testing.T) {
 
 func TestCSVTypes(t *testing.T) {
 	for _, c := range []struct{ values, want string }{
-		{"1 -2 9223372036854775807", "int64"},
-		{"1 9223372036854775808", "decimal(38,0)"},
-		{"17850.0 2.0 ", "int64"},
-		{"2.55 3", "decimal(18,3)"},
-		{"2.5575 3", "decimal(18,4)"},
-		{"5.00 7.00", "decimal(18,3)"},
-		{"12345678901234567.25", "decimal(38,3)"},
-		{"1e5 2", "float64"},
-		{"nan 2.5", "float64"},
-		{"nan 9007199254740992", "float64"},
-		{"nan 9007199254740993", "string"}, // which no float is
-		{"true FALSE", "bool"},
-		{"t f", "string"},
-		{"00123 456", "string"},
-		{"+4930123 456", "string"},
-		{"2010-12-01 2011-12-09", "date"},
-		{"2010-12-01 2011-02-29", "string"},
-		{"2010-12-01T08:26:00 2010-12-01", "timestamp[us]"},
-		{"2010-12-01T08:26:00.123456789", "timestamp[ns]"},
-		{"2010-12-01T08:26:00Z 2010-12-01T08:26:00+01:00", "timestamp[us, UTC]"},
-		{"2010-12-01T08:26:00Z 2010-12-01T08:26:00", "string"},
-		{"1 NA 3", "int64"},
-		{"x NA", "string"},
-		{"1 x", "string"},
-		{"123456789012345678901234567890123456789.5", "string"},
-		{"123456789012345678901234567890123456789", "string"},
-		{"1.1234567890123457 1e-7", "float64"},
-		{"1E5 1.2E6 12E+5", "float64"},
-		{"12E5 13E7", "string"},               // no program prints a float so: they are codes
-		{"1.1234567890123456 1e-7", "string"}, // which no float prints as
-		{"1.1234567890123456789 1e-7", "string"},
-		{"0.00000000000001234567890123456 1e-7", "float64"},
-		{"- -", "string"},
+		{"1 -2 9223372036854775807", "BIGINT"},
+		{"1 9223372036854775808", "DECIMAL(38,0)"},
+		{"17850.0 2.0 ", "BIGINT"},
+		{"2.55 3", "DECIMAL(18,3)"},
+		{"2.5575 3", "DECIMAL(18,4)"},
+		{"5.00 7.00", "DECIMAL(18,3)"},
+		{"12345678901234567.25", "DECIMAL(38,3)"},
+		{"1e5 2", "DOUBLE"},
+		{"nan 2.5", "DOUBLE"},
+		{"nan 9007199254740992", "DOUBLE"},
+		{"nan 9007199254740993", "VARCHAR"}, // which no float is
+		{"true FALSE", "BOOLEAN"},
+		{"t f", "VARCHAR"},
+		{"00123 456", "VARCHAR"},
+		{"+4930123 456", "VARCHAR"},
+		{"2010-12-01 2011-12-09", "DATE"},
+		{"2010-12-01 2011-02-29", "VARCHAR"},
+		{"2010-12-01T08:26:00 2010-12-01", "TIMESTAMP"},
+		{"2010-12-01T08:26:00.123456789", "TIMESTAMP_NS"},
+		{"2010-12-01T08:26:00Z 2010-12-01T08:26:00+01:00", "TIMESTAMP WITH TIME ZONE"},
+		{"2010-12-01T08:26:00Z 2010-12-01T08:26:00", "VARCHAR"},
+		{"1 NA 3", "BIGINT"},
+		{"x NA", "VARCHAR"},
+		{"1 x", "VARCHAR"},
+		{"123456789012345678901234567890123456789.5", "VARCHAR"},
+		{"123456789012345678901234567890123456789", "VARCHAR"},
+		{"1.1234567890123457 1e-7", "DOUBLE"},
+		{"1E5 1.2E6 12E+5", "DOUBLE"},
+		{"12E5 13E7", "VARCHAR"},               // no program prints a float so: they are codes
+		{"1.1234567890123456 1e-7", "VARCHAR"}, // which no float prints as
+		{"1.1234567890123456789 1e-7", "VARCHAR"},
+		{"0.00000000000001234567890123456 1e-7", "DOUBLE"},
+		{"- -", "VARCHAR"},
 	} {
 		text := "v,w\n" + strings.ReplaceAll(c.values, " ", ",\n") + ",\n"
 		s, _, err := readText(t, "x.csv", text, Options{CSV: CSVOptions{Header: new(true)}})
@@ -159,7 +159,7 @@ func TestCSVExplainsText(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `id: string: line 3 has "C536379"`
+	want := `id: VARCHAR: line 3 has "C536379"`
 	if got := s.Explain()[3].String(); got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
@@ -179,11 +179,11 @@ func TestCSVRejects(t *testing.T) {
 	}
 	wantRows(t, batches, "1|1", "5|5", "7|7")
 	wantRejects := []string{
-		`3 n "x" is not of type int64 "2,x"`,
+		`3 n "x" is not of type BIGINT "2,x"`,
 		`4  has 1 field where most rows have 2 "3"`,
 		`5  text after the closing quote of field 2 (a quote inside quotes is written twice) "4,\"4\"4"`,
-		`7 n "y" is not of type int64 "\"6\n6\",y"`,
-		`10 n "\xff" is not of type int64 "8,\xff"`,
+		`7 n "y" is not of type BIGINT "\"6\n6\",y"`,
+		`10 n "\xff" is not of type BIGINT "8,\xff"`,
 	}
 	if fmt.Sprint(got) != fmt.Sprint(wantRejects) {
 		t.Errorf("rejects: got %v; want %v", got, wantRejects)
@@ -195,16 +195,16 @@ func TestCSVRejects(t *testing.T) {
 
 // TestCSVTooManyRejects wants file, line, column, reason and a hint.
 func TestCSVTooManyRejects(t *testing.T) {
-	_, _, err := readText(t, "day.csv", "id,n\n1,1\n2,2\n", Options{Types: map[string]string{"id": "date"}})
+	_, _, err := readText(t, "day.csv", "id,n\n1,1\n2,2\n", Options{Types: map[string]string{"id": "DATE"}})
 	if !fault.IsCode(err, fault.BadInput) {
 		t.Fatalf("got %v; want BAD_INPUT", err)
 	}
-	want := `day.csv: line 2, column "id": "1" is not of type date`
+	want := `day.csv: line 2, column "id": "1" is not of type DATE`
 	if got := err.(*fault.Error).Message; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
-	if hint := err.(*fault.Error).Hint; !strings.Contains(hint, "--types 'id=string'") {
-		t.Errorf("hint: got %q; want --types 'id=string' in it", hint)
+	if hint := err.(*fault.Error).Hint; !strings.Contains(hint, "--types 'id=VARCHAR'") {
+		t.Errorf("hint: got %q; want --types 'id=VARCHAR' in it", hint)
 	}
 }
 

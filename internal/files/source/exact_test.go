@@ -17,7 +17,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-var exactTypes = []string{"string", "bool", "int8", "int32", "int64", "uint8", "uint64", "float16", "float32", "float64", "decimal(5,2)", "decimal(18,3)",
+var exactTypes = []string{"string", "bool", "tinyint", "int32", "int64", "uint8", "uint64", "float16", "float32", "float64", "decimal(5,2)", "decimal(18,3)",
 	"decimal(38,0)", "decimal(38,20)", "date", "timestamp[s]", "timestamp[us]", "timestamp[ns]", "time[us]"}
 
 // TestExactValues loads random texts into columns of every type. Each text is

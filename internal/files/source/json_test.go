@@ -47,28 +47,28 @@ func TestJSONForms(t *testing.T) {
 		types      string
 		want       []string
 	}{
-		"lines":               {"x.ndjson", "{\"a\":1,\"b\":\"x\"}\n\n{\"b\":\"y\"}\n", "int64 string", []string{"1|x", "∅|y"}},
-		"lines named json":    {"x.json", "{\"a\":1}\n{\"a\":2}\n", "int64", []string{"1", "2"}},
-		"array of objects":    {"x.json", "[{\"a\":1},\n {\"a\":2}\n]\n", "int64", []string{"1", "2"}},
-		"pretty objects":      {"x.json", "{\n \"a\": 1\n}\n{\n \"a\": 2\n}", "int64", []string{"1", "2"}},
-		"scalars":             {"x.ndjson", "1\n2\nnull\n", "int64", []string{"1", "2", "∅"}},
-		"arrays in lines":     {"x.ndjson", "[1,2]\n[]\n", "list<int64>", []string{"[1,2]", "[]"}},
-		"mixed":               {"x.ndjson", "{\"a\":1}\n{\"a\":\"x\"}\n{\"a\":[null,{\"b\": 1}]}\n", "string", []string{"1", "x", `[null,{"b": 1}]`}},
-		"nested":              {"x.ndjson", "{\"a\":{\"b\":[1,2],\"c\":null}}\n{\"a\":{\"d\":true}}\n", "struct<b: list<int64>, c: string, d: bool>", []string{`{"b":[1,2],"c":null,"d":null}`, `{"b":null,"c":null,"d":true}`}},
-		"decimal and float":   {"x.ndjson", "{\"a\":1.5,\"b\":1e3}\n{\"a\":2,\"b\":2}\n", "decimal(18,3) float64", []string{"1.5|1000", "2|2"}},
-		"beyond int64":        {"x.ndjson", "{\"a\":18446744073709551616}\n", "decimal(38,0)", []string{"18446744073709551616"}},
-		"times":               {"x.ndjson", "{\"a\":\"2010-12-01T08:26:00Z\",\"b\":\"2010-12-01\",\"c\":\"17\"}\n", "timestamp[us, UTC] date string", []string{"2010-12-01T08:26:00Z|2010-12-01|17"}},
-		"key there twice":     {"x.ndjson", "{\"a\":1,\"a\":2}\n", "string", []string{`{"a":1,"a":2}`}},
-		"key twice inside":    {"x.ndjson", "{\"a\":{\"b\":1,\"b\":2}}\n", "string", []string{`{"b":1,"b":2}`}},
-		"no line ends":        {"x.ndjson", "{\"a\":1}{\"a\":2} {\"a\":3}\n{\"a\":4}", "int64", []string{"1", "2", "3", "4"}},
-		"pretty, no line end": {"x.json", "{\n\"a\":1\n}{\n\"a\":2}", "int64", []string{"1", "2"}},
-		"pretty lines":        {"x.jsonl", "{\n\"a\":1\n}\n", "int64", []string{"1"}},
-		"strings":             {"x.json", `"duck""goose"`, "string", []string{"duck", "goose"}},
-		"two arrays":          {"x.json", "[1,2]\n[3]\n", "list<int64>", []string{"[1,2]", "[3]"}},
-		"keys that need care": {"x.ndjson", "{\"\":1,\"a\":2,\"A\":3}\n", "int64 int64 int64", []string{"1|2|3"}},
-		"escapes":             {"x.ndjson", `{"a":"\u00e9\n\ud834\udd1e\/"}`, "string", []string{"é\n𝄞/"}},
-		"no keys":             {"x.json", "{}", "string", []string{"{}"}},
-		"empty array":         {"x.json", "[]", "string", nil},
+		"lines":               {"x.ndjson", "{\"a\":1,\"b\":\"x\"}\n\n{\"b\":\"y\"}\n", "BIGINT VARCHAR", []string{"1|x", "∅|y"}},
+		"lines named json":    {"x.json", "{\"a\":1}\n{\"a\":2}\n", "BIGINT", []string{"1", "2"}},
+		"array of objects":    {"x.json", "[{\"a\":1},\n {\"a\":2}\n]\n", "BIGINT", []string{"1", "2"}},
+		"pretty objects":      {"x.json", "{\n \"a\": 1\n}\n{\n \"a\": 2\n}", "BIGINT", []string{"1", "2"}},
+		"scalars":             {"x.ndjson", "1\n2\nnull\n", "BIGINT", []string{"1", "2", "∅"}},
+		"arrays in lines":     {"x.ndjson", "[1,2]\n[]\n", "BIGINT[]", []string{"[1,2]", "[]"}},
+		"mixed":               {"x.ndjson", "{\"a\":1}\n{\"a\":\"x\"}\n{\"a\":[null,{\"b\": 1}]}\n", "VARCHAR", []string{"1", "x", `[null,{"b": 1}]`}},
+		"nested":              {"x.ndjson", "{\"a\":{\"b\":[1,2],\"c\":null}}\n{\"a\":{\"d\":true}}\n", "STRUCT(b BIGINT[], c VARCHAR, d BOOLEAN)", []string{`{"b":[1,2],"c":null,"d":null}`, `{"b":null,"c":null,"d":true}`}},
+		"decimal and float":   {"x.ndjson", "{\"a\":1.5,\"b\":1e3}\n{\"a\":2,\"b\":2}\n", "DECIMAL(18,3) DOUBLE", []string{"1.5|1000", "2|2"}},
+		"beyond BIGINT":       {"x.ndjson", "{\"a\":18446744073709551616}\n", "DECIMAL(38,0)", []string{"18446744073709551616"}},
+		"times":               {"x.ndjson", "{\"a\":\"2010-12-01T08:26:00Z\",\"b\":\"2010-12-01\",\"c\":\"17\"}\n", "TIMESTAMP WITH TIME ZONE DATE VARCHAR", []string{"2010-12-01T08:26:00Z|2010-12-01|17"}},
+		"key there twice":     {"x.ndjson", "{\"a\":1,\"a\":2}\n", "VARCHAR", []string{`{"a":1,"a":2}`}},
+		"key twice inside":    {"x.ndjson", "{\"a\":{\"b\":1,\"b\":2}}\n", "VARCHAR", []string{`{"b":1,"b":2}`}},
+		"no line ends":        {"x.ndjson", "{\"a\":1}{\"a\":2} {\"a\":3}\n{\"a\":4}", "BIGINT", []string{"1", "2", "3", "4"}},
+		"pretty, no line end": {"x.json", "{\n\"a\":1\n}{\n\"a\":2}", "BIGINT", []string{"1", "2"}},
+		"pretty lines":        {"x.jsonl", "{\n\"a\":1\n}\n", "BIGINT", []string{"1"}},
+		"strings":             {"x.json", `"duck""goose"`, "VARCHAR", []string{"duck", "goose"}},
+		"two arrays":          {"x.json", "[1,2]\n[3]\n", "BIGINT[]", []string{"[1,2]", "[3]"}},
+		"keys that need care": {"x.ndjson", "{\"\":1,\"a\":2,\"A\":3}\n", "BIGINT BIGINT BIGINT", []string{"1|2|3"}},
+		"escapes":             {"x.ndjson", `{"a":"\u00e9\n\ud834\udd1e\/"}`, "VARCHAR", []string{"é\n𝄞/"}},
+		"no keys":             {"x.json", "{}", "VARCHAR", []string{"{}"}},
+		"empty array":         {"x.json", "[]", "VARCHAR", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, batches, err := readText(t, c.file, c.text, Options{})
@@ -117,10 +117,10 @@ func TestJSONRejects(t *testing.T) {
 	}
 	wantRows(t, batches, "1|[1]", "5|∅")
 	wantRejects := []string{
-		`2 a "x" is not of type int64`,
+		`2 a "x" is not of type BIGINT`,
 		`3  ends inside a JSON value`,
 		`4 a is null, but the column is NOT NULL`,
-		`5 b "y" is not of type int64`,
+		`5 b "y" is not of type BIGINT`,
 		`6  array "[4]" is not an object`,
 	}
 	if fmt.Sprint(got) != fmt.Sprint(wantRejects) {
@@ -174,7 +174,7 @@ func TestJSONKeyAfterSample(t *testing.T) {
 	if !fault.IsCode(err, fault.BadInput) || !strings.Contains(err.Error(), `column "b": key "b" is not a column`) {
 		t.Errorf("got %v; want BAD_INPUT about key b", err)
 	}
-	s, batches, err := readText(t, "x.ndjson", text, Options{Types: map[string]string{"b": "int64"}})
+	s, batches, err := readText(t, "x.ndjson", text, Options{Types: map[string]string{"b": "BIGINT"}})
 	if err != nil || len(s.Schema().Fields) != 2 {
 		t.Fatalf("with a type for b: got %v", err)
 	}

@@ -269,7 +269,7 @@ func int96Remedy(unit arrow.TimeUnit) remedy {
 			at := parquet.Int96(a.(*array.FixedSizeBinary).Value(i))
 			v, ok := int96In(at, unit)
 			if !ok && unit == arrow.Nanosecond {
-				return fmt.Errorf("INT96 timestamp %s is not of type %s: load the column as timestamp[us, UTC]", at, schema.TypeText(t))
+				return fmt.Errorf("INT96 timestamp %s is not of type %s: load the column as TIMESTAMPTZ", at, schema.TypeText(t))
 			}
 			if !ok {
 				return fmt.Errorf("INT96 timestamp %s is not of type %s", at, schema.TypeText(t))

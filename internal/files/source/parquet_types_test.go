@@ -100,21 +100,21 @@ func TestParquetTypes(t *testing.T) {
 		file       []byte
 		typ, value string
 	}{
-		"json":    {oneColumn(t, json, writeTexts, text), "string", `["{\"a\":1}"]`},
-		"enum":    {oneColumn(t, leaf(t, pqschema.EnumLogicalType{}, parquet.Types.ByteArray, -1), writeTexts, parquet.ByteArray("red")), "string", `["red"]`},
-		"bson":    {oneColumn(t, leaf(t, pqschema.BSONLogicalType{}, parquet.Types.ByteArray, -1), writeTexts, parquet.ByteArray("ab")), "binary", `["ab"]`},
-		"in json": {oneColumn(t, in(t, nil, json), writeTexts, text), "struct<c: string>", `{["{\"a\":1}"]}`},
-		"uuid":    {oneColumn(t, leaf(t, pqschema.UUIDLogicalType{}, parquet.Types.FixedLenByteArray, 16), writeFixed, id), "uuid", `["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"]`},
+		"json":    {oneColumn(t, json, writeTexts, text), "VARCHAR", `["{\"a\":1}"]`},
+		"enum":    {oneColumn(t, leaf(t, pqschema.EnumLogicalType{}, parquet.Types.ByteArray, -1), writeTexts, parquet.ByteArray("red")), "VARCHAR", `["red"]`},
+		"bson":    {oneColumn(t, leaf(t, pqschema.BSONLogicalType{}, parquet.Types.ByteArray, -1), writeTexts, parquet.ByteArray("ab")), "BLOB", `["ab"]`},
+		"in json": {oneColumn(t, in(t, nil, json), writeTexts, text), "STRUCT(c VARCHAR)", `{["{\"a\":1}"]}`},
+		"UUID":    {oneColumn(t, leaf(t, pqschema.UUIDLogicalType{}, parquet.Types.FixedLenByteArray, 16), writeFixed, id), "UUID", `["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"]`},
 		"interval": {oneColumn(t, leaf(t, pqschema.IntervalLogicalType{}, parquet.Types.FixedLenByteArray, 12), writeFixed, interval, minute, nothing),
-			"string", `["1 year 2 months 3 days 00:00:04.5" "00:01:00" "00:00:00"]`},
+			"VARCHAR", `["1 year 2 months 3 days 00:00:04.5" "00:01:00" "00:00:00"]`},
 		"decimal of bytes": {oneColumn(t, leaf(t, pqschema.NewDecimalLogicalType(5, 2), parquet.Types.ByteArray, -1), writeTexts,
-			parquet.ByteArray{}, parquet.ByteArray{0xff}, parquet.ByteArray{0, 0, 1, 0}), "decimal(5,2)", `[0 -0.01 2.56]`},
+			parquet.ByteArray{}, parquet.ByteArray{0xff}, parquet.ByteArray{0, 0, 1, 0}), "DECIMAL(5,2)", `[0 -0.01 2.56]`},
 		"time before midnight": {oneColumn(t, leaf(t, pqschema.NewTimeLogicalType(true, pqschema.TimeUnitMillis), parquet.Types.Int32, -1), writeInt32,
-			-13899000, 1000), "time[ms]", `[72501000 1000]`},
+			-13899000, 1000), "TIME_MS", `[72501000 1000]`},
 		"int96": {oneColumn(t, leaf(t, nil, parquet.Types.Int96, -1), writeInt96, int96(0, 1), int96(-1, 0)),
-			"timestamp[ns, UTC]", `[1 -86400000000000]`},
+			"TIMESTAMPTZ_NS", `[1 -86400000000000]`},
 		"int96 beyond nanoseconds": {oneColumn(t, leaf(t, nil, parquet.Types.Int96, -1), writeInt96, int96(2932896, 86399999999000)),
-			"timestamp[us, UTC]", `[253402300799999999]`},
+			"TIMESTAMP WITH TIME ZONE", `[253402300799999999]`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := OpenReader(context.Background(), bytes.NewReader(c.file), "x.parquet", Options{})
@@ -149,8 +149,8 @@ func TestUnknownLogicalTypes(t *testing.T) {
 		typ, values string
 	}{
 		"type": {oneColumn(t, id, writeFixed, parquet.FixedLenByteArray("0123456789abcdef")),
-			"\xec\x00\x00\x00", "\x9c\x00\x00\x00", "fixed[16]", `["0123456789abcdef"]`}, // field 14 becomes 9
-		"unit": {oneColumn(t, nanos, writeInt64, 7), "\x1c\x3c\x00\x00\x00", "\x1c\x4c\x00\x00\x00", "int64", `[7]`}, // unit 3 becomes 4
+			"\xec\x00\x00\x00", "\x9c\x00\x00\x00", "BINARY(16)", `["0123456789abcdef"]`}, // field 14 becomes 9
+		"unit": {oneColumn(t, nanos, writeInt64, 7), "\x1c\x3c\x00\x00\x00", "\x1c\x4c\x00\x00\x00", "BIGINT", `[7]`}, // unit 3 becomes 4
 	} {
 		if n := bytes.Count(c.file, []byte(c.known)); n != 1 {
 			t.Fatalf("%s: the logical type is there %d times", name, n)
@@ -175,7 +175,7 @@ func TestUnknownLogicalTypes(t *testing.T) {
 // TestInt96Column reads INT96 into the column of a table, in its unit, exactly.
 func TestInt96Column(t *testing.T) {
 	want := &schema.Schema{ID: 1, Fields: []schema.Field{{ID: 1, Name: "c", Nullable: true}}}
-	want.Fields[0].Type, _ = schema.ParseType("timestamp[us, UTC]")
+	want.Fields[0].Type, _ = schema.ParseType("TIMESTAMP WITH TIME ZONE")
 	for nanos, ok := range map[uint64]bool{1000: true, 1: false} {
 		data := oneColumn(t, leaf(t, nil, parquet.Types.Int96, -1), writeInt96, int96(0, nanos))
 		s, err := OpenReader(context.Background(), bytes.NewReader(data), "x.parquet", Options{Want: want})
@@ -253,7 +253,7 @@ func TestDurationsOfPandas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := schema.TypeText(s.Schema().Fields[0].Type); got != "duration[ms]" {
+	if got := schema.TypeText(s.Schema().Fields[0].Type); got != "DURATION_MS" {
 		t.Errorf("got %s", got)
 	}
 	if got := strings.Join(rowsText(batches), " "); got != "1500ms ∅" {

@@ -371,7 +371,7 @@ func rejectError(file string, x Reject) *fault.Error {
 	hint := "--max-rejects N skips up to N bad rows"
 	if x.Column != "" {
 		where += fmt.Sprintf(", column %q", x.Column)
-		hint = fmt.Sprintf("--types '%s=string' gives the column another type; %s", x.Column, hint)
+		hint = fmt.Sprintf("--types '%s=VARCHAR' gives the column another type; %s", x.Column, hint)
 	}
 	switch {
 	case strings.HasSuffix(x.Reason, notUTF8):

@@ -2,6 +2,7 @@ package schema_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -61,28 +62,70 @@ func TestTypeTextRoundTrip(t *testing.T) {
 		if err != nil || !arrow.TypeEqual(got, want) {
 			t.Fatalf("ParseType(%q): got %v, %v; want %v", text, got, err, want)
 		}
+		if got, err := schema.ParseArrowText(schema.ArrowText(want)); err != nil || !arrow.TypeEqual(got, want) {
+			t.Fatalf("ParseArrowText(%q): got %v, %v; want %v", schema.ArrowText(want), got, err, want)
+		}
 		if c, err := schema.Canonical(want); err != nil || !arrow.TypeEqual(c, want) {
 			t.Fatalf("Canonical(%v): got %v, %v; want the same", want, c, err)
 		}
 	})
 }
 
-// The text of a type is stored in files, so these spellings must never change.
-func TestTypeTextSpelling(t *testing.T) {
-	for text, spelling := range map[string]string{
-		"bool": "bool", "INT": "int32", "bigint": "int64", " double ": "float64", "varchar": "string", "blob": "binary", "date32": "date",
-		"decimal": "decimal(18,3)", "numeric(7)": "decimal(7,0)", "decimal( 5 , -2 )": "decimal(5,-2)",
-		"fixed[16]": "fixed[16]", "time": "time[us]", "time[ms]": "time[ms]", "duration[s]": "duration[s]",
-		"timestamp": "timestamp[us]", "datetime": "timestamp[us]", "timestamp[ns,UTC]": "timestamp[ns, UTC]",
-		"list<list<int8>>": "list<list<int8>>", "map<string,int8>": "map<string, int8>",
-		`struct<a:int8,"b c":list<date>,"é":bool>`: `struct<a: int8, "b c": list<date>, "é": bool>`,
+// The second column is DuckDB 2.0's typeof(NULL::name) for the first.
+func TestTypeNamesOfDuckDB(t *testing.T) {
+	for names, want := range map[string]string{
+		"bool|logical": "BOOLEAN", "int1": "TINYINT", "int2|short|int16": "SMALLINT", "int|int4|int32|signed|integral": "INTEGER",
+		`int8|"int8"|int64|long|oid`: "BIGINT", "uint8": "UTINYINT", "uint16": "USMALLINT", "uint32": "UINTEGER", "uint64": "UBIGINT",
+		"real|float4|float(1)|float(24)": "FLOAT", "float8|double  precision|float(25)|float(53)": "DOUBLE",
+		"numeric|dec|decimal()": "DECIMAL(18,3)", "numeric( 7 )": "DECIMAL(7,0)",
+		"text|string|char|char(3)|bpchar|nvarchar|character varying(3)|national character varying(2)|text(3)": "VARCHAR",
+		"bytea|binary|varbinary": "BLOB", "guid": "UUID", "time without time zone": "TIME", "time_ns": "TIME_NS",
+		"timestamp(0)": "TIMESTAMP_S", "timestamp(1)|datetime(3)|timestamp(3) without time zone": "TIMESTAMP_MS",
+		"timestamp(4)|timestamp(6)|datetime|timestamp_us": "TIMESTAMP", "timestamp(7)|timestamp(9)": "TIMESTAMP_NS",
+		"timestamptz": "TIMESTAMP WITH TIME ZONE", "timestamptz_ns": "TIMESTAMPTZ_NS", "time[]": "TIME[]", "timestamptz[][]": "TIMESTAMP WITH TIME ZONE[][]",
+		"int[ ]|int array": "INTEGER[]", "row(a int)|struct(a int,)": "STRUCT(a INTEGER)", "map(text,int8[])": "MAP(VARCHAR, BIGINT[])",
+		`struct("a""b" int, "select" date, é bool)`: `STRUCT("a""b" INTEGER, "select" DATE, "é" BOOLEAN)`,
 	} {
-		got, err := schema.ParseType(text)
-		if err != nil {
-			t.Errorf("ParseType(%q): %v", text, err)
-		} else if s := schema.TypeText(got); s != spelling {
-			t.Errorf("TypeText(ParseType(%q)): got %q; want %q", text, s, spelling)
+		for _, name := range append(strings.Split(names, "|"), want) {
+			got, err := schema.CutType(name + " NOT NULL")
+			if err != nil || schema.TypeText(got.Type) != want || got.Length != len(name) || !got.InDuckDB {
+				t.Errorf("%s: got %+v, %v; want %s", name, got, err, want)
+			}
 		}
+	}
+}
+
+func TestTypeNamesBeyondDuckDB(t *testing.T) {
+	for name, want := range map[string]string{
+		"float16": "FLOAT16", "float32": "FLOAT", "float64[]": "DOUBLE[]", "decimal(5,-2)": "DECIMAL(5,-2)", "binary(16)": "BINARY(16)", "fixed[16]": "BINARY(16)",
+		"time(3)": "TIME_MS", "time[s]": "TIME_S", "duration": "DURATION", "duration[ns]": "DURATION_NS",
+		"timestamptz(3)": "TIMESTAMPTZ_MS", "timestamp(0) with time zone": "TIMESTAMPTZ_S", "timestamp[ns,UTC]": "TIMESTAMPTZ_NS",
+		"timestamptz('Europe/Berlin')": "TIMESTAMPTZ('Europe/Berlin')", "timestamp[ms, +05:30]": "TIMESTAMPTZ_MS('+05:30')",
+		"list<list<int8>>": "BIGINT[][]", "map<string,int16>": "MAP(VARCHAR, SMALLINT)", `struct<"b\tc":list<date>>`: "STRUCT(\"b\tc\" DATE[])",
+	} {
+		got, err := schema.CutType(name)
+		if err != nil || schema.TypeText(got.Type) != want || got.InDuckDB {
+			t.Errorf("%s: got %+v, %v; want %s", name, got, err, want)
+		}
+	}
+}
+
+func TestTypesThatAreNotStored(t *testing.T) {
+	for name, advice := range map[string]string{
+		"serial": "no sequences", "hugeint[]": "DECIMAL(38,0)", "time with time zone": "TIMESTAMPTZ", "enum('a')": "VARCHAR", "jsonb": "use JSON",
+	} {
+		if _, err := schema.ParseType(name); !errors.Is(err, schema.ErrTypeNotStored) || !strings.Contains(err.Error(), advice) {
+			t.Errorf("%s: got %v; want the advice %q", name, err, advice)
+		}
+	}
+}
+
+// Segment footers contain these spellings, so they must never change.
+func TestArrowTextSpelling(t *testing.T) {
+	const text = `struct<a: int8, "b c": list<date>, m: map<string, fixed[16]>, t: timestamp[ns, UTC], u: time[ms], d: duration[s], n: decimal(5,-2)>`
+	got, err := schema.ParseArrowText(text)
+	if err != nil || schema.ArrowText(got) != text {
+		t.Errorf("got %v, %v; want %s", got, err, text)
 	}
 }
 
@@ -90,17 +133,18 @@ func nest(n int) string { return strings.Repeat("list<", n) + "int8" + strings.R
 
 func TestParseTypeRefuses(t *testing.T) {
 	bad := []string{
-		"", " ", "in t8", "int8 x", "int8,", "uint128", "interval", "null", "\x00", "é", "list", "list<", "list<>", "list<int8", "list<int8,int8>",
-		"decimal(0,0)", "decimal(39,0)", "decimal(5,6)", "decimal(5,-39)", "decimal(5,", "decimal(5", "decimal()", "decimal(,2)", "decimal(a,2)",
+		"", " ", "in t8", "int8 x", "int8,", "uint128", "null", "\x00", "é", "list", "list<", "list<>", "list<int8", "list<int8,int8>",
+		"decimal(0,0)", "decimal(39,0)", "decimal(5,6)", "decimal(5,-39)", "decimal(5,", "decimal(5", "decimal(,2)", "decimal(a,2)",
 		"decimal(99999999999999999999,1)", "decimal(4294967301,1)", "decimal(5,2,1)",
 		"fixed", "fixed[]", "fixed[0]", "fixed[-1]", "fixed[1048577]", "fixed[4294967297]", "fixed[8", "fixed[8,9]", "fixed(8)",
-		"time[]", "time[m]", "time[us", "time[us, UTC]", "duration[h]", "duration[s, UTC]",
+		"int[3]", "int(11)", "float(54)", "timestamp(-1)", "timestamp_ms(3)", "timestamptz('')", "struct(int)", "map(int)",
+		"time[m]", "time[us", "time[us, UTC]", "duration[h]", "duration[s, UTC]",
 		"timestamp[", "timestamp[us", "timestamp[us, ]", "timestamp[us, UTC", "timestamp[us, a b]", "timestamp[us, UTC]]",
 		"timestamp[us, " + strings.Repeat("x", 65) + "]",
 		"map<int8>", "map<int8,>", "map<int8,int8", "map<int8,int8,int8>",
 		"struct", "struct<", "struct<>", "struct<a>", "struct<a:>", "struct<a:int8,>", "struct<a:int8,a:int8>", `struct<"":int8>`, `struct<"a:int8>`,
 		`struct<"\q":int8>`, `struct<"\x00":int8>`, `struct<"\xff":int8>`, "struct<1a:int8>", "struct<'a':int8>", "struct<" + strings.Repeat("n", 256) + ":int8>",
-		nest(33), nest(100_000), strings.Repeat("list<", 100_000), strings.Repeat("struct<a:", 100_000),
+		"int" + strings.Repeat("[]", 100_000), nest(33), nest(100_000), strings.Repeat("list<", 100_000), strings.Repeat("struct<a:", 100_000),
 		"int8" + strings.Repeat(" ", schema.MaxTypeText), strings.Repeat("x", 1000), "decimal(" + strings.Repeat("9", 1000), "time[" + strings.Repeat("x", 1000) + "]",
 	}
 	for _, text := range bad {
@@ -158,7 +202,7 @@ func TestFieldJSON(t *testing.T) {
 // The JSON keys are stored in files, so they must never change.
 func TestFieldJSONSpelling(t *testing.T) {
 	b, err := json.Marshal(schema.Field{ID: 7, Name: "a", Type: arrow.PrimitiveTypes.Int8, Nullable: true, Doc: "d"})
-	if want := `{"id":7,"name":"a","type":"int8","nullable":true,"doc":"d"}`; err != nil || string(b) != want {
+	if want := `{"id":7,"name":"a","type":"TINYINT","nullable":true,"doc":"d"}`; err != nil || string(b) != want {
 		t.Errorf("got %s, %v; want %s", b, err, want)
 	}
 	for _, bad := range []string{`{}`, `[]`, `{"id":1,"name":"a","type":"x"}`, `{"id":4294967297,"type":"int8"}`, `{"type":1}`,
