@@ -1,5 +1,7 @@
 package wire
 
+import "github.com/tarnlake/tarn/expr"
+
 // RowID is the name of a hidden column that identifies each row within a table version. UPDATE, DELETE and MERGE read it;
 // SELECT * omits it.
 const RowID = "tarn.rowid"
@@ -15,9 +17,23 @@ const Arrival = "tarn.arrival"
 // DuckDB cannot represent them exactly. The column's name follows the prefix. Only the target table has such columns.
 const KeptMark = "tarn.kept."
 
-// ChangedMark is a SQL comment that marks the target table of an UPDATE, DELETE or MERGE in a query for tarn-sqld. Only this
-// table gets the hidden columns for row ids (RowID) and old values (KeptMark).
-const ChangedMark = "/* changed */"
+// Target is the table version whose rows an UPDATE, DELETE or MERGE changes. The statement's query reads it as TargetTable.
+type Target struct {
+	Table   string `json:"table"`
+	Version int64  `json:"version"`
+}
+
+// TargetTable is the relation name of a Target. It is not a valid table name. In tarn-sqld only this relation has the hidden
+// columns for row ids (RowID) and old values (KeptMark).
+const TargetTable = "target table"
+
+// Resolve makes q read the target, if it selects from TargetTable. t and q may be nil.
+func (t *Target) Resolve(q *expr.Query) {
+	if t != nil && q != nil && q.Table == TargetTable {
+		q.Table = t.Table
+		q.At = expr.At{Version: t.Version}
+	}
+}
 
 // StoredMark and CreatedMark are SQL comments after the query of INSERT … SELECT and CREATE TABLE AS, respectively. tarn-sqld
 // then never truncates nanosecond timestamps.

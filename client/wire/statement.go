@@ -30,9 +30,10 @@ const (
 // Forwarded is a node's request to tarn-sqld, sent as a Flight ticket or command. Clients cannot send it.
 type Forwarded struct {
 	Statement
-	Refusal *fault.Error `json:"refusal"`        // error of the node's engine; it is reported if DuckDB rejects the statement too
-	View    *View        `json:"view,omitempty"` // a view that is being created, and that the statement can already read
-	Rows    []byte       `json:"rows,omitempty"` // an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
+	Refusal *fault.Error `json:"refusal"`          // error of the node's engine; it is reported if DuckDB rejects the statement too
+	View    *View        `json:"view,omitempty"`   // a view that is being created, and that the statement can already read
+	Target  *Target      `json:"target,omitempty"` // the table that the statement can read as TargetTable
+	Rows    []byte       `json:"rows,omitempty"`   // an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
 }
 
 // Forward returns the request to tarn-sqld for a statement without parameters, in UTC.

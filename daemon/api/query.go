@@ -58,7 +58,13 @@ func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGe
 		return s.fallback.query(ctx, end, request, request.Refusal, stream)
 	}
 
-	p, err := s.prepare(ctx, len(request.SQL), func() (*sql.Statement, error) { return sql.ParseGenerated(request.Statement) }, end)
+	p, err := s.prepare(ctx, len(request.SQL), func() (*sql.Statement, error) {
+		parsed, err := sql.ParseGenerated(request.Statement)
+		if err == nil {
+			request.Target.Resolve(parsed.Query)
+		}
+		return parsed, err
+	}, end)
 	switch {
 	case err != nil:
 		return err

@@ -173,6 +173,7 @@ func (s *statements) queryUnheld(request wire.Forwarded, out flight.FlightServic
 	if err != nil {
 		return err
 	}
+	request.Target.Resolve(q)
 	view := s.engine.Catalog.View()
 	t, err := access.Query(out.Context(), view, q)
 	if err != nil {

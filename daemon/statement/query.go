@@ -26,7 +26,7 @@ func (n *Node) run(ctx context.Context, text string, refusal error) (*query, err
 // request returns the request for a query of the statement. rows is an Arrow IPC stream that the query reads as
 // sql.ReturnedRows, or nil.
 func (n *Node) request(text string, refusal error, rows []byte) wire.Forwarded {
-	r := wire.Forwarded{Statement: n.Source, Rows: rows}
+	r := wire.Forwarded{Statement: n.Source, Target: n.target, Rows: rows}
 	r.SQL = text
 	if rows != nil {
 		refusal = fault.Errorf(fault.Unsupported, "expressions in RETURNING and DO UPDATE SET need tarn-sqld").WithHint("use only plain column names in these clauses")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
@@ -59,6 +60,7 @@ func (n *Node) ReplaceWhere(ctx context.Context, l *ingest.Load, where string) e
 
 // rowIDs calls found with the ids of the rows that a DELETE matches in the given table version.
 func (n *Node) rowIDs(ctx context.Context, m *sql.Modify, at catalog.Version, found func(ids []int64) error) error {
+	n.target = &wire.Target{Table: m.Table, Version: int64(at)}
 	_, err := n.each(ctx, m.Query(int64(at), nil), func(batch arrow.RecordBatch) error {
 		return found(batch.Column(0).(*array.Int64).Int64Values())
 	})

@@ -59,6 +59,7 @@ type Node struct {
 	// exhausted.
 	Keep func(bytes int64) bool
 
+	target    *wire.Target
 	given     []byte         // rows that the queries of the statement can read as sql.ReturnedRows; nil: none
 	returning *sql.Returning // nil: the statement returns the number of its rows
 	answer    *answer

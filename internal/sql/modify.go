@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -65,7 +64,7 @@ func (m *Modify) Query(at int64, columns []schema.Field) string {
 
 // version returns the FROM item for a table at a version.
 func version(table string, at int64, alias string) string {
-	return fmt.Sprintf("%s AS OF VERSION %d %s AS %s", quote(table), at, wire.ChangedMark, quote(alias))
+	return quote(wire.TargetTable) + " AS " + quote(alias)
 }
 
 // kept returns the select list item that carries over a column that an UPDATE or MERGE does not change. A type that DuckDB

@@ -143,6 +143,9 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded) (all 
 	versions = append(versions, e.oldVersionsInViews(ctx, a, found, all)...)
 	a.views.lake = slices.Concat(all, versions)
 	read, err = e.addTables(ctx, a, slices.Concat(found, versions))
+	if err == nil {
+		err = e.addTarget(ctx, a, s.Target, read)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -184,7 +187,7 @@ func (e *Engine) addTables(ctx context.Context, a *Answer, found []wire.TableInf
 			continue
 		}
 		added[info.Name] = true
-		t := &table{info: info, rows: info.Rows, old: isOldVersion(info), changed: isChanged(info), nanos: a.nanos}
+		t := &table{info: info, rows: info.Rows, old: isOldVersion(info), nanos: a.nanos}
 		t.info.Name = lakeName(info.Name)
 		number, err := a.conn.AddTable(info.Name, e.duckTable(ctx, t, &a.scans))
 		if err != nil {
@@ -197,7 +200,7 @@ func (e *Engine) addTables(ctx context.Context, a *Answer, found []wire.TableInf
 
 // prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema.
 func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded) error {
-	a.nanos = nanosecondsOf(s.SQL)
+	a.nanos = nanosecondsOf(s)
 	all, read, err := e.connect(ctx, a, s)
 	if err == nil && a.nanos == exact && (s.Rows != nil || anyCut(read)) {
 		if needed := a.needed(s.SQL); needed != exact {

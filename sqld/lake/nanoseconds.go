@@ -33,8 +33,8 @@ const (
 )
 
 // nanosecondsOf returns the strictest nanosecond handling that a statement may need.
-func nanosecondsOf(text string) nanoseconds {
-	if strings.Contains(text, wire.ChangedMark) || strings.HasSuffix(text, wire.StoredMark) || strings.HasSuffix(text, wire.CreatedMark) {
+func nanosecondsOf(s wire.Forwarded) nanoseconds {
+	if s.Target != nil || strings.HasSuffix(s.SQL, wire.StoredMark) || strings.HasSuffix(s.SQL, wire.CreatedMark) {
 		return exact
 	}
 	return cutOff

@@ -21,13 +21,6 @@ import (
 
 const versionMark = " @" // cannot occur in a table name
 
-// changedMark is the suffix in the DuckDB name of an UPDATE's, DELETE's or MERGE's target table; see wire.ChangedMark.
-const changedMark = " changed"
-
-func isChanged(info wire.TableInfo) bool {
-	return isOldVersion(info) && strings.HasSuffix(info.Name, changedMark)
-}
-
 func isOldVersion(info wire.TableInfo) bool { return strings.Contains(info.Name, versionMark) }
 
 // oldVersions rewrites the time travel clauses of a statement as table names, and returns the versions that they select.
@@ -56,9 +49,6 @@ func (e *Engine) oldVersions(ctx context.Context, text string, all []wire.TableI
 		info, err := e.oldVersion(ctx, s.name(first, last), at, all)
 		if err != nil {
 			return "", nil, err
-		}
-		if strings.HasPrefix(text[s.tokens[i+length-1][1]:], " "+wire.ChangedMark) {
-			info.Name += changedMark
 		}
 		found = append(found, info)
 		edits = append(edits,
