@@ -36,9 +36,9 @@ func Qualify(st syntax.Statement, schemas map[string]string) syntax.Statement {
 			qualified.Tokens[i].Text = quoteName(schema)
 		}
 	}
-	for _, i := range tableNames(st) {
-		if schema, known := schemas[strings.ToLower(st.Tokens[i].Name())]; known {
-			qualified.Tokens[i].Text = quoteName(schema) + "." + st.Tokens[i].Text
+	for _, t := range st.Tables() {
+		if schema, known := schemas[strings.ToLower(t.Name)]; known && t.Schema == "" && st.Tokens[t.Start].Kind != syntax.Text {
+			qualified.Tokens[t.Start].Text = quoteName(schema) + "." + st.Tokens[t.Start].Text
 		}
 	}
 	return qualified

@@ -1,0 +1,70 @@
+package syntax
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestTables covers the statements for which DuckDB has no syntax tree. TestOutline in sqld/duck compares queries with DuckDB.
+func TestTables(t *testing.T) {
+	for text, want := range map[string]string{
+		`FROM db.shop."Or""ders" AS o (a), x: 't'`:                                          `db.shop.Or"ders=o t=x`,
+		"FROM a AS OF VERSION 42 o JOIN b n AS OF TIMESTAMP $1 ON true, c":                  "a=o@VERSION:42 b=n@TIMESTAMP:$1 c",
+		"FROM a x(i) AT (TIMESTAMP => now() - (1)), b AS OF TIMESTAMP DATE '1' y":           "a=x@TIMESTAMP:now() - (1) b=y@TIMESTAMP:DATE '1'",
+		"DESCRIBE a AS OF VERSION ?::BIGINT":                                                "a@VERSION:$1::BIGINT",
+		"FROM a at, b":                                                                      "a=at b",
+		"FROM query_table(['a', 's.b']), histogram(s.c, x), query_table('d' || 'e')":        "a s.b s.c",
+		"SELECT histogram(x), (y) update FROM a":                                            "a",
+		"PIVOT a x JOIN b USING (i) ON j, k USING sum(l), max(m)":                           "a=x b",
+		"UNPIVOT a ON i, j INTO NAME k VALUE l":                                             "a",
+		"WITH a AS (FROM b) UPDATE a x SET i = 1, j = 2 FROM a, c RETURNING i, j":           "b a=x c",
+		"EXPLAIN UPDATE a SET i = 1":                                                        "a",
+		"DELETE FROM a USING b, c JOIN d USING (i) WHERE i IN (TABLE e)":                    "a b c d e",
+		"MERGE INTO a USING b ON true WHEN MATCHED THEN UPDATE SET i = 1, j = 2":            "a b",
+		"INSERT OR REPLACE INTO a (i) FROM b ON CONFLICT DO UPDATE SET i = 1, j = 2":        "a b",
+		"INSERT INTO a VALUES (i), (j)":                                                     "a",
+		"INSERT OVERWRITE a TABLE b":                                                        "a b",
+		"INSERT OVERWRITE TABLE a FROM b":                                                   "a b",
+		"CREATE OR REPLACE TEMP TABLE a WITH (sort_by = 'i') AS WITH c AS (FROM b) TABLE c": "b",
+		"CREATE INDEX i ON a (j)":                                                           "a",
+		"COMMENT ON COLUMN s.a.i IS 'x'":                                                    "s.a",
+		"DROP VIEW IF EXISTS a, b":                                                          "a b",
+		"ALTER TABLE a ADD i INT, ADD view INT":                                             "a",
+		"SHOW CREATE TABLE a":                                                               "a",
+		"SHOW TABLES FROM s":                                                                "",
+		"COPY (FROM a) TO STDOUT":                                                           "a",
+		") FROM a AT (VERSION =>":                                                           "a",
+	} {
+		var got []string
+		for _, table := range First(text).Tables() {
+			name := strings.TrimLeft(table.Database+"."+table.Schema+"."+table.Name, ".")
+			if table.Alias != "" {
+				name += "=" + table.Alias
+			}
+			if at := table.TimeTravel; at != nil {
+				name += "@" + at.Unit + ":" + at.Value.String()
+			}
+			got = append(got, name)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: got %q; want %s", text, got, want)
+		}
+	}
+}
+
+func FuzzOutline(f *testing.F) {
+	for _, text := range []string{"FROM a AS OF VERSION", "FROM :a", "WITH RECURSIVE", "FROM a JOIN BY (", "FROM a b(", "EXPLAIN (a,", "UPDATE a.", "FROM query_table('')"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		s := First(text)
+		if e, err := s.Explain(); err == nil && e.End > len(s.Tokens) {
+			t.Errorf("%q: the prefix ends at token %d", text, e.End)
+		}
+		for _, table := range s.Tables() {
+			if table.Start >= table.End || table.End > len(s.Tokens) || table.TimeTravel != nil && table.TimeTravel.End > len(s.Tokens) {
+				t.Errorf("%q: invalid token range in %+v", text, table)
+			}
+		}
+	})
+}
