@@ -141,7 +141,7 @@ func (b *bench) prepareTPCH(ctx context.Context) (p engine.Place, rows int64, er
 	stamp := filepath.Join(dir, "filled by DuckDB "+b.duckVersion)
 	if !there(stamp) {
 		b.say("tpch: generating tables")
-		if err := generateTPCH(ctx, p, float64(b.rows)/float64(generate.WholesaleRows)); err != nil {
+		if err := generateTPCH(p, float64(b.rows)/float64(generate.WholesaleRows)); err != nil {
 			return p, 0, err
 		}
 		if err := os.WriteFile(stamp, nil, 0o644); err != nil {
@@ -160,22 +160,19 @@ func (b *bench) prepareTPCH(ctx context.Context) (p engine.Place, rows int64, er
 }
 
 // generateTPCH writes the tables at a scale factor to DuckDB's database, and to a Parquet file each.
-func generateTPCH(ctx context.Context, p engine.Place, scale float64) error {
+func generateTPCH(p engine.Place, scale float64) error {
 	for _, file := range []string{p.Duck, p.Duck + ".wal"} {
 		if err := os.RemoveAll(file); err != nil {
 			return err
 		}
 	}
-	duck, err := engine.OpenDuckDB(p.Duck+"?allow_unsigned_extensions=true", p.Threads)
+	duck, err := engine.OpenDuckDB(p.Duck, p.Threads)
 	if err != nil {
 		return err
 	}
 	defer duck.Close()
 
 	dir := filepath.Dir(p.Duck)
-	if err := duck.LoadExtension(ctx, "tpch", dir); err != nil {
-		return &unavailable{err}
-	}
 	statements := []string{fmt.Sprintf("CALL dbgen(sf = %g)", scale), "CHECKPOINT",
 		// One query per line.
 		fmt.Sprintf(`COPY (SELECT regexp_replace(query, '\s+', ' ', 'g') FROM tpch_queries() ORDER BY query_nr)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
-	"github.com/tarnlake/tarn/internal/generate/tpc"
 )
 
 // Duck is a DuckDB database that holds a table either in its own storage or as a view of a Parquet file.
@@ -52,12 +51,6 @@ func OpenDuckDB(path string, threads int) (*Duck, error) {
 func (d *Duck) Exec(text string) error {
 	_, err := d.conn.ExecContext(context.Background(), text)
 	return err
-}
-
-// LoadExtension loads an extension, after writing its library file into dir. Open the database with
-// allow_unsigned_extensions=true.
-func (d *Duck) LoadExtension(ctx context.Context, name, dir string) error {
-	return tpc.Load(ctx, d.conn, name, dir)
 }
 
 // Integers runs a query with a single integer column, and returns its values.

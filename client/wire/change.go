@@ -34,10 +34,3 @@ func (t *Target) Resolve(q *expr.Query) {
 		q.At = expr.At{Version: t.Version}
 	}
 }
-
-// StoredMark and CreatedMark are SQL comments after the query of INSERT … SELECT and CREATE TABLE AS, respectively. tarn-sqld
-// then never truncates nanosecond timestamps.
-const (
-	StoredMark  = "/* stored */"
-	CreatedMark = "/* created */"
-)

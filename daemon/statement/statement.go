@@ -191,7 +191,7 @@ func (n *Node) insertQuery(ctx context.Context, i *sql.Insert, sent wire.Sent) (
 		load.Abort()
 		return nil, err
 	}
-	rows, err := n.run(ctx, i.Query+"\n"+wire.StoredMark, i.Refusal)
+	rows, err := n.run(ctx, i.Query, i.Refusal)
 	if err != nil {
 		load.Abort()
 		return nil, err
@@ -216,7 +216,7 @@ func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wi
 		return nil, err
 	}
 
-	rows, err := n.run(ctx, c.Query+"\n"+wire.CreatedMark, nil)
+	rows, err := n.run(ctx, c.Query, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -79,8 +79,6 @@ func kept(alias string, f schema.Field) string {
 // isExact reports whether all values of a type survive a round trip through DuckDB with the same type.
 func isExact(t arrow.DataType) bool {
 	switch t := t.(type) {
-	case *arrow.TimestampType:
-		return t.Unit != arrow.Nanosecond || t.TimeZone == ""
 	case *arrow.DurationType, *arrow.FixedSizeBinaryType:
 		return false
 	case arrow.NestedType:

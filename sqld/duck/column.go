@@ -35,7 +35,7 @@ func (s *Statement) pivotColumns() ([]Column, error) {
 	var result duckdb.Result
 	defer duckdb.DestroyResult(&result)
 	if duckdb.Query(s.conn.conn, "FROM ("+strings.TrimRight(s.text, "; \t\r\n")+") LIMIT 0", &result) == duckdb.StateError {
-		return nil, parseError(duckdb.ResultError(&result))
+		return nil, s.conn.failure(duckdb.ResultError(&result))
 	}
 	return s.conn.columns(duckdb.ColumnCount(&result), func(i duckdb.IdxT) (string, duckdb.LogicalType) {
 		return duckdb.ColumnName(&result, i), duckdb.ColumnLogicalType(&result, i)
@@ -54,7 +54,7 @@ func (c *Conn) columns(count duckdb.IdxT, column func(duckdb.IdxT) (string, duck
 		if err != nil {
 			return nil, err
 		}
-		columns[i] = Column{Name: name, Type: f.result}
+		columns[i] = Column{Name: c.withParameters(name), Type: f.result}
 		if f.cast {
 			columns[i].Cast = f.name
 		}

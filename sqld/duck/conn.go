@@ -1,9 +1,11 @@
 package duck
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -17,6 +19,12 @@ type Conn struct {
 	views   []*tableView
 	inOrder bool   // see JoinInOrder
 	checked string // the text that check last accepted
+
+	parameters []arrow.Array
+	variables  map[int]string // by parameter number; see SetParameters
+
+	hasNanoseconds bool        // in the type of a column or parameter
+	rounds         atomic.Bool // a statement rounds nanosecond timestamps; see guardNanoseconds
 }
 
 // Connect returns a connection without tables.
@@ -38,7 +46,7 @@ func (c *Conn) Close() {
 
 // AddTable registers a table under a name, and returns the number that identifies it in plans.
 func (c *Conn) AddTable(name string, t Table) (number int64, err error) {
-	s, err := c.db.newSource(t)
+	s, err := c.newSource(t)
 	if err != nil {
 		return 0, err
 	}
@@ -59,6 +67,17 @@ func (c *Conn) Define(text string) error {
 	return run(c.conn, text)
 }
 
+// SetTimeZone sets the IANA time zone that decides days and hours, and that zoned timestamps have in results. The default is UTC.
+func (c *Conn) SetTimeZone(zone string) error {
+	if zone == "" || zone == "UTC" {
+		return nil
+	}
+	if _, err := time.LoadLocation(zone); err != nil || run(c.conn, "SET SESSION TimeZone = "+quoteText(zone)) != nil {
+		return &Error{Kind: "Invalid Input", Message: fmt.Sprintf("unknown time zone %q; use a name such as 'Europe/Berlin' from pg_timezone_names()", zone)}
+	}
+	return nil
+}
+
 // Begin starts a transaction that lasts until the connection closes. Within it, now() is constant.
 func (c *Conn) Begin() error { return run(c.conn, "BEGIN TRANSACTION READ ONLY") }
 
@@ -72,12 +91,12 @@ type Statement struct {
 
 // Prepare validates and prepares a statement, which must be read-only.
 func (c *Conn) Prepare(text string) (*Statement, error) {
-	text, err := withoutComments(text)
+	text, err := c.bind(text)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := c.useScans(); err != nil {
+	if err := cmp.Or(c.guardNanoseconds(text), c.useScans()); err != nil {
 		return nil, err
 	}
 
@@ -105,6 +124,19 @@ func (c *Conn) Prepare(text string) (*Statement, error) {
 	return s, nil
 }
 
+// bind validates a statement, and returns the text that DuckDB gets: without comments, and with variables for the parameters.
+func (c *Conn) bind(text string) (string, error) {
+	text, err := withoutComments(text)
+	if err != nil {
+		return "", err
+	}
+	text, err = c.withVariables(text)
+	if err != nil {
+		return "", err
+	}
+	return text, c.check(text)
+}
+
 // pivotKind is the type of a PIVOT that takes its columns from the data, which DuckDB expands into several statements.
 const pivotKind = duckdb.StatementTypeMulti
 
@@ -117,7 +149,7 @@ func (c *Conn) prepare(parsed duckdb.ExtractedStatements) (*Statement, error) {
 	s := &Statement{conn: c}
 	if duckdb.PrepareExtractedStatement(c.conn, parsed, 0, &s.prepared) == duckdb.StateError {
 		defer s.Close()
-		return nil, parseError(duckdb.PrepareError(s.prepared))
+		return nil, c.failure(duckdb.PrepareError(s.prepared))
 	}
 	s.kind = duckdb.PreparedStatementType(s.prepared)
 	return s, nil
@@ -141,17 +173,17 @@ func (s *Statement) Run(ctx context.Context) (*Rows, error) {
 	var pending duckdb.PendingResult
 	defer duckdb.DestroyPending(&pending)
 	if duckdb.PendingPreparedStreaming(s.prepared, &pending) == duckdb.StateError {
-		return nil, orEnded(ctx, parseError(duckdb.PendingError(pending)))
+		return nil, orEnded(ctx, s.conn.failure(duckdb.PendingError(pending)))
 	}
 
-	if err := work(pending); err != nil {
+	if err := s.work(pending); err != nil {
 		return nil, orEnded(ctx, err)
 	}
 
 	r := &Rows{ctx: ctx, conn: s.conn}
 	if duckdb.ExecutePending(pending, &r.result) == duckdb.StateError {
 		defer duckdb.DestroyResult(&r.result)
-		return nil, orEnded(ctx, parseError(duckdb.ResultError(&r.result)))
+		return nil, orEnded(ctx, s.conn.failure(duckdb.ResultError(&r.result)))
 	}
 
 	if err := r.begin(); err != nil {
@@ -170,7 +202,7 @@ const (
 
 // work runs a statement's tasks until it has a result. ExecutePending would busy-wait for the next task while other threads
 // wait for rows.
-func work(pending duckdb.PendingResult) error {
+func (s *Statement) work(pending duckdb.PendingResult) error {
 	pause := firstPause
 	for {
 		switch duckdb.PendingExecuteTask(pending) {
@@ -180,7 +212,7 @@ func work(pending duckdb.PendingResult) error {
 			time.Sleep(pause)
 			pause = min(2*pause, lastPause)
 		case duckdb.PendingStateError:
-			return parseError(duckdb.PendingError(pending))
+			return s.conn.failure(duckdb.PendingError(pending))
 		default:
 			return nil
 		}

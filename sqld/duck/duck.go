@@ -1,5 +1,5 @@
 // Package duck runs statements in DuckDB, on tables whose rows come from Go. It knows nothing of
-// Tarn.
+// clusters.
 //
 //	db, err := duck.Open(duck.Options{MemoryBytes: 1 << 30, SpillDir: dir, SpillBytes: 10 << 30})
 //	conn, err := db.Connect()
@@ -13,6 +13,7 @@ package duck
 import (
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -75,7 +76,7 @@ func (d *DB) begin(o Options) error {
 		return err
 	}
 
-	return d.registerScan()
+	return errors.Join(d.registerScan(), d.registerHasToken(), d.registerCasts())
 }
 
 func (o Options) settings() []string {
@@ -93,8 +94,8 @@ func (o Options) settings() []string {
 	}
 
 	return append(settings,
-		"enable_external_access = false",            // or a SELECT could read the files of the node; it also locks temp_directory
-		"allowed_configs = ['disabled_optimizers']", // see planning
+		"enable_external_access = false",                        // or a SELECT could read the files of the node; it also locks temp_directory
+		"allowed_configs = ['disabled_optimizers', 'TimeZone']", // see planning and Conn.SetTimeZone
 		"lock_configuration = true",
 	)
 }

@@ -22,12 +22,12 @@ func (c *Conn) JoinInOrder(inOrder bool) { c.inOrder = inOrder }
 // Plan returns the optimized plan of a SELECT as JSON, or "" if it is unavailable. The format may change with any DuckDB
 // version.
 func (c *Conn) Plan(text string) string {
-	text, err := withoutComments(text)
-	if err != nil || c.check(text) != nil || c.useStandIns() != nil {
+	text, err := c.bind(text)
+	if err != nil || c.useStandIns() != nil {
 		return ""
 	}
 
-	optimizers := "column_lifetime"
+	optimizers := "column_lifetime,in_clause" // the latter turns long IN lists into joins
 	if c.inOrder {
 		optimizers += "," + joinOrder
 	}
@@ -39,11 +39,10 @@ func (c *Conn) Plan(text string) string {
 	return plan
 }
 
-// BoundPlan returns the unoptimized plan of a SELECT, or "" if it is unavailable. Unlike Plan, it does not depend on concurrent
-// statements.
-func (c *Conn) BoundPlan(text string) string {
-	text, err := withoutComments(text)
-	if err != nil || c.check(text) != nil || c.useStandIns() != nil {
+// boundPlan returns the unoptimized plan of a validated SELECT, or "" if it is unavailable. Unlike Plan, it does not depend on
+// concurrent statements.
+func (c *Conn) boundPlan(text string) string {
+	if c.useStandIns() != nil {
 		return ""
 	}
 	return c.serialized(text, "false")

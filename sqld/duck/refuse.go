@@ -222,7 +222,7 @@ func (c *Conn) extract(text string, parsed *duckdb.ExtractedStatements) (int, er
 	}
 	n := duckdb.ExtractStatements(c.conn, text, parsed)
 	if n == 0 {
-		return 0, parseError(orElse(duckdb.ExtractStatementsError(*parsed), "Parser Error: the statement is empty"))
+		return 0, c.failure(orElse(duckdb.ExtractStatementsError(*parsed), "Parser Error: the statement is empty"))
 	}
 	return int(n), nil
 }

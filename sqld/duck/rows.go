@@ -65,7 +65,7 @@ func (r *Rows) Next() (arrow.RecordBatch, error) {
 // end returns the error that ended the result, or io.EOF.
 func (r *Rows) end() error {
 	if text := duckdb.ResultError(&r.result); text != "" {
-		return orEnded(r.ctx, parseError(text))
+		return orEnded(r.ctx, r.conn.failure(text))
 	}
 	return io.EOF
 }

@@ -142,7 +142,11 @@ func (s *source) fillVector(v duckdb.Vector, number int, values arrow.Array, fro
 
 	rows := array.NewSlice(values, from, to)
 	defer rows.Release()
-	chunk, err := s.db.toChunk(c, rows)
+	if err := checkNanoseconds(c.schema.Field(0).Name, rows, s.conn.rounds.Load()); err != nil {
+		return err
+	}
+
+	chunk, err := s.conn.db.toChunk(c, rows)
 	if err != nil {
 		return err
 	}

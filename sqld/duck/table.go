@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"slices"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	duckdb "github.com/duckdb/duckdb-go-bindings"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // Table is a table that DuckDB scans through Go callbacks, which return Arrow batches.
@@ -25,7 +27,7 @@ type Table struct {
 // source is a Table with its DuckDB column types.
 type source struct {
 	Table
-	db      *DB
+	conn    *Conn
 	columns []column
 }
 
@@ -74,15 +76,16 @@ func (t *tables) remove(number int64) {
 	s.close()
 }
 
-func (d *DB) newSource(t Table) (*source, error) {
-	s := &source{Table: t, db: d}
+func (c *Conn) newSource(t Table) (*source, error) {
+	s := &source{Table: t, conn: c}
 	for _, f := range t.Schema.Fields() {
-		c, err := d.newColumn(f)
+		column, err := c.db.newColumn(f)
 		if err != nil {
 			s.close()
 			return nil, fmt.Errorf("column %q: %w", f.Name, err)
 		}
-		s.columns = append(s.columns, c)
+		s.columns = append(s.columns, column)
+		c.hasNanoseconds = c.hasNanoseconds || hasNanoseconds(f.Type)
 	}
 	return s, nil
 }
@@ -97,7 +100,11 @@ func (s *source) close() {
 
 // newColumn determines a column's DuckDB type by converting a null.
 func (d *DB) newColumn(f arrow.Field) (c column, err error) {
+	stored := f.Type
 	f.Nullable = true
+	if isForeign(f.Type) {
+		f.Type = schema.SQLType(f.Type, "")
+	}
 	c.schema = arrow.NewSchema([]arrow.Field{f}, nil)
 	converted, problem := duckdb.SchemaFromArrow(d.convert, c.schema)
 	if err := takeError(problem); err != nil {
@@ -119,13 +126,21 @@ func (d *DB) newColumn(f arrow.Field) (c column, err error) {
 	defer duckdb.DestroyDataChunk(&chunk)
 	c.logical = duckdb.VectorGetColumnType(duckdb.DataChunkGetVector(chunk, 0))
 	c.typeName = typeName(c.logical)
-	c.write = writerFor(f.Type, c.logical)
+	c.write = writerFor(stored, c.logical)
 	return c, nil
 }
 
 // toChunk converts an Arrow array to a single-column DuckDB data chunk, which shares the array's memory and releases it with
 // its last reference.
 func (d *DB) toChunk(c column, values arrow.Array) (duckdb.DataChunk, error) {
+	if isForeign(values.DataType()) {
+		known, err := schema.SQLValues(memory.DefaultAllocator, values, "")
+		if err != nil {
+			return duckdb.DataChunk{}, err
+		}
+		values = known
+	}
+
 	values, err := aligned(values)
 	if err != nil {
 		return duckdb.DataChunk{}, err
@@ -136,6 +151,17 @@ func (d *DB) toChunk(c column, values arrow.Array) (duckdb.DataChunk, error) {
 	defer rows.Release()
 	chunk, problem := duckdb.DataChunkFromArrow(d.convert, rows, c.converted)
 	return chunk, takeError(problem)
+}
+
+// isForeign reports whether DuckDB cannot import t. It converts the other types to schema.SQLType itself.
+func isForeign(t arrow.DataType) bool {
+	switch t := t.(type) {
+	case *arrow.Decimal128Type:
+		return t.Scale < 0
+	case arrow.NestedType:
+		return slices.ContainsFunc(t.Fields(), func(f arrow.Field) bool { return isForeign(f.Type) })
+	}
+	return t.ID() == arrow.FLOAT16
 }
 
 // takeError converts DuckDB's error data to a Go error or nil, and frees the data.

@@ -29,7 +29,9 @@ func writerFor(t arrow.DataType, logical duckdb.LogicalType) writer {
 			return writeFixed[uint64]
 		}
 	case arrow.DECIMAL128:
-		return decimalWriter(duckdb.DecimalInternalType(logical))
+		if !isForeign(t) {
+			return decimalWriter(duckdb.DecimalInternalType(logical))
+		}
 	case arrow.STRING:
 		return writeStrings
 	}
@@ -85,6 +87,14 @@ type duckString struct {
 
 const inlineBytes = 12
 
+// text returns the string without a copy.
+func (s *duckString) text() string {
+	if s.length <= inlineBytes {
+		return unsafe.String(&s.start[0], s.length)
+	}
+	return unsafe.String(*(**byte)(unsafe.Pointer(&s.rest)), s.length)
+}
+
 // writeStrings copies all strings at once into one block of the vector's memory, which it allocates as if for a single string.
 func writeStrings(v duckdb.Vector, values arrow.Array, from, to int) {
 	texts := values.(*array.String)
@@ -122,6 +132,20 @@ func writeNulls(v duckdb.Vector, values arrow.Array, from, to int) {
 		return
 	}
 	duckdb.VectorEnsureValidityWritable(v)
-	valid := unsafe.Slice((*byte)(duckdb.VectorGetValidity(v)), (int(duckdb.VectorSize())+7)/8)
-	bitutil.CopyBitmap(values.NullBitmapBytes(), values.Data().Offset()+from, to-from, valid, 0)
+	bitutil.CopyBitmap(values.NullBitmapBytes(), values.Data().Offset()+from, to-from, validityOf(v, to-from), 0)
 }
+
+// validity is a vector's bitmap of non-null rows. It is nil if there is no null.
+type validity []byte
+
+func validityOf(v duckdb.Vector, rows int) validity {
+	bits := duckdb.VectorGetValidity(v)
+	if bits == nil {
+		return nil
+	}
+	return unsafe.Slice((*byte)(bits), (rows+63)/64*8)
+}
+
+func (v validity) isValid(row int) bool { return v == nil || bitutil.BitIsSet(v, row) }
+
+func (v validity) setNull(row int) { bitutil.ClearBit(v, row) }

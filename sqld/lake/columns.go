@@ -32,7 +32,7 @@ func (e *Engine) ViewColumns(ctx context.Context, views []wire.TableInfo) (map[s
 			continue
 		}
 		if found, err := statement.Columns(); err == nil {
-			columns[v.Name] = schemaOf(found)
+			columns[v.Name] = e.schemaOf(found)
 		}
 		statement.Close()
 	}

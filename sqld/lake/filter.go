@@ -105,14 +105,13 @@ func (c *condition) translate(e *planExpr) *expr.Expr {
 	case e.Type == "COMPARE_IN" && len(e.Children) > 1:
 		return c.in(e.Children[0], e.Children[1:])
 	case e.Type == "BOUND_FUNCTION" && len(e.Children) == 2:
-		return c.like(e)
+		return c.search(e)
 	}
 	return nil
 }
 
-// like translates DuckDB's LIKE, contains, prefix and suffix to a Tarn LIKE filter. DuckDB rewrites LIKE '%green%' as
-// contains(name, 'green').
-func (c *condition) like(e *planExpr) *expr.Expr {
+// search translates has_token, LIKE, contains, prefix and suffix. DuckDB rewrites LIKE '%green%' as contains(name, 'green').
+func (c *condition) search(e *planExpr) *expr.Expr {
 	column := c.column(&e.Children[0])
 	value := c.literal(&e.Children[1], planType{ID: "VARCHAR"})
 	if column == nil || value == nil || e.Children[0].Returns.ID != "VARCHAR" {
@@ -121,22 +120,20 @@ func (c *condition) like(e *planExpr) *expr.Expr {
 
 	text := value.Lit.Text
 	switch e.Function.name() {
+	case "has_token":
+		return &expr.Expr{Op: expr.Call, Name: "has_token", Args: []*expr.Expr{column, value}}
 	case "contains":
-		text = "%" + wildcards.Replace(text) + "%"
+		text = "%" + text + "%"
 	case "prefix":
-		text = wildcards.Replace(text) + "%"
+		text += "%"
 	case "suffix":
-		text = "%" + wildcards.Replace(text)
+		text = "%" + text
 	case "~~":
-		text = strings.ReplaceAll(text, `\`, `\\`) // DuckDB has no escape character
 	default:
 		return nil
 	}
-	return expr.New(expr.Like, column, expr.Str(text))
+	return expr.New(expr.Like, column, expr.Str(strings.ReplaceAll(text, `\`, "_"))) // a wildcard also matches itself, so nothing needs an escape
 }
-
-// wildcards escapes what LIKE would not take literally.
-var wildcards = strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`)
 
 // isCostly reports whether a condition costs more than comparing a stored column with constants.
 func isCostly(e *expr.Expr) (costly bool) {
@@ -202,11 +199,11 @@ func (c *condition) compare(op expr.Op, column, value *planExpr) *expr.Expr {
 	return expr.New(op, left, right)
 }
 
-// compareColumns translates a comparison of two same-typed columns for pushdown, or returns nil.
+// compareColumns translates a comparison of two columns with the same ordered scalar type for pushdown, or returns nil.
 func (c *condition) compareColumns(op expr.Op, x, y *planExpr) *expr.Expr {
 	left := c.column(x)
 	right := c.column(y)
-	if left == nil || right == nil || !reflect.DeepEqual(x.Returns, y.Returns) {
+	if left == nil || right == nil || !reflect.DeepEqual(x.Returns, y.Returns) || !x.Returns.isScalar() {
 		return nil
 	}
 	return expr.New(op, left, right)
@@ -251,13 +248,12 @@ func (c *condition) literal(e *planExpr, beside planType) *expr.Expr {
 		return nil
 	}
 
-	switch v.Type.ID {
-	case "VARCHAR":
+	if v.Type.ID == "VARCHAR" {
 		var text string
-		if json.Unmarshal(v.Value, &text) == nil {
-			return expr.Str(text)
+		if json.Unmarshal(v.Value, &text) != nil {
+			return nil
 		}
-		return nil
+		return expr.Str(text)
 	}
 
 	n, ok := new(big.Int).SetString(string(v.Value), 10)
@@ -265,9 +261,11 @@ func (c *condition) literal(e *planExpr, beside planType) *expr.Expr {
 		return nil
 	}
 
-	switch v.Type.ID {
-	case "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "UTINYINT", "USMALLINT", "UINTEGER", "UBIGINT":
+	if v.Type.isInteger() {
 		return expr.Num(n.String())
+	}
+
+	switch v.Type.ID {
 	case "DECIMAL":
 		if v.Type.Info != nil && n.BitLen() < 128 {
 			return expr.Num(schema.DecimalText(decimal128.FromBigInt(n), int32(v.Type.Info.Scale)))
@@ -280,6 +278,10 @@ func (c *condition) literal(e *planExpr, beside planType) *expr.Expr {
 		return instant(expr.Timestamp, time.UnixMicro(n.Int64()).UTC(), "2006-01-02 15:04:05.000000")
 	case "TIMESTAMP WITH TIME ZONE":
 		return instant(expr.Timestamp, time.UnixMicro(n.Int64()).UTC(), "2006-01-02 15:04:05.000000Z07:00")
+	case "TIMESTAMP_NS": // a string has the column's precision, unlike a TIMESTAMP literal
+		return expr.Str(time.Unix(0, n.Int64()).UTC().Format("2006-01-02 15:04:05.999999999"))
+	case "TIMESTAMPTZ_NS":
+		return expr.Str(time.Unix(0, n.Int64()).UTC().Format("2006-01-02 15:04:05.999999999Z07:00"))
 	}
 
 	return nil

@@ -48,7 +48,6 @@ type Answer struct {
 	plan      string // for EXPLAIN: the description of the nodes' scans
 	views     views
 	scans     scanErrors
-	nanos     nanoseconds
 	cancel    context.CancelFunc
 }
 
@@ -131,6 +130,11 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded) (all 
 		return nil, nil, err
 	}
 
+	a.conn.SetParameters(s.Parameters)
+	if err := a.conn.SetTimeZone(s.TimeZone); err != nil {
+		return nil, nil, err
+	}
+
 	text, versions, err := e.oldVersions(ctx, s.SQL, all)
 	if err != nil {
 		return nil, nil, err
@@ -165,7 +169,7 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded) (all 
 	}
 
 	if s.Rows != nil {
-		if err := addReturned(a.conn, s.Rows, a.nanos); err != nil {
+		if err := addReturned(a.conn, s.Rows); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -187,7 +191,7 @@ func (e *Engine) addTables(ctx context.Context, a *Answer, found []wire.TableInf
 			continue
 		}
 		added[info.Name] = true
-		t := &table{info: info, rows: info.Rows, old: isOldVersion(info), nanos: a.nanos}
+		t := &table{info: info, rows: info.Rows, old: isOldVersion(info)}
 		t.info.Name = lakeName(info.Name)
 		number, err := a.conn.AddTable(info.Name, e.duckTable(ctx, t, &a.scans))
 		if err != nil {
@@ -200,15 +204,7 @@ func (e *Engine) addTables(ctx context.Context, a *Answer, found []wire.TableInf
 
 // prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema.
 func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded) error {
-	a.nanos = nanosecondsOf(s)
 	all, read, err := e.connect(ctx, a, s)
-	if err == nil && a.nanos == exact && (s.Rows != nil || anyCut(read)) {
-		if needed := a.needed(s.SQL); needed != exact {
-			a.conn.Close()
-			*a = Answer{cancel: a.cancel, nanos: needed}
-			all, read, err = e.connect(ctx, a, s)
-		}
-	}
 	if err != nil {
 		return err
 	}
@@ -223,12 +219,6 @@ func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded) error
 		return err
 	}
 
-	if a.nanos == checked && !haveTimes(columns, "timestamp[us, tz=") {
-		for _, t := range read {
-			t.nanos = cutOff // the result has only values derived from the timestamps
-		}
-	}
-
 	if cast := withCasts(text, columns); cast != "" {
 		a.statement.Close()
 		a.statement, err = a.conn.Prepare(cast)
@@ -237,7 +227,7 @@ func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded) error
 		}
 	}
 
-	a.schema = schemaOf(columns)
+	a.schema = e.schemaOf(columns)
 	return nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/sqld/duck"
@@ -27,8 +29,16 @@ func TestFilters(t *testing.T) {
 		{Name: "ts", Type: &arrow.TimestampType{Unit: arrow.Microsecond}},
 		{Name: "name", Type: arrow.BinaryTypes.String},
 		{Name: "other", Type: arrow.PrimitiveTypes.Int64},
+		{Name: "nanos", Type: arrow.FixedWidthTypes.Timestamp_ns},
+		{Name: "l", Type: arrow.ListOf(arrow.PrimitiveTypes.Int64)},
+		{Name: "m", Type: arrow.ListOf(arrow.PrimitiveTypes.Int64)},
 	}
-	columns := []string{"id", "price", "day", "ts", "name", ""}
+	columns := []string{"id", "price", "day", "ts", "name", "", "nanos", "l", "m"}
+	parameters := []arrow.Array{
+		parameter(t, arrow.PrimitiveTypes.Int32, "7"),
+		parameter(t, arrow.BinaryTypes.String, "2024-02-29"),
+		parameter(t, arrow.BinaryTypes.String, "a\x00b"),
+	}
 
 	for _, test := range []struct{ statement, want string }{
 		{"SELECT count(*) FROM t", "t: all"},
@@ -41,7 +51,15 @@ func TestFilters(t *testing.T) {
 		{"SELECT id FROM t WHERE name = 'it''s' AND (id = 3 OR price = 1)", "t: ((id = 3) OR (price = 1.00)) AND (name = 'it''s')"},
 		{"SELECT id FROM t WHERE other = 3", "t: all"},
 		{"SELECT id FROM t WHERE name LIKE '%gre_n%'", "t: name LIKE '%gre_n%'"},
-		{"SELECT id FROM t WHERE contains(name, '5%')", `t: name LIKE '%5\%%'`},
+		{"SELECT id FROM t WHERE contains(name, '5%')", "t: name LIKE '%5%%'"},
+		{`SELECT id FROM t WHERE name LIKE '_\_b'`, "t: name LIKE '___b'"},
+		{"SELECT id FROM t WHERE has_token(name, 'Green')", "t: has_token(name, 'Green')"},
+		{"SELECT name FROM t WHERE id IN (1, 3, 5, 7, 9, 11, 13)", "t: id IN (1, 3, 5, 7, 9, 11, 13)"},
+		{"SELECT name FROM t WHERE id = $1 AND day = $2", "t: (id = 7) AND (day = DATE '2024-02-29')"},
+		{"SELECT id FROM t WHERE name = $3", "t: name = 'a\x00b'"},
+		{"SELECT id FROM t WHERE nanos = '2024-05-06 07:08:09.000000001+02'", "t: nanos = '2024-05-06 05:08:09.000000001Z'"},
+		{"SELECT id FROM t WHERE nanos > TIMESTAMPTZ '2024-05-06 07:08:09+02'", "t: nanos > '2024-05-06 05:08:09Z'"},
+		{"SELECT id FROM t WHERE l = m", "t: all"},
 		{"SELECT id FROM t WHERE name LIKE 'green%' AND name LIKE '%x'", "t: (name LIKE 'green%') AND (name LIKE '%x')"},
 		{"SELECT id FROM t WHERE name NOT LIKE '%green%'", "t: all"},
 		{"SELECT id FROM t WHERE ts < day", "t: all"},
@@ -55,6 +73,7 @@ func TestFilters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		conn.SetParameters(parameters)
 		numbers := map[string]int64{}
 		for _, name := range []string{"t", "u"} {
 			table := duck.Table{Schema: arrow.NewSchema(fields, nil), Rows: func() int64 { return 1000 }, Scan: func([]int) iter.Seq2[arrow.RecordBatch, error] {
@@ -94,6 +113,14 @@ func TestFilters(t *testing.T) {
 		}
 		conn.Close()
 	}
+}
+
+func parameter(t *testing.T, typ arrow.DataType, text string) arrow.Array {
+	b := array.NewBuilder(memory.DefaultAllocator, typ)
+	if err := b.AppendValueFromString(text); err != nil {
+		t.Fatal(err)
+	}
+	return b.NewArray()
 }
 
 func TestMentioned(t *testing.T) {

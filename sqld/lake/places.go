@@ -35,7 +35,7 @@ func (e *Engine) separate(ctx context.Context, a *Answer, text string, read map[
 	}
 
 	for _, copied := range f.copies {
-		t := &table{info: byName[copied.of], rows: byName[copied.of].Rows, nanos: a.nanos}
+		t := &table{info: byName[copied.of], rows: byName[copied.of].Rows}
 		number, err := a.conn.AddTable(copied.name, e.duckTable(ctx, t, &a.scans))
 		if err != nil {
 			return text // a table may have that name

@@ -78,6 +78,15 @@ type planType struct {
 	} `json:"type_info"`
 }
 
+func (t planType) isInteger() bool {
+	return isOne(t.ID, "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "UTINYINT", "USMALLINT", "UINTEGER", "UBIGINT")
+}
+
+// isScalar reports whether t is a type whose values the nodes compare as DuckDB does, and without errors.
+func (t planType) isScalar() bool {
+	return t.isInteger() || isOne(t.ID, "DECIMAL", "FLOAT", "DOUBLE", "VARCHAR", "DATE", "TIMESTAMP", "TIMESTAMP WITH TIME ZONE")
+}
+
 type planValue struct {
 	Type  planType        `json:"type"`
 	Null  bool            `json:"is_null"`

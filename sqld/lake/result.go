@@ -15,11 +15,20 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// schemaOf returns a result's schema.
-func schemaOf(columns []duck.Column) *arrow.Schema {
+// schemaOf returns a result's schema. Duplicate names are numbered as in the node's engine, except for an extension: drivers
+// read system catalogs by the names that PostgreSQL returns.
+func (e *Engine) schemaOf(columns []duck.Column) *arrow.Schema {
+	names := make([]string, len(columns))
+	for i, c := range columns {
+		names[i] = withoutCopies(c.Name)
+	}
+	if e.extra == nil {
+		names = schema.UniqueNames(names)
+	}
+
 	fields := make([]arrow.Field, len(columns))
 	for i, c := range columns {
-		fields[i] = arrow.Field{Name: withoutCopies(c.Name), Type: c.Type, Nullable: true}
+		fields[i] = arrow.Field{Name: names[i], Type: c.Type, Nullable: true}
 	}
 	return arrow.NewSchema(fields, nil)
 }

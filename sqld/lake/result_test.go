@@ -45,7 +45,7 @@ func TestResultValues(t *testing.T) {
 	}
 
 	_, err = resultText(conn, "SELECT INTERVAL '2562048 hours'")
-	if err == nil || !strings.Contains(err.Error(), "2562048:00:00 does not fit the type interval") {
+	if err == nil || !strings.Contains(err.Error(), "2562048:00:00 does not fit the type INTERVAL") {
 		t.Errorf("an interval of 293 years in hours: %v", err)
 	}
 }
@@ -69,7 +69,7 @@ func resultText(conn *duck.Conn, text string) (string, error) {
 	}
 	defer s.Close()
 
-	a := &Answer{statement: s, schema: schemaOf(columns)}
+	a := &Answer{statement: s, schema: new(Engine).schemaOf(columns)}
 	a.rows, err = s.Run(context.Background())
 	if err != nil {
 		return "", err

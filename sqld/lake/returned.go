@@ -4,19 +4,17 @@ import (
 	"bytes"
 	"fmt"
 	"iter"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/ipc"
-	"github.com/tarnlake/tarn/internal/files/source"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
 // addReturned registers the rows that a node sent along with a statement (for RETURNING or an upsert) as a DuckDB table.
-func addReturned(conn *duck.Conn, stream []byte, nanos nanoseconds) error {
+func addReturned(conn *duck.Conn, stream []byte) error {
 	schema.RegisterTypes()
 	in, err := ipc.NewReader(bytes.NewReader(stream))
 	if err != nil {
@@ -24,25 +22,11 @@ func addReturned(conn *duck.Conn, stream []byte, nanos nanoseconds) error {
 	}
 	defer in.Release()
 
-	fields := in.Schema().Fields()
-	read := slices.Clone(fields)
-	for i, f := range fields {
-		fields[i].Type = knownType(f.Type)
-		read[i].Type = nanos.typeOf(fields[i].Type)
-	}
-	known := arrow.NewSchema(fields, nil)
-
 	var batches []arrow.RecordBatch
 	rows := int64(0)
 	for in.Next() {
-		batch, err := withTypes(in.RecordBatch(), known)
-		if err != nil {
-			return err
-		}
-		batch, err = nanos.convert("VALUES", batch)
-		if err != nil {
-			return err
-		}
+		batch := in.RecordBatch()
+		batch.Retain()
 		batches = append(batches, batch)
 		rows += batch.NumRows()
 	}
@@ -51,23 +35,10 @@ func addReturned(conn *duck.Conn, stream []byte, nanos nanoseconds) error {
 	}
 
 	_, err = conn.AddTable(sql.ReturnedRows, duck.Table{
-		Schema: arrow.NewSchema(read, nil), Rows: func() int64 { return rows },
+		Schema: in.Schema(), Rows: func() int64 { return rows },
 		Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] { return project(batches, columns) },
 	})
 	return err
-}
-
-// withTypes converts a batch's columns to the types in a schema.
-func withTypes(batch arrow.RecordBatch, to *arrow.Schema) (arrow.RecordBatch, error) {
-	values := make([]arrow.Array, batch.NumCols())
-	for i, column := range batch.Columns() {
-		var err error
-		values[i], err = source.Convert(column, to.Field(i).Type)
-		if err != nil {
-			return nil, fmt.Errorf("column %q: %w", to.Field(i).Name, err)
-		}
-	}
-	return array.NewRecordBatch(to, values, batch.NumRows()), nil
 }
 
 // project yields batches with some of their columns.

@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/duck"
@@ -64,7 +65,6 @@ type table struct {
 	old    bool       // the statement names its version
 
 	changed bool // it also has the columns wire.RowID and wire.KeptMark
-	nanos   nanoseconds
 
 	passing *int64 // rows that pass all counted conditions; nil: none was counted
 
@@ -79,11 +79,6 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 	items := make([]expr.Item, len(columns))
 	for i, f := range columns {
 		items[i] = expr.Item{Expr: expr.Col(f.Name)}
-		if known := knownType(f.Type); known != f.Type {
-			columns[i].Type = known
-			items[i] = expr.Item{Expr: &expr.Expr{Op: expr.Cast, Name: schema.TypeText(known), Args: []*expr.Expr{items[i].Expr}}, As: f.Name}
-		}
-		columns[i].Type = t.nanos.typeOf(columns[i].Type)
 	}
 
 	stored := len(columns)
@@ -107,7 +102,7 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 		for _, n := range numbers {
 			q.Select = append(q.Select, items[n])
 		}
-		batches := errs.watch(t.nanos.watch(t.info.Name, e.node.Scan(ctx, q)))
+		batches := errs.watch(e.scan(ctx, q))
 		if slices.ContainsFunc(numbers, func(n int) bool { return n > stored }) {
 			batches = keptAsText(batches)
 		}
@@ -118,6 +113,30 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 	}
 
 	return duck.Table{Schema: arrow.NewSchema(columns, nil), Rows: t.estimate, Scan: scan}
+}
+
+// scan runs a query on the nodes. If they refuse its filter, they send all rows instead, because DuckDB filters them anyway.
+func (e *Engine) scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+	return func(yield func(arrow.RecordBatch, error) bool) {
+		mayRetry := q.Where != nil
+		for batch, err := range e.node.Scan(ctx, q) {
+			if mayRetry && err != nil && isRefusal(err) {
+				unfiltered := *q
+				unfiltered.Where = nil
+				e.node.Scan(ctx, &unfiltered)(yield)
+				return
+			}
+			mayRetry = false
+			if !yield(batch, err) {
+				return
+			}
+		}
+	}
+}
+
+func isRefusal(err error) bool {
+	code := fault.FromError(err).Code
+	return code == fault.InvalidArgument || code == fault.Unsupported || code == fault.LimitExceeded
 }
 
 // keptAsText converts to text the extra columns that carry an update's unchanged values (see wire.KeptMark), so that DuckDB
@@ -161,7 +180,7 @@ func asText(a arrow.Array) arrow.Array {
 
 // needAll disables pushdown, so that the nodes send all rows.
 func (t *table) needAll() {
-	*t = table{info: t.info, rows: t.info.Rows, read: t.read, old: t.old, changed: t.changed, nanos: t.nanos}
+	*t = table{info: t.info, rows: t.info.Rows, read: t.read, old: t.old, changed: t.changed}
 }
 
 // assumedShare is DuckDB's default filter selectivity in percent, used when it has no column statistics.
@@ -189,13 +208,12 @@ func (t *table) query() *expr.Query {
 	return &expr.Query{Table: t.info.Name, At: expr.At{Version: t.info.Version, Table: t.info.ID}, Where: t.filter}
 }
 
-// filterable returns the column names for filter pushdown, with "" for columns whose values DuckDB alters, such as zoned
-// nanosecond timestamps.
+// filterable returns the column names for filter pushdown, with "" for columns whose type DuckDB changes, such as durations.
 func (t *table) filterable() []string {
 	var names []string
 	for _, f := range t.info.Schema.Schema().Arrow().Fields() {
 		name := f.Name
-		if stamp, ok := f.Type.(*arrow.TimestampType); ok && stamp.Unit != arrow.Microsecond || knownType(f.Type) != f.Type {
+		if known := schema.SQLType(f.Type, ""); f.Type.ID() != arrow.TIMESTAMP && !arrow.TypeEqual(known, f.Type) {
 			name = ""
 		}
 		names = append(names, name)
@@ -250,10 +268,12 @@ func (e *Engine) restrict(ctx context.Context, t *table, conditions []*expr.Expr
 
 	filtered := &table{info: t.info, filter: join(expr.And, counted)}
 	rows, err := e.count(ctx, filtered)
-	if err == nil {
-		t.passing = &rows
+	if err != nil {
+		return // the conditions would also fail a scan
 	}
-	if err == nil && rows*100 <= t.rows*mostFiltered {
+
+	t.passing = &rows
+	if rows*100 <= t.rows*mostFiltered {
 		t.filter = filtered.filter
 		t.rows = rows
 	} else {
@@ -278,19 +298,6 @@ func (e *Engine) countOf(ctx context.Context, q *expr.Query, count *expr.Expr) (
 		}
 	}
 	return n, nil
-}
-
-// knownType returns the type with which DuckDB reads a column.
-func knownType(t arrow.DataType) arrow.DataType {
-	switch t := t.(type) {
-	case *arrow.Float16Type:
-		return arrow.PrimitiveTypes.Float32
-	case *arrow.Decimal128Type:
-		if t.Scale < 0 { // DuckDB has no negative scale
-			return &arrow.Decimal128Type{Precision: min(38, t.Precision-t.Scale)}
-		}
-	}
-	return t
 }
 
 // onlyCount returns batches that have a row count but no columns.

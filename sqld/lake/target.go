@@ -19,7 +19,7 @@ func (e *Engine) addTarget(ctx context.Context, a *Answer, target *wire.Target, 
 		return err
 	}
 
-	t := &table{info: info, rows: info.Rows, old: true, changed: true, nanos: a.nanos}
+	t := &table{info: info, rows: info.Rows, old: true, changed: true}
 	number, err := a.conn.AddTable(wire.TargetTable, e.duckTable(ctx, t, &a.scans))
 	if err != nil {
 		return fault.Errorf(fault.Unsupported, "table %q: %w", info.Name, err)

@@ -435,9 +435,15 @@ func TestValuesOfOtherRows(t *testing.T) {
 	}
 
 	run("CREATE TABLE days AS SELECT date_trunc('day', a.nsz) AS day, count(*) AS rows FROM odd a JOIN odd b USING (id) GROUP BY 1")
+	run("UPDATE odd SET nsz = coalesce(b.nsz, now()) FROM odd b WHERE b.id = odd.id")
+	run("CREATE TABLE copied AS SELECT id, a.nsz FROM odd a JOIN odd b USING (id)")
+	if got := run("SELECT id, nsz::VARCHAR AS nsz FROM copied ORDER BY id"); !strings.HasPrefix(before, got) {
+		t.Errorf("copied %s; want the start of %s", got, before)
+	}
+
 	for _, statement := range []string{
-		"UPDATE odd SET nsz = coalesce(b.nsz, now()) FROM odd b WHERE b.id = odd.id",
-		"CREATE TABLE copied AS SELECT a.nsz FROM odd a JOIN odd b USING (id)",
+		"UPDATE odd SET nsz = b.nsz + INTERVAL 1 DAY FROM odd b WHERE b.id = odd.id",
+		"CREATE TABLE later AS SELECT a.nsz + INTERVAL 1 DAY FROM odd a JOIN odd b USING (id)",
 	} {
 		if _, err := d.askTarn(t.Context(), statement); err == nil || !strings.Contains(err.Error(), "nanoseconds") {
 			t.Errorf("%s: got %v; want an error about nanoseconds", statement, err)

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/internal/generate/tpc"
 )
 
 // sqlSuite is a benchmark of analytical SQL. DuckDB makes its tables.
@@ -28,7 +27,6 @@ var sqlSuites = []sqlSuite{
 	{
 		name: "TPC-H",
 		tables: func(t *testing.T, duck *sql.DB, scale float64) {
-			loadExtension(t, duck, "tpch")
 			execute(t, duck, fmt.Sprintf("CALL dbgen(sf = %g)", scale))
 		},
 		queries: func(t *testing.T, duck *sql.DB) []string {
@@ -40,7 +38,6 @@ var sqlSuites = []sqlSuite{
 	{
 		name: "SSB",
 		tables: func(t *testing.T, duck *sql.DB, scale float64) {
-			loadExtension(t, duck, "tpch")
 			execute(t, duck, "CREATE SCHEMA tpch", fmt.Sprintf("CALL dbgen(sf = %g, schema = 'tpch')", scale))
 			execute(t, duck, readStatements(t, "ssb_tables.sql")...)
 			execute(t, duck, "DROP SCHEMA tpch CASCADE")
@@ -51,7 +48,6 @@ var sqlSuites = []sqlSuite{
 	{
 		name: "TPC-DS",
 		tables: func(t *testing.T, duck *sql.DB, scale float64) {
-			loadExtension(t, duck, "tpcds")
 			execute(t, duck, fmt.Sprintf("CALL dsdgen(sf = %g)", scale))
 		},
 		queries: func(t *testing.T, duck *sql.DB) []string {
@@ -123,7 +119,7 @@ func (s *sqlSuite) run(t *testing.T, scale float64, thorough bool) {
 // suiteDuck is a DuckDB with a database file, so that it does not compete with the nodes for memory.
 func suiteDuck(t *testing.T) *sql.DB {
 	t.Helper()
-	duck, err := sql.Open("duckdb", filepath.Join(t.TempDir(), "oracle.db")+"?allow_unsigned_extensions=true")
+	duck, err := sql.Open("duckdb", filepath.Join(t.TempDir(), "oracle.db"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,14 +127,6 @@ func suiteDuck(t *testing.T) *sql.DB {
 	t.Cleanup(func() { duck.Close() })
 	execute(t, duck, "SET TimeZone = 'UTC'", "SET memory_limit = '3GiB'")
 	return duck
-}
-
-// loadExtension loads an extension of DuckDB, such as tpch.
-func loadExtension(t *testing.T, duck *sql.DB, name string) {
-	t.Helper()
-	if err := tpc.Load(t.Context(), duck, name, t.TempDir()); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func execute(t *testing.T, duck *sql.DB, statements ...string) {

@@ -1,0 +1,66 @@
+package duck
+
+import (
+	"iter"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+)
+
+// TestNanoseconds checks that digits below a microsecond are kept or refused, unless the statement drops them explicitly.
+func TestNanoseconds(t *testing.T) {
+	zoned := arrow.FixedWidthTypes.Timestamp_ns
+	columns := []arrow.Array{
+		values(t, zoned, "1, 2, null"),
+		values(t, &arrow.TimestampType{Unit: arrow.Nanosecond}, "1, 2, null"),
+		values(t, zoned, "1000, 2000, null"),
+		values(t, arrow.ListOf(zoned), "[1], [], null"),
+		values(t, arrow.FixedWidthTypes.Duration_ns, "1000, 1, null"),
+		values(t, arrow.ListOf(arrow.FixedWidthTypes.Duration_ns), "[1000, null], [], null"),
+	}
+	var fields []arrow.Field
+	for i, name := range []string{"z", "n", "whole", "list", "d", "wholes"} {
+		fields = append(fields, arrow.Field{Name: name, Type: columns[i].DataType(), Nullable: true})
+	}
+	rows := array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, 3)
+	table := Table{Schema: rows.Schema(), Rows: rows.NumRows, Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
+		return func(yield func(arrow.RecordBatch, error) bool) { yield(project(rows, columns), nil) }
+	}}
+
+	first := open(t, Options{MemoryBytes: 64 << 20})
+	connect := func() *Conn {
+		c := another(t, first)
+		if _, err := c.AddTable("t", table); err != nil {
+			t.Fatal(err)
+		}
+		c.SetParameters([]arrow.Array{values(t, zoned, "1")})
+		return c
+	}
+
+	const refused = "!has nanoseconds"
+	wantAnswers(t, connect, map[string]string{
+		"SELECT count(DISTINCT z), count(DISTINCT n), max(epoch_ns(z)) FROM t":              "2|2|2",
+		"SELECT count(*) FROM t WHERE z > TIMESTAMPTZ '1970-01-01 00:00:00Z' AND z < now()": "2",
+		"SELECT count(*) FROM t WHERE z = $1":                                               "1",
+		"SELECT min(epoch_ns(coalesce(z, now()))) FROM t":                                   "1",
+		"SELECT max(year(z)), max(hour(n)), max(date_trunc('day', z))::VARCHAR FROM t":      "1970|0|1970-01-01 00:00:00+00",
+		"SELECT max(whole + INTERVAL 1 DAY)::VARCHAR FROM t":                                "1970-01-02 00:00:00.000002+00",
+		"SELECT max(z::TIMESTAMPTZ + INTERVAL 1 DAY)::VARCHAR FROM t":                       "1970-01-02 00:00:00+00",
+		"SELECT max(CAST(n AS TIMESTAMP) - TIMESTAMP '1970-01-01')::VARCHAR FROM t":         "00:00:00",
+		"SELECT max(date_trunc('microsecond', n) + INTERVAL 1 DAY)::VARCHAR FROM t":         "1970-01-02 00:00:00",
+		"SELECT max(wholes)::VARCHAR FROM t":                                                "['00:00:00.000001', NULL]",
+		"SELECT z + INTERVAL 1 DAY FROM t":                                                  refused,
+		"SELECT n - n FROM t":                                                               refused,
+		"SELECT z::TIMESTAMP_NS + INTERVAL 1 DAY FROM t":                                    refused,
+		"SELECT list[1] + INTERVAL 1 DAY FROM t":                                            refused,
+		"SELECT $1 + INTERVAL 1 DAY":                                                        refused,
+		"SELECT d FROM t":                                                                   refused,
+
+		"SELECT epoch_us('1970-01-01 00:00:00.0000005Z'::TIMESTAMPTZ_NS::TIMESTAMPTZ)": "1",
+		"SELECT epoch_us('1969-12-31 23:59:59.9999995Z'::TIMESTAMPTZ_NS::TIMESTAMPTZ)": "-1",
+		"SELECT 'infinity'::TIMESTAMPTZ::TIMESTAMPTZ_NS::TIMESTAMPTZ::VARCHAR":         "infinity",
+		"SELECT TRY_CAST(TIMESTAMPTZ '9999-01-01' AS TIMESTAMPTZ_NS)":                  "(null)",
+		"SELECT TIMESTAMPTZ '9999-01-01'::TIMESTAMPTZ_NS":                              "!outside the range",
+	})
+}

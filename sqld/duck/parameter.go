@@ -1,0 +1,110 @@
+package duck
+
+import (
+	"fmt"
+	"iter"
+	"strconv"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// Parameter values are stored in variables of the connection, and statements read those:
+//
+//	SELECT * FROM orders WHERE country = $1
+//	SELECT * FROM orders WHERE country = getvariable('$1')
+//
+// DuckDB binds a variable as a constant. So plans and result types are known before the statement runs, which is not so for the
+// parameters of a prepared statement.
+
+// SetParameters sets the values of $1, $2 and so on for later statements, which need not use them all. Each array has one
+// element. A string is coerced like a string literal, and other values keep their types.
+func (c *Conn) SetParameters(values []arrow.Array) {
+	c.parameters = values
+	c.variables = map[int]string{}
+}
+
+// withVariables replaces the parameters in a statement by variables, and sets these. Parameters without a value remain.
+func (c *Conn) withVariables(text string) (string, error) {
+	if len(c.parameters) == 0 {
+		return text, nil
+	}
+
+	var b strings.Builder
+	done := 0
+	for t := range syntax.Scan(text) {
+		number := t.Index()
+		if number < 1 || number > len(c.parameters) {
+			continue
+		}
+		variable, err := c.variable(number)
+		if err != nil {
+			return "", err
+		}
+		b.WriteString(text[done:t.Start()] + " " + variable)
+		done = t.End()
+	}
+	return b.String() + text[done:], nil
+}
+
+// variable returns the expression that reads a parameter, as DuckDB prints it. It sets the variable on first use.
+func (c *Conn) variable(number int) (string, error) {
+	if c.variables[number] != "" {
+		return c.variables[number], nil
+	}
+
+	name := "$" + strconv.Itoa(number)
+	value := c.parameters[number-1]
+	if err := c.setVariable(name, value); err != nil {
+		return "", &Error{Kind: "Invalid Input", Message: fmt.Sprintf("parameter %s: %v", name, err)}
+	}
+
+	variable := "getvariable('" + name + "')"
+	if arrow.IsInteger(value.DataType().ID()) {
+		variable = "COALESCE(" + variable + ", NULL)" // a bare integer constant would adopt the type of the other operand
+	}
+	c.variables[number] = variable
+	return variable, nil
+}
+
+// setVariable reads a value into a variable from a table with one row, so that it is converted exactly like a column.
+func (c *Conn) setVariable(name string, value arrow.Array) error {
+	columns := arrow.NewSchema([]arrow.Field{{Name: name, Type: value.DataType(), Nullable: true}}, nil)
+	scan := func([]int) iter.Seq2[arrow.RecordBatch, error] {
+		return func(yield func(arrow.RecordBatch, error) bool) {
+			yield(array.NewRecordBatch(columns, []arrow.Array{value}, 1), nil)
+		}
+	}
+	s, err := c.newSource(Table{Schema: columns, Rows: func() int64 { return 1 }, Scan: scan})
+	if err != nil {
+		return err
+	}
+
+	number := c.db.tables.add(s)
+	defer c.db.tables.remove(number)
+	return run(c.conn, fmt.Sprintf("SET VARIABLE %s = (FROM %s(%d))", quoteName(name), scanName, number))
+}
+
+// withParameters restores the parameters in a column name or message that DuckDB derived from a statement with variables.
+func (c *Conn) withParameters(text string) string {
+	if !strings.Contains(text, "getvariable") {
+		return text
+	}
+	var pairs []string
+	for number, variable := range c.variables {
+		pairs = append(pairs, variable, "$"+strconv.Itoa(number))
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
+}
+
+// failure converts the text of a statement's error. It omits the position if variables have shifted it.
+func (c *Conn) failure(text string) *Error {
+	e := parseError(text)
+	if len(c.variables) > 0 {
+		e.Message, _, _ = strings.Cut(e.Message, "\n\nLINE ")
+		e.Message = c.withParameters(e.Message)
+	}
+	return e
+}
