@@ -14,15 +14,19 @@ type View struct {
 	Comment string    `json:"comment,omitempty"`
 	Created time.Time `json:"created"`
 	By      string    `json:"by,omitempty"` // clients that created it
+
+	// Dependencies are the tables and views that Query names, sorted, in the case in which it names them.
+	Dependencies []string `json:"dependencies,omitempty"`
 }
 
 // CreateView requests a new view. Views and tables share one namespace.
 type CreateView struct {
-	Name        string   `json:"name"`
-	Columns     []string `json:"columns,omitempty"`
-	Query       string   `json:"query"`
-	Replace     bool     `json:"replace,omitempty"`
-	IfNotExists bool     `json:"if_not_exists,omitempty"`
+	Name         string   `json:"name"`
+	Columns      []string `json:"columns,omitempty"`
+	Query        string   `json:"query"`
+	Dependencies []string `json:"dependencies,omitempty"` // see View
+	Replace      bool     `json:"replace,omitempty"`
+	IfNotExists  bool     `json:"if_not_exists,omitempty"`
 }
 
 // DropView removes a view.

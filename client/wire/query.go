@@ -1,8 +1,14 @@
 package wire
 
 import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 )
 
 // Actions on queries.
@@ -26,7 +32,38 @@ type Explanation struct {
 	Rows            int64    `json:"rows"`
 	RowsRead        int64    `json:"rows_read"`
 	Columns         []string `json:"columns"`
-	Plan            []string `json:"plan"` // one line for each step, starting with the last one
+	Plan            []string `json:"plan"`             // one line for each step, starting with the last one
+	Actual          *Actual  `json:"actual,omitempty"` // only for EXPLAIN ANALYZE
+}
+
+// Actual is the work that a query has done. Reads of other nodes in a distributed scan are not counted.
+type Actual struct {
+	Rows       int64         `json:"rows"` // of the result
+	BlocksRead int64         `json:"blocks_read"`
+	RowsRead   int64         `json:"rows_read"`
+	Elapsed    time.Duration `json:"elapsed_nanos"`
+}
+
+// String returns the steps of the plan, followed by a summary.
+func (e Explanation) String() string {
+	lines := slices.Clone(e.Plan)
+	add := func(name, format string, args ...any) {
+		lines = append(lines, fmt.Sprintf("%-10s", name)+fmt.Sprintf(format, args...))
+	}
+
+	add("query", "%s", e.Query)
+	add("version", "%d", e.Version)
+	add("segments", "read %d of %d (%d pruned by partition, %d by zone map)", e.SegmentsRead, e.Segments, e.PrunedPartition, e.PrunedZone)
+	add("blocks", "read %d of %d (%d pruned by index)", e.BlocksRead, e.Blocks, e.BlocksByIndex)
+	add("rows", "read %d of %d", e.RowsRead, e.Rows)
+	if len(e.Columns) > 0 {
+		add("columns", "%s", strings.Join(e.Columns, ", "))
+	}
+	if a := e.Actual; a != nil {
+		add("actual", "returned %s in %s; this node read %s in %s",
+			fault.Count(a.Rows, "row"), a.Elapsed.Round(time.Microsecond), fault.Count(a.RowsRead, "row"), fault.Count(a.BlocksRead, "block"))
+	}
+	return strings.Join(lines, "\n")
 }
 
 // CancelQuery cancels a running DoGet of the same caller, on the node that gets the request. It is for clients

@@ -115,17 +115,6 @@ func (s *queries) rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Recor
 	}
 }
 
-func (s *queries) explain(ctx context.Context, q expr.Query) (wire.Explanation, error) {
-	p, fixed, err := s.plan(ctx, &q, nil)
-	if err != nil {
-		return wire.Explanation{}, err
-	}
-	e, err := p.Explain(ctx, s.engine.Readers, s.exchange(ctx))
-	e.Query = sql.Format(fixed)
-	e.Version = fixed.At.Version
-	return e, err
-}
-
 func scanError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fault.Errorf(fault.FromError(ctx.Err()).Code, "the scan was canceled: %w", ctx.Err())

@@ -110,6 +110,9 @@ func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Stat
 
 	p.Statement, err = parse()
 	if err == nil && p.Query != nil {
+		if p.Explain != nil && !p.Explain.Analyze {
+			evict = nil
+		}
 		p.plan, p.pinned, p.Refusal = s.plan(ctx, p.Query, evict)
 	}
 	return p, err

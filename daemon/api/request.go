@@ -67,7 +67,7 @@ func parseRequest(ctx context.Context, request []byte) (*sql.Statement, error) {
 	switch {
 	case err != nil || d.At == (expr.At{}):
 		return s, err
-	case s.Query == nil:
+	case s.Query == nil || s.Explain != nil:
 		return nil, cmp.Or(s.Refusal, error(fault.Errorf(fault.InvalidArgument, "%s cannot run at an old version", s.Verb)))
 	}
 	s.Query.At = d.At

@@ -56,32 +56,21 @@ func TestViews(t *testing.T) {
 	w.must(undrop(table.Name, ""))
 }
 
-// TestViewsAtTheSameTime: two views that were checked at the same moment cannot read each other.
-func TestViewsAtTheSameTime(t *testing.T) {
+// TestViewCycles: no view can read itself, even if its query was validated before another view changed.
+func TestViewCycles(t *testing.T) {
 	w, _, _ := withTable(t)
-	w.must(createView("a", "SELECT 1"))
-	w.must(createView("shop.b", "SELECT 1"))
-	w.must(createView("c", "SELECT 1"))
-	replace := func(name, query string) Command {
-		return Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: query, Replace: true}, ViewsBehind: w.s.Namespace.ViewsBehind(query)}}
+	replace := func(name string, dependencies ...string) Command {
+		return Command{Change: &CreateView{CreateView: wire.CreateView{Name: name, Query: "SELECT 1", Dependencies: dependencies, Replace: true}}}
 	}
+	w.must(replace("a", "shop.B"))
+	w.must(replace("c", "a", "d"))
+	w.refuse(replace("shop.b", "other", "c"), fault.InvalidArgument)
+	w.refuse(replace("c", "c"), fault.InvalidArgument)
+	w.refuse(Command{Change: &AlterTable{Name: "c", RenameTo: "d"}}, fault.InvalidArgument)
 
-	first := replace("a", `SELECT * FROM "shop"."B"`)
-	second := replace("shop.b", "SELECT * FROM a")
-	other := replace("c", "SELECT 2")
-	w.must(first)
-	w.refuse(second, fault.Conflict)
-	w.must(other)
-
-	behind := w.s.Namespace.ViewsBehind("SELECT * FROM a")
-	w.must(replace("c", "SELECT 3"))
-	if w.s.Namespace.ViewsBehind("SELECT * FROM a") != behind {
-		t.Error("a view that a query does not read has changed the hash")
-	}
-	w.must(replace("shop.b", "SELECT 2"))
-	if w.s.Namespace.ViewsBehind("SELECT * FROM a") == behind {
-		t.Error("a view behind another one has not changed the hash")
-	}
+	w.must(createTable("e"))
+	w.must(replace("E", "e"))
+	w.must(replace("A", "a"))
 }
 
 // TestSchemas: the name of a table says in which schema it is.

@@ -1,24 +1,18 @@
 package catalog
 
 import (
-	"encoding/binary"
 	"fmt"
-	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/zeebo/xxh3"
 )
 
 func init() { register(&CreateView{}, &DropView{}) }
 
 // CreateView stores a view. The proposer has validated the query, because the catalog cannot parse SQL.
-type CreateView struct {
-	wire.CreateView
-	ViewsBehind string `json:"views_behind,omitempty"` // result of ViewsBehind when the query was validated; "": not compared
-}
+type CreateView struct{ wire.CreateView }
 
 func (*CreateView) kind() kind { return kind{"create_view", transactional | namespaceStatement} }
 
@@ -27,10 +21,6 @@ func (c *CreateView) audit(*State, Result) audit.Entry {
 }
 
 func (c *CreateView) apply(s *State) (Result, error) {
-	if c.ViewsBehind != "" && c.ViewsBehind != s.Namespace.ViewsBehind(c.Query) {
-		return Result{}, fault.Errorf(fault.Conflict, "a view that %q depends on was changed concurrently", c.Name).WithHint("run the statement again")
-	}
-
 	old, exists := s.Namespace.views.Get(c.Name)
 	if exists && c.IfNotExists {
 		return Result{Duplicate: true}, nil
@@ -41,7 +31,10 @@ func (c *CreateView) apply(s *State) (Result, error) {
 		}
 	}
 
-	v := &wire.View{Name: c.Name, Columns: c.Columns, Query: c.Query, Created: s.time, By: audit.Names(s.by)}
+	v := &wire.View{Name: c.Name, Columns: c.Columns, Query: c.Query, Dependencies: c.Dependencies, Created: s.time, By: audit.Names(s.by)}
+	if err := s.Namespace.checkCycle(v, ""); err != nil {
+		return Result{}, err
+	}
 	if exists {
 		v.ID = old.ID
 	} else {
@@ -105,58 +98,11 @@ func (ns *Namespace) renameView(old *wire.View, to string) (Result, error) {
 	}
 	v := *old
 	v.Name = to
+	if err := ns.checkCycle(&v, old.Name); err != nil {
+		return Result{}, err
+	}
 	views := edit(&ns.views)
 	views.Delete(old.Name)
 	views.Set(to, &v)
 	return Result{}, nil
-}
-
-// Two clients can validate views concurrently, such as a view a that reads b, and b that reads a. Each validation passes, but
-// together the views form a cycle. So the command carries a hash of the definitions that were validated, and is rejected if
-// they have changed. The catalog cannot parse SQL, so every view whose name occurs in a query counts as a dependency. A false
-// match only causes another validation.
-
-// ViewsBehind returns a hash of the views that a query may read, directly or indirectly.
-func (ns *Namespace) ViewsBehind(query string) string {
-	byWord := map[string][]*wire.View{}
-	ns.views.Scan(func(name string, v *wire.View) bool {
-		_, table := wire.SplitName(name)
-		if words := wordsOf(table); len(words) > 0 {
-			byWord[words[0]] = append(byWord[words[0]], v)
-		}
-		return true
-	})
-
-	h := xxh3.New()
-	for queries := []string{query}; len(queries) > 0; queries = queries[1:] {
-		for _, word := range wordsOf(queries[0]) {
-			for _, v := range byWord[word] {
-				writeText(h, v.Name)
-				writeText(h, v.Query)
-				queries = append(queries, v.Query)
-			}
-			delete(byWord, word)
-		}
-	}
-	return fmt.Sprintf("%016x", h.Sum64())
-}
-
-// wordsOf splits a view's query or name into words of letters, digits and _, with ASCII in lower case. All non-ASCII characters count as
-// letters, so that nodes with different Unicode tables find the same words.
-func wordsOf(text string) []string {
-	lower := strings.Map(func(r rune) rune {
-		switch {
-		case 'A' <= r && r <= 'Z':
-			return r - 'A' + 'a'
-		case r == '_' || 'a' <= r && r <= 'z' || '0' <= r && r <= '9' || r >= 0x80:
-			return r
-		}
-		return ' '
-	}, text)
-	return strings.Fields(lower)
-}
-
-func writeText(h *xxh3.Hasher, text string) {
-	_, _ = h.Write(binary.AppendUvarint(nil, uint64(len(text)))) // never fails
-	_, _ = h.WriteString(text)
 }

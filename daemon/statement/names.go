@@ -8,7 +8,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -45,23 +44,14 @@ func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 	return err
 }
 
-const viewAttempts = 10 // limits retries when underlying views change concurrently
-
-// createView validates and stores a view. It retries if an underlying view changes concurrently.
+// createView validates and stores a view.
 func (n *Node) createView(ctx context.Context, v *wire.CreateView) error {
-	return retry.Policy{Attempts: viewAttempts}.Do(ctx, func() (bool, error) {
-		view, err := n.Ingester.Catalog.Read(ctx)
-		if err != nil {
-			return false, err
-		}
-		behind := view.Namespace.ViewsBehind(v.Query)
-		if err := n.CheckView(ctx, *v); err != nil {
-			return false, err
-		}
-		if err := n.CheckCaller(ctx); err != nil { // rights may have changed during the check
-			return false, err
-		}
-		_, err = n.Propose(ctx, catalog.Command{Change: &catalog.CreateView{CreateView: *v, ViewsBehind: behind}})
-		return fault.IsCode(err, fault.Conflict), err
-	})
+	if err := n.CheckView(ctx, *v); err != nil {
+		return err
+	}
+	if err := n.CheckCaller(ctx); err != nil { // rights may have changed during the check
+		return err
+	}
+	_, err := n.Propose(ctx, catalog.Command{Change: &catalog.CreateView{CreateView: *v}})
+	return err
 }

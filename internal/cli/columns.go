@@ -1,11 +1,11 @@
 package cli
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -22,8 +22,6 @@ func parseColumns(text string) ([]schema.Field, error) {
 	return fields, nil
 }
 
-var notNull = regexp.MustCompile(`(?i)\s+(not\s+)?null$`)
-
 // parseColumn parses one column: a name, in double quotes if it has a space, a type,
 // and optionally "not null".
 func parseColumn(text string) (schema.Field, error) {
@@ -32,9 +30,13 @@ func parseColumn(text string) (schema.Field, error) {
 		return schema.Field{}, err
 	}
 	f := schema.Field{Name: name, Nullable: true}
-	if m := notNull.FindStringSubmatch(rest); m != nil {
-		f.Nullable = m[1] == ""
-		rest = strings.TrimSuffix(rest, m[0])
+	words := syntax.First(rest)
+	switch n := len(words.Tokens); {
+	case words.Is(n-2, "not", "null"):
+		f.Nullable = false
+		rest = rest[:words.Tokens[n-2].Start()]
+	case n > 1 && words.Is(n-1, "null"):
+		rest = rest[:words.Tokens[n-1].Start()]
 	}
 	f.Type, err = schema.ParseType(strings.TrimSpace(rest))
 	if err != nil {
@@ -44,17 +46,14 @@ func parseColumn(text string) (schema.Field, error) {
 	return f, nil
 }
 
-// quotedName matches a quoted SQL identifier, in which double quotes are doubled.
-var quotedName = regexp.MustCompile(`^"(?:[^"]|"")*"`)
-
 func columnName(text string) (name, rest string, err error) {
 	text = strings.TrimSpace(text)
 	if strings.HasPrefix(text, `"`) {
-		m := quotedName.FindString(text)
-		if m == "" || strings.HasPrefix(text[len(m):], `"`) {
+		quoted := syntax.First(text).Tokens[0]
+		if quoted.IsUnterminated() {
 			return "", "", fault.Errorf(fault.InvalidArgument, "column %s: the closing quote is missing", text)
 		}
-		return strings.ReplaceAll(m[1:len(m)-1], `""`, `"`), text[len(m):], nil
+		return quoted.Value(), text[quoted.End():], nil
 	}
 	name, rest, ok := strings.Cut(text, " ")
 	if !ok || name == "" {

@@ -2,9 +2,9 @@ package cli
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/internal/shell"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -114,7 +115,7 @@ func runStatement(c *cobra.Command, conn *connection, out *output, s *statement,
 	err := conn.withClient(c.Context(), func(n *client.Client) error {
 		reached = true
 		if explain {
-			return explainStatement(c, out, n, s)
+			return explainStatement(c, out, n, s.Statement)
 		}
 
 		started := time.Now()
@@ -171,54 +172,46 @@ func printChange(term *terminal, result *client.Result, prefix string, started t
 	return nil
 }
 
-// explainStatement prints the plan of the built-in engine, or else DuckDB's plan.
-func explainStatement(c *cobra.Command, out *output, n *client.Client, s *statement) error {
-	if syntax.First(s.SQL).IsWrite() {
-		return fault.Errorf(fault.Unsupported, "--explain applies only to read-only statements").WithHint("explain only the statement's SELECT: tarn query --explain 'SELECT …'")
+// explainStatement prints the result of EXPLAIN as plain text, because a plan has many lines. As JSON it prints only the plan,
+// without the row that names the engine.
+func explainStatement(c *cobra.Command, out *output, n *client.Client, s wire.Statement) error {
+	isJSON := out.format == "json" || out.format == "ndjson"
+	prefix := "EXPLAIN "
+	if isJSON {
+		prefix += "(FORMAT json) "
 	}
-
-	refusal := s.refusal
-	if s.query != nil {
-		refusal = explainQuery(c, out, n, s.query)
-	}
-
-	if refusal == nil || !fault.IsCode(refusal, fault.Unsupported) && !fault.IsCode(refusal, fault.InvalidArgument) {
-		return refusal
-	}
-
-	result, err := n.Execute(c.Context(), wire.Statement{SQL: "EXPLAIN " + s.SQL, Parameters: s.Parameters})
-	if fault.IsCode(err, fault.Unsupported) {
-		return refusal // the node has no DuckDB
-	}
-
+	s.SQL = prefix + s.SQL
+	result, err := n.Execute(c.Context(), s)
 	if err != nil {
 		return err
 	}
 
-	return printPlan(out, result)
-}
-
-// printPlan prints the result of DuckDB's EXPLAIN. In the table format it prints only the last column, as plain text, because
-// the plan is a multi-line drawing.
-func printPlan(out *output, result *client.Result) error {
-	if out.format != "table" {
-		_, err := out.printRows(result.Schema(), result.Batches(), all)
-		return err
-	}
-
+	var texts []string
 	for batch, err := range result.Batches() {
 		if err != nil {
 			return err
 		}
-		texts, ok := batch.Column(int(batch.NumCols()) - 1).(*array.String)
-		if !ok {
-			return fault.Errorf(fault.Internal, "the query plan from the node is not text; its schema is %s", batch.Schema())
-		}
-		for i := range texts.Len() {
-			fmt.Fprintln(out.stdout, texts.Value(i))
+		for row := range int(batch.NumRows()) {
+			texts = append(texts, strings.Clone(batch.Column(1).ValueStr(row)))
 		}
 	}
+	if !isJSON {
+		return printPlan(out, strings.Join(texts, "\n"))
+	}
 
+	var plan any
+	if err := json.Unmarshal([]byte(texts[len(texts)-1]), &plan); err != nil {
+		return fault.Errorf(fault.Internal, "the query plan from the node is not JSON: %w", err)
+	}
+	return out.printMessage(plan, nil)
+}
+
+func printPlan(out *output, plan string) error {
+	for line := range strings.Lines(plan) {
+		if err := out.printWrapped(sink.Printable(strings.TrimSuffix(line, "\n"))); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -282,21 +275,7 @@ func explainQuery(c *cobra.Command, out *output, n *client.Client, q *expr.Query
 	if err != nil {
 		return err
 	}
-	return out.printMessage(e, func() error {
-		for _, step := range e.Plan {
-			if err := out.printWrapped(step); err != nil {
-				return err
-			}
-		}
-		return out.printPairs([]pair{
-			{"query", e.Query},
-			{"version", fmt.Sprint(e.Version)},
-			{"segments", fmt.Sprintf("read %d of %d (%d pruned by partition, %d by zone map)", e.SegmentsRead, e.Segments, e.PrunedPartition, e.PrunedZone)},
-			{"blocks", fmt.Sprintf("read %d of %d (%d pruned by index)", e.BlocksRead, e.Blocks, e.BlocksByIndex)},
-			{"rows", fmt.Sprintf("read %d of %d", e.RowsRead, e.Rows)},
-			{"columns", strings.Join(e.Columns, ", ")},
-		})
-	})
+	return out.printMessage(e, func() error { return printPlan(out, e.String()) })
 }
 
 // unquoted returns the error for a query without quotes. For
@@ -314,13 +293,13 @@ func unquoted(args []string) error {
 
 	e := fault.Errorf(fault.InvalidArgument, "%s", message)
 	query := strings.Join(restored, " ")
-	if hasCondition.MatchString(query) && !strings.Contains(query, "'") {
+	if slices.ContainsFunc(syntax.First(query).Tokens, startsCondition) && !strings.Contains(query, "'") {
 		return e.WithHint(`put string literals in single quotes, and the query in double quotes: tarn query "SELECT … WHERE country = 'IT'"`)
 	}
 	return e.WithHint("tarn query '%s'", strings.ReplaceAll(query, "'", `'\''`))
 }
 
-var hasCondition = regexp.MustCompile(`(?i)\b(where|having)\b`)
+func startsCondition(t syntax.Token) bool { return t.Is("where") || t.Is("having") }
 
 // shellFiles returns the names that a shell puts in place of a star, sorted.
 func shellFiles(dir string) (names []string) {

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -38,8 +39,32 @@ func (p *parser) createView() *Change {
 		v.Columns = p.names()
 	}
 	p.expect("AS")
-	v.Query = p.rest()
+	p.viewQuery(v)
 	return &Change{CreateView: v, Schema: in}
+}
+
+// viewQuery reads the rest of the statement as a view's query. Semicolons and comments after its last token are not stored, so
+// that the text can be embedded in other statements.
+func (p *parser) viewQuery(v *wire.CreateView) {
+	end := len(p.in)
+	for end > p.pos && p.in[end-1].is(";") {
+		end--
+	}
+	query := p.outline.Until(end).From(p.pos)
+	switch {
+	case len(query.Tokens) == 0:
+		p.syntaxError()
+	case query.Parameters() > 0:
+		p.fail(unsupported("a parameter in a view").WithHint("write the value as a literal, or filter the view in the query that reads it"))
+	}
+	p.pos = len(p.in)
+
+	v.Query = query.String()
+	for _, t := range query.Tables() {
+		v.Dependencies = append(v.Dependencies, wire.JoinName(t.Schema, t.Name))
+	}
+	slices.Sort(v.Dependencies)
+	v.Dependencies = slices.Compact(v.Dependencies)
 }
 
 // dropView parses the rest of DROP VIEW [IF EXISTS] name.

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -18,6 +19,8 @@ type Statement struct {
 	Query   *expr.Query // a query that the node's engine may be able to run
 	Change  *Change
 	Refusal error // why the statement is not in the engine's grammar; tarn-sqld may still run it
+
+	Explain *syntax.Explain // not nil: Query or Refusal is that of the explained query
 }
 
 // ParseStatement parses a client's statement. It returns an error only if neither engine can run the statement.
@@ -32,6 +35,9 @@ func ParseStatement(source wire.Statement) (*Statement, error) {
 	if wanted := p.outline.Parameters(); wanted != len(source.Parameters) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the statement has %s, but got %s", fault.Count(wanted, "parameter"), fault.Count(len(source.Parameters), "value")).
 			WithHint("pass one value for each ? or $n: tarn query --param VALUE …, or client.SQL(ctx, statement, value)")
+	}
+	if p.sees("EXPLAIN") {
+		return p.explain(source)
 	}
 	return p.statementOf(source)
 }

@@ -204,7 +204,8 @@ func restoreViews(ctx context.Context, e *engine.Engine, b *Backup) error {
 			if _, exists := e.Catalog.View().Namespace.View(v.Name); exists {
 				continue
 			}
-			_, err := e.Catalog.Change(ctx, catalog.Command{Copied: true, Change: &catalog.CreateView{CreateView: wire.CreateView{Name: v.Name, Columns: v.Columns, Query: v.Query}}})
+			create := wire.CreateView{Name: v.Name, Columns: v.Columns, Query: v.Query, Dependencies: v.Dependencies}
+			_, err := e.Catalog.Change(ctx, catalog.Command{Copied: true, Change: &catalog.CreateView{CreateView: create}})
 			if err != nil {
 				later = append(later, v)
 				failed = err

@@ -122,6 +122,8 @@ type Plan struct {
 	older     map[int]olderTypes // by schema of the segment
 
 	places map[*catalog.Segment]int // position in the snapshot, for row ids
+
+	analyzed *readCount // nil outside Analyze
 }
 
 // input is a table column that the query reads, and the first stage (filter, sort or output) that needs it.

@@ -141,6 +141,9 @@ func (p *Plan) blockResults(ctx context.Context, o Opener, accept format.Feature
 			return nil, &failure{t.nth, err}
 		}
 		p.opts.Meter.Done(t.count())
+		if p.analyzed != nil && p.readsRows(t) {
+			p.analyzed.add(t)
+		}
 		if out != nil {
 			out.nth = t.nth
 		}

@@ -117,6 +117,9 @@ func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topR
 	bound := newTopBound(best.window)
 	find := func(ctx context.Context, t rankedTask) (*topResult, error) {
 		defer p.opts.Meter.Done(t.count())
+		if p.analyzed != nil && !bound.excludes(t) {
+			p.analyzed.add(t.task)
+		}
 		return findTopInBlock(ctx, p, t, bound)
 	}
 	workers := &ordered.Workers[rankedTask, *topResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: find}

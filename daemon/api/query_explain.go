@@ -1,0 +1,84 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
+	"google.golang.org/grpc/metadata"
+)
+
+// explainSchema is the result schema of EXPLAIN in DuckDB, and so in the node's engine too.
+var explainSchema = arrow.NewSchema([]arrow.Field{
+	{Name: "explain_key", Type: arrow.BinaryTypes.String, Nullable: true},
+	{Name: "explain_value", Type: arrow.BinaryTypes.String, Nullable: true},
+}, nil)
+
+// explain handles wire.ActionExplain.
+func (s *queries) explain(ctx context.Context, q expr.Query) (_ wire.Explanation, err error) {
+	var p prepared
+	p.plan, p.pinned, err = s.plan(ctx, &q, nil)
+	if err != nil {
+		return wire.Explanation{}, err
+	}
+	return s.explanation(ctx, p, false)
+}
+
+// explanation describes a planned query. With analyze it also runs the query, and discards the rows.
+func (s *queries) explanation(ctx context.Context, p prepared, analyze bool) (wire.Explanation, error) {
+	defer s.engine.InUse.Begin(p.plan.Version())(false)
+	e, err := p.plan.Explain(ctx, s.engine.Readers, s.exchange(ctx))
+	e.Query = sql.Format(p.pinned)
+	if err == nil && analyze {
+		e.Actual, err = p.plan.Analyze(ctx, s.engine.Readers, s.exchange(ctx))
+	}
+	if err != nil {
+		return e, scanError(ctx, err)
+	}
+	return e, nil
+}
+
+// sendExplain answers the EXPLAIN of a query that the node's engine runs. As in tarn-sqld, the first row names the engine, and
+// the second has the plan.
+func (s *queries) sendExplain(ctx context.Context, p prepared, stream flight.FlightService_DoGetServer) error {
+	if format := p.Explain.Format; format != "" && format != "json" {
+		return fault.Errorf(fault.Unsupported, "the node's engine runs this query, and has no EXPLAIN format %s", format).WithHint("use FORMAT text or json")
+	}
+	e, err := s.explanation(ctx, p, p.Explain.Analyze)
+	if err != nil {
+		return err
+	}
+
+	key := "physical_plan"
+	if p.Explain.Analyze {
+		key = "analyzed_plan"
+	}
+	plan := e.String()
+	if p.Explain.Format == "json" {
+		encoded, _ := json.Marshal(e) // never fails
+		plan = string(encoded)
+	}
+
+	b := array.NewRecordBuilder(memory.DefaultAllocator, explainSchema)
+	defer b.Release()
+	b.Field(0).(*array.StringBuilder).AppendValues([]string{"tarn", key}, nil)
+	b.Field(1).(*array.StringBuilder).AppendValues([]string{"the node's engine runs this statement", plan}, nil)
+	rows := b.NewRecordBatch()
+	defer rows.Release()
+
+	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, "0")); err != nil { // no version, because the result cannot be read again
+		return err
+	}
+	w := wire.NewBatchWriter(stream, explainSchema, true)
+	if err := w.Write(rows, nil); err != nil {
+		return err
+	}
+	return w.Close()
+}

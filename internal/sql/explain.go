@@ -1,0 +1,25 @@
+package sql
+
+import (
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// explain parses EXPLAIN [ANALYZE] [(option, …)] query. Statements that write are refused, so that EXPLAIN never changes rows.
+func (p *parser) explain(source wire.Statement) (*Statement, error) {
+	prefix, err := p.outline.Explain()
+	if err != nil {
+		return nil, fault.Errorf(fault.Unsupported, "%w", err).WithHint("EXPLAIN (ANALYZE, FORMAT json) SELECT …")
+	}
+	if explained := p.outline.From(prefix.End); explained.IsWrite() {
+		return nil, unsupported("EXPLAIN of " + explained.Verb()).
+			WithHint("explain a SELECT with the same FROM and WHERE; tarn query --dry-run counts the rows that a statement would change")
+	}
+
+	p.pos = prefix.End
+	s, err := p.statementOf(source)
+	if err == nil {
+		s.Explain = &prefix
+	}
+	return s, err
+}
