@@ -58,16 +58,14 @@ func (c columnReader) column(t arrow.DataType, n int) (*array.Data, error) {
 func (c columnReader) values(t arrow.DataType, n int, validity *memory.Buffer, nulls int) (_ *array.Data, err error) {
 	bufs := []*memory.Buffer{validity}
 	var children []arrow.ArrayData
-	switch t := t.(type) {
+	switch t := schema.StorageType(t).(type) {
 	case *arrow.BooleanType:
 		bufs, err = c.bools(bufs, n)
 	case *arrow.StringType, *arrow.BinaryType:
 		bufs, err = c.strings(bufs, n)
 	case *arrow.FixedSizeBinaryType:
 		bufs, err = c.fixed(bufs, t.ByteWidth, n)
-	case *schema.UUIDType:
-		bufs, err = c.fixed(bufs, t.Bytes(), n)
-	case *arrow.Decimal128Type:
+	case *arrow.Decimal128Type, *arrow.MonthDayNanoIntervalType:
 		bufs, err = c.wide(bufs, n)
 	case *arrow.StructType:
 		children, err = c.children(t, n)

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // The type of a column defines the order of its parts in a page:
@@ -19,7 +20,8 @@ import (
 //	bool            bits
 //	words           integers
 //	decimal         wide integers
-//	string, binary  strings; fixed[n] and uuid too, all of one length
+//	interval        wide integers: months, days and nanoseconds, from the low bits on
+//	string, binary  strings; json too; fixed[n] and uuid too, all of one length
 //	struct          its children, each a column
 //	list            lengths (Word32), then the elements, a column
 //	map             lengths, then the keys, a column, and the values, a column
@@ -30,7 +32,7 @@ func putColumn(e *codec.Encoder, a arrow.Array) error {
 		return err
 	}
 
-	switch a := a.(type) {
+	switch a := schema.Storage(a).(type) {
 	case *array.Boolean:
 		return putBools(e, a)
 	case *array.String:
@@ -39,9 +41,7 @@ func putColumn(e *codec.Encoder, a arrow.Array) error {
 		return e.PutStrings(stringsOf(a, a.ValueOffsets(), a.ValueBytes()))
 	case *array.FixedSizeBinary:
 		return putFixed(e, a)
-	case array.ExtensionArray:
-		return putFixed(e, a.Storage().(*array.FixedSizeBinary))
-	case *array.Decimal128:
+	case *array.Decimal128, *array.MonthDayNanoInterval:
 		return e.PutWide(filledWide(a))
 	case *array.Struct:
 		return putChildren(e, a)
@@ -169,8 +169,8 @@ func firstValid(a arrow.Array) int {
 	return 0
 }
 
-// filledWide returns the values of a decimal array, with each null replaced by a neighbouring value (see filled).
-func filledWide(a *array.Decimal128) []uint64 {
+// filledWide returns the values of a decimal or interval array, with each null replaced by a neighbouring value (see filled).
+func filledWide(a arrow.Array) []uint64 {
 	v := rowsIn[uint64](a, 2)
 	if a.NullN() == 0 {
 		return v

@@ -28,7 +28,7 @@ var everyType = []string{
 }
 
 // newerTypes are younger than the golden files.
-var newerTypes = []string{"uuid", "struct<l: list<uuid>, m: map<uuid, fixed[2]>>"}
+var newerTypes = []string{"uuid", "struct<l: list<uuid>, m: map<uuid, fixed[2]>>", "JSON", "INTERVAL", "MAP(INTERVAL, JSON[])"}
 
 func parseType(t testing.TB, text string) arrow.DataType {
 	t.Helper()
@@ -192,7 +192,13 @@ func (r *random) append(b array.Builder) {
 	case *array.FixedSizeBinaryBuilder:
 		v := fmt.Sprintf("%016x", r.bits())
 		b.Append([]byte(v[:b.Type().(*arrow.FixedSizeBinaryType).ByteWidth]))
-	case *array.ExtensionBuilder: // of UUIDs
+	case *array.MonthDayNanoIntervalBuilder:
+		b.Append(arrow.MonthDayNanoInterval{Months: int32(r.bits()), Days: int32(r.bits()), Nanoseconds: int64(r.bits())})
+	case *array.ExtensionBuilder:
+		if documents, ok := b.StorageBuilder().(*array.StringBuilder); ok {
+			documents.Append(fmt.Sprintf("{\"a\":\n%d}", r.bits()))
+			break
+		}
 		b.StorageBuilder().(*array.FixedSizeBinaryBuilder).Append([]byte(fmt.Sprintf("%016x", r.bits())))
 	case *array.Date32Builder:
 		b.Append(arrow.Date32(r.bits()))

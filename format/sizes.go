@@ -21,7 +21,7 @@ type Sizes struct {
 type LeafSize struct {
 	Entries int
 	Values  int // entries that are not null
-	Bytes   int // total size of the values, if they are text
+	Bytes   int // total size of the values, if they are text; of their text, if they are intervals
 
 	// Distinct is the size of the page's dictionary. It is zero for nested columns and pages without a dictionary.
 	Distinct codec.Distinct
@@ -41,7 +41,9 @@ func (l LeafSize) bounds(t arrow.DataType, depth, blocks int) schema.FileBounds 
 	inArrow := depth * (blocks*headerRoom + 4*l.Entries + l.Entries/8) // offsets and validity
 
 	switch {
-	case !isText(t):
+	case schema.IsInterval(t):
+		return schema.FileBounds{Parquet: int64(inParquet + 4*l.Values + l.Bytes), Arrow: int64(inArrow + l.Entries*schema.BitWidth(t)/8)}
+	case !schema.HasLeaves(t):
 		width := (schema.BitWidth(t) + 7) / 8
 		inParquet += l.Values * max(4, width)
 		inArrow += l.Entries * width
@@ -98,11 +100,25 @@ func LeafSizesOf(a arrow.Array) []LeafSize {
 	out := make([]LeafSize, len(leaves))
 	for i, l := range leaves {
 		out[i] = LeafSize{Entries: l.Entries, Values: l.Count()}
-		if isText(l.Values.DataType()) {
+		switch {
+		case schema.IsInterval(l.Type):
+			out[i].Bytes = formattedBytes(l)
+		case schema.HasLeaves(l.Type):
 			out[i].Bytes = textBytes(l.Values, l.Rows)
 		}
 	}
 	return out
+}
+
+// formattedBytes returns the total length of a leaf column's values as text.
+func formattedBytes(l schema.Leaf) (n int) {
+	var text []byte
+	appendText := schema.TextOf(l.Values)
+	for i := range l.Count() {
+		text = appendText(text[:0], l.Row(i))
+		n += len(text)
+	}
+	return n
 }
 
 // textBytes returns the total byte length of the given rows of a string or binary array, or of all non-null rows if rows is nil.

@@ -24,6 +24,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // MaxBoundBytes is the largest size of a string or binary bound in a Zone.
@@ -134,13 +135,7 @@ func IsOrdinal(t arrow.DataType) bool {
 }
 
 // Bounded reports whether values of column type t have an order, so that zone maps can have bounds and other indexes can be built.
-func Bounded(t arrow.DataType) bool {
-	switch t.ID() {
-	case arrow.LIST, arrow.STRUCT, arrow.MAP:
-		return false
-	}
-	return true
-}
+func Bounded(t arrow.DataType) bool { return schema.HasOrder(t) }
 
 // AppendKey appends the byte-comparable index key of value i of arr to dst. bytes.Compare orders keys like their values. The
 // value must not be null, and its type must be Bounded.

@@ -1,6 +1,7 @@
 package schema_test
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -77,7 +78,13 @@ func drawValue(t *rapid.T, b array.Builder, nullable bool) {
 	case *array.FixedSizeBinaryBuilder:
 		w := b.Type().(*arrow.FixedSizeBinaryType).ByteWidth
 		b.Append(rapid.SliceOfN(rapid.Byte(), w, w).Draw(t, "bytes"))
-	case *array.ExtensionBuilder: // of UUIDs
+	case *array.MonthDayNanoIntervalBuilder:
+		b.Append(arrow.MonthDayNanoInterval{Months: int32(drawInt(t, 32)), Days: int32(drawInt(t, 32)), Nanoseconds: drawInt(t, 64)})
+	case *array.ExtensionBuilder:
+		if documents, ok := b.StorageBuilder().(*array.StringBuilder); ok {
+			documents.Append(fmt.Sprintf("[%d,\n\"é\"]", drawInt(t, 8)))
+			break
+		}
 		b.StorageBuilder().(*array.FixedSizeBinaryBuilder).Append(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "uuid"))
 	case *array.Date32Builder:
 		b.Append(arrow.Date32(drawInt(t, 32)))

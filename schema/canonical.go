@@ -18,8 +18,9 @@ const MaxDepth = 32
 //	date64                               date32
 //	decimal32, decimal64                 decimal128
 //	null                                 string
-//	intervals, decimal256                string with the text of TextOf
-//	extension types                      their storage type, but UUID stays
+//	intervals                            Interval
+//	decimal256                           string with the text of TextOf
+//	extension types                      their storage type, but UUID and JSON stay
 //
 // It returns an error for other types, such as unions, and for parameters without
 // a text form (a decimal without digits, two struct fields with the same name).
@@ -27,8 +28,8 @@ func Canonical(t arrow.DataType) (arrow.DataType, error) {
 	return canonical(t, false, 0)
 }
 
-// ResultType returns the type that values of t have in query results. It equals Canonical, except that intervals become
-// Interval and decimal256 is kept. Tables cannot store these two types.
+// ResultType returns the type that values of t have in query results. It equals Canonical, except that decimal256
+// is kept, which tables cannot store.
 func ResultType(t arrow.DataType) (arrow.DataType, error) { return canonical(t, true, 0) }
 
 func canonical(t arrow.DataType, inResult bool, depth int) (arrow.DataType, error) {
@@ -49,10 +50,7 @@ func canonical(t arrow.DataType, inResult bool, depth int) (arrow.DataType, erro
 	case *arrow.LargeBinaryType, *arrow.BinaryViewType:
 		return arrow.BinaryTypes.Binary, nil
 	case *arrow.MonthIntervalType, *arrow.DayTimeIntervalType, *arrow.MonthDayNanoIntervalType:
-		if inResult {
-			return Interval, nil
-		}
-		return arrow.BinaryTypes.String, nil
+		return Interval, nil
 	case *arrow.Decimal256Type:
 		if inResult {
 			return t, checkParameters(t)
@@ -71,6 +69,9 @@ func canonical(t arrow.DataType, inResult bool, depth int) (arrow.DataType, erro
 	case arrow.ExtensionType:
 		if IsUUID(t) && arrow.TypeEqual(t.StorageType(), UUID.Storage) {
 			return UUID, nil
+		}
+		if IsJSON(t) {
+			return JSON, nil
 		}
 		return canonical(t.StorageType(), inResult, depth+1)
 	case *arrow.MapType:

@@ -44,7 +44,12 @@ func canonicalize(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arr
 
 	switch a := a.(type) {
 	case array.ExtensionArray:
-		return canonicalize(mem, a.Storage(), want)
+		storage, err := canonicalize(mem, a.Storage(), StorageType(want))
+		if err != nil {
+			return nil, err
+		}
+		defer storage.Release()
+		return withType(storage, want), nil
 	case *array.Null:
 		return array.MakeArrayOfNull(mem, want, a.Len()), nil
 	case *array.Dictionary:
@@ -59,8 +64,8 @@ func canonicalize(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arr
 		return copyBytes(a, array.NewBinaryBuilder(mem, arrow.BinaryTypes.Binary))
 	case *array.BinaryView:
 		return copyBytes(a, array.NewBinaryBuilder(mem, arrow.BinaryTypes.Binary))
-	case *array.MonthInterval, *array.DayTimeInterval, *array.MonthDayNanoInterval:
-		return intervals(mem, a, want)
+	case *array.MonthInterval, *array.DayTimeInterval:
+		return intervals(mem, a), nil
 	case *array.Decimal256:
 		return convertScalars(mem, a, want)
 	case *array.Date64:

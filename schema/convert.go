@@ -10,11 +10,11 @@ import (
 
 // A column can be converted to any type that represents its values exactly:
 //
-//	int32         → decimal(12,2)           5 → 5.00
-//	int64         → float64                 only up to 2^53
-//	date          → timestamp[us]           2024-05-01 → 2024-05-01 00:00:00
-//	struct<a: …>  → struct<a: …, b: …>      b is null
-//	any scalar    → string                  as it is shown
+//	INTEGER       → DECIMAL(12,2)           5 → 5.00
+//	BIGINT        → DOUBLE                  only up to 2^53
+//	DATE          → TIMESTAMP               2024-05-01 → 2024-05-01 00:00:00
+//	STRUCT(a …)   → STRUCT(a …, b …)        b is null
+//	any scalar    → VARCHAR                 as it is shown
 //
 // Widens is the stricter relation: it also keeps the index keys, so that zone maps and indexes of old segments stay valid as
 // they are.
@@ -39,6 +39,8 @@ func Converts(from, to arrow.DataType) Exactness {
 		return convertsNested(from, to)
 	case to.ID() == arrow.STRING:
 		return allIf(from.ID() != arrow.BINARY && from.ID() != arrow.FIXED_SIZE_BINARY)
+	case from.ID() == arrow.STRING && IsJSON(to), from.ID() == arrow.DURATION && IsInterval(to):
+		return SomeValues
 	case isExact(from):
 		return convertsNumber(from, to)
 	}
@@ -199,7 +201,11 @@ func convertsNested(from, to arrow.DataType) Exactness {
 	return out
 }
 
+// HasOrder reports whether storage orders the values of a canonical type. Only such types have zone map bounds, and can be keys or
+// indexed. Equal intervals differ in their bytes (1 month and 30 days), and so do equal JSON documents.
+func HasOrder(t arrow.DataType) bool { return !arrow.IsNested(t.ID()) && !IsJSON(t) && !IsInterval(t) }
+
 // KeepsOrder reports whether Convert preserves the sort order of values between the two types.
 func KeepsOrder(from, to arrow.DataType) bool {
-	return Converts(from, to) != NoValues && !arrow.IsNested(from.ID()) && (to.ID() != arrow.STRING || from.ID() == arrow.STRING)
+	return Converts(from, to) != NoValues && HasOrder(to) && (to.ID() != arrow.STRING || from.ID() == arrow.STRING)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // Convert converts a to the target type without loss. It fails if the target cannot represent a value exactly, or if the types
-// are not convertible (see Converts). a is not modified.
+// are not convertible (see Converts). a is not modified. Strings that become JSON are not parsed: see CheckValues.
 func Convert(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	from := a.DataType()
 	switch {
@@ -19,6 +19,10 @@ func Convert(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Arra
 		return WidenArray(mem, a, to)
 	case Converts(from, to) == NoValues:
 		return nil, fmt.Errorf("cannot convert %s to %s", TypeText(from), TypeText(to))
+	case IsJSON(from), IsJSON(to):
+		return withType(a, to), nil
+	case IsInterval(to):
+		return durationsAsIntervals(mem, a.(*array.Duration))
 	}
 	switch a := a.(type) {
 	case *array.Struct:

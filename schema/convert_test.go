@@ -85,7 +85,8 @@ func TestNothingConvertsBack(t *testing.T) {
 		for _, to := range types {
 			there := schema.Converts(from, to)
 			back := schema.Converts(to, from)
-			if !arrow.TypeEqual(from, to) && there != schema.NoValues && back != schema.NoValues {
+			sameBytes := arrow.TypeEqual(schema.StorageType(from), schema.StorageType(to)) // as JSON and VARCHAR
+			if !sameBytes && there != schema.NoValues && back != schema.NoValues {
 				t.Errorf("%s and %s convert into each other", from, to)
 			}
 			if schema.Widens(from, to) && (there != schema.AllValues || !schema.KeepsOrder(from, to)) {

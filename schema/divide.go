@@ -60,7 +60,7 @@ type partValues struct {
 }
 
 func (d Division) values(t arrow.DataType, batches []arrow.Array) ([]partValues, error) {
-	switch t := t.(type) {
+	switch t := StorageType(t).(type) {
 	case *arrow.StringType, *arrow.BinaryType:
 		return divideTexts(d, batches)
 	case *arrow.BooleanType:

@@ -125,7 +125,7 @@ func divideTexts(d Division, batches []arrow.Array) ([]partValues, error) {
 
 // textOf returns a string or binary array's offsets, and its data buffer starting at the first value.
 func textOf(a arrow.Array) (offsets []int32, data []byte) {
-	switch a := a.(type) {
+	switch a := Storage(a).(type) {
 	case *array.String:
 		return a.ValueOffsets(), a.ValueBytes()
 	case *array.Binary:

@@ -9,15 +9,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// Interval is the type of SQL's INTERVAL in query results. A value has separate months, days and nanoseconds, because months
-// and days vary in length. Tables cannot have this type; they store the text that AppendInterval writes.
+// Interval is the type of SQL's INTERVAL. A value has separate months, days and nanoseconds, because months and days vary in length. Stored
+// values are whole microseconds, as in DuckDB and PostgreSQL (see CheckValues).
 var Interval = arrow.FixedWidthTypes.MonthDayNanoInterval
 
-// Maximum text lengths of a formatted interval and a formatted decimal256.
-const (
-	maxIntervalText = len("-178956970 years -11 months -2147483648 days -2562047:47:16.854775808")
-	maxDecimalText  = len("-0.") + 76
-)
+// IsInterval reports whether t is Interval.
+func IsInterval(t arrow.DataType) bool { return t.ID() == arrow.INTERVAL_MONTH_DAY_NANO }
 
 // AppendInterval formats an interval in DuckDB's syntax: 1 year 2 months 3 days 04:05:06.5.
 func AppendInterval(dst []byte, months, days, nanos int64) []byte {
@@ -67,8 +64,8 @@ func AppendHours(dst []byte, nanos int64) []byte {
 	return bytes.TrimRight(appendDigits(append(dst, '.'), uint64(fraction), 9), "0")
 }
 
-// intervals converts an array of any Arrow interval type to want, which is Interval or string.
-func intervals(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arrow.Array, error) {
+// intervals converts an array of Arrow's month or day-time intervals to Interval.
+func intervals(mem memory.Allocator, a arrow.Array) arrow.Array {
 	b := array.NewMonthDayNanoIntervalBuilder(mem)
 	defer b.Release()
 	b.Reserve(a.Len())
@@ -80,24 +77,15 @@ func intervals(mem memory.Allocator, a arrow.Array, want arrow.DataType) (arrow.
 			b.Append(value(i))
 		}
 	}
-
-	values := b.NewArray()
-	if want.ID() != arrow.STRING {
-		return values, nil
-	}
-	defer values.Release()
-	return convertScalars(mem, values, want)
+	return b.NewArray()
 }
 
 func intervalsOf(a arrow.Array) func(i int) arrow.MonthDayNanoInterval {
-	switch a := a.(type) {
-	case *array.MonthInterval:
+	if a, ok := a.(*array.MonthInterval); ok {
 		return func(i int) arrow.MonthDayNanoInterval { return arrow.MonthDayNanoInterval{Months: int32(a.Value(i))} }
-	case *array.DayTimeInterval:
-		return func(i int) arrow.MonthDayNanoInterval {
-			v := a.Value(i)
-			return arrow.MonthDayNanoInterval{Days: v.Days, Nanoseconds: int64(v.Milliseconds) * 1_000_000}
-		}
 	}
-	return a.(*array.MonthDayNanoInterval).Value
+	return func(i int) arrow.MonthDayNanoInterval {
+		v := a.(*array.DayTimeInterval).Value(i)
+		return arrow.MonthDayNanoInterval{Days: v.Days, Nanoseconds: int64(v.Milliseconds) * 1_000_000}
+	}
 }

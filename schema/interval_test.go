@@ -24,10 +24,25 @@ func TestAppendInterval(t *testing.T) {
 		if got := string(schema.AppendInterval(nil, v[0], v[1], v[2])); got != want {
 			t.Errorf("AppendInterval(%v): got %q; want %q", v, got, want)
 		}
+		if got, ok := schema.ParseInterval(want); !ok || [3]int64{int64(got.Months), int64(got.Days), got.Nanoseconds} != v {
+			t.Errorf("ParseInterval(%q): got %v, %v; want %v", want, got, ok, v)
+		}
 	}
 }
 
-// TestResultsKeepTypes: results have intervals and wide decimals, also inside of others; tables have their text.
+func TestParseInterval(t *testing.T) {
+	for text, want := range map[string]string{
+		"1 year -2 mons +3 days -04:05:06": "10 months 3 days -04:05:06", "-1 days +23:00:00": "-1 day 23:00:00", "2 Weeks 1.5 hours": "14 days 01:30:00",
+		"": "", "1": "", "1.5 days": "", "1e3 days": "", "1/2 hours": "", "1 fortnight": "", "00:60:00": "", "00:-1:00": "", "2147483648 days": "", "2562048 hours": "",
+	} {
+		v, ok := schema.ParseInterval(text)
+		if got := string(schema.AppendInterval(nil, int64(v.Months), int64(v.Days), v.Nanoseconds)); ok != (want != "") || ok && got != want {
+			t.Errorf("ParseInterval(%q): got %s, %v; want %q", text, got, ok, want)
+		}
+	}
+}
+
+// TestResultsKeepTypes: results have wide decimals, also nested; tables have their text. Both have one interval type.
 func TestResultsKeepTypes(t *testing.T) {
 	wide := &arrow.Decimal256Type{Precision: 39, Scale: 2}
 	for _, c := range []struct {
@@ -36,11 +51,10 @@ func TestResultsKeepTypes(t *testing.T) {
 		result, text string // types
 		values       string // as text
 	}{
-		{arrow.FixedWidthTypes.MonthInterval, `[{"months": 14}, null]`, "INTERVAL", "VARCHAR", `["1 year 2 months" (null)]`},
-		{arrow.FixedWidthTypes.DayTimeInterval, `[{"days": 2, "milliseconds": -1500}]`, "INTERVAL", "VARCHAR", `["2 days -00:00:01.5"]`},
-		{schema.Interval, `[{"months": 1, "days": 0, "nanoseconds": 0}]`, "INTERVAL", "VARCHAR", `["1 month"]`},
+		{arrow.FixedWidthTypes.MonthInterval, `[{"months": 14}, null]`, "INTERVAL", "INTERVAL", `[{14 0 0} (null)]`},
+		{arrow.FixedWidthTypes.DayTimeInterval, `[{"days": 2, "milliseconds": -1500}]`, "INTERVAL", "INTERVAL", `[{0 2 -1500000000}]`},
 		{wide, `["1234567890123456789012345678901234567.89", "-0.05", null]`, "DECIMAL(39,2)", "VARCHAR", `["1234567890123456789012345678901234567.89" "-0.05" (null)]`},
-		{arrow.ListOf(schema.Interval), `[[{"months": 1, "days": 0, "nanoseconds": 0}], null]`, "INTERVAL[]", "VARCHAR[]", `[["1 month"] (null)]`},
+		{arrow.ListOf(schema.Interval), `[[{"months": 1, "days": 0, "nanoseconds": 0}], null]`, "INTERVAL[]", "INTERVAL[]", `[[{1 0 0}] (null)]`},
 		{arrow.MapOf(arrow.BinaryTypes.String, wide), `[[{"key": "a", "value": "5.00"}]]`, "MAP(VARCHAR, DECIMAL(39,2))", "MAP(VARCHAR, VARCHAR)", ""},
 	} {
 		in := fromJSON(t, c.typ, c.json)

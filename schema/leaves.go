@@ -9,7 +9,8 @@ import (
 // al., VLDB 2010) that Parquet stores. A list [[1,2],null] has the entries 1, 2 and null, with the repetition levels 0, 2 and
 // 1.
 type Leaf struct {
-	Values  arrow.Array // the array of the leaf; some of its values may have no entry
+	Type    arrow.DataType
+	Values  arrow.Array // the Storage of the leaf; some of its values may have no entry
 	Entries int         // values, nulls and empty lists
 	Rows    []int32     // positions in Values of the entries that are not null, in order; nil: all of Values
 
@@ -26,12 +27,20 @@ func (l *Leaf) Count() int {
 	return len(l.Rows)
 }
 
+// Row returns the position in Values of non-null entry i.
+func (l *Leaf) Row(i int) int {
+	if l.Rows == nil {
+		return i
+	}
+	return int(l.Rows[i])
+}
+
 // Leaves shreds a column into its primitive leaf columns, from left to right, as Parquet stores them. The type must be
 // canonical. Struct fields, list elements and map values can be null, map keys cannot; nullable says whether the column itself
 // can. The leaves share a's memory.
 func Leaves(a arrow.Array, nullable bool) []Leaf {
 	if _, nested := a.(interface{ NumField() int }); a.NullN() == 0 && !nested && !isList(a) {
-		l := Leaf{Values: a, Entries: a.Len()}
+		l := Leaf{Type: a.DataType(), Values: Storage(a), Entries: a.Len()}
 		if nullable {
 			l.MaxDef = 1
 		}
@@ -88,7 +97,7 @@ func leafOf(a arrow.Array, in slots) Leaf {
 			rows = append(rows, at)
 		}
 	}
-	return Leaf{Values: a, Entries: len(in.at), Rows: rows, Def: in.def, Rep: in.rep, MaxDef: in.maxDef, MaxRep: in.maxRep}
+	return Leaf{Type: a.DataType(), Values: Storage(a), Entries: len(in.at), Rows: rows, Def: in.def, Rep: in.rep, MaxDef: in.maxDef, MaxRep: in.maxRep}
 }
 
 // nulls descends into a nullable field during Dremel shredding: it returns the same entries, with the definition level
@@ -145,17 +154,18 @@ func (s *slots) add(at int32, def, rep uint8) {
 	s.rep = append(s.rep, rep)
 }
 
-// HasLeaves reports whether the size of a column depends on its values, because it is text, binary or nested.
+// HasLeaves reports whether the size of a column depends on its values, because it is text, binary or nested. Intervals count,
+// because Parquet files hold their text.
 func HasLeaves(t arrow.DataType) bool {
-	_, fixed := t.(arrow.FixedWidthDataType)
-	return !fixed && !IsUUID(t)
+	_, fixed := StorageType(t).(arrow.FixedWidthDataType)
+	return !fixed || IsInterval(t)
 }
 
 // EachLeaf calls visit for each primitive (leaf) type within a column type, from left to right, with its nesting depth. A
 // non-nested type has depth 1.
 func EachLeaf(t arrow.DataType, visit func(leaf arrow.DataType, depth int)) {
-	nested, ok := t.(arrow.NestedType)
-	if !ok || IsUUID(t) {
+	nested, ok := StorageType(t).(arrow.NestedType)
+	if !ok {
 		visit(t, 1)
 		return
 	}
@@ -171,9 +181,4 @@ func CountLeaves(t arrow.DataType) (n int) {
 }
 
 // BitWidth returns a value's in-memory width in bits. t must be a fixed-width type or UUID.
-func BitWidth(t arrow.DataType) int {
-	if IsUUID(t) {
-		return 128
-	}
-	return t.(arrow.FixedWidthDataType).BitWidth()
-}
+func BitWidth(t arrow.DataType) int { return StorageType(t).(arrow.FixedWidthDataType).BitWidth() }

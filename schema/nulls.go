@@ -1,8 +1,6 @@
 package schema
 
 import (
-	"slices"
-
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -17,10 +15,7 @@ func WithNullBuffers(a arrow.Array) arrow.Array {
 }
 
 func holdsNull(t arrow.DataType) bool {
-	if nested, ok := t.(arrow.NestedType); ok {
-		return slices.ContainsFunc(nested.Fields(), func(f arrow.Field) bool { return holdsNull(f.Type) })
-	}
-	return t.ID() == arrow.NULL
+	return holds(t, func(t arrow.DataType) bool { return t.ID() == arrow.NULL })
 }
 
 func nullBuffers(d arrow.ArrayData) arrow.ArrayData {

@@ -31,14 +31,12 @@ func PlainBytes(a arrow.Array, limit int64) int64 {
 	case array.ListLike:
 		return (n+7)/8 + 4*n + elementsBytes(a, limit)
 	}
-	switch a.(type) {
-	case *array.MonthInterval, *array.DayTimeInterval, *array.MonthDayNanoInterval:
-		return (n+7)/8 + n*int64(4+maxIntervalText)
-	case *array.Decimal256:
-		return (n+7)/8 + n*int64(4+maxDecimalText)
+	if a.DataType().ID() == arrow.DECIMAL256 {
+		const longestText = len("-0.") + 76
+		return (n+7)/8 + n*int64(4+longestText)
 	}
 	if want, err := Canonical(a.DataType()); err == nil {
-		if narrow := NullBytes(want, n); narrow > Bytes(a) { // decimals of 32 and 64 bits get wider
+		if narrow := NullBytes(want, n); narrow > Bytes(a) { // narrow decimals and intervals get wider
 			return narrow
 		}
 	}
@@ -49,7 +47,7 @@ func PlainBytes(a arrow.Array, limit int64) int64 {
 // NullBytes returns the size of n nulls of a canonical type, in bytes.
 func NullBytes(t arrow.DataType, n int64) int64 {
 	total := (n + 7) / 8
-	switch t := t.(type) {
+	switch t := StorageType(t).(type) {
 	case *arrow.StructType:
 		for _, f := range t.Fields() {
 			total += NullBytes(f.Type, n)
@@ -152,7 +150,7 @@ func sizeOfEach(a arrow.Array, limit int64) func(i int) int64 {
 	}
 
 	null := nullRowBytes(want)
-	switch a := a.(type) {
+	switch a := Storage(a).(type) {
 	case *array.String:
 		return func(i int) int64 { return null + int64(a.ValueLen(i)) }
 	case *array.Binary:

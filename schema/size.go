@@ -13,7 +13,7 @@ import (
 func Bytes(a arrow.Array) int64 {
 	n := int64(a.Len())
 	total := (n + 7) / 8
-	switch a := a.(type) {
+	switch a := Storage(a).(type) {
 	case *array.String:
 		return total + 4*n + span32(a.ValueOffsets())
 	case *array.Binary:
@@ -106,9 +106,9 @@ type FileSizes struct {
 	Text   TextSize   `json:"text"`            // size of all values as text
 }
 
-// BytesAt returns value i of a string or binary array, without copying.
+// BytesAt returns value i of a string, JSON or binary array, without copying.
 func BytesAt(a arrow.Array, i int) []byte {
-	switch a := a.(type) {
+	switch a := Storage(a).(type) {
 	case *array.String:
 		v := a.Value(i)
 		return unsafe.Slice(unsafe.StringData(v), len(v))

@@ -24,7 +24,7 @@ func Take(mem memory.Allocator, a arrow.Array, rows []int32) (arrow.Array, error
 	}
 	t := taker{mem: mem, rows: rows}
 	defer t.release()
-	if err := t.values(a); err != nil {
+	if err := t.values(Storage(a)); err != nil {
 		return nil, err
 	}
 	nulls := t.validity(a)

@@ -59,7 +59,10 @@ func TextOf(a arrow.Array) AppendText {
 		return func(dst []byte, i int) []byte { return hex.AppendEncode(dst, a.Value(i)) }
 	case *array.FixedSizeBinary:
 		return func(dst []byte, i int) []byte { return hex.AppendEncode(dst, a.Value(i)) }
-	case array.ExtensionArray: // of UUIDs
+	case array.ExtensionArray:
+		if IsJSON(a.DataType()) {
+			return TextOf(a.Storage())
+		}
 		ids := a.Storage().(*array.FixedSizeBinary)
 		return func(dst []byte, i int) []byte { return AppendUUID(dst, ids.Value(i)) }
 	}

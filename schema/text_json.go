@@ -17,8 +17,12 @@ func CellOf(a arrow.Array) AppendText {
 
 // JSONOf returns a JSON formatter for the values of a, which must have a result type. Numbers, including decimals, keep all
 // digits. NaN and infinities become the strings "NaN", "inf" and "-inf". Temporal values become strings, and binary values
-// hexadecimal strings.
+// hexadecimal strings. JSON documents are embedded, on one line.
 func JSONOf(a arrow.Array) AppendText {
+	if IsJSON(a.DataType()) {
+		return oneLine(TextOf(a))
+	}
+
 	switch a := a.(type) {
 	case *array.Boolean, *array.Int8, *array.Int16, *array.Int32, *array.Int64,
 		*array.Uint8, *array.Uint16, *array.Uint32, *array.Uint64, *array.Decimal64, *array.Decimal128, *array.Decimal256:
@@ -36,6 +40,20 @@ func JSONOf(a arrow.Array) AppendText {
 	}
 	text := TextOf(a)
 	return func(dst []byte, i int) []byte { return append(text(append(dst, '"'), i), '"') }
+}
+
+// oneLine wraps a formatter of valid JSON so that it writes spaces for line breaks, which can only be white space.
+func oneLine(document AppendText) AppendText {
+	return func(dst []byte, i int) []byte {
+		start := len(dst)
+		dst = document(dst, i)
+		for at, c := range dst[start:] {
+			if c == '\n' || c == '\r' {
+				dst[start+at] = ' '
+			}
+		}
+		return dst
+	}
 }
 
 // orNull wraps a JSON formatter so that it writes null for the array's null rows.

@@ -90,7 +90,8 @@ func computedSize(a arrow.Array) (size TextSize, known bool) {
 	case *array.Binary:
 		size = sumLengths(a, 2, func(i int) int { return 2 * a.ValueLen(i) })
 		return size.Plus(TextSize{CSV: sumLengths(a, 0, func(i int) int { return 2 * oneIf(a.ValueLen(i) == 0) }).CSV}), true
-	case array.ExtensionArray: // of UUIDs
+	}
+	if IsUUID(a.DataType()) {
 		return sumLengths(a, 2, func(int) int { return 36 }), true
 	}
 	return size, false

@@ -17,7 +17,7 @@ var arrowNames = map[string]arrow.DataType{
 	"uint32": arrow.PrimitiveTypes.Uint32, "uint64": arrow.PrimitiveTypes.Uint64,
 	"float16": arrow.FixedWidthTypes.Float16, "float32": arrow.PrimitiveTypes.Float32, "float64": arrow.PrimitiveTypes.Float64,
 	"string": arrow.BinaryTypes.String, "binary": arrow.BinaryTypes.Binary,
-	"date": arrow.FixedWidthTypes.Date32, "uuid": UUID, "interval": Interval,
+	"date": arrow.FixedWidthTypes.Date32, "uuid": UUID, "json": JSON, "interval": Interval,
 }
 
 // ArrowText returns the name of a canonical type in the notation of segment footers, which follows Arrow's. People read TypeText instead.

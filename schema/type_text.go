@@ -33,6 +33,7 @@ var duckDBTypes = []scalarType{
 	scalar(arrow.BinaryTypes.String, "VARCHAR", "TEXT", "STRING", "CHAR", "CHARACTER", "NCHAR", "NVARCHAR", "BPCHAR"),
 	scalar(arrow.BinaryTypes.Binary, "BLOB", "BYTEA", "BINARY", "VARBINARY"),
 	scalar(UUID, "UUID", "GUID"),
+	scalar(JSON, "JSON"),
 	scalar(arrow.FixedWidthTypes.Date32, "DATE"),
 	scalar(timeType(arrow.Microsecond), "TIME"),
 	scalar(timeType(arrow.Nanosecond), "TIME_NS"),

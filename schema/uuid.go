@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -99,17 +98,6 @@ func IsUUID(t arrow.DataType) bool {
 	return ok && e.ExtensionName() == uuidName
 }
 
-// RegisterTypes registers the UUID type with the Arrow library, so that streams yield UUIDs instead of bytes. Call it before
-// reading a stream. It does nothing if the name is already registered. It is not an init function, because arrow/extensions
-// panics in its own init if the name is taken.
-func RegisterTypes() { registerTypes() }
-
-var registerTypes = sync.OnceFunc(func() {
-	if arrow.GetExtensionType(uuidName) == nil {
-		_ = arrow.RegisterExtensionType(UUID) // fails only if already registered
-	}
-})
-
 // AppendUUID appends the text of the UUID with those 16 bytes, such as
 // a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11.
 func AppendUUID(dst, id []byte) []byte {
@@ -140,16 +128,4 @@ func ParseUUID(text []byte) (id [16]byte, ok bool) {
 	}
 	_, err := hex.Decode(id[:], digits[:])
 	return id, err == nil && n == len(digits)
-}
-
-// HoldsUUID reports whether t is the UUID type or contains it.
-func HoldsUUID(t arrow.DataType) bool {
-	if nested, ok := t.(arrow.NestedType); ok {
-		for _, f := range nested.Fields() {
-			if HoldsUUID(f.Type) {
-				return true
-			}
-		}
-	}
-	return IsUUID(t)
 }

@@ -319,7 +319,7 @@ func parseSortKey(s *schema.Schema, text string) (schema.SortKey, error) {
 		return schema.SortKey{}, noColumn(s, "sort key", column)
 	}
 	if f := s.Fields[i]; !index.Bounded(f.Type) {
-		return schema.SortKey{}, fault.Errorf(fault.InvalidArgument, "sort key %q: type %s has no order", text, schema.TypeText(f.Type))
+		return schema.SortKey{}, fault.Errorf(fault.InvalidArgument, "sort key %q: type %s has no order in storage", text, schema.TypeText(f.Type))
 	}
 	return schema.SortKey{FieldID: s.Fields[i].ID, Desc: desc}, nil
 }

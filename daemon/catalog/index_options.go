@@ -72,11 +72,11 @@ func checkIndexed(option string, f schema.Field) error {
 	case option == "text" && f.Type.ID() != arrow.STRING:
 		return fault.Errorf(fault.InvalidArgument, "column %q cannot have a text index: it is %s, not VARCHAR", f.Name, typ)
 	case option == "lookup" && !index.Bounded(f.Type):
-		return fault.Errorf(fault.InvalidArgument, "column %q cannot be a lookup key: values of type %s have no order", f.Name, typ)
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot be a lookup key: values of type %s have no order in storage", f.Name, typ)
 	case option == "sequence" && !index.IsOrdinal(f.Type):
 		return fault.Errorf(fault.InvalidArgument, "column %q cannot be the sequence column: it is %s, not an integer or a time", f.Name, typ)
 	case option == "primary key" && !index.Bounded(f.Type):
-		return fault.Errorf(fault.InvalidArgument, "column %q cannot be in the primary key: values of type %s have no order", f.Name, typ)
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot be in the primary key: values of type %s have no order in storage", f.Name, typ)
 	case option == "lookup" && f.Type.ID() == arrow.BOOL:
 		return fault.Errorf(fault.InvalidArgument, "column %q cannot be a lookup key: a BOOLEAN has only two values", f.Name)
 	}

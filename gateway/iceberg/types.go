@@ -13,7 +13,7 @@ import (
 const maxDigits = 38
 
 // FileType maps a Tarn column type to the Arrow type that Iceberg data files use for it. Iceberg has no 8-bit, 16-bit or
-// unsigned integers, no negative scales and no durations, and its times are in microseconds.
+// unsigned integers, no negative scales, durations, intervals or JSON, and its times are in microseconds.
 func FileType(t arrow.DataType) arrow.DataType {
 	switch t := t.(type) {
 	case *arrow.Int8Type, *arrow.Int16Type, *arrow.Uint8Type, *arrow.Uint16Type:
@@ -22,6 +22,12 @@ func FileType(t arrow.DataType) arrow.DataType {
 		return arrow.PrimitiveTypes.Int64
 	case *arrow.Uint64Type:
 		return &arrow.Decimal128Type{Precision: 20}
+	case *arrow.MonthDayNanoIntervalType:
+		return arrow.BinaryTypes.String
+	case arrow.ExtensionType:
+		if schema.IsJSON(t) {
+			return arrow.BinaryTypes.String
+		}
 	case *arrow.Float16Type:
 		return arrow.PrimitiveTypes.Float32
 	case *arrow.Decimal128Type:

@@ -177,6 +177,9 @@ func plainForm(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) 
 	if err != nil {
 		return form{}, err
 	}
+	if name == "JSON" {
+		return form{name: name, result: schema.JSON}, nil
+	}
 	return form{name: name, result: found.Field(0).Type}, nil
 }
 

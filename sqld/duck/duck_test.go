@@ -373,7 +373,7 @@ func TestColumns(t *testing.T) {
 	for value, want := range map[string][2]string{ // the type in results, and Cast
 		"'101'::BIT": {"VARCHAR", "VARCHAR"}, "7::BIGNUM": {"VARCHAR", "VARCHAR"}, "'10:00:00+02'::TIMETZ": {"VARCHAR", "VARCHAR"}, "7::VARIANT": {"VARCHAR", "VARCHAR"},
 		"7::UHUGEINT": {"DECIMAL(39,0)", "VARCHAR"}, "INTERVAL 1 DAY": {"INTERVAL", "VARCHAR"}, "uuid()": {"UUID", ""}, "[uuid()]": {"UUID[]", ""},
-		"7::HUGEINT": {"DECIMAL(38,0)", ""}, "'10:00:00'::TIME": {"TIME", ""}, "'a'::BLOB": {"BLOB", ""}, "NULL": {"VARCHAR", ""}, "'1'::JSON": {"VARCHAR", ""},
+		"7::HUGEINT": {"DECIMAL(38,0)", ""}, "'10:00:00'::TIME": {"TIME", ""}, "'a'::BLOB": {"BLOB", ""}, "NULL": {"VARCHAR", ""}, "'1'::JSON": {"JSON", ""},
 		"'a'::ENUM('a')": {"VARCHAR", ""}, "row(1, 2)": {"VARCHAR", "VARCHAR"}, "union_value(a := 1)": {"VARCHAR", "VARCHAR"}, "[row(1, 2)]": {"VARCHAR[]", "VARCHAR[]"},
 		"[INTERVAL 1 DAY]::INTERVAL[1]": {"INTERVAL[]", "VARCHAR[1]"},
 		"MAP {INTERVAL 1 DAY: 1.5}":     {"MAP(INTERVAL, DECIMAL(2,1))", "MAP(VARCHAR, DECIMAL(2, 1))"},

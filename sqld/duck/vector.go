@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	duckdb "github.com/duckdb/duckdb-go-bindings"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // writer copies the rows [from, to) of a column into a DuckDB vector. It does not set nulls.
@@ -15,7 +16,7 @@ type writer func(v duckdb.Vector, values arrow.Array, from, to int)
 // writerFor returns a writer from an Arrow type to vectors of type logical, or nil if there is none. DuckDB then converts the
 // values itself, which is several times slower, because each vector needs its own schema and memory.
 func writerFor(t arrow.DataType, logical duckdb.LogicalType) writer {
-	switch t.ID() {
+	switch schema.StorageType(t).ID() {
 	case arrow.INT8, arrow.UINT8:
 		return writeFixed[uint8]
 	case arrow.INT16, arrow.UINT16:
@@ -97,7 +98,7 @@ func (s *duckString) text() string {
 
 // writeStrings copies all strings at once into one block of the vector's memory, which it allocates as if for a single string.
 func writeStrings(v duckdb.Vector, values arrow.Array, from, to int) {
-	texts := values.(*array.String)
+	texts := schema.Storage(values).(*array.String)
 	offsets := texts.ValueOffsets()[from : to+1]
 	data := texts.Data()
 	var all []byte

@@ -1,9 +1,7 @@
 package lake
 
 import (
-	"math"
 	"math/big"
-	"strconv"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -73,6 +71,9 @@ func parsed(a arrow.Array, want arrow.DataType) (arrow.Array, error) {
 		a.Retain()
 		return a, nil
 	}
+	if schema.IsJSON(want) {
+		return schema.Convert(memory.DefaultAllocator, a, want)
+	}
 	if texts, ok := a.(*array.String); ok {
 		return parseTexts(texts, want)
 	}
@@ -115,7 +116,7 @@ func parseTexts(texts *array.String, want arrow.DataType) (arrow.Array, error) {
 func appendParsed(b array.Builder, text string) bool {
 	switch b := b.(type) {
 	case *array.MonthDayNanoIntervalBuilder:
-		v, ok := parseInterval(text)
+		v, ok := schema.ParseInterval(text)
 		b.Append(v)
 		return ok
 	case *array.Decimal256Builder:
@@ -130,54 +131,4 @@ func appendParsed(b array.Builder, text string) bool {
 		return ok
 	}
 	return false
-}
-
-// parseInterval parses 1 year 2 months 3 days -04:05:06.5. It returns false if the time part overflows 64-bit nanoseconds (292
-// years).
-func parseInterval(text string) (v arrow.MonthDayNanoInterval, ok bool) {
-	words := strings.Fields(text)
-	for len(words) > 1 {
-		n, err := strconv.ParseInt(words[0], 10, 32)
-		if err != nil {
-			return v, false
-		}
-		switch words[1][0] {
-		case 'y':
-			v.Months += 12 * int32(n)
-		case 'm':
-			v.Months += int32(n)
-		case 'd':
-			v.Days = int32(n)
-		}
-		words = words[2:]
-	}
-	if len(words) == 0 {
-		return v, true
-	}
-	v.Nanoseconds, ok = parseHours(words[0])
-	return v, ok
-}
-
-// parseHours returns the nanoseconds in -04:05:06.5.
-func parseHours(text string) (nanos int64, ok bool) {
-	digits := strings.TrimPrefix(text, "-")
-	hours, rest, _ := strings.Cut(digits, ":")
-	minutes, seconds, _ := strings.Cut(rest, ":")
-	seconds, fraction, _ := strings.Cut(seconds, ".")
-	fraction += strings.Repeat("0", 9-len(fraction))
-
-	for _, part := range []struct {
-		digits string
-		count  int64 // of them in the next larger unit
-	}{{hours, 1}, {minutes, 60}, {seconds, 60}, {fraction, 1e9}} {
-		n, err := strconv.ParseInt(part.digits, 10, 64)
-		if err != nil || nanos > (math.MaxInt64-n)/part.count {
-			return 0, false
-		}
-		nanos = nanos*part.count + n
-	}
-	if len(digits) < len(text) {
-		nanos = -nanos
-	}
-	return nanos, true
 }

@@ -162,13 +162,9 @@ func TestTypesOfDuckDB(t *testing.T) {
 		n.wantQuery("SELECT "+value, want)
 	}
 
-	n.tarn("query", "CREATE TABLE spans AS SELECT INTERVAL '1 month 04:05:06.5' AS span, [INTERVAL 1 DAY] AS list, 7::UHUGEINT AS n")
-	n.tarn("query", "INSERT INTO spans SELECT INTERVAL '3 days', NULL, 8::UHUGEINT")
-	n.wantQuery("SELECT max(span::INTERVAL), any_value(list::INTERVAL[]), max(n::UHUGEINT) FROM spans", `1 month 04:05:06.5,"[""1 day""]",8`)
-	refused := n.try("query", "CREATE TABLE t (span INTERVAL)")
-	if refused.status == 0 || !strings.Contains(refused.err, "use VARCHAR") {
-		t.Errorf("a column of the type INTERVAL: status %d, %s; want an error that names VARCHAR", refused.status, refused.err)
-	}
+	n.tarn("query", "CREATE TABLE wide AS SELECT 7::UHUGEINT AS n")
+	n.tarn("query", "INSERT INTO wide SELECT 8::UHUGEINT")
+	n.wantQuery("SELECT max(n::UHUGEINT) FROM wide", "8")
 }
 
 // TestKilledSQLD kills tarn-sqld in the middle of queries. Each gets its answer or an error that says

@@ -147,7 +147,7 @@ def test_intervals(lake: tarn.Lake, joins: None) -> None:
         assert text in repr(result)
 
     lake.append("spans", result.arrow(), create=True)
-    assert lake.sql("SELECT span, span::INTERVAL FROM spans WHERE n = 3").fetchall() == [("-1 year -2 months", (-14, 0, 0))]
+    assert lake.sql("SELECT span, span::INTERVAL FROM spans WHERE n = 3").fetchall() == [((-14, 0, 0), (-14, 0, 0))]
     ids = lake.sql("SELECT [id] AS ids, 5::UHUGEINT AS wide FROM spans WHERE n = 1").df()
     assert isinstance(ids["ids"][0][0], uuid.UUID) and ids["wide"][0] == 5
 

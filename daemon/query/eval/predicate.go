@@ -149,7 +149,7 @@ func constantLiteral(c *ConstNode) *expr.Value {
 
 func compareLiteral(op expr.Op, x Node, xe *expr.Expr, lit *expr.Value) (Node, error) {
 	if Family(x.Typ()) == "" {
-		return nil, fault.Errorf(fault.Unsupported, "%s is a %s: lists, structs and maps cannot be compared", xe, schema.TypeText(x.Typ()))
+		return nil, fault.Errorf(fault.Unsupported, "%s: values of type %s cannot be compared", xe, schema.TypeText(x.Typ()))
 	}
 	if lit.Kind == expr.Null {
 		return &ConstNode{Nulls(arrow.FixedWidthTypes.Boolean, 1)}, nil

@@ -22,11 +22,14 @@ const (
 	PhysicalDec                    // decimals: the unscaled value
 	PhysicalStr                    // strings, bytes and UUIDs
 	PhysicalBool                   // booleans
-	PhysicalNested                 // lists, structs and maps, which are only passed through
+	PhysicalNested                 // lists, structs, maps, JSON and intervals, which are only passed through
 )
 
 // PhysicalOf returns the physical type of the values of t.
 func PhysicalOf(t arrow.DataType) Physical {
+	if !schema.HasOrder(t) {
+		return PhysicalNested
+	}
 	switch t.ID() {
 	case arrow.UINT64:
 		return PhysicalUint
@@ -38,8 +41,6 @@ func PhysicalOf(t arrow.DataType) Physical {
 		return PhysicalStr
 	case arrow.BOOL:
 		return PhysicalBool
-	case arrow.LIST, arrow.STRUCT, arrow.MAP:
-		return PhysicalNested
 	}
 	return PhysicalInt
 }
@@ -138,6 +139,11 @@ func boolVec(n int, truth, valid Bits) *Vec {
 // strings share its memory.
 func VecOf(a arrow.Array) *Vec {
 	v := &Vec{Typ: a.DataType(), N: a.Len(), Valid: validityOf(a)}
+	if PhysicalOf(v.Typ) == PhysicalNested {
+		v.arr = a
+		return v
+	}
+
 	switch a := a.(type) {
 	case *array.Int8:
 		v.Ints = widen(a.Int8Values())
@@ -200,8 +206,6 @@ func VecOf(a arrow.Array) *Vec {
 		if a.Len() > 0 {
 			v.Bools = Intersect(v.Valid, copyBits(a.Data().Buffers()[1].Bytes(), a.Data().Offset(), a.Len()))
 		}
-	default:
-		v.arr = a
 	}
 
 	return v

@@ -167,7 +167,7 @@ func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.
 		if err != nil {
 			return false, readError(b.task, err)
 		}
-		if c.Needs&^accept != 0 || !arrow.TypeEqual(c.Type, p.items[i].Typ()) || schema.HoldsUUID(c.Type) { // the client cannot decode pages of UUIDs
+		if c.Needs&^accept != 0 || !arrow.TypeEqual(c.Type, p.items[i].Typ()) || schema.HoldsExtension(c.Type) { // the client cannot decode such pages
 			return false, nil
 		}
 		b.usesDictionaries = b.usesDictionaries || c.Shares

@@ -92,6 +92,9 @@ func conformColumn(mem memory.Allocator, table string, f schema.Field, col arrow
 			table, f.Name, schema.TypeText(f.Type), schema.TypeText(plain.DataType())).
 			WithHint("send %s, or widen the column with: tarn table alter %s widen %s TYPE", schema.TypeText(f.Type), table, f.Name)
 	}
+	if err := schema.CheckValues(wide); err != nil {
+		return nil, fault.Errorf(fault.BadInput, "table %q: column %q: %w", table, f.Name, err)
+	}
 	return wide, nil
 }
 

@@ -33,7 +33,7 @@ type world struct {
 // columnTypes are those of random columns; the first ones have an order.
 var columnTypes = []string{
 	"BIGINT", "VARCHAR", "DOUBLE", "DECIMAL(12,2)", "BOOLEAN", "SMALLINT", "UBIGINT", "FLOAT", "FLOAT16", "DATE", "BLOB", "BINARY(3)", "UUID",
-	"TIMESTAMP", "DECIMAL(38,0)", "INTEGER[]", "STRUCT(a VARCHAR, b DOUBLE[])", "MAP(VARCHAR, BIGINT)",
+	"TIMESTAMP", "DECIMAL(38,0)", "INTEGER[]", "STRUCT(a VARCHAR, b DOUBLE[])", "MAP(VARCHAR, BIGINT)", "JSON", "INTERVAL", "JSON[]",
 }
 
 const withOrder = 14
@@ -106,7 +106,13 @@ func (w *world) value(b array.Builder, nullable bool) {
 		b.Append([][]byte{{}, {0}, {0, 0}, {0, 255}, {255}, {255, 255}, {1}, {0, 1}, {254, 0}}[n+4])
 	case *array.FixedSizeBinaryBuilder:
 		b.Append([]byte{0, byte(n), 255})
-	case *array.ExtensionBuilder: // of UUIDs
+	case *array.MonthDayNanoIntervalBuilder:
+		b.Append(arrow.MonthDayNanoInterval{Months: int32(n), Days: -30 * int32(n)})
+	case *array.ExtensionBuilder:
+		if documents, ok := b.StorageBuilder().(*array.StringBuilder); ok {
+			documents.Append(fmt.Sprint(n))
+			break
+		}
 		b.StorageBuilder().(*array.FixedSizeBinaryBuilder).Append([]byte{0, byte(n), 15: 255})
 	case *array.Float64Builder:
 		b.Append([]float64{math.NaN(), math.Inf(-1), -1.5, math.Copysign(0, -1), 0, 1e-300, 1.5, math.Inf(1), 7}[n+4])

@@ -100,14 +100,14 @@ func bufferBytes(t arrow.DataType, leaves []wire.LeafSize) (size int) {
 	if first.Values < first.Entries {
 		size += aligned((first.Entries + 7) / 8)
 	}
-	if !schema.HasLeaves(t) {
+	if !schema.HasLeaves(t) || schema.IsInterval(t) {
 		return size + aligned((first.Entries*schema.BitWidth(t)+7)/8)
 	}
 	if t.ID() != arrow.STRUCT {
 		size += aligned(4 * (first.Entries + 1))
 	}
 
-	nested, ok := t.(arrow.NestedType)
+	nested, ok := schema.StorageType(t).(arrow.NestedType)
 	if !ok {
 		return size + aligned(first.Bytes)
 	}

@@ -73,7 +73,7 @@ func (w *arrowBody) column(t arrow.DataType, runs []run) {
 		}
 	})
 
-	switch t := t.(type) {
+	switch t := schema.StorageType(t).(type) {
 	case *arrow.BooleanType:
 		w.buffer(func() { w.bits(runs, length, copyBools) })
 	case *arrow.StringType, *arrow.BinaryType:

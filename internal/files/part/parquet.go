@@ -157,7 +157,7 @@ func (p *parquetFiles) chunksOf(column int, layout wire.Layout, block int) (chun
 func (p *parquetFiles) place(c chunk, at int64, column int, layout wire.Layout, block int) placed {
 	out := placed{chunk: c, at: at}
 	t := p.stored.Field(column).Type
-	if bounds := &layout.Columns[column]; bounds.Min != nil && c.Values > 0 && !arrow.IsNested(t.ID()) {
+	if bounds := &layout.Columns[column]; bounds.Min != nil && c.Values > 0 && schema.HasOrder(t) {
 		out.min = c.leaf.plainBound(t, bounds.Min[block], false)
 		out.max = c.leaf.plainBound(t, bounds.Max[block], true)
 	}

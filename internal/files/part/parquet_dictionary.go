@@ -66,7 +66,7 @@ func (d *dictionary) encode(codes []uint32, l schema.Leaf) (ok bool) {
 	offsets, all := textsOf(l)
 	slots := d.slots
 	for i := range codes {
-		row := rowOf(l.Rows, i)
+		row := l.Row(i)
 		from := int(offsets[row])
 		n := int(offsets[row+1]) - from
 		if n < 8 && from+8 <= len(all) {

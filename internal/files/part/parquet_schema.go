@@ -187,15 +187,25 @@ func (e *element) setType(t arrow.DataType) error {
 	case *arrow.TimestampType:
 		e.physical = typeInt64
 		e.time(8, t.Unit, t.TimeZone != "")
+	case arrow.ExtensionType:
+		e.extension(t)
 	default:
-		if !schema.IsUUID(t) && t.ID() != arrow.EXTENSION {
-			return fmt.Errorf("Parquet has no type for %s", t)
-		}
-		e.physical = typeFixed
-		e.width = 16
-		e.logical = func(c *compact) { c.structure(14, func() {}) }
+		return fmt.Errorf("Parquet has no type for %s", t)
 	}
 	return nil
+}
+
+// extension sets the Parquet type for a JSON or UUID column.
+func (e *element) extension(t arrow.DataType) {
+	if schema.IsJSON(t) {
+		e.physical = typeByteArray
+		e.converted = 19
+		e.logical = func(c *compact) { c.structure(12, func() {}) }
+		return
+	}
+	e.physical = typeFixed
+	e.width = 16
+	e.logical = func(c *compact) { c.structure(14, func() {}) }
 }
 
 func (e *element) integer(bits int, signed bool) {

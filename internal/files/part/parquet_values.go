@@ -44,7 +44,7 @@ func appendValues(b []byte, l *leaf, parts []schema.Leaf) []byte {
 		case *array.String, *array.Binary:
 			offsets, all := textsOf(part)
 			for i := range part.Count() {
-				row := rowOf(part.Rows, i)
+				row := part.Row(i)
 				b = appendText(b, all[offsets[row]:offsets[row+1]])
 			}
 		default:
@@ -106,7 +106,7 @@ func appendBools(b []byte, parts []schema.Leaf) []byte {
 			if n%8 == 0 {
 				b = append(b, 0)
 			}
-			if values.Value(rowOf(part.Rows, i)) {
+			if values.Value(part.Row(i)) {
 				b[len(b)-1] |= 1 << (n % 8)
 			}
 			n++
@@ -135,14 +135,6 @@ func appendDecimals(b []byte, l *leaf, values []decimal128.Num) []byte {
 		}
 	}
 	return b
-}
-
-// rowOf returns the array index of a leaf column's value i. rows is the leaf's Rows field.
-func rowOf(rows []int32, i int) int {
-	if rows == nil {
-		return i
-	}
-	return int(rows[i])
 }
 
 // textsOf returns the offset and data buffers of a non-empty string or binary leaf column.

@@ -73,6 +73,9 @@ var columnTypes = []struct {
 	{&arrow.TimestampType{Unit: arrow.Microsecond}, [2]string{`"1969-07-20 20:17:40"`, `"2026-02-28 01:02:03.000004"`}},
 	{&arrow.TimestampType{Unit: arrow.Nanosecond, TimeZone: "UTC"}, [2]string{`"1969-07-20 20:17:40Z"`, `"2026-02-28 01:02:03.000000004Z"`}},
 	{&arrow.TimestampType{Unit: arrow.Second}, [2]string{`"1969-07-20 20:17:40"`, `"2026-02-28 01:02:03"`}},
+	{schema.JSON, [2]string{`"{\"a\":\n[1, \"é\"]}"`, `"7"`}},
+	{schema.Interval, [2]string{`{"months": -14, "days": 3, "nanoseconds": 1000}`, `{}`}},
+	{arrow.MapOf(schema.Interval, arrow.ListOf(schema.JSON)), [2]string{`[{"key": {"days": 1}, "value": ["[]", null]}]`, `[]`}},
 	{arrow.ListOf(arrow.PrimitiveTypes.Int32), [2]string{"[1, null, 3]", "[]"}},
 	{arrow.ListOf(arrow.ListOf(arrow.BinaryTypes.String)), [2]string{`[["a", null], [], null]`, `[["bc"]]`}},
 	{
@@ -314,7 +317,8 @@ func TestFiles(t *testing.T) {
 		{"ALTER TABLE t DROP COLUMN c11_true", text},
 		{"ALTER TABLE t ALTER COLUMN c2_true TYPE BIGINT", text},
 		{"ALTER TABLE t ALTER COLUMN c16_true TYPE VARCHAR", text},
-		{"ALTER TABLE t ALTER COLUMN c22_true TYPE BIGINT[]", part.Formats()},
+		{"ALTER TABLE t ALTER COLUMN c25_true TYPE BIGINT[]", part.Formats()},
+		{"ALTER TABLE t ALTER COLUMN c23_true TYPE VARCHAR", part.Formats()},
 		{"DELETE FROM t WHERE c3_false = 7 AND c4_false = 7 AND c5_false = 7", text},
 		{"DELETE FROM t", nil},
 	} {
@@ -469,7 +473,7 @@ func TestNamesKeepTheirBytes(t *testing.T) {
 	c := startLake(t)
 	createTable(t, c, "t", rowsOfAllTypes(t, 100))
 	for format, want := range map[part.Format]string{
-		part.Parquet: "b62fdc1f351047fa", part.CSV: "bf258c97328cbaa4", part.NDJSON: "cb3b78767b9dbeb1", part.Arrow: "a0721ee68aff192d",
+		part.Parquet: "2db746b50a065449", part.CSV: "7c681e0bdddc3ad0", part.NDJSON: "b374b71b727a39ce", part.Arrow: "c656cc097f0d2eb8",
 	} {
 		files, _ := openParts(t, c, "t", format, newCache())
 		if got := fmt.Sprintf("%016x", xxh3.Hash(contents(t, files[0]))); got != want {

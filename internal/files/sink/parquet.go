@@ -102,6 +102,8 @@ func parquetType(t arrow.DataType) (arrow.DataType, error) {
 		if t.Scale < 0 {
 			return &arrow.Decimal128Type{Precision: t.Precision - t.Scale}, nil
 		}
+	case *schema.JSONType:
+		return extensions.NewJSONType(t.Storage)
 	case *schema.UUIDType:
 		return extensions.NewUUIDType(), nil // which the library writes as Parquet's UUID
 	case *arrow.MapType:
@@ -162,7 +164,7 @@ func ToParquet(a arrow.Array, t arrow.DataType) (arrow.Array, error) {
 	case *array.Duration:
 		return withChildren(a, t, nil)
 	case *array.MonthDayNanoInterval, *array.Decimal256:
-		return schema.Canonicalize(mem, a)
+		return schema.Convert(mem, a, t)
 	}
 	return withChildren(a, t, func(child arrow.Array, i int) (arrow.Array, error) {
 		return ToParquet(child, childType(t, i))

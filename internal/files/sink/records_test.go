@@ -31,7 +31,7 @@ price │ NULL
 … 1 more
 3 rows
 `
-	for width, want := range map[int]string{0: "┌──", 40: "┌──", 39: "── row 1", 18: records[1:]} {
+	for width, want := range map[int]string{0: "┌──", 41: "┌──", 40: "── row 1", 18: records[1:]} {
 		var out bytes.Buffer
 		w, err := sink.New("table", &out, narrow.Arrow(), sink.Options{MaxRows: 2, Width: width})
 		if err != nil {

@@ -30,6 +30,7 @@ var allTypes = []string{
 	"list<int64>", "list<list<string>>", "map<string, float64>", "map<int64, list<decimal(9,2)>>",
 	"struct<a: int64, b: string>", "list<struct<at: timestamp[s], took: duration[ms], n: decimal(5,-2)>>",
 	"struct<l: list<time[s]>, m: map<date, struct<x: bool>>>", "list<uuid>", "map<uuid, struct<u: uuid>>",
+	"JSON", "INTERVAL", "MAP(INTERVAL, JSON[])", "STRUCT(j JSON, i INTERVAL)",
 }
 
 // TestRoundTrip writes random batches of all types and reads them back equal.
@@ -114,7 +115,7 @@ func wantEqual(t failer, want, got []arrow.RecordBatch) {
 	for i, f := range want[0].Schema().Fields() {
 		w := column(t, want, i)
 		g := column(t, got, i)
-		if !arrow.TypeEqual(w.DataType(), g.DataType()) || w.String() != g.String() {
+		if !arrow.TypeEqual(w.DataType(), g.DataType()) || w.String() != g.String() && !(schema.HoldsExtension(f.Type) && array.Equal(w, g)) {
 			t.Fatalf("column %s (%s): got %s; want %s", f.Name, f.Type, g, w)
 		}
 	}
@@ -193,7 +194,13 @@ func draw(t *rapid.T, b array.Builder, nullable bool) {
 		b.Append(rapid.SliceOf(rapid.Byte()).Draw(t, "bytes"))
 	case *array.FixedSizeBinaryBuilder:
 		b.Append(rapid.SliceOfN(rapid.Byte(), 3, 3).Draw(t, "bytes"))
-	case *array.ExtensionBuilder: // of UUIDs
+	case *array.MonthDayNanoIntervalBuilder:
+		b.Append(arrow.MonthDayNanoInterval{Months: int32(drawInt(t, 32)), Days: int32(drawInt(t, 32)), Nanoseconds: drawInt(t, 64) / 1000 * 1000})
+	case *array.ExtensionBuilder:
+		if documents, ok := b.StorageBuilder().(*array.StringBuilder); ok {
+			documents.Append(rapid.SampledFrom([]string{`""`, `"a,\"b"`, "1.50", `{"a": [null, "é"], "a": {}}`}).Draw(t, "json"))
+			break
+		}
 		b.StorageBuilder().(*array.FixedSizeBinaryBuilder).Append(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "uuid"))
 	case *array.Decimal128Builder:
 		b.Append(drawDecimal(t, b.Type().(*arrow.Decimal128Type).Precision))

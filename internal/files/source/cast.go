@@ -40,7 +40,7 @@ func newCaster(from, to arrow.DataType) caster {
 		return variantText
 	case schema.Widens(from, to):
 		return func(a arrow.Array) (arrow.Array, error) { return schema.WidenArray(mem, a, to) }
-	case from.ID() == arrow.STRING && to.ID() == arrow.BINARY:
+	case from.ID() == arrow.STRING && (to.ID() == arrow.BINARY || schema.IsJSON(to)): // the node validates JSON
 		return func(a arrow.Array) (arrow.Array, error) { return relabel(a, to), nil }
 	case from.ID() == arrow.STRING:
 		return textCaster(to)
@@ -54,6 +54,10 @@ func newCaster(from, to arrow.DataType) caster {
 		return wholeDecimals(from.(*arrow.Decimal128Type), to)
 	case from.ID() == arrow.TIMESTAMP && to.ID() == arrow.DATE32:
 		return midnights(from.(*arrow.TimestampType))
+	case arrow.TypeEqual(from, packedInterval) && schema.IsInterval(to):
+		return unpackIntervals
+	case schema.IsInterval(from) && to.ID() == arrow.DURATION:
+		return byText(to)
 	case from.ID() == arrow.INT64 && to.ID() == arrow.DURATION:
 		return func(a arrow.Array) (arrow.Array, error) { return relabel(a, to), nil }
 	case nested(from) && from.ID() == to.ID():

@@ -64,6 +64,9 @@ func textAt(a arrow.Array, i int) string {
 	if d, ok := a.(*array.Decimal128); ok {
 		return schema.DecimalText(d.Value(i), d.DataType().(*arrow.Decimal128Type).Scale)
 	}
+	if schema.IsInterval(a.DataType()) {
+		return string(schema.TextOf(a)(nil, i))
+	}
 	return a.ValueStr(i)
 }
 

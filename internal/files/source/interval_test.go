@@ -6,7 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-func TestParseInterval(t *testing.T) {
+func TestParseLength(t *testing.T) {
 	for _, test := range []struct {
 		text string
 		unit arrow.TimeUnit
@@ -25,7 +25,7 @@ func TestParseInterval(t *testing.T) {
 		{"00:00", arrow.Second, 0, false},
 		{"", arrow.Second, 0, false},
 	} {
-		if got, ok := parseInterval(test.text, test.unit); ok != test.ok || ok && got != test.want {
+		if got, ok := parseLength(test.text, test.unit); ok != test.ok || ok && got != test.want {
 			t.Errorf("%q in %s: got %d, %v; want %d, %v", test.text, test.unit, got, ok, test.want, test.ok)
 		}
 	}

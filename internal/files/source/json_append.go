@@ -43,9 +43,13 @@ func misfitNode(n node, t arrow.DataType) error {
 }
 
 // scalarAppender returns a function that appends JSON numbers, booleans and strings to a scalar column, parsing their text as
-// the column's type.
+// the column's type. A JSON column takes any value verbatim.
 func scalarAppender(b array.Builder, s *spelling) jsonAppender {
 	add := newTextAppender(b, s)
+	if schema.IsJSON(b.Type()) {
+		return func(v *value, i int32) error { return add(v.nodes[i].raw) }
+	}
+
 	isBool := b.Type().ID() == arrow.BOOL
 	return func(v *value, i int32) error {
 		n := v.nodes[i]

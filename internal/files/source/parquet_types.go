@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -29,6 +30,8 @@ type remedy struct {
 	t     arrow.DataType
 	cast  caster // nil: arrow-go is right
 	toMap bool   // t and cast follow from the list that arrow-go reads
+
+	leaves []arrow.DataType // for each leaf column: JSON or INTERVAL, which arrow-go reads as their storage, or nil
 }
 
 // remedyTypes patches the Parquet column types that arrow-go misreads, and returns each column's conversion to its actual type.
@@ -46,6 +49,7 @@ func remedyTypes(pf *file.Reader) ([]remedy, error) {
 		if err != nil {
 			return nil, err
 		}
+		remedies[i].leaves = annotatedLeaves(root.Field(i))
 	}
 	changed, err := pqschema.NewGroupNode(root.Name(), root.RepetitionType(), fields, root.FieldID())
 	if err != nil {
@@ -109,9 +113,6 @@ func remedyOf(n pqschema.Node) (pqschema.Node, remedy, error) {
 	if clock, ok := p.LogicalType().(pqschema.TimeLogicalType); ok {
 		return n, clockRemedy(clock.TimeUnit()), nil
 	}
-	if _, ok := p.LogicalType().(pqschema.IntervalLogicalType); ok {
-		return n, remedy{t: arrow.BinaryTypes.String, cast: intervalText}, nil
-	}
 	if p.PhysicalType() == parquet.Types.Int96 {
 		bytes, err := pqschema.NewPrimitiveNode(n.Name(), n.RepetitionType(), parquet.Types.FixedLenByteArray, n.FieldID(), int32(parquet.Int96SizeBytes))
 		return bytes, int96Remedy(arrow.Nanosecond), err
@@ -145,8 +146,41 @@ func remedyNested(s *arrow.Schema, remedies []remedy) {
 		case holdsVariant(f.Type):
 			t := withoutVariants(f.Type)
 			remedies[i] = remedy{t: t, cast: newCaster(f.Type, t)}
+		case slices.ContainsFunc(remedies[i].leaves, func(t arrow.DataType) bool { return t != nil }):
+			remedies[i] = leafRemedy(f.Type, remedies[i].leaves)
 		}
 	}
+}
+
+// annotatedLeaves returns remedy.leaves for a column.
+func annotatedLeaves(n pqschema.Node) (leaves []arrow.DataType) {
+	if g, ok := n.(*pqschema.GroupNode); ok {
+		for i := range g.NumFields() {
+			leaves = append(leaves, annotatedLeaves(g.Field(i))...)
+		}
+		return leaves
+	}
+	switch n.LogicalType().(type) {
+	case pqschema.JSONLogicalType:
+		return []arrow.DataType{schema.JSON}
+	case pqschema.IntervalLogicalType:
+		return []arrow.DataType{schema.Interval}
+	}
+	return []arrow.DataType{nil}
+}
+
+// leafRemedy returns the conversion that gives the leaf columns of read their annotated types.
+func leafRemedy(read arrow.DataType, leaves []arrow.DataType) remedy {
+	t, err := schema.Canonical(read)
+	if err != nil || schema.CountLeaves(t) != len(leaves) {
+		return remedy{}
+	}
+	t = replaceLeaves(t, func(leaf arrow.DataType) arrow.DataType {
+		leaf = cmp.Or(leaves[0], leaf)
+		leaves = leaves[1:]
+		return leaf
+	})
+	return remedy{t: t, cast: func(a arrow.Array) (arrow.Array, error) { return Convert(a, t) }}
 }
 
 // listToMap converts lists of pairs to maps.
@@ -194,18 +228,6 @@ func textGroup(n *pqschema.GroupNode) (pqschema.Node, error) {
 		logical = nil // as the library wants it for a group
 	}
 	return pqschema.NewGroupNodeLogical(n.Name(), n.RepetitionType(), fields, logical, n.FieldID())
-}
-
-// intervalText converts Parquet INTERVAL values (months, days and milliseconds) to strings.
-func intervalText(a arrow.Array) (arrow.Array, error) {
-	return convert(a, arrow.BinaryTypes.String, func(b array.Builder, i int) error {
-		v := a.(*array.FixedSizeBinary).Value(i)
-		months := int64(binary.LittleEndian.Uint32(v))
-		days := int64(binary.LittleEndian.Uint32(v[4:]))
-		millis := int64(binary.LittleEndian.Uint32(v[8:]))
-		b.(*array.StringBuilder).BinaryBuilder.Append(schema.AppendInterval(nil, months, days, millis*1e6))
-		return nil
-	})
 }
 
 // clockRemedy returns a cast that wraps Parquet TIME values into the range of one day, because some programs write 20:08:21 UTC

@@ -100,13 +100,15 @@ func TestParquetTypes(t *testing.T) {
 		file       []byte
 		typ, value string
 	}{
-		"json":    {oneColumn(t, json, writeTexts, text), "VARCHAR", `["{\"a\":1}"]`},
+		"json":    {oneColumn(t, json, writeTexts, text), "JSON", `["{\"a\":1}"]`},
 		"enum":    {oneColumn(t, leaf(t, pqschema.EnumLogicalType{}, parquet.Types.ByteArray, -1), writeTexts, parquet.ByteArray("red")), "VARCHAR", `["red"]`},
 		"bson":    {oneColumn(t, leaf(t, pqschema.BSONLogicalType{}, parquet.Types.ByteArray, -1), writeTexts, parquet.ByteArray("ab")), "BLOB", `["ab"]`},
-		"in json": {oneColumn(t, in(t, nil, json), writeTexts, text), "STRUCT(c VARCHAR)", `{["{\"a\":1}"]}`},
+		"in json": {oneColumn(t, in(t, nil, json), writeTexts, text), "STRUCT(c JSON)", `{["{\"a\":1}"]}`},
 		"UUID":    {oneColumn(t, leaf(t, pqschema.UUIDLogicalType{}, parquet.Types.FixedLenByteArray, 16), writeFixed, id), "UUID", `["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"]`},
 		"interval": {oneColumn(t, leaf(t, pqschema.IntervalLogicalType{}, parquet.Types.FixedLenByteArray, 12), writeFixed, interval, minute, nothing),
-			"VARCHAR", `["1 year 2 months 3 days 00:00:04.5" "00:01:00" "00:00:00"]`},
+			"INTERVAL", `[{14 3 4500000000} {0 0 60000000000} {0 0 0}]`},
+		"nested interval": {oneColumn(t, in(t, nil, leaf(t, pqschema.IntervalLogicalType{}, parquet.Types.FixedLenByteArray, 12)), writeFixed, minute),
+			"STRUCT(c INTERVAL)", `{[{0 0 60000000000}]}`},
 		"decimal of bytes": {oneColumn(t, leaf(t, pqschema.NewDecimalLogicalType(5, 2), parquet.Types.ByteArray, -1), writeTexts,
 			parquet.ByteArray{}, parquet.ByteArray{0xff}, parquet.ByteArray{0, 0, 1, 0}), "DECIMAL(5,2)", `[0 -0.01 2.56]`},
 		"time before midnight": {oneColumn(t, leaf(t, pqschema.NewTimeLogicalType(true, pqschema.TimeUnitMillis), parquet.Types.Int32, -1), writeInt32,

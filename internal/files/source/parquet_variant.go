@@ -18,21 +18,29 @@ import (
 
 // withoutVariants returns t with string in place of VARIANT, Parquet's dynamically typed value.
 func withoutVariants(t arrow.DataType) arrow.DataType {
+	return replaceLeaves(t, func(leaf arrow.DataType) arrow.DataType {
+		if isVariant(leaf) {
+			return arrow.BinaryTypes.String
+		}
+		return leaf
+	})
+}
+
+// replaceLeaves returns t with each type that is no list, map or struct replaced, from left to right.
+func replaceLeaves(t arrow.DataType, replace func(arrow.DataType) arrow.DataType) arrow.DataType {
 	switch t := t.(type) {
-	case *arrowext.VariantType:
-		return arrow.BinaryTypes.String
 	case *arrow.MapType:
-		return arrow.MapOf(withoutVariants(t.KeyType()), withoutVariants(t.ItemType()))
+		return arrow.MapOf(replaceLeaves(t.KeyType(), replace), replaceLeaves(t.ItemType(), replace))
 	case *arrow.ListType:
-		return arrow.ListOf(withoutVariants(t.Elem()))
+		return arrow.ListOf(replaceLeaves(t.Elem(), replace))
 	case *arrow.StructType:
 		fields := t.Fields()
 		for i := range fields {
-			fields[i].Type = withoutVariants(fields[i].Type)
+			fields[i].Type = replaceLeaves(fields[i].Type, replace)
 		}
 		return arrow.StructOf(fields...)
 	}
-	return t
+	return replace(t)
 }
 
 func isVariant(t arrow.DataType) bool {

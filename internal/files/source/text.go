@@ -44,7 +44,12 @@ func newTextAppender(b array.Builder, s *spelling) appender {
 	case *array.FixedSizeBinaryBuilder:
 		return scalar(b, t, fixedHex(t.(*arrow.FixedSizeBinaryType).ByteWidth))
 	case *array.ExtensionBuilder:
+		if schema.IsJSON(t) {
+			return documentAppender(b.StorageBuilder().(*array.StringBuilder))
+		}
 		return uuidAppender(b)
+	case *array.MonthDayNanoIntervalBuilder:
+		return scalar(b, t, parseInterval)
 	case *array.Date32Builder:
 		return scalar(b, t, parseDate)
 	case *array.Time32Builder:
@@ -166,7 +171,19 @@ func fixedHex(width int) func([]byte) ([]byte, bool) {
 	}
 }
 
-// uuidAppender parses UUIDs, the only extension type of Arrow that Tarn stores.
+// documentAppender appends valid JSON documents unchanged.
+func documentAppender(b *array.StringBuilder) appender {
+	return func(text []byte) error {
+		if err := schema.CheckJSON(text); err != nil {
+			b.AppendNull()
+			return err
+		}
+		b.BinaryBuilder.Append(text)
+		return nil
+	}
+}
+
+// uuidAppender parses UUIDs.
 func uuidAppender(b *array.ExtensionBuilder) appender {
 	storage := b.StorageBuilder().(*array.FixedSizeBinaryBuilder)
 	return scalar(storage, b.Type(), func(text []byte) ([]byte, bool) {
@@ -199,7 +216,7 @@ func durationParser(unit arrow.TimeUnit) func([]byte) (arrow.Duration, bool) {
 	return func(text []byte) (arrow.Duration, bool) {
 		v, ok := parseInt64(bytes.TrimSuffix(text, suffix))
 		if !ok {
-			v, ok = parseInterval(string(text), unit)
+			v, ok = parseLength(string(text), unit)
 		}
 		return arrow.Duration(v), ok
 	}

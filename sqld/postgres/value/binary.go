@@ -48,9 +48,8 @@ func binaryOf(a arrow.Array) schema.AppendText {
 		return func(dst []byte, i int) []byte { return append(dst, a.Value(i)...) }
 	case *array.FixedSizeBinary:
 		return func(dst []byte, i int) []byte { return append(dst, a.Value(i)...) }
-	case array.ExtensionArray: // of UUIDs
-		ids := a.Storage().(*array.FixedSizeBinary)
-		return func(dst []byte, i int) []byte { return append(dst, ids.Value(i)...) }
+	case array.ExtensionArray:
+		return binaryOf(a.Storage())
 	case *array.Map: // before list, which it also is
 		return schema.CellOf(a)
 	case *array.List:

@@ -94,6 +94,9 @@ func TypeOf(t arrow.DataType) Type {
 	case *arrow.MapType:
 		return fixed(JSON)
 	case *arrow.ListType:
+		if schema.IsJSON(t.Elem()) {
+			return fixed(arrays[JSON])
+		}
 		return listOf(TypeOf(t.Elem()))
 	}
 
