@@ -27,6 +27,8 @@ type output struct {
 	values place // the table column from which all its values come
 	nulls  bool  // the operator may have added nulls
 	rows   place // the table column whose rows can be filtered if only some values are needed
+
+	implies []matched // of a mark join's result: the constraints on rows for which it is true
 }
 
 // matches returns the semi-join constraints in a DuckDB plan: which columns can be filtered by another table's join keys.
@@ -89,6 +91,9 @@ func (f *matcher) outputs(n *planNode) []output {
 
 	switch n.Type {
 	case "LOGICAL_FILTER":
+		for _, condition := range references(n.Expressions, below) {
+			f.found = append(f.found, condition.implies...)
+		}
 		return pick(below, n.Map)
 	case "LOGICAL_PROJECTION":
 		return references(n.Expressions, below)
@@ -146,10 +151,14 @@ func (f *matcher) join(n *planNode) []output {
 	if n.Join == "INNER" {
 		f.pair(n.Conditions, left, right)
 	}
+	var found []matched
 	for _, c := range n.Conditions {
 		if isOne(c.Comparison, "COMPARE_EQUAL", "COMPARE_NOT_DISTINCT_FROM") && c.Left.Class == "BOUND_REF" && c.Right.Class == "BOUND_REF" {
-			f.match(n.Join, at(left, c.Left.Index), at(right, c.Right.Index), c.Comparison != "COMPARE_EQUAL")
+			found = append(found, constraints(n.Join, at(left, c.Left.Index), at(right, c.Right.Index), c.Comparison != "COMPARE_EQUAL")...)
 		}
+	}
+	if n.Join != "MARK" {
+		f.found = append(f.found, found...)
 	}
 
 	left = pick(left, n.Left)
@@ -160,7 +169,7 @@ func (f *matcher) join(n *planNode) []output {
 	case isOne(n.Join, "SEMI", "ANTI"):
 		return left
 	case n.Join == "MARK": // adds a column that says whether the row has a match
-		right = make([]output, 1)
+		right = []output{{implies: found}}
 	case isOne(n.Join, "LEFT", "SINGLE"):
 		right = onlyValues(right, true)
 	case n.Join != "INNER":
@@ -198,19 +207,18 @@ func (f *matcher) sides(n *planNode) (left, right []output) {
 	return giving, taking
 }
 
-// match records which side of a join needs only matching rows. nulls is whether null matches null.
-func (f *matcher) match(join string, left, right output, nulls bool) {
-	if isOne(join, "INNER", "SEMI", "RIGHT_SEMI", "RIGHT", "RIGHT_ANTI") {
-		f.note(left.rows, right, nulls)
+// constraints returns which sides of a join need only matching rows. nulls is whether null matches null.
+func constraints(join string, left, right output, nulls bool) (found []matched) {
+	add := func(rows place, keys output) {
+		if rows.table != 0 && keys.values.table != 0 && rows.table != keys.values.table && !(nulls && keys.nulls) {
+			found = append(found, matched{rows, keys.values, nulls})
+		}
 	}
-	if isOne(join, "INNER", "SEMI", "RIGHT_SEMI", "LEFT", "ANTI") {
-		f.note(right.rows, left, nulls)
+	if isOne(join, "INNER", "SEMI", "RIGHT_SEMI", "MARK", "RIGHT", "RIGHT_ANTI") {
+		add(left.rows, right)
 	}
-}
-
-func (f *matcher) note(rows place, keys output, nulls bool) {
-	if rows.table == 0 || keys.values.table == 0 || rows.table == keys.values.table || nulls && keys.nulls {
-		return
+	if isOne(join, "INNER", "SEMI", "RIGHT_SEMI", "MARK", "LEFT", "ANTI") {
+		add(right.rows, left)
 	}
-	f.found = append(f.found, matched{rows, keys.values, nulls})
+	return found
 }

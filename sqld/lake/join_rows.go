@@ -2,6 +2,7 @@ package lake
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
@@ -35,6 +36,13 @@ func (e *Engine) orderJoins(ctx context.Context, conn *duck.Conn, text string, t
 	inOrder = plan != "" && !hasCrossProduct(parsePlan(plan)) && !e.hasLargeJoin(ctx, plan, tables)
 	conn.JoinInOrder(inOrder)
 	return inOrder
+}
+
+// joinsOnText reports whether a plan joins on strings. Other statements need no second plan for their join order.
+func joinsOnText(plans []planNode) bool {
+	return slices.ContainsFunc(plans, func(n planNode) bool {
+		return joinsOnText(n.Children) || slices.ContainsFunc(n.Conditions, func(c joinCondition) bool { return c.Left.Returns.ID == "VARCHAR" })
+	})
 }
 
 func hasCrossProduct(plans []planNode) bool {

@@ -239,8 +239,9 @@ func (e *Engine) plan(ctx context.Context, a *Answer, text string, read map[int6
 	inOrder := false
 	if len(read) > 0 {
 		separated = e.separate(ctx, a, explained, read)
-		e.push(ctx, a.conn, separated, read)
-		inOrder = e.orderJoins(ctx, a.conn, separated, read)
+		plans := parsePlan(a.conn.Plan(separated))
+		e.push(ctx, plans, read)
+		inOrder = joinsOnText(plans) && e.orderJoins(ctx, a.conn, separated, read)
 	}
 
 	if isExplain {

@@ -230,13 +230,12 @@ const mostFiltered = 30
 
 // push derives filters and join keys from a statement's plan and pushes them down to the nodes. If that fails, the nodes send
 // all rows.
-func (e *Engine) push(ctx context.Context, conn *duck.Conn, text string, tables map[int64]*table) {
+func (e *Engine) push(ctx context.Context, plans []planNode, tables map[int64]*table) {
 	names := map[int64][]string{}
 	for number, t := range tables {
 		names[number] = t.filterable()
 	}
 
-	plans := parsePlan(conn.Plan(text))
 	for number, conditions := range filters(plans, names) {
 		t := tables[number]
 		if t == nil {
