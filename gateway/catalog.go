@@ -19,10 +19,6 @@ import (
 
 // This file is the REST catalog of Apache Iceberg. Source: its rest-catalog-open-api.yaml, version 1.10.
 
-// defaultNamespace is the Iceberg namespace for tables without a schema. It is PostgreSQL's "public", because DuckDB never asks
-// an Iceberg catalog for "main".
-const defaultNamespace = "public"
-
 type object = map[string]any
 
 // call is a request to the Iceberg REST catalog.
@@ -134,14 +130,14 @@ func (c call) whereS3() map[string]string {
 // namespaces returns the names of the tables in each namespace.
 func (c call) namespaces() (map[string][]string, error) {
 	list, err := c.list(c.Context())
-	all := map[string][]string{defaultNamespace: nil}
+	all := map[string][]string{wire.DefaultSchema: nil}
 	for _, name := range list.Schemas {
 		all[name] = nil
 	}
 	for _, info := range list.Tables {
 		in, name := wire.SplitName(info.Name)
 		if in == "" {
-			in = defaultNamespace
+			in = wire.DefaultSchema
 		}
 		all[in] = append(all[in], name)
 	}
@@ -153,7 +149,7 @@ func (c call) tablesOf(namespace string) ([]string, error) {
 	all, err := c.namespaces()
 	names, exists := all[namespace]
 	if err == nil && !exists {
-		message := fmt.Sprintf("Namespace does not exist: %.300s; tables without a schema are in %s", strings.ReplaceAll(namespace, "\x1f", "."), defaultNamespace)
+		message := fmt.Sprintf("Namespace does not exist: %.300s; tables without a schema are in %s", strings.ReplaceAll(namespace, "\x1f", "."), wire.DefaultSchema)
 		err = &catalogError{http.StatusNotFound, "NoSuchNamespaceException", message}
 	}
 	return names, err

@@ -48,9 +48,12 @@ type DropSchema struct {
 	IfExists bool   `json:"if_exists,omitempty"`
 }
 
-// IsDefaultSchema reports whether name is the default schema: DuckDB calls it main, and PostgreSQL public.
+// DefaultSchema is the schema of tables whose names have no dot.
+const DefaultSchema = "public"
+
+// IsDefaultSchema reports whether name is DefaultSchema, or main, which is DuckDB's name for it.
 func IsDefaultSchema(name string) bool {
-	return strings.EqualFold(name, "main") || strings.EqualFold(name, "public")
+	return strings.EqualFold(name, "main") || strings.EqualFold(name, DefaultSchema)
 }
 
 // IsSystemSchema reports whether SQL engines reserve a schema or database name, so that it cannot contain Tarn tables.

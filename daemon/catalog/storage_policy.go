@@ -55,7 +55,7 @@ func resolvePolicy(s *schema.Schema, text string) (string, error) {
 		return "", noColumn(s, "storage policy", p.By)
 	}
 	if f := s.Fields[i]; !isDateOrTimestamp(f.Type) {
-		return "", fault.Errorf(fault.InvalidArgument, "column %q cannot be the time column of a storage policy: it is a %s, not a date or timestamp", f.Name, schema.TypeText(f.Type))
+		return "", fault.Errorf(fault.InvalidArgument, "column %q cannot be the time column of a storage policy: it is %s, not a date or timestamp", f.Name, schema.TypeText(f.Type))
 	}
 	p.By = s.Fields[i].Name
 	if _, err := policy.Parse(p.String()); err != nil { // it may be longer than text

@@ -231,16 +231,16 @@ func TestTables(t *testing.T) {
 	c.run("table", "list").matches(`^orders,0,0,0,0,1,.*"country, day\(at\), bucket\(4, id\)","at, id desc",table$`)
 	c.run("table", "describe", "orders").ok(`
 		id,column,type,nullable,doc
-		1,id,int64,false,
-		2,country,string,true,
+		1,id,BIGINT,false,
+		2,country,VARCHAR,true,
 		3,unit price,"DECIMAL(10,2)",true,
-		4,at,timestamp[us],true,`)
+		4,at,TIMESTAMP,true,`)
 	c.run("table", "alter", "orders", "add", "note", "VARCHAR").ok("table orders is at version 2")
 	c.run("table", "alter", "orders", "rename", "note", "remark").ok("table orders is at version 3")
 	c.run("table", "alter", "orders", "widen", "unit price", "DECIMAL(12,2)").ok("table orders is at version 4")
 	c.run("table", "alter", "orders", "set", "retain-versions=7", "flush-interval=50ms").ok("table orders is at version 5")
 	c.run("table", "alter", "orders", "drop", "remark").ok("table orders is at version 6")
-	c.run("table", "describe", "orders", "--at", "4").matches(`^3,unit price,"decimal\(12,2\)"`, `^5,remark,VARCHAR`)
+	c.run("table", "describe", "orders", "--at", "4").matches(`^3,unit price,"DECIMAL\(12,2\)"`, `^5,remark,VARCHAR`)
 	c.run("table", "describe", "orders", "--output", "table").matches(`partition by +country, day\(at\), bucket\(4, id\)`, `flush interval +50ms`, `7 versions.*30d`)
 	c.run("table", "history", "orders").matches(`^1,.*,create,`, `^6,.*,alter,`)
 	c.run("table", "alter", "orders", "set", "lookup=id,unit price", "text=country").ok("table orders is at version 7")
@@ -397,7 +397,7 @@ func TestTypesFitAllFiles(t *testing.T) {
 	c.write("in/1.csv", "a,b,c,d\n1,1,,2024-01-01\n")
 	c.write("in/2.csv", "a,b,c,d,e\n2.5,x,7,2024-01-01 10:00:00,true\n")
 	c.run("ingest", "t", "@in", "--create", "--explain").matches(
-		`^@in/1.csv,a,BIGINT,`, `^\(table\),a,"decimal\(22,3\)",`, `^\(table\),b,VARCHAR,`, `^\(table\),c,BIGINT,`, `^\(table\),d,timestamp\[us\],`, `^\(table\),e,BOOLEAN,`)
+		`^@in/1.csv,a,BIGINT,`, `^\(table\),a,"DECIMAL\(22,3\)",`, `^\(table\),b,VARCHAR,`, `^\(table\),c,BIGINT,`, `^\(table\),d,TIMESTAMP,`, `^\(table\),e,BOOLEAN,`)
 	c.run("table", "describe", "t").fails(4)
 	c.run("ingest", "t", "@in", "--create").matches("^t: 2 rows from 2 files")
 	c.run("query", "SELECT * FROM t ORDER BY b").matches(`^1.000,1,,2024-01-01`, `^2.500,x,7,2024-01-01 10:00:00.*,true$`)

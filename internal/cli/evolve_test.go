@@ -28,7 +28,7 @@ func TestEvolve(t *testing.T) {
 		p,zip,note
 		1.000,12345,
 		1.500,12A,x`)
-	c.run("ingest", "t", "@3.csv", "--evolve").fails(7, `"abc" is not of type decimal`, "tarn table alter t widen p VARCHAR")
+	c.run("ingest", "t", "@3.csv", "--evolve").fails(7, `"abc" is not of type DECIMAL`, "tarn table alter t widen p VARCHAR")
 	c.run("table", "alter", "t", "widen", "p", "VARCHAR").matches("t")
 	c.run("ingest", "t", "@3.csv").matches("1 row from 1 file")
 	c.run("query", "SELECT count(*) FROM t WHERE p = '1.000' OR p = 'abc'").ok("count(*)\n2")
@@ -107,8 +107,8 @@ func TestEvolveKeepsSpelling(t *testing.T) {
 	c.write("a.csv", "app,ver\nx,1.10\ny,1.9\n")
 	c.write("b.csv", "app,ver\nz,1.10.2\n")
 	c.run("ingest", "t", "@a.csv", "--create").matches("2 rows")
-	c.run("ingest", "t", "@b.csv", "--evolve").fails(7, `column "ver": "1.10.2" is not of type decimal`, "tarn table alter t widen ver VARCHAR")
-	c.run("table", "describe", "t").matches(`^2,ver,"decimal`)
+	c.run("ingest", "t", "@b.csv", "--evolve").fails(7, `column "ver": "1.10.2" is not of type DECIMAL`, "tarn table alter t widen ver VARCHAR")
+	c.run("table", "describe", "t").matches(`^2,ver,"DECIMAL`)
 }
 
 // TestEvolveAsksForHeader: a row of texts may be names or data.

@@ -145,5 +145,5 @@ func TestEmptyListsOfArrowFile(t *testing.T) {
 	c.write("empty.arrow", file.String())
 	c.write("full.json", `{"l":[{"x":1}]}`)
 	c.run("ingest", "t", "@empty.arrow", "@full.json", "--create").matches("2 rows from 2 files")
-	c.run("table", "describe", "t").matches("STRUCT(x BIGINT)[]")
+	c.run("table", "describe", "t").matches(`STRUCT\(x BIGINT\)\[\]`)
 }

@@ -16,7 +16,7 @@ INSERT INTO a VALUES (1, 'x;y'),
 SELECT * FROM a ORDER BY id; SELECT count(*) AS n
 FROM a`)
 	c.run("sql", "@report.sql").ok("id,name\n1,x;y\n2,\nn\n2")
-	c.run("sql", "-c", "SELECT count(*) AS n FROM a", "-c", `\dt`).ok("n\n2\nschema,name,kind,rows,bytes\nmain,a,table,2," + bytesOf(c, "a"))
+	c.run("sql", "-c", "SELECT count(*) AS n FROM a", "-c", `\dt`).ok("n\n2\nschema,name,kind,rows,bytes\npublic,a,table,2," + bytesOf(c, "a"))
 
 	c.in = "SELECT count(*) AS n FROM a;\nSELECT id FROM a WHERE id = 1"
 	c.run("sql").ok("n\n2\nid\n1")

@@ -72,7 +72,7 @@ func (s *Shell) listSchemas(ctx context.Context, _ string) error {
 	}
 
 	l := newLister([]string{"schema"}, []string{"tables", "views", "rows", "bytes"})
-	for _, name := range append([]string{defaultSchema}, list.Schemas...) {
+	for _, name := range append([]string{wire.DefaultSchema}, list.Schemas...) {
 		tables := inSchema(list.Tables, name)
 		rows := int64(0)
 		bytes := int64(0)
@@ -94,12 +94,9 @@ func inSchema(all []wire.TableInfo, schema string) (in []wire.TableInfo) {
 	return in
 }
 
-// defaultSchema is DuckDB's schema name for unqualified tables.
-const defaultSchema = "main"
-
 func schemaOf(table string) (schema, name string) {
 	schema, name = wire.SplitName(table)
-	return cmp.Or(schema, defaultSchema), name
+	return cmp.Or(schema, wire.DefaultSchema), name
 }
 
 // lister builds a listing whose string columns precede its integer columns.

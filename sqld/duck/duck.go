@@ -60,6 +60,10 @@ func Open(o Options) (*DB, error) {
 	return d, nil
 }
 
+// schemaMacros give the default schema its name in Tarn.
+const schemaMacros = `CREATE MACRO current_schema() AS 'public';
+	CREATE MACRO current_schemas(implicit) AS if(implicit, ['pg_catalog', 'public'], ['public'])`
+
 // begin sets up the state shared by all connections.
 func (d *DB) begin(o Options) error {
 	if duckdb.Connect(d.db, &d.convert) == duckdb.StateError || duckdb.Connect(d.db, &d.planning.settings) == duckdb.StateError {
@@ -76,7 +80,7 @@ func (d *DB) begin(o Options) error {
 		return err
 	}
 
-	return errors.Join(d.registerScan(), d.registerHasToken(), d.registerCasts())
+	return errors.Join(run(d.convert, schemaMacros), d.registerScan(), d.registerHasToken(), d.registerCasts())
 }
 
 func (o Options) settings() []string {

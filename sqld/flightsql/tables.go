@@ -15,14 +15,14 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // Clients list tables by catalog, schema and type. There is one catalog.
 const (
-	catalog       = "lake"
-	defaultSchema = "main"
-	baseTable     = "TABLE"
-	view          = "VIEW"
+	catalog   = "lake"
+	baseTable = "TABLE"
+	view      = "VIEW"
 )
 
 // GetFlightInfoCatalogs returns a ticket for the catalog list. As for all metadata calls, the ticket is the request itself.
@@ -59,7 +59,7 @@ func (s *service) DoGetDBSchemas(ctx context.Context, req flightsql.GetDBSchemas
 	defer release()
 
 	var rows [][]any
-	for _, name := range append([]string{defaultSchema}, all.Schemas...) {
+	for _, name := range append([]string{wire.DefaultSchema}, all.Schemas...) {
 		if inCatalog(req.GetCatalog()) && matches(req.GetDBSchemaFilterPattern(), name) {
 			rows = append(rows, []any{catalog, name})
 		}
@@ -94,7 +94,7 @@ func (s *service) DoGetTables(ctx context.Context, req flightsql.GetTables) (*ar
 			kind = view
 		}
 		in, name := wire.SplitName(t.Name)
-		in = cmp.Or(in, defaultSchema)
+		in = cmp.Or(in, wire.DefaultSchema)
 		if !inCatalog(req.GetCatalog()) || !matches(req.GetDBSchemaFilterPattern(), in) || !matches(req.GetTableNameFilterPattern(), name) ||
 			len(req.GetTableTypes()) > 0 && !slices.Contains(req.GetTableTypes(), kind) {
 			continue
@@ -118,7 +118,20 @@ func (s *service) columnsOf(ctx context.Context, node *client.Client, t wire.Tab
 			found = arrow.NewSchema(nil, nil)
 		}
 	}
-	return flight.SerializeSchema(found, s.Alloc)
+	return flight.SerializeSchema(withTypeNames(found), s.Alloc)
+}
+
+// withTypeNames adds each column's SQL type to its metadata, from which drivers report it.
+func withTypeNames(columns *arrow.Schema) *arrow.Schema {
+	fields := columns.Fields()
+	for i, f := range fields {
+		if t, err := schema.ResultType(f.Type); err == nil {
+			metadata := f.Metadata.ToMap()
+			metadata[flightsql.TypeNameKey] = schema.TypeText(t)
+			fields[i].Metadata = arrow.MetadataFrom(metadata)
+		}
+	}
+	return arrow.NewSchema(fields, nil)
 }
 
 // listed returns the table list and the node client, which the caller must release.

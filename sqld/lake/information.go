@@ -20,7 +20,7 @@ var informationViews = []struct{ name, query string }{
 		FROM information_schema.columns t JOIN lake_names n ON t.table_name = n.whole`},
 	{"views", `SELECT t.* REPLACE (n.in_schema AS table_schema, n.name AS table_name, n.query AS view_definition)
 		FROM information_schema.views t JOIN lake_names n ON t.table_name = n.whole AND n.kind = 'VIEW'`},
-	{"schemata", `FROM information_schema.schemata UNION ALL SELECT s.* REPLACE (n.name AS schema_name)
+	{"schemata", `FROM information_schema.schemata WHERE schema_name <> 'main' UNION ALL SELECT s.* REPLACE (n.name AS schema_name)
 		FROM information_schema.schemata s, lake_names n WHERE n.kind = 'SCHEMA' AND s.schema_name = 'main' AND s.catalog_name = 'temp'`},
 }
 
@@ -40,9 +40,9 @@ func addInformation(conn *duck.Conn, text string, all []wire.TableInfo, schemas 
 			kind = "VIEW"
 			query = info.View.Query
 		}
-		rows = append(rows, row(info.Name, cmp.Or(in, "main"), table, kind, query))
+		rows = append(rows, row(info.Name, cmp.Or(in, wire.DefaultSchema), table, kind, query))
 	}
-	for _, name := range schemas {
+	for _, name := range append([]string{wire.DefaultSchema}, schemas...) {
 		rows = append(rows, row("", "", name, "SCHEMA", ""))
 	}
 	err = conn.AddView("lake_names", []string{"whole", "in_schema", "name", "kind", "query"}, "VALUES "+strings.Join(rows, ", "))

@@ -10,7 +10,11 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// asQuery rewrites SHOW SCHEMAS and SHOW TABLES FROM shop as queries, because DuckDB does not know Tarn's schemas. Other
+// allTables is SHOW ALL TABLES with the schemas that are part of Tarn's table names.
+const allTables = `SELECT * REPLACE (if(contains(name, '.'), split_part(name, '.', 1), 'public') AS schema, name[instr(name, '.') + 1:] AS name, false AS temporary)
+	FROM (SHOW ALL TABLES) ORDER BY schema, name`
+
+// asQuery rewrites SHOW SCHEMAS, SHOW ALL TABLES and SHOW TABLES FROM shop as queries, because DuckDB does not know Tarn's schemas. Other
 // statements are returned unchanged.
 func asQuery(text string, list wire.TableList) (string, error) {
 	all := syntax.Split(text)
@@ -19,21 +23,26 @@ func asQuery(text string, list wire.TableList) (string, error) {
 	}
 
 	s := all[0]
-	schemas := append([]string{"main"}, list.Schemas...)
+	schemas := append([]string{wire.DefaultSchema}, list.Schemas...)
 	switch {
 	case s.Is(1, "schemas") && len(s.Tokens) == 2:
 		return queryOf(schemas), nil
+	case s.Is(1, "all", "tables") && len(s.Tokens) == 3:
+		return allTables, nil
 	case !s.Is(1, "tables", "from") && !s.Is(1, "tables", "in") || len(s.Tokens) != 4:
 		return text, nil
 	}
 
 	in := s.Tokens[3].Name()
+	if wire.IsDefaultSchema(in) {
+		in = wire.DefaultSchema
+	}
 	if !slices.Contains(schemas, in) {
 		return "", fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", in, fault.DidYouMean(in, schemas)).WithHint("SHOW SCHEMAS")
 	}
 	var names []string
 	for _, t := range slices.Concat(list.Tables, list.Views) {
-		if schema, name := wire.SplitName(t.Name); schema == in || schema == "" && in == "main" {
+		if schema, name := wire.SplitName(t.Name); schema == in || schema == "" && in == wire.DefaultSchema {
 			names = append(names, name)
 		}
 	}

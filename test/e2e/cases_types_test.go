@@ -15,6 +15,7 @@ func TestTypeCases(t *testing.T) {
 	shared := startSQLNode(t)
 	for name, test := range map[string]func(*testing.T, *node){
 		"names": testTypeNames, "intervals": testIntervalColumns, "json": testJSONColumns, "files": testFilesOfJSONAndIntervals,
+		"default schema": testDefaultSchemaName,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, shared) })
 	}
@@ -132,5 +133,21 @@ func testFilesOfJSONAndIntervals(t *testing.T, n *node) {
 		n.query("CREATE OR REPLACE TABLE reloaded AS SELECT * FROM loaded LIMIT 0")
 		n.tarn("ingest", "reloaded", file)
 		n.wantQuery("SELECT * FROM reloaded ORDER BY span DESC", want)
+	}
+}
+
+func testDefaultSchemaName(t *testing.T, n *node) {
+	n.query("CREATE TABLE main.plain AS SELECT 1 AS id")
+	n.query("CREATE TABLE shop.sold AS SELECT 1 AS id")
+	n.wantQuery("SELECT current_schema(), current_schema, count(*) FROM public.plain a JOIN main.plain b USING (id)", "public,public,1")
+	n.wantQuery("SHOW SCHEMAS", "public\nshop")
+	n.wantQuery("SELECT schema_name FROM information_schema.schemata ORDER BY 1", "information_schema\npg_catalog\npublic\nshop")
+	n.wantQuery("SELECT table_schema FROM information_schema.tables WHERE table_name = 'plain'", "public")
+	for statement, want := range map[string]string{
+		"SHOW ALL TABLES": "public,plain,", "SHOW TABLES FROM public": "plain", "SHOW TABLES FROM main": "plain", `\dn`: "public",
+	} {
+		if got := n.tarn("sql", "-c", statement, "--output", "csv"); !strings.Contains(got, want) || strings.Contains(got, "main") {
+			t.Errorf("%s: got %s; want %s", statement, got, want)
+		}
 	}
 }

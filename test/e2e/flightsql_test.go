@@ -38,8 +38,8 @@ func TestFlightSQL(t *testing.T) {
 	if rows, err := c.ExecuteUpdate(t.Context(), "UPDATE orders SET customer = 2 WHERE id IN (2, 5) RETURNING id"); rows != 2 || err != nil {
 		t.Errorf("UPDATE … RETURNING: %d rows, %v; want 2", rows, err)
 	}
-	f.want("lake main orders TABLE\nlake shop customers TABLE\n", f.info(c.GetTables(t.Context(), &flightsql.GetTablesOpts{})))
-	f.want("lake main\nlake shop\n", f.info(c.GetDBSchemas(t.Context(), &flightsql.GetDBSchemasOpts{})))
+	f.want("lake public orders TABLE\nlake shop customers TABLE\n", f.info(c.GetTables(t.Context(), &flightsql.GetTablesOpts{})))
+	f.want("lake public\nlake shop\n", f.info(c.GetDBSchemas(t.Context(), &flightsql.GetDBSchemasOpts{})))
 	if _, err := c.Execute(t.Context(), "SELECT * FROM nosuch"); err == nil || !strings.Contains(err.Error(), `table "nosuch" does not exist`) {
 		t.Errorf("a missing table: %v", err)
 	}

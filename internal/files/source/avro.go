@@ -208,6 +208,8 @@ func avroValue(b array.Builder) avroAppender {
 			b.Append(v)
 			return nil
 		})
+	case *array.MonthDayNanoIntervalBuilder:
+		return avroBytes(func(v []byte) error { return appendPacked(b, v) })
 	case *array.Decimal128Builder:
 		return avroBytes(avroDecimal(b))
 	case *array.Date32Builder:

@@ -24,6 +24,7 @@ func rawLogicalTypes() (opts []avro.SchemaOpt) {
 
 // avroLogical maps Avro's logical types based on int and long to Arrow types.
 var avroLogical = map[string]arrow.DataType{
+	"fixed duration":              arrow.FixedWidthTypes.MonthDayNanoInterval,
 	"int date":                    arrow.FixedWidthTypes.Date32,
 	"int time-millis":             arrow.FixedWidthTypes.Time32ms,
 	"long time-micros":            arrow.FixedWidthTypes.Time64us,

@@ -192,7 +192,7 @@ func (r *parquetReader) next() (arrow.RecordBatch, error) {
 			cols[i], err = r.remedy[i].cast(cols[i])
 		}
 		if err != nil {
-			return nil, fmt.Errorf("column %q (%s), from row %d: %w", r.schema.Field(i).Name, r.schema.Field(i).Type, r.done+1, err)
+			return nil, fmt.Errorf("column %q, from row %d: %w", r.schema.Field(i).Name, r.done+1, err)
 		}
 	}
 	rows := int64(cols[0].Len())
