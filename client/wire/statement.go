@@ -34,6 +34,8 @@ type Forwarded struct {
 	View    *View        `json:"view,omitempty"`   // a view that is being created, and that the statement can already read
 	Target  *Target      `json:"target,omitempty"` // the table that the statement can read as TargetTable
 	Rows    []byte       `json:"rows,omitempty"`   // an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
+
+	Generated bool `json:"generated,omitempty"` // the node has derived the text from a client's statement, so errors must not quote it
 }
 
 // Forward returns the request to tarn-sqld for a statement without parameters, in UTC.

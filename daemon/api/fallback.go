@@ -53,6 +53,7 @@ func (s *fallback) schema(ctx context.Context, request wire.Forwarded, refusal e
 func (s *fallback) viewSchema(ctx context.Context, v *wire.View) ([]byte, error) {
 	request := wire.Forward(sql.Format(&expr.Query{Table: v.Name}))
 	request.View = v
+	request.Generated = true
 	return s.schema(ctx, request, fault.Errorf(fault.Unsupported, "view %q needs tarn-sqld", v.Name).WithHint("query its tables"))
 }
 

@@ -54,6 +54,7 @@ func (s *queries) register(h handlers) {
 func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGetServer) error {
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)
+	request.Generated = true
 	if request.Refusal != nil {
 		return s.fallback.query(ctx, end, request, request.Refusal, stream)
 	}

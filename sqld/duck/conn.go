@@ -18,6 +18,7 @@ type Conn struct {
 	conn    duckdb.Connection
 	views   []*tableView
 	inOrder bool   // see JoinInOrder
+	begun   bool   // see Begin
 	checked string // the text that check last accepted
 
 	parameters []arrow.Array
@@ -79,7 +80,10 @@ func (c *Conn) SetTimeZone(zone string) error {
 }
 
 // Begin starts a transaction that lasts until the connection closes. Within it, now() is constant.
-func (c *Conn) Begin() error { return run(c.conn, "BEGIN TRANSACTION READ ONLY") }
+func (c *Conn) Begin() error {
+	c.begun = true
+	return run(c.conn, "BEGIN TRANSACTION READ ONLY")
+}
 
 // Statement is a prepared statement.
 type Statement struct {

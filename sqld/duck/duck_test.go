@@ -208,6 +208,7 @@ func TestSpillDir(t *testing.T) {
 		"FROM 'FILE'", `FROM "FILE"`, "FROM query_table('FILE')", "DESCRIBE 'FILE'", "SUMMARIZE 'FILE'", "SUMMARIZE FROM read_csv('FILE')", "EXPLAIN ANALYZE FROM 'FILE'",
 		"EXPLAIN ANALYZE FROM read_csv('FILE')", "SELECT (SELECT content FROM read_text('FILE'))", "SELECT list_transform([1], lambda x: (SELECT any_value(content) FROM read_text('FILE')))",
 		"PIVOT read_csv('FILE') ON secret", "PIVOT 'FILE' ON secret", "PIVOT system.main.read_csv /**/ ('FILE') ON secret", "SELECT json_serialize_plan('FROM read_csv(''FILE'')')",
+		"PIVOT system.main.\"Read_Csv\"\u00a0('FILE') ON secret", "PIVOT (SELECT Current_Setting('temp_directory') AS a) ON a", `SELECT "Current_Setting"('temp_directory')`,
 		"COPY (SELECT 1) TO 'DIR/new'", "EXPORT DATABASE 'DIR/new'", "EXPLAIN EXPORT DATABASE 'DIR/new'", "SELECT 1; EXPORT DATABASE 'DIR/new'", "SELECT 1 -- pivot\r; EXPORT DATABASE 'DIR/new'",
 		"ATTACH 'DIR/new'", "WITH a AS (SELECT 1) FROM a, sql_auto_complete('FROM ''DIR/')",
 	} {

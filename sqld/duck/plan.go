@@ -50,7 +50,7 @@ func (c *Conn) boundPlan(text string) string {
 
 func (c *Conn) serialized(text, optimize string) string {
 	plan := c.text("SELECT json_serialize_plan(" + quoteText(text) + ", optimize := " + optimize + ")")
-	if plan == "" {
+	if plan == "" && c.begun {
 		_ = run(c.conn, "ROLLBACK") // an error has ended the transaction
 		_ = c.Begin()
 	}

@@ -3,7 +3,6 @@ package duck
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -79,7 +78,16 @@ func (c *Conn) check(text string) error {
 }
 
 func (c *Conn) checkParsed(text string) error {
-	explained := text[len(explainWords.FindString(text)):]
+	s := syntax.First(text)
+	prefix, err := s.Explain()
+	if err != nil {
+		return &Error{Kind: "Not implemented", Message: err.Error()}
+	}
+	explained := text
+	if prefix.End > 0 {
+		explained = text[s.Tokens[prefix.End-1].End():]
+	}
+
 	tree := c.tree(explained)
 	if isTree(tree) {
 		return checkTree(tree)
@@ -88,32 +96,28 @@ func (c *Conn) checkParsed(text string) error {
 	var problem struct {
 		Kind string `json:"error_type"`
 	}
-	err := json.Unmarshal([]byte(tree), &problem)
+	err = json.Unmarshal([]byte(tree), &problem)
 	switch n := len(syntax.Split(text)); {
 	case err == nil && problem.Kind == "parser" && (explained == text || !c.db.Parses(text)):
 		return nil
 	case n > 1:
 		return &Error{Kind: "Not implemented", Message: fmt.Sprintf("found %d statements; send them one by one", n)}
-	case explained == text && pivot.MatchString(text):
+	case explained == text && slices.ContainsFunc(s.Tokens, isPivot):
 		return checkPivot(text)
 	}
 	return ErrOnlyReads
 }
 
-// explainWords matches the EXPLAIN prefix of a statement.
-var explainWords = regexp.MustCompile(`(?i)^\s*explain\b(?:\s*\(\s*(?:analyze|format)\b[\w\s,]*\)|\s+(?:analyze|verbose)\b)?`)
-
 func isTree(text string) bool { return strings.HasPrefix(text, `{"error":false`) }
 
-// calledFunction matches function names in a JSON syntax tree. String constants cannot match, because their quotes are escaped.
-var calledFunction = regexp.MustCompile(`"function_name":"([^"]*)"`)
-
+// checkTree rejects forbidden statements and functions in a JSON syntax tree.
 func checkTree(tree string) error {
 	if strings.Contains(tree, `_QUERY_NODE","modifiers":`) { // INSERT, UPDATE, DELETE, MERGE or COPY in a WITH clause
 		return ErrOnlyReads
 	}
-	for _, found := range calledFunction.FindAllStringSubmatch(tree, -1) {
-		name := strings.ToLower(found[1])
+	for _, call := range strings.Split(tree, `"function_name":"`)[1:] { // string constants cannot match, because their quotes are escaped
+		name, _, _ := strings.Cut(call, `"`)
+		name = strings.ToLower(name)
 		if err := refused(name); err != nil {
 			return err
 		}
@@ -127,28 +131,12 @@ func checkTree(tree string) error {
 // settingsShown reports whether all calls of current_setting in a syntax tree name a public setting.
 func settingsShown(tree string) bool {
 	var root any
-	if err := json.Unmarshal([]byte(tree), &root); err != nil {
-		return false
-	}
-
-	var shown func(node any) bool
-	shown = func(node any) bool {
-		switch node := node.(type) {
-		case []any:
-			return !slices.ContainsFunc(node, func(n any) bool { return !shown(n) })
-		case map[string]any:
-			if node["function_name"] == "current_setting" && !isShown(node["arguments"]) {
-				return false
-			}
-			for _, n := range node {
-				if !shown(n) {
-					return false
-				}
-			}
-		}
-		return true
-	}
-	return shown(root)
+	shown := json.Unmarshal([]byte(tree), &root) == nil
+	eachObject(root, func(node map[string]any) {
+		name, _ := node["function_name"].(string)
+		shown = shown && (!strings.EqualFold(name, "current_setting") || isShown(node["arguments"]))
+	})
+	return shown
 }
 
 // isShown reports whether the argument of current_setting is a string literal that does not name a directory setting.
@@ -163,29 +151,6 @@ func isShown(arguments any) bool {
 	name, isText := literal["text"].(string)
 	isText = isText && literal["kind"] == "STRING"
 	return isText && !strings.Contains(strings.ToLower(name), "director")
-}
-
-// DuckDB has no syntax tree for a PIVOT with inferred columns, because it expands it into several statements. Such statements
-// are checked by their text, which may reject more than necessary.
-var (
-	pivot       = regexp.MustCompile(`(?i)\bpivot`)
-	pivotStarts = regexp.MustCompile(`(?i)^[\s(]*(?:pivot|pivot_wider|select|from|with|describe|summarize)\b`)
-	notInPivot  = regexp.MustCompile(`(?is)\b(` + strings.Join(slices.Concat(fileFunctions, systemFunctions, scalarFunctions, []string{"current_setting"}), "|") +
-		`)"?[\s\pZ\pC]*\(|\b(?:ex|im)port\b.*\bdatabase\b|\([\s\pZ\pC]*(?:insert|update|delete|merge|copy|truncate)\b|\)[\s\pZ\pC]*(?:insert|update|delete|merge|copy)\b|\bpragma\b|\bu&["']`)
-)
-
-func checkPivot(text string) error {
-	if !pivotStarts.MatchString(text) {
-		return ErrOnlyReads
-	}
-	found := notInPivot.FindStringSubmatch(text)
-	if found == nil {
-		return nil
-	}
-	if err := refused(strings.ToLower(found[1])); err != nil {
-		return err
-	}
-	return &Error{Kind: "Not implemented", Message: fmt.Sprintf("%q is not supported in a PIVOT that does not name its columns: ON … IN (…)", found[0])}
 }
 
 // withoutComments strips the comments of a statement, because DuckDB's parser can take minutes on them.

@@ -38,15 +38,6 @@ func (c *Conn) checkSingle(text string) error {
 	return err
 }
 
-// Tree returns the syntax tree of a SELECT as JSON, or "" if it is unavailable. The format may change with any DuckDB version.
-func (c *Conn) Tree(text string) string {
-	text, err := withoutComments(text)
-	if err != nil {
-		return ""
-	}
-	return c.tree(text)
-}
-
 // tree returns DuckDB's JSON syntax tree for SQL text without comments. For a syntax error it returns DuckDB's error as JSON.
 func (c *Conn) tree(text string) string {
 	defer c.db.planning.prepare()()

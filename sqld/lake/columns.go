@@ -2,11 +2,10 @@ package lake
 
 import (
 	"context"
-	"fmt"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // ViewColumns returns the schemas of views by name, omitting views that cannot be read.
@@ -14,20 +13,19 @@ func (e *Engine) ViewColumns(ctx context.Context, views []wire.TableInfo) (map[s
 	if len(views) == 0 {
 		return nil, nil
 	}
-	var names []string
-	for i, v := range views {
-		names = append(names, fmt.Sprintf("%s AS v%d", quoted(v.Name), i))
-	}
 	a := &Answer{cancel: func() {}}
 	defer a.Close()
-	all, _, err := e.connect(ctx, a, wire.Forward("SELECT 1 FROM "+strings.Join(names, ", ")))
-	if err != nil {
+	if err := e.connect(ctx, a, wire.Forward("SELECT 1"), false); err != nil {
 		return nil, err
 	}
 
 	columns := map[string]*arrow.Schema{}
-	for i, v := range views {
-		statement, err := a.conn.Prepare(flatten(a.conn, "SELECT * FROM "+names[i], all))
+	for _, v := range views {
+		relation, err := a.relations.addView(ctx, v)
+		if err != nil {
+			continue
+		}
+		statement, err := a.conn.Prepare("FROM " + syntax.QuoteName(relation))
 		if err != nil {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
@@ -39,10 +40,6 @@ func faultOf(err error) error {
 	}
 	if other := otherFunction(e.Message); other != nil {
 		return other
-	}
-	if strings.Contains(e.Message, "does not support time travel") {
-		return fault.Errorf(fault.InvalidArgument, "a table version must be a number or a timestamp, not an expression").
-			WithHint("FROM t AT (VERSION => 42), or FROM t AT (TIMESTAMP => TIMESTAMP '2026-01-31 12:00:00')")
 	}
 	if strings.Contains(e.Message, "locking clause") {
 		return sql.RefuseLocks()
@@ -90,7 +87,9 @@ func missingColumn(message string) error {
 
 	var known []string
 	for _, column := range quotedName.FindAllStringSubmatch(candidates.FindString(message), -1) {
-		known = append(known, column[1])
+		if column[1] != wire.RowID && !strings.HasPrefix(column[1], wire.KeptMark) {
+			known = append(known, column[1])
+		}
 	}
 	near := fault.DidYouMean(name, known)
 
@@ -170,9 +169,9 @@ func IsFatal(err error) bool {
 	return errors.As(err, &e) && (e.Kind == "FATAL" || e.Kind == "INTERNAL")
 }
 
-func isSyntax(err error) bool {
+func isKind(err error, kind string) bool {
 	var e *duck.Error
-	return errors.As(err, &e) && e.Kind == "Parser"
+	return errors.As(err, &e) && e.Kind == kind
 }
 
 var noTable = regexp.MustCompile(`^Table with name "?(.+?)"? does not exist(?: because schema "(.+?)" does not exist)?`)
@@ -190,25 +189,31 @@ func missingTable(err error) (name string, ok bool) {
 	return wire.JoinName(found[2], strings.TrimPrefix(found[1], found[2]+".")), true // the name may have the schema, too
 }
 
-// missing replaces DuckDB's unknown-table error with Tarn's, which suggests similar names or explains why a view is broken.
-func (a *Answer) missing(err error, all []wire.TableInfo) error {
+// missing replaces DuckDB's unknown-table error for a statement with Tarn's, which suggests similar names.
+func (r *relations) missing(err error, w *rewrite) error {
 	name, ok := missingTable(err)
 	if !ok {
 		return err
 	}
-	if broken := a.views.problem(name); broken != nil {
-		return broken
+
+	_, exists := r.find(name)
+	isWritten := func(t syntax.Table) bool { return strings.EqualFold(wire.JoinName(t.Schema, t.Name), name) }
+	switch {
+	case !exists:
+		return noSuchTable(name, r.all)
+	case slices.ContainsFunc(w.original.Tables(), isWritten):
+		return fault.Errorf(fault.TableNotFound, "table %q has an unknown database qualifier", name).WithHint("remove the qualifier: FROM %s", name)
 	}
-	return noSuchTable(name, all)
+	return fault.Errorf(fault.Unsupported, "table %q cannot be named by an expression or a parameter", name).WithHint("write its name: FROM %s", name)
 }
 
 func noSuchTable(name string, all []wire.TableInfo) *fault.Error {
-	var names []string
+	return fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, fault.DidYouMean(name, namesOf(all))).WithHint("tarn table list")
+}
+
+func namesOf(all []wire.TableInfo) (names []string) {
 	for _, t := range all {
-		names = append(names, lakeName(t.Name))
+		names = append(names, t.Name)
 	}
-	if slices.Contains(names, name) {
-		return fault.Errorf(fault.TableNotFound, "table %q has an unknown database qualifier", name).WithHint("remove the qualifier: FROM %s", name)
-	}
-	return fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, fault.DidYouMean(name, names)).WithHint("tarn table list")
+	return names
 }

@@ -2,7 +2,6 @@ package lake
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,14 +11,6 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
-
-var explainWords = regexp.MustCompile(`(?i)^\s*explain\s+(analyze\s+)?`)
-
-// explainedBy strips the EXPLAIN prefix of text, if it has one.
-func explainedBy(text string) (statement string, isExplain bool) {
-	words := explainWords.FindString(text)
-	return text[len(words):], words != ""
-}
 
 // describe returns the EXPLAIN text that shows each table's scan on the nodes and its pushed-down filter. inOrder says that
 // joins keep their written order.

@@ -6,9 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -16,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
@@ -44,9 +43,11 @@ type Answer struct {
 	statement *duck.Statement
 	rows      *duck.Rows
 	schema    *arrow.Schema
-	text      string // the statement as rewritten for DuckDB
+	rewrite   *rewrite
+	generated bool // the user has not written this text, so errors do not quote it
+	prefix    syntax.Explain
 	plan      string // for EXPLAIN: the description of the nodes' scans
-	views     views
+	relations *relations
 	scans     scanErrors
 	cancel    context.CancelFunc
 }
@@ -85,12 +86,12 @@ func (e *Engine) Schema(ctx context.Context, s wire.Forwarded) (*arrow.Schema, e
 func (e *Engine) Parameters(ctx context.Context, s wire.Forwarded) map[int]arrow.DataType {
 	a := &Answer{cancel: func() {}}
 	defer a.Close()
-	if _, _, err := e.connect(ctx, a, s); err != nil {
+	if err := e.connect(ctx, a, s, false); err != nil {
 		return nil
 	}
 
 	var err error
-	a.statement, err = a.conn.Prepare(a.text)
+	a.statement, err = a.conn.Prepare(a.rewrite.edited.String())
 	if err != nil {
 		a.statement = nil
 		return nil
@@ -106,112 +107,100 @@ func (e *Engine) Parameters(ctx context.Context, s wire.Forwarded) map[int]arrow
 	return types
 }
 
-// connect opens a connection with the tables and views that a statement may read. all lists every table and view in the
-// cluster.
-func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded) (all []wire.TableInfo, read map[int64]*table, err error) {
-	if i := strings.IndexByte(s.SQL, 0); i >= 0 { // DuckDB would not see what follows
-		return nil, nil, fault.Errorf(fault.InvalidArgument, "the statement has a NUL byte at offset %d", i)
-	}
+// connect opens a connection with the relations that a statement reads, and edits the statement for DuckDB. separate gives each
+// table reference a relation of its own.
+func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separate bool) error {
 	list, err := e.node.List(ctx)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	s.SQL, err = asQuery(s.SQL, list)
-	if err != nil {
-		return nil, nil, err
-	}
-	all = slices.Concat(list.Tables, withView(list.Views, s.View))
-	if !aboutTables.MatchString(s.SQL) { // which would list them twice
-		all = append(all, twins(all)...)
+	if err := a.parse(s, list); err != nil {
+		return err
 	}
 
 	a.conn, err = e.db.Connect()
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-
 	a.conn.SetParameters(s.Parameters)
 	if err := a.conn.SetTimeZone(s.TimeZone); err != nil {
-		return nil, nil, err
+		return err
 	}
 
-	text, versions, err := e.oldVersions(ctx, s.SQL, all)
-	if err != nil {
-		return nil, nil, err
+	a.relations = &relations{
+		engine: e, conn: a.conn, scans: &a.scans, parameters: s.Parameters,
+		all: withView(slices.Concat(list.Tables, list.Views), s.View), schemas: list.Schemas,
+		tables: map[int64]*table{}, names: map[string]string{}, uses: map[string]int{}, broken: map[string]error{},
+		separate: separate && !listsTables(a.rewrite.original), // the catalog would list each relation
 	}
-	if err := checkCase(a.conn, text, all); err != nil {
-		return nil, nil, err
+	if err := e.addRelations(ctx, a, s, list); err != nil {
+		return err
 	}
-
-	found := needed(text, all, e.extra == nil)
-	versions = append(versions, e.oldVersionsInViews(ctx, a, found, all)...)
-	a.views.lake = slices.Concat(all, versions)
-	read, err = e.addTables(ctx, a, slices.Concat(found, versions))
-	if err == nil {
-		err = e.addTarget(ctx, a, s.Target, read)
+	if err := a.conn.Begin(); err != nil {
+		return err
 	}
-	if err != nil {
-		return nil, nil, err
-	}
-	a.views.define(a.conn, showTables.MatchString(text))
-	if e.extra == nil {
-		information, err := addInformation(a.conn, text, all, list.Schemas)
-		if err != nil {
-			return nil, nil, err
-		}
-		all = append(all, information...)
-	}
-
-	if e.extra != nil {
-		if err := e.extra.Extend(ctx, a.conn, text, list); err != nil {
-			return nil, nil, err
-		}
-	}
-
-	if s.Rows != nil {
-		if err := addReturned(a.conn, s.Rows); err != nil {
-			return nil, nil, err
-		}
-	}
-
-	a.text = flatten(a.conn, text, slices.Concat(all, versions))
-	return all, read, a.conn.Begin()
+	return keepLiterals(a.conn, a.rewrite, a.prefix.End, s.Parameters)
 }
 
-// addTables registers tables with DuckDB and returns them by number. Views are only collected, to be defined afterwards.
-func (e *Engine) addTables(ctx context.Context, a *Answer, found []wire.TableInfo) (map[int64]*table, error) {
-	read := map[int64]*table{}
-	added := map[string]bool{}
-	for _, info := range found {
-		if info.View != nil {
-			a.views.add(info)
-			continue
-		}
-		if added[info.Name] { // a version that is named twice
-			continue
-		}
-		added[info.Name] = true
-		t := &table{info: info, rows: info.Rows, old: isOldVersion(info)}
-		t.info.Name = lakeName(info.Name)
-		number, err := a.conn.AddTable(info.Name, e.duckTable(ctx, t, &a.scans))
-		if err != nil {
-			return nil, fault.Errorf(fault.Unsupported, "table %q: %w", info.Name, err)
-		}
-		read[number] = t
+// parse scans the statement and its EXPLAIN prefix.
+func (a *Answer) parse(s wire.Forwarded, list wire.TableList) error {
+	text, err := asQuery(s.SQL, list)
+	if err != nil {
+		return err
 	}
-	return read, nil
+	a.rewrite, err = newRewrite(text)
+	if err != nil {
+		return err
+	}
+	a.generated = s.Generated || text != s.SQL
+
+	a.prefix, err = a.rewrite.original.Explain()
+	if err != nil {
+		return fault.Errorf(fault.Unsupported, "%w", err)
+	}
+	if a.prefix.End > 0 {
+		a.rewrite.replace(0, a.prefix.End, a.prefix.String())
+	}
+	return nil
+}
+
+// addRelations registers everything that a statement reads: tables and views of the lake, and the relations that the request or
+// the extension supplies.
+func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded, list wire.TableList) error {
+	if err := a.relations.resolveNames(ctx, a.rewrite); err != nil {
+		return err
+	}
+	if s.Target != nil {
+		a.rewrite.restoreAs(wire.TargetTable, s.Target.Table)
+		if err := a.relations.addTarget(ctx, s.Target); err != nil {
+			return err
+		}
+	}
+	if s.Rows != nil {
+		if err := addReturned(a.conn, s.Rows); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case e.extra != nil:
+		return e.extra.Extend(ctx, a.conn, s.SQL, list)
+	case a.relations.listed:
+		return a.relations.addAll(ctx)
+	}
+	return nil
 }
 
 // prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema.
 func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded) error {
-	all, read, err := e.connect(ctx, a, s)
+	err := e.plan(ctx, a, s, true)
+	if isKind(err, "Binder") && a.relations.copied { // a subquery in GROUP BY must equal the one in SELECT
+		a.conn.Close()
+		*a = Answer{cancel: a.cancel}
+		err = e.plan(ctx, a, s, false)
+	}
 	if err != nil {
 		return err
-	}
-
-	text, err := e.plan(ctx, a, a.text, read)
-	if err != nil {
-		return a.missing(err, all)
 	}
 
 	columns, err := a.statement.Columns()
@@ -219,7 +208,7 @@ func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded) error
 		return err
 	}
 
-	if cast := withCasts(text, columns); cast != "" {
+	if cast := withCasts(a.rewrite.edited.String(), columns); cast != "" {
 		a.statement.Close()
 		a.statement, err = a.conn.Prepare(cast)
 		if err != nil {
@@ -227,38 +216,33 @@ func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded) error
 		}
 	}
 
+	for i, c := range columns {
+		columns[i].Name = a.rewrite.restore(c.Name)
+	}
 	a.schema = e.schemaOf(columns)
 	return nil
 }
 
-// plan pushes filters and join keys down to the nodes, chooses the join order, and prepares the statement. It returns the SQL
-// text that DuckDB runs.
-func (e *Engine) plan(ctx context.Context, a *Answer, text string, read map[int64]*table) (string, error) {
-	explained, isExplain := explainedBy(text)
-	separated := explained
+// plan connects, pushes filters and join keys down to the nodes, chooses the join order, and prepares the statement.
+func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate bool) (err error) {
+	if err := e.connect(ctx, a, s, separate); err != nil {
+		return err
+	}
+
+	tables := a.relations.tables
 	inOrder := false
-	if len(read) > 0 {
-		separated = e.separate(ctx, a, explained, read)
-		plans := parsePlan(a.conn.Plan(separated))
-		e.push(ctx, plans, read)
-		inOrder = joinsOnText(plans) && e.orderJoins(ctx, a.conn, separated, read)
+	if len(tables) > 0 {
+		query := a.rewrite.edited.From(a.prefix.End).String()
+		plans := parsePlan(a.conn.Plan(query))
+		e.push(ctx, plans, tables)
+		inOrder = joinsOnText(plans) && e.orderJoins(ctx, a.conn, query, tables)
+	}
+	if a.prefix.End > 0 {
+		a.plan = describe(tables, inOrder)
 	}
 
-	if isExplain {
-		a.plan = describe(read, inOrder)
-	}
-
-	var err error
-	run := text[:len(text)-len(explained)] + separated
-	a.statement, err = a.conn.Prepare(run)
-	if err != nil && separated != explained { // the error must quote the user's own text
-		for _, t := range read {
-			t.needAll()
-		}
-		run = text
-		a.statement, err = a.conn.Prepare(run)
-	}
-	return run, err
+	a.statement, err = a.conn.Prepare(a.rewrite.edited.String())
+	return a.relations.missing(err, a.rewrite)
 }
 
 // Schema returns the result schema, in Tarn's types.
@@ -326,17 +310,17 @@ func (a *Answer) scanError(err error) error {
 	if a.scans.first != nil {
 		return a.scans.first
 	}
+	if a.rewrite != nil {
+		err = a.rewrite.restoreError(err, !a.generated)
+	}
 	return faultOf(err)
 }
 
 // explain picks the most helpful error for a statement that failed to prepare.
 func (a *Answer) explain(s wire.Forwarded, err error) error {
-	isOther := !isQuery.MatchString(s.SQL)
-	if s.Refusal != nil && (isSyntax(err) && (s.Refusal.Code != fault.Unsupported || isOther) || errors.Is(err, duck.ErrOnlyReads) && isOther) {
+	isOther := !syntax.First(s.SQL).IsQuery()
+	if s.Refusal != nil && (isKind(err, "Parser") && (s.Refusal.Code != fault.Unsupported || isOther) || errors.Is(err, duck.ErrOnlyReads) && isOther) {
 		return s.Refusal // the node's parser recognizes common mistakes
 	}
 	return a.scanError(err)
 }
-
-// isQuery matches the start of a read-only statement.
-var isQuery = regexp.MustCompile(`(?i)^[\s(]*(select|with|from|values|table|describe|desc|show|summarize|explain|pivot|unpivot)\b`)

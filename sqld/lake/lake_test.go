@@ -3,13 +3,11 @@ package lake
 import (
 	"fmt"
 	"iter"
-	"slices"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
@@ -121,30 +119,4 @@ func parameter(t *testing.T, typ arrow.DataType, text string) arrow.Array {
 		t.Fatal(err)
 	}
 	return b.NewArray()
-}
-
-func TestMentioned(t *testing.T) {
-	var all []wire.TableInfo
-	for _, name := range []string{"orders", "Orders", "Products", "shop.orders", "x-1"} {
-		all = append(all, wire.TableInfo{Name: name})
-	}
-	for _, test := range []struct {
-		text string
-		want []string
-	}{
-		{"SELECT 1", nil},
-		{"FROM Orders", []string{"Orders"}},
-		{"FROM ORDERS", []string{"orders"}},
-		{`SELECT * FROM "shop.orders" JOIN products ON true`, []string{"orders", "Products", "shop.orders"}},
-		{"SHOW TABLES", []string{"orders", "Products", "shop.orders", "x-1"}},
-		{"SELECT * FROM information_schema.columns", []string{"orders", "Products", "shop.orders", "x-1"}},
-	} {
-		var got []string
-		for _, t := range mentioned(test.text, all, true) {
-			got = append(got, t.Name)
-		}
-		if !slices.Equal(got, test.want) {
-			t.Errorf("%s: got %q; want %q", test.text, got, test.want)
-		}
-	}
 }

@@ -2,229 +2,154 @@ package lake
 
 import (
 	"cmp"
-	"encoding/json"
-	"regexp"
-	"slices"
+	"context"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/sqld/duck"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// DuckDB has no schemas that are private to a connection. So table orders of schema shop is registered as "shop.orders", and
-// statements are rewritten to match:
+// DuckDB has no schemas that are private to a connection, ignores the case of names, and knows no versions of Tarn's tables. So
+// each table reference in a statement's outline gets a relation of its own, and with it its own pushed-down filter:
 //
-//	SELECT shop.orders.id FROM shop.orders
-//	SELECT orders.id FROM "shop.orders" AS "orders"
-//
-// DuckDB's syntax tree says which names are tables, and where they are in the text. If it has another form than expected, the
-// statement stays as it is, and only the name in quotes works.
+//	SELECT shop.orders.id FROM shop.orders, nation a, nation AS OF VERSION 42 b, nation c
+//	SELECT "orders".id FROM "shop.orders" AS "orders", nation a, "nation @42" b, "nation (2)" c
 
-// flatten rewrites a statement for DuckDB: it turns shop.orders into the single identifier "shop.orders", and quotes a column
-// named at, which is a DuckDB keyword.
-func flatten(conn *duck.Conn, text string, all []wire.TableInfo) string {
-	text = quoteAt(text)
-	f := newFlattener(text, all)
-	if len(f.tables)+len(f.twins) == 0 {
-		return text
+// reference is a table reference that resolves to a table or view of the lake.
+type reference struct {
+	syntax.Table
+	info      wire.TableInfo
+	qualifier string // of its columns in the edited statement
+}
+
+// resolveNames registers the tables and views that a statement reads, and replaces their names by those of the relations.
+// Unknown names remain, for DuckDB to resolve or report.
+func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
+	refs, err := r.references(w.original)
+	if err != nil {
+		return err
+	}
+	if err := qualifyColumns(w, refs); err != nil {
+		return err
 	}
 
-	head := len(leadingWords.FindString(text))
-	f.text = text[head:]
-	if !f.read(conn.Tree(f.text)) && head > 0 { // DESCRIBE shop.orders
-		const from = "FROM "
-		f.text = from + f.text
-		f.noAlias = true
-		f.read(conn.Tree(f.text))
-		return text[:head] + strings.TrimPrefix(f.changed(), from)
+	for _, ref := range refs {
+		relation, err := r.relationOf(ctx, ref)
+		if err != nil {
+			return err
+		}
+		rename(w, ref, relation)
 	}
-	return text[:head] + f.changed()
+
+	w.quoteAt()
+	r.listed = r.listed || listsTables(w.original)
+	return nil
 }
 
-// leadingWords matches the keywords that may precede a query or table name.
-var leadingWords = regexp.MustCompile(`(?i)^\s*(explain\s+analyze|explain|describe|desc|show|summarize)\s+`)
-
-// tableWord matches the TABLE keyword before a table name: the query TABLE shop.orders accepts no alias.
-var tableWord = regexp.MustCompile(`(?i)\b(?:table|describe|desc|show|summarize)\s+$`)
-
-type flattener struct {
-	text    string
-	tables  map[string]string // names by name in lower case
-	twins   map[string]string // names in DuckDB by name; see twins and oldVersions
-	noAlias bool
-	edits   []edit
-	named   []named
-}
-
-// named is an occurrence of a table name in a statement.
-type named struct {
-	name  string
-	alias bool
-}
-
-func newFlattener(text string, all []wire.TableInfo) *flattener {
-	f := &flattener{tables: map[string]string{}, twins: map[string]string{}}
-	lower := strings.ToLower(text)
-	for _, info := range all {
-		name := lakeName(info.Name)
-		in, _ := wire.SplitName(name)
-		inSchema := in != "" || strings.HasPrefix(name, informationSchema)
+// references resolves the table references of a statement.
+func (r *relations) references(s syntax.Statement) (refs []reference, err error) {
+	for _, t := range s.Tables() {
+		name := wire.JoinName(t.Schema, t.Name)
+		info, found := r.find(name)
 		switch {
-		case !isMentioned(lower, strings.ToLower(name)):
-		case isOldVersion(info):
-			f.twins[info.Name] = info.Name
-		case name != info.Name:
-			f.twins[name] = info.Name
-		case inSchema:
-			f.tables[strings.ToLower(name)] = name
+		case t.Database != "":
+		case found:
+			refs = append(refs, reference{t, info, cmp.Or(t.Alias, t.Name)})
+		case t.TimeTravel != nil:
+			return nil, noSuchTable(name, r.all)
+		case r.engine.extra == nil && isInformationView(name):
+			refs = append(refs, reference{t, wire.TableInfo{Name: strings.ToLower(name)}, cmp.Or(t.Alias, t.Name)})
 		}
 	}
-	return f
+	return refs, nil
 }
 
-// edit is a replacement for a byte range in the SQL text.
-type edit struct {
-	from, to int
-	by       string
-}
-
-// read collects the edits for schema-qualified table and column names from DuckDB's JSON syntax tree. It returns false if the
-// tree is invalid.
-func (f *flattener) read(tree string) bool {
-	statements := parseTree(tree)
-	eachNode(statements, func(node map[string]any) {
-		switch {
-		case node["type"] == "BASE_TABLE":
-			f.table(f.locate(node), node)
-		case node["class"] == "COLUMN_REF":
-			f.column(f.locate(node), node)
-		}
-	})
-	return statements != nil
-}
-
-// locate returns the offset of a syntax tree node in the text, or the text's length if it is unknown. DuckDB gives none for the
-// table in TABLE t, DESCRIBE t and SUMMARIZE t.
-func (f *flattener) locate(node map[string]any) int {
-	if place, _ := node["query_location"].(float64); place < float64(len(f.text)) {
-		return int(place)
+// rename replaces a table's name by its relation's, and adds the alias by which columns refer to it.
+func rename(w *rewrite, ref reference, relation string) {
+	if at := ref.TimeTravel; at != nil {
+		w.replace(at.Start, at.End, "")
 	}
-
-	in, _ := node["schema_name"].(string)
-	table, _ := node["table_name"].(string)
-	written := `"?` + regexp.QuoteMeta(table) + `\b`
-	if in != "" {
-		written = `"?` + regexp.QuoteMeta(in) + `"?\s*\.\s*` + written
-	}
-	if found := regexp.MustCompile(`(?i)\b(?:table|describe|desc|show|summarize)\s+(` + written + `)`).FindStringSubmatchIndex(f.text); found != nil && table != "" {
-		return found[2]
-	}
-	return len(f.text)
-}
-
-// parseTree returns the statements of a syntax tree in JSON, or nil if there is no tree.
-func parseTree(text string) []any {
-	var root struct {
-		Failed     bool  `json:"error"`
-		Statements []any `json:"statements"`
-	}
-	if err := json.Unmarshal([]byte(text), &root); err != nil || root.Failed {
-		return nil
-	}
-	return root.Statements
-}
-
-// eachNode calls f for each object in a syntax tree.
-func eachNode(node any, f func(map[string]any)) {
-	switch node := node.(type) {
-	case []any:
-		for _, n := range node {
-			eachNode(n, f)
-		}
-	case map[string]any:
-		f(node)
-		for _, n := range node {
-			eachNode(n, f)
-		}
-	}
-}
-
-// name is the pattern for a quoted or unquoted SQL identifier.
-const name = `(?:"(?:[^"]|"")*"|[\pL_][\pL\pN_$]*)`
-
-var (
-	plain     = regexp.MustCompile(`^` + name)
-	qualified = regexp.MustCompile(`^` + name + `\s*\.\s*` + name)
-	qualifier = regexp.MustCompile(`^` + name + `\s*\.\s*`)
-)
-
-// table rewrites shop.orders as "shop.orders", and adds the alias that column references use.
-func (f *flattener) table(place int, node map[string]any) {
-	in, _ := node["schema_name"].(string)
-	table, _ := node["table_name"].(string)
-	if node["catalog_name"] != "" { // DuckDB says that there is no such database
+	needsAlias := ref.Role == syntax.Source && ref.Alias == "" && !strings.EqualFold(ref.qualifier, relation)
+	keepsName := strings.EqualFold(ref.Name, relation)
+	if keepsName && ref.Schema == "" && !needsAlias {
 		return
 	}
-	f.named = append(f.named, named{wire.JoinName(in, table), node["alias"] != ""})
-	form := qualified
-	if in == "" {
-		form = plain
+
+	name := syntax.QuoteName(relation)
+	printed := name
+	if keepsName { // only the schema tells it from a common table expression
+		name = "main." + name
+		printed = "main." + relation
 	}
-	whole, ours := f.twins[wire.JoinName(in, table)]
-	if !ours && in != "" {
-		whole, ours = f.tables[strings.ToLower(in+"."+table)]
+
+	typed := strings.TrimPrefix(ref.Schema+"."+ref.Name, ".")
+	if needsAlias {
+		name += " AS " + syntax.QuoteName(ref.qualifier)
+		w.restoreAs(printed+" AS "+ref.qualifier, typed)
+		w.restoreAs(printed+" AS "+syntax.QuoteName(ref.qualifier), typed)
 	}
-	if !ours || place >= len(f.text) {
-		return
+	w.restoreAs(printed, typed)
+
+	if ref.Role == syntax.Argument {
+		name = syntax.QuoteText(name)
 	}
-	written := form.FindString(f.text[place:])
-	if written == "" {
-		return
-	}
-	by := quoted(whole)
-	if node["alias"] == "" && !f.noAlias && !tableWord.MatchString(f.text[:place]) {
-		by += " AS " + quoted(calledInColumns(table))
-	}
-	f.edits = append(f.edits, edit{place, place + len(written), by})
+	w.replace(ref.Start, ref.End, name)
 }
 
-// calledInColumns returns the qualifier with which columns refer to a table: orders for "shop.orders @42".
-func calledInColumns(table string) string {
-	if name := lakeName(table); name != table {
-		_, table = wire.SplitName(name)
-	}
-	return table
-}
-
-// column replaces shop.orders.id by orders.id.
-func (f *flattener) column(place int, node map[string]any) {
-	parts, _ := node["column_names"].([]any)
-	if len(parts) < 3 || place >= len(f.text) {
-		return
-	}
-	in, _ := parts[0].(string)
-	table, _ := parts[1].(string)
-	if _, ours := f.tables[strings.ToLower(in+"."+table)]; ours {
-		f.edits = append(f.edits, edit{place, place + len(qualifier.FindString(f.text[place:])), ""})
-	}
-}
-
-// changed returns the SQL text with the collected name edits applied.
-func (f *flattener) changed() string { return replaceAll(f.text, f.edits) }
-
-// replaceAll applies byte-range replacements to SQL text, and skips overlapping replacements.
-func replaceAll(text string, edits []edit) string {
-	slices.SortFunc(edits, func(a, b edit) int { return cmp.Compare(a.from, b.from) })
-	var b strings.Builder
-	done := 0
-	for _, e := range edits {
-		if e.from < done { // the same name twice in a syntax tree
+// qualifyColumns replaces shop.orders.id by orders.id. If another table is called orders too, the table's qualifier becomes its
+// full name.
+func qualifyColumns(w *rewrite, refs []reference) error {
+	columns := qualifiedColumns(w.original)
+	for i := range refs {
+		ref := &refs[i]
+		if ref.Alias != "" || ref.Role != syntax.Source {
 			continue
 		}
-		b.WriteString(text[done:e.from] + e.by)
-		done = e.to
+
+		for _, other := range refs {
+			switch {
+			case other.info.Name == ref.info.Name || !strings.EqualFold(cmp.Or(other.Alias, other.Name), ref.Name):
+			case other.Alias == "" && strings.EqualFold(other.info.Name, ref.info.Name):
+				return fault.Errorf(fault.Unsupported, "the names %q and %q differ only in case, so their columns would be ambiguous", ref.info.Name, other.info.Name).
+					WithHint("give both an alias: FROM %s a JOIN %s b ON …", ref.info.Name, other.info.Name)
+			case columns[strings.ToLower(ref.info.Name)] != nil || columns[strings.ToLower(other.info.Name)] != nil:
+				ref.qualifier = cmp.Or(ref.Schema, "public") + "." + ref.Name
+			}
+		}
+
+		for _, start := range columns[strings.ToLower(ref.info.Name)] {
+			column := "." + w.original.Tokens[start+4].Value()
+			typed := w.original.Tokens[start].Value() + "." + w.original.Tokens[start+2].Value() + column
+			w.replace(start, start+3, syntax.QuoteName(ref.qualifier))
+			w.restoreAs(ref.qualifier+column, typed)
+			w.restoreAs(syntax.QuoteName(ref.qualifier)+column, typed)
+		}
 	}
-	return b.String() + text[done:]
+	return nil
 }
 
-func quoted(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+// qualifiedColumns returns the token indexes of the names with three parts, such as shop.orders.id, by table name in lower case.
+func qualifiedColumns(s syntax.Statement) map[string][]int {
+	columns := map[string][]int{}
+	for i := 0; i+4 < len(s.Tokens); i++ {
+		if s.IsSymbol(i+1, ".") && s.IsSymbol(i+3, ".") && !s.IsSymbol(i-1, ".") {
+			table := strings.ToLower(wire.JoinName(s.Tokens[i].Name(), s.Tokens[i+2].Name()))
+			columns[table] = append(columns[table], i)
+		}
+	}
+	return columns
+}
+
+// listsTables reports whether a statement may read DuckDB's catalog, which must then have all tables.
+func listsTables(s syntax.Statement) bool {
+	for i, t := range s.Tokens {
+		name := strings.ToLower(t.Name())
+		prefix, _, isCompound := strings.Cut(name, "_")
+		isListing := isOne(name, "show", "describe", "desc") && (s.Is(i+1, "tables") || s.Is(i+1, "all") || len(s.Tokens) == 1)
+		if isListing || name == "information_schema" || isCompound && isOne(prefix, "duckdb", "pg", "sqlite") {
+			return true
+		}
+	}
+	return false
+}

@@ -18,7 +18,7 @@ import (
 func (e *Engine) schemaOf(columns []duck.Column) *arrow.Schema {
 	names := make([]string, len(columns))
 	for i, c := range columns {
-		names[i] = withoutCopies(c.Name)
+		names[i] = c.Name
 	}
 	if e.extra == nil {
 		names = schema.UniqueNames(names)
@@ -51,8 +51,7 @@ func withCasts(text string, columns []duck.Column) string {
 	if !changed {
 		return ""
 	}
-	text = strings.TrimRight(text, "; \t\r\n")
-	return "SELECT " + strings.Join(items, ", ") + " FROM (" + text + "\n) AS t(" + strings.Join(names, ", ") + ")"
+	return "SELECT " + strings.Join(items, ", ") + " FROM (" + text + ") AS t(" + strings.Join(names, ", ") + ")"
 }
 
 // resultValues converts a DuckDB result column to its result type; see duck.Column. The caller must release the array.

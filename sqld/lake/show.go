@@ -14,7 +14,7 @@ import (
 const allTables = `SELECT * REPLACE (if(contains(name, '.'), split_part(name, '.', 1), 'public') AS schema, name[instr(name, '.') + 1:] AS name, false AS temporary)
 	FROM (SHOW ALL TABLES) ORDER BY schema, name`
 
-// asQuery rewrites SHOW SCHEMAS, SHOW ALL TABLES and SHOW TABLES FROM shop as queries, because DuckDB does not know Tarn's schemas. Other
+// asQuery rewrites SHOW SCHEMAS, SHOW ALL TABLES and SHOW TABLES [FROM shop] as queries, because DuckDB does not know Tarn's schemas. Other
 // statements are returned unchanged.
 func asQuery(text string, list wire.TableList) (string, error) {
 	all := syntax.Split(text)
@@ -29,6 +29,8 @@ func asQuery(text string, list wire.TableList) (string, error) {
 		return queryOf(schemas), nil
 	case s.Is(1, "all", "tables") && len(s.Tokens) == 3:
 		return allTables, nil
+	case s.Is(1, "tables") && len(s.Tokens) == 2:
+		return queryOf(namesOf(slices.Concat(list.Tables, list.Views))), nil
 	case !s.Is(1, "tables", "from") && !s.Is(1, "tables", "in") || len(s.Tokens) != 4:
 		return text, nil
 	}

@@ -13,7 +13,7 @@ func TestAsQuery(t *testing.T) {
 		"show tables from shop":         "SELECT name FROM (VALUES ('best'), ('orders')) names (name)",
 		"SHOW TABLES IN main":           "SELECT name FROM (VALUES ('plain')) names (name)",
 		`SHOW TABLES FROM "a'b"`:        "SELECT '' AS name WHERE false",
-		"SHOW TABLES":                   "SHOW TABLES",
+		"SHOW TABLES":                   "SELECT name FROM (VALUES ('plain'), ('shop.best'), ('shop.orders')) names (name)",
 		"SELECT 'SHOW SCHEMAS'":         "SELECT 'SHOW SCHEMAS'",
 		"SHOW TABLES FROM shop WHERE x": "SHOW TABLES FROM shop WHERE x",
 	} {

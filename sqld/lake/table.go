@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,48 +20,12 @@ import (
 
 func columnName(i int) string { return fmt.Sprintf("c%d", i) }
 
-// aboutTables matches catalog statements that may refer to all tables, such as SHOW TABLES.
-var aboutTables = regexp.MustCompile(`(?i)\b(show|describe|information_schema|duckdb_\w+|pg_\w+|sqlite_\w+)\b`)
-
-// mentioned returns the tables whose names occur anywhere in a statement. False positives are harmless, because a table is
-// scanned only if DuckDB resolves it.
-//
-// DuckDB ignores case, so of two names that differ only in case, the one spelled as in the text wins. lists is whether DuckDB
-// itself answers catalog statements such as SHOW TABLES.
-func mentioned(text string, all []wire.TableInfo, lists bool) []wire.TableInfo {
-	everything := lists && aboutTables.MatchString(text)
-	lower := strings.ToLower(text)
-	var found []wire.TableInfo
-	places := map[string]int{} // in found, by name in lower case
-	for _, t := range all {
-		name := strings.ToLower(t.Name)
-		if !everything && !isMentioned(lower, lakeName(name)) {
-			continue
-		}
-
-		if i, taken := places[name]; !taken {
-			places[name] = len(found)
-			found = append(found, t)
-		} else if strings.Contains(text, t.Name) {
-			found[i] = t
-		}
-	}
-	return found
-}
-
-// isMentioned reports whether a table's schema and name both occur in the SQL text, perhaps as "shop"."orders".
-func isMentioned(text, name string) bool {
-	in, table := wire.SplitName(name)
-	return strings.Contains(text, in) && strings.Contains(text, table)
-}
-
 // table is a table that a statement may read, with the filters and join keys pushed down to its scan.
 type table struct {
 	info   wire.TableInfo
 	filter *expr.Expr // of rows that DuckDB needs; nil: all
 	rows   int64      // with filter
 	read   bool       // the plan reads it
-	old    bool       // the statement names its version
 
 	changed bool // it also has the columns wire.RowID and wire.KeptMark
 
@@ -176,11 +139,6 @@ func asText(a arrow.Array) arrow.Array {
 		b.BinaryBuilder.Append(value)
 	}
 	return b.NewArray()
-}
-
-// needAll disables pushdown, so that the nodes send all rows.
-func (t *table) needAll() {
-	*t = table{info: t.info, rows: t.info.Rows, read: t.read, old: t.old, changed: t.changed}
 }
 
 // assumedShare is DuckDB's default filter selectivity in percent, used when it has no column statistics.

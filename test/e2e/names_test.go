@@ -94,7 +94,7 @@ func TestBrokenViews(t *testing.T) {
 	try("CREATE VIEW v AS SELECT * FROM nosuch", fault.TableNotFound, `table "nosuch" does not exist`)
 	try("CREATE VIEW v AS SELECT * FROM v", fault.InvalidArgument, "refers to itself")
 	try("CREATE VIEW v AS SELECT nosuch FROM countries", fault.ColumnNotFound, "nosuch")
-	try("CREATE VIEW v AS SELECT 1; SELECT 2", fault.Unsupported, "a single query")
+	try("CREATE VIEW v AS SELECT 1; SELECT 2", fault.InvalidArgument, "found 2 statements")
 	try("CREATE VIEW countries AS SELECT 1", fault.TableExists, "exists")
 	try("INSERT INTO totals VALUES ('de', 5)", fault.Unsupported, "is a view")
 	n.query("CREATE VIEW middle AS SELECT * FROM totals")

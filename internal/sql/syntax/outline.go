@@ -29,6 +29,15 @@ func (s Statement) Verb() string {
 // IsWrite reports whether the statement changes the lake or controls a transaction.
 func (s Statement) IsWrite() bool { return writes[s.Verb()] }
 
+// IsQuery reports whether the statement starts like a query, or like the EXPLAIN of one.
+func (s Statement) IsQuery() bool {
+	i := 0
+	for s.IsSymbol(i, "(") {
+		i++
+	}
+	return !s.IsWrite() && (queryWords[s.Word(i)] || s.Is(i, "values") || s.Is(i, "explain"))
+}
+
 // ReturnsRows reports whether the result has rows, and not an affected row count: the statement only reads, or has RETURNING.
 func (s Statement) ReturnsRows() bool {
 	for i := range s.Tokens {

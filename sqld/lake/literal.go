@@ -1,0 +1,168 @@
+package lake
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/sqld/duck"
+)
+
+// When DuckDB converts a string to a timestamp or a time, it silently drops an offset that the type lacks, and all digits below
+// a microsecond. Tarn applies the offset, and chooses the type with nanoseconds:
+//
+//	TIMESTAMP '2024-01-01 01:00:00+02'           2023-12-31 23:00:00
+//	ts = '2024-01-01 01:00:00.000000001'         compared as TIMESTAMP_NS
+//
+// This holds for string literals and string parameters. Explicit casts are found by their tokens, because DuckDB's plan lacks
+// the arguments of table functions, and implicit casts are found in the plan.
+
+// timeText describes the parts of a timestamp or time in a string that DuckDB may drop.
+type timeText struct{ hasOffset, hasNanoseconds bool }
+
+// timeTextOf inspects a string literal or string parameter. DuckDB validates the text later.
+func timeTextOf(t syntax.Token, parameters wire.Parameters) timeText {
+	const digits = "0123456789"
+	if value := at(parameters, t.Index()-1); t.Kind != syntax.Text && (value == nil || value.DataType().ID() != arrow.STRING) {
+		return timeText{}
+	}
+	hour, rest, hasClock := strings.Cut(constantText(t, parameters), ":")
+	if !hasClock || strings.TrimRight(hour, digits) == hour || strings.Trim(hour, digits+" \t-/\\T(BbCc)") != "" {
+		return timeText{}
+	}
+
+	fraction := strings.TrimPrefix(strings.TrimLeft(rest, digits+":"), ".")
+	zone := strings.TrimLeft(fraction, digits)
+	fraction = strings.TrimSuffix(fraction, zone) + "000000000"
+	zone = strings.Trim(zone, " \t\r\n+-0:")
+	return timeText{hasOffset: !isOne(zone, "", "Z", "UTC"), hasNanoseconds: fraction[6:9] != "000"}
+}
+
+// keepLiterals edits the strings whose conversion would lose a part. The query starts at token first, after any EXPLAIN.
+func keepLiterals(conn *duck.Conn, w *rewrite, first int, parameters wire.Parameters) error {
+	var uncast []int
+	for i, t := range w.edited.Tokens {
+		text := timeTextOf(t, parameters)
+		if text == (timeText{}) {
+			continue
+		}
+		c, isExplicit := castOf(w.edited, i)
+		if !isExplicit {
+			uncast = append(uncast, i)
+		} else if err := c.keep(w, i, text); err != nil {
+			return err
+		}
+	}
+	if len(uncast) == 0 {
+		return nil
+	}
+
+	types := conn.Coercions(w.edited.From(first))
+	for _, i := range uncast {
+		c := cast{typeName: strings.Replace(types[i-first], "_SEC", "_S", 1), start: i, end: i + 1}
+		if err := c.keep(w, i, timeTextOf(w.edited.Tokens[i], parameters)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// cast is the conversion of a string to a type.
+type cast struct {
+	function   string // CAST or TRY_CAST; "" if the conversion is implicit
+	typeName   string // as DuckDB prints it
+	start, end int    // token range of the whole expression
+}
+
+// timeTypes maps the names of DuckDB's time types to the variant that has nanoseconds. It is "" if the name asks for rounding.
+var timeTypes = map[string]string{
+	"TIMESTAMP": "TIMESTAMP_NS", "DATETIME": "TIMESTAMP_NS", "TIMESTAMP_NS": "TIMESTAMP_NS", "TIMESTAMP_US": "", "TIMESTAMP_MS": "", "TIMESTAMP_S": "",
+	"TIMESTAMPTZ": "TIMESTAMPTZ_NS", "TIMESTAMP WITH TIME ZONE": "TIMESTAMPTZ_NS",
+	"TIME": "TIME_NS", "TIME_NS": "TIME_NS",
+}
+
+// keep edits the cast of the string at token i, if it would lose a part of the text.
+func (c cast) keep(w *rewrite, i int, text timeText) error {
+	base, _, hasPrecision := strings.Cut(strings.ToUpper(c.typeName), "(")
+	precise, isTime := timeTypes[base]
+	shifts := isTime && text.hasOffset && precise != "TIMESTAMPTZ_NS"
+	widens := text.hasNanoseconds && precise != "" && precise != base && !hasPrecision
+
+	value := w.original.Tokens[i].Text
+	if w.original.Tokens[i].Kind == syntax.Text {
+		value = syntax.QuoteText(w.original.Tokens[i].Value())
+	}
+	switch {
+	case !shifts && !widens:
+		return nil
+	case shifts && precise == "TIME_NS":
+		return fault.Errorf(fault.InvalidArgument, "%s has a time zone or another suffix, which the type TIME would lose", value).WithHint("remove the suffix, or use TIMETZ")
+	}
+
+	function := "CAST"
+	typed := value
+	if c.function != "" {
+		function = c.function
+		typed = fmt.Sprintf("%s(%s AS %s)", function, value, c.typeName)
+	}
+	if shifts && text.hasNanoseconds {
+		value = fmt.Sprintf("make_timestamp_ns(epoch_ns(%s(%s AS TIMESTAMPTZ_NS)))", function, value)
+	} else if shifts {
+		value = fmt.Sprintf("make_timestamp(epoch_us(%s(%s AS TIMESTAMPTZ)))", function, value)
+	}
+	if widens {
+		c.typeName = precise
+	}
+
+	edit := fmt.Sprintf("%s(%s AS %s)", function, value, c.typeName)
+	w.replace(c.start, c.end, edit)
+	w.restoreAs(edit, typed)
+	return nil
+}
+
+// castOf recognizes TIMESTAMP 'text', 'text'::TIMESTAMP and CAST('text' AS TIMESTAMP) around token i, for all time types.
+func castOf(s syntax.Statement, i int) (c cast, found bool) {
+	const longestType = 7 // tokens: TIMESTAMP(3) WITHOUT TIME ZONE
+	for start := max(i-longestType, 0); start < i && s.Tokens[i].Kind == syntax.Text; start++ {
+		if name, end := timeTypeAt(s, start); name != "" && end == i {
+			return cast{"CAST", name, start, i + 1}, true
+		}
+	}
+
+	name, end := timeTypeAt(s, i+2)
+	switch {
+	case name == "" || s.IsSymbol(end, "["):
+	case s.IsSymbol(i+1, "::"):
+		return cast{"CAST", name, i, end}, true
+	case (s.Is(i-2, "cast") || s.Is(i-2, "try_cast")) && s.Is(i+1, "as") && s.IsSymbol(end, ")"):
+		return cast{s.Word(i - 2), name, i - 2, end + 1}, true
+	}
+	return c, false
+}
+
+// timeTypeAt returns the time type at token i as DuckDB prints it, or "", and the index of the token after it.
+func timeTypeAt(s syntax.Statement, i int) (name string, end int) {
+	if _, known := timeTypes[s.Word(i)]; !known {
+		return "", i
+	}
+	name = s.Tokens[i].Text
+	if s.Is(i, "timestamp") || s.Is(i, "time") {
+		name = s.Word(i)
+	}
+
+	end = i + 1
+	if s.IsSymbol(end, "(") && s.IsSymbol(end+2, ")") {
+		name += "(" + s.Tokens[end+1].Text + ")"
+		end += 3
+	}
+	switch {
+	case s.Is(end, "with", "time", "zone"):
+		return name + " WITH TIME ZONE", end + 3
+	case s.Is(end, "without", "time", "zone"):
+		return name, end + 3
+	}
+	return name, end
+}
