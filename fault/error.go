@@ -92,13 +92,18 @@ type Error struct {
 	Code    Code   `json:"code"`
 	Message string `json:"message"`
 	Hint    string `json:"hint,omitempty"`
+	State   State  `json:"sqlstate,omitempty"` // "": Code says it all
 	cause   error
 }
 
 // Errorf returns an error with a code. Like fmt.Errorf, it wraps an argument of %w. Very long string arguments are truncated.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, clipArguments(args)...)
-	return &Error{Code: code, Message: err.Error(), cause: errors.Unwrap(err)}
+	e := &Error{Code: code, Message: err.Error(), cause: errors.Unwrap(err)}
+	if wrapped, ok := errors.AsType[*Error](err); ok {
+		e.State = wrapped.State
+	}
+	return e
 }
 
 // WithHint returns a copy of e with a hint, usually the next command to try.
@@ -185,8 +190,8 @@ func IsCode(err error, code Code) bool { return err != nil && FromError(err).Cod
 // GRPCStatus returns e as a gRPC status. Its message ends with a marker and the JSON of e, so that other clients still show
 // readable text. Long texts are truncated, because clients reject long headers.
 func (e *Error) GRPCStatus() *status.Status {
-	sent := &Error{Code: e.Code, Message: clip(e.Message, maxSentMessage), Hint: clip(e.Hint, maxSentHint)}
-	b, _ := json.Marshal(sent) // two strings and a code: cannot fail
+	sent := &Error{Code: e.Code, Message: clip(e.Message, maxSentMessage), Hint: clip(e.Hint, maxSentHint), State: e.State}
+	b, _ := json.Marshal(sent) // only strings: cannot fail
 	return status.New(kinds[e.Code].grpc, sent.Error()+marker+string(b))
 }
 

@@ -56,7 +56,23 @@ func faultOf(err error) error {
 			WithHint("select fewer rows or columns, or raise --sqld-memory of the node")
 	}
 
-	return fault.Errorf(code, "%w", e)
+	return fault.Errorf(code, "%w", e).WithState(stateOf(e))
+}
+
+// stateOf returns the SQLSTATE of a DuckDB error, or "". DuckDB's error kinds are too coarse for that.
+func stateOf(e *duck.Error) fault.State {
+	reason, _, _ := strings.Cut(e.Message, "\n") // the rest quotes the statement
+	switch {
+	case e.Kind == "Out of Range" || e.Kind == "Conversion" && strings.Contains(reason, "out of range"):
+		return fault.OutOfRange
+	case e.Kind == "Conversion":
+		return fault.InvalidText
+	case e.Kind == "Divide by Zero" || strings.HasPrefix(reason, "Division by zero"):
+		return fault.DivisionByZero
+	case strings.Contains(reason, "Function with name") || strings.HasPrefix(reason, "No function matches"):
+		return fault.UndefinedFunction
+	}
+	return ""
 }
 
 // DuckDB's message for a missing column:

@@ -1,0 +1,19 @@
+package fault
+
+// State is a SQLSTATE. It classifies the error of a SQL statement more finely than its Code.
+type State string
+
+// The SQLSTATEs that no Code implies.
+const (
+	OutOfRange        State = "22003" // a number or a time does not fit its type
+	DivisionByZero    State = "22012"
+	InvalidText       State = "22P02" // a string is not a value of the type that it is cast to
+	UndefinedFunction State = "42883"
+)
+
+// WithState returns a copy of e with a SQLSTATE. Errors that wrap it with Errorf inherit the state.
+func (e *Error) WithState(state State) *Error {
+	c := *e
+	c.State = state
+	return &c
+}
