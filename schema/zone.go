@@ -10,11 +10,15 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// LoadZone returns the IANA time zone with the given name, which may be in lower or upper case; "" is UTC. It is safe for
-// concurrent use.
+// LoadZone returns the IANA time zone with the given name, which may be in lower or upper case; "" is UTC. As in DuckDB,
+// GMT+05:30 is a fixed offset east of UTC. It is safe for concurrent use.
 func LoadZone(name string) (*time.Location, error) {
 	if zone, ok := zones.Load(name); ok {
 		return zone.(*time.Location), nil
+	}
+	if at, err := time.Parse(fixedZone, name); err == nil && at.Format(fixedZone) == name && name[4:6] < "16" {
+		_, offset := at.Zone()
+		return time.FixedZone(name, offset), nil
 	}
 	for _, spelling := range []string{name, strings.ToUpper(name), titleCase(name)} {
 		zone, err := time.LoadLocation(spelling)
@@ -25,6 +29,9 @@ func LoadZone(name string) (*time.Location, error) {
 	}
 	return nil, fmt.Errorf("unknown time zone %q", name)
 }
+
+// fixedZone is the layout of the name of a fixed offset.
+const fixedZone = "GMT-07:00"
 
 // zones caches the results of LoadZone by their exact names.
 var zones sync.Map

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	duckdb "github.com/duckdb/duckdb-go-bindings"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // Conn is a DuckDB connection with tables that no other connection sees. It runs one statement at a time.
@@ -73,7 +74,7 @@ func (c *Conn) SetTimeZone(zone string) error {
 	if zone == "" || zone == "UTC" {
 		return nil
 	}
-	if _, err := time.LoadLocation(zone); err != nil || run(c.conn, "SET SESSION TimeZone = "+quoteText(zone)) != nil {
+	if _, err := schema.LoadZone(zone); err != nil || run(c.conn, "SET SESSION TimeZone = "+quoteText(zone)) != nil {
 		return &Error{Kind: "Invalid Input", Message: fmt.Sprintf("unknown time zone %q; use a name such as 'Europe/Berlin' from pg_timezone_names()", zone)}
 	}
 	return nil

@@ -4,63 +4,71 @@ import (
 	"context"
 	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
-	"github.com/tarnlake/tarn/sqld/postgres/catalog"
 )
 
-const show = "SHOW"
-
 // plan classifies a statement and decides where it runs.
-func (s *session) plan(st syntax.Statement) (job, error) {
+func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, error) {
 	switch word := st.Word(0); word {
 	case "BEGIN", "START":
-		return command("BEGIN", func() error { return s.begin(st.AccessMode()) }), nil
+		return s.begin(st)
 	case "COMMIT", "END":
-		return s.end(false), nil
+		return s.end("COMMIT", st)
 	case "ROLLBACK", "ABORT":
-		if st.Word(1) == "TO" || st.Word(2) == "TO" {
-			return s.rollbackTo(st), nil
-		}
-		return s.end(true), nil
-	case "SAVEPOINT", "RELEASE":
-		return s.savepoint(st), nil
-	case "SET", "RESET":
+		return s.end("ROLLBACK", st)
+	case "SAVEPOINT":
+		return savepointCommand(word, st.From(1), s.save)
+	case "RELEASE":
+		return savepointCommand(word, st.From(1), s.release)
+	case "SET":
 		return s.set(st)
+	case "RESET":
+		return s.reset(st)
 	case "SHOW":
-		if name := shownSetting(st); s.settings.known(name) {
-			return s.show(name), nil
+		if j, ok := s.show(st); ok {
+			return j, nil
 		}
 	case "DISCARD":
-		return s.discard(st), nil
+		return s.discard(st)
 	case "DEALLOCATE":
-		return s.deallocate(st), nil
-	case "UNLISTEN", "ANALYZE", "VACUUM": // statistics are always up to date, and nodes merge by themselves
+		return s.deallocate(st)
+	case "UNLISTEN": // no session listens
 		return command(word, func() error { return nil }), nil
-	case "COMMENT", "GRANT", "REVOKE", "LOCK":
-		return job{}, errorf(featureNotSupported, "%s is not supported", word)
+	case "ANALYZE", "ANALYSE":
+		return s.analyze(st)
+	case "LOCK":
+		return s.lock(st)
 	case "DECLARE":
-		return s.declare(st)
+		return s.declare(st, parameters)
 	case "FETCH", "MOVE":
 		return s.fetch(st)
 	case "CLOSE":
 		return s.closeCursor(st)
-	case "COPY":
-		return s.planCopy(st)
-	case "CREATE":
-		if created, ok := createdTemporary(st); ok {
-			return s.createTemporary(created)
-		}
-		return s.change(st), nil
-	case "INSERT", "UPDATE", "DELETE", "MERGE", "TRUNCATE", "ALTER", "DROP":
-		return s.change(st), nil
-	case "WITH":
-		if st.IsWrite() {
-			return s.change(st), nil
-		}
 	}
-	return s.planQuery(st), nil
+	if hint, refused := unsupportedCommands[st.Word(0)]; refused {
+		return job{}, errorf(featureNotSupported, "%s is not supported", st.Word(0)).WithHint("%s", hint)
+	}
+
+	st, err := s.resolve(st)
+	if err != nil {
+		return job{}, err
+	}
+	if st.Is(0, "copy") {
+		return s.planCopy(st, parameters)
+	}
+	if created, ok := createdTemporary(st); ok {
+		return s.createTemporary(created, parameters)
+	}
+	return s.planStatement(st, parameters), nil
+}
+
+// unsupportedCommands maps PostgreSQL's commands that Tarn lacks to hints.
+var unsupportedCommands = map[string]string{
+	"GRANT": "tarn token create NAME --role reader", "REVOKE": "tarn token revoke NAME",
+	"VACUUM": "nodes merge segments and free space by themselves", "CLUSTER": "sort_by orders the rows of a table", "REINDEX": "nodes maintain indexes by themselves",
+	"PREPARE": "use the driver's prepared statements", "EXECUTE": "use the driver's prepared statements",
+	"LISTEN": "", "NOTIFY": "", "DO": "", "CHECKPOINT": "", "REFRESH": "",
 }
 
 // command returns the plan for a session-local statement without result rows, such as SET. tag is its command tag.
@@ -68,67 +76,66 @@ func command(tag string, do func() error) job {
 	return job{outside: true, do: func(context.Context) (string, error) { return tag, do() }}
 }
 
-// planQuery routes a query to a node, or to the local catalog emulation if it reads system catalogs.
-func (s *session) planQuery(st syntax.Statement) job {
-	if catalog.Knows(st) {
-		return s.planLocal(st)
+// analyze plans ANALYZE [table [(columns)], …]. Statistics are always up to date, so it only checks the names.
+func (s *session) analyze(st syntax.Statement) (job, error) {
+	if st.Is(1, "verbose") || st.IsSymbol(1, "(") {
+		return job{}, unexpected("ANALYZE", st.From(1))
 	}
-
-	text := catalog.ForNode(st, s.settings.database).String()
-	return job{
-		verb:   "SELECT",
-		schema: func(ctx context.Context) (*arrow.Schema, error) { return s.node.Schema(ctx, wire.Statement{SQL: text}) },
-		open:   func(ctx context.Context) (source, error) { return queryNode(ctx, s.node, text) },
-	}
+	return s.checkTables("ANALYZE", st.From(1)), nil
 }
 
-func (s *session) catalog() *catalog.Catalog {
-	return catalog.New(s.server.catalogDB(), s.node, catalog.Session{User: s.settings.user, Database: s.settings.database, Settings: s.shown()})
+// lock plans LOCK [TABLE] tables IN ACCESS SHARE MODE [NOWAIT], with which pg_dump keeps tables from being dropped. The
+// transaction's snapshot does that. Stronger locks do not exist.
+func (s *session) lock(st syntax.Statement) (job, error) {
+	tables, mode := cut(st.From(1), "in")
+	if tables.Is(0, "table") {
+		tables = tables.From(1)
+	}
+	if !mode.Is(0, "in", "access", "share", "mode") {
+		return job{}, errorf(featureNotSupported, "LOCK supports only ACCESS SHARE MODE").WithHint("concurrent changes of a row fail with SQLSTATE 40001; retry them")
+	}
+	return s.checkTables("LOCK TABLE", tables), nil
 }
 
-// end plans COMMIT, or ROLLBACK if undo is set.
-func (s *session) end(undo bool) job {
-	return job{always: true, do: func(ctx context.Context) (string, error) {
-		tag := "COMMIT"
-		if undo || s.tx.status == failed {
-			tag = "ROLLBACK"
+// checkTables plans a command that succeeds if the listed tables and columns exist.
+func (s *session) checkTables(tag string, list syntax.Statement) job {
+	return job{do: func(ctx context.Context) (string, error) {
+		for _, table := range items(list) {
+			query, err := s.resolve(selectFrom(table))
+			if err == nil {
+				_, err = s.planQuery(query, nil).schema(ctx)
+			}
+			if err != nil {
+				return "", err
+			}
 		}
-		s.closePortals(false) // their rows are those of the transaction
-		return tag, s.tx.end(ctx, tag == "ROLLBACK")
+		return tag, nil
 	}}
 }
 
-// rollbackTo plans ROLLBACK TO [SAVEPOINT] name.
-func (s *session) rollbackTo(st syntax.Statement) job {
-	name := st.Tokens[len(st.Tokens)-1].Name()
-	return job{always: true, do: func(ctx context.Context) (string, error) { return "ROLLBACK", s.tx.resume(ctx, name) }}
+// selectFrom returns the query for a table with an optional column list: orders (id, total).
+func selectFrom(target syntax.Statement) syntax.Statement {
+	table, columns := cut(target, "(")
+	if len(columns.Tokens) == 0 {
+		return syntax.First("SELECT * FROM " + table.String())
+	}
+	return syntax.First("SELECT " + inside(columns, 0).String() + " FROM " + table.String())
 }
 
-// savepoint plans SAVEPOINT name and RELEASE [SAVEPOINT] name.
-func (s *session) savepoint(st syntax.Statement) job {
-	name := st.Tokens[len(st.Tokens)-1].Name()
-	return job{outside: true, do: func(ctx context.Context) (string, error) {
-		if st.Word(0) == "RELEASE" {
-			return "RELEASE", s.tx.release(ctx, name)
-		}
-		return "SAVEPOINT", s.tx.save(ctx, s.node, name)
-	}}
-}
-
-// deallocate removes one prepared statement, or all.
-func (s *session) deallocate(st syntax.Statement) job {
+// deallocate plans DEALLOCATE [PREPARE] name | ALL.
+func (s *session) deallocate(st syntax.Statement) (job, error) {
+	last := st.Tokens[len(st.Tokens)-1]
+	switch {
+	case len(st.Tokens) != 2 && (len(st.Tokens) != 3 || !st.Is(1, "prepare")):
+		return job{}, unexpected("DEALLOCATE", st.From(1))
+	case last.Is("all"):
+		return command("DEALLOCATE ALL", func() error { s.forgetAll(); return nil }), nil
+	}
 	return command("DEALLOCATE", func() error {
-		last := st.Tokens[len(st.Tokens)-1]
-		if last.Is("all") {
-			s.forgetAll()
-			return nil
-		}
-		if _, err := s.prepared(last.Name()); err != nil {
-			return err
-		}
+		_, err := s.prepared(last.Name())
 		s.forget(last.Name())
-		return nil
-	})
+		return err
+	}), nil
 }
 
 func (s *session) forgetAll() {
@@ -137,86 +144,28 @@ func (s *session) forgetAll() {
 	}
 }
 
-// discard plans DISCARD ALL, which resets the session, and DISCARD TEMP, which drops its temporary tables. Other forms are
-// no-ops.
-func (s *session) discard(st syntax.Statement) job {
-	return command(strings.TrimSpace("DISCARD "+st.Word(1)), func() error {
-		if word := st.Word(1); word == "ALL" || word == "TEMP" || word == "TEMPORARY" {
-			s.dropTemporary()
-		}
-		if st.Word(1) == "ALL" {
-			s.forgetAll()
-			s.closePortals(true)
-			s.settings.reset()
-		}
-		return nil
-	})
+// discard plans DISCARD.
+func (s *session) discard(st syntax.Statement) (job, error) {
+	tag := "DISCARD " + strings.TrimSuffix(st.Word(1), "ORARY")
+	switch {
+	case len(st.Tokens) != 2:
+	case tag == "DISCARD PLANS" || tag == "DISCARD SEQUENCES": // sessions cache neither
+		return command(tag, func() error { return nil }), nil
+	case tag == "DISCARD TEMP":
+		return job{do: func(ctx context.Context) (string, error) { return tag, s.discardTemporary(ctx) }}, nil
+	case tag == "DISCARD ALL":
+		return job{outside: true, do: func(ctx context.Context) (string, error) { return tag, s.discardAll(ctx) }}, nil
+	}
+	return job{}, unexpected("DISCARD", st.From(1))
 }
 
-// change plans a write statement, which a node runs. Its result is the affected row count, or the RETURNING rows.
-func (s *session) change(st syntax.Statement) job {
-	text := catalog.ForNode(st, s.settings.database).String()
-	if syntax.First(text).ReturnsRows() {
-		return s.changeReturning(text)
+func (s *session) discardAll(ctx context.Context) error {
+	if s.tx.status != idle || s.tx.node != nil {
+		return errorf(activeTransaction, "DISCARD ALL cannot run inside a transaction block").WithHint("COMMIT")
 	}
-	return job{changes: changed(st), do: func(ctx context.Context) (string, error) {
-		result, err := s.node.SQL(ctx, text)
-		if err != nil {
-			return "", err
-		}
-
-		count := "0"
-		for rows, err := range result.Batches() {
-			if err != nil {
-				return "", err
-			}
-			if rows.NumRows() == 1 && rows.NumCols() == 1 {
-				count = strings.Clone(rows.Column(0).ValueStr(0))
-			}
-		}
-		return changeTag(st, count), nil
-	}}
-}
-
-// changeReturning plans a write statement with a RETURNING clause.
-func (s *session) changeReturning(text string) job {
-	verb := syntax.First(text).Verb()
-	if verb == "INSERT" {
-		verb = "INSERT 0"
-	}
-	return job{
-		verb:    verb,
-		writes:  true,
-		changes: syntax.First(text).Verb(),
-		schema:  func(ctx context.Context) (*arrow.Schema, error) { return s.node.Schema(ctx, wire.Statement{SQL: text}) },
-		open:    func(ctx context.Context) (source, error) { return queryNode(ctx, s.node, text) },
-	}
-}
-
-// changeTag returns the command tag of a statement, such as INSERT 0 5 or CREATE TABLE.
-func changeTag(st syntax.Statement, count string) string {
-	switch word := changed(st); word {
-	case "INSERT":
-		return "INSERT 0 " + count
-	case "UPDATE", "DELETE", "MERGE":
-		return word + " " + count
-	default:
-		return word
-	}
-}
-
-// changed returns the command name of a statement, such as DELETE or CREATE TABLE.
-func changed(st syntax.Statement) string {
-	switch word := st.Verb(); word {
-	case "INSERT", "UPDATE", "DELETE", "MERGE":
-		return word
-	case "TRUNCATE":
-		return "TRUNCATE TABLE"
-	default:
-		kind := 1
-		if st.Is(1, "or", "replace") {
-			kind = 3
-		}
-		return strings.TrimSpace(word + " " + st.Word(kind))
-	}
+	s.forgetAll()
+	s.closePortals(allPortals)
+	s.settings.resetAll()
+	s.restart()
+	return s.discardTemporary(ctx)
 }

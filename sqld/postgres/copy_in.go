@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -23,33 +25,29 @@ type copyIn struct {
 	format  *copyFormat
 }
 
-// planCopyIn plans COPY … FROM STDIN. from is the token index of FROM.
-func (s *session) planCopyIn(st syntax.Statement, from int) (job, error) {
-	if !st.Is(from, "from", "stdin") || from < 2 {
-		return job{}, errorf(featureNotSupported, "only COPY … FROM STDIN is supported").WithHint(`\copy in psql sends a file; or load it with "tarn ingest"`)
-	}
-	format, err := parseCopy(st.From(from + 2))
-	if err != nil {
-		return job{}, err
-	}
-	if format.name == "binary" {
-		return job{}, errorf(featureNotSupported, "COPY … FROM STDIN supports text and CSV, but not the binary format").WithHint("WITH (FORMAT csv)")
-	}
-
-	c := &copyIn{session: s, format: format}
-	target := syntax.Split(catalog.ForNode(st.Until(from).From(1), s.settings.database).String())[0].Tokens
-	c.table = written(target[0])
-	target = target[1:]
-	if len(target) > 1 && target[0].IsSymbol(".") {
-		c.table = wire.JoinName(c.table, written(target[1]))
-		target = target[2:]
-	}
-	for _, t := range target {
-		if t.Name() != "" {
-			c.columns = append(c.columns, written(t))
-		}
+// planCopyIn plans COPY … FROM STDIN. subject is the table with its column list.
+func (s *session) planCopyIn(subject syntax.Statement, format *copyFormat) (job, error) {
+	table, columns := cut(syntax.First(catalog.ForNode(subject, s.settings.database).String()), "(")
+	c := &copyIn{session: s, format: format, columns: names(inside(columns, 0))}
+	switch {
+	case len(table.Tokens) == 1:
+		c.table = written(table.Tokens[0])
+	case len(table.Tokens) == 3 && table.IsSymbol(1, "."):
+		c.table = wire.JoinName(written(table.Tokens[0]), written(table.Tokens[2]))
+	default:
+		return job{}, unexpected("COPY", subject)
 	}
 	return job{do: c.run, changes: "COPY FROM"}, nil
+}
+
+// names returns the identifiers in a list.
+func names(list syntax.Statement) (all []string) {
+	for _, t := range list.Tokens {
+		if !t.IsSymbol(",") {
+			all = append(all, written(t))
+		}
+	}
+	return all
 }
 
 // written returns an identifier's name as Tarn resolves it: unlike PostgreSQL, it preserves the case of unquoted names.
@@ -57,7 +55,7 @@ func written(t syntax.Token) string {
 	if t.Kind == syntax.Word {
 		return t.Text
 	}
-	return t.Name()
+	return t.Value()
 }
 
 // run receives the client's COPY data and streams it into the table, in one commit.
@@ -67,13 +65,18 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 		return "", err
 	}
 	s := c.session
-	s.conn.send(&pgproto3.CopyInResponse{ColumnFormatCodes: make([]uint16, len(fields))})
+	data, w := io.Pipe()
+	rows, err := newCopyRows(data, c.format, fields, s.settings.zone())
+	if err != nil {
+		return "", err
+	}
+
+	s.conn.send(&pgproto3.CopyInResponse{OverallFormat: byte(c.format.code()), ColumnFormatCodes: c.format.codes(len(fields))})
 	if err := s.conn.flush(); err != nil {
 		return "", err
 	}
 
-	data, w := io.Pipe()
-	rows := &copyRows{format: c.format, fields: fields, in: data}
+	ctx = client.WithTimeZone(ctx, s.settings.zone().String())
 	var receipt wire.Receipt
 	loaded := make(chan error, 1)
 	go func() {
@@ -118,15 +121,22 @@ func (c *copyIn) fields(ctx context.Context) ([]schema.Field, error) {
 		if i < 0 {
 			return nil, fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s", c.table, name, fault.DidYouMean(name, all.Names()))
 		}
+		if slices.ContainsFunc(fields, func(f schema.Field) bool { return f.ID == all.Fields[i].ID }) {
+			return nil, errorf(duplicateColumn, "column %q specified more than once", name)
+		}
 		fields = append(fields, all.Fields[i])
 	}
 	return fields, nil
 }
 
+// maxCopyMessage limits the size of CopyData, in bytes. ADBC sends up to 16 MiB.
+const maxCopyMessage = 16<<20 + 4
+
 // receiveCopy writes the client's COPY data to w.
 func (s *session) receiveCopy(w io.Writer) error {
 	for {
-		m, err := s.in.Receive()
+		s.in.SetMaxBodyLen(maxCopyMessage)
+		m, err := s.receive()
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,9 @@ import (
 	"testing"
 )
 
+// binaryRow has the bigint 7 and an empty string.
+const binaryRow = "\x00\x02\x00\x00\x00\x08\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x00"
+
 // TestCopyIn loads rows with COPY … FROM STDIN. A value that does not fit adds nothing.
 func TestCopyIn(t *testing.T) {
 	c := startLake(t, nil).dial(t, "default_query_exec_mode=exec")
@@ -17,6 +20,12 @@ func TestCopyIn(t *testing.T) {
 		{"COPY t FROM STDIN", "1\ta\\tb\\\\\\x41\\101\\N\tt\t1.50\t2024-05-06 07:08:09.5\t\\\\x00ff\n2\t\\N\t\\N\t\\N\t\\N\t\\N\n\\.\n", "1|a\tb\\AAN|true|1.50|2024-05-06T07:08:09.5Z|[0 255];2|<nil>|<nil>|<nil>|<nil>|<nil>"},
 		{"COPY public.t (name, id) FROM STDIN WITH (FORMAT csv, HEADER)", "what,ever\r\n\"a \"\"b\"\"\nc\",3\r\n\"\",4\r\n,5", "3|a \"b\"\nc|<nil>|<nil>|<nil>|<nil>;4||<nil>|<nil>|<nil>|<nil>;5|<nil>|<nil>|<nil>|<nil>|<nil>"},
 		{"COPY t (id, \"name\") FROM STDIN (DELIMITER '|', NULL 'none')", "6|none\n7|a\\|b\n8|\n", "6|<nil>|<nil>|<nil>|<nil>|<nil>;7|a|b|<nil>|<nil>|<nil>|<nil>;8||<nil>|<nil>|<nil>|<nil>"},
+		{"COPY t (name, id) FROM STDIN CSV", "\"\\.\",1\n a \"b,\"c ,2\n\\.\n", `1|\.|<nil>|<nil>|<nil>|<nil>;2| a b,c |<nil>|<nil>|<nil>|<nil>`},
+		{"COPY t (id, paid, price, data) FROM STDIN", " 1 \tyes\t15e-1\ta\\\\000\n", "1|<nil>|true|1.50|<nil>|[97 0]"},
+		{`COPY t (id, name, price) FROM STDIN (FORMAT csv, HEADER match, QUOTE '~', ESCAPE '\', FORCE_NOT_NULL (name), FORCE_NULL (price), ENCODING 'utf-8')`,
+			"id,name,price\n1,,~~\n2,~\\~\"~,\n", `1||<nil>|<nil>|<nil>|<nil>;2|~"|<nil>|<nil>|<nil>|<nil>`},
+		{"COPY t (id, name) FROM STDIN WITH DELIMITER AS ';' NULL AS 'csv' CSV FORCE NULL id, name", "1;\"csv\"\n", "1|<nil>|<nil>|<nil>|<nil>|<nil>"},
+		{"COPY t (id, name) FROM STDIN BINARY", binarySignature + "\x00\x00\x00\x00\x00\x00\x00\x01x" + binaryRow + "\xff\xff", "7||<nil>|<nil>|<nil>|<nil>"},
 		{"COPY t (id) FROM STDIN CSV", "", ""},
 	} {
 		if _, err := c.Exec(t.Context(), "DROP TABLE t"); err != nil {
@@ -38,12 +47,23 @@ func TestCopyIn(t *testing.T) {
 
 	for _, test := range []struct{ copy, data, code, want string }{
 		{"COPY t (id, price) FROM STDIN", "1\t2\n2\t1.255\n", "22P02", `row 2, column "price"`},
-		{"COPY t (id, price) FROM STDIN CSV HEADER", "a,b\n1,2\n2\n", "22P02", "row 3 has 1 value; expected 2"},
-		{"COPY t (id) FROM STDIN CSV", "1\n\n", "42804", "NOT NULL"},
-		{"COPY t (name) FROM STDIN CSV", "a\n", "42804", "NOT NULL"},
+		{"COPY t (id, price) FROM STDIN CSV HEADER", "a,b\n1,2\n2\n", "22P04", "row 3 has 1 value; expected 2"},
+		{"COPY t (id) FROM STDIN CSV", "1\n\n", "23502", "NOT NULL"},
+		{"COPY t (name) FROM STDIN CSV", "a\n", "23502", "NOT NULL"},
 		{"COPY t (id, nosuch) FROM STDIN", "", "42703", "nosuch"},
 		{"COPY nosuch FROM STDIN", "", "42P01", "nosuch"},
-		{"COPY t FROM STDIN BINARY", "", "0A000", "binary"},
+		{"COPY t FROM STDIN BINARY", "1,2,3,4,5,6,7,8,9,0", "22P04", "signature"},
+		{"COPY t (id, name) FROM STDIN BINARY", binarySignature + "\x00\x00\x00\x00\x00\x00\x00\x00" + binaryRow[:9], "22P04", "end of data"},
+		{"COPY t (id) FROM STDIN CSV", "\"1\n", "22P04", "end of data"},
+		{"COPY t (id) FROM STDIN", "9223372036854775808\n", "22003", "out of range"},
+		{"COPY t (id, id) FROM STDIN", "", "42701", "more than once"},
+		{"COPY t (id, name) FROM STDIN (FORMAT csv, HEADER match)", "name,id\n", "22P04", "header"},
+		{"COPY t (id) FROM STDIN WHERE id > 5", "1\n", "0A000", "WHERE"},
+		{"COPY t (id) FROM STDIN (FORMAT csv) WHERE id > 5", "1\n", "0A000", "WHERE"},
+		{"COPY t (id) FROM STDIN (ENCODING 'latin1')", "1\n", "0A000", "ENCODING"},
+		{"COPY t (id) FROM STDIN (ON_ERROR ignore)", "1\n", "0A000", "ON_ERROR"},
+		{"COPY t (id) FROM STDIN (FORCE_NULL (id))", "1\n", "0A000", "FORCE_NULL"},
+		{"COPY t (id) FROM STDIN (FORMAT parquet)", "1\n", "22023", "parquet"},
 		{"COPY t FROM '/etc/passwd'", "", "0A000", "STDIN"},
 	} {
 		_, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(test.data), test.copy)

@@ -1,20 +1,17 @@
 package postgres
 
 import (
-	"bytes"
-	"encoding/hex"
 	"errors"
 	"io"
 	"iter"
-	"strconv"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/fault"
-	files "github.com/tarnlake/tarn/internal/files/source"
 	"github.com/tarnlake/tarn/internal/files/source/dialect"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
 // Limits of COPY … FROM STDIN.
@@ -25,191 +22,146 @@ const (
 	copyReadBytes  = 64 << 10
 )
 
-// copyRows reads COPY rows in text or CSV format, with the same lossless conversions as "tarn ingest".
+// copyRows reads the rows of COPY … FROM STDIN. As in "tarn ingest", a value that its column cannot hold exactly is an error.
 type copyRows struct {
-	format *copyFormat
-	fields []schema.Field
-	in     io.Reader
+	in       io.Reader
+	format   *copyFormat
+	fields   []schema.Field
+	decoders []*value.Decoder
 
-	csv   dialect.Splitter
-	ended bool   // in has no more bytes
-	rest  []byte // bytes of in that are not split yet
-	row   int64  // number of the last row, from 1
-	cells []copyCell
+	forceNull, forceNotNull []bool // by column
+
+	ended    bool     // in has no more bytes
+	rest     []byte   // bytes of in that are not split yet
+	row      int64    // number of the last row, from 1
+	cells    [][]byte // of the last row; nil: null
+	unquoted []byte   // holds the cells of CSV
 }
 
-type copyCell struct {
-	text   []byte // valid until the next row
-	isNull bool
+func newCopyRows(in io.Reader, format *copyFormat, fields []schema.Field, zone *time.Location) (_ *copyRows, err error) {
+	r := &copyRows{in: in, format: format, fields: fields, unquoted: []byte{}}
+	for _, f := range fields {
+		r.decoders = append(r.decoders, value.NewDecoder(f.Type, format.code(), zone))
+	}
+
+	names := (&schema.Schema{Fields: fields}).Names()
+	r.forceNull, err = format.forceNull.of(names)
+	if err == nil {
+		r.forceNotNull, err = format.forceNotNull.of(names)
+	}
+	return r, err
 }
 
 // batches yields the client's COPY rows as Arrow batches.
 func (r *copyRows) batches() iter.Seq2[arrow.RecordBatch, error] {
-	r.csv.Dialect = dialect.Dialect{Delimiter: r.format.delimiter[0], Quote: '"'}
 	return func(yield func(arrow.RecordBatch, error) bool) {
-		if r.format.header {
-			if err := r.next(); err != nil && !errors.Is(err, errWidth) {
-				if err != io.EOF {
-					yield(nil, err)
-				}
+		err := r.header()
+		for err == nil {
+			var batch arrow.RecordBatch
+			batch, err = r.batch()
+			if batch != nil && !yield(batch, nil) {
 				return
 			}
 		}
-		for {
-			batch, err := r.batch()
-			if err == io.EOF || !yield(batch, err) || err != nil {
-				return
-			}
+		if err != io.EOF {
+			yield(nil, err)
 		}
 	}
 }
 
-// batch parses the next batch of COPY rows, or returns io.EOF.
-func (r *copyRows) batch() (arrow.RecordBatch, error) {
-	first := r.row + 1
-	texts := make([]*array.BinaryBuilder, len(r.fields))
-	for i := range texts {
-		texts[i] = array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
-		defer texts[i].Release()
-	}
-
-	size := 0
-	for r.row+1-first < copyBatchRows && size < copyBatchBytes {
-		err := r.next()
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return nil, err
-		}
-		for i, c := range r.cells {
-			size += len(c.text)
-			if c.isNull {
-				texts[i].AppendNull()
-			} else {
-				texts[i].Append(c.text)
-			}
-		}
-	}
-	if r.row < first {
-		return nil, io.EOF
-	}
-	return r.convert(texts, first)
-}
-
-// convert casts a batch's text values to the table's column types. first is the batch's first row number.
-func (r *copyRows) convert(texts []*array.BinaryBuilder, first int64) (arrow.RecordBatch, error) {
-	columns := make([]arrow.Array, len(texts))
-	fields := make([]arrow.Field, len(texts))
-	for i, f := range r.fields {
-		fields[i] = arrow.Field{Name: f.Name, Type: f.Type, Nullable: true}
-		all := texts[i].NewArray()
-		var err error
-		columns[i], err = fromText(all, f.Type)
-		if err != nil {
-			return nil, misfit(all, f, first, err)
-		}
-	}
-	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, r.row+1-first), nil
-}
-
-// misfit finds the first COPY row whose value cannot be converted to the column's type, and returns an error with its row
-// number.
-func misfit(all arrow.Array, f schema.Field, first int64, err error) error {
-	for i := range int64(all.Len()) {
-		if _, one := fromText(array.NewSlice(all, i, i+1), f.Type); one != nil {
-			return fault.Errorf(fault.BadInput, "row %d, column %q: %w", first+i, f.Name, one)
-		}
-	}
-	return fault.Errorf(fault.BadInput, "column %q: %w", f.Name, err)
-}
-
-// fromText converts a column from PostgreSQL's text format to the given type.
-func fromText(texts arrow.Array, to arrow.DataType) (arrow.Array, error) {
-	switch to.ID() {
-	case arrow.BINARY:
-		return mapTexts(texts, fromHex)
-	case arrow.BOOL:
-		short, err := mapTexts(texts, longBool)
-		if err != nil {
-			return nil, err
-		}
-		texts = short
-	}
-	words, err := files.Convert(texts, arrow.BinaryTypes.String)
-	if err != nil {
-		return nil, err
-	}
-	return files.Convert(words, to)
-}
-
-func mapTexts(texts arrow.Array, change func([]byte) ([]byte, error)) (arrow.Array, error) {
-	b := array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
-	defer b.Release()
-	for i := range texts.Len() {
-		if texts.IsNull(i) {
-			b.AppendNull()
-			continue
-		}
-		changed, err := change(texts.(*array.Binary).Value(i))
-		if err != nil {
-			return nil, err
-		}
-		b.Append(changed)
-	}
-	return b.NewArray(), nil
-}
-
-// fromHex decodes bytea hex format: \x00ff is two bytes. Other text is returned unchanged.
-func fromHex(text []byte) ([]byte, error) {
-	digits, isHex := bytes.CutPrefix(text, []byte(`\x`))
-	if !isHex {
-		return text, nil
-	}
-	return hex.AppendDecode(nil, digits)
-}
-
-func longBool(text []byte) ([]byte, error) {
-	switch string(text) {
-	case "t":
-		return []byte("true"), nil
-	case "f":
-		return []byte("false"), nil
-	}
-	return text, nil
-}
-
-// errWidth is wrapped by the error of a row with too few or too many values.
-var errWidth = errors.New("wrong number of columns")
-
-// next parses the next COPY row into r.cells, or returns io.EOF.
-func (r *copyRows) next() error {
-	for {
-		n, err := r.split()
-		if err == dialect.ErrMore {
-			if err := r.more(); err != nil {
-				return err
-			}
-			continue
-		}
-		if err == io.EOF {
-			return err
-		}
-		line := dialect.TrimEOL(r.rest[:n])
-		r.rest = r.rest[n:]
-		if string(line) == `\.` { // psql's end marker; a quoted or escaped \. is a value
-			return io.EOF
-		}
-
-		r.row++
-		if err != nil {
-			return fault.Errorf(fault.BadInput, "row %d: %w", r.row, err)
-		}
-		if len(r.cells) != len(r.fields) {
-			return fault.Errorf(fault.BadInput, "row %d has %s; expected %d: %w", r.row, fault.Count(len(r.cells), "value"), len(r.fields), errWidth)
-		}
+// header reads the data before the first row.
+func (r *copyRows) header() error {
+	switch {
+	case r.format.name == "binary":
+		_, err := r.take(r.splitSignature)
+		return err
+	case !r.format.header:
 		return nil
 	}
+
+	r.row++
+	if _, err := r.take(r.split); err != nil || !r.format.match {
+		return err
+	}
+	for i, f := range r.fields {
+		if len(r.cells) != len(r.fields) || string(r.cells[i]) != f.Name {
+			return errorf(badCopyFormat, "the header %.200q does not have column %q at position %d of %d", r.cells, f.Name, i+1, len(r.fields))
+		}
+	}
+	return nil
+}
+
+// batch parses the next rows. It returns io.EOF with the last batch, which is nil if it has no rows.
+func (r *copyRows) batch() (_ arrow.RecordBatch, end error) {
+	first := r.row + 1
+	for size := 0; end == nil && r.row+1-first < copyBatchRows && size < copyBatchBytes; {
+		var n int
+		n, end = r.next()
+		size += n
+	}
+	if end != nil && end != io.EOF || r.row < first {
+		return nil, end
+	}
+
+	columns := make([]arrow.Array, len(r.fields))
+	fields := make([]arrow.Field, len(r.fields))
+	for i, f := range r.fields {
+		fields[i] = arrow.Field{Name: f.Name, Type: f.Type, Nullable: true}
+		var err error
+		columns[i], err = r.decoders[i].Finish()
+		if misfit, ok := errors.AsType[*value.RowError](err); ok {
+			err = inCell(first+int64(misfit.Row), f, err)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, r.row+1-first), end
+}
+
+func inCell(row int64, f schema.Field, err error) error {
+	e := coded(err)
+	return errorf(e.code, "row %d, column %q: %s", row, f.Name, e.message).WithHint("%s", e.hint)
+}
+
+// next passes the next row to the decoders and returns its size in bytes, or returns io.EOF.
+func (r *copyRows) next() (int, error) {
+	line, err := r.take(r.split)
+	if err != nil {
+		return 0, err
+	}
+	if r.format.name != "binary" && string(dialect.TrimEOL(line)) == `\.` { // psql's end marker; a quoted or escaped \. is a value
+		return 0, io.EOF
+	}
+
+	r.row++
+	if len(r.cells) != len(r.fields) {
+		return 0, errorf(badCopyFormat, "row %d has %s; expected %d", r.row, fault.Count(len(r.cells), "value"), len(r.fields))
+	}
+	for i, cell := range r.cells {
+		if err := r.decoders[i].Append(cell); err != nil {
+			return 0, inCell(r.row, r.fields[i], err)
+		}
+	}
+	return len(line), nil
+}
+
+// take reads data until split succeeds, and returns the bytes that split has consumed.
+func (r *copyRows) take(split func() (int, error)) ([]byte, error) {
+	n, err := split()
+	for err == errMore && !r.ended {
+		if err := r.more(); err != nil {
+			return nil, err
+		}
+		n, err = split()
+	}
+	if err != nil && err != io.EOF {
+		return nil, errorf(badCopyFormat, "row %d: %s", r.row+1, err)
+	}
+
+	taken := r.rest[:n]
+	r.rest = r.rest[n:]
+	return taken, err
 }
 
 // more reads more COPY data into the buffer.
@@ -227,106 +179,4 @@ func (r *copyRows) more() error {
 		return nil
 	}
 	return err
-}
-
-// split parses the first buffered COPY row into fields, and returns its length in bytes.
-func (r *copyRows) split() (int, error) {
-	r.cells = r.cells[:0]
-	if r.format.name == "text" {
-		return r.splitText()
-	}
-	n, err := r.csv.Split(r.rest, r.ended)
-	for _, f := range r.csv.Fields {
-		r.cells = append(r.cells, copyCell{f.Text, !f.Quoted && string(f.Text) == r.format.null})
-	}
-	return n, err
-}
-
-func (r *copyRows) splitText() (int, error) {
-	end := bytes.IndexByte(r.rest, '\n')
-	switch {
-	case end < 0 && !r.ended:
-		return 0, dialect.ErrMore
-	case len(r.rest) == 0:
-		return 0, io.EOF
-	case end < 0:
-		end = len(r.rest) - 1
-	}
-
-	line := dialect.TrimEOL(r.rest[:end+1])
-	for {
-		n := fieldEnd(line, r.format.delimiter[0])
-		cell := copyCell{isNull: string(line[:n]) == r.format.null}
-		if !cell.isNull {
-			cell.text = unescape(line[:n])
-		}
-		r.cells = append(r.cells, cell)
-		if n == len(line) {
-			return end + 1, nil
-		}
-		line = line[n+1:]
-	}
-}
-
-// fieldEnd returns the offset of the first unescaped delimiter.
-func fieldEnd(line []byte, delimiter byte) int {
-	for i := 0; i < len(line); i++ {
-		switch line[i] {
-		case '\\':
-			i++
-		case delimiter:
-			return i
-		}
-	}
-	return len(line)
-}
-
-var escapes = map[byte]byte{'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
-
-// unescape returns the value of a field in PostgreSQL's text format: \t, \x41 and \101 are characters, and any
-// other character after a backslash is itself.
-func unescape(field []byte) []byte {
-	if bytes.IndexByte(field, '\\') < 0 {
-		return field
-	}
-	value := make([]byte, 0, len(field))
-	for i := 0; i < len(field); i++ {
-		if field[i] != '\\' || i+1 == len(field) {
-			value = append(value, field[i])
-			continue
-		}
-		i++
-		if c, ok := escapes[field[i]]; ok {
-			value = append(value, c)
-			continue
-		}
-		code, digits := numericEscape(field[i:])
-		if digits == 0 {
-			value = append(value, field[i])
-			continue
-		}
-		value = append(value, code)
-		i += digits - 1
-	}
-	return value
-}
-
-// numericEscape reads up to three octal digits, or an x with up to two hexadecimal ones. It returns how many
-// characters it has read, or 0.
-func numericEscape(text []byte) (code byte, length int) {
-	prefix := 0
-	base := 8
-	most := 3
-	if text[0] == 'x' {
-		prefix = 1
-		base = 16
-		most = 2
-	}
-	for digits := min(most, len(text)-prefix); digits > 0; digits-- {
-		v, err := strconv.ParseUint(string(text[prefix:prefix+digits]), base, 16)
-		if err == nil {
-			return byte(v), prefix + digits
-		}
-	}
-	return 0, 0
 }

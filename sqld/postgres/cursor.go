@@ -8,60 +8,68 @@ import (
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// declare plans DECLARE name [NO SCROLL] CURSOR [WITH HOLD] FOR query. It starts the query at once, which fixes the cursor's
-// snapshot.
-func (s *session) declare(st syntax.Statement) (job, error) {
-	query := indexOf(st, "for") + 1
-	if query == 0 || query == len(st.Tokens) || len(st.Tokens) < 4 {
+// declare plans DECLARE name [INSENSITIVE] [NO SCROLL] CURSOR [WITH HOLD] FOR query. It starts the query at once, which fixes
+// the cursor's snapshot.
+func (s *session) declare(st syntax.Statement, parameters wire.Parameters) (job, error) {
+	options, query := cut(skip(st, 2), "for")
+	if len(query.Tokens) < 2 {
 		return job{}, errorf(syntaxError, "DECLARE without a query").WithHint("DECLARE c CURSOR FOR SELECT …")
+	}
+	hold, err := parseCursorOptions(options)
+	if err != nil {
+		return job{}, err
 	}
 
 	name := st.Tokens[1].Name()
-	options := syntax.Statement{Tokens: st.Tokens[2:query]}
-	hold := indexOf(options, "hold") >= 0 && indexOf(options, "without") < 0
-	if indexOf(options, "binary") >= 0 {
-		return job{}, errorf(featureNotSupported, "binary cursors are not supported").WithHint("the client can ask for binary rows when it fetches")
-	}
-
-	return job{do: func(ctx context.Context) (string, error) {
-		if s.tx.status == idle && !hold {
+	return job{outside: hold, do: func(ctx context.Context) (string, error) {
+		switch {
+		case s.tx.status == idle && !s.tx.continues && !hold:
 			return "", errorf(noActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks").WithHint("BEGIN, or DECLARE … CURSOR WITH HOLD FOR …")
-		}
-		if s.portals[name] != nil {
+		case hold && s.tx.written:
+			return "", errorf(featureNotSupported, "a cursor WITH HOLD cannot read the uncommitted changes of its transaction").WithHint("COMMIT first, or omit WITH HOLD")
+		case s.portals[name] != nil:
 			return "", errorf(duplicateCursor, "cursor %q already exists", name).WithHint("CLOSE %s", name)
 		}
-		return "DECLARE CURSOR", s.openCursor(ctx, name, st.From(query), hold)
+		return "DECLARE CURSOR", s.openCursor(ctx, name, query.From(1), parameters, hold)
 	}}, nil
 }
 
-func indexOf(st syntax.Statement, word string) int {
-	for i, t := range st.Tokens {
-		if t.Is(word) {
-			return i
+func parseCursorOptions(options syntax.Statement) (hold bool, err error) {
+	for len(options.Tokens) > 0 {
+		switch {
+		case options.Is(0, "cursor") || options.Is(0, "insensitive") || options.Is(0, "asensitive"):
+			options = options.From(1)
+		case options.Is(0, "no", "scroll") || options.Is(0, "without", "hold") || options.Is(0, "with", "hold"):
+			hold = hold || options.Is(0, "with")
+			options = options.From(2)
+		default:
+			return false, unexpected("DECLARE", options.Until(1)).WithHint("cursors scan forward, and FETCH can ask for binary rows")
 		}
 	}
-	return -1
+	return hold, nil
 }
 
-func (s *session) openCursor(ctx context.Context, name string, query syntax.Statement, hold bool) error {
-	p, err := s.newPortal(query, nil)
+func (s *session) openCursor(ctx context.Context, name string, query syntax.Statement, parameters wire.Parameters, hold bool) error {
+	p, err := s.newPortal(query, parameters, nil)
 	if err != nil {
 		return err
 	}
+	if p.job.open == nil || p.job.changes != "" || p.job.copy != nil {
+		p.close()
+		return errorf(syntaxError, "a cursor needs a query")
+	}
+
 	p.hold = hold
 	defer p.follow(ctx)()
 	if err := p.start(); err != nil {
 		p.close()
 		return err
 	}
-	if p.rows == nil {
-		p.close()
-		return errorf(syntaxError, "a cursor needs a query that returns rows")
-	}
-	return s.keep(name, p)
+	return s.keep(name, p, parameters)
 }
 
 // follow forwards a cancel request or timeout from a statement that uses cursor p (DECLARE, FETCH) to the cursor's query, until
@@ -92,9 +100,9 @@ func (s *session) fetch(st syntax.Statement) (job, error) {
 	}
 
 	if st.Word(0) == "MOVE" {
-		return job{do: func(ctx context.Context) (string, error) { return moved(open(ctx)) }}, nil
+		return job{outside: true, do: func(ctx context.Context) (string, error) { return moved(open(ctx)) }}, nil
 	}
-	return job{verb: "FETCH", open: open, schema: func(ctx context.Context) (*arrow.Schema, error) {
+	return job{verb: "FETCH", outside: true, open: open, schema: func(ctx context.Context) (*arrow.Schema, error) {
 		rows, err := open(ctx)
 		if err != nil {
 			return nil, err
@@ -126,6 +134,9 @@ func distance(st syntax.Statement) (int64, error) {
 			n, err := strconv.ParseInt(t.Text, 10, 64)
 			if err != nil {
 				return 0, errorf(syntaxError, "invalid row count %s for FETCH or MOVE", t.Text)
+			}
+			if n == 0 && st.Is(0, "fetch") { // which repeats the current row
+				return 0, errorf(featureNotSupported, "cursors can only scan forward; FETCH 0 is not supported").WithHint("FETCH 100 FROM c")
 			}
 			most = n
 		case t.Is("next") || t.Is("forward") || t.Is("from") || t.Is("in"):
@@ -189,7 +200,7 @@ func (s *session) closeCursor(st syntax.Statement) (job, error) {
 		return job{}, errorf(syntaxError, "CLOSE needs a cursor").WithHint("CLOSE ALL")
 	}
 	if st.Tokens[1].Is("all") {
-		return command("CLOSE CURSOR ALL", func() error { s.closePortals(true); return nil }), nil
+		return command("CLOSE CURSOR ALL", func() error { s.closePortals(allPortals); return nil }), nil
 	}
 	return command("CLOSE CURSOR", func() error {
 		name := st.Tokens[1].Name()

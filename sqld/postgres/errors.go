@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ const (
 	protocolViolation    = "08P01"
 	featureNotSupported  = "0A000"
 	invalidParameter     = "22023"
+	badCopyFormat        = "22P04"
 	noActiveTransaction  = "25P01"
 	failedTransaction    = "25P02"
 	activeTransaction    = "25001"
@@ -21,14 +23,18 @@ const (
 	invalidStatementName = "26000"
 	invalidAuthorization = "28000"
 	invalidPassword      = "28P01"
+	invalidSavepoint     = "3B001"
 	invalidCursorName    = "34000"
 	syntaxError          = "42601"
+	duplicateColumn      = "42701"
+	undefinedParameter   = "42P02"
 	invalidTable         = "42P16"
 	duplicateCursor      = "42P03"
 	duplicateStatement   = "42P05"
 	unknownSetting       = "42704"
 	tooManyConnections   = "53300"
 	limitExceeded        = "54000"
+	readOnlySetting      = "55P02"
 )
 
 // codes maps fault codes to SQLSTATE codes.
@@ -53,6 +59,7 @@ var codes = map[fault.Code]string{
 	fault.Unavailable:      "57P03",
 	fault.Unauthenticated:  invalidAuthorization,
 	fault.PermissionDenied: "42501",
+	fault.Archived:         "55000",
 	fault.Canceled:         "57014",
 	fault.DeadlineExceeded: "57014",
 	fault.Internal:         "XX000",
@@ -90,7 +97,7 @@ func coded(err error) *codedError {
 		return e
 	}
 	f := fault.FromError(err)
-	return &codedError{code: codes[f.Code], message: f.Message, hint: f.Hint}
+	return &codedError{code: cmp.Or(string(f.State), codes[f.Code]), message: f.Message, hint: f.Hint}
 }
 
 // because returns the cancellation cause if ctx was canceled, and otherwise err.

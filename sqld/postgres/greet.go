@@ -83,12 +83,13 @@ func (s *Server) begin(ctx context.Context, n *session, parameters map[string]st
 }
 
 // open validates the startup parameters, authenticates the client, and connects the session to a node.
-func (n *session) open(ctx context.Context, parameters map[string]string) error {
+func (n *session) open(ctx context.Context, parameters map[string]string) (err error) {
 	n.ctx, n.cancel = context.WithCancel(n.server.ctx)
-	n.settings = newSettings(parameters, n.server.cfg.Version)
-	if err := n.settings.check(); err != nil {
+	n.settings, err = newSettings(parameters, n.server.cfg.Version)
+	if err != nil {
 		return err
 	}
+	n.restart()
 
 	token, err := n.password()
 	if err != nil {
@@ -148,9 +149,7 @@ func (n *session) password() (string, error) {
 // welcome sends the startup messages that follow a successful authentication.
 func (n *session) welcome() {
 	n.conn.send(&pgproto3.AuthenticationOk{})
-	for _, name := range reported {
-		n.conn.send(&pgproto3.ParameterStatus{Name: name, Value: n.settings.get(name)})
-	}
+	n.report()
 	n.conn.send(keyData(n.id, n.secret))
 	n.conn.send(&pgproto3.ReadyForQuery{TxStatus: idle})
 	n.in.SetMaxBodyLen(maxMessage)

@@ -5,29 +5,40 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/sqld/postgres/catalog"
 )
 
 // planLocal plans a system catalog query, which runs in this process's DuckDB. DuckDB cannot always be interrupted, so a
 // watchdog (Config.Watch) monitors each step.
-func (s *session) planLocal(st syntax.Statement) job {
-	local := s.catalog()
+func (s *session) planLocal(st syntax.Statement, parameters wire.Parameters) job {
 	watch := s.server.cfg.Watch
 	return job{
 		verb: "SELECT",
 		schema: func(ctx context.Context) (*arrow.Schema, error) {
 			defer watch(ctx)()
-			return local.Schema(ctx, st)
+			return s.catalog(s.settings.current).Schema(ctx, st, parameters)
 		},
 		open: func(ctx context.Context) (source, error) {
+			query, seen, err := s.setConfig(st, parameters)
+			if err != nil {
+				return nil, err
+			}
+
 			defer watch(ctx)()
-			rows, err := local.Query(ctx, st)
+			rows, err := s.catalog(seen).Query(ctx, query, parameters)
 			if err != nil {
 				return nil, err
 			}
 			return &localRows{rows, ctx, watch}, nil
 		},
 	}
+}
+
+func (s *session) catalog(settings map[string]string) *catalog.Catalog {
+	described := catalog.Session{User: s.settings.user, Database: s.settings.database, Settings: settings, TimeZone: s.settings.zone().String()}
+	return catalog.New(s.server.catalogDB(), s.node, described)
 }
 
 // localRows is the result of a statement run in this process's DuckDB.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
@@ -20,10 +21,11 @@ type portal struct {
 	session   *session
 	statement syntax.Statement
 	job       job
-	formats   []int16 // of columns; see formatOf
-	expected  []value.Type
-	hold      bool // WITH HOLD: it outlives the transaction
-	size      int  // in session.held
+	formats   []int16      // of columns; see formatOf
+	expected  []value.Type // as described for the prepared statement; nil: not described
+	number    int          // see session.opened
+	hold      bool         // WITH HOLD: it outlives the transaction
+	size      int          // in session.held
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -39,18 +41,18 @@ type job struct {
 	do     func(context.Context) (tag string, err error)
 	copy   *copyFormat // the rows are sent as a file
 	always bool        // allowed even in an aborted transaction
-	writes bool        // it changes tables, so it runs only on Execute, never on Describe
 
-	changes string // command name of a statement that changes tables, such as DELETE; otherwise ""
+	changes string // command name of a statement that changes tables, such as DELETE; it runs only on Execute, never on Describe
 
 	outside bool // it runs outside the node's transaction
 }
 
-func (s *session) newPortal(statement syntax.Statement, formats []int16) (*portal, error) {
-	p := &portal{session: s, statement: statement, formats: formats}
+func (s *session) newPortal(statement syntax.Statement, parameters wire.Parameters, formats []int16) (*portal, error) {
+	s.opened++
+	p := &portal{session: s, statement: statement, formats: formats, number: s.opened}
 	if len(statement.Tokens) > 0 {
 		var err error
-		p.job, err = s.plan(statement)
+		p.job, err = s.plan(statement, parameters)
 		if err != nil {
 			return nil, err
 		}
@@ -65,7 +67,7 @@ func (p *portal) within() (context.Context, error) {
 	if p.hold || p.job.outside || p.job.always {
 		return p.ctx, nil
 	}
-	return p.session.tx.within(p.ctx, p.session.node)
+	return p.session.within(p.ctx)
 }
 
 // close ends the statement, even if rows remain.
@@ -78,19 +80,19 @@ func (p *portal) close() {
 	p.size = 0
 }
 
-// check rejects a statement in an aborted transaction, and a write in a read-only transaction.
-func (p *portal) check() error {
-	if p.job.always {
-		return nil
+// enter checks that the transaction allows the statement, and returns its context.
+func (p *portal) enter() (context.Context, error) {
+	s := p.session
+	if err := s.tx.check(); err != nil && !p.job.always {
+		return nil, err
 	}
-	if err := p.session.tx.check(); err != nil {
-		return err
+	if p.job.changes != "" {
+		if err := s.checkWrite(p.job.changes); err != nil {
+			return nil, err
+		}
+		s.tx.written = true
 	}
-	if p.job.changes != "" && p.session.readOnly() {
-		return errorf(readOnlyTransaction, "cannot execute %s in a read-only transaction", p.job.changes).
-			WithHint("BEGIN READ WRITE, or SET default_transaction_read_only = off")
-	}
-	return nil
+	return p.within()
 }
 
 // start runs the statement until it has its first rows.
@@ -98,10 +100,7 @@ func (p *portal) start() error {
 	if p.rows != nil || p.job.open == nil {
 		return nil
 	}
-	if err := p.check(); err != nil {
-		return err
-	}
-	ctx, err := p.within()
+	ctx, err := p.enter()
 	if err != nil {
 		return err
 	}
@@ -115,16 +114,16 @@ func (p *portal) start() error {
 
 // describe sends the row description, unless there are no rows or they are sent with COPY.
 func (p *portal) describe(c *conn) error {
-	if p.job.writes {
+	switch {
+	case p.job.open == nil || p.job.copy != nil:
+		return nil
+	case p.job.changes != "":
 		return p.describeChange(c)
 	}
 	if err := p.start(); err != nil {
 		return err
 	}
 	p.expected = nil
-	if p.rows == nil || p.job.copy != nil {
-		return nil
-	}
 	description, err := describeRows(p.rows.Schema(), p.formats)
 	if err == nil {
 		c.send(description)
@@ -137,14 +136,20 @@ func (p *portal) describeChange(c *conn) error {
 	if err := p.session.tx.check(); err != nil {
 		return err
 	}
-	found, err := p.job.schema(p.ctx)
+	ctx, err := p.within()
+	if err != nil {
+		return err
+	}
+	found, err := p.job.schema(ctx)
 	if err != nil {
 		return err
 	}
 	description, err := describeRows(found, p.formats)
-	if err == nil {
-		c.send(description)
+	if err != nil {
+		return err
 	}
+	c.send(description)
+	p.expected, err = typesOf(found)
 	return err
 }
 
@@ -164,9 +169,6 @@ func (p *portal) execute(c *conn, most int64) error {
 	if p.job.copy != nil {
 		return p.copyOut(c)
 	}
-	if err := p.unchanged(); err != nil {
-		return err
-	}
 
 	if most <= 0 {
 		most = math.MaxInt64
@@ -185,10 +187,7 @@ func (p *portal) execute(c *conn, most int64) error {
 
 // command runs a statement without rows.
 func (p *portal) command(c *conn) error {
-	if err := p.check(); err != nil {
-		return err
-	}
-	ctx, err := p.within()
+	ctx, err := p.enter()
 	if err != nil {
 		return err
 	}
@@ -200,8 +199,8 @@ func (p *portal) command(c *conn) error {
 }
 
 func (p *portal) tag(rows int64) string {
-	if p.job.verb == show {
-		return show
+	if p.job.verb == "SHOW" || p.job.verb == "EXPLAIN" {
+		return p.job.verb
 	}
 	return fmt.Sprintf("%s %d", p.job.verb, rows)
 }
@@ -238,7 +237,10 @@ func (p *portal) each(most int64, send func(*cells) error) (sent int64, err erro
 }
 
 func (p *portal) eachOf(batch arrow.RecordBatch, send func(*cells) error) error {
-	rows, err := newCells(batch, p.formats)
+	if err := p.checkTypes(batch); err != nil {
+		return err
+	}
+	rows, err := newCells(batch, p.formats, p.session.settings.style())
 	if err != nil {
 		return err
 	}
@@ -251,18 +253,19 @@ func (p *portal) eachOf(batch arrow.RecordBatch, send func(*cells) error) error 
 	return nil
 }
 
-// unchanged checks that the result types have not changed since the client prepared the statement.
-func (p *portal) unchanged() error {
+// checkTypes checks that rows have the types that the client expects. Nulls have any type: DuckDB folds an expression over a
+// null parameter into a constant of another type.
+func (p *portal) checkTypes(rows arrow.RecordBatch) error {
 	if p.expected == nil {
 		return nil
 	}
-	types, err := typesOf(p.rows.Schema())
+	types, err := typesOf(rows.Schema())
 	if err != nil {
 		return err
 	}
 	same := len(types) == len(p.expected)
-	for i := range types {
-		same = same && types[i].OID == p.expected[i].OID
+	for i, column := range rows.Columns() {
+		same = same && (types[i].OID == p.expected[i].OID || column.NullN() == column.Len())
 	}
 	if !same {
 		return errorf(featureNotSupported, "cached plan must not change result type").WithHint("prepare the statement again") // drivers know this text

@@ -1,28 +1,30 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
 // prepared is a statement that a client binds to parameters and executes, perhaps often.
 type prepared struct {
 	statement  syntax.Statement
-	parameters []uint32     // types; 0: unknown
+	parameters []value.Parameter
 	columns    []value.Type // as described to the client; nil: not described
-	openKnown  bool         // inferOpen has run
 	size       int          // in session.held
 }
 
 const (
-	maxParameters = 65535 // the protocol counts them in 16 bits
-	tokenBytes    = 48    // of memory for each token
-	overhead      = 1024  // bytes of memory for a statement or a portal
+	tokenBytes = 48   // of memory for each token
+	overhead   = 1024 // bytes of memory for a statement or a portal
 )
 
 func (s *session) parse(m *pgproto3.Parse) error {
@@ -37,22 +39,22 @@ func (s *session) parse(m *pgproto3.Parse) error {
 
 	p := &prepared{}
 	if len(all) == 1 {
-		var err error
-		p.statement, err = s.resolve(all[0])
-		if err != nil {
-			return err
-		}
+		p.statement = all[0]
 	}
 
 	count := max(p.statement.Parameters(), len(m.ParameterOIDs))
-	if count > maxParameters {
-		return errorf(limitExceeded, "a statement can have at most %d parameters", maxParameters)
+	if count > wire.MaxParameters {
+		return errorf(limitExceeded, "a statement can have at most %d parameters", wire.MaxParameters)
 	}
-	p.parameters = make([]uint32, count)
-	copy(p.parameters, m.ParameterOIDs)
+	p.parameters = make([]value.Parameter, count)
+	for i, oid := range m.ParameterOIDs {
+		if oid != value.Unknown {
+			p.parameters[i].OID = oid
+		}
+	}
 
 	s.forget(m.Name)
-	size := overhead + len(m.Query) + tokenBytes*len(p.statement.Tokens) + 4*count
+	size := overhead + len(m.Query) + tokenBytes*len(p.statement.Tokens) + 24*count
 	if err := s.hold(&p.size, size); err != nil {
 		return err
 	}
@@ -94,19 +96,9 @@ func (s *session) bind(m *pgproto3.Bind) error {
 		return err
 	}
 
-	if len(m.Parameters) != len(p.parameters) {
-		return errorf(protocolViolation, "the statement has %s; the client sent %d", fault.Count(len(p.parameters), "parameter"), len(m.Parameters))
-	}
-
-	if err := s.inferOpen(p, m.Parameters); err != nil {
+	parameters, err := s.decode(p, m)
+	if err != nil {
 		return err
-	}
-	literals := make([]string, len(m.Parameters))
-	for i, sent := range m.Parameters {
-		literals[i], err = value.Literal(p.parameters[i], formatOf(m.ParameterFormatCodes, i), sent)
-		if err != nil {
-			return err
-		}
 	}
 
 	if m.DestinationPortal != "" && s.portals[m.DestinationPortal] != nil {
@@ -114,23 +106,54 @@ func (s *session) bind(m *pgproto3.Bind) error {
 	}
 
 	s.closePortal(m.DestinationPortal)
-	bound, err := s.newPortal(p.statement.Bind(literals), slices.Clone(m.ResultFormatCodes))
+	bound, err := s.newPortal(p.statement, parameters, slices.Clone(m.ResultFormatCodes))
 	if err != nil {
 		return err
 	}
 	bound.expected = p.columns
-	if err := s.keep(m.DestinationPortal, bound); err != nil {
+	if err := s.keep(m.DestinationPortal, bound, parameters); err != nil {
 		return err
 	}
 	s.conn.send(&pgproto3.BindComplete{})
 	return nil
 }
 
+// decode returns the parameter values of a Bind message.
+func (s *session) decode(p *prepared, m *pgproto3.Bind) (wire.Parameters, error) {
+	if len(m.Parameters) != len(p.parameters) {
+		return nil, errorf(protocolViolation, "the statement has %s; the client sent %d", fault.Count(len(p.parameters), "parameter"), len(m.Parameters))
+	}
+	if p.hasUnknownTypes() {
+		if err := s.study(p, func(ctx context.Context) error { return s.infer(ctx, p) }); err != nil {
+			return nil, err
+		}
+	}
+
+	zone := s.settings.zone()
+	values := make(wire.Parameters, len(m.Parameters))
+	for i, sent := range m.Parameters {
+		var err error
+		values[i], err = p.parameters[i].Decode(formatOf(m.ParameterFormatCodes, i), sent, zone)
+		if err != nil {
+			e := coded(err)
+			return nil, errorf(e.code, "parameter $%d: %s", i+1, e.message).WithHint("%s", e.hint)
+		}
+	}
+	return values, nil
+}
+
+func (p *prepared) hasUnknownTypes() bool {
+	return slices.ContainsFunc(p.parameters, func(t value.Parameter) bool { return t.OID == 0 })
+}
+
 // keep stores a portal or cursor under a name, and charges its memory to the session's limit.
-func (s *session) keep(name string, p *portal) error {
+func (s *session) keep(name string, p *portal, parameters wire.Parameters) error {
 	size := overhead + tokenBytes*len(p.statement.Tokens) + 2*len(p.formats)
 	for _, t := range p.statement.Tokens {
 		size += len(t.Text)
+	}
+	for _, v := range parameters {
+		size += int(schema.Bytes(v))
 	}
 	if err := s.hold(&p.size, size); err != nil {
 		p.close()
@@ -147,20 +170,33 @@ func (s *session) closePortal(name string) {
 	}
 }
 
-// closePortals closes the portals of the transaction, or all portals. The portal of the running statement, such as COMMIT,
-// stays open.
-func (s *session) closePortals(all bool) {
+// closePortals closes the portals that match. The portal of the running statement, such as COMMIT, stays open.
+func (s *session) closePortals(match func(*portal) bool) {
 	for name, p := range s.portals {
-		if p != s.running && (all || !p.hold) {
+		if p != s.running && match(p) {
 			s.closePortal(name)
 		}
 	}
 }
 
-func (s *session) execute(m *pgproto3.Execute) error {
+func allPortals(*portal) bool { return true }
+
+// execute runs a portal. It first waits for the next message, because a statement that is followed by Sync ends its implicit
+// transaction. Clients expect no response before they send Sync or Flush.
+func (s *session) execute(m pgproto3.Execute) error {
 	p, err := s.portal(m.Portal)
 	if err != nil {
 		return err
+	}
+
+	if s.tx.status == idle {
+		s.next, err = s.receive()
+		if err != nil {
+			return err
+		}
+		_, isLast := s.next.(*pgproto3.Sync)
+		s.tx.continues = !isLast
+		defer func() { s.tx.continues = false }()
 	}
 	return s.run(p, func() error { return p.execute(s.conn, int64(m.MaxRows)) })
 }
@@ -209,62 +245,63 @@ func (s *session) describePrepared(name string) error {
 	return s.study(p, func(ctx context.Context) error { return s.sendTypes(ctx, p) })
 }
 
-// study calls work, which analyzes a prepared statement without executing it, in the session's transaction and subject to
-// cancel requests and statement_timeout.
+// study calls work, which analyzes a prepared statement without executing it, subject to cancel requests and
+// statement_timeout.
 func (s *session) study(p *prepared, work func(context.Context) error) error {
-	sample, err := s.newPortal(syntax.Statement{}, nil)
+	sample, err := s.newPortal(syntax.Statement{}, nil, nil)
 	if err != nil {
 		return err
 	}
 	defer sample.close()
 	sample.statement = p.statement
-	return s.run(sample, func() error {
-		ctx, err := sample.within()
-		if err != nil {
-			return err
-		}
-		return work(ctx)
-	})
+	return s.run(sample, func() error { return work(sample.ctx) })
 }
 
 func (s *session) sendTypes(ctx context.Context, p *prepared) error {
-	if slices.Contains(p.parameters, 0) {
-		s.infer(ctx, p)
+	if p.hasUnknownTypes() {
+		if err := s.infer(ctx, p); err != nil {
+			return err
+		}
 	}
 
-	samples := make([]string, len(p.parameters))
-	nulls := make([]string, len(p.parameters))
-	for i, oid := range p.parameters {
-		samples[i] = value.Sample(oid)
-		nulls[i] = "NULL"
-	}
-
-	description, err := s.describeSample(ctx, p, p.statement.Bind(samples))
-	if err != nil && len(samples) > 0 {
-		description, err = s.describeSample(ctx, p, p.statement.Bind(nulls)) // a sample value may be invalid in its position
+	description, err := s.describeWith(ctx, p, value.Parameter.Sample)
+	if err != nil && len(p.parameters) > 0 {
+		description, err = s.describeWith(ctx, p, value.Parameter.Null) // a sample may be invalid in its position, as in date_trunc('', at)
 	}
 	if err != nil {
 		return err
 	}
-	s.conn.send(&pgproto3.ParameterDescription{ParameterOIDs: p.parameters})
+
+	types := &pgproto3.ParameterDescription{}
+	for _, t := range p.parameters {
+		types.ParameterOIDs = append(types.ParameterOIDs, t.OID)
+	}
+	s.conn.send(types)
 	s.conn.send(description)
 	return nil
 }
 
-// describeSample returns a statement's result columns, with placeholder values bound to its parameters.
-func (s *session) describeSample(ctx context.Context, p *prepared, sample syntax.Statement) (message, error) {
-	if len(sample.Tokens) == 0 {
+// describeWith plans a statement with placeholders for its parameters, and returns its result columns.
+func (s *session) describeWith(ctx context.Context, p *prepared, placeholder func(value.Parameter) arrow.Array) (message, error) {
+	if len(p.statement.Tokens) == 0 || !p.statement.ReturnsRows() {
 		return &pgproto3.NoData{}, nil
 	}
 
-	work, err := s.plan(sample)
-	if err != nil {
+	placeholders := make(wire.Parameters, len(p.parameters))
+	for i, t := range p.parameters {
+		placeholders[i] = placeholder(t)
+	}
+	work, err := s.plan(p.statement, placeholders)
+	if err != nil || work.schema == nil || work.copy != nil {
+		return &pgproto3.NoData{}, err
+	}
+
+	if !work.outside {
+		ctx, err = s.within(ctx)
+	}
+	if err := cmp.Or(s.tx.check(), err); err != nil {
 		return nil, err
 	}
-	if work.schema == nil || work.copy != nil {
-		return &pgproto3.NoData{}, nil
-	}
-
 	found, err := work.schema(ctx)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/postgres/value"
@@ -30,8 +31,8 @@ type nodeRows struct {
 	stop   func()
 }
 
-func queryNode(ctx context.Context, node *client.Client, text string) (source, error) {
-	result, err := node.SQL(ctx, text)
+func queryNode(ctx context.Context, node *client.Client, statement wire.Statement) (source, error) {
+	result, err := node.Execute(ctx, statement)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +138,7 @@ type cells struct {
 }
 
 // newCells returns a row encoder for a batch. The caller must release it.
-func newCells(rows arrow.RecordBatch, formats []int16) (*cells, error) {
+func newCells(rows arrow.RecordBatch, formats []int16, style value.Style) (*cells, error) {
 	c := &cells{}
 	for i, column := range rows.Columns() {
 		canonical, err := schema.ResultValues(memory.DefaultAllocator, column)
@@ -146,7 +147,7 @@ func newCells(rows arrow.RecordBatch, formats []int16) (*cells, error) {
 			return nil, fault.Errorf(fault.Unsupported, "column %q: %w", rows.ColumnName(i), err)
 		}
 		c.columns = append(c.columns, canonical)
-		c.values = append(c.values, value.Cells(canonical, formatOf(formats, i)))
+		c.values = append(c.values, style.Cells(canonical, formatOf(formats, i)))
 	}
 	return c, nil
 }

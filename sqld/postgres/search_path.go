@@ -12,15 +12,12 @@ import (
 // resolve qualifies the table names that resolve to the session's temporary schema or to a schema in search_path. After SET
 // search_path = shop, orders means shop.orders.
 func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
-	if st.Is(0, "show") && s.settings.known(shownSetting(st)) {
-		return st, nil // not a table
-	}
 	path := catalog.SearchPath(s.settings.get("search_path"))
 	if !s.hasTemporary && wire.IsDefaultSchema(path[0]) && len(path) == 1 {
 		return st, nil // nodes find these tables
 	}
 
-	ctx, err := s.tx.within(s.ctx, s.node)
+	ctx, err := s.within(s.ctx)
 	if err != nil {
 		return st, err
 	}

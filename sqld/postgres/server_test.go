@@ -204,20 +204,6 @@ func TestInsertParameters(t *testing.T) {
 	}
 }
 
-// TestOpenArray: a parameter without a type is an array beside one, as psycopg sends a list of texts.
-func TestOpenArray(t *testing.T) {
-	c := startLake(t, nil).dial(t, "").PgConn()
-	for text, want := range map[string]string{
-		"SELECT relname FROM pg_class WHERE [relname, NULL] IS NOT DISTINCT FROM $1": "orders",
-		"SELECT relname FROM pg_class WHERE '{' || relname || ',NULL}' = $1":         "orders",
-	} {
-		got := c.ExecParams(t.Context(), text, [][]byte{[]byte("{orders,NULL}")}, nil, nil, nil).Read()
-		if got.Err != nil || len(got.Rows) != 1 || string(got.Rows[0][0]) != want {
-			t.Errorf("%s: got %s, %v; want %s", text, got.Rows, got.Err, want)
-		}
-	}
-}
-
 func TestErrors(t *testing.T) {
 	l := startLake(t, nil)
 	c := l.dial(t, "default_query_exec_mode=exec")
@@ -228,9 +214,9 @@ func TestErrors(t *testing.T) {
 		{"SELECT * FROM pg_class WHERE", "42601", ""},
 		{"FETCH 5 FROM nowhere", "34000", ""},
 		{"DECLARE c CURSOR FOR SELECT 1", "25P01", "BEGIN, or DECLARE … CURSOR WITH HOLD FOR …"},
-		{"SET client_encoding = 'LATIN1'", "0A000", "SET client_encoding = utf8"},
+		{"SET client_encoding = 'LATIN1'", "0A000", "SET client_encoding = 'UTF8'"},
 		{"SAVEPOINT s", "25P01", "BEGIN"},
-		{"COMMENT ON TABLE orders IS 'x'", "0A000", ""},
+		{"GRANT SELECT ON orders TO ana", "0A000", ""},
 		{"DEALLOCATE nothing", "26000", ""},
 	} {
 		_, err := c.Exec(t.Context(), test.text)
@@ -241,35 +227,6 @@ func TestErrors(t *testing.T) {
 	}
 	if got, err := ask(t, c, "SELECT count(*) FROM orders"); got != "3000" || err != nil {
 		t.Errorf("after the errors: got %s, %v", got, err)
-	}
-}
-
-// TestTransaction: an error ends a transaction until ROLLBACK, as clients expect.
-func TestTransaction(t *testing.T) {
-	c := startLake(t, nil).dial(t, "default_query_exec_mode=exec").PgConn()
-	for _, test := range []struct {
-		text, tag, code string
-		status          byte
-	}{
-		{"BEGIN", "BEGIN", "", 'T'},
-		{"SAVEPOINT a", "SAVEPOINT", "", 'T'},
-		{"SELECT * FROM nowhere", "", "42P01", 'E'},
-		{"SELECT 1", "", "25P02", 'E'},
-		{"ROLLBACK TO a", "ROLLBACK", "", 'T'},
-		{"SELECT 1", "SELECT 1", "", 'T'},
-		{"COMMIT", "COMMIT", "", 'I'},
-		{"START TRANSACTION READ ONLY; SELECT id FROM orders LIMIT 2", "SELECT 2", "", 'T'},
-		{"SELECT * FROM nowhere", "", "42P01", 'E'},
-		{"COMMIT", "ROLLBACK", "", 'I'},
-	} {
-		results, err := c.Exec(t.Context(), test.text).ReadAll()
-		tag := ""
-		if len(results) > 0 {
-			tag = results[len(results)-1].CommandTag.String()
-		}
-		if tag != test.tag || codeOf(err) != test.code || c.TxStatus() != test.status {
-			t.Errorf("%s: got %q, %v, status %c; want %q, %q, %c", test.text, tag, err, c.TxStatus(), test.tag, test.code, test.status)
-		}
 	}
 }
 
@@ -321,6 +278,7 @@ func TestCopy(t *testing.T) {
 		{"COPY (SELECT id, country FROM orders WHERE id < 2 ORDER BY id) TO STDOUT", "0\t\\N\n1\tDE\n"},
 		{"COPY (SELECT id, country FROM orders WHERE id < 2 ORDER BY id) TO STDOUT WITH (FORMAT csv, HEADER, DELIMITER ';')", "id;country\n0;\n1;DE\n"},
 		{`COPY (SELECT 'a"b,' || chr(10) AS x) TO STDOUT CSV`, "\"a\"\"b,\n\"\n"},
+		{`COPY (SELECT 'a''b' AS x, 1 AS y, NULL AS z) TO STDOUT (FORMAT csv, QUOTE '''', ESCAPE '\', FORCE_QUOTE (y, z))`, `'a\'b','1',` + "\n"},
 		{`COPY (SELECT 'a\b' || chr(9) AS x) TO STDOUT`, "a\\\\b\\t\n"},
 	} {
 		var b strings.Builder
@@ -475,7 +433,7 @@ func TestDiscard(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct{ text, code string }{{"DISCARD TEMP", ""}, {"DISCARD ALL", "26000"}} {
-		if _, err := c.Exec(t.Context(), "CREATE TEMP TABLE lines (id BIGINT); "+test.text).ReadAll(); err != nil {
+		if _, err := c.Exec(t.Context(), "CREATE TEMP TABLE lines (id BIGINT); COMMIT; "+test.text).ReadAll(); err != nil {
 			t.Fatal(err)
 		}
 		if r := c.ExecPrepared(t.Context(), "s", nil, nil, nil).Read(); codeOf(r.Err) != test.code {

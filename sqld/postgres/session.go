@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"sync"
 	"time"
 
@@ -26,12 +27,18 @@ type session struct {
 	cancel  context.CancelFunc
 	node    *client.Client
 
-	settings   *settings
+	settings   settings
+	reported   map[string]string // the settings as the client knows them
 	tx         transaction
 	statements map[string]*prepared
 	portals    map[string]*portal
 	held       int  // bytes of statements and portals
 	skipping   bool // after an error, messages are discarded until the next Sync
+
+	opened       int // number of the latest portal
+	openedBefore int // opened, when the transaction began
+
+	next pgproto3.FrontendMessage // received, but not answered yet; nil: none
 
 	hasTemporary bool // its schema for temporary tables exists
 
@@ -46,8 +53,10 @@ const (
 
 // close ends the session.
 func (s *session) close() {
-	s.closePortals(true)
-	s.abandon()
+	if s.node != nil {
+		s.closePortals(allPortals)
+		s.rollback()
+	}
 	s.dropTemporary()
 	s.server.unregister(s)
 	if s.cancel != nil {
@@ -58,28 +67,13 @@ func (s *session) close() {
 	}
 }
 
-// abandon rolls back the transaction of a disconnected client.
-func (s *session) abandon() {
-	if s.tx.node == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), dropTime)
-	defer cancel()
-	_ = s.tx.end(ctx, true) // on failure, the node times the transaction out
-}
-
 // serve answers messages until the client goes away.
 func (s *session) serve() {
-	s.tx.status = idle
 	s.statements = map[string]*prepared{}
 	s.portals = map[string]*portal{}
+	s.limitIdleTime()
 	for {
-		m, err := s.in.Receive()
-		var large *pgproto3.ExceededMaxBodyLenErr
-		if errors.As(err, &large) {
-			s.fatal(errorf(limitExceeded, "a message has more than %d bytes", maxMessage).WithHint("send a shorter statement"))
-			s.drain()
-		}
+		m, err := s.receive()
 		if _, end := m.(*pgproto3.Terminate); end || err != nil {
 			return
 		}
@@ -87,6 +81,49 @@ func (s *session) serve() {
 			return
 		}
 	}
+}
+
+// receive returns the next message, which is valid until the next call. An error ends the session.
+func (s *session) receive() (pgproto3.FrontendMessage, error) {
+	if m := s.next; m != nil {
+		s.next = nil
+		return m, nil
+	}
+
+	m, err := s.in.Receive()
+	_ = s.conn.SetReadDeadline(time.Time{})
+	if _, copying := m.(*pgproto3.CopyData); !copying {
+		s.in.SetMaxBodyLen(maxMessage)
+	}
+
+	if large, ok := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); ok {
+		s.fatal(errorf(limitExceeded, "a message has more than %d bytes", large.MaxExpectedBodyLen).WithHint("send a shorter statement"))
+		s.drain()
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		setting, code := s.idleTimeout()
+		s.fatal(errorf(code, "the session was idle for longer than %s", setting))
+	}
+	if err != nil {
+		s.conn.err = err
+	}
+	return m, err
+}
+
+// limitIdleTime sets the deadline for the client's next message.
+func (s *session) limitIdleTime() {
+	setting, _ := s.idleTimeout()
+	if limit := s.settings.duration(setting); limit > 0 {
+		_ = s.conn.SetReadDeadline(time.Now().Add(limit))
+	}
+}
+
+// idleTimeout returns the setting that limits idle time now, and its SQLSTATE.
+func (s *session) idleTimeout() (setting, code string) {
+	if s.tx.status == idle {
+		return "idle_session_timeout", "57P05"
+	}
+	return "idle_in_transaction_session_timeout", "25P03"
 }
 
 // fatal sends the error that ends the session.
@@ -113,9 +150,6 @@ func (s *session) answer(m pgproto3.FrontendMessage) error {
 		return s.ready()
 	case *pgproto3.Sync:
 		s.skipping = false
-		if s.tx.status == idle {
-			s.closePortals(false)
-		}
 		return s.ready()
 	case *pgproto3.Flush:
 		return s.conn.flush()
@@ -143,7 +177,7 @@ func (s *session) extended(m pgproto3.FrontendMessage) error {
 	case *pgproto3.Describe:
 		return s.describe(m)
 	case *pgproto3.Execute:
-		return s.execute(m)
+		return s.execute(*m)
 	case *pgproto3.Close:
 		return s.closeNamed(m)
 	case *pgproto3.CopyData, *pgproto3.CopyDone, *pgproto3.CopyFail:
@@ -152,16 +186,30 @@ func (s *session) extended(m pgproto3.FrontendMessage) error {
 	return errorf(featureNotSupported, "message type %T is not supported", m)
 }
 
-// ready sends ReadyForQuery.
+// ready commits the implicit transaction, and sends ReadyForQuery.
 func (s *session) ready() error {
+	if s.tx.status == idle {
+		if err := s.commit(s.ctx); err != nil {
+			s.fail(err)
+		}
+	}
+	s.report()
 	s.conn.send(&pgproto3.ReadyForQuery{TxStatus: s.tx.status})
+	defer s.limitIdleTime()
 	return s.conn.flush()
 }
 
 // fail sends an error, which also aborts the transaction.
 func (s *session) fail(err error) {
-	s.tx.fail()
+	s.abort()
 	s.conn.send(response(err, "ERROR"))
+}
+
+// warn sends a warning, unless the client wants only errors.
+func (s *session) warn(code, message string) {
+	if s.settings.get("client_min_messages") != "error" {
+		s.conn.send((*pgproto3.NoticeResponse)(response(errorf(code, "%s", message), "WARNING")))
+	}
 }
 
 // query answers a message of the simple protocol, which may have several statements.
@@ -170,7 +218,8 @@ func (s *session) query(text string) {
 	if len(all) == 0 {
 		s.conn.send(&pgproto3.EmptyQueryResponse{})
 	}
-	for _, statement := range all {
+	for i, statement := range all {
+		s.tx.continues = i+1 < len(all)
 		if err := s.runOnce(statement); err != nil {
 			s.fail(err)
 			return
@@ -180,11 +229,10 @@ func (s *session) query(text string) {
 
 // runOnce runs a statement of the simple protocol.
 func (s *session) runOnce(statement syntax.Statement) error {
-	statement, err := s.resolve(statement)
-	if err != nil {
-		return err
+	if n := statement.Parameters(); n > 0 {
+		return errorf(undefinedParameter, "there is no parameter $%d", n)
 	}
-	p, err := s.newPortal(statement, nil)
+	p, err := s.newPortal(statement, nil, nil)
 	if err != nil {
 		return err
 	}
@@ -203,7 +251,7 @@ func (s *session) run(p *portal, work func() error) error {
 	defer s.setRunning(nil)
 	s.conn.watch(s.cancel)
 
-	if limit := s.settings.timeout(); limit > 0 {
+	if limit := s.settings.duration("statement_timeout"); limit > 0 {
 		timer := time.AfterFunc(limit, func() { p.cancel(errTimeout) })
 		defer timer.Stop()
 	}
@@ -239,7 +287,7 @@ func (s *session) interrupt() {
 
 // exact gives a syntax error its own SQLSTATE, because fault codes do not distinguish it from other invalid statements.
 func (s *session) exact(p *portal, err error) error {
-	if !fault.IsCode(err, fault.InvalidArgument) || s.server.catalogDB().Parses(p.statement.String()) {
+	if err == nil || coded(err).code != invalidParameter || !fault.IsCode(err, fault.InvalidArgument) || s.server.catalogDB().Parses(p.statement.String()) {
 		return err
 	}
 	e := fault.FromError(err)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -46,7 +47,7 @@ func createdTemporary(st syntax.Statement) (syntax.Statement, bool) {
 }
 
 // createTemporary plans CREATE TEMP TABLE or VIEW, given the statement without the TEMP keyword.
-func (s *session) createTemporary(st syntax.Statement) (job, error) {
+func (s *session) createTemporary(st syntax.Statement, parameters wire.Parameters) (job, error) {
 	name := 2
 	if st.Is(name, "if", "not", "exists") {
 		name += 3
@@ -64,7 +65,7 @@ func (s *session) createTemporary(st syntax.Statement) (job, error) {
 		return job{}, err
 	}
 
-	work := s.change(st)
+	work := s.planChange(st, parameters)
 	create := work.do
 	work.do = func(ctx context.Context) (string, error) {
 		if err := s.openTemporary(ctx); err != nil {
@@ -131,17 +132,23 @@ func (s *session) dropSchema(ctx context.Context, schema string) error {
 	return err
 }
 
+// discardTemporary drops the temporary tables.
+func (s *session) discardTemporary(ctx context.Context) error {
+	if !s.hasTemporary {
+		return nil
+	}
+	err := s.dropSchema(ctx, s.temporarySchema())
+	s.hasTemporary = err != nil || s.tx.node != nil // a rollback brings them back
+	return err
+}
+
 // dropTemporary drops the temporary tables when the session ends, also on server shutdown.
 func (s *session) dropTemporary() {
-	if !s.hasTemporary {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), dropTime)
 	defer cancel()
-	if err := s.dropSchema(ctx, s.temporarySchema()); err != nil {
+	if err := s.discardTemporary(ctx); err != nil {
 		s.server.cfg.Logger.Warn("cannot drop temporary tables", "schema", s.temporarySchema(), "error", err)
 	}
-	s.hasTemporary = false
 }
 
 const dropTime = 10 * time.Second

@@ -2,65 +2,98 @@ package postgres
 
 import (
 	"context"
+	"slices"
 
 	"github.com/tarnlake/tarn/client"
 )
 
 // States of a transaction, as clients see them.
 const (
-	idle   = 'I' // not in a transaction
+	idle   = 'I' // not in a transaction block
 	active = 'T'
 	failed = 'E' // aborted by an error; the client must send ROLLBACK
 )
 
-// transaction is the session's transaction. It starts on the node only with its first statement, because many clients begin
-// transactions that they never use.
+// transaction is the session's transaction. Outside of a block it is implicit, and ends with the Query or Sync message.
+//
+// It starts on the node only when a statement needs it: many clients begin blocks that they never use, and an implicit
+// transaction's only statement commits by itself.
 type transaction struct {
-	status   byte
-	readOnly bool
-	node     *client.Transaction // nil: not begun
+	status     byte
+	continues  bool                // more statements may follow the running one in the implicit transaction
+	node       *client.Transaction // nil: not begun
+	written    bool                // a statement has changed tables in node
+	before     settings
+	savepoints []savepoint
 }
 
-func (t *transaction) begin() {
-	if t.status == idle {
-		*t = transaction{status: active}
-	}
+// savepoint has the session's state at SAVEPOINT. The node keeps the state of the tables.
+type savepoint struct {
+	name     string
+	settings settings
+	portals  int // session.opened
 }
 
-func (t *transaction) fail() {
-	if t.status == active {
-		t.status = failed
+const maxSavepoints = 1000
+
+// restart begins the next implicit transaction.
+func (s *session) restart() {
+	s.settings.current = s.settings.session
+	s.tx = transaction{status: idle, before: s.settings}
+	for _, name := range characteristics {
+		s.settings.store(name, s.settings.get("default_"+name), true)
 	}
+	s.openedBefore = s.opened
 }
 
-// within returns a context that runs calls to the node in the session's transaction, if any. It begins that transaction on the
-// node at first use.
-func (t *transaction) within(ctx context.Context, node *client.Client) (context.Context, error) {
-	if t.status != active {
-		return ctx, nil
-	}
-	if t.node == nil {
-		var err error
-		t.node, err = node.Begin(ctx)
+// within returns a context that runs calls to the node in the session's transaction. It begins that transaction on the node if
+// the statement is not its only one.
+func (s *session) within(ctx context.Context) (context.Context, error) {
+	if s.tx.node == nil && (s.tx.status == active || s.tx.status == idle && s.tx.continues) {
+		begun, err := s.node.Begin(ctx)
 		if err != nil {
-			t.node = nil
 			return nil, err
 		}
+		s.tx.node = begun
 	}
-	return t.node.In(ctx), nil
+	if s.tx.node == nil {
+		return ctx, nil
+	}
+	return s.tx.node.In(ctx), nil
 }
 
-// end commits or rolls back the transaction.
-func (t *transaction) end(ctx context.Context, undo bool) error {
-	node := t.node
-	*t = transaction{status: idle}
-	switch {
-	case node == nil:
-		return nil
-	case undo:
-		return node.Rollback(ctx)
+// commit ends the transaction, or rolls it back if it cannot be committed.
+func (s *session) commit(ctx context.Context) error {
+	s.closePortals(func(p *portal) bool { return !p.hold })
+	if s.tx.node != nil {
+		if err := s.tx.node.Commit(ctx); err != nil {
+			s.rollback()
+			return err
+		}
 	}
-	return node.Commit(ctx)
+	s.restart()
+	return nil
+}
+
+// rollback ends the transaction without its changes, even if the client is gone.
+func (s *session) rollback() {
+	s.closePortals(func(p *portal) bool { return !p.hold || p.number > s.openedBefore })
+	if s.tx.node != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), dropTime)
+		defer cancel()
+		_ = s.tx.node.Rollback(ctx) // on failure, the node times the transaction out
+	}
+	s.settings = s.tx.before
+	s.restart()
+}
+
+// abort handles an error: it rolls back an implicit transaction, and marks a block as failed.
+func (s *session) abort() {
+	if s.tx.status == idle {
+		s.rollback()
+		return
+	}
+	s.tx.status = failed
 }
 
 // check rejects statements in an aborted transaction.
@@ -71,44 +104,76 @@ func (t *transaction) check() error {
 	return nil
 }
 
-// checkInside rejects savepoints without a transaction.
-func (t *transaction) checkInside() error {
-	if t.status == idle {
-		return errorf(noActiveTransaction, "savepoints can only be used in transaction blocks").WithHint("BEGIN")
+// checkWrite rejects a command that changes tables if the transaction's characteristics forbid that.
+func (s *session) checkWrite(command string) error {
+	switch {
+	case s.settings.get("transaction_read_only") == "on":
+		return errorf(readOnlyTransaction, "cannot execute %s in a read-only transaction", command).
+			WithHint("BEGIN READ WRITE, or SET default_transaction_read_only = off")
+	case s.settings.get("transaction_isolation") == "serializable":
+		return errorf(featureNotSupported, "cannot execute %s at isolation level SERIALIZABLE: Tarn's snapshot isolation allows write skew", command).
+			WithHint("BEGIN ISOLATION LEVEL REPEATABLE READ")
 	}
 	return nil
 }
 
+var errNoBlock = errorf(noActiveTransaction, "savepoints can only be used in transaction blocks").WithHint("BEGIN")
+
 // save makes a savepoint.
-func (t *transaction) save(ctx context.Context, node *client.Client, name string) error {
-	if err := t.checkInside(); err != nil {
+func (s *session) save(ctx context.Context, name string) error {
+	switch {
+	case s.tx.status == idle:
+		return errNoBlock
+	case len(s.tx.savepoints) == maxSavepoints:
+		return errorf(limitExceeded, "a transaction can have at most %d savepoints", maxSavepoints).WithHint("RELEASE SAVEPOINT %s", s.tx.savepoints[0].name)
+	}
+	if _, err := s.within(ctx); err != nil {
 		return err
 	}
-	if _, err := t.within(ctx, node); err != nil {
+	if err := s.tx.node.Save(ctx, name); err != nil {
 		return err
 	}
-	return t.node.Save(ctx, name)
+	s.tx.savepoints = append(s.tx.savepoints, savepoint{name, s.settings, s.opened})
+	return nil
 }
 
-// release forgets a savepoint.
-func (t *transaction) release(ctx context.Context, name string) error {
-	if err := t.checkInside(); err != nil || t.node == nil {
+// release forgets a savepoint and all later ones.
+func (s *session) release(ctx context.Context, name string) error {
+	i, err := s.tx.find(name)
+	if err != nil {
 		return err
 	}
-	return t.node.Release(ctx, name)
+	s.tx.savepoints = s.tx.savepoints[:i]
+	return s.tx.node.Release(ctx, name)
 }
 
-// resume rolls back to a savepoint, which also recovers an aborted transaction.
-func (t *transaction) resume(ctx context.Context, name string) error {
-	if err := t.checkInside(); err != nil {
+// rollbackTo rolls back to a savepoint, which also recovers an aborted transaction.
+func (s *session) rollbackTo(ctx context.Context, name string) error {
+	i, err := s.tx.find(name)
+	if err != nil {
 		return err
 	}
-	if t.node == nil {
-		return errorf("3B001", "savepoint %q does not exist", name)
+	saved := s.tx.savepoints[i]
+	s.closePortals(func(p *portal) bool { return p.number > saved.portals && p.rows != nil })
+	if err := s.tx.node.RollbackTo(ctx, name); err != nil {
+		return err
 	}
-	err := t.node.RollbackTo(ctx, name)
-	if err == nil {
-		t.status = active
+
+	s.tx.savepoints = s.tx.savepoints[:i+1]
+	s.tx.status = active
+	s.settings = saved.settings
+	return nil
+}
+
+// find returns the index of the latest savepoint with a name.
+func (t *transaction) find(name string) (int, error) {
+	if t.status == idle {
+		return 0, errNoBlock
 	}
-	return err
+	for i, saved := range slices.Backward(t.savepoints) {
+		if saved.name == name {
+			return i, nil
+		}
+	}
+	return 0, errorf(invalidSavepoint, "savepoint %q does not exist", name)
 }

@@ -130,16 +130,3 @@ func (s Statement) Word(i int) string {
 	}
 	return ""
 }
-
-// Bind returns the statement with literals in place of the parameters.
-func (s Statement) Bind(literals []string) Statement {
-	bound := s
-	bound.Tokens = append([]Token(nil), s.Tokens...)
-	for i, t := range bound.Tokens {
-		if n := t.Index(); n > 0 && n <= len(literals) {
-			bound.Tokens[i].Text = literals[n-1]
-			bound.Tokens[i].Kind = Symbol
-		}
-	}
-	return bound
-}

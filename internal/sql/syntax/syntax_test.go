@@ -84,17 +84,10 @@ func TestIsComplete(t *testing.T) {
 	}
 }
 
-func TestBind(t *testing.T) {
+func TestParameters(t *testing.T) {
 	s := Split("SELECT $2, '$1' -- $1\n, $1+$1;")[0]
 	if n := s.Parameters(); n != 2 {
 		t.Errorf("got %d parameters; want 2", n)
-	}
-	want := "SELECT 'b', '$1' -- $1\n, 5+5"
-	if got := s.Bind([]string{"5", "'b'"}).String(); got != want {
-		t.Errorf("got %s; want %s", got, want)
-	}
-	if got := s.String(); !strings.Contains(got, "$1+$1") {
-		t.Errorf("the statement has changed: %s", got)
 	}
 }
 

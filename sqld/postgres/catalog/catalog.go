@@ -2,7 +2,7 @@
 // have PostgreSQL's names and columns and describe the cluster's tables.
 //
 //	c := catalog.New(db, node, catalog.Session{User: "ana", Database: "shop"})
-//	rows, err := c.Query(ctx, syntax.Split("SELECT relname FROM pg_catalog.pg_class")[0])
+//	rows, err := c.Query(ctx, syntax.Split("SELECT relname FROM pg_catalog.pg_class")[0], nil)
 package catalog
 
 import (
@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -26,6 +27,7 @@ type Session struct {
 	User     string
 	Database string
 	Settings map[string]string
+	TimeZone string // as in wire.Statement
 }
 
 // Catalog runs the system catalog queries of one session.
@@ -43,22 +45,22 @@ func New(db *duck.DB, node *client.Client, s Session) *Catalog {
 }
 
 // Query starts a query on the emulated system catalogs. The caller must close the result.
-func (c *Catalog) Query(ctx context.Context, st syntax.Statement) (*lake.Answer, error) {
-	return c.engine.Query(ctx, c.translate(st))
+func (c *Catalog) Query(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (*lake.Answer, error) {
+	return c.engine.Query(ctx, c.translate(st, parameters))
 }
 
 // Schema returns a statement's columns.
-func (c *Catalog) Schema(ctx context.Context, st syntax.Statement) (*arrow.Schema, error) {
-	return c.engine.Schema(ctx, c.translate(st))
+func (c *Catalog) Schema(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (*arrow.Schema, error) {
+	return c.engine.Schema(ctx, c.translate(st, parameters))
 }
 
 // Parameters returns the parameter types of a statement by number, as far as they can be inferred.
 func (c *Catalog) Parameters(ctx context.Context, st syntax.Statement) map[int]arrow.DataType {
-	return c.engine.Parameters(ctx, c.translate(st))
+	return c.engine.Parameters(ctx, c.translate(st, nil))
 }
 
-func (c *Catalog) translate(st syntax.Statement) wire.Forwarded {
-	return wire.Forward(translate(st, c.session))
+func (c *Catalog) translate(st syntax.Statement, parameters wire.Parameters) wire.Forwarded {
+	return wire.Forwarded{Statement: wire.Statement{SQL: translate(st, c.session), Parameters: parameters, TimeZone: c.session.TimeZone}}
 }
 
 // Extend implements lake.Extension: it adds the views and functions that a statement names.
@@ -117,13 +119,15 @@ func ForNode(st syntax.Statement, database string) syntax.Statement {
 	for i, t := range st.Tokens {
 		switch {
 		case is(st, i-1, "limit") || is(st, i-1, "offset"):
-			plain.Tokens[i].Text = literalAs(value.Int8, t.Text)
+			if _, err := strconv.ParseUint(t.Value(), 10, 63); err == nil {
+				plain.Tokens[i].Text = t.Value()
+			}
 		case is(st, i-3, "tablesample") && is(st, i-1, "(") && is(st, i+1, ")"):
 			plain.Tokens[i].Text += " PERCENT"
 		case is(st, i, "float", "(") && is(st, i+3, ")"):
 			plain.Replace(i, 4, floatType(st.Tokens[i+2].Text))
 		case strings.HasPrefix(t.Text, "'{") && isArray(st, i):
-			plain.Tokens[i].Text = literalAs(value.TextArray, t.Text)
+			plain.Tokens[i].Text = listLiteral(t)
 		default:
 			if n := qualifiers(st, i, database); n > 0 {
 				plain.Replace(i, n, "")
@@ -170,13 +174,23 @@ func isArray(st syntax.Statement, i int) bool {
 	return is(st, i-2, "any", "(") || is(st, i-2, "all", "(") || is(st, i+1, "::") && is(st, i+3, "[", "]")
 }
 
-// literalAs converts a string to a literal of the given type, if it is valid for that type.
-func literalAs(oid uint32, text string) string {
-	content := syntax.Token{Kind: syntax.Text, Text: text}.Value()
-	if literal, err := value.Literal(oid, value.TextFormat, []byte(content)); err == nil {
-		return literal
+// listLiteral converts a one-dimensional array literal to a list of strings. It returns other strings unchanged.
+func listLiteral(t syntax.Token) string {
+	list, err := value.Parameter{OID: value.TextArray}.Decode(value.TextFormat, []byte(t.Value()), nil)
+	if err != nil {
+		return t.Text
 	}
-	return text
+	elements, ok := list.(*array.List).ListValues().(*array.String)
+	if !ok {
+		return t.Text
+	}
+	literals := slices.Repeat([]string{"NULL"}, elements.Len())
+	for i := range literals {
+		if elements.IsValid(i) {
+			literals[i] = syntax.QuoteText(elements.Value(i))
+		}
+	}
+	return "[" + strings.Join(literals, ", ") + "]"
 }
 
 // qualifiers returns the number of tokens from i on that are redundant database and schema qualifiers.

@@ -9,7 +9,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/duck"
-	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
 // The emulated system views and functions. Each line of empty.txt defines a view without rows: its name and its columns, which
@@ -91,8 +90,8 @@ func (d *definer) add(name string) error {
 
 	var path []string
 	for _, schema := range SearchPath(d.session.Settings["search_path"]) {
-		path = append(path, value.Quote(schema))
+		path = append(path, syntax.QuoteText(schema))
 	}
-	texts := strings.NewReplacer("$user", value.Quote(d.session.User), "$database", value.Quote(d.session.Database), "$path", "["+strings.Join(path, ", ")+"]")
+	texts := strings.NewReplacer("$user", syntax.QuoteText(d.session.User), "$database", syntax.QuoteText(d.session.Database), "$path", "["+strings.Join(path, ", ")+"]")
 	return d.conn.Define(texts.Replace(found.text))
 }

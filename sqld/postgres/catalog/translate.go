@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/internal/sql/syntax"
-	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
 // translate rewrites a statement for DuckDB, which lacks the emulated pg_catalog schema and OID types, and matches regular
@@ -255,7 +254,7 @@ func matchParts(st syntax.Statement, _ Session) {
 			flags = "(?si)"
 		}
 		st.Tokens[i].Text = operator
-		st.Tokens[i+1].Text = value.Quote(flags + ".*(?:" + pattern.Value() + ").*")
+		st.Tokens[i+1].Text = syntax.QuoteText(flags + ".*(?:" + pattern.Value() + ").*")
 	}
 }
 
@@ -368,14 +367,14 @@ func nameSession(st syntax.Statement, s Session) {
 	for i, t := range st.Tokens {
 		switch {
 		case is(st, i, "current_setting", "(") && closing(st, i+1) < len(st.Tokens) && st.Tokens[i+2].Kind == syntax.Text:
-			st.Replace(i, closing(st, i+1)+1-i, value.Quote(s.Settings[strings.ToLower(st.Tokens[i+2].Value())]))
+			st.Replace(i, closing(st, i+1)+1-i, syntax.QuoteText(s.Settings[strings.ToLower(st.Tokens[i+2].Value())]))
 		case !sessionWord(st, i):
 		case t.Is("current_catalog"):
-			st.Tokens[i].Text = value.Quote(s.Database)
+			st.Tokens[i].Text = syntax.QuoteText(s.Database)
 		case t.Is("current_schema"):
-			st.Tokens[i].Text = value.Quote(SearchPath(s.Settings["search_path"])[0])
+			st.Tokens[i].Text = syntax.QuoteText(SearchPath(s.Settings["search_path"])[0])
 		default:
-			st.Tokens[i].Text = value.Quote(s.User)
+			st.Tokens[i].Text = syntax.QuoteText(s.User)
 		}
 	}
 }

@@ -1,119 +1,166 @@
 package value
 
 import (
-	"strings"
+	"bytes"
+	"errors"
 
-	"github.com/tarnlake/tarn/fault"
+	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// element is an element of an array that a client sends; nil: null.
-type element = *string
+// maxDimensions is PostgreSQL's limit for arrays.
+const maxDimensions = 6
 
-// arrayLiteral converts a PostgreSQL array, such as {a,"b c",NULL}, to a list literal: ['a', 'b c', NULL].
-func arrayLiteral(oid uint32, text string) (string, error) {
-	parts, err := parseArray(text)
-	if err != nil {
-		return "", err
+var (
+	errDimensions = errors.New("wrong number of array dimensions")
+	errBounds     = errors.New("array subscripts must start at 1")
+	errElement    = errors.New("wrong element type")
+)
+
+// dimensions returns the nesting depth of the list that holds an array.
+func dimensions(format int16, sent []byte) int {
+	n := bytes.Count(sent[:len(sent)-len(bytes.TrimLeft(sent, "{ \t\r\n"))], []byte("{"))
+	if format == BinaryFormat && len(sent) >= 4 {
+		n = int(order.Uint32(sent))
 	}
-
-	var literals []string
-	for _, part := range parts {
-		one := "NULL"
-		if part != nil {
-			one, err = literal(oid, *part)
-		}
-		if err != nil {
-			return "", err
-		}
-		literals = append(literals, one)
-	}
-
-	return "[" + strings.Join(literals, ", ") + "]", nil
+	return min(max(n, 1), maxDimensions)
 }
 
-func parseArray(text string) ([]element, error) {
-	inner, ok := strings.CutPrefix(strings.TrimSpace(text), "{")
-	inner, closed := strings.CutSuffix(inner, "}")
-	if !ok || !closed {
-		return nil, invalid(text, "an array such as {1,2}")
+// appendTextArray decodes an array such as {a,"b c",NULL} or {{1,2},{3,4}}.
+func (d *Decoder) appendTextArray(b *array.ListBuilder, text []byte) error {
+	rest, err := d.takeTextArray(b, text)
+	if err == nil && len(rest) > 0 {
+		return errSyntax
+	}
+	return err
+}
+
+// takeTextArray decodes the array at the start of text, and returns the text after it.
+func (d *Decoder) takeTextArray(b *array.ListBuilder, text []byte) (_ []byte, err error) {
+	text, ok := cutSymbol(text, "{")
+	if !ok {
+		return nil, errSyntax
 	}
 
-	var parts []element
-	for inner != "" {
-		part, rest, err := nextElement(inner)
+	b.Append(true)
+	for first := true; ; first = false {
+		if rest, closed := cutSymbol(text, "}"); closed {
+			return rest, nil
+		}
+		text, ok = cutSymbol(text, ",")
+		if ok == first {
+			return nil, errSyntax
+		}
+
+		if inner, nested := b.ValueBuilder().(*array.ListBuilder); nested {
+			text, err = d.takeTextArray(inner, text)
+		} else {
+			text, err = d.takeElement(b.ValueBuilder(), text)
+		}
 		if err != nil {
 			return nil, err
 		}
-		parts = append(parts, part)
-		inner = rest
 	}
-	return parts, nil
 }
 
-// nextElement parses the first element of a PostgreSQL array in text format, and returns the text after its comma.
-func nextElement(text string) (part element, rest string, err error) {
-	var b strings.Builder
+// cutSymbol removes a punctuation mark, and the white space after it, from the start of text.
+func cutSymbol(text []byte, symbol string) (rest []byte, found bool) {
+	rest, found = bytes.CutPrefix(bytes.TrimLeft(text, whiteSpace), []byte(symbol))
+	return bytes.TrimLeft(rest, whiteSpace), found
+}
+
+const whiteSpace = " \t\r\n\v\f"
+
+// takeElement decodes the array element at the start of text, and returns the text after it.
+func (d *Decoder) takeElement(b array.Builder, text []byte) (rest []byte, err error) {
+	element := []byte{}
 	quoted := false
-	inside := false
+	literal := -1 // length of the element up to its last quote or escape, which is not trimmed
 	i := 0
-	for ; i < len(text) && (inside || text[i] != ','); i++ {
+	for ; i < len(text) && (quoted || text[i] != ',' && text[i] != '}'); i++ {
 		switch {
 		case text[i] == '"':
-			inside = !inside
-			quoted = true
-		case text[i] == '{' && !inside:
-			return nil, "", fault.Errorf(fault.Unsupported, "arrays of arrays are not supported as parameters")
+			quoted = !quoted
+			literal = len(element)
 		case text[i] == '\\' && i+1 < len(text):
 			i++
-			b.WriteByte(text[i])
+			element = append(element, text[i])
+			literal = len(element)
+		case text[i] == '{' && !quoted:
+			return nil, errDimensions
 		default:
-			b.WriteByte(text[i])
+			element = append(element, text[i])
 		}
 	}
 
-	value := b.String()
-	if !quoted {
-		value = strings.TrimSpace(value)
+	element = element[:max(literal, len(bytes.TrimRight(element, whiteSpace)))]
+	switch {
+	case literal < 0 && len(element) == 0:
+		return nil, errSyntax
+	case literal < 0 && bytes.EqualFold(element, []byte("null")):
+		element = nil
 	}
-	if quoted || !strings.EqualFold(value, "null") {
-		part = &value
-	}
-	return part, text[min(i+1, len(text)):], nil
+	return text[i:], d.append(b, element)
 }
 
-// arrayFromBinary returns the text form of a binary array.
-func arrayFromBinary(v []byte) (string, error) {
-	broken := fault.Errorf(fault.BadInput, "a binary array parameter has an invalid length")
-	if len(v) < 12 {
-		return "", broken
+// appendBinaryArray decodes an array in the format that arrayBinary describes.
+func (d *Decoder) appendBinaryArray(b *array.ListBuilder, v []byte) error {
+	if len(v) < 12 || uint64(len(v)) < 12+8*uint64(order.Uint32(v)) {
+		return errLength
+	}
+	if decodedType(order.Uint32(v[8:])) != decodedType(d.oid) {
+		return errElement
 	}
 
-	dimensions := order.Uint32(v)
-	oid := order.Uint32(v[8:])
-	if dimensions == 0 {
-		return "{}", nil
+	end := 12 + 8*order.Uint32(v)
+	if end == 12 {
+		b.Append(true)
+		return nil
 	}
-	if dimensions != 1 || len(v) < 20 {
-		return "", fault.Errorf(fault.Unsupported, "arrays of arrays are not supported as parameters")
+	rest, err := d.takeBinaryArray(b, v[12:end], v[end:])
+	if err == nil && len(rest) > 0 {
+		return errLength
+	}
+	return err
+}
+
+// takeBinaryArray decodes the cells of an array, and returns the bytes after them. bounds has the length and the lower bound of
+// each dimension.
+func (d *Decoder) takeBinaryArray(b array.Builder, bounds, cells []byte) (_ []byte, err error) {
+	list, isList := b.(*array.ListBuilder)
+	switch {
+	case isList != (len(bounds) > 0):
+		return nil, errDimensions
+	case !isList:
+		cell, rest, ok := CutCell(cells)
+		if !ok {
+			return nil, errLength
+		}
+		return rest, d.append(b, cell)
+	case order.Uint32(bounds) > uint32(len(cells)/4) || order.Uint32(bounds) == 0 && len(cells) > 0:
+		return nil, errLength
+	case order.Uint32(bounds[4:]) > 1: // some drivers count from 0
+		return nil, errBounds
 	}
 
-	var parts []string
-	for v = v[20:]; len(v) >= 4; {
-		size := int64(int32(order.Uint32(v)))
-		v = v[4:]
-		if size < 0 {
-			parts = append(parts, "NULL")
-			continue
-		}
-		if size > int64(len(v)) {
-			return "", broken
-		}
-		text, err := binaryText(oid, v[:size])
-		if err != nil {
-			return "", err
-		}
-		parts = append(parts, string(quoteElement([]byte(text), 0)))
-		v = v[size:]
+	list.Append(true)
+	for i := uint32(0); i < order.Uint32(bounds) && err == nil; i++ {
+		cells, err = d.takeBinaryArray(list.ValueBuilder(), bounds[8:], cells)
 	}
-	return "{" + strings.Join(parts, ",") + "}", nil
+	return cells, err
+}
+
+// CutCell returns the length-prefixed value at the start of v, which is nil for a null. ok is false if v ends before the value.
+func CutCell(v []byte) (cell, rest []byte, ok bool) {
+	if len(v) < 4 {
+		return nil, nil, false
+	}
+	size := int(int32(order.Uint32(v)))
+	v = v[4:]
+	switch {
+	case size < 0:
+		return nil, v, true
+	case size > len(v):
+		return nil, nil, false
+	}
+	return v[:size], v[size:], true
 }

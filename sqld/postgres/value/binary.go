@@ -1,19 +1,12 @@
 package value
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/schema"
-)
-
-// PostgreSQL counts time from 2000-01-01.
-const (
-	epochDays   = 10957
-	epochMicros = epochDays * 86400 * 1_000_000
 )
 
 var order = binary.BigEndian
@@ -54,7 +47,7 @@ func binaryOf(a arrow.Array) schema.AppendText {
 		return schema.CellOf(a)
 	case *array.List:
 		if t := TypeOf(a.DataType()); t.OID != JSON {
-			return arrayBinary(a, elements[t.OID])
+			return arrayBinary(a, elementOf(t.OID))
 		}
 	}
 	return timeBinary(a)
@@ -76,7 +69,7 @@ func int8s[T uint32 | int64](value func(int) T) schema.AppendText {
 func timeBinary(a arrow.Array) schema.AppendText {
 	switch a := a.(type) {
 	case *array.Date32:
-		return func(dst []byte, i int) []byte { return order.AppendUint32(dst, uint32(int32(a.Value(i))-epochDays)) }
+		return func(dst []byte, i int) []byte { return order.AppendUint32(dst, uint32(dateToBinary(a.Value(i)))) }
 	case *array.Time32:
 		micros := microsOf(a.DataType().(*arrow.Time32Type).Unit)
 		return func(dst []byte, i int) []byte { return order.AppendUint64(dst, uint64(micros(int64(a.Value(i))))) }
@@ -86,70 +79,12 @@ func timeBinary(a arrow.Array) schema.AppendText {
 	case *array.Timestamp:
 		micros := microsOf(a.DataType().(*arrow.TimestampType).Unit)
 		return func(dst []byte, i int) []byte {
-			return order.AppendUint64(dst, uint64(micros(int64(a.Value(i)))-epochMicros))
+			return order.AppendUint64(dst, uint64(timestampToBinary(micros(int64(a.Value(i))))))
 		}
 	case *array.MonthDayNanoInterval:
 		return func(dst []byte, i int) []byte { return appendInterval(dst, a.Value(i)) }
 	}
 	return schema.CellOf(a)
-}
-
-// numericBinary returns the encoder for PostgreSQL's binary numeric format, which has base-10,000 digits: 12345.67 is 1, 2345,
-// 6700 with weight 1.
-func numericBinary(a arrow.Array) schema.AppendText {
-	text := schema.TextOf(a)
-	var buf []byte
-	return func(dst []byte, i int) []byte {
-		buf = text(buf[:0], i)
-		return appendNumeric(dst, buf)
-	}
-}
-
-const negative = 0x4000
-
-func appendNumeric(dst, text []byte) []byte {
-	sign := uint16(0)
-	if text[0] == '-' {
-		sign = negative
-		text = text[1:]
-	}
-
-	whole, fraction, _ := bytes.Cut(text, []byte("."))
-	digits := make([]byte, 0, len(text)+8)
-	for range (4 - len(whole)%4) % 4 {
-		digits = append(digits, '0')
-	}
-	digits = append(append(digits, whole...), fraction...)
-	for len(digits)%4 != 0 {
-		digits = append(digits, '0')
-	}
-
-	var groups []uint16
-	for ; len(digits) > 0; digits = digits[4:] {
-		groups = append(groups, uint16(digits[0]-'0')*1000+uint16(digits[1]-'0')*100+uint16(digits[2]-'0')*10+uint16(digits[3]-'0'))
-	}
-
-	weight := (len(whole)+3)/4 - 1
-	for len(groups) > 0 && groups[0] == 0 {
-		groups = groups[1:]
-		weight--
-	}
-	for len(groups) > 0 && groups[len(groups)-1] == 0 {
-		groups = groups[:len(groups)-1]
-	}
-	if len(groups) == 0 {
-		weight = 0
-		sign = 0
-	}
-
-	dst = order.AppendUint16(dst, uint16(len(groups)))
-	dst = order.AppendUint16(dst, uint16(int16(weight)))
-	dst = order.AppendUint16(dst, sign)
-	dst = order.AppendUint16(dst, uint16(len(fraction)))
-	for _, g := range groups {
-		dst = order.AppendUint16(dst, g)
-	}
-	return dst
 }
 
 // arrayBinary returns the encoder for PostgreSQL's binary array format: dimension count, null flag, element type, length, first

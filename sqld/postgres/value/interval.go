@@ -3,8 +3,10 @@ package value
 import (
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -12,6 +14,13 @@ import (
 func appendInterval(dst []byte, v arrow.MonthDayNanoInterval) []byte {
 	micros := microsOf(arrow.Nanosecond)(v.Nanoseconds)
 	return order.AppendUint32(order.AppendUint32(order.AppendUint64(dst, uint64(micros)), uint32(v.Days)), uint32(v.Months))
+}
+
+func (s Style) intervalText(a *array.MonthDayNanoInterval) schema.AppendText {
+	if s.ISOIntervals {
+		return func(dst []byte, i int) []byte { return appendISOInterval(dst, a.Value(i)) }
+	}
+	return func(dst []byte, i int) []byte { return appendIntervalText(dst, a.Value(i)) }
 }
 
 // appendIntervalText writes an interval in PostgreSQL's default style, which drivers parse: 1 year 2 mons 3 days 04:05:06.5.
@@ -55,16 +64,54 @@ func appendSpace(dst []byte, start int) []byte {
 	return append(dst, ' ')
 }
 
-// intervalFromBinary converts a binary PostgreSQL interval to DuckDB's text form.
-func intervalFromBinary(v []byte) string {
-	micros := int64(order.Uint64(v))
-	days := int32(order.Uint32(v[8:]))
-	months := int32(order.Uint32(v[12:]))
-	return strconv.Itoa(int(months)) + " months " + strconv.Itoa(int(days)) + " days " + strconv.FormatInt(micros, 10) + " microseconds"
+// appendISOInterval writes an interval in the ISO 8601 format with designators: P1Y2M3DT4H5M6.5S.
+func appendISOInterval(dst []byte, v arrow.MonthDayNanoInterval) []byte {
+	if v == (arrow.MonthDayNanoInterval{}) {
+		return append(dst, "PT0S"...)
+	}
+	part := func(count float64, designator byte) {
+		if count != 0 {
+			dst = append(strconv.AppendFloat(dst, count, 'f', -1, 64), designator)
+		}
+	}
+
+	dst = append(dst, 'P')
+	part(float64(v.Months/12), 'Y')
+	part(float64(v.Months%12), 'M')
+	part(float64(v.Days), 'D')
+	if v.Nanoseconds != 0 {
+		dst = append(dst, 'T')
+	}
+	clock := time.Duration(v.Nanoseconds)
+	part(float64(clock/time.Hour), 'H')
+	part(float64(clock%time.Hour/time.Minute), 'M')
+	part(float64(clock%time.Minute)/1e9, 'S')
+	return dst
 }
 
-// intervalLiteral returns a literal for the text of an interval. DuckDB reads most forms that drivers send, but
-// not the comma of Python's 1 day, 2:03:04 and the sign of +3 days.
-func intervalLiteral(text string) string {
-	return "INTERVAL " + Quote(strings.NewReplacer(",", "", "+", "").Replace(text))
+func intervalFromBinary(v []byte) (arrow.MonthDayNanoInterval, error) {
+	micros := int64(order.Uint64(v))
+	if micros != micros*1000/1000 {
+		return arrow.MonthDayNanoInterval{}, strconv.ErrRange
+	}
+	return arrow.MonthDayNanoInterval{Nanoseconds: micros * 1000, Days: int32(order.Uint32(v[8:])), Months: int32(order.Uint32(v[12:]))}, nil
+}
+
+// The designators of ISO 8601, before and after the T.
+var (
+	dateDesignators = strings.NewReplacer("Y", " years ", "M", " months ", "W", " weeks ", "D", " days ")
+	timeDesignators = strings.NewReplacer("H", " hours ", "M", " minutes ", "S", " seconds ")
+)
+
+// parseInterval parses the output styles postgres and iso_8601, and Python's 1 day, 2:03:04.
+func parseInterval(text string) (arrow.MonthDayNanoInterval, error) {
+	if iso, ok := strings.CutPrefix(text, "P"); ok {
+		date, clock, _ := strings.Cut(iso, "T")
+		text = dateDesignators.Replace(date) + timeDesignators.Replace(clock)
+	}
+	v, ok := schema.ParseInterval(strings.ReplaceAll(text, ", ", " "))
+	if !ok {
+		return v, errSyntax
+	}
+	return v, nil
 }

@@ -18,39 +18,50 @@ const (
 	BinaryFormat = 1
 )
 
+// Style has the session settings that affect the text format.
+type Style struct {
+	Zone             *time.Location // TimeZone
+	ISOIntervals     bool           // IntervalStyle is iso_8601, not postgres
+	ExtraFloatDigits int            // above 0, floats have the shortest text that preserves them
+}
+
 // Cells returns a function that appends a column's non-null value in PostgreSQL's text or binary format. The array must have a
 // result type (see schema.ResultType).
-func Cells(a arrow.Array, format int16) schema.AppendText {
+func (s Style) Cells(a arrow.Array, format int16) schema.AppendText {
 	if format == BinaryFormat {
 		return binaryOf(a)
 	}
-	return textOf(a)
+	return s.textOf(a)
 }
 
 // textOf returns a column's encoder for PostgreSQL's text format.
-func textOf(a arrow.Array) schema.AppendText {
+func (s Style) textOf(a arrow.Array) schema.AppendText {
 	switch a := a.(type) {
 	case *array.Boolean:
 		return func(dst []byte, i int) []byte { return append(dst, "ft"[bit(a.Value(i))]) }
 	case *array.Float32:
-		return func(dst []byte, i int) []byte { return appendFloat(dst, float64(a.Value(i)), 32) }
+		return func(dst []byte, i int) []byte { return s.appendFloat(dst, float64(a.Value(i)), 32) }
 	case *array.Float64:
-		return func(dst []byte, i int) []byte { return appendFloat(dst, a.Value(i), 64) }
+		return func(dst []byte, i int) []byte { return s.appendFloat(dst, a.Value(i), 64) }
 	case *array.Binary:
 		return func(dst []byte, i int) []byte { return hex.AppendEncode(append(dst, `\x`...), a.Value(i)) }
 	case *array.FixedSizeBinary:
 		return func(dst []byte, i int) []byte { return hex.AppendEncode(append(dst, `\x`...), a.Value(i)) }
 	case *array.Date32:
-		return func(dst []byte, i int) []byte { return appendTime(dst, a.Value(i).ToTime(), "-01-02") }
+		return func(dst []byte, i int) []byte { return appendDate(dst, a.Value(i)) }
+	case *array.Time32:
+		return clockText(a.Value, a.DataType().(*arrow.Time32Type).Unit)
+	case *array.Time64:
+		return clockText(a.Value, a.DataType().(*arrow.Time64Type).Unit)
 	case *array.Timestamp:
-		return stampText(a)
+		return timestampText(a, s.Zone)
 	case *array.MonthDayNanoInterval:
-		return func(dst []byte, i int) []byte { return appendIntervalText(dst, a.Value(i)) }
+		return s.intervalText(a)
 	case *array.Map:
 		return schema.CellOf(a)
 	case *array.List:
 		if TypeOf(a.DataType()).OID != JSON {
-			return arrayText(a)
+			return s.arrayText(a)
 		}
 	}
 	return schema.CellOf(a)
@@ -63,68 +74,29 @@ func bit(b bool) int {
 	return 0
 }
 
-// appendFloat writes the shortest text that reads back as the same float.
-func appendFloat(dst []byte, v float64, bits int) []byte {
-	switch {
+// appendFloat writes a float like C's %g.
+func (s Style) appendFloat(dst []byte, v float64, bits int) []byte {
+	digits := 15
+	if bits == 32 {
+		digits = 6
+	}
+	switch abs := math.Abs(v); {
 	case math.IsInf(v, 1):
 		return append(dst, "Infinity"...)
 	case math.IsInf(v, -1):
 		return append(dst, "-Infinity"...)
+	case s.ExtraFloatDigits <= 0:
+		return strconv.AppendFloat(dst, v, 'g', max(1, digits+s.ExtraFloatDigits), bits)
+	case abs != 0 && (abs < 1e-4 || abs >= math.Pow10(digits)):
+		return strconv.AppendFloat(dst, v, 'e', -1, bits)
 	}
-	format := byte('f')
-	if abs := math.Abs(v); abs != 0 && (abs < 1e-4 || abs >= 1e15) {
-		format = 'e'
-	}
-	return strconv.AppendFloat(dst, v, format, -1, bits)
-}
-
-func stampText(a *array.Timestamp) schema.AppendText {
-	t := a.DataType().(*arrow.TimestampType)
-	layout := "-01-02 15:04:05.999999"
-	if t.TimeZone != "" {
-		layout += "+00"
-	}
-	micros := microsOf(t.Unit)
-	return func(dst []byte, i int) []byte {
-		return appendTime(dst, time.UnixMicro(micros(int64(a.Value(i)))).UTC(), layout)
-	}
-}
-
-// microsOf returns a function that converts a time to microseconds, PostgreSQL's unit. It rounds down, and saturates beyond
-// 292,000 years.
-func microsOf(unit arrow.TimeUnit) func(int64) int64 {
-	if unit == arrow.Nanosecond {
-		return func(v int64) int64 { return (v - (v%1000+1000)%1000) / 1000 }
-	}
-	factor := int64(1e6) / (int64(1e9) / int64(unit.Multiplier()))
-	return func(v int64) int64 {
-		if v > math.MaxInt64/factor {
-			return math.MaxInt64
-		}
-		return max(v, math.MinInt64/factor) * factor
-	}
-}
-
-// appendTime appends a time: first the year, then the rest formatted with layout. Year 0 is written as 1 BC.
-func appendTime(dst []byte, t time.Time, layout string) []byte {
-	year := t.Year()
-	if year > 0 {
-		return t.AppendFormat(appendYear(dst, year), layout)
-	}
-	return append(t.AppendFormat(appendYear(dst, 1-year), layout), " BC"...)
-}
-
-func appendYear(dst []byte, year int) []byte {
-	for limit := 1000; limit > 1 && year < limit; limit /= 10 {
-		dst = append(dst, '0')
-	}
-	return strconv.AppendInt(dst, int64(year), 10)
+	return strconv.AppendFloat(dst, v, 'f', -1, bits)
 }
 
 // arrayText writes a list as {a,"b c",NULL}.
-func arrayText(a *array.List) schema.AppendText {
+func (s Style) arrayText(a *array.List) schema.AppendText {
 	values := a.ListValues()
-	cell := textOf(values)
+	cell := s.textOf(values)
 	return func(dst []byte, i int) []byte {
 		from, to := a.ValueOffsets(i)
 		dst = append(dst, '{')

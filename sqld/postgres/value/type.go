@@ -1,11 +1,16 @@
-// Package value encodes result values in PostgreSQL's text and binary formats, and decodes parameters.
+// Package value converts between Arrow arrays and PostgreSQL's text and binary formats.
 //
 //	column := value.TypeOf(arrow.PrimitiveTypes.Int64) // int8
-//	cell := value.Cells(values, value.BinaryFormat)
+//	cell := style.Cells(values, value.BinaryFormat)
 //	row = cell(row, 0)
+//
+//	ids, err := value.Parameter{OID: value.ArrayOf(value.Int8)}.Decode(value.TextFormat, []byte("{7,9}"), time.UTC)
 package value
 
 import (
+	"cmp"
+	"strconv"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -39,19 +44,46 @@ const (
 	Interval    = 1186
 	Numeric     = 1700
 	UUID        = 2950
+	JSONB       = 3802
 )
 
-// arrays maps element OIDs to array OIDs.
-var arrays = map[uint32]uint32{
-	Bool: 1000, Bytea: 1001, Int2: 1005, Int4: 1007, Text: TextArray, Varchar: 1015, Int8: 1016, Float4: 1021, Float8: 1022, OID: 1028,
-	Timestamp: 1115, Date: 1182, Time: 1183, TimestampTZ: 1185, Interval: 1187, Numeric: 1231, UUID: 2951, JSON: 199,
+// types describes the scalar types that have a binary format. Values of all other types are strings.
+var types = map[uint32]struct {
+	name    string // in SQL, for PostgreSQL and DuckDB
+	array   uint32
+	size    int16          // in bytes; 0: variable
+	decoded arrow.DataType // nil: string
+	sample  string
+}{
+	Bool:        {"boolean", 1000, 1, arrow.FixedWidthTypes.Boolean, "t"},
+	Int2:        {"smallint", 1005, 2, arrow.PrimitiveTypes.Int16, "1"},
+	Int4:        {"integer", 1007, 4, arrow.PrimitiveTypes.Int32, "1"},
+	Int8:        {"bigint", 1016, 8, arrow.PrimitiveTypes.Int64, "1"},
+	OID:         {"oid", 1028, 4, arrow.PrimitiveTypes.Int64, "1"},
+	Float4:      {"real", 1021, 4, arrow.PrimitiveTypes.Float32, "1"},
+	Float8:      {"double precision", 1022, 8, arrow.PrimitiveTypes.Float64, "1"},
+	Numeric:     {"numeric", 1231, 0, nil, "1.0"},
+	Bytea:       {"bytea", 1001, 0, arrow.BinaryTypes.Binary, ""},
+	Date:        {"date", 1182, 4, arrow.FixedWidthTypes.Date32, "2000-01-01"},
+	Time:        {"time", 1183, 8, arrow.FixedWidthTypes.Time64us, "00:00"},
+	Timestamp:   {"timestamp", 1115, 8, &arrow.TimestampType{Unit: arrow.Microsecond}, "2000-01-01"},
+	TimestampTZ: {"timestamptz", 1185, 8, arrow.FixedWidthTypes.Timestamp_us, "2000-01-01"},
+	Interval:    {"interval", 1187, 16, schema.Interval, "1 day"},
+	UUID:        {"uuid", 2951, 16, schema.UUID, "00000000-0000-0000-0000-000000000000"},
+	JSON:        {"json", 199, 0, nil, "1"},
+	JSONB:       {"json", 3807, 0, nil, "1"},
+	Text:        {"text", TextArray, 0, nil, ""},
+	Varchar:     {"varchar", 1015, 0, nil, ""},
+	18:          {"text", 1002, 0, nil, ""}, // "char"
+	19:          {"text", 1003, 0, nil, ""}, // name
+	1042:        {"text", 1014, 0, nil, ""}, // bpchar
 }
 
 // elements maps array OIDs to element OIDs.
 var elements = func() map[uint32]uint32 {
 	of := map[uint32]uint32{}
-	for element, array := range arrays {
-		of[array] = element
+	for element, t := range types {
+		of[t.array] = element
 	}
 	return of
 }()
@@ -60,22 +92,23 @@ var elements = func() map[uint32]uint32 {
 func IsArray(oid uint32) bool { return elements[oid] != 0 }
 
 // ArrayOf returns the array type for an element type, or text[] if there is none.
-func ArrayOf(element uint32) uint32 {
-	if array, ok := arrays[element]; ok {
-		return array
+func ArrayOf(element uint32) uint32 { return cmp.Or(types[element].array, TextArray) }
+
+// elementOf returns the element type of an array type, text for the unknown type, and other types unchanged.
+func elementOf(oid uint32) uint32 { return cmp.Or(elements[oid], oid, Text) }
+
+func nameOf(oid uint32) string { return cmp.Or(types[oid].name, strconv.Itoa(int(oid))) }
+
+// Name returns the name in SQL of the type that a parameter is decoded to.
+func (p Parameter) Name() string {
+	name := cmp.Or(types[elementOf(p.OID)].name, "text")
+	if IsArray(p.OID) {
+		return name + "[]"
 	}
-	return TextArray
+	return name
 }
 
-var sizes = map[uint32]int16{Bool: 1, Int8: 8, Int2: 2, Int4: 4, OID: 4, Float4: 4, Float8: 8, Date: 4, Time: 8, Timestamp: 8, TimestampTZ: 8, Interval: 16, UUID: 16}
-
-func fixed(oid uint32) Type {
-	size, ok := sizes[oid]
-	if !ok {
-		size = -1
-	}
-	return Type{OID: oid, Size: size, Modifier: -1}
-}
+func fixed(oid uint32) Type { return Type{OID: oid, Size: cmp.Or(types[oid].size, -1), Modifier: -1} }
 
 // TypeOf returns the PostgreSQL type for a result type. Types that PostgreSQL lacks, such as structs, are sent as JSON.
 func TypeOf(t arrow.DataType) Type {
@@ -95,7 +128,7 @@ func TypeOf(t arrow.DataType) Type {
 		return fixed(JSON)
 	case *arrow.ListType:
 		if schema.IsJSON(t.Elem()) {
-			return fixed(arrays[JSON])
+			return fixed(ArrayOf(JSON))
 		}
 		return listOf(TypeOf(t.Elem()))
 	}
@@ -126,9 +159,8 @@ func numeric(precision, scale int32) Type {
 // listOf returns the type of a list. Nested lists are sent as JSON, because PostgreSQL's multidimensional arrays must be
 // rectangular.
 func listOf(element Type) Type {
-	array, ok := arrays[element.OID]
-	if !ok || element.OID == JSON {
+	if IsArray(element.OID) || element.OID == JSON {
 		return fixed(JSON)
 	}
-	return fixed(array)
+	return fixed(ArrayOf(element.OID))
 }

@@ -35,7 +35,7 @@ var cases = []struct {
 	{arrow.BinaryTypes.String, `["", "a'b"]`, []string{"", "a'b"}},
 	{arrow.BinaryTypes.Binary, `["AP8="]`, []string{`\x00ff`}},
 	{arrow.FixedWidthTypes.Date32, `["1969-12-31", "2024-02-29"]`, []string{"1969-12-31", "2024-02-29"}},
-	{arrow.FixedWidthTypes.Time64us, `["07:08:09.5"]`, []string{"07:08:09.500000"}},
+	{arrow.FixedWidthTypes.Time64us, `["07:08:09.5"]`, []string{"07:08:09.5"}},
 	{&arrow.TimestampType{Unit: arrow.Microsecond}, `["1969-12-31 23:59:59.999999"]`, []string{"1969-12-31 23:59:59.999999"}},
 	{&arrow.TimestampType{Unit: arrow.Nanosecond}, `["1969-12-31 23:59:59.999999999"]`, []string{"1969-12-31 23:59:59.999999"}},
 	{&arrow.TimestampType{Unit: arrow.Second, TimeZone: "UTC"}, `["2024-05-06 07:08:09Z"]`, []string{"2024-05-06 07:08:09+00"}},
@@ -49,6 +49,8 @@ var cases = []struct {
 	{arrow.ListOf(arrow.ListOf(arrow.PrimitiveTypes.Int32)), `[[[1], []]]`, []string{"[[1],[]]"}},
 }
 
+var utc = Style{Zone: time.UTC, ExtraFloatDigits: 1}
+
 // TestCells compares both formats with what pgx reads in them.
 func TestCells(t *testing.T) {
 	known := pgtype.NewMap()
@@ -58,8 +60,8 @@ func TestCells(t *testing.T) {
 			t.Fatalf("%s: %v", test.kind, err)
 		}
 		oid := TypeOf(test.kind).OID
-		text := Cells(a, TextFormat)
-		binary := Cells(a, BinaryFormat)
+		text := utc.Cells(a, TextFormat)
+		binary := utc.Cells(a, BinaryFormat)
 		for i, want := range test.want {
 			if a.IsNull(i) {
 				continue
@@ -115,133 +117,11 @@ func TestTypeOf(t *testing.T) {
 // TestBC: PostgreSQL has no year 0.
 func TestBC(t *testing.T) {
 	b := array.NewDate32Builder(memory.DefaultAllocator)
-	b.AppendValues([]arrow.Date32{-719162, -719163, math.MaxInt32}, nil)
-	text := Cells(b.NewArray(), TextFormat)
-	for i, want := range []string{"0001-01-01", "0001-12-31 BC", "5881580-07-11"} {
+	b.AppendValues([]arrow.Date32{-719162, -719163, math.MaxInt32 - 1}, nil)
+	text := utc.Cells(b.NewArray(), TextFormat)
+	for i, want := range []string{"0001-01-01", "0001-12-31 BC", "5881580-07-10"} {
 		if got := string(text(nil, i)); got != want {
 			t.Errorf("got %s; want %s", got, want)
 		}
 	}
-}
-
-// TestLiteral sends parameters as pgx encodes them.
-func TestLiteral(t *testing.T) {
-	known := pgtype.NewMap()
-	for _, test := range []struct {
-		oid   uint32
-		value any
-		want  string
-	}{
-		{Bool, true, "TRUE"},
-		{Int2, int16(-5), "(-5)"},
-		{Int4, int32(7), "7"},
-		{Int8, int64(math.MinInt64), "(-9223372036854775808)"},
-		{Float8, 0.5, "0.5e0"},
-		{Text, "it's", "'it''s'"},
-		{Numeric, pgtype.Numeric{Int: big.NewInt(-123456700), Exp: -4, Valid: true}, "(-12345.6700)"},
-		{Date, time.Date(2024, 2, 29, 0, 0, 0, 0, time.UTC), "DATE '2024-02-29'"},
-		{Timestamp, time.Date(2024, 2, 29, 7, 8, 9, 5000, time.UTC), "TIMESTAMP '2024-02-29 07:08:09.000005'"},
-		{TimestampTZ, time.Date(1999, 2, 28, 7, 8, 9, 0, time.FixedZone("", 3600)), "TIMESTAMP '1999-02-28 06:08:09'"},
-		{UUID, [16]byte{15: 10}, "'00000000-0000-0000-0000-00000000000a'"},
-		{arrays[Text], []string{"a,b", `q"`, ""}, `['a,b', 'q"', '']`},
-		{arrays[Int4], []int32{1, -2}, "[1, (-2)]"},
-		{arrays[Int4], []int32{}, "[]"},
-	} {
-		for _, format := range []int16{TextFormat, BinaryFormat} {
-			sent, err := known.Encode(test.oid, format, test.value, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			got, err := Literal(test.oid, format, sent)
-			if err != nil || got != test.want {
-				t.Errorf("%v as type %d in format %d: got %s, %v; want %s", test.value, test.oid, format, got, err, test.want)
-			}
-		}
-	}
-}
-
-// TestIntervalLiteral: DuckDB reads what drivers send. The texts are those of pgx, psycopg and pgJDBC.
-func TestIntervalLiteral(t *testing.T) {
-	sent, err := pgtype.NewMap().Encode(Interval, BinaryFormat, pgtype.Interval{Months: -1, Days: 2, Microseconds: 3, Valid: true}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, test := range []struct {
-		format     int16
-		sent, want string
-	}{
-		{BinaryFormat, string(sent), "INTERVAL '-1 months 2 days 3 microseconds'"},
-		{TextFormat, "-1 mon 2 day 00:00:00.000003", "INTERVAL '-1 mon 2 day 00:00:00.000003'"},
-		{TextFormat, "-1 day, 2:03:04", "INTERVAL '-1 day 2:03:04'"},
-		{TextFormat, "0 years 0 mons +3 days 4 hours 5 mins 6.5 secs", "INTERVAL '0 years 0 mons 3 days 4 hours 5 mins 6.5 secs'"},
-	} {
-		if got, err := Literal(Interval, test.format, []byte(test.sent)); got != test.want || err != nil {
-			t.Errorf("%q: got %s, %v; want %s", test.sent, got, err, test.want)
-		}
-	}
-}
-
-// TestFloatLiteral: floats stay floats.
-func TestFloatLiteral(t *testing.T) {
-	for text, want := range map[string]string{"1": "1e0", "-1e-07": "(-1e-07)", "-Infinity": "CAST('-Infinity' AS DOUBLE)", "NaN": "CAST('NaN' AS DOUBLE)"} {
-		if got, err := Literal(Float8, TextFormat, []byte(text)); got != want || err != nil {
-			t.Errorf("%s: got %s, %v; want %s", text, got, err, want)
-		}
-	}
-}
-
-// TestInstant: a timestamptz parameter with an offset is converted to UTC.
-func TestInstant(t *testing.T) {
-	for text, want := range map[string]string{
-		"2024-05-06 07:08:09.5+02":  "TIMESTAMP '2024-05-06 05:08:09.5'",
-		"2024-05-06 07:08:09+05:30": "TIMESTAMP '2024-05-06 01:38:09'",
-		"2024-05-06T23:08:09-03:30": "TIMESTAMP '2024-05-07 02:38:09'",
-		"2024-05-06T07:08:09Z":      "TIMESTAMP '2024-05-06 07:08:09'",
-		"2024-05-06 07:08:09":       "'2024-05-06 07:08:09'",
-		"infinity":                  "'infinity'",
-	} {
-		if got, err := Literal(TimestampTZ, TextFormat, []byte(text)); got != want || err != nil {
-			t.Errorf("%s: got %s, %v; want %s", text, got, err, want)
-		}
-	}
-}
-
-// TestOffset: a column without a zone ignores the offset of a time, as in PostgreSQL.
-func TestOffset(t *testing.T) {
-	for text, want := range map[string]string{
-		"2024-05-06 07:08:09.5+02":  "TIMESTAMP '2024-05-06 07:08:09.5'",
-		"2024-05-06T07:08:09-03:30": "TIMESTAMP '2024-05-06T07:08:09'",
-		"2024-05-06 07:08":          "TIMESTAMP '2024-05-06 07:08'",
-		"2024-05-06":                "TIMESTAMP '2024-05-06'",
-	} {
-		if got, err := Literal(Timestamp, TextFormat, []byte(text)); got != want || err != nil {
-			t.Errorf("%s: got %s, %v; want %s", text, got, err, want)
-		}
-	}
-}
-
-// TestInjection: a parameter never becomes another part of the statement.
-func TestInjection(t *testing.T) {
-	for _, test := range []struct {
-		oid   uint32
-		value string
-	}{
-		{Int4, "1; DROP TABLE t"}, {Numeric, "1e5"}, {Numeric, "1--"}, {Float8, "1e5 OR 1"}, {Bool, "true OR"}, {arrays[Int4], "{1],2}"}, {arrays[Text], "a"}, {arrays[Int4], "{{1}}"},
-	} {
-		if got, err := Literal(test.oid, TextFormat, []byte(test.value)); err == nil {
-			t.Errorf("%q as type %d: got %s; want an error", test.value, test.oid, got)
-		}
-	}
-}
-
-// FuzzLiteral sends arbitrary bytes as parameters.
-func FuzzLiteral(f *testing.F) {
-	f.Add(uint32(1009), int16(1), []byte("\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x19\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00\x01a"))
-	f.Add(uint32(1700), int16(1), []byte("\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01"))
-	f.Fuzz(func(t *testing.T, oid uint32, format int16, sent []byte) {
-		literal, err := Literal(oid, format, sent)
-		if err == nil && literal == "" {
-			t.Errorf("type %d, format %d, %q: the literal is empty", oid, format, sent)
-		}
-	})
 }

@@ -1,0 +1,106 @@
+package postgres
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/sqld/postgres/catalog"
+)
+
+// planStatement plans a query or a write, whose table names are resolved.
+func (s *session) planStatement(st syntax.Statement, parameters wire.Parameters) job {
+	switch {
+	case !st.IsWrite():
+		return s.planQuery(st, parameters)
+	case !st.ReturnsRows():
+		return s.planChange(st, parameters)
+	}
+	j := s.planNode(st, parameters)
+	j.changes = commandName(st)
+	j.verb = strings.TrimSuffix(changeTag(st, ""), " ")
+	return j
+}
+
+// planQuery routes a query to a node, or to the local catalog emulation if it reads system catalogs.
+func (s *session) planQuery(st syntax.Statement, parameters wire.Parameters) job {
+	if catalog.Knows(st) {
+		return s.planLocal(st, parameters)
+	}
+
+	j := s.planNode(st, parameters)
+	if st.Is(0, "show") || st.Is(0, "explain") {
+		j.verb = st.Word(0)
+	}
+	return j
+}
+
+// planNode plans a statement whose rows come from a node.
+func (s *session) planNode(st syntax.Statement, parameters wire.Parameters) job {
+	return job{
+		verb:   "SELECT",
+		schema: func(ctx context.Context) (*arrow.Schema, error) { return s.node.Schema(ctx, s.forNode(st, parameters)) },
+		open:   func(ctx context.Context) (source, error) { return queryNode(ctx, s.node, s.forNode(st, parameters)) },
+	}
+}
+
+// forNode returns the request for a statement in the session's current time zone. A client may declare more parameters than
+// its statement uses.
+func (s *session) forNode(st syntax.Statement, parameters wire.Parameters) wire.Statement {
+	text := catalog.ForNode(st, s.settings.database).String()
+	return wire.Statement{SQL: text, Parameters: parameters[:st.Parameters()], TimeZone: s.settings.zone().String()}
+}
+
+// planChange plans a write without RETURNING, whose command tag has the affected row count.
+func (s *session) planChange(st syntax.Statement, parameters wire.Parameters) job {
+	return job{changes: commandName(st), do: func(ctx context.Context) (string, error) {
+		result, err := s.node.Execute(ctx, s.forNode(st, parameters))
+		if err != nil {
+			return "", err
+		}
+
+		count := "0"
+		for rows, err := range result.Batches() {
+			if err != nil {
+				return "", err
+			}
+			if rows.NumRows() == 1 && rows.NumCols() == 1 {
+				count = strings.Clone(rows.Column(0).ValueStr(0))
+			}
+		}
+		return changeTag(st, count), nil
+	}}
+}
+
+// changeTag returns the command tag of a write, such as INSERT 0 5 or CREATE TABLE.
+func changeTag(st syntax.Statement, count string) string {
+	switch name := commandName(st); {
+	case name == "INSERT":
+		return "INSERT 0 " + count
+	case name == "UPDATE" || name == "DELETE" || name == "MERGE":
+		return name + " " + count
+	case name == "CREATE TABLE" && find(st, "as") < find(st, "clone"):
+		return "SELECT " + count
+	default:
+		return name
+	}
+}
+
+// commandName returns the name of a write, such as DELETE or CREATE TABLE.
+func commandName(st syntax.Statement) string {
+	switch verb := st.Verb(); verb {
+	case "TRUNCATE", "RESTORE", "UNDROP":
+		return verb + " TABLE"
+	case "CREATE", "ALTER", "DROP":
+		kind := 1
+		for slices.Contains([]string{"OR", "REPLACE", "UNIQUE", "UNLOGGED"}, st.Word(kind)) {
+			kind++
+		}
+		return strings.TrimSpace(verb + " " + st.Word(kind))
+	default:
+		return verb
+	}
+}
