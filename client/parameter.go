@@ -33,6 +33,10 @@ func parameterOf(v any) (arrow.Array, error) {
 	switch v := v.(type) {
 	case nil:
 		return array.NewNull(1), nil
+	case int:
+		if v == int(int32(v)) { // typed like an integer literal, because DuckDB never narrows a BIGINT implicitly
+			return parameterOf(int32(v))
+		}
 	case arrow.Array:
 		if v.Len() != 1 {
 			return nil, fmt.Errorf("the array has %d elements; expected one", v.Len())

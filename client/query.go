@@ -138,6 +138,12 @@ func (r *Result) Command() (verb string, isCount bool) {
 	return verb, isCount
 }
 
+// TimeZone returns the session's new time zone after SET or RESET TimeZone, and otherwise ""; see wire.Statement.Session.
+func (r *Result) TimeZone() string {
+	zone, _ := r.schema.Metadata().GetValue(wire.TimeZoneKey)
+	return zone
+}
+
 // Version returns the table version that the query reads.
 func (r *Result) Version() int64 { return r.version }
 

@@ -19,7 +19,7 @@ import (
 // Parameters are the typed values of $1, $2 and so on, each an array with one element in garbage-collected memory. As in
 // DuckDB, a string is coerced like a string literal, and all other values keep their types.
 //
-// In JSON they are an uncompressed Arrow IPC stream with one row, in base64.
+// In JSON they are an uncompressed Arrow IPC stream with one batch, in base64. Its values are read row by row.
 type Parameters []arrow.Array
 
 // MaxParameters is the maximum number of parameters in a statement, as in PostgreSQL.
@@ -59,42 +59,57 @@ func (p *Parameters) UnmarshalJSON(text []byte) (err error) {
 		}
 	}()
 
-	row, err := onlyRow(stream)
+	batch, err := onlyBatch(stream)
 	if err != nil {
 		return err
 	}
-	*p, err = ParametersOf(row, 0)
+	*p, err = ParametersOf(batch)
 	return err
 }
 
-// ParametersOf returns a row of a batch, which may be hostile, as parameter values. They may share the batch's memory.
-func ParametersOf(batch arrow.RecordBatch, row int) (Parameters, error) {
-	if batch.NumCols() > MaxParameters {
-		return nil, fmt.Errorf("%d values; the limit is %d", batch.NumCols(), MaxParameters)
+// ParametersOf returns the values of a batch, which may be hostile, row by row. They may share the batch's memory.
+func ParametersOf(batch arrow.RecordBatch) (Parameters, error) {
+	rows := batch.NumRows()
+	if rows < 0 || rows > MaxParameters || rows*batch.NumCols() > MaxParameters {
+		return nil, fmt.Errorf("more than %d values", MaxParameters)
 	}
-	values := make(Parameters, batch.NumCols())
+
+	values := make(Parameters, rows*batch.NumCols())
 	left := int64(maxParameterBytes)
 	for i, column := range batch.Columns() {
-		value := array.NewSlice(schema.WithNullBuffers(column), int64(row), int64(row)+1)
-		err := array.ValidateFull(value)
-		if err == nil {
-			left -= schema.PlainBytes(value, left)
-		}
-		if left < 0 {
-			return nil, fmt.Errorf("the values have more than %d bytes", maxParameterBytes)
-		}
-		if err == nil {
-			values[i], err = schema.ResultValues(memory.DefaultAllocator, value)
-		}
+		column, err := plainColumn(column, rows, &left)
 		if err != nil {
 			return nil, fmt.Errorf("$%d: %w", i+1, err)
+		}
+		for row := range rows {
+			values[row*batch.NumCols()+int64(i)] = array.NewSlice(column, row, row+1)
 		}
 	}
 	return values, nil
 }
 
-// onlyRow decodes an Arrow IPC stream that has exactly one row.
-func onlyRow(stream []byte) (arrow.RecordBatch, error) {
+// plainColumn validates a column and converts it to its result type. It subtracts the converted size from left.
+func plainColumn(column arrow.Array, rows int64, left *int64) (arrow.Array, error) {
+	column = schema.WithNullBuffers(column)
+	if int64(column.Len()) != rows {
+		return nil, fmt.Errorf("%d values in a batch of %d rows", column.Len(), rows)
+	}
+	if err := array.ValidateFull(column); err != nil {
+		return nil, err
+	}
+
+	*left -= schema.PlainBytes(column, *left)
+	switch {
+	case *left < 0:
+		return nil, fmt.Errorf("the values have more than %d bytes", maxParameterBytes)
+	case column.DataType().ID() == arrow.NULL: // an untyped NULL
+		return column, nil
+	}
+	return schema.ResultValues(memory.DefaultAllocator, column)
+}
+
+// onlyBatch decodes the first batch of an Arrow IPC stream.
+func onlyBatch(stream []byte) (arrow.RecordBatch, error) {
 	if err := verifyStream(stream); err != nil {
 		return nil, err
 	}
@@ -103,8 +118,8 @@ func onlyRow(stream []byte) (arrow.RecordBatch, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.Next() || r.RecordBatch().NumRows() != 1 {
-		return nil, errors.Join(errors.New("expected one row"), r.Err())
+	if !r.Next() {
+		return nil, errors.Join(errors.New("the stream has no batch"), r.Err())
 	}
 	return r.RecordBatch(), nil
 }

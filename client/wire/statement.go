@@ -14,6 +14,13 @@ type Statement struct {
 	// TimeZone is the session's IANA time zone. It defaults to TimeZoneHeader, and then to UTC.
 	TimeZone string `json:"time_zone,omitempty"`
 
+	// Session says that the sender keeps settings between statements, and adopts the zone in TimeZoneKey. Otherwise SET is an error.
+	Session bool `json:"session,omitempty"`
+
+	// Repeat is the number of executions whose values are in Parameters; 0 means 1. Only a plain INSERT … VALUES can be repeated,
+	// and is then one commit.
+	Repeat int `json:"repeat,omitempty"`
+
 	// ID makes a write take effect only once, however often it is sent. It defaults to StatementHeader.
 	ID string `json:"id,omitempty"`
 }
@@ -21,10 +28,11 @@ type Statement struct {
 // TimeZoneHeader has the session's time zone, for clients that send plain SQL.
 const TimeZoneHeader = "tarn-time-zone"
 
-// Keys in the schema metadata of a write's result.
+// Keys in the schema metadata of a statement's result.
 const (
-	CommandKey  = "tarn.command"   // the statement's verb, such as DELETE
+	CommandKey  = "tarn.command"   // a write's verb, such as DELETE
 	RowCountKey = "tarn.row_count" // present if the result is the affected row count, not the rows of RETURNING
+	TimeZoneKey = "tarn.time_zone" // the session's new zone, after SET or RESET
 )
 
 // Forwarded is a node's request to tarn-sqld, sent as a Flight ticket or command. Clients cannot send it.

@@ -84,12 +84,12 @@ func New(c Config) *Server {
 		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
 		planning: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), sendTimeout: c.SendTimeout, ready: c.Ready,
 	}
+	tx := newTransactions(e)
 	st := &statements{
-		engine: e, tables: t, queries: q, archiver: c.Archiver, memory: memory, meters: c.Meters, metrics: counters,
+		engine: e, transactions: tx, tables: t, queries: q, archiver: c.Archiver, memory: memory, meters: c.Meters, metrics: counters,
 		sendTimeout: c.SendTimeout, checkLogSpace: c.CheckLogSpace,
 	}
 	w := &writes{engine: e, statements: st, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
-	tx := newTransactions(e)
 
 	h := handlers{}
 	for _, part := range append(adminParts(c), t, q, tx, &segments{engine: e, queries: q, cluster: c.Cluster}) {

@@ -29,7 +29,7 @@ func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, reque
 		return err
 	}
 
-	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, "0")); err != nil { // there may be several tables
+	if err := sendVersion(stream, 0); err != nil { // there may be several tables
 		return err
 	}
 

@@ -56,7 +56,7 @@ func (s *service) GetFlightInfo(ctx context.Context, d *flight.FlightDescriptor)
 // ticketFor returns a ticket for a statement. The ticket of a write has a new statement id, so the write takes effect only
 // once, however often the ticket is used.
 func (s *service) ticketFor(p prepared) ([]byte, error) {
-	if p.Change == nil && p.Refusal == nil && p.Explain == nil {
+	if p.Query != nil && p.Refusal == nil && p.Explain == nil {
 		s.queries.engine.InUse.Begin(p.plan.Version())(true)
 		return json.Marshal(wire.Ticket{Query: *p.pinned})
 	}
@@ -79,6 +79,8 @@ func (s *service) schemaOf(ctx context.Context, p prepared) ([]byte, error) {
 	switch {
 	case p.Change != nil:
 		return s.statements.schema(ctx, p.Statement)
+	case p.Setting != nil:
+		return flight.SerializeSchema(settingResult(p.Setting).Schema(), memory.DefaultAllocator), nil
 	case p.Refusal != nil:
 		return s.queries.fallback.schema(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
 	case p.Explain != nil:
@@ -103,6 +105,8 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 		return err
 	case p.Change != nil:
 		return s.statements.change(p.Statement, stream)
+	case p.Setting != nil:
+		return sendSetting(p.Setting, stream)
 	case p.Refusal != nil:
 		return s.queries.fallback.query(ctx, cancel, wire.Forwarded{Statement: p.Source}, p.Refusal, stream)
 	case p.Explain != nil:

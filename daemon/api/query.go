@@ -69,7 +69,7 @@ func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGe
 	switch {
 	case err != nil:
 		return err
-	case p.Change != nil:
+	case p.Query == nil && p.Refusal == nil:
 		return fault.Errorf(fault.InvalidArgument, "expected a query, but found %s", p.Verb)
 	case p.Refusal != nil:
 		return s.fallback.query(ctx, end, request, p.Refusal, stream)
@@ -82,9 +82,11 @@ func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query pr
 	p := query.plan
 	defer s.engine.InUse.Begin(p.Version())(query.Query.At != (expr.At{})) // a pinned version may be read again
 	s.metrics.scans.Inc()
-	answer := &versioned{stream: stream, version: query.pinned.At.Version}
+	if err := sendVersion(stream, query.pinned.At.Version); err != nil {
+		return err
+	}
 	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
-		w := wire.NewBatchWriter(answer, p.Schema(), true)
+		w := wire.NewBatchWriter(stream, p.Schema(), true)
 		for part, err := range p.RunExchange(ctx, s.engine.Readers, acceptedPages(ctx), s.exchange(ctx)) {
 			if err != nil {
 				return scanError(ctx, err)

@@ -6,7 +6,6 @@ import (
 	"math"
 	"runtime/debug"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -107,20 +106,7 @@ func sendBatch(w *wire.BatchWriter, batch arrow.RecordBatch) error {
 	return nil
 }
 
-// versioned wraps a result stream, and sets the table version header only with the first message. Until then, the query can
-// still fall back to tarn-sqld.
-type versioned struct {
-	stream  flight.FlightService_DoGetServer
-	version int64
-	begun   atomic.Bool
-}
-
-// SendMsg sends a message as grpc.ServerStream does.
-func (v *versioned) SendMsg(m any) error {
-	if !v.begun.Swap(true) {
-		if err := v.stream.SetHeader(metadata.Pairs(wire.VersionHeader, strconv.FormatInt(v.version, 10))); err != nil {
-			return err
-		}
-	}
-	return v.stream.SendMsg(m)
+// sendVersion tells the client which table version it reads; 0 if the result cannot be read again at one version.
+func sendVersion(stream flight.FlightService_DoGetServer, version int64) error {
+	return stream.SetHeader(metadata.Pairs(wire.VersionHeader, strconv.FormatInt(version, 10)))
 }

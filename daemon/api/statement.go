@@ -27,6 +27,7 @@ type statements struct {
 	engine        *engine.Engine
 	tables        *tables
 	queries       *queries
+	transactions  *transactions
 	archiver      *archive.Archiver
 	memory        *putMemory
 	meters        *Meters
@@ -73,6 +74,7 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 		receipt, err = node.Run(wanted, c, sent) // tarn-sqld requests the rows, which are restored by now
 	}
 	if err != nil {
+		s.transactions.abort(ctx, err) // also if the client has canceled the statement
 		return s.orHeld(ctx, c.Modified(), err)
 	}
 
@@ -83,7 +85,7 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 	if err != nil {
 		return err
 	}
-	if err := stream.SetHeader(metadata.Pairs(wire.VersionHeader, "0")); err != nil { // no version, because the result cannot be read again
+	if err := sendVersion(stream, 0); err != nil { // no version, because the result cannot be read again
 		return err
 	}
 	ctx, end := context.WithCancelCause(ctx)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -89,14 +90,36 @@ func (s *transactions) interceptUnary(ctx context.Context, req any, _ *grpc.Unar
 	return handle(ctx, req)
 }
 
-func (s *transactions) interceptStream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+func (s *transactions) interceptStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	ctx, leave, err := s.withTransaction(stream.Context())
 	if err != nil {
 		return err
 	}
 	defer leave()
-	if ctx != stream.Context() {
-		stream = &contextStream{stream, ctx}
+	if ctx == stream.Context() {
+		return handle(srv, stream)
 	}
-	return handle(srv, stream)
+
+	err = handle(srv, &contextStream{stream, ctx})
+	if aborts(ctx, info.FullMethod, err) {
+		s.abort(ctx, err)
+	}
+	return err
+}
+
+// abort aborts the call's transaction, if it has one.
+func (s *transactions) abort(ctx context.Context, failure error) {
+	s.open.Abort(userOf(ctx), headerOf(ctx, wire.TransactionHeader), failure)
+}
+
+// aborts reports whether a call's error aborts its transaction: the call is a failed write, or a client's failed SQL statement.
+// A result that the client abandons is no failure, and neither is a failed scan on behalf of tarn-sqld.
+func aborts(ctx context.Context, method string, err error) bool {
+	switch {
+	case err == nil || ctx.Err() != nil:
+		return false
+	case strings.HasSuffix(method, "/DoGet"):
+		return headerOf(ctx, wire.DelegateHeader) == ""
+	}
+	return strings.HasSuffix(method, "/DoPut")
 }

@@ -23,7 +23,7 @@ import (
 )
 
 func queryCommand(conn *connection, out *output) *cobra.Command {
-	var at string
+	var at, zone string
 	var explain, dryRun bool
 	var values []string
 	c := &cobra.Command{
@@ -52,6 +52,7 @@ flag does the same for queries that the built-in engine runs.`,
 	c.Flags().BoolVar(&out.chart, "chart", false, "draw the result as a chart: bars for categories, columns or lines for time series")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "count the rows that UPDATE, DELETE, MERGE or TRUNCATE would change, without changing them")
 	c.Flags().StringArrayVar(&values, "param", nil, "`VALUE` value for the next placeholder (? or $1) in the statement; may be repeated")
+	c.Flags().StringVar(&zone, "time-zone", "UTC", "`ZONE` session time zone, such as Europe/Berlin")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 1 {
 			return unquoted(args)
@@ -59,7 +60,7 @@ flag does the same for queries that the built-in engine runs.`,
 		if out.chart && explain {
 			return fault.Errorf(fault.InvalidArgument, "--chart and --explain cannot be combined").WithHint("omit one of the two flags")
 		}
-		s := parseLocally(args[0], values)
+		s := parseLocally(args[0], zone, values)
 		if dryRun {
 			return runDry(c, conn, out.terminal, s)
 		}
@@ -88,8 +89,8 @@ type statement struct {
 }
 
 // parseLocally parses a statement. The --param values are strings, which SQL coerces like string literals.
-func parseLocally(text string, values []string) *statement {
-	s := &statement{Statement: wire.Statement{SQL: text}}
+func parseLocally(text, zone string, values []string) *statement {
+	s := &statement{Statement: wire.Statement{SQL: text, TimeZone: zone}}
 	b := array.NewStringBuilder(memory.DefaultAllocator)
 	for _, v := range values {
 		b.Append(v)

@@ -10,7 +10,6 @@ package shell
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"strings"
 
@@ -64,17 +63,7 @@ func (s *Shell) run(ctx context.Context, text string, line int) error {
 
 	for _, statement := range syntax.Split(text) {
 		first := line + strings.Count(text[:statement.Start()], "\n")
-		done, err := s.session.Transact(ctx, statement.String())
-		if done && err == nil && s.Printer.Format == "table" {
-			_, err = fmt.Fprintln(s.Printer.Out, "done")
-		}
-		if err != nil {
-			return at(first, err)
-		}
-		if done {
-			continue
-		}
-		if err := s.execute(s.session.In(ctx), onLine(first, statement.String())); err != nil {
+		if err := s.execute(ctx, onLine(first, statement.String())); err != nil {
 			return at(first, err)
 		}
 	}

@@ -31,13 +31,13 @@ func (s *Shell) execute(ctx context.Context, text string) error {
 	ctx, p := startProgress(ctx, s.Client, s.Notes)
 	defer p.stop()
 
-	rows, err := s.Client.SQL(ctx, text)
+	rows, err := s.session.Execute(ctx, text)
 	if err != nil {
 		return err
 	}
 
 	out := s.output(p)
-	if _, isCount := rows.Command(); isCount {
+	if rows == nil || isRowCount(rows) {
 		err = s.printWritten(out, rows)
 	} else {
 		err = s.printRows(out, rows)
@@ -81,8 +81,11 @@ func (s *Shell) printWritten(out io.Writer, rows *client.Result) error {
 	return err
 }
 
-// RowCount describes the result of a write without RETURNING: "3 rows" and "deleted", or "" and "done" for DDL.
+// RowCount describes the result of a write without RETURNING: "3 rows" and "deleted", or "" and "done" for DDL and a nil result.
 func RowCount(result *client.Result) (count, participle string, err error) {
+	if result == nil {
+		return "", "done", nil
+	}
 	verb, _ := result.Command()
 	for batch, err := range result.Batches() {
 		if err != nil {
@@ -93,6 +96,11 @@ func RowCount(result *client.Result) (count, participle string, err error) {
 		}
 	}
 	return "", "done", nil
+}
+
+func isRowCount(result *client.Result) bool {
+	_, isCount := result.Command()
+	return isCount
 }
 
 var participles = map[string]string{"DELETE": "deleted", "TRUNCATE": "deleted", "UPDATE": "changed", "MERGE": "changed"}

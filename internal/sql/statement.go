@@ -11,13 +11,14 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Statement is a parsed statement. Exactly one of Query, Change and Refusal is set.
+// Statement is a parsed statement. Exactly one of Query, Change, Setting and Refusal is set.
 type Statement struct {
 	Source wire.Statement // with numbered parameters, and the time zone's canonical name
 	Verb   string         // such as SELECT or DELETE
 
 	Query   *expr.Query // a query that the node's engine may be able to run
 	Change  *Change
+	Setting *Setting
 	Refusal error // why the statement is not in the engine's grammar; tarn-sqld may still run it
 
 	Explain *syntax.Explain // not nil: Query or Refusal is that of the explained query
@@ -31,6 +32,14 @@ func ParseStatement(source wire.Statement) (*Statement, error) {
 	}
 	if err := p.checkSingle(); err != nil {
 		return nil, err
+	}
+	if source.Repeat > 1 {
+		source.SQL, err = repeatRow(p.outline, source.Repeat)
+		if err != nil {
+			return nil, err
+		}
+		source.Repeat = 0
+		return ParseStatement(source)
 	}
 	if wanted := p.outline.Parameters(); wanted != len(source.Parameters) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the statement has %s, but got %s", fault.Count(wanted, "parameter"), fault.Count(len(source.Parameters), "value")).
@@ -52,17 +61,26 @@ func ParseGenerated(source wire.Statement) (*Statement, error) {
 }
 
 func (p *parser) statementOf(source wire.Statement) (*Statement, error) {
-	zone, err := schema.LoadZone(source.TimeZone)
+	zone, err := zoneName(source.TimeZone)
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("use an IANA name, such as Europe/Berlin or UTC")
+		return nil, err
 	}
 	source.SQL = p.text
-	source.TimeZone = zone.String()
+	source.TimeZone = zone
 	p.values = source.Parameters
 
 	s := &Statement{Source: source, Verb: p.outline.Verb()}
 	if p.outline.IsWrite() {
 		s.Change = p.change()
+		return s, p.err
+	}
+
+	s.Setting = p.setting(zone)
+	if s.Setting != nil {
+		if s.Setting.Changes && !source.Session {
+			p.fail(fault.Errorf(fault.Unsupported, "%s needs a session, and would have no effect here", s.Verb).
+				WithHint("tarn query --time-zone ZONE, client.WithTimeZone, or the header %s", wire.TimeZoneHeader))
+		}
 		return s, p.err
 	}
 

@@ -127,7 +127,7 @@ func eachRow(rows flight.MessageReader, f func(wire.Parameters) error) error {
 	for rows.Next() {
 		batch := rows.RecordBatch()
 		for i := 0; i < int(batch.NumRows()) && batch.NumCols() > 0; i++ {
-			row, err := wire.ParametersOf(batch, i)
+			row, err := wire.ParametersOf(batch.NewSlice(int64(i), int64(i)+1))
 			if err != nil {
 				return fault.Errorf(fault.InvalidArgument, "invalid parameters: %w", err)
 			}

@@ -13,6 +13,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
@@ -48,7 +49,9 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 
-	opts := []grpc.ServerOption{grpc.MaxRecvMsgSize(maxMessage), grpc.ChainUnaryInterceptor(plainUnary), grpc.ChainStreamInterceptor(plainStream)}
+	opts := []grpc.ServerOption{
+		grpc.MaxRecvMsgSize(maxMessage), grpc.StatsHandler(sessions{}), grpc.ChainUnaryInterceptor(plainUnary), grpc.ChainStreamInterceptor(plainStream),
+	}
 	if cfg.TLS != nil {
 		opts = append(opts, grpc.Creds(credentials.NewTLS(cfg.TLS)))
 	}
@@ -103,6 +106,12 @@ func (s *service) describe(version string) error {
 
 // node returns a cluster client that uses the Flight SQL call's access token. The caller must release it.
 func (s *service) node(ctx context.Context) (*client.Client, func(), error) {
-	token, _ := flight.AuthFromContext(ctx).(string) // none without tokens
-	return s.clients.get(ctx, token)
+	return s.clients.get(ctx, accessToken(ctx))
+}
+
+// accessToken returns the call's access token, or "" on a server without tokens.
+func accessToken(ctx context.Context) string {
+	bearer, _ := flight.AuthFromContext(ctx).(string)
+	token, _, _ := strings.Cut(bearer, zoneSeparator)
+	return token
 }

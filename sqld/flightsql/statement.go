@@ -29,14 +29,14 @@ type ticket struct {
 
 var countSchema = arrow.NewSchema([]arrow.Field{{Name: "count", Type: arrow.PrimitiveTypes.Int64}}, nil)
 
-// start returns a ticket for a statement's result. A write runs immediately, because clients that ignore its result may never
+// start returns a ticket for a statement's result. A write or SET runs immediately, because clients that ignore its result may never
 // redeem the ticket, or may cancel it. A write with RETURNING is deferred like a query.
 func (s *service) start(ctx context.Context, statement wire.Statement, transaction []byte, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
 	ctx = within(ctx, transaction)
 	t := ticket{Query: statement, Transaction: transaction}
 	found := countSchema
 	var err error
-	if syntax.First(statement.SQL).ReturnsRows() {
+	if outline := syntax.First(statement.SQL); outline.ReturnsRows() && outline.Verb() != "SET" && outline.Verb() != "RESET" {
 		found, err = s.schemaOf(ctx, statement)
 		t.Query.ID = rand.Text() // makes a second use of a write's ticket a no-op
 	} else {
@@ -91,7 +91,7 @@ func (s *service) schemaOf(ctx context.Context, statement wire.Statement) (*arro
 		return nil, err
 	}
 	defer release()
-	return node.Schema(ctx, statement)
+	return node.Schema(ctx, inSession(ctx, statement))
 }
 
 // info returns the FlightInfo for a result with a single endpoint.
@@ -109,7 +109,7 @@ func (s *service) run(ctx context.Context, statement wire.Statement) (*arrow.Sch
 	if err != nil {
 		return nil, nil, err
 	}
-	result, err := node.Execute(ctx, statement)
+	result, err := execute(ctx, node, statement)
 	if err != nil {
 		release()
 		return nil, nil, err
@@ -122,6 +122,15 @@ func (s *service) run(ctx context.Context, statement wire.Statement) (*arrow.Sch
 		sendBatches(ctx, result, chunks)
 	}()
 	return result.Schema(), chunks, nil
+}
+
+// execute runs a statement in the call's session.
+func execute(ctx context.Context, node *client.Client, statement wire.Statement) (*client.Result, error) {
+	result, err := node.Execute(ctx, inSession(ctx, statement))
+	if err != nil {
+		return nil, err
+	}
+	return result, adoptZone(ctx, result)
 }
 
 // sendBatches streams a result to a channel, and stops if the client disconnects.
@@ -153,7 +162,7 @@ func (s *service) update(ctx context.Context, statement wire.Statement) (int64, 
 		return 0, err
 	}
 	defer release()
-	result, err := node.Execute(ctx, statement)
+	result, err := execute(ctx, node, statement)
 	if err != nil {
 		return 0, err
 	}

@@ -68,12 +68,13 @@ func testData(t testing.TB, parts ...string) string {
 
 // node is a running `tarn server`.
 type node struct {
-	t    testing.TB
-	dir  string
-	addr string
-	http string // address; empty without one
-	cmd  *exec.Cmd
-	log  *bytes.Buffer
+	t     testing.TB
+	dir   string
+	addr  string
+	http  string // address; empty without one
+	cmd   *exec.Cmd
+	log   *bytes.Buffer
+	lines chan string // the first lines of output after the ready line
 }
 
 var readyLine = regexp.MustCompile(`ready at ([^ ,]+)(?:, http ([^ ,]+))?`)
@@ -81,7 +82,7 @@ var readyLine = regexp.MustCompile(`ready at ([^ ,]+)(?:, http ([^ ,]+))?`)
 // startNode runs a server in dir on a free port until the test ends.
 func startNode(t testing.TB, dir string, flags ...string) *node {
 	t.Helper()
-	n := &node{t: t, dir: dir, log: &bytes.Buffer{}}
+	n := &node{t: t, dir: dir, log: &bytes.Buffer{}, lines: make(chan string, 8)}
 	args := append([]string{"server", "--dir", dir, "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--sqld", "none"}, flags...)
 	n.cmd = exec.Command(bin, args...)
 	n.cmd.Stderr = n.log
@@ -100,7 +101,11 @@ func startNode(t testing.TB, dir string, flags ...string) *node {
 			n.addr = m[1]
 			n.http = m[2]
 			go func() { // keep the pipe empty
+				defer close(n.lines)
 				for lines.Scan() {
+					if len(n.lines) < cap(n.lines) {
+						n.lines <- lines.Text()
+					}
 				}
 			}()
 			return n

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -208,12 +207,12 @@ func (r *logicRunner) clear() {
 	all, err := r.client.List(r.Context())
 	for _, t := range all.Tables {
 		if err == nil {
-			_, err = r.answer(r.Context(), "DROP TABLE "+expr.Col(t.Name).String())
+			_, err = r.client.SQL(r.Context(), "DROP TABLE "+expr.Col(t.Name).String())
 		}
 	}
 	for _, name := range all.Schemas {
 		if err == nil && !wire.IsDefaultSchema(name) {
-			_, err = r.answer(r.Context(), "DROP SCHEMA IF EXISTS "+name)
+			_, err = r.client.SQL(r.Context(), "DROP SCHEMA IF EXISTS "+name)
 		}
 	}
 	if err != nil {
@@ -238,12 +237,7 @@ func (r *logicRunner) statement(record logicRecord) error {
 	if r.nullsFirst {
 		text = orderAtEnd.ReplaceAllString(text, "$0 NULLS FIRST")
 	}
-	session := r.session(record)
-	var got []string
-	done, err := session.Transact(r.Context(), text)
-	if !done {
-		got, err = r.answer(session.In(r.Context()), text)
-	}
+	got, err := rowsOfResult(r.session(record).Execute(r.Context(), text))
 	fails := record.words[1] == "error"
 	switch {
 	case fails && err == nil && len(r.sessions) > 1:
@@ -273,10 +267,9 @@ var orderAtEnd = regexp.MustCompile(`(?is)\border\s+by\s[^;]+$`)
 // With Tarn a single statement does not wait, and the transaction fails.
 const conflictsLate = "a single statement is faster than an open transaction"
 
-// answer returns the rows of a statement, with tabs between cells.
-func (r *logicRunner) answer(ctx context.Context, text string) (rows []string, err error) {
-	result, err := r.client.SQL(ctx, text)
-	if err != nil {
+// rowsOfResult returns the rows of a statement, with tabs between cells.
+func rowsOfResult(result *client.Result, err error) (rows []string, _ error) {
+	if result == nil {
 		return nil, err
 	}
 	for batch, err := range result.Batches() {

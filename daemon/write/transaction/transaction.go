@@ -50,6 +50,7 @@ type entry struct {
 	*replica.Transaction
 	id, user   string
 	savepoints []savepoint
+	failure    error // the error that has aborted the transaction, or nil
 	release    func()
 	timer      *time.Timer   // rolls back the idle transaction
 	running    int           // number of running statements
@@ -111,11 +112,31 @@ func (o *Open) find(user, id string) (*entry, error) {
 	return e, nil
 }
 
+// findActive is like find, but rejects an aborted transaction.
+func (o *Open) findActive(user, id string) (*entry, error) {
+	e, err := o.find(user, id)
+	if err == nil && e.failure != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "the transaction is aborted by an earlier error: %s", fault.FromError(e.failure).Message).
+			WithHint("ROLLBACK, or ROLLBACK TO a savepoint")
+	}
+	return e, err
+}
+
+// Abort records that a statement has failed. As in PostgreSQL, the transaction then accepts only a rollback, complete or to a
+// savepoint, because its earlier statements must not be committed without the failed statement.
+func (o *Open) Abort(user, id string, failure error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if e, err := o.findActive(user, id); err == nil {
+		e.failure = failure
+	}
+}
+
 // Enter returns the context for a statement in a transaction. Call leave when the statement has ended.
 func (o *Open) Enter(ctx context.Context, user, id string) (_ context.Context, leave func(), err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	e, err := o.find(user, id)
+	e, err := o.findActive(user, id)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -147,6 +168,11 @@ func (o *Open) Commit(ctx context.Context, user, id string) error {
 		return o.committedBefore(ctx, id)
 	}
 	defer e.forget()
+	if e.failure != nil {
+		o.Discard(e.Changes())
+		return fault.Errorf(fault.InvalidArgument, "the transaction was rolled back, because a statement had failed: %s", fault.FromError(e.failure).Message).
+			WithHint("run the transaction again; to continue after an error, use SAVEPOINT and ROLLBACK TO")
+	}
 	return o.CommitChanges(ctx, e.Transaction, e.id)
 }
 
@@ -191,7 +217,7 @@ func (o *Open) end(user, id string) (*entry, error) {
 func (o *Open) Save(user, id, name string) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	e, err := o.find(user, id)
+	e, err := o.findActive(user, id)
 	if err != nil {
 		return err
 	}
@@ -212,6 +238,7 @@ func (o *Open) RollBackTo(user, id, name string) error {
 	}
 	o.Discard(e.Transaction.RollBack(e.savepoints[i].at))
 	e.savepoints = e.savepoints[:i+1]
+	e.failure = nil
 	return nil
 }
 
@@ -219,6 +246,9 @@ func (o *Open) RollBackTo(user, id, name string) error {
 func (o *Open) Release(user, id, name string) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if _, err := o.findActive(user, id); err != nil {
+		return err
+	}
 	e, i, err := o.savepoint(user, id, name)
 	if err == nil {
 		e.savepoints = e.savepoints[:i]

@@ -1,14 +1,14 @@
-// Package session handles transaction control statements, like a connection to a conventional database:
+// Package session keeps a transaction and a time zone between statements, like a connection to a conventional database:
 //
 //	s := session.New(c)
-//	done, err := s.Transact(ctx, text)    // true after BEGIN, COMMIT, ROLLBACK, SAVEPOINT, RELEASE
-//	result, err := c.SQL(s.In(ctx), text) // all other statements
+//	result, err := s.Execute(ctx, text) // result is nil after BEGIN, COMMIT, SAVEPOINT, SET and so on
 package session
 
 import (
 	"context"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -18,7 +18,8 @@ type Session struct {
 	c  *client.Client
 	tx *client.Transaction // nil: none is open
 
-	readOnly bool // the open transaction may change nothing
+	readOnly bool   // the open transaction may change nothing
+	timeZone string // "": UTC
 }
 
 // New returns a session without a transaction.
@@ -43,33 +44,42 @@ func (s *Session) Close(ctx context.Context) error {
 	return s.end(func(tx *client.Transaction) error { return tx.Rollback(ctx) })
 }
 
-// Transact runs text if it is a transaction control statement. Otherwise done is false. It rejects writes in a read-only transaction.
-func (s *Session) Transact(ctx context.Context, text string) (done bool, err error) {
-	all := syntax.Split(text)
-	if len(all) != 1 {
-		return false, nil
+// Execute runs one statement. The result is nil if the statement only changes the session.
+func (s *Session) Execute(ctx context.Context, text string) (*client.Result, error) {
+	statement := syntax.First(text)
+	control, err := syntax.ParseControl(statement)
+	switch {
+	case err != nil:
+		return nil, fault.Errorf(fault.Unsupported, "%w", err)
+	case control != nil:
+		return nil, s.control(ctx, control)
+	case s.Open() && s.readOnly && statement.IsWrite():
+		return nil, fault.Errorf(fault.InvalidArgument, "cannot execute %s in a read-only transaction", statement.Verb()).WithHint("ROLLBACK, and BEGIN without READ ONLY")
 	}
-	st := all[0]
-	name := st.Tokens[len(st.Tokens)-1].Name()
-	switch st.Word(0) {
-	case "BEGIN", "START":
-		return true, s.begin(ctx, st.AccessMode() == "READ ONLY")
-	case "COMMIT", "END":
-		return true, s.end(func(tx *client.Transaction) error { return tx.Commit(ctx) })
-	case "ROLLBACK", "ABORT":
-		if st.Word(1) == "TO" || st.Word(2) == "TO" {
-			return true, s.inside(func(tx *client.Transaction) error { return tx.RollbackTo(ctx, name) })
-		}
-		return true, s.end(func(tx *client.Transaction) error { return tx.Rollback(ctx) })
-	case "SAVEPOINT":
-		return true, s.inside(func(tx *client.Transaction) error { return tx.Save(ctx, name) })
-	case "RELEASE":
-		return true, s.inside(func(tx *client.Transaction) error { return tx.Release(ctx, name) })
+
+	result, err := s.c.Execute(s.In(ctx), wire.Statement{SQL: text, TimeZone: s.timeZone, Session: true})
+	if err != nil || result.TimeZone() == "" {
+		return result, err
 	}
-	if s.Open() && s.readOnly && syntax.First(text).IsWrite() {
-		return false, fault.Errorf(fault.InvalidArgument, "cannot execute %s in a read-only transaction", syntax.First(text).Verb()).WithHint("ROLLBACK, and BEGIN without READ ONLY")
+	s.timeZone = result.TimeZone()
+	return nil, nil
+}
+
+// control runs a transaction control statement.
+func (s *Session) control(ctx context.Context, c *syntax.Control) error {
+	switch c.Action {
+	case syntax.Begin:
+		return s.begin(ctx, c.ReadOnly)
+	case syntax.Commit:
+		return s.end(func(tx *client.Transaction) error { return tx.Commit(ctx) })
+	case syntax.Rollback:
+		return s.end(func(tx *client.Transaction) error { return tx.Rollback(ctx) })
+	case syntax.RollbackTo:
+		return s.inside(func(tx *client.Transaction) error { return tx.RollbackTo(ctx, c.Savepoint) })
+	case syntax.Savepoint:
+		return s.inside(func(tx *client.Transaction) error { return tx.Save(ctx, c.Savepoint) })
 	}
-	return false, nil
+	return s.inside(func(tx *client.Transaction) error { return tx.Release(ctx, c.Savepoint) })
 }
 
 func (s *Session) begin(ctx context.Context, readOnly bool) error {

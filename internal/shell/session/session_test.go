@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-func TestReadOnly(t *testing.T) {
+func TestSession(t *testing.T) {
 	n, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
@@ -23,22 +23,35 @@ func TestReadOnly(t *testing.T) {
 	s := New(c)
 	for _, test := range []struct {
 		text string
-		done bool
+		rows bool
 		code fault.Code
 	}{
-		{"BEGIN READ ONLY", true, ""},
-		{"SELECT 1", false, ""},
+		{"CREATE TABLE t (id INT)", true, ""},
+		{"BEGIN READ ONLY", false, ""},
+		{"SELECT id FROM t", true, ""},
 		{"DELETE FROM t", false, fault.InvalidArgument},
 		{"WITH a AS (SELECT 1) DELETE FROM t", false, fault.InvalidArgument},
-		{"COMMIT", true, ""},
-		{"DELETE FROM t", false, ""}, // it is for the caller to run it
-		{"BEGIN ISOLATION LEVEL READ COMMITTED", true, ""},
-		{"DELETE FROM t", false, ""},
-		{"ROLLBACK", true, ""},
+		{"ROLLBACK", false, ""},
+		{"BEGIN ISOLATION LEVEL READ COMMITTED", false, ""},
+		{"DROP TABLE t", true, ""},
+		{"DELETE FROM t", false, fault.TableNotFound},
+		{"COMMIT", false, fault.InvalidArgument},
+		{"DELETE FROM t", true, ""}, // DROP TABLE was rolled back
+		{"SET TimeZone = 'Asia/Tokyo'", false, ""},
 	} {
-		done, err := s.Transact(t.Context(), test.text)
-		if done != test.done || test.code == "" && err != nil || test.code != "" && !fault.IsCode(err, test.code) {
-			t.Errorf("%s: got %v, %v; want %v, %q", test.text, done, err, test.done, test.code)
+		result, err := s.Execute(t.Context(), test.text)
+		if (result != nil) != test.rows || test.code == "" && err != nil || test.code != "" && !fault.IsCode(err, test.code) {
+			t.Errorf("%s: got %v, %v; want a result: %v, code %q", test.text, result, err, test.rows, test.code)
+		}
+	}
+
+	result, err := s.Execute(t.Context(), "SHOW TimeZone")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for batch, err := range result.Batches() {
+		if err != nil || batch.Column(0).ValueStr(0) != "Asia/Tokyo" {
+			t.Errorf("SHOW TimeZone: got %v, %v", batch, err)
 		}
 	}
 }

@@ -169,13 +169,21 @@ func numberEnd(text string) int {
 		switch {
 		case isDigit(c) || c == '.':
 		case c == '_' && next != "" && isDigit(next[0]):
-		case c|0x20 == 'e' && (next == "" || !isLetter(next[0])):
+		case c|0x20 == 'e' && startsExponent(next):
 		case (c == '+' || c == '-') && text[i-1]|0x20 == 'e':
 		default:
 			return i
 		}
 	}
 	return len(text)
+}
+
+// startsExponent reports whether text starts with a digit after an optional sign.
+func startsExponent(text string) bool {
+	if text != "" && (text[0] == '+' || text[0] == '-') {
+		text = text[1:]
+	}
+	return text != "" && isDigit(text[0])
 }
 
 func runEnd(text string, in func(byte) bool) int {

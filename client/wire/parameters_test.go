@@ -1,0 +1,77 @@
+package wire
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/schema"
+)
+
+func sampleParameters(t testing.TB) Parameters {
+	values := Parameters{array.NewNull(1)}
+	for _, sample := range []struct {
+		typ  arrow.DataType
+		json string
+	}{
+		{arrow.PrimitiveTypes.Uint64, `["18446744073709551615"]`}, {arrow.BinaryTypes.String, `["it's"]`}, {arrow.PrimitiveTypes.Float32, `[null]`},
+		{arrow.ListOf(arrow.PrimitiveTypes.Int16), `[[1, null]]`}, {arrow.FixedWidthTypes.Timestamp_ns, `[1]`},
+	} {
+		value, _, err := array.FromJSON(memory.DefaultAllocator, sample.typ, strings.NewReader(sample.json))
+		if err != nil {
+			t.Fatal(err)
+		}
+		values = append(values, value)
+	}
+	return values
+}
+
+func TestParametersRoundTrip(t *testing.T) {
+	want := sampleParameters(t)
+	text, err := json.Marshal(want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got Parameters
+	if err := json.Unmarshal(text, &got); err != nil || len(got) != len(want) {
+		t.Fatalf("got %v, %v; want %v", got, err, want)
+	}
+	for i := range want {
+		if !array.Equal(got[i], want[i]) {
+			t.Errorf("$%d is %v of type %s; want %v of type %s", i+1, got[i], got[i].DataType(), want[i], want[i].DataType())
+		}
+	}
+}
+
+// FuzzParameters: decoded parameters are safe to read, whatever the stream.
+func FuzzParameters(f *testing.F) {
+	text, _ := json.Marshal(sampleParameters(f))
+	var stream []byte
+	if err := json.Unmarshal(text, &stream); err != nil {
+		f.Fatal(err)
+	}
+	for i := 0; i < len(stream); i += 4 {
+		damaged := append([]byte(nil), stream...)
+		damaged[i] ^= 0x81
+		f.Add(damaged)
+	}
+
+	f.Fuzz(func(t *testing.T, stream []byte) {
+		text, _ := json.Marshal(stream)
+		var values Parameters
+		if json.Unmarshal(text, &values) != nil {
+			return
+		}
+		for _, v := range values {
+			if v.Len() != 1 {
+				t.Fatalf("a parameter has %d elements", v.Len())
+			}
+			if v.DataType().ID() != arrow.NULL && v.IsValid(0) {
+				schema.JSONOf(v)(nil, 0)
+			}
+		}
+	})
+}

@@ -1,0 +1,62 @@
+package flightsql
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"sync/atomic"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/stats"
+)
+
+// A Flight SQL session is a gRPC connection, and its only setting is the time zone. Drivers reconnect silently, so SET TimeZone
+// also returns the zone as part of a new bearer token, which the ADBC and JDBC drivers send with all later calls.
+
+// zoneSeparator is between the access token and the time zone in a bearer token.
+const zoneSeparator = ";time-zone="
+
+// sessions is a stats.Handler that gives each connection a session.
+type sessions struct{}
+
+type sessionKey struct{}
+
+// session holds the time zone that SET TimeZone has chosen on a connection.
+type session struct{ zone atomic.Value }
+
+func (sessions) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
+	return context.WithValue(ctx, sessionKey{}, &session{})
+}
+
+func (sessions) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
+func (sessions) HandleConn(context.Context, stats.ConnStats)                     {}
+func (sessions) HandleRPC(context.Context, stats.RPCStats)                       {}
+
+// inSession returns a statement with the settings of the call's session. The zone defaults to wire.TimeZoneHeader.
+func inSession(ctx context.Context, statement wire.Statement) wire.Statement {
+	_, inToken, _ := strings.Cut(header(ctx, "authorization"), zoneSeparator)
+	inConnection, _ := ctx.Value(sessionKey{}).(*session).zone.Load().(string)
+	statement.TimeZone = cmp.Or(inToken, inConnection, header(ctx, wire.TimeZoneHeader))
+	statement.Session = true
+	return statement
+}
+
+// adoptZone stores the time zone in the call's session if result is from SET TimeZone.
+func adoptZone(ctx context.Context, result *client.Result) error {
+	zone := result.TimeZone()
+	if zone == "" {
+		return nil
+	}
+	ctx.Value(sessionKey{}).(*session).zone.Store(zone)
+	return grpc.SetHeader(ctx, metadata.Pairs("authorization", "Bearer "+accessToken(ctx)+zoneSeparator+zone))
+}
+
+func header(ctx context.Context, name string) string {
+	if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
