@@ -8,6 +8,7 @@ import re
 import threading
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any, TypeVar
 
 import pyarrow.flight as flight
@@ -28,12 +29,20 @@ CONNECT_SECONDS = 5.0
 _suspect = (b"tarn-suspect", b"1")
 
 
+@dataclass
+class Session:
+    """The settings that a connection shares with its transactions."""
+
+    time_zone: str = "UTC"
+
+
 class Connection:
     """A connection to the first reachable node in a list. It is safe for concurrent use."""
 
     def __init__(self, addresses: str, credentials: Credentials) -> None:
         self.addresses = [address.strip() for address in addresses.split(",")]
         self.credentials = credentials
+        self.session = Session()
         self._headers = credentials.headers()
         self._options = credentials.options()
         self._lock = threading.Lock()

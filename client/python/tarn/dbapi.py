@@ -15,8 +15,7 @@ Each statement is a commit of its own, unless the connection has autocommit=Fals
 from __future__ import annotations
 
 import datetime as dt
-import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 import pyarrow as pa
@@ -33,9 +32,8 @@ from .error import (
     OperationalError,
     ProgrammingError,
 )
-from .parameters import bind
 from .result import Result, rows_of
-from .statement import is_change, returns_rows
+from .statement import Statement
 from .transaction import Transaction
 
 __all__ = [
@@ -156,11 +154,9 @@ class Connection:
         self.close()
 
 
-# The VALUES of an INSERT with one row of parameters.
-_one_row = re.compile(r"(\s*INSERT\s+INTO\b.*?\bVALUES\s*)(\((?:\s*\?\s*,)*\s*\?\s*\))\s*;?\s*", re.I | re.S)
-
-# The maximum length of a statement that executemany builds, in characters. A node accepts 1 MiB.
-_MOST_TEXT = 500_000
+# Limits for one statement of executemany: parameter values, and their approximate bytes. A node accepts 16 MiB in base64.
+_MAX_VALUES = 20_000
+_MAX_BYTES = 2 << 20
 
 
 class Cursor:
@@ -175,16 +171,19 @@ class Cursor:
         self._rows: Iterator[tuple[Any, ...]] = iter(())
         self._closed = False
 
-    def execute(self, operation: str, parameters: Sequence[Any] = ()) -> Cursor:
-        """Runs a statement. Each parameter takes the place of a ?."""
+    def execute(self, operation: str, parameters: Sequence[Any] | None = None) -> Cursor:
+        """Runs a statement. Each parameter is the value of a ?."""
+        return self._execute(operation, [() if parameters is None else parameters])
+
+    def _execute(self, operation: str, rows: Sequence[Sequence[Any]]) -> Cursor:
         if self._closed:
             raise InterfaceError("the cursor is closed", "INVALID_ARGUMENT")
         self._end()
         self.rowcount = -1
-        result = self.connection._within().sql(operation, parameters)
-        if is_change(operation):
-            self.connection._changed = True
-        if is_change(operation) and not returns_rows(operation):
+        statement = Statement(self.connection._within()._connection, operation, rows)
+        result = Result(statement)
+        self.connection._changed |= statement.is_write
+        if statement.is_count:
             written = result.fetchall()  # nothing, for a statement without rows
             self.rowcount = written[0][0] if written else -1
             return self
@@ -193,18 +192,22 @@ class Cursor:
         self._rows = (row for batch in result for row in rows_of(batch))
         return self
 
-    def executemany(self, operation: str, seq_of_parameters: Sequence[Sequence[Any]]) -> Cursor:
+    def executemany(self, operation: str, seq_of_parameters: Iterable[Sequence[Any]]) -> Cursor:
         """Runs a statement for each element. For INSERT … VALUES (?, …), many rows go into one statement."""
-        insert = _one_row.fullmatch(operation)
         count = 0
-        if insert is None:
-            for parameters in seq_of_parameters:
-                count += max(0, self.execute(operation, parameters).rowcount)
-        else:
-            for rows in _groups(insert[2], seq_of_parameters):
-                count += self.execute(insert[1] + rows).rowcount
+        for group in _groups(seq_of_parameters):
+            for rows in [group] if self._repeats(operation, group) else [[row] for row in group]:
+                count += max(0, self._execute(operation, rows).rowcount)
         self.rowcount = count
         return self
+
+    def _repeats(self, operation: str, rows: Sequence[Sequence[Any]]) -> bool:
+        """Reports whether the node runs a statement for many rows of parameters at once."""
+        try:
+            self.connection._within()._describe(operation, rows[:2])
+        except NotSupportedError:
+            return False
+        return True
 
     def fetchone(self) -> tuple[Any, ...] | None:
         """Returns the next row, or None at the end."""
@@ -258,17 +261,20 @@ def _digits(kind: pa.DataType) -> tuple[int | None, int | None]:
     return (kind.precision, kind.scale) if pa.types.is_decimal(kind) else (None, None)
 
 
-def _groups(row: str, values: Sequence[Sequence[Any]]) -> Iterator[str]:
-    """Yields comma-separated VALUES rows, in groups that fit into one statement."""
-    group: list[str] = []
+def _groups(rows: Iterable[Sequence[Any]]) -> Iterator[list[Sequence[Any]]]:
+    """Yields rows of parameters in groups that fit into one statement."""
+    group: list[Sequence[Any]] = []
+    values = 0
     size = 0
-    for parameters in values:
-        text = bind(row, parameters)
-        if group and size + len(text) > _MOST_TEXT:
-            yield ", ".join(group)
+    for row in rows:
+        row_size = sum(len(value if isinstance(value, (str, bytes)) else str(value)) for value in row)
+        if group and (values + len(row) > _MAX_VALUES or size + row_size > _MAX_BYTES):
+            yield group
             group = []
+            values = 0
             size = 0
-        group.append(text)
-        size += len(text)
+        group.append(row)
+        values += max(1, len(row))
+        size += row_size
     if group:
-        yield ", ".join(group)
+        yield group

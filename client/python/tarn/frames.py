@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 import pyarrow.compute as pc
 
 from .error import error
+from .types import cast
+from .values import ConversionFailure, array_of, imported
 
 if TYPE_CHECKING:
     import pandas
@@ -21,22 +22,25 @@ def to_arrow(rows: Any, index: bool | None = None) -> pa.Table:
     index says what happens to the index of a pandas.DataFrame: True sends it as columns, False omits it. None
     omits a default row-number index, and is an error for any other index.
     """
-    pandas = sys.modules.get("pandas")  # whoever has a DataFrame has imported it
+    pandas = imported("pandas")
+    polars = imported("polars")
     try:
         if pandas is not None and isinstance(rows, pandas.DataFrame):
             table = _from_pandas(rows, index)
+        elif polars is not None and isinstance(rows, polars.DataFrame) and polars.Object in rows.dtypes:
+            table = _from_columns(rows.to_dict())
         elif isinstance(rows, pa.RecordBatch):
             table = pa.Table.from_batches([rows])
         elif isinstance(rows, pa.Table) or hasattr(rows, "__arrow_c_stream__"):
             table = pa.table(rows)
         elif isinstance(rows, Mapping):
-            table = pa.table(dict(rows))
+            table = _from_columns(rows)
         elif isinstance(rows, Sequence) and all(isinstance(row, Mapping) for row in rows):
             names = dict.fromkeys(name for row in rows for name in row)  # Arrow would take only those of the first row
-            table = pa.table({name: [row.get(name) for row in rows] for name in names})
+            table = _from_columns({name: [row.get(name) for row in rows] for name in names})
         else:
             raise error("INVALID_ARGUMENT", f"rows cannot be a {type(rows).__name__}", "pass a DataFrame, a pyarrow.Table, or a list of dicts")
-    except (pa.ArrowException, TypeError, ValueError, OverflowError) as cause:
+    except ConversionFailure as cause:
         raise error("BAD_INPUT", f"the rows cannot be sent: {_message(cause)}", "each column needs a unique name and values of a single type; try astype(str)") from cause
 
     for field in table.schema:
@@ -53,7 +57,40 @@ def _from_pandas(frame: pandas.DataFrame, index: bool | None) -> pa.Table:
         raise error("INVALID_ARGUMENT", f"the DataFrame has {what}, which is not a column", "index=True sends it, index=False omits it")
     if index:
         frame = frame.reset_index()
-    return pa.Table.from_pandas(frame, preserve_index=False)
+    if not frame.columns.is_unique:
+        raise ValueError(f"duplicate column names: {list(frame.columns[frame.columns.duplicated()])}")
+    return _from_columns({str(name): values for name, values in frame.items()})
+
+
+def _from_columns(columns: Mapping[str, Any]) -> pa.Table:
+    pandas = imported("pandas")
+    indexes = [values.index for values in columns.values() if pandas is not None and isinstance(values, pandas.Series)]
+    if not all(index.equals(indexes[0]) for index in indexes):
+        raise error("INVALID_ARGUMENT", "the Series have different indexes, so their rows do not correspond", "pass pandas.DataFrame(columns)")
+
+    arrays = {}
+    for name, values in columns.items():
+        if isinstance(values, (str, bytes, bytearray, Mapping, Set)) or not hasattr(values, "__iter__"):
+            hint = 'pass the DataFrame itself, or to_dict("list"); write a single row as [{…}]'
+            raise error("INVALID_ARGUMENT", f'column "{name}" is a {type(values).__name__}, not a list of values', hint)
+        try:
+            arrays[name] = _column(values)
+        except ConversionFailure as cause:
+            raise ValueError(f'column "{name}": {_message(cause)}') from cause
+    return pa.table(arrays)
+
+
+def _column(values: Any) -> pa.Array | pa.ChunkedArray:
+    """Returns a list, or an array or Series of any library, as an Arrow column."""
+    if isinstance(values, (pa.Array, pa.ChunkedArray)):
+        return values
+    library = type(values).__module__.partition(".")[0]
+    has_objects = str(getattr(values, "dtype", "object")).lower() == "object"
+    if library == "pandas" and has_objects:  # NaN is a missing value there
+        return array_of([None if missing else value for value, missing in zip(values.tolist(), values.isna().tolist())])
+    if has_objects:
+        return array_of(list(values))
+    return pa.chunked_array(values) if library == "polars" else pa.array(values)
 
 
 def _message(cause: BaseException) -> str:
@@ -62,12 +99,12 @@ def _message(cause: BaseException) -> str:
 
 
 def to_pandas(table: pa.Table, exact: bool) -> pandas.DataFrame:
-    """Returns a table as a DataFrame. Unless exact, it converts decimals to floats, dates to timestamps and intervals to durations."""
+    """Returns a table as a DataFrame. Unless exact, it converts decimals to floats or integers, dates to timestamps and intervals to durations."""
     if not exact:
         table = with_durations(table)
         for i, field in enumerate(table.schema):
             if pa.types.is_decimal(field.type) and _fit_floats(table.column(i)):
-                table = table.set_column(i, field.name, table.column(i).cast(pa.float64()))
+                table = table.set_column(i, field.name, cast(table.column(i), pa.float64() if field.type.scale else pa.int64()))
 
     unchanged = {i: values for i, column in enumerate(table.columns) if (values := _unchanged(column)) is not None}
     for i in unchanged:  # pyarrow cannot convert some of these at all

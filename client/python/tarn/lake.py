@@ -15,10 +15,9 @@ from .credentials import Credentials
 from .error import Error, error
 from .frames import to_arrow
 from .interrupt import interruptible
-from .parameters import bind
 from .program import find_program, flags, run_program
 from .result import Result
-from .statement import Statement
+from .statement import Statement, request
 from .table import Table
 from .types import conform, type_text
 
@@ -44,25 +43,31 @@ def connect(address: str = "", *, cert: str = "", token: str = "", ca: str = "",
 class Lake:
     """A connection to a cluster. It is safe for concurrent use."""
 
+    _caches_schemas = True
+
     def __init__(self, connection: Connection, program: str = "") -> None:
         self._connection = connection
         self._program = program
         self._appender = Appender(connection)
         self._schemas: dict[str, pa.Schema] = {}  # cached schemas of the tables that append has written to
 
-    def sql(self, text: str, parameters: Sequence[Any] = ()) -> Result:
+    def sql(self, text: str, parameters: Sequence[Any] | None = None) -> Result:
         """Runs an SQL statement.
 
             lake.sql("SELECT country, sum(total) FROM orders WHERE total > ? GROUP BY 1", [100]).df()
 
-        Each parameter takes the place of a ?, or of $1, $2 and so on. A statement that changes tables is committed when
+        Parameters are the typed values of each ?, or of $1, $2 and so on. A statement that changes tables is committed when
         sql returns, and takes effect only once, even if the node fails. Ctrl-C cancels the statement on the node.
+        SET TimeZone applies to all later statements of this Lake.
         """
-        return Result(Statement(self._connection, bind(text, parameters) if parameters else text))
+        return Result(Statement(self._connection, text, [() if parameters is None else parameters]))
 
-    def schema(self, text: str) -> pa.Schema:
+    def schema(self, text: str, parameters: Sequence[Any] = ()) -> pa.Schema:
         """Returns the columns that a query would return, without running it."""
-        command = flight.FlightDescriptor.for_command(text.encode())
+        return self._describe(text, [parameters])
+
+    def _describe(self, text: str, rows: Sequence[Sequence[Any]]) -> pa.Schema:
+        command = flight.FlightDescriptor.for_command(request(self._connection, text, rows))
 
         def call(client: flight.FlightClient, headers: Headers) -> pa.Schema:
             return client.get_schema(command, self._connection.call_options(headers)).schema
@@ -98,7 +103,7 @@ class Lake:
         """
         sent = to_arrow(rows, index)
         change = Change(mode, where)
-        known = self._schemas.get(table)
+        known = self._schemas.get(table) if self._caches_schemas else None
         if known is None:
             known = self._schemas[table] = self._target(table, sent, create)
         try:
@@ -108,7 +113,7 @@ class Lake:
             if failure.code not in ("SCHEMA_MISMATCH", "TABLE_NOT_FOUND"):
                 raise
             current = self._target(table, sent, create)
-            if current == known:
+            if current == known and failure.code != "TABLE_NOT_FOUND":
                 raise
         return self._appender.append(table, conform(sent, current), key, timeout, change)  # the table has changed since the last call
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
+import json
 import time
 import uuid
-from collections.abc import Callable, Iterator
-from typing import TypeVar
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
 
 import pyarrow as pa
 import pyarrow.flight as flight
@@ -14,55 +14,44 @@ import pyarrow.flight as flight
 from .connection import Connection, Headers, waited
 from .error import Error, FlightFailure, error, from_flight
 from .interrupt import interruptible
+from .parameters import encode
 
 T = TypeVar("T")
 
-_changes = {"ALTER", "CREATE", "DELETE", "DROP", "INSERT", "MERGE", "TRUNCATE", "UPDATE"}
 
-# Comments, texts, names in quotes, words, brackets and commas.
-_parts = re.compile(r"--[^\n]*|/\*.*?\*/|'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|[^\W\d]\w*|[(),]", re.S)
-
-
-def _words(text: str) -> Iterator[str]:
-    """Yields the parts of a statement in capitals, without comments."""
-    for part in _parts.finditer(text):
-        if not part[0].startswith(("--", "/*")):
-            yield part[0].upper()
-
-
-def is_change(text: str) -> bool:
-    """Reports whether a statement changes tables, by its first word, or the first one after WITH."""
-    words = _words(text)
-    first = next(words, "")
-    if first != "WITH":
-        return first in _changes
-    depth = 0
-    last = ""
-    for word in words:
-        if depth == 0 and last == ")" and word not in ("AS", ","):
-            return word in _changes
-        depth += (word == "(") - (word == ")")
-        last = word
-    return False
-
-
-def returns_rows(text: str) -> bool:
-    """Reports whether a statement that changes tables has RETURNING."""
-    return "returning" in text.lower() and "RETURNING" in _words(text)
+def request(connection: Connection, text: str, rows: Sequence[Sequence[Any]]) -> bytes:
+    """Returns a statement as a Flight ticket or command. rows has the parameter values of each execution."""
+    if not isinstance(text, str):
+        raise error("INVALID_ARGUMENT", f"the statement cannot be a {type(text).__name__}", "pass SQL as a str")
+    fields: dict[str, Any] = {"sql": text, "time_zone": connection.session.time_zone, "session": True}
+    if any(len(row) for row in rows):
+        fields["parameters"] = encode(rows)
+    if len(rows) > 1:
+        fields["repeat"] = len(rows)
+    try:
+        return json.dumps(fields, ensure_ascii=False).encode()
+    except UnicodeEncodeError as cause:
+        raise error("INVALID_ARGUMENT", f"the statement is not valid Unicode: {cause}") from None
 
 
 class Statement:
     """A statement with a unique id, so that a retried write takes effect only once."""
 
-    def __init__(self, connection: Connection, text: str) -> None:
+    def __init__(self, connection: Connection, text: str, rows: Sequence[Sequence[Any]]) -> None:
         self._connection = connection
-        self._text = text
+        self._request = request(connection, text, rows)
         self._id = str(uuid.uuid4())
         self._began = time.monotonic()
         self._sent = False
         self._client: flight.FlightClient | None = None
         self._reader: flight.FlightStreamReader | None = None
         self.schema: pa.Schema = self._run(lambda reader: reader.schema)
+
+        labels = self.schema.metadata or {}
+        self.is_write = b"tarn.command" in labels
+        self.is_count = b"tarn.row_count" in labels  # the result is the affected row count
+        if zone := labels.get(b"tarn.time_zone"):  # SET TimeZone
+            connection.session.time_zone = zone.decode()
 
     def read_all(self) -> pa.Table:
         """Returns all rows. If the node fails meanwhile, the statement is run again on another node."""
@@ -99,7 +88,7 @@ class Statement:
         def call(client: flight.FlightClient, headers: Headers) -> T:
             self._client = client
             if self._reader is None:
-                self._reader = client.do_get(flight.Ticket(self._text.encode()), self._options(headers))
+                self._reader = client.do_get(flight.Ticket(self._request), self._options(headers))
             try:
                 return use(self._reader)
             except FlightFailure:
@@ -123,11 +112,11 @@ class Statement:
             self._connection.cancel(self._client, self._id)
 
     def _outcome(self, failure: Error) -> Error:
-        if not is_change(self._text) or not failure.is_lost:
+        if not failure.is_lost or hasattr(self, "schema"):  # a write has ended before its schema is sent
             return failure
         return error(
             failure.code,
-            f"the node did not answer ({failure.message}): it is unknown whether the statement was committed",
+            f"the node did not answer ({failure.message}): if the statement changes tables, it is unknown whether it was committed",
             "tarn table history TABLE shows whether it was",
             answered=False,
         )

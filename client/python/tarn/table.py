@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pyarrow as pa
 
-from .parameters import literal, quote
+from .parameters import quote
 from .show import NO_FORMULAS
 
 if TYPE_CHECKING:
@@ -111,9 +111,8 @@ def _as_of(at: int | dt.date | str | None) -> str:
         return ""
     if isinstance(at, int):
         return f" AS OF VERSION {at}"
-    if isinstance(at, str):
-        return f" AS OF TIMESTAMP {literal(at)}"
-    return f" AS OF TIMESTAMP {literal(at).partition(' ')[2]}"
+    moment = at if isinstance(at, str) else _at(at)["time"]
+    return " AS OF TIMESTAMP '" + moment.replace("'", "''") + "'"
 
 
 def _at(at: int | dt.date | str | None) -> dict[str, Any]:

@@ -19,8 +19,10 @@ class Transaction(Lake):
 
     The changes are committed atomically at the end of the block, or rolled back after an exception. On a write
     conflict, the block raises an Error with the code CONFLICT, and can be retried. A transaction is aborted if its
-    node stops, or after 15 idle minutes.
+    node stops, after 15 idle minutes, or if a statement or append fails: commit then raises an Error and changes nothing.
     """
+
+    _caches_schemas = False  # an append with an outdated schema would abort the transaction
 
     def __init__(self, connection: Connection, program: str) -> None:
         self._outside = connection

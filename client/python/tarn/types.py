@@ -87,12 +87,19 @@ def _family(kind: pa.DataType) -> str:
     return "duration" if pa.types.is_duration(kind) else ""
 
 
+def cast(column: pa.ChunkedArray, to: pa.DataType) -> pa.ChunkedArray:
+    """Casts a column. A decimal becomes the nearest float; Arrow's own cast turns 19.99 into 19.990000000000002."""
+    if pa.types.is_decimal(column.type) and pa.types.is_floating(to):
+        column = column.cast(pa.string())
+    return column.cast(to)
+
+
 def _exact(name: str, column: pa.ChunkedArray, to: pa.DataType) -> pa.ChunkedArray:
     if pa.types.is_dictionary(column.type):
         column = column.cast(column.type.value_type)
     try:
-        converted = column.cast(to)
-        same = pc.equal(converted.cast(column.type), column)
+        converted = cast(column, to)
+        same = pc.equal(cast(converted, column.type), column)
     except pa.ArrowInvalid as cause:
         raise error("SCHEMA_MISMATCH", f'column "{name}" is {type_text(to)} in the table: {cause}', "round or convert the values first") from cause
     if pa.types.is_floating(column.type):

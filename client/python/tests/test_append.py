@@ -1,8 +1,15 @@
 """Rows are added once, and all or none of them."""
 
+import datetime as dt
+import subprocess
+import sys
+import uuid
+
+import pandas as pd
+import polars as pl
 import pytest
 import tarn
-from conftest import Proxy
+from conftest import Node, Proxy
 
 LARGE = {"n": range(1_000_000)}
 
@@ -74,3 +81,48 @@ def test_changed_table(lake: tarn.Lake) -> None:
     with pytest.raises(tarn.IntegrityError, match='no column "m"'):
         lake.append("changing", {"m": [2]})
     assert lake.sql("SELECT n FROM changing").fetchall() == [(2,)]
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        pd.DataFrame({"a": [7, 8]}).to_dict(),
+        {"a": "text"},
+        {"a": {7, 8}},
+        {"a": pd.Series([7, 8]), "b": pd.Series([1, 2], index=[1, 0])},
+        {"a": [dt.date(2024, 1, 1), dt.datetime(2024, 1, 1, 12)]},
+        {"a": [dt.datetime(2024, 1, 1), dt.datetime(2024, 1, 1, tzinfo=dt.timezone(dt.timedelta(hours=2)))]},
+        {"a": [dt.time(1, tzinfo=dt.timezone.utc)]},
+        {"a": ["a", b"b"]},
+        {"a": [1.5, True]},
+        pd.DataFrame({"a": [dt.date(2024, 1, 1), dt.datetime(2024, 1, 1, 12)]}),
+        pl.DataFrame({"a": pl.Series([object()], dtype=pl.Object)}),
+    ],
+)
+def test_values_that_would_change_are_refused(lake: tarn.Lake, rows: object) -> None:
+    with pytest.raises(tarn.Error):
+        lake.append("never_created", rows, create=True)
+    assert "never_created" not in [table.name for table in lake.tables()]
+
+
+@pytest.mark.parametrize(
+    "values",
+    [[pd.Timestamp(1), pd.NaT], [uuid.UUID(int=7), None], [2**64 - 1, None], [[pd.Timestamp(1, tz="UTC")], None], [{"x": 2**60 + 1}, None], ["a", None]],
+)
+def test_objects_keep_their_values(lake: tarn.Lake, values: list[object]) -> None:
+    for rows in ({"a": values}, pl.DataFrame({"a": pl.Series(values, dtype=pl.Object)}), pd.DataFrame({"a": pd.Series(values, dtype=object)})):
+        lake.sql("DROP TABLE IF EXISTS objects")
+        lake.append("objects", rows, create=True)
+        assert lake.sql("SELECT a FROM objects").fetchall() == [(values[0],), (None,)]
+
+
+def test_first_append_from_threads(node: Node) -> None:
+    program = f"""
+import concurrent.futures, tarn
+lake = tarn.connect("{node.address}")
+lake.sql("CREATE TABLE from_threads (a BIGINT)")
+with concurrent.futures.ThreadPoolExecutor(8) as pool:
+    list(pool.map(lambda i: lake.append("from_threads", [{{"a": i}}]), range(16)))
+assert lake.sql("SELECT count(*) FROM from_threads").fetchall() == [(16,)]
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)

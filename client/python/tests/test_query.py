@@ -80,7 +80,7 @@ def test_parameters(lake: tarn.Lake, joins: None, value: object) -> None:
 
 def test_parameters_of_every_kind(lake: tarn.Lake) -> None:
     assert lake.sql("SELECT n FROM numbers WHERE n IN ? AND text = $1 AND n > 3-$2".replace("?", "$3"), ["<5>", -1, [5, 6, 15]]).fetchall() == [(5,), (15,)]
-    for text, values, why in [("SELECT 1", [1], "no parameter for value 1"), ("SELECT ?, ?", [1], "has no value"), ("SELECT ?", "x", "a list"), ("SELECT ?", [object()], "cannot be")]:
+    for text, values, why in [("SELECT 1", [1], "0 parameters"), ("SELECT ?, ?", [1], "2 parameters"), ("SELECT ?", "x", "a list"), ("SELECT ?", [object()], "no SQL type")]:
         with pytest.raises(tarn.ProgrammingError, match=why):
             lake.sql(text, values)
 

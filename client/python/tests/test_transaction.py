@@ -28,3 +28,12 @@ def test_conflict(lake: tarn.Lake) -> None:
         lake.sql("UPDATE seats SET owner = 'ben' WHERE id = 1")
     assert raised.value.code == "CONFLICT"
     assert lake.sql("SELECT owner FROM seats").fetchall() == [("ben",)]
+
+
+def test_error_aborts(lake: tarn.Lake) -> None:
+    lake.sql("CREATE TABLE aborted (id BIGINT NOT NULL)")
+    with pytest.raises(tarn.Error, match="rolled back"), lake.transaction() as tx:
+        tx.sql("INSERT INTO aborted VALUES (1)")
+        with pytest.raises(tarn.Error):
+            tx.sql("INSERT INTO aborted VALUES (NULL)")
+    assert lake.sql("SELECT * FROM aborted").fetchall() == []

@@ -143,7 +143,7 @@ def test_intervals(lake: tarn.Lake, joins: None) -> None:
     assert [None if pd.isna(v) else v for v in result.df()["span"]] == durations
     assert result.df(exact=True)["span"][0] == pd.DateOffset(months=0, days=400, nanoseconds=5_000_060_000)
     assert result.pl()["span"].to_list() == durations
-    for text in ("400 days 00:00:05.00006", "-1 day 23:59:59", "-1 year -2 months"):
+    for text in ("400 days 00:00:05.00006", "-00:00:01", "-1 year -2 months"):
         assert text in repr(result)
 
     lake.append("spans", result.arrow(), create=True)

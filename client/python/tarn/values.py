@@ -1,0 +1,108 @@
+"""Conversion of Python values to Arrow arrays, without loss."""
+
+from __future__ import annotations
+
+import datetime as dt
+import sys
+from collections.abc import Mapping, Sequence
+from decimal import Decimal
+from typing import Any
+from uuid import UUID
+
+import pyarrow as pa
+
+# Arrow converts a list exactly if all its values have one of these types.
+_EXACT = {bool, int, float, str, bytes, dt.date, Decimal}
+
+# The exceptions that a failed conversion raises.
+ConversionFailure = (pa.ArrowException, TypeError, ValueError, ArithmeticError)
+
+
+def imported(name: str) -> Any:
+    """Returns a module if the program uses it, and otherwise None. It waits for another thread that is importing the module."""
+    return __import__(name) if name in sys.modules else None
+
+
+def array_of(values: Sequence[Any]) -> pa.Array:
+    """Returns values as an array, or raises a ConversionFailure.
+
+    Arrow's inference may change values: it drops the time of a datetime after a date, and the nanoseconds of a
+    pandas.Timestamp. So the array is compared with the values.
+    """
+    kinds = set(map(type, values)) - {type(None)}
+    if len(kinds) <= 1 and kinds <= _EXACT:
+        return _integers(values) if kinds == {int} else pa.array(values)
+
+    values = [plain(value) for value in values]
+    if any(isinstance(value, UUID) for value in values) and all(value is None or isinstance(value, UUID) for value in values):
+        return pa.array([None if value is None else value.bytes for value in values], pa.uuid())
+
+    array = pa.array(values)
+    if not _same(values, array.to_pylist()):
+        array = pa.array(values, _with_nanoseconds(array.type))
+        for value, stored in zip(values, array.to_pylist()):
+            if not _same(value, stored):
+                raise ValueError(f"{value!r} would be stored as {stored!r}")
+    return array
+
+
+def plain(value: Any) -> Any:
+    """Returns a value of NumPy, pandas or Arrow as the corresponding Python value. Times keep their nanoseconds."""
+    if value is None or type(value) in _EXACT:
+        return value
+    if isinstance(value, pa.Scalar):
+        return value.as_py()
+    if type(value).__name__ in ("NaTType", "NAType"):
+        return None
+    if type(value).__module__.partition(".")[0] == "numpy":
+        return _from_numpy(value)
+    if isinstance(value, Mapping):
+        return {key: plain(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple)) and not isinstance(value, pa.MonthDayNano):
+        return [plain(item) for item in value]
+    return bytes(value) if isinstance(value, (bytearray, memoryview)) else value
+
+
+def _from_numpy(value: Any) -> Any:
+    if value.ndim > 0:
+        return [plain(item) for item in value]
+    if value.dtype.kind in "mM" and isinstance(value.item(), int):  # item() gives a number for nanoseconds
+        return pa.array(value.reshape(1))[0].as_py()
+    return None if value is imported("numpy").ma.masked else value.item()
+
+
+def _integers(values: Sequence[int | None]) -> pa.Array:
+    for kind in (pa.int64(), pa.uint64()):
+        try:
+            return pa.array(values, kind)
+        except (OverflowError, pa.ArrowInvalid):
+            pass
+    return pa.array([None if value is None else Decimal(value) for value in values], pa.decimal128(38, 0))
+
+
+def _with_nanoseconds(kind: pa.DataType) -> pa.DataType:
+    if pa.types.is_timestamp(kind):
+        return pa.timestamp("ns", kind.tz)
+    if pa.types.is_list(kind):
+        return pa.list_(_with_nanoseconds(kind.value_type))
+    if pa.types.is_struct(kind):
+        return pa.struct([field.with_type(_with_nanoseconds(field.type)) for field in kind.fields])
+    return pa.duration("ns") if pa.types.is_duration(kind) else kind
+
+
+def _same(given: Any, stored: Any) -> bool:
+    """Reports whether a value has survived its conversion. A missing key of a dict may become None."""
+    if isinstance(given, list) and isinstance(stored, list):
+        return len(given) == len(stored) and all(map(_same, given, stored))
+    if isinstance(given, dict) and isinstance(stored, dict):
+        return given.keys() <= stored.keys() and all(_same(given.get(key), item) for key, item in stored.items())
+    if isinstance(given, dt.datetime) and isinstance(stored, dt.datetime) and given.tzinfo and stored.tzinfo:
+        return given.astimezone(dt.timezone.utc) == stored.astimezone(dt.timezone.utc)  # == is false in a repeated hour
+    if type(given).__name__ == "DateOffset":
+        return isinstance(stored, pa.MonthDayNano) and _is_interval(given)
+    return isinstance(given, bool) == isinstance(stored, bool) and bool(given == stored or (given != given and stored != stored))
+
+
+def _is_interval(offset: Any) -> bool:
+    """Reports whether a pandas.DateOffset only adds units, as in days=3, and sets none, as in day=3."""
+    return offset.n == 1 and not offset.normalize and all(unit.endswith("s") for unit in offset.kwds)
