@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/supervise"
 	"github.com/tarnlake/tarn/sqld/duck"
 	"github.com/tarnlake/tarn/sqld/flightsql"
 	"github.com/tarnlake/tarn/sqld/postgres"
@@ -26,6 +27,7 @@ import (
 
 const serveHelp = `Serve the tables of a cluster to psql, BI tools and other PostgreSQL clients.
 With --flight, also serve Arrow Flight SQL clients, such as ADBC drivers.
+On the machine of a node, "tarn server --postgres :5432" does the same.
 
 If the nodes use TLS, pass --ca. Each client must then connect with TLS, and use
 an access token from "tarn token create NAME" as its password.
@@ -103,8 +105,8 @@ func serveCommand(args []string) int {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "tarn-sqld:", err)
 	}
-	if err != nil && isWorker() {
-		return notStarted
+	if err != nil && supervise.IsWorker() {
+		return supervise.NotStarted
 	}
 	return fault.ExitCode(err)
 }
@@ -115,10 +117,10 @@ func (f *serveFlags) serve() error {
 	if err != nil {
 		return err
 	}
-	if isWorker() {
+	if supervise.IsWorker() {
 		return f.work(cfg)
 	}
-	return f.supervise(cfg)
+	return f.supervise(cfg.Logger)
 }
 
 // work serves clients in the worker process.
@@ -133,10 +135,6 @@ func (f *serveFlags) work(cfg postgres.Config) error {
 	beforeEnd = s.Abort
 	go guardMemory(f.memoryBytes, f.memoryBytes)
 
-	l, err := inheritedListener(0)
-	if err != nil {
-		return err
-	}
 	stopFlight, err := f.startFlight(cfg)
 	if err != nil {
 		return err
@@ -145,6 +143,15 @@ func (f *serveFlags) work(cfg postgres.Config) error {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if f.listen == "" {
+		<-ctx.Done()
+		return nil
+	}
+
+	l, err := supervise.Listener(0)
+	if err != nil {
+		return err
+	}
 	context.AfterFunc(ctx, func() { l.Close() })
 
 	cfg.Logger.Info("ready for PostgreSQL clients", "addr", l.Addr().String(), "nodes", f.addr)
@@ -160,7 +167,7 @@ func (f *serveFlags) startFlight(cfg postgres.Config) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := inheritedListener(1)
+	l, err := supervise.Listener(len(f.ports()) - 1)
 	if err != nil {
 		return nil, err
 	}
@@ -186,17 +193,12 @@ func (f *serveFlags) config() (postgres.Config, error) {
 		return cfg, err
 	}
 
-	ca, err := f.authority()
-	if err != nil {
+	if _, err := f.authority(); err != nil {
 		return cfg, err
 	}
-	cfg.Dial = func(ctx context.Context, token string) (*client.Client, error) {
-		if ca == nil {
-			return client.Dial(ctx, f.addr)
-		}
-		return client.Dial(ctx, f.addr, client.WithToken(token, ca))
-	}
 
+	var err error
+	cfg.Dial = f.dial
 	cfg.Watch = guardEnd
 	cfg.OpenDB = func() (*duck.DB, error) { return duck.Open(duck.Options{MemoryBytes: catalogBytes, Threads: 2}) }
 	cfg.TLS, err = f.tls()
@@ -226,20 +228,32 @@ func (f *serveFlags) checkAccess() error {
 			WithHint("use a certificate for this machine's host name, as for a web server")
 	}
 
-	for _, flag := range []struct{ name, value string }{{"--listen", f.listen}, {"--flight", f.flight}} {
-		if flag.value == "" {
-			continue
-		}
-		addr, err := net.ResolveTCPAddr("tcp", flag.value)
+	if len(f.ports()) == 0 {
+		return fault.Errorf(fault.InvalidArgument, "no listen address").WithHint("tarn-sqld serve --listen 127.0.0.1:5432")
+	}
+	for _, p := range f.ports() {
+		addr, err := net.ResolveTCPAddr("tcp", p.addr)
 		if err != nil {
-			return fault.Errorf(fault.InvalidArgument, "%s: %w", flag.name, err).WithHint("tarn-sqld serve %s 127.0.0.1:5432", flag.name)
+			return fault.Errorf(fault.InvalidArgument, "%s: %w", p.flag, err).WithHint("tarn-sqld serve %s 127.0.0.1:5432", p.flag)
 		}
 		if f.ca == "" && !addr.IP.IsLoopback() {
-			return fault.Errorf(fault.InvalidArgument, "%s %s: without --ca, anyone who can reach this address could read all tables", flag.name, flag.value).
+			return fault.Errorf(fault.InvalidArgument, "%s %s: without --ca, anyone who can reach this address could read all tables", p.flag, p.addr).
 				WithHint("listen on 127.0.0.1, or protect the cluster: tarn cluster init")
 		}
 	}
 	return nil
+}
+
+// dial connects a user to a node. It reads the CA file each time, so a rotation of the authority needs no restart.
+func (f *serveFlags) dial(ctx context.Context, token string) (*client.Client, error) {
+	ca, err := f.authority()
+	switch {
+	case err != nil:
+		return nil, err
+	case ca == nil:
+		return client.Dial(ctx, f.addr)
+	}
+	return client.Dial(ctx, f.addr, client.WithToken(token, ca))
 }
 
 func (f *serveFlags) authority() ([]byte, error) {

@@ -39,16 +39,14 @@ func newCA(cluster string, now time.Time) (CA, error) {
 	}
 
 	template := &x509.Certificate{
-		Subject:                     pkix.Name{CommonName: "Tarn cluster " + cluster},
-		NotBefore:                   now.Add(-backdate),
-		NotAfter:                    now.Add(authorityLife),
-		URIs:                        []*url.URL{credential.ClusterURI(cluster)},
-		KeyUsage:                    x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-		BasicConstraintsValid:       true,
-		IsCA:                        true,
-		MaxPathLenZero:              true,
-		PermittedDNSDomainsCritical: true,
-		PermittedDNSDomains:         []string{credential.Domain},
+		Subject:               pkix.Name{CommonName: "Tarn cluster " + cluster},
+		NotBefore:             now.Add(-backdate),
+		NotAfter:              now.Add(authorityLife),
+		URIs:                  []*url.URL{credential.ClusterURI(cluster)},
+		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		BasicConstraintsValid: true,
+		IsCA:                  true,
+		MaxPathLenZero:        true,
 	}
 
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)

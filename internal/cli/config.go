@@ -44,6 +44,10 @@ type serverFile struct {
 	Advertise   string   `toml:"advertise"`
 	Zone        string   `toml:"zone"`
 	Join        string   `toml:"join"`
+	Postgres    string   `toml:"postgres"`
+	FlightSQL   string   `toml:"flight_sql"`
+	SQLCert     string   `toml:"sql_cert"`
+	SQLKey      string   `toml:"sql_key"`
 	S3          string   `toml:"s3"`
 	S3Cert      string   `toml:"s3_cert"`
 	S3Key       string   `toml:"s3_key"`
@@ -54,7 +58,7 @@ type serverFile struct {
 }
 
 // serverKeys lists the valid keys in a node's configuration file.
-var serverKeys = []string{"dir", "name", "disk", "listen", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "gossip", "advertise", "zone", "join", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+var serverKeys = []string{"dir", "name", "disk", "listen", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
 // value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
@@ -63,6 +67,7 @@ func (f *serverFile) value(key string) string {
 		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
 		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache),
 		"gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
+		"postgres": f.Postgres, "flight_sql": f.FlightSQL, "sql_cert": f.SQLCert, "sql_key": f.SQLKey,
 		"s3": f.S3, "s3_cert": f.S3Cert, "s3_key": f.S3Key, "s3_plain_http": f.S3PlainHTTP, "s3_url": f.S3URL, "s3_memory": sizeText(f.S3Memory), "s3_access_log": f.S3AccessLog,
 	}[key]
 }
@@ -178,10 +183,11 @@ func joinSettings(c *cobra.Command, term *terminal, address string) (daemon.Join
 	return daemon.Join{Address: address, Token: token}, err
 }
 
-// nodeConfig configures a node and its optional gateway.
+// nodeConfig configures a node and its optional protocol servers.
 type nodeConfig struct {
 	daemon.Config
-	s3 *gatewayConfig
+	s3  *gatewayConfig
+	sql sqlPorts
 }
 
 // serverConfig combines flags, environment and configuration file.
@@ -281,6 +287,10 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 			err = fault.FromError(err).WithHint("read_cache = 10GiB, or none")
 			return cfg, about("read_cache", err)
 		}
+	}
+	cfg.sql, err = sqlSettings(get, cfg.SQLD)
+	if err != nil {
+		return cfg, err
 	}
 	cfg.s3, err = s3Settings(get)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 )
 
@@ -25,6 +26,7 @@ Each flag is also a configuration file key, such as memory_limit, and an environ
 variable, such as TARN_MEMORY_LIMIT. Flags override the environment, which overrides
 the file.`,
 		Example: `  tarn server --dir ./lake
+  tarn server --dir ./lake --postgres :5432 --flight-sql :7464
   tarn server --config /etc/tarn.toml --listen 0.0.0.0:7460
   tarn server --dir ./lake --listen 0.0.0.0:7460 --join rack1:7460 --token @join.token`,
 		Args: args(cobra.NoArgs),
@@ -56,6 +58,7 @@ the file.`,
 	flags.String("read-cache", "10GiB", "`SIZE` size of the cache in DIR for frequently read data from slower tiers, or none")
 	flags.String("log-level", "info", "`LEVEL` log level: debug, info, warn or error")
 	flags.String("config", term.getenv("TARN_CONFIG"), "`FILE` TOML configuration file (TARN_CONFIG)")
+	addSQLFlags(c)
 	addS3Flags(c)
 	_ = c.MarkFlagDirname("dir")
 	_ = c.MarkFlagFilename("config", "toml")
@@ -87,16 +90,25 @@ func serve(ctx context.Context, term *terminal, cfg nodeConfig) error {
 		_ = node.Wait() // Close returns the same error
 		stop()
 	}()
-	if cfg.s3 == nil {
-		<-ctx.Done()
-		return node.Close()
+	return cmp.Or(runFrontEnds(ctx, term, node, cfg), node.Close())
+}
+
+// runFrontEnds runs the protocol servers beside a node, until ctx ends or a server fails.
+func runFrontEnds(ctx context.Context, term *terminal, node *daemon.Node, cfg nodeConfig) error {
+	servers, running := errgroup.WithContext(ctx)
+	if cfg.s3 != nil {
+		cfg.s3.Logger = cfg.Logger
+		servers.Go(func() error { return runGatewayOf(running, term, node, *cfg.s3) })
 	}
-	cfg.s3.Logger = cfg.Logger
-	err = runGatewayOf(ctx, term, node, *cfg.s3)
-	if ctx.Err() != nil { // perhaps during the start of the gateway
-		err = nil
+	if len(cfg.sql.ports) > 0 {
+		servers.Go(func() error { return runSQLPorts(running, term, node, cfg) })
 	}
-	return cmp.Or(node.Close(), err)
+
+	<-running.Done()
+	if err := servers.Wait(); ctx.Err() == nil { // otherwise a server may have been interrupted during its start
+		return err
+	}
+	return nil
 }
 
 func httpPart(addr string) string {

@@ -1,0 +1,95 @@
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/job"
+)
+
+// TLSFiles are the paths of PEM files in the node directory, for a protocol server in another process.
+type TLSFiles struct {
+	Authorities string // the cluster's CA certificates
+	Server      string // a certificate for this machine's names and addresses, and its private key
+}
+
+// ExportTLS writes the TLS files, and keeps them current until the node stops: the certificate is renewed before it expires, and
+// both files follow a rotation of the authority. secured is false for a node without TLS, which has no files. Call it once.
+func (n *Node) ExportTLS() (files TLSFiles, secured bool, err error) {
+	if n.network == nil {
+		return files, false, nil
+	}
+
+	e := &tlsExport{node: n, files: TLSFiles{filepath.Join(n.cfg.Dir, "sql-ca.pem"), filepath.Join(n.cfg.Dir, "sql.pem")}}
+	if err := e.refresh(n.background); err != nil {
+		return files, true, err
+	}
+	n.engine.Jobs.Start(n.background, job.Job{Name: "sql-certificate", Delay: time.Second, Every: time.Second, Run: e.refresh})
+	return e.files, true, nil
+}
+
+// tlsExport remembers the state from which the TLS files were written.
+type tlsExport struct {
+	node     *Node
+	files    TLSFiles
+	roots    []byte
+	rotation auth.Rotation
+	renewAt  time.Time
+}
+
+func (e *tlsExport) refresh(context.Context) error {
+	trust := e.node.engine.Catalog.View().Trust()
+	roots, err := trust.Roots()
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	if bytes.Equal(roots.PEM(), e.roots) && trust.Rotation == e.rotation && now.Before(e.renewAt) {
+		return nil
+	}
+
+	server, err := trust.IssueServer(now, e.node.hostNames())
+	if err == nil {
+		err = nodedir.ReplaceFile(e.files.Server, server, 0o600)
+	}
+	if err == nil {
+		err = nodedir.ReplaceFile(e.files.Authorities, roots.PEM(), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("writing the certificate for SQL clients: %w", err)
+	}
+
+	e.roots = roots.PEM()
+	e.rotation = trust.Rotation
+	e.renewAt = now.Add(auth.NodeLife / 2)
+	return nil
+}
+
+// hostNames returns the names and IP addresses under which clients may reach this machine.
+func (n *Node) hostNames() []string {
+	machine, _ := os.Hostname()
+	advertised, _, _ := net.SplitHostPort(n.cfg.Advertise)
+	listening, _, _ := net.SplitHostPort(n.cfg.Listen)
+	names := append([]string{"localhost", machine, advertised, listening}, n.cfg.HTTPHosts...)
+
+	addresses, _ := net.InterfaceAddrs() // without them, clients must use a name
+	for _, a := range addresses {
+		if network, ok := a.(*net.IPNet); ok {
+			names = append(names, network.IP.String())
+		}
+	}
+
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		return name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' }) // X.509 allows only ASCII
+	})
+}
