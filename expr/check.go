@@ -4,11 +4,22 @@ import "fmt"
 
 // Limits on queries received from clients.
 const (
-	MaxDepth   = 200    // nesting depth of an expression
-	MaxNodes   = 65536  // expression nodes per query; allows a long IN list
-	MaxKeys    = 1_000  // keys in GROUP BY or ORDER BY; each key is copied for every row
-	MaxColumns = 10_000 // output columns; equals the column limit of a table
+	MaxDepth    = 200    // nesting depth of an expression
+	MaxNodes    = 65536  // expression nodes per query; allows a long IN list
+	MaxBranches = 1_000  // results of a CASE or arguments of coalesce
+	MaxKeys     = 1_000  // keys in GROUP BY or ORDER BY; each key is copied for every row
+	MaxColumns  = 10_000 // output columns; equals the column limit of a table
 )
+
+// Terms returns how much a copy of the node e, without its operands, counts toward MaxNodes. Long text counts as several terms.
+func (e *Expr) Terms() int {
+	const bytesPerTerm = 64
+	terms := 1 + len(e.Name)/bytesPerTerm
+	if e.Lit != nil {
+		terms += len(e.Lit.Text) / bytesPerTerm
+	}
+	return terms
+}
 
 // TooLarge is the error that Check returns for a query that exceeds a limit.
 type TooLarge struct {
@@ -91,7 +102,7 @@ func (c *checker) check(e *Expr, depth int) {
 
 func (c *checker) checkNode(e *Expr) {
 	least, most := arity(e)
-	if n := len(e.Args); n < least || n > most {
+	if n := len(e.Args); n < least || n > most || e.Op == Case && n%2 == 0 {
 		c.fail("operator %q cannot have %d operands", e.Op, n)
 	}
 	switch e.Op {
@@ -118,12 +129,14 @@ func arity(e *Expr) (least, most int) {
 	switch e.Op {
 	case Column, Literal, Star:
 		return 0, 0
-	case IsNull, Among, Not, Neg, Cast, Count, Sum, Min, Max, Avg:
+	case IsNull, Among, Not, Neg, Pos, Cast, Count, Sum, Min, Max, Avg:
 		return 1, 1
 	case Eq, Ne, Lt, Le, Gt, Ge, Like, ILike, Add, Sub, Mul, Div, Mod:
 		return 2, 2
 	case Between:
 		return 3, 3
+	case Case:
+		return 3, MaxNodes
 	case In, And, Or:
 		return 2, MaxNodes
 	case Call:

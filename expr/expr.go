@@ -2,6 +2,8 @@
 // them. Their JSON form is part of the wire format.
 package expr
 
+import "strings"
+
 // Op is the operator of an expression node. The values are part of the wire format: they may be added, but never changed.
 type Op string
 
@@ -23,7 +25,7 @@ const (
 	Le      Op = "<="
 	Gt      Op = ">"
 	Ge      Op = ">="
-	In      Op = "in"      // Args[0] IN (Args[1:]…), all literals
+	In      Op = "in"      // Args[0] IN (Args[1:]…)
 	Among   Op = "among"   // Args[0] is in the integer set Keys; has no SQL syntax
 	Between Op = "between" // Args[0] BETWEEN Args[1] AND Args[2]
 	IsNull  Op = "isnull"
@@ -42,6 +44,8 @@ const (
 	Div  Op = "/"
 	Mod  Op = "%"
 	Neg  Op = "neg"
+	Pos  Op = "pos"  // unary plus
+	Case Op = "case" // Args are pairs of a condition and a value, followed by the value of ELSE
 	Cast Op = "cast" // Name is the target type as text
 	Call Op = "call" // Name is a function of Functions, in lower case
 )
@@ -61,13 +65,14 @@ const (
 type Expr struct {
 	Op       Op      `json:"op"`
 	Name     string  `json:"name,omitempty"`
+	Table    string  `json:"table,omitempty"` // qualifies a Column, so that it cannot mean an output column
 	Lit      *Value  `json:"lit,omitempty"`
 	Args     []*Expr `json:"args,omitempty"`
 	Distinct bool    `json:"distinct,omitempty"`
 	Keys     *Keys   `json:"keys,omitempty"`
 }
 
-// Kind is the syntactic form of a literal. The literal's type is inferred from the column that the literal is used with.
+// Kind is the syntactic form of a literal. As in DuckDB, the type of an integer, a string or NULL depends on the other operands.
 type Kind string
 
 // Literal kinds (part of the wire format).
@@ -90,15 +95,18 @@ type Value struct {
 }
 
 // Functions maps the names of the scalar functions that a table scan supports to their argument counts. Date parts of a timestamp
-// with a time zone are computed in that zone.
+// with a time zone are computed in Query.TimeZone.
 var Functions = map[string]int{
 	"year": 1, "month": 1, "day": 1, "hour": 1, // parts of a date or timestamp, as int64
 	"date":  1,                          // the day of a timestamp, as date
 	"lower": 1, "upper": 1, "length": 1, // length counts characters
-	"abs": 1, "coalesce": 2,
+	"abs": 1, "coalesce": Variadic,
 	"if":        3, // if(condition, value if true, value otherwise)
 	"has_token": 2, // whether a text contains a word, given as a string literal
 }
+
+// Variadic is the argument count of a function that takes one or more arguments.
+const Variadic = -1
 
 // Col returns a reference to the named column.
 func Col(name string) *Expr { return &Expr{Op: Column, Name: name} }
@@ -116,6 +124,11 @@ func Str(text string) *Expr { return Lit(String, text) }
 
 // New returns an expression node that applies op to args.
 func New(op Op, args ...*Expr) *Expr { return &Expr{Op: op, Args: args} }
+
+// IsInteger reports whether e is an integer literal, which GROUP BY and ORDER BY read as the position of an output column.
+func (e *Expr) IsInteger() bool {
+	return e.Op == Literal && e.Lit.Kind == Number && !strings.ContainsAny(e.Lit.Text, ".eE")
+}
 
 // IsAggregate reports whether op is an aggregate.
 func (op Op) IsAggregate() bool {

@@ -18,6 +18,10 @@ type Query struct {
 	// TimeZone is the session's IANA time zone, which decides days and hours; "": UTC.
 	TimeZone string `json:"time_zone,omitempty"`
 
+	// SQL is set for an SQL statement, whose result has the types that DuckDB returns (schema.SQLType). Other queries return
+	// columns in their stored types.
+	SQL bool `json:"sql,omitempty"`
+
 	// Except, if set, is another version of the same table. Rows that both versions store at the same position of the same
 	// segment are excluded. The remaining rows were added, deleted or moved by a merge between the two versions.
 	Except At `json:"except,omitzero"`
@@ -41,10 +45,11 @@ type Blocks struct {
 	End   int `json:"end"`
 }
 
-// Item is one output column. If As is empty, the output is named after the source column or the text of the expression.
+// Item is one output column. If As and Name are empty, the output is named after the source column or the text of the expression.
 type Item struct {
 	Expr *Expr  `json:"expr"`
 	As   string `json:"as,omitempty"`
+	Name string `json:"name,omitempty"` // used if As is empty; unlike As, other clauses cannot refer to it
 }
 
 // Order is one ORDER BY key. Its expression may name an output column, give its 1-based position as a number literal, or be any
@@ -53,7 +58,6 @@ type Order struct {
 	Expr       *Expr `json:"expr"`
 	Desc       bool  `json:"desc,omitempty"`
 	NullsFirst bool  `json:"nulls_first,omitempty"`
-	Input      bool  `json:"input,omitempty"` // Expr is a table column, even if an output column has the same name
 }
 
 // At selects a snapshot by version or by time. The zero value selects the newest version.

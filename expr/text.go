@@ -10,6 +10,9 @@ import (
 func (e *Expr) String() string {
 	switch e.Op {
 	case Column:
+		if e.Table != "" {
+			return quoteName(e.Table) + "." + quoteName(e.Name)
+		}
 		return quoteName(e.Name)
 	case Literal:
 		return e.Lit.String()
@@ -26,10 +29,16 @@ func (e *Expr) String() string {
 	case Not:
 		return e.notText()
 	case Neg:
-		if e.Args[0].Op == Literal { // -5 would parse as a single literal
+		if e.Args[0].Op == Literal { // -- would start a comment
 			return "-(" + e.Args[0].String() + ")"
 		}
 		return "-" + e.operand(0)
+	case Pos:
+		return "+(" + e.Args[0].String() + ")"
+	case Like, ILike:
+		return e.likeText(" ")
+	case Case:
+		return e.caseText()
 	case Cast:
 		return "CAST(" + e.list(0, ", ") + " AS " + e.Name + ")"
 	case Call:
@@ -56,9 +65,27 @@ func (e *Expr) notText() string {
 	case IsNull:
 		return p.operand(0) + " IS NOT NULL"
 	case Like, ILike:
-		return p.operand(0) + " NOT " + strings.ToUpper(string(p.Op)) + " " + p.operand(1)
+		return p.likeText(" NOT ")
 	}
 	return "NOT " + e.operand(0)
+}
+
+func (e *Expr) likeText(before string) string {
+	text := e.operand(0) + before + strings.ToUpper(string(e.Op)) + " " + e.operand(1)
+	if pattern := e.Args[1].Lit; pattern != nil && strings.Contains(pattern.Text, `\`) {
+		text += ` ESCAPE '\'`
+	}
+	return text
+}
+
+func (e *Expr) caseText() string {
+	var text strings.Builder
+	text.WriteString("CASE")
+	args := e.Args
+	for ; len(args) > 1; args = args[2:] {
+		fmt.Fprintf(&text, " WHEN %s THEN %s", args[0], args[1])
+	}
+	return fmt.Sprintf("%s ELSE %s END", &text, args[0])
 }
 
 func (e *Expr) aggregateText() string {
@@ -72,7 +99,7 @@ func (e *Expr) aggregateText() string {
 func (e *Expr) operand(i int) string {
 	a := e.Args[i]
 	switch a.Op {
-	case Column, Literal, Star, Call, Cast:
+	case Column, Literal, Star, Call, Cast, Case:
 		return a.String()
 	}
 	if a.Op.IsAggregate() {
@@ -91,6 +118,14 @@ func (e *Expr) list(from int, sep string) string {
 
 // String returns v as an SQL literal.
 func (v *Value) String() string {
+	switch {
+	case v.Type == "":
+	case v.Kind == Null:
+		return "CAST(NULL AS " + v.Type + ")"
+	default:
+		return "CAST(" + quoteText(v.Text) + " AS " + v.Type + ")"
+	}
+
 	switch v.Kind {
 	case Null:
 		return "NULL"

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -53,9 +54,9 @@ func (p *parser) function(name string, args []node) node {
 	if p.err != nil {
 		return p.nothing()
 	}
-	if same, ok := sameFunction[name]; ok {
-		name = same
-	}
+
+	written := name
+	name = cmp.Or(sameFunction[name], name)
 	want, ok := expr.Functions[name]
 	switch {
 	case !ok && p.sees("OVER"):
@@ -63,21 +64,18 @@ func (p *parser) function(name string, args []node) node {
 	case !ok:
 		p.fail(unknownFunction(name))
 		return p.nothing()
-	case name == "coalesce" && len(args) > want:
-		return p.coalesce(args)
-	case len(args) != want:
-		p.fail(fault.Errorf(fault.InvalidArgument, "%s() takes %d argument(s); got %d", name, want, len(args)))
+	case written == "ifnull" && len(args) != 2, len(args) != want && (want != expr.Variadic || len(args) == 0):
+		p.fail(fault.Errorf(fault.InvalidArgument, "%s() cannot take %s", written, fault.Count(len(args), "argument")))
 	}
-	return p.wrap(&expr.Expr{Op: expr.Call, Name: name}, args...)
-}
 
-// coalesce rewrites COALESCE with many arguments as nested calls, because Tarn's scan engine supports only two arguments.
-func (p *parser) coalesce(args []node) node {
-	n := args[len(args)-1]
-	for _, a := range slices.Backward(args[:len(args)-1]) {
-		n = p.wrap(&expr.Expr{Op: expr.Call, Name: "coalesce"}, a, n)
+	n := p.wrap(&expr.Expr{Op: expr.Call, Name: name}, args...)
+	switch name {
+	case "coalesce":
+		return p.spell(n, "COALESCE(", ")")
+	case "date":
+		return p.spell(n, "CAST(", " AS DATE)")
 	}
-	return n
+	return p.spell(n, identifier(written)+"(", ")")
 }
 
 func unknownFunction(name string) error {
@@ -96,7 +94,8 @@ var aggregateNames = []string{"count", "sum", "min", "max", "avg"}
 
 func (p *parser) aggregate(name string) node {
 	if name == "count" && p.accept("*", ")") {
-		return p.build(expr.Count, node{e: expr.New(expr.Star)})
+		star := p.spell(node{e: expr.New(expr.Star)}, "", "")
+		return p.spell(p.build(expr.Count, star), "count_star(", ")")
 	}
 	distinct := p.accept("DISTINCT")
 	if !distinct {
@@ -107,7 +106,12 @@ func (p *parser) aggregate(name string) node {
 	if len(args) != 1 {
 		p.fail(unsupported(fmt.Sprintf("%s() of %d arguments", name, len(args))))
 	}
-	return p.wrap(&expr.Expr{Op: expr.Op(name), Distinct: distinct}, args...)
+
+	n := p.wrap(&expr.Expr{Op: expr.Op(name), Distinct: distinct}, args...)
+	if distinct {
+		return p.spell(n, name+"(DISTINCT ", ")")
+	}
+	return p.spell(n, name+"(", ")")
 }
 
 // extract reads EXTRACT(YEAR FROM x) as year(x).
@@ -122,7 +126,8 @@ func (p *parser) extract() node {
 	}
 	arg := p.expr()
 	p.expect(")")
-	return p.wrap(&expr.Expr{Op: expr.Call, Name: strings.ToLower(part.text)}, arg)
+	n := p.wrap(&expr.Expr{Op: expr.Call, Name: strings.ToLower(part.text)}, arg)
+	return p.spell(n, "date_part('"+upper(part.text)+"', ", ")")
 }
 
 // extracts are the date parts that EXTRACT supports.

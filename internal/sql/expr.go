@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/tarnlake/tarn/expr"
@@ -13,19 +12,18 @@ import (
 //	expr        x OR y                                XOR is refused
 //	and         x AND y
 //	not         NOT x
-//	comparison  x = y, x IS NULL
+//	comparison  x = y, x IS NULL                      x = y = z is refused
 //	predicate   x IN (…), x BETWEEN y AND z, x LIKE y
 //	sum         x + y
 //	product     x * y
-//	unary       -x, +x, !x
+//	unary       -x, +x
 //	cast        x::type
 //	primary     literals, columns, calls, brackets
 
-// node is a parsed expression, with its tree height and whether it was parenthesized.
+// node is a parsed expression with its tree height.
 type node struct {
-	e        *expr.Expr
-	height   int
-	brackets bool // the expression is parenthesized
+	e      *expr.Expr
+	height int
 }
 
 // maxTree is the maximum depth of an expression tree.
@@ -72,13 +70,13 @@ func (p *parser) expr() node { return p.deeper(p.or) }
 
 func (p *parser) or() node { return p.chain(expr.Or, p.and, "OR") }
 
-func (p *parser) and() node { return p.chain(expr.And, p.not, "AND", "&&") }
+func (p *parser) and() node { return p.chain(expr.And, p.not, "AND") }
 
 // chain parses a AND b AND c as one node. Operands in brackets stay separate.
-func (p *parser) chain(op expr.Op, rule func() node, words ...string) node {
+func (p *parser) chain(op expr.Op, rule func() node, keyword string) node {
 	first := rule()
 	list := []node{first}
-	for p.accept(words[0]) || len(words) > 1 && p.accept(words[1]) {
+	for p.accept(keyword) {
 		list = append(list, rule())
 	}
 	if p.sees("XOR") {
@@ -108,6 +106,9 @@ func (p *parser) comparison() node {
 			p.next()
 			p.refuseQuantifier()
 			left = p.build(op, left, p.predicate())
+			if next := p.at(0); next.kind == punct && comparisons[next.text] != "" {
+				p.fail(errorAt(p.text, next.start, next.end, "comparisons cannot be chained").WithHint("combine them with AND, or use parentheses"))
+			}
 		case p.sees("IS"):
 			left = p.is(left)
 		case p.sees("<=>"):
@@ -130,7 +131,11 @@ func (p *parser) is(left node) node {
 	not := p.accept("NOT")
 	switch {
 	case p.accept("NULL") || p.accept("UNKNOWN"):
-		return p.negated(not, p.build(expr.IsNull, left))
+		if not {
+			isNull := p.spell(p.build(expr.IsNull, left), "", "")
+			return p.spell(p.build(expr.Not, isNull), "(", " IS NOT NULL)")
+		}
+		return p.build(expr.IsNull, left)
 	case p.sees("TRUE") || p.sees("FALSE"):
 		p.fail(refuse("IS TRUE or IS FALSE"))
 	case p.sees("DISTINCT"):
@@ -160,11 +165,11 @@ func (p *parser) predicate() node {
 	case p.accept("BETWEEN"):
 		low := p.sum()
 		p.expect("AND")
-		return p.negated(not, p.build(expr.Between, left, low, p.deeper(p.predicate)))
+		return p.negated(not, p.build(expr.Between, left, low, p.sum()))
 	case p.accept("LIKE"):
-		return p.negated(not, p.like(expr.Like, left))
+		return p.like(expr.Like, not, left)
 	case p.accept("ILIKE"):
-		return p.negated(not, p.like(expr.ILike, left))
+		return p.like(expr.ILike, not, left)
 	case p.sees("REGEXP") || p.sees("RLIKE"):
 		p.fail(refuse("REGEXP"))
 	}
@@ -178,11 +183,6 @@ func (p *parser) inList(left node) node {
 	}
 	list := append([]node{left}, p.list()...)
 	p.expect(")")
-	for _, n := range list[1:] {
-		if n.e.Op != expr.Literal {
-			p.fail(unsupported(fmt.Sprintf("IN with %s, which is not a literal,", n.e)).WithHint("write a = b OR a = c"))
-		}
-	}
 	return p.build(expr.In, list...)
 }
 
@@ -195,18 +195,9 @@ func (p *parser) list() []node {
 	return list
 }
 
-// like reads a LIKE pattern. ESCAPE '\' is accepted because it is the default.
-func (p *parser) like(op expr.Op, left node) node {
-	n := p.build(op, left, p.unary())
-	if p.accept("ESCAPE") && p.next().text != `\` {
-		p.fail(unsupported("LIKE with an ESCAPE other than backslash").WithHint(`write \%% for a percent sign and \_ for an underscore`))
-	}
-	return n
-}
-
 var (
 	sums     = map[string]expr.Op{"+": expr.Add, "-": expr.Sub}
-	products = map[string]expr.Op{"*": expr.Mul, "/": expr.Div, "%": expr.Mod, "MOD": expr.Mod}
+	products = map[string]expr.Op{"*": expr.Mul, "/": expr.Div, "%": expr.Mod}
 )
 
 func (p *parser) sum() node {
@@ -222,8 +213,8 @@ func (p *parser) arithmetic(rule func() node, ops map[string]expr.Op) node {
 	left := rule()
 	for {
 		t := p.at(0)
-		op := ops[upper(t.text)]
-		if op == "" || t.kind != punct && t.kind != word {
+		op := ops[t.text]
+		if op == "" || t.kind != punct {
 			break
 		}
 		p.next()
@@ -254,16 +245,12 @@ func (p *parser) unary() node {
 	switch {
 	case p.accept("-"):
 		arg := p.deeper(p.unary)
-		if arg.e.Op == expr.Literal && arg.e.Lit.Kind == expr.Number && !arg.brackets {
+		if arg.e.Op == expr.Literal && arg.e.Lit.Kind == expr.Number {
 			return node{e: expr.Num(negative(arg.e.Lit.Text))}
 		}
 		return p.build(expr.Neg, arg)
 	case p.accept("+"):
-		arg := p.deeper(p.unary)
-		arg.brackets = false
-		return arg
-	case p.accept("!"):
-		return p.build(expr.Not, p.deeper(p.unary))
+		return p.build(expr.Pos, p.deeper(p.unary))
 	case p.sees("~"):
 		p.refuseOperator()
 	}
@@ -293,9 +280,11 @@ func (p *parser) cast() node {
 
 // castTo reads a type and casts n to it.
 func (p *parser) castTo(n node) node {
-	name := p.castType()
-	if p.err != nil {
-		return n
-	}
-	return p.wrap(&expr.Expr{Op: expr.Cast, Name: name}, n)
+	name, spelled := p.castType()
+	return p.castAs(n, name, spelled)
+}
+
+// castAs casts n to a type, given by its canonical name and its spelling in output names.
+func (p *parser) castAs(n node, name, spelled string) node {
+	return p.spell(p.wrap(&expr.Expr{Op: expr.Cast, Name: name}, n), "CAST(", " AS "+spelled+")")
 }

@@ -29,7 +29,7 @@ func Format(q *expr.Query) string {
 		b.WriteString(" HAVING " + FormatExpr(q.Having))
 	}
 	if len(q.OrderBy) > 0 {
-		b.WriteString(" ORDER BY " + join(q.OrderBy, func(o expr.Order) string { return orderText(q, o) }))
+		b.WriteString(" ORDER BY " + join(q.OrderBy, orderText))
 	}
 	if q.Limit != nil {
 		fmt.Fprintf(&b, " LIMIT %d", *q.Limit)
@@ -61,11 +61,8 @@ func itemText(item expr.Item) string {
 	return FormatExpr(item.Expr) + " AS " + expr.Col(item.As).String()
 }
 
-func orderText(q *expr.Query, o expr.Order) string {
+func orderText(o expr.Order) string {
 	text := FormatExpr(o.Expr)
-	if o.Input {
-		text = expr.Col(q.Table).String() + "." + text
-	}
 	if o.Desc {
 		text += " DESC"
 	}

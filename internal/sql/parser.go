@@ -22,6 +22,7 @@ type parser struct {
 
 	qualifiers []qualifier         // table qualifiers seen on columns
 	ofTable    map[*expr.Expr]bool // columns that have a qualifier
+	spellings  map[*expr.Expr]spelling
 }
 
 // qualifier is the table name in a qualified column reference, such as orders.id.
@@ -36,7 +37,7 @@ func newParser(text string) (*parser, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the SQL text is empty")
 	}
 
-	p := &parser{text: text, in: make([]token, len(tokens)), ofTable: map[*expr.Expr]bool{}}
+	p := &parser{text: text, in: make([]token, len(tokens)), ofTable: map[*expr.Expr]bool{}, spellings: map[*expr.Expr]spelling{}}
 	for i, t := range tokens {
 		p.in[i] = decode(t)
 	}

@@ -8,10 +8,11 @@ import (
 
 // primary reads an operand without operators: a literal, column, call or parenthesized expression.
 func (p *parser) primary() node {
-	if lit := p.literal(); lit != nil {
-		return node{e: &expr.Expr{Op: expr.Literal, Lit: lit}}
-	}
 	t := p.at(0)
+	if lit := p.literal(); lit != nil {
+		return p.spellLiteral(t, lit)
+	}
+
 	switch {
 	case t.kind == parameter:
 		return p.parameter()
@@ -25,6 +26,8 @@ func (p *parser) primary() node {
 	case t.is("INTERVAL") && (p.at(1).kind == str || p.at(1).kind == number):
 		p.fail(refuse("INTERVAL"))
 		return p.nothing()
+	case t.kind == word && !isReserved(t) && p.at(1).kind == str, t.is("TIMESTAMP") && p.at(2).is("TIME") && p.at(3).is("ZONE"):
+		return p.typedLiteral()
 	case t.kind == word && clocks[upper(t.text)]:
 		p.fail(unknownFunction(strings.ToLower(t.text)))
 		return p.nothing()
@@ -38,7 +41,7 @@ func (p *parser) primary() node {
 }
 
 // clocks are the SQL functions that are called without parentheses, such as CURRENT_DATE.
-var clocks = wordSet("CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP UTC_DATE UTC_TIME UTC_TIMESTAMP")
+var clocks = wordSet("CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP")
 
 // literal parses a literal value. It returns nil if the next token does not start a literal.
 func (p *parser) literal() *expr.Value {
@@ -66,6 +69,29 @@ func (p *parser) literal() *expr.Value {
 	return lit
 }
 
+// spellLiteral returns the node for a literal that starts with token t.
+func (p *parser) spellLiteral(t token, lit *expr.Value) node {
+	n := node{e: &expr.Expr{Op: expr.Literal, Lit: lit}}
+	switch lit.Kind {
+	case expr.Date:
+		return p.spell(n, "CAST("+expr.Str(lit.Text).String(), " AS "+t.text+")")
+	case expr.Timestamp:
+		return p.spell(n, "CAST("+expr.Str(lit.Text).String(), " AS TIMESTAMP)")
+	case expr.Bytes:
+		return p.spell(n, "X'"+t.text, "'")
+	}
+	return n
+}
+
+// typedLiteral reads a type and a string, such as TIMESTAMPTZ '2024-05-06 07:08:09+02', as a cast.
+func (p *parser) typedLiteral() node {
+	name, spelled := p.castType()
+	if p.at(0).kind != str {
+		p.syntaxError()
+	}
+	return p.castAs(node{e: expr.Str(p.next().text)}, name, spelled)
+}
+
 func (p *parser) bracketed() node {
 	p.next()
 	if p.sees("SELECT") || p.sees("WITH") {
@@ -76,7 +102,6 @@ func (p *parser) bracketed() node {
 		p.fail(refuse("a row of several values in brackets"))
 	}
 	p.expect(")")
-	n.brackets = true
 	n.height++
 	return n
 }
@@ -96,6 +121,7 @@ func (p *parser) column() node {
 		}
 		p.qualifiers = append(p.qualifiers, q)
 		p.ofTable[e] = true
+		p.spell(node{e: e}, qualifiedIdentifier(parts), "")
 	}
 	if p.sees("(") {
 		p.fail(refuse("the function " + strings.Join(parts, ".")))
@@ -103,7 +129,7 @@ func (p *parser) column() node {
 	return node{e: e}
 }
 
-// choice parses a CASE expression into nested if() calls, the only conditional that Tarn's scan engine supports.
+// choice reads a CASE expression.
 func (p *parser) choice() node {
 	p.next()
 	var of *node
@@ -111,31 +137,24 @@ func (p *parser) choice() node {
 		n := p.expr()
 		of = &n
 	}
-	var whens [][2]node
+
+	var args []node
 	for p.accept("WHEN") {
 		condition := p.expr()
 		if of != nil { // CASE x WHEN 1 THEN …
-			condition = p.build(expr.Eq, *of, condition)
+			condition = p.build(expr.Eq, node{p.repeat(of.e), of.height}, condition)
 		}
 		p.expect("THEN")
-		whens = append(whens, [2]node{condition, p.expr()})
+		args = append(args, condition, p.expr())
 	}
-	if whens == nil {
+	if args == nil {
 		p.syntaxError()
 	}
-	e := p.nothing()
+
+	otherwise := p.nothing()
 	if p.accept("ELSE") {
-		e = p.expr()
+		otherwise = p.expr()
 	}
 	p.expect("END")
-	for i := len(whens) - 1; i >= 0; i-- {
-		if isNull(whens[i][1].e) && isNull(e.e) { // NULL is untyped and needs no condition
-			continue
-		}
-		e = p.wrap(&expr.Expr{Op: expr.Call, Name: "if"}, whens[i][0], whens[i][1], e)
-	}
-	e.brackets = true
-	return e
+	return p.build(expr.Case, append(args, otherwise)...)
 }
-
-func isNull(e *expr.Expr) bool { return e.Op == expr.Literal && e.Lit.Kind == expr.Null }

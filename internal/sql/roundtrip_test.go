@@ -150,12 +150,16 @@ func draw(t *rapid.T, depth int, sub func() *expr.Expr) *expr.Expr {
 	}
 	op := rapid.SampledFrom([]expr.Op{
 		expr.Eq, expr.Ne, expr.Lt, expr.Le, expr.Gt, expr.Ge, expr.Add, expr.Sub, expr.Mul, expr.Div, expr.Mod, expr.Like, expr.ILike,
-		expr.And, expr.Or, expr.Not, expr.Neg, expr.IsNull, expr.Between, expr.In, expr.Cast, expr.Call,
+		expr.And, expr.Or, expr.Not, expr.Neg, expr.IsNull, expr.Between, expr.In, expr.Cast, expr.Call, expr.Pos, expr.Case,
 	}).Draw(t, "op")
 	switch op {
-	case expr.Not, expr.Neg, expr.IsNull:
+	case expr.Neg: // a negated number is a literal
+		return expr.New(op, expr.New(expr.Pos, sub()))
+	case expr.Like, expr.ILike:
+		return expr.New(op, sub(), expr.Str(rapid.SampledFrom([]string{"", "a%'", `\_\\%`, "é_"}).Draw(t, "pattern")))
+	case expr.Not, expr.Pos, expr.IsNull:
 		return expr.New(op, sub())
-	case expr.Between:
+	case expr.Between, expr.Case:
 		return expr.New(op, sub(), sub(), sub())
 	case expr.And, expr.Or:
 		return expr.New(op, args(sub, rapid.IntRange(2, 4).Draw(t, "args"))...)
@@ -167,7 +171,7 @@ func draw(t *rapid.T, depth int, sub func() *expr.Expr) *expr.Expr {
 		return &expr.Expr{Op: op, Name: to, Args: args(sub, 1)}
 	case expr.Call:
 		f := rapid.SampledFrom(slices.Sorted(maps.Keys(expr.Functions))).Draw(t, "function")
-		return &expr.Expr{Op: op, Name: strings.ToLower(f), Args: args(sub, expr.Functions[f])}
+		return &expr.Expr{Op: op, Name: strings.ToLower(f), Args: args(sub, max(1, expr.Functions[f]))}
 	}
 	return expr.New(op, sub(), sub())
 }

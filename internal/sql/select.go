@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 
@@ -22,10 +21,11 @@ func (p *parser) query() *expr.Query {
 	p.from(q)
 	q.Where = p.where()
 	p.groupBy(q, distinct)
-	q.Having = p.having(q)
+	q.Having = p.having()
 	q.OrderBy = p.orderBy()
 	p.limit(q)
 	p.refuseTail()
+	p.keepQualifiers(q)
 	p.finish()
 	return q
 }
@@ -85,7 +85,7 @@ func (p *parser) alias() string {
 		return p.name()
 	}
 	t := p.at(0)
-	if t.kind == quoted || t.kind == word && !expr.IsKeyword(t.text) && !(t.is("OFFSET") && p.at(1).kind == number) {
+	if t.kind == quoted || t.kind == word && !expr.IsKeyword(t.text) && !t.is("OFFSET") {
 		return p.next().text
 	}
 	return ""
@@ -108,7 +108,7 @@ func isReserved(t token) bool {
 // always are the reserved keywords, which are identifiers only when quoted.
 var always = wordSet(`SELECT DISTINCT ALL FROM WHERE GROUP HAVING ORDER LIMIT BY AND OR NOT IN IS LIKE ILIKE BETWEEN AS ON
 	NULL TRUE FALSE ASC DESC CASE WHEN THEN ELSE UNION EXCEPT INTERSECT EXISTS JOIN
-	CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP UTC_DATE UTC_TIME UTC_TIMESTAMP`)
+	CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP`)
 
 func wordSet(words string) map[string]bool {
 	set := map[string]bool{}
@@ -195,9 +195,9 @@ func (p *parser) asOf(q *expr.Query) {
 	}
 	var err error
 	switch {
-	case e.Op == expr.Literal && e.Lit.Kind == expr.Number:
+	case e.Op == expr.Literal && (e.Lit.Kind == expr.Number || e.Lit.Kind == expr.Typed && isDigits(e.Lit.Text)):
 		q.At.Version, err = positive(e.Lit.Text, "AS OF VERSION")
-	case e.Op == expr.Literal && (e.Lit.Kind == expr.String || e.Lit.Kind == expr.Timestamp || e.Lit.Kind == expr.Date):
+	case e.Op == expr.Literal && (e.Lit.Kind == expr.String || e.Lit.Kind == expr.Timestamp || e.Lit.Kind == expr.Date || e.Lit.Kind == expr.Typed):
 		q.At.Time, err = ParseTime(e.Lit.Text)
 	default:
 		err = fault.Errorf(fault.InvalidArgument, "AS OF requires TIMESTAMP '2006-01-02 15:04:05' or VERSION 42; got %s", e)
@@ -265,8 +265,8 @@ func (p *parser) distinct(q *expr.Query) {
 // groupKey parses a GROUP BY key: an output column's position, or an expression. A name stays unresolved, because only the node
 // knows whether it is a table column or, failing that, an output alias.
 func (p *parser) groupKey(q *expr.Query) *expr.Expr {
-	e := p.expr().e
-	if p.err != nil || e.Op != expr.Literal || e.Lit.Kind != expr.Number {
+	e := p.key("GROUP BY")
+	if p.err != nil || !e.IsInteger() {
 		return e
 	}
 	i, err := strconv.Atoi(e.Lit.Text)
@@ -277,20 +277,20 @@ func (p *parser) groupKey(q *expr.Query) *expr.Expr {
 	return p.itemKey(q, i-1)
 }
 
-// itemKey returns the GROUP BY key for select list item i: its expression, or its position if it is a numeric literal, which
+// itemKey returns the GROUP BY key for select list item i: its expression, or its position if it is an integer literal, which
 // would be misread as a position.
 func (p *parser) itemKey(q *expr.Query, i int) *expr.Expr {
-	if e := q.Select[i].Expr; e.Op != expr.Literal || e.Lit.Kind != expr.Number {
+	if e := q.Select[i].Expr; !e.IsInteger() {
 		return p.repeat(e)
 	}
 	return expr.Num(strconv.Itoa(i + 1))
 }
 
-// repeat returns a select list expression for reuse in GROUP BY or HAVING, and counts its terms against a limit, because a
+// repeat returns an expression for reuse in GROUP BY or CASE, and counts its terms against a limit, because a
 // short alias can expand to thousands of terms.
 func (p *parser) repeat(e *expr.Expr) *expr.Expr {
-	expr.Walk(e, func(*expr.Expr) bool {
-		p.repeated++
+	expr.Walk(e, func(e *expr.Expr) bool {
+		p.repeated += e.Terms()
 		return p.repeated <= expr.MaxNodes
 	})
 	if p.repeated > expr.MaxNodes {
@@ -300,43 +300,35 @@ func (p *parser) repeat(e *expr.Expr) *expr.Expr {
 	return e
 }
 
-// having reads HAVING and replaces output aliases by their expressions. A name that is in GROUP BY refers to that key.
-func (p *parser) having(q *expr.Query) *expr.Expr {
+func (p *parser) having() *expr.Expr {
 	if !p.accept("HAVING") {
 		return nil
 	}
-	named := func(e *expr.Expr) *expr.Expr {
-		isKey := func(key *expr.Expr) bool { return key.Op == expr.Column && strings.EqualFold(key.Name, e.Name) }
-		if e.Op != expr.Column || p.ofTable[e] || slices.ContainsFunc(q.GroupBy, isKey) {
-			return e
-		}
-		for _, item := range q.Select {
-			if item.As != "" && strings.EqualFold(item.As, e.Name) {
-				return p.repeat(item.Expr)
-			}
-		}
-		return e
-	}
-	e := replace(p.expr().e, named)
+	e := p.expr().e
 	p.refuseNested(e)
 	return e
 }
 
-// replace returns e with f applied to its leaves; arguments of aggregates,
-// which are over input rows, stay as they are.
-func replace(e *expr.Expr, f func(*expr.Expr) *expr.Expr) *expr.Expr {
-	if len(e.Args) == 0 {
-		return f(e)
+// keepQualifiers marks the qualified columns that would otherwise be taken for an alias of the select list.
+func (p *parser) keepQualifiers(q *expr.Query) {
+	aliases := map[string]bool{}
+	for _, item := range q.Select {
+		aliases[strings.ToLower(item.As)] = true
 	}
-	if e.Op.IsAggregate() {
-		return e
+	for column := range p.ofTable {
+		if aliases[strings.ToLower(column.Name)] {
+			column.Table = q.Table
+		}
 	}
-	n := *e
-	n.Args = make([]*expr.Expr, len(e.Args))
-	for i, a := range e.Args {
-		n.Args[i] = replace(a, f)
+}
+
+// key reads a key of GROUP BY or ORDER BY.
+func (p *parser) key(clause string) *expr.Expr {
+	e := p.expr().e
+	if e.Op == expr.Literal && e.Name != "" {
+		p.fail(fault.Errorf(fault.InvalidArgument, "%s %s: a parameter cannot be a key", clause, e.Name).WithHint("write the column's name or position"))
 	}
-	return &n
+	return e
 }
 
 func (p *parser) orderBy() []expr.Order {
@@ -350,11 +342,9 @@ func (p *parser) orderBy() []expr.Order {
 func (p *parser) orders() []expr.Order {
 	var keys []expr.Order
 	for {
-		from := p.pos
-		e := p.expr().e
+		e := p.key("ORDER BY")
 		p.refuseNested(e)
-		bare := p.pos-from == 3 // table.column
-		key := expr.Order{Expr: e, Input: bare && p.ofTable[e]}
+		key := expr.Order{Expr: e}
 		key.Desc = p.accept("DESC")
 		if !key.Desc {
 			p.accept("ASC")
@@ -370,7 +360,7 @@ func (p *parser) orders() []expr.Order {
 	}
 }
 
-// limit reads LIMIT n, LIMIT m, n, LIMIT ALL, OFFSET m and FETCH FIRST n ROWS ONLY.
+// limit reads LIMIT n, LIMIT ALL, OFFSET m and FETCH FIRST n ROWS ONLY.
 func (p *parser) limit(q *expr.Query) {
 	switch {
 	case p.accept("FETCH"):
@@ -379,11 +369,6 @@ func (p *parser) limit(q *expr.Query) {
 	case p.accept("LIMIT", "ALL"):
 	case p.accept("LIMIT"):
 		q.Limit = p.count("LIMIT")
-		if p.accept(",") {
-			q.Offset = *q.Limit
-			q.Limit = p.count("LIMIT")
-			return
-		}
 	}
 	if p.accept("OFFSET") {
 		q.Offset = *p.count("OFFSET")
@@ -406,17 +391,22 @@ func (p *parser) fetch() *int64 {
 	return &n
 }
 
-// count reads the number of a LIMIT or OFFSET.
+// count reads the number of a LIMIT or OFFSET: a literal or a parameter.
 func (p *parser) count(clause string) *int64 {
-	n := int64(0)
-	lit := p.literal()
+	var lit *expr.Value
+	if p.at(0).kind == parameter {
+		lit = p.parameter().e.Lit
+	} else {
+		lit = p.literal()
+	}
 	if lit == nil {
 		p.syntaxError()
-		return &n
+		return new(int64)
 	}
+
 	n, err := strconv.ParseInt(lit.Text, 10, 64)
-	if err != nil || lit.Kind != expr.Number {
-		p.fail(fault.Errorf(fault.InvalidArgument, "%s requires an integer; got %s", clause, lit))
+	if err != nil || n < 0 || lit.Kind == expr.Bytes || lit.Type == "BLOB" {
+		p.fail(fault.Errorf(fault.InvalidArgument, "%s requires an integer that is not negative; got %s", clause, lit))
 	}
 	return &n
 }

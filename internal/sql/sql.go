@@ -15,10 +15,8 @@ import (
 
 // Parse reads one SELECT over one table; a semicolon may end it.
 //
-// GROUP BY may name an output column or give its 1-based position, and HAVING
-// may name one; Parse puts the expression in place. A name that the query also
-// uses as an input column means that column, as SQL says. SELECT DISTINCT
-// becomes a GROUP BY of every output column.
+// A position in GROUP BY is replaced by its expression, and SELECT DISTINCT becomes a GROUP BY of every output column. Aliases
+// are resolved by the node, which knows the table's columns.
 func Parse(query string) (*expr.Query, error) {
 	p, err := newParser(query)
 	if err != nil {

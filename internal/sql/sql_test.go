@@ -31,7 +31,7 @@ func TestParse(t *testing.T) {
 
 		// Literals keep their text.
 		{"SELECT 1.50, 12345678901234567890123456789.10, 1e400, .5, 00.10", "SELECT 1.50, 12345678901234567890123456789.10, 1e400, .5, 00.10"},
-		{"SELECT -5, - 5, -(5), -x, +x, - -5", "SELECT -5, -5, -(5), -x, x, 5"},
+		{"SELECT -5, - 5, -(5), -x, +x, - -5", "SELECT -5, -5, -5, -x, +(x), 5"},
 		{`SELECT 'it''s', 'a\b', '', '%'`, `SELECT 'it''s', 'a\b', '', '%'`},
 		{"SELECT X'00FF', x'', TRUE, false, NULL", "SELECT x'00ff', x'', true, false, NULL"},
 		{"SELECT DATE '2024-01-02', TIMESTAMP '2024-01-02 03:04:05.678'", "SELECT DATE '2024-01-02', TIMESTAMP '2024-01-02 03:04:05.678'"},
@@ -45,7 +45,7 @@ func TestParse(t *testing.T) {
 		{"SELECT a FROM t WHERE a IN (1, -2, 'x', NULL) AND b NOT IN (DATE '2024-01-01')", "SELECT a FROM t WHERE (a IN (1, -2, 'x', NULL)) AND (b NOT IN (DATE '2024-01-01'))"},
 		{"SELECT a FROM t WHERE a BETWEEN 1 AND 2 AND b NOT BETWEEN 3 AND 4", "SELECT a FROM t WHERE (a BETWEEN 1 AND 2) AND (b NOT BETWEEN 3 AND 4)"},
 		{"SELECT a FROM t WHERE a IS NULL OR b IS NOT NULL", "SELECT a FROM t WHERE (a IS NULL) OR (b IS NOT NULL)"},
-		{`SELECT a FROM t WHERE a LIKE 'x\_%' AND b NOT LIKE 'y' AND c ILIKE 'Z' AND d LIKE 'w' ESCAPE '\'`, `SELECT a FROM t WHERE (a LIKE 'x\_%') AND (b NOT LIKE 'y') AND (c ILIKE 'Z') AND (d LIKE 'w')`},
+		{`SELECT a FROM t WHERE a LIKE 'x\_%' AND b NOT LIKE 'y' AND c ILIKE 'Z' AND d LIKE 'w' ESCAPE '\'`, `SELECT a FROM t WHERE (a LIKE 'x\\_%' ESCAPE '\') AND (b NOT LIKE 'y') AND (c ILIKE 'Z') AND (d LIKE 'w')`},
 
 		// Casts take the type texts of Tarn and of SQL.
 		{"SELECT CAST(a AS BIGINT), CAST(a AS SIGNED), CAST(a AS varchar(20)), CAST(a AS CHAR)", "SELECT CAST(a AS BIGINT), CAST(a AS INTEGER), CAST(a AS VARCHAR), CAST(a AS VARCHAR)"},
@@ -57,16 +57,16 @@ func TestParse(t *testing.T) {
 		{"SELECT ((a::int + 1))::text, -a::int, a::map(string, /* v */ int)[]", "SELECT CAST(CAST(a AS INTEGER) + 1 AS VARCHAR), -CAST(a AS INTEGER), CAST(a AS MAP(VARCHAR, INTEGER)[])"},
 
 		// Functions and aggregates.
-		{"SELECT YEAR(ts), lower(a), coalesce(a, b, 0), extract(month FROM ts)", "SELECT year(ts), lower(a), coalesce(a, coalesce(b, 0)), month(ts)"},
+		{"SELECT YEAR(ts), lower(a), coalesce(a, b, 0), extract(month FROM ts)", "SELECT year(ts), lower(a), coalesce(a, b, 0), month(ts)"},
 		{"SELECT count(*), COUNT (1), count(a), count(DISTINCT a), sum(a * 1.10), min(a), max(a), avg(ALL a)", "SELECT count(*), count(1), count(a), count(DISTINCT a), sum(a * 1.10), min(a), max(a), avg(a)"},
 		{"SELECT sum(a) / count(*) AS mean FROM t", "SELECT sum(a) / count(*) AS mean FROM t"},
 
 		// GROUP BY by expression, position and name.
 		{"SELECT year(ts) AS y, count(*) FROM t GROUP BY year(ts)", "SELECT year(ts) AS y, count(*) FROM t GROUP BY year(ts)"},
 		{"SELECT year(ts) AS y, count(*) FROM t GROUP BY 1", "SELECT year(ts) AS y, count(*) FROM t GROUP BY year(ts)"},
-		{"SELECT year(ts) y, count(*) n FROM t GROUP BY Y HAVING N > 3 AND y > 2000", "SELECT year(ts) AS y, count(*) AS n FROM t GROUP BY Y HAVING (count(*) > 3) AND (y > 2000)"},
+		{"SELECT year(ts) y, count(*) n FROM t GROUP BY Y HAVING N > 3 AND y > 2000", "SELECT year(ts) AS y, count(*) AS n FROM t GROUP BY Y HAVING (N > 3) AND (y > 2000)"},
 		{"SELECT 'all' AS a, count(*) FROM t GROUP BY a", "SELECT 'all' AS a, count(*) FROM t GROUP BY a"},
-		{"SELECT a, sum(b) AS b FROM t GROUP BY a HAVING b > 1 AND sum(b) < 9", "SELECT a, sum(b) AS b FROM t GROUP BY a HAVING (sum(b) > 1) AND (sum(b) < 9)"},
+		{"SELECT a, sum(b) AS b FROM t GROUP BY a HAVING b > 1 AND sum(b) < 9", "SELECT a, sum(b) AS b FROM t GROUP BY a HAVING (b > 1) AND (sum(b) < 9)"},
 		{"SELECT 2024 AS y, a, count(*) FROM t GROUP BY (1), 2, 'x'", "SELECT 2024 AS y, a, count(*) FROM t GROUP BY 1, a, 'x'"},
 		{"SELECT DISTINCT a, b + 1 AS c FROM t ORDER BY a", "SELECT a, b + 1 AS c FROM t GROUP BY a, b + 1 ORDER BY a"},
 		{"SELECT a, sum(b) AS a2 FROM t GROUP BY a HAVING sum(a2) > 1", "SELECT a, sum(b) AS a2 FROM t GROUP BY a HAVING sum(a2) > 1"},
@@ -77,7 +77,7 @@ func TestParse(t *testing.T) {
 		{"SELECT nulls FROM t ORDER BY nulls, nulls NULLS FIRST", "SELECT nulls FROM t ORDER BY nulls, nulls NULLS FIRST"},
 		{"SELECT a FROM t LIMIT 0", "SELECT a FROM t LIMIT 0"},
 		{"SELECT a FROM t LIMIT 10 OFFSET 5", "SELECT a FROM t LIMIT 10 OFFSET 5"},
-		{"SELECT a FROM t LIMIT 5, 10", "SELECT a FROM t LIMIT 10 OFFSET 5"},
+		{"SELECT a FROM t WHERE a LIKE '|_||%' ESCAPE '|'", `SELECT a FROM t WHERE a LIKE '\_\|%' ESCAPE '\'`},
 		{"SELECT a FROM t OFFSET 5", "SELECT a FROM t OFFSET 5"},
 		{"SELECT a FROM t LIMIT ALL", "SELECT a FROM t"},
 		{"SELECT a FROM t FETCH FIRST 3 ROWS ONLY", "SELECT a FROM t LIMIT 3"},
@@ -111,7 +111,7 @@ func TestParse(t *testing.T) {
 // TestHavingOfTheTable: behind the table's name a name is no output column.
 func TestHavingOfTheTable(t *testing.T) {
 	q, err := Parse("SELECT a, sum(b) AS b FROM t GROUP BY a HAVING t.b > 1")
-	if err != nil || q.Having.String() != "b > 1" {
+	if err != nil || q.Having.String() != "t.b > 1" {
 		t.Errorf("got HAVING %v, %v; want the column itself", q.Having, err)
 	}
 }
@@ -132,7 +132,7 @@ func TestParseTree(t *testing.T) {
 			expr.New(expr.Ge, expr.Col("day"), expr.Lit(expr.Date, "2024-01-01")),
 			expr.New(expr.Not, expr.New(expr.Lt, expr.Col("price"), expr.Num("-0.50")))),
 		GroupBy: []*expr.Expr{expr.Col("country")},
-		Having:  expr.New(expr.Gt, sum, expr.Num("5")),
+		Having:  expr.New(expr.Gt, expr.Col("total"), expr.Num("5")),
 		OrderBy: []expr.Order{{Expr: expr.Num("2"), Desc: true, NullsFirst: true}},
 		Limit:   &limit,
 		Offset:  1,
@@ -183,9 +183,13 @@ func TestRefused(t *testing.T) {
 		{"SELECT a FROM t WHERE a IS TRUE", fault.Unsupported, "IS TRUE"},
 		{"SELECT a FROM t WHERE a IS NOT DISTINCT FROM 1", fault.Unsupported, "IS DISTINCT FROM"},
 		{"SELECT a FROM t WHERE a REGEXP 'x'", fault.Unsupported, "REGEXP"},
-		{"SELECT a FROM t WHERE a LIKE 'x' ESCAPE '|'", fault.Unsupported, "ESCAPE"},
+		{"SELECT a FROM t WHERE a LIKE 'x' ESCAPE '||'", fault.InvalidArgument, "ESCAPE"},
+		{"SELECT a FROM t WHERE a LIKE 'x|' ESCAPE '|'", fault.InvalidArgument, "ends with the escape character"},
+		{"SELECT a FROM t WHERE a = b = c", fault.InvalidArgument, "cannot be chained"},
+		{"SELECT a FROM t WHERE a && b", fault.InvalidArgument, "syntax error"},
+		{"SELECT a MOD 2 FROM t", fault.InvalidArgument, "syntax error"},
+		{"SELECT a FROM t LIMIT 5, 10", fault.InvalidArgument, "syntax error"},
 		{"SELECT a FROM t WHERE (a, b) IN ((1, 2))", fault.Unsupported, "several values"},
-		{"SELECT a FROM t WHERE a IN (b)", fault.Unsupported, "not a literal"},
 		{"SELECT count(a) FILTER (WHERE b) FROM t", fault.Unsupported, "FILTER"},
 		{"SELECT count(DISTINCT a, b) FROM t", fault.Unsupported, "2 arguments"},
 		{"SELECT group_concat(a) FROM t", fault.Unsupported, "group_concat"},
@@ -215,7 +219,7 @@ func TestRefused(t *testing.T) {
 		{"SELECT a FROM t GROUP BY sum(a)", fault.InvalidArgument, "GROUP BY"},
 		{"SELECT a FROM t GROUP BY 2", fault.InvalidArgument, "1 columns"},
 		{"SELECT sum(count(*)) FROM t", fault.InvalidArgument, "cannot be nested"},
-		{"SELECT year(a, b) FROM t", fault.InvalidArgument, "takes 1"},
+		{"SELECT year(a, b) FROM t", fault.InvalidArgument, "cannot take 2 arguments"},
 		{"SELECT a FROM t LIMIT 1.5", fault.InvalidArgument, "requires an integer"},
 		{"SELECT a FROM t LIMIT 'x'", fault.InvalidArgument, "requires an integer"},
 		{"SELECT a FROM t AS OF TIMESTAMP 'noon'", fault.InvalidArgument, "point in time"},
@@ -230,7 +234,7 @@ func TestRefused(t *testing.T) {
 		{"SELECT a FROM t WHERE a = " + strings.Repeat("1+", 2000) + "1", fault.LimitExceeded, "expression is nested"},
 		{"SELECT a FROM t WHERE " + strings.Repeat("NOT ", 200_000) + "a", fault.LimitExceeded, "expression is nested"},
 		{"SELECT " + strings.Repeat("a + ", 150) + "a FROM t GROUP BY 1" + strings.Repeat(", 1", 10_000), fault.LimitExceeded, "references to output columns"},
-		{"SELECT a IN (1" + strings.Repeat(", 1", 9_000) + ") AS x FROM t GROUP BY a HAVING x" + strings.Repeat(" OR x", 9_000), fault.LimitExceeded, "references to output columns"},
+		{"SELECT a IN (1" + strings.Repeat(", 1", 9_000) + ") AS x FROM t GROUP BY 1" + strings.Repeat(", 1", 9_000), fault.LimitExceeded, "references to output columns"},
 		{"SELECT '" + strings.Repeat("x", MaxBytes) + "' FROM t", fault.LimitExceeded, "limit is"},
 	} {
 		q, err := Parse(c.in)
@@ -346,7 +350,7 @@ func TestFragments(t *testing.T) {
 		t.Errorf("ParseItems(*): got %v, %v; want none", items, err)
 	}
 	keys, err := ParseOrder("a DESC NULLS FIRST, b, 2")
-	if got := join(keys, func(o expr.Order) string { return orderText(new(expr.Query), o) }); err != nil || got != "a DESC NULLS FIRST, b, 2" {
+	if got := join(keys, func(o expr.Order) string { return orderText(o) }); err != nil || got != "a DESC NULLS FIRST, b, 2" {
 		t.Errorf("ParseOrder: got %s, %v", got, err)
 	}
 	groups, err := ParseExprs("country, day(ts), 1")

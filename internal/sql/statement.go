@@ -86,8 +86,10 @@ func (p *parser) statementOf(source wire.Statement) (*Statement, error) {
 
 	q := p.query()
 	q.TimeZone = source.TimeZone
+	q.SQL = true
 	s.Refusal = p.err
 	if p.err == nil {
+		p.nameOutputs(q)
 		s.Query = q
 	}
 	return s, nil

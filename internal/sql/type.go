@@ -12,16 +12,21 @@ import (
 // columnType reads the type of a table's column. It returns nil after an error.
 func (p *parser) columnType() arrow.DataType { return p.typeName().Type }
 
-// castType reads the target of a cast, and returns its name. DuckDB decides about spellings that it does not share with Tarn.
-func (p *parser) castType() string {
+// castType reads the target of a cast, and returns its name and its spelling. DuckDB decides about spellings that it does not share with Tarn.
+func (p *parser) castType() (name, spelled string) {
+	if p.sees("HUGEINT") && !p.at(1).is("[") && !p.at(1).is("ARRAY") { // tables do not have this type
+		return "HUGEINT", p.next().text
+	}
+
+	start := p.pos
 	t := p.typeName()
 	if p.err != nil {
-		return ""
+		return "", ""
 	}
 	if !t.InDuckDB {
 		p.fail(unsupported("this spelling of " + schema.TypeText(t.Type) + " in a cast").WithHint("casts take DuckDB's types, such as BIGINT, FLOAT and TIMESTAMPTZ"))
 	}
-	return schema.TypeText(t.Type)
+	return schema.TypeText(t.Type), typeSpelling(p.in[start:p.pos], t.Type)
 }
 
 // typeName reads a type with the grammar of schema.ParseType.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/format"
@@ -19,6 +20,7 @@ import (
 // a node: there pruning can be turned off.
 type diffLake struct {
 	tables  map[string]*catalog.Snapshot
+	zone    string // of the session
 	readers map[catalog.SegmentID]*format.Reader
 
 	pruned int // queries that left blocks or segments out
@@ -92,11 +94,14 @@ func (l *diffLake) run(ctx context.Context, text string, noPrune bool) ([]cells,
 }
 
 func (l *diffLake) plan(text string, noPrune bool) (*scan.Plan, error) {
-	q, err := sql.Parse(text)
+	s, err := sql.ParseStatement(wire.Statement{SQL: text, TimeZone: l.zone})
 	if err != nil {
 		return nil, err
 	}
-	return scan.New(context.Background(), l.tables[q.Table], q, scan.Options{NoPrune: noPrune})
+	if s.Refusal != nil {
+		return nil, s.Refusal
+	}
+	return scan.New(context.Background(), l.tables[s.Query.Table], s.Query, scan.Options{NoPrune: noPrune})
 }
 
 func (l *diffLake) countPruned(ctx context.Context, text string) {

@@ -6,7 +6,6 @@ import (
 	"math"
 	"math/big"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -394,7 +393,7 @@ func (a *asker) like() string {
 	pattern := a.pick("", "", "%") + p.String() + a.pick("", "", "%")
 	escape := ""
 	if strings.Contains(pattern, `\`) {
-		escape = ` ESCAPE '\'` // DuckDB has no escape character unless it is told one
+		escape = ` ESCAPE '\'`
 	}
 	return col + a.pick(" ", " ", " NOT ") + a.pick("LIKE ", "ILIKE ") + a.quoted(pattern) + escape
 }
@@ -408,11 +407,8 @@ func (a *asker) text() string {
 		fmt.Sprintf("CASE WHEN id %% 3 = %d THEN w ELSE %s END", a.IntN(3), col))
 }
 
-// castText casts to a string what both spell alike. Of a float32 Tarn gives
-// the shortest text that reads back as it; DuckDB's is sometimes a digit longer.
-func (a *asker) castText() string {
-	return "CAST(" + a.column("k n id i8 u64 b d10 d38 dt ts tm w f64 e g") + " AS VARCHAR)"
-}
+// castText casts a column to a string.
+func (a *asker) castText() string { return "CAST(" + a.column(diffAll) + " AS VARCHAR)" }
 
 // roundTrip casts there and back.
 func (a *asker) roundTrip() string {
@@ -427,23 +423,13 @@ func (a *asker) moment() string {
 	return a.pick("date(ts)", "CAST(ts AS DATE)", "CAST(dt AS TIMESTAMP)", "dt", fmt.Sprintf("DATE '2020-02-28' + %d", a.IntN(10)), "dt - DATE '2000-01-01'", "coalesce(dt, DATE '1999-12-31')")
 }
 
-// number makes arithmetic that may overflow; tame makes some that does not,
-// but for what one of the two works on in fewer bits.
+// number makes arithmetic that may overflow; tame makes some that rarely does.
 func (a *asker) number(depth int) term {
 	if !a.oneIn(4) {
 		return a.tame(depth)
 	}
-	t := a.arithmetic(depth, diffNumbers)
-	t.approx = singleFloat.MatchString(t.sql) && fractional.MatchString(t.sql)
-	return t
+	return a.arithmetic(depth, diffNumbers)
 }
-
-// A float32 made from a decimal is the nearest one in Tarn, and in DuckDB
-// sometimes its neighbour.
-var (
-	singleFloat = regexp.MustCompile(`f32|REAL`)
-	fractional  = regexp.MustCompile(`d10|d38|\.|DECIMAL`)
-)
 
 func (a *asker) tame(depth int) term { return a.arithmetic(depth, diffTame) }
 
@@ -459,9 +445,6 @@ func (a *asker) arithmetic(depth int, columns string) term {
 	float := x.float || y.float
 	switch a.IntN(10) {
 	case 0:
-		if unsigned.MatchString(x.sql) { // whose minus DuckDB wraps
-			break
-		}
 		return term{sql: "-(" + x.sql + ")", float: x.float}
 	case 1:
 		return term{sql: "abs(" + x.sql + ")", float: x.float}
@@ -474,10 +457,7 @@ func (a *asker) arithmetic(depth int, columns string) term {
 	return term{sql: fmt.Sprintf("(%s %s %s)", x.sql, op, y.sql), float: float || op == "/"}
 }
 
-var unsigned = regexp.MustCompile(`\bu\d`)
-
-// widened casts a narrow integer: DuckDB works in the operands' own type and
-// would only tell of its overflow.
+// widened usually casts a narrow integer, because most arithmetic in its own type would overflow.
 func (a *asker) widened(col string) term {
 	switch col {
 	case "u8", "u16", "i8", "i16", "i32", "c", "u32", "seq", "k":
@@ -617,11 +597,7 @@ func (a *asker) floatLiteral(f float64, bits int) string {
 	case bits == 64:
 		return strconv.FormatFloat(f, 'e', -1, 64)
 	}
-	text := strconv.FormatFloat(f, 'f', -1, 32)
-	if len(strings.TrimPrefix(text, "-")) > 8 { // more than 7 digits: see fractional
-		text = strconv.Itoa(int(f))
-	}
-	return text
+	return strconv.FormatFloat(f, 'f', -1, 32)
 }
 
 func (a *asker) textLiteral(s string) string {

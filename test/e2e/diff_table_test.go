@@ -231,13 +231,11 @@ func (m *rowMaker) decimal(name string) decimal128.Num {
 	return decimal128.FromBigInt(n)
 }
 
-// Not among the texts is ß: its upper case is itself in Tarn, as Unicode's
-// table has it, and ẞ in DuckDB.
 var (
 	diffWords = []string{"red", "green", "Green", "blue", "", "GRÜN", "grün", "yellow"}
 	diffTexts = []string{
 		"", " ", "a", "A", "ab", "aB", "abc", "%", "_", "%%", "50%", "a_b", "a%b", `\`, `a\b`, `\%`, `a\_b`, "'", "it's", `"q"`, "été", "ÉTÉ",
-		"e\u0301te\u0301", "日本", "日本語", "😀", "😀 smile", "ẞ", "İ", "Σας", "ﬀ", "\n", "a\nb", "\t", "\x7f", "\U0010ffff", "0", "12", "-3.5", " 7 ", "1e3",
+		"e\u0301te\u0301", "日本", "日本語", "😀", "😀 smile", "ß", "ẞ", "İ", "Σας", "ﬀ", "\n", "a\nb", "\t", "\x7f", "\U0010ffff", "0", "12", "-3.5", " 7 ", "1e3",
 		"2020-02-29", "NULL", "nan", "true",
 	}
 )

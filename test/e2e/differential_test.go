@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,13 +20,14 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/internal/files/sink"
 )
 
 // TestDifferential asks Tarn and DuckDB the same random questions about the
-// same random rows, and the scan with and without pruning. docs/reference/sql.md lists
-// where the two may differ.
+// same random rows, and the scan with and without pruning. Values, types,
+// names and errors must be equal.
 //
 // TARN_DIFF_SEED=n makes other tables and questions, TARN_DIFF_QUERIES=n more
 // of them; TARN_DIFF_ONLY=n asks only question n. A failure names all that it
@@ -34,7 +36,7 @@ func TestDifferential(t *testing.T) {
 	t.Parallel()
 	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := diffTables(rand.New(rand.NewPCG(uint64(seed), 0)))
-	d := &differ{t: t, tarn: diffNode(t, tables), duck: diffDuck(t, tables), lake: newDiffLake(t, tables), excused: map[string]int{}}
+	d := &differ{t: t, tarn: diffNode(t, tables), duck: diffDuck(t, tables), lake: newDiffLake(t, tables)}
 	for i := range queries {
 		if only >= 0 && i != only {
 			continue
@@ -48,7 +50,7 @@ func TestDifferential(t *testing.T) {
 			}
 		})
 	}
-	t.Logf("%d answers alike, %d errors alike, pruning at work in %d; excused: %v", d.alike, d.refused, d.lake.pruned, d.excused)
+	t.Logf("%d answers alike, %d errors alike, pruning at work in %d; %d errors in rows that a plan may skip", d.alike, d.refused, d.lake.pruned, d.skipped)
 	if only < 0 && d.lake.pruned*10 < queries {
 		t.Errorf("pruning left out something in %d of %d queries; want a tenth", d.lake.pruned, queries)
 	}
@@ -86,7 +88,7 @@ func TestShapes(t *testing.T) {
 	t.Parallel()
 	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := shapeTables(rand.New(rand.NewPCG(uint64(seed), 0)))
-	d := &differ{t: t, duck: diffDuck(t, tables), lake: newDiffLake(t, tables), excused: map[string]int{}}
+	d := &differ{t: t, duck: diffDuck(t, tables), lake: newDiffLake(t, tables)}
 	checkShapes(t, d.lake)
 	for i := range queries {
 		if only >= 0 && i != only {
@@ -102,7 +104,7 @@ func TestShapes(t *testing.T) {
 			}
 		})
 	}
-	t.Logf("%d answers alike, %d errors alike, pruning at work in %d; excused: %v", d.alike, d.refused, d.lake.pruned, d.excused)
+	t.Logf("%d answers alike, %d errors alike, pruning at work in %d; %d errors in rows that a plan may skip", d.alike, d.refused, d.lake.pruned, d.skipped)
 }
 
 // checkShapes fails if an encoding or an index is nowhere in the segments.
@@ -161,7 +163,8 @@ type differ struct {
 	tx   *client.Transaction // nil: changes take effect at once
 
 	alike, refused int
-	excused        map[string]int // by documented difference
+	skipped        int // errors that only one plan reached
+	forwarded      int // valid queries that the engine leaves to DuckDB
 }
 
 func (d *differ) compare(t *testing.T, q *diffQuery) {
@@ -173,12 +176,17 @@ func (d *differ) compare(t *testing.T, q *diffQuery) {
 
 func (d *differ) compareDuck(t *testing.T, q *diffQuery, got []cells, err error) {
 	t.Helper()
-	want, wantErr := duckRows(d.duck, inDuck(cmp.Or(q.duck, q.sql)))
-	switch reason := knownDifference(q.sql, err, wantErr); {
+	query := cmp.Or(q.duck, q.sql)
+	want, wantErr := duckRows(d.duck, query)
+	plan, planErr := d.lake.plan(q.sql, false)
+	switch {
 	case err != nil && wantErr != nil:
 		d.refused++
-	case reason != "":
-		d.excused[reason]++
+		if code := fault.FromError(err).Code; planErr == nil && code != fault.InvalidArgument {
+			t.Errorf("tarn: %v has the code %s\n duck: %v", err, code, wantErr)
+		}
+	case planErr == nil && maySkipRows.MatchString(q.sql) && (err != nil || wantErr != nil):
+		d.skipped++
 	case err != nil || wantErr != nil:
 		t.Errorf("one of them fails\n tarn: %v\n duck: %v", err, wantErr)
 	default:
@@ -186,8 +194,14 @@ func (d *differ) compareDuck(t *testing.T, q *diffQuery, got []cells, err error)
 		if diff := firstDifference(q, got, want); diff != "" {
 			t.Error(diff)
 		}
+		if columns, err := duckColumns(d.duck, q.sql); !slices.Equal(columnsOf(plan.Schema()), columns) {
+			t.Errorf("columns differ\n tarn %q\n duck %q %v", columnsOf(plan.Schema()), columns, err)
+		}
 	}
 }
+
+// maySkipRows matches the queries in which a plan may avoid a value that cannot be computed.
+var maySkipRows = regexp.MustCompile(`WHERE|HAVING|LIMIT|OFFSET|IS (NOT )?NULL|count\([^*]`)
 
 func (d *differ) askTarn(ctx context.Context, query string) ([]cells, error) {
 	r, err := d.tarn.SQL(ctx, query)
@@ -203,11 +217,6 @@ func (d *differ) askTarn(ctx context.Context, query string) ([]cells, error) {
 	}
 	return out, nil
 }
-
-var bytesLiteral = regexp.MustCompile(`x'([0-9a-f]*)'`)
-
-// inDuck writes x'00ff' as DuckDB does: there the same text is a string.
-func inDuck(query string) string { return bytesLiteral.ReplaceAllString(query, "from_hex('$1')") }
 
 // diffNode runs a node inside of the test and fills its tables, one commit a
 // batch. sqld is the path of tarn-sqld; without it, only the engine answers.

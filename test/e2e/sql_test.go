@@ -317,7 +317,7 @@ func TestDifferentialSQLD(t *testing.T) {
 
 func (d *differ) compareSQLD(t *testing.T, q *diffQuery) {
 	t.Helper()
-	query := "SELECT * FROM (" + inDuck(cmp.Or(q.duck, q.sql)) + ")"
+	query := "SELECT * FROM (" + cmp.Or(q.duck, q.sql) + ")"
 	got, err := d.askTarn(t.Context(), query)
 	want, wantErr := duckRows(d.duck, query)
 	if err != nil && wantErr != nil {

@@ -9,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/kern"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // AmongNode tests whether an integer is in a set of join keys, given as a bitmap (expr.Keys).
@@ -25,8 +24,8 @@ func (b *Binder) among(e *expr.Expr) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if PhysicalOf(x.Typ()) != PhysicalInt || Family(x.Typ()) != "number" {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s is a %s, but a key set filter needs an integer", e.Args[0], schema.TypeText(x.Typ()))
+	if PhysicalOf(x.Typ()) != PhysicalInt || !IsInteger(x.Typ()) {
+		return nil, fault.Errorf(fault.InvalidArgument, "%s is a %s, but a key set filter needs an integer", e.Args[0], TypeText(x.Typ()))
 	}
 
 	last := e.Keys.First + int64(len(e.Keys.Bits))*8 - 1
@@ -40,7 +39,7 @@ func (b *Binder) among(e *expr.Expr) (Node, error) {
 	}
 
 	n := &AmongNode{x, e.Keys}
-	return fold(&AllNode{[]Node{bounds, n}}, x)
+	return &AllNode{[]Node{bounds, n}}, nil
 }
 
 // Typ implements Node.

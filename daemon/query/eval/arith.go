@@ -1,21 +1,22 @@
 package eval
 
 import (
+	"cmp"
 	"math"
+	"math/big"
 	mathbits "math/bits"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
 )
 
-// Arithmetic on integers uses 64 bits, and on decimals 38 digits. A result that does not
-// fit is an error, never a wrapped or rounded value. Floats follow IEEE 754: a division by zero
-// returns infinity or NaN. The remainder of integers and decimals by zero is null.
+// Integers are computed in the common type of the operands, and decimals in at most 38 digits. A result that does not fit its
+// type is an error, as is a remainder by zero. Floats follow IEEE 754: a division by zero returns infinity or NaN.
 
-// ArithNode computes X Op Y, with a result of type T.
+// ArithNode computes X Op Y, with a result of type T. The operands have that type too, except for decimals and dates.
 type ArithNode struct {
 	Op   expr.Op
 	X, Y Node
@@ -33,19 +34,19 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 		return nil, err
 	}
 
+	out, n := result(a.T, x, y)
 	if a.Op == expr.Mod && PhysicalOf(a.T) != PhysicalFloat {
-		y = zeroAsNull(y)
+		for i := range n {
+			if isZero(y, i&y.Step()) && isLive(out, i, live) {
+				return nil, fault.Errorf(fault.InvalidArgument, "%s: division by zero", a.e).WithHint("test the divisor with CASE WHEN")
+			}
+		}
 	}
 
-	out, n := result(a.T, x, y)
 	switch PhysicalOf(a.T) {
 	case PhysicalInt:
 		out.Ints = make([]int64, n)
-		f := intOps[a.Op]
-		if a.T.ID() == arrow.DATE32 {
-			f = inDays(f)
-		}
-		err = run(a, out, live, x.Ints, y.Ints, out.Ints, x.Step(), y.Step(), f)
+		err = run(a, out, live, x.Ints, y.Ints, out.Ints, x.Step(), y.Step(), a.intOp())
 	case PhysicalUint:
 		out.Uints = make([]uint64, n)
 		err = run(a, out, live, x.Uints, y.Uints, out.Uints, x.Step(), y.Step(), uintOps[a.Op])
@@ -53,10 +54,9 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 		err = a.evalDecimal(x, y, out, n, live)
 	case PhysicalFloat:
 		out.Floats = make([]float64, n)
-		floatOps[a.Op](floatsAs(a.T, x), floatsAs(a.T, y), out.Floats, x.Step(), y.Step())
+		floatOps[a.Op](x.Floats, y.Floats, out.Floats, x.Step(), y.Step())
 		roundTo(a.T, out.Floats)
 	}
-
 	return out, err
 }
 
@@ -73,34 +73,51 @@ func run[T any](a *ArithNode, v *Vec, live Bits, x, y, out []T, xs, ys int, f fu
 	return nil
 }
 
-// inDays wraps f to report an overflow if a result does not fit a 32-bit date.
-func inDays(f func(x, y int64) (int64, bool)) func(x, y int64) (int64, bool) {
+// intOp returns the operator for integers and dates, which checks the range of the result type.
+func (a *ArithNode) intOp() func(x, y int64) (int64, bool) {
+	f := intOps[a.Op]
+	lo, hi := Limits(a.T)
+	switch {
+	case a.T.ID() == arrow.DATE32:
+		return movesDate(f, a.X.Typ().ID() == arrow.DATE32)
+	case a.Op == expr.Mod:
+		return func(x, y int64) (int64, bool) { return x % cmp.Or(y, 1), x != lo || y != -1 }
+	case a.T.ID() == arrow.INT64:
+		return f
+	}
+
 	return func(x, y int64) (int64, bool) {
 		r, ok := f(x, y)
-		return r, ok && r == int64(int32(r))
+		return r, ok && lo <= r && r <= hi
 	}
 }
 
-// Overflow returns the error for an expression, given as text, whose result does not fit type
-// t.
-func Overflow(text string, t arrow.DataType) error {
-	err := fault.Errorf(fault.InvalidArgument, "%s overflows %s", text, schema.TypeText(t))
-	if PhysicalOf(t) == PhysicalDec {
-		return err.WithHint("cast an operand to fewer digits, as in CAST(x AS DECIMAL(18,2)), or to DOUBLE")
+// movesDate wraps the addition or subtraction f for a date and a number of days. Infinity stays infinite.
+func movesDate(f func(x, y int64) (int64, bool), dateFirst bool) func(x, y int64) (int64, bool) {
+	return func(x, y int64) (int64, bool) {
+		day := y
+		if dateFirst {
+			day = x
+		}
+		if isInfinite(date, day) {
+			return day, true
+		}
+
+		r, _ := f(x, y)
+		return r, r == int64(int32(r)) && !isInfinite(date, r)
 	}
-	return err.WithHint("cast an operand to DECIMAL(38,0) or DOUBLE")
+}
+
+// Overflow returns the error for an expression, given as text, whose result does not fit type t.
+func Overflow(text string, t arrow.DataType) error {
+	return fault.Errorf(fault.InvalidArgument, "%s overflows %s", text, TypeText(t)).
+		WithHint("cast an operand to a wider type, such as BIGINT, DECIMAL(38,2) or DOUBLE")
 }
 
 var intOps = map[expr.Op]func(x, y int64) (int64, bool){
 	expr.Add: AddInt,
 	expr.Sub: func(x, y int64) (int64, bool) { s := x - y; return s, (x^y)&(x^s) >= 0 },
 	expr.Mul: MulInt,
-	expr.Mod: func(x, y int64) (int64, bool) {
-		if y == 0 || y == -1 {
-			return 0, true
-		}
-		return x % y, true
-	},
 }
 
 // AddInt returns x + y, and whether the sum fits.
@@ -122,12 +139,7 @@ var uintOps = map[expr.Op]func(x, y uint64) (uint64, bool){
 	expr.Add: func(x, y uint64) (uint64, bool) { s, c := mathbits.Add64(x, y, 0); return s, c == 0 },
 	expr.Sub: func(x, y uint64) (uint64, bool) { s, c := mathbits.Sub64(x, y, 0); return s, c == 0 },
 	expr.Mul: func(x, y uint64) (uint64, bool) { hi, lo := mathbits.Mul64(x, y); return lo, hi == 0 },
-	expr.Mod: func(x, y uint64) (uint64, bool) {
-		if y == 0 {
-			return 0, true
-		}
-		return x % y, true
-	},
+	expr.Mod: func(x, y uint64) (uint64, bool) { return x % cmp.Or(y, 1), true },
 }
 
 var floatOps = map[expr.Op]func(x, y, out []float64, xs, ys int){
@@ -153,31 +165,24 @@ var floatOps = map[expr.Op]func(x, y, out []float64, xs, ys int){
 	},
 	expr.Mod: func(x, y, out []float64, xs, ys int) {
 		for i := range out {
-			out[i] = math.Mod(x[i&xs], y[i&ys])
+			out[i] = fmod(x[i&xs], y[i&ys])
 		}
 	},
 }
 
-// floatsAs converts numbers to floats of type t, which is at least as wide as their type. An operation on a float32 and an
-// integer is computed in float32.
-func floatsAs(t arrow.DataType, v *Vec) []float64 {
-	values := floats(v)
-	if PhysicalOf(v.Typ) != PhysicalFloat {
-		roundTo(t, values)
+// fmod is math.Mod with the NaN of C's fmod, whose sign shows in a cast to VARCHAR.
+func fmod(x, y float64) float64 {
+	if r := math.Mod(x, y); !math.IsNaN(r) {
+		return r
 	}
-	return values
+	product := x * y
+	return product / product
 }
 
-// roundTo rounds values to the width of the float type t. For a single operation on float32
-// values, the result is the same as that of float32 arithmetic.
+// roundTo rounds values to the width of the float type t. For a single operation on FLOAT values, the result is the same as that
+// of 32-bit arithmetic.
 func roundTo(t arrow.DataType, values []float64) {
-	switch t.ID() {
-	case arrow.FLOAT16:
-		for i, f := range values {
-			half, _ := schema.ToHalf(f)
-			values[i] = schema.HalfFloat(half)
-		}
-	case arrow.FLOAT32:
+	if t.ID() == arrow.FLOAT32 {
 		for i, f := range values {
 			values[i] = float64(float32(f))
 		}
@@ -185,19 +190,24 @@ func roundTo(t arrow.DataType, values []float64) {
 }
 
 func (a *ArithNode) evalDecimal(x, y, out *Vec, n int, live Bits) error {
-	scale := a.T.(*arrow.Decimal128Type).Scale
-	out.Small = a.evalNarrow(x, y, n, scale)
-	if out.Small != nil {
+	lo, hi := Limits(a.T)
+	if small := a.evalNarrow(x, y, n, ScaleOf(a.T)); small != nil && within(small, lo, hi) {
+		out.Small = small
 		return nil
 	}
+
 	xd, xscale := decimals(x)
 	yd, yscale := decimals(y)
-	out.Decs = make([]decimal128.Num, n)
 	f := mulDec
 	if a.Op != expr.Mul {
-		f = aligned(decimalOps[a.Op], xscale, yscale, scale)
+		f = aligned(decimalOps[a.Op], xscale, yscale, a.T)
 	}
-	return run(a, out, live, xd, yd, out.Decs, x.Step(), y.Step(), f)
+
+	out.Decs = make([]decimal128.Num, n)
+	return run(a, out, live, xd, yd, out.Decs, x.Step(), y.Step(), func(x, y decimal128.Num) (decimal128.Num, bool) {
+		r, ok := f(x, y)
+		return r, ok && fitsType(r, a.T)
+	})
 }
 
 // evalNarrow is the 64-bit fast path for decimal arithmetic. It returns nil if the operands' ranges allow an overflow.
@@ -244,7 +254,7 @@ func narrowDecimals(v *Vec) ([]int64, int32) {
 	if t, ok := v.Typ.(*arrow.Decimal128Type); ok {
 		return v.Narrow(), t.Scale
 	}
-	if PhysicalOf(v.Typ) == PhysicalInt && Family(v.Typ) == "number" {
+	if PhysicalOf(v.Typ) == PhysicalInt && IsInteger(v.Typ) {
 		return v.Ints, 0
 	}
 	return nil, 0
@@ -253,54 +263,33 @@ func narrowDecimals(v *Vec) ([]int64, int32) {
 // factor returns 10^digits, and whether all values times that factor stay below 2^62, so that
 // two such products can be added.
 func factor(values []int64, digits int32) (int64, bool) {
-	if digits < 0 || digits > 18 {
-		return 0, false
-	}
-	f := int64(Pow10[digits].LowBits())
+	f, ok := TenTo(digits)
 	hi, lo := mathbits.Mul64(MagnitudeOf(values), uint64(f))
-	return f, hi == 0 && lo < 1<<62
+	return f, ok && hi == 0 && lo < 1<<62
 }
 
 type decimalOp func(x, y decimal128.Num) (decimal128.Num, bool)
 
 var decimalOps = map[expr.Op]decimalOp{
 	expr.Add: addDec,
-	expr.Sub: func(x, y decimal128.Num) (decimal128.Num, bool) { return addDec(x, y.Negate()) },
+	expr.Sub: subDec,
 	expr.Mod: func(x, y decimal128.Num) (decimal128.Num, bool) {
 		if y.Sign() == 0 {
 			return y, true
 		}
-		_, rem := x.Div(y)
-		return rem, true
+		return fromBig(new(big.Int).Rem(x.BigInt(), y.BigInt()))
 	},
 }
 
-// aligned wraps a decimal operator so that it first converts both operands to the result's scale.
-func aligned(op decimalOp, xscale, yscale, scale int32) decimalOp {
-	if xscale == scale && yscale == scale {
-		return op
-	}
+// aligned wraps a decimal operator so that it first casts both operands to the result type t.
+func aligned(op decimalOp, xscale, yscale int32, t arrow.DataType) decimalOp {
+	scale := ScaleOf(t)
 	return func(x, y decimal128.Num) (decimal128.Num, bool) {
 		x, okX := rescale(x, xscale, scale)
 		y, okY := rescale(y, yscale, scale)
 		r, ok := op(x, y)
-		return r, ok && okX && okY
+		return r, ok && okX && okY && fitsType(x, t) && fitsType(y, t)
 	}
-}
-
-// zeroAsNull returns v with nulls in place of zeros.
-func zeroAsNull(v *Vec) *Vec {
-	c := *v
-	n := v.N
-	if v.One {
-		n = 1
-	}
-	zeros := Fill(n, func(i int) bool { return isZero(v, i) })
-	if zeros.none() {
-		return v
-	}
-	c.Valid = minus(v.Valid, zeros, n)
-	return &c
 }
 
 func isZero(v *Vec, i int) bool {
@@ -330,99 +319,39 @@ func (n *negNode) Eval(b *Batch, live Bits) (*Vec, error) {
 		return nil, err
 	}
 
-	out := &Vec{Typ: x.Typ, N: x.N, One: x.One, Valid: x.Valid}
+	out := &Vec{Typ: n.Typ(), N: x.N, One: x.One, Valid: x.Valid}
+	fits := true
 	switch PhysicalOf(x.Typ) {
 	case PhysicalFloat:
-		out.Floats = Convert(x.Floats, func(f float64) float64 {
-			if n.onlyNegative {
-				return math.Abs(f)
-			}
-			return -f
-		})
+		out.Floats, _ = negate(n, x, live, x.Floats, math.Signbit, func(f float64) (float64, bool) { return -f, true })
 	case PhysicalDec:
-		out.Decs = Convert(x.Decimals(), func(d decimal128.Num) decimal128.Num {
-			if n.onlyNegative && d.Sign() >= 0 {
-				return d
-			}
-			return d.Negate()
-		})
+		out.Decs, fits = negate(n, x, live, x.Decimals(), func(d decimal128.Num) bool { return d.Sign() < 0 },
+			func(d decimal128.Num) (decimal128.Num, bool) { return subDec(decimal128.Num{}, d) })
 	case PhysicalInt:
-		out.Ints = make([]int64, len(x.Ints))
-		for i, v := range x.Ints {
-			if v == math.MinInt64 && isLive(out, i, live) {
-				return nil, Overflow(n.e.String(), x.Typ)
-			}
-			if n.onlyNegative && v >= 0 {
-				v = -v
-			}
-			out.Ints[i] = -v
-		}
-	case PhysicalUint: // reached only by abs
-		out.Uints = x.Uints
+		lo, hi := Limits(x.Typ)
+		out.Ints, fits = negate(n, x, live, x.Ints, func(v int64) bool { return v < 0 }, func(v int64) (int64, bool) { return -v, -hi <= v && lo <= -v })
+	case PhysicalUint:
+		out.Uints, fits = negate(n, x, live, x.Uints, func(uint64) bool { return false }, func(v uint64) (uint64, bool) { return 0, v == 0 })
 	}
 
+	if !fits {
+		return nil, Overflow(n.e.String(), out.Typ)
+	}
 	return out, nil
 }
 
-// arithType returns the type of x op y, or nil if the operation does not exist for these
-// types.
-func arithType(op expr.Op, x, y arrow.DataType) arrow.DataType {
-	if x.ID() == arrow.DATE32 || y.ID() == arrow.DATE32 {
-		return dateArithType(op, x, y)
-	}
-
-	if Family(x) != "number" || Family(y) != "number" {
-		return nil
-	}
-
-	xl := PhysicalOf(x)
-	yl := PhysicalOf(y)
-	switch {
-	case xl == PhysicalFloat || yl == PhysicalFloat:
-		return widerFloat(x, y)
-	case op == expr.Div:
-		return arrow.PrimitiveTypes.Float64
-	case xl == PhysicalInt && yl == PhysicalInt:
-		return arrow.PrimitiveTypes.Int64
-	case xl == PhysicalUint && yl == PhysicalUint:
-		return arrow.PrimitiveTypes.Uint64
-	}
-
-	return decimalArithType(op, asDecimalType(x), asDecimalType(y))
-}
-
-// dateArithType returns the result type for date ± days and for date - date (days), or nil for other operations.
-func dateArithType(op expr.Op, x, y arrow.DataType) arrow.DataType {
-	xDate := x.ID() == arrow.DATE32
-	yDate := y.ID() == arrow.DATE32
-	xDays := PhysicalOf(x) == PhysicalInt && Family(x) == "number"
-	yDays := PhysicalOf(y) == PhysicalInt && Family(y) == "number"
-	switch {
-	case op == expr.Sub && xDate && yDate:
-		return arrow.PrimitiveTypes.Int64
-	case (op == expr.Add || op == expr.Sub) && xDate && yDays, op == expr.Add && xDays && yDate:
-		return arrow.FixedWidthTypes.Date32
-	}
-	return nil
-}
-
-func widerFloat(x, y arrow.DataType) arrow.DataType {
-	if x.ID() == arrow.FLOAT64 || y.ID() == arrow.FLOAT64 {
-		return arrow.PrimitiveTypes.Float64
-	}
-	return arrow.PrimitiveTypes.Float32
-}
-
-// decimalArithType returns the result type of decimal arithmetic, as in PostgreSQL and DuckDB. A sum has one digit more than
-// the larger operand; a product adds up the operands' precisions and scales.
-func decimalArithType(op expr.Op, x, y *arrow.Decimal128Type) arrow.DataType {
-	if op == expr.Mul {
-		if x.Scale+y.Scale > MaxDigits {
-			return nil
+// negate applies minus to the values of x that n negates, and reports whether the results of all live rows fit.
+func negate[T any](n *negNode, x *Vec, live Bits, values []T, isNegative func(T) bool, minus func(T) (T, bool)) ([]T, bool) {
+	out := slices.Clone(values)
+	for i, v := range values {
+		if n.onlyNegative && !isNegative(v) {
+			continue
 		}
-		return DecimalType(x.Precision+y.Precision, x.Scale+y.Scale)
+		negated, fits := minus(v)
+		if !fits && isLive(x, i, live) {
+			return nil, false
+		}
+		out[i] = negated
 	}
-	scale := max(x.Scale, y.Scale)
-	whole := max(x.Precision-x.Scale, y.Precision-y.Scale)
-	return DecimalType(whole+scale+1, scale)
+	return out, true
 }

@@ -1,25 +1,34 @@
 package eval
 
 import (
-	"errors"
-	"strings"
+	"cmp"
+	"fmt"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
 )
 
-// Binder compiles expressions into typed nodes that refer to the columns of a batch.
+// Binder compiles expressions into typed nodes that refer to the columns of a batch. The nodes compute DuckDB's values, types
+// and errors. An expression for which they would not is rejected here, before any row is read.
 type Binder struct {
 	// Column looks up a column by its exact name, as returned by Resolver.
 	Column func(name string) (*ColNode, error)
+
 	// Known maps the text of already computed expressions, namely GROUP BY keys and aggregates, to their batch columns.
 	Known map[string]*ColNode
+
+	// Zone is the session's time zone; nil: UTC.
+	Zone *time.Location
+
+	// Lazy defers the error of a constant expression, such as CAST('x' AS INTEGER), until a row needs its value.
+	Lazy bool
 }
 
-// Bind compiles e, folding constant expressions. A literal that is not combined with a column gets its default type, such as
-// int64.
+func (b *Binder) zone() *time.Location { return cmp.Or(b.Zone, time.UTC) }
+
+// Bind compiles e, folding constant expressions. A plain column keeps its stored type.
 func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 	if len(b.Known) > 0 {
 		if col, ok := b.Known[e.String()]; ok {
@@ -31,13 +40,15 @@ func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 	case expr.Column:
 		return b.Column(e.Name)
 	case expr.Literal:
-		return literalNode(e)
+		return b.literal(e)
 	case expr.Add, expr.Sub, expr.Mul, expr.Div, expr.Mod:
 		return b.arithmetic(e)
-	case expr.Neg:
-		return b.negative(e)
+	case expr.Neg, expr.Pos:
+		return b.sign(e)
 	case expr.Cast:
-		return b.cast(e)
+		return b.explicitCast(e)
+	case expr.Case:
+		return b.bindCase(e)
 	case expr.Call:
 		return b.call(e)
 	case expr.Star:
@@ -48,314 +59,129 @@ func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: an aggregate is not allowed inside another aggregate, in WHERE or in GROUP BY", e).
 			WithHint("filter aggregates with HAVING")
 	}
-
 	return b.predicate(e)
 }
 
-// bindAs compiles an expression like Bind, but gives a literal the type t.
-func (b *Binder) bindAs(e *expr.Expr, t arrow.DataType) (Node, error) {
-	lit := literalOf(e)
-	if lit == nil {
-		return b.Bind(e)
+// Result is like Bind for a value that is returned or grouped. As in tarn-sqld, a NULL without a type is a VARCHAR then.
+func (b *Binder) Result(e *expr.Expr) (Node, error) {
+	n, err := b.Bind(e)
+	if isUntypedNull(n) {
+		return nullOf(varchar), err
 	}
-	v, err := exactValue(lit, t)
+	return n, err
+}
+
+// operand is like Bind, but converts a stored type that DuckDB lacks, such as FLOAT16.
+func (b *Binder) operand(e *expr.Expr) (Node, error) {
+	n, err := b.Bind(e)
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%w", err)
+		return nil, err
 	}
-	return &ConstNode{v}, nil
+	if t := operandType(n.Typ()); t != n.Typ() {
+		return b.Cast(n, t)
+	}
+	return n, nil
 }
 
-// literalOf returns the value of e if it is a literal, possibly negated, or nil.
-func literalOf(e *expr.Expr) *expr.Value {
-	switch {
-	case e.Op == expr.Literal:
-		return e.Lit
-	case e.Op != expr.Neg:
-		return nil
+func (b *Binder) operands(list []*expr.Expr) ([]Node, error) { return mapAll(list, b.operand) }
+
+// mapAll applies f to each element, up to the first error.
+func mapAll[T any](list []T, f func(T) (Node, error)) ([]Node, error) {
+	out := make([]Node, len(list))
+	for i, v := range list {
+		var err error
+		out[i], err = f(v)
+		if err != nil {
+			return nil, err
+		}
 	}
-	inner := literalOf(e.Args[0])
-	if inner == nil || inner.Kind != expr.Number {
-		return nil
-	}
-	if text, ok := strings.CutPrefix(inner.Text, "-"); ok {
-		return &expr.Value{Kind: expr.Number, Text: text}
-	}
-	return &expr.Value{Kind: expr.Number, Text: "-" + strings.TrimPrefix(inner.Text, "+")}
+	return out, nil
 }
 
-func literalNode(e *expr.Expr) (Node, error) {
-	lit := literalOf(e)
-	t, err := naturalType(lit)
-	if err != nil {
-		return nil, badLiteral(err)
-	}
-	v, err := exactValue(lit, t)
-	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%w", err)
-	}
-	return &ConstNode{v}, nil
-}
-
-// badLiteral marks err as an invalid argument, unless it has a code already.
-func badLiteral(err error) error {
-	var e *fault.Error
-	if errors.As(err, &e) {
-		return e
-	}
-	return fault.Errorf(fault.InvalidArgument, "%w", err)
-}
-
-// fold evaluates n at bind time if all operands are constants (constant folding).
-func fold(n Node, operands ...Node) (Node, error) {
-	for _, o := range operands {
-		if _, ok := o.(*ConstNode); !ok {
+// fold evaluates n at bind time if all its operands are constants (constant folding).
+func (b *Binder) fold(n Node) (Node, error) {
+	for _, o := range Operands(n) {
+		if !isConst(o) {
 			return n, nil
 		}
 	}
+
 	v, err := n.Eval(&Batch{N: 1}, nil)
-	if err != nil {
-		return nil, err
-	}
-	c := *v
-	c.One = true
-	return &ConstNode{&c}, nil
-}
-
-func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
-	x, y, err := b.operands(e.Op, e.Args[0], e.Args[1])
-	if err != nil {
-		return nil, err
-	}
-	t := arithType(e.Op, x.Typ(), y.Typ())
-	if t == nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s is not defined for %s and %s", e, e.Op, schema.TypeText(x.Typ()), schema.TypeText(y.Typ())).
-			WithHint("cast the operands, as in CAST(x AS BIGINT)")
-	}
-	return fold(&ArithNode{e.Op, x, y, t, e}, x, y)
-}
-
-// operands binds the two sides of an arithmetic operation. A literal gets a type that suits
-// the other side.
-func (b *Binder) operands(op expr.Op, xe, ye *expr.Expr) (x, y Node, err error) {
-	xl := literalOf(xe)
-	yl := literalOf(ye)
-	if xl != nil && (yl == nil || isNull(xl) && !isNull(yl)) {
-		y, x, err = b.operands(op, ye, xe)
-		return x, y, err
-	}
-
-	if isNull(xl) {
-		null := &ConstNode{Nulls(arrow.PrimitiveTypes.Int64, 1)}
-		return null, null, nil
-	}
-
-	x, err = b.Bind(xe)
-	if err != nil {
-		return nil, nil, err
-	}
-
-	if yl == nil {
-		y, err = b.Bind(ye)
-		return x, y, err
-	}
-
-	t, err := literalTypeBeside(op, yl, x.Typ())
-	if err != nil {
-		return nil, nil, badLiteral(err)
-	}
-
-	y, err = b.bindAs(ye, t)
-	return x, y, err
-}
-
-// literalTypeBeside returns a literal's type in arithmetic with an operand of type t: t if the literal fits, otherwise the
-// literal's default type.
-func literalTypeBeside(op expr.Op, lit *expr.Value, t arrow.DataType) (arrow.DataType, error) {
 	switch {
-	case isNull(lit) && (Family(t) == "number" || t.ID() == arrow.DATE32 && op == expr.Sub):
-		return t, nil
-	case isNull(lit) && t.ID() == arrow.DATE32:
-		return arrow.PrimitiveTypes.Int64, nil
-	}
-
-	if lit.Kind != expr.Number {
-		return naturalType(lit)
-	}
-
-	switch PhysicalOf(t) {
-	case PhysicalFloat, PhysicalUint:
-		if _, err := exactValue(lit, t); err == nil {
-			return t, nil
-		}
-	case PhysicalDec:
-		if n, ok := ParseNumber(lit.Text); ok && n.plain {
-			if precision, scale := n.shape(); precision <= MaxDigits {
-				return DecimalType(precision, scale), nil
-			}
-		}
-	}
-
-	return naturalType(lit)
-}
-
-func isNull(lit *expr.Value) bool { return lit != nil && lit.Kind == expr.Null }
-
-func (b *Binder) negative(e *expr.Expr) (Node, error) {
-	if isNull(literalOf(e.Args[0])) {
-		return &ConstNode{Nulls(arrow.PrimitiveTypes.Int64, 1)}, nil
-	}
-
-	if lit := literalOf(e); lit != nil {
-		return literalNode(e)
-	}
-
-	x, err := b.Bind(e.Args[0])
-	if err != nil {
+	case err != nil && b.Lazy:
+		return n, nil
+	case err != nil:
 		return nil, err
 	}
 
-	if Family(x.Typ()) != "number" {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s: a %s cannot be negated", e, schema.TypeText(x.Typ()))
-	}
-
-	switch PhysicalOf(x.Typ()) {
-	case PhysicalInt: // -(-128) of an int8 is an int64
-		x = &castNode{x, arrow.PrimitiveTypes.Int64}
-	case PhysicalUint:
-		x = &castNode{x, DecimalType(digitsOf(x.Typ()), 0)}
-	}
-
-	return fold(&negNode{x: x, e: e}, x)
+	c := *v
+	c.Typ = n.Typ()
+	c.One = true
+	c.Decimals()
+	return &ConstNode{V: &c}, nil
 }
 
-func (b *Binder) cast(e *expr.Expr) (Node, error) {
-	t, err := schema.ParseType(e.Name)
+func isConst(n Node) bool {
+	_, ok := n.(*ConstNode)
+	return ok
+}
+
+// isNull reports whether n is a null constant of any type.
+func isNull(n Node) bool {
+	c, ok := n.(*ConstNode)
+	return ok && c.V.Null(0)
+}
+
+func nullOf(t arrow.DataType) *ConstNode { return &ConstNode{V: Nulls(t, 1)} }
+
+// null is the literal NULL.
+var null = &ConstNode{V: Nulls(integer, 1), literal: untypedNull}
+
+// unsupported returns the error for an expression that only DuckDB can compute, or reject.
+func unsupported(e *expr.Expr, format string, args ...any) error {
+	return fault.Errorf(fault.Unsupported, "%s: the node's engine %s", e, fmt.Sprintf(format, args...))
+}
+
+// explicitCast binds CAST(x AS type).
+func (b *Binder) explicitCast(e *expr.Expr) (Node, error) {
+	t, err := parseType(e.Name)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: %w", e, err)
 	}
 
-	if err := checkZone(t); err != nil {
-		return nil, err
-	}
-
-	if lit := literalOf(e.Args[0]); lit != nil && lit.Kind == expr.Null {
-		return &ConstNode{Nulls(t, 1)}, nil
-	}
-
-	x, err := b.Bind(e.Args[0])
+	x, err := b.operand(e.Args[0])
 	if err != nil {
 		return nil, err
 	}
-
-	if err := checkZone(x.Typ()); err != nil {
-		return nil, err
-	}
-
-	if !castable(x.Typ(), t) {
-		return nil, fault.Errorf(fault.Unsupported, "%s: cannot cast %s to %s", e, schema.TypeText(x.Typ()), schema.TypeText(t))
-	}
-
-	if zone, _ := zoneOf(x.Typ()); t.ID() == arrow.DATE32 && x.Typ().ID() == arrow.TIMESTAMP {
-		return fold(&dateNode{x, zone}, x) // the same day as in its text
-	}
-
-	return fold(&castNode{x, t}, x)
+	return b.Cast(x, preciseType(x, t))
 }
 
-func checkZone(t arrow.DataType) error {
-	if _, err := zoneOf(t); err != nil {
-		return fault.Errorf(fault.InvalidArgument, "time zone of type %s: %w", schema.TypeText(t), err)
-	}
-	return nil
-}
-
-// bindCommonType binds two expressions and casts them to a common type. The expression e is
-// only for errors.
-func (b *Binder) bindCommonType(e, xe, ye *expr.Expr) (x, y Node, err error) {
-	x, y, err = b.bindPair(xe, ye)
-	if err != nil {
-		return nil, nil, err
-	}
-	t := commonType(x.Typ(), y.Typ())
-	if t == nil {
-		return nil, nil, fault.Errorf(fault.InvalidArgument, "%s: %s and %s have no common type", e, schema.TypeText(x.Typ()), schema.TypeText(y.Typ())).
-			WithHint("cast one of them")
-	}
-	x, err = fold(&castNode{x, t}, x)
-	if err != nil {
-		return nil, nil, err
-	}
-	y, err = fold(&castNode{y, t}, y)
-	return x, y, err
-}
-
-// bindPair binds two expressions. A literal takes the type of the other expression if that type can represent it.
-func (b *Binder) bindPair(xe, ye *expr.Expr) (x, y Node, err error) {
-	xl := literalOf(xe)
-	yl := literalOf(ye)
-	if xl != nil && (yl == nil || isNull(xl) && !isNull(yl)) {
-		y, x, err = b.bindPair(ye, xe)
-		return x, y, err
-	}
-
-	x, err = b.Bind(xe)
-	if err != nil {
-		return nil, nil, err
-	}
-
-	if yl != nil {
-		if v, err := exactValue(yl, x.Typ()); err == nil {
-			return x, &ConstNode{v}, nil
-		}
-	}
-
-	y, err = b.Bind(ye)
-	return x, y, err
-}
-
-// commonType returns a type that holds the values of both types, or nil.
-func commonType(x, y arrow.DataType) arrow.DataType {
-	xl := PhysicalOf(x)
+// Cast returns a node that converts x to type t.
+func (b *Binder) Cast(x Node, t arrow.DataType) (Node, error) {
+	c, constant := x.(*ConstNode)
 	switch {
-	case arrow.TypeEqual(x, y) && xl != PhysicalNested:
-		return x
-	case !compares(x, y):
-		return nil
-	case Family(x) == "number":
-		return commonNumber(x, y)
-	case Family(x) == "date or timestamp":
-		return commonTimestamp(x, y)
+	case isNull(x) && (FamilyOf(t) != Opaque || t.ID() == x.Typ().ID()):
+		return nullOf(t), nil
+	case sameType(x.Typ(), t) && constant:
+		return &ConstNode{V: c.V}, nil
+	case sameType(x.Typ(), t):
+		return x, nil
+	case literalKindOf(x) == stringLiteral && hasOffset(c.V.Strs[0], t):
+		return b.applyOffset(c.V.Strs[0], t)
+	case !castable(x, t):
+		return nil, fault.Errorf(fault.Unsupported, "the node's engine cannot cast %s to %s", describe(x), TypeText(t))
 	}
-	return nil
+	return b.fold(&CastNode{X: x, T: t, zone: b.zone()})
 }
 
-func commonNumber(x, y arrow.DataType) arrow.DataType {
-	xl := PhysicalOf(x)
-	yl := PhysicalOf(y)
-	switch {
-	case xl == PhysicalFloat || yl == PhysicalFloat:
-		return widerFloat(x, y)
-	case xl == PhysicalInt && yl == PhysicalInt:
-		return arrow.PrimitiveTypes.Int64
-	}
-	xd := asDecimalType(x)
-	yd := asDecimalType(y)
-	scale := max(xd.Scale, yd.Scale)
-	return DecimalType(max(xd.Precision-xd.Scale, yd.Precision-yd.Scale)+scale, scale)
+func (b *Binder) castAll(nodes []Node, t arrow.DataType) ([]Node, error) {
+	return mapAll(nodes, func(n Node) (Node, error) { return b.Cast(n, t) })
 }
 
-func commonTimestamp(x, y arrow.DataType) arrow.DataType {
-	xt, xOk := x.(*arrow.TimestampType)
-	yt, yOk := y.(*arrow.TimestampType)
-	switch {
-	case !xOk:
-		return y
-	case !yOk:
-		return x
+// describe returns the text of a string constant, or else the type of n.
+func describe(n Node) string {
+	if c, ok := n.(*ConstNode); ok && c.V.Typ.ID() == arrow.STRING {
+		return fmt.Sprintf("%.80q", c.V.Strs[0])
 	}
-	t := &arrow.TimestampType{Unit: max(xt.Unit, yt.Unit), TimeZone: xt.TimeZone}
-	if t.TimeZone == "" {
-		t.TimeZone = yt.TimeZone
-	}
-	return t
+	return TypeText(n.Typ())
 }

@@ -4,15 +4,9 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-
-	"github.com/apache/arrow-go/v18/arrow"
 )
 
 // Binary values use DuckDB's BLOB text format: most ASCII characters are literal, and any byte can be escaped as in \x0A.
-
-func isBlob(t arrow.DataType) bool {
-	return t.ID() == arrow.BINARY || t.ID() == arrow.FIXED_SIZE_BINARY
-}
 
 // blobText formats bytes as BLOB text.
 func blobText(bytes string) string {

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// CmpNode compares the expressions X and Y, whose types must be comparable (see Family).
+// CmpNode compares the expressions X and Y, which have the same type.
 type CmpNode struct {
 	Op   expr.Op
 	X, Y Node
@@ -47,35 +47,6 @@ func (c *CmpNode) pred() *index.Pred {
 	return col.leaf(zoneOps[c.Op], keyOf(k.V, 0))
 }
 
-// compares reports whether values of the two types can be compared.
-func compares(x, y arrow.DataType) bool { return Family(x) == Family(y) && Family(x) != "" }
-
-// Family returns the name of a group of types whose values can be compared with each other,
-// such as "number". It is empty for lists, structs and maps, which cannot be compared.
-func Family(t arrow.DataType) string {
-	switch t.ID() {
-	case arrow.DATE32, arrow.TIMESTAMP:
-		return "date or timestamp"
-	case arrow.TIME32, arrow.TIME64:
-		return "time"
-	case arrow.DURATION:
-		return "duration"
-	case arrow.EXTENSION:
-		return "UUID"
-	}
-
-	switch PhysicalOf(t) {
-	case PhysicalStr:
-		return "string"
-	case PhysicalBool:
-		return "bool"
-	case PhysicalNested:
-		return ""
-	}
-
-	return "number"
-}
-
 // compare returns x op y for each row.
 func compare(op expr.Op, x, y *Vec) *Vec {
 	switch op {
@@ -88,22 +59,20 @@ func compare(op expr.Op, x, y *Vec) *Vec {
 	}
 
 	out, n := result(arrow.FixedWidthTypes.Boolean, x, y)
-	xl := PhysicalOf(x.Typ)
-	yl := PhysicalOf(y.Typ)
 	xs := x.Step()
 	ys := y.Step()
-	switch {
-	case xl == PhysicalFloat && yl == PhysicalFloat && x.One != y.One && !isNaN(x) && !isNaN(y):
+	switch physical := PhysicalOf(x.Typ); {
+	case physical == PhysicalFloat && x.One != y.One && !isNaN(x) && !isNaN(y):
 		out.Bools = compareWithFloat(op, x, y)
-	case xl == PhysicalFloat || yl == PhysicalFloat:
-		out.Bools = comparePhysical(op, Ranks(floats(x)), Ranks(floats(y)), xs, ys, n)
-	case xl == PhysicalStr:
+	case physical == PhysicalFloat:
+		out.Bools = comparePhysical(op, Ranks(x.Floats), Ranks(y.Floats), xs, ys, n)
+	case physical == PhysicalStr:
 		out.Bools = comparePhysical(op, x.Strs, y.Strs, xs, ys, n)
-	case xl == PhysicalBool:
+	case physical == PhysicalBool:
 		out.Bools = comparePhysical(op, BytesOf(x), BytesOf(y), xs, ys, n)
-	case xl == PhysicalUint && yl == PhysicalUint:
+	case physical == PhysicalUint:
 		out.Bools = comparePhysical(op, x.Uints, y.Uints, xs, ys, n)
-	case xl == PhysicalInt && yl == PhysicalInt && SameUnit(x.Typ, y.Typ):
+	case physical == PhysicalInt:
 		out.Bools = comparePhysical(op, x.Ints, y.Ints, xs, ys, n)
 	default:
 		out.Bools = compareDecimals(op, x, y, n)
@@ -111,13 +80,6 @@ func compare(op expr.Op, x, y *Vec) *Vec {
 
 	out.Bools = Intersect(out.Valid, out.Bools)
 	return out
-}
-
-// SameUnit reports whether two types store integers in the same unit, for example both in milliseconds, or both without a unit.
-func SameUnit(x, y arrow.DataType) bool {
-	xf, xs := timeScale(x)
-	yf, ys := timeScale(y)
-	return xf == yf && xs == ys
 }
 
 // isNaN reports whether v is the constant NaN.
@@ -198,29 +160,19 @@ func Bit(b bool) uint64 {
 }
 
 func compareDecimals(op expr.Op, x, y *Vec, n int) Bits {
-	if xn, xscale := narrowDecimals(x); xn != nil {
-		if yn, yscale := narrowDecimals(y); yn != nil && xscale == yscale {
-			return comparePhysical(op, xn, yn, x.Step(), y.Step(), n)
-		}
-	}
-
-	xd, xscale := decimals(x)
-	yd, yscale := decimals(y)
-	holds := func(c int) bool { return c == 0 }
-	switch op {
-	case expr.Lt:
-		holds = func(c int) bool { return c < 0 }
-	case expr.Le:
-		holds = func(c int) bool { return c <= 0 }
-	}
-
 	xs := x.Step()
 	ys := y.Step()
-	if xscale == yscale {
-		return Fill(n, func(i int) bool { return holds(xd[i&xs].Cmp(yd[i&ys])) })
+	if x.Narrow() != nil && y.Narrow() != nil {
+		return comparePhysical(op, x.Narrow(), y.Narrow(), xs, ys, n)
 	}
 
-	return Fill(n, func(i int) bool { return holds(cmpDec(xd[i&xs], xscale, yd[i&ys], yscale)) })
+	xd := x.Decimals()
+	yd := y.Decimals()
+	signs := make([]int, n)
+	for i := range signs {
+		signs[i] = xd[i&xs].Cmp(yd[i&ys])
+	}
+	return comparePhysical(op, signs, []int{0}, -1, 0, n)
 }
 
 // floats returns the values of any number type as float64.
@@ -261,7 +213,7 @@ func BytesOf(v *Vec) []uint8 {
 	return out
 }
 
-// outOfRangeNode compares an operand with a literal that its type cannot hold, such as an int8
+// outOfRangeNode compares an operand with a constant that its type cannot hold, such as a TINYINT
 // with 1000. The answer is the same for all values, except that it is null for a null.
 type outOfRangeNode struct {
 	x     Node

@@ -12,23 +12,33 @@ import (
 
 // Decimals are exact: a result that does not fit is an error. They are never computed as floats.
 
-// MaxDigits is the largest precision of a decimal.
-const MaxDigits = 38
+const (
+	MaxDigits    = 38 // the largest precision of a decimal
+	narrowDigits = 18 // the largest precision that fits 64 bits
+)
 
-// fits reports whether n has at most 38 digits.
-func fits(n decimal128.Num) bool { return n.FitsInPrecision(MaxDigits) }
+// fitsType reports whether a decimal type or Hugeint holds the unscaled value n.
+func fitsType(n decimal128.Num, t arrow.DataType) bool {
+	limit := Pow10[t.(*arrow.Decimal128Type).Precision]
+	return t == Hugeint || n.Less(limit) && n.Greater(limit.Negate())
+}
 
 // fitsInt64 reports whether n fits 64 bits.
 func fitsInt64(n decimal128.Num) bool { return n.HighBits() == int64(n.LowBits())>>63 }
 
-// addDec returns a + b, and whether the sum has at most 38 digits. 128 bits hold the sum of
-// any two numbers with 38 digits.
+// addDec returns a + b, and whether the sum fits 128 bits.
 func addDec(a, b decimal128.Num) (decimal128.Num, bool) {
 	sum := a.Add(b)
-	return sum, fitsInt64(sum) || fits(sum)
+	return sum, (a.HighBits()^sum.HighBits())&(b.HighBits()^sum.HighBits()) >= 0
 }
 
-// mulDec returns a × b, and whether the product has at most 38 digits.
+// subDec returns a - b, and whether the difference fits 128 bits.
+func subDec(a, b decimal128.Num) (decimal128.Num, bool) {
+	difference := a.Sub(b)
+	return difference, (a.HighBits()^b.HighBits())&(a.HighBits()^difference.HighBits()) >= 0
+}
+
+// mulDec returns a × b, and whether the product fits 128 bits.
 func mulDec(a, b decimal128.Num) (decimal128.Num, bool) {
 	if fitsInt64(a) && fitsInt64(b) {
 		hi, lo := mathbits.Mul64(magnitude(a), magnitude(b))
@@ -36,7 +46,7 @@ func mulDec(a, b decimal128.Num) (decimal128.Num, bool) {
 		if a.Sign()*b.Sign() < 0 {
 			p = p.Negate()
 		}
-		return p, fitsInt64(p) || fits(p)
+		return p, true
 	}
 	return fromBig(new(big.Int).Mul(a.BigInt(), b.BigInt()))
 }
@@ -49,12 +59,13 @@ func magnitude(n decimal128.Num) uint64 {
 	return n.LowBits()
 }
 
+// fromBig converts b, and reports whether it fits 128 bits.
 func fromBig(b *big.Int) (decimal128.Num, bool) {
 	if b.BitLen() > 127 {
-		return decimal128.Num{}, false
+		smallest := decimal128.New(math.MinInt64, 0)
+		return smallest, b.Cmp(smallest.BigInt()) == 0
 	}
-	n := decimal128.FromBigInt(b)
-	return n, fits(n)
+	return decimal128.FromBigInt(b), true
 }
 
 // Pow10 holds 10^0 … 10^38.
@@ -67,7 +78,7 @@ var Pow10 = func() (p [MaxDigits + 1]decimal128.Num) {
 }()
 
 // rescale converts n from one scale to another. Digits that are cut off are rounded half away
-// from zero. It reports whether the result has at most 38 digits.
+// from zero. It reports whether the result fits 128 bits.
 func rescale(n decimal128.Num, from, to int32) (decimal128.Num, bool) {
 	switch by := to - from; {
 	case by == 0:
@@ -92,27 +103,35 @@ func roundedDiv(n, d decimal128.Num) decimal128.Num {
 	return q.Add(decimal128.FromI64(int64(n.Sign())))
 }
 
-// cmpDec compares decimals whose scales may differ.
-func cmpDec(a decimal128.Num, as int32, b decimal128.Num, bs int32) int {
-	if as == bs {
-		return a.Cmp(b)
+// TenTo returns 10^digits, and whether that is an integer of 64 bits.
+func TenTo(digits int32) (int64, bool) {
+	if digits < 0 || digits > narrowDigits {
+		return 1, false
 	}
-	if as > bs {
-		return -cmpDec(b, bs, a, as)
-	}
-	up, ok := rescale(a, as, bs)
-	if !ok {
-		return a.Sign() // too large for 38 digits, and b is not
-	}
-	return up.Cmp(b)
+	return int64(Pow10[digits].LowBits()), true
 }
 
-// floatOf returns the float64 nearest to a decimal.
+// powersOfTen holds the doubles nearest to 10^0 … 10^38.
+var powersOfTen = Convert(Pow10[:], func(n decimal128.Num) float64 {
+	f, _ := n.BigInt().Float64()
+	return f
+})
+
+// floatOf returns the float64 nearest to a decimal. Like DuckDB, it converts the halves of a 128-bit integer separately.
 func floatOf(n decimal128.Num, scale int32) float64 {
 	if fitsInt64(n) && magnitude(n) < 1<<53 && scale >= 0 && scale <= 22 {
 		f := float64(int64(n.LowBits()))
 		return f / math.Pow10(int(scale)) // both exact, so the quotient is rounded once
 	}
+	switch {
+	case scale == 0 && fitsInt64(n):
+		return float64(int64(n.LowBits()))
+	case scale == 0 && n.HighBits() == -1:
+		return -float64(^n.LowBits()) - 1
+	case scale == 0:
+		return float64(n.LowBits()) + float64(n.HighBits())*(1<<64)
+	}
+
 	f, _ := strconv.ParseFloat(n.BigInt().String()+"e"+strconv.Itoa(int(-scale)), 64)
 	return f
 }
@@ -122,7 +141,7 @@ func DecimalType(precision, scale int32) *arrow.Decimal128Type {
 	return &arrow.Decimal128Type{Precision: max(1, min(precision, MaxDigits)), Scale: scale}
 }
 
-// digitsOf returns how many decimal digits an integer type needs.
+// digitsOf returns the precision of a decimal type, or the number of digits that an integer type needs.
 func digitsOf(t arrow.DataType) int32 {
 	switch t.ID() {
 	case arrow.INT8, arrow.UINT8:
@@ -133,67 +152,19 @@ func digitsOf(t arrow.DataType) int32 {
 		return 10
 	case arrow.UINT64:
 		return 20
+	case arrow.DECIMAL128:
+		return t.(*arrow.Decimal128Type).Precision
 	}
 	return 19
 }
 
-// asDecimalType returns the decimal type that holds every value of an integer
-// or decimal type.
-func asDecimalType(t arrow.DataType) *arrow.Decimal128Type {
-	if d, ok := t.(*arrow.Decimal128Type); ok {
-		return d
-	}
-	return DecimalType(digitsOf(t), 0)
-}
-
-// decimals returns an integer or decimal vector as unscaled decimals, with their scale. Times become decimal seconds
-// (milliseconds have scale 3), so that different time units can be compared.
+// decimals returns an integer or decimal vector as unscaled decimals, with their scale.
 func decimals(v *Vec) (values []decimal128.Num, scale int32) {
 	switch PhysicalOf(v.Typ) {
 	case PhysicalDec:
-		return v.Decimals(), v.Typ.(*arrow.Decimal128Type).Scale
+		return v.Decimals(), ScaleOf(v.Typ)
 	case PhysicalUint:
-		values = make([]decimal128.Num, len(v.Uints))
-		for i, x := range v.Uints {
-			values[i] = decimal128.FromU64(x)
-		}
-		return values, 0
+		return Convert(v.Uints, decimal128.FromU64), 0
 	}
-
-	values = make([]decimal128.Num, len(v.Ints))
-	factor, scale := timeScale(v.Typ)
-	for i, x := range v.Ints {
-		values[i] = decimal128.FromI64(x)
-		if factor != 1 {
-			values[i] = values[i].Mul(decimal128.FromI64(factor))
-		}
-	}
-
-	return values, scale
-}
-
-// timeScale returns the unit of a type's integers: factor × 10^-scale seconds for times, and 1
-// for other integers.
-func timeScale(t arrow.DataType) (factor int64, scale int32) {
-	if t.ID() == arrow.DATE32 {
-		return 24 * 60 * 60, 0
-	}
-	if u, ok := unitOf(t); ok {
-		return 1, int32(u) * 3 // second, millisecond, microsecond, nanosecond
-	}
-	return 1, 0
-}
-
-func unitOf(t arrow.DataType) (arrow.TimeUnit, bool) {
-	switch t := t.(type) {
-	case *arrow.Time32Type:
-		return t.Unit, true
-	case *arrow.Time64Type:
-		return t.Unit, true
-	case *arrow.TimestampType:
-		return t.Unit, true
-	case *arrow.DurationType:
-		return t.Unit, true
-	}
-	return 0, false
+	return Convert(v.Ints, decimal128.FromI64), 0
 }

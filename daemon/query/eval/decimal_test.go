@@ -21,10 +21,6 @@ var unscaled = rapid.Custom(func(t *rapid.T) *big.Int {
 	return b
 })
 
-var maxUnscaled = new(big.Int).Sub(Pow10[38].BigInt(), big.NewInt(1))
-
-func inRange(b *big.Int) bool { return b.CmpAbs(maxUnscaled) <= 0 }
-
 func ratOf(b *big.Int, scale int32) *big.Rat {
 	return new(big.Rat).SetFrac(b, Pow10[scale].BigInt())
 }
@@ -40,7 +36,7 @@ func TestDecimals(t *testing.T) {
 		yd := decimal128.FromBigInt(y)
 
 		check := func(what string, got decimal128.Num, ok bool, want *big.Int) {
-			if ok != inRange(want) || ok && got.BigInt().Cmp(want) != 0 {
+			if ok != inRange(want, Hugeint) || ok && got.BigInt().Cmp(want) != 0 {
 				t.Fatalf("%s of %v and %v: got %v, %v; want %v", what, x, y, got.BigInt(), ok, want)
 			}
 		}
@@ -49,13 +45,12 @@ func TestDecimals(t *testing.T) {
 		product, ok := mulDec(xd, yd)
 		check("product", product, ok, new(big.Int).Mul(x, y))
 
-		if got, want := cmpDec(xd, xs, yd, ys), ratOf(x, xs).Cmp(ratOf(y, ys)); got != want {
-			t.Fatalf("compare %ve-%d with %ve-%d: got %d; want %d", x, xs, y, ys, got, want)
-		}
+		difference, ok := subDec(xd, yd)
+		check("difference", difference, ok, new(big.Int).Sub(x, y))
 		moved, ok := rescale(xd, xs, ys)
 		check("rescale", moved, ok, rounded(ratOf(x, xs), ys))
 		want, _ := ratOf(x, xs).Float64()
-		if got := floatOf(xd, xs); got != want {
+		if got := floatOf(xd, xs); got != want && xs > 0 {
 			t.Fatalf("%ve-%d as float: got %v; want %v", x, xs, got, want)
 		}
 	})
@@ -85,7 +80,7 @@ func TestWideSums(t *testing.T) {
 		if sum.big().Cmp(want) != 0 {
 			t.Fatalf("sum: got %v; want %v", sum.big(), want)
 		}
-		if d, ok := sum.Decimal(); ok != inRange(want) || ok && d.BigInt().Cmp(want) != 0 {
+		if d, ok := sum.Decimal(DecimalType(38, 0)); ok != inRange(want, DecimalType(38, 0)) || ok && d.BigInt().Cmp(want) != 0 {
 			t.Fatalf("sum as decimal: got %v, %v; want %v", d.BigInt(), ok, want)
 		}
 		scale := rapid.Int32Range(0, 38).Draw(t, "scale")

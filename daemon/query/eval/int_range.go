@@ -34,3 +34,12 @@ var FullMask = func() (m kern.Mask) {
 	m.Fill(true)
 	return m
 }()
+
+// within reports whether all values are in [lo, hi].
+func within(values []int64, lo, hi int64) bool {
+	if lo == math.MinInt64 && hi == math.MaxInt64 {
+		return true
+	}
+	least, most := RangeOfInts(values)
+	return lo <= least && most <= hi
+}

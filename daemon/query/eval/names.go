@@ -13,7 +13,7 @@ import (
 type Resolver struct {
 	Table  string
 	Schema *schema.Schema
-	Alias  map[string]*expr.Expr // output expressions by lower-case name; nil in clauses that cannot use aliases
+	Alias  map[string]*expr.Expr // output expressions by lower-case alias
 
 	RowID bool // wire.RowID is a column
 
@@ -24,10 +24,7 @@ type Resolver struct {
 // expand to thousands of terms, so Repeat counts the expanded terms and fails above a limit.
 func (n *Resolver) Repeat(e *expr.Expr) (*expr.Expr, error) {
 	expr.Walk(e, func(e *expr.Expr) bool {
-		n.repeated += 1 + len(e.Name)/bytesPerTerm
-		if e.Lit != nil {
-			n.repeated += len(e.Lit.Text) / bytesPerTerm
-		}
+		n.repeated += e.Terms()
 		return n.repeated <= expr.MaxNodes
 	})
 	if n.repeated > expr.MaxNodes {
@@ -35,9 +32,6 @@ func (n *Resolver) Repeat(e *expr.Expr) (*expr.Expr, error) {
 	}
 	return e, nil
 }
-
-// bytesPerTerm is how many bytes of a name or literal count as one expression term toward the query size limit.
-const bytesPerTerm = 64
 
 // Resolve returns a copy of e with column names spelled as in the schema. A select list alias is replaced by its expression,
 // unless the table has a column of that name.
@@ -63,11 +57,25 @@ func (n *Resolver) Resolve(e *expr.Expr) (*expr.Expr, error) {
 	return &c, nil
 }
 
+// Aliased returns the expression of the output column whose alias is e, or nil.
+func (n *Resolver) Aliased(e *expr.Expr) *expr.Expr {
+	if e.Op != expr.Column || e.Table != "" {
+		return nil
+	}
+	return n.Alias[strings.ToLower(e.Name)]
+}
+
+// ResolveColumns is like Resolve, but without aliases.
+func (n Resolver) ResolveColumns(e *expr.Expr) (*expr.Expr, error) {
+	n.Alias = nil
+	return n.Resolve(e)
+}
+
 func (n *Resolver) column(e *expr.Expr) (*expr.Expr, error) {
 	if i := n.Schema.Index(e.Name); i >= 0 {
 		return expr.Col(n.Schema.Fields[i].Name), nil
 	}
-	if out, ok := n.Alias[strings.ToLower(e.Name)]; ok {
+	if out := n.Aliased(e); out != nil {
 		return n.Repeat(out)
 	}
 	if n.RowID && e.Name == wire.RowID {

@@ -143,7 +143,10 @@ func (c *ColNode) leaf(op index.PredOp, keys ...[]byte) *index.Pred {
 }
 
 // ConstNode is a literal, or the result of an expression that only has literals.
-type ConstNode struct{ V *Vec }
+type ConstNode struct {
+	V       *Vec
+	literal literalKind
+}
 
 // Typ implements Node.
 func (c *ConstNode) Typ() arrow.DataType { return c.V.Typ }

@@ -48,24 +48,17 @@ func ParseNumber(text string) (Number, bool) {
 	return n, ok
 }
 
-// floor returns the largest integer q with q × 10^-scale ≤ n, and whether the two are equal.
-func (n Number) floor(scale int32) (q *big.Int, exact bool) {
-	by := n.Exp + int(scale)
-	ten := big.NewInt(10)
+// rounded returns n as an unscaled decimal with the given scale, rounded half away from zero.
+func (n Number) rounded(scale int32) *big.Int {
+	by := int64(n.Exp) + int64(scale)
+	unit := new(big.Int).Exp(big.NewInt(10), big.NewInt(max(by, -by)), nil)
 	if by >= 0 {
-		return new(big.Int).Mul(n.Digits, ten.Exp(ten, big.NewInt(int64(by)), nil)), true
+		return unit.Mul(unit, n.Digits)
 	}
-	unit := ten.Exp(ten, big.NewInt(int64(-by)), nil)
-	q, rem := new(big.Int).DivMod(n.Digits, unit, new(big.Int)) // Euclidean: rounds down, as unit > 0
-	return q, rem.Sign() == 0
-}
 
-// shape returns the precision and scale of the smallest decimal type that holds n as it was
-// written.
-func (n Number) shape() (precision, scale int32) {
-	digits := int32(len(new(big.Int).Abs(n.Digits).String()))
-	if n.Exp >= 0 {
-		return digits + int32(n.Exp), 0
+	half := new(big.Int).Rsh(unit, 1)
+	if n.Digits.Sign() < 0 {
+		half.Neg(half)
 	}
-	return max(digits, int32(-n.Exp)), int32(-n.Exp)
+	return half.Quo(half.Add(half, n.Digits), unit)
 }

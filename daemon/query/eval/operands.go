@@ -26,12 +26,10 @@ func Operands(n Node) []Node {
 		return []Node{n.x}
 	case *datePartNode:
 		return []Node{n.x}
-	case *dateNode:
-		return []Node{n.x}
 	case *textNode:
 		return []Node{n.x}
-	case *castNode:
-		return []Node{n.x}
+	case *CastNode:
+		return []Node{n.X}
 	case *outOfRangeNode:
 		return []Node{n.x}
 	case *inNode:
@@ -53,11 +51,13 @@ func Operands(n Node) []Node {
 
 // MayFail reports whether evaluating an expression can raise an error. The node may be nil.
 func MayFail(n Node) bool {
-	switch n.(type) {
+	switch n := n.(type) {
 	case nil:
 		return false
-	case *castNode, *ArithNode, *negNode, *dateNode:
+	case *ArithNode, *negNode:
 		return true
+	case *CastNode:
+		return n.mayFail() || MayFail(n.X)
 	}
 	return slices.ContainsFunc(Operands(n), MayFail)
 }

@@ -1,253 +1,160 @@
 package eval
 
 import (
-	"slices"
-
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // predicate binds operations whose result is a boolean.
 func (b *Binder) predicate(e *expr.Expr) (Node, error) {
 	switch e.Op {
-	case expr.And, expr.Or:
-		args, err := b.conditions(e.Args)
-		if err != nil {
-			return nil, err
-		}
-		if e.Op == expr.And {
-			return fold(&AllNode{args}, args...)
-		}
-		return fold(&anyNode{args}, args...)
-	case expr.Not:
-		x, err := b.Condition(e.Args[0])
-		if err != nil {
-			return nil, err
-		}
-		return fold(&notNode{x}, x)
+	case expr.And, expr.Or, expr.Not:
+		return b.logic(e)
 	case expr.IsNull:
 		x, err := b.Bind(e.Args[0])
 		if err != nil {
 			return nil, err
 		}
-		return fold(&nullNode{x}, x)
-	case expr.Between:
-		low, err := b.comparison(expr.Ge, e.Args[0], e.Args[1])
-		if err != nil {
-			return nil, err
-		}
-		high, err := b.comparison(expr.Le, e.Args[0], e.Args[2])
-		if err != nil {
-			return nil, err
-		}
-		return fold(&AllNode{[]Node{low, high}}, low, high)
-	case expr.In:
-		return b.in(e)
+		return b.fold(&nullNode{x})
 	case expr.Among:
 		return b.among(e)
 	case expr.Like, expr.ILike:
 		return b.like(e)
-	case expr.Eq, expr.Ne, expr.Lt, expr.Le, expr.Gt, expr.Ge:
-		return b.comparison(e.Op, e.Args[0], e.Args[1])
+	case expr.Eq, expr.Ne, expr.Lt, expr.Le, expr.Gt, expr.Ge, expr.Between, expr.In:
+		return b.comparison(e)
 	}
-
 	return nil, fault.Errorf(fault.Unsupported, "unknown operation %q", e.Op)
 }
 
-// Condition binds e, and returns an error if it is not a boolean.
+func (b *Binder) logic(e *expr.Expr) (Node, error) {
+	args, err := mapAll(e.Args, b.Condition)
+	switch {
+	case err != nil:
+		return nil, err
+	case e.Op == expr.Not:
+		return b.fold(&notNode{args[0]})
+	case e.Op == expr.And:
+		return b.fold(&AllNode{args})
+	}
+	return b.fold(&anyNode{args})
+}
+
+// Condition binds e as a boolean. Numbers and strings are cast.
 func (b *Binder) Condition(e *expr.Expr) (Node, error) {
-	n, err := b.bindAs(e, arrow.FixedWidthTypes.Boolean)
+	n, err := b.operand(e)
 	if err != nil {
 		return nil, err
 	}
-	if n.Typ().ID() != arrow.BOOL {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s is a %s, not a condition", e, schema.TypeText(n.Typ())).
+	if !castable(n, boolean) {
+		return nil, fault.Errorf(fault.InvalidArgument, "%s is a %s, not a condition", e, TypeText(n.Typ())).
 			WithHint("compare it with something, as in %s IS NOT NULL", e)
 	}
-	return n, nil
+	return b.Cast(n, boolean)
 }
 
-func (b *Binder) conditions(list []*expr.Expr) ([]Node, error) {
-	out := make([]Node, len(list))
-	for i, e := range list {
-		var err error
-		out[i], err = b.Condition(e)
-		if err != nil {
-			return nil, err
-		}
+// comparison binds the comparison operators, BETWEEN and IN, all of which cast their operands to a common type.
+func (b *Binder) comparison(e *expr.Expr) (Node, error) {
+	args, err := b.operands(e.Args)
+	if err != nil {
+		return nil, err
 	}
-	return out, nil
+	args, err = b.unify(e, forComparison, args...)
+	if err != nil {
+		return nil, err
+	}
+
+	switch e.Op {
+	case expr.Between:
+		return b.fold(&AllNode{[]Node{b.compare(expr.Ge, args[0], args[1]), b.compare(expr.Le, args[0], args[2])}})
+	case expr.In:
+		return b.in(args[0], args[1:])
+	}
+	return b.compare(e.Op, args[0], args[1]), nil
 }
 
 var mirrored = map[expr.Op]expr.Op{
 	expr.Eq: expr.Eq, expr.Ne: expr.Ne, expr.Lt: expr.Gt, expr.Le: expr.Ge, expr.Gt: expr.Lt, expr.Ge: expr.Le,
 }
 
-// comparison binds x op y. A literal is converted to the type of the other side without
-// rounding: int_col < 2.5 becomes int_col <= 2.
-func (b *Binder) comparison(op expr.Op, xe, ye *expr.Expr) (Node, error) {
-	if literalOf(xe) != nil && literalOf(ye) == nil {
-		return b.comparison(mirrored[op], ye, xe)
+// compare returns the node for x op y. Both operands have the same type.
+func (b *Binder) compare(op expr.Op, x, y Node) Node {
+	k, constant := y.(*ConstNode)
+	switch {
+	case isNull(x) || isNull(y):
+		return nullOf(boolean)
+	case isConst(x) && constant:
+		folded, _ := b.fold(&CmpNode{op, x, y}) // a comparison cannot fail
+		return folded
+	case isConst(x):
+		return compareConstant(mirrored[op], y, x.(*ConstNode).V)
+	case constant:
+		return compareConstant(op, x, k.V)
 	}
-	x, err := b.Bind(xe)
-	if err != nil {
-		return nil, err
-	}
-	lit := literalOf(ye)
-	if lit == nil {
-		return b.compareNodes(op, x, xe, ye)
-	}
-	return compareLiteral(op, x, xe, lit)
+	return &CmpNode{op, x, y}
 }
 
-// compareNodes binds a comparison whose right side is not a literal. An operand that folds to a constant is treated like a
-// literal.
-func (b *Binder) compareNodes(op expr.Op, x Node, xe, ye *expr.Expr) (Node, error) {
-	y, err := b.Bind(ye)
-	if err != nil {
-		return nil, err
-	}
-	if c, ok := x.(*ConstNode); ok && constantLiteral(c) != nil && !isConst(y) {
-		return compareLiteral(mirrored[op], y, ye, constantLiteral(c))
-	}
-	if c, ok := y.(*ConstNode); ok && constantLiteral(c) != nil && compares(x.Typ(), y.Typ()) {
-		return compareLiteral(op, x, xe, constantLiteral(c))
-	}
-	if !compares(x.Typ(), y.Typ()) {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s (%s) and %s (%s) cannot be compared", xe, schema.TypeText(x.Typ()), ye, schema.TypeText(y.Typ())).
-			WithHint("cast one of them, as in CAST(%s AS %s)", ye, schema.TypeText(x.Typ()))
-	}
-	return fold(&CmpNode{op, x, y}, x, y)
-}
+// in binds x IN (list). Constants become a hash set, in the type of the innermost operand that they can be compared with.
+func (b *Binder) in(x Node, list []Node) (Node, error) {
+	var set *inNode
+	var others []Node
+	for _, item := range list {
+		equal := b.compare(expr.Eq, x, item)
+		if never, ok := equal.(*outOfRangeNode); ok && !never.holds && isConst(item) && set != nil {
+			continue // the set already makes the result null for a null
+		}
 
-func isConst(n Node) bool {
-	_, ok := n.(*ConstNode)
-	return ok
-}
-
-// constantLiteral returns a computed constant as a literal, or nil if a literal cannot hold
-// its type exactly.
-func constantLiteral(c *ConstNode) *expr.Value {
-	if c.V.Null(0) {
-		return &expr.Value{Kind: expr.Null}
-	}
-	kind := expr.Number
-	switch t := c.V.Typ; {
-	case t.ID() == arrow.DATE32:
-		kind = expr.Date
-	case t.ID() == arrow.TIMESTAMP:
-		kind = expr.Timestamp
-	case t.ID() == arrow.STRING:
-		kind = expr.String
-	case PhysicalOf(t) == PhysicalFloat || PhysicalOf(t) == PhysicalBool || PhysicalOf(t) == PhysicalStr || isTemporal(t):
-		return nil
-	}
-	return &expr.Value{Kind: kind, Text: TextOf(c.V)(0)}
-}
-
-func compareLiteral(op expr.Op, x Node, xe *expr.Expr, lit *expr.Value) (Node, error) {
-	if Family(x.Typ()) == "" {
-		return nil, fault.Errorf(fault.Unsupported, "%s: values of type %s cannot be compared", xe, schema.TypeText(x.Typ()))
-	}
-	if lit.Kind == expr.Null {
-		return &ConstNode{Nulls(arrow.FixedWidthTypes.Boolean, 1)}, nil
-	}
-	p, err := toDomain(lit, x.Typ())
-	if err != nil {
-		return nil, cannotCompare(x, xe, lit, err)
-	}
-	return compareDomainValue(op, x, p)
-}
-
-func cannotCompare(x Node, xe *expr.Expr, lit *expr.Value, err error) error {
-	e := fault.Errorf(fault.InvalidArgument, "%s (%s) cannot be compared with %s: %w", xe, schema.TypeText(x.Typ()), lit, err)
-	if PhysicalOf(x.Typ()) == PhysicalStr && lit.Kind == expr.Number {
-		return e.WithHint("write '%s', or CAST(%s AS BIGINT)", lit.Text, xe)
-	}
-	return e
-}
-
-// compareDomainValue binds the comparison of x with a literal, which may lie between two values of x's type, or outside its
-// range.
-func compareDomainValue(op expr.Op, x Node, p domainValue) (Node, error) {
-	less := op == expr.Lt || op == expr.Le
-	switch p.rel {
-	case belowAll:
-		return fold(&outOfRangeNode{x, op == expr.Gt || op == expr.Ge || op == expr.Ne}, x)
-	case aboveAll:
-		return fold(&outOfRangeNode{x, less || op == expr.Ne}, x)
-	case justAbove:
-		switch {
-		case op == expr.Eq || op == expr.Ne:
-			return fold(&outOfRangeNode{x, op == expr.Ne}, x)
-		case less:
-			op = expr.Le
-		default:
-			op = expr.Gt
+		c, ok := equal.(*CmpNode)
+		ok = ok && isConst(item) && isConst(c.Y)
+		if ok && set == nil {
+			set = newInNode(c.X)
+			others = append(others, set)
+		}
+		if ok && set != nil && set.x == c.X {
+			set.add(c.Y.(*ConstNode).V)
+		} else {
+			others = append(others, equal)
 		}
 	}
 
-	return fold(&CmpNode{op, x, &ConstNode{p.value}}, x)
-}
-
-func (b *Binder) in(e *expr.Expr) (Node, error) {
-	x, err := b.Bind(e.Args[0])
-	if err != nil {
-		return nil, err
+	if len(others) == 1 {
+		return others[0], nil
 	}
-
-	in := newInNode(x)
-	beside := []Node{}
-	for _, a := range e.Args[1:] {
-		lit := literalOf(a)
-		if lit == nil || lit.Kind == expr.Null || Family(x.Typ()) == "" {
-			n, err := b.comparison(expr.Eq, e.Args[0], a)
-			if err != nil {
-				return nil, err
-			}
-			beside = append(beside, n)
-			continue
-		}
-		p, err := toDomain(lit, x.Typ())
-		if err != nil {
-			return nil, cannotCompare(x, e.Args[0], lit, err)
-		}
-		if p.rel == exactly {
-			in.add(p.value)
-		}
-	}
-
-	if len(beside) == 0 {
-		return fold(in, x)
-	}
-
-	all := append([]Node{in}, beside...)
-	return fold(&anyNode{all}, append(slices.Clone(beside), x)...)
+	return b.fold(&anyNode{others})
 }
 
 func (b *Binder) like(e *expr.Expr) (Node, error) {
-	x, err := b.Bind(e.Args[0])
-	if err != nil {
-		return nil, err
+	x, pattern, err := b.searchOperands(e, "LIKE")
+	if err != nil || pattern == nil {
+		return nullOf(boolean), err
 	}
 
-	lit := literalOf(e.Args[1])
-	switch {
-	case x.Typ().ID() != arrow.STRING:
-		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s is a %s, but LIKE needs a string", e, e.Args[0], schema.TypeText(x.Typ())).
-			WithHint("CAST(%s AS VARCHAR) LIKE …", e.Args[0])
-	case lit != nil && lit.Kind == expr.Null:
-		return &ConstNode{Nulls(arrow.FixedWidthTypes.Boolean, 1)}, nil
-	case lit == nil || lit.Kind != expr.String:
-		return nil, fault.Errorf(fault.Unsupported, "%s: the pattern of LIKE must be a string literal", e)
-	}
-
-	n, err := newLikeNode(x, lit.Text, e.Op == expr.ILike)
+	n, err := newLikeNode(x, *pattern, e.Op == expr.ILike)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: %w", e, err)
 	}
+	return b.fold(n)
+}
 
-	return fold(n, x)
+// searchOperands binds the operands of LIKE or has_token: a string, and a constant. wanted is nil if one of them is null.
+func (b *Binder) searchOperands(e *expr.Expr, name string) (x Node, wanted *string, err error) {
+	args, err := b.operands(e.Args)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	for i, n := range args {
+		if n.Typ().ID() != arrow.STRING && !isUntypedNull(n) {
+			return nil, nil, fault.Errorf(fault.InvalidArgument, "%s: %s is a %s, but %s needs a string", e, e.Args[i], TypeText(n.Typ()), name).
+				WithHint("CAST(%s AS VARCHAR)", e.Args[i])
+		}
+	}
+
+	switch {
+	case !isConst(args[1]):
+		return nil, nil, unsupported(e, "needs a string literal as the second operand of %s", name)
+	case isNull(args[0]) || isNull(args[1]):
+		return nil, nil, nil
+	}
+	return args[0], &args[1].(*ConstNode).V.Strs[0], nil
 }

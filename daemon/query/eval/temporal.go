@@ -1,18 +1,14 @@
 package eval
 
 import (
-	"errors"
-	"fmt"
-	"strings"
+	"math"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/schema"
 )
 
-// Dates and times as text. Seconds and nanoseconds are separate fields, so that no year overflows.
-
-// instant is a point in time since 1970, a time of day since midnight, or a duration.
+// instant is a point in time since 1970, a time of day since midnight, or a duration. Seconds and nanoseconds are separate
+// fields, so that no year overflows.
 type instant struct {
 	sec  int64
 	nsec int64 // 0 … 999,999,999
@@ -20,71 +16,131 @@ type instant struct {
 
 const secondsPerDay = 24 * 60 * 60
 
-// parseTimestamp parses a date, optionally followed by a time of day and an offset from UTC.
-// Without an offset, the time is in UTC.
-func parseTimestamp(text string) (instant, error) {
-	s := strings.TrimSuffix(strings.TrimSpace(text), " UTC")
-	t, err := schema.ParseTimestamp([]byte(s), schema.LiteralSyntax)
-	switch {
-	case errors.Is(err, schema.ErrTimeSyntax):
-		return instant{}, fmt.Errorf("%q is not a date or timestamp such as 2006-01-02, 2006-01-02 15:04:05.999 or 2006-01-02T15:04:05Z", text)
-	case err != nil:
-		return instant{}, fmt.Errorf("%q is not a valid date or time: %w", text, err)
+// infinity returns the value that stands for infinity in a date or timestamp type. Its negation is -infinity.
+func infinity(t arrow.DataType) int64 {
+	if t.ID() == arrow.DATE32 {
+		return math.MaxInt32
 	}
-	return instant{t.Unix(), t.Clock.Nanos}, nil
+	return math.MaxInt64
 }
 
-// parseTimeOfDay parses a time such as 15:04:05, with an optional fraction.
-func parseTimeOfDay(text string) (instant, error) {
-	if c, err := schema.ParseClock([]byte(strings.TrimSpace(text)), schema.LiteralSyntax); err == nil {
-		return instant{c.Seconds, c.Nanos}, nil
-	}
-	return instant{}, fmt.Errorf("%q is not a time of day such as 15:04:05.999", text)
+// isInfinite reports whether v, a value of the temporal type t, is infinity or -infinity.
+func isInfinite(t arrow.DataType, v int64) bool {
+	return (v == infinity(t) || v == -infinity(t)) && FamilyOf(t) == Timestamps
 }
 
-// parseDuration parses a duration in Go syntax, such as 1h30m or 250ms.
-func parseDuration(text string) (instant, error) {
-	d, err := time.ParseDuration(strings.TrimSpace(text))
-	if err != nil {
-		return instant{}, fmt.Errorf("%q is not a duration such as 1h30m or 250ms", text)
-	}
-	sec := floorDiv(int64(d), int64(time.Second))
-	return instant{sec, int64(d) - sec*int64(time.Second)}, nil
-}
-
-// parseInstant parses text as a value of the temporal type t.
-func parseInstant(t arrow.DataType, text string) (instant, error) {
-	switch t.ID() {
-	case arrow.TIME32, arrow.TIME64:
-		return parseTimeOfDay(text)
-	case arrow.DURATION:
-		return parseDuration(text)
-	}
-	return parseTimestamp(text)
-}
-
-// number returns the instant as an exact number of seconds.
-func (at instant) number() Number {
-	n, _ := ParseNumber(fmt.Sprintf("%d", at.sec))
-	n.Digits.Mul(n.Digits, bigBillion).Add(n.Digits, bigInt(at.nsec))
-	n.Exp = -9
-	return n
-}
-
-// instantIn converts v, a value of the temporal type t, to an instant.
+// instantIn converts v, a finite value of the temporal type t, to an instant.
 func instantIn(t arrow.DataType, v int64) instant {
 	if t.ID() == arrow.DATE32 {
 		return instant{sec: v * secondsPerDay}
 	}
-	unit, _ := unitOf(t)
-	per := perSecond(unit)
+	per := perSecond(t)
 	sec := floorDiv(v, per)
 	return instant{sec, (v - sec*per) * (1e9 / per)}
 }
 
-// perSecond returns the number of time units per second.
-func perSecond(u arrow.TimeUnit) int64 {
-	return [...]int64{arrow.Second: 1, arrow.Millisecond: 1e3, arrow.Microsecond: 1e6, arrow.Nanosecond: 1e9}[u]
+// in rounds the instant down to a value of the temporal type t, and reports whether that is in range and finite.
+func (at instant) in(t arrow.DataType) (int64, bool) {
+	if t.ID() == arrow.DATE32 {
+		days := floorDiv(at.sec, secondsPerDay)
+		return days, -math.MaxInt32 < days && days < math.MaxInt32
+	}
+
+	per := perSecond(t)
+	fraction := at.nsec / (1e9 / per)
+	if at.sec < 0 { // borrow, so that the product overflows only if the sum does
+		at.sec++
+		fraction -= per
+	}
+	whole, wholeFits := MulInt(at.sec, per)
+	v, fits := AddInt(whole, fraction)
+	return v, wholeFits && fits && !isInfinite(t, v)
+}
+
+func (at instant) timeOfDay() instant {
+	return instant{at.sec - floorDiv(at.sec, secondsPerDay)*secondsPerDay, at.nsec}
+}
+
+// convertTime casts v from one temporal type to another. zone converts between timestamps with and without a time zone.
+func convertTime(v int64, from, to arrow.DataType, zone *time.Location) (int64, bool) {
+	if isInfinite(from, v) {
+		return v / infinity(from) * infinity(to), FamilyOf(to) == Timestamps
+	}
+
+	at := roundedFor(v, from, to)
+	switch {
+	case isZoned(from) && !isZoned(to):
+		at.sec += offsetAt(at.sec, zone)
+	case isZoned(to) && !isZoned(from):
+		at.sec = fromLocal(at.sec, zone)
+	case FamilyOf(from) == Timestamps && FamilyOf(to) == Times:
+		at = at.timeOfDay()
+	}
+
+	if from.ID() == arrow.DATE32 {
+		if _, fits := at.in(micros); !fits { // DuckDB converts through TIMESTAMP
+			return 0, false
+		}
+	}
+	return at.in(to)
+}
+
+// roundedFor returns v as an instant, rounded half away from 1970 to the unit of the type to. On the way to a date, DuckDB
+// rounds a TIMESTAMP_NS to microseconds.
+func roundedFor(v int64, from, to arrow.DataType) instant {
+	if to.ID() == arrow.DATE32 && !isZoned(from) {
+		to = micros
+	}
+	if from.ID() == arrow.DATE32 || to.ID() == arrow.DATE32 || perSecond(to) >= perSecond(from) {
+		return instantIn(from, v)
+	}
+
+	halves := v / (perSecond(from) / perSecond(to) / 2)
+	if halves < 0 {
+		return instantIn(to, (halves-1)/2)
+	}
+	return instantIn(to, (halves+1)/2)
+}
+
+// offsetAt returns the zone's offset, in seconds east of UTC, at a time in seconds since 1970.
+func offsetAt(sec int64, zone *time.Location) int64 {
+	_, offset := time.Unix(sec, 0).In(zone).Zone()
+	return int64(offset)
+}
+
+// fromLocal converts a local time to UTC, in seconds since 1970. As in ICU, a time that occurs twice is the later one, and a
+// time in a gap has the offset from before the gap.
+func fromLocal(local int64, zone *time.Location) int64 {
+	later := offsetAt(local+secondsPerDay, zone)
+	if offsetAt(local-later, zone) == later {
+		return local - later
+	}
+	return local - offsetAt(local-secondsPerDay, zone)
+}
+
+// perSecond returns the number of values per second in a time, timestamp or duration type.
+func perSecond(t arrow.DataType) int64 {
+	unit, _ := unitOf(t)
+	return [...]int64{arrow.Second: 1, arrow.Millisecond: 1e3, arrow.Microsecond: 1e6, arrow.Nanosecond: 1e9}[unit]
+}
+
+func unitOf(t arrow.DataType) (arrow.TimeUnit, bool) {
+	switch t := t.(type) {
+	case *arrow.Time32Type:
+		return t.Unit, true
+	case *arrow.Time64Type:
+		return t.Unit, true
+	case *arrow.TimestampType:
+		return t.Unit, true
+	case *arrow.DurationType:
+		return t.Unit, true
+	}
+	return 0, false
+}
+
+// SameUnit reports whether two types store integers in the same unit, for example both in milliseconds, or both without a unit.
+func SameUnit(x, y arrow.DataType) bool {
+	return perSecond(x) == perSecond(y) && (x.ID() == arrow.DATE32) == (y.ID() == arrow.DATE32)
 }
 
 // floorDiv returns a / b, rounded down.
@@ -94,35 +150,4 @@ func floorDiv(a, b int64) int64 {
 		q--
 	}
 	return q
-}
-
-// zoneOf returns the time zone of t, which is UTC for types without one. Text and date parts
-// are in that zone.
-func zoneOf(t arrow.DataType) (*time.Location, error) {
-	ts, ok := t.(*arrow.TimestampType)
-	if !ok || ts.TimeZone == "" {
-		return time.UTC, nil
-	}
-	return ts.GetZone()
-}
-
-// temporalText formats the value v of the temporal type t.
-func temporalText(t arrow.DataType, v int64, zone *time.Location) string {
-	at := instantIn(t, v)
-	clock := time.Unix(at.sec, at.nsec).In(zone)
-	switch t.ID() {
-	case arrow.DATE32:
-		return clock.Format("2006-01-02")
-	case arrow.TIME32, arrow.TIME64:
-		return clock.Format("15:04:05.999999999")
-	case arrow.DURATION:
-		return time.Duration(at.sec*1e9 + at.nsec).String()
-	}
-
-	text := clock.Format("2006-01-02 15:04:05.999999999")
-	if t.(*arrow.TimestampType).TimeZone != "" {
-		text += strings.TrimSuffix(clock.Format("-07:00"), ":00") // as in DuckDB
-	}
-
-	return text
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // tokenNode computes has_token(x, token): whether token is one of the words of x.
@@ -18,29 +17,18 @@ type tokenNode struct {
 
 // bindHasToken binds has_token(text, 'word').
 func (b *Binder) bindHasToken(e *expr.Expr) (Node, error) {
-	x, err := b.Bind(e.Args[0])
-	if err != nil {
-		return nil, err
+	x, word, err := b.searchOperands(e, "has_token")
+	if err != nil || word == nil {
+		return nullOf(boolean), err
 	}
 
-	lit := literalOf(e.Args[1])
-	switch {
-	case x.Typ().ID() != arrow.STRING:
-		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s is a %s, but has_token needs a string", e, e.Args[0], schema.TypeText(x.Typ())).
-			WithHint("has_token(CAST(%s AS string), …)", e.Args[0])
-	case lit != nil && lit.Kind == expr.Null:
-		return &ConstNode{Nulls(arrow.FixedWidthTypes.Boolean, 1)}, nil
-	case lit == nil || lit.Kind != expr.String:
-		return nil, fault.Errorf(fault.Unsupported, "%s: the word of has_token must be a string literal", e)
-	}
-
-	tokens := index.Tokens(lit.Text)
+	tokens := index.Tokens(*word)
 	if len(tokens) != 1 {
-		return nil, fault.Errorf(fault.InvalidArgument, "%s: has_token searches for one word, but %s has %d", e, lit, len(tokens)).
+		return nil, fault.Errorf(fault.InvalidArgument, "%s: has_token searches for one word, but %s has %d", e, e.Args[1], len(tokens)).
 			WithHint("%s", tokenHint(e.Args[0], tokens))
 	}
 
-	return fold(&tokenNode{x, tokens[0]}, x)
+	return b.fold(&tokenNode{x, tokens[0]})
 }
 
 // tokenHint returns the error hint for a has_token argument that is not exactly one word.

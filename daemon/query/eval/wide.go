@@ -6,6 +6,7 @@ import (
 	"math/big"
 	mathbits "math/bits"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 )
 
@@ -56,10 +57,10 @@ func (w Wide) Int() (int64, bool) {
 	return v, w == WideOfInt(v)
 }
 
-// Decimal returns w as an unscaled decimal, and whether it has at most 38 digits.
-func (w Wide) Decimal() (decimal128.Num, bool) {
+// Decimal returns w as an unscaled value, and whether t, a decimal type or Hugeint, holds it.
+func (w Wide) Decimal(t arrow.DataType) (decimal128.Num, bool) {
 	v := decimal128.New(int64(w.Mid), w.Lo)
-	return v, w == WideOfDec(v) && fits(v)
+	return v, w == WideOfDec(v) && fitsType(v, t)
 }
 
 // Mean returns the average of count decimals with the given scale whose unscaled sum is w, rounded only once.

@@ -6,7 +6,6 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // aggregate is the state of one aggregate function, such as sum(qty), for all groups. Each row has a group number; a nil groups
@@ -65,64 +64,59 @@ type aggSpec struct {
 	text     string
 }
 
-// bindAggregate binds the argument of an aggregate and sets its type.
-func bindAggregate(e *expr.Expr, b *eval.Binder) (*aggSpec, error) {
+// bindAggregate binds the argument of an aggregate and sets its type. grouped means that the query has GROUP BY keys.
+func bindAggregate(e *expr.Expr, b *eval.Binder, grouped bool) (*aggSpec, error) {
 	s := &aggSpec{op: e.Op, distinct: e.Distinct, text: e.String()}
-	if e.Args[0].Op == expr.Star {
-		if e.Op != expr.Count || e.Distinct {
-			return nil, fault.Errorf(fault.InvalidArgument, "%s: * is only allowed in count(*), without DISTINCT", e)
-		}
+	adds := e.Op == expr.Sum || e.Op == expr.Avg
+	switch {
+	case e.Args[0].Op == expr.Star && (e.Op != expr.Count || e.Distinct):
+		return nil, fault.Errorf(fault.InvalidArgument, "%s: * is only allowed in count(*), without DISTINCT", e)
+	case e.Args[0].Op == expr.Star:
 		s.out = arrow.PrimitiveTypes.Int64
 		return s, nil
+	case e.Distinct && adds:
+		return nil, fault.Errorf(fault.Unsupported, "%s: DISTINCT is only supported in count", e)
 	}
 
 	var err error
-	s.arg, err = b.Bind(e.Args[0])
+	if adds {
+		s.arg, err = b.Summand(e, grouped)
+	} else {
+		s.arg, err = b.Result(e.Args[0])
+	}
 	if err != nil {
 		return nil, err
 	}
 
 	s.out = aggregateType(e, s.arg.Typ())
 	if s.out == nil {
-		err := fault.Errorf(fault.InvalidArgument, "%s: %s does not accept arguments of type %s", e, e.Op, schema.TypeText(s.arg.Typ()))
-		if eval.Family(s.arg.Typ()) != "" {
-			err = err.WithHint("cast the argument, as in %s(CAST(x AS BIGINT))", e.Op)
-		}
-		return nil, err
+		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s does not accept arguments of type %s", e, e.Op, eval.TypeText(s.arg.Typ())).
+			WithHint("cast the argument, as in %s(CAST(x AS BIGINT))", e.Op)
 	}
-
-	if e.Distinct && (e.Op == expr.Sum || e.Op == expr.Avg) {
-		return nil, fault.Errorf(fault.Unsupported, "%s: DISTINCT is only supported in count", e)
-	}
-
 	return s, nil
 }
 
 // aggregateType returns the result type of an aggregate over type t, or nil if the aggregate does not accept t.
 func aggregateType(e *expr.Expr, t arrow.DataType) arrow.DataType {
-	switch {
-	case e.Op == expr.Count && (!e.Distinct || index.Bounded(t)):
+	switch family := eval.FamilyOf(t); {
+	case e.Op == expr.Count && (!e.Distinct || family != eval.Opaque):
 		return arrow.PrimitiveTypes.Int64
-	case (e.Op == expr.Min || e.Op == expr.Max) && index.Bounded(t):
+	case (e.Op == expr.Min || e.Op == expr.Max) && family != eval.Opaque:
 		return t
-	case e.Op == expr.Avg && eval.Family(t) == "number":
-		return arrow.PrimitiveTypes.Float64
-	case e.Op != expr.Sum || eval.Family(t) != "number":
+	case family != eval.Numbers:
 		return nil
-	}
-
-	switch d := t.(type) {
-	case *arrow.Decimal128Type:
-		return eval.DecimalType(eval.MaxDigits, d.Scale)
-	case *arrow.Uint64Type:
-		return t
-	}
-
-	if eval.PhysicalOf(t) == eval.PhysicalFloat {
+	case e.Op == expr.Avg || eval.PhysicalOf(t) == eval.PhysicalFloat:
 		return arrow.PrimitiveTypes.Float64
 	}
+	return sumType(t)
+}
 
-	return arrow.PrimitiveTypes.Int64
+// sumType returns the type of a sum of integers or decimals.
+func sumType(t arrow.DataType) arrow.DataType {
+	if eval.IsInteger(t) {
+		return eval.Hugeint
+	}
+	return eval.DecimalType(eval.MaxDigits, eval.ScaleOf(t))
 }
 
 // new returns an empty aggregate state.
@@ -139,7 +133,7 @@ func (s *aggSpec) new() aggregate {
 	if eval.PhysicalOf(s.arg.Typ()) == eval.PhysicalFloat {
 		return &floatSum{mean: s.op == expr.Avg}
 	}
-	return &exactSum{arg: s.arg.Typ(), out: s.out, mean: s.op == expr.Avg, text: s.text}
+	return &exactSum{typ: sumType(s.arg.Typ()), mean: s.op == expr.Avg, text: s.text}
 }
 
 // extend pads s with zeros to a length of at least n.

@@ -27,8 +27,15 @@ import (
 // registers is a small program that computes aggregate arguments, 1,024 rows at a time. Each register is an integer vector that
 // holds an input column or an operation's result. Equal expressions share a register.
 type registers struct {
-	slots []int   // batch slots of the input columns
-	ops   []intOp // ops[i] computes register len(slots)+i
+	slots  []int   // batch slots of the input columns
+	ops    []intOp // ops[i] computes register len(slots)+i
+	limits []limit
+}
+
+// limit is the range of the type of a register's expression. Beyond it, the expression is an error.
+type limit struct {
+	reg int // a reference as in intOp
+	valueSpan
 }
 
 // intOp is one instruction for computing aggregate arguments: an addition or multiplication of integer vectors (registers).
@@ -55,7 +62,7 @@ type operand struct {
 }
 
 // add compiles an aggregate argument into vector instructions. It returns false unless the expression has only integers,
-// decimals, +, - and *.
+// decimals, casts, +, - and *.
 func (r *registers) add(n eval.Node) (v operand, ok bool) {
 	switch n := n.(type) {
 	case *eval.ColNode:
@@ -63,9 +70,32 @@ func (r *registers) add(n eval.Node) (v operand, ok bool) {
 	case *eval.ConstNode:
 		return constantOf(n)
 	case *eval.ArithNode:
-		return r.arith(n)
+		v, ok = r.arith(n)
+	case *eval.CastNode:
+		v, ok = r.cast(n)
 	}
-	return operand{}, false
+
+	if ok {
+		lo, hi := eval.Limits(n.Typ())
+		r.limits = append(r.limits, limit{v.reg, valueSpan{lo, hi}})
+	}
+	return v, ok
+}
+
+// cast compiles a cast between integers and decimals that does not round.
+func (r *registers) cast(n *eval.CastNode) (operand, bool) {
+	x, ok := r.add(n.X)
+	by, exact := eval.TenTo(eval.ScaleOf(n.T) - x.scale)
+	if !ok || !exact || x.constant || !fitsRegister(n.T) || !fitsRegister(n.X.Typ()) {
+		return operand{}, false
+	}
+	return operand{reg: r.scaled(x.reg, by), scale: eval.ScaleOf(n.T)}, true
+}
+
+// fitsRegister reports whether t is a numeric type that can be computed in signed integers.
+func fitsRegister(t arrow.DataType) bool {
+	physical := eval.PhysicalOf(t)
+	return eval.FamilyOf(t) == eval.Numbers && (physical == eval.PhysicalInt || physical == eval.PhysicalDec)
 }
 
 func (r *registers) column(n *eval.ColNode) (operand, bool) {
@@ -77,11 +107,11 @@ func (r *registers) column(n *eval.ColNode) (operand, bool) {
 		i = len(r.slots)
 		r.slots = append(r.slots, n.Slot)
 	}
-	return operand{reg: ^i, scale: scaleOf(n.T)}, true
+	return operand{reg: ^i, scale: eval.ScaleOf(n.T)}, true
 }
 
 func constantOf(n *eval.ConstNode) (operand, bool) {
-	v := operand{constant: true, scale: scaleOf(n.V.Typ)}
+	v := operand{constant: true, scale: eval.ScaleOf(n.V.Typ)}
 	if n.V.Null(0) {
 		return v, false
 	}
@@ -102,15 +132,8 @@ func constantOf(n *eval.ConstNode) (operand, bool) {
 	return v, true
 }
 
-func scaleOf(t arrow.DataType) int32 {
-	if d, ok := t.(*arrow.Decimal128Type); ok {
-		return d.Scale
-	}
-	return 0
-}
-
 func (r *registers) arith(n *eval.ArithNode) (operand, bool) {
-	if physical := eval.PhysicalOf(n.T); physical != eval.PhysicalInt && physical != eval.PhysicalDec || n.T.ID() == arrow.DATE32 { // dates have only 32 bits
+	if !fitsRegister(n.T) || !fitsRegister(n.X.Typ()) || !fitsRegister(n.Y.Typ()) {
 		return operand{}, false
 	}
 
@@ -124,9 +147,9 @@ func (r *registers) arith(n *eval.ArithNode) (operand, bool) {
 	case expr.Mul:
 		return r.times(x, y), true
 	case expr.Add:
-		return r.plus(x, y, 1, scaleOf(n.T))
+		return r.plus(x, y, 1, eval.ScaleOf(n.T))
 	case expr.Sub:
-		return r.plus(x, y, -1, scaleOf(n.T))
+		return r.plus(x, y, -1, eval.ScaleOf(n.T))
 	}
 
 	return operand{}, false
@@ -145,8 +168,8 @@ func (r *registers) times(x, y operand) operand {
 
 // plus emits the vector instructions for x + sign*y, with both operands converted to the given decimal scale.
 func (r *registers) plus(x, y operand, sign int64, scale int32) (operand, bool) {
-	fx, okX := tenTo(scale - x.scale)
-	fy, okY := tenTo(scale - y.scale)
+	fx, okX := eval.TenTo(scale - x.scale)
+	fy, okY := eval.TenTo(scale - y.scale)
 	fy *= sign
 	if !okX || !okY {
 		return operand{}, false
@@ -176,13 +199,6 @@ func (r *registers) opRegister(op intOp) int {
 		r.ops = append(r.ops, op)
 	}
 	return i
-}
-
-func tenTo(digits int32) (int64, bool) {
-	if digits < 0 || digits > 18 {
-		return 0, false
-	}
-	return int64(eval.Pow10[digits].LowBits()), true
 }
 
 // index converts an instruction's operand reference (^i for input column i, i for operation i) to a vector register number.
@@ -227,6 +243,11 @@ func (r *registers) bounds(dst []valueSpan, b *eval.Batch) (_ []valueSpan, ok bo
 		dst = append(dst, out)
 	}
 
+	for _, l := range r.limits {
+		if span := dst[r.index(l.reg)]; span.lo < l.lo || span.hi > l.hi {
+			return nil, false
+		}
+	}
 	return dst, true
 }
 

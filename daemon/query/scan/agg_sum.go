@@ -4,20 +4,19 @@ import (
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 )
 
 // exactSum is sum or avg of integers and decimals. The state cannot overflow; it is an error
 // if the result does not fit its type.
 type exactSum struct {
-	arg, out arrow.DataType
-	mean     bool
-	text     string
-	counts   []int64
-	sums     []int64     // used while all sums fit 64 bits
-	wide     []eval.Wide // replaces sums after an overflow
-	isWide   bool
+	typ    arrow.DataType // of the sum
+	mean   bool
+	text   string
+	counts []int64
+	sums   []int64     // used while all sums fit 64 bits
+	wide   []eval.Wide // replaces sums after an overflow
+	isWide bool
 }
 
 func (s *exactSum) grow(n int) {
@@ -193,39 +192,29 @@ func (s *exactSum) load(columns []arrow.Array) {
 
 func (s *exactSum) result() (*eval.Vec, error) {
 	n := len(s.counts)
-	out := &eval.Vec{Typ: s.out, N: n, Valid: eval.Fill(n, func(i int) bool { return s.counts[i] > 0 })}
-	out.Alloc(n)
+	out := &eval.Vec{Typ: s.typ, N: n, Valid: eval.Fill(n, func(i int) bool { return s.counts[i] > 0 })}
+	if s.isWide {
+		out.Alloc(n)
+	} else {
+		out.Small = s.sums
+	}
+
+	for i, w := range s.wide {
+		var fits bool
+		out.Decs[i], fits = w.Decimal(s.typ)
+		if !fits {
+			return nil, eval.Overflow(s.text, s.typ)
+		}
+	}
+	if !s.mean {
+		return out, nil
+	}
+
+	means := make([]float64, n)
 	for i, count := range s.counts {
-		if count > 0 && !s.finish(out, i, s.sumOf(i)) {
-			return nil, eval.Overflow(s.text, s.out)
-		}
+		means[i] = s.sumOf(i).Mean(eval.ScaleOf(s.typ), max(1, count))
 	}
-	return out, nil
-}
-
-func (s *exactSum) finish(out *eval.Vec, i int, w eval.Wide) (ok bool) {
-	if s.mean {
-		scale := int32(0)
-		if d, ok := s.arg.(*arrow.Decimal128Type); ok {
-			scale = d.Scale
-		}
-		out.Floats[i] = w.Mean(scale, s.counts[i])
-		return true
-	}
-
-	switch eval.PhysicalOf(s.out) {
-	case eval.PhysicalInt:
-		out.Ints[i], ok = w.Int()
-	case eval.PhysicalUint:
-		out.Uints[i] = w.Lo
-		ok = w.Mid == 0 && w.Hi == 0
-	default:
-		var d decimal128.Num
-		d, ok = w.Decimal()
-		out.Decs[i] = d
-	}
-
-	return ok
+	return &eval.Vec{Typ: arrow.PrimitiveTypes.Float64, N: n, Valid: out.Valid, Floats: means}, nil
 }
 
 // floatSum is sum or avg of floats by Neumaier's summation: the error does not grow with the

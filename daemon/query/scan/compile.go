@@ -1,14 +1,17 @@
 package scan
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -18,31 +21,27 @@ type compiler struct {
 	p     *Plan
 	names eval.Resolver
 	slots map[string]int
+	zone  *time.Location
 
-	items   []*expr.Expr // the select list, with exact names
-	as      []string
-	given   []bool // whether AS gave the name
-	groupBy []*expr.Expr
+	items    []*expr.Expr // the select list, with exact names
+	as       []string
+	stored   []bool // by output column: whether it keeps its stored type
+	groupBy  []*expr.Expr
+	keyTexts map[string]bool
 }
 
 func (c *compiler) compile(q *expr.Query) error {
-	if err := c.where(q.Where); err != nil {
-		return err
-	}
-
 	if err := c.selectList(q); err != nil {
 		return err
 	}
-
-	if len(q.GroupBy) > 0 || len(q.OrderBy) > 0 || q.Having != nil { // only these may use names of output columns
-		c.alias()
+	if err := c.where(q.Where); err != nil {
+		return err
 	}
-
 	if err := c.groupKeys(q.GroupBy); err != nil {
 		return err
 	}
 
-	having, err := c.names.Resolve(q.Having)
+	having, err := c.having(q.Having)
 	if err != nil {
 		return err
 	}
@@ -53,12 +52,8 @@ func (c *compiler) compile(q *expr.Query) error {
 	}
 
 	all := append(append(slices.Clone(c.items), order...), having)
-	if len(c.groupBy) > 0 || slices.ContainsFunc(all, hasAggregate) {
+	if len(c.groupBy) > 0 || having != nil || slices.ContainsFunc(all, hasAggregate) {
 		return c.groupedQuery(all, order, having)
-	}
-
-	if having != nil {
-		return fault.Errorf(fault.InvalidArgument, "HAVING %s requires GROUP BY", having).WithHint("filter rows with WHERE")
 	}
 
 	return c.plainQuery(order)
@@ -75,7 +70,7 @@ func hasAggregate(e *expr.Expr) bool {
 
 // input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query stage s.
 func (c *compiler) input(s step) *eval.Binder {
-	return &eval.Binder{Column: func(name string) (*eval.ColNode, error) {
+	return &eval.Binder{Zone: c.zone, Lazy: c.p.q.SQL, Column: func(name string) (*eval.ColNode, error) {
 		f := rowIDField
 		if i := c.p.snap.Schema.Index(name); i >= 0 { // names are resolved
 			f = c.p.snap.Schema.Fields[i]
@@ -104,19 +99,18 @@ func (c *compiler) where(e *expr.Expr) error {
 	return nil
 }
 
-// selectList resolves the output columns. An empty list means all columns, or all GROUP BY keys.
+// selectList resolves the output columns and records their aliases. An empty list means all columns, or, except in SQL, all
+// GROUP BY keys. An item can use the aliases before it. Of equal aliases, the last counts.
 func (c *compiler) selectList(q *expr.Query) error {
 	list := q.Select
-	if len(list) == 0 && len(q.GroupBy) > 0 {
-		for _, e := range q.GroupBy {
-			list = append(list, expr.Item{Expr: e})
-		}
+	if len(list) == 0 && !q.SQL {
+		list = eval.Convert(q.GroupBy, func(e *expr.Expr) expr.Item { return expr.Item{Expr: e} })
 	}
-
 	if len(list) == 0 {
 		c.everyColumn()
 	}
 
+	c.names.Alias = map[string]*expr.Expr{}
 	c.names.RowID = len(q.GroupBy) == 0
 	defer func() { c.names.RowID = false }()
 	for _, item := range list {
@@ -124,11 +118,14 @@ func (c *compiler) selectList(q *expr.Query) error {
 		if err != nil {
 			return err
 		}
-		c.items = append(c.items, e)
-		c.as = append(c.as, outputName(item.As, e))
-		c.given = append(c.given, item.As != "")
-	}
 
+		c.items = append(c.items, e)
+		c.as = append(c.as, c.outputName(item, e))
+		c.stored = append(c.stored, strings.HasPrefix(item.As, wire.KeptMark) || strings.HasPrefix(item.Expr.Name, wire.KeptMark))
+		if item.As != "" {
+			c.names.Alias[strings.ToLower(item.As)] = e
+		}
+	}
 	return nil
 }
 
@@ -137,7 +134,7 @@ func (c *compiler) everyColumn() {
 	fields := c.p.snap.Schema.Fields
 	c.items = make([]*expr.Expr, len(fields))
 	c.as = make([]string, len(fields))
-	c.given = make([]bool, len(fields))
+	c.stored = make([]bool, len(fields))
 	for i, f := range fields {
 		c.items[i] = expr.Col(f.Name)
 		c.as[i] = f.Name
@@ -145,32 +142,23 @@ func (c *compiler) everyColumn() {
 	c.p.inputs = slices.Grow(c.p.inputs, len(fields))
 }
 
-func outputName(as string, e *expr.Expr) string {
+// outputName returns the name of an output column, whose resolved expression is e.
+func (c *compiler) outputName(item expr.Item, e *expr.Expr) string {
 	switch {
-	case as != "":
-		return as
-	case e.Op == expr.Column:
-		return e.Name
+	case item.As != "" || item.Name != "":
+		return cmp.Or(item.As, item.Name)
+	case item.Expr.Op != expr.Column:
+		return e.String()
+	case e == c.names.Aliased(item.Expr):
+		return item.Expr.Name
 	}
-	return e.String()
-}
-
-// alias makes the names of output columns available to the clauses that are resolved later.
-func (c *compiler) alias() {
-	c.names.Alias = map[string]*expr.Expr{}
-	for _, given := range []bool{true, false} { // AS aliases take precedence over column names, and earlier names over later names
-		for i, name := range c.as {
-			name = strings.ToLower(name)
-			if _, taken := c.names.Alias[name]; !taken && c.given[i] == given {
-				c.names.Alias[name] = c.items[i]
-			}
-		}
-	}
+	return e.Name
 }
 
 func (c *compiler) groupKeys(list []*expr.Expr) error {
+	c.keyTexts = map[string]bool{}
 	for _, e := range list {
-		e, err := c.position(e, "GROUP BY")
+		e, err := c.groupKey(e)
 		if err != nil {
 			return err
 		}
@@ -178,41 +166,76 @@ func (c *compiler) groupKeys(list []*expr.Expr) error {
 			return fault.Errorf(fault.InvalidArgument, "GROUP BY %s: aggregate functions are not allowed in GROUP BY", e)
 		}
 		c.groupBy = append(c.groupBy, e)
+		c.keyTexts[e.String()] = true
 	}
 	return nil
 }
 
-// position resolves a key of GROUP BY or ORDER BY, which may be the number of an output
-// column.
-func (c *compiler) position(e *expr.Expr, clause string) (*expr.Expr, error) {
-	if e.Op != expr.Literal || e.Lit.Kind != expr.Number {
+// groupKey resolves a key of GROUP BY. Only a plain name can be an alias.
+func (c *compiler) groupKey(e *expr.Expr) (*expr.Expr, error) {
+	switch {
+	case e.IsInteger():
+		return c.position(e, "GROUP BY")
+	case e.Op == expr.Column:
 		return c.names.Resolve(e)
 	}
-	n, ok := eval.ParseNumber(e.Lit.Text)
-	if ok && n.Exp == 0 && n.Digits.IsInt64() {
-		if i := n.Digits.Int64(); i >= 1 && i <= int64(len(c.items)) {
-			return c.names.Repeat(c.items[i-1])
-		}
+	return c.names.ResolveColumns(e)
+}
+
+// position returns the output column that the integer literal e refers to.
+func (c *compiler) position(e *expr.Expr, clause string) (*expr.Expr, error) {
+	if i, err := strconv.Atoi(e.Lit.Text); err == nil && i >= 1 && i <= len(c.items) {
+		return c.names.Repeat(c.items[i-1])
 	}
 	return nil, fault.Errorf(fault.InvalidArgument, "%s %s: position is not in the select list, which has columns 1 to %d", clause, e, len(c.items))
 }
 
-// orderExprs resolves the keys of ORDER BY. A plain name is first looked up among the output
-// columns.
+// having resolves HAVING. Outside GROUP BY keys and aggregates, an alias comes before a column of the table.
+func (c *compiler) having(e *expr.Expr) (*expr.Expr, error) {
+	plain, err := c.names.ResolveColumns(e)
+	switch {
+	case e == nil || len(c.names.Alias) == 0 || e.Op.IsAggregate() || err == nil && c.keyTexts[plain.String()]:
+		return plain, err
+	case c.names.Aliased(e) != nil:
+		return c.names.Repeat(c.names.Aliased(e))
+	case len(e.Args) == 0:
+		return plain, err
+	}
+
+	resolved := *e
+	resolved.Args = make([]*expr.Expr, len(e.Args))
+	for i, a := range e.Args {
+		resolved.Args[i], err = c.having(a)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return &resolved, nil
+}
+
 func (c *compiler) orderExprs(list []expr.Order) ([]*expr.Expr, error) {
 	out := make([]*expr.Expr, len(list))
 	for i, o := range list {
 		var err error
-		if item, ok := c.names.Alias[strings.ToLower(o.Expr.Name)]; ok && o.Expr.Op == expr.Column && !o.Input {
-			out[i], err = c.names.Repeat(item)
-		} else {
-			out[i], err = c.position(o.Expr, "ORDER BY")
-		}
+		out[i], err = c.orderExpr(o.Expr)
 		if err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
+}
+
+// orderExpr resolves a key of ORDER BY. For a plain name, an alias comes before a column of the table.
+func (c *compiler) orderExpr(e *expr.Expr) (*expr.Expr, error) {
+	switch {
+	case e.IsInteger():
+		return c.position(e, "ORDER BY")
+	case e.Op == expr.Literal && e.Lit.Kind != expr.Date && e.Lit.Kind != expr.Timestamp:
+		return nil, fault.Errorf(fault.InvalidArgument, "ORDER BY %s has no effect", e).WithHint("quote a column's name with double quotes")
+	case c.names.Aliased(e) != nil:
+		return c.names.Repeat(c.names.Aliased(e))
+	}
+	return c.names.Resolve(e)
 }
 
 func (c *compiler) plainQuery(order []*expr.Expr) error {
@@ -250,18 +273,18 @@ func (c *compiler) groupedQuery(all, order []*expr.Expr, having *expr.Expr) erro
 // ORDER BY and the output, whose batch has a column for each key, then one for each aggregate.
 func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 	inner := c.input(forOutput)
-	outer := &eval.Binder{Known: map[string]*eval.ColNode{}}
+	outer := &eval.Binder{Zone: c.zone, Lazy: c.p.q.SQL, Known: map[string]*eval.ColNode{}}
 	outer.Column = func(name string) (*eval.ColNode, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "column %s is neither in GROUP BY nor inside an aggregate", name).
 			WithHint("add %s to GROUP BY, or use min(%s)", name, name)
 	}
 
 	for _, e := range c.groupBy {
-		n, err := inner.Bind(e)
+		n, err := inner.Result(e)
 		if err != nil {
 			return nil, err
 		}
-		if !index.Bounded(n.Typ()) {
+		if eval.FamilyOf(n.Typ()) == eval.Opaque {
 			return nil, fault.Errorf(fault.Unsupported, "GROUP BY or DISTINCT over %s: values of type %s cannot be compared", e, schema.TypeText(n.Typ()))
 		}
 		outer.Known[e.String()] = &eval.ColNode{T: n.Typ(), Slot: len(c.p.keys)}
@@ -273,7 +296,7 @@ func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 		if outer.Known[e.String()] != nil {
 			continue
 		}
-		s, err := bindAggregate(e, inner)
+		s, err := bindAggregate(e, inner, len(c.groupBy) > 0)
 		if err != nil {
 			return nil, err
 		}
@@ -305,7 +328,7 @@ func (c *compiler) orderKeys(order []*expr.Expr, binderOf func(i int) *eval.Bind
 		if err != nil {
 			return err
 		}
-		if !index.Bounded(n.Typ()) {
+		if eval.FamilyOf(n.Typ()) == eval.Opaque {
 			return fault.Errorf(fault.Unsupported, "ORDER BY %s: values of type %s cannot be compared", e, schema.TypeText(n.Typ()))
 		}
 		o := c.p.q.OrderBy[i]
@@ -330,7 +353,7 @@ func (c *compiler) output(b *eval.Binder) error {
 	fields := make([]arrow.Field, len(c.items))
 	names := schema.UniqueNames(c.as)
 	for i, e := range c.items {
-		n, err := b.Bind(e)
+		n, err := b.Result(e)
 		if err != nil {
 			return err
 		}
@@ -350,7 +373,23 @@ func (c *compiler) output(b *eval.Binder) error {
 	}
 
 	c.p.schema = arrow.NewSchema(fields, nil)
+	c.p.output = c.p.schema
+	if c.p.q.SQL {
+		c.p.output = c.sqlSchema()
+	}
 	c.p.listFields()
 	c.p.topKey = newTopKey(c.p)
 	return nil
+}
+
+// sqlSchema returns the result schema that tarn-sqld would return for the statement.
+func (c *compiler) sqlSchema() *arrow.Schema {
+	fields := c.p.schema.Fields()
+	for i, f := range fields {
+		fields[i].Nullable = true
+		if !c.stored[i] {
+			fields[i].Type = schema.SQLType(f.Type, c.p.q.TimeZone)
+		}
+	}
+	return arrow.NewSchema(fields, nil)
 }

@@ -197,7 +197,7 @@ func TestExchangeQueryFails(t *testing.T) {
 		{`SELECT CAST(s AS BIGINT) FROM t ORDER BY id LIMIT 1 OFFSET 2`, `"no number" of type VARCHAR cannot be cast`},
 		{`SELECT sum(CAST(s AS BIGINT)) FROM t`, `"no number" of type VARCHAR cannot be cast`},
 		{`SELECT sum(id + 9223372036854775000 + id * 700) FROM t`, `overflows`},
-		{`SELECT sum(9223372036854775807 - id) FROM t`, `overflows`},
+		{`SELECT sum(99999999999999999999999999999999999999 - id) FROM t`, `overflows`},
 	}
 	for _, test := range tests {
 		for count := 1; count <= 3; count++ {

@@ -24,8 +24,8 @@ type triedTexts struct {
 // valueSpan is an inclusive integer range. Floats are first mapped to order-preserving integers (see eval.Ranks).
 type valueSpan struct{ lo, hi int64 }
 
-// spanOf converts a comparison between a column and a constant to the range of matching values, or nil. Both must be integers
-// of one unit, decimals of one scale, or floats.
+// spanOf converts a comparison between a column and a constant to the range of matching values, or nil. Both have the same
+// type, which must be stored as integers or floats.
 func spanOf(n eval.Node) *valueSpan {
 	c, ok := n.(*eval.CmpNode)
 	if !ok {
@@ -40,11 +40,11 @@ func spanOf(n eval.Node) *valueSpan {
 
 	var v int64
 	switch {
-	case eval.PhysicalOf(col.T) == eval.PhysicalInt && eval.PhysicalOf(k.V.Typ) == eval.PhysicalInt && eval.SameUnit(col.T, k.V.Typ) && eval.Family(col.T) == eval.Family(k.V.Typ):
+	case eval.PhysicalOf(col.T) == eval.PhysicalInt:
 		v = k.V.Ints[0]
-	case arrow.TypeEqual(col.T, k.V.Typ) && eval.PhysicalOf(col.T) == eval.PhysicalDec && k.V.Narrow() != nil:
+	case eval.PhysicalOf(col.T) == eval.PhysicalDec && k.V.Narrow() != nil:
 		v = k.V.Narrow()[0]
-	case eval.PhysicalOf(col.T) == eval.PhysicalFloat && eval.PhysicalOf(k.V.Typ) == eval.PhysicalFloat:
+	case eval.PhysicalOf(col.T) == eval.PhysicalFloat:
 		v = kern.Rank(k.V.Floats[0])
 	default:
 		return nil

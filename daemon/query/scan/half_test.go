@@ -23,7 +23,7 @@ func TestSmallHalves(t *testing.T) {
 	l.addAll(t, slices.Values([]arrow.RecordBatch{rows}), format.Options{})
 
 	for query, want := range map[string]string{
-		"SELECT count(*) FROM t WHERE x > 0.00001":               "81573", // 169 to 999 of 1,000, because 168 is the float16 nearest to 0.00001
+		"SELECT count(*) FROM t WHERE x > 0.00001":               "81672", // 168 to 999 of 1,000
 		"SELECT count(*) FROM t WHERE x = 0.000030517578125":     "98",    // 512
 		"SELECT count(*) FROM t WHERE x < 0.0000001":             "198",   // 0 and 1
 		"SELECT min(x) * 16777216, max(x) * 16777216 FROM t":     "0.0|999.0",

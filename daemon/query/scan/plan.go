@@ -116,7 +116,8 @@ type Plan struct {
 	topKey    *topKey  // see newTopKey
 	limit     int64    // math.MaxInt64: none
 	offset    int64
-	schema    *arrow.Schema
+	schema    *arrow.Schema      // of items
+	output    *arrow.Schema      // of the result; see expr.Query.SQL
 	segments  []*catalog.Segment // remaining after pruning, in table order
 	pruned    pruneCount
 	older     map[int]olderTypes // by schema of the segment
@@ -170,7 +171,12 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	if q.Limit != nil {
 		p.limit = *q.Limit
 	}
-	c := &compiler{p: p, names: eval.Resolver{Table: snap.Name, Schema: snap.Schema}, slots: map[string]int{}}
+	zone, err := schema.LoadZone(q.TimeZone)
+	if err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "%w", err)
+	}
+
+	c := &compiler{p: p, zone: zone, names: eval.Resolver{Table: snap.Name, Schema: snap.Schema}, slots: map[string]int{}}
 	if err := c.compile(q); err != nil {
 		return nil, err
 	}
@@ -203,7 +209,7 @@ func Check(q *expr.Query) error {
 }
 
 // Schema returns the schema of the result.
-func (p *Plan) Schema() *arrow.Schema { return p.schema }
+func (p *Plan) Schema() *arrow.Schema { return p.output }
 
 // shown reports whether the select list uses the input column with the given index.
 func (p *Plan) shown(slot int) bool {

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -456,7 +457,7 @@ func (g *generator) aggregate() *expr.Expr {
 	}
 	op := []expr.Op{expr.Sum, expr.Avg}[g.IntN(2)]
 	if g.IntN(3) == 0 {
-		return expr.New(op, expr.New(expr.Mul, expr.Col(g.column("abgo")), expr.Col(g.column("abgo"))))
+		return expr.New(op, expr.New(expr.Mul, g.widened(), g.widened()))
 	}
 	return expr.New(op, expr.Col(g.column("abefgop"))) // the floats are quarters, so that their sums are exact
 }
@@ -470,13 +471,25 @@ func (g *generator) number(depth int) *expr.Expr {
 		n := int64(g.IntN(7) - 3)
 		return g.literal(intVal(n), expr.Number, strconv.FormatInt(n, 10))
 	case depth == 0:
-		return expr.Col(g.column("abgo"))
+		return g.widened()
 	}
 	op := []expr.Op{expr.Add, expr.Sub, expr.Mul, expr.Div, expr.Mod}[g.IntN(5)]
 	if g.IntN(8) == 0 {
 		return &expr.Expr{Op: expr.Call, Name: "coalesce", Args: []*expr.Expr{expr.Col("b"), expr.Col("a")}}
 	}
-	return expr.New(op, expr.Col(g.column("abgo")), g.number(depth-1))
+	if op == expr.Mod {
+		return expr.New(op, expr.Col(g.column("abgo")), g.literal(intVal(7), expr.Number, "7"))
+	}
+	return expr.New(op, g.widened(), g.number(depth-1))
+}
+
+// widened returns a numeric column in a type that is wide enough for arithmetic.
+func (g *generator) widened() *expr.Expr {
+	cast := &expr.Expr{Op: expr.Cast, Name: "BIGINT", Args: []*expr.Expr{expr.Col(g.column("abgo"))}}
+	if cast.Args[0].Name == "g" {
+		cast.Name = "DECIMAL(20,3)"
+	}
+	return cast
 }
 
 func (g *generator) literal(v val, kind expr.Kind, text string) *expr.Expr {
@@ -517,7 +530,7 @@ func (g *generator) condition(depth int) *expr.Expr {
 		p := []string{"a%", "%1", "%ü%", "_ü_", "", "%", "aü1", "a\\%\\_\\\\%", "%Ü_%1", "000%3"}[g.IntN(10)]
 		return expr.New(op, expr.Col("h"), g.literal(textVal(p), expr.String, p))
 	case 5:
-		of := []string{"abcdegop", "jkl", "hmq"}[g.IntN(3)]
+		of := []string{"abcdegop", "jkl", "mq"}[g.IntN(3)]
 		return expr.New(comparison, expr.Col(g.column(of)), expr.Col(g.column(of)))
 	case 6:
 		return expr.New(comparison, g.number(1), g.number(1))
@@ -554,7 +567,8 @@ func (g *generator) near(name string) *expr.Expr {
 		if t.ID() == arrow.STRING {
 			return g.literal(textVal(s), expr.String, s)
 		}
-		if schema.IsUUID(t) && len(s) == 16 {
+		if schema.IsUUID(t) {
+			s = (s + strings.Repeat("\x00", 16))[:16]
 			return g.literal(textVal(s), expr.String, string(schema.AppendUUID(nil, []byte(s))))
 		}
 		return g.literal(textVal(s), expr.Bytes, hex.EncodeToString([]byte(s)))
@@ -576,7 +590,7 @@ func (g *generator) nearNumber(t arrow.DataType, v val) *expr.Expr {
 	if v.rat != nil {
 		r.Set(v.rat)
 	}
-	if eval.Family(t) != "number" {
+	if eval.FamilyOf(t) != eval.Numbers {
 		return g.nearTime(t, r)
 	}
 	switch g.IntN(5) {
@@ -585,8 +599,8 @@ func (g *generator) nearNumber(t arrow.DataType, v val) *expr.Expr {
 	case 1:
 		r.Add(r, new(big.Rat).SetInt64(int64(g.IntN(5)-2)))
 	case 2:
-		if g.IntN(4) == 0 { // outside of every type
-			r.SetString([]string{"1e45", "-1e45"}[g.IntN(2)])
+		if g.IntN(4) == 0 { // outside of every integer type
+			r.SetString([]string{"1e22", "-1e22"}[g.IntN(2)])
 		}
 	}
 	return g.literal(val{rat: r}, expr.Number, r.FloatString(14))
@@ -594,20 +608,23 @@ func (g *generator) nearNumber(t arrow.DataType, v val) *expr.Expr {
 
 func (g *generator) nearTime(t arrow.DataType, r *big.Rat) *expr.Expr {
 	if g.IntN(3) == 0 && t.ID() != arrow.TIME32 {
-		r.Add(r, big.NewRat(1, 2_000_000)) // half a microsecond
+		r.Add(r, big.NewRat(1, 2_000)) // half a millisecond
 	}
 	if t.ID() == arrow.TIME32 {
 		r.Abs(r)
 	}
-	ns := new(big.Int).Quo(new(big.Int).Mul(r.Num(), big.NewInt(1e9)), r.Denom()).Int64()
-	r = big.NewRat(ns, 1e9)
-	at := time.Unix(0, ns).UTC()
+	us := new(big.Int).Quo(new(big.Int).Mul(r.Num(), big.NewInt(1e6)), r.Denom()).Int64()
+	r = big.NewRat(us, 1e6)
+	at := time.UnixMicro(us).UTC()
 	switch t.ID() {
 	case arrow.TIME32:
 		return g.literal(val{rat: r}, expr.String, at.Format("15:04:05.999999999"))
 	case arrow.DURATION:
-		return g.literal(val{rat: r}, expr.String, time.Duration(ns).String())
+		return g.literal(val{rat: r}, expr.String, fmt.Sprintf("%dus", us))
 	}
-	kind := []expr.Kind{expr.String, expr.Timestamp}[g.IntN(2)]
+	kind := expr.Timestamp
+	if t.ID() == arrow.TIMESTAMP && g.IntN(2) == 0 { // beside a date, a string would be a date
+		kind = expr.String
+	}
 	return g.literal(val{rat: r}, kind, at.Format("2006-01-02 15:04:05.999999999Z07:00"))
 }

@@ -1,7 +1,6 @@
 package scan
 
 import (
-	"math"
 	"math/big"
 	"regexp"
 	"slices"
@@ -101,6 +100,8 @@ func (r *reference) eval(e *expr.Expr, row refRow) val {
 	switch e.Op {
 	case expr.Column:
 		return row[e.Name]
+	case expr.Cast: // only widens
+		return r.eval(e.Args[0], row)
 	case expr.Literal:
 		return r.meant[e]
 	case expr.And, expr.Or:
@@ -202,9 +203,6 @@ func refArith(op expr.Op, x, y val) val {
 		out.rat.Mul(x.rat, y.rat)
 		out.scale = x.scale + y.scale
 	case expr.Mod:
-		if y.rat.Sign() == 0 {
-			return val{}
-		}
 		q := new(big.Rat).Quo(x.rat, y.rat)
 		whole := new(big.Int).Quo(q.Num(), q.Denom()) // towards zero
 		out.rat.Sub(x.rat, new(big.Rat).Mul(y.rat, new(big.Rat).SetInt(whole)))
@@ -220,9 +218,6 @@ func refFloatArith(op expr.Op, x, y float64) val {
 		return floatVal(x - y)
 	case expr.Mul:
 		return floatVal(x * y)
-	}
-	if op == expr.Mod {
-		return floatVal(math.Mod(x, y))
 	}
 	return floatVal(x / y)
 }

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // Run yields the result in batches. A batch is valid until the next batch; call Retain to keep it longer. An error is the last
@@ -266,9 +269,14 @@ func (w *writer) flush() error {
 		return err
 	}
 
+	arrays, err := w.p.outputArrays(all.arrays)
+	if err != nil {
+		return err
+	}
+
 	for from := 0; from < all.n; from += w.p.opts.BatchRows {
 		to := min(all.n, from+w.p.opts.BatchRows)
-		rec := array.NewRecordBatch(w.p.schema, sliced(all.arrays, int64(from), int64(to)), int64(to-from))
+		rec := array.NewRecordBatch(w.p.output, sliced(arrays, int64(from), int64(to)), int64(to-from))
 		ok := w.yield(Part{Batch: rec, Rows: to - from}, nil)
 		rec.Release()
 		if !ok {
@@ -277,4 +285,25 @@ func (w *writer) flush() error {
 	}
 
 	return nil
+}
+
+// outputArrays converts computed columns to the types of the result.
+func (p *Plan) outputArrays(arrays []arrow.Array) ([]arrow.Array, error) {
+	if p.output == p.schema {
+		return arrays, nil
+	}
+
+	out := slices.Clone(arrays)
+	for i, a := range arrays {
+		f := p.output.Field(i)
+		if sameType(a.DataType(), f.Type) {
+			continue
+		}
+		var err error
+		out[i], err = schema.SQLValues(eval.Mem, a, p.q.TimeZone)
+		if err != nil {
+			return nil, fault.Errorf(fault.InvalidArgument, "column %q: %w", f.Name, err)
+		}
+	}
+	return out, nil
 }

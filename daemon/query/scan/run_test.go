@@ -357,7 +357,7 @@ func TestMalformedQuery(t *testing.T) {
 		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Cast, Name: "nosuch", Args: []*expr.Expr{expr.Col("id")}}}}},
 		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Cast, Name: "timestamp[s, Nowhere/Land]", Args: []*expr.Expr{expr.Str("x")}}}}},
 		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Call, Name: "nosuch"}}}},
-		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Call, Name: "coalesce", Args: []*expr.Expr{expr.Col("id")}}}}},
+		{Table: "t", Select: []expr.Item{{Expr: &expr.Expr{Op: expr.Call, Name: "coalesce"}}}},
 		{Table: "t", Where: expr.New(expr.Eq, expr.Col("id"), expr.Num("1e99999999"))},
 		{Table: "t", Where: expr.New(expr.Eq, expr.Col("id"), expr.Num("12x"))},
 		{Table: "t", Where: expr.New(expr.Eq, expr.Col("s"), expr.Lit(expr.Bytes, "zz"))},

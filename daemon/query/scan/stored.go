@@ -167,7 +167,7 @@ func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.
 		if err != nil {
 			return false, readError(b.task, err)
 		}
-		if c.Needs&^accept != 0 || !arrow.TypeEqual(c.Type, p.items[i].Typ()) || schema.HoldsExtension(c.Type) { // the client cannot decode such pages
+		if c.Needs&^accept != 0 || !sameEncoding(c.Type, p.output.Field(i).Type) || schema.HoldsExtension(c.Type) { // the client cannot decode such pages
 			return false, nil
 		}
 		b.usesDictionaries = b.usesDictionaries || c.Shares
@@ -178,6 +178,11 @@ func (p *Plan) canSendStored(ctx context.Context, b *storedBlock, accept format.
 
 	fit := !b.usesDictionaries || dictionaries <= maxStoredBytes
 	return fit && stored <= maxStoredBytes && decoded <= maxDecodedBytes, nil
+}
+
+// sameEncoding reports whether pages of the stored type can be decoded as the type t. A time zone is only a label.
+func sameEncoding(stored, t arrow.DataType) bool {
+	return arrow.TypeEqual(stored, t) || stored.ID() == arrow.TIMESTAMP && t.ID() == arrow.TIMESTAMP && eval.SameUnit(stored, t)
 }
 
 // dictionaries remembers the segment whose string dictionaries were last sent with its encoded blocks, so that they are sent

@@ -93,8 +93,8 @@ func TestHasTokenErrors(t *testing.T) {
 		"has_token(note, '--')":        "has 0",
 		"has_token(i, 'x')":            "needs a string",
 		"has_token(note, note)":        "string literal",
-		"has_token(note, 5)":           "string literal",
-		"has_token(note)":              "2",
+		"has_token(note, 5)":           "needs a string",
+		"has_token(note)":              "cannot take 1 argument",
 	} {
 		q, err := sql.Parse("SELECT i FROM t WHERE " + where)
 		if err == nil {

@@ -1,0 +1,157 @@
+package eval
+
+import (
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// lazily returns a binder for branches, whose errors count only for the rows that reach them.
+func (b *Binder) lazily() *Binder {
+	lazy := *b
+	lazy.Lazy = true
+	return &lazy
+}
+
+func (b *Binder) bindCoalesce(e *expr.Expr) (Node, error) {
+	values, err := b.lazily().branches(e, e.Args)
+	if err != nil {
+		return nil, err
+	}
+
+	n := values[len(values)-1]
+	for _, x := range slices.Backward(values[:len(values)-1]) {
+		if !isNull(x) {
+			n, _ = b.fold(&coalesceNode{x, n}) // choosing between constants cannot fail
+		}
+	}
+	return n, nil
+}
+
+// bindCase binds CASE or if(), whose arguments are pairs of a condition and a value, followed by the value of ELSE.
+func (b *Binder) bindCase(e *expr.Expr) (Node, error) {
+	var whens []*expr.Expr
+	thens := []*expr.Expr{e.Args[len(e.Args)-1]} // DuckDB derives the type from ELSE first
+	for pair := range slices.Chunk(e.Args[:len(e.Args)-1], 2) {
+		whens = append(whens, pair[0])
+		thens = append(thens, pair[1])
+	}
+
+	conditions, err := mapAll(whens, b.lazily().Condition)
+	if err != nil {
+		return nil, err
+	}
+	values, err := b.lazily().branches(e, thens)
+	if err != nil || isUntypedNull(values[0]) {
+		return null, err
+	}
+
+	n := values[0]
+	for i, condition := range slices.Backward(conditions) {
+		n, _ = b.fold(&ifNode{condition, values[i+1], n}) // choosing between constants cannot fail
+	}
+	return n, nil
+}
+
+// branches binds the alternative results of e, with their common type.
+func (b *Binder) branches(e *expr.Expr, list []*expr.Expr) ([]Node, error) {
+	if len(list) > expr.MaxBranches {
+		return nil, unsupported(e, "supports at most %d branches", expr.MaxBranches)
+	}
+	values, err := b.operands(list)
+	if err != nil {
+		return nil, err
+	}
+	return b.unify(e, forResult, values...)
+}
+
+// coalesceNode returns x if it is not null, else y. Both have the same type.
+type coalesceNode struct{ x, y Node }
+
+func (c *coalesceNode) Typ() arrow.DataType { return c.x.Typ() }
+
+func (c *coalesceNode) Eval(b *Batch, live Bits) (*Vec, error) {
+	x, err := c.x.Eval(b, live)
+	if err != nil || x.Valid == nil {
+		return x, err
+	}
+
+	y, err := c.y.Eval(b, minus(live, x.Validity(), x.N))
+	if err != nil {
+		return nil, err
+	}
+	return choose(x.Validity(), x, y), nil
+}
+
+// ifNode returns x if the condition is true, and y if it is false or null.
+type ifNode struct{ cond, x, y Node }
+
+func (n *ifNode) Typ() arrow.DataType { return n.x.Typ() }
+
+func (n *ifNode) Eval(b *Batch, live Bits) (*Vec, error) {
+	cond, err := n.cond.Eval(b, live)
+	if err != nil {
+		return nil, err
+	}
+
+	truth := cond.Truth()
+	x, err := n.x.Eval(b, Intersect(live, truth))
+	if err != nil {
+		return nil, err
+	}
+	y, err := n.y.Eval(b, minus(live, truth, cond.N))
+	if err != nil {
+		return nil, err
+	}
+	return choose(truth, x, y), nil
+}
+
+// choose returns the values of x for the rows in first, and the values of y for all other rows. Both have the same type.
+func choose(first Bits, x, y *Vec) *Vec {
+	out := &Vec{Typ: x.Typ, N: x.N}
+	if x.Valid != nil || y.Valid != nil {
+		out.Valid = Fill(x.N, func(i int) bool { return first.Has(i) && !x.Null(i) || !first.Has(i) && !y.Null(i) })
+	}
+
+	xs := x.Step()
+	ys := y.Step()
+	switch PhysicalOf(x.Typ) {
+	case PhysicalInt:
+		out.Ints = chooseOf(first, x.Ints, y.Ints, xs, ys, x.N)
+	case PhysicalUint:
+		out.Uints = chooseOf(first, x.Uints, y.Uints, xs, ys, x.N)
+	case PhysicalFloat:
+		out.Floats = chooseOf(first, x.Floats, y.Floats, xs, ys, x.N)
+	case PhysicalDec:
+		a := x.Narrow()
+		b := y.Narrow()
+		if a != nil && b != nil {
+			out.Small = chooseOf(first, a, b, xs, ys, x.N)
+		} else {
+			out.Decs = chooseOf(first, x.Decimals(), y.Decimals(), xs, ys, x.N)
+		}
+	case PhysicalStr:
+		out.Strs = chooseOf(first, x.Strs, y.Strs, xs, ys, x.N)
+	case PhysicalBool:
+		a := x.Truth()
+		b := y.Truth()
+		out.Bools = Fill(x.N, func(i int) bool { return first.Has(i) && a.Has(i) || !first.Has(i) && b.Has(i) })
+	default:
+		panic("BUG: no choice between values of type " + x.Typ.String())
+	}
+
+	return out
+}
+
+func chooseOf[T any](first Bits, x, y []T, xs, ys, n int) []T {
+	out := make([]T, n)
+	for i := range out {
+		if first.Has(i) {
+			out[i] = x[i&xs]
+		} else {
+			out[i] = y[i&ys]
+		}
+	}
+	return out
+}
