@@ -1,0 +1,101 @@
+// Package assign converts SQL values to the types of the columns that store them, like PostgreSQL's assignment casts:
+//
+//	19.995                     DECIMAL(10,2)  20.00
+//	300                        TINYINT        an error
+//	'2024-05-06 12:00'         TIMESTAMPTZ    noon in the session's time zone
+//	{'b': [1.5]}               STRUCT(a INT, b INT[])  {'a': NULL, 'b': [2]}
+//
+// A value is rounded to the column's scale, and is an error if it is out of range. Text is read and written in DuckDB's formats.
+// Loads do not use this package, because they never round; see source.Convert.
+package assign
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/schema"
+)
+
+var mem = memory.DefaultAllocator
+
+// To converts values of a result type (see schema.ResultType) to a column type. zone is the session's time zone. The result may
+// share memory with a.
+func To(a arrow.Array, to arrow.DataType, zone *time.Location) (arrow.Array, error) {
+	from := a.DataType()
+	switch {
+	case arrow.TypeEqual(from, to):
+		return a, nil
+	case a.NullN() == a.Len() || from.ID() == arrow.NULL:
+		return array.MakeArrayOfNull(mem, to, a.Len()), nil
+	case to.ID() == arrow.STRING:
+		return toText(a, zone), nil
+	case arrow.IsNested(to.ID()):
+		return toNested(a, to, zone)
+	}
+
+	convert := converterOf(a, to, zone)
+	if convert == nil {
+		return source.Convert(a, to)
+	}
+	return toScalars(a, to, zone, convert)
+}
+
+// converter stores the non-null source value i as value i of out. Its errors are errSyntax and errRange.
+type converter func(out *eval.Vec, i int) error
+
+var (
+	errSyntax = errors.New("is not of type")
+	errRange  = errors.New("is out of range for type")
+)
+
+// converterOf returns the converter from a to a scalar type, or nil if values of these types are never rounded or parsed.
+func converterOf(a arrow.Array, to arrow.DataType, zone *time.Location) converter {
+	switch {
+	case IsNumber(to):
+		return numberConverter(a, to)
+	case to.ID() == arrow.BOOL:
+		return boolConverter(a)
+	case isTemporal(to):
+		return timeConverter(a, to, zone)
+	case isBytes(to):
+		return bytesConverter(a, to)
+	}
+	return nil
+}
+
+func toScalars(a arrow.Array, to arrow.DataType, zone *time.Location, convert converter) (arrow.Array, error) {
+	out := &eval.Vec{Typ: to, N: a.Len(), Valid: eval.NewBits(a.Len())}
+	out.Alloc(a.Len())
+	for i := range a.Len() {
+		if a.IsNull(i) {
+			continue
+		}
+		if err := convert(out, i); err != nil {
+			return nil, misfit(formatterOf(a, zone)(i), err, to)
+		}
+		out.Valid.Set(i)
+	}
+
+	if a.NullN() == 0 {
+		out.Valid = nil
+	}
+	return out.Array(), nil
+}
+
+func misfit(text string, reason error, to arrow.DataType) error {
+	return fmt.Errorf("%.80q %w %s", text, reason, schema.TypeText(to))
+}
+
+// inRange returns errRange unless a value fits.
+func inRange(fits bool) error {
+	if !fits {
+		return errRange
+	}
+	return nil
+}
