@@ -66,7 +66,7 @@ func TestStatementsThatWrite(t *testing.T) {
 	}
 }
 
-// TestRefusedWrites: a value that does not fit exactly, or a wrong number of them, adds nothing, and the
+// TestRefusedWrites: a value that does not fit, or a wrong number of them, adds nothing, and the
 // error names the column.
 func TestRefusedWrites(t *testing.T) {
 	t.Parallel()
@@ -78,18 +78,18 @@ func TestRefusedWrites(t *testing.T) {
 		code fault.Code
 		want string
 	}{
-		{"INSERT INTO t (id, price) VALUES (2, 1), (3, 1.255)", fault.SchemaMismatch, `column "price"`},
+		{"INSERT INTO t (id, price) VALUES (2, 1), (3, 99999999.995)", fault.SchemaMismatch, `column "price"`},
 		{"INSERT INTO t (id) VALUES (3000000000)", fault.SchemaMismatch, `column "id"`},
-		{"INSERT INTO t (id, day) VALUES (2, 'monday')", fault.SchemaMismatch, `"monday" is not of type date`},
-		{"INSERT INTO t (id, price) SELECT id, price / 3 FROM t", fault.SchemaMismatch, `column "price"`},
-		{"INSERT INTO t (id) SELECT price FROM t", fault.SchemaMismatch, `"1.25" is not of type int32`},
+		{"INSERT INTO t (id, day) VALUES (2, 'monday')", fault.SchemaMismatch, `"monday" is not of type DATE`},
+		{"INSERT INTO t (id, price) SELECT id, price * 1e9 FROM t", fault.SchemaMismatch, `column "price"`},
+		{"INSERT INTO t (id, day) SELECT id, price FROM t", fault.SchemaMismatch, `cannot be implicitly cast to DATE`},
 		{"INSERT INTO t (price) VALUES (1)", fault.SchemaMismatch, `"id" is NOT NULL`},
 		{"INSERT INTO t VALUES (1)", fault.InvalidArgument, "1 value for 4 columns"},
 		{"INSERT INTO t (id, price) VALUES (1, 2), (3)", fault.InvalidArgument, "1 value for 2 columns"},
 		{"INSERT INTO t (id, nosuch) VALUES (1, 2)", fault.ColumnNotFound, "nosuch"},
 		{"INSERT INTO nosuch VALUES (1)", fault.TableNotFound, "nosuch"},
 		{"INSERT INTO t SELECT * FROM nosuch", fault.TableNotFound, "nosuch"},
-		{"INSERT INTO t (id) VALUES (1 + 1)", fault.Unsupported, "not a literal"},
+		{"INSERT INTO t (id) VALUES (1 + 1)", fault.Unsupported, "an expression in VALUES"},
 		{"CREATE TABLE t (a INT)", fault.TableExists, "exists"},
 		{"CREATE TABLE t AS SELECT id FROM t", fault.TableExists, "exists"},
 		{"CREATE TABLE v AS SELECT price / 0 AS x, id FROM nosuch", fault.TableNotFound, "nosuch"},

@@ -46,7 +46,7 @@ func TestLegalHold(t *testing.T) {
 	for _, text := range []string{
 		"DROP TABLE orders", "TRUNCATE orders", "DELETE FROM orders", "DELETE FROM orders WHERE id = 1", "UPDATE orders SET at = NULL WHERE id = 2",
 		"INSERT OR REPLACE INTO orders VALUES (3, 'DE', NULL)", "CREATE OR REPLACE TABLE orders (id BIGINT)", "CREATE OR REPLACE TABLE orders AS SELECT id FROM orders",
-		"ALTER TABLE orders DROP COLUMN at",
+		"ALTER TABLE orders DROP COLUMN at", "INSERT OVERWRITE orders SELECT * FROM orders",
 	} {
 		_, err := r.c.SQL(t.Context(), text)
 		wantHeld(t, text, err)

@@ -32,7 +32,7 @@ func TestReturning(t *testing.T) {
 	}
 
 	for text, code := range map[string]fault.Code{
-		"DELETE FROM t RETURNING id + 1": fault.Unsupported, "UPDATE t SET id = 5 RETURNING nosuch": fault.ColumnNotFound, "INSERT INTO t VALUES (7, 'a', 1.001, NULL) RETURNING *": fault.SchemaMismatch,
+		"DELETE FROM t RETURNING id + 1": fault.Unsupported, "UPDATE t SET id = 5 RETURNING nosuch": fault.ColumnNotFound, "INSERT INTO t VALUES (7, 'a', 1e9, NULL) RETURNING *": fault.SchemaMismatch,
 	} {
 		if _, err := c.SQL(t.Context(), text); !fault.IsCode(err, code) {
 			t.Errorf("%s: %v; want %s", text, err, code)
@@ -90,6 +90,7 @@ func TestUpsertValues(t *testing.T) {
 		{"INSERT OR REPLACE INTO t VALUES (1, 'IT', 10), (3, 'IT', 30)", "2"},
 		{"INSERT OR IGNORE INTO t VALUES (1, 'IT', 100), (4, 'IT', 40), (4, 'IT', 41) RETURNING *", "4|IT|40"},
 		{"INSERT INTO t (country, id) VALUES ('FR', 1), ('DE', 1) ON CONFLICT (id, country) DO NOTHING", "1"},
+		{"INSERT INTO t VALUES (3, 'IT', 0) ON CONFLICT DO UPDATE SET id = 3.2 RETURNING price", "30"},
 		{"INSERT INTO t VALUES (2, 'IT', 20) ON CONFLICT (country, id) DO UPDATE SET price = EXCLUDED.price", "1"},
 	} {
 		if got := strings.Join(rows(t, c, s.text), ", "); got != s.want {
@@ -109,4 +110,20 @@ func TestUpsertValues(t *testing.T) {
 		}
 	}
 	wantRows(t, c, "SELECT * FROM t ORDER BY country, id", "1|DE|(null)", "1|FR|3", "1|IT|10", "2|IT|20", "3|IT|30", "4|IT|40")
+}
+
+// TestParametersInValues assigns typed parameters, the time and casts of constants without tarn-sqld.
+func TestParametersInValues(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, t.TempDir())
+	rows(t, c, "CREATE TABLE t (price DECIMAL(10,2), tags INT[], at TIMESTAMP)")
+	for text, values := range map[string][]any{
+		"INSERT INTO t VALUES ($1, $2, now()), ($3::BIGINT, $4, now())": {19.99, []float64{1.5}, 5, "[3]"},
+		"UPDATE t SET tags = ?, at = current_date WHERE price = 0":      {[]string{"7"}},
+	} {
+		if _, err := c.SQL(t.Context(), text, values...); err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	wantRows(t, c, "SELECT price, tags FROM t WHERE at > '2020-01-01'", "19.99|[2]", "5|[3]")
 }

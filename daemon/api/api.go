@@ -161,7 +161,11 @@ func (s *Server) DeleteUnheld(ctx context.Context, table string, where *expr.Exp
 	ctx = withArchived(ctx, wire.ArchivedSkip)
 	run := s.Statements(ctx)
 	run.Query = s.service.statements.queryUnheld
-	_, err := run.Run(ctx, &sql.Change{Modify: &sql.Modify{Table: table, Alias: "rows", Where: where.String()}}, wire.Sent{})
+	m, err := sql.DeleteWhere(table, where.String())
+	if err != nil {
+		return err
+	}
+	_, err = run.Run(ctx, &sql.Change{Modify: m}, wire.Sent{})
 	return err
 }
 

@@ -81,7 +81,7 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 	if receipt != nil && !receipt.Duplicate {
 		s.metrics.committed(receipt.Rows)
 	}
-	found, batches, err := node.Result(c, receipt)
+	found, batches, err := node.Result(receipt)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 // runner returns the executor for a call's SQL statement.
 func (s *statements) runner(ctx context.Context) *statement.Node {
 	return &statement.Node{
-		Ingester: s.engine.Ingester(), Query: s.queries.query,
+		Ingester: s.engine.Ingester(), Query: s.queries.query, Scan: s.queries.rows,
 		Create: s.tables.createTable, CheckCreate: s.tables.checkCreate, Alter: s.tables.alterTable, Drop: s.tables.dropTable,
 		CheckView: s.tables.checkView,
 		Propose: func(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {

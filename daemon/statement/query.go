@@ -1,14 +1,19 @@
 package statement
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"io"
 	"runtime/debug"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -18,23 +23,78 @@ type query struct {
 	rows *stream
 }
 
-// run starts a query, with the rights of the statement's caller.
-func (n *Node) run(ctx context.Context, text string, refusal error) (*query, error) {
-	return start(ctx, func(out *stream) error { return n.Query(n.request(text, refusal, n.given), out) })
+// request returns the request for a query of the statement.
+func (n *Node) request(text string) wire.Forwarded {
+	r := wire.Forwarded{Statement: n.Source, Target: n.target}
+	r.SQL = text
+	return r
 }
 
-// request returns the request for a query of the statement. rows is an Arrow IPC stream that the query reads as
-// sql.ReturnedRows, or nil.
-func (n *Node) request(text string, refusal error, rows []byte) wire.Forwarded {
-	r := wire.Forwarded{Statement: n.Source, Target: n.target, Rows: rows}
-	r.SQL = text
-	if rows != nil {
-		refusal = fault.Errorf(fault.Unsupported, "expressions in RETURNING and DO UPDATE SET need tarn-sqld").WithHint("use only plain column names in these clauses")
-	}
-	if refusal != nil {
-		r.Refusal = fault.FromError(refusal)
-	}
+// generated returns the request for a query that was built from a DML statement. It sees the time of the statement.
+func (n *Node) generated(text string) wire.Forwarded { return n.request(sql.FreezeTime(text, n.now)) }
+
+// inDuckDB makes a request skip the node's engine. feature is the reason, for the error if there is no tarn-sqld.
+func inDuckDB(r wire.Forwarded, feature, otherwise string) wire.Forwarded {
+	r.Refusal = fault.Errorf(fault.Unsupported, "%s needs tarn-sqld", feature).WithHint("%s", otherwise)
 	return r
+}
+
+// run starts a query, with the rights of the statement's caller.
+func (n *Node) run(ctx context.Context, r wire.Forwarded) (*query, error) {
+	return start(ctx, func(out *stream) error { return n.Query(r, out) })
+}
+
+// each runs a generated query, and calls f for each result batch. It returns the result schema.
+func (n *Node) each(ctx context.Context, r wire.Forwarded, f func(arrow.RecordBatch) error) (*arrow.Schema, error) {
+	rows, err := n.run(ctx, r)
+	if err != nil {
+		return nil, withoutGenerated(err)
+	}
+	defer rows.close()
+	return rows.Schema(), withoutGenerated(rows.each(f))
+}
+
+// each calls f for each remaining batch. f must retain a batch to keep it.
+func (q *query) each(f func(arrow.RecordBatch) error) error {
+	for {
+		next, err := q.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = f(next.Batch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// sentBytes is the size of the row batches that are sent to tarn-sqld with a query.
+const sentBytes = 1 << 20
+
+// eachOver is like each, for a query that reads rows as sql.ReturnedRows. It runs once for each slice of the rows.
+func (n *Node) eachOver(ctx context.Context, r wire.Forwarded, rows arrow.RecordBatch, f func(arrow.RecordBatch) error) (result *arrow.Schema, err error) {
+	r = inDuckDB(r, "an expression in RETURNING or DO UPDATE", "use only plain column names in these clauses")
+	r.Target = nil
+	for part := range wire.Slices(rows, sentBytes) {
+		r.Rows, err = encode(part)
+		if err == nil {
+			result, err = n.each(ctx, r, f)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return result, nil
+}
+
+// encode serializes rows as an Arrow IPC stream.
+func encode(rows arrow.RecordBatch) ([]byte, error) {
+	var content bytes.Buffer
+	w := ipc.NewWriter(&content, ipc.WithSchema(rows.Schema()))
+	err := errors.Join(w.Write(rows), w.Close())
+	return content.Bytes(), err
 }
 
 // start runs a query function in a goroutine, and returns a reader for the rows that it streams.

@@ -51,17 +51,18 @@ func (n *Node) ReplaceWhere(ctx context.Context, l *ingest.Load, where string) e
 		}
 		return nil
 	}
-	find := func(at catalog.Version, found func(ids []int64) error) error {
-		return n.rowIDs(ctx, &sql.Modify{Table: t.Name, Alias: "t", Where: where}, at, found)
+	m, err := sql.DeleteWhere(t.Name, where)
+	if err != nil {
+		return err
 	}
-	l.Replace(find, check)
+	l.Replace(func(at catalog.Version, found func(ids []int64) error) error { return n.rowIDs(ctx, m, at, found) }, check)
 	return nil
 }
 
 // rowIDs calls found with the ids of the rows that a DELETE matches in the given table version.
 func (n *Node) rowIDs(ctx context.Context, m *sql.Modify, at catalog.Version, found func(ids []int64) error) error {
 	n.target = &wire.Target{Table: m.Table, Version: int64(at)}
-	_, err := n.each(ctx, m.Query(int64(at), nil), func(batch arrow.RecordBatch) error {
+	_, err := n.each(ctx, n.request(m.Query(nil)), func(batch arrow.RecordBatch) error {
 		return found(batch.Column(0).(*array.Int64).Int64Values())
 	})
 	return err

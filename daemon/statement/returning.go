@@ -1,19 +1,13 @@
 package statement
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
-	"io"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/ipc"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -59,7 +53,7 @@ func (n *Node) returnedColumns(all []schema.Field) (some []schema.Field) {
 func placesOf(r *sql.Returning, columns []schema.Field) (places []int) {
 	known := schema.Schema{Fields: columns}
 	for _, item := range r.List {
-		if item.Column == "*" {
+		if item.Star {
 			for i, f := range columns {
 				if f.ID > 0 {
 					places = append(places, i)
@@ -99,20 +93,22 @@ func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
 			names = append(names, f.Name)
 		}
 	}
-	a.query = n.returning.Query(sql.ReturnedRows, names)
-	found, batches, err := n.compute(ctx, a.query, noRows(columns))
+	a.query = n.returning.Query(names)
+	found, err := n.eachOver(ctx, n.request(a.query), noRows(columns), func(batch arrow.RecordBatch) error {
+		if batch.NumRows() > 0 {
+			return errAggregate
+		}
+		return nil
+	})
 	if fault.IsCode(err, fault.Unsupported) {
 		err = cmp.Or(checkNames(n.returning, columns), err)
 	}
-	if other := n.returning.OfOthers(names); err != nil && other != "" {
+	if other := n.returning.ForeignColumn(names); err != nil && other != "" {
 		return fault.Errorf(fault.Unsupported, "RETURNING cannot have %s, because it only has the columns of table %q", other, n.returning.Table).
 			WithHint("SELECT from both tables afterwards")
 	}
 	if err != nil {
 		return err
-	}
-	if countRows(batches) > 0 {
-		return fault.Errorf(fault.InvalidArgument, "aggregate functions are not allowed in RETURNING").WithHint("SELECT from the table afterwards")
 	}
 	a.schema = found
 	n.answer = a
@@ -123,7 +119,7 @@ func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
 func checkNames(r *sql.Returning, columns []schema.Field) error {
 	known := schema.Schema{Fields: columns}
 	for _, item := range r.List {
-		if item.Column != "" && item.Column != "*" && known.Index(item.Column) < 0 {
+		if item.Column != "" && known.Index(item.Column) < 0 {
 			return missingColumn(r.Table, item.Column, columns)
 		}
 	}
@@ -135,7 +131,7 @@ func (a *answer) picked(columns []schema.Field) *arrow.Schema {
 	var names []string
 	for _, item := range a.node.returning.List {
 		switch {
-		case item.Column == "*":
+		case item.Star:
 			for _, f := range columns {
 				if f.ID > 0 {
 					names = append(names, f.Name)
@@ -150,141 +146,65 @@ func (a *answer) picked(columns []schema.Field) *arrow.Schema {
 
 	fields := make([]arrow.Field, len(names))
 	for i, name := range schema.UniqueNames(names) {
-		fields[i] = arrow.Field{Name: name, Type: columns[a.places[i]].Type, Nullable: true}
+		fields[i] = arrow.Field{Name: name, Type: schema.SQLType(columns[a.places[i]].Type, a.node.Source.TimeZone), Nullable: true}
 	}
 	return arrow.NewSchema(fields, nil)
 }
 
 func noRows(columns []schema.Field) arrow.RecordBatch {
-	fields := make([]arrow.Field, len(columns))
 	values := make([]arrow.Array, len(columns))
 	for i, f := range columns {
-		fields[i] = arrow.Field{Name: f.Name, Type: f.Type, Nullable: true}
-		values[i] = array.MakeArrayOfNull(memory.DefaultAllocator, f.Type, 0)
+		values[i] = array.MakeArrayOfNull(mem, f.Type, 0)
 	}
-	return array.NewRecordBatch(arrow.NewSchema(fields, nil), values, 0)
+	return batchOf(columns, values, 0)
 }
-
-func countRows(batches []arrow.RecordBatch) (rows int64) {
-	for _, b := range batches {
-		rows += b.NumRows()
-	}
-	return rows
-}
-
-// computedBytes is the size of the row batches that are sent to tarn-sqld to evaluate RETURNING expressions.
-const computedBytes = 1 << 20
 
 // add evaluates RETURNING for table rows, and buffers the result.
-func (a *answer) add(ctx context.Context, rows arrow.RecordBatch) error {
-	switch {
-	case a == nil || rows.NumRows() == 0:
-		return nil
-	case a.places != nil:
-		values := make([]arrow.Array, len(a.places))
-		for i, place := range a.places {
-			values[i] = rows.Column(place)
-		}
-		return a.keep(array.NewRecordBatch(a.schema, values, rows.NumRows()))
-	}
-
-	for part := range wire.Slices(rows, computedBytes) {
-		_, batches, err := a.node.compute(ctx, a.query, part)
-		if err != nil {
-			return err
-		}
-		if got := countRows(batches); got != part.NumRows() {
-			return fault.Errorf(fault.InvalidArgument, "RETURNING produced %s from %s; want one result row per input row", fault.Count(int(got), "row"), fault.Count(int(part.NumRows()), "row"))
-		}
-		if err := a.keep(batches...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// keep buffers RETURNING batches, and charges them to the node's memory budget until the statement ends.
-func (a *answer) keep(batches ...arrow.RecordBatch) error {
-	for _, b := range batches {
-		size := schema.BatchBytes(b)
-		if !a.node.Keep(size) {
-			return fault.Errorf(fault.LimitExceeded, "not enough memory for %d bytes of RETURNING rows: nothing was changed", a.bytes+size).
-				WithHint("change fewer rows at once, leave RETURNING out, or raise --memory-limit of the node")
-		}
-		a.bytes += size
-		a.batches = append(a.batches, b)
-	}
-	return nil
-}
-
-// compute has tarn-sqld run a query over an in-memory batch, to evaluate RETURNING expressions.
-func (n *Node) compute(ctx context.Context, query string, rows arrow.RecordBatch) (*arrow.Schema, []arrow.RecordBatch, error) {
-	content, err := encode(rows)
-	if err != nil {
-		return nil, nil, err
-	}
-	results, err := start(ctx, func(out *stream) error { return n.Query(n.request(query, nil, content), out) })
-	if err != nil {
-		return nil, nil, withoutPlace(err)
-	}
-	defer results.close()
-
-	var batches []arrow.RecordBatch
-	for {
-		next, err := results.Next()
-		if errors.Is(err, io.EOF) {
-			return results.Schema(), batches, nil
-		}
-		if err != nil {
-			return nil, nil, withoutPlace(err)
-		}
-		next.Batch.Retain() // the garbage collector frees it
-		batches = append(batches, next.Batch)
-	}
-}
-
-// encode serializes rows as an Arrow IPC stream.
-func encode(rows arrow.RecordBatch) ([]byte, error) {
-	var content bytes.Buffer
-	w := ipc.NewWriter(&content, ipc.WithSchema(rows.Schema()))
-	err := errors.Join(w.Write(rows), w.Close())
-	return content.Bytes(), err
-}
-
-// answerInsert evaluates RETURNING for inserted rows. Omitted columns are null.
-func (n *Node) answerInsert(ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch) error {
-	if n.answer == nil {
+func (a *answer) add(ctx context.Context, rows arrow.RecordBatch) (err error) {
+	if a == nil || rows.NumRows() == 0 {
 		return nil
 	}
-	values := make([]arrow.Array, len(t.Schema.Fields))
-	for i, f := range t.Schema.Fields {
-		if places := rows.Schema().FieldIndices(f.Name); len(places) > 0 {
-			values[i] = rows.Column(places[0])
-		} else {
-			values[i] = array.MakeArrayOfNull(memory.DefaultAllocator, f.Type, int(rows.NumRows()))
-		}
-	}
-	return n.answer.add(ctx, array.NewRecordBatch(noRows(t.Schema.Fields).Schema(), values, rows.NumRows()))
-}
-
-// answerMerge evaluates RETURNING for MERGE rows. Their first column is the action, and the table's columns start at the third.
-func (n *Node) answerMerge(ctx context.Context, to *target, batch arrow.RecordBatch) error {
-	if n.answer == nil {
-		return nil
-	}
-	rows, err := to.changed(batch, 2)
-	if err != nil {
+	if a.places == nil {
+		_, err = a.node.eachOver(ctx, a.node.generated(a.query), rows, func(batch arrow.RecordBatch) error {
+			return a.keep(batch.Columns(), batch.NumRows())
+		})
 		return err
 	}
 
-	b := array.NewStringBuilder(memory.DefaultAllocator)
-	defer b.Release()
-	for _, action := range batch.Column(0).(*array.Int32).Int32Values() {
-		b.Append(sql.MergeAction(action).String())
+	values := make([]arrow.Array, len(a.places))
+	for i, place := range a.places {
+		values[i], err = schema.SQLValues(mem, rows.Column(place), a.node.Source.TimeZone)
+		if err != nil {
+			return fault.Errorf(fault.InvalidArgument, "RETURNING %s: %w", a.schema.Field(i).Name, err)
+		}
+	}
+	return a.keep(values, rows.NumRows())
+}
+
+// keep buffers RETURNING rows, and charges them to the node's memory budget until the statement ends.
+func (a *answer) keep(values []arrow.Array, rows int64) error {
+	batch := array.NewRecordBatch(a.schema, values, rows)
+	size := schema.BatchBytes(batch)
+	if !a.node.Keep(size) {
+		return fault.Errorf(fault.LimitExceeded, "not enough memory for %d bytes of RETURNING rows: nothing was changed", a.bytes+size).
+			WithHint("change fewer rows at once, leave RETURNING out, or raise --memory-limit of the node")
+	}
+	a.bytes += size
+	a.batches = append(a.batches, batch)
+	return nil
+}
+
+// addMerged is like add, for rows to which a MERGE has applied an action.
+func (a *answer) addMerged(ctx context.Context, rows arrow.RecordBatch, action sql.MergeAction) error {
+	if a == nil {
+		return nil
+	}
+	actions, err := repeat(textValue(string(action)), int(rows.NumRows()))
+	if err != nil {
+		return err
 	}
 	fields := append(rows.Schema().Fields(), arrow.Field{Name: mergeAction.Name, Type: mergeAction.Type})
-	values := append(slices.Clip(rows.Columns()), b.NewArray())
-	return n.answer.add(ctx, array.NewRecordBatch(arrow.NewSchema(fields, nil), values, rows.NumRows()))
+	return a.add(ctx, array.NewRecordBatch(arrow.NewSchema(fields, nil), append(slices.Clip(rows.Columns()), actions), rows.NumRows()))
 }
 
 // Schema returns a statement's result schema without running the statement.
@@ -313,12 +233,11 @@ func (n *Node) Schema(ctx context.Context, c *sql.Change) (*arrow.Schema, error)
 }
 
 // Result returns the result of a statement after Run: its RETURNING rows, or else the affected row count.
-func (n *Node) Result(c *sql.Change, r *wire.Receipt) (*arrow.Schema, []arrow.RecordBatch, error) {
+func (n *Node) Result(r *wire.Receipt) (*arrow.Schema, []arrow.RecordBatch, error) {
 	if n.returning == nil {
 		return countSchema, []arrow.RecordBatch{countOf(r)}, nil
 	}
-	isLiteral := c.Insert != nil && c.Insert.Rows != nil // so the rows are always the same
-	if r.Duplicate && !isLiteral {
+	if r.Duplicate && !n.repeatable {
 		name := expr.Col(n.returning.Table)
 		return nil, nil, fault.Errorf(fault.VersionNotFound, "the statement was already committed, as version %d of table %s, but the rows of RETURNING were lost with the connection", r.Version, name).
 			WithHint("do not run it again; the new rows: SELECT * FROM %s AS OF VERSION %d EXCEPT ALL SELECT * FROM %s AS OF VERSION %d", name, r.Version, name, r.Version-1)

@@ -9,9 +9,9 @@ package statement
 
 import (
 	"context"
-	"errors"
-	"io"
+	"iter"
 	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // Node executes one DML or DDL statement. Its fields are callbacks into the server node's catalog, ingester and query engine.
@@ -59,10 +60,14 @@ type Node struct {
 	// exhausted.
 	Keep func(bytes int64) bool
 
-	target    *wire.Target
-	given     []byte         // rows that the queries of the statement can read as sql.ReturnedRows; nil: none
-	returning *sql.Returning // nil: the statement returns the number of its rows
-	answer    *answer
+	// Scan runs a query in the node's engine, and yields the stored types.
+	Scan func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
+
+	now        time.Time      // of the statement, in the session's time zone
+	target     *wire.Target   // the table version that the current attempt changes
+	returning  *sql.Returning // nil: the statement returns the number of its rows
+	answer     *answer
+	repeatable bool // each run of the statement inserts and returns the same rows
 }
 
 // Run executes a statement. The receipt has the affected row count; it is nil for statements that write no rows.
@@ -80,6 +85,12 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 	if n.DryRun && c.Modify == nil && c.Merge == nil {
 		return nil, fault.Errorf(fault.Unsupported, "a dry run is only possible with UPDATE, DELETE, MERGE and TRUNCATE").WithHint("run the query of the statement")
 	}
+
+	zone, err := schema.LoadZone(n.Source.TimeZone)
+	if err != nil {
+		return nil, err
+	}
+	n.now = time.Now().Truncate(time.Microsecond).In(zone)
 
 	if !n.DryRun {
 		n.returning = c.Returning
@@ -136,87 +147,13 @@ func transaction(word string) error {
 		WithHint(`tarn sql -c "BEGIN; …; COMMIT", psql, or Begin of the client libraries`)
 }
 
-func (n *Node) insert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
-	if err := n.CheckSpace(); err != nil {
-		return nil, err
-	}
-	switch {
-	case i.Conflict != nil:
-		return n.upsert(ctx, i, sent)
-	case i.Rows != nil:
-		return n.insertValues(ctx, i, sent)
-	}
-	return n.insertQuery(ctx, i, sent)
-}
-
-// insertValues runs INSERT … VALUES.
-func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
-	view, err := n.Ingester.Catalog.Read(ctx)
-	if err != nil {
-		return nil, err
-	}
-	t, err := access.Resolve(ctx, view, i.Table, expr.At{}, access.Write)
-	if err != nil {
-		return nil, err
-	}
-
-	target, err := newTarget(t, i.Columns, len(i.Rows[0]))
-	if err != nil {
-		return nil, err
-	}
-	rows, err := target.literals(i.Rows)
-	if err == nil {
-		err = n.beginAnswer(ctx, t.Schema.Fields)
-	}
-	if err == nil {
-		err = n.answerInsert(ctx, t, rows)
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	r, err := n.Ingester.AppendRetry(ctx, i.Table, rows, sent.BatchID, sent.Waited)
-	r.Rows = rows.NumRows() // also of a duplicate
-	return &r, err
-}
-
-// insertQuery runs INSERT … SELECT.
-func (n *Node) insertQuery(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
-	load, before, err := n.Ingester.NewStatement(ctx, i.Table, sent)
-	if err != nil || before != nil {
-		return before, err
-	}
-
-	if err := n.beginAnswer(ctx, load.Table().Schema.Fields); err != nil {
-		load.Abort()
-		return nil, err
-	}
-	rows, err := n.run(ctx, i.Query, i.Refusal)
-	if err != nil {
-		load.Abort()
-		return nil, err
-	}
-	defer rows.close()
-
-	columns := i.Columns
-	if i.ByName {
-		columns = namesOf(rows.Schema())
-	}
-	target, err := newTarget(load.Table(), columns, rows.Schema().NumFields())
-	if err != nil {
-		load.Abort()
-		return nil, err
-	}
-	return n.load(ctx, load, rows, target)
-}
-
 // createAs runs CREATE TABLE … AS SELECT.
 func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wire.Receipt, error) {
 	if err := n.CheckSpace(); err != nil {
 		return nil, err
 	}
 
-	rows, err := n.run(ctx, c.Query, nil)
+	rows, err := n.run(ctx, n.request(c.Query))
 	if err != nil {
 		return nil, err
 	}
@@ -234,12 +171,17 @@ func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wi
 	if err != nil || before != nil {
 		return before, err
 	}
-	return n.load(ctx, load, rows, &target{table: c.Table.Name, fields: c.Table.Fields})
+	return n.commit(ctx, load, rows.each(func(batch arrow.RecordBatch) error {
+		stored, err := n.assignRows(load.Table(), c.Table.Fields, batch)
+		if err != nil {
+			return err
+		}
+		return load.Write(ctx, stored, 0)
+	}))
 }
 
-// load writes a query's result rows to the target table and commits them.
-func (n *Node) load(ctx context.Context, load *ingest.Load, rows *query, to *target) (*wire.Receipt, error) {
-	err := n.write(ctx, load, rows, to)
+// commit commits a load, unless writing its rows has failed with err.
+func (n *Node) commit(ctx context.Context, load *ingest.Load, err error) (*wire.Receipt, error) {
 	if err == nil {
 		err = n.CheckCaller(ctx)
 	}
@@ -249,28 +191,6 @@ func (n *Node) load(ctx context.Context, load *ingest.Load, rows *query, to *tar
 	}
 	r, err := load.Commit()
 	return &r, err
-}
-
-func (n *Node) write(ctx context.Context, load *ingest.Load, rows *query, to *target) error {
-	for {
-		next, err := rows.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		batch, err := to.convert(next.Batch)
-		if err == nil {
-			err = n.answerInsert(ctx, load.Table(), batch)
-		}
-		if err != nil {
-			return err
-		}
-		if err := load.Write(ctx, batch, 0); err != nil {
-			return err
-		}
-	}
 }
 
 // countOf returns the affected row count as a one-row result, as DuckDB does.

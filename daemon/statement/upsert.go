@@ -2,109 +2,150 @@ package statement
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/schema"
 )
 
-// upsert runs INSERT … ON CONFLICT, INSERT OR REPLACE and INSERT OR IGNORE. They are a MERGE on the primary key.
-func (n *Node) upsert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
-	return n.untilCommitted(ctx, i.Table, sent, func(load *ingest.Load) (int64, error) {
-		if err := i.CheckKey(load.Table().Options.PrimaryKey); err != nil {
-			return 0, err
-		}
-		if i.Rows == nil {
-			return n.upsertQuery(ctx, load, i)
-		}
-		return n.upsertValues(ctx, load, i)
-	})
+// upserter runs INSERT … ON CONFLICT, INSERT OR REPLACE and INSERT OR IGNORE. The proposed rows are assigned to the table's
+// columns as in any INSERT, and then their primary keys are looked up.
+type upserter struct {
+	node   *Node
+	load   *ingest.Load
+	insert *sql.Insert
+	update *conflictUpdate // nil: DO NOTHING, or OR REPLACE before the first row
+
+	pending      [][]arrow.Array // batches of proposed rows, with all columns
+	pendingBytes int64
 }
 
-// upsertValues runs INSERT … VALUES … ON CONFLICT. The values are first converted to the column types.
-func (n *Node) upsertValues(ctx context.Context, load *ingest.Load, i *sql.Insert) (int64, error) {
+// lookupBytes is how many bytes of proposed rows share one lookup, which may read all keys of the table.
+const lookupBytes = 16 << 20
+
+// upsert adds the changes of an upsert to a load, and returns the affected row count.
+func (n *Node) upsert(ctx context.Context, load *ingest.Load, i *sql.Insert) (_ int64, err error) {
 	t := load.Table()
-	to, err := newTarget(t, i.Columns, len(i.Rows[0]))
-	if err != nil {
+	if err := i.CheckKey(wire.TableInfo{Name: t.Name, Options: t.Options}); err != nil {
 		return 0, err
 	}
-	rows, err := to.literals(i.Rows)
-	if err != nil {
+	if err := n.beginAnswer(ctx, t.Schema.Fields); err != nil {
 		return 0, err
 	}
 
-	given := namesOf(rows.Schema())
-	if i.KeepsNothing(t.Options.PrimaryKey, given, t.Schema.Names()) {
-		return n.replaceRows(ctx, load, i, rows)
+	u := &upserter{node: n, load: load, insert: i}
+	if i.Conflict.Set != nil {
+		u.update, err = n.planUpdate(t, i, i.Conflict.Set)
 	}
-	n.given, err = encode(rows)
-	if err != nil {
-		return 0, err
+	if err == nil {
+		err = n.eachProposed(ctx, t, i, func(rows arrow.RecordBatch) error { return u.add(ctx, rows) })
 	}
-	m, err := i.Upsert(t.Options.PrimaryKey, given, expr.Col(sql.ReturnedRows).String())
-	if err != nil {
-		return 0, err
+	if err == nil {
+		err = u.flush(ctx)
 	}
-	return n.mergeInto(ctx, load, m)
+	if err == nil && u.update != nil {
+		err = u.update.validate(ctx)
+	}
+	return load.Rows(), err
 }
 
-// upsertQuery runs INSERT … SELECT … ON CONFLICT.
-func (n *Node) upsertQuery(ctx context.Context, load *ingest.Load, i *sql.Insert) (int64, error) {
-	none, err := n.run(ctx, "SELECT * FROM ("+i.Query+") WHERE false", i.Refusal) // for its columns
-	if err != nil {
-		return 0, withoutPlace(err)
+// add buffers proposed rows, which have the INSERT's target columns.
+func (u *upserter) add(ctx context.Context, rows arrow.RecordBatch) (err error) {
+	t := u.load.Table()
+	if u.insert.Conflict.Replace && u.update == nil {
+		var set []sql.Assignment
+		for _, name := range namesOf(rows.Schema()) {
+			set = append(set, sql.Assignment{Column: name, Value: sql.ExcludedValue(name)})
+		}
+		u.update, err = u.node.planUpdate(t, u.insert, set)
 	}
-	defer none.close()
+	if err == nil {
+		rows, err = u.node.withDefaults(t, rows, true)
+	}
+	if err != nil || rows.NumRows() == 0 {
+		return err
+	}
 
-	columns := i.Columns
-	if i.ByName {
-		columns = namesOf(none.Schema())
+	u.pending = append(u.pending, rows.Columns())
+	u.pendingBytes += schema.BatchBytes(rows)
+	if u.pendingBytes < lookupBytes {
+		return nil
 	}
-	to, err := newTarget(load.Table(), columns, none.Schema().NumFields())
-	if err != nil {
-		return 0, err
-	}
-	m, err := i.Upsert(load.Table().Options.PrimaryKey, namesOf(to.schema()), "("+i.Query+")")
-	if err != nil {
-		return 0, err
-	}
-	return n.mergeInto(ctx, load, m)
+	return u.flush(ctx)
 }
 
-// replaceRows inserts rows, replacing or skipping those whose primary key already exists. This upsert needs no tarn-sqld,
-// because it keeps no old column values.
-func (n *Node) replaceRows(ctx context.Context, load *ingest.Load, i *sql.Insert, rows arrow.RecordBatch) (int64, error) {
-	ids, again, err := load.FindKeys(ctx, rows)
-	if err != nil {
-		return 0, err
+// flush inserts the buffered rows, or updates the rows with their keys. The new rows keep the order of the proposed rows,
+// because ORMs match RETURNING to VALUES by position.
+func (u *upserter) flush(ctx context.Context) error {
+	if u.pending == nil {
+		return nil
 	}
+	proposed, err := concatenate(u.pending)
+	if err != nil {
+		return err
+	}
+	u.pending = nil
+	u.pendingBytes = 0
 
-	var old []int64
-	var added []int32
+	fields := u.load.Table().Schema.Fields
+	count := proposed[0].Len()
+	ids, again, err := u.load.FindKeys(ctx, batchOf(fields, proposed, count))
+	if err != nil {
+		return err
+	}
+	var fresh, conflicting []int32
 	for row, id := range ids {
-		if i.Conflict.Ignores() && (id >= 0 || again[row]) {
-			continue
+		switch {
+		case u.update == nil && (id >= 0 || again[row]):
+		case id < 0: // the commit rejects a key that is proposed twice
+			fresh = append(fresh, int32(row))
+		default:
+			conflicting = append(conflicting, int32(row))
 		}
-		if id >= 0 {
-			old = append(old, id)
-		}
-		added = append(added, int32(row))
 	}
 
-	if err := load.Delete(old); err != nil {
-		return 0, err
+	var written scattered
+	inserted, err := take(proposed, fresh)
+	written.add(inserted, fresh)
+	if err == nil && conflicting != nil {
+		err = u.updateRows(ctx, proposed, ids, conflicting, &written)
 	}
-	rows, err = takeRows(rows, added)
-	if err == nil {
-		err = n.beginAnswer(ctx, load.Table().Schema.Fields)
+	if err != nil || len(written.positions) == 0 {
+		return err
 	}
-	if err == nil {
-		err = n.answerInsert(ctx, load.Table(), rows)
+
+	columns, err := written.gather(count)
+	if err != nil {
+		return err
+	}
+	rows := batchOf(fields, columns, len(written.positions))
+	if err := u.node.answer.add(ctx, rows); err != nil {
+		return err
+	}
+	return u.load.Write(ctx, rows, 0)
+}
+
+// updateRows applies DO UPDATE to the conflicting proposed rows: it deletes the existing rows, and adds their new values to
+// written. ids has the existing row's id for each proposed row.
+func (u *upserter) updateRows(ctx context.Context, proposed []arrow.Array, ids []int64, conflicting []int32, written *scattered) error {
+	excluded, err := take(proposed, conflicting)
+	if err != nil {
+		return err
+	}
+	existing := excluded // they have the same key
+	if u.update.readsExisting {
+		existing, err = u.node.fetch(ctx, u.load.Table(), pick(ids, conflicting))
 	}
 	if err != nil {
-		return 0, err
+		return err
 	}
-	return rows.NumRows(), load.Write(ctx, rows, 0)
+
+	return u.update.apply(ctx, slices.Concat(existing, excluded), func(updated arrow.RecordBatch, rows []int32) error {
+		positions := pick(conflicting, rows)
+		written.add(updated.Columns(), positions)
+		return u.load.Delete(pick(ids, positions))
+	})
 }

@@ -1,10 +1,10 @@
 package sql
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -15,96 +15,53 @@ import (
 //	INSERT OR REPLACE INTO stock VALUES ('a', 5)
 //	INSERT OR IGNORE INTO stock VALUES ('a', 5)
 type OnConflict struct {
-	Key     []string     // the columns after ON CONFLICT; nil: the primary key
-	Replace bool         // overwrite all columns of the existing row
-	Set     []Assignment // DO UPDATE SET; nil without Replace: keep the existing row
-	If      string       // a condition for Set; "": none
+	Key        []string     // the columns after ON CONFLICT; nil: the primary key
+	Constraint string       // the name after ON CONSTRAINT, or ""
+	Replace    bool         // overwrite the inserted columns of the existing row
+	Set        []Assignment // DO UPDATE SET; nil without Replace: keep the existing row
+	Where      Expression   // a condition for Set
 }
 
-// Internal column and relation names, used when INSERT … ON CONFLICT is rewritten as a MERGE.
-const (
-	keyMark    = "tarn.key." // prefix of the primary key columns
-	sourceRow  = "tarn.row"  // the number of the row
-	sourceName = "tarn.new"  // the name of the source
-)
-
-// Upsert rewrites an INSERT with OnConflict as a MERGE. key is the table's primary key, given lists the inserted columns, and
-// from is a relation with these columns in the same order.
-//
-// The source holds the new row in a single struct column, excluded, so an unqualified name always refers to the table.
-func (i *Insert) Upsert(key, given []string, from string) (*Merge, error) {
-	c := i.Conflict
-	names := make([]string, len(given))
-	fields := make([]string, len(given))
-	insert := make([]Assignment, len(given))
-	replace := []Assignment{}
-	for n, name := range given {
-		names[n] = quote(fmt.Sprint("c", n))
-		fields[n] = quote(name) + " := " + names[n]
-		insert[n] = Assignment{name, "excluded." + quote(name)}
-		if !containsName(key, name) {
-			replace = append(replace, insert[n])
-		}
-	}
-
-	columns := []string{"struct_pack(" + strings.Join(fields, ", ") + ") AS excluded", "row_number() OVER () AS " + quote(sourceRow)}
-	var on, keys []string
-	for _, name := range key {
-		at := slices.IndexFunc(given, func(g string) bool { return strings.EqualFold(g, name) })
-		if at < 0 {
-			return nil, fault.Errorf(fault.InvalidArgument, "INSERT has no value for primary key column %q", name).WithHint("INSERT INTO %s (%s, …)", expr.Col(i.Table), expr.Col(name))
-		}
-		marked := quote(keyMark + name)
-		columns = append(columns, names[at]+" AS "+marked)
-		keys = append(keys, marked)
-		on = append(on, column(i.Alias, name)+" = "+column(sourceName, keyMark+name))
-	}
-
-	source := "SELECT " + strings.Join(columns, ", ") + " FROM " + from + " AS s(" + strings.Join(names, ", ") + ")"
-	m := &Merge{Table: i.Table, Alias: i.Alias, As: sourceName, On: "ON (" + strings.Join(on, " AND ") + ")"}
-	switch {
-	case c.Replace:
-		m.Cases = append(m.Cases, MergeCase{Action: MergeUpdate, Set: replace})
-	case c.Set != nil:
-		m.Cases = append(m.Cases, MergeCase{Action: MergeUpdate, Set: c.Set, If: c.If})
-	default: // of several rows with the same key, the first wins
-		source = "SELECT DISTINCT ON (" + strings.Join(keys, ", ") + ") * FROM (" + source + ") ORDER BY " + quote(sourceRow)
-	}
-	m.Source = "(" + source + ")"
-	m.Cases = append(m.Cases, MergeCase{Rows: NotInTable, Action: MergeInsert, Set: insert})
-	return m, nil
-}
+// Excluded is the prefix of the columns that hold the values proposed for insertion. The expressions of OnConflict refer to
+// excluded.price as one column with that name, so an unqualified name always refers to the table.
+const Excluded = "excluded."
 
 // Ignores reports whether rows with an existing key are skipped (DO NOTHING).
 func (c *OnConflict) Ignores() bool { return c.Set == nil && !c.Replace }
 
-// KeepsNothing reports whether an INSERT … ON CONFLICT never mixes old and new values: a conflicting row is either skipped or
-// replaces every column. given lists the inserted columns, and all lists the table's columns.
-func (i *Insert) KeepsNothing(key, given, all []string) bool {
-	c := i.Conflict
-	if c.Ignores() {
-		return true
-	}
-	if c.If != "" || len(given) < len(all) {
-		return false
-	}
-
-	changed := slices.Clone(key)
-	for _, a := range c.Set {
-		tokens := tokensOf(a.Value)
-		if len(tokens) != 3 || !tokens[0].is("excluded") || !tokens[1].is(".") || !strings.EqualFold(tokens[2].text, a.Column) {
-			return false
-		}
-		changed = append(changed, a.Column)
-	}
-	return c.Replace || !slices.ContainsFunc(all, func(name string) bool { return !containsName(changed, name) })
+// ExcludedValue returns the expression for the value that is proposed for a column.
+func ExcludedValue(name string) Expression {
+	return Expression{rangeOf(quotedName(Excluded + name).sql())}
 }
 
-// CheckKey returns an error unless the table has a primary key and the ON CONFLICT columns match it.
-func (i *Insert) CheckKey(key []string) error {
+// Column returns the name of the column that e consists of, or "". It may be qualified with alias.
+func (e Expression) Column(alias string) string {
+	r := e.unwrapped()
+	if len(r.tokens) == 3 && r.at(0).isName() && r.at(1).is(".") && strings.EqualFold(r.at(0).text, alias) {
+		r = r.slice(2, 3)
+	}
+	if len(r.tokens) != 1 || !r.at(0).isName() || isReserved(r.at(0)) {
+		return ""
+	}
+	return r.at(0).text
+}
+
+// ConflictQuery returns the query that evaluates DO UPDATE over ReturnedRows, which has the columns of the existing row, the
+// Excluded columns, and RowNumber. Its columns are RowNumber and values, for the rows that satisfy the condition.
+func (i *Insert) ConflictQuery(values []Expression) string {
+	return string(build("%sSELECT %s FROM %s AS %s%s", optional("%s ", i.With), selectList(column(i.Alias, RowNumber), values),
+		quotedName(ReturnedRows), quotedName(i.Alias), optional(" WHERE %s", i.Conflict.Where)))
+}
+
+// CheckKey returns an error unless the table has a primary key and ON CONFLICT names its columns or its constraint.
+func (i *Insert) CheckKey(table wire.TableInfo) error {
+	key := table.Options.PrimaryKey
 	if len(key) == 0 {
 		return fault.Errorf(fault.InvalidArgument, "table %q has no primary key, which ON CONFLICT requires", i.Table).
 			WithHint("MERGE INTO %s … ON …, or tarn table alter %s set primary-key=…", expr.Col(i.Table), i.Table)
+	}
+	if name := i.Conflict.Constraint; name != "" && !strings.EqualFold(name, table.PrimaryKeyName()) {
+		return fault.Errorf(fault.InvalidArgument, "constraint %q is not the primary key of table %q", name, i.Table).WithHint("ON CONFLICT (%s)", strings.Join(key, ", "))
 	}
 	for _, name := range i.Conflict.Key {
 		if !containsName(key, name) {
@@ -139,16 +96,16 @@ func (p *parser) orConflict() *OnConflict {
 	return nil
 }
 
-// seesConflict reports whether an ON CONFLICT clause starts n tokens ahead, as opposed to a join ON a column named conflict.
-func (p *parser) seesConflict(n int) bool {
-	next := p.at(n + 2)
-	return p.at(n).is("ON") && p.at(n+1).is("CONFLICT") && (next.is("DO") || next.is("(") || next.is("ON") || next.is("WHERE"))
+// seesConflict reports whether an ON CONFLICT clause starts here, as opposed to a join ON a column named conflict.
+func (p *parser) seesConflict() bool {
+	next := p.at(2)
+	return p.sees("ON", "CONFLICT") && (next.is("DO") || next.is("(") || next.is("ON") || next.is("WHERE"))
 }
 
 // onConflict parses an optional ON CONFLICT [(columns)] DO NOTHING or DO UPDATE SET … [WHERE …]. given is the action from a
 // preceding INSERT OR REPLACE or OR IGNORE, or nil; a statement cannot have both.
 func (p *parser) onConflict(given *OnConflict) *OnConflict {
-	if !p.seesConflict(0) {
+	if !p.seesConflict() {
 		return given
 	}
 	if given != nil {
@@ -157,11 +114,14 @@ func (p *parser) onConflict(given *OnConflict) *OnConflict {
 
 	c := &OnConflict{}
 	p.accept("ON", "CONFLICT")
-	if p.sees("ON", "CONSTRAINT") || p.sees("WHERE") {
-		p.refuseWord("list the primary key columns: ON CONFLICT (id) DO …")
-	}
-	if p.sees("(") {
+	switch {
+	case p.accept("ON", "CONSTRAINT"):
+		c.Constraint = p.name()
+	case p.sees("("):
 		c.Key = p.names()
+	}
+	if p.sees("WHERE") {
+		p.refuseWord("the primary key covers all rows; put the condition last: ON CONFLICT (id) DO UPDATE SET … WHERE …")
 	}
 
 	p.expect("DO")
@@ -171,8 +131,19 @@ func (p *parser) onConflict(given *OnConflict) *OnConflict {
 	p.expect("UPDATE")
 	p.expect("SET")
 	c.Set = p.assignments("WHERE", "RETURNING")
-	if p.accept("WHERE") {
-		c.If = p.textUntil("RETURNING")
+	for i, a := range c.Set {
+		c.Set[i].Value = withExcluded(a.Value)
 	}
+	c.Where = withExcluded(p.condition())
 	return c
+}
+
+// withExcluded turns each excluded.x into one identifier; see Excluded.
+func withExcluded(e Expression) Expression {
+	return Expression{e.rewritten(func(i int) (int, snippet) {
+		if !e.at(i).isName() || !e.at(i+1).is(".") || !e.at(i+2).isName() || e.at(i-1).is(".") || !strings.EqualFold(e.at(i).text+".", Excluded) {
+			return 0, ""
+		}
+		return 3, quotedName(Excluded + e.at(i+2).text).sql()
+	})}
 }

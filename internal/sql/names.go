@@ -1,15 +1,9 @@
 package sql
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/tarnlake/tarn/client/wire"
+	"slices"
 )
-
-// quote returns a name in double quotes. All names sent to DuckDB are quoted, because its keywords differ from Tarn's and
-// depend on context: time is a column in SELECT, but not in struct_pack(time := 1).
-func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // qualifiedName reads the name of a table or view, and the schema in front of it, if there is one.
 func (p *parser) qualifiedName() (in, name string) {

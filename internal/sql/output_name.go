@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -97,11 +98,11 @@ func caseName(args []string) string {
 // identifier quotes a name if DuckDB would.
 func identifier(name string) string {
 	if duckDBKeywords[upper(name)] {
-		return quote(name)
+		return syntax.QuoteName(name)
 	}
 	for i, r := range name {
 		if letter := r|0x20 >= 'a' && r|0x20 <= 'z' || r == '_'; !letter && (i == 0 || r < '0' || r > '9') {
-			return quote(name)
+			return syntax.QuoteName(name)
 		}
 	}
 	return name

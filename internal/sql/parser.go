@@ -20,6 +20,7 @@ type parser struct {
 	depth    int  // current recursion depth
 	repeated int  // terms duplicated so far; see repeat
 
+	aliased    []string            // the target and source tables of a DML statement
 	qualifiers []qualifier         // table qualifiers seen on columns
 	ofTable    map[*expr.Expr]bool // columns that have a qualifier
 	spellings  map[*expr.Expr]spelling

@@ -11,6 +11,7 @@ import (
 //
 // Inserted and updated rows have their new values, and deleted rows their old values.
 type Returning struct {
+	With  Range
 	Table string
 	Alias string // the name of the table in the list
 	List  []Returned
@@ -18,91 +19,91 @@ type Returning struct {
 
 // Returned is an element of the list after RETURNING.
 type Returned struct {
-	Column string // set if the element is a plain column; "*": all columns
-	As     string // output name; "": the column's name
-	Text   string // as written
+	Range
+	Star   bool   // all columns
+	Column string // set if the element is a plain column
+	As     string // output name of a plain column; "": the column's name
 }
 
-// Query returns the SELECT that evaluates the RETURNING list over from, a relation with the affected rows. * expands to
-// columns.
-func (r *Returning) Query(from string, columns []string) string {
-	var list []string
+// MergeActionColumn is the RETURNING pseudo-column that holds MERGE's action on a row: INSERT, UPDATE or DELETE.
+const MergeActionColumn = "merge_action"
+
+// ReturnedRows is the relation name of the rows that a node sends with a query, for RETURNING or ON CONFLICT. It is not a valid
+// table name.
+const ReturnedRows = "returned rows"
+
+// Query returns the query that evaluates the RETURNING list over ReturnedRows. * expands to columns.
+func (r *Returning) Query(columns []string) string {
+	var list []snippet
 	for _, item := range r.List {
-		if item.Column != "*" {
-			list = append(list, item.Text)
+		if !item.Star {
+			list = append(list, item.sql())
 			continue
 		}
 		for _, name := range columns {
 			list = append(list, column(r.Alias, name))
 		}
 	}
-	return "SELECT " + strings.Join(list, ", ") + " FROM " + quote(from) + " AS " + quote(r.Alias)
+	return string(build("%sSELECT %s FROM %s AS %s", optional("%s ", r.With), separated(list, ", "), quotedName(ReturnedRows), quotedName(r.Alias)))
 }
 
-// returning reads RETURNING and its list, if the statement has them.
-func (p *parser) returning(table, alias string) *Returning {
-	if !p.accept("RETURNING") {
-		return nil
-	}
-	r := &Returning{Table: table, Alias: alias}
-	for more := true; more && p.err == nil; more = p.accept(",") {
-		start := p.pos
-		text := p.textUntil(",")
-		tokens := p.in[start:p.pos]
-		p.checkReturned(tokens)
-		column, as := plainColumn(tokens, alias)
-		r.List = append(r.List, Returned{Column: column, As: as, Text: text})
-	}
-	return r
-}
-
-// checkReturned rejects subqueries, window functions and merge_action() calls in a RETURNING item.
-func (p *parser) checkReturned(tokens []token) {
-	for i, t := range tokens {
-		switch {
-		case t.is("SELECT") || t.is("FROM") && i > 0 && tokens[i-1].is("("):
-			p.fail(unsupported("a subquery in RETURNING").WithHint("SELECT from the other table afterwards"))
-		case t.is(MergeActionColumn) && i+1 < len(tokens) && tokens[i+1].is("("):
-			p.fail(unsupported("merge_action() with brackets").WithHint("it is a column: RETURNING merge_action, *"))
-		case t.is("OVER") && i > 0 && tokens[i-1].is(")"):
-			p.fail(unsupported("a window function in RETURNING").WithHint("SELECT from the table afterwards"))
-		}
-	}
-}
-
-// plainColumn returns the column name and alias if a RETURNING item is a plain column reference, and otherwise "".
-func plainColumn(tokens []token, alias string) (column, as string) {
-	if len(tokens) > 2 && tokens[1].is(".") && strings.EqualFold(tokens[0].text, alias) {
-		tokens = tokens[2:]
-	}
-	named := len(tokens) == 3 && tokens[1].is("AS") || len(tokens) == 2
-	if named && tokens[0].isName() && tokens[len(tokens)-1].isName() {
-		return tokens[0].text, tokens[len(tokens)-1].text
-	}
-	if len(tokens) == 1 && (tokens[0].isName() || tokens[0].is("*")) {
-		return tokens[0].text, ""
-	}
-	return "", ""
-}
-
-// OfOthers returns the first RETURNING column that is qualified with a table other than the target, such as news.city, or "".
-// columns lists the target table's columns, because a.b may also be a field of column a.
-func (r *Returning) OfOthers(columns []string) string {
+// ForeignColumn returns the first RETURNING column that is qualified with a table other than the target, such as news.city, or
+// "". columns lists the target table's columns, because a.b may also be a field of column a.
+func (r *Returning) ForeignColumn(columns []string) string {
 	for _, item := range r.List {
-		tokens := tokensOf(item.Text)
-		for i := 0; i+2 < len(tokens); i++ {
-			first := tokens[i]
-			begins := first.isName() && tokens[i+1].is(".") && (i == 0 || !tokens[i-1].is("."))
+		for i := range item.outsideSubqueries {
+			first := item.at(i)
+			begins := first.isName() && item.at(i+1).is(".") && !item.at(i-1).is(".") && !item.at(i+3).is("(")
 			if begins && !strings.EqualFold(first.text, r.Alias) && !containsName(columns, first.text) {
-				return first.text + "." + tokens[i+2].text
+				return first.text + "." + item.at(i+2).text
 			}
 		}
 	}
 	return ""
 }
 
-// MergeActionColumn is the RETURNING pseudo-column that holds MERGE's action on a row: INSERT, UPDATE or DELETE.
-const MergeActionColumn = "merge_action"
+// returning reads RETURNING and its list, if the statement has them.
+func (p *parser) returning(with Range, table, alias string) *Returning {
+	if !p.accept("RETURNING") {
+		return nil
+	}
+	r := &Returning{With: with, Table: table, Alias: alias}
+	for more := true; more && p.err == nil; more = p.accept(",") {
+		if p.sees("DISTINCT") || p.sees("ALL") {
+			p.syntaxError()
+		}
+		start := p.pos
+		r.List = append(r.List, returnedOf(p.clauseUntil(","), alias))
+		p.checkReturned(p.since(start))
+	}
+	return r
+}
 
-// ReturnedRows is the relation name of the affected rows in a RETURNING query. It is not a valid table name.
-const ReturnedRows = "returned rows"
+func (p *parser) checkReturned(r Range) {
+	p.checkScalar(r)
+	for i := range r.outsideSubqueries {
+		if r.at(i).is(MergeActionColumn) && r.at(i+1).is("(") {
+			p.fail(unsupported("merge_action() with brackets").WithHint("it is a column: RETURNING merge_action, *"))
+		}
+	}
+}
+
+// returnedOf recognizes *, and a column with an optional output name.
+func returnedOf(r Range, alias string) Returned {
+	item := Returned{Range: r}
+	if r.at(1).is(".") && r.at(0).isName() && strings.EqualFold(r.at(0).text, alias) {
+		r = r.slice(2, len(r.tokens))
+	}
+
+	switch first, n := r.at(0), len(r.tokens); {
+	case n == 1 && first.is("*"):
+		item.Star = true
+	case !first.isName() || isReserved(first):
+	case n == 1:
+		item.Column = first.text
+	case n == 3 && r.at(1).is("AS") && r.at(2).isName(), n == 2 && r.at(1).isName() && !isReserved(r.at(1)) && !r.at(1).is("ISNULL") && !r.at(1).is("NOTNULL"):
+		item.Column = first.text
+		item.As = r.at(n - 1).text
+	}
+	return item
+}

@@ -65,8 +65,9 @@ func tokensOf(text string) (tokens []token) {
 // maxDepth bounds how deep brackets nest.
 const maxDepth = 200
 
-// maxTokens limits a query's token count, because tokens take many times the memory of their text.
-const maxTokens = 4 * expr.MaxNodes
+// maxTokens limits a query's token count, because tokens take many times the memory of their text. It admits the most parameters,
+// each with a cast.
+const maxTokens = 8 * expr.MaxNodes
 
 // scan tokenizes text without its leading semicolons, and rejects lexical errors. In the returned text each ? is numbered, so
 // that its fragments can be reordered.

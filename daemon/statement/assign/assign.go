@@ -29,12 +29,18 @@ var mem = memory.DefaultAllocator
 func To(a arrow.Array, to arrow.DataType, zone *time.Location) (arrow.Array, error) {
 	from := a.DataType()
 	switch {
-	case arrow.TypeEqual(from, to):
+	case arrow.TypeEqual(from, to) && !schema.IsInterval(to):
 		return a, nil
 	case a.NullN() == a.Len() || from.ID() == arrow.NULL:
 		return array.MakeArrayOfNull(mem, to, a.Len()), nil
 	case to.ID() == arrow.STRING:
-		return toText(a, zone), nil
+		return toText(a, formatterOf(a, zone)), nil
+	case schema.IsJSON(to):
+		return toJSON(a, zone)
+	case schema.IsJSON(from):
+		return To(fromJSON(a), to, zone)
+	case schema.IsInterval(to):
+		return toInterval(a)
 	case arrow.IsNested(to.ID()):
 		return toNested(a, to, zone)
 	}

@@ -13,9 +13,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-func toText(a arrow.Array, zone *time.Location) arrow.Array {
+func toText(a arrow.Array, format formatter) arrow.Array {
 	b := array.NewStringBuilder(mem)
-	format := formatterOf(a, zone)
 	for i := range a.Len() {
 		if a.IsNull(i) {
 			b.AppendNull()
@@ -32,7 +31,8 @@ type formatter func(i int) string
 func formatterOf(a arrow.Array, zone *time.Location) formatter {
 	t := a.DataType()
 	if arrow.IsNested(t.ID()) {
-		return nestedFormatter(a, zone)
+		element := func(a arrow.Array) formatter { return elementFormatter(a, zone) }
+		return nestedFormatter(a, nestedStyle{comma: ", ", colon: ": ", equals: "=", name: quoted, key: element, element: element})
 	}
 
 	x := eval.VecOf(a)
@@ -88,38 +88,49 @@ func (m moment) text(t arrow.DataType, zone *time.Location) string {
 	return text
 }
 
-func nestedFormatter(a arrow.Array, zone *time.Location) formatter {
+// nestedStyle is a text format for nested values.
+type nestedStyle struct {
+	comma, colon, equals string // after an element, a field name, and a map key
+	name                 func(field string) string
+	key, element         func(arrow.Array) formatter
+}
+
+func nestedFormatter(a arrow.Array, style nestedStyle) formatter {
 	if s, ok := a.(*array.Struct); ok {
 		fields := make([]formatter, s.NumField())
 		for k := range fields {
-			name := quoted(s.DataType().(*arrow.StructType).Field(k).Name)
-			value := elementFormatter(s.Field(k), zone)
-			fields[k] = func(i int) string { return name + ": " + value(i) }
+			name := style.name(s.DataType().(*arrow.StructType).Field(k).Name)
+			value := style.element(s.Field(k))
+			fields[k] = func(i int) string { return name + style.colon + value(i) }
 		}
-		return func(i int) string { return "{" + joined(0, int64(len(fields)), func(k int) string { return fields[k](i) }) + "}" }
+		return func(i int) string {
+			return "{" + style.join(0, int64(len(fields)), func(k int) string { return fields[k](i) }) + "}"
+		}
+	}
+
+	if m, ok := a.(*array.Map); ok {
+		key := style.key(m.Keys())
+		value := style.element(m.Items())
+		return func(i int) string {
+			start, end := m.ValueOffsets(i)
+			return "{" + style.join(start, end, func(k int) string { return key(k) + style.equals + value(k) }) + "}"
+		}
 	}
 
 	list := a.(array.ListLike)
-	brackets := "[]"
-	element := elementFormatter(list.ListValues(), zone)
-	if m, ok := a.(*array.Map); ok {
-		key := elementFormatter(m.Keys(), zone)
-		value := elementFormatter(m.Items(), zone)
-		brackets = "{}"
-		element = func(k int) string { return key(k) + "=" + value(k) }
-	}
+	element := style.element(list.ListValues())
 	return func(i int) string {
 		start, end := list.ValueOffsets(i)
-		return brackets[:1] + joined(start, end, element) + brackets[1:]
+		return "[" + style.join(start, end, element) + "]"
 	}
 }
 
-func joined(start, end int64, format formatter) string {
+func (s nestedStyle) join(start, end int64, format formatter) string {
 	texts := make([]string, end-start)
 	for k := range texts {
 		texts[k] = format(int(start) + k)
 	}
-	return strings.Join(texts, ", ")
+	return strings.Join(texts, s.comma)
 }
 
 // elementFormatter formats the elements of a nested value, including nulls. Ambiguous text is quoted.

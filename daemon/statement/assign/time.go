@@ -23,7 +23,9 @@ type moment struct {
 	infinity int64 // 1 or -1 for an infinite date or timestamp
 }
 
-func isTemporal(t arrow.DataType) bool { return isCalendar(t) || isClock(t) || t.ID() == arrow.DURATION }
+func isTemporal(t arrow.DataType) bool {
+	return isCalendar(t) || isClock(t) || t.ID() == arrow.DURATION
+}
 func isCalendar(t arrow.DataType) bool { return t.ID() == arrow.DATE32 || t.ID() == arrow.TIMESTAMP }
 func isClock(t arrow.DataType) bool    { return t.ID() == arrow.TIME32 || t.ID() == arrow.TIME64 }
 
@@ -80,12 +82,6 @@ func momentOf(v int64, t arrow.DataType) moment {
 
 // unitOf returns the precision of a timestamp, time or duration type in nanoseconds.
 func unitOf(t arrow.DataType) int64 { return int64(t.(arrow.TemporalWithUnit).TimeUnit().Multiplier()) }
-
-// lengthOf returns the duration of an interval, with 24 hours to a day. It fails for months, whose length varies.
-func lengthOf(v arrow.MonthDayNanoInterval) (moment, bool) {
-	seconds, nanos := divide(v.Nanoseconds, billion)
-	return moment{seconds: seconds + int64(v.Days)*secondsPerDay, nanos: nanos}, v.Months == 0
-}
 
 // divide returns a / b rounded down, and the non-negative remainder.
 func divide(a, b int64) (quotient, rest int64) {

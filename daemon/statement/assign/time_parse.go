@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/internal/files/source"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -51,23 +49,6 @@ func parseMoment(text string, to arrow.DataType) (moment, bool) {
 var specialMoments = map[string]moment{
 	"infinity": {infinity: 1}, "+infinity": {infinity: 1}, "inf": {infinity: 1}, "-infinity": {infinity: -1}, "-inf": {infinity: -1},
 	"epoch": {zoned: true},
-}
-
-// parseDuration parses 1h30m, 2 days 03:04:05, or a number of the column's units.
-func parseDuration(text string, to arrow.DataType) (moment, bool) {
-	b := array.NewStringBuilder(mem)
-	b.Append(text)
-	texts := b.NewArray()
-	for _, t := range []arrow.DataType{to, schema.Interval} {
-		switch a, _ := source.Convert(texts, t); a := a.(type) {
-		case *array.Duration:
-			return momentOf(int64(a.Value(0)), t), true
-		case *array.MonthDayNanoInterval:
-			return lengthOf(a.Value(0))
-		}
-	}
-	d, err := time.ParseDuration(text)
-	return momentOf(int64(d), arrow.FixedWidthTypes.Duration_ns), err == nil
 }
 
 // timeReader reads the fields of a timestamp's text.

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -10,6 +11,8 @@ import (
 
 // FindKeys looks up the primary keys of new rows. For each new row, ids has the id of the existing row (see deletion.RowID) or
 // -1, and again reports whether an earlier new row has the same key. The table must have a primary key.
+//
+// The keys of earlier calls count, as far as they fit the load's memory. The commit rejects the remaining duplicates.
 func (l *Load) FindKeys(ctx context.Context, rows arrow.RecordBatch) (ids []int64, again []bool, err error) {
 	if err := check(rows); err != nil {
 		return nil, nil, err
@@ -28,11 +31,13 @@ func (l *Load) FindKeys(ctx context.Context, rows arrow.RecordBatch) (ids []int6
 	for row, key := range columns.Keys(nil, cols) {
 		ids = append(ids, -1)
 		_, added := set.Add(key)
-		again = append(again, !added)
+		again = append(again, !added || slices.ContainsFunc(l.proposed, func(s *keys.Set) bool { return s.Find(key) >= 0 }))
 		if added {
 			firsts = append(firsts, row)
 		}
 	}
+
+	l.remember(set)
 
 	found, err := (&keys.Search{Open: l.g.Open, Columns: columns, Set: set, Filter: filter}).In(ctx, l.table)
 	for segment, matches := range found {
@@ -41,4 +46,17 @@ func (l *Load) FindKeys(ctx context.Context, rows arrow.RecordBatch) (ids []int6
 		}
 	}
 	return ids, again, err
+}
+
+// remember keeps the keys of new rows for FindKeys, and forgets the oldest sets that exceed the load's memory.
+func (l *Load) remember(set *keys.Set) {
+	l.proposed = append(l.proposed, set)
+	left := l.g.loadMemory() / 2
+	for i, s := range slices.Backward(l.proposed) {
+		left -= keys.SetBytes(int64(s.Len()))
+		if left < 0 {
+			l.proposed = slices.Delete(l.proposed, 0, i+1)
+			return
+		}
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
@@ -44,6 +45,8 @@ type Load struct {
 	deleted   deletedRows
 	replaced  func(catalog.Version, func([]int64) error) error // see Replace, also for the next field
 	checkRows func([]arrow.Array) error
+	overwrite *overwrite        // nil: the load is not an INSERT OVERWRITE
+	proposed  []*keys.Set       // see FindKeys
 	keys      *loadKeys         // during the commit; nil: no key lookup is needed
 	gone      int64             // rows that the commit deletes
 	hold      *Hold             // against merges; nil: none

@@ -28,7 +28,7 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		return wire.Receipt{}, err
 	}
 	slices.SortFunc(l.written, func(a, b newSegment) int { return cmp.Compare(a.ID, b.ID) }) // as they were begun
-	if l.rows == 0 && l.create == nil && len(l.deleted.by) == 0 && l.replaced == nil {
+	if l.rows == 0 && l.create == nil && len(l.deleted.by) == 0 && l.replaced == nil && l.overwrite == nil {
 		return wire.Receipt{Version: int64(l.table.Version)}, nil
 	}
 
@@ -98,7 +98,7 @@ func (l *Load) needsKeys() bool {
 
 // lastWins reports whether the last row wins if several rows of the load have the same key.
 func (l *Load) lastWins() bool {
-	return l.mode == wire.ModeUpsert || l.mode == wire.ModeDelete || l.mode == wire.ModeReplace && len(l.table.Options.PrimaryKey) > 0
+	return l.mode == wire.ModeUpsert || l.mode == wire.ModeDelete || l.mode == wire.ModeReplace && l.overwrite == nil && len(l.table.Options.PrimaryKey) > 0
 }
 
 // prepare builds the load's commit command; see prepareCommit.
@@ -171,6 +171,9 @@ func (l *Load) allRows() map[catalog.SegmentID]*roaring.Bitmap {
 
 // deletedIn returns the rows of a table version that the load deletes regardless of primary keys.
 func (l *Load) deletedIn(t *catalog.Snapshot) (*deletedRows, error) {
+	if l.overwrite != nil {
+		return l.overwrittenIn(t)
+	}
 	if l.mode == wire.ModeReplace {
 		return l.replacedIn(t)
 	}

@@ -97,9 +97,14 @@ func receiptOf(view *catalog.State, table catalog.TableID, v catalog.Version) (w
 		return wire.Receipt{}, err
 	}
 	for _, c := range commits {
-		if c.Version == v {
-			return wire.Receipt{Version: int64(v), Rows: max(c.Rows, c.Deleted), Bytes: c.Bytes, Segments: c.Segments, Duplicate: true}, nil
+		if c.Version != v {
+			continue
 		}
+		r := wire.Receipt{Version: int64(v), Rows: c.Rows, Bytes: c.Bytes, Segments: c.Segments, Duplicate: true}
+		if c.Operation != wire.ModeReplace { // INSERT OVERWRITE counts only its new rows
+			r.Rows = max(c.Rows, c.Deleted)
+		}
+		return r, nil
 	}
 	return wire.Receipt{}, fault.Errorf(fault.Conflict, "the statement was already committed, as version %d of table %q, which has expired since", v, t.Name)
 }

@@ -234,9 +234,22 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 	opts := l.opts.Source
 	opts.Hash = l.opts.Key != ""
 	opts.Want = l.want
+	if l.opts.Mode == wire.ModeDelete {
+		opts.Want = onlyKeyRequired(l.want, l.table.Options.PrimaryKey)
+	}
 	opts.Parts = source.PathParts(l.opts.Roots, path)
 	l.limitRejects(&opts, path)
 	return source.Open(ctx, path, opts)
+}
+
+// onlyKeyRequired returns a table's schema for a file of deletes, which may omit all columns but the primary key.
+func onlyKeyRequired(table *schema.Schema, key []string) *schema.Schema {
+	relaxed := *table
+	relaxed.Fields = slices.Clone(table.Fields)
+	for i, f := range relaxed.Fields {
+		relaxed.Fields[i].Nullable = !slices.Contains(key, f.Name)
+	}
+	return &relaxed
 }
 
 func (l *Loader) limitRejects(opts *source.Options, path string) {

@@ -1,0 +1,71 @@
+package statement
+
+import (
+	"context"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+)
+
+// block identifies a block by its segment's position in a table version.
+type block struct{ segment, number int }
+
+// fetch returns all columns of the rows with the given distinct ids, in that order. It reads only the blocks with these rows.
+func (n *Node) fetch(ctx context.Context, t *catalog.Snapshot, ids []int64) ([]arrow.Array, error) {
+	positions := make(map[int64]int32, len(ids))
+	blocks := map[block]bool{}
+	for i, id := range ids {
+		positions[id] = int32(i)
+		segment, row := deletion.PlaceOf(id)
+		blocks[block{segment, int(row / format.BlockRows)}] = true
+	}
+
+	var found scattered
+	for b := range blocks {
+		for batch, err := range n.Scan(ctx, blockQuery(t, b)) {
+			if err == nil {
+				err = addWanted(&found, batch, positions)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	if len(found.positions) != len(ids) {
+		return nil, fault.Errorf(fault.Archived, "%d of the conflicting rows of table %q cannot be read", len(ids)-len(found.positions), t.Name).
+			WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
+	}
+	return found.gather(len(ids))
+}
+
+// blockQuery returns the query for the ids and all columns of a block's rows.
+func blockQuery(t *catalog.Snapshot, b block) *expr.Query {
+	q := &expr.Query{
+		Table: t.Name, At: expr.At{Version: int64(t.Version)}, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}},
+		Segments: []string{t.Segments()[b.segment].ID.String()}, Blocks: &expr.Blocks{First: b.number, End: b.number + 1},
+	}
+	for _, f := range t.Schema.Fields {
+		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
+	}
+	return q
+}
+
+// addWanted adds the rows of a blockQuery whose ids have a position.
+func addWanted(found *scattered, batch arrow.RecordBatch, positions map[int64]int32) error {
+	var rows, at []int32
+	for row, id := range batch.Column(0).(*array.Int64).Int64Values() {
+		if position, ok := positions[id]; ok {
+			rows = append(rows, int32(row))
+			at = append(at, position)
+		}
+	}
+	columns, err := take(batch.Columns()[1:], rows)
+	found.add(columns, at)
+	return err
+}

@@ -1,0 +1,34 @@
+package ingest
+
+import (
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// overwrite describes a load that replaces all rows of its table.
+type overwrite struct{ readsTable bool }
+
+// Overwrite makes a statement's load replace all rows that the table has at the commit. Duplicate primary keys remain an error.
+// readsTable means that the new rows may be derived from the table. Commit then fails with fault.Conflict if its rows have changed
+// since the load began, because that change would be lost.
+func (l *Load) Overwrite(readsTable bool) {
+	l.mode = wire.ModeReplace
+	l.overwrite = &overwrite{readsTable}
+}
+
+// overwrittenIn returns all rows of t, the table's newest version.
+func (l *Load) overwrittenIn(t *catalog.Snapshot) (*deletedRows, error) {
+	changed := t.Commit.TotalRows != l.table.Commit.TotalRows || l.g.Catalog.ViewIn(l.ctx).TableStore.MayHaveNewKeys(t.ID, l.table.Version)
+	if l.overwrite.readsTable && changed {
+		return nil, fault.Errorf(fault.Conflict, "write conflict in table %q: its rows were changed while INSERT OVERWRITE read them", t.Name).
+			WithHint("pause the other writers, or use UPDATE, DELETE or MERGE")
+	}
+
+	all := &deletedRows{by: map[int]*roaring.Bitmap{}}
+	for i := range t.Segments() {
+		all.by[i] = nil
+	}
+	return all, nil
+}
