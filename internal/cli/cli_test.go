@@ -517,7 +517,7 @@ func TestFailedCreate(t *testing.T) {
 	c.run(again...).matches("^t: 2 rows")
 	c.run("table", "describe", "t").matches("^1,a,VARCHAR")
 	c.run(again...).matches("loaded before")
-	c.run("ingest", "t", "@1.csv", "--create", "--types", "a=int64").fails(6, "a=string", "only for a new table")
+	c.run("ingest", "t", "@1.csv", "--create", "--types", "a=int64").fails(6, "a=VARCHAR", "only for a new table")
 	c.run("ingest", "t", "@1.csv", "--create", "--partition-by", "a").fails(6, "has b")
 	c.run("ingest", "t", "@1.csv", "--max-rejects", "-1").fails(2, "-1")
 
