@@ -63,7 +63,11 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 		return reject(fault.InvalidArgument, t.useOf(s, f.ID)+", and the order would change")
 	}
 
-	if err := t.proveFit(f, to); err != nil {
+	err := t.proveFit(f, to)
+	if err != nil && !schema.HasOrder(to) {
+		return reject(fault.InvalidArgument, "the stored values would have to be checked").WithHint("add a column of that type, and fill it with UPDATE")
+	}
+	if err != nil {
 		return reject(fault.InvalidArgument, err.Error()).WithHint("tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(roomyType(f.Type, to)))
 	}
 	return nil

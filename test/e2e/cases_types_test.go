@@ -12,13 +12,12 @@ import (
 // TestTypeCases shares one node among the cases of types and schema names.
 func TestTypeCases(t *testing.T) {
 	t.Parallel()
-	shared := startSQLNode(t)
-	for name, test := range map[string]func(*testing.T, *node){
-		"names": testTypeNames, "intervals": testIntervalColumns, "json": testJSONColumns, "files": testFilesOfJSONAndIntervals,
-		"default schema": testDefaultSchemaName,
-	} {
-		t.Run(name, func(t *testing.T) { test(t, shared) })
-	}
+	n := startSQLNode(t)
+	testTypeNames(t, n)
+	testIntervalColumns(t, n)
+	testJSONColumns(t, n)
+	testFilesOfJSONAndIntervals(t, n)
+	testDefaultSchemaName(t, n)
 }
 
 // wantFailure runs the command line, and expects an error that contains want.
@@ -102,7 +101,7 @@ func testJSONColumns(t *testing.T, n *node) {
 	}
 	wantFailure(t, n, "JSON", "query", "CREATE TABLE keyed (doc JSON PRIMARY KEY)")
 	n.query("CREATE TABLE texts AS SELECT 'x' AS s")
-	wantFailure(t, n, "JSON", "query", "ALTER TABLE texts ALTER s TYPE JSON")
+	wantFailure(t, n, "fill it with UPDATE", "query", "ALTER TABLE texts ALTER s TYPE JSON")
 	n.query("ALTER TABLE documents ALTER doc TYPE VARCHAR")
 	n.wantQuery("SELECT doc FROM documents WHERE doc = '[]'", "[]")
 }
@@ -138,7 +137,7 @@ func testFilesOfJSONAndIntervals(t *testing.T, n *node) {
 
 func testDefaultSchemaName(t *testing.T, n *node) {
 	n.query("CREATE TABLE main.plain AS SELECT 1 AS id")
-	n.query("CREATE TABLE shop.sold AS SELECT 1 AS id")
+	n.query("CREATE SCHEMA shop")
 	n.wantQuery("SELECT current_schema(), current_schema, count(*) FROM public.plain a JOIN main.plain b USING (id)", "public,public,1")
 	n.wantQuery("SHOW SCHEMAS", "public\nshop")
 	n.wantQuery("SELECT schema_name FROM information_schema.schemata ORDER BY 1", "information_schema\npg_catalog\npublic\nshop")

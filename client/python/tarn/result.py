@@ -11,6 +11,7 @@ from . import show
 from .error import error
 from .frames import to_pandas, with_durations
 from .statement import Statement
+from .types import type_text
 
 if TYPE_CHECKING:
     import pandas
@@ -52,10 +53,12 @@ class Result:
         return self._table
 
     def pl(self) -> polars.DataFrame:
-        """Returns the rows as a polars.DataFrame. Intervals become durations, in which a month has 30 days."""
+        """Returns the rows as a polars.DataFrame. Intervals become durations, in which a month has 30 days, and JSON columns strings."""
         import polars
 
-        frame = polars.from_arrow(with_durations(self.arrow()))
+        rows = with_durations(self.arrow())
+        plain = pa.schema(f.with_type(pa.string()) if type_text(f.type) == "JSON" else f for f in rows.schema)
+        frame = polars.from_arrow(rows.cast(plain))
         assert isinstance(frame, polars.DataFrame)
         return frame
 

@@ -59,7 +59,7 @@ def test_dates(lake: tarn.Lake) -> None:
     assert got["day"].dt.day.tolist()[::2] == [29, 1]
     lake.append("dates", got)
     assert lake.table("dates").scan().arrow()["day"].to_pylist() == sent * 2
-    with pytest.raises(tarn.IntegrityError, match='"day" is date .* 2024-02-29 05:00:00 in row 1'):
+    with pytest.raises(tarn.IntegrityError, match='"day" is DATE .* 2024-02-29 05:00:00 in row 1'):
         lake.append("dates", {"day": [dt.datetime(2024, 2, 29, 5)]})
 
 
@@ -152,6 +152,16 @@ def test_intervals(lake: tarn.Lake, joins: None) -> None:
     assert isinstance(ids["ids"][0][0], uuid.UUID) and ids["wide"][0] == 5
 
 
+def test_json(lake: tarn.Lake) -> None:
+    lake.append("documents", pa.table({"doc": pa.array(['{"a": 1}'], pa.json_())}), create=True)
+    lake.append("documents", [{"doc": "[]"}])
+    with pytest.raises(tarn.DataError, match="not valid JSON"):
+        lake.append("documents", [{"doc": "{"}])
+    result = lake.sql("SELECT doc FROM documents")
+    assert result.schema.types == [pa.json_()]
+    assert sorted(result.pl()["doc"].str.len_chars()) == [2, 8]
+
+
 def test_dicts(lake: tarn.Lake) -> None:
     lake.append("dicts", [{"a": 1}, {"b": "x", "a": None}], create=True)
     lake.append("dicts", {"b": ["y"]})
@@ -166,7 +176,7 @@ def test_text_and_nothing(lake: tarn.Lake) -> None:
     lake.sql("CREATE TABLE visits (at TIMESTAMP, day DATE, name VARCHAR)")
     lake.append("visits", pd.DataFrame({"at": [float("nan")], "day": pd.Series([None], dtype=str), "name": [None]}))
     assert lake.sql("SELECT * FROM visits").fetchall() == [(None, None, None)]
-    with pytest.raises(tarn.IntegrityError, match='"day" is date .*\n.*to_datetime'):
+    with pytest.raises(tarn.IntegrityError, match='"day" is DATE .*\n.*to_datetime'):
         lake.append("visits", pd.DataFrame({"day": ["2024-05-06"]}))
 
 

@@ -104,6 +104,8 @@ func TestTypeOf(t *testing.T) {
 		want Type
 	}{
 		{&arrow.Decimal128Type{Precision: 10, Scale: 2}, Type{OID: 1700, Size: -1, Modifier: 10<<16 + 2 + 4}},
+		{schema.JSON, Type{OID: 114, Size: -1, Modifier: -1}},
+		{arrow.ListOf(schema.JSON), Type{OID: 199, Size: -1, Modifier: -1}},
 		{schema.UUID, Type{OID: 2950, Size: 16, Modifier: -1}},
 		{arrow.MapOf(arrow.BinaryTypes.String, arrow.PrimitiveTypes.Int64), Type{OID: 114, Size: -1, Modifier: -1}},
 		{arrow.FixedWidthTypes.Duration_s, Type{OID: 25, Size: -1, Modifier: -1}},
