@@ -194,7 +194,10 @@ func describe(out *output, info wire.TableInfo) error {
 
 func settings(info wire.TableInfo) []pair {
 	if v := info.View; v != nil {
-		return []pair{{"view", v.Name}, {"created", v.Created.UTC().Format(time.RFC3339)}, {"by", v.By}, {"query", v.Query}}
+		return []pair{
+			{"view", v.Name}, {"created", v.Created.UTC().Format(time.RFC3339)}, {"by", v.By}, {"query", v.Query},
+			{"dependencies", strings.Join(v.Dependencies, ", ")},
+		}
 	}
 	return []pair{
 		{"table", info.Name},

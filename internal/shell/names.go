@@ -11,8 +11,10 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/files/sink"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -79,8 +81,13 @@ func (l *lookup) names(statement string) names {
 		l.known = l.load(ctx)
 	}
 
+	mentioned := map[string]bool{}
+	for _, t := range syntax.First(statement).Tables() {
+		mentioned[strings.ToLower(wire.JoinName(t.Schema, t.Name))] = true
+	}
+
 	for i, t := range l.known.tables {
-		if t.view && t.columns == nil && strings.Contains(statement, t.name) {
+		if t.view && t.columns == nil && mentioned[strings.ToLower(t.name)] {
 			info, err := l.client.Table(ctx, t.name, expr.At{})
 			if err == nil {
 				l.known.tables[i].columns = columnsOf(info.Schema.Fields)

@@ -105,7 +105,7 @@ func TestBrokenViews(t *testing.T) {
 	n.wantQuery("SELECT count(*) FROM shop.italy JOIN lands USING (country) WHERE country <> 'middle'", "2")
 	n.query("ALTER TABLE lands RENAME TO countries")
 	n.wantQuery("SELECT count(*) FROM middle", "2")
-	if got := n.tarn("table", "describe", "middle"); !strings.Contains(got, "total") {
+	if got := n.tarn("table", "describe", "middle"); !strings.Contains(strings.Join(strings.Fields(got), " "), "dependencies totals") {
 		t.Errorf("tarn table describe: %s", got)
 	}
 	if got := n.tarn("query", "--explain", "SELECT * FROM middle WHERE total > 3"); !strings.Contains(got, "shop.orders, version 2") {
