@@ -28,7 +28,7 @@ func TestOutline(t *testing.T) {
 		}
 	}
 	compared := 0
-	texts := []string{string(everyday), c.text("SELECT string_agg(query, ';') FROM tpcds_queries()")}
+	texts := append(strings.Split(string(everyday), "\n"), c.text("SELECT string_agg(query, ';') FROM tpcds_queries()"))
 	for _, text := range append(texts, logicTests()...) {
 		for _, s := range syntax.Split(text) {
 			if compareOutline(t, c, s) {

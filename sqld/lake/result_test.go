@@ -38,7 +38,7 @@ func TestResultValues(t *testing.T) {
 		"MAP {INTERVAL 1 DAY: INTERVAL 1 MONTH}": `[{"key":"1 day","value":"1 month"}]`,
 		"NULL::INTERVAL[]":                       "null",
 	} {
-		got, err := resultText(conn, "SELECT "+value+";")
+		got, err := resultText(conn, "SELECT "+value)
 		if err != nil || got != want {
 			t.Errorf("%s: got %s, %v; want %s", value, got, err, want)
 		}

@@ -202,7 +202,7 @@ func TestNamesInTwoCases(t *testing.T) {
 	n.wantQuery("SELECT a.name, b.name FROM orders a JOIN Orders b USING (id)", "small,large")
 	n.wantQuery("SELECT a.name, b.name FROM latest a JOIN Latest b USING (id)", "large,small")
 	n.wantQuery("SELECT orders.name, latest.name FROM orders JOIN latest USING (id)", "small,large")
-	if r := n.try("query", "SELECT * FROM orders JOIN Orders USING (id)"); !strings.Contains(r.err, "give both an alias: FROM Orders a JOIN orders b") {
+	if r := n.try("query", "SELECT * FROM orders JOIN Orders USING (id)"); !strings.Contains(r.err, "give both an alias: FROM orders a JOIN Orders b") {
 		t.Errorf("a join without aliases: %s", r.err)
 	}
 }

@@ -129,8 +129,8 @@ func TestSQLErrors(t *testing.T) {
 		{"COPY orders TO 'orders.csv'", "tarn query --output parquet"},
 		{strings.Repeat("/*", 20_000) + " SELECT 1", "never closed"},
 		{"EXPLAIN ANALYZE SET GLOBAL threads = 1", "only read-only statements"},
-		{"SELECT 1; DROP TABLE orders", "one by one"},
-		{"CREATE TABLE t AS SELECT 1; DROP TABLE orders", "one by one"},
+		{"SELECT 1; DROP TABLE orders", "found 2 statements"},
+		{"CREATE TABLE t AS SELECT 1; DROP TABLE orders", "found 2 statements"},
 		{"INSERT INTO orders (order_id) SELECT nosuch FROM orders JOIN products ON true", `no column "nosuch"`},
 		{"INSERT INTO products (name) VALUES (1, (2)", "never closed"},
 	} {
