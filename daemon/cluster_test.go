@@ -238,7 +238,7 @@ func (c *testCluster) sums(i int) (rows, sum int64) {
 
 func (c *testCluster) trySums(i int) (rows, sum int64, err error) {
 	c.t.Helper()
-	res, err := c.dial(i).SQL(c.t.Context(), "SELECT count(*), sum(n) FROM t")
+	res, err := c.dial(i).SQL(c.t.Context(), "SELECT count(*), sum(n)::BIGINT FROM t")
 	if err != nil {
 		return 0, 0, err
 	}

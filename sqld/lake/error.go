@@ -59,11 +59,17 @@ func faultOf(err error) error {
 	return fault.Errorf(code, "%w", e).WithState(stateOf(e))
 }
 
+// isOverflow reports whether a conversion error is about a number or a time that does not fit, and not about a string.
+func isOverflow(reason string) bool {
+	startsWith := func(prefix string) bool { return strings.HasPrefix(reason, prefix) }
+	return slices.ContainsFunc([]string{"Type ", "Casting value", "Could not cast value", "Failed to cast decimal", "Could not convert Timestamp"}, startsWith)
+}
+
 // stateOf returns the SQLSTATE of a DuckDB error, or "". DuckDB's error kinds are too coarse for that.
 func stateOf(e *duck.Error) fault.State {
 	reason, _, _ := strings.Cut(e.Message, "\n") // the rest quotes the statement
 	switch {
-	case e.Kind == "Out of Range" || e.Kind == "Conversion" && strings.Contains(reason, "out of range"):
+	case e.Kind == "Out of Range" || e.Kind == "Conversion" && isOverflow(reason):
 		return fault.OutOfRange
 	case e.Kind == "Conversion":
 		return fault.InvalidText

@@ -157,7 +157,7 @@ func (w *workload) look(ctx context.Context, cl *client.Client) {
 }
 
 func totals(ctx context.Context, cl *client.Client, table string) (rows, sum int64, err error) {
-	res, err := cl.SQL(ctx, "SELECT count(*), coalesce(sum(amount), 0) FROM "+table)
+	res, err := cl.SQL(ctx, "SELECT count(*), coalesce(sum(amount), 0)::BIGINT FROM "+table)
 	if err != nil {
 		return 0, 0, err
 	}

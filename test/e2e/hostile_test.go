@@ -125,7 +125,7 @@ func TestSmallQueriesPass(t *testing.T) {
 	c := n.dial()
 	for range 200 {
 		running.Go(func() {
-			err := readAll(ctx, c, `SELECT `+repeated("sum(n %% %d + length(s))", 1000)+` FROM wide GROUP BY n % 5`)
+			err := readAll(ctx, c, `SELECT `+repeated("sum(n %% (%d + 1) + length(s))", 1000)+` FROM wide GROUP BY n % 5`)
 			ended.Add(1)
 			if err != nil && !errors.Is(err, context.Canceled) {
 				t.Errorf("a large query: %v", err)

@@ -38,7 +38,7 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	if a.Op == expr.Mod && PhysicalOf(a.T) != PhysicalFloat {
 		for i := range n {
 			if isZero(y, i&y.Step()) && isLive(out, i, live) {
-				return nil, fault.Errorf(fault.InvalidArgument, "%s: division by zero", a.e).WithHint("test the divisor with CASE WHEN")
+				return nil, fault.Errorf(fault.InvalidArgument, "%s: division by zero", a.e).WithState(fault.DivisionByZero).WithHint("test the divisor with CASE WHEN")
 			}
 		}
 	}
@@ -110,7 +110,7 @@ func movesDate(f func(x, y int64) (int64, bool), dateFirst bool) func(x, y int64
 
 // Overflow returns the error for an expression, given as text, whose result does not fit type t.
 func Overflow(text string, t arrow.DataType) error {
-	return fault.Errorf(fault.InvalidArgument, "%s overflows %s", text, TypeText(t)).
+	return fault.Errorf(fault.InvalidArgument, "%s overflows %s", text, TypeText(t)).WithState(fault.OutOfRange).
 		WithHint("cast an operand to a wider type, such as BIGINT, DECIMAL(38,2) or DOUBLE")
 }
 

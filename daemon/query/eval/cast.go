@@ -90,10 +90,13 @@ func castVec(x *Vec, t arrow.DataType, zone *time.Location, live Bits) (*Vec, er
 
 func castError(text string, from, to arrow.DataType) error {
 	err := fault.Errorf(fault.InvalidArgument, "%.80q of type %s cannot be cast to %s", text, TypeText(from), TypeText(to))
-	if from.ID() == arrow.STRING && FamilyOf(to) == Timestamps {
-		return err.WithHint("write a valid date or timestamp, such as 2006-01-02 or 2006-01-02 15:04:05.999")
+	switch {
+	case from.ID() != arrow.STRING:
+		return err.WithState(fault.OutOfRange)
+	case FamilyOf(to) == Timestamps:
+		err = err.WithHint("write a valid date or timestamp, such as 2006-01-02 or 2006-01-02 15:04:05.999")
 	}
-	return err
+	return err.WithState(fault.InvalidText)
 }
 
 // castNumbers is the fast path for numeric casts in which no value can fail. It reports whether it applies.

@@ -5,6 +5,8 @@
 //
 //	CmpNode{>, ArithNode{*, ColNode price, ConstNode 2}, ConstNode 10.00}
 //
+// Types, values and errors are those of DuckDB: see coerce.go for implicit casts, and sargable.go for comparisons.
+//
 // Node.Eval then computes a batch at once and returns a Vec, the values of one expression. Values have one of seven physical
 // types, so that each operation is written once for integers, once for strings, and so on, not once for each Arrow type. Logic
 // has three values: true, false and null. PredOf describes a condition to the indexes, which skip blocks without a matching

@@ -1,0 +1,100 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// TestEngineCases runs each query in the node's engine, and with an additional trim() in tarn-sqld. Both must give the wanted
+// rows or SQLSTATE, and the same names and types.
+func TestEngineCases(t *testing.T) {
+	t.Parallel()
+	n := startSQLNode(t)
+	n.tarn("table", "create", "t", "--schema", "id INTEGER, a INTEGER, tiny TINYINT, big BIGINT, r FLOAT, d DECIMAL(10,2), s VARCHAR, day DATE, ts TIMESTAMP, "+
+		"z TIMESTAMPTZ('Europe/Berlin'), n TIMESTAMPTZ_NS")
+	n.tarn("query", `INSERT INTO t SELECT i, 42, 100, 9223372036854775807, 0.1, 1.26, ['a_b', 'a\xb'][i], DATE '2011-12-09',
+		['2023-12-31 23:00:00', 'infinity'][i]::TIMESTAMP, TIMESTAMPTZ '2023-12-31 23:30:00Z', ('2024-01-01 00:00:00.00000000' || i || 'Z')::TIMESTAMPTZ_NS
+		FROM (VALUES (1), (2)) v(i)`)
+	c := n.dial()
+
+	for _, test := range []struct {
+		zone, items, rest string // rest follows WHERE
+		values            []any
+		want, columns     string
+	}{
+		{"", "year(z), hour(z)", "id = 1", nil, "[[2023 23]]", `"year"(z) BIGINT, "hour"(z) BIGINT`},
+		{"Europe/Berlin", "year(z), z::VARCHAR, z", "id = 1", nil, `[[2024 "2024-01-01 00:30:00+01" 2023-12-31 23:30:00]]`, ""},
+		{"Asia/Tokyo", "id", "z = '2024-01-01 08:30:00' AND z > ts", nil, "[[1]]", ""},
+		{"", "s", `s LIKE 'a\_b'`, nil, `[["a\\xb"]]`, ""},
+		{"", "s", `s LIKE 'a\_b' ESCAPE '\'`, nil, `[["a_b"]]`, ""},
+		{"", "sum(big), count(*), sum(a > 1)", "true", nil, "[[18446744073709551614 2 2]]", "sum(big) DECIMAL(38,0), count_star() BIGINT, sum((a > 1)) DECIMAL(38,0)"},
+		{"", "a * 7, a, A, NULL", "id = 1", nil, "[[294 42 42 ∅]]", "(a * 7) INTEGER, a INTEGER, a_2 INTEGER, NULL VARCHAR"},
+		{"", "X'41', TIMESTAMP '2024-01-01 01:00:00+02:00'", "id = 1", nil, "[[x41 2023-12-31 23:00:00]]", ""},
+		{"", "id", "ts = '2024-01-01 01:00:00+02:00'", nil, "[[1]]", ""},
+		{"", "count(*)", "day >= '2011-12-09 10:00:00'", nil, "[[2]]", ""},
+		{"", "id", "id = ?", []any{1.4}, "[]", ""},
+		{"", "$1, tiny + $1 AS sum", "id = 1 LIMIT $2", []any{int64(100), int64(1)}, "[[100 200]]", "$1 BIGINT, sum BIGINT"},
+		{"", "count(*)", "z > $1", []any{time.Date(2023, 12, 31, 23, 29, 0, 0, time.UTC)}, "[[2]]", ""},
+		{"", "r = 0.1, r = 0.1e0, d = '1.255'", "id = 1", nil, "[[true false true]]", ""},
+		{"", "count(DISTINCT n), max(year(n))", "true", nil, "[[2 2024]]", ""},
+		{"", "id", "n > '2024-01-01 00:00:00.000000001'", nil, "[[2]]", ""},
+		{"", "year(ts)", "id = 2", nil, "[[∅]]", ""},
+		{"", "a AS b, sum(a) AS a", "true GROUP BY b HAVING a = 42", nil, "[[42 84]]", ""},
+		{"", "id + 1 AS x, x * 2 AS y", "x > 2", nil, "[[3 6]]", ""},
+		{"", "-id AS id", "true ORDER BY t.id", nil, "[[-1] [-2]]", ""},
+		{"", "id", "has_token(s, 'XB')", nil, "[[2]]", ""},
+		{"", "sum(big + 1)", "big + 1 > 0", nil, "[[18446744073709551616]]", ""},
+		{"", "tiny + tiny", "true", nil, "22003", ""},
+		{"", "big::INTEGER", "true", nil, "22003", ""},
+		{"", "a::DECIMAL(2,1)", "true", nil, "22003", ""},
+		{"", "a % (id - 1)", "true", nil, "22012", ""},
+		{"", "s::INTEGER", "true", nil, "22P02", ""},
+		{"", "id", "day = '2024-02-30'", nil, "22P02", ""},
+	} {
+		ctx := client.WithTimeZone(t.Context(), test.zone)
+		query := "SELECT " + test.items + " FROM t WHERE " + test.rest
+		if plan, _ := rowsAndColumns(ctx, c, "EXPLAIN "+query, test.values); !strings.Contains(plan, "the node's engine runs") {
+			t.Errorf("%s is not planned in the engine: %s", query, plan)
+		}
+
+		got, columns := rowsAndColumns(ctx, c, query, test.values)
+		if got != test.want || test.columns != "" && columns != test.columns {
+			t.Errorf("%s: got %s as %s; want %s as %s", query, got, columns, test.want, test.columns)
+		}
+
+		forced := "SELECT " + test.items + " FROM t WHERE trim('') = '' AND " + test.rest
+		if inDuckDB, duckColumns := rowsAndColumns(ctx, c, forced, test.values); inDuckDB != got || duckColumns != columns {
+			t.Errorf("%s: got %s as %s; the engine gives %s as %s", forced, inDuckDB, duckColumns, got, columns)
+		}
+	}
+}
+
+// rowsAndColumns returns a query's rows, and its names and types, as text. For an error it returns the SQLSTATE or the message.
+func rowsAndColumns(ctx context.Context, c *client.Client, query string, values []any) (rows, columns string) {
+	failure := func(err error) (string, string) { return cmp.Or(string(fault.FromError(err).State), err.Error()), "" }
+	r, err := c.SQL(ctx, query, values...)
+	if err != nil {
+		return failure(err)
+	}
+
+	var fields []string
+	for _, f := range r.Schema().Fields() {
+		fields = append(fields, f.Name+" "+schema.TypeText(f.Type))
+	}
+	all := []cells{}
+	for b, err := range r.Batches() {
+		if err != nil {
+			return failure(err)
+		}
+		all = appendRows(all, b)
+	}
+	return fmt.Sprint(all), strings.Join(fields, ", ")
+}
