@@ -38,7 +38,7 @@ func withoutGenerated(err error) error {
 	if hiddenName.MatchString(message) && strings.Contains(message, "GROUP BY") {
 		return errAggregate // the hidden column is the only one outside the aggregate
 	}
-	return fault.Errorf(e.Code, "%s", withoutHidden(message)).WithHint("%s", withoutHidden(e.Hint))
+	return fault.Errorf(e.Code, "%s", withoutHidden(message)).WithHint("%s", withoutHidden(e.Hint)).WithState(e.State)
 }
 
 func withoutHidden(text string) string {

@@ -18,13 +18,14 @@ func (p *parser) query() *expr.Query {
 		p.accept("ALL")
 	}
 	q.Select = p.items()
-	p.from(q)
+	alias := p.from(q)
 	q.Where = p.where()
 	p.groupBy(q, distinct)
 	q.Having = p.having()
 	q.OrderBy = p.orderBy()
 	p.limit(q)
 	p.refuseTail()
+	p.checkQualifiers(q.Table, alias)
 	p.keepQualifiers(q)
 	p.finish()
 	return q
@@ -118,24 +119,24 @@ func wordSet(words string) map[string]bool {
 	return set
 }
 
-// from parses the FROM clause: the table and an optional AS OF version.
-func (p *parser) from(q *expr.Query) {
+// from parses the FROM clause: the table and an optional AS OF version. It returns the table's alias, or "".
+func (p *parser) from(q *expr.Query) (alias string) {
 	if !p.accept("FROM") {
 		if p.ended() || p.sees(";") || p.seesWord(clauseWords) {
 			p.fail(fault.Errorf(fault.InvalidArgument, "the query has no FROM clause").WithHint("SELECT … FROM TABLE; tarn table list shows the tables"))
-			return
+			return ""
 		}
 		p.syntaxError()
-		return
+		return ""
 	}
 	if p.sees("(") {
 		p.fail(refuse("a subquery in FROM"))
-		return
+		return ""
 	}
 	in, name := p.qualifiedName()
 	q.Table = wire.JoinName(in, name)
 	p.refuseTableOptions()
-	alias := p.alias()
+	alias = p.alias()
 	if p.seesAsOf() {
 		p.asOf(q)
 		if alias == "" {
@@ -149,8 +150,7 @@ func (p *parser) from(q *expr.Query) {
 	if p.sees(",") || p.seesWord(joins) {
 		p.fail(refuse("JOIN (more than one table in FROM)"))
 	}
-	p.checkQualifiers(q.Table, alias)
-	p.qualifiers = []qualifier{{table: q.Table}, {table: alias}}
+	return alias
 }
 
 // clauseWords are the keywords that may start a clause after FROM.
@@ -174,7 +174,7 @@ func (p *parser) refuseTableOptions() {
 // checkQualifiers verifies that every t.column refers to the query's table.
 func (p *parser) checkQualifiers(table, alias string) {
 	for _, q := range p.qualifiers {
-		if q.schema == "" && (strings.EqualFold(q.table, table) || alias != "" && strings.EqualFold(q.table, alias)) {
+		if strings.EqualFold(wire.JoinName(q.schema, q.table), table) || q.schema == "" && strings.EqualFold(q.table, alias) {
 			continue
 		}
 		p.fail(fault.Errorf(fault.InvalidArgument, "column qualifier %q is not the table in FROM", strings.Trim(q.schema+"."+q.table, ".")).

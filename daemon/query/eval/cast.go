@@ -82,7 +82,7 @@ func castVec(x *Vec, t arrow.DataType, zone *time.Location, live Bits) (*Vec, er
 	cast := caster(x, out, zone)
 	for i := range n {
 		if !x.Null(i) && !cast(i) && isLive(x, i, live) {
-			return nil, castError(textIn(x, zone)(i), x.Typ, t)
+			return nil, castError(TextIn(x, zone)(i), x.Typ, t)
 		}
 	}
 	return out, nil
@@ -154,10 +154,10 @@ func caster(x, out *Vec, zone *time.Location) func(i int) bool {
 	to := PhysicalOf(out.Typ)
 	switch {
 	case out.Typ.ID() == arrow.STRING:
-		text := textIn(x, zone)
+		text := TextIn(x, zone)
 		return func(i int) bool { out.Strs[i] = text(i); return true }
 	case x.Typ.ID() == arrow.STRING:
-		return func(i int) bool { return parseInto(out, i, x.Strs[i], zone) }
+		return func(i int) bool { return ParseInto(out, i, x.Strs[i], zone) }
 	case to == PhysicalStr:
 		return func(i int) bool { out.Strs[i] = x.Strs[i]; return fitsWidth(out.Typ, x.Strs[i]) }
 	case isTemporal(out.Typ):

@@ -71,7 +71,7 @@ func (p *datePartNode) periodsOf(x *Vec, seconds int64) []int64 {
 	}
 	return Convert(x.Ints, func(v int64) int64 {
 		sec := instantIn(x.Typ, v).sec
-		return floorDiv(sec+offsetAt(sec, p.zone), seconds)
+		return floorDiv(sec+OffsetAt(sec, p.zone), seconds)
 	})
 }
 

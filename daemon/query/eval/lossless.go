@@ -2,6 +2,7 @@ package eval
 
 import (
 	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/fault"
@@ -62,4 +63,23 @@ func (b *Binder) applyOffset(text string, t arrow.DataType) (Node, error) {
 		return nil, err
 	}
 	return inUTC.Cast(zoned, t)
+}
+
+// ParseInstant parses text for the date, time or timestamp type t without rounding it, and applies its offset. A timestamp with
+// a time zone is in zone, unless the text has an offset. infinite is 1 for infinity and -1 for -infinity.
+func ParseInstant(text string, t arrow.DataType, zone *time.Location) (seconds, nanos, infinite int64, ok bool) {
+	if FamilyOf(t) == Times {
+		at, ok := parseTime(text)
+		return at.sec, at.nsec, 0, ok && !hasOffset(text, t)
+	}
+
+	parsed, ok := parseTimestamp(strings.TrimRight(text, spaces))
+	if t.ID() == arrow.DATE32 {
+		return parsed.days * secondsPerDay, 0, parsed.infinite, ok
+	}
+	if !isZoned(t) {
+		zone = nil
+	}
+	at, known := parsed.utc(zone)
+	return at.sec, at.nsec, parsed.infinite, ok && known
 }

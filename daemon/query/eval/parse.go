@@ -33,8 +33,8 @@ func parsable(x Node, t arrow.DataType) bool {
 	return ok
 }
 
-// parseInto casts a string to the type of out and stores it as row i. It reports whether the string is a valid value.
-func parseInto(out *Vec, i int, text string, zone *time.Location) (ok bool) {
+// ParseInto casts a string to the type of out and stores it as row i. It reports whether the string is a valid value.
+func ParseInto(out *Vec, i int, text string, zone *time.Location) (ok bool) {
 	switch FamilyOf(out.Typ) {
 	case Booleans:
 		v, ok := booleans[strings.ToLower(text)]

@@ -88,7 +88,7 @@ func (t timestampText) utc(zone *time.Location) (at instant, known bool) {
 	case t.hasOffset:
 		at.sec -= t.offset
 	case zone != nil:
-		at.sec = fromLocal(at.sec, zone)
+		at.sec = FromLocal(at.sec, zone)
 	}
 	return at, true
 }

@@ -155,7 +155,7 @@ func (c *CastNode) keepsOrder(k *Vec) bool {
 
 	const margin = 3 * secondsPerDay // exceeds a day plus any offset
 	at := instantIn(c.T, k.Ints[0]).sec
-	return offsetAt(at-margin, c.zone) == offsetAt(at+margin, c.zone)
+	return OffsetAt(at-margin, c.zone) == OffsetAt(at+margin, c.zone)
 }
 
 // search returns the smallest value of the operand's type whose cast compares with k as least or higher (-1, 0 or 1). If there

@@ -12,9 +12,10 @@ import (
 )
 
 // TextOf returns a function that formats value i of v like a cast to VARCHAR in UTC.
-func TextOf(v *Vec) func(i int) string { return textIn(v, time.UTC) }
+func TextOf(v *Vec) func(i int) string { return TextIn(v, time.UTC) }
 
-func textIn(v *Vec, zone *time.Location) func(i int) string {
+// TextIn is like TextOf in a time zone.
+func TextIn(v *Vec, zone *time.Location) func(i int) string {
 	switch FamilyOf(v.Typ) {
 	case Booleans:
 		return func(i int) string { return strconv.FormatBool(v.Bools.Has(i)) }
@@ -117,7 +118,7 @@ func temporalText(t arrow.DataType, v int64, zone *time.Location) string {
 	}
 
 	offset := time.Unix(at.sec, 0).In(zone).Format("-07:00")
-	at.sec += offsetAt(at.sec, zone)
+	at.sec += OffsetAt(at.sec, zone)
 	return dateText(at) + " " + clockText(at.timeOfDay()) + strings.TrimSuffix(offset, ":00")
 }
 

@@ -10,14 +10,13 @@
 package assign
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/source"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -56,23 +55,37 @@ func To(a arrow.Array, to arrow.DataType, zone *time.Location) (arrow.Array, err
 type converter func(out *eval.Vec, i int) error
 
 var (
-	errSyntax = errors.New("is not of type")
-	errRange  = errors.New("is out of range for type")
+	errSyntax = fault.Errorf(fault.SchemaMismatch, "is not of type").WithState(fault.InvalidText)
+	errRange  = fault.Errorf(fault.SchemaMismatch, "is out of range for type").WithState(fault.OutOfRange)
 )
 
 // converterOf returns the converter from a to a scalar type, or nil if values of these types are never rounded or parsed.
 func converterOf(a arrow.Array, to arrow.DataType, zone *time.Location) converter {
-	switch {
+	switch from := a.DataType(); {
 	case IsNumber(to):
 		return numberConverter(a, to)
-	case to.ID() == arrow.BOOL:
-		return boolConverter(a)
 	case isTemporal(to):
 		return timeConverter(a, to, zone)
-	case isBytes(to):
-		return bytesConverter(a, to)
+	case from.ID() == arrow.STRING:
+		return func(out *eval.Vec, i int) error {
+			return valid(eval.ParseInto(out, i, a.(*array.String).Value(i), zone))
+		}
+	case IsNumber(from) && to.ID() == arrow.BOOL:
+		return boolConverter(eval.VecOf(a))
+	case isBytes(from) && isBytes(to):
+		return bytesConverter(eval.VecOf(a), to)
 	}
 	return nil
+}
+
+func isBytes(t arrow.DataType) bool { return eval.FamilyOf(t) == eval.Blobs || schema.IsUUID(t) }
+
+func bytesConverter(x *eval.Vec, to arrow.DataType) converter {
+	fixed, isFixed := to.(arrow.FixedWidthDataType)
+	return func(out *eval.Vec, i int) error {
+		out.Strs[i] = x.Strs[i]
+		return valid(!isFixed || len(x.Strs[i]) == fixed.Bytes())
+	}
 }
 
 func toScalars(a arrow.Array, to arrow.DataType, zone *time.Location, convert converter) (arrow.Array, error) {
@@ -95,7 +108,15 @@ func toScalars(a arrow.Array, to arrow.DataType, zone *time.Location, convert co
 }
 
 func misfit(text string, reason error, to arrow.DataType) error {
-	return fmt.Errorf("%.80q %w %s", text, reason, schema.TypeText(to))
+	return fault.Errorf(fault.SchemaMismatch, "%.80q %w %s", text, reason, schema.TypeText(to))
+}
+
+// valid returns errSyntax unless a value has the right form.
+func valid(ok bool) error {
+	if !ok {
+		return errSyntax
+	}
+	return nil
 }
 
 // inRange returns errRange unless a value fits.

@@ -35,18 +35,26 @@ func parseInterval(text string) (arrow.MonthDayNanoInterval, bool) {
 		return v, true
 	}
 	text, ago := strings.CutSuffix(strings.ToLower(strings.TrimSpace(text)), " ago")
-	r := &timeReader{rest: strings.TrimSpace(strings.TrimPrefix(text, "@"))}
+	r := &intervalReader{rest: strings.TrimSpace(strings.TrimPrefix(text, "@"))}
 
 	var sum intervalSum
 	for more := true; more && !r.failed; more = r.rest != "" {
 		r.quantity(&sum)
-		r.skipSpaces()
+		r.run(" ")
 	}
 	return sum.value(ago, !r.failed)
 }
 
+// intervalReader reads the parts of an interval's text.
+type intervalReader struct {
+	rest   string
+	failed bool
+}
+
+func (r *intervalReader) require(ok bool) { r.failed = r.failed || !ok }
+
 // quantity reads a number with its unit, or a time such as -2:30.
-func (r *timeReader) quantity(sum *intervalSum) {
+func (r *intervalReader) quantity(sum *intervalSum) {
 	number := r.run("+-.0123456789")
 	if strings.HasPrefix(r.rest, ":") {
 		clock := number + r.run(":.0123456789")
@@ -59,7 +67,7 @@ func (r *timeReader) quantity(sum *intervalSum) {
 		return
 	}
 
-	r.skipSpaces()
+	r.run(" ")
 	name := r.run("abcdefghijklmnopqrstuvwxyz")
 	if name == "" && r.rest == "" {
 		name = "second"
@@ -76,7 +84,7 @@ func (r *timeReader) quantity(sum *intervalSum) {
 }
 
 // run reads the longest prefix that consists of the given characters.
-func (r *timeReader) run(characters string) string {
+func (r *intervalReader) run(characters string) string {
 	rest := strings.TrimLeft(r.rest, characters)
 	prefix := strings.TrimSuffix(r.rest, rest)
 	r.rest = rest

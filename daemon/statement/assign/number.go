@@ -215,33 +215,11 @@ func putFloat(out *eval.Vec, i int, f float64) error {
 	return inRange(math.IsInf(rounded, 0) == math.IsInf(f, 0) && (rounded == 0) == (f == 0))
 }
 
-var booleans = map[string]bool{
-	"true": true, "t": true, "yes": true, "y": true, "1": true,
-	"false": false, "f": false, "no": false, "n": false, "0": false,
-}
-
-// boolConverter returns the converter to BOOLEAN, or nil. All numbers but zero are true.
-func boolConverter(a arrow.Array) converter {
-	if a.DataType().ID() != arrow.STRING && !IsNumber(a.DataType()) {
-		return nil
-	}
-
-	x := eval.VecOf(a)
+// boolConverter returns the converter from numbers to BOOLEAN. All numbers but zero are true.
+func boolConverter(x *eval.Vec) converter {
+	isFloat := arrow.IsFloating(x.Typ.ID())
 	return func(out *eval.Vec, i int) error {
-		var truth bool
-		switch eval.PhysicalOf(x.Typ) {
-		case eval.PhysicalStr:
-			var known bool
-			truth, known = booleans[strings.ToLower(x.Strs[i])]
-			if !known {
-				return errSyntax
-			}
-		case eval.PhysicalFloat:
-			truth = x.Floats[i] != 0
-		default:
-			truth = unscaled(x, i).Sign() != 0
-		}
-		if truth {
+		if isFloat && x.Floats[i] != 0 || !isFloat && unscaled(x, i).Sign() != 0 {
 			out.Bools.Set(i)
 		}
 		return nil

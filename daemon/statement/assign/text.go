@@ -1,9 +1,6 @@
 package assign
 
 import (
-	"fmt"
-	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -35,57 +32,16 @@ func formatterOf(a arrow.Array, zone *time.Location) formatter {
 		return nestedFormatter(a, nestedStyle{comma: ", ", colon: ": ", equals: "=", name: quoted, key: element, element: element})
 	}
 
-	x := eval.VecOf(a)
-	text := schema.TextOf(a)
-	switch d, isDecimal := t.(*arrow.Decimal128Type); {
-	case isDecimal && d.Precision == d.Scale:
-		return func(i int) string { return strings.Replace(string(text(nil, i)), "0.", ".", 1) }
-	case arrow.IsFloating(t.ID()):
-		return func(i int) string { return floatText(x.Floats[i], t) }
-	case isTemporal(t):
-		return func(i int) string { return momentOf(x.Ints[i], t).text(t, zone) }
-	case isBytes(t) && !schema.IsUUID(t):
-		return func(i int) string { return blobText(x.Strs[i]) }
+	if t.ID() == arrow.DURATION { // an INTERVAL in SQL
+		return func(i int) string {
+			return string(schema.AppendHours(nil, int64(a.(*array.Duration).Value(i))*unitOf(t)))
+		}
 	}
-	return func(i int) string { return string(text(nil, i)) }
-}
-
-// floatText returns the shortest text that parses as f, with a decimal point or an exponent.
-func floatText(f float64, t arrow.DataType) string {
-	bits := max(32, t.(arrow.FixedWidthDataType).BitWidth())
-	if math.IsNaN(f) || f != 0 && (math.Abs(f) < 1e-4 || math.Abs(f) >= 1e16) {
-		return strings.ToLower(strings.TrimPrefix(strconv.FormatFloat(f, 'e', -1, bits), "+"))
+	if eval.FamilyOf(t) == eval.Opaque {
+		text := schema.TextOf(a)
+		return func(i int) string { return string(text(nil, i)) }
 	}
-	text := strconv.FormatFloat(f, 'f', -1, bits)
-	if !strings.Contains(text, ".") {
-		text += ".0"
-	}
-	return text
-}
-
-// text formats m, a value of type t.
-func (m moment) text(t arrow.DataType, zone *time.Location) string {
-	switch {
-	case m.infinity > 0:
-		return "infinity"
-	case m.infinity < 0:
-		return "-infinity"
-	case !isCalendar(t):
-		return string(schema.AppendHours(nil, m.seconds*billion+m.nanos))
-	}
-
-	at := time.Unix(m.local(zone).seconds, m.nanos).UTC()
-	text := fmt.Sprintf("%04d-%s", at.Year(), at.Format("01-02"))
-	if at.Year() < 1 {
-		text = fmt.Sprintf("%04d-%s (BC)", 1-at.Year(), at.Format("01-02"))
-	}
-	if t.ID() == arrow.TIMESTAMP {
-		text += at.Format(" 15:04:05.999999999")
-	}
-	if m.zoned {
-		text += strings.TrimSuffix(time.Unix(m.seconds, 0).In(zone).Format("-07:00"), ":00")
-	}
-	return text
+	return eval.TextIn(eval.VecOf(a), zone)
 }
 
 // nestedStyle is a text format for nested values.

@@ -2,6 +2,7 @@ package assign
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -44,7 +45,7 @@ func timeConverter(a arrow.Array, to arrow.DataType, zone *time.Location) conver
 	var read func(i int) (moment, bool)
 	switch from := a.DataType(); {
 	case from.ID() == arrow.STRING:
-		read = func(i int) (moment, bool) { return parseMoment(a.(*array.String).Value(i), to) }
+		read = func(i int) (moment, bool) { return parseMoment(a.(*array.String).Value(i), to, zone) }
 	case from.ID() == arrow.INTERVAL_MONTH_DAY_NANO && to.ID() == arrow.DURATION:
 		read = func(i int) (moment, bool) { return lengthOf(a.(*array.MonthDayNanoInterval).Value(i)) }
 	case isCalendar(from) && isCalendar(to), isClock(to) && (isClock(from) || from.ID() == arrow.TIMESTAMP), from.ID() == to.ID():
@@ -99,10 +100,10 @@ func (m moment) as(t arrow.DataType, zone *time.Location) (int64, error) {
 	if m.infinity != 0 {
 		return m.infinity * infinityOf(t), inRange(isCalendar(t))
 	}
-	if isZoned(t) {
-		m = m.utc(zone)
-	} else {
+	if !isZoned(t) {
 		m = m.local(zone)
+	} else if !m.zoned {
+		m.seconds = eval.FromLocal(m.seconds, zone)
 	}
 	if t.ID() == arrow.DATE32 {
 		days, _ := divide(m.seconds, secondsPerDay)
@@ -118,30 +119,21 @@ func (m moment) as(t arrow.DataType, zone *time.Location) (int64, error) {
 	return int64(v.LowBits()), inRange(v.Abs().Less(decimal128.FromI64(infinityOf(t))))
 }
 
-// offsetAt returns a time zone's offset at a time in UTC, both in seconds.
-func offsetAt(seconds int64, zone *time.Location) int64 {
-	_, offset := time.Unix(seconds, 0).In(zone).Zone()
-	return int64(offset)
-}
-
 // local returns m as the wall-clock time in a zone.
 func (m moment) local(zone *time.Location) moment {
 	if m.zoned {
-		m.seconds += offsetAt(m.seconds, zone)
+		m.seconds += eval.OffsetAt(m.seconds, zone)
 		m.zoned = false
 	}
 	return m
 }
 
-// utc returns m in UTC, if it is a wall-clock time in a zone. As in PostgreSQL and DuckDB, a repeated time is its second
-// occurrence, and a skipped time has the offset from before the transition.
-func (m moment) utc(zone *time.Location) moment {
-	if m.zoned {
-		return m
+// parseMoment parses text for a column of a temporal type.
+func parseMoment(text string, to arrow.DataType, zone *time.Location) (m moment, ok bool) {
+	if to.ID() == arrow.DURATION {
+		return parseDuration(strings.TrimSpace(text), to)
 	}
-	offset := offsetAt(m.seconds+secondsPerDay, zone)
-	if offsetAt(m.seconds-offset, zone) != offset {
-		offset = offsetAt(m.seconds-secondsPerDay, zone)
-	}
-	return moment{seconds: m.seconds - offset, nanos: m.nanos, zoned: true}
+	m.zoned = isZoned(to)
+	m.seconds, m.nanos, m.infinity, ok = eval.ParseInstant(text, to, zone)
+	return m, ok
 }
