@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -18,14 +19,17 @@ func init() { register(&AlterTable{}) }
 type AlterTable wire.AlterTable
 
 func (c *AlterTable) kind() kind {
-	if c.RenameTo != "" {
+	if c.RenameTo != "" || c.Comment != nil { // of a table or a view
 		return kind{"alter_table", transactional | namespaceStatement}
 	}
 	return kind{"alter_table", transactional}
 }
 
 func (c *AlterTable) audit(_ *State, r Result) audit.Entry {
-	if r.Table == nil {
+	switch {
+	case r.Table == nil && c.Comment != nil:
+		return audit.Entry{Change: "view alter", Object: c.Name, Detail: "comment"}
+	case r.Table == nil:
 		return audit.Entry{Change: "view alter", Object: c.Name, Detail: "rename to " + c.RenameTo}
 	}
 	return audit.Entry{Change: "table alter", Object: c.Name, Detail: r.Table.Commit.Detail}
@@ -33,45 +37,73 @@ func (c *AlterTable) audit(_ *State, r Result) audit.Entry {
 
 func (c *AlterTable) apply(s *State) (Result, error) {
 	a := wire.AlterTable(*c)
-	if v, isView := s.Namespace.views.Get(a.Name); isView && a == (wire.AlterTable{Name: a.Name, RenameTo: a.RenameTo}) {
+	v, isView := s.Namespace.views.Get(a.Name)
+	switch {
+	case changes(a) != 1:
+		return Result{}, fault.Errorf(fault.InvalidArgument, "ALTER of table %q has %d changes; want 1", a.Name, changes(a))
+	case isView && a.RenameTo != "":
 		return s.Namespace.renameView(v, a.RenameTo)
+	case isView && a.Comment != nil:
+		return s.Namespace.commentView(v, *a.Comment)
 	}
+
 	old, err := s.tableNamed(a.Name)
 	if err != nil {
 		return Result{}, err
 	}
-	if n := changes(a); n != 1 {
-		return Result{}, fault.Errorf(fault.InvalidArgument, "ALTER of table %q has %d changes; want 1", a.Name, n)
-	}
-
-	if a.Drop != "" {
-		if err := old.checkHeldColumn(s.time, a.Drop); err != nil {
-			return Result{}, err
-		}
-	}
-
 	t := *old
-	entry := Commit{Operation: "alter", SchemaID: t.lastCommit().SchemaID}
-	switch {
-	case a.Options != nil:
-		entry.Detail = "options"
-		err = t.alterOptions(a)
-		if err == nil {
-			err = s.Vaults.checkPolicy(&t)
-		}
-		entry.SchemaID = t.lastSchema()
-	case a.RenameTo != "":
-		entry.Detail, err = s.Namespace.renameTable(&t, a.RenameTo)
-	default:
-		entry.Detail, err = t.alterSchema(a)
-		entry.SchemaID++
+	detail := ""
+	if a.RenameTo != "" {
+		detail, err = s.Namespace.renameTable(&t, a.RenameTo)
+	} else {
+		detail, err = s.alterDefinition(&t, a)
 	}
-
+	if err == nil {
+		err = old.checkValidated(t.preview(), Version(a.ValidatedAt))
+	}
 	if err != nil {
 		return Result{}, err
 	}
+	return s.commitTo(&t, Commit{Operation: "alter", Detail: detail, SchemaID: t.lastSchema()}), nil
+}
 
-	return s.commitTo(&t, entry), nil
+// Preview returns a table's definition after a change other than a rename, so that a node can validate the rows first.
+func (s *State) Preview(a wire.AlterTable) (*Snapshot, error) {
+	old, err := s.tableNamed(a.Name)
+	if err != nil {
+		return nil, err
+	}
+	t := *old
+	if _, err := s.alterDefinition(&t, a); err != nil {
+		return nil, err
+	}
+	return t.preview(), nil
+}
+
+// preview returns the definition of t, an unpublished copy, without segments.
+func (t *table) preview() *Snapshot {
+	return t.snapshot(Commit{SchemaID: t.lastSchema()}, func() []*Segment { return nil })
+}
+
+// alterDefinition changes the definition of t, an unpublished copy, and returns a description for its history. It does not change s.
+func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
+	switch {
+	case a.Options != nil:
+		if err := t.alterOptions(a); err != nil {
+			return "", err
+		}
+		return "options", s.Vaults.checkPolicy(t)
+	case a.Comment != nil:
+		t.options.Comment = *a.Comment
+		return "comment", nil
+	case a.DropConstraint != "":
+		return "drop constraint " + a.DropConstraint, t.dropConstraint(a.DropConstraint)
+	case a.Drop != "":
+		if err := t.checkHeldColumn(s.time, a.Drop); err != nil {
+			return "", err
+		}
+	}
+	return t.alterSchema(a)
 }
 
 func (c *AlterTable) tableNames() []string {
@@ -90,6 +122,11 @@ func (c *AlterTable) newFields() []schema.Field {
 
 func (t *table) alterOptions(a wire.AlterTable) (err error) {
 	before := t.options.PrimaryKey
+	if name := a.Options.PrimaryKeyName; name != "" && name != t.options.PrimaryKeyName {
+		if err := t.checkConstraintName(name); err != nil {
+			return err
+		}
+	}
 	t.options, err = resolveIndexes(t.newest.Schema, MergeOptions(t.options, *a.Options))
 	if err != nil {
 		return err
@@ -105,7 +142,10 @@ func (t *table) alterOptions(a wire.AlterTable) (err error) {
 // changes counts the alterations in an ALTER TABLE request.
 func changes(a wire.AlterTable) int {
 	n := 0
-	for _, set := range []bool{a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != ""} {
+	for _, set := range []bool{
+		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
+		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil,
+	} {
 		if set {
 			n++
 		}
@@ -140,21 +180,52 @@ func (t *table) alterSchema(a wire.AlterTable) (string, error) {
 func (t *table) evolve(next *schema.Schema, a wire.AlterTable) (string, error) {
 	switch {
 	case a.Add != nil:
-		return t.addColumn(next, *a.Add)
+		return t.addColumn(next, *a.Add, a.ValidatedAt != 0)
 	case a.Drop != "":
 		return t.dropColumn(next, a.Drop)
 	case a.Rename != nil:
 		return t.renameColumn(next, *a.Rename)
+	case a.Column != nil:
+		return t.alterColumn(next, *a.Column)
+	case a.AddCheck != nil:
+		return t.addCheck(next, *a.AddCheck)
+	case a.Widen != nil:
+		return t.widenColumn(next, *a.Widen)
 	}
-	return t.widenColumn(next, *a.Widen)
+	return "", fault.Errorf(fault.InvalidArgument, "ALTER of table %q has no change", t.name)
 }
 
-func (t *table) addColumn(next *schema.Schema, f schema.Field) (string, error) {
+// alterColumn changes a column's default, nullability or comment.
+func (t *table) alterColumn(next *schema.Schema, c wire.AlterColumn) (string, error) {
+	i, err := t.column(next, c.Name)
+	if err != nil {
+		return "", err
+	}
+
+	f := &next.Fields[i]
+	if c.Default != nil {
+		f.Default = *c.Default
+	}
+	if c.Comment != nil {
+		f.Doc = *c.Comment
+	}
+	if c.Nullable != nil {
+		f.Nullable = *c.Nullable
+	}
+	if f.Nullable && slices.Contains(t.options.PrimaryKey, f.Name) {
+		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q must stay NOT NULL: it is in the primary key", t.name, f.Name)
+	}
+	return "alter " + f.Name, nil
+}
+
+// addColumn appends a column. filled is whether the node has made sure that all existing rows get a value.
+func (t *table) addColumn(next *schema.Schema, f schema.Field, filled bool) (string, error) {
 	if err := checkType(f); err != nil {
 		return "", err
 	}
-	if !f.Nullable {
-		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q must be nullable, because existing rows have no value for it", t.name, f.Name)
+	if !filled && t.newest.Commit.TotalRows > 0 && (!f.Nullable || f.HasDefault()) {
+		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q must be nullable and have no default, because existing rows have no value for it", t.name, f.Name).
+			WithHint("to give them a value: ALTER TABLE %s ADD COLUMN %s %s NOT NULL DEFAULT …", expr.Col(t.name), expr.Col(f.Name), schema.TypeText(f.Type))
 	}
 	if t.lastField+1 == ArrivalField {
 		return "", fault.Errorf(fault.LimitExceeded, "table %q: no field ids are left", t.name)

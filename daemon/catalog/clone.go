@@ -28,6 +28,8 @@ type CloneTable struct {
 
 func (*CloneTable) kind() kind { return kind{"clone_table", 0} }
 
+func (c *CloneTable) tableNames() []string { return []string{c.As} }
+
 func (*CloneTable) audit(_ *State, r Result) audit.Entry {
 	return audit.Entry{Change: "table clone", Object: r.Table.Name, Detail: r.Table.Commit.Detail}
 }
@@ -50,6 +52,9 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	}
 	from, err := s.tableNamed(c.Name)
 	if err != nil {
+		return Result{}, err
+	}
+	if err := from.checkComplete(before); err != nil {
 		return Result{}, err
 	}
 
@@ -130,8 +135,11 @@ func (t *table) optionsFor(older *schema.Schema) wire.TableOptions {
 	o.Text = named("text", o.Text)
 	o.Noncanonical = named("", o.Noncanonical)
 	o.StoragePolicy = t.policyIn(older)
+	o.Checks = checksWithout(o.Checks, func(c wire.Check) bool { return c.Since > older.ID })
+	o.Checks = renameChecked(o.Checks, func(name string) string { return named("", []string{name})[0] })
 	if older.ID < t.keyedSince { // its rows may have duplicate keys
 		o.PrimaryKey = nil
+		o.PrimaryKeyName = ""
 		o.SequenceBy = ""
 		return o
 	}

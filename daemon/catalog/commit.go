@@ -47,6 +47,10 @@ type CommitSegments struct {
 	// commit is rejected.
 	KeysAt Version `json:"keys_at,omitempty"`
 
+	// ValidatedIn is the schema whose constraints the new rows satisfy, if it is newer than SchemaID: a transaction validates
+	// its earlier rows when it adds a constraint.
+	ValidatedIn int `json:"validated_in,omitempty"`
+
 	// Hold is the id of a segment lease (see HoldSegments) that the commit releases.
 	Hold string `json:"hold,omitempty"`
 
@@ -280,7 +284,7 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 	if err := t.checkNoncanonical(c); err != nil {
 		return nil, err
 	}
-	if err := t.checkKeysAt(c); err != nil {
+	if err := cmp.Or(t.checkKeysAt(c), t.checkWriter(c)); err != nil {
 		return nil, err
 	}
 	return t, s.Topology.admitStripes(c.Stripes)

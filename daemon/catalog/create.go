@@ -207,6 +207,13 @@ func newTable(c wire.CreateTable) (*table, error) {
 		return nil, err
 	}
 
+	t.options.Checks = nil
+	for _, check := range c.Options.Checks {
+		if _, err := t.addCheck(first, check); err != nil {
+			return nil, err
+		}
+	}
+
 	requireValues(first, t.options.PrimaryKey)
 	t.partition, err = parsePartition(first, c.PartitionBy)
 	if err != nil {

@@ -127,7 +127,7 @@ func ViewBytes(query string) int64 { return tableBytes + int64(len(query)) }
 // SchemaBytes estimates the memory used by a schema's columns.
 func SchemaBytes(fields []schema.Field) (total int64) {
 	for _, f := range fields {
-		total += columnBytes + int64(len(f.Name)+len(f.Doc))
+		total += columnBytes + int64(len(f.Name)+len(f.Doc)+len(f.Default.SQL)+len(f.Default.Value))
 	}
 	return total
 }

@@ -67,6 +67,8 @@ type UndropTable struct {
 
 func (*UndropTable) kind() kind { return kind{"undrop_table", 0} }
 
+func (c *UndropTable) tableNames() []string { return []string{cmp.Or(c.As, c.Name)} }
+
 func (*UndropTable) audit(_ *State, r Result) audit.Entry {
 	return audit.Entry{Change: "table undrop", Object: r.Table.Name}
 }

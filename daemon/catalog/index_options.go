@@ -26,6 +26,11 @@ func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 	if err != nil {
 		return o, err
 	}
+	for _, c := range o.Checks {
+		if _, err := resolveCheck(s, c); err != nil {
+			return o, err
+		}
+	}
 	key, err := indexedColumns(s, "primary key", o.PrimaryKey)
 	if o.PrimaryKey != nil {
 		o.PrimaryKey = append([]string{}, key...)
@@ -83,7 +88,7 @@ func checkIndexed(option string, f schema.Field) error {
 	return nil
 }
 
-// renameIndexed renames a column in a table's options: indexes, primary key and storage policy. If to is "", the column is removed.
+// renameIndexed renames a column in a table's options: indexes, constraints and storage policy. If to is "", the column is removed.
 func renameIndexed(o wire.TableOptions, from, to string) wire.TableOptions {
 	rename := func(names []string) []string {
 		var out []string
@@ -100,6 +105,12 @@ func renameIndexed(o wire.TableOptions, from, to string) wire.TableOptions {
 	o.Lookup = rename(o.Lookup)
 	o.Text = rename(o.Text)
 	o.Noncanonical = rename(o.Noncanonical)
+	o.Checks = renameChecked(o.Checks, func(name string) string {
+		if name == from {
+			return to
+		}
+		return name
+	})
 	if o.PrimaryKey != nil {
 		o.PrimaryKey = append([]string{}, rename(o.PrimaryKey)...)
 	}

@@ -57,9 +57,10 @@ func checkOwnScheme(text string) error {
 }
 
 func withDefaults(o wire.TableOptions) wire.TableOptions {
-	return MergeOptions(wire.TableOptions{
-		Profile: Profiles[0], FlushInterval: DefaultFlushInterval, RetainVersions: DefaultRetainVersions, RetainFor: DefaultRetainFor,
-	}, o)
+	all := MergeOptions(wire.DefaultTableOptions(), o)
+	all.Checks = o.Checks
+	all.Comment = o.Comment
+	return all
 }
 
 // MergeOptions returns the table options old, overridden by those set in changed. The value wire.Auto resets an option.
@@ -90,6 +91,10 @@ func MergeOptions(old, changed wire.TableOptions) wire.TableOptions {
 
 	if changed.PrimaryKey != nil {
 		old.PrimaryKey = changed.PrimaryKey
+		old.PrimaryKeyName = changed.PrimaryKeyName
+	}
+	if len(old.PrimaryKey) == 0 {
+		old.PrimaryKeyName = ""
 	}
 
 	return old

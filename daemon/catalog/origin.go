@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
@@ -13,13 +14,14 @@ import (
 // Origin is the table metadata in a segment file, from which a lost catalog can be rebuilt. It is written before the commit, so
 // it does not tell whether the segment was committed. Its JSON is part of the disk format.
 type Origin struct {
-	Table       string                  `json:"table"`   // name
-	Version     Version                 `json:"version"` // table version when the write began
-	PartitionBy []schema.Transform      `json:"partition_by,omitempty"`
-	SortBy      []schema.SortKey        `json:"sort_by,omitempty"`
-	Options     wire.TableOptions       `json:"options,omitzero"`
-	Partition   []schema.PartitionValue `json:"partition,omitempty"`
-	Merged      *Merged                 `json:"merged,omitempty"` // nil: not the output of a merge
+	Table       string                   `json:"table"`   // name
+	Version     Version                  `json:"version"` // table version when the write began
+	PartitionBy []schema.Transform       `json:"partition_by,omitempty"`
+	SortBy      []schema.SortKey         `json:"sort_by,omitempty"`
+	Options     wire.TableOptions        `json:"options,omitzero"`
+	Defaults    map[int32]schema.Default `json:"defaults,omitempty"` // by field id; the file's own schema has none
+	Partition   []schema.PartitionValue  `json:"partition,omitempty"`
+	Merged      *Merged                  `json:"merged,omitempty"` // nil: not the output of a merge
 }
 
 // replaces returns the input segments of the merge that wrote this segment, or nil.
@@ -40,10 +42,30 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 	if t.declared != nil {
 		options = *t.declared
 	}
-	return Origin{
+	o := Origin{
 		Table: t.Name, Version: t.Version, PartitionBy: t.PartitionBy, SortBy: t.SortBy,
 		Options: options, Partition: values, Merged: merged,
 	}
+	if !slices.ContainsFunc(t.Schema.Fields, schema.Field.HasDefault) {
+		return o
+	}
+
+	o.Defaults = map[int32]schema.Default{}
+	for _, f := range t.Schema.Fields {
+		if f.HasDefault() {
+			o.Defaults[f.ID] = f.Default
+		}
+	}
+	return o
+}
+
+// WithDefaults returns a segment file's schema with the defaults of its columns.
+func (o Origin) WithDefaults(s *schema.Schema) *schema.Schema {
+	fields := slices.Clone(s.Fields)
+	for i, f := range fields {
+		fields[i].Default = o.Defaults[f.ID]
+	}
+	return &schema.Schema{ID: s.ID, Fields: fields}
 }
 
 // String returns the JSON that is stored in a segment file for catalog recovery; see ParseOrigin.

@@ -19,6 +19,8 @@ type RollbackTable struct {
 
 func (*RollbackTable) kind() kind { return kind{"rollback_table", 0} }
 
+func (c *RollbackTable) tableNames() []string { return []string{c.Name} }
+
 func (*RollbackTable) audit(_ *State, r Result) audit.Entry {
 	return audit.Entry{Change: "table rollback", Object: r.Table.Name, Detail: r.Table.Commit.Detail}
 }
@@ -36,7 +38,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	}
 
 	before = s.TableStore.WithRestored(before)
-	if err := cmp.Or(old.checkRollback(before), s.Vaults.checkKnown(before)); err != nil {
+	if err := cmp.Or(old.checkRollback(before), old.checkRollbackConstraints(before), old.checkComplete(before), s.Vaults.checkKnown(before)); err != nil {
 		return Result{}, err
 	}
 

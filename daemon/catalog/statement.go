@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -41,7 +42,7 @@ func (s *State) repeatedStatement(cmd Command) (Result, bool) {
 func (s *State) repeatedNames(cmd Command, renamed TableID) Result {
 	r := Result{Index: s.index, Duplicate: true}
 	alter, ok := cmd.Change.(*AlterTable)
-	if !ok || renamed == 0 { // no table was renamed
+	if !ok || renamed == 0 { // no table was altered
 		return r
 	}
 	t := s.TableStore.tableEvenDropped(renamed)
@@ -59,7 +60,7 @@ func (s *State) rememberStatement(cmd Command) {
 	if cmd.Statement != "" && cmd.has(namespaceStatement) {
 		var renamed TableID
 		if alter, ok := cmd.Change.(*AlterTable); ok {
-			renamed, _ = s.Namespace.tables.Get(alter.RenameTo)
+			renamed, _ = s.Namespace.tables.Get(cmp.Or(alter.RenameTo, alter.Name))
 		}
 		s.statements = s.statements.Edit()
 		s.statements.Put(cmd.Statement, renamed)

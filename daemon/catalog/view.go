@@ -37,6 +37,7 @@ func (c *CreateView) apply(s *State) (Result, error) {
 	}
 	if exists {
 		v.ID = old.ID
+		v.Comment = old.Comment
 	} else {
 		s.TableStore.lastID++
 		v.ID = fmt.Sprint(s.TableStore.lastID)
@@ -86,6 +87,14 @@ func checkView(v *wire.View) error {
 		}
 	}
 	return CheckText("view query", v.Query, maxViewBytes)
+}
+
+// commentView sets a view's comment. The result has no table.
+func (ns *Namespace) commentView(old *wire.View, comment string) (Result, error) {
+	v := *old
+	v.Comment = comment
+	edit(&ns.views).Set(v.Name, &v)
+	return Result{}, nil
 }
 
 // renameView gives a view another name. The result has no table.

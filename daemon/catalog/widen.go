@@ -35,6 +35,9 @@ func (t *table) widenColumn(next *schema.Schema, w wire.Widen) (string, error) {
 	if err := t.checkWiden(next, *f, to); err != nil {
 		return "", err
 	}
+	if !schema.Widens(f.Type, to) || arrow.IsFloating(to.ID()) {
+		t.revalidateChecks(f.Name, next.ID)
+	}
 	f.Type = to
 	return fmt.Sprintf("widen %s to %s", f.Name, schema.TypeText(to)), nil
 }

@@ -67,7 +67,7 @@ func (b *Box) retryLater(f *file, err error) {
 // must be retried.
 func (j *job) finish(ctx context.Context) error {
 	result, err := j.run(ctx)
-	if fault.IsCode(err, fault.SchemaMismatch) || fault.IsCode(err, fault.KeyExists) {
+	if err != nil && slices.Contains(mismatches, fault.FromError(err).Code) {
 		// The table may have changed meanwhile, also by a late commit of an earlier attempt.
 		result, err = j.run(ctx)
 	}
@@ -81,12 +81,14 @@ func (j *job) finish(ctx context.Context) error {
 	return err
 }
 
+// mismatches lists the error codes of rows that do not fit the table.
+var mismatches = []fault.Code{fault.SchemaMismatch, fault.KeyExists, fault.NotNullViolation, fault.CheckViolation}
+
 // permanent lists the error codes for which a file is rejected. Loads that fail otherwise are retried, even after credential
 // errors, which the next mount may fix.
-var permanent = []fault.Code{
-	fault.InvalidArgument, fault.Unsupported, fault.TableNotFound, fault.ColumnNotFound, fault.SchemaMismatch,
-	fault.KeyExists, fault.BadInput, fault.Held, fault.LimitExceeded,
-}
+var permanent = append([]fault.Code{
+	fault.InvalidArgument, fault.Unsupported, fault.TableNotFound, fault.ColumnNotFound, fault.BadInput, fault.Held, fault.LimitExceeded,
+}, mismatches...)
 
 func isPermanent(err error) bool {
 	var local *fs.PathError // of the spool, such as too many open files

@@ -242,7 +242,7 @@ func describe(src tiering.Source, m catalog.Shard) (f catalog.FoundSegment, err 
 		return f, err
 	}
 
-	f.Schema = catalog.WithoutArrival(r.Schema())
+	f.Schema = f.Origin.WithDefaults(catalog.WithoutArrival(r.Schema()))
 	f.Segment = catalog.Segment{
 		ID: m.Segment, SchemaID: f.Schema.ID, Partition: f.Origin.Partition, Rows: r.Rows(), Bytes: m.Bytes, Hash: m.Hash,
 		Level: levelOf(f.Origin),

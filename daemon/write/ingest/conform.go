@@ -2,11 +2,14 @@ package ingest
 
 import (
 	"fmt"
+	"time"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/constraint"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -25,9 +28,9 @@ func check(batch arrow.RecordBatch) error {
 }
 
 // conform converts a valid batch to the columns of the table: in the order and the types
-// of s, with nulls for missing columns. A batch that does not fit is
-// fault.SchemaMismatch.
-func conform(mem memory.Allocator, table string, s *schema.Schema, batch arrow.RecordBatch) ([]arrow.Array, error) {
+// of s, with the defaults at time now for missing columns. A batch that does not fit is
+// fault.SchemaMismatch or fault.NotNullViolation.
+func conform(mem memory.Allocator, table string, s *schema.Schema, batch arrow.RecordBatch, now time.Time) ([]arrow.Array, error) {
 	from, err := sourceColumns(table, s, batch.Schema())
 	if err != nil {
 		return nil, err
@@ -36,20 +39,33 @@ func conform(mem memory.Allocator, table string, s *schema.Schema, batch arrow.R
 	cols := make([]arrow.Array, len(s.Fields))
 	for i, f := range s.Fields {
 		if from[i] < 0 {
-			cols[i] = array.MakeArrayOfNull(mem, f.Type, int(batch.NumRows()))
+			cols[i], err = f.Defaults(mem, int(batch.NumRows()), now)
 		} else {
 			cols[i], err = conformColumn(mem, table, f, batch.Column(from[i]))
-			if err != nil {
-				return nil, err
-			}
+		}
+		if err != nil {
+			return nil, err
 		}
 		if !f.Nullable && cols[i].NullN() > 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "table %q: column %q is NOT NULL, and %d of the batch's %d rows have no value",
+			return nil, fault.Errorf(fault.NotNullViolation, "table %q: column %q is NOT NULL, and %d of the batch's %d rows have no value",
 				table, f.Name, cols[i].NullN(), batch.NumRows())
 		}
 	}
 
 	return cols, nil
+}
+
+// admit converts a batch like conform, and verifies the table's check constraints.
+func admit(t *catalog.Snapshot, batch arrow.RecordBatch, now time.Time) ([]arrow.Array, error) {
+	cols, err := conform(memAllocator, t.Name, t.Schema, batch, now)
+	if err != nil {
+		return nil, err
+	}
+	checks, err := constraint.Bind(t.Name, t.Schema, t.Options.Checks)
+	if err != nil {
+		return nil, err
+	}
+	return cols, checks.Verify(cols)
 }
 
 // sourceColumns maps each field in s to its column index in the batch, or -1.

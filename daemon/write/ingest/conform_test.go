@@ -3,6 +3,7 @@ package ingest
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -41,7 +42,7 @@ func TestConformFitsBatchToTable(t *testing.T) {
 	batch := batchOf(t, `[{"NAME":"a","id":1},{"NAME":null,"id":2}]`,
 		arrow.Field{Name: "NAME", Type: arrow.BinaryTypes.LargeString, Nullable: true},
 		arrow.Field{Name: "id", Type: arrow.PrimitiveTypes.Int16, Nullable: true})
-	cols, err := conform(memory.DefaultAllocator, "t", s, batch)
+	cols, err := conform(memory.DefaultAllocator, "t", s, batch, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +77,7 @@ func TestConformRefuses(t *testing.T) {
 	} {
 		err := check(tc.batch)
 		if err == nil {
-			_, err = conform(memory.DefaultAllocator, "t", s, tc.batch)
+			_, err = conform(memory.DefaultAllocator, "t", s, tc.batch, time.Time{})
 		}
 		if !fault.IsCode(err, tc.code) || !strings.Contains(err.Error(), tc.says) {
 			t.Errorf("%s: got %v; want %s that says %s", tc.name, err, tc.code, tc.says)

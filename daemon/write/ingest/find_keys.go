@@ -17,7 +17,7 @@ func (l *Load) FindKeys(ctx context.Context, rows arrow.RecordBatch) (ids []int6
 	if err := check(rows); err != nil {
 		return nil, nil, err
 	}
-	all, err := conform(memAllocator, l.table.Name, l.table.Schema, rows)
+	all, err := conform(memAllocator, l.table.Name, l.table.Schema, rows, l.began)
 	if err != nil {
 		return nil, nil, err
 	}

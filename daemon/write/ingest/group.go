@@ -358,7 +358,7 @@ func (gr *group) flushFirst(all []*request) (rest []*request) {
 		return rest
 	}
 
-	return append(gr.commit(next, segments), rest...)
+	return append(gr.commit(t, next, segments), rest...)
 }
 
 func (gr *group) answerAll(all []*request, receipt wire.Receipt, err error) {
@@ -507,7 +507,7 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 		return out, err
 	}
 
-	cols, err := conform(memAllocator, t.Name, t.Schema, r.batch)
+	cols, err := admit(t, r.batch, gr.g.Catalog.Now().UTC())
 	if err != nil {
 		return out, err
 	}
@@ -575,8 +575,8 @@ func callersOf(all []*request) (by []audit.Caller) {
 }
 
 // commit commits a group commit's segments and replies to its appends. It returns the appends to retry after a write conflict
-// with another node.
-func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*request) {
+// with another node, or with a new constraint.
+func (gr *group) commit(t *catalog.Snapshot, next *plannedCommit, segments []newSegment) (again []*request) {
 	fresh := next.requests
 	by := callersOf(fresh)
 	if failpoint.On(failpoint.AckEarly) {
@@ -588,7 +588,7 @@ func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*re
 	if err == nil && res.Err != nil {
 		err = res.Err
 	}
-	if next.isKeyed && mayTryAgain(fresh, err) {
+	if fault.IsCode(err, fault.Conflict) && (next.isKeyed || gr.g.wasAltered(t)) && mayTryAgain(fresh, err) {
 		return fresh
 	}
 

@@ -48,6 +48,16 @@ func (g *Ingester) newestOf(ctx context.Context, t *catalog.Snapshot) (*catalog.
 	return now, err
 }
 
+// wasAltered reports whether table t has a newer schema by now.
+func (g *Ingester) wasAltered(t *catalog.Snapshot) bool {
+	view, err := g.Catalog.Read(g.ctx)
+	if err != nil {
+		return false
+	}
+	now, err := view.TableByID(t.ID)
+	return err == nil && now.Schema.ID != t.Schema.ID
+}
+
 // modeOf returns the write mode, such as upsert, or "" for a plain insert.
 func modeOf(put wire.Put) string {
 	if put.Mode == wire.ModeLoad || put.Mode == wire.ModeAppend {

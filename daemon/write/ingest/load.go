@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -30,6 +31,7 @@ type Load struct {
 	sequence *schema.Field // among rows with the same key, the highest value wins; nil: the last row wins
 	mode     string        // wire.ModeUpsert, ModeDelete or ModeReplace; "": the rows are added
 	by       []audit.Caller
+	began    time.Time  // in UTC; the time of defaults such as now()
 	rows     int64      // accepted so far
 	mixed    *mixedRows // rows not yet split by partition
 
@@ -120,7 +122,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string) 
 		return nil, err
 	}
 	g.loads.Add(1)
-	l := &Load{g: g, ctx: g.within(ctx), table: t, mode: mode, by: audit.CallersOf(ctx)}
+	l := &Load{g: g, ctx: g.within(ctx), table: t, mode: mode, by: audit.CallersOf(ctx), began: g.Catalog.Now().UTC()}
 	to := t
 	if l.lastWins() {
 		to = staged(t, mode)
@@ -193,7 +195,7 @@ func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) 
 	if l.mode == wire.ModeDelete {
 		cols, err = l.onlyKeys(batch)
 	} else {
-		cols, err = conform(memAllocator, l.table.Name, l.table.Schema, batch)
+		cols, err = admit(l.table, batch, l.began)
 	}
 	if err == nil && l.checkRows != nil && batch.NumRows() > 0 {
 		err = l.checkRows(cols)

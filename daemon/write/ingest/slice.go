@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"iter"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -23,6 +24,9 @@ const (
 func plainBytes(s *schema.Schema, batch arrow.RecordBatch, limit int64) (total int64) {
 	for _, f := range s.Fields {
 		total += schema.NullBytes(f.Type, batch.NumRows())
+		if f.HasDefault() && !batch.Schema().HasField(f.Name) {
+			total += batch.NumRows() * defaultBytes(f)
+		}
 	}
 	for _, col := range batch.Columns() {
 		if total > limit {
@@ -31,6 +35,15 @@ func plainBytes(s *schema.Schema, batch arrow.RecordBatch, limit int64) (total i
 		total += schema.PlainBytes(col, limit-total)
 	}
 	return total
+}
+
+// defaultBytes returns how much more memory a column's default takes than a null.
+func defaultBytes(f schema.Field) int64 {
+	one, err := f.Defaults(memAllocator, 1, time.Time{})
+	if err != nil {
+		return 0 // conform reports it
+	}
+	return schema.PlainBytes(one, maxRowBytes)
 }
 
 // appendBytes returns a valid batch's size after conversion to the table's schema, plus the memory for its primary keys. It

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -203,8 +204,10 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 	}
 
 	all := catalog.Transaction{Names: map[string]catalog.TableID{}}
+	renamed := map[string]string{} // names at the transaction's start
 	for _, change := range changes {
 		if definition, ok := withoutRows(change); ok {
+			definition.Change = c.rebased(definition.Change, renamed)
 			all.Changes = append(all.Changes, definition)
 			c.noteNames(all.Names, definition)
 		}
@@ -213,6 +216,9 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 	for _, t := range c.t.State().Tables() {
 		if before, err := c.t.Base().TableByID(t.ID); err == nil && before.Version == t.Version {
 			continue
+		}
+		if err := c.checkSchema(t); err != nil {
+			return catalog.Command{}, err
 		}
 		commits, err := c.rowsOf(t)
 		if err != nil {
@@ -223,6 +229,37 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 		}
 	}
 	return catalog.Command{Change: &all}, nil
+}
+
+// rebased makes an ALTER TABLE refer to the cluster's versions instead of the transaction's own: of the committed rows, it has
+// validated those at the transaction's start. renamed maps table names to the names at that start, and is updated.
+func (c *transactionCommit) rebased(change catalog.Change, renamed map[string]string) catalog.Change {
+	alter, ok := change.(*catalog.AlterTable)
+	if !ok {
+		return change
+	}
+	original := cmp.Or(renamed[alter.Name], alter.Name)
+	if alter.RenameTo != "" {
+		renamed[alter.RenameTo] = original
+	}
+	base, err := c.t.Base().Table(original)
+	if err != nil || alter.ValidatedAt == 0 {
+		return change
+	}
+
+	next := *alter
+	next.ValidatedAt = int64(base.Version)
+	return &next
+}
+
+// checkSchema rejects a schema change of the transaction after a concurrent schema change, because both have the same schema id.
+func (c *transactionCommit) checkSchema(t *catalog.Snapshot) error {
+	base, _ := c.t.Base().TableByID(t.ID) // nil if the transaction has created the table
+	now, _ := c.now.TableByID(t.ID)       // nil if the table was dropped
+	if base == nil || now == nil || t.Schema.ID == base.Schema.ID || now.Schema.ID == base.Schema.ID {
+		return nil
+	}
+	return fault.Errorf(fault.Conflict, "the schema of table %q was changed concurrently; nothing was committed", t.Name).WithHint("run the transaction again")
 }
 
 // withoutRows returns the DDL part of a change, or false if it only changes rows.
@@ -302,7 +339,9 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 
 // newCommit returns an empty commit command for one table and schema version, as part of a transaction.
 func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.CommitSegments {
-	return &catalog.CommitSegments{Txn: c.g.newTxn(), Epoch: c.g.Epoch, Table: t.ID, SchemaID: schema, Operation: "append", Detail: "in a transaction"}
+	return &catalog.CommitSegments{
+		Txn: c.g.newTxn(), Epoch: c.g.Epoch, Table: t.ID, SchemaID: schema, ValidatedIn: t.Schema.ID, Operation: "append", Detail: "in a transaction",
+	}
 }
 
 // withLoadKeys adds the idempotency keys of the transaction's loads to a table's commits. Each commit carries at most one key.

@@ -1,0 +1,266 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// The catalog cannot read rows, so nodes verify constraints, and the catalog orders their commits. Each new constraint creates
+// a schema, and rows satisfy the constraints of the schema in which they were written:
+//
+//	version 7   append       schema 1
+//	version 8   add check    schema 2; the node has validated version 7, and no rows were added since
+//	version 9   append       schema 1: rejected, because the writer has not seen the check
+//	version 9   append       schema 2
+//
+// A rollback to version 7 is rejected for the same reason.
+
+// Constraints are rules for a table's rows.
+type Constraints struct {
+	NotNull []schema.Field
+	Checks  []wire.Check
+	Filled  []schema.Field // columns that were added with a default, which all earlier rows received
+}
+
+// IsEmpty reports whether there are no constraints.
+func (c Constraints) IsEmpty() bool { return len(c.NotNull)+len(c.Checks)+len(c.Filled) == 0 }
+
+// first describes the first constraint, and returns the ALTER TABLE action that removes it.
+func (c Constraints) first() (name, removal string) {
+	switch {
+	case len(c.Checks) > 0:
+		return fmt.Sprintf("check constraint %q", c.Checks[0].Name), "DROP CONSTRAINT " + expr.Col(c.Checks[0].Name).String()
+	case len(c.Filled) > 0:
+		return fmt.Sprintf("column %q, whose default filled the existing rows", c.Filled[0].Name), "DROP COLUMN " + expr.Col(c.Filled[0].Name).String()
+	}
+	return fmt.Sprintf("NOT NULL on column %q", c.NotNull[0].Name), fmt.Sprintf("ALTER COLUMN %s DROP NOT NULL", expr.Col(c.NotNull[0].Name))
+}
+
+// ConstraintsAfter returns the table's constraints that rows of an earlier schema may violate.
+func (t *Snapshot) ConstraintsAfter(schemaID int) (added Constraints) {
+	if schemaID >= t.Schema.ID {
+		return added
+	}
+	for _, c := range t.Options.Checks {
+		if c.Since > schemaID {
+			added.Checks = append(added.Checks, c)
+		}
+	}
+
+	nullable := map[int32]bool{}
+	for _, f := range t.Schemas[schemaID].Fields {
+		nullable[f.ID] = f.Nullable
+	}
+	for _, f := range t.Schema.Fields {
+		wasNullable, existed := nullable[f.ID]
+		switch {
+		case !existed && t.asAdded(f.ID).HasDefault():
+			added.Filled = append(added.Filled, f)
+		case !f.Nullable && (wasNullable || !existed):
+			added.NotNull = append(added.NotNull, f)
+		}
+	}
+	return added
+}
+
+// asAdded returns a column's first definition.
+func (t *Snapshot) asAdded(field int32) schema.Field {
+	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
+		if i := t.Schemas[id].ByID(field); i >= 0 {
+			return t.Schemas[id].Fields[i]
+		}
+	}
+	panic("BUG: catalog: a column is in no schema")
+}
+
+// checkValidated rejects an ALTER TABLE whose new constraints were not validated against all rows. next is the altered table.
+func (t *table) checkValidated(next *Snapshot, at Version) error {
+	added := next.ConstraintsAfter(t.newest.Schema.ID)
+	if added.IsEmpty() || t.newest.Commit.TotalRows == 0 || !t.mayHaveNewKeys(at) {
+		return nil
+	}
+	name, _ := added.first()
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: rows were added concurrently with %s", t.name, name).
+		WithHint("try again; if the conflict persists, pause the table's writers")
+}
+
+// checkWriter rejects new rows whose writer has not seen all of the table's constraints.
+func (t *table) checkWriter(c *CommitSegments) error {
+	if len(c.Segments) == 0 || c.Operation == OperationMerge || c.Restore != nil {
+		return nil
+	}
+	seen := cmp.Or(c.ValidatedIn, c.SchemaID)
+	if t.schemas[seen] == nil {
+		return fault.Errorf(fault.SchemaMismatch, "table %q has no schema %d", t.name, seen)
+	}
+	added := t.newest.ConstraintsAfter(seen)
+	if added.IsEmpty() {
+		return nil
+	}
+	name, _ := added.first()
+	return fault.Errorf(fault.Conflict, "table %q was altered concurrently: it now has %s", t.name, name).WithHint("try again")
+}
+
+// checkRollbackConstraints rejects a rollback to a version whose rows may violate a constraint.
+func (t *table) checkRollbackConstraints(to *Snapshot) error {
+	added := t.newest.ConstraintsAfter(to.Schema.ID)
+	if added.IsEmpty() || to.Commit.TotalRows == 0 {
+		return nil
+	}
+	name, removal := added.first()
+	return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, which is older than %s", t.name, to.Version, name).
+		WithHint("first run ALTER TABLE %s %s, or clone the version: tarn table clone %s NEW --at %d", expr.Col(t.name), removal, t.name, to.Version)
+}
+
+// checkComplete rejects a version in the middle of a transaction as the source of a rollback or clone. A transaction commits
+// its DDL before its rows, so the version may violate its own constraints.
+func (t *table) checkComplete(at *Snapshot) error {
+	commits := t.commits.View()
+	last, _ := findVersion(commits, at.Version)
+	for last+1 < len(commits) && commits[last+1].Index == at.Commit.Index {
+		last++
+	}
+	if commits[last].Version == at.Version || at.Commit.TotalRows == 0 {
+		return nil
+	}
+	return fault.Errorf(fault.InvalidArgument, "version %d of table %q has only a part of a transaction's changes", at.Version, t.name).
+		WithHint("use version %d, which has all of them, or a version before the transaction", commits[last].Version)
+}
+
+// addCheck adds a check constraint that holds from schema s on.
+func (t *table) addCheck(s *schema.Schema, c wire.Check) (string, error) {
+	c, err := resolveCheck(s, c)
+	if err != nil {
+		return "", err
+	}
+	c.Since = s.ID
+	c.Name = cmp.Or(c.Name, t.checkName(c))
+	if err := t.checkConstraintName(c.Name); err != nil {
+		return "", err
+	}
+	t.options.Checks = append(slices.Clip(t.options.Checks), c)
+	return "add constraint " + c.Name, nil
+}
+
+// checkName generates a name for a check constraint, as PostgreSQL does: orders_price_check, or orders_check1.
+func (t *table) checkName(c wire.Check) string {
+	_, stem := wire.SplitName(t.name)
+	if columns := CheckedColumns(c); len(columns) == 1 && len(stem)+len(columns[0]) < schema.MaxNameBytes-len("__check9999") {
+		stem += "_" + columns[0]
+	}
+	name := stem + "_check"
+	for n := 1; t.hasConstraint(name); n++ {
+		name = fmt.Sprintf("%s_check%d", stem, n)
+	}
+	return name
+}
+
+func (t *table) checkConstraintName(name string) error {
+	if t.hasConstraint(name) {
+		return fault.Errorf(fault.InvalidArgument, "table %q already has a constraint %q", t.name, name)
+	}
+	return CheckText("constraint name", name, 2*schema.MaxNameBytes)
+}
+
+func (t *table) hasConstraint(name string) bool {
+	return slices.Contains(ConstraintNames(t.name, t.options), name)
+}
+
+// ConstraintNames returns the names of a table's check constraints, followed by the name of its primary key.
+func ConstraintNames(table string, o wire.TableOptions) (names []string) {
+	for _, c := range o.Checks {
+		names = append(names, c.Name)
+	}
+	if len(o.PrimaryKey) > 0 {
+		names = append(names, wire.TableInfo{Name: table, Options: o}.PrimaryKeyName())
+	}
+	return names
+}
+
+// dropConstraint removes a check constraint or the primary key. The key's columns stay NOT NULL.
+func (t *table) dropConstraint(name string) error {
+	names := ConstraintNames(t.name, t.options)
+	switch i := slices.Index(names, name); {
+	case i < 0:
+		return fault.Errorf(fault.InvalidArgument, "table %q has no constraint %q%s", t.name, name, fault.DidYouMean(name, names)).
+			WithHint("SHOW CREATE TABLE %s", expr.Col(t.name))
+	case i < len(t.options.Checks):
+		t.options.Checks = checksWithout(t.options.Checks, func(c wire.Check) bool { return c.Name == name })
+		return nil
+	}
+	return t.alterOptions(wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: []string{}}})
+}
+
+func checksWithout(all []wire.Check, unwanted func(wire.Check) bool) (kept []wire.Check) {
+	for _, c := range all {
+		if !unwanted(c) {
+			kept = append(kept, c)
+		}
+	}
+	return kept
+}
+
+// resolveCheck returns a check constraint with its columns spelled as in s.
+func resolveCheck(s *schema.Schema, c wire.Check) (wire.Check, error) {
+	if err := expr.Check(&expr.Query{Table: "t", Select: []expr.Item{{Expr: c.Condition}}}); err != nil {
+		return c, fault.Errorf(fault.InvalidArgument, "check constraint: %w", err)
+	}
+	for _, name := range CheckedColumns(c) {
+		if s.Index(name) < 0 {
+			return c, noColumn(s, fmt.Sprintf("CHECK (%s)", c.Condition), name)
+		}
+	}
+	c.Condition = renameColumns(c.Condition, func(name string) string { return s.Fields[s.Index(name)].Name })
+	return c, nil
+}
+
+// CheckedColumns returns the distinct columns that a check constraint reads.
+func CheckedColumns(c wire.Check) (names []string) {
+	expr.Walk(c.Condition, func(e *expr.Expr) bool {
+		if e.Op == expr.Column && !slices.Contains(names, e.Name) {
+			names = append(names, e.Name)
+		}
+		return true
+	})
+	return names
+}
+
+// renameChecked renames the columns in check constraints. A check is dropped with any of its columns, whose new name is then "".
+func renameChecked(checks []wire.Check, rename func(string) string) (renamed []wire.Check) {
+	for _, c := range checks {
+		c.Condition = renameColumns(c.Condition, rename)
+		if !slices.Contains(CheckedColumns(c), "") {
+			renamed = append(renamed, c)
+		}
+	}
+	return renamed
+}
+
+func renameColumns(e *expr.Expr, rename func(string) string) *expr.Expr {
+	next := *e
+	if e.Op == expr.Column {
+		next.Name = rename(e.Name)
+	}
+	next.Args = nil
+	for _, a := range e.Args {
+		next.Args = append(next.Args, renameColumns(a, rename))
+	}
+	return &next
+}
+
+// revalidateChecks marks the check constraints on a column as new in a schema, because its new type may change their results.
+func (t *table) revalidateChecks(column string, schemaID int) {
+	t.options.Checks = slices.Clone(t.options.Checks)
+	for i, c := range t.options.Checks {
+		if slices.Contains(CheckedColumns(c), column) {
+			t.options.Checks[i].Since = schemaID
+		}
+	}
+}

@@ -1,0 +1,111 @@
+// Package constraint evaluates a table's CHECK constraints over new or existing rows:
+//
+//	checks, err := constraint.Bind("orders", s, options.Checks)
+//	err = checks.Verify(columns)
+//
+// The node's engine computes the conditions in UTC, so that a result never depends on a session. A row violates a constraint if
+// its condition is false; null passes.
+package constraint
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Checks are compiled check constraints. They are safe for concurrent use.
+type Checks struct {
+	table  string
+	schema *schema.Schema
+	all    []check
+}
+
+type check struct {
+	wire.Check
+	violated eval.Node
+	columns  []int // positions in the schema
+}
+
+// Bind compiles check constraints for rows with the columns of s. It fails if the engine does not support a condition.
+func Bind(table string, s *schema.Schema, checks []wire.Check) (*Checks, error) {
+	bound := &Checks{table: table, schema: s}
+	for _, c := range checks {
+		next, err := bind(s, c)
+		if err != nil {
+			return nil, fault.Errorf(fault.FromError(err).Code, "table %q: CHECK (%s): %w", table, c.Condition, err).WithHint("%s", fault.FromError(err).Hint)
+		}
+		bound.all = append(bound.all, next)
+	}
+	return bound, nil
+}
+
+func bind(s *schema.Schema, c wire.Check) (bound check, err error) {
+	bound.Check = c
+	binder := &eval.Binder{Column: func(name string) (*eval.ColNode, error) {
+		i := s.Index(name)
+		if i < 0 {
+			return nil, fault.Errorf(fault.ColumnNotFound, "no column %q", name)
+		}
+		if !slices.Contains(bound.columns, i) {
+			bound.columns = append(bound.columns, i)
+		}
+		return &eval.ColNode{T: s.Fields[i].Type, Slot: i, Field: s.Fields[i].ID}, nil
+	}}
+	bound.violated, err = binder.Condition(expr.New(expr.Not, c.Condition))
+	return bound, err
+}
+
+// Verify returns fault.CheckViolation if any row violates a constraint. cols has one array for each column of the schema.
+func (c *Checks) Verify(cols []arrow.Array) error {
+	return c.Violations(cols, func(_ int, reason string) error {
+		return fault.Errorf(fault.CheckViolation, "a row of table %q %s", c.table, reason)
+	})
+}
+
+// Violations calls found for each row and constraint that it violates, and stops at the first error.
+func (c *Checks) Violations(cols []arrow.Array, found func(row int, reason string) error) error {
+	if len(c.all) == 0 || cols[0].Len() == 0 {
+		return nil
+	}
+	batch := &eval.Batch{N: cols[0].Len(), Cols: make([]eval.Column, len(cols))}
+	for i := range cols {
+		batch.Cols[i].Arr = cols[i]
+	}
+
+	for _, check := range c.all {
+		result, err := check.violated.Eval(batch, nil)
+		if err != nil {
+			return fault.Errorf(fault.FromError(err).Code, "table %q: check constraint %q: %w", c.table, check.Name, err)
+		}
+		violated := result.Truth()
+		for row := range batch.N {
+			if !violated.Has(row) {
+				continue
+			}
+			if err := found(row, c.reason(check, cols, row)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// reason describes a violation: violates check constraint "orders_price_check" (price > 0): price = -1.
+func (c *Checks) reason(check check, cols []arrow.Array, row int) string {
+	var values []string
+	for _, i := range check.columns {
+		value := "NULL"
+		if cols[i].IsValid(row) {
+			value = string(schema.CellOf(cols[i])(nil, row))
+		}
+		values = append(values, fmt.Sprintf("%s = %.100s", c.schema.Fields[i].Name, value))
+	}
+	return strings.TrimSuffix(fmt.Sprintf("violates check constraint %q (%s): %s", check.Name, check.Condition, strings.Join(values, ", ")), ": ")
+}
