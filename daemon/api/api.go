@@ -79,12 +79,12 @@ func New(c Config) *Server {
 	memory := newPutMemory(c.MemoryLimit/4, maxReceive)
 
 	sqld := &fallback{relay: c.Relay, meters: c.Meters, sendTimeout: c.SendTimeout}
-	t := &tables{engine: e, fallback: sqld, memoryLimit: c.MemoryLimit}
 	q := &queries{
 		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
 		planning: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), sendTimeout: c.SendTimeout, ready: c.Ready,
 	}
 	tx := newTransactions(e)
+	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}
 	st := &statements{
 		engine: e, transactions: tx, tables: t, queries: q, archiver: c.Archiver, memory: memory, meters: c.Meters, metrics: counters,
 		sendTimeout: c.SendTimeout, checkLogSpace: c.CheckLogSpace,
@@ -92,7 +92,7 @@ func New(c Config) *Server {
 	w := &writes{engine: e, statements: st, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
 
 	h := handlers{}
-	for _, part := range append(adminParts(c), t, q, tx, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c), t, q, st, tx, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
 

@@ -85,6 +85,8 @@ func (s *service) schemaOf(ctx context.Context, p prepared) ([]byte, error) {
 		return s.queries.fallback.schema(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
 	case p.Explain != nil:
 		return flight.SerializeSchema(explainSchema, memory.DefaultAllocator), nil
+	case p.Show != nil:
+		return flight.SerializeSchema(p.shown.Schema(), memory.DefaultAllocator), nil
 	}
 	return flight.SerializeSchema(p.plan.Schema(), memory.DefaultAllocator), nil
 }
@@ -111,6 +113,8 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 		return s.queries.fallback.query(ctx, cancel, wire.Forwarded{Statement: p.Source}, p.Refusal, stream)
 	case p.Explain != nil:
 		return s.queries.sendExplain(ctx, p, stream)
+	case p.Show != nil:
+		return sendResult(ctx, s.queries.sendTimeout, stream, p.shown.Schema(), p.shown)
 	}
 	return s.queries.run(ctx, cancel, p, stream)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
@@ -93,11 +94,12 @@ func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err
 	}
 }
 
-// prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change or Refusal is set.
+// prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change, shown or Refusal is set.
 type prepared struct {
 	*sql.Statement
 	plan   *scan.Plan
-	pinned *expr.Query // Query at the version that plan reads
+	shown  arrow.RecordBatch // the result of Show
+	pinned *expr.Query       // Query at the version that plan reads
 }
 
 // prepare parses and plans a request. size is its length in bytes.
@@ -109,6 +111,13 @@ func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Stat
 	defer done()
 
 	p.Statement, err = parse()
+	if err == nil && p.Show != nil {
+		p.shown, err = s.show(ctx, p.Show)
+		if err != nil && p.Show.Kind == sql.ShowColumns { // perhaps a view or a system table
+			p.Refusal = err
+			return p, nil
+		}
+	}
 	if err == nil && p.Query != nil {
 		if p.Explain != nil && !p.Explain.Analyze {
 			evict = nil

@@ -85,21 +85,23 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 	if err != nil {
 		return err
 	}
-	if err := sendVersion(stream, 0); err != nil { // no version, because the result cannot be read again
-		return err
-	}
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
-		w := wire.NewBatchWriter(stream, withCommand(found, parsed), true)
-		for _, batch := range batches {
-			for part := range wire.Slices(batch, maxSend) {
-				if err := out.send(func() error { return w.Write(part, nil) }); err != nil {
-					return err
-				}
-			}
+	return sendResult(ctx, s.sendTimeout, stream, withCommand(found, parsed), batches...)
+}
+
+// register handles the actions that may have defaults, whose SQL the node must evaluate first.
+func (s *statements) register(h handlers) {
+	handle(h, wire.ActionCreateTable, func(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
+		if err := s.runner(ctx).BindDefaults(ctx, req.Fields); err != nil {
+			return wire.TableInfo{}, err
 		}
-		return out.send(w.Close)
+		return s.tables.createTable(ctx, req)
+	})
+	handle(h, wire.ActionAlterTable, func(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
+		req.ValidatedAt = 0
+		if err := s.runner(ctx).BindAlter(ctx, &req); err != nil {
+			return wire.TableInfo{}, err
+		}
+		return s.tables.alterTable(ctx, req)
 	})
 }
 
@@ -108,7 +110,8 @@ func (s *statements) runner(ctx context.Context) *statement.Node {
 	return &statement.Node{
 		Ingester: s.engine.Ingester(), Query: s.queries.query, Scan: s.queries.rows,
 		Create: s.tables.createTable, CheckCreate: s.tables.checkCreate, Alter: s.tables.alterTable, Drop: s.tables.dropTable,
-		CheckView: s.tables.checkView,
+		Clone: s.tables.cloneTable, Rollback: s.tables.rollbackTable, Undrop: s.tables.undropTable,
+		CheckView: s.tables.checkView, Atomically: s.atomically, Scan: s.queries.allRows,
 		Propose: func(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 			return propose(ctx, s.engine.Catalog, cmd)
 		},

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -18,13 +19,12 @@ import (
 // tables creates, changes and describes tables.
 type tables struct {
 	engine      *engine.Engine
+	queries     *queries  // reads the rows that a new constraint must hold for
 	fallback    *fallback // finds the columns of views
 	memoryLimit int64
 }
 
 func (s *tables) register(h handlers) {
-	handle(h, wire.ActionCreateTable, s.createTable)
-	handle(h, wire.ActionAlterTable, s.alterTable)
 	handle(h, wire.ActionDropTable, s.dropTable)
 	handle(h, wire.ActionUndropTable, s.undropTable)
 	handle(h, wire.ActionRollback, s.rollbackTable)
@@ -61,6 +61,11 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 			return wire.TableInfo{}, err
 		}
 	}
+	if req.Comment != nil {
+		if err := checkTable(wire.CreateTable{Options: wire.TableOptions{Comment: *req.Comment}}); err != nil {
+			return wire.TableInfo{}, err
+		}
+	}
 	if req.Widen != nil {
 		if to, err := schema.ParseType(req.Widen.Type); err == nil { // the catalog rejects others
 			if err := checkZones(schema.Field{Name: req.Widen.Column, Type: to}); err != nil {
@@ -93,49 +98,48 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	if r.Table == nil { // a view was renamed
-		return wire.TableInfo{Name: req.RenameTo}, nil
+	if r.Table == nil { // a view
+		return wire.TableInfo{Name: cmp.Or(req.RenameTo, req.Name)}, nil
 	}
 
 	return tableInfo(r.Table), nil
 }
 
-// proposeAlter changes a table. It checks a new primary key for uniqueness first, and retries if rows are added concurrently.
+// proposeAlter changes a table. It validates the rows against a new constraint first, and again if rows are added concurrently.
 func (s *tables) proposeAlter(ctx context.Context, req wire.AlterTable) (catalog.Result, error) {
-	const tries = 10
+	const tries = 20
+	rows := &validation{s, map[catalog.SegmentID]bool{}}
 	for try := 1; ; try++ {
 		changed := req
-		isNew, err := s.checkNewKey(ctx, &changed)
-		if err != nil {
+		if err := cmp.Or(s.checkNewKey(ctx, &changed), rows.run(ctx, &changed)); err != nil {
 			return catalog.Result{}, err
 		}
 		r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: (*catalog.AlterTable)(&changed)})
-		if !isNew || try == tries || !fault.IsCode(err, fault.Conflict) {
+		if changed.ValidatedAt == req.ValidatedAt || try == tries || !fault.IsCode(err, fault.Conflict) {
 			return r, err
 		}
 	}
 }
 
-// checkNewKey checks that a new primary key is unique, and sets ValidatedAt. It reports whether the request sets a new key.
-func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) (bool, error) {
-	req.ValidatedAt = 0
+// checkNewKey checks that a new primary key is unique, and then sets ValidatedAt.
+func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) error {
 	if req.Options == nil || len(req.Options.PrimaryKey) == 0 {
-		return false, nil
+		return nil
 	}
 	t, err := resolve(ctx, s.engine.Catalog, req.Name, expr.At{}, access.Alter)
 	if err != nil || slices.Equal(t.Options.PrimaryKey, req.Options.PrimaryKey) {
-		return false, nil // the catalog reports the error
+		return nil // the catalog reports the error
 	}
 	for _, name := range req.Options.PrimaryKey {
 		if i := t.Schema.Index(name); i < 0 || !index.Bounded(t.Schema.Fields[i].Type) {
-			return false, nil // likewise
+			return nil // likewise
 		}
 	}
 	req.ValidatedAt = int64(t.Version)
 	if slices.ContainsFunc(t.Segments(), func(seg *catalog.Segment) bool { return seg.IsArchived() }) {
-		return false, fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
+		return fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
 	}
-	return true, s.engine.Ingester().CheckKey(ctx, t, req.Options.PrimaryKey)
+	return s.engine.Ingester().CheckKey(ctx, t, req.Options.PrimaryKey)
 }
 
 func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, error) {

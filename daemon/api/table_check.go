@@ -17,7 +17,8 @@ const (
 	maxColumns = 10_000
 	maxKeys    = 64    // partition expressions, sort keys or primary key columns
 	maxIndexed = 1_000 // columns
-	maxDoc     = 4_000 // bytes of a column's description
+	maxDoc     = 4_000 // bytes of a comment or of a check's condition
+	maxChecks  = 1_000
 
 	// maxHistory limits the total number of columns in all schema versions of a table, because the catalog keeps them all.
 	maxHistory = 2_000_000
@@ -31,7 +32,8 @@ func checkTable(req wire.CreateTable) error {
 	}{
 		{"columns", len(req.Fields), maxColumns}, {"partition expressions", len(req.PartitionBy), maxKeys}, {"sort keys", len(req.SortBy), maxKeys},
 		{"lookup keys", len(req.Options.Lookup), maxIndexed}, {"text columns", len(req.Options.Text), maxIndexed},
-		{"primary key columns", len(req.Options.PrimaryKey), maxKeys},
+		{"primary key columns", len(req.Options.PrimaryKey), maxKeys}, {"check constraints", len(req.Options.Checks), maxChecks},
+		{"bytes in its comment", len(req.Options.Comment), maxDoc},
 	} {
 		if c.n > c.most {
 			return fault.Errorf(fault.LimitExceeded, "the table has %d %s; the limit is %d", c.n, c.what, c.most)
@@ -61,7 +63,9 @@ func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
 }
 
 // changesColumns reports whether an ALTER TABLE creates a new schema version.
-func changesColumns(req wire.AlterTable) bool { return req.Options == nil && req.RenameTo == "" }
+func changesColumns(req wire.AlterTable) bool {
+	return req.Options == nil && req.RenameTo == "" && req.Comment == nil && req.DropConstraint == ""
+}
 
 // checkRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the memory
 // limit. Every node keeps all definitions in memory.
@@ -112,6 +116,11 @@ func (s *tables) checkCreate(ctx context.Context, req wire.CreateTable) error {
 	}
 	if err := checkZones(req.Fields...); err != nil {
 		return err
+	}
+	if t, err := catalog.FutureTable(req, 0); err == nil { // the catalog reports other errors
+		if err := checkRules(t); err != nil {
+			return err
+		}
 	}
 	return s.checkStorageClass(ctx, req.Name, req.Options)
 }

@@ -97,7 +97,11 @@ func (s *tables) history(ctx context.Context, req wire.GetTable) (wire.History, 
 	if err != nil {
 		return wire.History{}, err
 	}
-	commits, err := view.History(t.Name)
+	return historyOf(view, t.Name)
+}
+
+func historyOf(view *catalog.State, table string) (wire.History, error) {
+	commits, err := view.History(table)
 	if err != nil {
 		return wire.History{}, err
 	}

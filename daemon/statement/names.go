@@ -5,7 +5,6 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -24,17 +23,12 @@ func (n *Node) checkSchema(ctx context.Context, name string) error {
 		WithHint("CREATE SCHEMA %s", expr.Col(name))
 }
 
-// changeNames creates or drops a view or a schema.
+// changeNames creates a view, or creates or drops a schema.
 func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 	var change catalog.Change
 	switch {
 	case c.CreateView != nil:
 		return n.createView(ctx, c.CreateView)
-	case c.DropView != nil:
-		if err := access.Authorize(ctx, c.DropView.Name, access.Alter); err != nil {
-			return err
-		}
-		change = (*catalog.DropView)(c.DropView)
 	case c.CreateSchema != nil:
 		change = (*catalog.CreateSchema)(c.CreateSchema)
 	default:

@@ -10,7 +10,6 @@ package statement
 import (
 	"context"
 	"iter"
-	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -32,7 +31,16 @@ type Node struct {
 	Ingester *ingest.Ingester
 	Create   func(context.Context, wire.CreateTable) (wire.TableInfo, error)
 	Alter    func(context.Context, wire.AlterTable) (wire.TableInfo, error)
+	Clone    func(context.Context, wire.CloneTable) (wire.TableInfo, error)
+	Rollback func(context.Context, wire.RollbackTable) (wire.TableInfo, error)
+	Undrop   func(context.Context, wire.UndropTable) (wire.TableInfo, error)
 	Drop     func(context.Context, wire.DropTable) (struct{}, error)
+
+	// Atomically calls run in a transaction, or under a savepoint of the current transaction. It may call run again.
+	Atomically func(ctx context.Context, run func(context.Context) error) error
+
+	// Scan reads a table in the node's engine.
+	Scan func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 
 	// CheckCreate validates a table definition without changing the catalog.
 	CheckCreate func(context.Context, wire.CreateTable) error
@@ -105,10 +113,17 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 	case c.Create != nil && c.Create.Query != "":
 		return n.createAs(ctx, c.Create, sent)
 	case c.Create != nil:
-		_, err := n.Create(ctx, c.Create.Table)
-		return nil, err
+		return nil, n.create(ctx, c.Create.Table)
 	case c.Alter != nil:
-		return nil, n.alter(ctx, *c.Alter)
+		return nil, n.alter(ctx, c.Alter)
+	case c.Clone != nil:
+		return nil, n.clone(ctx, c.Clone)
+	case c.Rollback != nil:
+		_, err := n.Rollback(ctx, *c.Rollback)
+		return nil, err
+	case c.Undrop != nil:
+		_, err := n.Undrop(ctx, *c.Undrop)
+		return nil, err
 	case c.Index != nil:
 		return nil, n.createIndex(ctx, c.Index)
 	case c.Drop != nil:
@@ -117,27 +132,11 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 	return nil, n.changeNames(ctx, c)
 }
 
-// alter changes a table. It can add a primary key, but not replace an existing key.
-func (n *Node) alter(ctx context.Context, a wire.AlterTable) error {
-	if a.Options != nil {
-		view, err := n.Ingester.Catalog.Read(ctx)
-		if err != nil {
-			return err
-		}
-		if t, err := access.Resolve(ctx, view, a.Name, expr.At{}, access.Alter); err == nil && len(t.Options.PrimaryKey) > 0 {
-			return fault.Errorf(fault.InvalidArgument, "table %q already has the primary key (%s)", t.Name, strings.Join(t.Options.PrimaryKey, ", ")).
-				WithHint("tarn table alter %s set primary-key=%s", t.Name, strings.Join(a.Options.PrimaryKey, ","))
-		}
+func (n *Node) create(ctx context.Context, t wire.CreateTable) error {
+	if err := n.BindDefaults(ctx, t.Fields); err != nil {
+		return err
 	}
-	_, err := n.Alter(ctx, a)
-	return err
-}
-
-func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
-	_, err := n.Drop(ctx, wire.DropTable{Name: d.Table})
-	if d.IfExists && fault.IsCode(err, fault.TableNotFound) {
-		return nil
-	}
+	_, err := n.Create(ctx, t)
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/span"
 )
 
 func backupCommand(conn *connection, out *output) *cobra.Command {
@@ -67,7 +68,7 @@ func repeat(ctx context.Context, conn *connection, term *terminal, every string,
 	if every == "" {
 		return conn.withProgress(ctx, f)
 	}
-	pause, err := parseSpan(every)
+	pause, err := span.Parse(every)
 	if err != nil {
 		return err
 	}
@@ -201,7 +202,7 @@ func backupPrune(conn *connection, term *terminal) *cobra.Command {
 	c.Flags().BoolVar(&req.Archives, "archives", false, "also delete archived rows that no table references; first check that no backup in another vault needs these rows")
 	_ = c.MarkFlagRequired("keep")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		age, err := parseSpan(keep)
+		age, err := span.Parse(keep)
 		if err != nil {
 			return err
 		}

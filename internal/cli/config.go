@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -240,11 +241,11 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	if err != nil {
 		return cfg, about("memory_limit", err)
 	}
-	cfg.TrashFor, err = parseSpan(get("trash_for"))
+	cfg.TrashFor, err = span.Parse(get("trash_for"))
 	if err != nil {
 		return cfg, about("trash_for", err)
 	}
-	cfg.SendTimeout, err = parseSpan(get("send_timeout"))
+	cfg.SendTimeout, err = span.Parse(get("send_timeout"))
 	if err != nil {
 		return cfg, about("send_timeout", err)
 	}
@@ -261,7 +262,7 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	if err != nil {
 		return cfg, about("merge_target", err)
 	}
-	cfg.StallAfter, err = parseSpan(get("stall_after"))
+	cfg.StallAfter, err = span.Parse(get("stall_after"))
 	if err != nil {
 		return cfg, about("stall_after", err)
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -122,42 +122,16 @@ func parseBytes(text string) (int64, error) {
 	return 0, fault.Errorf(fault.InvalidArgument, "%q is not a size", text).WithHint("use 512MiB, 4GiB or a number of bytes")
 }
 
-// parseSpan parses a positive duration, which may be in days: 7d.
-func parseSpan(text string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		if n, err := strconv.Atoi(days); err == nil && n > 0 && n < 100_000 {
-			return time.Duration(n) * 24 * time.Hour, nil
-		}
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 {
-		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a duration", text).WithHint("use 20ms, 5s, 2h or 7d, at most 99999d")
-	}
-	return d, nil
-}
-
 // optionalSpan parses the value of a duration flag, such as 2h or 7d. An empty value is 0, which selects the default.
 func optionalSpan(flag, text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
-	d, err := parseSpan(text)
+	d, err := span.Parse(text)
 	if err != nil {
 		return 0, about("--"+flag, err)
 	}
 	return d, nil
-}
-
-// spanText formats a duration as a flag value, whole days as in 7d. Zero becomes "".
-func spanText(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d == 0:
-		return ""
-	case d%day == 0:
-		return fmt.Sprintf("%dd", d/day)
-	}
-	return d.String()
 }
 
 // checkAddr checks that an address has the form HOST:PORT.

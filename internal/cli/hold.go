@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -86,7 +87,7 @@ func parseAge(text string, now time.Time) (time.Duration, error) {
 	if inYears && err == nil && 0 < n && n <= 100 {
 		return now.AddDate(n, 0, 0).Sub(now), nil
 	}
-	return parseSpan(text)
+	return span.Parse(text)
 }
 
 // heldText describes a legal hold's scope and expiry.

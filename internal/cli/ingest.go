@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/write/constraint"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/internal/files/load"
@@ -211,6 +212,7 @@ func runIngest(ctx context.Context, term *terminal, n *client.Client, opts load.
 	opts.OnRead = bar.watch
 	opts.OnNotice = bar.print
 	opts.OnCommit = func(c load.Commit) { bar.print(commitText(c, len(opts.Files))) }
+	opts.Constraints = checksOf
 	loader, err := load.Open(ctx, n, opts)
 	if err != nil {
 		return err
@@ -375,4 +377,10 @@ func character(flag, text string) (rune, error) {
 		return r, nil
 	}
 	return 0, fault.Errorf(fault.InvalidArgument, "%s is %q; it must be one character", flag, text)
+}
+
+// checksOf compiles a table's check constraints with the node's engine, so that a load can reject single rows.
+func checksOf(t wire.TableInfo) (source.Check, error) {
+	checks, err := constraint.Bind(t.Name, t.Schema.Schema(), t.Options.Checks)
+	return checks.Violations, err
 }

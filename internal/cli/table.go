@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -188,25 +189,32 @@ func describe(out *output, info wire.TableInfo) error {
 		texts("column", f, func(r row) string { return r.Name }),
 		texts("type", f, func(r row) string { return schema.TypeText(r.Type) }),
 		flags("nullable", f, func(r row) bool { return r.Nullable }),
-		texts("doc", f, func(r row) string { return r.Doc }),
+		texts("default", f, func(r row) string { return r.Default.SQL }),
+		texts("comment", f, func(r row) string { return r.Doc }),
 	)
 }
 
 func settings(info wire.TableInfo) []pair {
 	if v := info.View; v != nil {
 		return []pair{
-			{"view", v.Name}, {"created", v.Created.UTC().Format(time.RFC3339)}, {"by", v.By}, {"query", v.Query},
+			{"view", v.Name}, {"comment", v.Comment}, {"created", v.Created.UTC().Format(time.RFC3339)}, {"by", v.By}, {"query", v.Query},
 			{"dependencies", strings.Join(v.Dependencies, ", ")},
 		}
 	}
+	var checks []string
+	for _, c := range info.Options.Checks {
+		checks = append(checks, fmt.Sprintf("%s (%s)", c.Name, c.Condition))
+	}
 	return []pair{
 		{"table", info.Name},
+		{"comment", info.Options.Comment},
 		{"version", fmt.Sprintf("%d, committed %s", info.Version, info.Committed.UTC().Format(time.RFC3339))},
 		{"rows", fmt.Sprint(info.Rows)},
 		{"stored", fmt.Sprintf("%s in %s, %s", health.Bytes(info.Bytes), fault.Count(info.Segments, "segment"), fault.Count(info.Partitions, "partition"))},
 		{"partition by", info.PartitionText()},
 		{"sort by", info.SortText()},
 		{"primary key", strings.Join(info.Options.PrimaryKey, ", ")},
+		{"checks", strings.Join(checks, ", ")},
 		{"sequence by", info.Options.SequenceBy},
 		{"lookup", strings.Join(info.Options.Lookup, ", ")},
 		{"text", strings.Join(info.Options.Text, ", ")},
@@ -214,7 +222,7 @@ func settings(info wire.TableInfo) []pair {
 		{"tier", cmp.Or(info.Options.Tier, wire.Auto)},
 		{"scheme", cmp.Or(info.Options.Scheme, wire.Auto)},
 		{"storage policy", info.Options.StoragePolicy},
-		{"flush interval", spanText(info.Options.FlushInterval)},
+		{"flush interval", span.Text(info.Options.FlushInterval)},
 		{"retained", retained(info.Options)},
 	}
 }
@@ -226,7 +234,7 @@ func retained(o wire.TableOptions) string {
 	case o.RetainFor == 0:
 		return fault.Count(o.RetainVersions, "version")
 	}
-	return fmt.Sprintf("the newest %s, and older versions for %s, thinned to one per minute, then one per hour", fault.Count(o.RetainVersions, "version"), spanText(o.RetainFor))
+	return fmt.Sprintf("the newest %s, and older versions for %s, thinned to one per minute, then one per hour", fault.Count(o.RetainVersions, "version"), span.Text(o.RetainFor))
 }
 
 func tableHistory(conn *connection, out *output) *cobra.Command {

@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,7 +9,6 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -110,54 +107,15 @@ func changedOptions(ctx context.Context, n *client.Client, table string, changes
 		return nil, err
 	}
 	for _, change := range changes {
-		if err := setOption(&info.Options, change); err != nil {
+		name, value, ok := strings.Cut(change, "=")
+		if !ok {
+			return nil, fault.Errorf(fault.InvalidArgument, "%q is not of the form OPTION=VALUE", change).WithHint("tarn table alter --help")
+		}
+		if err := sql.SetOption(&info.Options, name, value); err != nil {
 			return nil, err
 		}
 	}
 	return &info.Options, nil
-}
-
-var optionNames = []string{"flush-interval", "retain-versions", "retain-for", "profile", "tier", "scheme", "storage-policy", "lookup", "text", "primary-key", "sequence-by"}
-
-func setOption(o *wire.TableOptions, change string) (err error) {
-	name, value, ok := strings.Cut(change, "=")
-	if !ok {
-		return fault.Errorf(fault.InvalidArgument, "%q is not of the form OPTION=VALUE", change).WithHint("valid options: %s", strings.Join(optionNames, ", "))
-	}
-	switch strings.ReplaceAll(name, "_", "-") {
-	case "flush-interval":
-		o.FlushInterval, err = parseSpan(value)
-	case "retain-for":
-		o.RetainFor, err = parseSpan(value)
-	case "profile":
-		if _, known := codec.ParseProfile(value); !known || value == "" {
-			return fault.Errorf(fault.InvalidArgument, "profile is %[2]q; it must be one of %[1]s", strings.Join(codec.Profiles, ", "), value)
-		}
-		o.Profile = value
-	case "tier":
-		o.Tier = cmp.Or(value, wire.Auto)
-	case "scheme":
-		o.Scheme = cmp.Or(value, wire.Auto)
-	case "storage-policy":
-		o.StoragePolicy = cmp.Or(value, wire.Auto)
-	case "lookup":
-		o.Lookup = append([]string{}, sql.SplitList(value)...)
-	case "text":
-		o.Text = append([]string{}, sql.SplitList(value)...)
-	case "primary-key":
-		o.PrimaryKey = append([]string{}, sql.SplitList(value)...)
-	case "sequence-by":
-		o.SequenceBy = cmp.Or(value, wire.Auto)
-	case "retain-versions":
-		o.RetainVersions, err = strconv.ParseInt(value, 10, 64)
-		if err != nil || o.RetainVersions < 1 {
-			return fault.Errorf(fault.InvalidArgument, "retain-versions is %q; it must be 1 or more", value)
-		}
-	default:
-		return fault.Errorf(fault.InvalidArgument, "unknown table option %q%s", name, fault.DidYouMean(name, optionNames)).
-			WithHint("valid options: %s", strings.Join(optionNames, ", "))
-	}
-	return err
 }
 
 func completeAlter(conn *connection) cobra.CompletionFunc {

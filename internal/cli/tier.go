@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
@@ -68,7 +69,7 @@ func setPolicy(ctx context.Context, term *terminal, n *client.Client, table, tex
 func tierRestore(conn *connection, term *terminal) *cobra.Command {
 	req := wire.RestoreRows{Wait: true}
 	where := ""
-	span := ""
+	age := ""
 	c := &cobra.Command{
 		Use:   "restore TABLE",
 		Short: "Temporarily restore archived rows from their vaults",
@@ -80,10 +81,10 @@ background as soon as the vault is connected to a node.`,
 		ValidArgsFunction: conn.completeTables(false),
 	}
 	c.Flags().StringVar(&where, "where", "", "`CONDITION` SQL condition that selects the rows to restore (default: all archived rows of the table)")
-	c.Flags().StringVar(&span, "for", "7d", "`AGE` how long the restored rows stay on disk")
+	c.Flags().StringVar(&age, "for", "7d", "`AGE` how long the restored rows stay on disk")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		req.Table = args[0]
-		req.For, err = parseSpan(span)
+		req.For, err = span.Parse(age)
 		if err == nil && where != "" {
 			req.Where, err = sql.ParseExpr(where)
 		}

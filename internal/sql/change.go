@@ -13,15 +13,18 @@ type Change struct {
 	Insert      *Insert
 	Modify      *Modify
 	Merge       *Merge
-	Alter       *wire.AlterTable
+	Alter       *Alter
 	Index       *Index
 	Drop        *Drop
 	Transaction string // BEGIN, COMMIT or ROLLBACK
 
 	CreateView   *wire.CreateView
-	DropView     *wire.DropView
 	CreateSchema *wire.CreateSchema
 	DropSchema   *wire.DropSchema
+
+	Clone    *Clone
+	Rollback *wire.RollbackTable
+	Undrop   *wire.UndropTable
 
 	Returning *Returning // nil: the result is the number of rows
 
@@ -40,18 +43,6 @@ func (c *Change) Modified() string {
 	return ""
 }
 
-// Create is CREATE TABLE.
-type Create struct {
-	Table wire.CreateTable
-	Query string // the query of CREATE TABLE AS; "": none
-}
-
-// Drop is DROP TABLE.
-type Drop struct {
-	Table    string
-	IfExists bool
-}
-
 // change parses a whole DDL, DML or transaction control statement. A query inside the statement is not checked, because it may
 // use syntax that only DuckDB supports.
 func (p *parser) change() *Change {
@@ -62,26 +53,11 @@ func (p *parser) change() *Change {
 	case !with.IsEmpty():
 		p.syntaxError()
 		return nil
-	case p.accept("CREATE"):
-		return p.create()
 	case p.accept("TRUNCATE"):
 		return &Change{Modify: p.truncate()}
-	case p.accept("ALTER", "TABLE"):
-		return &Change{Alter: p.alter()}
-	case p.accept("ALTER", "VIEW"):
-		return &Change{Alter: p.renameView()}
-	case p.accept("DROP", "TABLE"):
-		drop := &Drop{IfExists: p.accept("IF", "EXISTS")}
-		drop.Table = p.tableName()
-		p.dependents()
-		p.finish()
-		return &Change{Drop: drop}
-	case p.accept("DROP", "VIEW"):
-		return p.dropView()
-	case p.accept("DROP", "INDEX"):
-		return p.dropIndex()
-	case p.accept("DROP", "SCHEMA"):
-		return p.dropSchema()
+	}
+	if c := (ddlParser{p}).definition(); c != nil {
+		return c
 	}
 	return &Change{Transaction: p.transaction()}
 }

@@ -1,43 +1,87 @@
 package sql
 
 import (
-	"maps"
-	"slices"
-	"strings"
-
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
-// create reads what follows CREATE:
-//
-//	[OR REPLACE] TABLE [IF NOT EXISTS] name [(columns)] [WITH (options)] [AS query]
-func (p *parser) create() *Change {
+// ddlParser has the grammar of statements that define tables.
+type ddlParser struct{ *parser }
+
+// Create is CREATE TABLE.
+type Create struct {
+	Table wire.CreateTable
+	Query string // the query of CREATE TABLE AS; "": none
+}
+
+// definition parses a DDL statement. It returns nil for other statements.
+func (p ddlParser) definition() *Change {
+	var c *Change
+	switch {
+	case p.accept("CREATE"):
+		c = p.create()
+	case p.accept("ALTER", "TABLE"):
+		c = &Change{Alter: p.alterTable()}
+	case p.accept("ALTER", "VIEW"):
+		c = &Change{Alter: p.alterView()}
+	case p.accept("COMMENT"):
+		c = &Change{Alter: p.comment()}
+	case p.accept("RESTORE"):
+		c = &Change{Rollback: p.restore()}
+	case p.accept("UNDROP"):
+		c = &Change{Undrop: p.undrop()}
+	case p.sees("DROP", "TABLE") || p.sees("DROP", "VIEW"):
+		p.next()
+		c = &Change{Drop: p.dropRelations()}
+	case p.accept("DROP", "INDEX"):
+		c = p.dropIndex()
+	case p.accept("DROP", "SCHEMA"):
+		c = p.dropSchema()
+	default:
+		return nil
+	}
+
+	if p.outline.Parameters() > 0 && c.CreateView == nil && (c.Create == nil || c.Create.Query == "") {
+		p.err = fault.Errorf(fault.Unsupported, "%s cannot have parameters", p.outline.Verb()).
+			WithHint("write the values as literals; only queries, DML and CREATE TABLE … AS take parameters")
+	}
+	return c
+}
+
+// create parses what follows CREATE.
+func (p ddlParser) create() *Change {
 	switch {
 	case p.sees("VIEW") || p.sees("OR", "REPLACE", "VIEW"):
 		return p.createView()
+	case p.sees("TABLE") || p.sees("OR", "REPLACE", "TABLE"):
+		return p.createTable()
 	case p.accept("SCHEMA"):
 		return p.createSchema()
 	case p.accept("INDEX"):
 		return p.createIndex()
-	case !p.sees("OR", "REPLACE", "TABLE") && !p.sees("TABLE"):
-		p.fail(refuseStatement(token{kind: word, text: "CREATE"}, p.at(0)))
-		return nil
 	}
+	p.accept("OR", "REPLACE")
+	p.fail(refuseStatement(token{kind: word, text: "CREATE"}, p.at(0)))
+	return &Change{}
+}
 
+// createTable parses
+//
+//	[OR REPLACE] TABLE [IF NOT EXISTS] name {[(columns)] [clauses] [AS query] | CLONE source}
+func (p ddlParser) createTable() *Change {
 	c := &Create{}
-	c.Table.Replace = p.accept("OR", "REPLACE")
-	p.expect("TABLE")
-	c.Table.IfNotExists = !c.Table.Replace && p.accept("IF", "NOT", "EXISTS")
+	c.Table.Replace, c.Table.IfNotExists = p.onExisting("TABLE")
 	in, name := p.qualifiedName()
 	c.Table.Name = wire.JoinName(in, name)
+	if p.accept("CLONE") || p.accept("SHALLOW", "CLONE") {
+		return &Change{Clone: p.clone(c.Table), Schema: in}
+	}
+
 	if p.accept("(") {
-		c.Table.Fields, c.Table.Options.PrimaryKey = p.columns()
+		p.tableElements(&c.Table)
 	}
-	if p.accept("WITH") {
-		p.options(&c.Table)
-	}
+	p.tableClauses(&c.Table)
 
 	switch {
 	case len(c.Table.Fields) == 0:
@@ -51,174 +95,230 @@ func (p *parser) create() *Change {
 	return &Change{Create: c, Schema: in}
 }
 
-// columns reads name type [NOT NULL] [PRIMARY KEY], … [PRIMARY KEY (name, …)] up to the closing bracket.
-func (p *parser) columns() (fields []schema.Field, key []string) {
-	for more := true; more; more = p.accept(",") && !p.sees(")") { // a comma may end the list, as in DuckDB
-		if p.sees("PRIMARY", "KEY", "(") {
-			p.accept("PRIMARY", "KEY")
-			p.oneKey(key)
-			key = p.names()
-			continue
+// onExisting parses [OR REPLACE] kind [IF NOT EXISTS].
+func (p *parser) onExisting(kind string) (replace, ifNotExists bool) {
+	replace = p.accept("OR", "REPLACE")
+	p.expect(kind)
+	ifNotExists = p.accept("IF", "NOT", "EXISTS")
+	if replace && ifNotExists {
+		p.fail(fault.Errorf(fault.InvalidArgument, "OR REPLACE and IF NOT EXISTS exclude each other"))
+	}
+	return replace, ifNotExists
+}
+
+// tableElements parses columns and table constraints up to the closing bracket. A comma may end the list, as in DuckDB.
+func (p ddlParser) tableElements(t *wire.CreateTable) {
+	for more := true; more; more = p.accept(",") && !p.sees(")") {
+		if p.seesTableConstraint() {
+			p.tableConstraint(&t.Options)
+		} else {
+			t.Fields = append(t.Fields, p.columnDefinition(&t.Options))
 		}
-		f := p.columnDefinition()
-		if p.accept("PRIMARY", "KEY") {
-			p.oneKey(key)
-			key = []string{f.Name}
-			p.accept("NOT", "NULL")
-		}
-		if p.seesWord(constraints) {
-			p.refuseConstraint()
-		}
-		fields = append(fields, f)
 	}
 	p.expect(")")
-	return fields, key
-}
-
-// oneKey fails if a primary key is already defined.
-func (p *parser) oneKey(key []string) {
-	if key != nil {
-		p.fail(fault.Errorf(fault.InvalidArgument, "a table can have only one primary key").WithHint("for a composite key: PRIMARY KEY (%s, …)", strings.Join(key, ", ")))
+	if len(t.Fields) == 0 {
+		p.fail(fault.Errorf(fault.InvalidArgument, "a table needs at least one column"))
 	}
 }
 
-// constraints are the words that may follow a column's type. Tarn knows only NULL, NOT NULL and PRIMARY KEY.
-var constraints = wordSet("NOT NULL DEFAULT PRIMARY UNIQUE CHECK REFERENCES CONSTRAINT COLLATE GENERATED")
-
-func (p *parser) columnDefinition() schema.Field {
-	if p.at(1).kind == word && constraints[upper(p.at(0).text)] || p.sees("CHECK", "(") || p.sees("UNIQUE", "(") {
-		p.refuseConstraint()
+// tableClauses parses PARTITION BY, SORTED BY, COMMENT and WITH, in any order.
+func (p ddlParser) tableClauses(t *wire.CreateTable) {
+	for {
+		switch {
+		case p.accept("PARTITION", "BY") || p.accept("PARTITIONED", "BY"):
+			p.refuse(partitionMethods)
+			p.setOnce("partition_by", &t.PartitionBy, p.textList())
+		case p.accept("SORTED", "BY"):
+			p.setOnce("sort_by", &t.SortBy, p.textList())
+		case p.accept("COMMENT"):
+			p.accept("=")
+			t.Options.Comment = p.stringLiteral()
+		case p.accept("WITH"):
+			p.createOptions(t)
+		default:
+			p.refuse(otherTableClauses)
+			return
+		}
 	}
+}
 
+// setOnce sets a list that two clauses can give.
+func (p ddlParser) setOnce(name string, list *[]string, to []string) {
+	if *list != nil {
+		p.fail(fault.Errorf(fault.InvalidArgument, "%s is given twice", name))
+	}
+	*list = to
+}
+
+// textList parses (item, …) and returns the items as text, without comments.
+func (p ddlParser) textList() (items []string) {
+	p.expect("(")
+	for more := true; more; more = p.accept(",") {
+		item := ""
+		for _, t := range p.tokensUntil(nil) {
+			item += p.text[t.start:t.end] + " "
+		}
+		items = append(items, item[:max(0, len(item)-1)])
+	}
+	p.expect(")")
+	return items
+}
+
+// tokensUntil consumes at least one token, up to the end of a list item or a keyword in stop.
+func (p ddlParser) tokensUntil(stop map[string]bool) []token {
+	start := p.pos
+	for depth := 0; !p.ended(); p.next() {
+		if depth == 0 && (p.sees(",") || p.sees(")") || p.sees(";") || p.pos > start && p.seesWord(stop)) {
+			break
+		}
+		depth += p.outline.Tokens[p.pos].Nesting()
+	}
+	if p.pos == start {
+		p.syntaxError()
+		return nil
+	}
+	return p.in[start:p.pos]
+}
+
+func (p ddlParser) stringLiteral() string {
+	if p.at(0).kind != str {
+		p.syntaxError()
+	}
+	return p.next().text
+}
+
+// columnDefinition parses a column with its constraints. It adds a primary key and checks to o.
+func (p ddlParser) columnDefinition(o *wire.TableOptions) schema.Field {
 	f := schema.Field{Name: p.name(), Nullable: true}
 	f.Type = p.columnType()
-	switch {
-	case p.accept("NOT", "NULL"):
-		f.Nullable = false
-	case p.accept("NULL"):
-	}
 
+	seen := map[string]bool{}
+	for p.seesWord(constraints) {
+		name := p.constraintName()
+		clause := upper(p.at(0).text)
+		if seen[clause] && clause != "CHECK" || clause == "NULL" && seen["NOT"] || clause == "NOT" && seen["NULL"] {
+			p.fail(errorAt(p.text, p.at(0).start, p.at(0).end, "column %q has conflicting or repeated %s clauses", f.Name, clause))
+		}
+		seen[clause] = true
+		p.columnConstraint(&f, name, o)
+	}
 	return f
 }
 
-func (p *parser) refuseConstraint() {
-	p.refuseWord("remove it: defaults are not supported, and the only constraints are NOT NULL and PRIMARY KEY")
-}
+// constraints are the keywords that start a clause after a column's type.
+var constraints = wordSet(`NOT NULL DEFAULT PRIMARY UNIQUE CHECK REFERENCES CONSTRAINT COLLATE GENERATED COMMENT USING DEFERRABLE
+	AUTO_INCREMENT AUTOINCREMENT IDENTITY AS`)
 
-// options parses a table's option list: (name = value, …).
-func (p *parser) options(t *wire.CreateTable) {
-	lists := map[string]*[]string{"partition_by": &t.PartitionBy, "sort_by": &t.SortBy, "lookup": &t.Options.Lookup, "text": &t.Options.Text, "primary_key": &t.Options.PrimaryKey}
-	texts := map[string]*string{"profile": &t.Options.Profile, "scheme": &t.Options.Scheme, "tier": &t.Options.Tier, "storage_policy": &t.Options.StoragePolicy, "sequence_by": &t.Options.SequenceBy}
-	p.expect("(")
-	for {
-		name := p.next()
-		p.expect("=")
-		value := p.next()
-		list := lists[strings.ToLower(name.text)]
-		text := texts[strings.ToLower(name.text)]
-		switch {
-		case p.err != nil:
-			return
-		case list == nil && text == nil:
-			known := slices.Sorted(maps.Keys(lists))
-			known = append(known, slices.Sorted(maps.Keys(texts))...)
-			p.fail(errorAt(p.text, name.start, name.end, "unknown table option %q", name.text).
-				WithHint("the options are %s; for more: tarn table alter %s set …", strings.Join(known, ", "), t.Name))
-			return
-		case value.kind != str:
-			p.fail(errorAt(p.text, value.start, value.end, "an option value must be a string in single quotes, as in sort_by = 'id'"))
-			return
-		case list != nil:
-			*list = SplitList(value.text)
-		default:
-			*text = value.text
-		}
-		if !p.accept(",") {
-			break
-		}
-	}
-	p.expect(")")
-}
-
-// alter reads what follows ALTER TABLE.
-func (p *parser) alter() *wire.AlterTable {
-	p.accept("ONLY")
-	in, name := p.qualifiedName()
-	a := &wire.AlterTable{Name: wire.JoinName(in, name)}
+func (p ddlParser) columnConstraint(f *schema.Field, name string, o *wire.TableOptions) {
 	switch {
-	case p.sees("ADD", "PRIMARY", "KEY", "(") || p.sees("ADD", "CONSTRAINT") && p.at(3).is("PRIMARY") && p.at(4).is("KEY"):
-		for !p.sees("(") && !p.ended() {
-			p.next()
-		}
-		a.Options = &wire.TableOptions{PrimaryKey: p.names()}
-	case p.accept("ADD"):
-		p.accept("COLUMN")
-		f := p.columnDefinition()
-		if p.seesWord(constraints) {
-			p.refuseConstraint()
-		}
-		a.Add = &f
-	case p.accept("DROP"):
-		p.accept("COLUMN")
-		a.Drop = p.name()
-	case p.accept("RENAME", "TO"):
-		a.RenameTo = wire.JoinName(in, p.name()) // it stays in its schema
-	case p.accept("SET", "SCHEMA"):
-		a.RenameTo = wire.JoinName(p.name(), name)
-	case p.accept("RENAME"):
-		p.accept("COLUMN")
-		a.Rename = &wire.Rename{From: p.name()}
-		p.expect("TO")
-		a.Rename.To = p.name()
-	case p.accept("ALTER"):
-		a.Widen = p.newType()
+	case p.accept("NOT", "NULL"):
+		f.Nullable = false
+	case p.accept("NULL") || p.accept("NOT", "DEFERRABLE"):
+	case p.accept("DEFAULT"):
+		f.Default = p.columnDefault()
+	case p.accept("COMMENT"):
+		f.Doc = p.stringLiteral()
+	case p.accept("PRIMARY", "KEY"):
+		p.setKey(o, name, []string{f.Name})
+	case p.accept("CHECK"):
+		o.Checks = append(o.Checks, p.check(name))
 	default:
+		p.refuse(otherConstraints)
+		p.syntaxError()
+	}
+}
+
+func (p ddlParser) seesTableConstraint() bool {
+	return p.sees("CONSTRAINT") || p.sees("PRIMARY", "KEY") || p.sees("FOREIGN", "KEY") || p.sees("CHECK", "(") || p.sees("UNIQUE") ||
+		p.sees("EXCLUDE", "USING") || p.sees("LIKE")
+}
+
+// tableConstraint parses [CONSTRAINT name] {PRIMARY KEY (columns) | CHECK (condition)} into o.
+func (p ddlParser) tableConstraint(o *wire.TableOptions) {
+	switch name := p.constraintName(); {
+	case p.accept("PRIMARY", "KEY"):
+		p.setKey(o, name, p.names())
+	case p.accept("CHECK"):
+		o.Checks = append(o.Checks, p.check(name))
+	default:
+		p.refuse(otherConstraints)
 		p.syntaxError()
 	}
 
-	if p.sees(",") {
-		p.fail(fault.Errorf(fault.Unsupported, "ALTER TABLE supports only one change per statement").WithHint("write a statement for each change"))
+	p.accept("NOT", "DEFERRABLE")
+	if p.sees("NOT", "VALID") {
+		p.fail(unsupported("NOT VALID").WithHint("remove it: a new constraint is validated against the existing rows"))
 	}
-	p.finish()
-	return a
+	p.refuse(otherConstraints)
 }
 
-// newType parses the rest of ALTER TABLE … ALTER [COLUMN] name [SET DATA] TYPE type.
-func (p *parser) newType() *wire.Widen {
-	p.accept("COLUMN")
-	w := &wire.Widen{Column: p.name()}
-	if !p.accept("SET", "DATA", "TYPE") && !p.accept("SET", "TYPE") && !p.accept("TYPE") {
-		p.refuseWord("only the type of a column can be altered: ALTER COLUMN a TYPE BIGINT")
-		return w
+func (p ddlParser) constraintName() string {
+	if p.accept("CONSTRAINT") {
+		return p.name()
 	}
-	if t := p.columnType(); t != nil {
-		w.Type = schema.TypeText(t)
-	}
-	return w
+	return ""
 }
 
-// SplitList splits text at commas outside of brackets and quotes: "a, bucket(16, id)" has two parts.
-func SplitList(text string) []string {
-	var parts []string
-	depth := 0
-	start := 0
-	inQuotes := false
-	for i, r := range text {
-		switch {
-		case r == '"':
-			inQuotes = !inQuotes
-		case inQuotes:
-		case strings.ContainsRune("([<", r):
-			depth++
-		case strings.ContainsRune(")]>", r):
-			depth--
-		case r == ',' && depth == 0:
-			parts = append(parts, strings.TrimSpace(text[start:i]))
-			start = i + 1
-		}
+func (p ddlParser) setKey(o *wire.TableOptions, name string, columns []string) {
+	if o.PrimaryKey != nil {
+		p.fail(fault.Errorf(fault.InvalidArgument, "a table can have only one primary key").WithHint("for a composite key: PRIMARY KEY (%s, …)", joinNames(o.PrimaryKey)))
 	}
-	if last := strings.TrimSpace(text[start:]); last != "" || len(parts) > 0 {
-		parts = append(parts, last)
-	}
-	return parts
+	o.PrimaryKey = columns
+	o.PrimaryKeyName = name
 }
+
+// check parses the (condition) of a check constraint.
+func (p ddlParser) check(name string) wire.Check {
+	if p.err != nil {
+		return wire.Check{}
+	}
+	p.expect("(")
+	condition := p.expr().e
+	p.expect(")")
+	p.refuseAggregate(condition, "in CHECK")
+
+	if fault.IsCode(p.err, fault.Unsupported) {
+		p.err = fault.Errorf(fault.Unsupported, "in a CHECK constraint, %w", p.err).
+			WithHint("a check is a deterministic expression of the node's engine: comparisons, IN, BETWEEN, LIKE, arithmetic, CASE, and functions such as length")
+	}
+	return wire.Check{Name: name, Condition: condition}
+}
+
+// refuse fails if the next token is a keyword in hints, which has the alternative for each.
+func (p ddlParser) refuse(hints map[string]string) {
+	if hint := hints[upper(p.at(0).text)]; hint != "" && p.at(0).kind == word {
+		p.refuseWord(hint)
+	}
+}
+
+const (
+	noForeignKeys = "remove it: foreign keys are not enforced"
+	noIdentity    = "generate ids with DEFAULT uuid(), or compute the values in INSERT"
+	byTransform   = "list columns or transforms, and partitions are created as rows arrive: PARTITION BY (country, month(at), bucket(16, id))"
+	likeTable     = "copy the definition from SHOW CREATE TABLE t, or the table with CREATE TABLE u CLONE t"
+)
+
+// Unsupported clauses by their first keyword, with hints.
+var (
+	otherConstraints = map[string]string{
+		"UNIQUE":     "only a primary key enforces uniqueness: PRIMARY KEY (id)",
+		"EXCLUDE":    "the constraints are NOT NULL, CHECK and PRIMARY KEY",
+		"REFERENCES": noForeignKeys, "FOREIGN": noForeignKeys,
+		"GENERATED": noIdentity, "AS": noIdentity, "IDENTITY": noIdentity, "AUTO_INCREMENT": noIdentity, "AUTOINCREMENT": noIdentity,
+		"COLLATE":    "remove it: text is compared by its bytes; a query can use lower(…) or COLLATE",
+		"DEFERRABLE": "remove it: each statement checks its constraints",
+		"USING":      "remove it: values are converted without loss, and compressed by the table's profile",
+		"INCLUDE":    "remove it: an index finds rows with all their columns",
+		"LIKE":       likeTable,
+	}
+	partitionMethods  = map[string]string{"RANGE": byTransform, "LIST": byTransform, "HASH": byTransform}
+	otherTableClauses = map[string]string{
+		"PARTITION":  byTransform,
+		"LIKE":       likeTable,
+		"DEEP":       "a clone shares its source's segments: CREATE TABLE u CLONE t; to copy the rows: CREATE TABLE u AS SELECT * FROM t",
+		"INHERITS":   "combine tables in a view with UNION ALL",
+		"CLUSTER":    "SORTED BY (columns)",
+		"TABLESPACE": "choose disks by tier: WITH (tier = 'cold')",
+		"USING":      "remove it: all tables have one storage format",
+	}
+)

@@ -24,13 +24,15 @@ func (p *parser) tableName() string { return wire.JoinName(p.qualifiedName()) }
 
 // createView parses the rest of CREATE [OR REPLACE] VIEW [IF NOT EXISTS] name [(columns)] AS query.
 func (p *parser) createView() *Change {
-	v := &wire.CreateView{Replace: p.accept("OR", "REPLACE")}
-	p.expect("VIEW")
-	v.IfNotExists = p.accept("IF", "NOT", "EXISTS")
+	v := &wire.CreateView{}
+	v.Replace, v.IfNotExists = p.onExisting("VIEW")
 	in, name := p.qualifiedName()
 	v.Name = wire.JoinName(in, name)
 	if p.sees("(") {
 		v.Columns = p.names()
+	}
+	if p.sees("WITH") {
+		p.fail(unsupported("a view option").WithHint("remove the WITH list"))
 	}
 	p.expect("AS")
 	p.viewQuery(v)
@@ -61,38 +63,13 @@ func (p *parser) viewQuery(v *wire.CreateView) {
 	v.Dependencies = slices.Compact(v.Dependencies)
 }
 
-// dropView parses the rest of DROP VIEW [IF EXISTS] name.
-func (p *parser) dropView() *Change {
-	v := &wire.DropView{IfExists: p.accept("IF", "EXISTS")}
-	v.Name = p.tableName()
-	p.dependents()
-	p.finish()
-	return &Change{DropView: v}
-}
-
-// dependents parses and ignores CASCADE or RESTRICT in DROP TABLE and DROP VIEW, because a view may outlive its tables.
-func (p *parser) dependents() {
-	if !p.accept("CASCADE") {
-		p.accept("RESTRICT")
-	}
-}
-
-// renameView reads name RENAME TO name, after ALTER VIEW.
-func (p *parser) renameView() *wire.AlterTable {
-	in, name := p.qualifiedName()
-	a := &wire.AlterTable{Name: wire.JoinName(in, name)}
-	if !p.accept("RENAME", "TO") {
-		p.refuseWord("ALTER VIEW only supports RENAME; to change the query: CREATE OR REPLACE VIEW " + a.Name + " AS …")
-	}
-	a.RenameTo = wire.JoinName(in, p.name()) // it stays in its schema
-	p.finish()
-	return a
-}
-
 // createSchema parses the rest of CREATE SCHEMA [IF NOT EXISTS] name.
 func (p *parser) createSchema() *Change {
 	s := &wire.CreateSchema{IfNotExists: p.accept("IF", "NOT", "EXISTS")}
 	s.Name = p.name()
+	if p.sees("AUTHORIZATION") {
+		p.refuseWord("schemas have no owners; privileges come from the role of a token")
+	}
 	p.finish()
 	return &Change{CreateSchema: s}
 }
@@ -102,7 +79,9 @@ func (p *parser) dropSchema() *Change {
 	s := &wire.DropSchema{IfExists: p.accept("IF", "EXISTS")}
 	s.Name = p.name()
 	s.Cascade = p.accept("CASCADE")
-	p.accept("RESTRICT")
+	if !s.Cascade {
+		p.accept("RESTRICT")
+	}
 	p.finish()
 	return &Change{DropSchema: s}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Statement is a parsed statement. Exactly one of Query, Change, Setting and Refusal is set.
+// Statement is a parsed statement. Exactly one of Query, Change, Setting, Show and Refusal is set.
 type Statement struct {
 	Source wire.Statement // with numbered parameters, and the time zone's canonical name
 	Verb   string         // such as SELECT or DELETE
@@ -19,6 +19,7 @@ type Statement struct {
 	Query   *expr.Query // a query that the node's engine may be able to run
 	Change  *Change
 	Setting *Setting
+	Show    *Show
 	Refusal error // why the statement is not in the engine's grammar; tarn-sqld may still run it
 
 	Explain *syntax.Explain // not nil: Query or Refusal is that of the explained query
@@ -47,6 +48,9 @@ func ParseStatement(source wire.Statement) (*Statement, error) {
 	}
 	if p.sees("EXPLAIN") {
 		return p.explain(source)
+	}
+	if show := (ddlParser{p}).show(); show != nil {
+		return &Statement{Source: source, Verb: p.outline.Verb(), Show: show}, p.err
 	}
 	return p.statementOf(source)
 }

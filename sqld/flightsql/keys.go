@@ -1,25 +1,43 @@
 package flightsql
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql/schema_ref"
+	"github.com/tarnlake/tarn/client/wire"
 )
 
-// Keys are not reported. BI tools request them anyway and fail on an error, so these calls return empty results.
-
-// GetFlightInfoPrimaryKeys returns a ticket for an empty list of keys.
+// GetFlightInfoPrimaryKeys returns a ticket for a table's primary key.
 func (s *service) GetFlightInfoPrimaryKeys(_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
 	return s.info(schema_ref.PrimaryKeys, d, d.GetCmd()), nil
 }
 
-// DoGetPrimaryKeys returns no keys.
-func (s *service) DoGetPrimaryKeys(context.Context, flightsql.TableRef) (*arrow.Schema, <-chan flight.StreamChunk, error) {
-	return s.list(schema_ref.PrimaryKeys, nil)
+// DoGetPrimaryKeys lists the columns of a table's primary key. A table that does not exist has none.
+func (s *service) DoGetPrimaryKeys(ctx context.Context, ref flightsql.TableRef) (*arrow.Schema, <-chan flight.StreamChunk, error) {
+	all, _, release, err := s.listed(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer release()
+
+	var rows [][]any
+	for _, t := range all.Tables {
+		in, name := wire.SplitName(t.Name)
+		if !inCatalog(ref.Catalog) || name != ref.Table || ref.DBSchema != nil && wire.JoinName(*ref.DBSchema, name) != t.Name {
+			continue
+		}
+		for i, column := range t.Options.PrimaryKey {
+			rows = append(rows, []any{catalog, cmp.Or(in, defaultSchema), name, column, int32(i + 1), t.PrimaryKeyName()})
+		}
+	}
+	return s.list(schema_ref.PrimaryKeys, rows)
 }
+
+// Tables have no foreign keys. BI tools request them anyway and fail on an error, so these calls return empty results.
 
 // GetFlightInfoImportedKeys returns a ticket for an empty list of keys.
 func (s *service) GetFlightInfoImportedKeys(_ context.Context, _ flightsql.TableRef, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {

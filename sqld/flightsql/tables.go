@@ -158,7 +158,7 @@ func matches(pattern *string, name string) bool {
 	return regexp.MustCompile("(?s)^" + text + "$").MatchString(name)
 }
 
-// list returns a single-batch Flight SQL result with the given rows, whose values are strings, byte slices or int64.
+// list returns a single-batch Flight SQL result with the given rows, whose values are strings, byte slices or integers.
 func (s *service) list(columns *arrow.Schema, rows [][]any) (*arrow.Schema, <-chan flight.StreamChunk, error) {
 	b := array.NewRecordBuilder(s.Alloc, columns)
 	defer b.Release()
@@ -169,6 +169,8 @@ func (s *service) list(columns *arrow.Schema, rows [][]any) (*arrow.Schema, <-ch
 				b.Field(i).(*array.StringBuilder).Append(v)
 			case []byte:
 				b.Field(i).(*array.BinaryBuilder).Append(v)
+			case int32:
+				b.Field(i).(*array.Int32Builder).Append(v)
 			case int64:
 				b.Field(i).(*array.Int64Builder).Append(v)
 			}

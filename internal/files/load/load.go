@@ -48,6 +48,10 @@ type Options struct {
 	AllowMostlyRejected bool   // load a file even if most of its rows are rejected
 	RejectFile          string // CSV file to which rejected rows are appended; required with MaxRejects
 
+	// Constraints, if not nil, compiles a table's check constraints, so that violating rows count as rejected rows. Otherwise
+	// the node fails the load.
+	Constraints func(wire.TableInfo) (source.Check, error)
+
 	// The callbacks may be nil. They are never called concurrently.
 	OnRead   func(path string, src *source.Source) // an attempt to read a file starts; src is nil if the file is skipped
 	OnCommit func(Commit)                          // files were committed, now or by an earlier load
@@ -239,6 +243,15 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 	}
 	opts.Parts = source.PathParts(l.opts.Roots, path)
 	l.limitRejects(&opts, path)
+	if l.opts.Constraints != nil && l.opts.MaxRejects > 0 && l.opts.Mode != wire.ModeDelete && len(l.table.Options.Checks) > 0 {
+		table := l.table
+		table.Schema.Fields = l.want.Fields
+		var err error
+		opts.Check, err = l.opts.Constraints(table)
+		if err != nil {
+			return nil, err
+		}
+	}
 	return source.Open(ctx, path, opts)
 }
 

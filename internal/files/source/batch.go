@@ -4,33 +4,38 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/schema"
+	"time"
 )
 
 // batchBuilder collects parsed rows into an Arrow batch. A rejected row is added as well, and removed when the batch is
 // finished, because Arrow's builders cannot remove values.
 type batchBuilder struct {
 	schema   *arrow.Schema
+	fields   []schema.Field
+	now      time.Time // for defaults
 	builders []array.Builder
+	omitted  [][]int32 // by column: the rows that get its default
 	rows     int
 	bad      []int // rows to remove, in ascending order
 }
 
 func newBatchBuilder(s *schema.Schema) *batchBuilder {
-	b := &batchBuilder{schema: s.Arrow()}
+	b := &batchBuilder{schema: s.Arrow(), fields: s.Fields, now: time.Now().UTC(), omitted: make([][]int32, len(s.Fields))}
 	for _, f := range s.Fields {
 		b.builders = append(b.builders, array.NewBuilder(mem, f.Type))
 	}
 	return b
 }
 
-// finish returns the collected batch without the rejected rows, and begins a new batch. Columns without any value are null.
+// finish returns the collected batch without the rejected rows, and begins a new batch. Columns without any value get their default.
 func (b *batchBuilder) finish() (arrow.RecordBatch, error) {
 	cols := make([]arrow.Array, len(b.builders))
 	for i, builder := range b.builders {
-		if builder.Len() == 0 {
-			builder.AppendNulls(b.rows)
+		var err error
+		cols[i], err = b.column(i)
+		if err != nil {
+			return nil, err
 		}
-		cols[i] = builder.NewArray()
 		b.reserve(builder, cols[i])
 	}
 	good := b.rows - len(b.bad)
@@ -46,6 +51,44 @@ func (b *batchBuilder) finish() (arrow.RecordBatch, error) {
 	b.rows = 0
 	b.bad = b.bad[:0]
 	return array.NewRecordBatch(b.schema, cols, int64(good)), nil
+}
+
+// omit gives column i its default in the current row.
+func (b *batchBuilder) omit(i int) {
+	b.builders[i].AppendNull()
+	if b.fields[i].HasDefault() {
+		b.omitted[i] = append(b.omitted[i], int32(b.rows))
+	}
+}
+
+// column returns the collected values of column i, with its default where they were omitted.
+func (b *batchBuilder) column(i int) (arrow.Array, error) {
+	values := b.builders[i].NewArray()
+	omitted := b.omitted[i]
+	b.omitted[i] = nil
+	switch {
+	case values.Len() == 0:
+		return b.fields[i].Defaults(mem, b.rows, b.now)
+	case len(omitted) == 0:
+		return values, nil
+	}
+
+	defaults, err := b.fields[i].Defaults(mem, len(omitted), b.now)
+	if err != nil {
+		return nil, err
+	}
+	both, err := array.Concatenate([]arrow.Array{values, defaults}, mem)
+	if err != nil {
+		return nil, err
+	}
+	from := make([]int32, b.rows)
+	for row := range from {
+		from[row] = int32(row)
+	}
+	for n, row := range omitted {
+		from[row] = int32(b.rows + n)
+	}
+	return schema.Take(mem, both, from)
 }
 
 // reserve allocates memory for the next batch, which is probably as large as the last one.

@@ -2,6 +2,7 @@ package source
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -15,12 +16,13 @@ type conformer struct {
 	name    string
 	mem     *wire.Budget
 	schema  *arrow.Schema
+	now     time.Time   // for defaults
 	columns []conformed // by field of the schema
 }
 
 type conformed struct {
 	field schema.Field
-	from  int // column of the file, or -1: null
+	from  int // column of the file, or -1: the default
 	cast  caster
 }
 
@@ -45,7 +47,7 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error)
 	if err != nil {
 		return nil, err
 	}
-	c := &conformer{name: s.name, mem: wire.NewBudget(wire.MaxBatchMemory), schema: target.Arrow()}
+	c := &conformer{name: s.name, mem: wire.NewBudget(wire.MaxBatchMemory), schema: target.Arrow(), now: time.Now().UTC()}
 	for _, f := range target.Fields {
 		c.columns = append(c.columns, conformed{field: f, from: -1})
 	}
@@ -196,7 +198,7 @@ func (c *conformer) conform(batch arrow.RecordBatch, firstRow int64) (arrow.Reco
 
 func (c *conformer) column(col conformed, batch arrow.RecordBatch) (arrow.Array, error) {
 	if col.from < 0 {
-		return array.MakeArrayOfNull(c.mem, col.field.Type, int(batch.NumRows())), nil
+		return col.field.Defaults(c.mem, int(batch.NumRows()), c.now)
 	}
 	a, err := schema.Canonicalize(c.mem, batch.Column(col.from))
 	if err != nil {

@@ -25,7 +25,7 @@ type csvReader struct {
 
 	plain    stretch
 	misfits  []misfitCell // of plain
-	oneByOne bool         // for tests: disables the fast path for plain rows
+	oneByOne bool         // disables the fast path for plain rows, which records no lines
 }
 
 // csvColumn parses one CSV column's cells and appends them to the Arrow batch.
@@ -66,7 +66,7 @@ func (s *Source) startCSV(format string, opts Options) error {
 	if err != nil {
 		return err
 	}
-	r := &csvReader{batch: newBatchBuilder(target), maxRows: opts.BatchRows, rejects: s.rejects}
+	r := &csvReader{batch: newBatchBuilder(target), maxRows: opts.BatchRows, rejects: s.rejects, oneByOne: opts.Check != nil}
 	r.columns, err = s.csvColumns(names, target, r.batch, opts, d)
 	if err != nil {
 		return s.calledInFile(err)
@@ -221,7 +221,7 @@ func refuseExtra(text []byte) error {
 }
 
 // matchColumns returns the target schema's field index for each file column, matched by name, or by position if byName is
-// false. Fields that the file lacks must be nullable.
+// false. Fields that the file lacks must be nullable or have a default.
 func matchColumns(file string, names []string, target *schema.Schema, byName bool) ([]int, error) {
 	if !byName && len(names) != len(target.Fields) {
 		return nil, fault.Errorf(fault.SchemaMismatch, "%s: has %d columns and no header; the table has %d", file, len(names), len(target.Fields)).
@@ -245,7 +245,7 @@ func matchColumns(file string, names []string, target *schema.Schema, byName boo
 		filled[p] = true
 	}
 	for p, f := range target.Fields {
-		if !filled[p] && !f.Nullable {
+		if !filled[p] && !f.Nullable && !f.HasDefault() {
 			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is missing, and may not be null", file, f.Name)
 		}
 	}
@@ -317,6 +317,7 @@ func (r *csvReader) row(fields []field) error {
 	}
 	r.batch.rows++
 	if bad == nil {
+		r.rejects.accept(r.split.start, r.split.raw)
 		return nil
 	}
 	r.batch.bad = append(r.batch.bad, r.batch.rows-1)

@@ -458,6 +458,7 @@ func (r *jsonReader) row() error {
 	column, err := r.fill(&r.scan.v)
 	r.batch.rows++
 	if err == nil {
+		r.rejects.accept(r.scan.start, r.scan.raw)
 		return nil
 	}
 	r.batch.bad = append(r.batch.bad, r.batch.rows-1)
@@ -493,17 +494,16 @@ const keyTwice = "appears twice"
 
 func (r *jsonReader) cell(v *value, i int, add jsonAppender) error {
 	missing := r.byKey != nil && r.at[i] == 0
-	if missing {
+	switch {
+	case missing:
+		r.batch.omit(i)
+	case v.nodes[r.at[i]].kind == nodeNull:
 		r.batch.builders[i].AppendNull()
+	default:
+		return add(v, r.at[i])
 	}
-	if missing || v.nodes[r.at[i]].kind == nodeNull {
-		if !missing {
-			r.batch.builders[i].AppendNull()
-		}
-		if !r.fields[i].Nullable {
-			return errNull
-		}
-		return nil
+	if !r.fields[i].Nullable && !(missing && r.fields[i].HasDefault()) {
+		return errNull
 	}
-	return add(v, r.at[i])
+	return nil
 }

@@ -43,7 +43,7 @@ type Options struct {
 	Format string
 
 	// Want is the target schema. Columns are matched by name; case matters only if several names match. Text is parsed as the
-	// target types, and columns that the file lacks are null. Extra columns in the file are an error. nil: the file's own
+	// target types, and columns that the file lacks get their default. Extra columns in the file are an error. nil: the file's own
 	// schema, stored or inferred.
 	Want *schema.Schema
 
@@ -67,6 +67,9 @@ type Options struct {
 	// OnReject, if not nil, receives each rejected row, including the row that exceeds MaxRejects. It is called by the
 	// goroutine that reads the batches.
 	OnReject func(Reject)
+
+	// Check, if not nil, finds rows that are rejected although they fit Want, such as rows that violate a constraint.
+	Check Check
 
 	// Hash enables Source.Hash.
 	Hash bool
@@ -167,7 +170,7 @@ func open(ctx context.Context, in *input, path string, opts Options) (*Source, e
 	if opts.Hash {
 		in.raw.sum = xxh3.New()
 	}
-	s.rejects = &rejects{name: opts.Name, max: opts.MaxRejects, on: opts.OnReject}
+	s.rejects = &rejects{name: opts.Name, max: opts.MaxRejects, on: opts.OnReject, check: opts.Check}
 	if opts.BatchRows <= 0 {
 		opts.BatchRows = batchRows
 	}
@@ -281,6 +284,9 @@ func (s *Source) next() (batch arrow.RecordBatch, err error) {
 	err = guard(s.name, func() (err error) {
 		for err == nil && (batch == nil || batch.NumRows() == 0) {
 			batch, err = s.rows.next()
+			if err == nil {
+				batch, err = s.rejects.filter(batch)
+			}
 		}
 		return err
 	})
@@ -345,6 +351,10 @@ type rejects struct {
 	max  int64
 	on   func(Reject)
 	n    atomic.Int64
+
+	check    Check
+	accepted []Reject // for check: the lines and texts of the current batch's rows
+	checked  int64    // rows in earlier batches
 }
 
 func (r *rejects) add(x Reject) error {

@@ -1,0 +1,79 @@
+package statement
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// drop runs DROP TABLE or DROP VIEW. Several objects are dropped in one transaction.
+func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
+	dependents, err := n.dependents(ctx, d)
+	switch {
+	case err != nil:
+		return err
+	case d.Restrict && len(dependents) > 0:
+		return fault.Errorf(fault.InvalidArgument, "%s cannot be dropped with RESTRICT, because view %q depends on it", strings.Join(d.Names, ", "), dependents[0]).
+			WithHint("CASCADE drops dependent views, too")
+	case len(d.Names)+len(dependents) == 1:
+		return n.dropAll(ctx, d)
+	}
+
+	return n.Atomically(ctx, func(ctx context.Context) error {
+		if err := n.dropAll(ctx, d); err != nil {
+			return err
+		}
+		return n.dropAll(ctx, &sql.Drop{Names: dependents, View: true, IfExists: true})
+	})
+}
+
+// dependents returns the views that read a dropped object, directly or indirectly, if the statement has CASCADE or RESTRICT.
+func (n *Node) dependents(ctx context.Context, d *sql.Drop) (views []string, err error) {
+	if !d.Cascade && !d.Restrict {
+		return nil, nil
+	}
+	state, err := n.Ingester.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	gone := slices.DeleteFunc(slices.Clone(d.Names), func(name string) bool {
+		_, isView := access.View(ctx, state, name)
+		_, missing := state.Table(name)
+		return !isView && missing != nil
+	})
+	named := len(gone)
+	all := access.Views(ctx, state)
+	for i := 0; i < len(gone); i++ {
+		for _, v := range all {
+			reads := slices.ContainsFunc(v.Dependencies, func(name string) bool { return strings.EqualFold(name, gone[i]) })
+			if reads && !slices.Contains(gone, v.Name) {
+				gone = append(gone, v.Name)
+			}
+		}
+	}
+	return gone[named:], nil
+}
+
+func (n *Node) dropAll(ctx context.Context, d *sql.Drop) error {
+	for _, name := range d.Names {
+		err := access.Authorize(ctx, name, access.Alter)
+		switch {
+		case err != nil:
+		case d.View:
+			_, err = n.Propose(ctx, catalog.Command{Change: &catalog.DropView{Name: name, IfExists: d.IfExists}})
+		default:
+			_, err = n.Drop(ctx, wire.DropTable{Name: name})
+		}
+		if err != nil && !(d.IfExists && fault.IsCode(err, fault.TableNotFound)) {
+			return err
+		}
+	}
+	return nil
+}

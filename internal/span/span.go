@@ -1,0 +1,38 @@
+// Package span reads and writes durations as flags and table options spell them: 20ms, 2h or 7d.
+package span
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/fault"
+)
+
+const day = 24 * time.Hour
+
+// Parse reads a positive duration in Go's syntax, or in whole days.
+func Parse(text string) (time.Duration, error) {
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		if n, err := strconv.Atoi(days); err == nil && n > 0 && n < 100_000 {
+			return time.Duration(n) * day, nil
+		}
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d <= 0 {
+		return 0, fault.Errorf(fault.InvalidArgument, "%q is not a duration", text).WithHint("use 20ms, 5s, 2h or 7d, at most 99999d")
+	}
+	return d, nil
+}
+
+// Text formats a duration for Parse, whole days as in 7d. Zero becomes "".
+func Text(d time.Duration) string {
+	switch {
+	case d == 0:
+		return ""
+	case d%day == 0:
+		return fmt.Sprintf("%dd", d/day)
+	}
+	return d.String()
+}

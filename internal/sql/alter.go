@@ -1,0 +1,214 @@
+package sql
+
+import (
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Alter is ALTER TABLE, ALTER VIEW or COMMENT ON. Its actions take effect together or not at all.
+type Alter struct {
+	Name     string
+	View     bool // the statement names a view
+	IfExists bool
+	Actions  []Action
+}
+
+// Action is one item of ALTER TABLE, such as ADD COLUMN price INT CHECK (price > 0).
+type Action struct {
+	Changes  []wire.AlterTable // without Name; a new column's constraints follow it
+	Optional bool              // IF EXISTS or IF NOT EXISTS, for the object of the first change
+	AddsKey  bool              // it must not replace a primary key
+}
+
+func actionOf(change wire.AlterTable) Action { return Action{Changes: []wire.AlterTable{change}} }
+
+// alterTable parses the rest of ALTER TABLE [IF EXISTS] [ONLY] name action, ….
+func (p ddlParser) alterTable() *Alter {
+	a := &Alter{IfExists: p.accept("IF", "EXISTS")}
+	p.accept("ONLY") // tables have no children
+	in, name := p.qualifiedName()
+	a.Name = wire.JoinName(in, name)
+	if !p.rename(a, in, name) {
+		for more := true; more; more = p.accept(",") {
+			a.Actions = append(a.Actions, p.action())
+		}
+	}
+	p.finish()
+	return a
+}
+
+// alterView parses the rest of ALTER VIEW [IF EXISTS] name {RENAME TO name | SET SCHEMA name}.
+func (p ddlParser) alterView() *Alter {
+	a := &Alter{View: true, IfExists: p.accept("IF", "EXISTS")}
+	in, name := p.qualifiedName()
+	a.Name = wire.JoinName(in, name)
+	if !p.rename(a, in, name) {
+		p.refuseWord("ALTER VIEW only supports RENAME TO and SET SCHEMA; to change the query: CREATE OR REPLACE VIEW " + a.Name + " AS …")
+	}
+	p.finish()
+	return a
+}
+
+// rename parses RENAME TO name or SET SCHEMA name, and reports whether it found either.
+func (p ddlParser) rename(a *Alter, in, name string) bool {
+	switch {
+	case p.accept("RENAME", "TO"):
+		name = p.name()
+	case p.accept("SET", "SCHEMA"):
+		in = p.name()
+	default:
+		return false
+	}
+	a.Actions = []Action{actionOf(wire.AlterTable{RenameTo: wire.JoinName(in, name)})}
+	return true
+}
+
+func (p ddlParser) action() Action {
+	switch {
+	case p.accept("ADD"):
+		return p.add()
+	case p.accept("DROP"):
+		return p.drop()
+	case p.accept("ALTER"):
+		p.accept("COLUMN")
+		return actionOf(p.alterColumn(p.name()))
+	case p.sees("RENAME", "CONSTRAINT"):
+		p.fail(unsupported("RENAME CONSTRAINT").WithHint("drop it and add it again: ALTER TABLE t DROP CONSTRAINT a, ADD CONSTRAINT b …"))
+	case p.accept("RENAME"):
+		p.accept("COLUMN")
+		r := &wire.Rename{From: p.name()}
+		p.expect("TO")
+		r.To = p.name()
+		return actionOf(wire.AlterTable{Rename: r})
+	case p.sees("SET", "(") || p.sees("RESET", "("):
+		return actionOf(wire.AlterTable{Options: p.alterOptions()})
+	case p.sees("SET") || p.sees("RESET"):
+		p.next()
+		fallthrough
+	default:
+		p.refuseAction("ALTER TABLE supports ADD, DROP, ALTER COLUMN, RENAME, SET (option = value) and RESET (option)")
+	}
+	return Action{}
+}
+
+// refuseAction rejects an unknown keyword as unsupported, and any other token as a syntax error.
+func (p ddlParser) refuseAction(hint string) {
+	if p.at(0).kind == word {
+		p.refuseWord(hint)
+	}
+	p.syntaxError()
+}
+
+// add parses a table constraint or [COLUMN] [IF NOT EXISTS] column, after ADD.
+func (p ddlParser) add() (a Action) {
+	var o wire.TableOptions
+	if p.seesTableConstraint() {
+		p.tableConstraint(&o)
+	} else {
+		p.accept("COLUMN")
+		a.Optional = p.accept("IF", "NOT", "EXISTS")
+		a.Changes = append(a.Changes, wire.AlterTable{Add: new(p.columnDefinition(&o))})
+	}
+
+	for _, c := range o.Checks {
+		a.Changes = append(a.Changes, wire.AlterTable{AddCheck: &c})
+	}
+	if o.PrimaryKey != nil {
+		a.AddsKey = true
+		a.Changes = append(a.Changes, wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: o.PrimaryKey, PrimaryKeyName: o.PrimaryKeyName}})
+	}
+	return a
+}
+
+// drop parses {CONSTRAINT | [COLUMN]} [IF EXISTS] name, after DROP.
+func (p ddlParser) drop() Action {
+	var change wire.AlterTable
+	name := &change.Drop
+	if p.accept("CONSTRAINT") {
+		name = &change.DropConstraint
+	} else {
+		p.accept("COLUMN")
+	}
+	optional := p.accept("IF", "EXISTS")
+	*name = p.name()
+	if !p.accept("CASCADE") { // as in PostgreSQL, a column's checks are dropped with it either way
+		p.accept("RESTRICT")
+	}
+	return Action{Changes: []wire.AlterTable{change}, Optional: optional}
+}
+
+// alterColumn parses what follows ALTER COLUMN name.
+func (p ddlParser) alterColumn(name string) wire.AlterTable {
+	c := &wire.AlterColumn{Name: name}
+	switch {
+	case p.accept("SET", "DATA", "TYPE") || p.accept("SET", "TYPE") || p.accept("TYPE"):
+		return wire.AlterTable{Widen: p.newType(name)}
+	case p.accept("SET", "DEFAULT"):
+		c.Default = new(p.columnDefault())
+	case p.accept("DROP", "DEFAULT"):
+		c.Default = &schema.Default{}
+	case p.accept("SET", "NOT", "NULL"):
+		c.Nullable = new(false)
+	case p.accept("DROP", "NOT", "NULL"):
+		c.Nullable = new(true)
+	default:
+		_ = p.accept("SET") || p.accept("DROP") || p.accept("ADD")
+		p.refuseAction("ALTER COLUMN supports TYPE, SET DEFAULT, DROP DEFAULT, SET NOT NULL and DROP NOT NULL")
+	}
+	return wire.AlterTable{Column: c}
+}
+
+// newType parses a column's new type. The only USING clause is the one that ORMs write: the column, cast to that type.
+func (p ddlParser) newType(column string) *wire.Widen {
+	to := p.columnType()
+	if p.err != nil {
+		return nil
+	}
+	w := &wire.Widen{Column: column, Type: schema.TypeText(to)}
+	if p.sees("USING") && p.at(1).text == column && p.at(2).is("::") {
+		p.pos += 3
+		if cast := p.columnType(); p.err == nil && schema.TypeText(cast) != w.Type {
+			p.fail(unsupported("USING with a cast to another type").WithHint("%s", otherConstraints["USING"]))
+		}
+	}
+	p.refuse(otherConstraints)
+	return w
+}
+
+// comment parses the rest of COMMENT ON {TABLE | VIEW | COLUMN} name IS {'text' | NULL}.
+func (p ddlParser) comment() *Alter {
+	p.expect("ON")
+	a := &Alter{View: p.sees("VIEW")}
+	text := new(string)
+	change := wire.AlterTable{Comment: text}
+	switch {
+	case p.accept("TABLE") || p.accept("VIEW"):
+		a.Name = p.tableName()
+	case p.accept("COLUMN"):
+		change = wire.AlterTable{Column: &wire.AlterColumn{Comment: text}}
+		a.Name, change.Column.Name = p.tableColumn()
+	default:
+		p.fail(unsupported("COMMENT ON " + upper(p.at(0).text)).WithHint("tables, views and table columns can have comments"))
+	}
+
+	p.expect("IS")
+	if !p.accept("NULL") {
+		*text = p.stringLiteral()
+	}
+	p.finish()
+	a.Actions = []Action{actionOf(change)}
+	return a
+}
+
+// tableColumn parses [schema.]table.column.
+func (p ddlParser) tableColumn() (table, column string) {
+	first, second := p.qualifiedName()
+	switch {
+	case first == "":
+		p.fail(fault.Errorf(fault.InvalidArgument, "column %q has no table", second).WithHint("COMMENT ON COLUMN table.column IS 'text'"))
+	case p.accept("."):
+		return wire.JoinName(first, second), p.next().text
+	}
+	return first, second
+}

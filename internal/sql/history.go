@@ -1,0 +1,74 @@
+package sql
+
+import (
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// Clone is CREATE TABLE … CLONE.
+type Clone struct {
+	wire.CloneTable
+	IfNotExists bool
+}
+
+// clone parses source [version], after CREATE TABLE name CLONE.
+func (p ddlParser) clone(t wire.CreateTable) *Clone {
+	if t.Replace {
+		p.fail(unsupported("OR REPLACE with CLONE").WithHint("DROP TABLE IF EXISTS %s, and then clone", expr.Col(t.Name)))
+	}
+	c := &Clone{CloneTable: wire.CloneTable{Name: p.tableName(), As: t.Name}, IfNotExists: t.IfNotExists}
+	switch {
+	case p.accept("AT", "("):
+		c.At = p.pointInTime("=>")
+		p.expect(")")
+	case p.accept("AS", "OF") || p.sees("VERSION") || p.sees("TIMESTAMP"):
+		c.At = p.pointInTime("AS", "OF")
+	}
+	p.finish()
+	return c
+}
+
+// restore parses the rest of RESTORE [TABLE] name [TO] {VERSION | TIMESTAMP} [AS OF] value.
+func (p ddlParser) restore() *wire.RollbackTable {
+	p.accept("TABLE")
+	r := &wire.RollbackTable{Name: p.tableName()}
+	p.accept("TO")
+	r.To = p.pointInTime("AS", "OF")
+	p.finish()
+	return r
+}
+
+// undrop parses the rest of UNDROP TABLE name [AS name].
+func (p ddlParser) undrop() *wire.UndropTable {
+	if !p.accept("TABLE") {
+		p.fail(unsupported("UNDROP " + upper(p.at(0).text)).WithHint("only tables can be restored: UNDROP TABLE t"))
+	}
+	u := &wire.UndropTable{Name: p.tableName()}
+	if p.accept("AS") {
+		u.As = p.tableName()
+	}
+	p.finish()
+	return u
+}
+
+// pointInTime parses VERSION n or TIMESTAMP 'time'. The tokens of link may precede the value.
+func (p ddlParser) pointInTime(link ...string) (at expr.At) {
+	unit := p.next()
+	p.accept(link...)
+	_ = p.accept("TIMESTAMP") || p.accept("TIMESTAMPTZ")
+
+	var err error
+	switch value := p.next(); {
+	case unit.is("VERSION") && value.kind == number:
+		at.Version, err = positive(value.text, "VERSION")
+	case unit.is("TIMESTAMP") && value.kind == str:
+		at.Time, err = ParseTime(value.text)
+	default:
+		err = fault.Errorf(fault.InvalidArgument, "expected VERSION 42 or TIMESTAMP '2006-01-02 15:04:05'").WithHint("DESCRIBE HISTORY t lists the versions")
+	}
+	if err != nil {
+		p.fail(err)
+	}
+	return at
+}

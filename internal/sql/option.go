@@ -1,0 +1,148 @@
+package sql
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
+)
+
+// OptionNames lists the table options that can be altered.
+var OptionNames = []string{
+	"flush_interval", "retain_versions", "retain_for", "profile", "tier", "scheme", "storage_policy", "lookup", "text", "primary_key", "sequence_by",
+}
+
+// optionOf returns a pointer to the field of o for a name in OptionNames, or nil.
+func optionOf(o *wire.TableOptions, name string) any {
+	return map[string]any{
+		"flush_interval": &o.FlushInterval, "retain_versions": &o.RetainVersions, "retain_for": &o.RetainFor,
+		"profile": &o.Profile, "tier": &o.Tier, "scheme": &o.Scheme, "storage_policy": &o.StoragePolicy,
+		"lookup": &o.Lookup, "text": &o.Text, "primary_key": &o.PrimaryKey, "sequence_by": &o.SequenceBy,
+	}[name]
+}
+
+// SetOption sets a table option from text, for wire.AlterTable. An empty value resets it. The name may have - for _.
+func SetOption(o *wire.TableOptions, name, value string) (err error) {
+	key := strings.ReplaceAll(strings.ToLower(name), "-", "_")
+	value = cmp.Or(value, optionText(wire.DefaultTableOptions(), key))
+
+	switch field := optionOf(o, key).(type) {
+	case *time.Duration:
+		*field, err = span.Parse(value)
+	case *int64:
+		*field, err = strconv.ParseInt(value, 10, 64)
+		if err != nil || *field < 1 {
+			return fault.Errorf(fault.InvalidArgument, "%s is %q; it must be 1 or more", name, value)
+		}
+	case *string:
+		*field = cmp.Or(value, wire.Auto)
+	case *[]string:
+		*field = append([]string{}, SplitList(value)...)
+	default:
+		return fault.Errorf(fault.InvalidArgument, "unknown table option %q%s", name, fault.DidYouMean(key, OptionNames)).
+			WithHint("the options are %s; a new table also takes partition_by and sort_by", strings.Join(OptionNames, ", "))
+	}
+	return err
+}
+
+// optionText returns an option's value as SetOption reads it, or "" if it is not set.
+func optionText(o wire.TableOptions, name string) string {
+	switch field := optionOf(&o, name).(type) {
+	case *time.Duration:
+		return span.Text(*field)
+	case *int64:
+		return strconv.FormatInt(*field, 10)
+	case *string:
+		return *field
+	case *[]string:
+		return joinNames(*field)
+	}
+	return ""
+}
+
+// options parses (name = value, …), or (name, …) without values, and calls set for each.
+func (p ddlParser) options(withValues bool, set func(name, value string) error) {
+	p.expect("(")
+	for more := true; more; more = p.accept(",") {
+		name := strings.ToLower(p.next().text)
+		value := ""
+		if withValues {
+			p.expect("=")
+			value = p.optionValue()
+		}
+		if p.err != nil {
+			return
+		}
+		if err := set(name, value); err != nil {
+			p.fail(err)
+		}
+	}
+	p.expect(")")
+}
+
+func (p ddlParser) optionValue() string {
+	t := p.next()
+	if t.kind != str && t.kind != number && !t.isName() || !p.sees(",") && !p.sees(")") {
+		p.fail(errorAt(p.text, t.start, t.end, "an option value must be a string in single quotes, as in sort_by = 'id'"))
+	}
+	return t.text
+}
+
+// createOptions parses the list after CREATE TABLE … WITH.
+func (p ddlParser) createOptions(t *wire.CreateTable) {
+	p.options(true, func(name, value string) error {
+		switch {
+		case name == "partition_by":
+			p.setOnce(name, &t.PartitionBy, SplitList(value))
+		case name == "sort_by":
+			p.setOnce(name, &t.SortBy, SplitList(value))
+		case name == "primary_key":
+			p.setKey(&t.Options, "", SplitList(value))
+		case value != "" || optionOf(&t.Options, name) == nil:
+			return SetOption(&t.Options, name, value)
+		}
+		return nil
+	})
+}
+
+// alterOptions parses SET (name = value, …) or RESET (name, …).
+func (p ddlParser) alterOptions() *wire.TableOptions {
+	o := &wire.TableOptions{}
+	p.options(p.next().is("SET"), func(name, value string) error {
+		if name == "partition_by" || name == "sort_by" {
+			return fault.Errorf(fault.Unsupported, "%s cannot be altered", name).WithHint("CREATE OR REPLACE TABLE t PARTITION BY (…) SORTED BY (…) AS SELECT * FROM t")
+		}
+		return SetOption(o, name, value)
+	})
+	return o
+}
+
+// SplitList splits text at commas outside of brackets and quotes: "a, bucket(16, id)" has two parts.
+func SplitList(text string) []string {
+	var parts []string
+	depth := 0
+	start := 0
+	inQuotes := false
+	for i, r := range text {
+		switch {
+		case r == '"':
+			inQuotes = !inQuotes
+		case inQuotes:
+		case strings.ContainsRune("([<", r):
+			depth++
+		case strings.ContainsRune(")]>", r):
+			depth--
+		case r == ',' && depth == 0:
+			parts = append(parts, strings.TrimSpace(text[start:i]))
+			start = i + 1
+		}
+	}
+	if last := strings.TrimSpace(text[start:]); last != "" || len(parts) > 0 {
+		parts = append(parts, last)
+	}
+	return parts
+}

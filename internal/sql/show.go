@@ -1,0 +1,191 @@
+package sql
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Show is a statement that the node answers from its catalog.
+type Show struct {
+	Kind  ShowKind
+	Name  string
+	Limit int64 // of the versions in a history
+}
+
+// ShowKind is the information that a Show requests.
+type ShowKind uint8
+
+// The kinds of Show.
+const (
+	ShowCreate  ShowKind = iota // SHOW CREATE {TABLE | VIEW} name
+	ShowHistory                 // {DESCRIBE | SHOW} HISTORY name [LIMIT n]
+	ShowColumns                 // DESCRIBE name; DuckDB describes everything other than tables
+)
+
+// show parses a Show. For other statements it returns nil and consumes nothing.
+func (p ddlParser) show() *Show {
+	s := &Show{Limit: math.MaxInt64}
+	describes := p.sees("DESCRIBE") || p.sees("DESC")
+	switch {
+	case p.accept("SHOW", "CREATE"):
+		if !p.accept("TABLE") && !p.accept("VIEW") {
+			p.fail(unsupported("SHOW CREATE " + upper(p.at(0).text)).WithHint("SHOW CREATE TABLE t, or SHOW CREATE VIEW v"))
+		}
+		s.Name = p.tableName()
+	case (describes || p.sees("SHOW")) && p.at(1).is("HISTORY") && p.at(2).isName():
+		p.pos += 2
+		s.Kind = ShowHistory
+		s.Name = p.tableName()
+		s.Limit = p.historyLimit()
+	case describes:
+		return p.describe()
+	default:
+		return nil
+	}
+	p.finish()
+	return s
+}
+
+func (p ddlParser) historyLimit() int64 {
+	if !p.accept("LIMIT") {
+		return math.MaxInt64
+	}
+	n, err := positive(p.next().text, "LIMIT")
+	if err != nil {
+		p.fail(err)
+	}
+	return n
+}
+
+// describe parses DESCRIBE [TABLE] name, or returns nil if the statement describes anything else, such as a query.
+func (p ddlParser) describe() *Show {
+	attempt := *p.parser
+	attempt.next()
+	attempt.accept("TABLE")
+	s := &Show{Kind: ShowColumns, Name: attempt.tableName()}
+	attempt.finish()
+	if attempt.err != nil {
+		return nil
+	}
+	return s
+}
+
+// FormatCreate returns the SQL that creates an empty table or a view with the same definition.
+func FormatCreate(info wire.TableInfo) string {
+	name := formatTableName(info.Name)
+	if info.View != nil {
+		return formatView(name, info.View)
+	}
+
+	s := info.Schema.Schema()
+	text := fmt.Sprintf("CREATE TABLE %s (\n  %s\n)", name, strings.Join(formatElements(info), ",\n  "))
+	if len(info.PartitionBy) > 0 {
+		text += "\nPARTITION BY (" + join(info.PartitionBy, func(t schema.Transform) string { return formatTransform(s, t) }) + ")"
+	}
+	if len(info.SortBy) > 0 {
+		text += "\nSORTED BY (" + join(info.SortBy, func(k schema.SortKey) string { return formatSortKey(s, k) }) + ")"
+	}
+	if info.Options.Comment != "" {
+		text += "\nCOMMENT " + expr.Str(info.Options.Comment).String()
+	}
+	if options := formatOptions(info.Options); options != "" {
+		text += "\nWITH (" + options + ")"
+	}
+	return text + ";"
+}
+
+func formatView(name string, v *wire.View) string {
+	text := "CREATE VIEW " + name
+	if v.Columns != nil {
+		text += " (" + joinNames(v.Columns) + ")"
+	}
+	text += " AS " + v.Query
+	if v.Comment != "" {
+		text += fmt.Sprintf(";\nCOMMENT ON VIEW %s IS %s", name, expr.Str(v.Comment))
+	}
+	return text + ";"
+}
+
+// formatElements returns a table's columns and constraints.
+func formatElements(info wire.TableInfo) (elements []string) {
+	for _, f := range info.Schema.Fields {
+		elements = append(elements, formatColumn(f))
+	}
+	if o := info.Options; o.PrimaryKeyName != "" {
+		elements = append(elements, fmt.Sprintf("CONSTRAINT %s PRIMARY KEY (%s)", formatName(o.PrimaryKeyName), joinNames(o.PrimaryKey)))
+	} else if len(o.PrimaryKey) > 0 {
+		elements = append(elements, fmt.Sprintf("PRIMARY KEY (%s)", joinNames(o.PrimaryKey)))
+	}
+	for _, c := range info.Options.Checks {
+		elements = append(elements, fmt.Sprintf("CONSTRAINT %s CHECK (%s)", formatName(c.Name), FormatExpr(c.Condition)))
+	}
+	return elements
+}
+
+func formatColumn(f schema.Field) string {
+	text := formatName(f.Name) + " " + schema.TypeText(f.Type)
+	if !f.Nullable {
+		text += " NOT NULL"
+	}
+	if f.HasDefault() {
+		text += " DEFAULT " + f.Default.SQL
+	}
+	if f.Doc != "" {
+		text += " COMMENT " + expr.Str(f.Doc).String()
+	}
+	return text
+}
+
+func formatTransform(s *schema.Schema, t schema.Transform) string {
+	column := formatName(s.Fields[s.ByID(t.FieldID)].Name)
+	switch {
+	case t.Kind == schema.Identity:
+		return column
+	case t.N > 0:
+		column = strconv.FormatInt(t.N, 10) + ", " + column
+	}
+	return string(t.Kind) + "(" + column + ")"
+}
+
+func formatSortKey(s *schema.Schema, k schema.SortKey) string {
+	column := formatName(s.Fields[s.ByID(k.FieldID)].Name)
+	if k.Desc {
+		return column + " DESC"
+	}
+	return column
+}
+
+// formatOptions returns the options that differ from their defaults, except the primary key.
+func formatOptions(o wire.TableOptions) string {
+	var options []string
+	for _, name := range OptionNames {
+		if value := optionText(o, name); name != "primary_key" && value != optionText(wire.DefaultTableOptions(), name) {
+			options = append(options, name+" = "+expr.Str(value).String())
+		}
+	}
+	return strings.Join(options, ", ")
+}
+
+func formatTableName(name string) string {
+	in, table := wire.SplitName(name)
+	if in == "" {
+		return formatName(table)
+	}
+	return formatName(in) + "." + formatName(table)
+}
+
+// formatName quotes a name if necessary.
+func formatName(name string) string {
+	if constraints[upper(name)] {
+		return quote(name)
+	}
+	return expr.Col(name).String()
+}
+
+func joinNames(names []string) string { return join(names, formatName) }
