@@ -69,8 +69,8 @@ func TestPrimaryKeyIsUnique(t *testing.T) {
 					t.Errorf("%s: %v; want KEY_EXISTS", statement, err)
 				}
 			}
-			if _, err := trySQL(t, c, "INSERT INTO t VALUES (NULL, 1, 1)"); !fault.IsCode(err, fault.SchemaMismatch) {
-				t.Errorf("a null in the key: %v; want SCHEMA_MISMATCH", err)
+			if _, err := trySQL(t, c, "INSERT INTO t VALUES (NULL, 1, 1)"); !fault.IsCode(err, fault.NotNullViolation) {
+				t.Errorf("a null in the key: %v; want NOT_NULL_VIOLATION", err)
 			}
 			mustSQL(t, c, "UPDATE t SET part = part + 1")
 			mustSQL(t, c, "UPDATE t SET id = CAST(CAST(id AS BIGINT) + 10 AS VARCHAR) WHERE id <> "+table.other)

@@ -103,7 +103,7 @@ func TestUpsertValues(t *testing.T) {
 		"INSERT INTO t VALUES (2, 'IT', 0)": fault.KeyExists, "INSERT OR REPLACE INTO t VALUES (2, 'IT', 0), (2, 'IT', 1)": fault.KeyExists,
 		"INSERT OR REPLACE INTO t VALUES (9, 'IT', 0), (9, 'IT', 1)": fault.KeyExists, "INSERT INTO t VALUES (2, 'IT', 0) ON CONFLICT (id) DO NOTHING": fault.InvalidArgument,
 		"INSERT INTO t VALUES (2, 'IT', 5) ON CONFLICT DO UPDATE SET price = price + 1": fault.Unsupported, "INSERT OR IGNORE INTO plain VALUES (1)": fault.InvalidArgument,
-		"INSERT OR IGNORE INTO t (id) VALUES (1)": fault.SchemaMismatch,
+		"INSERT OR IGNORE INTO t (id) VALUES (1)": fault.NotNullViolation,
 	} {
 		if _, err := c.SQL(t.Context(), text); !fault.IsCode(err, code) {
 			t.Errorf("%s: %v; want %s", text, err, code)

@@ -463,7 +463,6 @@ func TestAlterTableRefuses(t *testing.T) {
 	}{
 		"nothing":           {wire.AlterTable{}, fault.InvalidArgument},
 		"two changes":       {wire.AlterTable{Drop: "price", Rename: &wire.Rename{From: "id", To: "x"}}, fault.InvalidArgument},
-		"not nullable":      {wire.AlterTable{Add: &schema.Field{Name: "x", Type: arrow.PrimitiveTypes.Int8}}, fault.InvalidArgument},
 		"no type":           {wire.AlterTable{Add: &schema.Field{Name: "x", Nullable: true}}, fault.InvalidArgument},
 		"name taken":        {wire.AlterTable{Add: &schema.Field{Name: "Id", Type: arrow.PrimitiveTypes.Int8, Nullable: true}}, fault.InvalidArgument},
 		"drop unknown":      {wire.AlterTable{Drop: "prize"}, fault.ColumnNotFound},

@@ -230,11 +230,11 @@ func TestTables(t *testing.T) {
 	c.run("table", "create", "orders", "--schema", "id int64", "--if-not-exists").matches("table orders exists")
 	c.run("table", "list").matches(`^orders,0,0,0,0,1,.*"country, day\(at\), bucket\(4, id\)","at, id desc",table$`)
 	c.run("table", "describe", "orders").ok(`
-		id,column,type,nullable,doc
-		1,id,BIGINT,false,
-		2,country,VARCHAR,true,
-		3,unit price,"DECIMAL(10,2)",true,
-		4,at,TIMESTAMP,true,`)
+		id,column,type,nullable,default,comment
+		1,id,BIGINT,false,,
+		2,country,VARCHAR,true,,
+		3,unit price,"DECIMAL(10,2)",true,,
+		4,at,TIMESTAMP,true,,`)
 	c.run("table", "alter", "orders", "add", "note", "VARCHAR").ok("table orders is at version 2")
 	c.run("table", "alter", "orders", "rename", "note", "remark").ok("table orders is at version 3")
 	c.run("table", "alter", "orders", "widen", "unit price", "DECIMAL(12,2)").ok("table orders is at version 4")
@@ -568,7 +568,7 @@ func TestCommonMistakes(t *testing.T) {
 	c.run("table", "alter", "t", "drop", "id", "name").fails(2, `drop takes COLUMN; got ["id" "name"]`)
 	c.run("table", "alter", "t", "dropp", "id").fails(2, `did you mean "drop"?`)
 	c.run("scan", "t", "--limit", "-1").fails(2, "--limit")
-	c.run("query", "DESCRIBE t").fails(3, "tarn table describe")
+	c.run("query", "SUMMARIZE t").fails(3, "tarn table describe")
 	c.run("query", "SHOW TABLES").fails(3, "tarn table list")
 	out := c.run("query", `SELECT "a, b" FROM t WHERE "a, b" > 1`, "--explain", "--output", "json")
 	if out.code != 0 || strings.Contains(out.out, `\u003e`) || !strings.Contains(out.out, `> 1`) {

@@ -73,8 +73,6 @@ var instead = map[string]string{
 // otherwise suggests an alternative to an unsupported CREATE, DROP or ALTER of this kind of object.
 func otherwise(object string) string {
 	switch object {
-	case "OR":
-		return "CREATE OR REPLACE TABLE and CREATE OR REPLACE VIEW"
 	case "TEMP", "TEMPORARY":
 		return "use WITH t AS (SELECT …) within one statement, or CREATE TABLE t AS … to keep the rows"
 	case "UNIQUE":

@@ -31,7 +31,7 @@ func (s *service) DoGetPrimaryKeys(ctx context.Context, ref flightsql.TableRef) 
 			continue
 		}
 		for i, column := range t.Options.PrimaryKey {
-			rows = append(rows, []any{catalog, cmp.Or(in, defaultSchema), name, column, int32(i + 1), t.PrimaryKeyName()})
+			rows = append(rows, []any{catalog, cmp.Or(in, wire.DefaultSchema), name, column, int32(i + 1), t.PrimaryKeyName()})
 		}
 	}
 	return s.list(schema_ref.PrimaryKeys, rows)

@@ -67,8 +67,8 @@ func TestConformRefuses(t *testing.T) {
 	}{
 		{"unknown column", batchOf(t, `[{"id":1,"nome":"x"}]`, id, arrow.Field{Name: "nome", Type: arrow.BinaryTypes.String}), fault.SchemaMismatch, `"name"`},
 		{"same column twice", batchOf(t, `[{"id":1,"ID":2}]`, id, arrow.Field{Name: "ID", Type: arrow.PrimitiveTypes.Int32}), fault.SchemaMismatch, "twice"},
-		{"null in NOT NULL", batchOf(t, `[{"id":null}]`, id), fault.SchemaMismatch, "NOT NULL"},
-		{"missing NOT NULL", batchOf(t, `[{"name":"x"}]`, arrow.Field{Name: "name", Type: arrow.BinaryTypes.String}), fault.SchemaMismatch, "NOT NULL"},
+		{"null in NOT NULL", batchOf(t, `[{"id":null}]`, id), fault.NotNullViolation, "NOT NULL"},
+		{"missing NOT NULL", batchOf(t, `[{"name":"x"}]`, arrow.Field{Name: "name", Type: arrow.BinaryTypes.String}), fault.NotNullViolation, "NOT NULL"},
 		{"narrowing", batchOf(t, `[{"id":1}]`, arrow.Field{Name: "id", Type: arrow.PrimitiveTypes.Int64}), fault.SchemaMismatch, "BIGINT"},
 		{"another type", batchOf(t, `[{"id":"1"}]`, arrow.Field{Name: "id", Type: arrow.BinaryTypes.String}), fault.SchemaMismatch, "VARCHAR"},
 		{"not UTF-8", notUTF8(), fault.BadInput, "utf8"},
