@@ -111,7 +111,7 @@ func (s *statements) runner(ctx context.Context) *statement.Node {
 		Ingester: s.engine.Ingester(), Query: s.queries.query, Scan: s.queries.rows,
 		Create: s.tables.createTable, CheckCreate: s.tables.checkCreate, Alter: s.tables.alterTable, Drop: s.tables.dropTable,
 		Clone: s.tables.cloneTable, Rollback: s.tables.rollbackTable, Undrop: s.tables.undropTable,
-		CheckView: s.tables.checkView, Atomically: s.atomically, Scan: s.queries.allRows,
+		CheckView: s.tables.checkView, Atomically: s.atomically,
 		Propose: func(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 			return propose(ctx, s.engine.Catalog, cmd)
 		},

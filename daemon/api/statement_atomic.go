@@ -21,7 +21,8 @@ func (s *statements) atomically(ctx context.Context, run func(context.Context) e
 	id := cmp.Or(headerOf(ctx, wire.StatementHeader), rand.Text())
 	headers, _ := metadata.FromIncomingContext(ctx)
 	headers = headers.Copy()
-	headers.Delete(wire.StatementHeader) // the second change would count as a retry of the first
+	headers.Delete(wire.StatementHeader)                // the second change would count as a retry of the first
+	headers.Set(wire.ArchivedHeader, wire.ArchivedFail) // a rewrite must not skip rows
 	ctx = metadata.NewIncomingContext(ctx, headers)
 
 	if t := replica.TransactionOf(ctx); t != nil {

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"iter"
 	"slices"
 	"time"
 
@@ -96,7 +95,7 @@ func (v *validation) scan(ctx context.Context, t, next *catalog.Snapshot, added 
 		return nil
 	}
 
-	for batch, err := range v.queries.allRows(ctx, q) {
+	for batch, err := range v.queries.rows(withArchived(ctx, wire.ArchivedFail), q) {
 		if err == nil {
 			err = verify(t.Name, read, checks, batch)
 		}
@@ -140,9 +139,4 @@ func verify(table string, s *schema.Schema, checks *constraint.Checks, batch arr
 		}
 	}
 	return checks.Verify(cols)
-}
-
-// allRows runs an internal query that must not skip archived rows.
-func (s *queries) allRows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
-	return s.rows(withArchived(ctx, wire.ArchivedFail), q)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -15,7 +14,6 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // alter runs ALTER TABLE, ALTER VIEW or COMMENT ON. If that takes several catalog changes, they are one transaction.
@@ -132,27 +130,22 @@ func (n *Node) refill(ctx context.Context, load *ingest.Load) error {
 		return err
 	}
 
-	now := n.now()
 	for batch, err := range n.Scan(ctx, q) {
 		if err != nil {
 			return err
 		}
-		values, err := t.Schema.Fields[last].Defaults(memory.DefaultAllocator, int(batch.NumRows()), now)
+		values, err := t.Schema.Fields[last].Defaults(mem, int(batch.NumRows()), n.now)
 		if err == nil {
-			err = deleteRows(load, batch.Column(0))
+			err = load.Delete(batch.Column(0).(*array.Int64).Int64Values())
 		}
 		if err == nil {
-			err = load.Write(ctx, rowsOf(t.Schema, slices.Concat(batch.Columns()[1:], []arrow.Array{values})), 0)
+			err = load.Write(ctx, batchOf(t.Schema.Fields, slices.Concat(batch.Columns()[1:], []arrow.Array{values}), values.Len()), 0)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func rowsOf(s *schema.Schema, columns []arrow.Array) arrow.RecordBatch {
-	return array.NewRecordBatch(s.Arrow(), columns, int64(columns[0].Len()))
 }
 
 // clone runs CREATE TABLE … CLONE.

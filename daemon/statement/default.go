@@ -2,17 +2,14 @@ package statement
 
 import (
 	"context"
-	"encoding/hex"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/statement/assign"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/files/source"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -76,7 +73,7 @@ func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default,
 		return schema.Default{SQL: d.Function}, err
 	}
 
-	value, err := n.constant(ctx, d, f)
+	value, err := n.defaultValue(ctx, d.Constant, f)
 	if err != nil {
 		code := fault.InvalidArgument
 		if known := fault.FromError(err).Code; known != fault.Internal {
@@ -95,54 +92,30 @@ func (n *Node) bindDefault(ctx context.Context, f schema.Field) (schema.Default,
 	return schema.ConstantDefault(text, value)
 }
 
-// constant evaluates a column's constant default, and assigns it to the column's type.
-func (n *Node) constant(ctx context.Context, d sql.Default, f schema.Field) (value arrow.Array, err error) {
-	if d.Literal != nil {
-		value = literalValue(d.Literal)
+// defaultValue evaluates a column's constant default like a value of INSERT.
+func (n *Node) defaultValue(ctx context.Context, e sql.Expression, f schema.Field) (value arrow.Array, err error) {
+	if c := n.constantOf(e); c != nil {
+		value, err = n.evaluate(c, f.Type)
 	} else {
-		value, err = n.scalar(ctx, f.Default.SQL)
+		value, err = n.computeDefault(ctx, f.Default.SQL)
 	}
-	for _, to := range append(d.Casts, f.Type) {
-		if err != nil {
-			return nil, err
-		}
-		value, err = source.Convert(value, to)
+	if err != nil {
+		return nil, err
 	}
-	return value, err
+	return assign.To(value, f.Type, n.now.Location())
 }
 
-// scalar evaluates an expression in tarn-sqld.
-func (n *Node) scalar(ctx context.Context, text string) (value arrow.Array, err error) {
-	rows, err := n.each(ctx, "SELECT ("+text+"\n)", func(batch arrow.RecordBatch) (err error) {
+// computeDefault evaluates a constant expression in tarn-sqld.
+func (n *Node) computeDefault(ctx context.Context, text string) (value arrow.Array, err error) {
+	request := inDuckDB(n.request("SELECT ("+text+"\n)"), "an expression in DEFAULT", "use a literal")
+	_, err = n.each(ctx, request, func(batch arrow.RecordBatch) (err error) {
 		if batch.NumRows() > 0 {
-			value, err = array.Concatenate(batch.Columns()[:1], memory.DefaultAllocator)
+			value, err = array.Concatenate(batch.Columns()[:1], mem)
 		}
 		return err
 	})
-	if err == nil && rows != 1 {
+	if err == nil && (value == nil || value.Len() != 1) {
 		err = fault.Errorf(fault.InvalidArgument, "it is not a single value")
 	}
 	return value, err
-}
-
-// literalValue returns a literal as an array with one null, byte string or text.
-func literalValue(v *expr.Value) arrow.Array {
-	switch v.Kind {
-	case expr.Null:
-		return array.NewNull(1)
-	case expr.Bytes:
-		bytes, _ := hex.DecodeString(v.Text) // the scanner has checked it
-		b := array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
-		b.Append(bytes)
-		return b.NewArray()
-	}
-	b := array.NewStringBuilder(memory.DefaultAllocator)
-	b.Append(v.Text)
-	return b.NewArray()
-}
-
-// now returns the current time in the session's time zone.
-func (n *Node) now() time.Time {
-	zone, _ := schema.LoadZone(n.Source.TimeZone) // the parser has checked it
-	return n.Ingester.Catalog.Now().In(zone)
 }

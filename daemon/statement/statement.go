@@ -18,7 +18,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -38,9 +37,6 @@ type Node struct {
 
 	// Atomically calls run in a transaction, or under a savepoint of the current transaction. It may call run again.
 	Atomically func(ctx context.Context, run func(context.Context) error) error
-
-	// Scan reads a table in the node's engine.
-	Scan func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 
 	// CheckCreate validates a table definition without changing the catalog.
 	CheckCreate func(context.Context, wire.CreateTable) error

@@ -3,18 +3,14 @@ package sql
 import (
 	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Default is a column's parsed default. If it has neither Function nor Literal, it is a constant that needs DuckDB, such as [1, 2].
+// Default is a column's parsed default: a function, or else a constant expression.
 type Default struct {
 	Function string // schema.DefaultNow, DefaultToday or DefaultUUID
-
-	Literal *expr.Value
-	Casts   []arrow.DataType // of Literal, innermost first
+	Constant Expression
 }
 
 // ParseDefault parses the expression after DEFAULT. It rejects expressions that are neither constants nor known functions.
@@ -27,12 +23,7 @@ func ParseDefault(text string) (Default, error) {
 	if function := defaultFunctions[strings.Join(p.words(), "")]; function != "" {
 		return Default{Function: function}, nil
 	}
-
-	d := p.castLiteral()
-	if p.err == nil && p.ended() {
-		return d, nil
-	}
-	return Default{}, p.checkConstant()
+	return Default{Constant: Expression{rangeOf(snippet(text))}}, p.checkConstant()
 }
 
 // defaultFunctions maps the spellings of non-constant defaults, without brackets, to their stored form.
@@ -64,38 +55,6 @@ func (p ddlParser) columnDefault() schema.Default {
 		p.fail(err)
 	}
 	return schema.Default{SQL: text}
-}
-
-// castLiteral parses a literal with a sign, brackets and casts, such as (-1)::BIGINT or CAST('a' AS VARCHAR).
-func (p ddlParser) castLiteral() (d Default) {
-	switch {
-	case p.accept("("):
-		d = p.castLiteral()
-		p.expect(")")
-	case p.accept("CAST", "("):
-		d = p.castLiteral()
-		p.expect("AS")
-		d.Casts = append(d.Casts, p.columnType())
-		p.expect(")")
-	case p.at(0).kind == word && p.at(1).kind == str: // DATE '2024-05-06'
-		t, err := schema.ParseType(p.next().text)
-		if err != nil {
-			p.syntaxError()
-		}
-		d = Default{Literal: &expr.Value{Kind: expr.String, Text: p.next().text}, Casts: []arrow.DataType{t}}
-	case (p.sees("-") || p.sees("+")) && p.at(1).kind == number:
-		d.Literal = &expr.Value{Kind: expr.Number, Text: strings.TrimPrefix(p.next().text, "+") + p.next().text}
-	default:
-		d.Literal = p.literal()
-		if d.Literal == nil {
-			p.syntaxError()
-		}
-	}
-
-	for p.accept("::") {
-		d.Casts = append(d.Casts, p.columnType())
-	}
-	return d
 }
 
 // checkConstant rejects function calls, subqueries and session values anywhere in the input.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -183,7 +184,7 @@ func formatTableName(name string) string {
 // formatName quotes a name if necessary.
 func formatName(name string) string {
 	if constraints[upper(name)] {
-		return quote(name)
+		return syntax.QuoteName(name)
 	}
 	return expr.Col(name).String()
 }

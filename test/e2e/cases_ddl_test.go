@@ -115,7 +115,7 @@ func rowWithID(id int64) arrow.RecordBatch {
 }
 
 func testDefaults(s ddlSession) {
-	s.run(`CREATE TABLE d (id BIGINT, n INT DEFAULT -1, price DECIMAL(10,2) DEFAULT (1.5) NOT NULL, state VARCHAR DEFAULT 'new'::character varying(9),
+	s.run(`CREATE TABLE d (id BIGINT, n INT DEFAULT -1, price DECIMAL(10,2) DEFAULT (1.495) NOT NULL, state VARCHAR DEFAULT 'new'::character varying(9),
 		day DATE DEFAULT DATE '2024-05-06', paid BOOL DEFAULT false, raw BLOB DEFAULT X'41', doc JSON DEFAULT CAST('{}' AS JSON), nothing INT DEFAULT NULL,
 		at TIMESTAMPTZ DEFAULT CURRENT_TIMESTAMP, today DATE DEFAULT current_date, u UUID DEFAULT gen_random_uuid(), v VARCHAR DEFAULT uuid())`,
 		"INSERT INTO d (id) VALUES (1), (2)",
