@@ -42,7 +42,7 @@ MIXED := ./daemon ./daemon/query/scan ./client ./format ./tiering ./internal/fil
 CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode)$$
 
-.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e fuzz-node kill test-sql test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
+.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e fuzz-node kill test-sql test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
 
 build: ## bin/tarn
 	$(GO) build -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
@@ -102,6 +102,9 @@ kill: build ## kill -9 in a loop while appending, 200 rounds
 
 test-sql: sql clients ## TPC-H, SSB, TPC-DS and queries of page views at scale factor SCALE (1): on one node, on three and in psql, compared with DuckDB; and what psql, psycopg, pandas, JDBC and ADBC do, which it installs
 	cd test/e2e && CGO_ENABLED=1 TARN_PYTHON=$(CURDIR)/bin/python/bin/python TARN_PGJDBC=$$(ls $(PGJDBC)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld TARN_SQL_SCALE=$(or $(SCALE),1) $(GO) test -timeout 120m -count=1 -v -run 'TestSQLSuites|TestEverydaySQL|TestSQLOnThreeNodes|TestClient|TestPsql' ./...
+
+test-drivers: sql clients bin/drivers/installed ## every type by parameters in psycopg 2 and 3, asyncpg, pgx, node pg, pgJDBC, ADBC and SQLAlchemy; Django and pg_dump; installs them
+	cd test/e2e && CGO_ENABLED=1 TARN_PYTHON=$(CURDIR)/bin/python/bin/python TARN_PGJDBC=$$(ls $(PGJDBC)) TARN_NODE_MODULES=$(CURDIR)/bin/drivers/node_modules TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run '^TestDriver' $(E2EFLAGS) ./...
 
 test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them (1.2 GiB). PICTURE=docs/guides/superset.png writes the picture of docs/guides/bi-tools.md
 	cd test/e2e && CGO_ENABLED=1 TARN_TOOLS=$(CURDIR)/bin/tools/bin TARN_SUPERSET=$(CURDIR)/bin/superset/bin TARN_PICTURE=$(abspath $(PICTURE)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run 'TestDBT|TestODBC|TestSuperset' ./...
@@ -216,6 +219,19 @@ clients: bin/python/bin/pip
 	  echo 'to test psql and JDBC, too: sudo apt-get install $(CLIENTS)'; \
 	fi
 	bin/python/bin/pip install -q adbc-driver-manager adbc-driver-flightsql pyarrow pandas sqlalchemy 'psycopg[binary]'
+
+# The drivers of test-drivers that test-sql does not need, and a PostgreSQL server to restore pg_dump's output into.
+DRIVERS := nodejs npm postgresql
+bin/drivers/installed: test/e2e/testdata/drivers/package.json | bin/python/bin/pip
+	@command -v npm >/dev/null && ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 && exit 0; \
+	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(DRIVERS) >/dev/null; \
+	else \
+	  echo 'this needs Node.js and PostgreSQL: sudo apt-get install $(DRIVERS)'; exit 1; \
+	fi
+	bin/python/bin/pip install -q --disable-pip-version-check adbc-driver-postgresql adbc-driver-flightsql asyncpg django psycopg2-binary 'psycopg[binary]' pyarrow sqlalchemy
+	mkdir -p bin/drivers && cp $< bin/drivers && npm install --silent --no-audit --no-fund --prefix bin/drivers
+	touch $@
 
 # The tests use the package as pip installs it.
 .PHONY: test-python
