@@ -99,6 +99,8 @@ func classify(st syntax.Statement, i int) (*occurrence, uint32) {
 	before := spelling(st, i-1)
 	after := spelling(st, i+1)
 	switch {
+	case after == "::" && st.Is(i+2, "oid") && st.IsSymbol(i+3, "["): // DuckDB's oid is a BIGINT
+		return nil, value.ArrayOf(value.OID)
 	case after == "::" || before == "(" && st.Is(i-2, "cast"):
 	case isQuantified(st, i):
 		o.derive = func(element value.Parameter) value.Parameter { return value.Parameter{OID: value.ArrayOf(element.OID)} }
