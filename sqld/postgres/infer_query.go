@@ -101,6 +101,8 @@ func classify(st syntax.Statement, i int) (*occurrence, uint32) {
 	switch {
 	case after == "::" && st.Is(i+2, "oid") && st.IsSymbol(i+3, "["): // DuckDB's oid is a BIGINT
 		return nil, value.ArrayOf(value.OID)
+	case (after == "::" || after == "AS") && strings.HasPrefix(st.Word(i+2), "REG"): // an object's name, as in $1::regclass
+		o.derive = func(value.Parameter) value.Parameter { return value.Parameter{OID: value.Text} }
 	case after == "::" || before == "(" && st.Is(i-2, "cast"):
 	case isQuantified(st, i):
 		o.derive = func(element value.Parameter) value.Parameter { return value.Parameter{OID: value.ArrayOf(element.OID)} }

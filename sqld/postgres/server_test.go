@@ -174,6 +174,7 @@ func TestStatements(t *testing.T) {
 			{"SELECT a.attname FROM (SELECT conkey, generate_series(array_lower(conkey, 1), array_upper(conkey, 1)) AS i FROM pg_constraint) c JOIN pg_attribute a ON a.attnum = conkey[i]", nil, ""},
 			{"SELECT oid::regclass, pg_relation_size(oid) > 0 FROM pg_class WHERE pg_table_is_visible(oid)", nil, "orders|true"},
 			{"SELECT oid::regtype, format_type(oid, NULL) FROM pg_type WHERE typname = 'int8'", nil, "bigint|bigint"},
+			{"SELECT relname FROM pg_class WHERE oid = CAST($1 AS regclass) AND relnatts = $2", []any{"orders", int16(4)}, "orders"},
 			{"ANALYZE orders", nil, ""},
 			{"SELECT 1 + $1::int", []any{int32(2)}, "3"},
 			{"SELECT current_user, current_database(), current_schema()", nil, "ana|shop|public"},
