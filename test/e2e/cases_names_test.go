@@ -49,6 +49,8 @@ func TestRewriting(t *testing.T) {
 			{"SELECT min(t) FROM range(TIMESTAMP '2024-01-01 01:00:00+02', TIMESTAMP '2024-01-02', INTERVAL 1 DAY) r (t)", nil, utc},
 			{"SELECT count(*), trim($1) FROM orders WHERE at = $1 AND at IN ('2024-01-01 01:00+02', '2020-01-01')", []any{"2023-12-31 22:00-01"}, "4|2023-12-31 22:00-01"},
 			{"SELECT $1::TIMESTAMP, TRY_CAST('2024-13-01 01:00+02' AS TIMESTAMP) IS NULL", []any{"2024-01-01 01:00+02"}, utc + "|true"},
+			{"SELECT count(*), max(TIMESTAMP '2024-01-01 01:00+02') FROM orders WHERE at = '2024-01-01 01:00+02'", nil, "4|" + utc}, // in the node's engine
+			{"SELECT count(*) FROM orders WHERE at < '2023-12-31 23:00:00.000000001' AND at < TIMESTAMP '2024-01-01 01:00:00.000000001+02'", nil, "4"},
 			{"FROM late", nil, "4|" + utc},
 			{"SELECT count(*) FROM orders WHERE at < '2023-12-31 23:00:00.000000001' AND trim('') = ''", nil, "4"},
 			{"SELECT epoch_ns(TIMESTAMP '1970-01-01 02:00:00.000000001+02'), epoch_ns(TIMESTAMPTZ '1970-01-01 00:00:00.000000002Z')", nil, "1|2"},
@@ -97,7 +99,7 @@ func TestExplainStatement(t *testing.T) {
 		"EXPLAIN (ANALYZE, FORMAT json) SELECT id FROM shop.orders WHERE id > $1":  {`"actual":{"rows":2,`},
 		"EXPLAIN (ANALYZE false) SELECT median(id) FROM shop.orders WHERE id > $1": {"tarn|tarn-sqld runs", "shop.orders, version 2", "\nphysical_plan|"},
 	} {
-		got := barSeparated(t, c, statement, "1")
+		got := barSeparated(t, c, statement, 1)
 		for _, want := range wanted {
 			if !strings.Contains(got, want) {
 				t.Errorf("%s: got %s\nwant %q in it", statement, got, want)

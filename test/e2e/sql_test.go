@@ -128,7 +128,7 @@ func TestSQLErrors(t *testing.T) {
 		{"SELECT * FROM read_text('/etc/hostname') JOIN orders ON true", "disabled"},
 		{"COPY orders TO 'orders.csv'", "tarn query --output parquet"},
 		{strings.Repeat("/*", 20_000) + " SELECT 1", "never closed"},
-		{"EXPLAIN ANALYZE SET GLOBAL threads = 1", "only read-only statements"},
+		{"EXPLAIN ANALYZE SET GLOBAL threads = 1", "EXPLAIN of SET is not supported"},
 		{"SELECT 1; DROP TABLE orders", "found 2 statements"},
 		{"CREATE TABLE t AS SELECT 1; DROP TABLE orders", "found 2 statements"},
 		{"INSERT INTO orders (order_id) SELECT nosuch FROM orders JOIN products ON true", `no column "nosuch"`},
